@@ -137,8 +137,8 @@ type Packed = {
 };
 
 async function pack(): Promise<Packed> {
-  const words = ["pack", "--dry-run", "--json", "--ignore-scripts"];
-  const { stdout } = await promisify(execFile)("npm", words, {
+  const args = ["pack", "--dry-run", "--json", "--ignore-scripts"];
+  const { stdout } = await promisify(execFile)("npm", args, {
     cwd: ROOT,
     shell: process.platform === "win32",
   });

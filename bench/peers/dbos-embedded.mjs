@@ -3,7 +3,7 @@
 
 import { DBOS } from "@dbos-inc/dbos-sdk";
 
-import { keepGoing, loadOfArguments } from "../src/handlers/embedded-load.ts";
+import { runEmbeddedLoad, readLoadArguments } from "../src/handlers/embedded-load.ts";
 
 const [database = ""] = process.argv.slice(2);
 process.on("disconnect", () => process.exit());
@@ -19,7 +19,7 @@ const flow = DBOS.registerWorkflow(
 
 DBOS.setConfig({ name: "holdfast-bench", systemDatabaseUrl: database, logLevel: "warn" });
 await DBOS.launch();
-await keepGoing(loadOfArguments(), async (key, steps) => {
+await runEmbeddedLoad(readLoadArguments(), async (key, steps) => {
   const handle = await DBOS.startWorkflow(flow, { workflowID: key })(steps);
   return handle.getResult();
 });

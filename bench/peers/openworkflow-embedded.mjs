@@ -4,7 +4,7 @@
 import { OpenWorkflow } from "openworkflow";
 import { BackendSqlite } from "openworkflow/sqlite";
 
-import { keepGoing, loadOfArguments } from "../src/handlers/embedded-load.ts";
+import { runEmbeddedLoad, readLoadArguments } from "../src/handlers/embedded-load.ts";
 
 const [file = ""] = process.argv.slice(2);
 process.on("disconnect", () => process.exit());
@@ -17,11 +17,11 @@ const flow = engine.defineWorkflow({ name: "flow" }, async ({ input: steps, step
   return sum;
 });
 
-const load = loadOfArguments();
+const load = readLoadArguments();
 // By default, a worker runs one workflow at a time.
 const worker = engine.newWorker({ concurrency: load.concurrency });
 await worker.start();
-await keepGoing(load, async (key, steps) => {
+await runEmbeddedLoad(load, async (key, steps) => {
   const handle = await flow.run(steps, { idempotencyKey: key });
   return handle.result();
 });

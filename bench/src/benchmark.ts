@@ -3,15 +3,15 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { contendersNamed } from "./contenders/all-contenders.ts";
 import type { Contender, ContenderName } from "./contenders/contender.ts";
-import { Stable } from "./contenders/stable.ts";
+import { ContenderPool } from "./contenders/stable.ts";
 import { measureCeiling } from "./load/ceiling.ts";
 import { LoadGenerator } from "./load/load-generator.ts";
-import { FloorMeter } from "./machine/floor.ts";
+import { SyncMeter } from "./machine/floor.ts";
 import { describeMachine } from "./machine/machine.ts";
 import type { Options } from "./options.ts";
 import { scenarioLabel, type ContenderRecord, type Results, type ScenarioRecord } from "./report/results.ts";
 import { CellRunner } from "./run-cells.ts";
-import { allCells, takesPart } from "./scenarios/all-cells.ts";
+import { allCells, isParticipant } from "./scenarios/all-cells.ts";
 import type { Cell } from "./scenarios/cell.ts";
 
 const WARMUP_SHARE = 0.25;
@@ -29,12 +29,12 @@ export async function runBenchmark(options: Options, listener: Listener): Promis
   await using stack = new AsyncDisposableStack();
   const machine = describeMachine(directory);
   const load = stack.adopt(new LoadGenerator(directory), (generator) => generator.stop());
-  const floor = stack.adopt(new FloorMeter(directory), (meter) => meter.close());
-  const stable = stack.adopt(new Stable(directory), (all) => all.stop());
+  const floor = stack.adopt(new SyncMeter(directory), (meter) => meter.close());
+  const pool = stack.adopt(new ContenderPool(directory), (all) => all.stop());
 
   const cells = chosenCells(options);
   const contenders = contendersNamed(options.contenders, options.postgres).filter((each) =>
-    cells.some((cell) => takesPart(each, cell)),
+    cells.some((cell) => isParticipant(each, cell)),
   );
   const absent = await findAbsent(contenders);
   floor.sample();
@@ -42,7 +42,7 @@ export async function runBenchmark(options: Options, listener: Listener): Promis
   const runner = new CellRunner({
     contenders,
     absent,
-    stable,
+    stable: pool,
     load,
     floor,
     directory,
@@ -95,8 +95,8 @@ export function scenarioNames(): readonly string[] {
 }
 
 function chosenCells({ only }: Options): readonly Cell[] {
-  return allCells.filter(({ scenario, group = scenario, isApart = false }) =>
-    only.length === 0 ? !isApart : only.includes(scenario) || only.includes(group),
+  return allCells.filter(({ scenario, group = scenario, isOptIn = false }) =>
+    only.length === 0 ? !isOptIn : only.includes(scenario) || only.includes(group),
   );
 }
 

@@ -1,5 +1,5 @@
 /** Parses the benchmark's command-line options. */
-import { parseOptions, readNames, readWhole } from "@holdfast/testkit";
+import { parseOptions, readNames, readInteger } from "@holdfast/testkit";
 
 import { CONTENDER_NAMES, type ContenderName } from "./contenders/contender.ts";
 
@@ -81,17 +81,17 @@ export function readOptions(
   return {
     help: values.help ?? false,
     quick,
-    rounds: readWhole("--rounds", values.rounds, 1, ROUNDS_MAX) ?? ROUNDS,
+    rounds: readInteger("--rounds", values.rounds, 1, ROUNDS_MAX) ?? ROUNDS,
     contenders: values.contenders === undefined ? usual : contenders,
     only: readNames("scenario", values.only, scenarios),
     json: values.json,
     out: values.out,
     report: values.report,
     postgres: values.postgres ?? variables["HOLDFAST_BENCH_POSTGRES"],
-    sleepers: readWhole("--sleepers", values.sleepers, 1),
-    stored: readWhole("--stored", values.stored, STORED_MIN),
+    sleepers: readInteger("--sleepers", values.sleepers, 1),
+    stored: readInteger("--stored", values.stored, STORED_MIN),
     stallPercent:
-      readWhole("--stall-percent", values["stall-percent"], 1, 100) ?? (quick ? QUICK_STALL_PERCENT : 100),
-    durationMs: readWhole("--duration", values.duration, 1) ?? (quick ? QUICK_DURATION_MS : DURATION_MS),
+      readInteger("--stall-percent", values["stall-percent"], 1, 100) ?? (quick ? QUICK_STALL_PERCENT : 100),
+    durationMs: readInteger("--duration", values.duration, 1) ?? (quick ? QUICK_DURATION_MS : DURATION_MS),
   };
 }

@@ -3,23 +3,23 @@ import { performance } from "node:perf_hooks";
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { Contender, ContenderName, RunningContender } from "./contenders/contender.ts";
-import type { Stable } from "./contenders/stable.ts";
+import type { ContenderPool } from "./contenders/stable.ts";
 import type { LoadGenerator } from "./load/load-generator.ts";
-import type { FloorMeter } from "./machine/floor.ts";
-import { combine, type RoundMeasurement } from "./report/figures.ts";
+import type { SyncMeter } from "./machine/floor.ts";
+import { combineRounds, type RoundMeasurement } from "./report/figures.ts";
 import { pairedRatio, type Spread } from "./report/ratio.ts";
 import { figuresOf, type Figures, type Outcome, type ScenarioRecord } from "./report/results.ts";
-import { takesPart } from "./scenarios/all-cells.ts";
-import type { Cell, Stage } from "./scenarios/cell.ts";
+import { isParticipant } from "./scenarios/all-cells.ts";
+import type { Cell, CellContext } from "./scenarios/cell.ts";
 import { warmUp } from "./scenarios/warm-up.ts";
 
 export interface RunOptions {
   readonly contenders: readonly Contender[];
   /** The reason why a contender cannot be measured, keyed by contender name. */
   readonly absent: ReadonlyMap<ContenderName, string>;
-  readonly stable: Stable;
+  readonly stable: ContenderPool;
   readonly load: LoadGenerator;
-  readonly floor: FloorMeter;
+  readonly floor: SyncMeter;
   readonly directory: string;
   readonly rounds: number;
   readonly quick: boolean;
@@ -56,7 +56,7 @@ export class CellRunner {
   }
 
   async run(cell: Cell): Promise<ScenarioRecord> {
-    const contenders = this.#options.contenders.filter((each) => takesPart(each, cell));
+    const contenders = this.#options.contenders.filter((each) => isParticipant(each, cell));
     const outcomes = new Map<ContenderName, RoundMeasurement[] | Exclude<Outcome, { rounds: number }>>();
     for (const { name, lacks } of contenders) {
       const reason =
@@ -72,10 +72,9 @@ export class CellRunner {
     for (let round = 0; round < rounds; round++) {
       if (this.#options.quick && this.#now() - cellStartedAt > QUICK_CELL_MS_MAX) break;
       this.#options.floor.sample();
-      for (const contender of inTurn(contenders, round)) {
+      for (const contender of rotate(contenders, round)) {
         const measurements = outcomes.get(contender.name);
-        if (!Array.isArray(measurements) || this.#hasSpentItsTime(cell, spentMs.get(contender.name)))
-          continue;
+        if (!Array.isArray(measurements) || this.#isOverBudget(cell, spentMs.get(contender.name))) continue;
         this.#options.onProgress(
           `${cell.scenario} at ${cell.connections}, round ${round + 1} of ${rounds}: ${contender.name}`,
         );
@@ -95,7 +94,7 @@ export class CellRunner {
   }
 
   /** Returns true if a contender has used up its time budget for one cell. */
-  #hasSpentItsTime(cell: Cell, spentMs = 0): boolean {
+  #isOverBudget(cell: Cell, spentMs = 0): boolean {
     const { quick, durationMs } = this.#options;
     if (!quick && cell.ignoresDuration === true) return false;
     return spentMs > (quick ? QUICK_SPENT_MS_MAX : SPENT_MEASUREMENTS_MAX * durationMs);
@@ -107,7 +106,7 @@ export class CellRunner {
     this.#measured += 1;
     const tag = `m${this.#measured}-${Math.floor(performance.timeOrigin).toString(36)}-`;
     return stable.withFresh(contender, (fresh) => {
-      const stage: Stage = {
+      const stage: CellContext = {
         contender,
         running: () => this.#running(contender),
         fresh,
@@ -151,7 +150,7 @@ export class CellRunner {
 }
 
 /** Rotates the list so that each round starts with a different contender. */
-function inTurn<Item>(items: readonly Item[], round: number): readonly Item[] {
+function rotate<Item>(items: readonly Item[], round: number): readonly Item[] {
   const first = items.length === 0 ? 0 : round % items.length;
   return [...items.slice(first), ...items.slice(0, first)];
 }
@@ -169,7 +168,7 @@ function recordOf(
   };
   for (const [name, measured] of outcomes) {
     const outcome = Array.isArray(measured)
-      ? (combine(measured) ?? { failed: "nothing was measured" })
+      ? (combineRounds(measured) ?? { failed: "nothing was measured" })
       : measured;
     if (name === "holdfast") {
       ours = outcome;

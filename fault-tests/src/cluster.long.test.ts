@@ -1,7 +1,7 @@
 import { clusters, clustersOnMariadb, clustersOnMysql, clustersOnNats } from "./experiments/clusters.ts";
-import { testShortly } from "./testing/short-run.ts";
+import { testShortRun } from "./testing/short-run.ts";
 
-testShortly(clusters);
-testShortly(clustersOnMysql);
-testShortly(clustersOnMariadb);
-testShortly(clustersOnNats);
+testShortRun(clusters);
+testShortRun(clustersOnMysql);
+testShortRun(clustersOnMariadb);
+testShortRun(clustersOnNats);

@@ -1,7 +1,7 @@
 /** Defines an experiment and its findings. */
 import { type EngineOptions, EngineProcess, type TemporaryDirectory } from "@holdfast/testkit";
 
-import type { Need } from "./tools.ts";
+import type { Requirement } from "./tools.ts";
 import type { Random } from "./workload/random.ts";
 import type { Violation } from "./workload/violation.ts";
 
@@ -9,10 +9,10 @@ import type { Violation } from "./workload/violation.ts";
  * A "short" run takes seconds and is part of `npm run test:long`. A "long" run takes minutes and produces the published
  * results.
  */
-export type Length = "short" | "long";
+export type RunLength = "short" | "long";
 
-export type Scope = {
-  readonly length: Length;
+export type RunContext = {
+  readonly length: RunLength;
   /** Overrides the number of rounds implied by `length`. Only some experiments support this. */
   readonly rounds?: number | undefined;
   readonly random: Random;
@@ -28,8 +28,8 @@ export type Experiment = {
   readonly tries: string;
   /** The approximate duration of a long run. */
   readonly minutes: number;
-  readonly needs: readonly Need[];
-  readonly run: (scope: Scope) => Promise<Finding>;
+  readonly needs: readonly Requirement[];
+  readonly run: (scope: RunContext) => Promise<Finding>;
 };
 
 export type Finding = {
@@ -52,7 +52,7 @@ export type Finding = {
 
 /** Returns the value for the length of the run. */
 export function byLength<Value>(
-  scope: Scope,
+  scope: RunContext,
   values: { readonly short: Value; readonly long: Value },
 ): Value {
   return values[scope.length];

@@ -1,4 +1,4 @@
 import { kills } from "./experiments/kills.ts";
-import { testShortly } from "./testing/short-run.ts";
+import { testShortRun } from "./testing/short-run.ts";
 
-testShortly(kills);
+testShortRun(kills);

@@ -3,10 +3,10 @@ import { rates } from "./experiments/rates.ts";
 import { scarceDescriptors } from "./experiments/scarce-descriptors.ts";
 import { scarceMemory } from "./experiments/scarce-memory.ts";
 import { slowSyncs } from "./experiments/slow-syncs.ts";
-import { testShortly } from "./testing/short-run.ts";
+import { testShortRun } from "./testing/short-run.ts";
 
-testShortly(slowSyncs);
-testShortly(clockJumps);
-testShortly(scarceMemory);
-testShortly(scarceDescriptors);
-testShortly(rates);
+testShortRun(slowSyncs);
+testShortRun(clockJumps);
+testShortRun(scarceMemory);
+testShortRun(scarceDescriptors);
+testShortRun(rates);

@@ -8,7 +8,7 @@ import { readSection, runCommand, writeSection } from "@holdfast/testkit";
 import { allExperiments } from "./all-experiments.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
 import { markdownTable } from "./report/markdown-table.ts";
-import { complaintsOf, runExperiment, type Result } from "./run-experiment.ts";
+import { failureReasons, runExperiment, type Result } from "./run-experiment.ts";
 
 const BUILD = fileURLToPath(new URL("../../tools/package/library.mjs", import.meta.url));
 
@@ -32,7 +32,7 @@ async function main(): Promise<number> {
   if (options.write && options.only.length > 0)
     writeSection("fault-tests", markdownTable(results, readSection("fault-tests")));
   else if (options.write) writeSection("fault-tests", `${provenance(options)}\n\n${markdownTable(results)}`);
-  return results.some((result) => complaintsOf(result).length > 0) ? 1 : 0;
+  return results.some((result) => failureReasons(result).length > 0) ? 1 : 0;
 }
 
 async function runAll(options: Options): Promise<Result[]> {
@@ -60,8 +60,8 @@ async function runAll(options: Options): Promise<Result[]> {
 }
 
 function verdictOf(result: Result): string {
-  const complaints = complaintsOf(result);
-  return complaints.length === 0 ? "passed" : complaints.join("\n  ");
+  const reasons = failureReasons(result);
+  return reasons.length === 0 ? "passed" : reasons.join("\n  ");
 }
 
 function provenance({ seed, length }: Options): string {

@@ -1,11 +1,11 @@
 /** Parses the command-line options. */
-import { parseOptions, readNames, readWhole } from "@holdfast/testkit";
+import { parseOptions, readNames, readInteger } from "@holdfast/testkit";
 
-import type { Length } from "./experiment.ts";
+import type { RunLength } from "./experiment.ts";
 
 export type Options = {
   readonly help: boolean;
-  readonly length: Length;
+  readonly length: RunLength;
   /** The names of the experiments to run. Empty means all. */
   readonly only: readonly string[];
   readonly seed: number;
@@ -42,8 +42,8 @@ export function readOptions(args: readonly string[], names: readonly string[]): 
     help: values.help ?? false,
     length: values.short === true ? "short" : "long",
     only: readNames("experiment", values.only, names),
-    seed: readWhole("--seed", values.seed, 0, SEED_MAX) ?? Date.now() % SEED_MAX,
-    rounds: readWhole("--rounds", values.rounds, 1),
+    seed: readInteger("--seed", values.seed, 0, SEED_MAX) ?? Date.now() % SEED_MAX,
+    rounds: readInteger("--rounds", values.rounds, 1),
     json: values.json,
     write: values.write ?? false,
   };

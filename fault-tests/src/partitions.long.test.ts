@@ -1,6 +1,6 @@
 import { partitions, partitionsOnMysql, partitionsOnNats } from "./experiments/partitioned-clusters.ts";
-import { testShortly } from "./testing/short-run.ts";
+import { testShortRun } from "./testing/short-run.ts";
 
-testShortly(partitions);
-testShortly(partitionsOnMysql);
-testShortly(partitionsOnNats);
+testShortRun(partitions);
+testShortRun(partitionsOnMysql);
+testShortRun(partitionsOnNats);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { allExperiments } from "./all-experiments.ts";
 import type { Finding } from "./experiment.ts";
 import { markdownTable } from "./report/markdown-table.ts";
-import { complaintsOf, provesNothing, type Result } from "./run-experiment.ts";
+import { failureReasons, isInconclusive, type Result } from "./run-experiment.ts";
 
 const clean: Finding = {
   rounds: 3,
@@ -21,16 +21,16 @@ function tried(finding: Partial<Finding>): Result {
 }
 
 test("a clean run passes, and an inconclusive run or one with violations fails", () => {
-  assert.deepEqual(complaintsOf(tried({})), []);
-  assert.deepEqual(complaintsOf(tried({ vacuous: ["no load"] })), ["kill is inconclusive: no load"]);
-  assert.deepEqual(complaintsOf(tried({ violations: [{ kind: "lost", text: "x" }] })), ["kill: lost: x"]);
+  assert.deepEqual(failureReasons(tried({})), []);
+  assert.deepEqual(failureReasons(tried({ vacuous: ["no load"] })), ["kill is inconclusive: no load"]);
+  assert.deepEqual(failureReasons(tried({ violations: [{ kind: "lost", text: "x" }] })), ["kill: lost: x"]);
 });
 
 test("an inconclusive run is retried only if it found no violations", () => {
   const lost = { kind: "lost", text: "x" } as const;
-  assert.ok(provesNothing(tried({ vacuous: ["no load"] })));
-  assert.ok(!provesNothing(tried({})));
-  assert.ok(!provesNothing(tried({ vacuous: ["no load"], violations: [lost] })));
+  assert.ok(isInconclusive(tried({ vacuous: ["no load"] })));
+  assert.ok(!isInconclusive(tried({})));
+  assert.ok(!isInconclusive(tried({ vacuous: ["no load"], violations: [lost] })));
 });
 
 test("the table counts lost and duplicated work, and shows how to enable skipped experiments", () => {

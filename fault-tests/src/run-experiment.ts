@@ -1,7 +1,7 @@
 import { seededRandom, TemporaryDirectory } from "@holdfast/testkit";
 
-import type { Experiment, Finding, Length } from "./experiment.ts";
-import { missing } from "./tools.ts";
+import type { Experiment, Finding, RunLength } from "./experiment.ts";
+import { missingRequirements } from "./tools.ts";
 
 /** The result of an experiment that was run, was skipped or failed to run. */
 export type Result = {
@@ -15,7 +15,7 @@ export type Result = {
 );
 
 export type RunOptions = {
-  readonly length: Length;
+  readonly length: RunLength;
   readonly rounds?: number | undefined;
   readonly seed: number;
   readonly say: (text: string) => void;
@@ -23,9 +23,9 @@ export type RunOptions = {
 
 export async function runExperiment(experiment: Experiment, options: RunOptions): Promise<Result> {
   const { name, tries, needs } = experiment;
-  const begun = performance.now();
-  const seconds = (): number => (performance.now() - begun) / 1_000;
-  const lacking = missing(needs);
+  const startedAt = performance.now();
+  const seconds = (): number => (performance.now() - startedAt) / 1_000;
+  const lacking = missingRequirements(needs);
   if (lacking !== undefined) return { kind: "skipped", name, tries, seconds: 0, reason: lacking };
   using directory = new TemporaryDirectory();
   // Each experiment has its own generator, so that its random draws do not affect the others.
@@ -41,7 +41,7 @@ export async function runExperiment(experiment: Experiment, options: RunOptions)
 }
 
 /** Returns the reasons why a finished run failed, or an empty list if it passed. */
-export function complaintsOf(result: Result): readonly string[] {
+export function failureReasons(result: Result): readonly string[] {
   switch (result.kind) {
     case "skipped":
       return [];
@@ -56,7 +56,7 @@ export function complaintsOf(result: Result): readonly string[] {
 }
 
 /** Returns true if the run found no violations but was inconclusive because too little happened. */
-export function provesNothing(result: Result): boolean {
+export function isInconclusive(result: Result): boolean {
   if (result.kind !== "tried") return false;
   const { violations, vacuous } = result.finding;
   return violations.length === 0 && vacuous.length > 0;

@@ -1,5 +1,5 @@
 import { streamKills, streamKillsOnSharedLog } from "./experiments/stream-kills.ts";
-import { testShortly } from "./testing/short-run.ts";
+import { testShortRun } from "./testing/short-run.ts";
 
-testShortly(streamKills);
-testShortly(streamKillsOnSharedLog);
+testShortRun(streamKills);
+testShortRun(streamKillsOnSharedLog);

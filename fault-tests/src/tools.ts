@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { natsProgram, postgresPrograms } from "@holdfast/testkit";
 import { lacksMysql } from "@holdfast/testkit/mysql-pair";
 
-import { canRunApart } from "./cluster/apart.ts";
+import { canRunIsolated } from "./cluster/apart.ts";
 
-export type Need =
+export type Requirement =
   | "strace"
   | "faketime"
   | "root"
@@ -25,7 +25,7 @@ const FAKETIME_LIBRARIES = ["x86_64", "aarch64"].map(
   (machine) => `/usr/lib/${machine}-linux-gnu/faketime/libfaketimeMT.so.1`,
 );
 
-const REMEDIES: Readonly<Record<Need, string>> = {
+const REMEDIES: Readonly<Record<Requirement, string>> = {
   strace: "apt-get install strace",
   faketime: "apt-get install faketime",
   root: "run as root, because the experiment mounts a small file system",
@@ -51,14 +51,14 @@ export function versitygwProgram(): string | undefined {
 }
 
 /** Describes the missing requirements and how to meet them. Returns `undefined` if nothing is missing. */
-export function missing(needs: readonly Need[]): string | undefined {
-  const absent = needs.filter((need) => !isThere(need));
+export function missingRequirements(needs: readonly Requirement[]): string | undefined {
+  const absent = needs.filter((need) => !isAvailable(need));
   return absent.length === 0
     ? undefined
     : absent.map((need) => `needs ${need} (${REMEDIES[need]})`).join("; ");
 }
 
-function isThere(need: Need): boolean {
+function isAvailable(need: Requirement): boolean {
   switch (need) {
     case "strace":
       return process.platform === "linux" && canTrace();
@@ -69,7 +69,7 @@ function isThere(need: Need): boolean {
     case "linux":
       return process.platform === "linux";
     case "network":
-      return process.platform === "linux" && canRunApart();
+      return process.platform === "linux" && canRunIsolated();
     case "postgresql":
       return postgresPrograms() !== undefined;
     case "mysql":

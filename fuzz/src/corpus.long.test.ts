@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { Attempts } from "./engine/attempt.ts";
+import { InputRunner } from "./engine/attempt.ts";
 import { readCorpus } from "./engine/corpus.ts";
 import { Mutator } from "./engine/mutate.ts";
 import { Random, seedFor } from "./engine/random.ts";
@@ -23,7 +23,7 @@ const SLOW = new Map([
 ]);
 
 async function check(target: Target, inputs: Iterable<Uint8Array>): Promise<number> {
-  const attempts = new Attempts(target);
+  const attempts = new InputRunner(target);
   using _stray = attempts.catchStray();
   for (const input of inputs) {
     const found = await attempts.runAlone(input);

@@ -4,17 +4,17 @@ import { describe, it } from "node:test";
 
 import { OptionError } from "@holdfast/testkit";
 
-import { Attempts, keyOf, minimise } from "./engine/attempt.ts";
-import { ByteSource, sized } from "./engine/byte-source.ts";
+import { InputRunner, findingKey, minimise } from "./engine/attempt.ts";
+import { ByteSource, lengthPrefixed } from "./engine/byte-source.ts";
 import { Coverage } from "./engine/coverage.ts";
 import { Mutator } from "./engine/mutate.ts";
 import { Random } from "./engine/random.ts";
-import { Finding, refusedOr, type Target } from "./engine/target.ts";
+import { Finding, tryDecode, type Target } from "./engine/target.ts";
 import { readOptions } from "./options.ts";
 import { findTarget, targets } from "./targets.ts";
 
-function attemptsAt(run: Target["run"]): Attempts {
-  return new Attempts({ name: "planted", decodes: "", seeds: () => [], run });
+function attemptsAt(run: Target["run"]): InputRunner {
+  return new InputRunner({ name: "planted", decodes: "", seeds: () => [], run });
 }
 
 const INPUT = Uint8Array.of(1, 2, 3);
@@ -25,8 +25,8 @@ describe("an attempt", () => {
       throw new RangeError("broken");
     };
     assert.ok((await attemptsAt(decode).run(INPUT)) instanceof RangeError);
-    assert.equal(await attemptsAt(() => refusedOr([RangeError], decode)).run(INPUT), undefined);
-    assert.ok((await attemptsAt(() => refusedOr([TypeError], decode)).run(INPUT)) instanceof RangeError);
+    assert.equal(await attemptsAt(() => tryDecode([RangeError], decode)).run(INPUT), undefined);
+    assert.ok((await attemptsAt(() => tryDecode([TypeError], decode)).run(INPUT)) instanceof RangeError);
   });
 
   it("reports prototype pollution and reverts it", async () => {
@@ -49,7 +49,7 @@ describe("an attempt", () => {
     });
     const input = Uint8Array.from({ length: 100 }, (_, index) => index);
     const found = await attempts.runAlone(input);
-    assert.deepEqual([...(await minimise(attempts, input, keyOf(found), 2_000))], [7, 9]);
+    assert.deepEqual([...(await minimise(attempts, input, findingKey(found), 2_000))], [7, 9]);
   });
 });
 
@@ -75,7 +75,7 @@ describe("coverage", () => {
     const coverage = new Coverage();
     const isNew = (input: Uint8Array): boolean => {
       void target.run(input);
-      return coverage.look();
+      return coverage.sample();
     };
     assert.equal(isNew(seed), true);
     coverage.undo();
@@ -91,7 +91,9 @@ describe("coverage", () => {
 
 describe("a byte source", () => {
   it("reads back what was written, and returns zeros past the end", () => {
-    const source = new ByteSource(Buffer.concat([Uint8Array.of(9), sized("text"), Uint8Array.of(1, 2)]));
+    const source = new ByteSource(
+      Buffer.concat([Uint8Array.of(9), lengthPrefixed("text"), Uint8Array.of(1, 2)]),
+    );
     assert.deepEqual(
       [source.byte(), source.text(), source.uint16(), source.isEmpty],
       [9, "text", 0x0201, true],

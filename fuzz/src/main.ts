@@ -4,10 +4,10 @@ import { relative } from "node:path";
 
 import { runCommand, writeSection } from "@holdfast/testkit";
 
-import { Attempts } from "./engine/attempt.ts";
+import { InputRunner } from "./engine/attempt.ts";
 import { supervise, type TargetReport } from "./engine/supervisor.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
-import { tableOf } from "./report.ts";
+import { formatResults } from "./report.ts";
 import { findTarget, targets } from "./targets.ts";
 
 const MINUTE_MS = 60_000;
@@ -35,7 +35,7 @@ async function fuzz(options: Options): Promise<number> {
   };
   await Promise.all(Array.from({ length: options.jobs }, work));
   reports.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
-  const table = tableOf(reports);
+  const table = formatResults(reports);
   console.log(`\n${table}`);
   if (options.write) writeSection("fuzz", table);
   return reports.some(({ findings }) => findings > 0) ? 1 : 0;
@@ -64,7 +64,7 @@ async function fuzzTarget(name: string, options: Options): Promise<TargetReport>
 }
 
 async function replay(name: string, file: string): Promise<number> {
-  const attempts = new Attempts(findTarget(name));
+  const attempts = new InputRunner(findTarget(name));
   using _stray = attempts.catchStray();
   const found = await attempts.runAlone(new Uint8Array(readFileSync(file)));
   console.log(found ?? "no findings");

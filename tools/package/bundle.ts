@@ -15,7 +15,7 @@ import { wrapTopLevelAwait } from "./top-level-await.ts";
 const MAIN = "packages/cli/src/main.ts";
 
 /** The files that may use `import.meta`. They use it only when they run from files on disk. */
-const KNOW_THEIR_PLACE: ReadonlySet<string> = new Set([
+const LOCATION_AWARE_FILES: ReadonlySet<string> = new Set([
   "packages/cli/src/dev/file-error.ts",
   "packages/cli/src/shared/self-command.ts",
   "packages/cli/src/loader/typescript.ts",
@@ -82,7 +82,7 @@ function selfContainedKafka(): Plugin {
 }
 
 function isHarmless({ id, location }: Message): boolean {
-  return id === "empty-import-meta" && KNOW_THEIR_PLACE.has(location?.file ?? "");
+  return id === "empty-import-meta" && LOCATION_AWARE_FILES.has(location?.file ?? "");
 }
 
 function describe({ id, text, location }: Message): string {

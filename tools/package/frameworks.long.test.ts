@@ -89,8 +89,8 @@ describe("the framework guides", () => {
     new Child({ command: "sh", args: ["-c", command], ...here(options) });
   const run = (command: string, options = {}) => runProgram("sh", ["-c", command], here(options));
   /** Runs a command of the installed package against this test's server. */
-  const holdfast = (words: string): Promise<string> =>
-    run(`holdfast ${words}`, {
+  const holdfast = (args: string): Promise<string> =>
+    run(`holdfast ${args}`, {
       environment: { HOLDFAST_ADMIN_URL: urls.adminUrl, HOLDFAST_INGRESS_URL: urls.ingressUrl },
     });
 

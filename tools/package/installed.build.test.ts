@@ -382,8 +382,8 @@ function suite(source: () => Promise<string>) {
 
 /** Starts `npm run dev` and resolves when its services are ready. */
 async function dev(t, project: string) {
-  const words = ["run", "--silent", "dev", "--", "--ingress-port", "0", "--admin-port", "0", "--json"];
-  const child = new Child({ command: "npm", args: words, directory: project, environment });
+  const args = ["run", "--silent", "dev", "--", "--ingress-port", "0", "--admin-port", "0", "--json"];
+  const child = new Child({ command: "npm", args: args, directory: project, environment });
   t.after(() => child.kill());
   const next = (name: string) =>
     child.line(name, (line) => {

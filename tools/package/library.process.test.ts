@@ -13,8 +13,8 @@ test("packing fails if the code cannot be built, but installing the clone succee
   const clone = temporaryDirectory(t);
   for (const path of ["package.json", "tools/package", "packages/cli/bin"])
     cpSync(join(ROOT, path), join(clone, path), { recursive: true });
-  const npm = (words, variables = {}) =>
-    spawnSync(["npm", ...words].join(" "), {
+  const npm = (args, variables = {}) =>
+    spawnSync(["npm", ...args].join(" "), {
       shell: true, // On Windows, npm is a batch file.
       cwd: clone,
       encoding: "utf8",

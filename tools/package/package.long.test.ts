@@ -49,8 +49,8 @@ describe("the executable", { timeout: 900_000 }, () => {
   }
 
   /** Starts a long-running command, and returns it with a function that reads its events. */
-  function launch(t, words: readonly string[], variables = {}) {
-    const child = spawn([...words, "--ingress-port", "0", "--admin-port", "0", "--json"], variables);
+  function launch(t, args: readonly string[], variables = {}) {
+    const child = spawn([...args, "--ingress-port", "0", "--admin-port", "0", "--json"], variables);
     t.after(() => child.kill());
     const next = async (name: string) => {
       const event = await child.line(name, (line) => {

@@ -16,7 +16,7 @@ const SLIPWAY = "apps/slipway/src/";
 const RESTATE_WIRE = [`${SERVER}invoker/restate/`, "interop/src/conformance/", "interop/src/harness/"];
 
 /** Long tests that run with every selection. */
-export const ALWAYS: readonly string[] = [
+export const ALWAYS_RUN: readonly string[] = [
   "packages/cli/src/init/supported-nodes.",
   "packages/cli/src/parity.",
 ];
@@ -239,5 +239,5 @@ export function areaOf(path: string, areas: readonly Area[] = AREAS): Area | und
 
 export function isInAreas(path: string, areas: readonly Area[]): boolean {
   const own = areaOf(path);
-  return ALWAYS.some((prefix) => path.startsWith(prefix)) || areas.some((area) => area === own);
+  return ALWAYS_RUN.some((prefix) => path.startsWith(prefix)) || areas.some((area) => area === own);
 }

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { ROOT } from "../source-files.ts";
 
 const STOP_GRACE_MS = 1_000;
-const LOOK_MS = 2_000;
+const POLL_MS = 2_000;
 const OUTPUT_CHARS_MAX = 4_000_000;
 
 export interface CommandOutcome {
@@ -55,7 +55,7 @@ export function runNode(
       timedOut = true;
       signalGroup(child, "SIGKILL");
     },
-    Math.min(LOOK_MS, timeoutMs),
+    Math.min(POLL_MS, timeoutMs),
   );
 
   return new Promise((resolve, reject) => {

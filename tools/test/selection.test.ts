@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { listSourceFiles } from "../source-files.ts";
-import { ALWAYS, areaOf, AREAS, isInAreas } from "./areas.ts";
+import { ALWAYS_RUN, areaOf, AREAS, isInAreas } from "./areas.ts";
 import { BUDGET_MINUTES, describeSelection, LIMIT_MINUTES, selectAreas } from "./selection.ts";
 
 const files = listSourceFiles();
@@ -23,7 +23,7 @@ test("every source file and long test has an area, and every area has a long tes
 });
 
 test("every path in the area table exists", () => {
-  for (const prefix of [...ALWAYS, ...AREAS.flatMap(({ paths, dependsOn }) => [...paths, ...dependsOn])])
+  for (const prefix of [...ALWAYS_RUN, ...AREAS.flatMap(({ paths, dependsOn }) => [...paths, ...dependsOn])])
     assert.ok(
       files.some((path) => path.startsWith(prefix)),
       `tools/test/areas.ts names ${prefix}`,

@@ -63,12 +63,12 @@ function isTypesProject(path: string): boolean {
 export async function checkLint(): Promise<PhaseReport> {
   if (!hasNativePart("@oxlint") || !hasNativePart("@oxlint-tsgolint")) return noNativePart("oxlint");
   const args = ["node_modules/oxlint/bin/oxlint", "--type-aware", "--deny-warnings"];
-  return judge(await runNode(args, CHECK_TIMEOUT_MS));
+  return toPhaseReport(await runNode(args, CHECK_TIMEOUT_MS));
 }
 
 export async function checkFormat(): Promise<PhaseReport> {
   if (!hasNativePart("@oxfmt")) return noNativePart("oxfmt");
-  const report = judge(await runNode(["node_modules/oxfmt/bin/oxfmt", "--check"], CHECK_TIMEOUT_MS));
+  const report = toPhaseReport(await runNode(["node_modules/oxfmt/bin/oxfmt", "--check"], CHECK_TIMEOUT_MS));
   const failures = report.failures.map(
     (failure) => `${failure.trimEnd()}\nTo fix this, run: node_modules/.bin/oxfmt`,
   );
@@ -77,7 +77,7 @@ export async function checkFormat(): Promise<PhaseReport> {
 
 export async function checkTidy(): Promise<PhaseReport> {
   if (!hasNativePart("@oxc-parser")) return noNativePart("oxc-parser");
-  return judge(await runNode(["tools/tidy/main.ts"], CHECK_TIMEOUT_MS), { notes: true });
+  return toPhaseReport(await runNode(["tools/tidy/main.ts"], CHECK_TIMEOUT_MS), { notes: true });
 }
 
 interface Finished {
@@ -86,7 +86,10 @@ interface Finished {
 }
 
 /** Converts a tool's result to a report. A successful exit passes only if the tool reports a nonzero file count. */
-function judge({ exitCode, output }: Finished, options: { notes: boolean } = { notes: false }): PhaseReport {
+function toPhaseReport(
+  { exitCode, output }: Finished,
+  options: { notes: boolean } = { notes: false },
+): PhaseReport {
   const files = Number(/ on (\d+) files/.exec(output)?.[1] ?? 0);
   const extent = `${files} files`;
   if (exitCode !== 0) return checkFailed(extent, output);

@@ -7,34 +7,34 @@ export const deletion: Demo = {
   number: 13,
   name: "deletion",
   promise: "A deleted project can be restored for three days. After that, it is permanently removed.",
-  play: async (stage) => {
-    const { client } = stage;
-    const statusOf = async (project: string): Promise<number> => (await stage.ask(project)).status;
-    await stage.deploy("shop", { version: "one" });
+  play: async (harness) => {
+    const { client } = harness;
+    const statusOf = async (project: string): Promise<number> => (await harness.ask(project)).status;
+    await harness.deploy("shop", { version: "one" });
     const { dueAt } = await client.deleteProject("shop");
-    stage.see(
+    harness.see(
       "A project is scheduled for deletion in three days.",
       Math.round((dueAt - Date.now()) / HOUR_MS),
       72,
     );
-    await stage.awaitThat(
+    await harness.waitFor(
       "Requests to the project return 503.",
       async () => (await statusOf("shop")) === 503,
     );
     await client.restoreProject("shop");
-    await stage.awaitThat(
+    await harness.waitFor(
       "The project is restored and is live again.",
       async () => (await statusOf("shop")) === 200,
     );
 
     await client.deleteProject("shop", { after: "2s" });
-    stage.tell("The project is scheduled for deletion again, this time in two seconds.");
-    await stage.awaitThat("The project is deleted.", async () => (await client.projects()).length === 0);
-    stage.see("Its deployments are deleted too.", await client.deployments(), []);
+    harness.log("The project is scheduled for deletion again, this time in two seconds.");
+    await harness.waitFor("The project is deleted.", async () => (await client.projects()).length === 0);
+    harness.see("Its deployments are deleted too.", await client.deployments(), []);
 
-    stage.tell(`${RACES} projects are restored just as their deletion is due.`);
+    harness.log(`${RACES} projects are restored just as their deletion is due.`);
     const names = Array.from({ length: RACES }, (_, index) => `race-${index}`);
-    for (const name of names) await stage.deploy(name, { version: name });
+    for (const name of names) await harness.deploy(name, { version: name });
     const restored = await Promise.all(
       names.map(async (name, index) => {
         const planned = await client.deleteProject(name, { after: "500ms" });
@@ -46,11 +46,11 @@ export const deletion: Demo = {
       }),
     );
     const saved = restored.filter((name) => name !== undefined);
-    await stage.awaitThat("Each project was either restored or deleted, never both.", async () => {
+    await harness.waitFor("Each project was either restored or deleted, never both.", async () => {
       const left = (await client.projects()).map(({ name }) => name).toSorted();
       return JSON.stringify(left) === JSON.stringify(saved.toSorted());
     });
     for (const name of saved)
-      await stage.awaitThat(`${name} is live.`, async () => (await statusOf(name)) === 200);
+      await harness.waitFor(`${name} is live.`, async () => (await statusOf(name)) === 200);
   },
 };

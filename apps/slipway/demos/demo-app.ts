@@ -11,7 +11,7 @@ export interface DemoApp {
   readonly before?: string;
 }
 
-export interface Answer {
+export interface DemoResponse {
   readonly version: string;
   readonly pid: number;
   readonly region: string;

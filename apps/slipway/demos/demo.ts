@@ -1,4 +1,4 @@
-import type { Stage } from "./stage.ts";
+import type { DemoHarness } from "./stage.ts";
 
 /**
  * Demonstrates one guarantee on a real Slipway. `number` is its position in the list of behaviors, and `name` is the
@@ -15,5 +15,5 @@ export interface Demo {
   readonly startsSlipway?: true;
   /** True if the demo creates network bridges and must run in its own network namespace. */
   readonly needsOwnNetwork?: true;
-  readonly play: (stage: Stage) => Promise<void>;
+  readonly play: (harness: DemoHarness) => Promise<void>;
 }

@@ -14,7 +14,7 @@ import { productionFirst } from "./production-first.ts";
 import { pushBurst } from "./push-burst.ts";
 import { rageClick } from "./rage-click.ts";
 import { restart } from "./restart.ts";
-import { Stage } from "./stage.ts";
+import { DemoHarness } from "./stage.ts";
 import { tugOfWar } from "./tug-of-war.ts";
 import { uploads } from "./uploads.ts";
 
@@ -40,14 +40,14 @@ export const DEMOS: readonly Demo[] = [
 ];
 
 /** Runs a demo on a temporary Slipway instance. Throws on the first failed check. Returns early when `interrupted` resolves. */
-export async function play(
+export async function runDemo(
   demo: Demo,
-  tell: (line: string) => void,
+  log: (line: string) => void,
   interrupted?: Promise<unknown>,
 ): Promise<void> {
-  tell(`${demo.name}: ${demo.promise}`);
-  await using stage = new Stage(tell);
-  const started = demo.startsSlipway ? Promise.resolve() : stage.start(...(demo.settings ?? []));
-  const played = started.then(() => demo.play(stage));
+  log(`${demo.name}: ${demo.promise}`);
+  await using harness = new DemoHarness(log);
+  const started = demo.startsSlipway ? Promise.resolve() : harness.start(...(demo.settings ?? []));
+  const played = started.then(() => demo.play(harness));
   await Promise.race(interrupted === undefined ? [played] : [played, interrupted]);
 }

@@ -4,22 +4,22 @@ export const idlePreview: Demo = {
   number: 15,
   name: "idle-preview",
   promise: "An idle preview is stopped. The next request starts it and gets a normal response.",
-  play: async (stage) => {
-    const { client } = stage;
-    const preview = await stage.deploy("shop", { version: "next", settings: { idleStop: "1s" } }, "next");
-    stage.see("A preview is live.", preview.isLive);
-    await stage.awaitThat(
+  play: async (harness) => {
+    const { client } = harness;
+    const preview = await harness.deploy("shop", { version: "next", settings: { idleStop: "1s" } }, "next");
+    harness.see("A preview is live.", preview.isLive);
+    await harness.waitFor(
       "The preview receives no traffic, so it is stopped.",
       async () => (await client.deployment(preview.id)).status === "stopped",
     );
-    const visit = await stage.ask("shop-next");
-    stage.see("A request arrives and succeeds.", [visit.status, visit.answer?.version], [200, "next"]);
+    const visit = await harness.ask("shop-next");
+    harness.see("A request arrives and succeeds.", [visit.status, visit.answer?.version], [200, "next"]);
     // Keep sending traffic, or the preview would soon be stopped again.
-    const visitors = stage.visit("shop-next", 10);
-    await stage.awaitThat(
+    const load = harness.visit("shop-next", 10);
+    await harness.waitFor(
       "The preview is running again.",
       async () => (await client.deployment(preview.id)).instances.length === 1,
     );
-    await visitors.leave();
+    await load.leave();
   },
 };

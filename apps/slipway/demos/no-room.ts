@@ -6,20 +6,20 @@ export const noRoom: Demo = {
   promise:
     "If there is capacity for only one of two deployments, one goes live and the other reports the exceeded limit.",
   settings: ["--instances-max", "3"],
-  play: async (stage) => {
+  play: async (harness) => {
     const settings = { instances: 2 };
-    stage.tell("The limit is three instances. Two deployments start, and each needs two instances.");
+    harness.log("The limit is three instances. Two deployments start, and each needs two instances.");
     const ends = await Promise.all(
-      ["shop", "blog"].map((name) => stage.deploy(name, { version: "one", settings })),
+      ["shop", "blog"].map((name) => harness.deploy(name, { version: "one", settings })),
     );
-    stage.see("One deployment is live.", ends.filter(({ isLive }) => isLive).length, 1);
+    harness.see("One deployment is live.", ends.filter(({ isLive }) => isLive).length, 1);
     const refused = ends.find(({ isLive }) => !isLive);
-    stage.see(
+    harness.see(
       "The other deployment failed because it exceeds the instance limit.",
       refused?.failure?.code,
       "quota_exceeded",
     );
     const live = ends.find(({ isLive }) => isLive)?.project ?? "";
-    stage.see("The live deployment serves requests.", (await stage.ask(live)).status, 200);
+    harness.see("The live deployment serves requests.", (await harness.ask(live)).status, 200);
   },
 };

@@ -4,12 +4,12 @@ import { fileURLToPath } from "node:url";
 
 import type { RunDemos } from "../src/cli/commands/demo.ts";
 import { ExitCode } from "../src/cli/exit-code.ts";
-import { reasonOf } from "../src/model/error-reason.ts";
+import { errorReason } from "../src/model/error-reason.ts";
 import { UsageError } from "../src/platform/config.ts";
-import { isInOwnNetwork, ownNetworkMissing, runInOwnNetwork } from "../test-servers/own-network.ts";
+import { isInNetns, netnsMissing, runInNetns } from "../test-servers/own-network.ts";
 import { connectors } from "./connectors/connectors.ts";
 import type { Demo } from "./demo.ts";
-import { DEMOS, play } from "./demos.ts";
+import { DEMOS, runDemo } from "./demos.ts";
 import { kubernetes } from "./kubernetes/kubernetes.ts";
 import { month } from "./month/month.ts";
 import { soak } from "./soak.ts";
@@ -21,7 +21,7 @@ const SOAK_MINUTES = 10;
 
 export const runDemos: RunDemos = async (context, name, seed) => {
   // "all" omits these four because they are slow, and the last two need other programs.
-  const demos = [...DEMOS, soak(SOAK_MINUTES), month({ seed, judgesWaits: true }), connectors, kubernetes];
+  const demos = [...DEMOS, soak(SOAK_MINUTES), month({ seed, checksWaits: true }), connectors, kubernetes];
   const print = (line: string): void => context.print(line);
   if (name === undefined) {
     for (const demo of demos) print(`${demo.name.padEnd(20)} ${demo.promise}`);
@@ -31,28 +31,28 @@ export const runDemos: RunDemos = async (context, name, seed) => {
   if (chosen.length === 0)
     throw new UsageError(`Unknown demo "${name}". To list the demos, run: ${context.command("demo")}`);
   // If a network namespace is not available, the demo reports that itself.
-  if (chosen[0]?.needsOwnNetwork && !isInOwnNetwork() && ownNetworkMissing() === undefined)
-    return (await runInOwnNetwork([MAIN, "demo", name])) as ExitCode;
-  return playAll(chosen, print);
+  if (chosen[0]?.needsOwnNetwork && !isInNetns() && netnsMissing() === undefined)
+    return (await runInNetns([MAIN, "demo", name])) as ExitCode;
+  return runAll(chosen, print);
 };
 
 /** Runs the demos in order. Each demo stops its applications and deletes its directory even after Ctrl-C. */
-async function playAll(demos: readonly Demo[], print: (line: string) => void): Promise<ExitCode> {
+async function runAll(demos: readonly Demo[], print: (line: string) => void): Promise<ExitCode> {
   const { promise: interrupted, resolve } = Promise.withResolvers<void>();
   let isInterrupted = false;
   const interrupt = (): void => {
     isInterrupted = true;
     resolve();
   };
-  const tell = (line: string): void => void (isInterrupted || print(line));
+  const log = (line: string): void => void (isInterrupted || print(line));
   for (const signal of END_SIGNALS) process.on(signal, interrupt);
   let code: ExitCode = ExitCode.ok;
   for (const demo of demos) {
     if (isInterrupted) break;
     try {
-      await play(demo, tell, interrupted);
+      await runDemo(demo, log, interrupted);
     } catch (error) {
-      tell(`  ✗ ${reasonOf(error)}`);
+      log(`  ✗ ${errorReason(error)}`);
       code = ExitCode.failed;
     }
   }

@@ -13,36 +13,36 @@ export function soak(minutes: number): Demo {
     number: 20,
     name: "soak",
     promise: "No request fails during deployments and crashes, even under load.",
-    play: async (stage) => {
-      await stage.deploy("shop", { version: "0" });
-      const visitors = stage.visit("shop", VISITS_PER_SECOND);
+    play: async (harness) => {
+      await harness.deploy("shop", { version: "0" });
+      const load = harness.visit("shop", VISITS_PER_SECOND);
       for (let number = 1; number <= DEPLOYMENTS; number++) {
         const next = sleep(pauseMs);
-        const id = await stage.begin("shop", { version: String(number) });
+        const id = await harness.begin("shop", { version: String(number) });
         if (number % 2 === 0) {
           // Crash at a different point in each deployment.
           await sleep(number * 100);
-          await stage.kill();
-          await stage.start();
+          await harness.kill();
+          await harness.start();
         }
-        const { isLive, failure } = await stage.ended(id);
-        stage.see(
+        const { isLive, failure } = await harness.ended(id);
+        harness.see(
           `Version ${number} is live${number % 2 === 0 ? ", after a crash" : ""}.`,
           failure?.message ?? isLive,
         );
-        await stage.awaitThat(
+        await harness.waitFor(
           "Requests reach the new version.",
-          () => visitors.latest?.version === String(number),
+          () => load.latest?.version === String(number),
         );
         await next;
       }
-      await visitors.leave();
-      const times = visitors.visits.map(({ ms }) => ms).toSorted((a, b) => a - b);
+      await load.leave();
+      const times = load.visits.map(({ ms }) => ms).toSorted((a, b) => a - b);
       const slowest = times.at(-1) ?? 0;
-      stage.tell(
+      harness.log(
         `The slowest of ${times.length} requests took ${slowest} ms. The median was ${times[times.length >> 1]} ms.`,
       );
-      stage.see("No request failed.", visitors.failures, []);
+      harness.see("No request failed.", load.failures, []);
     },
   };
 }

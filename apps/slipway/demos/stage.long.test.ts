@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { Stage } from "./stage.ts";
+import { DemoHarness } from "./stage.ts";
 
 test("a demo's Slipway does not inherit the user's settings", async () => {
-  await using stage = new Stage(() => undefined);
+  await using harness = new DemoHarness(() => undefined);
   // Any of these would prevent Slipway from starting.
-  process.env.SLIPWAY_CONFIG = join(stage.folder, "missing.json");
+  process.env.SLIPWAY_CONFIG = join(harness.folder, "missing.json");
   process.env.SLIPWAY_DATABASE = "no address";
   process.env.SLIPWAY_STORE = "no bucket";
-  await stage.start();
-  assert.deepEqual(await stage.client.projects(), []);
+  await harness.start();
+  assert.deepEqual(await harness.client.projects(), []);
 });

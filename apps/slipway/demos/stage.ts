@@ -6,14 +6,14 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
-import { UNDER_WAY } from "../src/model/deployment-status.ts";
+import { IN_FLIGHT_STATUSES } from "../src/model/deployment-status.ts";
 import { PRODUCTION } from "../src/model/production.ts";
 import type { DeploymentDetail, EnvironmentView } from "../src/operations/views.ts";
-import { readRunFacts } from "../src/platform/data-lock.ts";
-import { findAllWithin } from "../src/processes/leftovers.ts";
+import { readServerInfo } from "../src/platform/data-lock.ts";
+import { findOwnedProcesses } from "../src/processes/leftovers.ts";
 import { SlipwayClient } from "../src/web/api/client.ts";
 import { type DemoApp, writeApp } from "./demo-app.ts";
-import { ask, type Visit, Visitors } from "./visitors.ts";
+import { fetchHomePage, type RequestResult, LoadGenerator } from "./visitors.ts";
 
 const MAIN = fileURLToPath(new URL("../src/main.ts", import.meta.url));
 /** The timeout for every wait. It is long enough for a slow machine. */
@@ -22,10 +22,10 @@ const LOOK_MS = 50;
 /** The environment variables that point to the user's own database, bucket, registries and containers. */
 const USERS_OWN = /^(?:SLIPWAY_|AWS_|DOCKER_|CONTAINERS?_|REGISTRY_AUTH_FILE$)/;
 
-type Look<Value> = () => Promise<Value | false | undefined> | Value | false | undefined;
+type Poll<Value> = () => Promise<Value | false | undefined> | Value | false | undefined;
 
 /** A command's exit code and combined output. */
-export interface Said {
+export interface CommandResult {
   readonly code: number | null;
   readonly text: string;
 }
@@ -34,28 +34,28 @@ export interface Said {
  * Runs Slipway for one demo, as a separate process with its own data directory and ports. Narrates the demo's actions and
  * checks. The first failed check ends the demo.
  */
-export class Stage implements AsyncDisposable {
+export class DemoHarness implements AsyncDisposable {
   readonly folder = mkdtempSync(join(tmpdir(), "slipway-demo-"));
   readonly data = join(this.folder, "data");
-  readonly #tell: (line: string) => void;
+  readonly #log: (line: string) => void;
   /** Aborts running commands, and stops a demo that is still running after an interrupt. */
   readonly #over = new AbortController();
-  readonly #others: Stage[] = [];
+  readonly #others: DemoHarness[] = [];
   readonly #owned: Promise<AsyncDisposable | undefined>[] = [];
   #slipway: ChildProcess | undefined = undefined;
   #output = "";
-  #visitors: Visitors | undefined = undefined;
+  #load: LoadGenerator | undefined = undefined;
 
-  constructor(tell: (line: string) => void) {
-    this.#tell = tell;
+  constructor(log: (line: string) => void) {
+    this.#log = log;
   }
 
   /** Creates a second stage. It is disposed with this one at the latest. */
-  beside(): Stage {
+  beside(): DemoHarness {
     this.#over.signal.throwIfAborted();
-    const stage = new Stage(this.#tell);
-    this.#others.push(stage);
-    return stage;
+    const harness = new DemoHarness(this.#log);
+    this.#others.push(harness);
+    return harness;
   }
 
   /** Starts a server and stops it after Slipway and the applications, even if the demo is interrupted during its startup. */
@@ -67,8 +67,8 @@ export class Stage implements AsyncDisposable {
   }
 
   /** Announces the next action. */
-  tell(sentence: string): void {
-    this.#tell(`  ${sentence}`);
+  log(sentence: string): void {
+    this.#log(`  ${sentence}`);
   }
 
   /**
@@ -77,27 +77,31 @@ export class Stage implements AsyncDisposable {
    */
   see(sentence: string, actual: unknown, expected: unknown = true): void {
     assert.deepEqual(actual, expected, `Check failed: ${sentence}\n${this.#output}`);
-    this.#tell(`  ✓ ${sentence}`);
+    this.#log(`  ✓ ${sentence}`);
   }
 
   /** Waits until `look` returns a result, then prints the sentence. */
-  async awaitThat<Value>(sentence: string, look: Look<Value>): Promise<Value> {
+  async waitFor<Value>(sentence: string, look: Poll<Value>): Promise<Value> {
     const found = await this.until(sentence, look);
-    this.#tell(`  ✓ ${sentence}`);
+    this.#log(`  ✓ ${sentence}`);
     return found;
   }
 
   /** Starts or restarts Slipway. Returns when it accepts commands. */
   async start(...settings: readonly string[]): Promise<void> {
     this.#over.signal.throwIfAborted();
-    const words = ["serve", "--data", this.data, "--edge-port", "0", "--control-port", "0", ...settings];
+    const args = ["serve", "--data", this.data, "--edge-port", "0", "--control-port", "0", ...settings];
     this.#output = "";
     // Set `--linger`, because a demo that is interrupted while Slipway is down cannot stop the remaining processes.
-    const slipway = spawn(process.execPath, [MAIN, ...words, "--linger", "60"], {
+    const slipway = spawn(process.execPath, [MAIN, ...args, "--linger", "60"], {
       stdio: ["ignore", "pipe", "pipe"],
       // Use a private TMPDIR, because killed processes leave their sockets behind. Keep the compile cache in Node's default
       // location for the next start.
-      env: { NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache"), ...inherited(), TMPDIR: this.folder },
+      env: {
+        NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache"),
+        ...inheritedEnv(),
+        TMPDIR: this.folder,
+      },
     });
     this.#slipway = slipway;
     for (const stream of [slipway.stdout, slipway.stderr])
@@ -127,38 +131,38 @@ export class Stage implements AsyncDisposable {
   }
 
   get client(): SlipwayClient {
-    const { pid } = readRunFacts(this.data) ?? {};
+    const { pid } = readServerInfo(this.data) ?? {};
     return new SlipwayClient({ url: this.control, ...(pid === undefined ? {} : { pid }) });
   }
 
   /** The URL of the control API. It changes on every start. */
   get control(): string {
-    const { control } = readRunFacts(this.data) ?? {};
+    const { control } = readServerInfo(this.data) ?? {};
     if (control === undefined) throw new Error("Slipway is not running.");
     return control;
   }
 
   /** Runs a CLI command against this Slipway. */
-  slipway(...words: readonly string[]): Promise<Said> {
-    return this.#run(process.execPath, [MAIN, "--data", this.data, ...words], this.folder);
+  slipway(...args: readonly string[]): Promise<CommandResult> {
+    return this.#run(process.execPath, [MAIN, "--data", this.data, ...args], this.folder);
   }
 
   /** Prints a command line and runs it as a user would. Throws if the command fails. */
-  async command(...words: readonly string[]): Promise<void> {
-    const line = `slipway ${words.join(" ")}`;
-    this.tell(`$ ${line}`);
-    const { code, text } = await this.slipway(...words);
+  async command(...args: readonly string[]): Promise<void> {
+    const line = `slipway ${args.join(" ")}`;
+    this.log(`$ ${line}`);
+    const { code, text } = await this.slipway(...args);
     if (code !== 0) throw new Error(`${line} failed:\n${text}`);
   }
 
-  git(folder: string, ...words: readonly string[]): Promise<Said> {
-    return this.#run("git", ["-c", "user.name=demo", "-c", "user.email=demo@localhost", ...words], folder);
+  git(folder: string, ...args: readonly string[]): Promise<CommandResult> {
+    return this.#run("git", ["-c", "user.name=demo", "-c", "user.email=demo@localhost", ...args], folder);
   }
 
   /** Runs a program without the user's own settings, such as tokens, proxies and Git hooks. */
-  #run(program: string, words: readonly string[], cwd: string): Promise<Said> {
+  #run(program: string, args: readonly string[], cwd: string): Promise<CommandResult> {
     const env = { PATH: process.env["PATH"], HOME: this.folder, GIT_CONFIG_NOSYSTEM: "1", LC_ALL: "C" };
-    const child = spawn(program, words, {
+    const child = spawn(program, args, {
       cwd,
       env,
       stdio: ["ignore", "pipe", "pipe"],
@@ -167,7 +171,7 @@ export class Stage implements AsyncDisposable {
     });
     let text = "";
     for (const stream of [child.stdout, child.stderr])
-      stream.setEncoding("utf8").on("data", (piece: string) => (text += piece));
+      stream.setEncoding("utf8").on("data", (chunk: string) => (text += chunk));
     return new Promise((resolve) => {
       child.on("error", (error) => resolve({ code: null, text: error.message }));
       child.once("close", (code) => resolve({ code, text }));
@@ -206,12 +210,12 @@ export class Stage implements AsyncDisposable {
   async ended(id: string): Promise<DeploymentDetail> {
     return this.until(`${id} has finished.`, async () => {
       const detail = await this.client.deployment(id);
-      return UNDER_WAY.includes(detail.status) ? undefined : detail;
+      return IN_FLIGHT_STATUSES.includes(detail.status) ? undefined : detail;
     });
   }
 
   /** Waits until `look` returns a result. Prints nothing. */
-  async until<Value>(sentence: string, look: Look<Value>): Promise<Value> {
+  async until<Value>(sentence: string, look: Poll<Value>): Promise<Value> {
     const deadline = Date.now() + PATIENCE_MS;
     for (;;) {
       this.#over.signal.throwIfAborted();
@@ -231,14 +235,14 @@ export class Stage implements AsyncDisposable {
   }
 
   /** Requests an application's front page once. */
-  ask(host: string): Promise<Visit> {
-    return ask({ port: this.edgePort, host: `${host}.localhost` });
+  ask(host: string): Promise<RequestResult> {
+    return fetchHomePage({ port: this.edgePort, host: `${host}.localhost` });
   }
 
   /** Requests an application's front page `perSecond` times a second until `leave` is called. */
-  visit(host: string, perSecond: number): Visitors {
-    this.#visitors = new Visitors({ port: this.edgePort, host: `${host}.localhost`, perSecond });
-    return this.#visitors;
+  visit(host: string, perSecond: number): LoadGenerator {
+    this.#load = new LoadGenerator({ port: this.edgePort, host: `${host}.localhost`, perSecond });
+    return this.#load;
   }
 
   /** Creates the file, which unblocks the `heldBuild` builds that wait for it. */
@@ -257,7 +261,7 @@ export class Stage implements AsyncDisposable {
   }
 
   /** Returns the PIDs of the builds that ran `heldBuild(file)`. */
-  buildsOf(file: string): readonly number[] {
+  buildPids(file: string): readonly number[] {
     const path = join(this.folder, `${file}.pids`);
     return existsSync(path) ? readFileSync(path, "utf8").trim().split("\n").map(Number) : [];
   }
@@ -265,10 +269,10 @@ export class Stage implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#over.abort();
     for (const other of this.#others) await other[Symbol.asyncDispose]();
-    await this.#visitors?.leave();
+    await this.#load?.leave();
     await this.kill();
-    for (let left = findAllWithin(this.data); left.length > 0; left = findAllWithin(this.data)) {
-      for (const pid of left) signal(pid, "SIGKILL");
+    for (let left = findOwnedProcesses(this.data); left.length > 0; left = findOwnedProcesses(this.data)) {
+      for (const pid of left) sendSignal(pid, "SIGKILL");
       await sleep(LOOK_MS);
     }
     for (const server of await Promise.all(this.#owned)) await server?.[Symbol.asyncDispose]();
@@ -276,12 +280,12 @@ export class Stage implements AsyncDisposable {
   }
 }
 
-function inherited(): NodeJS.ProcessEnv {
+function inheritedEnv(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !USERS_OWN.test(name)));
 }
 
 /** Sends a signal. Returns false if the process has exited. */
-export function signal(pid: number, name: NodeJS.Signals | 0): boolean {
+export function sendSignal(pid: number, name: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, name);
   } catch {

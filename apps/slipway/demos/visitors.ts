@@ -1,51 +1,51 @@
 import { Agent, request } from "node:http";
 
-import type { Answer } from "./demo-app.ts";
+import type { DemoResponse } from "./demo-app.ts";
 
 const TIMEOUT_MS = 60_000;
 const SECOND_MS = 1_000;
 
-export interface Visit {
+export interface RequestResult {
   /** The start time, in epoch milliseconds. */
   readonly at: number;
   readonly ms: number;
   /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
-  readonly answer: Answer | undefined;
+  readonly answer: DemoResponse | undefined;
 }
 
-export interface VisitorsOptions {
+export interface LoadOptions {
   readonly port: number;
   readonly host: string;
   readonly perSecond: number;
 }
 
 /** Sends requests through the edge proxy at a fixed rate, regardless of response times. Records every response. */
-export class Visitors {
-  readonly visits: Visit[] = [];
-  readonly #options: VisitorsOptions;
+export class LoadGenerator {
+  readonly visits: RequestResult[] = [];
+  readonly #options: LoadOptions;
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 50 });
   readonly #open = new Set<Promise<void>>();
   readonly #timer: NodeJS.Timeout;
 
-  constructor(options: VisitorsOptions) {
+  constructor(options: LoadOptions) {
     this.#options = options;
     const from = performance.now();
     let come = 0;
     // On a busy machine the timer fires less often than requests are due. Send the overdue requests together.
     this.#timer = setInterval(() => {
       const due = ((performance.now() - from) / SECOND_MS) * options.perSecond;
-      for (; come < due; come++) this.#come();
+      for (; come < due; come++) this.#sendRequest();
     }, SECOND_MS / options.perSecond);
   }
 
   /** The requests that did not return the application's page. */
-  get failures(): readonly Visit[] {
+  get failures(): readonly RequestResult[] {
     return this.visits.filter(({ status }) => status !== 200);
   }
 
   /** The application's latest response. */
-  get latest(): Answer | undefined {
+  get latest(): DemoResponse | undefined {
     return this.visits.findLast(({ answer }) => answer !== undefined)?.answer;
   }
 
@@ -56,8 +56,8 @@ export class Visitors {
     this.#agent.destroy();
   }
 
-  #come(): void {
-    const visit = ask({ ...this.#options, agent: this.#agent }).then((result) => {
+  #sendRequest(): void {
+    const visit = fetchHomePage({ ...this.#options, agent: this.#agent }).then((result) => {
       this.visits.push(result);
       this.#open.delete(visit);
     });
@@ -66,15 +66,15 @@ export class Visitors {
 }
 
 /** Requests a front page once. Never rejects. */
-export function ask({
+export function fetchHomePage({
   port,
   host,
   agent,
-}: Pick<VisitorsOptions, "port" | "host"> & { readonly agent?: Agent }): Promise<Visit> {
+}: Pick<LoadOptions, "port" | "host"> & { readonly agent?: Agent }): Promise<RequestResult> {
   const at = Date.now();
   return new Promise((resolve) => {
-    const end = (status: number, answer?: Answer): void =>
-      resolve({ at, ms: Date.now() - at, status, answer });
+    const end = (status: number, response?: DemoResponse): void =>
+      resolve({ at, ms: Date.now() - at, status, answer: response });
     const visit = request(
       { host: "127.0.0.1", port, headers: { host }, timeout: TIMEOUT_MS, ...(agent ? { agent } : {}) },
       (response) => {
@@ -83,7 +83,7 @@ export function ask({
         response.once("error", () => end(0));
         response.once("end", () => {
           const status = response.statusCode ?? 0;
-          end(status, status === 200 ? (JSON.parse(body) as Answer) : undefined);
+          end(status, status === 200 ? (JSON.parse(body) as DemoResponse) : undefined);
         });
       },
     );

@@ -21,13 +21,13 @@ const server = createServer((request, response) => {
   const file = join(import.meta.dirname, "dist", `${name}.html`);
   if (!/^[\w-]+$/.test(name) || !existsSync(file))
     return send(response, 404, "text/plain", "Page not found.\n");
-  const facts = {
+  const info = {
     region: REGION,
     deployment: DEPLOYMENT,
     pid: process.pid,
     uptime: `${Math.round(process.uptime())} s`,
   };
-  const html = readFileSync(file, "utf8").replaceAll(/\{\{(\w+)\}\}/g, (_, key) => facts[key] ?? "");
+  const html = readFileSync(file, "utf8").replaceAll(/\{\{(\w+)\}\}/g, (_, key) => info[key] ?? "");
   return send(response, 200, "text/html; charset=utf-8", html);
 });
 

@@ -16,12 +16,12 @@ if (/:\/\/[^:]*:.*@|\0--token|\0env\0(.*\0)?set\0/s.test(process.argv.join("\0")
 // Enable the compile cache before the imports below. This matters only when the file is run directly, because `npm start`
 // has already enabled the cache.
 enableCompileCache();
-const { callerOf } = await import("./cli/caller.ts");
+const { toCliProcess } = await import("./cli/caller.ts");
 const { runCommandLine } = await import("./cli/program.ts");
 
 /** The time allowed for flushing the remaining output. */
 const EXIT_MS = 500;
 
-process.exitCode = await runCommandLine(process.argv.slice(2), callerOf(process));
+process.exitCode = await runCommandLine(process.argv.slice(2), toCliProcess(process));
 // All important work has finished. Do not wait for remaining timers or connections, such as those of a deployed program.
 setTimeout(() => process.exit(), EXIT_MS).unref();

@@ -7,7 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 
 import { ContainerEngine } from "../src/runtimes/containers/container-engine.ts";
-import { isInOwnNetwork, ownNetworkMissing } from "./own-network.ts";
+import { isInNetns, netnsMissing } from "./own-network.ts";
 import type { Podman } from "./podman.ts";
 
 const START_MS_MAX = 60_000;
@@ -19,12 +19,12 @@ export type Docker = Pick<Podman, "address" | "network" | "run" | "stop">;
 /** Returns the reason Docker's engine cannot be started on this machine, or undefined if it can. */
 export function dockerMissing(): string | undefined {
   const isInstalled = spawnSync("dockerd", ["--version"], { env: { PATH } }).status === 0;
-  return isInstalled ? ownNetworkMissing() : "needs dockerd: apt-get install docker.io";
+  return isInstalled ? netnsMissing() : "needs dockerd: apt-get install docker.io";
 }
 
 /** Starts Docker's engine with its own storage and containerd. The engine creates a bridge, so it needs its own network namespace. */
 export async function startDocker(): Promise<Docker> {
-  if (!isInOwnNetwork()) throw new Error("Docker's engine needs its own network namespace.");
+  if (!isInNetns()) throw new Error("Docker's engine needs its own network namespace.");
   const folder = mkdtempSync(join(tmpdir(), "docker-"));
   const socket = join(folder, "socket");
   const address = `unix://${socket}`;
@@ -61,7 +61,7 @@ export async function startDocker(): Promise<Docker> {
     }
     await delay(LOOK_MS);
   }
-  const run = async (...words: readonly string[]): Promise<string> =>
-    (await promisify(execFile)("docker", words, { env })).stdout;
+  const run = async (...args: readonly string[]): Promise<string> =>
+    (await promisify(execFile)("docker", args, { env })).stdout;
   return { address, network: "host", run, stop };
 }

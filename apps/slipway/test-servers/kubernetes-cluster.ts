@@ -104,7 +104,7 @@ export class KubernetesCluster implements AsyncDisposable {
     mkdirSync(folder, { recursive: true });
     writeFileSync(cluster.#keyFile, privateKey.export({ type: "pkcs1", format: "pem" }));
     writeFileSync(join(folder, "tokens.csv"), `${cluster.token},admin,admin,system:masters\n`);
-    writeFileSync(cluster.kubeconfig, kubeconfigOf([{ cluster, user: { token: cluster.token } }]));
+    writeFileSync(cluster.kubeconfig, buildKubeconfig([{ cluster, user: { token: cluster.token } }]));
     try {
       await cluster.#startEtcd();
       await cluster.restartApiServer();
@@ -125,7 +125,7 @@ export class KubernetesCluster implements AsyncDisposable {
       "initial-advertise-peer-urls": peer,
       "initial-cluster": `default=${peer}`,
     };
-    await this.#etcd.start({ ...commandOf("etcd", flags), health: `${this.#etcdUrl}/health` });
+    await this.#etcd.start({ ...toCommand("etcd", flags), health: `${this.#etcdUrl}/health` });
   }
 
   /**
@@ -153,7 +153,7 @@ export class KubernetesCluster implements AsyncDisposable {
       "default-not-ready-toleration-seconds": 1,
       "default-unreachable-toleration-seconds": 1,
     };
-    await this.#apiServer.start({ ...commandOf("kube-apiserver", flags), health: () => this.has("/readyz") });
+    await this.#apiServer.start({ ...toCommand("kube-apiserver", flags), health: () => this.has("/readyz") });
     await this.#startControllers();
   }
 
@@ -174,8 +174,8 @@ export class KubernetesCluster implements AsyncDisposable {
     };
     const hasAccount = () => this.has("/api/v1/namespaces/default/serviceaccounts/default");
     await Promise.all([
-      this.#scheduler.start(commandOf("kube-scheduler", alone)),
-      this.#controllers.start({ ...commandOf("kube-controller-manager", controllers), health: hasAccount }),
+      this.#scheduler.start(toCommand("kube-scheduler", alone)),
+      this.#controllers.start({ ...toCommand("kube-controller-manager", controllers), health: hasAccount }),
     ]);
   }
 
@@ -183,7 +183,7 @@ export class KubernetesCluster implements AsyncDisposable {
   run(program: string, flags: Flags): Promise<void> {
     const server = new ServerProcess();
     this.#others.push(server);
-    return server.start(commandOf(program, flags));
+    return server.start(toCommand(program, flags));
   }
 
   /** Returns true if the API server responds to this path with 200. */
@@ -197,17 +197,17 @@ export class KubernetesCluster implements AsyncDisposable {
     return new Promise((resolve, reject) => {
       get(`${this.url}${path}`, { ca: readFileSync(this.certificateFile), headers }, (response) => {
         let text = "";
-        response.setEncoding("utf8").on("data", (piece: string) => (text += piece));
+        response.setEncoding("utf8").on("data", (chunk: string) => (text += chunk));
         response.on("error", reject).on("end", () => resolve(response.statusCode === 200 ? text : undefined));
       }).on("error", reject);
     });
   }
 
   /** Runs `kubectl` with full permissions, and resolves with its output. `input` is for `--filename=-`. */
-  kubectl(words: readonly string[], input = ""): Promise<string> {
+  kubectl(args: readonly string[], input = ""): Promise<string> {
     const env = { PATH: KUBERNETES_PATH, HOME: this.folder, KUBECONFIG: this.kubeconfig };
     return new Promise((resolve, reject) => {
-      execFile("kubectl", words, { env, maxBuffer: Infinity }, (error, output) =>
+      execFile("kubectl", args, { env, maxBuffer: Infinity }, (error, output) =>
         error === null ? resolve(output) : reject(new Error(error.message)),
       )
         .stdin?.on("error", () => undefined) // Most commands do not read stdin.
@@ -240,7 +240,7 @@ export class KubernetesCluster implements AsyncDisposable {
 }
 
 /** Returns a kubeconfig with one context per cluster, named after it. The first is the current context. */
-export function kubeconfigOf(
+export function buildKubeconfig(
   entries: readonly { readonly cluster: KubernetesCluster; readonly user: object }[],
 ): string {
   return JSON.stringify({
@@ -259,7 +259,7 @@ export function kubeconfigOf(
 type Flags = Readonly<Record<string, string | number | boolean>>;
 
 /** Builds a command that counts as started immediately. */
-function commandOf(command: string, flags: Flags) {
+function toCommand(command: string, flags: Flags) {
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
   return { command, args, environment: { PATH: KUBERNETES_PATH }, health: () => Promise.resolve(true) };
 }

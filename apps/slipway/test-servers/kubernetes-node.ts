@@ -27,7 +27,7 @@ import {
   kubernetesMissing,
   type KubernetesCluster,
 } from "./kubernetes-cluster.ts";
-import { isInOwnNetwork, OWN_ADDRESS, ownNetworkMissing } from "./own-network.ts";
+import { isInNetns, HOST_ADDRESS, netnsMissing } from "./own-network.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const CNI_PROGRAMS = "/usr/lib/cni";
@@ -58,7 +58,7 @@ export function nodeMissing(): string | undefined {
     existsSync(join(CNI_PROGRAMS, "bridge"));
   const how =
     "needs containerd: apt-get install containerd runc catatonit containernetworking-plugins iptables";
-  return kubernetesMissing() ?? ownNetworkMissing() ?? (isThere ? undefined : how);
+  return kubernetesMissing() ?? netnsMissing() ?? (isThere ? undefined : how);
 }
 
 let nodesStarted = 0;
@@ -78,7 +78,7 @@ export class KubernetesNode implements AsyncDisposable {
 
   /** Resolves when pods can be scheduled on the node. */
   static async start(cluster: KubernetesCluster, name: string): Promise<KubernetesNode> {
-    if (!isInOwnNetwork()) throw new Error("A node needs a network namespace of its own: enterOwnNetwork().");
+    if (!isInNetns()) throw new Error("A node needs a network namespace of its own: enterNetns().");
     const node = new KubernetesNode(cluster, name);
     try {
       await node.#start(++nodesStarted);
@@ -92,7 +92,7 @@ export class KubernetesNode implements AsyncDisposable {
   async #start(number: number): Promise<void> {
     const folder = this.#folder;
     mkdirSync(join(folder, "cni"), { recursive: true });
-    writeFileSync(join(folder, "cni", "pods.conflist"), JSON.stringify(networkOf(number)));
+    writeFileSync(join(folder, "cni", "pods.conflist"), JSON.stringify(nodeNetwork(number)));
     writeFileSync(join(folder, "containerd.toml"), containerdSettings(folder));
     writeFileSync(
       join(folder, "kubelet.json"),
@@ -104,7 +104,7 @@ export class KubernetesNode implements AsyncDisposable {
     const flags = [
       `--kubeconfig=${this.#cluster.kubeconfig}`,
       `--hostname-override=${this.name}`,
-      `--node-ip=${OWN_ADDRESS}`,
+      `--node-ip=${HOST_ADDRESS}`,
       `--root-dir=${join(folder, "kubelet")}`,
     ];
     await this.#server.start({
@@ -144,7 +144,7 @@ export async function startKubeProxy(cluster: KubernetesCluster, node: Kubernete
   });
 }
 
-function networkOf(number: number) {
+function nodeNetwork(number: number) {
   const ipam = { type: "host-local", subnet: `10.201.${number}.0/24`, routes: [{ dst: "0.0.0.0/0" }] };
   const bridge = { type: "bridge", bridge: `pods${number}`, isGateway: true, hairpinMode: true, ipam };
   return { cniVersion: "0.4.0", name: "pods", plugins: [bridge] };
@@ -169,7 +169,7 @@ function kubeletSettings(cgroup: string, port: number) {
   return {
     apiVersion: "kubelet.config.k8s.io/v1beta1",
     kind: "KubeletConfiguration",
-    address: OWN_ADDRESS,
+    address: HOST_ADDRESS,
     port,
     healthzPort: 0,
     authentication: { anonymous: { enabled: true }, webhook: { enabled: false } },
@@ -179,7 +179,7 @@ function kubeletSettings(cgroup: string, port: number) {
     oomScoreAdj: 0,
     makeIPTablesUtilChains: false,
     resolvConf: "",
-    clusterDNS: [OWN_ADDRESS],
+    clusterDNS: [HOST_ADDRESS],
     clusterDomain: "cluster.local",
     volumePluginDir: "/var/lib/volume-plugins",
     nodeLeaseDurationSeconds: 8,
@@ -192,7 +192,7 @@ function kubeletSettings(cgroup: string, port: number) {
 
 /** Builds the pause image, whose container only holds a pod's namespaces. `catatonit -P` does that and needs no libraries. */
 function writePauseImage(folder: string): void {
-  const tar = (...words: readonly string[]) => execFileSync("tar", ["-cf", ...words], { cwd: folder });
+  const tar = (...args: readonly string[]) => execFileSync("tar", ["-cf", ...args], { cwd: folder });
   const program = execFileSync("sh", ["-c", "command -v catatonit"], {
     env: { PATH: KUBERNETES_PATH },
     encoding: "utf8",
@@ -218,13 +218,13 @@ function writePauseImage(folder: string): void {
 
 /** cgroup v2 has a single hierarchy. cgroup v1 has one per controller. */
 function hierarchies(): readonly string[] {
-  return existsSync(join(CGROUPS, "cgroup.controllers")) ? [CGROUPS] : foldersIn(CGROUPS);
+  return existsSync(join(CGROUPS, "cgroup.controllers")) ? [CGROUPS] : listFolders(CGROUPS);
 }
 
 /** Retries while the kernel is still killing the cgroup's processes. */
 async function removeCgroup(path: string): Promise<void> {
   for (let tries = 1; existsSync(path); tries++) {
-    for (const inner of foldersIn(path)) await removeCgroup(inner);
+    for (const inner of listFolders(path)) await removeCgroup(inner);
     try {
       rmdirSync(path);
     } catch (error) {
@@ -234,7 +234,7 @@ async function removeCgroup(path: string): Promise<void> {
   }
 }
 
-function foldersIn(path: string): readonly string[] {
+function listFolders(path: string): readonly string[] {
   const entries = readdirSync(path, { withFileTypes: true });
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(path, name));
 }

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { freePort } from "@holdfast/testkit";
 
 import { isInstalled, KUBERNETES_PATH, TOOLS_FOLDER, type KubernetesCluster } from "./kubernetes-cluster.ts";
-import { isInOwnNetwork, OWN_ADDRESS } from "./own-network.ts";
+import { isInNetns, HOST_ADDRESS } from "./own-network.ts";
 import { ServerProcess } from "./server-process.ts";
 
 /** Returns installation instructions if one of the programs is missing, or undefined if all are installed. */
@@ -47,11 +47,11 @@ export function helm(words: readonly string[], { values, cluster }: HelmOptions 
  * cluster per network namespace can use it.
  */
 export async function startDns(cluster: KubernetesCluster): Promise<AsyncDisposable> {
-  if (!isInOwnNetwork()) throw new Error("DNS requires a separate network namespace: enterOwnNetwork().");
+  if (!isInNetns()) throw new Error("DNS requires a separate network namespace: enterNetns().");
   const ready = `127.0.0.1:${await freePort()}`;
   const file = join(cluster.folder, "Corefile");
   const plugins = [
-    `bind ${OWN_ADDRESS}`,
+    `bind ${HOST_ADDRESS}`,
     `ready ${ready}`,
     `kubernetes cluster.local {\n kubeconfig ${cluster.kubeconfig} ${cluster.name}\n}`,
   ];

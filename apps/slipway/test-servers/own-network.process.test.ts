@@ -8,7 +8,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { OWN_ADDRESS, ownNetworkMissing, runInOwnNetwork } from "./own-network.ts";
+import { HOST_ADDRESS, netnsMissing, runInNetns } from "./own-network.ts";
 
 const BLOCKED = "ERR_IP_BLOCKED";
 
@@ -24,19 +24,19 @@ async function outcomesOf(run) {
   return readFileSync(file, "utf8").split(",");
 }
 
-describe("the test network guard", { skip: ownNetworkMissing() }, () => {
+describe("the test network guard", { skip: netnsMissing() }, () => {
   it("allows only pod addresses in a test's own network namespace", async () => {
-    assert.deepEqual(await outcomesOf(runInOwnNetwork), ["ENETUNREACH", BLOCKED, BLOCKED]);
+    assert.deepEqual(await outcomesOf(runInNetns), ["ENETUNREACH", BLOCKED, BLOCKED]);
   });
 
   it("blocks pod addresses in any other namespace, regardless of environment variables", async () => {
     const env = { PATH: `${process.env.PATH}:/usr/sbin:/sbin`, SLIPWAY_OUTER_NETWORK: "net:[1]" };
-    const withInterface = `ip address add ${OWN_ADDRESS}/32 dev lo; ip link add out type veth peer name in
+    const withInterface = `ip address add ${HOST_ADDRESS}/32 dev lo; ip link add out type veth peer name in
       ip address add 192.0.2.1/32 dev out; ip link set in up; ip link set out up
       until ip link show out | grep -q "state UP"; do sleep 0.05; done`;
     for (const setup of ["", withInterface]) {
       const shell = ["sh", "-ec", `ip link set lo up\n${setup}\nexec "$@"`, "sh", process.execPath];
-      const run = (words) => execFileSync("unshare", ["--net", ...shell, ...words], { env });
+      const run = (args) => execFileSync("unshare", ["--net", ...shell, ...args], { env });
       assert.deepEqual(await outcomesOf(run), [BLOCKED, BLOCKED, BLOCKED]);
     }
   });

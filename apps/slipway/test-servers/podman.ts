@@ -25,7 +25,7 @@ export interface Podman extends AsyncDisposable {
    */
   readonly environment: Readonly<Record<string, string>>;
   /** Runs `podman` on this engine's storage, and resolves with the output. */
-  run(...words: readonly string[]): Promise<string>;
+  run(...args: readonly string[]): Promise<string>;
   /** Kills the service. Its containers keep running. */
   kill(): Promise<void>;
   /** Restarts the service after `kill`. */
@@ -53,8 +53,8 @@ export async function startPodman({ bridge = false }: { readonly bridge?: boolea
   const socket = join(folder, "socket");
   const address = `unix://${socket}`;
   let service: ChildProcess | undefined;
-  const run = async (...words: readonly string[]): Promise<string> =>
-    (await promisify(execFile)("podman", words, { env })).stdout;
+  const run = async (...args: readonly string[]): Promise<string> =>
+    (await promisify(execFile)("podman", args, { env })).stdout;
   const kill = async (): Promise<void> => {
     if (service?.kill("SIGKILL")) await once(service, "exit");
   };
@@ -66,13 +66,13 @@ export async function startPodman({ bridge = false }: { readonly bridge?: boolea
       stdio: ["ignore", "ignore", "pipe"],
     });
     service = started;
-    let said = "";
-    started.stderr.on("data", (data) => (said = `${said}${data}`.slice(-2_000)));
+    let output = "";
+    started.stderr.on("data", (data) => (output = `${output}${data}`.slice(-2_000)));
     const engine = new ContainerEngine(socket);
     const deadline = performance.now() + START_MS_MAX;
     while ((await engine.call("GET", "/version").catch(() => undefined)) === undefined) {
       if (started.exitCode !== null || performance.now() > deadline)
-        throw new Error(`podman did not start: ${said}`);
+        throw new Error(`podman did not start: ${output}`);
       await delay(LOOK_MS);
     }
   };

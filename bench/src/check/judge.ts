@@ -61,10 +61,10 @@ async function measure(): Promise<void> {
   };
   console.log(`${cpu}, ${cores} cores, Node ${node}, initial load ${loadBefore}`);
   for (const [name, work] of Object.entries(cases))
-    console.log(`  ${name}: ${await besideCalls(`${ingressUrl}/orders/quote`, work)}`);
+    console.log(`  ${name}: ${await measureCallLatency(`${ingressUrl}/orders/quote`, work)}`);
 }
 
-async function besideCalls(url: string, work: () => Promise<Report | undefined>): Promise<string> {
+async function measureCallLatency(url: string, work: () => Promise<Report | undefined>): Promise<string> {
   const calls: Array<Promise<number>> = [];
   const call = async (): Promise<number> => {
     const from = performance.now();
@@ -83,10 +83,10 @@ async function besideCalls(url: string, work: () => Promise<Report | undefined>)
 }
 
 function command(adminUrl: string): Promise<Report> {
-  const words = [HOLDFAST, "check", SERVICES, "--against", adminUrl, "--json"];
+  const args = [HOLDFAST, "check", SERVICES, "--against", adminUrl, "--json"];
   return new Promise((resolve, reject) => {
     // The command exits with 1, because some invocations are incompatible.
-    execFile(process.execPath, words, { env: { ...process.env, ...NEW } }, (_error, stdout, stderr) =>
+    execFile(process.execPath, args, { env: { ...process.env, ...NEW } }, (_error, stdout, stderr) =>
       stdout === "" ? reject(new Error(stderr)) : resolve(JSON.parse(stdout) as Report),
     );
   });

@@ -1,5 +1,5 @@
 import type { Contender, ContenderName } from "./contender.ts";
-import { dbosOn } from "./dbos.ts";
+import { createDbosContender } from "./dbos.ts";
 import { holdfastClusters } from "./holdfast-clusters.ts";
 import { holdfast, holdfastRestateSdk } from "./holdfast.ts";
 import { openworkflow } from "./openworkflow.ts";
@@ -13,6 +13,13 @@ export function contendersNamed(
   names: readonly ContenderName[],
   postgres: string | undefined,
 ): readonly Contender[] {
-  const alone = [holdfast, holdfastRestateSdk, restate, restateTuned, dbosOn(postgres), openworkflow];
+  const alone = [
+    holdfast,
+    holdfastRestateSdk,
+    restate,
+    restateTuned,
+    createDbosContender(postgres),
+    openworkflow,
+  ];
   return [...alone, ...holdfastClusters, restateCluster].filter(({ name }) => names.includes(name));
 }

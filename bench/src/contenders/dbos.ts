@@ -22,7 +22,7 @@ const EMBEDDED = join(PEERS, "dbos-embedded.mjs");
 const HOST = "127.0.0.1";
 const NO_OBJECTS = "DBOS has no keyed objects with state";
 
-export function dbosOn(postgresUrl: string | undefined): Contender {
+export function createDbosContender(postgresUrl: string | undefined): Contender {
   return {
     name: "dbos",
     version: () =>

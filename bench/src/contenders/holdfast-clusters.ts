@@ -7,7 +7,7 @@ import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
 import type { Contender, ContenderName } from "./contender.ts";
 import { holdfast, HOLDFAST_PROGRAM, holdfastProcesses, portArguments } from "./holdfast.ts";
-import { HOST, type Places } from "./processes.ts";
+import { HOST, type ServerLocation } from "./processes.ts";
 import { RunningCluster, type ClusterKind, type LogSystem } from "./running-cluster.ts";
 
 const NO_POSTGRES =
@@ -87,10 +87,13 @@ function cluster({ name, system, settings, absence, startLog }: Shared): Contend
   };
 }
 
-async function findLeader(all: readonly Places[], asked: Places): Promise<Places | undefined> {
-  const answer = await fetch(`http://${HOST}:${asked.adminPort}/cluster`);
-  if (!answer.ok) return undefined;
-  const { servers } = (await answer.json()) as {
+async function findLeader(
+  all: readonly ServerLocation[],
+  asked: ServerLocation,
+): Promise<ServerLocation | undefined> {
+  const response = await fetch(`http://${HOST}:${asked.adminPort}/cluster`);
+  if (!response.ok) return undefined;
+  const { servers } = (await response.json()) as {
     readonly servers: ReadonlyArray<{ readonly address: string; readonly role: string }>;
   };
   const leader = servers.find(({ role }) => role === "leading");

@@ -16,7 +16,7 @@ export interface ServerProgram {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-export interface Places {
+export interface ServerLocation {
   readonly dataDirectory: string;
   readonly ingressPort: number;
   readonly adminPort: number;
@@ -42,10 +42,10 @@ export async function untilHealthy(name: ContenderName, server: Child, address: 
   const spawnedAt = performance.now();
   const ask = async (): Promise<boolean> => {
     if (server.exit !== undefined) throw server.failure(`${name} exited`);
-    const answer = await fetch(`http://${address.host}:${address.port}/restate/health`).catch(() => {
+    const response = await fetch(`http://${address.host}:${address.port}/restate/health`).catch(() => {
       // The server is not listening yet, so until() retries.
     });
-    return answer?.ok === true;
+    return response?.ok === true;
   };
   await until(ask, `${name} to start`, { msMax: READY_MS_MAX, pauseMs: READY_PAUSE_MS });
   return performance.now() - spawnedAt;
@@ -53,7 +53,7 @@ export async function untilHealthy(name: ContenderName, server: Child, address: 
 
 export async function startHandlers(
   { name, handlers, registration }: HandlersProgram,
-  { ingressPort, adminPort }: Pick<Places, "ingressPort" | "adminPort">,
+  { ingressPort, adminPort }: Pick<ServerLocation, "ingressPort" | "adminPort">,
   logFile: string,
 ): Promise<RunningHandlers> {
   const child = new Child({

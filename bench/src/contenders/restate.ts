@@ -8,7 +8,7 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import type { Contender, ContenderName } from "./contender.ts";
 import { installPeers, PEERS, peerVersion } from "./peers.ts";
-import { HOST, type Places, type ServerProgram } from "./processes.ts";
+import { HOST, type ServerLocation, type ServerProgram } from "./processes.ts";
 import { RunningCluster, type ClusterKind } from "./running-cluster.ts";
 import { RunningTwoProcesses, type TwoProcesses } from "./two-processes.ts";
 
@@ -38,7 +38,7 @@ const SPREADING_MS = 15_000;
 const registration = (url: string): object => ({ uri: url });
 
 function program(
-  { dataDirectory, ingressPort, adminPort, otherPort }: Places,
+  { dataDirectory, ingressPort, adminPort, otherPort }: ServerLocation,
   settings: Readonly<Record<string, string>>,
 ): ServerProgram {
   return {

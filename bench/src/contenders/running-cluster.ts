@@ -18,7 +18,7 @@ import {
   startHandlers,
   untilHealthy,
   type HandlersProgram,
-  type Places,
+  type ServerLocation,
   type RunningHandlers,
   type ServerProgram,
 } from "./processes.ts";
@@ -35,18 +35,21 @@ export interface LogSystem {
 export interface ClusterKind extends HandlersProgram {
   /** Undefined if the servers store the log themselves. */
   readonly startLog: (() => Promise<LogSystem>) | undefined;
-  readonly server: (own: Places, all: readonly Places[], logUrl: string) => ServerProgram;
+  readonly server: (own: ServerLocation, all: readonly ServerLocation[], logUrl: string) => ServerProgram;
   /** Matches the line that a server prints once it can take over. If undefined, a server is ready as soon as it responds. */
   readonly readyLine: RegExp | undefined;
   /**
    * Returns the leader according to the server `asked`, or undefined while there is none. If every server leads part of the
    * work, returns any of them.
    */
-  readonly leader: (all: readonly Places[], asked: Places) => Promise<Places | undefined>;
+  readonly leader: (
+    all: readonly ServerLocation[],
+    asked: ServerLocation,
+  ) => Promise<ServerLocation | undefined>;
 }
 
 interface Server {
-  readonly places: Places;
+  readonly places: ServerLocation;
   child: Child;
 }
 
@@ -133,7 +136,7 @@ export class RunningCluster implements RunningContender, Members {
   }
 
   async join(): Promise<number> {
-    const own = await this.#newPlaces(this.#servers.length + 1);
+    const own = await this.#newLocation(this.#servers.length + 1);
     const server = { places: own, child: this.#spawn(own, [...this.#places, own]) };
     this.#servers.push(server);
     return this.#untilReady(server);
@@ -146,8 +149,8 @@ export class RunningCluster implements RunningContender, Members {
   }
 
   async #start(): Promise<void> {
-    const places: Places[] = [];
-    for (let number = 1; number <= SERVERS; number++) places.push(await this.#newPlaces(number));
+    const places: ServerLocation[] = [];
+    for (let number = 1; number <= SERVERS; number++) places.push(await this.#newLocation(number));
     const times: Array<Promise<number>> = [];
     for (const own of places) {
       // Each server is given the addresses of the others.
@@ -164,7 +167,7 @@ export class RunningCluster implements RunningContender, Members {
     this.#handlers = await startHandlers(this.#kind, leader, join(this.dataDirectory, "handlers.log"));
   }
 
-  get #places(): readonly Places[] {
+  get #places(): readonly ServerLocation[] {
     return this.#servers.map(({ places }) => places);
   }
 
@@ -177,7 +180,7 @@ export class RunningCluster implements RunningContender, Members {
     return found;
   }
 
-  async #newPlaces(number: number): Promise<Places> {
+  async #newLocation(number: number): Promise<ServerLocation> {
     return {
       dataDirectory: join(this.dataDirectory, `data-${number}`),
       ingressPort: await freePort(),
@@ -186,7 +189,7 @@ export class RunningCluster implements RunningContender, Members {
     };
   }
 
-  #spawn(own: Places, all = this.#places): Child {
+  #spawn(own: ServerLocation, all = this.#places): Child {
     this.#spawned += 1;
     const logFile = join(this.dataDirectory, `server-${this.#spawned}.log`);
     return new Child({ ...this.#kind.server(own, all, this.#log?.url ?? ""), logFile });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import type { Contender, ContenderName, RunningContender } from "./contender.ts";
 
-export class Stable {
+export class ContenderPool {
   readonly #directory: string;
   readonly #running = new Map<ContenderName, Promise<RunningContender>>();
   #started = 0;

@@ -17,13 +17,13 @@ import {
   startHandlers,
   untilHealthy,
   type HandlersProgram,
-  type Places,
+  type ServerLocation,
   type RunningHandlers,
   type ServerProgram,
 } from "./processes.ts";
 
 export interface TwoProcesses extends HandlersProgram {
-  readonly server: (places: Places) => ServerProgram;
+  readonly server: (places: ServerLocation) => ServerProgram;
 }
 
 export class RunningTwoProcesses implements RunningContender {
@@ -34,12 +34,12 @@ export class RunningTwoProcesses implements RunningContender {
   readonly dataDirectory: string;
   readonly #directory: string;
   readonly #kind: TwoProcesses;
-  readonly #places: Places;
+  readonly #places: ServerLocation;
   #readyMs = 0;
   #server: Child;
   #handlers: RunningHandlers | undefined;
 
-  private constructor(kind: TwoProcesses, directory: string, places: Places) {
+  private constructor(kind: TwoProcesses, directory: string, places: ServerLocation) {
     this.name = kind.name;
     this.#kind = kind;
     this.#directory = directory;

@@ -10,7 +10,7 @@ export interface EmbeddedLoad {
 }
 
 /** `run` must execute one workflow with the given key and return the sum of its step results. */
-export async function keepGoing(
+export async function runEmbeddedLoad(
   load: EmbeddedLoad,
   run: (key: string, steps: number) => Promise<number>,
 ): Promise<void> {
@@ -49,7 +49,7 @@ export async function keepGoing(
 }
 
 /** Returns the benchmark load. The warm-up and measurement durations come from the last two command-line arguments. */
-export function loadOfArguments(): EmbeddedLoad {
+export function readLoadArguments(): EmbeddedLoad {
   const [warmupMs, durationMs] = process.argv.slice(-2).map(Number);
   return { concurrency: 200, stepsPerWorkflow: 10, warmupMs: warmupMs ?? 0, durationMs: durationMs ?? 0 };
 }

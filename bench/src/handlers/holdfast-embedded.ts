@@ -2,7 +2,7 @@
 import { workflow } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 
-import { keepGoing, loadOfArguments } from "./embedded-load.ts";
+import { runEmbeddedLoad, readLoadArguments } from "./embedded-load.ts";
 
 const [dir = ""] = process.argv.slice(2);
 process.on("disconnect", () => process.exit());
@@ -14,6 +14,6 @@ const flow = workflow("flow", {}, async (ctx, steps: number) => {
 });
 
 const engine = await Holdfast.open({ dir, services: [flow] });
-await keepGoing(loadOfArguments(), (key, steps) => engine.call(flow, key, steps));
+await runEmbeddedLoad(readLoadArguments(), (key, steps) => engine.call(flow, key, steps));
 await engine.close();
 process.disconnect();

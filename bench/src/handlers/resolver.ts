@@ -3,7 +3,7 @@ import { HttpConnection, type Address } from "../http/connection.ts";
 import { requestTemplate } from "../http/request-template.ts";
 
 /** The server may close a connection while a request is in flight. Retrying is safe because resolving is idempotent. */
-const TRIES = 3;
+const ATTEMPTS = 3;
 
 export interface Resolver {
   /** Resolves the awakeable without waiting for the response. An error response terminates the process. */
@@ -20,7 +20,7 @@ export function createResolver(ingress: Address): Resolver {
     return undefined;
   }
 
-  async function settle(id: string, tries = TRIES): Promise<void> {
+  async function settle(id: string, tries = ATTEMPTS): Promise<void> {
     const connection = freeConnection() ?? (await HttpConnection.open(ingress));
     const shape = { method: "POST", path: `/restate/awakeables/${id}/resolve`, body: '"ok"' } as const;
     const request = requestTemplate(shape, ingress, 0)("");

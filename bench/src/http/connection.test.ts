@@ -7,7 +7,7 @@ import { HttpConnection } from "./connection.ts";
 import type { Response } from "./response-parser.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nhost: localhost\r\n\r\n";
-const ANSWER = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
+const RESPONSE = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
 
 function exchange(connection: HttpConnection): Promise<Response> {
   return new Promise((onResponse, onError) => connection.send(REQUEST, { onResponse, onError }));
@@ -15,7 +15,7 @@ function exchange(connection: HttpConnection): Promise<Response> {
 
 describe("a load generator connection", () => {
   it("detects that the server closed it while idle, and fails later requests", async () => {
-    const server = createServer((socket) => socket.once("data", () => socket.end(ANSWER)));
+    const server = createServer((socket) => socket.once("data", () => socket.end(RESPONSE)));
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
     const connection = await HttpConnection.open({

@@ -9,7 +9,7 @@ export interface RequestShape {
   readonly body?: string;
 }
 
-const PLACE = "{key}";
+const PLACEHOLDER = "{key}";
 
 /**
  * Returns a function that renders the request for a key. All keys must have the same length, so that the content length is
@@ -21,12 +21,12 @@ export function requestTemplate(
   keyLength: number,
 ): (key: string) => string {
   const body = shape.body ?? "";
-  const places = body.split(PLACE).length - 1;
-  const length = body.length + places * (keyLength - PLACE.length);
+  const places = body.split(PLACEHOLDER).length - 1;
+  const length = body.length + places * (keyLength - PLACEHOLDER.length);
   const lines = [`${shape.method} ${shape.path} HTTP/1.1`, `host: ${host}:${port}`];
   if (shape.body !== undefined) lines.push("content-type: application/json");
   if (shape.method === "POST") lines.push(`content-length: ${length}`);
-  const parts = `${lines.join("\r\n")}\r\n\r\n${body}`.split(PLACE);
+  const parts = `${lines.join("\r\n")}\r\n\r\n${body}`.split(PLACEHOLDER);
   const [first = "", second, ...more] = parts;
   if (second === undefined) return () => first;
   if (more.length === 0) return (key) => first + key + second;

@@ -8,15 +8,15 @@ process.on("disconnect", () => process.exit());
 async function run({ id, plan }: LoadCommand): Promise<void> {
   try {
     const result = await runPlan(plan, {
-      onMeasuring: () => tell({ id, kind: "measuring" }),
-      onMeasured: () => tell({ id, kind: "measured" }),
+      onMeasuring: () => sendEvent({ id, kind: "measuring" }),
+      onMeasured: () => sendEvent({ id, kind: "measured" }),
     });
-    tell({ id, kind: "done", result });
+    sendEvent({ id, kind: "done", result });
   } catch (error) {
-    tell({ id, kind: "failed", message: error instanceof Error ? error.message : String(error) });
+    sendEvent({ id, kind: "failed", message: error instanceof Error ? error.message : String(error) });
   }
 }
 
-function tell(event: LoadEvent): void {
+function sendEvent(event: LoadEvent): void {
   process.send?.(event);
 }

@@ -10,10 +10,10 @@ import { runPlan } from "./run-plan.ts";
 const SILENT = { onMeasuring: () => {}, onMeasured: () => {} };
 
 async function withServer<Result>(
-  answer: RequestListener,
+  respond: RequestListener,
   work: (target: Address) => Promise<Result>,
 ): Promise<Result> {
-  const server = createServer(answer);
+  const server = createServer(respond);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   try {
     return await work({ host: "127.0.0.1", port: (server.address() as AddressInfo).port });
@@ -63,8 +63,8 @@ describe("the load generator", () => {
   });
 
   it("fails on the first error response or unexpected body", async () => {
-    const run = (answer: RequestListener) =>
-      withServer(answer, (target) => runPlan(exactly(target, 5), SILENT));
+    const run = (respond: RequestListener) =>
+      withServer(respond, (target) => runPlan(exactly(target, 5), SILENT));
     await assert.rejects(
       run((_request, response) => response.writeHead(503).end("full")),
       /status 503: full/,

@@ -9,14 +9,14 @@ const BLOCKS = 256;
 const SYNCS_PER_ROUND = 40;
 const NS_PER_MS = 1e6;
 
-export interface Floor {
+export interface SyncBaseline {
   /** The duration of one write and sync, in milliseconds. */
   readonly p50: number;
   readonly p99: number;
   readonly samples: number;
 }
 
-export class FloorMeter {
+export class SyncMeter {
   readonly #histogram = new Histogram();
   readonly #path: string;
   readonly #file: number;
@@ -41,7 +41,7 @@ export class FloorMeter {
     }
   }
 
-  result(): Floor {
+  result(): SyncBaseline {
     return {
       p50: this.#histogram.percentile(0.5) / NS_PER_MS,
       p99: this.#histogram.percentile(0.99) / NS_PER_MS,

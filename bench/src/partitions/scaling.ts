@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 
-import { evenLayout, partitionOfPlace } from "@holdfast/server/internals";
+import { evenLayout, routeToPartition } from "@holdfast/server/internals";
 import { Child, EngineProcess, TemporaryDirectory } from "@holdfast/testkit";
 
 import { LoadGenerator } from "../load/load-generator.ts";
@@ -133,15 +133,15 @@ async function compareCalls(): Promise<void> {
   await using server = await start(2);
   const layout = evenLayout(2);
   const keyIn = (partition: number): string => {
-    for (;;) if (partitionOfPlace(layout, `key-${++names}`) === partition) return `key-${names}`;
+    for (;;) if (routeToPartition(layout, `key-${++names}`) === partition) return `key-${names}`;
   };
   const call = async (callers: number, isRemote: boolean, ms: number): Promise<Load> => {
-    const begun = performance.now();
+    const startedAt = performance.now();
     let calls = 0;
     const repeat = async (home: number): Promise<void> => {
       const url = `${server.ingressUrl}/caller/${keyIn(home)}/call`;
       const body = JSON.stringify({ key: keyIn(isRemote ? 1 - home : home), calls: CALLS });
-      for (; performance.now() - begun < ms; calls += CALLS) {
+      for (; performance.now() - startedAt < ms; calls += CALLS) {
         const response = await fetch(url, {
           method: "POST",
           headers: { "content-type": "application/json" },
@@ -152,7 +152,7 @@ async function compareCalls(): Promise<void> {
       }
     };
     await Promise.all(Array.from({ length: callers }, (_, index) => repeat(index % 2)));
-    return { operations: calls, elapsedMs: performance.now() - begun };
+    return { operations: calls, elapsedMs: performance.now() - startedAt };
   };
   const run = (callers: number, isRemote: boolean, ms = durationMs / 4): Promise<Sample> =>
     measure(server, () => call(callers, isRemote, ms));

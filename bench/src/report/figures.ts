@@ -5,7 +5,7 @@ import type { Figures } from "./results.ts";
 
 export type RoundMeasurement = Measurement & { readonly round: number };
 
-export function combine(measurements: readonly RoundMeasurement[]): Figures | undefined {
+export function combineRounds(measurements: readonly RoundMeasurement[]): Figures | undefined {
   const spread = spreadOf(measurements.map(({ value }) => value));
   if (spread === undefined) return undefined;
   return withoutUndefined({

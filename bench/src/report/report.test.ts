@@ -6,10 +6,10 @@ import { fileURLToPath } from "node:url";
 
 import { readSection } from "@holdfast/testkit";
 
-import { combine } from "./figures.ts";
+import { combineRounds } from "./figures.ts";
 import { figuresMarkdown } from "./markdown.ts";
 import { scenarioText } from "./table.ts";
-import { DOCUMENT, readResults } from "./write-report.ts";
+import { BENCHMARKS_PAGE, readResults } from "./write-report.ts";
 
 const RESULTS = fileURLToPath(new URL("../../results/", import.meta.url));
 
@@ -19,7 +19,7 @@ describe("the report", () => {
       .toSorted()
       .map((name) => readResults(join(RESULTS, name)));
     const hint = "npm run bench -- --report bench/results writes the tables";
-    assert.equal(readSection("figures", DOCUMENT), figuresMarkdown(runs), hint);
+    assert.equal(readSection("figures", BENCHMARKS_PAGE), figuresMarkdown(runs), hint);
   });
 
   it("shows only the last measurement of each scenario", () => {
@@ -43,13 +43,13 @@ describe("the report", () => {
   });
 
   it("combines rounds into medians and keeps the worst latency", () => {
-    const combined = combine([
+    const combined = combineRounds([
       { round: 0, value: 10, latency: { p50: 1, p99: 2, p999: 3, max: 9 }, extra: { a: 1 } },
       { round: 1, value: 30, latency: { p50: 3, p99: 4, p999: 5, max: 6 }, extra: { a: 3 } },
     ]);
     assert.equal(combined?.median, 20);
     assert.deepEqual(combined?.latency, { p50: 2, p99: 3, p999: 4, max: 9 });
     assert.deepEqual(combined?.extra, { a: 2 });
-    assert.equal(combine([]), undefined);
+    assert.equal(combineRounds([]), undefined);
   });
 });

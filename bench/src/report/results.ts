@@ -1,6 +1,6 @@
 /** The format of the results file. */
 import type { ContenderName } from "../contenders/contender.ts";
-import type { Floor } from "../machine/floor.ts";
+import type { SyncBaseline } from "../machine/floor.ts";
 import type { Machine } from "../machine/machine.ts";
 import type { Measurement } from "../scenarios/measurement.ts";
 import type { Spread } from "./ratio.ts";
@@ -11,7 +11,7 @@ export interface Results {
   readonly quick: boolean;
   readonly rounds: number;
   readonly durationMs: number;
-  readonly floor: Floor;
+  readonly floor: SyncBaseline;
   readonly generator: GeneratorCeiling;
   readonly contenders: Readonly<Record<string, ContenderRecord>>;
   readonly scenarios: readonly ScenarioRecord[];

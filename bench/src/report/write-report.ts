@@ -8,7 +8,7 @@ import { writeSection } from "@holdfast/testkit";
 import { figuresMarkdown } from "./markdown.ts";
 import type { Results } from "./results.ts";
 
-export const DOCUMENT: string = fileURLToPath(
+export const BENCHMARKS_PAGE: string = fileURLToPath(
   new URL("../../../docs/internals/benchmarks.md", import.meta.url),
 );
 
@@ -28,5 +28,5 @@ export function resultsName({ date, machine, quick }: Results): string {
 }
 
 export function writeReport(runs: readonly Results[]): void {
-  writeSection("figures", figuresMarkdown(runs), DOCUMENT);
+  writeSection("figures", figuresMarkdown(runs), BENCHMARKS_PAGE);
 }

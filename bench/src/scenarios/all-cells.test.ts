@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { contendersNamed } from "../contenders/all-contenders.ts";
-import { allCells, takesPart } from "./all-cells.ts";
+import { allCells, isParticipant } from "./all-cells.ts";
 
 describe("the scenario table", () => {
   it("lists each combination of scenario and connection count once", () => {
@@ -14,7 +14,7 @@ describe("the scenario table", () => {
     const all = contendersNamed(["holdfast", "dbos", "openworkflow", "holdfast-nats"], undefined);
     const namesIn = (wanted: string): string[] => {
       const cell = allCells.find(({ scenario }) => scenario === wanted);
-      return all.filter((each) => cell !== undefined && takesPart(each, cell)).map(({ name }) => name);
+      return all.filter((each) => cell !== undefined && isParticipant(each, cell)).map(({ name }) => name);
     };
     assert.deepEqual(namesIn("cluster-empty"), ["holdfast", "holdfast-nats"]);
     assert.deepEqual(namesIn("empty"), ["holdfast", "dbos"]);

@@ -17,7 +17,7 @@ import { chatCell } from "./streams/chat.ts";
 import { streamsCells } from "./streams/streams.ts";
 
 /** Returns true if a contender appears in a cell, either with a measurement or with a reason why it cannot be measured. */
-export function takesPart({ name, scenarios }: Contender, cell: Cell): boolean {
+export function isParticipant({ name, scenarios }: Contender, cell: Cell): boolean {
   return cell.contenders?.includes(name) ?? scenarios?.includes(cell.scenario) ?? true;
 }
 

@@ -21,18 +21,18 @@ export interface Cell {
   /** A lower limit on the number of rounds, for quick runs. */
   readonly quickRoundsMax?: number;
   /** True for a slow scenario that runs only when it is selected by name. */
-  readonly isApart?: boolean;
+  readonly isOptIn?: boolean;
   /** A group name that selects this scenario together with others. */
   readonly group?: string;
   /** If set, only these contenders take part. */
   readonly contenders?: readonly ContenderName[];
   /** Returns the reason why a contender cannot take part, or undefined if it can. */
   readonly lacks?: (name: ContenderName, quick: boolean) => string | undefined;
-  measure(stage: Stage): Promise<Measurement>;
+  measure(stage: CellContext): Promise<Measurement>;
 }
 
 /** The resources available to a measurement. */
-export interface Stage {
+export interface CellContext {
   readonly contender: Contender;
   /** Returns the contender's long-lived instance, which has been running since the start of the benchmark. */
   running(): Promise<RunningContender>;

@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 import type { ContenderName, Members, RunningContender } from "../contenders/contender.ts";
 import type { Address } from "../http/connection.ts";
 import { median } from "../report/ratio.ts";
-import type { Cell, Stage } from "./cell.ts";
+import type { Cell, CellContext } from "./cell.ts";
 import { measureLoad, type LoadOptions } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
 import { post } from "./post.ts";
@@ -115,27 +115,27 @@ const cells: readonly Cell[] = [
   },
 ];
 
-export const clusterCells: readonly Cell[] = cells.map((cell) => ({ ...cell, group: GROUP, isApart: true }));
+export const clusterCells: readonly Cell[] = cells.map((cell) => ({ ...cell, group: GROUP, isOptIn: true }));
 
 /** Sends the load directly to the leader, because forwarding through another server adds latency. */
-async function measureAtLeader(stage: Stage, options: LoadOptions): Promise<Measurement> {
+async function measureAtLeader(stage: CellContext, options: LoadOptions): Promise<Measurement> {
   const running = await stage.running();
   await running.members?.findLeader();
   return (await measureLoad(stage, options)).measurement;
 }
 
-async function measureTakeOver(stage: Stage, waiting?: typeof WAITING): Promise<Measurement> {
+async function measureTakeOver(stage: CellContext, waiting?: typeof WAITING): Promise<Measurement> {
   const running = await stage.running();
   const times: number[] = [];
   for (let kill = 0; kill < (stage.quick ? QUICK_KILLS : KILLS); kill++) {
-    times.push(await (waiting === undefined ? takeOverMs(running) : takeOverBeside(running, waiting)));
+    times.push(await (waiting === undefined ? takeOverMs(running) : failoverWithCallers(running, waiting)));
     await running.restartServer();
     await wait(SETTLE_MS);
   }
   return { value: median(times), extra: { longest: Math.max(...times) } };
 }
 
-async function measureJoin(stage: Stage): Promise<Measurement> {
+async function measureJoin(stage: CellContext): Promise<Measurement> {
   const running = await stage.fresh();
   const sleepers = stage.sleepers ?? (stage.quick ? QUICK_SLEEPERS : SLEEPERS);
   const operationsExactly = Math.ceil(sleepers / SENDS);
@@ -163,12 +163,12 @@ async function takeOverMs(running: RunningContender): Promise<number> {
   const { another } = members;
   await running.killServer();
   const killedAt = performance.now();
-  await Promise.all(Array.from({ length: CALLS }, () => untilAnswered(another)));
+  await Promise.all(Array.from({ length: CALLS }, () => waitForResponse(another)));
   return performance.now() - killedAt;
 }
 
 /** Measures a failover while callers are waiting. Fails unless every caller receives its result without retrying. */
-async function takeOverBeside(
+async function failoverWithCallers(
   running: RunningContender,
   { callers, sleepMs }: typeof WAITING,
 ): Promise<number> {
@@ -186,14 +186,16 @@ async function takeOverBeside(
   return ms;
 }
 
-async function untilAnswered({ host, port }: Address): Promise<void> {
+async function waitForResponse({ host, port }: Address): Promise<void> {
   for (;;) {
     const signal = AbortSignal.timeout(CALL_MS_MAX);
-    const answer = await fetch(`http://${host}:${port}/bench/empty`, { method: "POST", signal }).catch(() => {
-      // The request was interrupted or is waiting for a dead server. Retry it.
-    });
-    await answer?.arrayBuffer();
-    if (answer?.ok === true) return;
+    const response = await fetch(`http://${host}:${port}/bench/empty`, { method: "POST", signal }).catch(
+      () => {
+        // The request was interrupted or is waiting for a dead server. Retry it.
+      },
+    );
+    await response?.arrayBuffer();
+    if (response?.ok === true) return;
     await wait(RETRY_MS);
   }
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Child } from "@holdfast/testkit";
 
 import type { EmbeddedReport } from "../contenders/contender.ts";
-import type { Cell, Stage } from "./cell.ts";
+import type { Cell, CellContext } from "./cell.ts";
 import type { Measurement } from "./measurement.ts";
 
 const CONCURRENCY = 200;
@@ -22,7 +22,7 @@ export const embeddedCells: readonly Cell[] = [
   },
 ];
 
-async function measureEmbedded(stage: Stage): Promise<Measurement> {
+async function measureEmbedded(stage: CellContext): Promise<Measurement> {
   const { contender, directory, warmupMs, durationMs } = stage;
   if (contender.embedded === undefined) throw new Error(`${contender.name} has no embedded mode`);
   const place = join(directory, `${stage.tag}embedded`);

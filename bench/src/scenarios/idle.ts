@@ -3,7 +3,7 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import type { RunningContender } from "../contenders/contender.ts";
 import { usageOf } from "../machine/usage.ts";
-import type { Cell, Stage } from "./cell.ts";
+import type { Cell, CellContext } from "./cell.ts";
 import type { Measurement } from "./measurement.ts";
 
 const MIB = 1024 * 1024;
@@ -44,7 +44,7 @@ export const memoryAfterCells: readonly Cell[] = [
   },
 ];
 
-async function measureMemory(stage: Stage): Promise<Measurement> {
+async function measureMemory(stage: CellContext): Promise<Measurement> {
   return memoryOf(await stage.fresh());
 }
 
@@ -55,7 +55,7 @@ async function memoryOf(running: RunningContender): Promise<Measurement> {
   return { value: server / MIB, residentBytes: { server, handlers } };
 }
 
-async function measureStartUp(stage: Stage): Promise<Measurement> {
+async function measureStartUp(stage: CellContext): Promise<Measurement> {
   const running = await stage.fresh();
   const emptyMs = running.readyMs;
   await running.killServer();

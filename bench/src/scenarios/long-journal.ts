@@ -4,7 +4,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { until } from "@holdfast/testkit";
 
 import type { RunningContender } from "../contenders/contender.ts";
-import type { Cell, Stage } from "./cell.ts";
+import type { Cell, CellContext } from "./cell.ts";
 import type { Measurement } from "./measurement.ts";
 import { post } from "./post.ts";
 
@@ -28,7 +28,7 @@ export const longJournalCells: readonly Cell[] = [
   },
 ];
 
-async function measureLongJournal(stage: Stage): Promise<Measurement> {
+async function measureLongJournal(stage: CellContext): Promise<Measurement> {
   const running = await stage.running();
   const steps = stage.quick && running.name !== "holdfast" ? QUICK_PEER_STEPS : STEPS;
   const key = `${stage.tag}long`;

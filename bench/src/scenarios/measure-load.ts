@@ -5,7 +5,7 @@ import { Histogram } from "../load/histogram.ts";
 import type { ClosedLoop, LoadPlan, LoadResult, OpenLoop } from "../load/plan.ts";
 import { deviceBytes } from "../machine/device-bytes.ts";
 import { usageOf, type Usage } from "../machine/usage.ts";
-import type { Stage } from "./cell.ts";
+import type { CellContext } from "./cell.ts";
 import type { Latency, Measurement } from "./measurement.ts";
 
 export interface LoadOptions {
@@ -27,7 +27,7 @@ export interface MeasuredLoad {
 const NS_PER_MS = 1e6;
 const MS_PER_SECOND = 1_000;
 
-export async function measureLoad(stage: Stage, options: LoadOptions): Promise<MeasuredLoad> {
+export async function measureLoad(stage: CellContext, options: LoadOptions): Promise<MeasuredLoad> {
   const running = options.running ?? (await stage.running());
   const { connections } = options;
   const plan: LoadPlan = {

@@ -1,6 +1,6 @@
 /** Measures latency under open-loop load at half of the contender's peak throughput. */
 import type { RequestShape } from "../http/request-template.ts";
-import type { Cell, Stage } from "./cell.ts";
+import type { Cell, CellContext } from "./cell.ts";
 import { measureLoad } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
 
@@ -47,7 +47,7 @@ export const openLoopCells: readonly Cell[] = SCENARIOS.map((scenario) => ({
   measure: (stage) => measureOpenLoop(stage, scenario),
 }));
 
-async function measureOpenLoop(stage: Stage, scenario: OpenLoopScenario): Promise<Measurement> {
+async function measureOpenLoop(stage: CellContext, scenario: OpenLoopScenario): Promise<Measurement> {
   const perSecond = Math.max(1, (await peakOf(stage, scenario)) * SHARE_OF_PEAK);
   const { measurement } = await measureLoad(stage, {
     request: scenario.request,
@@ -64,7 +64,7 @@ async function measureOpenLoop(stage: Stage, scenario: OpenLoopScenario): Promis
 }
 
 /** Returns the peak throughput from an earlier cell, or measures it now if that cell was not run. */
-async function peakOf(stage: Stage, scenario: OpenLoopScenario): Promise<number> {
+async function peakOf(stage: CellContext, scenario: OpenLoopScenario): Promise<number> {
   const known = PEAK_CONNECTIONS.map(
     (connections) => stage.figuresOf(scenario.peakOf, connections)?.median ?? 0,
   );

@@ -13,7 +13,7 @@ import type { Address } from "../http/connection.ts";
 import { requestTemplate, type RequestShape } from "../http/request-template.ts";
 import { parseResponse } from "../http/response-parser.ts";
 import { usageOf } from "../machine/usage.ts";
-import type { Cell, Stage } from "./cell.ts";
+import type { Cell, CellContext } from "./cell.ts";
 import { measureLoad } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
 
@@ -39,12 +39,12 @@ export const overloadCells: readonly Cell[] = [
   unit: "% of peak executions",
   better: "higher",
   ignoresDuration: true,
-  isApart: true,
+  isOptIn: true,
   contenders: ["holdfast"],
   measure: (stage) => measureOverload(stage, { method: "POST", path }),
 }));
 
-async function measureOverload(stage: Stage, request: RequestShape): Promise<Measurement> {
+async function measureOverload(stage: CellContext, request: RequestShape): Promise<Measurement> {
   const running = await stage.fresh();
   const peakPerSecond = await peakOf(stage, running, request);
   using callers = new Callers(requestTemplate(request, running.ingress, 0)(""));
@@ -74,7 +74,7 @@ async function measureOverload(stage: Stage, request: RequestShape): Promise<Mea
 }
 
 /** Returns the highest rate of executions under closed-loop load. */
-async function peakOf(stage: Stage, running: RunningContender, request: RequestShape): Promise<number> {
+async function peakOf(stage: CellContext, running: RunningContender, request: RequestShape): Promise<number> {
   let peak = 0;
   for (const connections of PEAK_CONNECTIONS) {
     const before = await executed(running);

@@ -7,11 +7,11 @@ import { setTimeout as wait } from "node:timers/promises";
 import type { RunningContender } from "../contenders/contender.ts";
 import { usageOf } from "../machine/usage.ts";
 import { median } from "../report/ratio.ts";
-import type { Cell, Stage } from "./cell.ts";
+import type { Cell, CellContext } from "./cell.ts";
 import { measureLoad } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
 import { post } from "./post.ts";
-import { fill, QUICK_STORED, STORED } from "./stored.ts";
+import { fillStore, QUICK_STORED_COUNT, STORED_COUNT } from "./stored.ts";
 import { warmUp } from "./warm-up.ts";
 
 const CONNECTIONS = 50;
@@ -63,16 +63,17 @@ export const pageCells: readonly Cell[] = [
     unit: "ratio",
     better: "higher",
     roundsMax: 1,
-    isApart: true,
+    isOptIn: true,
     lacks: (name) => (name === "holdfast" ? undefined : "this scenario measures Holdfast's console"),
-    measure: (stage) => measurePages(stage, stage.stored ?? (stage.quick ? QUICK_STORED : STORED)),
+    measure: (stage) =>
+      measurePages(stage, stage.stored ?? (stage.quick ? QUICK_STORED_COUNT : STORED_COUNT)),
   },
 ];
 
-async function measurePages(stage: Stage, stored: number): Promise<Measurement> {
+async function measurePages(stage: CellContext, stored: number): Promise<Measurement> {
   const running = await stage.fresh();
   await running.killServer();
-  await fill(stage, running.dataDirectory, stored);
+  await fillStore(stage, running.dataDirectory, stored);
   await running.restartServer();
   const open = 2 * Math.ceil((stored * OPEN_SHARE) / 2);
   // Both rounds use the same keys.
@@ -96,7 +97,7 @@ async function measurePages(stage: Stage, stored: number): Promise<Measurement> 
       const tagged = { ...stage, tag: `${stage.tag}${name}${turn}-` };
       const [{ measurement }] = await Promise.all([
         measureLoad(tagged, { ...call, connections: CONNECTIONS, running }).finally(() => over.abort()),
-        name === "beside" ? askForPages(running, pages, times, over.signal) : undefined,
+        name === "beside" ? requestPages(running, pages, times, over.signal) : undefined,
       ]);
       rates[name].push(measurement.value);
       p99s[name].push(measurement.latency?.p99 ?? 0);
@@ -118,7 +119,7 @@ async function measurePages(stage: Stage, stored: number): Promise<Measurement> 
   };
 }
 
-async function sendTroubled(stage: Stage, running: RunningContender, keys: number): Promise<void> {
+async function sendTroubled(stage: CellContext, running: RunningContender, keys: number): Promise<void> {
   await measureLoad(
     { ...stage, tag: "" },
     {
@@ -138,7 +139,7 @@ async function troubledIncident(running: RunningContender): Promise<string> {
   return incident.id;
 }
 
-async function askForPages(
+async function requestPages(
   running: RunningContender,
   pages: Pages,
   times: ReadonlyMap<string, number[]>,

@@ -1,7 +1,7 @@
 /** Measures how fast one-way sends are accepted, and how fast they are executed. */
 import { until } from "@holdfast/testkit";
 
-import type { Cell, Stage } from "./cell.ts";
+import type { Cell, CellContext } from "./cell.ts";
 import { measureLoad } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
 
@@ -20,7 +20,7 @@ export const sendCells: readonly Cell[] = [
   },
 ];
 
-async function measureSends(stage: Stage): Promise<Measurement> {
+async function measureSends(stage: CellContext): Promise<Measurement> {
   const running = await stage.running();
   const executed = async (): Promise<number> => (await running.control()).counts["note"] ?? 0;
   const before = await executed();
@@ -30,16 +30,16 @@ async function measureSends(stage: Stage): Promise<Measurement> {
     connections: CONNECTIONS,
   });
   // Count all sends, including the warm-up, because the backlog does not distinguish them from measured sends.
-  const wanted = before + result.operationsInAll;
+  const expected = before + result.operationsInAll;
   const enough = async (): Promise<number | undefined> => {
     const now = await executed();
-    return now >= wanted ? now : undefined;
+    return now >= expected ? now : undefined;
   };
   const done = await until(enough, "all sends to execute", { msMax: DRAIN_MS_MAX });
   const seconds = (performance.now() - startedAt) / MS_PER_SECOND;
   return {
     ...measurement,
     value: result.operationsInAll / seconds,
-    extra: { acceptedPerSecond: measurement.value, executedMoreThanOnce: done - wanted },
+    extra: { acceptedPerSecond: measurement.value, executedMoreThanOnce: done - expected },
   };
 }

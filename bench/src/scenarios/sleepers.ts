@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 import type { RunningContender } from "../contenders/contender.ts";
 import { directoryBytes } from "../machine/directory-bytes.ts";
 import { usageOf } from "../machine/usage.ts";
-import type { Cell, Stage } from "./cell.ts";
+import type { Cell, CellContext } from "./cell.ts";
 import { measureLoad } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
 import { post } from "./post.ts";
@@ -42,18 +42,18 @@ export const sleeperCells: readonly Cell[] = [
     unit: "KiB",
     better: "lower",
     roundsMax: 1,
-    isApart: true,
+    isOptIn: true,
     measure: measureSleepers,
   },
 ];
 
-function sleepersFor({ contender, quick, sleepers }: Stage): number {
+function sleepersFor({ contender, quick, sleepers }: CellContext): number {
   if (sleepers !== undefined) return sleepers;
   if (contender.name !== "holdfast") return quick ? SLEEPERS.peerQuick : SLEEPERS.peer;
   return quick ? SLEEPERS.holdfastQuick : SLEEPERS.holdfast;
 }
 
-async function measureSleepers(stage: Stage): Promise<Measurement> {
+async function measureSleepers(stage: CellContext): Promise<Measurement> {
   const running = await stage.fresh();
   const sleepers = sleepersFor(stage);
   const perSecond = CREATED_PER_SECOND_MIN[running.name === "holdfast" ? "holdfast" : "peer"];
@@ -92,7 +92,7 @@ async function measureSleepers(stage: Stage): Promise<Measurement> {
 
   // If the handlers were killed along with the engine, their counters restart from zero.
   const lost = running.forceReplay === undefined ? 0 : early.sleepers;
-  const woken = await wokenInTheEnd(running, sleepers - lost, allDueAt, settleMs);
+  const woken = await waitForWoken(running, sleepers - lost, allDueAt, settleMs);
   return {
     ...measurement,
     // Report memory per sleeper. Contenders run different numbers of sleepers, so totals are not comparable.
@@ -127,7 +127,7 @@ function memoryOf(running: RunningContender): number {
  * Waits until `wanted` distinct sleepers have woken or progress stalls, then waits a little longer to catch duplicate
  * wake-ups.
  */
-async function wokenInTheEnd(
+async function waitForWoken(
   running: RunningContender,
   wanted: number,
   allDueAt: number,

@@ -11,14 +11,14 @@ import type { RunningContender } from "../contenders/contender.ts";
 import { directoryBytes } from "../machine/directory-bytes.ts";
 import { usageOf } from "../machine/usage.ts";
 import { median } from "../report/ratio.ts";
-import type { Cell, Stage } from "./cell.ts";
+import type { Cell, CellContext } from "./cell.ts";
 import { measureLoad } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
 import { warmUp } from "./warm-up.ts";
 
 const FILL = fileURLToPath(new URL("../handlers/holdfast-fill.ts", import.meta.url));
-export const STORED = 1_000_000;
-export const QUICK_STORED = 20_000;
+export const STORED_COUNT = 1_000_000;
+export const QUICK_STORED_COUNT = 20_000;
 const CONNECTIONS = 50;
 const PAGE = 50;
 const TURNS = 4;
@@ -64,15 +64,16 @@ export const storedCells: readonly Cell[] = [
     better: "higher",
     roundsMax: 1,
     lacks: (name) => (name === "holdfast" ? undefined : "filling its store would take hours"),
-    measure: (stage) => measureStored(stage, stage.stored ?? (stage.quick ? QUICK_STORED : STORED)),
+    measure: (stage) =>
+      measureStored(stage, stage.stored ?? (stage.quick ? QUICK_STORED_COUNT : STORED_COUNT)),
   },
 ];
 
-async function measureStored(stage: Stage, stored: number): Promise<Measurement> {
+async function measureStored(stage: CellContext, stored: number): Promise<Measurement> {
   const full = await stage.fresh();
   await full.killServer();
   const bytesBefore = directoryBytes(full.dataDirectory);
-  const fillMs = await fill(stage, full.dataDirectory, stored);
+  const fillMs = await fillStore(stage, full.dataDirectory, stored);
   const bytes = directoryBytes(full.dataDirectory) - bytesBefore;
   await full.restartServer();
   const empty = await stage.fresh();
@@ -89,15 +90,15 @@ async function measureStored(stage: Stage, stored: number): Promise<Measurement>
     }
   }
   const perSecond = median(rates.full);
-  const beside = { running: full, perSecond: perSecond * SHARE_OF_PEAK };
-  const lists = await measureAnswers(
+  const background = { running: full, perSecond: perSecond * SHARE_OF_PEAK };
+  const lists = await measureQueries(
     stage,
-    { ...beside, tag: "lists-" },
+    { ...background, tag: "lists-" },
     Object.entries(LISTS).map(([name, query]) => [name, () => timeOfList(full, query)]),
   );
-  const tags = await measureAnswers(
+  const tags = await measureQueries(
     stage,
-    { ...beside, tag: "tags-" },
+    { ...background, tag: "tags-" },
     Object.entries(BY_TAG).map(([name, ask]) => [name, () => ask(full)]),
   );
   return {
@@ -119,8 +120,8 @@ async function measureStored(stage: Stage, stored: number): Promise<Measurement>
   };
 }
 
-export async function fill(
-  { directory, tag }: Stage,
+export async function fillStore(
+  { directory, tag }: CellContext,
   dataDirectory: string,
   stored: number,
 ): Promise<number> {
@@ -136,24 +137,24 @@ export async function fill(
   return performance.now() - startedAt;
 }
 
-interface Beside {
+interface BackgroundLoad {
   readonly running: RunningContender;
   readonly perSecond: number;
   readonly tag: string;
 }
 
-interface Answers {
+interface QueryTimes {
   readonly medians: Readonly<Record<string, number>>;
   readonly slowestMs: number;
   readonly callsP99Ms: number;
 }
 
 /** Runs the queries while calls arrive at the given rate. Returns the median time of each query and the overall maximum. */
-async function measureAnswers(
-  stage: Stage,
-  { running, perSecond, tag }: Beside,
-  questions: ReadonlyArray<readonly [name: string, time: () => Promise<number>]>,
-): Promise<Answers> {
+async function measureQueries(
+  stage: CellContext,
+  { running, perSecond, tag }: BackgroundLoad,
+  queries: ReadonlyArray<readonly [name: string, time: () => Promise<number>]>,
+): Promise<QueryTimes> {
   let isOver = false;
   const durationMs = stage.quick ? QUICK_LISTS_MS : LISTS_MS;
   const calls = measureLoad(
@@ -167,10 +168,10 @@ async function measureAnswers(
   ).finally(() => {
     isOver = true;
   });
-  const times = new Map(questions.map(([name]) => [name, [] as number[]]));
+  const times = new Map(queries.map(([name]) => [name, [] as number[]]));
   const ask = async (): Promise<void> => {
     do {
-      for (const [name, time] of questions) times.get(name)?.push(await time());
+      for (const [name, time] of queries) times.get(name)?.push(await time());
     } while (!isOver);
   };
   const [{ measurement }] = await Promise.all([calls, ask()]);

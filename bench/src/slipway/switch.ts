@@ -14,7 +14,7 @@ import { parseArgs, promisify } from "node:util";
 import { Child, TemporaryDirectory } from "@holdfast/testkit";
 
 import { describeMachine } from "../machine/machine.ts";
-import { Visitors } from "./visitors.ts";
+import { AppClients } from "./visitors.ts";
 
 const SLIPWAY = fileURLToPath(new URL("../../../apps/slipway/src/main.ts", import.meta.url));
 /** The sample applications of `slipway demo month`. */
@@ -73,41 +73,41 @@ async function measure(name: string, { post, settings, flaw }: Application): Pro
       join(source, "version.json"),
       JSON.stringify({ number, flaw, diary: join(folder.path, "diary") }),
     );
-    const words = [SLIPWAY, "deploy", source, "--data", data, "--json"];
-    const { stdout } = await promisify(execFile)(process.execPath, words);
+    const args = [SLIPWAY, "deploy", source, "--data", data, "--json"];
+    const { stdout } = await promisify(execFile)(process.execPath, args);
     return (JSON.parse(stdout) as { readonly url: string }).url;
   };
 
-  const visitors = new Visitors(await deploy(0));
+  const clients = new AppClients(await deploy(0));
   const long: Promise<void>[] = [];
   const seconds: string[] = [];
   try {
-    visitors.comeSteadily(PER_SECOND, (count) => (count % POST_EVERY === 0 ? post : "GET /"));
-    for (const path of STREAMS) void visitors.keepOpen(path);
+    clients.sendAtRate(PER_SECOND, (count) => (count % POST_EVERY === 0 ? post : "GET /"));
+    for (const path of STREAMS) void clients.keepOpen(path);
     for (let version = 1; version <= switches; version++) {
       for (const what of [`GET /download?ms=${downloadMs}`, `POST /slow?ms=${downloadMs * SLOW_SHARE}`])
-        long.push(visitors.long(what, version - 1));
+        long.push(clients.long(what, version - 1));
       await sleep(PAUSE_MS);
       const from = performance.now();
       await deploy(version);
       seconds.push(((performance.now() - from) / 1_000).toFixed(1));
       await sleep(PAUSE_MS);
-      for (const path of STREAMS) await visitors.expectVersion(path, version);
+      for (const path of STREAMS) await clients.expectVersion(path, version);
     }
     await Promise.all(long);
   } finally {
-    await visitors.leave();
+    await clients.leave();
     await slipway.stop();
   }
 
-  const waits = visitors.waits.toSorted((one, other) => one - other);
+  const waits = clients.waits.toSorted((one, other) => one - other);
   const at = (share: number): string => `${waits[Math.floor((waits.length - 1) * share)]?.toFixed(1)} ms`;
   console.log(
     `${name}: ${cpu}, ${cores} cores, Node ${node}, load ${loadBefore} before and ${loadavg()[0]} after`,
   );
-  console.log(`  ${waits.length} requests succeeded, ${visitors.failures.length} failed`);
+  console.log(`  ${waits.length} requests succeeded, ${clients.failures.length} failed`);
   console.log(`  latency: median ${at(0.5)}, p99 ${at(0.99)}, longest ${at(1)}`);
   console.log(`  deployments took ${seconds.join(", ")} s`);
-  for (const failure of new Set(visitors.failures)) console.log(`  ${failure}`);
-  if (visitors.failures.length > 0) process.exitCode = 1;
+  for (const failure of new Set(clients.failures)) console.log(`  ${failure}`);
+  if (clients.failures.length > 0) process.exitCode = 1;
 }

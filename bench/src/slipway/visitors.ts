@@ -10,10 +10,10 @@ const SILENCE_MS = 90_000;
 const RECONNECT_MS = 100;
 const DIGEST_LENGTH = 64;
 /** A WebSocket frame with the text "?". The application responds with its version. */
-const QUESTION = Uint8Array.of(0x81, 0x81, 0, 0, 0, 0, 0x3f);
+const REQUEST_FRAME = Uint8Array.of(0x81, 0x81, 0, 0, 0, 0, 0x3f);
 
 /** Simulates the clients of one Slipway application. The clients never retry a request. */
-export class Visitors {
+export class AppClients {
   /** The latencies of the fixed-rate requests, in milliseconds from the due time to the end of the response. */
   readonly waits: number[] = [];
   readonly failures: string[] = [];
@@ -29,7 +29,7 @@ export class Visitors {
   }
 
   /** Sends requests at a fixed rate, however slow the responses are. Opens a new connection if none is free. */
-  comeSteadily(perSecond: number, whatOf: (count: number) => string): void {
+  sendAtRate(perSecond: number, whatOf: (count: number) => string): void {
     const from = performance.now();
     let count = 0;
     const timer = setInterval(() => {
@@ -72,13 +72,16 @@ export class Visitors {
     };
     for (; !signal.aborted; await sleep(RECONNECT_MS)) {
       await this.#begin(`GET ${path}`, async () => {
-        const [answer, socket] = await this.#ask(`GET ${path}`, path === "/socket" ? upgrade : {});
-        const stream = socket ?? answer;
+        const [response, socket] = await this.#request(`GET ${path}`, path === "/socket" ? upgrade : {});
+        const stream = socket ?? response;
         const close = (): void => void stream.destroy();
-        const ticks = setInterval(() => (signal.aborted ? close() : socket?.write(QUESTION)), RECONNECT_MS);
+        const ticks = setInterval(
+          () => (signal.aborted ? close() : socket?.write(REQUEST_FRAME)),
+          RECONNECT_MS,
+        );
         stream.on("error", close).on("end", close);
-        stream.on("data", (piece: Buffer) =>
-          this.#heard.set(path, versionIn(piece) ?? this.#heard.get(path) ?? 0),
+        stream.on("data", (chunk: Buffer) =>
+          this.#heard.set(path, versionIn(chunk) ?? this.#heard.get(path) ?? 0),
         );
         await new Promise((resolve) => stream.once("close", resolve));
         clearInterval(ticks);
@@ -113,11 +116,11 @@ export class Visitors {
   }
 
   async #fetch(what: string): Promise<Buffer> {
-    const [answer] = await this.#ask(what, {});
-    return buffer(answer);
+    const [response] = await this.#request(what, {});
+    return buffer(response);
   }
 
-  #ask(what: string, headers: Readonly<Record<string, string>>): Promise<[IncomingMessage, Duplex?]> {
+  #request(what: string, headers: Readonly<Record<string, string>>): Promise<[IncomingMessage, Duplex?]> {
     const [method, path] = what.split(" ");
     const { host, port } = this.#url;
     return new Promise((resolve, reject) => {
@@ -129,12 +132,12 @@ export class Visitors {
         headers: { host, ...headers },
         agent: this.#agent,
       });
-      outgoing.once("response", (answer) => {
-        if (answer.statusCode === 200) return resolve([answer]);
-        answer.resume();
-        reject(new Error(`status ${answer.statusCode}`));
+      outgoing.once("response", (response) => {
+        if (response.statusCode === 200) return resolve([response]);
+        response.resume();
+        reject(new Error(`status ${response.statusCode}`));
       });
-      outgoing.once("upgrade", (answer, socket) => resolve([answer, socket]));
+      outgoing.once("upgrade", (response, socket) => resolve([response, socket]));
       outgoing.once("timeout", () => outgoing.destroy(new Error("the request timed out")));
       outgoing.on("error", reject).end(method === "POST" ? "a row" : undefined);
     });

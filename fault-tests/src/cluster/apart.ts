@@ -12,16 +12,16 @@ const UNSHARE = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount
 type Message<Result> = { readonly say: string } | { readonly result: Result };
 
 /** Returns true if the current user can create these namespaces on this machine. */
-export function canRunApart(): boolean {
+export function canRunIsolated(): boolean {
   const { status } = spawnSync("unshare", [...UNSHARE, "ip", "link", "add", "try", "type", "bridge"]);
   return status === 0;
 }
 
 /**
- * Runs `program` in new namespaces and resolves with its result. `input` is passed to the program's `apart` callback.
+ * Runs `program` in new namespaces and resolves with its result. `input` is passed to the program's `serveIsolated` callback.
  * `directory` holds the program's temporary files.
  */
-export async function runApart<Result>(options: {
+export async function runIsolated<Result>(options: {
   readonly program: string;
   readonly input: object;
   readonly directory: string;
@@ -46,13 +46,13 @@ export async function runApart<Result>(options: {
   return await promise;
 }
 
-/** The counterpart of `runApart`, called by the isolated program. */
-export async function apart<Input, Result>(
+/** The counterpart of `runIsolated`, called by the isolated program. */
+export async function serveIsolated<Input, Result>(
   work: (input: Input, say: (text: string) => void) => Promise<Result>,
 ): Promise<void> {
-  const tell = (message: Message<Result>): void => void process.send?.(message);
+  const send = (message: Message<Result>): void => void process.send?.(message);
   // The parent process has died.
   process.once("disconnect", () => process.exit(1));
   const input = JSON.parse(process.argv[2] ?? "") as Input;
-  tell({ result: await work(input, (text) => tell({ say: text })) });
+  send({ result: await work(input, (text) => send({ say: text })) });
 }

@@ -5,10 +5,10 @@ import { NatsServers, PostgresServer, type PostgresOptions } from "@holdfast/tes
 
 import { oneOf } from "../workload/random.ts";
 import type { Fault, LogSystem } from "./fault.ts";
-import { cutOff } from "./machine-faults.ts";
+import { disconnectFault } from "./machine-faults.ts";
 import { startMysql } from "./mysql-log.ts";
 import type { Machine, Network } from "./network.ts";
-import { frozen, killed } from "./process-faults.ts";
+import { freezeFault, killFault } from "./process-faults.ts";
 
 /** The log systems, keyed by the names that experiments use. */
 export const LOG_SYSTEMS = {
@@ -85,9 +85,9 @@ async function startPostgres(network: Network): Promise<LogSystem> {
       const { server, machine } = name === "the database" ? primary : standby;
       const how = oneOf(random, ["cancelled", "ended"] as const);
       return oneOf(random, [
-        killed(name, server),
-        frozen(name, server),
-        cutOff(name, machine, ["log"]),
+        killFault(name, server),
+        freezeFault(name, server),
+        disconnectFault(name, machine, ["log"]),
         failOver,
         failOverBehind(how),
         failOverBehind(how),
@@ -138,7 +138,11 @@ async function startNats(network: Network): Promise<LogSystem> {
       const [server, machine] = [servers.all[index], machines[index]];
       if (server === undefined || machine === undefined) throw new Error("There is no such server");
       const name = "a NATS server";
-      return oneOf(random, [killed(name, server), frozen(name, server), cutOff(name, machine, ["log"])]);
+      return oneOf(random, [
+        killFault(name, server),
+        freezeFault(name, server),
+        disconnectFault(name, machine, ["log"]),
+      ]);
     },
   };
 }

@@ -4,12 +4,12 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess, until } from "@holdfast/testkit";
 
-import type { Answer } from "../workload/http.ts";
+import type { HttpResponse } from "../workload/http.ts";
 import type { Load } from "../workload/load.ts";
 import { oneOf, type Random } from "../workload/random.ts";
-import type { Trial } from "../workload/trial.ts";
+import type { Testbed } from "../workload/trial.ts";
 import type { Fault } from "./fault.ts";
-import { cutOff } from "./machine-faults.ts";
+import { disconnectFault } from "./machine-faults.ts";
 import type { Machine } from "./network.ts";
 
 const CLIENTS = 3;
@@ -23,20 +23,20 @@ const SETTINGS = {
   "checkpoint.dirtyRows": 500,
 };
 /** The time within which every waiting caller must get a response when no fault is active. */
-const ANSWER_MS_MAX = 180_000;
+const RESPONSE_MS_MAX = 180_000;
 const STOP_MS_MAX = 120_000;
 /** Long enough for another server to take over and finish the frozen server's work. */
 const LONG_MS = 4_000;
-const BUSY_TRIES = 200;
+const BUSY_ATTEMPTS = 200;
 
 export type MemberOptions = {
   readonly machine: Machine;
-  readonly trial: Trial;
+  readonly testbed: Testbed;
   /** The server's data directory. */
   readonly data: string;
   readonly logUrl: string;
   /** Called for each rejected request, so that the report can count it. */
-  readonly onRefused: (answer: Answer) => void;
+  readonly onRefused: (response: HttpResponse) => void;
 };
 
 export class ClusterMember {
@@ -82,20 +82,20 @@ export class ClusterMember {
   }
 
   beginLoad(): void {
-    const { trial } = this.#options;
-    const onFailure = (failure: Answer | Error): void => this.#judge(failure);
-    this.#load = trial.load(this.engine, { clients: CLIENTS, pauseMsMax: PAUSE_MS_MAX, onFailure });
+    const { testbed } = this.#options;
+    const onFailure = (failure: HttpResponse | Error): void => this.#checkFailure(failure);
+    this.#load = testbed.load(this.engine, { clients: CLIENTS, pauseMsMax: PAUSE_MS_MAX, onFailure });
   }
 
   /** Stops the load after every waiting caller has received a response. */
   async endLoad(): Promise<void> {
     const load = this.#load;
     if (load === undefined) return;
-    await load.stop(ANSWER_MS_MAX);
+    await load.stop(RESPONSE_MS_MAX);
     if (load.aborted > 0)
-      this.#options.trial.verifier.report({
+      this.#options.testbed.verifier.report({
         kind: "stuck",
-        text: `${load.aborted} callers received no response from ${this.name} within ${ANSWER_MS_MAX} ms`,
+        text: `${load.aborted} callers received no response from ${this.name} within ${RESPONSE_MS_MAX} ms`,
       });
   }
 
@@ -104,15 +104,15 @@ export class ClusterMember {
     const load = this.#load;
     const before = load?.succeeded ?? 0;
     await until(() => (load?.succeeded ?? 0) > before, `${this.name} to respond to its callers`, {
-      msMax: ANSWER_MS_MAX,
+      msMax: RESPONSE_MS_MAX,
     });
   }
 
-  #judge(failure: Answer | Error): void {
+  #checkFailure(failure: HttpResponse | Error): void {
     if (this.#isEnding) return;
     if (!(failure instanceof Error)) this.#options.onRefused(failure);
     else
-      this.#options.trial.verifier.report({
+      this.#options.testbed.verifier.report({
         kind: "lost",
         text: `${this.name} is running, but a waiting caller received no response: ${failure.message} ${String(failure.cause)}`,
       });
@@ -127,9 +127,9 @@ export class ClusterMember {
       this.#ended(name, "was stopped", false),
       this.#frozen(`${name} was frozen`, 0),
       this.#frozen(`${name} was frozen for a long time`, LONG_MS),
-      cutOff(name, machine, ["log"]),
-      cutOff(name, machine, ["servers"]),
-      cutOff(name, machine, machine.wires),
+      disconnectFault(name, machine, ["log"]),
+      disconnectFault(name, machine, ["servers"]),
+      disconnectFault(name, machine, machine.wires),
     ]);
   }
 
@@ -157,7 +157,7 @@ export class ClusterMember {
 
   /** Waits briefly for a request to be in flight on this server. Returns false if there is none. */
   async #isBusy(): Promise<boolean> {
-    for (let tries = 0; tries < BUSY_TRIES; tries++) {
+    for (let attempts = 0; attempts < BUSY_ATTEMPTS; attempts++) {
       if ((this.#load?.inFlight ?? 0) > 0) return true;
       await wait(1);
     }
@@ -167,7 +167,7 @@ export class ClusterMember {
   async #stop(): Promise<void> {
     const overdue = setTimeout(() => {
       const text = `${this.name} did not exit within ${STOP_MS_MAX} ms of the stop signal`;
-      this.#options.trial.verifier.report({ kind: "stuck", text });
+      this.#options.testbed.verifier.report({ kind: "stuck", text });
       void this.engine.kill();
     }, STOP_MS_MAX);
     await this.engine.stop();

@@ -6,9 +6,9 @@ import { MysqlPair, type MysqlFlavor } from "@holdfast/testkit/mysql-pair";
 
 import { oneOf } from "../workload/random.ts";
 import type { Fault, LogSystem } from "./fault.ts";
-import { cutOff } from "./machine-faults.ts";
+import { disconnectFault } from "./machine-faults.ts";
 import type { Machine, Network } from "./network.ts";
-import { frozen, killed } from "./process-faults.ts";
+import { freezeFault, killFault } from "./process-faults.ts";
 
 const PORT = 3306;
 /** Shorter than most faults, so that the primary often falls back to asynchronous replication. */
@@ -66,9 +66,9 @@ export async function startMysql(network: Network, flavor: MysqlFlavor): Promise
         signal: (signal: NodeJS.Signals) => server.signal(signal),
       };
       return oneOf(random, [
-        killed(name, controls),
-        frozen(name, controls),
-        cutOff(name, machineOf(server), ["log"]),
+        killFault(name, controls),
+        freezeFault(name, controls),
+        disconnectFault(name, machineOf(server), ["log"]),
         failOver,
         failOverRunning,
         failOverBehind,

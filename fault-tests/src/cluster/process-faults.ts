@@ -7,7 +7,7 @@ type Server = {
   readonly signal: (signal: NodeJS.Signals) => void;
 };
 
-export function killed(name: string, server: Server): Fault {
+export function killFault(name: string, server: Server): Fault {
   return {
     name: `${name} was killed`,
     begin: () => server.kill(),
@@ -18,7 +18,7 @@ export function killed(name: string, server: Server): Fault {
   };
 }
 
-export function frozen(name: string, server: Server): Fault {
+export function freezeFault(name: string, server: Server): Fault {
   return {
     name: `${name} was frozen`,
     begin: async () => server.signal("SIGSTOP"),

@@ -1,5 +1,5 @@
-/** The program that `runApart` starts for the cluster experiments. */
-import { apart } from "./apart.ts";
+/** The program that `runIsolated` starts for the cluster experiments. */
+import { serveIsolated } from "./apart.ts";
 import { runRounds } from "./rounds.ts";
 
-await apart(runRounds);
+await serveIsolated(runRounds);

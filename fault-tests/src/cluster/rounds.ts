@@ -8,13 +8,13 @@ import { seededRandom, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { vacuous, type Finding } from "../experiment.ts";
 import { get } from "../workload/http.ts";
-import { OF_RESTATE } from "../workload/load.ts";
+import { RESTATE_SUFFIX } from "../workload/load.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 import type { Fault, LogSystem } from "./fault.ts";
 import { LOG_SYSTEMS } from "./log-system.ts";
 import { ClusterMember } from "./member.ts";
-import { mountMemory, Network } from "./network.ts";
+import { mountTmpfs, Network } from "./network.ts";
 
 export type RoundsInput = {
   readonly system: keyof typeof LOG_SYSTEMS;
@@ -37,27 +37,27 @@ export async function runRounds(input: RoundsInput, say: (text: string) => void)
   // Faults use a separate generator, so that a seed produces the same faults regardless of the number of requests.
   const randomOfFaults = seededRandom(input.seed + 1);
   // This experiment simulates no power failures, so a real disk would only slow it down.
-  mountMemory(tmpdir());
+  mountTmpfs(tmpdir());
   using directory = new TemporaryDirectory();
   const network = new Network();
   const log = await LOG_SYSTEMS[input.system](network);
   const host = network.addressOn("clients");
-  await using trial = await Trial.begin({ directory, random, host, hasBothSdks: true });
-  const cluster = new Cluster({ network, log, trial, random: randomOfFaults, directory });
+  await using testbed = await Testbed.begin({ directory, random, host, hasBothSdks: true });
+  const cluster = new Cluster({ network, log, testbed, random: randomOfFaults, directory });
   await cluster.start();
   try {
     for (let round = 1; round <= input.rounds; round++) {
       await cluster.round();
       if (round % SETTLE_EVERY === 0 || round === input.rounds) {
         await cluster.settle();
-        say(`${round} rounds, ${trial.verifier.verified} acknowledgements verified`);
+        say(`${round} rounds, ${testbed.verifier.verified} acknowledgements verified`);
       }
-      if (trial.verifier.violations.length > 0) break;
+      if (testbed.verifier.violations.length > 0) break;
     }
   } catch (error) {
-    trial.verifier.report({ kind: "stuck", text: String(error) });
+    testbed.verifier.report({ kind: "stuck", text: String(error) });
   }
-  if (trial.verifier.violations.length > 0) {
+  if (testbed.verifier.violations.length > 0) {
     cluster.keepOutputs(input.outputs);
     say(`The server logs are in ${input.outputs}`);
   }
@@ -65,7 +65,7 @@ export async function runRounds(input: RoundsInput, say: (text: string) => void)
 }
 
 class Cluster {
-  readonly #trial: Trial;
+  readonly #testbed: Testbed;
   readonly #random: Random;
   readonly #log: LogSystem;
   readonly #members: readonly ClusterMember[];
@@ -78,19 +78,19 @@ class Cluster {
   constructor(options: {
     readonly network: Network;
     readonly log: LogSystem;
-    readonly trial: Trial;
+    readonly testbed: Testbed;
     readonly random: Random;
     readonly directory: TemporaryDirectory;
   }) {
-    const { network, log, trial, random, directory } = options;
-    this.#trial = trial;
+    const { network, log, testbed, random, directory } = options;
+    this.#testbed = testbed;
     this.#random = random;
     this.#log = log;
     this.#members = Array.from({ length: MEMBERS }, (_, index) => {
       const name = `s${index + 1}`;
       return new ClusterMember({
         machine: network.machine(name, ["clients", "servers", "log"]),
-        trial,
+        testbed,
         data: directory.file(name),
         logUrl: log.url,
         onRefused: ({ status, text }) => {
@@ -105,7 +105,7 @@ class Cluster {
     await Promise.all(this.#members.map((member) => member.start()));
     // On a busy machine a failover may be in progress, so retry. Registration is idempotent.
     const register = (): Promise<boolean> =>
-      this.#trial.register(this.#anyMember().engine).then(
+      this.#testbed.register(this.#anyMember().engine).then(
         () => true,
         () => false,
       );
@@ -134,13 +134,13 @@ class Cluster {
     const healedAt = performance.now();
     await this.#allRespond();
     this.#longestMs = Math.max(this.#longestMs, performance.now() - healedAt);
-    await this.#trial.verifier.look(this.#anyMember().engine.ingressUrl);
+    await this.#testbed.verifier.checkAccepted(this.#anyMember().engine.ingressUrl);
   }
 
   /** Pauses the load and waits for all invocations to complete. */
   async settle(): Promise<void> {
     await Promise.all(this.#members.map((member) => member.endLoad()));
-    await this.#trial.verifier.settle(this.#anyMember().engine.ingressUrl);
+    await this.#testbed.verifier.settle(this.#anyMember().engine.ingressUrl);
     for (const member of this.#members) member.beginLoad();
   }
 
@@ -153,9 +153,9 @@ class Cluster {
   }
 
   finding(): Finding {
-    const { verifier, acknowledgements } = this.#trial;
+    const { verifier, acknowledgements } = this.#testbed;
     const paths = [...acknowledgements.accepted.map(({ path }) => path), ...acknowledgements.answers.keys()];
-    const ofRestate = paths.filter((path) => path.includes(OF_RESTATE)).length;
+    const ofRestate = paths.filter((path) => path.includes(RESTATE_SUFFIX)).length;
     return {
       rounds: this.#rounds,
       faults: this.#faults,

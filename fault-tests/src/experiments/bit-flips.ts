@@ -7,10 +7,17 @@ import { join } from "node:path";
 
 import { EngineProcess, EngineStartError } from "@holdfast/testkit";
 
-import { byLength, vacuous, withEngine, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import {
+  byLength,
+  vacuous,
+  withEngine,
+  type Experiment,
+  type Finding,
+  type RunContext,
+} from "../experiment.ts";
 import { get, inParallel } from "../workload/http.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 import type { Violation } from "../workload/violation.ts";
 
 const SEGMENTS = { "log.segmentBytes": 131_072 };
@@ -43,21 +50,21 @@ type Tally = {
   readonly violations: Violation[];
 };
 
-async function run(scope: Scope): Promise<Finding> {
+async function run(scope: RunContext): Promise<Finding> {
   const { random, directory, say } = scope;
   const flips = byLength(scope, { short: 14, long: 150 });
-  await using trial = await Trial.begin({ directory, random });
-  await withEngine({ data: trial.data, settings: STORE_HEAVY }, (engine) => trial.register(engine));
+  await using testbed = await Testbed.begin({ directory, random });
+  await withEngine({ data: testbed.data, settings: STORE_HEAVY }, (engine) => testbed.register(engine));
   const templates = [
-    await makeTemplate(scope, trial, "store"),
-    await makeTemplate(scope, trial, "log"),
+    await makeTemplate(scope, testbed, "store"),
+    await makeTemplate(scope, testbed, "log"),
   ] as const;
   const tally: Tally = {
     detected: 0,
     harmless: 0,
     files: new Map(),
     verified: 0,
-    violations: [...trial.verifier.violations],
+    violations: [...testbed.verifier.violations],
   };
   for (let flip = 0; flip < flips; flip++) {
     const template = oneOf(random, templates);
@@ -87,17 +94,17 @@ async function run(scope: Scope): Promise<Finding> {
 
 type Template = { readonly path: string; readonly outcomes: ReadonlyMap<string, string> };
 
-async function makeTemplate(scope: Scope, trial: Trial, kind: "store" | "log"): Promise<Template> {
+async function makeTemplate(scope: RunContext, testbed: Testbed, kind: "store" | "log"): Promise<Template> {
   const settings = kind === "store" ? STORE_HEAVY : LOG_HEAVY;
-  await withEngine({ data: trial.data, settings }, async (engine) => {
-    const load = trial.load(engine, { clients: 4, pauseMsMax: 20 });
-    await load.underWay(byLength(scope, { short: 700, long: 1_000 }));
+  await withEngine({ data: testbed.data, settings }, async (engine) => {
+    const load = testbed.load(engine, { clients: 4, pauseMsMax: 20 });
+    await load.waitInFlight(byLength(scope, { short: 700, long: 1_000 }));
     await load.stop(2_000);
-    await trial.verifier.settle(engine.ingressUrl);
+    await testbed.verifier.settle(engine.ingressUrl);
   });
   const path = scope.directory.file(`template-${kind}`);
-  cpSync(trial.data, path, { recursive: true });
-  return { path, outcomes: new Map(trial.verifier.outcomes) };
+  cpSync(testbed.data, path, { recursive: true });
+  return { path, outcomes: new Map(testbed.verifier.outcomes) };
 }
 
 /** Flips a bit. Cycles through the kinds of file regardless of their size, and prefers nonzero bytes within a file. */
@@ -142,10 +149,13 @@ async function serveFrom(data: string, { outcomes }: Template, what: string, tal
     let wrong: string | undefined;
     let refused = 0;
     await inParallel(outcomes, WIDTH, async ([id, outcome]) => {
-      const answer = await get(`${engine.ingressUrl}/restate/invocation/${id}/output`).catch(() => undefined);
-      if (answer === undefined || answer.status === INTERNAL_ERROR || answer.status === 503) refused += 1;
-      else if (answer.text === outcome) tally.verified += 1;
-      else wrong ??= `the outcome of ${id} changed from ${outcome} to ${answer.status} ${answer.text}`;
+      const response = await get(`${engine.ingressUrl}/restate/invocation/${id}/output`).catch(
+        () => undefined,
+      );
+      if (response === undefined || response.status === INTERNAL_ERROR || response.status === 503)
+        refused += 1;
+      else if (response.text === outcome) tally.verified += 1;
+      else wrong ??= `the outcome of ${id} changed from ${outcome} to ${response.status} ${response.text}`;
     });
     if (wrong !== undefined) tally.violations.push({ kind: "wrong", text: `${what}: ${wrong}` });
     else if (refused > 0) tally.detected += 1;

@@ -7,10 +7,17 @@ import { renameSync, writeFileSync } from "node:fs";
 
 import { EngineProcess } from "@holdfast/testkit";
 
-import { byLength, vacuous, withEngine, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import {
+  byLength,
+  vacuous,
+  withEngine,
+  type Experiment,
+  type Finding,
+  type RunContext,
+} from "../experiment.ts";
 import { faketimeLibrary } from "../tools.ts";
-import { checkNapsInJournal } from "../workload/naps-in-journal.ts";
-import { Trial } from "../workload/trial.ts";
+import { checkRecordedSleeps } from "../workload/naps-in-journal.ts";
+import { Testbed } from "../workload/trial.ts";
 
 /** In seconds, the unit of libfaketime offsets. */
 const HOUR = 3_600;
@@ -44,7 +51,7 @@ export const clockJumps: Experiment = {
   run,
 };
 
-async function run(scope: Scope): Promise<Finding> {
+async function run(scope: RunContext): Promise<Finding> {
   // In the backward phase, the last process has an earlier clock than its predecessors. Their invocations must still
   // complete.
   const forward = await jump(
@@ -65,8 +72,8 @@ async function run(scope: Scope): Promise<Finding> {
   return {
     rounds: jumps,
     faults: jumps,
-    verified: sum(({ trial }) => trial.verifier.verified),
-    violations: all.flatMap(({ trial }) => trial.verifier.violations),
+    verified: sum(({ testbed }) => testbed.verifier.verified),
+    violations: all.flatMap(({ testbed }) => testbed.verifier.violations),
     notes: [
       `${sum(({ naps }) => naps)} timers`,
       `${running.jumps} of the jumps occurred while the engine was running`,
@@ -87,11 +94,11 @@ function offsetText(seconds: number): string {
   return `${seconds >= 0 ? "+" : ""}${seconds}`;
 }
 
-type Jumped = { readonly trial: Trial; readonly jumps: number; readonly naps: number };
+type Jumped = { readonly testbed: Testbed; readonly jumps: number; readonly naps: number };
 
-async function jump(scope: Scope, name: string, offsets: readonly number[]): Promise<Jumped> {
+async function jump(scope: RunContext, name: string, offsets: readonly number[]): Promise<Jumped> {
   const { directory, random } = scope;
-  await using trial = await Trial.begin({ directory, random, name, checkWakeUps: false });
+  await using testbed = await Testbed.begin({ directory, random, name, checkWakeUps: false });
   let naps = 0;
   for (const [index, offset] of offsets.entries()) {
     const isLast = index === offsets.length - 1;
@@ -100,29 +107,29 @@ async function jump(scope: Scope, name: string, offsets: readonly number[]): Pro
       FAKETIME: offsetText(offset),
       TZ: ZONES[index % ZONES.length] ?? "UTC",
     };
-    await trial.handlers.restart(environment);
-    const engine = await EngineProcess.start({ data: trial.data, settings: SETTINGS, environment });
+    await testbed.handlers.restart(environment);
+    const engine = await EngineProcess.start({ data: testbed.data, settings: SETTINGS, environment });
     try {
-      if (index === 0) await trial.register(engine);
-      else await trial.verifier.look(engine.ingressUrl);
-      const load = trial.load(engine);
-      await load.underWay(LOAD_MS, isLast ? REQUESTS_MIN : 1);
+      if (index === 0) await testbed.register(engine);
+      else await testbed.verifier.checkAccepted(engine.ingressUrl);
+      const load = testbed.load(engine);
+      await load.waitInFlight(LOAD_MS, isLast ? REQUESTS_MIN : 1);
       if (!isLast) await engine.kill();
       await load.stop(isLast ? 5_000 : 0);
       if (!isLast) continue;
-      await trial.verifier.settle(engine.ingressUrl);
-      naps = await checkNapsInJournal(engine.adminUrl, trial.acknowledgements, trial.verifier);
+      await testbed.verifier.settle(engine.ingressUrl);
+      naps = await checkRecordedSleeps(engine.adminUrl, testbed.acknowledgements, testbed.verifier);
     } finally {
       await engine.kill();
     }
   }
-  return { trial, jumps: offsets.length - 1, naps };
+  return { testbed, jumps: offsets.length - 1, naps };
 }
 
 /** Changes the clock of a running engine. The engine and handlers share one clock, as they would on one machine. */
-async function jumpWhileRunning(scope: Scope): Promise<Jumped> {
+async function jumpWhileRunning(scope: RunContext): Promise<Jumped> {
   const { directory, random } = scope;
-  await using trial = await Trial.begin({ directory, random, name: "running", checkWakeUps: false });
+  await using testbed = await Testbed.begin({ directory, random, name: "running", checkWakeUps: false });
   const clock = directory.file("clock");
   const setClock = (offset: number): void => {
     // Replace the file atomically: libfaketime reads it on each request for the time.
@@ -132,19 +139,19 @@ async function jumpWhileRunning(scope: Scope): Promise<Jumped> {
   setClock(0);
   // Without `FAKETIME_NO_CACHE`, libfaketime rereads the file only every ten seconds.
   const environment = { ...WALL_CLOCK_ONLY, FAKETIME_TIMESTAMP_FILE: clock, FAKETIME_NO_CACHE: "1" };
-  const options = { data: trial.data, settings: SETTINGS, environment };
-  await trial.handlers.restart(environment);
+  const options = { data: testbed.data, settings: SETTINGS, environment };
+  await testbed.handlers.restart(environment);
   return await withEngine(options, async (engine) => {
-    await trial.register(engine);
-    const load = trial.load(engine);
+    await testbed.register(engine);
+    const load = testbed.load(engine);
     for (const offset of RUNNING_JUMPS) {
-      await load.underWay(RUNNING_MS);
+      await load.waitInFlight(RUNNING_MS);
       setClock(offset);
     }
-    await load.underWay(RUNNING_MS, REQUESTS_MIN);
+    await load.waitInFlight(RUNNING_MS, REQUESTS_MIN);
     await load.stop(5_000);
-    await trial.verifier.settle(engine.ingressUrl);
-    const naps = await checkNapsInJournal(engine.adminUrl, trial.acknowledgements, trial.verifier);
-    return { trial, jumps: RUNNING_JUMPS.length, naps };
+    await testbed.verifier.settle(engine.ingressUrl);
+    const naps = await checkRecordedSleeps(engine.adminUrl, testbed.acknowledgements, testbed.verifier);
+    return { testbed, jumps: RUNNING_JUMPS.length, naps };
   });
 }

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { runApart } from "../cluster/apart.ts";
+import { runIsolated } from "../cluster/apart.ts";
 import type { RoundsInput } from "../cluster/rounds.ts";
 import { byLength, type Experiment, type Finding } from "../experiment.ts";
 
@@ -44,19 +44,19 @@ export const clustersOnNats = experiment(
 function experiment(
   name: string,
   system: RoundsInput["system"],
-  tries: string,
+  attempts: string,
   needs: Experiment["needs"],
 ): Experiment {
   return {
     name,
-    tries,
+    tries: attempts,
     minutes: 6,
     needs,
     run: (scope) => {
       const seed = Math.floor(scope.random() * SEED_MAX);
       const rounds = scope.rounds ?? byLength(scope, { short: 5, long: 100 });
       const outputs = join(tmpdir(), `holdfast-${name}-${seed}`);
-      return runApart<Finding>({
+      return runIsolated<Finding>({
         program: PROGRAM,
         input: { system, rounds, seed, outputs } satisfies RoundsInput,
         directory: scope.directory.path,

@@ -7,10 +7,17 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess, EngineStartError } from "@holdfast/testkit";
 
-import { byLength, vacuous, withEngine, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import {
+  byLength,
+  vacuous,
+  withEngine,
+  type Experiment,
+  type Finding,
+  type RunContext,
+} from "../experiment.ts";
 import { tracedCalls, type TracedCall } from "../process/traced-calls.ts";
 import { watchingTracer } from "../process/tracer.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 
 const SETTINGS = { "checkpoint.interval": 150, "checkpoint.dirtyRows": 50, "log.segmentBytes": 262_144 };
 /** The exit code that docs/reference/cli.md specifies for an engine failure. */
@@ -18,10 +25,10 @@ const EXIT_ENGINE_FAILED = 70;
 /** The maximum time from the failure to process exit. It is generous because the tracer is slow and the machine may be too. */
 const END_MS_MAX = 60_000;
 /** The grace period for responses that were already in flight when the sync failed. */
-const ON_ITS_WAY_MS = 5_000;
+const IN_TRANSIT_MS = 5_000;
 /** The maximum time that the load runs while waiting for the targeted sync. */
 const LIFE_MS_MAX = 15_000;
-const LOOK_MS = 200;
+const POLL_MS = 200;
 /** How long the load continues after a failure that the server may survive. */
 const AFTERLIFE_MS = 1_000;
 
@@ -35,9 +42,9 @@ export const failingSyncs: Experiment = {
 
 type Tally = { log: number; store: number; start: number; slowest: number };
 
-async function run(scope: Scope): Promise<Finding> {
-  await using trial = await Trial.begin({ directory: scope.directory, random: scope.random });
-  await withEngine({ data: trial.data, settings: SETTINGS }, (engine) => trial.register(engine));
+async function run(scope: RunContext): Promise<Finding> {
+  await using testbed = await Testbed.begin({ directory: scope.directory, random: scope.random });
+  await withEngine({ data: testbed.data, settings: SETTINGS }, (engine) => testbed.register(engine));
   // Startup performs about 20 syncs on the main thread. Log and store syncs are counted separately, per thread.
   const ordinals = byLength(scope, {
     short: [2, 40],
@@ -53,12 +60,12 @@ async function run(scope: Scope): Promise<Finding> {
   const tally: Tally = { log: 0, store: 0, start: 0, slowest: 0 };
   let injected = 0;
   for (const { syscall, ordinal } of faults) {
-    if (await failOne(scope, trial, { syscall, ordinal }, tally)) injected += 1;
-    await withEngine({ data: trial.data, settings: SETTINGS }, (engine) =>
-      trial.verifier.settle(engine.ingressUrl),
+    if (await failOne(scope, testbed, { syscall, ordinal }, tally)) injected += 1;
+    await withEngine({ data: testbed.data, settings: SETTINGS }, (engine) =>
+      testbed.verifier.settle(engine.ingressUrl),
     );
   }
-  const { verified, violations } = trial.verifier;
+  const { verified, violations } = testbed.verifier;
   return {
     rounds: faults.length,
     faults: injected,
@@ -77,8 +84,8 @@ async function run(scope: Scope): Promise<Finding> {
 
 /** Injects one sync failure. Returns true if the failure occurred. */
 async function failOne(
-  scope: Scope,
-  trial: Trial,
+  scope: RunContext,
+  testbed: Testbed,
   fault: { readonly syscall: string; readonly ordinal: number },
   tally: Tally,
 ): Promise<boolean> {
@@ -88,10 +95,10 @@ async function failOne(
   const wrapper = watchingTracer(trace, [syscall, "write", "writev"], [injection]);
   const what = `${syscall} number ${ordinal} failed`;
   try {
-    const engine = await EngineProcess.start({ data: trial.data, settings: SETTINGS, wrapper });
-    const load = trial.load(engine);
-    for (let lived = 0; lived < LIFE_MS_MAX && injectedIn(callsIn(trace)).length === 0; lived += LOOK_MS)
-      await Promise.race([engine.exited, wait(LOOK_MS)]);
+    const engine = await EngineProcess.start({ data: testbed.data, settings: SETTINGS, wrapper });
+    const load = testbed.load(engine);
+    for (let lived = 0; lived < LIFE_MS_MAX && injectedIn(callsIn(trace)).length === 0; lived += POLL_MS)
+      await Promise.race([engine.exited, wait(POLL_MS)]);
     const hasLogFailed = (): boolean => logs(injectedIn(callsIn(trace))) !== undefined;
     if (!hasLogFailed()) await Promise.race([engine.exited, wait(AFTERLIFE_MS)]);
     // If a log sync failed, the process must exit. The log's thread can reach its failure after another thread has.
@@ -107,11 +114,11 @@ async function failOne(
       mustExit || exit !== undefined || logs([call]) === undefined;
     const failures = injectedIn(calls).filter(isJudged);
     if (failures.length === 0) return false;
-    judge(trial, { what, failures, exit: exit?.code, endedAt, calls }, tally);
+    checkRun(testbed, { what, failures, exit: exit?.code, endedAt, calls }, tally);
   } catch (error) {
     if (!(error instanceof EngineStartError)) throw error;
     if (injectedIn(callsIn(trace)).length === 0) {
-      trial.verifier.report({
+      testbed.verifier.report({
         kind: "stuck",
         text: `the server failed to start although no sync failed: ${error.message}`,
       });
@@ -119,7 +126,7 @@ async function failOne(
     }
     tally.start += 1;
     if (error.exit?.code !== EXIT_ENGINE_FAILED)
-      trial.verifier.report({ kind: "wrong", text: `${what}: ${error.message}` });
+      testbed.verifier.report({ kind: "wrong", text: `${what}: ${error.message}` });
   } finally {
     rmSync(trace, { force: true });
   }
@@ -140,7 +147,7 @@ function logs(failures: readonly TracedCall[]): TracedCall | undefined {
   return failures.find(({ text }) => /\.segment>|\.spare>|\/log>/.test(text));
 }
 
-type Life = {
+type ProcessRun = {
   readonly what: string;
   /** One failure for each thread that reached the targeted sync. */
   readonly failures: readonly TracedCall[];
@@ -150,7 +157,11 @@ type Life = {
   readonly calls: readonly TracedCall[];
 };
 
-function judge({ verifier }: Trial, { what, failures, exit, endedAt, calls }: Life, tally: Tally): void {
+function checkRun(
+  { verifier }: Testbed,
+  { what, failures, exit, endedAt, calls }: ProcessRun,
+  tally: Tally,
+): void {
   const ofLog = logs(failures);
   if (ofLog === undefined) {
     if (exit === undefined) tally.store += 1;
@@ -175,7 +186,7 @@ function judge({ verifier }: Trial, { what, failures, exit, endedAt, calls }: Li
   if (endMs > END_MS_MAX)
     verifier.report({ kind: "stuck", text: `${what}: the server took ${endMs.toFixed(0)} ms to exit` });
   const isLate = ({ at, text }: TracedCall): boolean =>
-    (at - ofLog.at) * 1_000 > ON_ITS_WAY_MS && /"HTTP\/1\.1 20[02]/.test(text);
+    (at - ofLog.at) * 1_000 > IN_TRANSIT_MS && /"HTTP\/1\.1 20[02]/.test(text);
   const late = calls.find(isLate);
   if (late !== undefined)
     verifier.report({

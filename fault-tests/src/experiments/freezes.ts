@@ -6,8 +6,15 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess, EngineStartError } from "@holdfast/testkit";
 
-import { byLength, vacuous, withEngine, type Experiment, type Finding, type Scope } from "../experiment.ts";
-import { Trial } from "../workload/trial.ts";
+import {
+  byLength,
+  vacuous,
+  withEngine,
+  type Experiment,
+  type Finding,
+  type RunContext,
+} from "../experiment.ts";
+import { Testbed } from "../workload/trial.ts";
 
 const LOAD_MS = 300;
 const EXIT_DIRECTORY_LOCKED = 11;
@@ -22,9 +29,9 @@ export const freezes: Experiment = {
   run,
 };
 
-async function run(scope: Scope): Promise<Finding> {
-  await using trial = await Trial.begin({ directory: scope.directory, random: scope.random });
-  const { verifier } = trial;
+async function run(scope: RunContext): Promise<Finding> {
+  await using testbed = await Testbed.begin({ directory: scope.directory, random: scope.random });
+  const { verifier } = testbed;
   const frozen = byLength(scope, {
     short: [
       ["engine", 1_000],
@@ -40,18 +47,18 @@ async function run(scope: Scope): Promise<Finding> {
       ["engine", 2_000],
     ] as const,
   });
-  const options = { data: trial.data };
+  const options = { data: testbed.data };
   let catchUpMs = 0;
-  let refusals = 0;
+  let rejections = 0;
   await withEngine(options, async (engine) => {
-    await trial.register(engine);
+    await testbed.register(engine);
     for (const [who, ms] of frozen) {
-      const load = trial.load(engine);
-      await load.underWay(LOAD_MS, 20);
-      const target = who === "engine" ? engine : trial.handlers;
+      const load = testbed.load(engine);
+      await load.waitInFlight(LOAD_MS, 20);
+      const target = who === "engine" ? engine : testbed.handlers;
       target.freeze();
       // Simulate an operator who assumes that the frozen engine is dead and starts another one on the same directory.
-      if (who === "engine") refusals += await secondStart(trial);
+      if (who === "engine") rejections += await secondStart(testbed);
       await wait(ms);
       target.thaw();
       const thawedAt = performance.now();
@@ -72,14 +79,14 @@ async function run(scope: Scope): Promise<Finding> {
     notes: [
       frozen.map(([who, ms]) => `${who} ${ms / 1_000} s`).join(", "),
       `caught up after at most ${(catchUpMs / 1_000).toFixed(1)} s`,
-      `a second engine was denied the frozen engine's data directory ${refusals} of ${engines} times`,
+      `a second engine was denied the frozen engine's data directory ${rejections} of ${engines} times`,
     ],
     vacuous: vacuous([verifier.verified > frozen.length * 5, `only ${verifier.verified} acknowledgements`]),
   };
 }
 
 /** Starts a second engine on the same directory. Returns 1 if it failed to start, as it must. */
-async function secondStart({ data, verifier }: Trial): Promise<number> {
+async function secondStart({ data, verifier }: Testbed): Promise<number> {
   try {
     const second = await EngineProcess.start({ data });
     await second.kill();

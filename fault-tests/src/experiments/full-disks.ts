@@ -6,12 +6,12 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess } from "@holdfast/testkit";
 
-import { byLength, vacuous, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import { byLength, vacuous, type Experiment, type Finding, type RunContext } from "../experiment.ts";
 import { SmallFileSystem } from "../process/small-file-system.ts";
 import { Flood } from "../workload/flood.ts";
 import { ADMIN_MS_MAX, healthOf } from "../workload/health.ts";
 import { get, post } from "../workload/http.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 
 const MIB = 1024 * 1024;
 const DISK_BYTES = 48 * MIB;
@@ -34,31 +34,31 @@ export const fullDisks: Experiment = {
   run,
 };
 
-async function run(scope: Scope): Promise<Finding> {
+async function run(scope: RunContext): Promise<Finding> {
   const { directory, random } = scope;
   const rounds = byLength(scope, { short: 2, long: 8 });
   using disk = new SmallFileSystem(directory.make("disk"), DISK_BYTES);
-  await using trial = await Trial.begin({ directory, random, data: `${disk.path}/data` });
-  const { verifier } = trial;
-  const options = { data: trial.data, settings: SETTINGS };
+  await using testbed = await Testbed.begin({ directory, random, data: `${disk.path}/data` });
+  const { verifier } = testbed;
+  const options = { data: testbed.data, settings: SETTINGS };
   let engine = await EngineProcess.start(options);
   let refused = 0;
   let fulls = 0;
-  const questions: Questions = { asked: 0, answered: 0, refused: 0 };
+  const counts: RequestCounts = { asked: 0, answered: 0, refused: 0 };
   const resumed: number[] = [];
   try {
-    await trial.register(engine);
+    await testbed.register(engine);
     for (let round = 0; round < rounds; round++) {
-      const load = trial.load(engine);
-      await load.underWay(500, 20);
+      const load = testbed.load(engine);
+      await load.waitInFlight(500, 20);
       disk.fill();
       const flood = new Flood({
         ingressUrl: engine.ingressUrl,
-        acknowledgements: trial.acknowledgements,
+        acknowledgements: testbed.acknowledgements,
         callers: 8,
         bodyBytes: 32 * 1024,
       });
-      if (await watch(trial, engine, questions)) fulls += 1;
+      if (await watch(testbed, engine, counts)) fulls += 1;
       refused += flood.refusals.get("disk-full") ?? 0;
       await flood.stop(0);
       if (round % 2 === 1) {
@@ -69,7 +69,7 @@ async function run(scope: Scope): Promise<Finding> {
         engine = await EngineProcess.start(options);
       } else {
         disk.free();
-        resumed.push(await untilAccepting(trial, engine));
+        resumed.push(await untilAccepting(testbed, engine));
         await load.stop(5_000);
       }
       await verifier.settle(engine.ingressUrl);
@@ -83,46 +83,46 @@ async function run(scope: Scope): Promise<Finding> {
     verified: verifier.verified,
     violations: verifier.violations,
     notes: [
-      `${refused + questions.refused} requests rejected as disk-full`,
+      `${refused + counts.refused} requests rejected as disk-full`,
       `accepted calls again without a restart after at most ${Math.max(0, ...resumed).toFixed(0)} ms`,
-      `${questions.answered} of ${questions.asked} admin and read requests got a response while the disk was full`,
+      `${counts.answered} of ${counts.asked} admin and read requests got a response while the disk was full`,
     ],
     vacuous: vacuous(
       [fulls === rounds, `the server detected the full disk in only ${fulls} of ${rounds} rounds`],
-      [questions.refused > 0, "no request was rejected"],
+      [counts.refused > 0, "no request was rejected"],
       [verifier.verified > rounds * 10, `only ${verifier.verified} acknowledgements`],
     ),
   };
 }
 
 /** `refused` is the number of calls that were rejected while the disk was known to be full. */
-type Questions = { asked: number; answered: number; refused: number };
+type RequestCounts = { asked: number; answered: number; refused: number };
 
 /**
  * Checks that admin and read requests are served and calls are rejected while the disk is full. Returns true if the server
  * detected the full disk.
  */
-async function watch(trial: Trial, engine: EngineProcess, questions: Questions): Promise<boolean> {
+async function watch(testbed: Testbed, engine: EngineProcess, counts: RequestCounts): Promise<boolean> {
   let noticedAt: number | undefined;
-  const begun = performance.now();
+  const startedAt = performance.now();
   for (;;) {
     const now = performance.now();
-    if (noticedAt === undefined ? now > begun + NOTICE_MS_MAX : now > noticedAt + FULL_MS) break;
+    if (noticedAt === undefined ? now > startedAt + NOTICE_MS_MAX : now > noticedAt + FULL_MS) break;
     const status = await healthOf(engine.adminUrl);
     if (engine.exit !== undefined) {
-      trial.verifier.report({
+      testbed.verifier.report({
         kind: "stuck",
         text: `the server exited while the disk was full: ${engine.output}`,
       });
       break;
     }
-    questions.asked += 1;
-    if (status !== "silent") questions.answered += 1;
-    else trial.verifier.report({ kind: "stuck", text: "/health did not respond while the disk was full" });
-    await read(trial, engine, questions);
+    counts.asked += 1;
+    if (status !== "silent") counts.answered += 1;
+    else testbed.verifier.report({ kind: "stuck", text: "/health did not respond while the disk was full" });
+    await read(testbed, engine, counts);
     if (status === "degraded") {
       noticedAt ??= now;
-      await call(trial, engine, questions);
+      await call(testbed, engine, counts);
     }
     await wait(100);
   }
@@ -130,20 +130,20 @@ async function watch(trial: Trial, engine: EngineProcess, questions: Questions):
 }
 
 async function read(
-  { verifier, acknowledgements }: Trial,
+  { verifier, acknowledgements }: Testbed,
   engine: EngineProcess,
-  questions: Questions,
+  counts: RequestCounts,
 ): Promise<void> {
   const known = acknowledgements.accepted[0];
   if (known === undefined) return;
   const url = `${engine.ingressUrl}/restate/invocation/${known.id}/output`;
-  const answer = await get(url, AbortSignal.timeout(ADMIN_MS_MAX)).catch((error: unknown) => String(error));
-  questions.asked += 1;
-  if (typeof answer !== "string") questions.answered += 1;
+  const response = await get(url, AbortSignal.timeout(ADMIN_MS_MAX)).catch((error: unknown) => String(error));
+  counts.asked += 1;
+  if (typeof response !== "string") counts.answered += 1;
   else
     verifier.report({
       kind: "stuck",
-      text: `a read request received no response while the disk was full: ${answer}`,
+      text: `a read request received no response while the disk was full: ${response}`,
     });
 }
 
@@ -152,24 +152,24 @@ async function read(
  * to wait for space.
  */
 async function call(
-  { acknowledgements }: Trial,
+  { acknowledgements }: Testbed,
   { ingressUrl }: EngineProcess,
-  questions: Questions,
+  counts: RequestCounts,
 ): Promise<void> {
   const path = "flow/swallow";
   const signal = AbortSignal.timeout(ADMIN_MS_MAX);
-  const answer = await post(`${ingressUrl}/${path}/send`, { body: "small", signal }).catch(() => undefined);
-  if (answer?.status === 507) questions.refused += 1;
-  if (answer?.status !== 202) return;
-  const { invocationId: id } = JSON.parse(answer.text) as { readonly invocationId: string };
+  const response = await post(`${ingressUrl}/${path}/send`, { body: "small", signal }).catch(() => undefined);
+  if (response?.status === 507) counts.refused += 1;
+  if (response?.status !== 202) return;
+  const { invocationId: id } = JSON.parse(response.text) as { readonly invocationId: string };
   acknowledgements.accepted.push({ id, path, client: "latecomer" });
 }
 
 /** Waits until the server is healthy again and returns the elapsed milliseconds. */
-async function untilAccepting({ verifier }: Trial, engine: EngineProcess): Promise<number> {
-  const begun = performance.now();
-  while (performance.now() - begun < RECOVER_MS_MAX) {
-    if ((await healthOf(engine.adminUrl)) === "ok") return performance.now() - begun;
+async function untilAccepting({ verifier }: Testbed, engine: EngineProcess): Promise<number> {
+  const startedAt = performance.now();
+  while (performance.now() - startedAt < RECOVER_MS_MAX) {
+    if ((await healthOf(engine.adminUrl)) === "ok") return performance.now() - startedAt;
     await wait(50);
   }
   verifier.report({

@@ -4,10 +4,10 @@ import { fileURLToPath } from "node:url";
 
 import { EngineProcess } from "@holdfast/testkit";
 
-import { byLength, vacuous, type Experiment, type Finding, type Scope } from "../experiment.ts";
-import { checkNapsInJournal } from "../workload/naps-in-journal.ts";
+import { byLength, vacuous, type Experiment, type Finding, type RunContext } from "../experiment.ts";
+import { checkRecordedSleeps } from "../workload/naps-in-journal.ts";
 import { between, oneOf } from "../workload/random.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 
 const LIFE_MS_MIN = 5;
 const LIFE_MS_MAX = 500;
@@ -44,50 +44,50 @@ export const killsOfApps: Experiment = {
   run: (scope) => run(scope, { program: APP }),
 };
 
-async function run(scope: Scope, handlers: { readonly program?: string } = {}): Promise<Finding> {
+async function run(scope: RunContext, handlers: { readonly program?: string } = {}): Promise<Finding> {
   const { random, directory, say } = scope;
   const rounds = byLength(scope, { short: 100, long: 1_000 });
-  await using trial = await Trial.begin({ directory, random, ...handlers });
-  const { verifier, acknowledgements } = trial;
-  const options = { data: trial.data, settings: SETTINGS };
+  await using testbed = await Testbed.begin({ directory, random, ...handlers });
+  const { verifier, acknowledgements } = testbed;
+  const options = { data: testbed.data, settings: SETTINGS };
   const killed: Record<Victim, number> = { engine: 0, handlers: 0, both: 0 };
   const restarts: number[] = [];
   let underLoad = 0;
   let engine = await EngineProcess.start(options);
   try {
-    await trial.register(engine);
+    await testbed.register(engine);
     for (let round = 1; round <= rounds; round++) {
-      const load = trial.load(engine);
+      const load = testbed.load(engine);
       // Squaring favors early kills, because most interesting events happen shortly after startup.
       const lifeMs = LIFE_MS_MIN + random() ** 2 * (LIFE_MS_MAX - LIFE_MS_MIN);
       // On a slow machine a process may be killed before any request completes, so every second round waits for one to
       // succeed.
-      await (round % 2 === 0 ? load.underWay(lifeMs) : wait(lifeMs));
+      await (round % 2 === 0 ? load.waitInFlight(lifeMs) : wait(lifeMs));
       const victim = oneOf(random, ["engine", "engine", "engine", "handlers", "both"] as const);
-      if (load.isUnderWay) underLoad += 1;
+      if (load.isInFlight) underLoad += 1;
       killed[victim] += 1;
       if (victim === "handlers") {
-        await trial.handlers.restart();
+        await testbed.handlers.restart();
         await wait(between(random, 0, 50));
         await load.stop(2_000);
       } else {
-        await Promise.all([engine.kill(), victim === "both" ? trial.handlers.kill() : undefined]);
+        await Promise.all([engine.kill(), victim === "both" ? testbed.handlers.kill() : undefined]);
         await load.stop(0);
         const [restarted] = await Promise.all([
           EngineProcess.start(options),
-          victim === "both" ? trial.handlers.start() : undefined,
+          victim === "both" ? testbed.handlers.start() : undefined,
         ]);
         engine = restarted;
         restarts.push(engine.startMs);
       }
-      await verifier.look(engine.ingressUrl);
+      await verifier.checkAccepted(engine.ingressUrl);
       if (round % SETTLE_EVERY === 0) {
         await verifier.settle(engine.ingressUrl);
         say(`${round} kills, ${verifier.verified} acknowledgements verified`);
       }
     }
     await verifier.settle(engine.ingressUrl);
-    await checkNapsInJournal(engine.adminUrl, acknowledgements, verifier);
+    await checkRecordedSleeps(engine.adminUrl, acknowledgements, verifier);
   } finally {
     await engine.kill();
   }

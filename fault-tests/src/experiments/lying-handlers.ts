@@ -5,12 +5,19 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
-import { byLength, vacuous, withEngine, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import {
+  byLength,
+  vacuous,
+  withEngine,
+  type Experiment,
+  type Finding,
+  type RunContext,
+} from "../experiment.ts";
 import { HandlerProcess } from "../process/handler-process.ts";
 import { healthOf } from "../workload/health.ts";
 import { get, post } from "../workload/http.ts";
 import { between } from "../workload/random.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 
 const ROGUE = fileURLToPath(new URL("../workload/rogue-program.ts", import.meta.url));
 /** Retries run out quickly, so the misbehaving handler's invocations are paused soon. */
@@ -25,20 +32,20 @@ export const lyingHandlers: Experiment = {
   run,
 };
 
-async function run(scope: Scope): Promise<Finding> {
+async function run(scope: RunContext): Promise<Finding> {
   const { random, directory } = scope;
   const rounds = byLength(scope, { short: 4, long: 25 });
-  await using trial = await Trial.begin({ directory, random });
-  const { verifier } = trial;
+  await using testbed = await Testbed.begin({ directory, random });
+  const { verifier } = testbed;
   const rogue = new HandlerProcess({ ledger: String(between(random, 1, 1_000_000)), program: ROGUE });
   await rogue.start();
   const sent: string[] = [];
   const statuses = new Map<string, number>();
   try {
-    await withEngine({ data: trial.data, settings: SETTINGS }, async (engine) => {
-      await trial.register(engine);
+    await withEngine({ data: testbed.data, settings: SETTINGS }, async (engine) => {
+      await testbed.register(engine);
       await engine.register(rogue.url);
-      const load = trial.load(engine);
+      const load = testbed.load(engine);
       for (let round = 0; round < rounds; round++) {
         for (let i = 0; i < 20; i++) {
           const { status, text } = await post(`${engine.ingressUrl}/rogue/go/send`);

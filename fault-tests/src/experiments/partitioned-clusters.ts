@@ -2,7 +2,7 @@
 import type { Experiment } from "../experiment.ts";
 import { startMysql, startNats, startPostgres, type Databases } from "../partitions/databases.ts";
 import { runRounds } from "../partitions/rounds.ts";
-import type { Need } from "../tools.ts";
+import type { Requirement } from "../tools.ts";
 
 export const partitions: Experiment = experiment(
   "partitions",
@@ -34,13 +34,13 @@ export const partitionsOnNats: Experiment = experiment(
 
 function experiment(
   name: string,
-  tries: string,
-  need: Need,
+  attempts: string,
+  need: Requirement,
   startDatabases: (stack: AsyncDisposableStack) => Promise<Databases>,
 ): Experiment {
   return {
     name,
-    tries,
+    tries: attempts,
     minutes: 9,
     needs: ["linux", need, "versitygw"],
     run: async (scope) => {

@@ -8,13 +8,20 @@ import { join } from "node:path";
 
 import { loadConfig, startServer } from "@holdfast/server";
 
-import { byLength, vacuous, withEngine, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import {
+  byLength,
+  vacuous,
+  withEngine,
+  type Experiment,
+  type Finding,
+  type RunContext,
+} from "../experiment.ts";
 import { TraceReader, TRACED_SYSCALLS, type TraceEvent } from "../power-cut/trace-events.ts";
-import { TracedDisk, type Luck } from "../power-cut/traced-disk.ts";
+import { TracedDisk, type SurvivalOdds } from "../power-cut/traced-disk.ts";
 import { recordingTracer } from "../process/tracer.ts";
 import { get, inParallel } from "../workload/http.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 import type { Violation } from "../workload/violation.ts";
 
 /** With these settings, segments are rolled and trimmed and the store is written within one second. */
@@ -22,7 +29,7 @@ const SETTINGS = { "log.segmentBytes": 65_536, "checkpoint.interval": 100, "chec
 /** Per process. This much work rolls and trims the log several times. */
 const REQUESTS_MIN = 150;
 const IMAGES_PER_MOMENT = 4;
-const LUCKS: readonly [Luck, ...Luck[]] = [
+const ODDS: readonly [SurvivalOdds, ...SurvivalOdds[]] = [
   { survival: 0, garbage: 0 },
   { survival: 0.2, garbage: 0 },
   { survival: 0.5, garbage: 0 },
@@ -42,12 +49,12 @@ export const powerCuts: Experiment = {
   run,
 };
 
-async function run(scope: Scope): Promise<Finding> {
+async function run(scope: RunContext): Promise<Finding> {
   const { random, directory, say } = scope;
   const images = byLength(scope, { short: 24, long: 1_000 });
   const root = directory.make("traced");
-  await using trial = await Trial.begin({ directory, random, data: join(root, "data") });
-  const events = await record(scope, trial, root);
+  await using testbed = await Testbed.begin({ directory, random, data: join(root, "data") });
+  const events = await record(scope, testbed, root);
   say(`${events.length} traced events`);
   const tally = new Tally();
   const moments = momentsIn(events, random, Math.ceil(images / IMAGES_PER_MOMENT));
@@ -59,15 +66,15 @@ async function run(scope: Scope): Promise<Finding> {
     const times = moments.get(index) ?? 0;
     for (let i = 0; i < times * IMAGES_PER_MOMENT; i++) {
       const image = directory.file("image");
-      const luck = oneOf(random, LUCKS);
-      disk.cutPower(image, random, luck);
+      const odds = oneOf(random, ODDS);
+      disk.cutPower(image, random, odds);
       if (disk.pendingChanges > 0) tally.atStake += 1;
       tally.images += 1;
       await recover(
         join(image, "data"),
         told,
         tally,
-        `power failure after event ${index} (${event.kind}), survival rate ${luck.survival}`,
+        `power failure after event ${index} (${event.kind}), survival rate ${odds.survival}`,
       );
       rmSync(image, { recursive: true });
       if (tally.images % 200 === 0) say(`${tally.images} images`);
@@ -95,16 +102,16 @@ async function run(scope: Scope): Promise<Finding> {
  * Traces two processes on the same directory. The first starts empty and ends with `kill -9`. The second recovers and stops
  * cleanly.
  */
-async function record(scope: Scope, trial: Trial, root: string): Promise<readonly TraceEvent[]> {
+async function record(scope: RunContext, testbed: Testbed, root: string): Promise<readonly TraceEvent[]> {
   const reader = new TraceReader(root);
   const loadMs = byLength(scope, { short: 700, long: 2_000 });
   for (const life of ["first", "second"]) {
     const trace = scope.directory.file(`${life}.trace`);
     const wrapper = recordingTracer(trace, TRACED_SYSCALLS);
-    await withEngine({ data: trial.data, settings: SETTINGS, wrapper }, async (engine) => {
-      if (life === "first") await trial.register(engine);
-      const load = trial.load(engine);
-      await load.underWay(loadMs, REQUESTS_MIN);
+    await withEngine({ data: testbed.data, settings: SETTINGS, wrapper }, async (engine) => {
+      if (life === "first") await testbed.register(engine);
+      const load = testbed.load(engine);
+      await load.waitInFlight(loadMs, REQUESTS_MIN);
       if (life === "first") await engine.kill();
       await load.stop(1_000);
       if (life === "second") await engine.stop();

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { connect, type AdminClient } from "@holdfast/client";
 import { EngineProcess, until } from "@holdfast/testkit";
 
-import { byLength, vacuous, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import { byLength, vacuous, type Experiment, type Finding, type RunContext } from "../experiment.ts";
 import { HandlerProcess } from "../process/handler-process.ts";
 import { inParallel, post } from "../workload/http.ts";
 import { between } from "../workload/random.ts";
@@ -50,7 +50,7 @@ const tenantOf = (call: number, { tenants, calls }: Size): string =>
 const weightOf = (tenant: string): number => (tenant.endsWith("0") ? WEIGHT : 1);
 const concurrencyOf = (tenant: string): number => OF_TENANT * (tenant === CAPPED ? 1 : weightOf(tenant));
 
-async function run(scope: Scope): Promise<Finding> {
+async function run(scope: RunContext): Promise<Finding> {
   const size = byLength(scope, SIZES);
   const [data, ledger] = [scope.directory.file("data"), scope.directory.file("requests")];
   const handlers = new HandlerProcess({ ledger, program: PROGRAM });
@@ -85,7 +85,7 @@ async function run(scope: Scope): Promise<Finding> {
   const starts = await startsOf(admin());
   const shares = measureShares(starts, size);
   const made = new Set(requests.map(({ call }) => call)).size;
-  const wrong = [...beyondRules(requests, starts, size, resumedAt), ...shares.wrong];
+  const wrong = [...findLimitViolations(requests, starts, size, resumedAt), ...shares.wrong];
   // A run of a few seconds cannot judge whether the machine keeps up with the rate.
   if (scope.length === "long" && Math.abs(shares.rateError) > TOLERANCE) wrong.push(shares.note);
   const violations: Violation[] = wrong.map((text) => ({ kind: "wrong", text }));
@@ -139,7 +139,7 @@ async function startsOf({ invocations }: AdminClient): Promise<Start[]> {
   return starts.sort((a, b) => a.at - b.at);
 }
 
-function beyondRules(
+function findLimitViolations(
   requests: readonly Request[],
   starts: readonly Start[],
   size: Size,

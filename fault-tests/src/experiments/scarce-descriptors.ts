@@ -8,9 +8,9 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess } from "@holdfast/testkit";
 
-import { byLength, vacuous, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import { byLength, vacuous, type Experiment, type Finding, type RunContext } from "../experiment.ts";
 import { healthOf } from "../workload/health.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 
 /** Leaves the ingress enough descriptors for the verifier's 16 concurrent requests. */
 const DESCRIPTORS = 128;
@@ -26,21 +26,21 @@ export const scarceDescriptors: Experiment = {
   run,
 };
 
-async function run(scope: Scope): Promise<Finding> {
+async function run(scope: RunContext): Promise<Finding> {
   const rounds = byLength(scope, { short: 1, long: 5 });
-  await using trial = await Trial.begin({ directory: scope.directory, random: scope.random });
-  const { verifier } = trial;
+  await using testbed = await Testbed.begin({ directory: scope.directory, random: scope.random });
+  const { verifier } = testbed;
   const wrapper = ["sh", "-c", `ulimit -n ${DESCRIPTORS}; exec "$@"`, "sh"];
-  const options = { data: trial.data, settings: SETTINGS, wrapper };
+  const options = { data: testbed.data, settings: SETTINGS, wrapper };
   const engine = await EngineProcess.start(options);
   let cutOff = 0;
   let crowded = 0;
   const stuck = (text: string): void => verifier.report({ kind: "stuck", text });
   try {
-    await trial.register(engine);
+    await testbed.register(engine);
     for (let round = 0; round < rounds; round++) {
-      const load = trial.load(engine);
-      await load.underWay(300);
+      const load = testbed.load(engine);
+      await load.waitInFlight(300);
       const idle = await openIdle(engine.ingressUrl);
       if ((await healthOf(engine.adminUrl)) === "silent")
         stuck("idle ingress connections made the admin API unreachable");

@@ -4,11 +4,18 @@
  */
 import { setTimeout as wait } from "node:timers/promises";
 
-import { byLength, vacuous, withEngine, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import {
+  byLength,
+  vacuous,
+  withEngine,
+  type Experiment,
+  type Finding,
+  type RunContext,
+} from "../experiment.ts";
 import { peakResidentBytes } from "../process/resident-bytes.ts";
 import { Flood } from "../workload/flood.ts";
 import { healthOf } from "../workload/health.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 
 const MIB = 1024 * 1024;
 const HEAP_MIB = 96;
@@ -32,11 +39,11 @@ export const scarceMemory: Experiment = {
   run,
 };
 
-async function run(scope: Scope): Promise<Finding> {
-  await using trial = await Trial.begin({ directory: scope.directory, random: scope.random });
-  const { verifier, acknowledgements } = trial;
+async function run(scope: RunContext): Promise<Finding> {
+  await using testbed = await Testbed.begin({ directory: scope.directory, random: scope.random });
+  const { verifier, acknowledgements } = testbed;
   const options = {
-    data: trial.data,
+    data: testbed.data,
     settings: SETTINGS,
     nodeFlags: [`--max-old-space-size=${HEAP_MIB}`],
   };
@@ -44,19 +51,20 @@ async function run(scope: Scope): Promise<Finding> {
   const refused = { tooLarge: 0, tooMuch: 0 };
   const summaries: string[] = [];
   await withEngine(options, async (engine) => {
-    await trial.register(engine);
+    await testbed.register(engine);
     for (const [callers, bodyBytes] of [
       [32, MIB],
       [8, 11 * MIB],
     ] as const) {
       const flood = new Flood({ ingressUrl: engine.ingressUrl, acknowledgements, callers, bodyBytes });
-      const load = trial.load(engine, { clients: 2 });
-      const begun = performance.now();
+      const load = testbed.load(engine, { clients: 2 });
+      const startedAt = performance.now();
       const floodMs = byLength(scope, { short: 1_500, long: 8_000 });
       const isPressed = (): boolean =>
-        refused.tooMuch + tooMuchIn(flood) > 0 && acknowledgements.accepted.length > ACKNOWLEDGEMENTS_MIN;
+        refused.tooMuch + countOverloaded(flood) > 0 &&
+        acknowledgements.accepted.length > ACKNOWLEDGEMENTS_MIN;
       for (;;) {
-        const elapsedMs = performance.now() - begun;
+        const elapsedMs = performance.now() - startedAt;
         if (elapsedMs > (isPressed() ? floodMs : Math.max(floodMs, PRESSED_MS_MAX))) break;
         if (engine.exit !== undefined) break;
         peakBytes = Math.max(peakBytes, peakResidentBytes(engine.pid));
@@ -66,7 +74,7 @@ async function run(scope: Scope): Promise<Finding> {
       }
       await Promise.all([flood.stop(2_000), load.stop(5_000)]);
       refused.tooLarge += flood.statuses.get(413) ?? 0;
-      refused.tooMuch += tooMuchIn(flood);
+      refused.tooMuch += countOverloaded(flood);
       summaries.push(`${bodyBytes / MIB} MiB: ${flood.summary()}`);
     }
     if (engine.exit !== undefined)
@@ -93,6 +101,6 @@ async function run(scope: Scope): Promise<Finding> {
   };
 }
 
-function tooMuchIn({ statuses }: Flood): number {
+function countOverloaded({ statuses }: Flood): number {
   return (statuses.get(429) ?? 0) + (statuses.get(503) ?? 0);
 }

@@ -3,12 +3,19 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess } from "@holdfast/testkit";
 
-import { byLength, vacuous, withEngine, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import {
+  byLength,
+  vacuous,
+  withEngine,
+  type Experiment,
+  type Finding,
+  type RunContext,
+} from "../experiment.ts";
 import { peakResidentBytes } from "../process/resident-bytes.ts";
 import { watchingTracer } from "../process/tracer.ts";
 import { Flood } from "../workload/flood.ts";
 import { healthOf } from "../workload/health.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 
 const MIB = 1024 * 1024;
 /** Low enough that the flood reaches the limit during a single sync. */
@@ -29,14 +36,14 @@ export const slowSyncs: Experiment = {
   run,
 };
 
-async function run(scope: Scope): Promise<Finding> {
-  await using trial = await Trial.begin({ directory: scope.directory, random: scope.random });
-  const { verifier } = trial;
+async function run(scope: RunContext): Promise<Finding> {
+  await using testbed = await Testbed.begin({ directory: scope.directory, random: scope.random });
+  const { verifier } = testbed;
   const delays = byLength(scope, { short: [200, 4_000], long: [200, 5_000, 60_000] });
   const notes: string[] = [];
   let hit = 0;
   let overloads = 0;
-  await withEngine({ data: trial.data, settings: SETTINGS }, (engine) => trial.register(engine));
+  await withEngine({ data: testbed.data, settings: SETTINGS }, (engine) => testbed.register(engine));
   for (const delayMs of delays) {
     const injection = {
       action: `delay_enter=${delayMs * 1_000}`,
@@ -44,9 +51,9 @@ async function run(scope: Scope): Promise<Finding> {
       when: `${FIRST_SLOW}+`,
     };
     const wrapper = watchingTracer(scope.directory.file(`slow-${delayMs}.trace`), ["fdatasync"], [injection]);
-    const engine = await EngineProcess.start({ data: trial.data, settings: SETTINGS, wrapper });
+    const engine = await EngineProcess.start({ data: testbed.data, settings: SETTINGS, wrapper });
     try {
-      const flood = new Flood({ ...floodOf(trial, engine), callers: 200, bodyBytes: 64 * 1024 });
+      const flood = new Flood({ ...floodOf(testbed, engine), callers: 200, bodyBytes: 64 * 1024 });
       const seen = await watch(engine, Math.max(3_000, delayMs * 1.2));
       await engine.kill();
       await flood.stop(0);
@@ -73,7 +80,9 @@ async function run(scope: Scope): Promise<Finding> {
     } finally {
       await engine.kill();
     }
-    await withEngine({ data: trial.data, settings: SETTINGS }, (again) => verifier.settle(again.ingressUrl));
+    await withEngine({ data: testbed.data, settings: SETTINGS }, (again) =>
+      verifier.settle(again.ingressUrl),
+    );
   }
   return {
     rounds: delays.length,
@@ -88,8 +97,8 @@ async function run(scope: Scope): Promise<Finding> {
   };
 }
 
-function floodOf(trial: Trial, engine: EngineProcess) {
-  return { ingressUrl: engine.ingressUrl, acknowledgements: trial.acknowledgements };
+function floodOf(testbed: Testbed, engine: EngineProcess) {
+  return { ingressUrl: engine.ingressUrl, acknowledgements: testbed.acknowledgements };
 }
 
 async function watch(

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 
 import { PostgresServer } from "@holdfast/testkit";
 
-import { byLength, vacuous, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import { byLength, vacuous, type Experiment, type Finding, type RunContext } from "../experiment.ts";
 import { HandlerProcess } from "../process/handler-process.ts";
 import { Cycle } from "../streams/cycle.ts";
 import { Servers, type Server } from "../streams/servers.ts";
@@ -41,7 +41,7 @@ export const streamKillsOnSharedLog: Experiment = {
   },
 };
 
-async function run(scope: Scope, logUrl: string | undefined): Promise<Finding> {
+async function run(scope: RunContext, logUrl: string | undefined): Promise<Finding> {
   const { directory, random, say } = scope;
   const rounds = scope.rounds ?? byLength(scope, { short: 10, long: 200 });
   const ledger = directory.file("ledger");

@@ -8,7 +8,14 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess, EngineStartError, type Exit } from "@holdfast/testkit";
 
-import { byLength, vacuous, withEngine, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import {
+  byLength,
+  vacuous,
+  withEngine,
+  type Experiment,
+  type Finding,
+  type RunContext,
+} from "../experiment.ts";
 import { HandlerProcess } from "../process/handler-process.ts";
 import { tracedCalls } from "../process/traced-calls.ts";
 import { watchingTracer } from "../process/tracer.ts";
@@ -53,11 +60,11 @@ export const syscallKills: Experiment = {
 
 type Target = { readonly syscall: string; readonly ordinal: number };
 
-async function run(scope: Scope): Promise<Finding> {
+async function run(scope: RunContext): Promise<Finding> {
   const { say } = scope;
   const lanes = await Promise.all(Array.from({ length: LANES }, (_, number) => Lane.open(scope, number)));
   try {
-    const all = await rehearse(scope, lanes[0]);
+    const all = await findTargets(scope, lanes[0]);
     const stride = byLength(scope, { short: Math.ceil(all.length / 8), long: 1 });
     const targets = all.filter((_, index) => index % stride === 0);
     say(`${targets.length} of ${all.length} calls`);
@@ -110,13 +117,13 @@ class Lane {
   verified = 0;
   killed = 0;
 
-  private constructor({ directory }: Scope, number: number) {
+  private constructor({ directory }: RunContext, number: number) {
     this.ledger = directory.file(`ledger-${number}`);
     this.template = directory.file(`template-${number}`);
     this.handlers = new HandlerProcess({ ledger: this.ledger });
   }
 
-  static async open(scope: Scope, number: number): Promise<Lane> {
+  static async open(scope: RunContext, number: number): Promise<Lane> {
     const lane = new Lane(scope, number);
     await lane.handlers.start();
     await withEngine({ data: lane.template, settings: SETTINGS }, (engine) =>
@@ -127,7 +134,11 @@ class Lane {
 }
 
 /** Runs the script. Rejects if the server dies before the script ends. */
-async function live(engine: EngineProcess, acknowledgements: Acknowledgements, name: string): Promise<void> {
+async function runScript(
+  engine: EngineProcess,
+  acknowledgements: Acknowledgements,
+  name: string,
+): Promise<void> {
   const caller = new Caller({ ingressUrl: engine.ingressUrl, acknowledgements });
   await caller.call("flow/steps", `${name}-a`, name);
   for (let i = 0; i < 8; i++) await caller.send("client", `counter/${name}/add`, LONG_TEXT);
@@ -140,29 +151,29 @@ async function live(engine: EngineProcess, acknowledgements: Acknowledgements, n
 }
 
 /** Runs the script without faults to find the relevant system calls: those on sockets and on files in the data directory. */
-async function rehearse(scope: Scope, lane: Lane | undefined): Promise<Target[]> {
+async function findTargets(scope: RunContext, lane: Lane | undefined): Promise<Target[]> {
   if (lane === undefined) return [];
   const data = scope.directory.file("rehearsal");
   const trace = scope.directory.file("rehearsal.trace");
   cpSync(lane.template, data, { recursive: true });
   await withEngine({ data, settings: SETTINGS, wrapper: watchingTracer(trace, SYSCALLS) }, (engine) =>
-    live(engine, new Acknowledgements(), "rehearsal"),
+    runScript(engine, new Acknowledgements(), "rehearsal"),
   );
   const places = new Set<string>();
   for (const { name, text, ordinal } of tracedCalls(readFileSync(trace, "utf8")))
-    if (matters(text, data)) places.add(`${name} ${ordinal}`);
+    if (isRelevant(text, data)) places.add(`${name} ${ordinal}`);
   return [...places].map((place) => {
     const [syscall = "", ordinal] = place.split(" ");
     return { syscall, ordinal: Number(ordinal) };
   });
 }
 
-function matters(text: string, data: string): boolean {
+function isRelevant(text: string, data: string): boolean {
   if (text.includes(PROBE_FILE)) return false;
   return text.includes(data) || text.includes("<socket:") || text.includes("<TCP:");
 }
 
-async function tryOne(scope: Scope, lane: Lane, target: Target, index: number): Promise<void> {
+async function tryOne(scope: RunContext, lane: Lane, target: Target, index: number): Promise<void> {
   const { syscall, ordinal } = target;
   const { template, ledger } = lane;
   const data = scope.directory.file(`run-${index}`);
@@ -176,7 +187,7 @@ async function tryOne(scope: Scope, lane: Lane, target: Target, index: number): 
   const options = { data, settings: SETTINGS };
   try {
     const engine = await EngineProcess.start({ ...options, wrapper });
-    await live(engine, acknowledgements, name).catch(() => undefined); // The server is expected to be killed partway through.
+    await runScript(engine, acknowledgements, name).catch(() => undefined); // The server is expected to be killed partway through.
     const exit = await ended(engine);
     await engine.kill();
     if (exit?.signal === "SIGKILL") lane.killed += 1;

@@ -5,7 +5,7 @@ import { EngineProcess, isRunning, killProcess, until, type EngineOptions } from
 
 import type { Acknowledgements } from "../workload/acknowledgements.ts";
 import type { Load } from "../workload/load.ts";
-import type { Trial } from "../workload/trial.ts";
+import type { Testbed } from "../workload/trial.ts";
 
 export const PARTITIONS = 6;
 const SETTINGS = {
@@ -13,14 +13,14 @@ const SETTINGS = {
   "checkpoint.interval": 2_000,
 };
 const LOAD = { clients: 3, pauseMsMax: 300, relayShare: 0.4 };
-export const PATIENCE = { msMax: 180_000 };
+export const WAIT_OPTIONS = { msMax: 180_000 };
 export const POLL = { msMax: 180_000, pauseMs: 200 };
 
 export type StorageOptions = Pick<EngineOptions, "settings" | "environment">;
 
 export type MemberOptions = {
   readonly name: string;
-  readonly trial: Trial;
+  readonly testbed: Testbed;
   readonly data: string;
   readonly storage: StorageOptions;
   readonly takeOverMs: number;
@@ -72,8 +72,8 @@ export class PartitionedMember implements AsyncDisposable {
     this.#pids = [...this.engine.partitionPids];
   }
 
-  beginLoad(acknowledgements: Acknowledgements = this.#options.trial.acknowledgements): void {
-    this.#load = this.#options.trial.load(this.engine, { ...LOAD, acknowledgements });
+  beginLoad(acknowledgements: Acknowledgements = this.#options.testbed.acknowledgements): void {
+    this.#load = this.#options.testbed.load(this.engine, { ...LOAD, acknowledgements });
   }
 
   async abortLoad(): Promise<void> {
@@ -82,14 +82,14 @@ export class PartitionedMember implements AsyncDisposable {
 
   /** Stops the load after every waiting caller has received a response. */
   async endLoad(): Promise<void> {
-    await this.#load?.stop(PATIENCE.msMax);
+    await this.#load?.stop(WAIT_OPTIONS.msMax);
     if ((this.#load?.aborted ?? 0) > 0) throw new Error(`Callers received no response from ${this.name}`);
   }
 
   /** Resolves when the next request to this server succeeds. */
   async responds(): Promise<void> {
     const before = this.#load?.succeeded ?? 0;
-    await until(() => (this.#load?.succeeded ?? 0) > before, `${this.name} to respond`, PATIENCE);
+    await until(() => (this.#load?.succeeded ?? 0) > before, `${this.name} to respond`, WAIT_OPTIONS);
   }
 
   /** Signals the process of one partition, or the supervisor and all of its processes. */
@@ -127,7 +127,7 @@ export class PartitionedMember implements AsyncDisposable {
 
   async #awaitReplacement(partition: number): Promise<void> {
     const isReplaced = (): boolean => this.#restarts() > this.#restartsAtFault;
-    await until(isReplaced, `partition ${partition} of ${this.name} to restart`, PATIENCE);
+    await until(isReplaced, `partition ${partition} of ${this.name} to restart`, WAIT_OPTIONS);
     const [fresh, ...more] = this.#children().filter((child) => !this.#pids.includes(child));
     if (fresh === undefined || more.length > 0) throw new Error(`Another process of ${this.name} has exited`);
     this.#pids[partition] = fresh;

@@ -7,12 +7,12 @@ import { fileURLToPath } from "node:url";
 
 import { seededRandom, until } from "@holdfast/testkit";
 
-import { byLength, vacuous, type Finding, type Scope } from "../experiment.ts";
+import { byLength, vacuous, type Finding, type RunContext } from "../experiment.ts";
 import { get } from "../workload/http.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
-import { Trial } from "../workload/trial.ts";
+import { Testbed } from "../workload/trial.ts";
 import type { DatabaseName, Databases } from "./databases.ts";
-import { PartitionedMember, PARTITIONS, PATIENCE, POLL } from "./partitioned-member.ts";
+import { PartitionedMember, PARTITIONS, WAIT_OPTIONS, POLL } from "./partitioned-member.ts";
 import { SharedStorage } from "./shared-storage.ts";
 import { restoreDatabase, runCopy, type Installation } from "./snapshot-faults.ts";
 
@@ -45,7 +45,7 @@ const ASK_MS_MAX = 5_000;
 
 type Partition = { readonly servers: ReadonlyArray<{ readonly name: string; readonly unfit?: string }> };
 
-export async function runRounds(scope: Scope, databases: Databases): Promise<Finding> {
+export async function runRounds(scope: RunContext, databases: Databases): Promise<Finding> {
   const { directory, random, say } = scope;
   const rounds = scope.rounds ?? byLength(scope, { short: PROCESS_ROUNDS, long: 60 });
   // A short run shares the machine with other tests, where the minimum would cause constant takeovers.
@@ -53,13 +53,13 @@ export async function runRounds(scope: Scope, databases: Databases): Promise<Fin
   await using stack = new AsyncDisposableStack();
   // Faults use a separate generator, so that a seed produces the same faults regardless of the number of requests.
   const randomOfFaults = seededRandom(between(random, 0, 2 ** 30));
-  const trial = stack.use(await Trial.begin({ directory, random, program: PROGRAM }));
+  const testbed = stack.use(await Testbed.begin({ directory, random, program: PROGRAM }));
   const storage = await SharedStorage.start(stack, databases, directory.file("object-store"));
   const member = (name: string, database: DatabaseName = "live"): PartitionedMember =>
     stack.use(
       new PartitionedMember({
         name,
-        trial,
+        testbed,
         data: directory.file(name),
         storage: storage.optionsFor(database, rounds > PROCESS_ROUNDS ? CHECKPOINT_ENTRIES : undefined),
         takeOverMs,
@@ -67,12 +67,12 @@ export async function runRounds(scope: Scope, databases: Databases): Promise<Fin
     );
   const members = [member("s1"), member("s2"), member("s3")] as const;
   const copy = member("copy", "snapshot");
-  const cluster = new Cluster({ members, copy, storage, trial }, randomOfFaults);
-  const { verifier, acknowledgements } = trial;
+  const cluster = new Cluster({ members, copy, storage, testbed }, randomOfFaults);
+  const { verifier, acknowledgements } = testbed;
   let round = 0;
   try {
     await cluster.start();
-    const begun = performance.now();
+    const startedAt = performance.now();
     while (round < rounds && verifier.violations.length === 0) {
       if (round === PROCESS_ROUNDS) await storage.untilTrimmed();
       const fault = FAULTS[round++ % FAULTS.length] ?? FAULTS[0];
@@ -80,7 +80,7 @@ export async function runRounds(scope: Scope, databases: Databases): Promise<Fin
       await cluster.round(fault);
       if (round % SETTLE_EVERY !== 0 && round !== rounds) continue;
       await cluster.settle();
-      const seconds = ((performance.now() - begun) / round / 1_000).toFixed(1);
+      const seconds = ((performance.now() - startedAt) / round / 1_000).toFixed(1);
       say(`${round} rounds of ${seconds} s each, ${verifier.verified} acknowledgements verified`);
     }
   } catch (error) {
@@ -115,13 +115,13 @@ class Cluster {
   evenSpreads = 0;
   readonly #installation: Installation;
   readonly #members: Installation["members"];
-  readonly #trial: Trial;
+  readonly #testbed: Testbed;
   readonly #random: Random;
 
   constructor(installation: Installation, random: Random) {
     this.#installation = installation;
     this.#members = installation.members;
-    this.#trial = installation.trial;
+    this.#testbed = installation.testbed;
     this.#random = random;
   }
 
@@ -129,7 +129,7 @@ class Cluster {
     await Promise.all(this.#members.map((member) => member.start()));
     // A leader may be changing, so retry. Registration is idempotent.
     const register = (): Promise<boolean> =>
-      this.#trial.register(this.#any().engine).then(
+      this.#testbed.register(this.#any().engine).then(
         () => true,
         () => false,
       );
@@ -145,7 +145,7 @@ class Cluster {
     const others = this.#members.filter((member) => member !== leader);
     const follower = others[between(this.#random, 0, others.length - 1)] ?? leader;
     await until(() => this.#members.some(({ isBusy }) => isBusy), "a request to be in flight", {
-      ...PATIENCE,
+      ...WAIT_OPTIONS,
       pauseMs: 1,
     });
     if (fault === "a leader was killed") await leader.killPartition(partition);
@@ -171,7 +171,7 @@ class Cluster {
     this.faults += 1;
     this.counts[fault] = (this.counts[fault] ?? 0) + 1;
     await this.#allRespond();
-    await this.#trial.verifier.look(this.#any().engine.ingressUrl);
+    await this.#testbed.verifier.checkAccepted(this.#any().engine.ingressUrl);
   }
 
   /** Waits under load until the leaders are evenly spread. Then pauses the load, and waits for all invocations. */
@@ -190,7 +190,7 @@ class Cluster {
     };
     await until(isSettled, "the leaders to be evenly spread", POLL);
     await Promise.all(this.#members.map((member) => member.endLoad()));
-    await this.#trial.verifier.settle(this.#any().engine.ingressUrl);
+    await this.#testbed.verifier.settle(this.#any().engine.ingressUrl);
     for (const member of this.#members) member.beginLoad();
   }
 

@@ -7,9 +7,9 @@ import { until, type EngineProcess } from "@holdfast/testkit";
 
 import { Acknowledgements } from "../workload/acknowledgements.ts";
 import { get, post } from "../workload/http.ts";
-import type { Trial } from "../workload/trial.ts";
-import { patiently } from "../workload/verifier.ts";
-import { PARTITIONS, PATIENCE, POLL, type PartitionedMember } from "./partitioned-member.ts";
+import type { Testbed } from "../workload/trial.ts";
+import { retryOnOverload } from "../workload/verifier.ts";
+import { PARTITIONS, WAIT_OPTIONS, POLL, type PartitionedMember } from "./partitioned-member.ts";
 import type { SharedStorage } from "./shared-storage.ts";
 
 export type Installation = {
@@ -17,30 +17,30 @@ export type Installation = {
   /** The server for the snapshot. It runs only during `runCopy`. */
   readonly copy: PartitionedMember;
   readonly storage: SharedStorage;
-  readonly trial: Trial;
+  readonly testbed: Testbed;
 };
 
 /**
  * Takes a snapshot under load, continues until the bucket has newer checkpoints, and restores the snapshot. A restore discards the
  * history after its snapshot, so the verifier never sees that history. It checks everything before and after as one history.
  */
-export async function restoreDatabase({ members, storage, trial }: Installation): Promise<void> {
+export async function restoreDatabase({ members, storage, testbed }: Installation): Promise<void> {
   await whileFrozen(members, async () => {
     await Promise.all(members.map((member) => member.abortLoad()));
     await storage.snapshot();
-    trial.verifier.seen.readNew();
+    testbed.verifier.seen.readNew();
   });
   for (const member of members) member.beginLoad(new Acknowledgements());
   await Promise.all(members.map((member) => member.responds()));
   await storage.untilCheckpointed();
 
   await Promise.all(members.map((member) => member.kill({ losesDisk: true })));
-  await trial.handlers.restart();
-  trial.verifier.seen.discardNew();
+  await testbed.handlers.restart();
+  testbed.verifier.seen.discardNew();
   await storage.restore();
   await Promise.all(members.map((member) => member.start()));
   for (const member of members) member.beginLoad();
-  await trial.verifier.look(members[0].engine.ingressUrl, "all");
+  await testbed.verifier.checkAccepted(members[0].engine.ingressUrl, "all");
   await storage.untilCheckpointed();
 }
 
@@ -48,7 +48,7 @@ export async function restoreDatabase({ members, storage, trial }: Installation)
  * Runs a server on a snapshot while the cluster is under load. That server has the cluster's secrets and the addresses of its
  * leaders and handlers. A request that the cluster passes to it is lost when it stops, which the verifier reports.
  */
-export async function runCopy({ members, copy, storage, trial }: Installation): Promise<void> {
+export async function runCopy({ members, copy, storage, testbed }: Installation): Promise<void> {
   const { engine } = members[0];
   // A copy would execute the in-flight invocations too, which the ledger cannot distinguish from a fault of the cluster.
   await Promise.all(members.map((member) => member.endLoad()));
@@ -57,18 +57,20 @@ export async function runCopy({ members, copy, storage, trial }: Installation): 
   for (const member of members) member.beginLoad();
   await copy.start();
 
-  const signal = AbortSignal.timeout(PATIENCE.msMax);
+  const signal = AbortSignal.timeout(WAIT_OPTIONS.msMax);
   // The handlers would take a copy with the same name for a newer leader, so that copy gets only delayed work.
   const query = storage.databases.hasDistinctNames ? "" : "?delay=1d";
   const checkIsolation = async (): Promise<void> => {
     const path = `gate/${randomUUID()}`;
-    const sent = await patiently(() =>
+    const sent = await retryOnOverload(() =>
       post(`${copy.engine.ingressUrl}/${path}/run/send${query}`, { signal }),
     );
-    const found = await patiently(() => get(`${engine.ingressUrl}/restate/workflow/${path}/output`, signal));
+    const found = await retryOnOverload(() =>
+      get(`${engine.ingressUrl}/restate/workflow/${path}/output`, signal),
+    );
     if (sent.status !== 202) throw new Error(`The copy rejected ${path}: ${sent.status} ${sent.text}`);
     if (found.status !== 404)
-      trial.verifier.report({
+      testbed.verifier.report({
         kind: "wrong",
         text: `${path} was sent to the copy, but the cluster returns ${found.status} ${found.text}`,
       });

@@ -71,13 +71,13 @@ export class TraceReader {
     const [, thread = "", rest = ""] = found;
     if (rest.endsWith("<unfinished ...>")) {
       const text = rest.slice(0, -"<unfinished ...>".length);
-      this.#told(text);
+      this.#recordAcks(text);
       this.#unfinished.set(thread, { text, begun: this.events.length });
       return;
     }
     const resumed = /^<\.\.\. \w+ resumed>(.*)$/.exec(rest);
     if (resumed === null) {
-      this.#told(rest);
+      this.#recordAcks(rest);
       this.#take(callIn(rest, this.events.length));
       return;
     }
@@ -87,17 +87,17 @@ export class TraceReader {
   }
 
   /** Records acknowledgements. A response counts as soon as its write starts, because the server has committed to it by then. */
-  #told(text: string): void {
+  #recordAcks(text: string): void {
     const call = /^writev?\((\d+), (.*)/.exec(text);
     if (call === null || this.#descriptors.has(Number(call[1]))) return;
     const sent = Buffer.concat(stringsIn(call[2] ?? "")).toString("latin1");
-    for (const answer of sent.split(/(?=HTTP\/1\.1 )/)) {
-      const invocation = /\r\nx-restate-id: (inv_\w+)/i.exec(answer)?.[1];
+    for (const response of sent.split(/(?=HTTP\/1\.1 )/)) {
+      const invocation = /\r\nx-restate-id: (inv_\w+)/i.exec(response)?.[1];
       if (invocation === undefined) continue;
-      const body = answer.slice(answer.indexOf("\r\n\r\n") + 4);
-      if (answer.startsWith("HTTP/1.1 202"))
+      const body = response.slice(response.indexOf("\r\n\r\n") + 4);
+      if (response.startsWith("HTTP/1.1 202"))
         this.events.push({ kind: "told", invocation, outcome: undefined });
-      if (answer.startsWith("HTTP/1.1 200")) this.events.push({ kind: "told", invocation, outcome: body });
+      if (response.startsWith("HTTP/1.1 200")) this.events.push({ kind: "told", invocation, outcome: body });
     }
   }
 

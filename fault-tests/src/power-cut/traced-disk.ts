@@ -37,7 +37,7 @@ class TracedDirectory {
 type Entry = TracedFile | TracedDirectory;
 
 /** Controls how many of the pending changes reach the disk. */
-export type Luck = {
+export type SurvivalOdds = {
   /** The probability that a pending sector or directory change reaches the disk. */
   readonly survival: number;
   /** The probability that a sector that was being written contains garbage. */
@@ -137,8 +137,8 @@ export class TracedDisk {
   }
 
   /** Writes to `target` one possible disk state after a power failure at this point. Each call makes new random choices. */
-  cutPower(target: string, random: Random, luck: Luck): void {
-    leave(this.#root, target, random, luck);
+  cutPower(target: string, random: Random, odds: SurvivalOdds): void {
+    leave(this.#root, target, random, odds);
   }
 }
 
@@ -149,33 +149,33 @@ function pendingIn(directory: TracedDirectory): number {
   return pending;
 }
 
-function leave(directory: TracedDirectory, target: string, random: Random, luck: Luck): void {
+function leave(directory: TracedDirectory, target: string, random: Random, odds: SurvivalOdds): void {
   mkdirSync(target, { recursive: true });
   const names = new Map(directory.durable);
-  for (const change of directory.pending) if (random() < luck.survival) setNames(names, change.names);
+  for (const change of directory.pending) if (random() < odds.survival) setNames(names, change.names);
   for (const [name, entry] of names) {
     const path = join(target, name);
-    if (entry instanceof TracedDirectory) leave(entry, path, random, luck);
-    else writeFileSync(path, contentsLeft(entry, random, luck), { mode: FILE_MODE });
+    if (entry instanceof TracedDirectory) leave(entry, path, random, odds);
+    else writeFileSync(path, contentsLeft(entry, random, odds), { mode: FILE_MODE });
   }
 }
 
-function contentsLeft(file: TracedFile, random: Random, luck: Luck): Uint8Array {
+function contentsLeft(file: TracedFile, random: Random, odds: SurvivalOdds): Uint8Array {
   let bytes = file.durable;
   for (const change of file.pending) {
     if ("size" in change) {
-      if (random() < luck.survival) bytes = changed(bytes, change);
+      if (random() < odds.survival) bytes = changed(bytes, change);
       continue;
     }
     const end = change.offset + change.bytes.length;
     const grows = end > bytes.length;
     // If the new size is lost, the appended data is invisible. If the size survives, missing data reads as zeros.
-    if (grows && random() >= luck.survival) continue;
+    if (grows && random() >= odds.survival) continue;
     bytes = resized(bytes, Math.max(bytes.length, end));
     for (let at = change.offset; at < end; at = nextSector(at)) {
-      if (random() >= luck.survival) continue;
+      if (random() >= odds.survival) continue;
       const sector = change.bytes.subarray(at - change.offset, Math.min(nextSector(at), end) - change.offset);
-      bytes.set(random() < luck.garbage ? sector.map(() => Math.floor(random() * 256)) : sector, at);
+      bytes.set(random() < odds.garbage ? sector.map(() => Math.floor(random() * 256)) : sector, at);
     }
   }
   return bytes;

@@ -8,7 +8,7 @@ import {
   labelsOf,
   LAST_LABEL,
   type Item,
-  type Line,
+  type LedgerLine,
   type Subscriber,
 } from "./program-contract.ts";
 import type { Reader } from "./reader.ts";
@@ -58,7 +58,7 @@ function outputOf({ name: turn, result }: Turn, written: ReadonlyMap<string, rea
 export function checkReader(
   reader: Reader,
   turns: ReadonlyArray<readonly Turn[]>,
-  ledger: readonly Line[],
+  ledger: readonly LedgerLine[],
 ): Violation[] {
   const who = `the ${reader.options.kind} reader of ${reader.options.stream}`;
   const written = new Map(
@@ -95,7 +95,7 @@ export function checkAgreement(readers: readonly Reader[]): Violation[] {
 }
 
 /** Returns the labels that a subscriber has received for the events of a conversation, without those of replays. */
-function receivedBy(subscriber: Subscriber, key: string, ledger: readonly Line[]): string[] {
+function receivedBy(subscriber: Subscriber, key: string, ledger: readonly LedgerLine[]): string[] {
   const deliveries = new Map<string, readonly string[]>();
   for (const line of ledger) {
     if (line.kind !== "received" || line.subscriber !== subscriber) continue;
@@ -108,7 +108,7 @@ function receivedBy(subscriber: Subscriber, key: string, ledger: readonly Line[]
 export function checkEvents(
   { key, turns, sent, waiters }: Conversation,
   inbox: readonly string[],
-  ledger: readonly Line[],
+  ledger: readonly LedgerLine[],
 ): Violation[] {
   const senders = [sent, turns.flatMap(({ name }) => labelsOf(name))];
   const all = [...senders.flat(), LAST_LABEL];
@@ -143,7 +143,7 @@ export function checkHistory({ key, turns }: Conversation, history: readonly str
 }
 
 /** Returns true if every subscriber has received at least as many events as the conversation has sent. */
-export function isDelivered({ key, turns, sent }: Conversation, ledger: readonly Line[]): boolean {
+export function isDelivered({ key, turns, sent }: Conversation, ledger: readonly LedgerLine[]): boolean {
   const labels = sent.length + turns.flatMap(({ name }) => labelsOf(name)).length;
   const count = (subscriber: Subscriber): number => receivedBy(subscriber, key, ledger).length;
   // The last `tick` has no `opened`.

@@ -6,14 +6,14 @@ import { oneOf, type Random } from "../workload/random.ts";
 import type { Violation } from "../workload/violation.ts";
 import { checkAgreement, checkEvents, checkHistory, checkReader, isDelivered } from "./checks.ts";
 import { Conversation, type Turn } from "./conversation.ts";
-import { streamsOf, type Line } from "./program-contract.ts";
+import { streamsOf, type LedgerLine } from "./program-contract.ts";
 import { Reader, type ReaderOptions } from "./reader.ts";
 import type { Servers } from "./servers.ts";
 
 const CONVERSATIONS = 3;
 /** The fraction of turns that get a reader of their own. */
 const FOLLOWED = 0.3;
-const PATIENCE_MS = 120_000;
+const WAIT_MS_MAX = 120_000;
 const PAUSE_MS = 50;
 
 export type Verdict = {
@@ -136,7 +136,7 @@ export class Cycle implements Disposable {
 
   /** Returns false after a timeout. Throws if a request has failed or a server has exited. */
   async #eventually(condition: () => boolean | Promise<boolean>): Promise<boolean> {
-    for (const deadline = performance.now() + PATIENCE_MS; performance.now() < deadline;) {
+    for (const deadline = performance.now() + WAIT_MS_MAX; performance.now() < deadline;) {
       for (const server of this.#servers.all) server.assertAlive();
       if (this.#failure !== undefined) throw this.#failure;
       if (await condition()) return true;
@@ -147,9 +147,9 @@ export class Cycle implements Disposable {
 }
 
 /** Ignores an unterminated last line, which is still being written. */
-function readLedger(file: string): Line[] {
+function readLedger(file: string): LedgerLine[] {
   const lines = readFileSync(file, "utf8").split("\n").slice(0, -1);
-  return lines.map((line) => JSON.parse(line) as Line);
+  return lines.map((line) => JSON.parse(line) as LedgerLine);
 }
 
 function sum<Each>(all: readonly Each[], valueOf: (each: Each) => number): number {

@@ -13,8 +13,8 @@ import {
   streamsOf,
   tick,
   type Item,
-  type Line,
-  type Part,
+  type LedgerLine,
+  type OutputPart,
   type Subscriber,
   type TurnResult,
   type WaiterInput,
@@ -28,7 +28,7 @@ const PAUSE_MS_MAX = 25;
 const [port = "0", ledger = "", host = "127.0.0.1"] = process.argv.slice(2);
 const file = openSync(ledger, "a");
 
-function record(line: Line): void {
+function record(line: LedgerLine): void {
   writeSync(file, `${JSON.stringify(line)}\n`);
 }
 
@@ -37,7 +37,7 @@ function failSometimes(): void {
 }
 
 /** Returns the ID of the recorded execution. A failure of `left` is retried in the attempt, and the others end the attempt. */
-function writeInStep(ctx: Context, key: string, turn: string, part: Part): Promise<string> {
+function writeInStep(ctx: Context, key: string, turn: string, part: OutputPart): Promise<string> {
   return ctx.run(
     part,
     async (step) => {
@@ -65,11 +65,11 @@ async function receive(ctx: Context, subscriber: Subscriber, labels: readonly st
 const chat = object("chat", {
   turn: async (ctx, turn: string): Promise<TurnResult> => {
     const { key } = ctx;
-    const write = (part: Part): void => {
+    const write = (part: OutputPart): void => {
       for (const name of streamsOf(key))
         ctx.stream<Item>(name).write({ turn, part, execution: "", index: 0 });
     };
-    const [question, answer] = historyOf(turn);
+    const [question, response] = historyOf(turn);
     const [withoutId, withId] = labelsOf(turn);
     const list = ctx.state.list<string>("history");
     const history = await list.read();
@@ -88,7 +88,7 @@ const chat = object("chat", {
     const final = await writeInStep(ctx, key, turn, "final");
     ctx.emit(tick, withId, { key, id: withId });
     ctx.emit(opened, withId, { key: withId });
-    list.append(answer);
+    list.append(response);
     write("close");
     return { executions: [...both, final], history };
   },

@@ -10,12 +10,12 @@ export const opened: EventDefinition<string> = event<string>("opened");
 export const LAST_LABEL = "last";
 
 /** The parts of a turn's output, in order. `left` and `right` run concurrently. `doomed` always fails. */
-export type Part = "open" | "left" | "right" | "doomed" | "final" | "close";
+export type OutputPart = "open" | "left" | "right" | "doomed" | "final" | "close";
 
 /** `execution` is a random ID that a step chooses each time it runs. It is empty for a write from the handler. */
 export type Item = {
   readonly turn: string;
-  readonly part: Part;
+  readonly part: OutputPart;
   readonly execution: string;
   readonly index: number;
 };
@@ -42,7 +42,7 @@ export const REFS = {
 export type Subscriber = "plain" | "object" | "batch" | "workflow";
 
 /** A line of the ledger file, which is independent of the server and survives a kill of the handlers. */
-export type Line =
+export type LedgerLine =
   /** An execution of a step has written all of its items and is about to return. */
   | { readonly kind: "wrote"; readonly execution: string; readonly items: readonly Item[] }
   /** A subscriber has received events. A replay repeats the `receipt`, and a second delivery has a new one. */

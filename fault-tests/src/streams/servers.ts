@@ -18,18 +18,18 @@ export class Server {
   readonly name: string;
   readonly url: string;
   readonly adminUrl: string;
-  readonly #words: readonly string[];
+  readonly #args: readonly string[];
   #process: HoldfastProcess | undefined;
 
-  constructor(name: string, ports: readonly [ingress: number, admin: number], words: readonly string[]) {
+  constructor(name: string, ports: readonly [ingress: number, admin: number], args: readonly string[]) {
     this.name = name;
     this.url = `http://127.0.0.1:${ports[0]}`;
     this.adminUrl = `http://127.0.0.1:${ports[1]}`;
-    this.#words = [...words, "--ingress-port", String(ports[0]), "--admin-port", String(ports[1])];
+    this.#args = [...args, "--ingress-port", String(ports[0]), "--admin-port", String(ports[1])];
   }
 
   async start(): Promise<void> {
-    this.#process = new HoldfastProcess(["serve", "--json", ...this.#words]);
+    this.#process = new HoldfastProcess(["serve", "--json", ...this.#args]);
     await this.#process.event("ready");
   }
 
@@ -59,8 +59,8 @@ export class Servers implements AsyncDisposable {
     for (const name of logUrl === undefined ? ["one"] : ["one", "two"]) {
       const settings = { ...SETTINGS, ...(logUrl && { "log.url": logUrl, "cluster.name": name }) };
       const sets = Object.entries(settings).flatMap(([key, value]) => ["--set", `${key}=${value}`]);
-      const words = ["--data", directory.file(name), ...sets];
-      all.push(new Server(name, [await freePort(), await freePort()], words));
+      const args = ["--data", directory.file(name), ...sets];
+      all.push(new Server(name, [await freePort(), await freePort()], args));
     }
     return new Servers(all);
   }

@@ -3,20 +3,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { Experiment } from "../experiment.ts";
-import { complaintsOf, provesNothing, runExperiment, type Result } from "../run-experiment.ts";
-import { missing } from "../tools.ts";
+import { failureReasons, isInconclusive, runExperiment, type Result } from "../run-experiment.ts";
+import { missingRequirements } from "../tools.ts";
 
 const TIMEOUT_MS = 900_000;
 /** On a busy machine, a short run may end before its fault affects any work. Such a run is inconclusive and is retried. */
-const TRIES_MAX = 3;
+const ATTEMPTS_MAX = 3;
 
 /**
  * Set `FAULT_SEED` to reproduce the random choices of an earlier run. No test is registered if the experiment cannot run on
  * this machine.
  */
-export function testShortly(experiment: Experiment): void {
+export function testShortRun(experiment: Experiment): void {
   const { name, tries, needs } = experiment;
-  const lacking = missing(needs);
+  const lacking = missingRequirements(needs);
   if (lacking !== undefined) {
     // The test runner displays lines with this prefix.
     console.log(`NOT TRIED: fault-tests, ${name}: ${lacking}`);
@@ -33,11 +33,11 @@ export function testShortly(experiment: Experiment): void {
       );
       t.diagnostic(`FAULT_SEED=${seed}`);
       let result = await run(seed);
-      for (let tries = 1; tries < TRIES_MAX && provesNothing(result); tries++) {
-        t.diagnostic(complaintsOf(result).join("; "));
-        result = await run(seed + tries);
+      for (let attempts = 1; attempts < ATTEMPTS_MAX && isInconclusive(result); attempts++) {
+        t.diagnostic(failureReasons(result).join("; "));
+        result = await run(seed + attempts);
       }
-      assert.deepEqual(complaintsOf(result), [], `repeat it with FAULT_SEED=${seed}`);
+      assert.deepEqual(failureReasons(result), [], `repeat it with FAULT_SEED=${seed}`);
     },
   );
 }

@@ -1,12 +1,12 @@
 /** Sends a client's requests and records each request with its response. */
 import type { Acknowledgements } from "./acknowledgements.ts";
-import { post, type Answer } from "./http.ts";
+import { post, type HttpResponse } from "./http.ts";
 
 export type CallerOptions = {
   readonly ingressUrl: string;
   readonly acknowledgements: Acknowledgements;
   readonly signal?: AbortSignal;
-  readonly onRefused?: (answer: Answer) => void;
+  readonly onRefused?: (response: HttpResponse) => void;
 };
 
 /** Each method resolves with true on a success response, and rejects if there was no response. */
@@ -22,17 +22,17 @@ export class Caller {
     const { unanswered, answers } = this.#options.acknowledgements;
     const name = JSON.stringify([path, key, input]);
     unanswered.add(name);
-    const answer = await this.#post(path, input, key);
-    if (answer.status !== 200) return this.#refused(answer);
+    const response = await this.#post(path, input, key);
+    if (response.status !== 200) return this.#refused(response);
     unanswered.delete(name);
-    answers.set(name, answer.text);
+    answers.set(name, response.text);
     return true;
   }
 
   async send(client: string, path: string, input?: unknown): Promise<boolean> {
-    const answer = await this.#post(`${path}/send`, input);
-    if (answer.status !== 202) return this.#refused(answer);
-    const { invocationId: id } = JSON.parse(answer.text) as { readonly invocationId: string };
+    const response = await this.#post(`${path}/send`, input);
+    if (response.status !== 202) return this.#refused(response);
+    const { invocationId: id } = JSON.parse(response.text) as { readonly invocationId: string };
     this.#options.acknowledgements.accepted.push({ id, path, client });
     return true;
   }
@@ -40,19 +40,19 @@ export class Caller {
   /** Starts a workflow that waits for a promise, then resolves that promise. */
   async passGate(client: string, key: string): Promise<boolean> {
     if (!(await this.send(client, `gate/${key}/run`))) return false;
-    const answer = await this.#post(`restate/promises/gate/${key}/go/resolve`, key);
-    if (answer.status !== 200) return this.#refused(answer);
+    const response = await this.#post(`restate/promises/gate/${key}/go/resolve`, key);
+    if (response.status !== 200) return this.#refused(response);
     this.#options.acknowledgements.settled.set(key, key);
     return true;
   }
 
-  #refused(answer: Answer): false {
+  #refused(response: HttpResponse): false {
     this.#options.acknowledgements.refused += 1;
-    this.#options.onRefused?.(answer);
+    this.#options.onRefused?.(response);
     return false;
   }
 
-  #post(path: string, body: unknown, idempotencyKey?: string): Promise<Answer> {
+  #post(path: string, body: unknown, idempotencyKey?: string): Promise<HttpResponse> {
     const { ingressUrl, signal } = this.#options;
     return post(`${ingressUrl}/${path}`, {
       body,

@@ -12,7 +12,7 @@ export type FloodOptions = {
   readonly bodyBytes: number;
 };
 
-const PAUSE_AFTER_REFUSAL_MS = 20;
+const REJECTION_PAUSE_MS = 20;
 
 export class Flood {
   /** Response counts by HTTP status. */
@@ -44,8 +44,8 @@ export class Flood {
     const statuses = [...this.statuses]
       .toSorted(([a], [b]) => a - b)
       .map(([status, count]) => `${count} × ${status}`);
-    const refusals = [...this.refusals].map(([code, count]) => `${count} × ${code}`);
-    return [...statuses, ...refusals].join(", ");
+    const rejections = [...this.refusals].map(([code, count]) => `${count} × ${code}`);
+    return [...statuses, ...rejections].join(", ");
   }
 
   async #run(client: string, body: string): Promise<void> {
@@ -64,11 +64,11 @@ export class Flood {
         } else {
           const { error = "" } = JSON.parse(text) as { readonly error?: string };
           this.refusals.set(error, (this.refusals.get(error) ?? 0) + 1);
-          await wait(PAUSE_AFTER_REFUSAL_MS);
+          await wait(REJECTION_PAUSE_MS);
         }
       } catch {
         // There was no response, so nothing was acknowledged.
-        if (!this.#isOver) await wait(PAUSE_AFTER_REFUSAL_MS);
+        if (!this.#isOver) await wait(REJECTION_PAUSE_MS);
       }
     }
   }

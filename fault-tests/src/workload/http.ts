@@ -3,7 +3,7 @@
  * client library.
  */
 
-export type Answer = { readonly status: number; readonly text: string };
+export type HttpResponse = { readonly status: number; readonly text: string };
 
 export type RequestOptions = {
   readonly body?: unknown;
@@ -11,11 +11,11 @@ export type RequestOptions = {
   readonly signal?: AbortSignal;
 };
 
-export async function get(url: string, signal?: AbortSignal): Promise<Answer> {
-  return answerOf(await fetch(url, signal === undefined ? {} : { signal }));
+export async function get(url: string, signal?: AbortSignal): Promise<HttpResponse> {
+  return readResponse(await fetch(url, signal === undefined ? {} : { signal }));
 }
 
-export async function post(url: string, options: RequestOptions = {}): Promise<Answer> {
+export async function post(url: string, options: RequestOptions = {}): Promise<HttpResponse> {
   const { body, idempotencyKey, signal } = options;
   const response = await fetch(url, {
     method: "POST",
@@ -26,10 +26,10 @@ export async function post(url: string, options: RequestOptions = {}): Promise<A
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     ...(signal === undefined ? {} : { signal }),
   });
-  return answerOf(response);
+  return readResponse(response);
 }
 
-async function answerOf(response: Response): Promise<Answer> {
+async function readResponse(response: Response): Promise<HttpResponse> {
   return { status: response.status, text: await response.text() };
 }
 

@@ -5,13 +5,13 @@ import { until } from "@holdfast/testkit";
 
 import type { Acknowledgements } from "./acknowledgements.ts";
 import { Caller } from "./caller.ts";
-import type { Answer } from "./http.ts";
+import type { HttpResponse } from "./http.ts";
 import { between, type Random } from "./random.ts";
 
 /** The number of counter objects. It is small so that invocations queue for their locks. */
 export const COUNTERS = 4;
 /** The name suffix of the services that are written with Restate's SDK. */
-export const OF_RESTATE = "OfRestate";
+export const RESTATE_SUFFIX = "OfRestate";
 const NAP_MS_MAX = 300;
 /** How long a client waits after a rejection or a missing response. */
 const PAUSE_AFTER_FAILURE_MS = 50;
@@ -33,7 +33,7 @@ export type LoadOptions = {
    * Called with the response if a request is rejected, or with the error if a request gets no response before the load is
    * stopped.
    */
-  readonly onFailure?: (failure: Answer | Error) => void;
+  readonly onFailure?: (failure: HttpResponse | Error) => void;
 };
 
 const CLIENTS = 8;
@@ -73,7 +73,7 @@ export class Load {
   }
 
   /** True if a fault would affect work right now: at least one request has succeeded, and others are in flight. */
-  get isUnderWay(): boolean {
+  get isInFlight(): boolean {
     return this.#succeeded > 0 && this.#inFlight > 0;
   }
 
@@ -81,10 +81,10 @@ export class Load {
    * Waits for `ms`, and then until `isUnderWay` is true and `succeededMin` requests have succeeded. An experiment that needs a
    * minimum amount of work must ask for it here, because the work done in a fixed time depends on the machine.
    */
-  async underWay(ms: number, succeededMin = 1): Promise<void> {
+  async waitInFlight(ms: number, succeededMin = 1): Promise<void> {
     await wait(ms);
     await until(
-      () => this.isUnderWay && this.#succeeded >= succeededMin,
+      () => this.isInFlight && this.#succeeded >= succeededMin,
       `${succeededMin} requests to succeed while others are in flight`,
     );
   }
@@ -128,7 +128,7 @@ export class Load {
   #act(client: string, key: string): Promise<boolean> {
     const { random, hasBothSdks = false, relayShare } = this.#options;
     const counter = `c${between(random, 0, COUNTERS - 1)}`;
-    const sdk = hasBothSdks && random() < 0.5 ? OF_RESTATE : "";
+    const sdk = hasBothSdks && random() < 0.5 ? RESTATE_SUFFIX : "";
     if (relayShare !== undefined && random() < relayShare)
       return this.#caller.call(`flow${sdk}/relay`, key, counter);
     const dice = random();

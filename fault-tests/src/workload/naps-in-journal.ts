@@ -10,7 +10,7 @@ const CHECKED_MAX = 200;
 type Entry = { readonly type: string; readonly detail?: string; readonly completedAt?: string };
 
 /** Call this after all invocations have completed. The due time and the completion time both come from the engine's clock. */
-export async function checkNapsInJournal(
+export async function checkRecordedSleeps(
   adminUrl: string,
   { accepted }: Acknowledgements,
   verifier: Verifier,

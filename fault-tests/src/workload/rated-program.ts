@@ -20,18 +20,18 @@ const REQUEST_MS = 5;
 
 const [port = "0", ledger = "", host = "127.0.0.1"] = process.argv.slice(2);
 const file = openSync(ledger, "a");
-const underWay = new Map<number, string>();
+const inFlight = new Map<number, string>();
 
 const provider = service("provider", {
   request: (ctx, call: number) =>
     ctx.run("request", async () => {
       const tenant = ctx.scope ?? "";
-      underWay.set(call, tenant);
-      const ofTenant = [...underWay.values()].filter((each) => each === tenant).length;
-      const request: Request = { call, tenant, at: Date.now(), all: underWay.size, ofTenant };
+      inFlight.set(call, tenant);
+      const ofTenant = [...inFlight.values()].filter((each) => each === tenant).length;
+      const request: Request = { call, tenant, at: Date.now(), all: inFlight.size, ofTenant };
       writeSync(file, `${JSON.stringify(request)}\n`);
       await wait(REQUEST_MS);
-      underWay.delete(call);
+      inFlight.delete(call);
     }),
 });
 

@@ -14,7 +14,7 @@ import {
 } from "@restatedev/restate-sdk";
 
 import { LedgerWriter } from "./ledger-file.ts";
-import { OF_RESTATE } from "./load.ts";
+import { RESTATE_SUFFIX } from "./load.ts";
 
 const STEPS = 4;
 
@@ -39,12 +39,12 @@ async function step(ctx: Context, name: string, failsFirst = false): Promise<str
 }
 
 const counter = object({
-  name: `counter${OF_RESTATE}`,
+  name: `counter${RESTATE_SUFFIX}`,
   handlers: {
     add: async (ctx: ObjectContext, _tag: string) => {
       const value = ((await ctx.get<number>("value")) ?? 0) + 1;
       ctx.set("value", value);
-      const name = `counter${OF_RESTATE}/${ctx.key}`;
+      const name = `counter${RESTATE_SUFFIX}/${ctx.key}`;
       ledger.add({ kind: "counted", invocation: ctx.request().id, counter: name, value });
       return value;
     },
@@ -52,7 +52,7 @@ const counter = object({
 });
 
 const flow = service({
-  name: `flow${OF_RESTATE}`,
+  name: `flow${RESTATE_SUFFIX}`,
   handlers: {
     steps: async (ctx: Context, tag: string) => {
       const results: string[] = [];

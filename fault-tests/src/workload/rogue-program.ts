@@ -10,7 +10,7 @@ import {
   FrameWriter,
   MANIFEST_MEDIA_TYPE,
   MessageType,
-  NATIVE_WIRE_PROTOCOL,
+  NATIVE_UPGRADE_TOKEN,
   type EndpointManifest,
 } from "@holdfast/protocol";
 import { seededRandom } from "@holdfast/testkit";
@@ -103,7 +103,7 @@ server.on("upgrade", (_request, duplex, head) => {
   const decoder = new FrameDecoder();
   socket.on("error", () => socket.destroy()); // The engine dropped the connection because of the misbehavior.
   socket.write(
-    `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_WIRE_PROTOCOL}\r\n\r\n`,
+    `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_UPGRADE_TOKEN}\r\n\r\n`,
   );
   const take = (chunk: Uint8Array): void => {
     for (const { type, session } of decoder.push(chunk))

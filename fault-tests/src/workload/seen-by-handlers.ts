@@ -2,7 +2,7 @@
 import type { LedgerEvent, LedgerReader } from "./ledger-file.ts";
 import type { Violation } from "./violation.ts";
 
-export class SeenByHandlers {
+export class LedgerChecker {
   /** The number of step executions. */
   executions = 0;
   /** The number of completed sleeps. */

@@ -11,7 +11,7 @@ import { Verifier } from "./verifier.ts";
 
 const RESTATE_PROGRAM = fileURLToPath(new URL("./restate-program.ts", import.meta.url));
 
-export type TrialOptions = {
+export type TestbedOptions = {
   readonly directory: TemporaryDirectory;
   readonly random: Random;
   /** Distinguishes trials that share a directory. */
@@ -28,7 +28,7 @@ export type TrialOptions = {
   readonly hasBothSdks?: boolean;
 };
 
-export class Trial implements AsyncDisposable {
+export class Testbed implements AsyncDisposable {
   /** The engine's data directory. */
   readonly data: string;
   readonly handlers: HandlerProcess;
@@ -38,7 +38,7 @@ export class Trial implements AsyncDisposable {
   readonly #random: Random;
   #loads = 0;
 
-  private constructor(options: TrialOptions) {
+  private constructor(options: TestbedOptions) {
     const { directory, random, name = "trial" } = options;
     this.data = options.data ?? directory.make(`${name}-data`);
     this.#random = random;
@@ -57,10 +57,10 @@ export class Trial implements AsyncDisposable {
   }
 
   /** Starts the handlers. The experiment starts the engine itself. */
-  static async begin(options: TrialOptions): Promise<Trial> {
-    const trial = new Trial(options);
-    await Promise.all([trial.handlers.start(), trial.#restateHandlers?.start()]);
-    return trial;
+  static async begin(options: TestbedOptions): Promise<Testbed> {
+    const testbed = new Testbed(options);
+    await Promise.all([testbed.handlers.start(), testbed.#restateHandlers?.start()]);
+    return testbed;
   }
 
   /** Registers the handlers with the engine. Call this once per data directory. */

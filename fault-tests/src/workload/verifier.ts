@@ -2,10 +2,10 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { Accepted, Acknowledgements } from "./acknowledgements.ts";
-import { get, inParallel, post, type Answer } from "./http.ts";
+import { get, inParallel, post, type HttpResponse } from "./http.ts";
 import { LedgerReader } from "./ledger-file.ts";
 import { between, type Random } from "./random.ts";
-import { SeenByHandlers } from "./seen-by-handlers.ts";
+import { LedgerChecker } from "./seen-by-handlers.ts";
 import type { Violation } from "./violation.ts";
 
 const WIDTH = 16;
@@ -14,7 +14,7 @@ const SETTLE_MS_MAX = 300_000;
 /** The number of earlier outcomes that each check reads again. */
 const SAMPLE = 20;
 const NOT_READY = 470;
-const REFUSED_PAUSE_MS = 100;
+const REJECTION_PAUSE_MS = 100;
 /** The maximum number of violations to keep. The first few are enough to find the cause. */
 const KEPT_MAX = 12;
 
@@ -28,7 +28,7 @@ export type VerifierOptions = {
 
 export class Verifier {
   readonly violations: Violation[] = [];
-  readonly seen: SeenByHandlers;
+  readonly seen: LedgerChecker;
   /** The number of acknowledgements that were verified after a fault. Each is counted once, at its first lookup. */
   verified = 0;
   readonly #acknowledgements: Acknowledgements;
@@ -41,7 +41,7 @@ export class Verifier {
   #ended = 0;
   /** The raw outcome of each accepted invocation that has completed. */
   readonly outcomes = new Map<string, string>();
-  readonly #checkedAnswers = new Set<string>();
+  readonly #checkedResponses = new Set<string>();
   readonly #checkedGates = new Set<string>();
   /** The result of the last increment, keyed by client and counter. Used to check that each client's sends stay in order. */
   readonly #lastOfClient = new Map<string, number>();
@@ -50,7 +50,7 @@ export class Verifier {
     this.#acknowledgements = options.acknowledgements;
     this.#random = options.random;
     const report = (violation: Violation): void => this.report(violation);
-    this.seen = new SeenByHandlers(new LedgerReader(options.ledger), report, options.checkWakeUps ?? true);
+    this.seen = new LedgerChecker(new LedgerReader(options.ledger), report, options.checkWakeUps ?? true);
   }
 
   report(violation: Violation): void {
@@ -58,13 +58,13 @@ export class Verifier {
   }
 
   /** Checks that all accepted invocations exist and that outcomes are unchanged. Call this right after a restart. */
-  async look(ingressUrl: string, outcomes: "sample" | "all" = "sample"): Promise<void> {
+  async checkAccepted(ingressUrl: string, outcomes: "sample" | "all" = "sample"): Promise<void> {
     const signal = AbortSignal.timeout(SETTLE_MS_MAX);
     const { accepted } = this.#acknowledgements;
     const fresh = accepted.slice(this.#found);
     this.#found = accepted.length;
     await inParallel(fresh, WIDTH, async ({ id, path }) => {
-      const { status, text } = await patiently(() =>
+      const { status, text } = await retryOnOverload(() =>
         get(`${ingressUrl}/restate/invocation/${id}/output`, signal),
       );
       if (status === 200 || status === NOT_READY) this.verified += 1;
@@ -80,7 +80,9 @@ export class Verifier {
       outcomes === "all" ? known : sample.filter((pair) => pair !== undefined),
       WIDTH,
       async ([id, outcome]) => {
-        const again = await patiently(() => get(`${ingressUrl}/restate/invocation/${id}/output`, signal));
+        const again = await retryOnOverload(() =>
+          get(`${ingressUrl}/restate/invocation/${id}/output`, signal),
+        );
         if (again.text !== outcome)
           this.report({
             kind: "wrong",
@@ -96,7 +98,7 @@ export class Verifier {
    * stopped.
    */
   async settle(ingressUrl: string): Promise<void> {
-    await this.look(ingressUrl);
+    await this.checkAccepted(ingressUrl);
     const signal = AbortSignal.timeout(SETTLE_MS_MAX);
     const { accepted, unanswered } = this.#acknowledgements;
     const open = accepted.slice(this.#ended);
@@ -108,7 +110,7 @@ export class Verifier {
         this.report({ kind: "lost", text: `the call ${name} failed with ${status} ${text}` });
       unanswered.delete(name);
     });
-    await this.#checkAnswers(ingressUrl, signal);
+    await this.#checkResponses(ingressUrl, signal);
     await this.#checkGates(ingressUrl, signal);
     this.seen.readNew();
     await this.#checkCounters(ingressUrl, signal);
@@ -120,16 +122,16 @@ export class Verifier {
     const gate = /^gate\/(.*)\/run$/.exec(path)?.[1];
     // The request to resolve the promise may have been interrupted. Resolving it again is harmless.
     if (gate !== undefined)
-      await patiently(() =>
+      await retryOnOverload(() =>
         post(`${ingressUrl}/restate/promises/gate/${gate}/go/resolve`, { body: gate, signal }),
       );
-    const attached = await patiently(() => get(`${url}/attach`, signal));
+    const attached = await retryOnOverload(() => get(`${url}/attach`, signal));
     if (attached.status !== 200) {
       const what = `${attached.status} ${attached.text}`;
       this.report({ kind: "lost", text: `${path} ${id} was accepted, but failed with ${what}` });
       return;
     }
-    const read = await patiently(() => get(`${url}/output`, signal));
+    const read = await retryOnOverload(() => get(`${url}/output`, signal));
     if (read.text !== attached.text)
       this.report({
         kind: "wrong",
@@ -138,31 +140,31 @@ export class Verifier {
     this.outcomes.set(id, attached.text);
   }
 
-  async #checkAnswers(ingressUrl: string, signal: AbortSignal): Promise<void> {
-    const fresh = [...this.#acknowledgements.answers].filter(([name]) => !this.#checkedAnswers.has(name));
-    await inParallel(fresh, WIDTH, async ([name, answer]) => {
-      this.#checkedAnswers.add(name);
+  async #checkResponses(ingressUrl: string, signal: AbortSignal): Promise<void> {
+    const fresh = [...this.#acknowledgements.answers].filter(([name]) => !this.#checkedResponses.has(name));
+    await inParallel(fresh, WIDTH, async ([name, response]) => {
+      this.#checkedResponses.add(name);
       const again = await this.#repeat(ingressUrl, name, signal);
-      if (again.text === answer) this.verified += 1;
+      if (again.text === response) this.verified += 1;
       else
         this.report({
           kind: "wrong",
-          text: `the response to the call ${name} changed from ${answer} to ${again.text}`,
+          text: `the response to the call ${name} changed from ${response} to ${again.text}`,
         });
     });
   }
 
   /** Retries a call with the same idempotency key, so that it refers to the same invocation. */
-  #repeat(ingressUrl: string, name: string, signal: AbortSignal): Promise<Answer> {
+  #repeat(ingressUrl: string, name: string, signal: AbortSignal): Promise<HttpResponse> {
     const [path, idempotencyKey, body] = JSON.parse(name) as [string, string, unknown];
-    return patiently(() => post(`${ingressUrl}/${path}`, { body, idempotencyKey, signal }));
+    return retryOnOverload(() => post(`${ingressUrl}/${path}`, { body, idempotencyKey, signal }));
   }
 
   async #checkGates(ingressUrl: string, signal: AbortSignal): Promise<void> {
     const fresh = [...this.#acknowledgements.settled].filter(([key]) => !this.#checkedGates.has(key));
     await inParallel(fresh, WIDTH, async ([key, value]) => {
       this.#checkedGates.add(key);
-      const { status, text } = await patiently(() =>
+      const { status, text } = await retryOnOverload(() =>
         get(`${ingressUrl}/restate/workflow/gate/${key}/attach`, signal),
       );
       if (status === 200 && text === JSON.stringify(value)) this.verified += 1;
@@ -178,15 +180,15 @@ export class Verifier {
   async #checkCounters(ingressUrl: string, signal: AbortSignal): Promise<void> {
     // A send whose response was lost may still be queued. One more increment queues after it, so the counter is idle once
     // that completes.
-    const answers = new Map<string, Answer>();
+    const responses = new Map<string, HttpResponse>();
     for (const counter of this.seen.counters)
-      answers.set(
+      responses.set(
         counter,
-        await patiently(() => post(`${ingressUrl}/${counter}/add`, { body: "check", signal })),
+        await retryOnOverload(() => post(`${ingressUrl}/${counter}/add`, { body: "check", signal })),
       );
     this.seen.readNew();
     const counts = this.seen.checkCounters();
-    for (const [counter, { status, text }] of answers) {
+    for (const [counter, { status, text }] of responses) {
       if (status === 200 && Number(text) === counts.get(counter)) continue;
       this.report({
         kind: "wrong",
@@ -218,14 +220,14 @@ export class Verifier {
 }
 
 /** Sends a request and retries while it is rejected because of load. Returns status 0 if there is no response. */
-export async function patiently(ask: () => Promise<Answer>): Promise<Answer> {
+export async function retryOnOverload(ask: () => Promise<HttpResponse>): Promise<HttpResponse> {
   for (;;) {
     try {
-      const answer = await ask();
-      if (answer.status !== 429 && answer.status !== 503) return answer;
+      const response = await ask();
+      if (response.status !== 429 && response.status !== 503) return response;
     } catch (error) {
       return { status: 0, text: `no response: ${String(error)}` };
     }
-    await wait(REFUSED_PAUSE_MS);
+    await wait(REJECTION_PAUSE_MS);
   }
 }

@@ -3,22 +3,22 @@ import { ALLOCATED_BYTES_MAX, Guard } from "./guard.ts";
 import { Finding, type Target } from "./target.ts";
 
 /** Tracks which input is running, so that another thread can identify an input that hangs. */
-export type Watch = {
+export type InputTracker = {
   begin(input: Uint8Array): void;
   end(): void;
 };
 
-const NOBODY: Watch = { begin: () => {}, end: () => {} };
+const NO_TRACKER: InputTracker = { begin: () => {}, end: () => {} };
 
-export class Attempts {
+export class InputRunner {
   readonly #target: Target;
-  readonly #watch: Watch;
+  readonly #watch: InputTracker;
   readonly #guard = new Guard();
   /** The first unhandled rejection or uncaught error. */
   #stray: { readonly error: unknown } | undefined;
   executions = 0;
 
-  constructor(target: Target, watch: Watch = NOBODY) {
+  constructor(target: Target, watch: InputTracker = NO_TRACKER) {
     this.#target = target;
     this.#watch = watch;
   }
@@ -103,7 +103,7 @@ export class Attempts {
 }
 
 /** Returns a deduplication key for a finding: the error message without its numbers, and the location where it was thrown. */
-export function keyOf(found: unknown): string {
+export function findingKey(found: unknown): string {
   if (!(found instanceof Error)) return String(found);
   const frame = /\/(?:packages|fuzz)\/.*?:\d+/.exec(found.stack ?? "")?.[0] ?? "";
   const [line = ""] = found.message.split("\n");
@@ -114,19 +114,23 @@ export function keyOf(found: unknown): string {
 
 /** Shrinks an input by removing the bytes that are not needed to reproduce the finding. */
 export async function minimise(
-  attempts: Attempts,
+  attempts: InputRunner,
   input: Uint8Array,
   key: string,
   attemptsMax: number,
 ): Promise<Uint8Array> {
   let small = input;
   let left = attemptsMax;
-  for (let piece = Math.ceil(small.length / 2); piece >= 1; piece = piece === 1 ? 0 : Math.ceil(piece / 2)) {
+  for (
+    let chunkSize = Math.ceil(small.length / 2);
+    chunkSize >= 1;
+    chunkSize = chunkSize === 1 ? 0 : Math.ceil(chunkSize / 2)
+  ) {
     for (let at = 0; at < small.length && left > 0; left--) {
-      const shorter = Buffer.concat([small.subarray(0, at), small.subarray(at + piece)]);
+      const shorter = Buffer.concat([small.subarray(0, at), small.subarray(at + chunkSize)]);
       const found = await attempts.runAlone(shorter);
-      if (found !== undefined && keyOf(found) === key) small = shorter;
-      else at += piece;
+      if (found !== undefined && findingKey(found) === key) small = shorter;
+      else at += chunkSize;
     }
   }
   return small;

@@ -45,7 +45,7 @@ export class ByteSource {
 }
 
 /** Encodes bytes in the format that `ByteSource.bytes` reads. Used to build seeds. */
-export function sized(bytes: Uint8Array | string): Uint8Array {
+export function lengthPrefixed(bytes: Uint8Array | string): Uint8Array {
   const content = typeof bytes === "string" ? Buffer.from(bytes, "latin1") : bytes;
   return Buffer.concat([Uint8Array.of(content.length & 0xff, content.length >> 8), content]);
 }

@@ -11,9 +11,9 @@ const ROOT = fileURLToPath(new URL("../../corpus/", import.meta.url));
 const FINDING = "finding-";
 
 /** Inputs that produced a finding are kept permanently, even if they add no coverage. */
-export type KeptInput = { readonly file: string; readonly bytes: Uint8Array; readonly isFinding: boolean };
+export type CorpusInput = { readonly file: string; readonly bytes: Uint8Array; readonly isFinding: boolean };
 
-export function readCorpus(target: string): readonly KeptInput[] {
+export function readCorpus(target: string): readonly CorpusInput[] {
   const folder = join(ROOT, target);
   if (!existsSync(folder)) return [];
   return readdirSync(folder)

@@ -33,7 +33,7 @@ export class Coverage {
   }
 
   /** Samples the coverage since the last call. Returns true if any code ran for the first time. */
-  look(): boolean {
+  sample(): boolean {
     let taken: readonly Profiler.ScriptCoverage[] = [];
     // In the same thread, the callback runs synchronously.
     this.#session.post("Profiler.takePreciseCoverage", (error, answer) => {
@@ -53,7 +53,7 @@ export class Coverage {
 
   /** Marks all code as uncovered. */
   reset(): void {
-    this.look();
+    this.sample();
     for (const { covered } of this.#scripts.values()) covered.fill(0);
   }
 

@@ -1,5 +1,5 @@
 /** Runs coverage-guided fuzzing for one target in the current thread. */
-import { keyOf, minimise, type Attempts } from "./attempt.ts";
+import { findingKey, minimise, type InputRunner } from "./attempt.ts";
 import { CORPUS_BYTES_MAX, CORPUS_FILES_MAX } from "./corpus.ts";
 import { Coverage } from "./coverage.ts";
 import { Mutator } from "./mutate.ts";
@@ -15,9 +15,9 @@ const MINIMISE_ATTEMPTS_MAX = 2_000;
 /** The maximum number of findings per target. Further findings are usually variants of the same bug. */
 const FINDINGS_MAX = 10;
 
-export type Found = { readonly input: Uint8Array; readonly key: string; readonly text: string };
+export type FailingInput = { readonly input: Uint8Array; readonly key: string; readonly text: string };
 
-export type Fuzzed = {
+export type FuzzResult = {
   readonly executions: number;
   readonly blocks: number;
   /** The smallest inputs that together preserve the coverage. */
@@ -27,13 +27,13 @@ export type Fuzzed = {
 
 export type FuzzerOptions = {
   readonly target: Target;
-  readonly attempts: Attempts;
+  readonly attempts: InputRunner;
   readonly random: Random;
   /** The inputs from earlier runs. */
   readonly corpus: readonly Uint8Array[];
   /** Returns true if there is time for another batch. */
   readonly hasTime: (executions: number) => boolean;
-  readonly onFound: (found: Found) => void;
+  readonly onFound: (found: FailingInput) => void;
 };
 
 export class Fuzzer {
@@ -48,7 +48,7 @@ export class Fuzzer {
     this.#mutator = new Mutator(options.random, options.target);
   }
 
-  async run(): Promise<Fuzzed> {
+  async run(): Promise<FuzzResult> {
     const { target, attempts, corpus, hasTime } = this.#options;
     for (const input of [...target.seeds(), ...corpus]) await this.#keepNew([input]);
     while (hasTime(attempts.executions) && this.#known.size < FINDINGS_MAX) await this.#batch();
@@ -63,7 +63,7 @@ export class Fuzzer {
     const inputs = Array.from({ length: BATCH }, () => this.#next());
     const first = await this.#options.attempts.runAll(inputs);
     if (first !== undefined) await this.#report(first.input, first.found);
-    if (!this.#coverage.look()) return;
+    if (!this.#coverage.sample()) return;
     this.#coverage.undo();
     await this.#keepNew(inputs.slice(0, BATCH / 2));
     await this.#keepNew(inputs.slice(BATCH / 2));
@@ -86,7 +86,7 @@ export class Fuzzer {
       const found = await this.#options.attempts.run(input);
       if (found !== undefined) await this.#report(input, found);
     }
-    if (!this.#coverage.look()) return;
+    if (!this.#coverage.sample()) return;
     if (inputs.length === 1) {
       this.#pool.push(...inputs);
       return;
@@ -98,7 +98,7 @@ export class Fuzzer {
   }
 
   async #report(input: Uint8Array, found: unknown): Promise<void> {
-    const key = keyOf(found);
+    const key = findingKey(found);
     if (this.#known.has(key)) return;
     this.#known.add(key);
     const small = await minimise(this.#options.attempts, input, key, MINIMISE_ATTEMPTS_MAX);
@@ -112,7 +112,7 @@ export class Fuzzer {
     let bytes = 0;
     for (const input of this.#pool.toSorted((a, b) => a.length - b.length)) {
       await this.#options.attempts.run(input);
-      if (!this.#coverage.look()) continue;
+      if (!this.#coverage.sample()) continue;
       if (kept.length === CORPUS_FILES_MAX || bytes + input.length > CORPUS_BYTES_MAX) continue;
       kept.push(input);
       bytes += input.length;

@@ -60,9 +60,9 @@ export class Mutator {
       case 5:
         return replaced(bytes, at, 0, this.#noise());
       case 6:
-        return replaced(bytes, at, 0, this.#piece(bytes));
+        return replaced(bytes, at, 0, this.#chunk(bytes));
       case 7:
-        return replaced(bytes, at, random.oneIn(2) ? 0 : random.length(16), this.#piece(other));
+        return replaced(bytes, at, random.oneIn(2) ? 0 : random.length(16), this.#chunk(other));
       case 8:
         // Crossover: the head of one input and the tail of the other.
         return replaced(bytes, at, bytes.length, other.subarray(random.below(other.length + 1)));
@@ -112,7 +112,7 @@ export class Mutator {
     return Uint8Array.from({ length: this.#random.length(16) }, () => this.#random.below(256));
   }
 
-  #piece(bytes: Uint8Array): Uint8Array {
+  #chunk(bytes: Uint8Array): Uint8Array {
     const from = this.#random.below(bytes.length);
     return bytes.slice(from, from + this.#random.length(bytes.length - from));
   }
@@ -122,11 +122,11 @@ export class Mutator {
     const random = this.#random;
     const token = random.oneIn(2) ? random.pick(this.#tokens) : undefined;
     const at = random.below(bytes.length);
-    const piece = token ?? bytes.slice(at, at + 1 + random.below(6));
-    const room = bytesMax - bytes.length;
-    if (piece.length === 0 || room < piece.length) return bytes;
-    const copies = 1 + random.below(Math.floor(room / piece.length));
-    return replaced(bytes, at, 0, Buffer.alloc(copies * piece.length, piece));
+    const chunk = token ?? bytes.slice(at, at + 1 + random.below(6));
+    const capacity = bytesMax - bytes.length;
+    if (chunk.length === 0 || capacity < chunk.length) return bytes;
+    const copies = 1 + random.below(Math.floor(capacity / chunk.length));
+    return replaced(bytes, at, 0, Buffer.alloc(copies * chunk.length, chunk));
   }
 }
 

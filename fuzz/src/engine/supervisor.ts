@@ -2,19 +2,22 @@
 import { Worker } from "node:worker_threads";
 
 import { writeCorpus, writeFinding } from "./corpus.ts";
-import type { Fuzzed } from "./fuzzer.ts";
+import type { FuzzResult } from "./fuzzer.ts";
 import { watchMemory, Watcher } from "./watch-memory.ts";
 import type { WorkerMessage, WorkerTask } from "./worker.ts";
 
 /** At least a thousand times longer than any decoder needs for a few kilobytes. */
 const HANG_MS = 10_000;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const HEAP_MB_MAX = 768;
 /** The stack size of Node's main thread, where the decoders run in production. */
 const STACK_MB = 1;
 const RESTARTS_MAX = 5;
 
-export type TargetReport = Omit<Fuzzed, "corpus"> & { readonly name: string; readonly corpusFiles: number };
+export type TargetReport = Omit<FuzzResult, "corpus"> & {
+  readonly name: string;
+  readonly corpusFiles: number;
+};
 
 export type SuperviseOptions = {
   readonly target: string;
@@ -26,7 +29,7 @@ export type SuperviseOptions = {
   readonly onFinding: (file: string, text: string) => void;
 };
 
-type Ending = { readonly fuzzed: Fuzzed } | { readonly lostTo: Uint8Array };
+type Ending = { readonly fuzzed: FuzzResult } | { readonly lostTo: Uint8Array };
 
 export async function supervise(options: SuperviseOptions): Promise<TargetReport> {
   const deadline = performance.now() + options.ms;
@@ -66,7 +69,7 @@ function runWorker(options: SuperviseOptions, avoid: readonly Uint8Array[]): Pro
     };
     const timer = setInterval(() => {
       if (watcher.runningMs(performance.now()) > HANG_MS) lose(`an input ran for more than ${HANG_MS} ms`);
-    }, LOOK_MS);
+    }, POLL_MS);
     worker.on("message", (message: WorkerMessage) => {
       if (message.kind === "found") onFinding(writeFinding(target, message.found.input), message.found.text);
       else {

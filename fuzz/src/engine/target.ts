@@ -24,17 +24,17 @@ export class Finding extends Error {
 }
 
 /**
- * Runs a decoder. Returns `undefined` if it throws one of the expected errors in `refusals`. Any other error propagates as a
+ * Runs a decoder. Returns `undefined` if it throws one of the expected errors in `rejections`. Any other error propagates as a
  * finding.
  */
-export function refusedOr<T>(
-  refusals: ReadonlyArray<abstract new (...args: never[]) => Error>,
+export function tryDecode<T>(
+  rejections: ReadonlyArray<abstract new (...args: never[]) => Error>,
   decode: () => T,
 ): T | undefined {
   try {
     return decode();
   } catch (error) {
-    if (refusals.some((refusal) => error instanceof refusal)) return undefined;
+    if (rejections.some((rejection) => error instanceof rejection)) return undefined;
     throw error;
   }
 }

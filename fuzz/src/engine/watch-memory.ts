@@ -1,5 +1,5 @@
 /** Keeps a worker's current input in shared memory, so that the supervisor can read it while the worker is busy. */
-import type { Watch } from "./attempt.ts";
+import type { InputTracker } from "./attempt.ts";
 
 const RUNNING = 0;
 const COUNT = 1;
@@ -12,7 +12,7 @@ export function watchMemory(): SharedArrayBuffer {
 }
 
 /** Returns the worker's view of the shared memory. */
-export function watchIn(memory: SharedArrayBuffer): Watch {
+export function createTracker(memory: SharedArrayBuffer): InputTracker {
   const head = new Int32Array(memory, 0, 3);
   const bytes = new Uint8Array(memory, HEAD_BYTES);
   return {

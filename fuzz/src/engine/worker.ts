@@ -2,11 +2,11 @@
 import { parentPort, workerData } from "node:worker_threads";
 
 import { findTarget } from "../targets.ts";
-import { Attempts } from "./attempt.ts";
+import { InputRunner } from "./attempt.ts";
 import { readCorpus } from "./corpus.ts";
-import { Fuzzer, type Found, type Fuzzed } from "./fuzzer.ts";
+import { Fuzzer, type FailingInput, type FuzzResult } from "./fuzzer.ts";
 import { Random, seedFor } from "./random.ts";
-import { watchIn } from "./watch-memory.ts";
+import { createTracker } from "./watch-memory.ts";
 
 export type WorkerTask = {
   readonly target: string;
@@ -20,12 +20,12 @@ export type WorkerTask = {
 };
 
 export type WorkerMessage =
-  | { readonly kind: "found"; readonly found: Found }
-  | { readonly kind: "done"; readonly fuzzed: Fuzzed };
+  | { readonly kind: "found"; readonly found: FailingInput }
+  | { readonly kind: "done"; readonly fuzzed: FuzzResult };
 
 const task = workerData as WorkerTask;
 const target = findTarget(task.target);
-const attempts = new Attempts(target, watchIn(task.memory));
+const attempts = new InputRunner(target, createTracker(task.memory));
 using _stray = attempts.catchStray();
 const deadline = performance.now() + task.ms;
 

@@ -6,7 +6,7 @@ import {
   BinaryWriter,
   checkTables,
   encodeRecord,
-  Partition,
+  StateMachine,
   Tables,
   type RecordBody,
   type SessionMessage,
@@ -19,8 +19,8 @@ import {
   ProtocolError,
 } from "@holdfast/protocol";
 
-import { ByteSource, sized } from "../engine/byte-source.ts";
-import { refusedOr, require, type Target } from "../engine/target.ts";
+import { ByteSource, lengthPrefixed } from "../engine/byte-source.ts";
+import { tryDecode, require, type Target } from "../engine/target.ts";
 import { sampleBodies, sdkMessages } from "./sample-messages.ts";
 
 const NOW = 1_893_456_000_000;
@@ -53,7 +53,7 @@ function idNumber(number: number): string {
 /** An in-memory engine. */
 class World {
   readonly tables = new Tables({ get: () => undefined, scan: () => [] });
-  readonly #partition = new Partition(this.tables);
+  readonly #partition = new StateMachine(this.tables);
   readonly #writer = new BinaryWriter();
   #lastId = 1;
 
@@ -125,7 +125,7 @@ function run(input: Uint8Array): void {
     else {
       const sample = kind < 160 ? sampleBodies[kind % sampleBodies.length] : undefined;
       const { type, body } = sample ?? { type: source.uint16(), body: source.bytes() };
-      const message = refusedOr([ProtocolError], () => decodeMessage(type, body));
+      const message = tryDecode([ProtocolError], () => decodeMessage(type, body));
       // Skip undecodable messages. In production, the connection ends the session instead of passing them on.
       if (message !== undefined) messages.push({ type, body, message });
     }
@@ -138,7 +138,7 @@ function run(input: Uint8Array): void {
 }
 
 const framed = (type: number, body: Uint8Array): Uint8Array =>
-  Buffer.concat([Uint8Array.of(200, type & 0xff, type >> 8), sized(body)]);
+  Buffer.concat([Uint8Array.of(200, type & 0xff, type >> 8), lengthPrefixed(body)]);
 
 export const handlerMessages: Target = {
   name: "handler-messages",

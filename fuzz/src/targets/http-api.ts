@@ -14,7 +14,7 @@ import {
   settings as ingressSettings,
   startEngine,
 } from "../../../packages/server/src/ingress/testing/ingress-harness.ts";
-import { ByteSource, sized } from "../engine/byte-source.ts";
+import { ByteSource, lengthPrefixed } from "../engine/byte-source.ts";
 import { Finding, require, type Target } from "../engine/target.ts";
 import { InMemorySocket } from "./in-memory-socket.ts";
 
@@ -40,7 +40,7 @@ const scheduled: RecordBody = {
 type Api = { readonly handler: HttpHandler; readonly server: Server };
 
 /** The internal errors that the APIs have reported. */
-const defects: unknown[] = [];
+const internalErrors: unknown[] = [];
 let apis: readonly Api[] = [];
 let inputs = 0;
 let proposed: readonly RecordBody[] = [];
@@ -56,7 +56,7 @@ async function startApis(): Promise<readonly Api[]> {
   engine.handlers.clear();
   engine.handlers.set("Greeter/echo", ({ value }) => ({ kind: "value", value }));
   await engine.propose(scheduled);
-  const onDefect = (error: unknown): void => void defects.push(error);
+  const onDefect = (error: unknown): void => void internalErrors.push(error);
   const handlers = [
     createIngress(engine, ingressSettings, onDefect),
     createAdmin(engine, adminSettings, onDefect),
@@ -105,20 +105,20 @@ async function run(input: Uint8Array): Promise<void> {
   for (let chunks = 0; chunks < CHUNKS_MAX && !source.isEmpty; chunks++) {
     if (socket.destroyed) break;
     socket.push(chunks === CHUNKS_MAX - 1 ? source.rest() : source.bytes());
-    await turn();
+    await nextTick();
   }
   // Some clients half-close the connection and then wait for their responses.
   if (input.length % 2 === 0 && !socket.destroyed) socket.push(null);
-  for (let turns = 0; turns < TURNS; turns++) await turn();
-  checkAnswers(socket.sent);
+  for (let turns = 0; turns < TURNS; turns++) await nextTick();
+  checkResponses(socket.sent);
   const answered = socket.sent.split("HTTP/1.1 ").length - 1;
   require(!socket.writableEnded ||
     answered >= handled, "the connection ended before all responses were sent");
   socket.destroy();
-  await turn();
+  await nextTick();
   require(!connection.isOpen, "the connection is still open after its socket was destroyed");
   checkProposed();
-  const [defect] = defects.splice(0);
+  const [defect] = internalErrors.splice(0);
   if (defect !== undefined) throw defect instanceof Error ? defect : new Finding(inspect(defect));
 }
 
@@ -131,14 +131,14 @@ function checkProposed(): void {
 }
 
 /** Checks that the output consists of HTTP responses and leaks no internal details. */
-function checkAnswers(sent: string): void {
+function checkResponses(sent: string): void {
   require(sent === "" || /^HTTP\/1\.1 \d{3} /.test(sent), "the output is not an HTTP response", sent);
   require(!/\bnode:internal|\.ts:\d+/.test(sent), "a response contains a stack trace", sent);
   require(!sent.startsWith("HTTP/1.1 500 ") ||
-    defects.length > 0, "an internal error was not reported", sent);
+    internalErrors.length > 0, "an internal error was not reported", sent);
 }
 
-function turn(): Promise<void> {
+function nextTick(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
@@ -149,7 +149,10 @@ function request(api: number, line: string, body?: unknown): Uint8Array {
       ? ""
       : `content-type: application/json\r\ncontent-length: ${Buffer.byteLength(text)}\r\n`;
   const host = "host: localhost\r\nsec-fetch-site: none\r\n";
-  return Buffer.concat([Uint8Array.of(api), sized(`${line} HTTP/1.1\r\n${host}${length}\r\n${text}`)]);
+  return Buffer.concat([
+    Uint8Array.of(api),
+    lengthPrefixed(`${line} HTTP/1.1\r\n${host}${length}\r\n${text}`),
+  ]);
 }
 
 export const httpApi: Target = {
@@ -200,13 +203,13 @@ export const httpApi: Target = {
     request(1, "POST /services/Deploy/promises/k/approval/resolve", { by: "Ada" }),
     Buffer.concat([
       Uint8Array.of(0),
-      sized("POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\ncontent-length: 6\r\n\r\n"),
-      sized('"ab'),
-      sized('c"'),
+      lengthPrefixed("POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\ncontent-length: 6\r\n\r\n"),
+      lengthPrefixed('"ab'),
+      lengthPrefixed('c"'),
     ]),
     Buffer.concat([
       Uint8Array.of(0),
-      sized(
+      lengthPrefixed(
         "POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\ntransfer-encoding: chunked\r\n\r\n1\r\n1\r\n0\r\n\r\n",
       ),
     ]),

@@ -9,13 +9,13 @@ import { HoldfastError } from "@holdfast/protocol";
 import {
   decodeUtf8,
   headerFilter,
-  excessOf,
+  exceededJsonLimit,
   PlainRequestReader,
   readPath,
-  suspiciousKey,
+  findUnsafeKey,
 } from "@holdfast/server/internals";
 
-import { refusedOr, require, type Target } from "../engine/target.ts";
+import { tryDecode, require, type Target } from "../engine/target.ts";
 import { InMemorySocket } from "./in-memory-socket.ts";
 
 const LIMITS = { headBytesMax: 28 * 1024, bodyBytesMax: 64 * 1024 };
@@ -88,7 +88,7 @@ function pathOf(url: string): string {
 }
 
 function checkPath(url: string): void {
-  const path = refusedOr([HoldfastError], () => readPath(url));
+  const path = tryDecode([HoldfastError], () => readPath(url));
   if (path === undefined) return;
   require(path.segments.length > 0, "the path has no segments", url);
   for (const segment of path.segments)
@@ -111,9 +111,9 @@ function checkJson(input: Uint8Array): void {
   }
   const isDeep = depthOf(value) > JSON_DEPTH_MAX;
   // With a duplicate key, parsing discards the first value, so the text may be nested more deeply than the parsed value.
-  const problem = suspiciousKey(text);
+  const problem = findUnsafeKey(text);
   if (problem !== undefined) return;
-  require((excessOf(text, JSON_DEPTH_MAX) === "depth") ===
+  require((exceededJsonLimit(text, JSON_DEPTH_MAX) === "depth") ===
     isDeep, "the depth check disagrees with the depth of the parsed value", text);
   require(!hasPrototypeKey(value), 'a "__proto__" key was not detected', text);
 }

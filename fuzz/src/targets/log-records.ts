@@ -11,7 +11,7 @@ import {
   type RecordBody,
 } from "@holdfast/engine";
 
-import { refusedOr, require, type Target } from "../engine/target.ts";
+import { tryDecode, require, type Target } from "../engine/target.ts";
 
 const target = { service: "Counter", handler: "add", key: "visits", kind: "exclusive" } as const;
 const failure = { code: 500, message: "no", metadata: [["a", "b"]] } as const;
@@ -92,7 +92,7 @@ function encode(records: readonly LogRecord[]): Uint8Array {
 
 /** Checks that decoded records survive a round trip, so that compacting or copying a log cannot change them. */
 function run(input: Uint8Array): void {
-  const records = refusedOr([DecodeError, RecordVersionError], () => decodeRecords(input));
+  const records = tryDecode([DecodeError, RecordVersionError], () => decodeRecords(input));
   if (records === undefined) return;
   const again = encode(records);
   require(isDeepStrictEqual(

@@ -19,12 +19,12 @@ import {
   recoverLog,
   SEGMENT_HEADER_BYTES,
   segmentFileName,
-  surveyLog,
+  scanLog,
   type LogBatch,
 } from "@holdfast/server/internals";
 
-import { ByteSource, sized } from "../engine/byte-source.ts";
-import { refusedOr, require, type Target } from "../engine/target.ts";
+import { ByteSource, lengthPrefixed } from "../engine/byte-source.ts";
+import { tryDecode, require, type Target } from "../engine/target.ts";
 import { readOnlyDisk } from "./read-only-disk.ts";
 
 const SEGMENTS_MAX = 3;
@@ -141,8 +141,8 @@ function run(input: Uint8Array): void {
   const { files, batches } = write(source, secret);
   const isForged = damage(files, source);
   const disk = readOnlyDisk(files);
-  const read = refusedOr([LogCorruptError, LogVersionError], () => {
-    const recovery = recoverLog(surveyLog(disk, "log", crc32), "log", undefined);
+  const read = tryDecode([LogCorruptError, LogVersionError], () => {
+    const recovery = recoverLog(scanLog(disk, "log", crc32), "log", undefined);
     const segments = recovery.segments.map(({ fileName, header }) => ({
       fileName,
       firstPosition: header.firstPosition,
@@ -167,10 +167,23 @@ function checkHeaders(bytes: Uint8Array): void {
   decodeFrame(bytes, 0, nonce, crc32);
 }
 
-const oneSegment = [Uint8Array.of(1, 0, 3), sized("first"), sized("second"), sized(""), Uint8Array.of(0)];
+const oneSegment = [
+  Uint8Array.of(1, 0, 3),
+  lengthPrefixed("first"),
+  lengthPrefixed("second"),
+  lengthPrefixed(""),
+  Uint8Array.of(0),
+];
 const threeSegments = [
-  [Uint8Array.of(1, 2, 1), sized("a"), Uint8Array.of(0, 2), sized("b"), sized("c"), Uint8Array.of(255, 1)],
-  [sized("d"), Uint8Array.of(255)],
+  [
+    Uint8Array.of(1, 2, 1),
+    lengthPrefixed("a"),
+    Uint8Array.of(0, 2),
+    lengthPrefixed("b"),
+    lengthPrefixed("c"),
+    Uint8Array.of(255, 1),
+  ],
+  [lengthPrefixed("d"), Uint8Array.of(255)],
 ].flat();
 
 export const logRecovery: Target = {
@@ -179,12 +192,12 @@ export const logRecovery: Target = {
   seeds: () => [
     Buffer.concat(oneSegment),
     Buffer.concat(threeSegments),
-    Buffer.concat([...oneSegment, Uint8Array.of(0, 0, 2, 3), sized("x")]),
+    Buffer.concat([...oneSegment, Uint8Array.of(0, 0, 2, 3), lengthPrefixed("x")]),
     Buffer.concat([...oneSegment, Uint8Array.of(110, 0, 2, 0)]),
     Buffer.concat([...threeSegments, Uint8Array.of(195, 1, 0, 0)]),
     Buffer.concat([...threeSegments, Uint8Array.of(180, 2, 1, 9)]),
-    Buffer.concat([...oneSegment, Uint8Array.of(230, 0, 1, 0, 8), sized("\xff\xff\xff\x3f")]),
-    Buffer.concat([...oneSegment, Uint8Array.of(230, 0, 0, 0, 48), sized("\x00\x00\x00\x00")]),
+    Buffer.concat([...oneSegment, Uint8Array.of(230, 0, 1, 0, 8), lengthPrefixed("\xff\xff\xff\x3f")]),
+    Buffer.concat([...oneSegment, Uint8Array.of(230, 0, 0, 0, 48), lengthPrefixed("\x00\x00\x00\x00")]),
     segmentOf(1, 1, [{ position: 1, payload: Uint8Array.of(1) }], true, SOME_SECRET).subarray(0, 1_100),
   ],
   tokens: [

@@ -1,9 +1,9 @@
 /** Fuzzes the parsing of endpoint manifests and their use by the engine. */
-import { BinaryWriter, encodeRecord, Partition, Tables, type RecordBody } from "@holdfast/engine";
+import { BinaryWriter, encodeRecord, StateMachine, Tables, type RecordBody } from "@holdfast/engine";
 import { HoldfastError, type EndpointManifest } from "@holdfast/protocol";
 import { checkInput, parseManifest } from "@holdfast/server/internals";
 
-import { refusedOr, require, type Target } from "../engine/target.ts";
+import { tryDecode, require, type Target } from "../engine/target.ts";
 
 const URL = "http://localhost:9080";
 const NOW = 1_893_456_000_000;
@@ -12,20 +12,20 @@ const BODIES = ['{"name":"Ada"}', "[]", "null", '"text"', "1.5"].map((text) => B
 /** Checks that any accepted manifest can be registered, called, retried, stored and read back from the log. */
 function run(input: Uint8Array): void {
   const text = Buffer.from(input).toString("utf8");
-  const manifest = refusedOr([HoldfastError], () => parseManifest(URL, text));
+  const manifest = tryDecode([HoldfastError], () => parseManifest(URL, text));
   if (manifest === undefined) return;
   register(manifest);
   for (const service of manifest.services)
     for (const { name, certain } of service.handlers.slice(0, 4)) {
       const checked = { what: { service: service.name, handler: name }, certain: certain?.input };
       for (const body of BODIES)
-        refusedOr([HoldfastError], () => checkInput(body, "application/json", checked, 64));
+        tryDecode([HoldfastError], () => checkInput(body, "application/json", checked, 64));
     }
 }
 
 export function register(manifest: EndpointManifest): void {
   const tables = new Tables({ get: () => undefined, scan: () => [] });
-  const partition = new Partition(tables);
+  const partition = new StateMachine(tables);
   const writer = new BinaryWriter();
   const apply = (body: RecordBody): void => {
     encodeRecord(writer, { at: NOW, body });

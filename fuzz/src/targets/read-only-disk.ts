@@ -11,10 +11,10 @@ export function readOnlyDisk(files: ReadonlyMap<string, Uint8Array>): Disk {
       return fileOf(bytes);
     },
     list: () => [...files.keys()],
-    rename: refuse,
-    unlink: refuse,
-    makeDirectory: refuse,
-    syncDirectory: refuse,
+    rename: reject,
+    unlink: reject,
+    makeDirectory: reject,
+    syncDirectory: reject,
   };
 }
 
@@ -27,12 +27,12 @@ function fileOf(bytes: Uint8Array): DiskFile {
     },
     size: () => bytes.length,
     close: () => {},
-    pwrite: refuse,
-    datasync: refuse,
-    truncate: refuse,
+    pwrite: reject,
+    datasync: reject,
+    truncate: reject,
   };
 }
 
-function refuse(): never {
+function reject(): never {
   throw new Error("Cannot write to a read-only disk");
 }

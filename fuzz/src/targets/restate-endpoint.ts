@@ -9,12 +9,12 @@ import {
   parseRestateManifest,
   RestateSession,
   type Clock,
-  type Exchange,
+  type HttpExchange,
   type ExchangeListener,
 } from "@holdfast/server/internals";
 
 import { ByteSource } from "../engine/byte-source.ts";
-import { refusedOr, require, type Target } from "../engine/target.ts";
+import { tryDecode, require, type Target } from "../engine/target.ts";
 import { register } from "./manifest.ts";
 import { sampleBodies, sdkMessages, START } from "./sample-messages.ts";
 
@@ -39,32 +39,32 @@ function run(input: Uint8Array): void {
 function checkManifest(bytes: Uint8Array): void {
   const text = Buffer.from(bytes).toString("utf8");
   const answer = { server: "restate-sdk-x/1", http: "2", versionMax: 7 } as const;
-  const manifest = refusedOr([HoldfastError], () => parseRestateManifest(URL, text, answer));
+  const manifest = tryDecode([HoldfastError], () => parseRestateManifest(URL, text, answer));
   if (manifest !== undefined) register(manifest);
 }
 
-type Heard = { readonly messages: readonly SdkMessage[]; readonly lost: string | undefined };
+type Received = { readonly messages: readonly SdkMessage[]; readonly lost: string | undefined };
 
 /** Checks that a response yields the same messages however it is split into chunks, and none after its end. */
 function checkResponse(cut: number, response: Uint8Array): void {
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   const length = 1 + (cut % 16);
-  for (let at = 0; at < response.length; at += length) pieces.push(response.subarray(at, at + length));
+  for (let at = 0; at < response.length; at += length) chunks.push(response.subarray(at, at + length));
   const version = 5 + ((cut >> 4) % 3);
-  const whole = hear([response], version);
-  const cutUp = hear(pieces, version);
+  const whole = receive([response], version);
+  const cutUp = receive(chunks, version);
   require(isDeepStrictEqual(
     whole,
     cutUp,
   ), "the response decodes differently when split into chunks", whole, cutUp);
 }
 
-function hear(chunks: readonly Uint8Array[], protocolVersion: number): Heard {
+function receive(chunks: readonly Uint8Array[], protocolVersion: number): Received {
   const messages: SdkMessage[] = [];
   let lost: string | undefined;
   let isCancelled = false;
   let told: ExchangeListener | undefined;
-  const exchange: Exchange = {
+  const exchange: HttpExchange = {
     write: () => true,
     end: () => {},
     pause: () => {},

@@ -4,10 +4,16 @@ import { isDeepStrictEqual } from "node:util";
 import { DecodeError } from "@holdfast/engine";
 import * as engine from "@holdfast/engine/internals";
 import { PackedWrites } from "@holdfast/engine/packed-writes";
-import { chunkName, PLACE_BITS, STORE_TABLES, unpackWrites, type RowWrite } from "@holdfast/server/internals";
+import {
+  parseChunkKey,
+  ENTRY_INDEX_BITS,
+  STORE_TABLES,
+  unpackWrites,
+  type RowWrite,
+} from "@holdfast/server/internals";
 
 import { ByteSource } from "../engine/byte-source.ts";
-import { refusedOr, require, type Target } from "../engine/target.ts";
+import { tryDecode, require, type Target } from "../engine/target.ts";
 
 type Row = { readonly what: string; readonly check: (value: Uint8Array) => void };
 
@@ -15,7 +21,7 @@ function row<T>(what: string, decode: (value: Uint8Array) => T, encode: (value: 
   return {
     what,
     check(value) {
-      const decoded = refusedOr([DecodeError], () => decode(value));
+      const decoded = tryDecode([DecodeError], () => decode(value));
       if (decoded === undefined) return;
       const again = encode(decoded).slice();
       require(isDeepStrictEqual(
@@ -29,7 +35,7 @@ function row<T>(what: string, decode: (value: Uint8Array) => T, encode: (value: 
 /** The first byte of an input selects one of these. */
 const rows: readonly Row[] = [
   row("an invocation", engine.decodeInvocation, engine.encodeInvocation),
-  row("a journal chunk", engine.decodeChunk, engine.encodeChunk),
+  row("a journal chunk", engine.decodeJournalChunk, engine.encodeJournalChunk),
   row("an object", engine.decodeObject, engine.encodeObject),
   row("an inbox entry", engine.decodeInbox, engine.encodeInbox),
   row("a timer", engine.decodeTimer, engine.encodeTimer),
@@ -44,9 +50,9 @@ const rows: readonly Row[] = [
  * index.
  */
 function checkChunkKey(key: string): void {
-  let name: ReturnType<typeof chunkName>;
+  let name: ReturnType<typeof parseChunkKey>;
   try {
-    name = chunkName(key);
+    name = parseChunkKey(key);
   } catch (error) {
     require(error instanceof Error &&
       error.message.startsWith("Invalid journal chunk key"), "unexpected error", error);
@@ -55,7 +61,7 @@ function checkChunkKey(key: string): void {
   require(name.id !== "" && key.startsWith(`${name.id}/`), "the key does not start with the id", key);
   require(Number.isInteger(name.first) &&
     name.first >= 0 &&
-    name.first < 2 ** PLACE_BITS, "the journal index in the key is invalid", key);
+    name.first < 2 ** ENTRY_INDEX_BITS, "the journal index in the key is invalid", key);
 }
 
 function checkPacked(value: Uint8Array): void {

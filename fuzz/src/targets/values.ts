@@ -11,7 +11,7 @@ import {
   VALUE_TAGS,
 } from "@holdfast/protocol";
 
-import { refusedOr, require, type Target } from "../engine/target.ts";
+import { tryDecode, require, type Target } from "../engine/target.ts";
 
 const SAMPLES: readonly unknown[] = [
   null,
@@ -44,9 +44,9 @@ function withFixedStack(error: Error): Error {
 /** Checks that the encoding is stable after one round trip. */
 function run(input: Uint8Array): void {
   checkBase64(Buffer.from(input).toString("latin1"));
-  const decoded = refusedOr([ValueDecodeError], () => ({ value: decodeValue(input) }));
+  const decoded = tryDecode([ValueDecodeError], () => ({ value: decodeValue(input) }));
   if (decoded === undefined) return;
-  const first = refusedOr([UnstorableValueError], () => encodeValue(decoded.value));
+  const first = tryDecode([UnstorableValueError], () => encodeValue(decoded.value));
   if (first === undefined) return;
   const second = encodeValue(decodeValue(first));
   const isStable = Buffer.compare(first, second) === 0;

@@ -7,10 +7,10 @@ import type { Socket } from "node:net";
 
 import { FrameDecoder, FrameType, FrameWriter, type Message } from "@holdfast/protocol";
 import { object, service } from "@holdfast/sdk";
-import { definitionsIn, NativeConnection, ProgramTable, systemEnvironment } from "@holdfast/sdk/internals";
+import { toDefinitions, NativeConnection, HandlerTable, systemEnvironment } from "@holdfast/sdk/internals";
 import { EngineConnection, type Clock } from "@holdfast/server/internals";
 
-import { ByteSource, sized } from "../engine/byte-source.ts";
+import { ByteSource, lengthPrefixed } from "../engine/byte-source.ts";
 import { require, type Target } from "../engine/target.ts";
 import { engineMessages, sampleBodies, sdkMessages, START } from "./sample-messages.ts";
 
@@ -38,8 +38,8 @@ class Output {
   }
 }
 
-const programs = new ProgramTable(
-  definitionsIn([
+const programs = new HandlerTable(
+  toDefinitions([
     service("Echo", { echo: async (ctx, value: unknown) => ctx.run("step", () => Promise.resolve(value)) }),
     object("Counter", {
       add: async (ctx, amount: number) => {
@@ -147,14 +147,14 @@ const sampleKind = (index: number): number =>
   sampleBodies.length * Math.ceil(40 / sampleBodies.length) + index;
 
 const framed = (type: number, session: number, body: Uint8Array | string): Uint8Array =>
-  Buffer.concat([Uint8Array.of(200, type & 0xff, type >> 8, session), sized(body)]);
+  Buffer.concat([Uint8Array.of(200, type & 0xff, type >> 8, session), lengthPrefixed(body)]);
 
 export const wireConnections: Target = {
   name: "wire-connections",
   decodes: "both ends of the native connection",
   seeds: () => [
-    Buffer.concat([Uint8Array.of(0, 0), sized(frames(engineMessages))]),
-    Buffer.concat([Uint8Array.of(1, 0), sized(frames(sdkMessages))]),
+    Buffer.concat([Uint8Array.of(0, 0), lengthPrefixed(frames(engineMessages))]),
+    Buffer.concat([Uint8Array.of(1, 0), lengthPrefixed(frames(sdkMessages))]),
     ...[0, 1].map((end) =>
       Uint8Array.of(end, ...sampleBodies.flatMap((_, index) => [sampleKind(index), 1, 20])),
     ),

@@ -5,7 +5,7 @@ import {
   decodeCredit,
   decodeJournalMessage,
   decodeMessage,
-  decodeReason,
+  decodeCloseReason,
   encodeMessage,
   FrameDecoder,
   FrameWriter,
@@ -13,8 +13,8 @@ import {
   type Frame,
 } from "@holdfast/protocol";
 
-import { ByteSource, sized } from "../engine/byte-source.ts";
-import { refusedOr, require, type Target } from "../engine/target.ts";
+import { ByteSource, lengthPrefixed } from "../engine/byte-source.ts";
+import { tryDecode, require, type Target } from "../engine/target.ts";
 import { sampleBodies } from "./sample-messages.ts";
 
 const BODY_BYTES_MAX = 2_048;
@@ -36,10 +36,10 @@ function run(input: Uint8Array): void {
 
 /** Checks that a decoded message survives a round trip. */
 function checkBody(type: number, body: Uint8Array): void {
-  refusedOr([ProtocolError], () => decodeReason(body));
-  refusedOr([ProtocolError], () => decodeCredit(body));
-  refusedOr([ProtocolError], () => decodeJournalMessage(type, body));
-  const message = refusedOr([ProtocolError], () => decodeMessage(type, body));
+  tryDecode([ProtocolError], () => decodeCloseReason(body));
+  tryDecode([ProtocolError], () => decodeCredit(body));
+  tryDecode([ProtocolError], () => decodeJournalMessage(type, body));
+  const message = tryDecode([ProtocolError], () => decodeMessage(type, body));
   if (message === undefined) return;
   const again = decodeMessage(message.type, encodeMessage(message));
   require(isDeepStrictEqual(
@@ -58,11 +58,11 @@ function framesOf(source: ByteSource): Uint8Array {
 function checkStream(cut: number, stream: Uint8Array): void {
   for (const tooLarge of ["throw", "skip"] as const) {
     const whole = decodeAll([stream], tooLarge);
-    const pieces: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     // Use pieces of increasing length, so that splits fall within every field.
     for (let at = 0, length = 1 + (cut % 64); at < stream.length; at += length, length += cut % 7)
-      pieces.push(stream.subarray(at, at + length));
-    const inPieces = decodeAll(pieces, tooLarge);
+      chunks.push(stream.subarray(at, at + length));
+    const inPieces = decodeAll(chunks, tooLarge);
     // An error discards the other frames in its chunk, so fewer frames are lost when the chunks are small.
     const expected =
       whole.mistake === undefined ? whole.frames : inPieces.frames.slice(0, whole.frames.length);
@@ -113,7 +113,9 @@ export const wireMessages: Target = {
     Buffer.concat([Uint8Array.of(1, 5), streamOf(sampleBodies.slice(0, 8))]),
     Buffer.concat([
       Uint8Array.of(2, 9),
-      ...sampleBodies.slice(8).flatMap(({ type, body }) => [uint16(type), Uint8Array.of(1), sized(body)]),
+      ...sampleBodies
+        .slice(8)
+        .flatMap(({ type, body }) => [uint16(type), Uint8Array.of(1), lengthPrefixed(body)]),
     ]),
     Buffer.concat([
       Uint8Array.of(1, 63),

@@ -10,7 +10,7 @@ import {
   overRequests,
   overSocket,
   SessionWorld,
-  type Reach,
+  type HandlerConnection,
 } from "../../../packages/server/src/invoker/testing/session-harness.ts";
 import { serveOverHttp1, serveOverHttp2 } from "./restate-endpoint.ts";
 
@@ -19,7 +19,7 @@ const theirs = (version: string) => ({
   services: [restate.service({ name: "app", handlers: { version: () => Promise.resolve(version) } })],
 });
 
-const TRANSPORTS: Readonly<Record<string, () => Promise<Reach>>> = {
+const TRANSPORTS: Readonly<Record<string, () => Promise<HandlerConnection>>> = {
   serve: () => overSocket([holdfast("v1")]),
   "fetchHandler over HTTP/1.1": () => overRequests("1.1")([holdfast("v1")]),
   "fetchHandler over HTTP/2": () => overRequests("2")([holdfast("v1")]),

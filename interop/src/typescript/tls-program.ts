@@ -8,7 +8,7 @@ import { createSecureServer } from "node:http2";
 import { createServer } from "node:https";
 import type { AddressInfo, Server } from "node:net";
 
-import { defaultFoldSettings } from "@holdfast/engine";
+import { defaultApplySettings } from "@holdfast/engine";
 import { LocalClient } from "@holdfast/server";
 import { Engine, MemoryLog, MemoryStore, systemClock } from "@holdfast/server/internals";
 import { createEndpointHandler } from "@restatedev/restate-sdk";
@@ -28,7 +28,7 @@ const engine = await Engine.open({
   clock: systemClock,
   log: await MemoryLog.open(),
   store: await MemoryStore.open(),
-  settings: defaultFoldSettings,
+  settings: defaultApplySettings,
   onFailed: fail,
   onWarning: fail,
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { KeyObject } from "node:crypto";
 import { afterEach } from "node:test";
 
-import { defaultFoldSettings, type FoldSettings, type Invocation, type RecordBody } from "@holdfast/engine";
+import { defaultApplySettings, type ApplySettings, type Invocation, type RecordBody } from "@holdfast/engine";
 import { messageTypeName, type HandlerKind, type HandlerRef } from "@holdfast/protocol";
 import { LocalClient } from "@holdfast/server";
 import {
@@ -33,7 +33,7 @@ export function keyedRef<Input, Output>(
 }
 
 export type WorldOptions = {
-  readonly settings?: Partial<FoldSettings>;
+  readonly settings?: Partial<ApplySettings>;
   readonly identity?: KeyObject;
   readonly drainMs?: number;
   readonly isLambda?: boolean;
@@ -89,7 +89,7 @@ export class World {
       log: await MemoryLog.open({ memory: this.#logMemory }),
       store: await MemoryStore.open({ memory: this.#storeMemory }),
       settings: {
-        ...defaultFoldSettings,
+        ...defaultApplySettings,
         retryPolicy: quickRetries,
         ...settings,
       },

@@ -18,13 +18,13 @@ import {
 } from "ai";
 
 import { applyChunks } from "./apply-chunks.ts";
-import { CALLS } from "./chat-state.ts";
-import type { Observer, ToolCall } from "./durable.ts";
-import { closeTools } from "./history.ts";
-import { shrink } from "./message-size.ts";
+import { CALLS_KEY } from "./chat-state.ts";
+import type { CallObserver, ToolCall } from "./durable.ts";
+import { failOpenToolCalls } from "./history.ts";
+import { shrinkToFit } from "./message-size.ts";
 import type { ModelPart } from "./model-call.ts";
-import { jsonForm } from "./tool-output.ts";
-import type { Item } from "./wire.ts";
+import { toJsonValue } from "./tool-output.ts";
+import type { ChatStreamItem } from "./wire.ts";
 
 /** A character needs at most 6 bytes in an item, which can have 1 MiB. */
 const FRAGMENT_LENGTH = 128 * 1024;
@@ -36,13 +36,13 @@ const TOOL_CALL = /^tool-(input-(available|error)|output-|approval-)/;
 type Execution = { readonly signal: AbortSignal; readonly parts: readonly ModelPart[] };
 
 /**
- * The model calls of this process whose result no answer has received yet. They are not stored in `Answer`, because a later
+ * The model calls of this process whose result no answer has received yet. They are not stored in `ResponseWriter`, because a later
  * attempt can adopt a step that is still running. The limit bounds the entries of answers that ended elsewhere.
  */
 const executions = new Map<string, Execution>();
 const EXECUTIONS_MAX = 1_000;
 
-export class Answer implements Observer {
+export class ResponseWriter implements CallObserver {
   #ctx: ObjectContext;
   readonly #stream: string;
   readonly #tools: ToolSet;
@@ -52,7 +52,7 @@ export class Answer implements Observer {
   #pending: UIMessageChunk[] = [];
   /** The chunks that `beforeTool` and `afterTool` have written since the last model step, by type and call ID. */
   readonly #written = new Map<string, UIMessageChunk>();
-  /** True until the list `CALLS` has the start of the current step. */
+  /** True until the list `CALLS_KEY` has the start of the current step. */
   #isStepNew = false;
   #hasCalledModel = false;
   #isInModelStep = false;
@@ -82,7 +82,7 @@ export class Answer implements Observer {
     executions.set(this.#executionKey, { signal: step.signal, parts });
     const [oldest = ""] = executions.keys();
     if (executions.size > EXECUTIONS_MAX) executions.delete(oldest);
-    const writer = step.stream<Item>(this.#stream);
+    const writer = step.stream<ChatStreamItem>(this.#stream);
     const calls = new Set<string>();
     let textId: string | undefined;
     return (part) => {
@@ -90,13 +90,13 @@ export class Answer implements Observer {
       if (part.type === "text-delta" && part.id === textId && part.delta.length < FRAGMENT_LENGTH)
         writer.write(part.delta);
       else if (part.type === "tool-input-delta")
-        write(writer, { type: part.type, toolCallId: part.id, inputTextDelta: part.delta });
+        writeChunk(writer, { type: part.type, toolCallId: part.id, inputTextDelta: part.delta });
       else if (part.type === "tool-input-start" || part.type === "tool-call") {
         // Starting the part here keeps it in its place between the text parts.
         const id = part.type === "tool-call" ? part.toolCallId : part.id;
-        if (!calls.has(id)) write(writer, this.#chunkOf({ ...part, type: "tool-input-start", id }));
+        if (!calls.has(id)) writeChunk(writer, this.#toChunk({ ...part, type: "tool-input-start", id }));
         calls.add(id);
-      } else write(writer, tokenChunk(part));
+      } else writeChunk(writer, tokenChunk(part));
     };
   }
 
@@ -119,7 +119,7 @@ export class Answer implements Observer {
     if (part.type === "tool-error" && part.error instanceof CancelledError) return;
     if (part.type === "finish-step" && part.finishReason !== "stop" && part.finishReason !== "tool-calls")
       this.#closeSkippedCalls(part.finishReason);
-    this.#add(this.#chunkOf(part));
+    this.#add(this.#toChunk(part));
   }
 
   /** The AI SDK does not run the tool calls of a response that has ended early. */
@@ -157,7 +157,7 @@ export class Answer implements Observer {
     this.#ctx = cleanup;
     this.#flush();
     // An error discards the parts that are still in the AI SDK's streams, which can include the result of a tool.
-    const received = new Set(this.#stepChunks().map(keyOf));
+    const received = new Set(this.#stepChunks().map(chunkKey));
     for (const [key, chunk] of this.#written) if (!received.has(key)) this.#chunks.push(chunk);
     const isStopped = error instanceof CancelledError;
     if (isStopped && this.#isInModelStep) {
@@ -168,7 +168,7 @@ export class Answer implements Observer {
     }
     executions.delete(this.#executionKey);
     const message = await applyChunks(this.#base, this.#chunks);
-    const closed = closeTools(message, `The answer ${isStopped ? "was stopped" : "failed"}.`);
+    const closed = failOpenToolCalls(message, `The answer ${isStopped ? "was stopped" : "failed"}.`);
     for (const [index, part] of closed.parts.entries())
       if (part !== message.parts[index] && isToolUIPart(part) && part.state === "output-error")
         this.#write({ type: "tool-output-error", toolCallId: part.toolCallId, errorText: part.errorText });
@@ -188,19 +188,19 @@ export class Answer implements Observer {
     return [...chunks, ...ends];
   }
 
-  #chunkOf(part: TextStreamPart<ToolSet>): UIMessageChunk | undefined {
+  #toChunk(part: TextStreamPart<ToolSet>): UIMessageChunk | undefined {
     const chunk = toUIMessageChunk(part, { tools: this.#tools, sendSources: true });
-    return chunk !== undefined && TOOL_CALL.test(chunk.type) ? (jsonForm(chunk) as UIMessageChunk) : chunk;
+    return chunk !== undefined && TOOL_CALL.test(chunk.type) ? (toJsonValue(chunk) as UIMessageChunk) : chunk;
   }
 
   #writeTool(part: TextStreamPart<ToolSet>): void {
-    const chunk = this.#chunkOf(part);
+    const chunk = this.#toChunk(part);
     this.#write(chunk); // Throws after a strict cancellation.
-    if (chunk !== undefined) this.#written.set(keyOf(chunk), chunk);
+    if (chunk !== undefined) this.#written.set(chunkKey(chunk), chunk);
   }
 
   #flush(): void {
-    for (const chunk of this.#pending) if (!this.#written.has(keyOf(chunk))) this.#write(chunk);
+    for (const chunk of this.#pending) if (!this.#written.has(chunkKey(chunk))) this.#write(chunk);
     this.#pending = [];
   }
 
@@ -209,15 +209,15 @@ export class Answer implements Observer {
       const start = this.#isStepNew ? [{ type: "start-step" } as const] : [];
       // Record the tool call, in case this invocation cannot store its message.
       this.#ctx.state
-        .list<UIMessageChunk>(CALLS)
-        .append(...start, ...shrink([JSON.parse(JSON.stringify(chunk)) as UIMessageChunk]));
+        .list<UIMessageChunk>(CALLS_KEY)
+        .append(...start, ...shrinkToFit([JSON.parse(JSON.stringify(chunk)) as UIMessageChunk]));
       this.#isStepNew = false;
     }
-    write(this.#ctx.stream(this.#stream), chunk);
+    writeChunk(this.#ctx.stream(this.#stream), chunk);
   }
 }
 
-function keyOf(chunk: UIMessageChunk): string {
+function chunkKey(chunk: UIMessageChunk): string {
   return "toolCallId" in chunk ? `${chunk.type} ${chunk.toolCallId}` : "";
 }
 
@@ -234,10 +234,10 @@ function tokenChunk(part: ModelPart): TokenChunk | undefined {
   return chunk;
 }
 
-export function write(writer: StreamWriter<Item>, chunk: UIMessageChunk | undefined): void {
+export function writeChunk(writer: StreamWriter<ChatStreamItem>, chunk: UIMessageChunk | undefined): void {
   if (chunk === undefined) return;
   const json = JSON.stringify(chunk);
-  if (json.length <= FRAGMENT_LENGTH) return writer.write(JSON.parse(json) as Item);
+  if (json.length <= FRAGMENT_LENGTH) return writer.write(JSON.parse(json) as ChatStreamItem);
   for (let end = FRAGMENT_LENGTH; end - FRAGMENT_LENGTH < json.length; end += FRAGMENT_LENGTH)
     writer.write({
       type: "fragment",

@@ -13,17 +13,17 @@ export function watchCallbacks<Owner extends object>(owner: Owner, report: Repor
     if (error instanceof TerminalError || error instanceof PauseError) report(error);
   };
   const entries = Object.entries(owner).map(([name, value]: [string, unknown]) => {
-    if (LISTENER.test(name)) return [name, watched(value, owner, report)];
-    return [name, INPUT_HOOK.test(name) ? watched(value, owner, reportUnlessInvalid) : value];
+    if (LISTENER.test(name)) return [name, watchCallback(value, owner, report)];
+    return [name, INPUT_HOOK.test(name) ? watchCallback(value, owner, reportUnlessInvalid) : value];
   });
   return Object.fromEntries(entries) as Owner;
 }
 
 /** `value` is a callback, or an object with one callback for each tool. */
-function watched(value: unknown, owner: object, report: Report): unknown {
+function watchCallback(value: unknown, owner: object, report: Report): unknown {
   if (typeof value === "object" && value !== null)
     return Object.fromEntries(
-      Object.entries(value).map(([name, each]) => [name, watched(each, value, report)]),
+      Object.entries(value).map(([name, each]) => [name, watchCallback(each, value, report)]),
     );
   if (typeof value !== "function") return value;
   return async (...args: unknown[]): Promise<unknown> => {
@@ -66,7 +66,7 @@ export class CallbackScope {
  * Makes each promise and stream of a `streamText` result call `check` after the last callback has returned. The AI SDK resolves
  * the promises before it calls `onEnd`. A promise that `onEnd` reads does not wait, because `onEnd` may be awaiting it.
  */
-export function checkAtEnd(
+export function checkAfterCallbacks(
   result: { consumeStream(): PromiseLike<void> },
   check: () => void,
   endScope: CallbackScope,

@@ -13,21 +13,35 @@ import {
 } from "@holdfast/sdk";
 import { convertToModelMessages, type UIMessage } from "ai";
 
-import { Answer, write } from "./answer.ts";
-import { append, closeAnswer, HISTORY, OPEN, recoverHistory, UNFINISHED, type Open } from "./chat-state.ts";
-import { DurableCall, type Settings, type StepsOptions } from "./durable.ts";
-import { entriesFor, messagesOf, storedAnswer, warnOfDifferences } from "./history.ts";
-import { chunksOf } from "./message-chunks.ts";
-import { checkSize, TOO_LARGE } from "./message-size.ts";
-import { libraryError } from "./provider-error.ts";
-import { readPage } from "./read-history.ts";
-import { isUnfinished, retryFrom, retryOf, type Retry, type Unfinished } from "./retry.ts";
+import { ResponseWriter, writeChunk } from "./answer.ts";
+import {
+  appendMessages,
+  closeResponse,
+  HISTORY_KEY,
+  OPEN_RESPONSE_KEY,
+  recoverHistory,
+  UNFINISHED_KEY,
+  type OpenResponse,
+} from "./chat-state.ts";
+import { DurableCall, type StreamTextSettings, type StepsOptions } from "./durable.ts";
+import { newHistoryEntries, toMessages, findStoredResponse, warnOfDifferences } from "./history.ts";
+import { messageToChunks } from "./message-chunks.ts";
+import { checkMessageSize, TOO_LARGE_CODE } from "./message-size.ts";
+import { toAiSdkError } from "./provider-error.ts";
+import { readHistoryPage } from "./read-history.ts";
+import {
+  isUnfinished,
+  prepareRetry,
+  findRetry,
+  type ResponseRetry,
+  type UnfinishedResponse,
+} from "./retry.ts";
 import { checkChatSettings } from "./unsupported.ts";
 import { readSubmission } from "./validate.ts";
-import { streamName, type Latest, type Submission } from "./wire.ts";
+import { chatStreamName, type ChatTail, type ChatSubmission } from "./wire.ts";
 
 /** The settings of `streamText`, without the prompt, and the options of the steps. */
-export type ChatSettings = Omit<Settings, "prompt" | "messages"> & StepsOptions;
+export type ChatSettings = Omit<StreamTextSettings, "prompt" | "messages"> & StepsOptions;
 
 /** Returns the settings for one answer. The function is handler code, so it must be deterministic. */
 export type ChatSettingsFunction = (
@@ -37,12 +51,12 @@ export type ChatSettingsFunction = (
 
 /** The return type of `chat`. Pass it to an endpoint or an embedded server, and to `chatRoute`. */
 export interface ChatDefinition extends Servable {
-  readonly answer: HandlerRef<[chatId: string, submission: Submission], void>;
+  readonly answer: HandlerRef<[chatId: string, submission: ChatSubmission], void>;
   /** Stores an answer whose invocation has ended without storing it. Otherwise, it does nothing. */
   readonly recover: HandlerRef<[chatId: string, input?: undefined], void>;
   /** Returns a page of the history's entries, starting at the given index. An empty page marks the end. */
   readonly entries: HandlerRef<[chatId: string, from: number], UIMessage[]>;
-  readonly latest: HandlerRef<[chatId: string, input?: undefined], Latest>;
+  readonly latest: HandlerRef<[chatId: string, input?: undefined], ChatTail>;
   /** Ends the answer that is in flight, and those that are queued behind it. */
   readonly stop: HandlerRef<[chatId: string, input?: undefined], void>;
   /** Cancels only the answer that is in flight. */
@@ -70,25 +84,25 @@ export function chat(
 ): ChatDefinition {
   const settingsOf = typeof settings === "function" ? settings : () => settings;
   const definition: ChatDefinition = object(name, options, {
-    answer: (ctx: ObjectContext, submission: Submission) =>
-      answer(ctx, name, settingsOf, options, submission),
+    answer: (ctx: ObjectContext, submission: ChatSubmission) =>
+      generateResponse(ctx, name, settingsOf, options, submission),
     recover: async (ctx: ObjectContext) => {
-      if ((await ctx.state.get<Open>(OPEN)) !== undefined) await recoverHistory(ctx);
+      if ((await ctx.state.get<OpenResponse>(OPEN_RESPONSE_KEY)) !== undefined) await recoverHistory(ctx);
     },
     entries: shared(READ, (ctx: SharedContext, from: number) =>
-      readPage(ctx.state.list<UIMessage>(HISTORY), from),
+      readHistoryPage(ctx.state.list<UIMessage>(HISTORY_KEY), from),
     ),
-    latest: shared(READ, async (ctx: SharedContext): Promise<Latest> => {
-      const history = ctx.state.list<UIMessage>(HISTORY);
+    latest: shared(READ, async (ctx: SharedContext): Promise<ChatTail> => {
+      const history = ctx.state.list<UIMessage>(HISTORY_KEY);
       // An answer can complete between two reads. In the other order, a page would get neither its invocation nor its result.
-      const open = await ctx.state.get<Open>(OPEN);
+      const open = await ctx.state.get<OpenResponse>(OPEN_RESPONSE_KEY);
       const version = await history.length();
       let index = open?.index ?? Math.max(0, version - 1);
       const [message] = await history.read({ from: index, limit: 1 });
       let question = message;
       while (question?.role === "assistant" && index > 0)
         [question] = await history.read({ from: --index, limit: 1 });
-      const unfinished = await ctx.state.get<Unfinished>(UNFINISHED);
+      const unfinished = await ctx.state.get<UnfinishedResponse>(UNFINISHED_KEY);
       return {
         invocationId: open?.invocationId,
         message,
@@ -97,51 +111,55 @@ export function chat(
         isUnfinished: unfinished?.version === version,
       };
     }),
-    // An answer sets `OPEN` before it checks for the event, and `cancel` reads `OPEN` after the event. One of them sees the other.
+    // An answer sets `OPEN_RESPONSE_KEY` before it checks for the event, and `cancel` reads `OPEN_RESPONSE_KEY` after the event. One of them sees the other.
     stop: shared({}, async (ctx: SharedContext) => {
-      ctx.emit(STOPPED, streamName(name, ctx.key));
+      ctx.emit(STOPPED, chatStreamName(name, ctx.key));
       // A cancelled answer cannot store its tool calls if its code is failing.
       void ctx.send(definition.recover, ctx.key);
       await ctx.call(definition.cancel, ctx.key);
     }),
     cancel: shared({}, async (ctx: SharedContext) => {
-      const open = await ctx.state.get<Open>(OPEN);
+      const open = await ctx.state.get<OpenResponse>(OPEN_RESPONSE_KEY);
       if (open !== undefined) ctx.cancel(open.invocationId);
     }),
   });
   return definition;
 }
 
-async function answer(
+async function generateResponse(
   ctx: ObjectContext,
   name: string,
   settingsOf: ChatSettingsFunction,
   { cancellation }: ExecutionOptions,
-  input: Submission,
+  input: ChatSubmission,
 ): Promise<void> {
   const submission = readSubmission(input);
-  const stream = streamName(name, ctx.key);
+  const stream = chatStreamName(name, ctx.key);
   const entries = await recoverHistory(ctx);
-  const unfinished = await ctx.state.get<Unfinished>(UNFINISHED);
+  const unfinished = await ctx.state.get<UnfinishedResponse>(UNFINISHED_KEY);
   const show = (message: UIMessage): void => {
-    for (const chunk of chunksOf(message)) write(ctx.stream(stream), chunk);
+    for (const chunk of messageToChunks(message)) writeChunk(ctx.stream(stream), chunk);
   };
   let stored: UIMessage | undefined;
-  let retry: Retry | undefined;
+  let retry: ResponseRetry | undefined;
   try {
-    stored = storedAnswer(submission, entries);
+    stored = findStoredResponse(submission, entries);
     if (stored !== undefined && !isUnfinished(stored.id, entries, unfinished)) return show(stored);
-    retry = stored === undefined ? retryOf(submission, entries, unfinished) : retryFrom(stored);
+    retry = stored === undefined ? findRetry(submission, entries, unfinished) : prepareRetry(stored);
     if (retry === undefined)
-      append(ctx, entries, entriesFor(submission, entries, unfinished?.version === entries.length));
-    else if (retry.isChanged) append(ctx, entries, [retry.message]);
+      appendMessages(
+        ctx,
+        entries,
+        newHistoryEntries(submission, entries, unfinished?.version === entries.length),
+      );
+    else if (retry.isChanged) appendMessages(ctx, entries, [retry.message]);
   } catch (error) {
     if (error instanceof TerminalError) ctx.stream(stream).write({ type: "error", errorText: error.message });
     throw error;
   }
   warnOfDifferences(submission, entries);
-  ctx.state.clear(UNFINISHED);
-  const messages = messagesOf(entries);
+  ctx.state.clear(UNFINISHED_KEY);
+  const messages = toMessages(entries);
   const continued = retry?.message ?? (submission.type === "respond" ? messages.at(-1) : undefined);
   const base: UIMessage = continued ?? { id: ctx.uuid(), role: "assistant", parts: [] };
   // A page that has submitted the user's message again does not have the stored answer, so the stream starts with it.
@@ -149,14 +167,18 @@ async function answer(
   else if (retry?.isShortened === true) ctx.stream(stream).write({ type: "reset-step" });
   const index =
     stored === undefined ? entries.length - 1 : entries.findLastIndex(({ role }) => role === "user");
-  ctx.state.set(OPEN, { invocationId: ctx.invocationId, index, messageId: base.id } satisfies Open);
-  let writer: Answer | undefined;
+  ctx.state.set(OPEN_RESPONSE_KEY, {
+    invocationId: ctx.invocationId,
+    index,
+    messageId: base.id,
+  } satisfies OpenResponse);
+  let writer: ResponseWriter | undefined;
   try {
     if ((await ctx.waitFor(STOPPED, stream, { timeout: "0s" })).ok) throw new CancelledError();
     const { modelStep = {}, toolSteps = {}, ...settings } = await settingsOf(ctx, messages);
     checkChatSettings(settings);
     const { tools = {} } = settings;
-    writer = new Answer(ctx, stream, tools, base);
+    writer = new ResponseWriter(ctx, stream, tools, base);
     const prompt = await convertToModelMessages(messages, { tools });
     const result = new DurableCall(ctx, { modelStep, toolSteps }, writer).streamText({
       ...settings,
@@ -164,15 +186,15 @@ async function answer(
     });
     await result.stream.pipeTo(new WritableStream());
     const message = await writer.finish();
-    checkSize(message);
-    closeAnswer(ctx, entries, message);
+    checkMessageSize(message);
+    closeResponse(ctx, entries, message);
   } catch (thrown) {
-    const error = libraryError(thrown);
+    const error = toAiSdkError(thrown);
     // Other errors fail only the attempt, so they must leave nothing in the journal.
     if (!(error instanceof TerminalError)) throw error;
     const close = async (c: ObjectContext): Promise<void> => {
-      closeAnswer(c, entries, await writer?.interrupt(c, error), base.id);
-      if (error.code === TOO_LARGE) c.stream(stream).write({ type: "error", errorText: error.message });
+      closeResponse(c, entries, await writer?.interrupt(c, error), base.id);
+      if (error.code === TOO_LARGE_CODE) c.stream(stream).write({ type: "error", errorText: error.message });
     };
     // In a handler that is not strict, `ctx.cleanup` would log a warning.
     await (cancellation === "strict" ? ctx.cleanup(close) : close(ctx));

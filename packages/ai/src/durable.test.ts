@@ -167,9 +167,9 @@ for (const method of ["generateText", "streamText"] as const) {
     it("makes the model of prepareStep durable", async () => {
       const other = scriptedModel(["other"]);
       await using run = await start(async (ctx) => {
-        const answer = await text({ model: scriptedModel(), prepareStep: () => ({ model: other }) })(ctx);
+        const response = await text({ model: scriptedModel(), prepareStep: () => ({ model: other }) })(ctx);
         await ctx.run("later", () => {});
-        return answer;
+        return response;
       });
       assert.equal(await run.handle.attach(), "other");
     });

@@ -28,11 +28,11 @@ import {
 } from "ai";
 
 import { isSecondRevision, nextStepName } from "./call-number.ts";
-import { CallbackScope, checkAtEnd, watchCallbacks } from "./callbacks.ts";
-import { Downloads } from "./downloads.ts";
-import { generate, stream, type Model, type ModelPart } from "./model-call.ts";
-import { libraryError, modelError, UNKNOWN_OUTCOME } from "./provider-error.ts";
-import { storable, withoutBigints } from "./tool-output.ts";
+import { CallbackScope, checkAfterCallbacks, watchCallbacks } from "./callbacks.ts";
+import { FileDownloads } from "./downloads.ts";
+import { callModel, streamModel, type Model, type ModelPart } from "./model-call.ts";
+import { toAiSdkError, toModelError, UNKNOWN_OUTCOME_TEXT } from "./provider-error.ts";
+import { toStorable, withoutBigints } from "./tool-output.ts";
 import { checkSettings } from "./unsupported.ts";
 
 export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
@@ -60,11 +60,11 @@ export interface DurableAi {
   readonly streamText: typeof streamText;
 }
 
-export type Settings = Parameters<typeof streamText<ToolSet>>[0];
+export type StreamTextSettings = Parameters<typeof streamText<ToolSet>>[0];
 export type ToolCall = { readonly toolCallId: string; readonly toolName: string; readonly input: unknown };
 
 /** Receives the progress of one call. Only `execution` is called inside a step. */
-export interface Observer {
+export interface CallObserver {
   beforeModel?(): void;
   /** Starts an execution of a model step. `parts` grows as the response arrives. */
   execution?(step: StepContext, parts: readonly ModelPart[]): (part: ModelPart) => void;
@@ -86,13 +86,13 @@ const steps = new WeakMap<object, StepContext>();
 export function durable(ctx: Context, options: DurableOptions = {}): DurableAi {
   warnOfUnknownOptions(options, { stream: true, modelStep: true, toolSteps: true }, "durable");
   const { stream: name } = options;
-  const execution: Observer["execution"] = (step) => (part) => {
+  const execution: CallObserver["execution"] = (step) => (part) => {
     if (name !== undefined && part.type === "text-delta") step.stream(name).write(part.delta);
   };
   const call = (): DurableCall => new DurableCall(ctx, options, { execution });
   return {
-    generateText: ((settings: Settings) => call().generateText(settings)) as typeof generateText,
-    streamText: ((settings: Settings) => call().streamText(settings)) as typeof streamText,
+    generateText: ((settings: StreamTextSettings) => call().generateText(settings)) as typeof generateText,
+    streamText: ((settings: StreamTextSettings) => call().streamText(settings)) as typeof streamText,
   };
 }
 
@@ -111,14 +111,14 @@ export function stepOf(toolOptions: { readonly toolCallId: string }): StepContex
 export class DurableCall {
   readonly #ctx: Context;
   readonly #options: StepsOptions;
-  readonly #observer: Observer;
+  readonly #observer: CallObserver;
   /** An error that must end the call. The AI SDK catches the errors of tools and callbacks, and continues. */
   #error: Error | undefined;
   /** True if the call is part of the cleanup after a cancellation. */
   readonly #isCleanup: boolean;
   readonly #stepName: string;
 
-  constructor(ctx: Context, options: StepsOptions, observer: Observer) {
+  constructor(ctx: Context, options: StepsOptions, observer: CallObserver) {
     this.#ctx = ctx;
     this.#options = options;
     this.#observer = observer;
@@ -133,18 +133,18 @@ export class DurableCall {
   }
 
   readonly #report = (error: unknown): void => {
-    this.#error ??= error instanceof Error ? (libraryError(error) as Error) : new Error(String(error));
+    this.#error ??= error instanceof Error ? (toAiSdkError(error) as Error) : new Error(String(error));
   };
 
-  async generateText(settings: Settings): Promise<unknown> {
+  async generateText(settings: StreamTextSettings): Promise<unknown> {
     const result = await generateText(this.#settings(settings) as never).catch((error: unknown) =>
-      Promise.reject(this.#fatal ?? libraryError(error)),
+      Promise.reject(this.#fatal ?? toAiSdkError(error)),
     );
     if (this.#fatal !== undefined) throw this.#fatal;
     return result;
   }
 
-  streamText(settings: Settings): ReturnType<typeof streamText<ToolSet>> {
+  streamText(settings: StreamTextSettings): ReturnType<typeof streamText<ToolSet>> {
     type Part = TextStreamPart<ToolSet>;
     const bound = this.#settings(settings);
     const fail = this.#failure(bound);
@@ -153,7 +153,7 @@ export class DurableCall {
       part: Part,
       controller: TransformStreamDefaultController<Part>,
     ): Promise<never> | undefined => {
-      if (part.type === "error") return fail(this.#fatal ?? libraryError(part.error));
+      if (part.type === "error") return fail(this.#fatal ?? toAiSdkError(part.error));
       if (part.type === "finish" && this.#fatal !== undefined) return fail(this.#fatal);
       // An error that fails only the attempt must not be recorded as the result of a tool.
       const isRetried =
@@ -169,7 +169,7 @@ export class DurableCall {
     const check = (): void => {
       if (this.#fatal !== undefined) throw this.#fatal;
     };
-    if (onEnd !== undefined) checkAtEnd(result, check, endScope);
+    if (onEnd !== undefined) checkAfterCallbacks(result, check, endScope);
     const consume = result.consumeStream.bind(result);
     // The AI SDK's version resolves after an error, so a handler that awaits nothing else would succeed.
     result.consumeStream = (options) => {
@@ -190,7 +190,7 @@ export class DurableCall {
    * Returns the function that ends a streamed call with an error. The AI SDK does not see that error, so the function calls
    * `onError` or `onAbort` itself. Changes `settings` to collect the argument of `onAbort`.
    */
-  #failure(settings: Settings): (error: unknown) => Promise<never> {
+  #failure(settings: StreamTextSettings): (error: unknown) => Promise<never> {
     const { onError, onAbort, onStepFinish, onStepEnd = onStepFinish } = settings;
     const completed: Array<StepResult<ToolSet>> = [];
     const callId = `call-${generateId()}`;
@@ -219,7 +219,7 @@ export class DurableCall {
     };
   }
 
-  #settings(settings: Settings): Settings {
+  #settings(settings: StreamTextSettings): StreamTextSettings {
     checkSettings(settings);
     const { model, tools, prepareStep, output } = settings;
     // A call without tools can share its options with a call that has tools.
@@ -231,7 +231,7 @@ export class DurableCall {
           );
     const prefix = this.#ctx.uuid();
     let ids = 0;
-    const downloads = new Downloads(settings.experimental_download, () => isSecondRevision(this.#ctx));
+    const downloads = new FileDownloads(settings.experimental_download, () => isSecondRevision(this.#ctx));
     const result = {
       ...watchCallbacks(settings, this.#report),
       model: this.#model(model, downloads),
@@ -253,20 +253,20 @@ export class DurableCall {
       result.output = {
         ...output,
         parseCompleteOutput: (...args) =>
-          output.parseCompleteOutput(...args).catch((error: unknown) => Promise.reject(libraryError(error))),
+          output.parseCompleteOutput(...args).catch((error: unknown) => Promise.reject(toAiSdkError(error))),
       };
     return result;
   }
 
-  #model(given: LanguageModel, downloads: Downloads): Model {
+  #model(provided: LanguageModel, downloads: FileDownloads): Model {
     const provider = globalThis.AI_SDK_DEFAULT_PROVIDER ?? gateway;
-    const model = typeof given === "string" ? provider.languageModel(given) : given;
+    const model = typeof provided === "string" ? provider.languageModel(provided) : provided;
     return wrapLanguageModel({
       model,
       middleware: {
         wrapGenerate: async ({ model, params }) => {
           const request = downloads.take(params);
-          const result = await this.#modelStep(async (step) => generate(model, await request(step.signal)));
+          const result = await this.#modelStep(async (step) => callModel(model, await request(step.signal)));
           downloads.addGenerated(result.content);
           return result;
         },
@@ -275,7 +275,7 @@ export class DurableCall {
           const parts = await this.#modelStep(async (step) => {
             const received: ModelPart[] = [];
             const onPart = this.#observer.execution?.(step, received) ?? (() => {});
-            return stream(model, await request(step.signal), received, onPart);
+            return streamModel(model, await request(step.signal), received, onPart);
           });
           downloads.addGenerated(parts);
           const start = (controller: ReadableStreamDefaultController<ModelPart>): void => {
@@ -292,7 +292,7 @@ export class DurableCall {
     if (this.#fatal !== undefined) throw this.#fatal;
     this.#observer.beforeModel?.();
     const run = (step: StepContext): Promise<Result> =>
-      call(step).catch((error: unknown) => Promise.reject(modelError(error)));
+      call(step).catch((error: unknown) => Promise.reject(toModelError(error)));
     return this.#ctx.run<Result>(this.#stepName, run, { ...MODEL_STEP, ...this.#options.modelStep });
   }
 
@@ -302,7 +302,7 @@ export class DurableCall {
     const watched = watchCallbacks(tool, this.#report);
     if (execute === undefined) return watched;
     const { toolSteps = {} } = this.#options;
-    const given = Object.hasOwn(toolSteps, toolName) ? toolSteps[toolName] : undefined;
+    const provided = Object.hasOwn(toolSteps, toolName) ? toolSteps[toolName] : undefined;
     const durably = async (input: unknown, options: Parameters<typeof execute>[1]): Promise<unknown> => {
       if (this.#fatal !== undefined) throw this.#fatal;
       const call = { toolCallId: options.toolCallId, toolName, input };
@@ -312,7 +312,7 @@ export class DurableCall {
         if (step === undefined) return result();
         steps.set(own, step);
         try {
-          return storable(await result());
+          return toStorable(await result());
         } catch (error) {
           if (!(error instanceof NestedOperationError)) throw error;
           throw new NestedOperationError(
@@ -324,13 +324,13 @@ export class DurableCall {
       let output: unknown;
       try {
         const name = `tool ${toolName} ${call.toolCallId}`;
-        const options = given && given.atMostOnce === true ? given : { ...TOOL_STEP, ...given };
-        output = await (given === false ? run() : this.#ctx.run(name, run, options));
+        const options = provided && provided.atMostOnce === true ? provided : { ...TOOL_STEP, ...provided };
+        output = await (provided === false ? run() : this.#ctx.run(name, run, options));
       } catch (thrown) {
         // An execution that timed out or lost its connection can have completed its side effect.
         const error =
           thrown instanceof StepExhaustedError
-            ? new StepExhaustedError(`${UNKNOWN_OUTCOME} ${thrown.message}`, { cause: thrown.cause })
+            ? new StepExhaustedError(`${UNKNOWN_OUTCOME_TEXT} ${thrown.message}`, { cause: thrown.cause })
             : thrown;
         if (error instanceof CancelledError || error instanceof PauseError) this.#report(error);
         else this.#observer.afterTool?.({ type: "tool-error", ...call, error });

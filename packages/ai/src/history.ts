@@ -6,23 +6,23 @@
 import { TerminalError } from "@holdfast/sdk";
 import { isToolUIPart, type UIMessage } from "ai";
 
-import { checkSize } from "./message-size.ts";
-import { UNKNOWN_OUTCOME } from "./provider-error.ts";
+import { checkMessageSize } from "./message-size.ts";
+import { UNKNOWN_OUTCOME_TEXT } from "./provider-error.ts";
 import { warnOnce } from "./warn.ts";
 import {
   countSteps,
-  isSame,
-  storedForm,
-  type Submission,
+  matchesStoredEntry,
+  toStoredMessage,
+  type ChatSubmission,
   type ToolResponse,
   type ToolResponses,
 } from "./wire.ts";
 
 type Part = UIMessage["parts"][number];
 type Entry = UIMessage & { readonly replaces?: string };
-type Question = Exclude<Submission, { readonly type: "respond" }>;
+type PromptSubmission = Exclude<ChatSubmission, { readonly type: "respond" }>;
 
-export function messagesOf(entries: readonly Entry[]): UIMessage[] {
+export function toMessages(entries: readonly Entry[]): UIMessage[] {
   const messages: UIMessage[] = [];
   const indexes = new Map<string, number>();
   for (const { replaces, ...entry } of entries) {
@@ -38,8 +38,8 @@ export function messagesOf(entries: readonly Entry[]): UIMessage[] {
  *
  * @param isUnfinished True if the last answer has failed or was stopped.
  */
-export function entriesFor(
-  submission: Submission,
+export function newHistoryEntries(
+  submission: ChatSubmission,
   entries: readonly UIMessage[],
   isUnfinished: boolean,
 ): UIMessage[] {
@@ -50,34 +50,41 @@ export function entriesFor(
       countSteps(last) !== submission.steps ||
       !last.parts.some(isPending)
     )
-      throw conflict("This answer is no longer waiting for a response");
-    const parts = last.parts.map((part) => (isPending(part) ? responded(part, submission.responses) : part));
-    checkSize({ ...last, parts });
+      throw conflictError("This answer is no longer waiting for a response");
+    const parts = last.parts.map((part) =>
+      isPending(part) ? applyToolResponse(part, submission.responses) : part,
+    );
+    checkMessageSize({ ...last, parts });
     return [{ ...last, parts }];
   }
   const { id } = submission.message;
   // A submission can fail after the server has accepted it.
-  const unsent = (submission.unsent ?? []).filter((each) => !entries.some((entry) => isSame(entry, each)));
-  const messages = [...unsent, submission.message].map(storedForm);
+  const unsent = (submission.unsent ?? []).filter(
+    (each) => !entries.some((entry) => matchesStoredEntry(entry, each)),
+  );
+  const messages = [...unsent, submission.message].map(toStoredMessage);
   // The idempotency key catches a repeated message only until its retention ends.
   if (submission.type === "append" && entries.some((entry) => entry.id === id))
-    throw conflict("This message has already been submitted");
-  const history = messagesOf(entries);
+    throw conflictError("This message has already been submitted");
+  const history = toMessages(entries);
   checkLaterMessages(submission, history);
   const added = afterRemovals(submission, history, isUnfinished, messages);
   // Providers reject a prompt that has a tool call without a result.
-  if (last === undefined || !last.parts.some(isOpen)) return added;
-  return [closeTools(withResults(last, submission.results), "The user sent another message."), ...added];
+  if (last === undefined || !last.parts.some(isOpenToolCall)) return added;
+  return [
+    failOpenToolCalls(withResults(last, submission.results), "The user sent another message."),
+    ...added,
+  ];
 }
 
 /** An edit or a regenerated answer must not hide a message that its page has never seen. */
 function checkLaterMessages(
-  { message, isAttached, removedIds = [] }: Question,
+  { message, isAttached, removedIds = [] }: PromptSubmission,
   history: readonly UIMessage[],
 ): void {
   if (isAttached !== true || !history.some(({ id }) => id === message.id)) return;
   const { id } = history.findLast(({ role }) => role === "user") ?? message;
-  if (id !== message.id && !removedIds.includes(id)) throw conflict("The chat has later messages");
+  if (id !== message.id && !removedIds.includes(id)) throw conflictError("The chat has later messages");
 }
 
 /**
@@ -85,7 +92,7 @@ function checkLaterMessages(
  * the last complete answer or tool call can be removed, because a model that does not see a tool call can repeat it.
  */
 function afterRemovals(
-  { message, removedIds }: Question,
+  { message, removedIds }: PromptSubmission,
   history: readonly UIMessage[],
   isUnfinished: boolean,
   added: readonly UIMessage[],
@@ -107,7 +114,7 @@ function afterRemovals(
 }
 
 /** Warns if the model receives other messages than the page shows. `entries` includes the submission. */
-export function warnOfDifferences(submission: Submission, entries: readonly UIMessage[]): void {
+export function warnOfDifferences(submission: ChatSubmission, entries: readonly UIMessage[]): void {
   if (submission.type === "respond") return;
   const { firstId, removedIds } = submission;
   if (firstId !== undefined && !entries.some(({ id }) => id === firstId))
@@ -115,7 +122,7 @@ export function warnOfDifferences(submission: Submission, entries: readonly UIMe
       "A chat is ignoring the initial messages of a page, because its history does not have them. Pass them to the model in instructions or prepareStep instead.",
     );
   const removed = new Set(removedIds);
-  if (removed.size > 0 && messagesOf(entries).some(({ id }) => removed.has(id)))
+  if (removed.size > 0 && toMessages(entries).some(({ id }) => removed.has(id)))
     warnOnce(
       "A page has removed a message that has an answer or a tool call. The message stays in the chat's history. To replace it, edit it or an earlier message.",
     );
@@ -132,9 +139,9 @@ function withResults(message: UIMessage, results: ToolResponses | undefined): UI
     responses.some(({ toolCallId }) => toolCallId === part.toolCallId);
   const completed = {
     ...message,
-    parts: message.parts.map((part) => (hasResult(part) ? responded(part, responses) : part)),
+    parts: message.parts.map((part) => (hasResult(part) ? applyToolResponse(part, responses) : part)),
   };
-  checkSize(completed);
+  checkMessageSize(completed);
   return completed;
 }
 
@@ -142,41 +149,46 @@ function withResults(message: UIMessage, results: ToolResponses | undefined): UI
  * Returns the stored answer to a message that a page has submitted again. A page does so if it has not received the answer.
  * Throws if another tab has replaced the message.
  */
-export function storedAnswer(submission: Submission, entries: readonly UIMessage[]): UIMessage | undefined {
+export function findStoredResponse(
+  submission: ChatSubmission,
+  entries: readonly UIMessage[],
+): UIMessage | undefined {
   if (submission.type !== "replace" && submission.type !== "regenerate") return undefined;
-  const messages = messagesOf(entries);
-  const index = messages.findIndex((message) => isSame(message, submission.message));
-  const isReplaced = index === -1 && entries.some((entry) => isSame(entry, submission.message));
-  if (isReplaced && submission.isRetry === true) throw conflict("This message was edited or removed");
+  const messages = toMessages(entries);
+  const index = messages.findIndex((message) => matchesStoredEntry(message, submission.message));
+  const isReplaced = index === -1 && entries.some((entry) => matchesStoredEntry(entry, submission.message));
+  if (isReplaced && submission.isRetry === true) throw conflictError("This message was edited or removed");
   if (submission.type === "regenerate") return undefined;
-  const [answer, next] = index === -1 ? [] : messages.slice(index + 1);
-  if (next !== undefined || answer?.role === "user") throw conflict("The chat has later messages");
-  return answer;
+  const [response, next] = index === -1 ? [] : messages.slice(index + 1);
+  if (next !== undefined || response?.role === "user") throw conflictError("The chat has later messages");
+  return response;
 }
 
 /** False if a submission has a user's message that the history lacks. */
-export function isStored(submission: Submission, entries: readonly UIMessage[]): boolean {
+export function isSubmissionStored(submission: ChatSubmission, entries: readonly UIMessage[]): boolean {
   if (submission.type === "respond") return true;
   const { type, message } = submission;
-  return entries.some((entry) => (type === "append" ? entry.id === message.id : isSame(entry, message)));
+  return entries.some((entry) =>
+    type === "append" ? entry.id === message.id : matchesStoredEntry(entry, message),
+  );
 }
 
 /** Fails the tool calls of a message that have no result. `cause` is a sentence that says why. */
-export function closeTools(message: UIMessage, cause: string): UIMessage {
+export function failOpenToolCalls(message: UIMessage, cause: string): UIMessage {
   const close = (part: Part): Part => {
-    if (!isToolUIPart(part) || !isOpen(part)) return part;
+    if (!isToolUIPart(part) || !isOpenToolCall(part)) return part;
     const { approval, ...call } = part;
     // An approved call starts immediately, so a later message is never the reason that it has no result.
     const errorText =
       approval?.approved === true
-        ? `The answer was interrupted. ${UNKNOWN_OUTCOME}`
-        : `${cause} ${approval === undefined ? UNKNOWN_OUTCOME : "The tool call did not run."}`;
+        ? `The answer was interrupted. ${UNKNOWN_OUTCOME_TEXT}`
+        : `${cause} ${approval === undefined ? UNKNOWN_OUTCOME_TEXT : "The tool call did not run."}`;
     return { ...call, state: "output-error", errorText } as Part;
   };
   return { ...message, parts: message.parts.map(close) };
 }
 
-export function isOpen(part: Part): boolean {
+export function isOpenToolCall(part: Part): boolean {
   return isToolUIPart(part) && !part.state.startsWith("output-");
 }
 
@@ -190,12 +202,14 @@ function isPending(part: Part): boolean {
 }
 
 /** Takes only the decision or the result from the browser. The tool and its input come from the history. */
-function responded(part: Part, responses: readonly ToolResponse[]): Part {
+function applyToolResponse(part: Part, responses: readonly ToolResponse[]): Part {
   if (!isToolUIPart(part)) return part;
   const response = responses.find(({ toolCallId }) => toolCallId === part.toolCallId);
   const needsDecision = part.state === "approval-requested";
   if (response === undefined || needsDecision !== (response.approved !== undefined))
-    throw conflict(`The tool call ${part.toolCallId} needs ${needsDecision ? "a decision" : "a result"}`);
+    throw conflictError(
+      `The tool call ${part.toolCallId} needs ${needsDecision ? "a decision" : "a result"}`,
+    );
   const { approved, reason, output = null, errorText } = response;
   if (needsDecision) {
     const approval = { ...part.approval, approved, ...(reason === undefined ? {} : { reason }) };
@@ -206,6 +220,6 @@ function responded(part: Part, responses: readonly ToolResponse[]): Part {
   return { ...part, ...result } as Part;
 }
 
-function conflict(problem: string): TerminalError {
+function conflictError(problem: string): TerminalError {
   return new TerminalError(`${problem}. Reload the chat.`, { code: "chat-conflict", status: 409 });
 }

@@ -1,7 +1,7 @@
 /** Converts a stored message back to chunks, because `useChat` rebuilds a resumed message from its first chunk. */
 import type { DynamicToolUIPart, ToolUIPart, UIMessage, UIMessageChunk } from "ai";
 
-export function chunksOf({ id: messageId, parts }: UIMessage): UIMessageChunk[] {
+export function messageToChunks({ id: messageId, parts }: UIMessage): UIMessageChunk[] {
   const chunks = parts.flatMap((part, index): object[] => {
     const { type } = part;
     const id = `stored-${index}`;

@@ -14,24 +14,24 @@ const OMITTED = {
   url: "data:,",
 } as const;
 
-export const TOO_LARGE = "chat-answer-too-large";
+export const TOO_LARGE_CODE = "chat-answer-too-large";
 
-export function checkSize(message: UIMessage): void {
-  if (bytesOf(message) <= BYTES_MAX) return;
+export function checkMessageSize(message: UIMessage): void {
+  if (byteSize(message) <= BYTES_MAX) return;
   throw new TerminalError("The answer exceeds 8 MiB. Ask for less data, or make the tools return less.", {
-    code: TOO_LARGE,
+    code: TOO_LARGE_CODE,
     status: 413,
   });
 }
 
 /** Replaces the largest fields of message parts or chunks with a note, until the rest can be stored. */
-export function shrink<Part extends object>(parts: readonly Part[]): Part[] {
+export function shrinkToFit<Part extends object>(parts: readonly Part[]): Part[] {
   const result = [...parts];
-  let excess = bytesOf(parts) - BYTES_MAX;
+  let excess = byteSize(parts) - BYTES_MAX;
   if (excess <= 0) return result;
   const fields = parts.flatMap((part, index) =>
     Object.entries(OMITTED).map(([name, note]) => {
-      const saved = bytesOf(Reflect.get(part, name) ?? null) - bytesOf(note);
+      const saved = byteSize(Reflect.get(part, name) ?? null) - byteSize(note);
       return { index, replacement: { [name]: note }, saved };
     }),
   );
@@ -43,6 +43,6 @@ export function shrink<Part extends object>(parts: readonly Part[]): Part[] {
   return result;
 }
 
-function bytesOf(value: unknown): number {
+function byteSize(value: unknown): number {
   return new TextEncoder().encode(JSON.stringify(value)).length;
 }

@@ -8,7 +8,7 @@ export type ModelPart =
   Awaited<ReturnType<Model["doStream"]>>["stream"] extends ReadableStream<infer Part> ? Part : never;
 
 /** Returns the response without the request and the raw body. */
-export async function generate(model: Model, params: ModelParams): Promise<ModelResult> {
+export async function callModel(model: Model, params: ModelParams): Promise<ModelResult> {
   const { request: _request, response, ...result } = await model.doGenerate(params);
   checkFinished(result.finishReason.unified);
   const { body: _body, headers: _headers, ...metadata } = response ?? {};
@@ -16,7 +16,7 @@ export async function generate(model: Model, params: ModelParams): Promise<Model
 }
 
 /** Reads a streamed response into `parts`, and passes each part to `onPart` when it arrives. */
-export async function stream(
+export async function streamModel(
   model: Model,
   params: ModelParams & { readonly abortSignal: AbortSignal },
   parts: ModelPart[],
@@ -27,7 +27,7 @@ export async function stream(
     if (part.type === "error") throw part.error;
     if (signal.aborted || part.type === "raw" || part.type === "ping") return;
     onPart(part);
-    if (part.type !== "tool-input-delta") merge(parts, part);
+    if (part.type !== "tool-input-delta") mergeDeltas(parts, part);
   };
   const response = await model.doStream(params);
   await response.stream.pipeTo(new WritableStream({ write }), { signal });
@@ -48,7 +48,7 @@ function checkFinished(reason: ModelResult["finishReason"]["unified"]): void {
 }
 
 /** Joins consecutive deltas, so that the size of a recorded response does not depend on its number of tokens. */
-function merge(parts: ModelPart[], part: ModelPart): void {
+function mergeDeltas(parts: ModelPart[], part: ModelPart): void {
   const last = parts.at(-1);
   const isDelta = part.type === "text-delta" || part.type === "reasoning-delta";
   if (isDelta && last?.type === part.type && last.id === part.id) {

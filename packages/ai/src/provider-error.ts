@@ -21,7 +21,7 @@ interface ProviderError {
 }
 
 /** Tells the model and the user not to assume that a tool call without a result had no effect. */
-export const UNKNOWN_OUTCOME = "The outcome of the tool call is unknown, and it may have taken effect.";
+export const UNKNOWN_OUTCOME_TEXT = "The outcome of the tool call is unknown, and it may have taken effect.";
 
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429]);
 
@@ -37,7 +37,7 @@ const RESPONSE_ERRORS = [
 ];
 
 /** Converts the error of a model call. The result has no `cause`, because a provider's error contains the whole prompt. */
-export function modelError(thrown: unknown): Error {
+export function toModelError(thrown: unknown): Error {
   if (thrown instanceof TerminalError || thrown instanceof RetryableError || thrown instanceof PauseError)
     return thrown;
   const error: ProviderError = typeof thrown === "object" && thrown !== null ? thrown : { message: thrown };
@@ -58,7 +58,7 @@ export function modelError(thrown: unknown): Error {
 }
 
 /** Converts an error that the AI SDK raised outside a step. A replay has the same responses, so it would fail the same way. */
-export function libraryError(error: unknown): unknown {
+export function toAiSdkError(error: unknown): unknown {
   if (error instanceof TerminalError || error instanceof PauseError || !AISDKError.isInstance(error))
     return error;
   return new TerminalError(error.message, { code: error.name });

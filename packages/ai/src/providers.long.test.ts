@@ -10,7 +10,7 @@ import { z } from "zod";
 
 import { durable } from "./index.ts";
 import { ChatHarness, Tab } from "./testing/chat-harness.ts";
-import { FAULTS, mockProvider, PROVIDERS, type Scripted } from "./testing/mock-provider.ts";
+import { FAULTS, mockProvider, PROVIDERS, type ScriptedResponse } from "./testing/mock-provider.ts";
 
 globalThis.AI_SDK_LOG_WARNINGS = false;
 
@@ -38,7 +38,7 @@ const experimental_download = async (requests) =>
   });
 const ATTACHMENTS = [file("a.pdf", "application/pdf"), file("b", "image/jpeg"), file("c", "image")];
 
-const CALLS: Record<string, [Scripted[], object]> = {
+const CALLS: Record<string, [ScriptedResponse[], object]> = {
   text: [[{ text: "Hello." }], { instructions: "Be brief.", temperature: 0 }],
   "a truncated response": [[{ text: "Hel", isTruncated: true }], {}],
   "a tool": [CALL, { tools: look(({ order }) => ({ order, at: new Date(0) })) }],
@@ -87,7 +87,7 @@ const send = (tab: Tab) => tab.sendMessage({ text: "Hi" });
 const ends = (tab: Tab) =>
   until(() => tab.error ?? (tab.status === "ready" && tab.shown.at(-1).includes("Shipped.")));
 
-const CHATS: Record<string, [Scripted[], object, (tab: Tab) => Promise<unknown>]> = {
+const CHATS: Record<string, [ScriptedResponse[], object, (tab: Tab) => Promise<unknown>]> = {
   "a server tool that the page continues": [
     CALL,
     { tools: look(() => "found"), stopWhen: plain.stepCountIs(1) },
@@ -123,7 +123,7 @@ const CHATS: Record<string, [Scripted[], object, (tab: Tab) => Promise<unknown>]
 
 for (const [provider, modelAt] of Object.entries(PROVIDERS))
   describe(provider, () => {
-    async function observe(script: Scripted[], run) {
+    async function observe(script: ScriptedResponse[], run) {
       await using mock = await mockProvider(script);
       return { result: await run(modelAt(mock.url), mock.url), requests: mock.requests };
     }

@@ -9,14 +9,14 @@ export async function readHistory<Entry>(history: ListView<Entry>): Promise<Entr
   if (all !== undefined) return all;
   const entries: Entry[] = [];
   for (;;) {
-    const page = await readPage(history, entries.length);
+    const page = await readHistoryPage(history, entries.length);
     if (page.length === 0) return entries;
     entries.push(...page);
   }
 }
 
 /** Returns at least one entry, unless `from` is the end of the history. */
-export async function readPage<Entry>(history: ListView<Entry>, from: number): Promise<Entry[]> {
+export async function readHistoryPage<Entry>(history: ListView<Entry>, from: number): Promise<Entry[]> {
   for (let limit = PAGE_ENTRIES; limit > 1; limit = Math.ceil(limit / 2)) {
     const page = await history.read({ from, limit }).catch(unlessTooLarge);
     if (page !== undefined) return page;

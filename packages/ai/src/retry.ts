@@ -1,13 +1,13 @@
 /** Continues an answer that is not waiting for the user after its completed tool calls, so that they do not run again. */
 import { isToolUIPart, type UIMessage } from "ai";
 
-import { isOpen } from "./history.ts";
-import { countSteps, textLength, type Submission, type ToolResponse } from "./wire.ts";
+import { isOpenToolCall } from "./history.ts";
+import { countSteps, textLength, type ChatSubmission, type ToolResponse } from "./wire.ts";
 
 /** An answer that has failed or was stopped. It can be retried while the history has `version` entries. */
-export type Unfinished = { readonly messageId: string; readonly version: number };
+export type UnfinishedResponse = { readonly messageId: string; readonly version: number };
 
-export interface Retry {
+export interface ResponseRetry {
   /** The message to continue. */
   readonly message: UIMessage;
   /** True if the text of the last step was removed from the message. */
@@ -17,11 +17,11 @@ export interface Retry {
 }
 
 /** Returns undefined unless the submission comes from a page that shows the last answer as it is stored. */
-export function retryOf(
-  submission: Submission,
+export function findRetry(
+  submission: ChatSubmission,
   entries: readonly UIMessage[],
-  unfinished: Unfinished | undefined,
-): Retry | undefined {
+  unfinished: UnfinishedResponse | undefined,
+): ResponseRetry | undefined {
   if (submission.type !== "respond") return undefined;
   const { messageId: id, steps, responses } = submission;
   const last = entries.at(-1);
@@ -38,8 +38,9 @@ export function retryOf(
         call.toolCallId === toolCallId &&
         JSON.stringify(call.output ?? null) === JSON.stringify(output ?? null),
     );
-  if (countSteps(message) !== steps || parts.some(isOpen) || !responses.every(isStored)) return undefined;
-  if (!isFinished) return retryFrom(message);
+  if (countSteps(message) !== steps || parts.some(isOpenToolCall) || !responses.every(isStored))
+    return undefined;
+  if (!isFinished) return prepareRetry(message);
   // A page that has lost its connection has only a part of the answer, and its user has not asked for more.
   const results = calls.filter(({ state }) => state !== "output-denied");
   if (submission.textLength !== textLength(message) || responses.length !== results.length) return undefined;
@@ -55,13 +56,13 @@ export function retryOf(
 export function isUnfinished(
   id: string,
   entries: readonly UIMessage[],
-  unfinished: Unfinished | undefined,
+  unfinished: UnfinishedResponse | undefined,
 ): boolean {
   return unfinished?.messageId === id && unfinished.version === entries.length;
 }
 
 /** Some providers reject a prompt that ends with the assistant's text, so the interrupted model call starts again. */
-export function retryFrom(message: UIMessage): Retry {
+export function prepareRetry(message: UIMessage): ResponseRetry {
   const { parts } = message;
   const start = lastStepStart(message);
   const isShortened = start < parts.length && !parts.slice(start).some(isToolUIPart);

@@ -4,9 +4,15 @@ import { TerminalError } from "@holdfast/sdk";
 import type { UIMessage } from "ai";
 
 import type { ChatDefinition } from "./chat.ts";
-import { isStored, messagesOf } from "./history.ts";
+import { isSubmissionStored, toMessages } from "./history.ts";
 import { readAction } from "./validate.ts";
-import { isSame, streamName, type Action, type Rejected, type Submission } from "./wire.ts";
+import {
+  matchesStoredEntry,
+  chatStreamName,
+  type ChatAction,
+  type FollowRejection,
+  type ChatSubmission,
+} from "./wire.ts";
 
 /** The methods that the route uses. The result of `connect`, the embedded engine and the test engine all have them. */
 export interface ChatClient {
@@ -76,19 +82,19 @@ export async function chatMessages(
   chat: ChatDefinition,
   chatId: string,
 ): Promise<UIMessage[]> {
-  return messagesOf(await readEntries(client, chat, chatId));
+  return toMessages(await readEntries(client, chat, chatId));
 }
 
 async function perform(
   { client, chat }: ChatRouteOptions,
   chatId: string,
-  action: Action,
+  action: ChatAction,
 ): Promise<Response> {
-  const submit = async (submission: Submission): Promise<string> => {
+  const submit = async (submission: ChatSubmission): Promise<string> => {
     if (submission.type === "replace") {
       // A retry follows the answer that is in flight, so that the page can show it and stop it.
       const { invocationId, message } = await call(client, chat.latest, chatId);
-      if (invocationId !== undefined && isSame(message, submission.message)) return invocationId;
+      if (invocationId !== undefined && matchesStoredEntry(message, submission.message)) return invocationId;
     }
     const args = [chatId, submission, { idempotencyKey: submission.id }];
     return (await client.send(chat.answer, ...(args as never))).invocationId;
@@ -99,7 +105,7 @@ async function perform(
     case "latest":
       return Response.json(await call(client, chat.latest, chatId));
     case "queued":
-      return Response.json(!isStored(action.submission, await readEntries(client, chat, chatId)));
+      return Response.json(!isSubmissionStored(action.submission, await readEntries(client, chat, chatId)));
     case "submit":
       return Response.json({ invocationId: await submit(action.submission) });
     case "stop":
@@ -132,16 +138,16 @@ async function readEntries(client: ChatClient, chat: ChatDefinition, chatId: str
 function follow(
   { client, chat }: Pick<ChatRouteOptions, "client" | "chat">,
   chatId: string,
-  { invocationId, after }: Action & { type: "follow" },
+  { invocationId, after }: ChatAction & { type: "follow" },
 ): Response {
-  const name = streamName(chat.answer.service, chatId);
+  const name = chatStreamName(chat.answer.service, chatId);
   const closed = new AbortController();
   const options = { invocationId, signal: closed.signal, ...(after === undefined ? {} : { after }) };
   const events = client.stream(name, options)[Symbol.asyncIterator]();
   const encoder = new TextEncoder();
   const read = async (): Promise<object | undefined> => {
     const next = await events.next().catch((error: unknown) => {
-      if (codeOf(error) !== "stream-trimmed" && codeOf(error) !== "invocation-not-found") throw error;
+      if (errorCode(error) !== "stream-trimmed" && errorCode(error) !== "invocation-not-found") throw error;
       return { done: false, value: { type: "trimmed" } };
     });
     if (next.done === true) return undefined;
@@ -163,7 +169,7 @@ function follow(
       heartbeat = setInterval(() => controller.enqueue(encoder.encode(COMMENT)), HEARTBEAT_MS);
       const event = await read()
         .finally(() => clearInterval(heartbeat))
-        .catch((error: unknown): Rejected => ({
+        .catch((error: unknown): FollowRejection => ({
           type: "rejected",
           message: permanentRejection(error).message,
         }));
@@ -189,11 +195,11 @@ async function readBody(request: Request, bytesMax: number): Promise<unknown> {
     throw rejection(415, "Send a POST request with the content type application/json.");
   const decoder = new TextDecoder();
   let [text, bytes] = ["", 0];
-  for await (const piece of request.body ?? []) {
-    bytes += piece.length;
+  for await (const chunk of request.body ?? []) {
+    bytes += chunk.length;
     if (bytes > bytesMax)
       throw rejection(413, `The request exceeds ${bytesMax} bytes. Send a smaller message.`);
-    text += decoder.decode(piece, { stream: true });
+    text += decoder.decode(chunk, { stream: true });
   }
   try {
     return JSON.parse(text);
@@ -207,7 +213,7 @@ async function readBody(request: Request, bytesMax: number): Promise<unknown> {
  * error's code reaches the page. Rethrows any other error.
  */
 function permanentRejection(error: unknown): TerminalError {
-  const code = codeOf(error);
+  const code = errorCode(error);
   if (code === "idempotency-conflict")
     return rejection(409, "A different version of this request was already submitted. Reload the chat.");
   const { status = 500, errorName } = Object(error) as {
@@ -224,6 +230,6 @@ function rejection(status: number, message: string): TerminalError {
   return new TerminalError(message, { status });
 }
 
-function codeOf(error: unknown): unknown {
+function errorCode(error: unknown): unknown {
   return error instanceof Error && "code" in error ? error.code : undefined;
 }

@@ -4,11 +4,11 @@ import type { UIMessage } from "ai";
 import { countSteps } from "./wire.ts";
 
 /** Ignores metadata, which a page may add for its own use. */
-export function isSameQuestion(shown: UIMessage | undefined, other: UIMessage | undefined): boolean {
+export function isSameUserMessage(visible: UIMessage | undefined, other: UIMessage | undefined): boolean {
   return (
-    shown !== undefined &&
-    shown.id === other?.id &&
-    JSON.stringify(shown.parts) === JSON.stringify(other.parts)
+    visible !== undefined &&
+    visible.id === other?.id &&
+    JSON.stringify(visible.parts) === JSON.stringify(other.parts)
   );
 }
 
@@ -16,8 +16,8 @@ export function isSameQuestion(shown: UIMessage | undefined, other: UIMessage | 
  * True if a page shows everything that a stored answer has. The page can be ahead, because it adds decisions and tool results
  * before it submits them. Showing such an answer again would discard them, and would run the browser's tools again.
  */
-export function showsAll(shown: UIMessage | undefined, stored: UIMessage): boolean {
-  if (shown?.id !== stored.id || countSteps(shown) !== countSteps(stored)) return false;
+export function showsFullResponse(visible: UIMessage | undefined, stored: UIMessage): boolean {
+  if (visible?.id !== stored.id || countSteps(visible) !== countSteps(stored)) return false;
   // The stream delivers sources, files and custom parts after their step is recorded, so their positions differ on the page.
   const contentOf = ({ parts }: UIMessage): UIMessage["parts"] => {
     const groupOf = (part: UIMessage["parts"][number]): string =>
@@ -26,7 +26,7 @@ export function showsAll(shown: UIMessage | undefined, stored: UIMessage): boole
       .filter(({ type }) => type !== "step-start")
       .toSorted((a, b) => groupOf(a).localeCompare(groupOf(b)));
   };
-  const [own, parts] = [contentOf(shown), contentOf(stored)];
+  const [own, parts] = [contentOf(visible), contentOf(stored)];
   const shows = (part: UIMessage["parts"][number], index: number): boolean => {
     const other = own[index];
     if (other?.type !== part.type) return false;

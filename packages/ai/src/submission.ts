@@ -3,9 +3,9 @@ import type { ChatTransport, UIMessage } from "ai";
 
 import {
   countSteps,
-  isSame,
+  matchesStoredEntry,
   textLength,
-  type Submission,
+  type ChatSubmission,
   type ToolResponse,
   type ToolResponses,
 } from "./wire.ts";
@@ -16,12 +16,12 @@ const RESULTS_LENGTH_MAX = 500_000;
 const REMOVED_MAX = 1_000;
 
 /** Sends only what is new. The server has the history. */
-export function submissionOf(
+export function toSubmission(
   { trigger, messageId, messages }: Parameters<ChatTransport<UIMessage>["sendMessages"]>[0],
   unsentIds: ReadonlySet<string>,
   known: ReadonlyMap<string, readonly UIMessage[]>,
   isAttached: boolean,
-): Submission {
+): ChatSubmission {
   const message = messages.at(-1);
   if (message === undefined) throw new Error("The chat has no message to submit.");
   if (message.role !== "assistant") {
@@ -34,12 +34,12 @@ export function submissionOf(
       ...(unsent.length === 0 ? {} : { unsent }),
       ...(removedIds.length === 0 ? {} : { removedIds }),
       ...(first === message ? {} : { firstId: first.id }),
-      ...resultsIn(messages),
+      ...lastToolResults(messages),
     };
     if (trigger === "submit-message" && messageId === undefined)
       return { id: `append:${message.id}`, type: "append", ...content };
     // An edit and a retry both pass a message ID. The server compares the message, but another tab may have edited its copy.
-    const isRetry = known.get(message.id)?.some((each) => isSame(each, message)) === true;
+    const isRetry = known.get(message.id)?.some((each) => matchesStoredEntry(each, message)) === true;
     const type = trigger === "submit-message" ? "replace" : "regenerate";
     return { id: `${type}:${randomId()}`, type, isRetry, isAttached, ...content };
   }
@@ -48,21 +48,21 @@ export function submissionOf(
     id: `respond:${randomId()}`,
     type: "respond",
     textLength: textLength(message),
-    ...responsesIn(message),
+    ...toolResponses(message),
   };
 }
 
 /** Returns the tool results in the last step of the previous answer. The page may have added them without submitting them. */
-function resultsIn(messages: readonly UIMessage[]): { readonly results?: ToolResponses } {
-  const answer = messages.findLast(({ role }) => role === "assistant");
-  if (answer === undefined) return {};
-  const all = responsesIn(answer);
+function lastToolResults(messages: readonly UIMessage[]): { readonly results?: ToolResponses } {
+  const response = messages.findLast(({ role }) => role === "assistant");
+  if (response === undefined) return {};
+  const all = toolResponses(response);
   const responses = all.responses.filter(({ approved }) => approved === undefined);
   const isSent = responses.length > 0 && JSON.stringify(responses).length <= RESULTS_LENGTH_MAX;
   return isSent ? { results: { ...all, responses } } : {};
 }
 
-function responsesIn(message: UIMessage): ToolResponses {
+function toolResponses(message: UIMessage): ToolResponses {
   const stepStart = message.parts.findLastIndex(({ type }) => type === "step-start");
   const responses = message.parts.slice(stepStart + 1).flatMap((part): ToolResponse[] => {
     if (!("toolCallId" in part)) return [];

@@ -2,7 +2,7 @@
 import { UsageError } from "@holdfast/sdk";
 
 /** Returns the JSON form of a value. A bigint becomes a decimal string, which loses no digits. */
-export function jsonForm(value: unknown): unknown {
+export function toJsonValue(value: unknown): unknown {
   return JSON.parse(stringify(value).json);
 }
 
@@ -31,7 +31,7 @@ function stringify(value: unknown): { readonly json: string; readonly hasBigint:
 }
 
 /** Converts class instances, which a step cannot record, to the JSON that the model would receive. */
-export function storable(output: unknown): unknown {
+export function toStorable(output: unknown): unknown {
   try {
     return convert(output);
   } catch {
@@ -43,7 +43,7 @@ export function storable(output: unknown): unknown {
 function convert(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (value instanceof Date || value instanceof Error || ArrayBuffer.isView(value)) return value;
-  if (typeof Reflect.get(value, "toJSON") === "function") return jsonForm(value);
+  if (typeof Reflect.get(value, "toJSON") === "function") return toJsonValue(value);
   if (Array.isArray(value)) return value.map(convert);
   if (Object.prototype.toString.call(value) !== "[object Object]") return value;
   const fields = Object.entries(value).filter(([, field]) => typeof field !== "function");

@@ -2,11 +2,18 @@
 import type { StreamEvent } from "@holdfast/protocol";
 import type { ChatRequestOptions, ChatTransport, UIMessage, UIMessageChunk } from "ai";
 
-import { chunksOf } from "./message-chunks.ts";
-import { isSameQuestion, showsAll } from "./shown.ts";
-import { randomId, submissionOf } from "./submission.ts";
+import { messageToChunks } from "./message-chunks.ts";
+import { isSameUserMessage, showsFullResponse } from "./shown.ts";
+import { randomId, toSubmission } from "./submission.ts";
 import { warnOnce } from "./warn.ts";
-import { isSame, type Action, type Item, type Latest, type Rejected, type Submission } from "./wire.ts";
+import {
+  matchesStoredEntry,
+  type ChatAction,
+  type ChatStreamItem,
+  type ChatTail,
+  type FollowRejection,
+  type ChatSubmission,
+} from "./wire.ts";
 
 /** Options of `HoldfastChatTransport`. */
 export interface ChatTransportOptions {
@@ -23,9 +30,9 @@ export interface ChatPage {
 }
 
 /** The last answer that a page has requested or resumed. */
-type Pending = {
+type PendingResponse = {
   /** Undefined if the page has resumed the answer. */
-  readonly submission?: Submission;
+  readonly submission?: ChatSubmission;
   /** Set once the route has confirmed the submission. */
   invocationId?: string | undefined;
   /** Aborts when the page stops receiving the answer. */
@@ -34,7 +41,7 @@ type Pending = {
 
 type ChatState = {
   page?: ChatPage;
-  pending?: Pending;
+  pending?: PendingResponse;
   /** Settles when the chat's submissions and stops so far have their responses. */
   writes: Promise<unknown>;
   /** The number of those requests that have no response yet. */
@@ -90,10 +97,10 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   /** Returns the stored messages. An answer that is in flight arrives when `useChat` resumes. */
   async messages(chatId: string): Promise<Message[]> {
     const { messages } = await this.#json<{ messages: Message[] }>({ chatId }, { type: "messages" });
-    const { known } = this.#stateOf(chatId);
+    const { known } = this.#chatState(chatId);
     for (const message of messages) {
       const versions = known.get(message.id) ?? [];
-      if (message.role === "user" && !versions.some((each) => isSame(each, message)))
+      if (message.role === "user" && !versions.some((each) => matchesStoredEntry(each, message)))
         known.set(message.id, [...versions, message]);
     }
     return messages;
@@ -105,20 +112,23 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
    * replace its messages.
    */
   attach(page: ChatPage): void {
-    const state = this.#stateOf(page.id);
+    const state = this.#chatState(page.id);
     state.page = page;
     for (const message of page.messages) {
       if (message.role !== "user") continue;
       const versions = state.known.get(message.id);
       // Keep only the loaded version that the page shows. Any other version can be an edit that is about to be submitted.
-      if (versions === undefined || (versions.length > 1 && versions.some((each) => isSame(each, message))))
+      if (
+        versions === undefined ||
+        (versions.length > 1 && versions.some((each) => matchesStoredEntry(each, message)))
+      )
         state.known.set(message.id, [message]);
     }
   }
 
   /** Ends the chat's answer that is in flight, and those that are queued. A stream ends when its partial answer is stored. */
   async stop(chatId: string): Promise<void> {
-    const state = this.#stateOf(chatId);
+    const state = this.#chatState(chatId);
     // A slow submission must not keep the current answer running. The second request stops that submission too.
     if (state.writeCount > 0)
       state.writes = Promise.allSettled([
@@ -129,8 +139,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
-    const state = this.#stateOf(options.chatId);
-    const submission = submissionOf(options, state.unsent, state.known, state.page !== undefined);
+    const state = this.#chatState(options.chatId);
+    const submission = toSubmission(options, state.unsent, state.known, state.page !== undefined);
     const messages = submission.type === "respond" ? [] : [...(submission.unsent ?? []), submission.message];
     for (const message of messages) {
       state.unsent.add(message.id);
@@ -138,7 +148,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
       state.known.set(message.id, [message]);
     }
     const submitting = new AbortController();
-    const pending: Pending = { submission, connection: signalOf(submitting, options) };
+    const pending: PendingResponse = { submission, connection: signalOf(submitting, options) };
     state.pending = pending;
     // The submission continues if the page disconnects, because the page already shows the message.
     const { abortSignal, ...caller } = options;
@@ -153,7 +163,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   async reconnectToStream(caller: Caller): Promise<ReadableStream<UIMessageChunk> | null> {
-    const state = this.#stateOf(caller.chatId);
+    const state = this.#chatState(caller.chatId);
     const own = state.pending;
     // A second stream of the same answer would run the browser's tools twice.
     if (own?.connection.aborted === false) return null;
@@ -163,7 +173,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
       own?.submission !== undefined &&
       own.invocationId !== undefined &&
       (await this.#json<boolean>(caller, { type: "queued", submission: own.submission }));
-    const { invocationId, message, question, answerId, isUnfinished } = await this.#json<Latest>(caller, {
+    const { invocationId, message, question, answerId, isUnfinished } = await this.#json<ChatTail>(caller, {
       type: "latest",
     });
     // The page is already following the answer to a message that it has sent in the meantime.
@@ -172,27 +182,27 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     // The page attaches itself in an effect, which runs after the effect that has called this method.
     if (state.page === undefined) throw new Error("To resume a chat, pass it to transport.attach.");
     const { messages } = state.page;
-    const shown = messages.findLast(({ role }) => role === "user");
-    if (isQueued && own.submission.type !== "respond" && isSameQuestion(shown, own.submission.message))
+    const visible = messages.findLast(({ role }) => role === "user");
+    if (isQueued && own.submission.type !== "respond" && isSameUserMessage(visible, own.submission.message))
       return this.#stream(caller, [], own);
     if (question === undefined) return null;
     const last = messages.at(-1);
     const showsOtherAnswer = last?.role === "assistant" && answerId !== undefined && last.id !== answerId;
-    if (showsOtherAnswer || !isSameQuestion(shown, question))
+    if (showsOtherAnswer || !isSameUserMessage(visible, question))
       throw new Error("This page does not show the chat's last message. Reload the chat.");
-    const stored = message?.role === "assistant" ? chunksOf(message) : [];
+    const stored = message?.role === "assistant" ? messageToChunks(message) : [];
     // This reason keeps `useChat` from retrying the answer automatically.
     if (isUnfinished && stored.length > 0) stored.push({ type: "finish", finishReason: "interrupted" });
     // An answer can complete after the page has loaded. It then comes from the history.
-    const hasNews = message?.role === "assistant" && !showsAll(last, message);
+    const hasNews = message?.role === "assistant" && !showsFullResponse(last, message);
     if (invocationId === undefined && !hasNews) return null;
     state.pending = { invocationId, connection: AbortSignal.abort() };
     return this.#stream(caller, stored, state.pending);
   }
 
   /** Sends a request after the chat's earlier ones, so that messages and stops take effect in the page's order. */
-  #write<Result>(caller: Caller, action: Action): Promise<Result> {
-    const state = this.#stateOf(caller.chatId);
+  #write<Result>(caller: Caller, action: ChatAction): Promise<Result> {
+    const state = this.#chatState(caller.chatId);
     state.writeCount++;
     const response = state.writes
       .then(() => this.#json<Result>(caller, action))
@@ -201,7 +211,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     return response;
   }
 
-  #stateOf(chatId: string): ChatState {
+  #chatState(chatId: string): ChatState {
     const state = this.#chats.get(chatId) ?? {
       known: new Map(),
       unsent: new Set(),
@@ -213,10 +223,14 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   /** Returns the chunks in `first`, followed by those of the answer's invocation, if it has one. */
-  #stream(caller: Caller, first: readonly UIMessageChunk[], answer: Pending): ReadableStream<UIMessageChunk> {
-    const { invocationId } = answer;
+  #stream(
+    caller: Caller,
+    first: readonly UIMessageChunk[],
+    response: PendingResponse,
+  ): ReadableStream<UIMessageChunk> {
+    const { invocationId } = response;
     const closed = new AbortController();
-    const abortSignal = (answer.connection = signalOf(closed, caller));
+    const abortSignal = (response.connection = signalOf(closed, caller));
     const run = async (controller: ReadableStreamDefaultController<UIMessageChunk>): Promise<void> => {
       for (const chunk of first) controller.enqueue(chunk);
       if (invocationId !== undefined)
@@ -242,7 +256,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   async #follow(
     caller: Caller,
     invocationId: string,
-    onEvent: (event: StreamEvent<Item>) => void,
+    onEvent: (event: StreamEvent<ChatStreamItem>) => void,
   ): Promise<void> {
     let after: string | undefined;
     await retry(caller.abortSignal, async (progress) => {
@@ -259,10 +273,12 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
           { ...caller, abortSignal },
           { type: "follow", invocationId, after },
         );
-        for await (const line of linesOf(response, restartTimer)) {
+        for await (const line of readLines(response, restartTimer)) {
           progress();
           if (!line.startsWith("data: ")) continue;
-          const event = JSON.parse(line.slice("data: ".length)) as StreamEvent<Item> | Rejected;
+          const event = JSON.parse(line.slice("data: ".length)) as
+            | StreamEvent<ChatStreamItem>
+            | FollowRejection;
           if (event.type === "rejected") throw new RejectedError(event.message);
           onEvent(event);
           if (event.type === "end" || event.type === "trimmed") return;
@@ -276,7 +292,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   /** Every action is idempotent, so a request without a response can be retried. */
-  #json<Result>(caller: Caller, action: Action): Promise<Result> {
+  #json<Result>(caller: Caller, action: ChatAction): Promise<Result> {
     let timeout: AbortSignal | undefined;
     let factor = 1;
     return retry(caller.abortSignal, async () => {
@@ -287,15 +303,15 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     });
   }
 
-  async #post(caller: Caller, action: Action): Promise<Response> {
-    const { chatId, headers: given, abortSignal } = caller;
+  async #post(caller: Caller, action: ChatAction): Promise<Response> {
+    const { chatId, headers: provided, abortSignal } = caller;
     for (const name of ["body", "metadata"] as const)
       if (caller[name] !== undefined)
         warnOnce(
           `HoldfastChatTransport: ignoring the request option "${name}". Put the data in the metadata of the message instead.`,
         );
     const { api = "/api/chat", fetch: send = fetch } = this.#options;
-    const headers = new Headers(given);
+    const headers = new Headers(provided);
     headers.set("content-type", "application/json");
     const body = JSON.stringify({ chatId, ...action });
     const response = await send(api, { method: "POST", headers, body, signal: abortSignal ?? null });
@@ -323,9 +339,9 @@ function signalOf(
 }
 
 /** Returns a function that converts the events of one invocation to chunks. */
-function decoder(emit: (chunk: UIMessageChunk) => void): (event: StreamEvent<Item>) => void {
+function decoder(emit: (chunk: UIMessageChunk) => void): (event: StreamEvent<ChatStreamItem>) => void {
   let [textId, json] = ["", ""];
-  const decode = (item: Item): void => {
+  const decode = (item: ChatStreamItem): void => {
     if (typeof item === "string") emit({ type: "text-delta", id: textId, delta: item });
     else if (item.type === "fragment") {
       json += item.json;
@@ -352,7 +368,7 @@ function decoder(emit: (chunk: UIMessageChunk) => void): (event: StreamEvent<Ite
   };
 }
 
-async function* linesOf({ body }: Response, onData: () => void): AsyncGenerator<string> {
+async function* readLines({ body }: Response, onData: () => void): AsyncGenerator<string> {
   if (body === null) return;
   // Not all browsers can iterate over a ReadableStream.
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();

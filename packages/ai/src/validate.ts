@@ -1,13 +1,13 @@
 /** Validates what a browser sends. */
 import { TerminalError } from "@holdfast/sdk";
 
-import type { Action, Submission } from "./wire.ts";
+import type { ChatAction, ChatSubmission } from "./wire.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
 const ID = /^[\x21-\x7e]{1,200}$/;
 
-export function readAction(body: unknown): Action & { readonly chatId: string } {
+export function readAction(body: unknown): ChatAction & { readonly chatId: string } {
   const action = fields(body, "The request");
   checkId(action["chatId"], "chatId");
   const { type, submission, after } = action;
@@ -17,10 +17,10 @@ export function readAction(body: unknown): Action & { readonly chatId: string } 
     checkId(action["invocationId"], "invocationId");
     if (after !== undefined) checkId(after, "after");
   } else check(type === "messages" || type === "latest", "The request has an unknown type");
-  return body as Action & { readonly chatId: string };
+  return body as ChatAction & { readonly chatId: string };
 }
 
-export function readSubmission(value: unknown): Submission {
+export function readSubmission(value: unknown): ChatSubmission {
   const { id, type, message, unsent = [], results, removedIds = [] } = fields(value, "The submission");
   check(typeof id === "string" && /^[\x21-\x7e]{1,300}$/.test(id), "The submission has an invalid ID");
   if (type === "respond") readResponses(value);
@@ -34,7 +34,7 @@ export function readSubmission(value: unknown): Submission {
     check(Array.isArray(unsent), "unsent must be an array");
     for (const each of [...(unsent as unknown[]), message]) readMessage(fields(each, "The message"));
   }
-  return value as Submission;
+  return value as ChatSubmission;
 }
 
 function readResponses(value: unknown): void {

@@ -19,7 +19,7 @@ export interface ToolResponses {
 }
 
 /** Starts an answer. Submissions with the same `id` share one invocation. */
-export type Submission = { readonly id: string } & (
+export type ChatSubmission = { readonly id: string } & (
   | {
       /**
        * "regenerate" removes the stored message with the same ID and all later messages. "replace" does so only if the message
@@ -49,20 +49,20 @@ export type Submission = { readonly id: string } & (
 );
 
 /** A request to the route. */
-export type Action =
+export type ChatAction =
   | { readonly type: "messages" }
   | { readonly type: "latest" }
-  | { readonly type: "submit"; readonly submission: Submission }
+  | { readonly type: "submit"; readonly submission: ChatSubmission }
   /** Asks whether the history still lacks the message of a confirmed submission. */
-  | { readonly type: "queued"; readonly submission: Submission }
+  | { readonly type: "queued"; readonly submission: ChatSubmission }
   | { readonly type: "follow"; readonly invocationId: string; readonly after?: string | undefined }
   | { readonly type: "stop"; readonly id: string };
 
 /** Reports a permanent error in the response to "follow", whose status has already been sent. */
-export type Rejected = { readonly type: "rejected"; readonly message: string };
+export type FollowRejection = { readonly type: "rejected"; readonly message: string };
 
 /** The end of a chat. */
-export interface Latest {
+export interface ChatTail {
   /** The invocation that is answering, if any. */
   readonly invocationId?: string | undefined;
   /** The last stored message. If an invocation is answering, this is the message that it answers or continues. */
@@ -79,7 +79,7 @@ export interface Latest {
  * An item in the stream of a chat. A string is a delta of the text part that started last, which keeps a token small. The
  * JSON of a chunk that could exceed the item size limit is split into fragments.
  */
-export type Item =
+export type ChatStreamItem =
   | string
   | UIMessageChunk
   | { readonly type: "fragment"; readonly json: string; readonly isLast: boolean };
@@ -95,16 +95,17 @@ export function textLength({ parts }: UIMessage): number {
 }
 
 /** True if a stored entry is the given user message, without changes. */
-export function isSame(entry: UIMessage | undefined, message: UIMessage): boolean {
+export function matchesStoredEntry(entry: UIMessage | undefined, message: UIMessage): boolean {
   return (
-    entry?.id === message.id && JSON.stringify(storedForm(entry)) === JSON.stringify(storedForm(message))
+    entry?.id === message.id &&
+    JSON.stringify(toStoredMessage(entry)) === JSON.stringify(toStoredMessage(message))
   );
 }
 
-export function storedForm({ id, role, parts, metadata }: UIMessage): UIMessage {
+export function toStoredMessage({ id, role, parts, metadata }: UIMessage): UIMessage {
   return metadata === undefined ? { id, role, parts } : { id, role, parts, metadata };
 }
 
-export function streamName(service: string, chatId: string): string {
+export function chatStreamName(service: string, chatId: string): string {
   return `${service}/${chatId}`;
 }

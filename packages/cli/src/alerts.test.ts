@@ -6,7 +6,7 @@ import { Holdfast } from "@holdfast/server";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { MockReceiver, ROUTING_KEY } from "../../server/src/alerts/testing/mock-receiver.ts";
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 async function start(t, receivers: string[]) {
   const directory = new TemporaryDirectory();
@@ -20,7 +20,8 @@ async function start(t, receivers: string[]) {
     await engine.close();
     directory[Symbol.dispose]();
   });
-  return (...words: string[]) => runHere([...words, "--admin-url", engine.consoleUrl], { now: Date.now });
+  return (...words: string[]) =>
+    runInProcess([...words, "--admin-url", engine.consoleUrl], { now: Date.now });
 }
 
 test("alerts test reaches a receiver of every format, resolves the PagerDuty alert, and is audited", async (t) => {

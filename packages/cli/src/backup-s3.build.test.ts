@@ -20,7 +20,7 @@ import {
   PostgresServer,
   TemporaryDirectory,
   until,
-  type Ended,
+  type ChildResult,
 } from "@holdfast/testkit";
 
 const TIMEOUT = { timeout: 600_000 };
@@ -62,7 +62,7 @@ after(async () => {
   directory[Symbol.dispose]();
 });
 
-function run(words: readonly string[], more: Readonly<Record<string, string>> = {}): Promise<Ended> {
+function run(words: readonly string[], more: Readonly<Record<string, string>> = {}): Promise<ChildResult> {
   return holdfast(words, { environment: { ...environment, ...more } });
 }
 

@@ -3,7 +3,7 @@ import { after, before, test } from "node:test";
 
 import { connect } from "@holdfast/client";
 import { object, workflow } from "@holdfast/sdk";
-import { evenLayout, partitionOfPlace } from "@holdfast/server/internals";
+import { evenLayout, routeToPartition } from "@holdfast/server/internals";
 import {
   EngineProcess,
   holdfast,
@@ -25,7 +25,7 @@ const counter = object("counter", {
   },
 });
 const KEYS = [0, 1].map((partition) =>
-  ["a", "b", "c", "d", "e", "f", "g"].find((key) => partitionOfPlace(evenLayout(2), key) === partition),
+  ["a", "b", "c", "d", "e", "f", "g"].find((key) => routeToPartition(evenLayout(2), key) === partition),
 );
 const order = workflow("order", { promises: { go: z.string() } }, async (ctx) => {
   const totals: number[] = [];

@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { ACTION_NAMES, capitalized } from "@holdfast/protocol";
+import { ACTION_NAMES, capitalize } from "@holdfast/protocol";
 import { assertGenerated } from "@holdfast/testkit";
 
 import { commandTable, type CommandEntry } from "./command-table.ts";
 import { changeOptions, confirmOption, type Command } from "./command.ts";
 import { ExitCode } from "./exit-code.ts";
-import { findCommand, nameOf } from "./find-command.ts";
-import { commandLines } from "./help-text.ts";
+import { findCommand, commandName } from "./find-command.ts";
+import { commandHelp } from "./help-text.ts";
 import { filterOptions } from "./invocations/filter-options.ts";
-import { plain } from "./output/paint.ts";
+import { noColor } from "./output/paint.ts";
 import { parseOptions } from "./parse-options.ts";
 
 type Path = readonly CommandEntry[];
@@ -38,13 +38,13 @@ test("every command loads and accepts its own examples", async () => {
     const entry = path.at(-1);
     assert.ok(entry !== undefined && "load" in entry);
     const command = await entry.load();
-    assert.ok(command.examples.length > 0, `${nameOf(path)} has no example`);
+    assert.ok(command.examples.length > 0, `${commandName(path)} has no example`);
     for (const { line } of command.examples) {
       const own = line.split(/ [|&]|; /).find((part) => part.includes(`holdfast ${path[0]?.name}`)) ?? "";
       const [, ...rest] = words(own.slice(own.indexOf("holdfast")).replace(/\)$/, ""));
       const found = findCommand(rest);
-      assert.equal(nameOf(found.path), nameOf(path), line);
-      parseOptions(nameOf(path), command, found.rest);
+      assert.equal(commandName(found.path), commandName(path), line);
+      parseOptions(commandName(path), command, found.rest);
     }
   }
 });
@@ -55,9 +55,9 @@ test("help fits a terminal's width and describes every option", async () => {
     assert.ok(entry !== undefined && "load" in entry);
     const command = await entry.load();
     for (const spec of Object.values(command.options)) assert.ok(spec.help.length > 0);
-    const lines = commandLines(nameOf(path), entry.summary, command, plain);
+    const lines = commandHelp(commandName(path), entry.summary, command, noColor);
     const [long] = lines.filter((line) => line.length > 100 && !line.startsWith("  holdfast"));
-    assert.equal(long, undefined, `${nameOf(path)}: ${long}`);
+    assert.equal(long, undefined, `${commandName(path)}: ${long}`);
   }
 });
 
@@ -89,18 +89,18 @@ test("docs/reference/cli.md matches the command table", async () => {
   const actions = ACTION_NAMES.map((action) => `invocations ${action}`);
   const rows = ["| Command | Description |", "|---|---|"];
   for (const path of visible) {
-    if (actions.includes(nameOf(path))) continue;
+    if (actions.includes(commandName(path))) continue;
     const entry = path.at(-1);
     assert.ok(entry !== undefined && "load" in entry);
-    const usage = [nameOf(path), ...synopsis(await entry.load())].join(" ");
-    rows.push(`| \`${usage}\` | ${capitalized(entry.summary)}. |`);
+    const usage = [commandName(path), ...synopsis(await entry.load())].join(" ");
+    rows.push(`| \`${usage}\` | ${capitalize(entry.summary)}. |`);
   }
   assertGenerated("docs/reference/cli.md", rows.join("\n"), "commands");
 });
 
 test("the documentation names every command and every exit code", () => {
   const text = readFileSync(new URL("../../../docs/reference/cli.md", import.meta.url), "utf8");
-  const missing = visible.map(nameOf).filter((name) => !text.includes(`\`${name}`));
+  const missing = visible.map(commandName).filter((name) => !text.includes(`\`${name}`));
   assert.deepEqual(
     missing,
     [],
@@ -119,12 +119,12 @@ test("the documentation names every command and every exit code", () => {
 
 test("options may come before the command", () => {
   const { path, rest } = findCommand(["--json", "--admin-url", "http://x", "deployments", "list", "-y"]);
-  assert.equal(nameOf(path), "deployments list");
+  assert.equal(commandName(path), "deployments list");
   assert.deepEqual(rest, ["--json", "--admin-url", "http://x", "-y"]);
 });
 
 test("arguments after a command belong to it, even if they match a command name", () => {
   const { path, rest } = findCommand(["call", "list", "help"]);
-  assert.equal(nameOf(path), "call");
+  assert.equal(commandName(path), "call");
   assert.deepEqual(rest, ["list", "help"]);
 });

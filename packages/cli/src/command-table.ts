@@ -2,7 +2,7 @@
 import { ACTION_HELP, ACTION_NAMES } from "@holdfast/protocol";
 
 import type { Command } from "./command.ts";
-import { events, lists, streams } from "./stream-commands.ts";
+import { eventCommands, listCommands, streamCommands } from "./stream-commands.ts";
 import { webhookQueue } from "./webhook-commands.ts";
 
 export type CommandEntry = {
@@ -510,10 +510,10 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       { name: "jobs", summary: "bulk actions on invocations", subcommands: jobs },
       { name: "state", summary: "state of objects and workflows", subcommands: state },
-      { name: "lists", summary: "lists in the state of objects and workflows", subcommands: lists },
+      { name: "lists", summary: "lists in the state of objects and workflows", subcommands: listCommands },
       { name: "promises", summary: "durable promises of workflows", subcommands: promises },
-      { name: "streams", summary: "live output of invocations", subcommands: streams },
-      { name: "events", summary: "events that start and wake invocations", subcommands: events },
+      { name: "streams", summary: "live output of invocations", subcommands: streamCommands },
+      { name: "events", summary: "events that start and wake invocations", subcommands: eventCommands },
       {
         name: "rules",
         summary: "concurrency and rate limits for scopes and handlers",

@@ -20,13 +20,13 @@ export type OptionSpec =
 export type OptionSpecs = Readonly<Record<string, OptionSpec>>;
 
 /** Returns the alias that applies to the option among `specs`, if any. */
-export function aliasOf(spec: OptionSpec, specs: OptionSpecs): string | undefined {
+export function optionAlias(spec: OptionSpec, specs: OptionSpecs): string | undefined {
   const alias = spec.type === "string" ? spec.alias : undefined;
   return alias === undefined || Object.hasOwn(specs, alias) ? undefined : alias;
 }
 
 /** Types of the parsed options. A missing flag is false, a missing list is empty, any other missing value is undefined. */
-export type ValuesOf<Specs extends OptionSpecs> = {
+export type OptionValues<Specs extends OptionSpecs> = {
   readonly [Name in keyof Specs]: Specs[Name] extends { readonly type: "boolean" }
     ? boolean
     : Specs[Name] extends { readonly multiple: true }
@@ -34,7 +34,7 @@ export type ValuesOf<Specs extends OptionSpecs> = {
       : string | undefined;
 };
 
-export type ParsedLine = {
+export type ParsedCommandLine = {
   readonly options: Readonly<Record<string, boolean | string | undefined | readonly string[]>>;
   readonly args: readonly string[];
 };
@@ -47,10 +47,10 @@ export type ArgumentSpec = {
   readonly many?: boolean;
 };
 
-export type Example = { readonly line: string; readonly help: string };
+export type CommandExample = { readonly line: string; readonly help: string };
 
-export type Context<Specs extends OptionSpecs = OptionSpecs> = {
-  readonly options: ValuesOf<Specs>;
+export type CommandContext<Specs extends OptionSpecs = OptionSpecs> = {
+  readonly options: OptionValues<Specs>;
   readonly args: readonly string[];
   readonly out: Output;
   readonly environment: Environment;
@@ -63,8 +63,8 @@ export interface Command<Specs extends OptionSpecs = OptionSpecs> {
   readonly description?: string;
   readonly args: readonly ArgumentSpec[];
   readonly options: Specs;
-  readonly examples: readonly Example[];
-  run(context: Context<Specs>): Promise<ExitCode | void>;
+  readonly examples: readonly CommandExample[];
+  run(context: CommandContext<Specs>): Promise<ExitCode | void>;
 }
 
 /** Defines a command. The types of its options are inferred. */
@@ -104,7 +104,7 @@ export const changeOptions = {
   ...connectionOptions,
 } as const satisfies OptionSpecs;
 
-export type ConnectionValues = ValuesOf<typeof connectionOptions>;
+export type ConnectionValues = OptionValues<typeof connectionOptions>;
 
 /** The option for commands that ask for confirmation before an irreversible action. */
 export const confirmOption = {

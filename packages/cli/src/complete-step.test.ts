@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 
 import { rowOf, statusOf } from "../../server/src/embedded/testing/semantics-harness.ts";
 import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 const ONCE = { retry: { attempts: 1 } };
 
@@ -178,7 +178,7 @@ test("the CLI completes a step of an encrypting handler while a newer deployment
   await until(async () => (await client.admin.invocations.get(id)).status === "paused");
   await deploy(2);
   const give = (...words) =>
-    runHere(["invocations", "complete-step", id, ...words], {
+    runInProcess(["invocations", "complete-step", id, ...words], {
       variables: { HOLDFAST_ADMIN_URL: server.adminUrl },
     });
 

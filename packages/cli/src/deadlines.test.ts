@@ -19,9 +19,9 @@ import {
 import { until } from "@holdfast/testkit";
 
 import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
-import { exportLine, journalsAt, messagesOf } from "./check/journals.ts";
-import { Omission, watchMarks } from "./check/left-out.ts";
-import { runHere } from "./testing/run-here.ts";
+import { toExportLine, fetchJournals, journalMessages } from "./check/journals.ts";
+import { FieldOmission, watchOmittedFields } from "./check/left-out.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 async function setUp(t, options = {}) {
   const { server } = await QueryHarness.start(t);
@@ -32,7 +32,7 @@ async function setUp(t, options = {}) {
     await client.admin.deployments.register({ url: endpoint.url, ...request });
   };
   const variables = { HOLDFAST_ADMIN_URL: server.adminUrl };
-  const cli = async (...args) => (await runHere(args, { variables })).stdout;
+  const cli = async (...args) => (await runInProcess(args, { variables })).stdout;
   const seen = [];
   return { server, client, deploy, cli, seen, report: (_ctx, failed) => void seen.push(failed) };
 }
@@ -166,11 +166,11 @@ test("the error that a failure handler receives reaches neither interceptors nor
   await until(() => seen[0]?.failure.data.card === "4111-1111");
   assert.doesNotMatch(headers.join(), /4111-1111/);
 
-  const [line] = await Array.fromAsync(journalsAt(client, {}));
-  const messages = messagesOf(line).map((message) => new Omission(["card"]).from(message));
+  const [line] = await Array.fromAsync(fetchJournals(client, {}));
+  const messages = journalMessages(line).map((message) => new FieldOmission(["card"]).from(message));
   const onRead = t.mock.fn();
-  watchMarks(messages, onRead);
-  const exported = exportLine(line, messages);
+  watchOmittedFields(messages, onRead);
+  const exported = toExportLine(line, messages);
   assert.match(exported, /acme/);
   assert.doesNotMatch(exported, /4111-1111/);
   assert.ok(onRead.mock.callCount() > 0);

@@ -34,7 +34,10 @@ export function processEnvironment(): Environment {
 }
 
 /** Returns true if the address belongs to the server that the variables configure, or is the default address. */
-export function isOwnServer(adminUrl: string | undefined, variables: Environment["variables"]): boolean {
+export function isConfiguredServer(
+  adminUrl: string | undefined,
+  variables: Environment["variables"],
+): boolean {
   if (adminUrl === undefined) return true;
   const { hostname = "", port } = URL.parse(adminUrl) ?? {};
   // Another local port may be a tunnel to another server.

@@ -19,8 +19,8 @@ const reader = service("reader", {
   },
 });
 
-async function engineWithAdmin(...given: Parameters<typeof serveTestEngine>) {
-  const { engine, adminUrl } = await serveTestEngine(...given);
+async function engineWithAdmin(...provided: Parameters<typeof serveTestEngine>) {
+  const { engine, adminUrl } = await serveTestEngine(...provided);
   return { engine, admin: connect({ adminUrl }).admin };
 }
 

@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 async function serveSubscriber(t: TestContext, validPayload: () => string) {
   const grant = handler(
@@ -15,7 +15,7 @@ async function serveSubscriber(t: TestContext, validPayload: () => string) {
     () => {},
   );
   const harness = await QueryHarness.start(t, [service("credits", { grant })]);
-  const run = (line: string) => runHere([...line.split(" "), "--admin-url", harness.server.adminUrl]);
+  const run = (line: string) => runInProcess([...line.split(" "), "--admin-url", harness.server.adminUrl]);
   return { harness, run };
 }
 
@@ -53,7 +53,7 @@ test("events are listed, redelivered after a confirmation, and deleted", async (
   );
   const harness = await QueryHarness.start(t, [service("credits", { grant })]);
   const run = (line: string) =>
-    runHere(["events", ...line.split(" "), "--admin-url", harness.server.adminUrl]);
+    runInProcess(["events", ...line.split(" "), "--admin-url", harness.server.adminUrl]);
   for (const key of ["ada", "bob"])
     await harness.call(`/restate/events/paid?key=${key}&id=${key}-1`, `for ${key}`);
   assert.match((await run("list --key ada")).stdout, /paid +ada +.*ada-1 .* credits\/grant +"for ada"\n$/);

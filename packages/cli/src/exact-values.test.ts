@@ -7,7 +7,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { servePartitions } from "../../server/src/server/testing/partitions.ts";
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 const ID = "18446744073709551615";
 /** The fields that any service accepts. */
@@ -39,7 +39,7 @@ async function start(t, sdk?: string) {
   const variables = { HOLDFAST_ADMIN_URL: served.adminUrl, HOLDFAST_INGRESS_URL: served.ingressUrls[0] };
   for (const { engine } of sdk === undefined ? [] : served.servers)
     engine.tables.deployments.get(engine.tables.service("box").deployment).manifest.sdk = sdk;
-  const run = (...args: string[]) => runHere(args, { variables, now: Date.now });
+  const run = (...args: string[]) => runInProcess(args, { variables, now: Date.now });
   const text = async (...args: string[]): Promise<string> => {
     const { code, stdout, stderr } = await run(...args);
     assert.equal(code, 0, stdout + stderr);

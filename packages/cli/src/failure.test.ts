@@ -5,8 +5,8 @@ import { HoldfastClientError } from "@holdfast/client";
 
 import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
 import { usageError } from "./cli-error.ts";
-import { failureLines, failureOf } from "./failure.ts";
-import { runHere } from "./testing/run-here.ts";
+import { errorReportLines, toErrorReport } from "./failure.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 function answered(status: number, source: HoldfastClientError["source"]): HoldfastClientError {
   return new HoldfastClientError("It did not work", { code: "some-code", status, hint: "Do this.", source });
@@ -23,12 +23,13 @@ test("the exit code depends on the status of the server's response", () => {
     [500, 1],
     [0, 5],
   ] as const) {
-    assert.equal(failureOf(answered(status, "admin")).exitCode, expected, `status ${status}`);
+    assert.equal(toErrorReport(answered(status, "admin")).exitCode, expected, `status ${status}`);
   }
 });
 
 test("a handler failure has exit code 1 regardless of its status", () => {
-  for (const status of [404, 409, 500]) assert.equal(failureOf(answered(status, "invocation")).exitCode, 1);
+  for (const status of [404, 409, 500])
+    assert.equal(toErrorReport(answered(status, "invocation")).exitCode, 1);
 });
 
 test("the hint for a 401 response names the rejected token, or the variables to set", () => {
@@ -47,7 +48,7 @@ test("the hint for a 401 response names the rejected token, or the variables to 
   ] as const) {
     const options = { code: "unauthorized", status: 401, hint: "Send a header.", source };
     const error = new HoldfastClientError("No token", options);
-    assert.match(failureOf(error, { variables }).hint, expected);
+    assert.match(toErrorReport(error, { variables }).hint, expected);
   }
 });
 
@@ -55,15 +56,15 @@ test("with --admin-url, the hint for a 401 response says that HOLDFAST_ADMIN_TOK
   const token = "a".repeat(32);
   const { server } = await QueryHarness.start(t, [], { "admin.token": token });
   const variables = { HOLDFAST_ADMIN_TOKEN: token };
-  const { stderr } = await runHere(["services", "list", "--admin-url", server.adminUrl], { variables });
+  const { stderr } = await runInProcess(["services", "list", "--admin-url", server.adminUrl], { variables });
   assert.match(stderr, /Set HOLDFAST_TOKEN\. The CLI does not use HOLDFAST_ADMIN_TOKEN/);
 });
 
 test("only a bug in the CLI shows a stack trace", () => {
-  assert.match(failureOf(new TypeError("x is not a function")).message, /at .*failure\.test/);
+  assert.match(toErrorReport(new TypeError("x is not a function")).message, /at .*failure\.test/);
   const enoent = Object.assign(new Error("ENOENT: no such file"), { code: "ENOENT", syscall: "open" });
-  assert.deepEqual(failureOf(enoent), { error: "ENOENT", message: "ENOENT: no such file", exitCode: 1 });
-  assert.equal(failureOf("a text").message, "a text");
+  assert.deepEqual(toErrorReport(enoent), { error: "ENOENT", message: "ENOENT: no such file", exitCode: 1 });
+  assert.equal(toErrorReport("a text").message, "a text");
 });
 
 test("the message, details, hint, id and code are printed in that order", () => {
@@ -80,7 +81,7 @@ test("the message, details, hint, id and code are printed in that order", () => 
       ],
     },
   });
-  assert.deepEqual(failureLines(failureOf(error)), [
+  assert.deepEqual(errorReportLines(toErrorReport(error)), [
     "Error: The input does not match",
     "       /a: is missing",
     "       is no\\u001b[0m object",
@@ -92,10 +93,10 @@ test("the message, details, hint, id and code are printed in that order", () => 
 
 test("a prefix of exactly one candidate suggests that candidate", () => {
   const meant = { word: "dep", candidates: ["deployments", "doctor"] };
-  assert.equal(failureOf(usageError("no", { meant })).hint, 'Did you mean "deployments"?');
+  assert.equal(toErrorReport(usageError("no", { meant })).hint, 'Did you mean "deployments"?');
   const unclear = { word: "d", candidates: ["deployments", "doctor"] };
   assert.equal(
-    failureOf(usageError("no", { meant: unclear, hint: "There are two." })).hint,
+    toErrorReport(usageError("no", { meant: unclear, hint: "There are two." })).hint,
     "There are two.",
   );
 });

@@ -4,23 +4,23 @@ import { constants } from "node:os";
 import { HoldfastClientError } from "@holdfast/client";
 import {
   closestName,
-  errorDocument,
+  errorDocsLink,
   HoldfastError,
   isErrorCode,
-  reasonOf,
-  shownLine,
-  shownLines,
+  describeError,
+  formatLine,
+  formatLines,
   withCauses,
-  withShownAddresses,
+  redactAddresses,
 } from "@holdfast/protocol";
 
 import { CliError } from "./cli-error.ts";
-import { isOwnServer, type Environment } from "./environment.ts";
+import { isConfiguredServer, type Environment } from "./environment.ts";
 import { ExitCode } from "./exit-code.ts";
-import { plain, type Paint } from "./output/paint.ts";
+import { noColor, type Paint } from "./output/paint.ts";
 
 /** An error prepared for display. With --json, this object is printed on stderr. */
-export type Failure = {
+export type ErrorReport = {
   /** A stable code, from the error catalog or from the CLI. */
   readonly error: string;
   readonly message: string;
@@ -31,7 +31,7 @@ export type Failure = {
   readonly exitCode: ExitCode;
 };
 
-/** The inputs that determine which token a command sends. See `adminTokenFor`. */
+/** The inputs that determine which token a command sends. See `resolveAdminToken`. */
 type TokenSources = {
   readonly variables: Environment["variables"];
   /** The address of the admin API, if an option specifies it. */
@@ -39,39 +39,39 @@ type TokenSources = {
 };
 
 /**
- * Converts an error to a `Failure` and redacts any URLs in it. Many messages quote an argument, which may be a URL that
+ * Converts an error to a `ErrorReport` and redacts any URLs in it. Many messages quote an argument, which may be a URL that
  * contains a password.
  */
-export function failureOf(error: unknown, tokens: TokenSources = { variables: {} }): Failure {
-  const failure = ofAnything(error, tokens);
+export function toErrorReport(error: unknown, tokens: TokenSources = { variables: {} }): ErrorReport {
+  const failure = fromError(error, tokens);
   const { message, hint } = failure;
   return {
     ...failure,
-    message: withShownAddresses(message),
-    ...(hint === undefined ? {} : { hint: withShownAddresses(hint) }),
+    message: redactAddresses(message),
+    ...(hint === undefined ? {} : { hint: redactAddresses(hint) }),
   };
 }
 
-function ofAnything(error: unknown, tokens: TokenSources): Failure {
-  if (error instanceof CliError) return ofCommandLine(error);
-  if (error instanceof HoldfastClientError) return ofServer(error, tokens);
+function fromError(error: unknown, tokens: TokenSources): ErrorReport {
+  if (error instanceof CliError) return fromCliError(error);
+  if (error instanceof HoldfastClientError) return fromServerError(error, tokens);
   if (error instanceof HoldfastError) {
     const { code, message, hint, details } = error;
-    const exitCode = code === "config-invalid" ? ExitCode.usage : exitCodeFor(error);
-    return { error: code, message, hint, docs: errorDocument(code), details, exitCode };
+    const exitCode = code === "config-invalid" ? ExitCode.usage : toExitCode(error);
+    return { error: code, message, hint, docs: errorDocsLink(code), details, exitCode };
   }
-  return ofSystem(error);
+  return fromSystemError(error);
 }
 
 /** Returns the lines to print: what happened, what to do, and the code to search for. */
-export function failureLines(failure: Failure, paint: Paint = plain): string[] {
+export function errorReportLines(failure: ErrorReport, paint: Paint = noColor): string[] {
   const { error, message, hint, docs, details, invocationId } = failure;
   const lines = labeled(paint("red", "Error:"), message);
   for (const line of detailLines(details)) lines.push(`       ${line}`);
   if (hint !== undefined && hint !== "") lines.push(...labeled(paint("dim", "Hint: "), hint));
-  if (invocationId !== undefined) lines.push(`${paint("dim", "ID:   ")} ${shownLine(invocationId)}`);
+  if (invocationId !== undefined) lines.push(`${paint("dim", "ID:   ")} ${formatLine(invocationId)}`);
   const place = docs === undefined ? "" : paint("dim", `  (${docs})`);
-  lines.push(`${paint("dim", "Code: ")} ${shownLine(error)}${place}`);
+  lines.push(`${paint("dim", "Code: ")} ${formatLine(error)}${place}`);
   return lines;
 }
 
@@ -80,14 +80,14 @@ export function failureLines(failure: Failure, paint: Paint = plain): string[] {
  * line.
  */
 function labeled(label: string, text: string): string[] {
-  return shownLines(text)
+  return formatLines(text)
     .split("\n")
     .map((line, index) => (index === 0 ? `${label} ${line}` : `       ${line}`.trimEnd()));
 }
 
 const USAGE_HINT = "Add --help to see the command's arguments and options.";
 
-function ofCommandLine({ code, message, options }: CliError): Failure {
+function fromCliError({ code, message, options }: CliError): ErrorReport {
   const { exitCode, details } = options;
   const hint = suggestion(options.meant) ?? options.hint ?? (code === "usage" ? USAGE_HINT : undefined);
   return {
@@ -118,13 +118,13 @@ function tokenHint(source: string, { variables, adminUrl }: TokenSources): strin
   }
   if (source !== "admin") return undefined;
   if (isSet("HOLDFAST_TOKEN")) return rejected("HOLDFAST_TOKEN");
-  if (!isOwnServer(adminUrl ?? (variables["HOLDFAST_ADMIN_URL"] || undefined), variables))
+  if (!isConfiguredServer(adminUrl ?? (variables["HOLDFAST_ADMIN_URL"] || undefined), variables))
     return "The admin API requires a token. Set HOLDFAST_TOKEN. The CLI does not use HOLDFAST_ADMIN_TOKEN for this address, only for the local port in HOLDFAST_ADMIN_PORT.";
   if (isSet("HOLDFAST_ADMIN_TOKEN")) return rejected("HOLDFAST_ADMIN_TOKEN");
   return "The admin API requires a token. Set HOLDFAST_TOKEN or HOLDFAST_ADMIN_TOKEN.";
 }
 
-function ofServer(error: HoldfastClientError, tokens: TokenSources): Failure {
+function fromServerError(error: HoldfastClientError, tokens: TokenSources): ErrorReport {
   const { code, message, details, invocationId } = error;
   // A number that the recipient cannot read is a usage error, whether the CLI or the server detects it.
   if (code === "request-invalid" && "oversizedNumber" in details)
@@ -132,19 +132,19 @@ function ofServer(error: HoldfastClientError, tokens: TokenSources): Failure {
   const hint = (code === "unauthorized" ? tokenHint(error.source, tokens) : undefined) ?? error.hint;
   return {
     error: code,
-    message: code === "unreachable" ? `${message}${shownCause(error.cause)}` : message,
+    message: code === "unreachable" ? `${message}${formatCause(error.cause)}` : message,
     hint,
-    ...(isErrorCode(code) ? { docs: errorDocument(code) } : {}),
+    ...(isErrorCode(code) ? { docs: errorDocsLink(code) } : {}),
     ...(Object.keys(details).length === 0 ? {} : { details }),
     ...(invocationId === undefined ? {} : { invocationId }),
-    exitCode: exitCodeFor(error),
+    exitCode: toExitCode(error),
   };
 }
 
 const NOT_FOUND = new Set([404, 410]);
 const CONFLICT = new Set([409, 412, 425]);
 
-function exitCodeFor(error: { readonly status: number; readonly source: string }): ExitCode {
+function toExitCode(error: { readonly status: number; readonly source: string }): ExitCode {
   // A handler failure always has the same exit code, regardless of the status that the handler chose.
   if (error.source === "invocation") return ExitCode.failed;
   if (error.status === 0) return ExitCode.unreachable;
@@ -153,13 +153,13 @@ function exitCodeFor(error: { readonly status: number; readonly source: string }
   return ExitCode.failed;
 }
 
-function shownCause(cause: unknown): string {
-  const reason = cause instanceof Error ? reasonOf(cause) : "";
+function formatCause(cause: unknown): string {
+  const reason = cause instanceof Error ? describeError(cause) : "";
   return reason === "" ? "" : `: ${reason}`;
 }
 
-/** Converts an operating system error or a CLI bug to a `Failure`. The stack trace is included only for a bug. */
-function ofSystem(error: unknown): Failure {
+/** Converts an operating system error or a CLI bug to a `ErrorReport`. The stack trace is included only for a bug. */
+function fromSystemError(error: unknown): ErrorReport {
   if (!(error instanceof Error)) {
     return { error: "unexpected", message: String(error), exitCode: ExitCode.failed };
   }
@@ -177,17 +177,17 @@ function ofSystem(error: unknown): Failure {
 }
 
 /** Returns one line for each validation problem in an input, or for each id that matches a prefix. */
-function detailLines(details: Failure["details"]): string[] {
-  const problems = listOf(details?.["problems"]).map(({ at, message }) =>
+function detailLines(details: ErrorReport["details"]): string[] {
+  const problems = asList(details?.["problems"]).map(({ at, message }) =>
     at === undefined || at === "" ? `${message}` : `${at}: ${message}`,
   );
-  const candidates = listOf(details?.["candidates"]).map(({ id, target, status }) =>
+  const candidates = asList(details?.["candidates"]).map(({ id, target, status }) =>
     [id, target, status].filter((part) => part !== undefined).join("  "),
   );
   const lines = [...(problems.length > 1 ? problems : []), ...candidates];
-  return lines.map((line) => shownLine(line));
+  return lines.map((line) => formatLine(line));
 }
 
-function listOf(value: unknown): ReadonlyArray<Readonly<Record<string, string | undefined>>> {
+function asList(value: unknown): ReadonlyArray<Readonly<Record<string, string | undefined>>> {
   return Array.isArray(value) ? (value as ReadonlyArray<Readonly<Record<string, string>>>) : [];
 }

@@ -12,18 +12,18 @@ export type FoundCommand = {
 const leadingOptions: OptionSpecs = { ...globalOptions, ...connectionOptions };
 
 /** Separates the arguments that name a command from the rest. Options may come before or after the command. */
-export function findCommand(words: readonly string[]): FoundCommand {
+export function findCommand(argv: readonly string[]): FoundCommand {
   const path: CommandEntry[] = [];
   const rest: string[] = [];
   let candidates: readonly CommandEntry[] = commandTable;
   let next = 0;
-  while (next < words.length && candidates.length > 0) {
-    const word = words[next] ?? "";
+  while (next < argv.length && candidates.length > 0) {
+    const word = argv[next] ?? "";
     if (word === "--") break;
     next += 1;
     if (word.startsWith("-") && word !== "-") {
       rest.push(word);
-      if (takesValue(word) && next < words.length) rest.push(words[next++] ?? "");
+      if (takesValue(word) && next < argv.length) rest.push(argv[next++] ?? "");
       continue;
     }
     const entry = candidates.find(({ name }) => name === word);
@@ -31,10 +31,10 @@ export function findCommand(words: readonly string[]): FoundCommand {
     path.push(entry);
     candidates = "subcommands" in entry ? entry.subcommands : [];
   }
-  return { path, rest: [...rest, ...words.slice(next)] };
+  return { path, rest: [...rest, ...argv.slice(next)] };
 }
 
-export function nameOf(path: readonly CommandEntry[]): string {
+export function commandName(path: readonly CommandEntry[]): string {
   return path.map(({ name }) => name).join(" ");
 }
 

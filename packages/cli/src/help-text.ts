@@ -1,15 +1,15 @@
 /** Builds the help from the command table and the commands. */
 
-import { capitalized } from "@holdfast/protocol";
-import { widthOf } from "@holdfast/ui/text";
+import { capitalize } from "@holdfast/protocol";
+import { displayWidth } from "@holdfast/ui/text";
 
 import { commandGroups, type CommandEntry } from "./command-table.ts";
-import { aliasOf, globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";
+import { optionAlias, globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";
 import type { Paint } from "./output/paint.ts";
 
 const DESCRIPTION = "Holdfast runs ordinary async functions so that they survive crashes.";
 
-export function overviewLines(version: string, paint: Paint): string[] {
+export function overviewHelp(version: string, paint: Paint): string[] {
   const lines = [`${paint("bold", "holdfast")} ${version}`, DESCRIPTION, "", ...usage(paint, "<command>")];
   for (const { title, entries } of commandGroups)
     lines.push("", paint("bold", title), ...entryLines(entries, paint));
@@ -20,10 +20,10 @@ export function overviewLines(version: string, paint: Paint): string[] {
   return lines;
 }
 
-export function groupLines(name: string, entry: CommandEntry, paint: Paint): string[] {
+export function groupHelp(name: string, entry: CommandEntry, paint: Paint): string[] {
   const subcommands = "subcommands" in entry ? entry.subcommands : [];
   return [
-    `${capitalized(entry.summary)}.`,
+    `${capitalize(entry.summary)}.`,
     "",
     ...usage(paint, `${name} <command>`),
     "",
@@ -34,23 +34,23 @@ export function groupLines(name: string, entry: CommandEntry, paint: Paint): str
   ];
 }
 
-export function commandLines(name: string, summary: string, command: Command, paint: Paint): string[] {
-  const lines = [`${capitalized(summary)}.`];
-  if (command.description !== undefined) lines.push("", ...wrapped(command.description, WIDTH));
+export function commandHelp(name: string, summary: string, command: Command, paint: Paint): string[] {
+  const lines = [`${capitalize(summary)}.`];
+  if (command.description !== undefined) lines.push("", ...wrapText(command.description, WIDTH));
   lines.push("", ...usage(paint, [name, ...command.args.map(argumentText)].join(" ")));
   if (command.args.length > 0) {
     const rows = command.args.map(({ name: title, help }) => [`<${title}>`, help] as const);
-    lines.push("", paint("bold", "Arguments"), ...pairs(rows, paint));
+    lines.push("", paint("bold", "Arguments"), ...formatPairs(rows, paint));
   }
   const options: OptionSpecs = { ...command.options, ...globalOptions };
-  lines.push("", paint("bold", "Options"), ...pairs(optionRows(options), paint));
+  lines.push("", paint("bold", "Options"), ...formatPairs(optionRows(options), paint));
   lines.push("", paint("bold", "Examples"));
   for (const { line, help } of command.examples) lines.push(`  ${paint("dim", `# ${help}`)}`, `  ${line}`);
   return lines;
 }
 
 /** Returns a command's help as data, for --json. */
-export function commandDocument(name: string, summary: string, command: Command): object {
+export function commandHelpJson(name: string, summary: string, command: Command): object {
   const { description, args, options, examples } = command;
   const all: OptionSpecs = { ...options, ...globalOptions };
   return {
@@ -61,7 +61,7 @@ export function commandDocument(name: string, summary: string, command: Command)
     options: Object.entries(all).map(([option, spec]) => ({
       name: option,
       ...spec,
-      alias: aliasOf(spec, all),
+      alias: optionAlias(spec, all),
     })),
     examples,
   };
@@ -73,7 +73,7 @@ function usage(paint: Paint, text: string): string[] {
 
 function entryLines(entries: readonly CommandEntry[], paint: Paint): string[] {
   const visible = entries.filter(({ isHidden }) => isHidden !== true);
-  return pairs(
+  return formatPairs(
     visible.map(({ name, summary }) => [name, summary] as const),
     paint,
   );
@@ -84,7 +84,7 @@ function optionRows(options: OptionSpecs): ReadonlyArray<readonly [string, strin
     const short = spec.short === undefined ? "    " : `-${spec.short}, `;
     const value = spec.type === "string" ? ` ${spec.value}` : "";
     const repeats = spec.type === "string" && spec.multiple === true ? "; can be repeated" : "";
-    const alias = aliasOf(spec, options);
+    const alias = optionAlias(spec, options);
     const names = alias === undefined ? `--${name}` : `--${alias}, --${name}`;
     return [`${short}${names}${value}`, spec.help + repeats] as const;
   });
@@ -100,22 +100,22 @@ const WIDTH = 100;
 /** The minimum width of the left column. Most entries fit, so the sections of a help page line up. */
 const LEFT_MIN = 22;
 
-function pairs(rows: ReadonlyArray<readonly [left: string, right: string]>, paint: Paint): string[] {
-  const width = Math.max(LEFT_MIN, ...rows.map(([left]) => widthOf(left)));
+function formatPairs(rows: ReadonlyArray<readonly [left: string, right: string]>, paint: Paint): string[] {
+  const width = Math.max(LEFT_MIN, ...rows.map(([left]) => displayWidth(left)));
   const margin = " ".repeat(width + 4);
   return rows.flatMap(([left, right]) => {
-    const [first = "", ...rest] = wrapped(right, WIDTH - margin.length);
-    const padding = " ".repeat(width - widthOf(left));
+    const [first = "", ...rest] = wrapText(right, WIDTH - margin.length);
+    const padding = " ".repeat(width - displayWidth(left));
     return [`  ${paint("cyan", left)}${padding}  ${first}`, ...rest.map((line) => margin + line)];
   });
 }
 
 /** Wraps text into lines of at most `width` columns, unless a single word is longer. */
-function wrapped(text: string, width: number): string[] {
+function wrapText(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = "";
   for (const word of text.split(/\s+/)) {
-    if (line !== "" && widthOf(line) + 1 + widthOf(word) > width) {
+    if (line !== "" && displayWidth(line) + 1 + displayWidth(word) > width) {
       lines.push(line);
       line = word;
     } else line = line === "" ? word : `${line} ${word}`;

@@ -16,7 +16,7 @@ import { z } from "zod";
 
 import { serveAdmin } from "../../server/src/incidents/testing/harness-admin.ts";
 import { WatchHarness } from "../../server/src/incidents/testing/watch-harness.ts";
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 const AWKWARD = `-it's "$HOME" \`pwd\` * !x ;\\ é`;
 /** These need Restate's SDK, hours of history or a series of releases, and have their own tests below. */
@@ -36,7 +36,7 @@ async function shellOf(t: TestContext, harness: WatchHarness) {
     const words = execFileSync("bash", ["-c", script], { encoding: "utf8" }).split("\0").slice(0, -1);
     // A terminal at which the operator confirms every question.
     const options = { variables: { ...variables, NO_COLOR: "1" }, isTerminal: true, stdin: "y\n" };
-    return await runHere(words, { ...options, now: () => harness.past.clock.now() });
+    return await runInProcess(words, { ...options, now: () => harness.past.clock.now() });
   };
 }
 

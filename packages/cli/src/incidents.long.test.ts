@@ -5,7 +5,7 @@ import { service } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 const billing = service(
   "billing",
@@ -27,7 +27,7 @@ function open(webhook: string, services = [billing], dir = new TemporaryDirector
 test("incidents shows a failing call, and the suggested command works", async () => {
   await using engine = await open("");
   const holdfast = (...words: string[]) =>
-    runHere([...words, "--admin-url", engine.consoleUrl], { now: Date.now });
+    runInProcess([...words, "--admin-url", engine.consoleUrl], { now: Date.now });
   await engine.send(billing.charge);
   await until(async () => /backing-off/.test((await holdfast("invocations", "count")).stdout));
   const { code, stdout } = await holdfast("incidents", "--all");
@@ -46,7 +46,7 @@ test("a delayed send whose handler was removed raises an incident", async () => 
   await using engine = await open("", [service("billing", { pay: async () => {} })], dir);
   const { stdout } = await until(
     async () => {
-      const printed = await runHere(["incidents", "--admin-url", engine.consoleUrl]);
+      const printed = await runInProcess(["incidents", "--admin-url", engine.consoleUrl]);
       return /billing/.test(printed.stdout) && printed.code === 1 && printed;
     },
     "the incident",

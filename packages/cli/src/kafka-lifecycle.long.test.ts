@@ -3,14 +3,14 @@ import { after, before, describe } from "node:test";
 
 import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
 
-import type { TriggerWorld } from "./testing/trigger-world.ts";
+import type { TriggerHarness } from "./testing/trigger-world.ts";
 import { triggerLifecycle } from "./trigger-lifecycle.contract.ts";
 
 describe("with a broker", { skip: lacksKafka() }, () => {
   let broker: KafkaBroker;
   before(async () => (broker = await KafkaBroker.start()));
   after(() => broker.stop());
-  const topics = new WeakMap<TriggerWorld, string>();
+  const topics = new WeakMap<TriggerHarness, string>();
 
   triggerLifecycle("a Kafka subscription", {
     kind: "kafka",

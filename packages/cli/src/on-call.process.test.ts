@@ -7,7 +7,7 @@ import { object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { CommandHarness, served } from "./testing/command-harness.ts";
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 const WIDTH = 1_100;
 
@@ -163,7 +163,7 @@ test("sql prints JSON lines and CSV", async () => {
 
 test("sql truncates wide columns to the terminal width and escapes control characters", async () => {
   const query = "SELECT printf('%300d', 1) AS wide, char(27) || '[31m' AS red";
-  const shown = await runHere(["sql", query, "--no-color"], {
+  const shown = await runInProcess(["sql", query, "--no-color"], {
     variables,
     isTerminal: true,
   });

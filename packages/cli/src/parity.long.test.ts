@@ -6,7 +6,7 @@ import { test, type TestContext } from "node:test";
 import { connect } from "@holdfast/client";
 import { serve } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
-import { evenLayout, partitionOfPlace } from "@holdfast/server/internals";
+import { evenLayout, routeToPartition } from "@holdfast/server/internals";
 import { EngineProcess, TemporaryDirectory } from "@holdfast/testkit";
 
 import { scenarios, services } from "./testing/parity/application.ts";
@@ -24,7 +24,7 @@ let keyCount = 0;
 function newKeyIn(partition: number): string {
   for (;;) {
     const key = `k${keyCount++}`;
-    if (partitionOfPlace(LAYOUT, key) === partition) return key;
+    if (routeToPartition(LAYOUT, key) === partition) return key;
   }
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { CliError } from "./cli-error.ts";
 import { defineCommand, type Command } from "./command.ts";
-import { failureOf } from "./failure.ts";
+import { toErrorReport } from "./failure.ts";
 import { parseOptions } from "./parse-options.ts";
 
 const sample: Command = defineCommand({
@@ -20,7 +20,7 @@ const sample: Command = defineCommand({
   async run() {},
 });
 
-function refusal(...words: readonly string[]): {
+function rejection(...words: readonly string[]): {
   readonly message: string;
   readonly hint: string | undefined;
 } {
@@ -28,7 +28,7 @@ function refusal(...words: readonly string[]): {
     parseOptions("sample", sample, words);
   } catch (error) {
     assert.ok(error instanceof CliError);
-    const { message, hint, exitCode } = failureOf(error);
+    const { message, hint, exitCode } = toErrorReport(error);
     assert.equal(exitCode, 2);
     return { message, hint };
   }
@@ -73,26 +73,26 @@ test("everything after -- is an argument, and so is a single hyphen", () => {
 });
 
 test("an unknown option gets the closest option as a suggestion", () => {
-  assert.deepEqual(refusal("x", "--dely", "3d"), {
+  assert.deepEqual(rejection("x", "--dely", "3d"), {
     message: "Unknown option --dely",
     hint: 'Did you mean "--delay"?',
   });
-  assert.match(refusal("x", "--wholly-different").hint ?? "", /--help/);
-  assert.match(refusal("x", "-5").hint ?? "", /^Put -- before/);
-  assert.match(refusal("x", "--constructor").message, /Unknown option --constructor/);
+  assert.match(rejection("x", "--wholly-different").hint ?? "", /--help/);
+  assert.match(rejection("x", "-5").hint ?? "", /^Put -- before/);
+  assert.match(rejection("x", "--constructor").message, /Unknown option --constructor/);
 });
 
 test("the next option is not taken as a missing value", () => {
-  assert.match(refusal("x", "--delay").message, /--delay requires a value/);
-  assert.match(refusal("x", "--delay", "--force").hint ?? "", /--delay=--force/);
-  assert.match(refusal("x", "--delay=").message, /--delay requires a value/);
-  assert.match(refusal("x", "--force=yes").message, /--force does not take a value/);
+  assert.match(rejection("x", "--delay").message, /--delay requires a value/);
+  assert.match(rejection("x", "--delay", "--force").hint ?? "", /--delay=--force/);
+  assert.match(rejection("x", "--delay=").message, /--delay requires a value/);
+  assert.match(rejection("x", "--force=yes").message, /--force does not take a value/);
 });
 
 test("missing and extra arguments are named", () => {
-  assert.match(refusal().message, /requires <target>: what to call/);
-  assert.match(refusal("x", '{"a":', "1}").message, /Unexpected argument "1}"/);
-  assert.match(refusal("x", "y", "z").hint ?? "", /Quote/);
+  assert.match(rejection().message, /requires <target>: what to call/);
+  assert.match(rejection("x", '{"a":', "1}").message, /Unexpected argument "1}"/);
+  assert.match(rejection("x", "y", "z").hint ?? "", /Quote/);
 });
 
 test("with --help nothing else is checked", () => {

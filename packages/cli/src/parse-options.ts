@@ -3,28 +3,28 @@ import { parseArgs } from "node:util";
 
 import { usageError } from "./cli-error.ts";
 import {
-  aliasOf,
+  optionAlias,
   globalOptions,
   type Command,
   type OptionSpec,
   type OptionSpecs,
-  type ParsedLine,
+  type ParsedCommandLine,
 } from "./command.ts";
 
-type Token = ReturnType<typeof tokensOf>[number];
+type Token = ReturnType<typeof tokenize>[number];
 
 /** Parses a command's options and arguments. Throws a usage error if they are invalid. With --help, nothing is validated. */
-export function parseOptions(name: string, command: Command, words: readonly string[]): ParsedLine {
+export function parseOptions(name: string, command: Command, argv: readonly string[]): ParsedCommandLine {
   const declared: OptionSpecs = { ...globalOptions, ...command.options };
   const specs = { ...declared };
   const namesByAlias = new Map<string, string>();
   for (const [option, spec] of Object.entries(declared)) {
-    const alias = aliasOf(spec, declared);
+    const alias = optionAlias(spec, declared);
     if (alias === undefined) continue;
     specs[alias] = spec;
     namesByAlias.set(alias, option);
   }
-  const tokens = tokensOf(specs, words);
+  const tokens = tokenize(specs, argv);
   const isHelp = tokens.some((token) => token.kind === "option" && token.name === "help");
   const options: Record<string, boolean | string | undefined | string[]> = emptyValues(declared);
   const args: string[] = [];
@@ -42,9 +42,9 @@ export function parseOptions(name: string, command: Command, words: readonly str
   return { options, args };
 }
 
-function tokensOf(specs: OptionSpecs, words: readonly string[]) {
+function tokenize(specs: OptionSpecs, argv: readonly string[]) {
   const { tokens } = parseArgs({
-    args: [...words],
+    args: [...argv],
     options: Object.fromEntries(
       Object.entries(specs).map(([name, { type, short }]) => [
         name,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { commandTable, type CommandEntry } from "./command-table.ts";
-import { aliasOf, globalOptions } from "./command.ts";
+import { optionAlias, globalOptions } from "./command.ts";
 
 const PACKAGES = join(import.meta.dirname, "../..");
 /** A command runs to the end of its string, sentence or clause, or to the next command. */
@@ -43,7 +43,7 @@ async function mistakeIn(line: string): Promise<string | undefined> {
     }
     const known = { ...globalOptions, ...(await entry.load()).options };
     const named = words.flatMap((each) => /^--([a-z][a-z-]*)(?:=|$)/.exec(each)?.[1] ?? []);
-    const aliases = Object.values(known).map((spec) => aliasOf(spec, known));
+    const aliases = Object.values(known).map((spec) => optionAlias(spec, known));
     const unknown = named.find((name) => !Object.hasOwn(known, name) && !aliases.includes(name));
     return unknown === undefined ? undefined : `there is no option --${unknown}`;
   }

@@ -9,7 +9,7 @@ import { handler, raw, serve, service, workflow } from "@holdfast/sdk";
 import { loadConfig, startServer } from "@holdfast/server";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 const describe = async (ctx, body: Uint8Array) =>
   `${Buffer.from(body).toString("hex")} ${ctx.headers.get("content-type")}`;
@@ -40,7 +40,7 @@ test("the client and `call --raw` send the input's bytes", async () => {
   await writeFile(join(directory, "image"), bytes);
   const variables = { HOLDFAST_INGRESS_URL: server.ingressUrl, HOLDFAST_ADMIN_URL: server.adminUrl };
   const call = async (...words: string[]) => {
-    const { stdout, stderr } = await runHere(["call", "files/store", "--raw", ...words], {
+    const { stdout, stderr } = await runInProcess(["call", "files/store", "--raw", ...words], {
       variables,
       directory,
       stdin: " \n",

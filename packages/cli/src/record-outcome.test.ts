@@ -8,7 +8,7 @@ import { createTestEngine } from "@holdfast/server/testing";
 
 import { rowOf } from "../../server/src/embedded/testing/semantics-harness.ts";
 import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 const mail = service("mail", { send: async () => {} });
 const shop = service("shop", {
@@ -122,13 +122,16 @@ test("the CLI records an outcome, and the audit log shows it", async (t) => {
   await assert.rejects(run.attach());
   const id = run.invocationId;
   const record = (...words) =>
-    runHere(["invocations", "record-outcome", id, ...words], {
+    runInProcess(["invocations", "record-outcome", id, ...words], {
       variables: { HOLDFAST_ADMIN_URL: server.adminUrl },
     });
 
   const describe = async () =>
-    (await runHere(["invocations", "describe", id], { variables: { HOLDFAST_ADMIN_URL: server.adminUrl } }))
-      .stdout;
+    (
+      await runInProcess(["invocations", "describe", id], {
+        variables: { HOLDFAST_ADMIN_URL: server.adminUrl },
+      })
+    ).stdout;
   const before = await describe();
   for (const line of [/ reserve .* undone\n/, / log .* done\n/, / charge .* no effect\n/])
     assert.match(before, line);

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { isMainThread } from "node:worker_threads";
 
-import { isNewEnough, NODE_MIN } from "./init/install-tools.ts";
+import { isSupportedNode, NODE_VERSION_MIN } from "./init/install-tools.ts";
 import { registerProject } from "./loader/module-hooks.ts";
 
 // Threads inherit `--import`, and the loader's probe is a thread that must run without the hooks.
@@ -11,10 +11,10 @@ if (isMainThread) await register();
 
 async function register(): Promise<void> {
   const { node } = process.versions;
-  if (!isNewEnough(node)) {
+  if (!isSupportedNode(node)) {
     // This is not an error, because a test that needs no compiler still passes.
     console.warn(
-      `holdfast/register requires Node ${NODE_MIN.major}.${NODE_MIN.minor} or later, and has no effect on Node ${node}.`,
+      `holdfast/register requires Node ${NODE_VERSION_MIN.major}.${NODE_VERSION_MIN.minor} or later, and has no effect on Node ${node}.`,
     );
     return;
   }

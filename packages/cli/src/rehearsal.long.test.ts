@@ -13,7 +13,11 @@ import { object, service } from "@holdfast/sdk";
 import { loadConfig, startServer } from "@holdfast/server";
 import { EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { CLUSTERS, progressOf, SUBSCRIPTIONS } from "../../server/src/kafka/testing/stored-subscription.ts";
+import {
+  CLUSTERS,
+  progressDocuments,
+  SUBSCRIPTIONS,
+} from "../../server/src/kafka/testing/stored-subscription.ts";
 import { openEntries } from "../../server/src/server/testing/shared-logs.ts";
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 import { LOG_BACKENDS } from "./testing/log-backends.ts";
@@ -81,7 +85,7 @@ it("a rehearsal reports the systems that a start contacts, and neither contacts 
         options: {},
         createdAt: 1,
       }),
-      progressOf("sub_1").positions.change(0, { topicId: "t", next: "17" }),
+      progressDocuments("sub_1").positions.change(0, { topicId: "t", next: "17" }),
     ]);
     await original.cli.text("backup", directory.file("backup.tar"));
     await refused(11, "directory-locked", ...rehearsal({ data: original.data }));

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { object, service } from "@holdfast/sdk";
 
 import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 const mail = service("mail", { send: async () => "sent" });
 const cart = object("cart", { add: async () => {} });
@@ -13,7 +13,7 @@ const cart = object("cart", { add: async () => {} });
 async function shell(t) {
   const { server } = await QueryHarness.start(t, [mail, cart]);
   const variables = { HOLDFAST_ADMIN_URL: server.adminUrl, HOLDFAST_INGRESS_URL: server.ingressUrl };
-  const run = (line) => runHere(line.split(" "), { variables, now: Date.now });
+  const run = (line) => runInProcess(line.split(" "), { variables, now: Date.now });
   const text = async (line) => {
     const { code, stdout, stderr } = await run(line);
     assert.equal(code, 0, stderr);

@@ -4,36 +4,36 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 /** An address at which nothing should be listening. Port 1 is reserved for tcpmux. */
 const NOWHERE = { HOLDFAST_ADMIN_URL: "http://127.0.0.1:1", HOLDFAST_INGRESS_URL: "http://127.0.0.1:1" };
 
 test("without a command, and with --help, the commands are listed on stdout", async () => {
-  const bare = await runHere([]);
+  const bare = await runInProcess([]);
   assert.equal(bare.code, 0);
   assert.match(bare.stdout, /invocations +running and completed calls/);
   assert.ok(!bare.stdout.includes("dev-services"));
-  assert.equal((await runHere(["--help"])).stdout, bare.stdout);
-  assert.equal((await runHere(["help"])).stdout, bare.stdout);
+  assert.equal((await runInProcess(["--help"])).stdout, bare.stdout);
+  assert.equal((await runInProcess(["help"])).stdout, bare.stdout);
 });
 
 test("help covers groups and commands, and is the same however it is requested", async () => {
-  const group = await runHere(["help", "state"]);
+  const group = await runInProcess(["help", "state"]);
   assert.match(group.stdout, /Usage {2}holdfast state <command>/);
-  assert.equal((await runHere(["state", "--help"])).stdout, group.stdout);
-  const command = await runHere(["help", "invocations", "cancel"]);
+  assert.equal((await runInProcess(["state", "--help"])).stdout, group.stdout);
+  const command = await runInProcess(["help", "invocations", "cancel"]);
   assert.match(command.stdout, /Examples\n {2}# one/);
-  assert.equal((await runHere(["invocations", "cancel", "-h"])).stdout, command.stdout);
+  assert.equal((await runInProcess(["invocations", "cancel", "-h"])).stdout, command.stdout);
 });
 
 test("help is printed as JSON with --json", async () => {
-  const all = JSON.parse((await runHere(["help", "--json"])).stdout);
+  const all = JSON.parse((await runInProcess(["help", "--json"])).stdout);
   assert.ok(all.commands.some(({ name }: { name: string }) => name === "serve"));
-  const one = JSON.parse((await runHere(["help", "call", "--json"])).stdout);
+  const one = JSON.parse((await runInProcess(["help", "call", "--json"])).stdout);
   assert.equal(one.name, "call");
   assert.ok(one.options.some(({ name }: { name: string }) => name === "idempotency-key"));
-  const group = JSON.parse((await runHere(["help", "state", "--json"])).stdout);
+  const group = JSON.parse((await runInProcess(["help", "state", "--json"])).stdout);
   assert.equal(group.commands.length, 6);
 });
 
@@ -71,7 +71,7 @@ test("a usage error exits with 2 and prints a suggestion on stderr", async () =>
     [["serve", "--ingress-port", "70000"], /not a valid port/],
     [["serve", "--set", "ingress.prt=1"], /Did you mean "ingress.port"\?/],
   ] as const) {
-    const { code, stdout, stderr } = await runHere(words, { variables: NOWHERE });
+    const { code, stdout, stderr } = await runInProcess(words, { variables: NOWHERE });
     assert.equal(code, 2, `${words.join(" ")}: ${stderr}`);
     assert.equal(stdout, "");
     assert.match(stderr, expected);
@@ -86,14 +86,14 @@ test("an unreachable server results in exit code 5", async () => {
     ["health"],
     ["invocations", "kill", "inv_1a"],
   ]) {
-    const { code, stderr } = await runHere(words, { variables: NOWHERE });
+    const { code, stderr } = await runInProcess(words, { variables: NOWHERE });
     assert.equal(code, 5, stderr);
     assert.match(stderr, /No response from http:\/\/127\.0\.0\.1:1: connect ECONNREFUSED/);
   }
 });
 
 test("with --json an error is one JSON line on stderr", async () => {
-  const { code, stdout, stderr } = await runHere(["services", "list", "--json"], { variables: NOWHERE });
+  const { code, stdout, stderr } = await runInProcess(["services", "list", "--json"], { variables: NOWHERE });
   assert.equal(stdout, "");
   const failure = JSON.parse(stderr);
   assert.equal(failure.error, "unreachable");
@@ -103,36 +103,44 @@ test("with --json an error is one JSON line on stderr", async () => {
 
 test("colors are used only on terminals that allow them", async () => {
   const escape = "\u001b[";
-  assert.ok(!(await runHere(["help"])).stdout.includes(escape));
-  assert.ok((await runHere(["help"], { isTerminal: true })).stdout.includes(escape));
+  assert.ok(!(await runInProcess(["help"])).stdout.includes(escape));
+  assert.ok((await runInProcess(["help"], { isTerminal: true })).stdout.includes(escape));
   for (const variables of [{ NO_COLOR: "1" }, { TERM: "dumb" }] as const) {
-    assert.ok(!(await runHere(["help"], { isTerminal: true, variables })).stdout.includes(escape));
+    assert.ok(!(await runInProcess(["help"], { isTerminal: true, variables })).stdout.includes(escape));
   }
-  assert.ok(!(await runHere(["help", "--no-color"], { isTerminal: true })).stdout.includes(escape));
-  const { stderr } = await runHere(["nonsense"], { isTerminal: true });
+  assert.ok(!(await runInProcess(["help", "--no-color"], { isTerminal: true })).stdout.includes(escape));
+  const { stderr } = await runInProcess(["nonsense"], { isTerminal: true });
   assert.ok(stderr.startsWith(`${escape}31mError:`));
 });
 
 test("the version needs no server", async () => {
-  const { code, stdout } = await runHere(["version"], { variables: NOWHERE });
+  const { code, stdout } = await runInProcess(["version"], { variables: NOWHERE });
   assert.equal(code, 0);
   assert.match(stdout, /^holdfast \d+\.\d+\.\d+ \(node\//);
-  assert.equal((await runHere(["--version"])).stdout, stdout);
-  assert.equal((await runHere(["version", "--server"], { variables: NOWHERE })).code, 5);
+  assert.equal((await runInProcess(["--version"])).stdout, stdout);
+  assert.equal((await runInProcess(["version", "--server"], { variables: NOWHERE })).code, 5);
 });
 
 test("on a terminal, an irreversible action asks for confirmation and proceeds only on yes", async () => {
   const words = ["invocations", "kill", "inv_1a", "inv_1b"];
   for (const stdin of ["", "n\n", "\n", "yesterday\n"]) {
-    const { code, stdout, stderr } = await runHere(words, { variables: NOWHERE, isTerminal: true, stdin });
+    const { code, stdout, stderr } = await runInProcess(words, {
+      variables: NOWHERE,
+      isTerminal: true,
+      stdin,
+    });
     assert.deepEqual([code, stdout], [1, ""], stderr);
     assert.match(stderr, /^Kill 2 invocations\? \S*\[y\/N\]\S* No changes were made\.\n$/);
   }
   for (const stdin of ["y\n", "YES\n"]) {
-    const { code } = await runHere(words, { variables: NOWHERE, isTerminal: true, stdin });
+    const { code } = await runInProcess(words, { variables: NOWHERE, isTerminal: true, stdin });
     assert.equal(code, 5, "it went on, to a server that is not there");
   }
-  const asJson = await runHere([...words, "--json"], { variables: NOWHERE, isTerminal: true, stdin: "y\n" });
+  const asJson = await runInProcess([...words, "--json"], {
+    variables: NOWHERE,
+    isTerminal: true,
+    stdin: "y\n",
+  });
   assert.equal(asJson.code, 2);
 });
 
@@ -145,16 +153,16 @@ test("a list sends optional parameters only when given, for older servers", asyn
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address() as AddressInfo;
   const variables = { HOLDFAST_ADMIN_URL: `http://127.0.0.1:${port}` };
-  await runHere(["invocations", "list"], { variables });
-  await runHere(["invocations", "list", "--sort", "duration", "--order", "asc"], { variables });
+  await runInProcess(["invocations", "list"], { variables });
+  await runInProcess(["invocations", "list", "--sort", "duration", "--order", "asc"], { variables });
   assert.deepEqual(asked, ["/invocations?limit=51", "/invocations?sort=duration&order=asc&limit=51"]);
   server.close();
   server.closeAllConnections();
 });
 
 test("a group runs its default command, and its help lists all commands", async () => {
-  assert.equal((await runHere(["cluster"], { variables: NOWHERE })).code, 5);
-  const { code, stdout } = await runHere(["cluster", "--help"]);
+  assert.equal((await runInProcess(["cluster"], { variables: NOWHERE })).code, 5);
+  const { code, stdout } = await runInProcess(["cluster", "--help"]);
   assert.equal(code, 0);
   assert.match(stdout, /hand-over/);
 });

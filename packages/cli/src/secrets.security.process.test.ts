@@ -9,7 +9,7 @@ import { after, before, test } from "node:test";
 
 import { object, service, TerminalError, workflow, type ServedEndpoint } from "@holdfast/sdk";
 import {
-  type Ended,
+  type ChildResult,
   EngineProcess,
   HoldfastProcess,
   needsPosix,
@@ -75,7 +75,7 @@ const directory = new TemporaryDirectory();
 const dataDirectory = join(directory.path, "data");
 let handlers: ServedEndpoint;
 let server: HoldfastProcess;
-let ended: Ended;
+let ended: ChildResult;
 let ingressUrl: string;
 let adminUrl: string;
 /** The responses to all rejected requests. */

@@ -10,7 +10,7 @@ import { service, TerminalError } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 const QUICK = { initialInterval: "1ms" };
 
@@ -57,7 +57,7 @@ test("step and handler retries are counted, including on a later page and in the
   assert.deepEqual(await stepsOf(run.invocationId), expected);
   assert.deepEqual(await stepsOf(run.invocationId, 3), expected.slice(1));
   const variables = { HOLDFAST_ADMIN_URL: engine.consoleUrl };
-  const { stdout } = await runHere(["invocations", "describe", run.invocationId], { variables });
+  const { stdout } = await runInProcess(["invocations", "describe", run.invocationId], { variables });
   assert.match(stdout, new RegExp(`charge +3 times +${keys.get("charge")}`));
 });
 

@@ -1,7 +1,7 @@
 /** The subcommands for lists, streams and events. See `command-table.ts`. */
 import type { Subcommand } from "./command.ts";
 
-export const lists: readonly Subcommand[] = [
+export const listCommands: readonly Subcommand[] = [
   {
     name: "list",
     summary: "list the lists and their sizes",
@@ -19,7 +19,7 @@ export const lists: readonly Subcommand[] = [
   },
 ];
 
-export const streams: readonly Subcommand[] = [
+export const streamCommands: readonly Subcommand[] = [
   {
     name: "list",
     summary: "list streams and their sizes",
@@ -37,7 +37,7 @@ export const streams: readonly Subcommand[] = [
   },
 ];
 
-export const events: readonly Subcommand[] = [
+export const eventCommands: readonly Subcommand[] = [
   {
     name: "send",
     summary: "send an event to its subscribers and to the invocations that are waiting for it",

@@ -4,9 +4,9 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { TriggerWorld, type Mode, type Release, type TriggerKind } from "./testing/trigger-world.ts";
+import { TriggerHarness, type Mode, type Release, type TriggerKind } from "./testing/trigger-world.ts";
 
-type Situation = readonly [name: string, mode: Mode, run: (world: TriggerWorld) => Promise<void>];
+type Situation = readonly [name: string, mode: Mode, run: (world: TriggerHarness) => Promise<void>];
 
 const FAILED = ["--result", "failure"];
 const SLEEPING = ["--reason", "timer"];
@@ -17,7 +17,7 @@ const RENAMES: ReadonlyArray<readonly [string, Release]> = [
 ];
 
 /** Asserts that every item or occurrence so far was handled once. */
-async function assertExactlyOnce(world: TriggerWorld): Promise<void> {
+async function assertExactlyOnce(world: TriggerHarness): Promise<void> {
   await until(() => world.trigger.send === undefined || world.handled.length >= world.sent, "all items");
   const items = await world.items();
   const [first, length] = world.trigger.send === undefined ? [items[0], items.length] : [1, world.sent];
@@ -28,14 +28,14 @@ async function assertExactlyOnce(world: TriggerWorld): Promise<void> {
 }
 
 /** Returns the changes to triggers of the world's kind, as "CHANGE service/handler", followed by "!" for a warning. */
-function changesIn({ trigger }: TriggerWorld, { triggers = [] }): string[] {
+function changesIn({ trigger }: TriggerHarness, { triggers = [] }): string[] {
   return triggers
     .filter(({ kind }) => kind === trigger.kind)
     .map(({ change, service, handler, warning }) => `${change} ${service}/${handler}${warning ? "!" : ""}`)
     .toSorted();
 }
 
-async function renameAndRollBack(world: TriggerWorld, release: Release): Promise<void> {
+async function renameAndRollBack(world: TriggerHarness, release: Release): Promise<void> {
   await world.fire();
   await world.send();
   const registered = await world.deploy(release);
@@ -57,7 +57,11 @@ async function renameAndRollBack(world: TriggerWorld, release: Release): Promise
 }
 
 /** Lets one item fail, and asserts that later items are handled, and that a restart handles the failed one once. */
-async function recoverFrom(world: TriggerWorld, fault: TriggerWorld["fault"], stop?: string): Promise<void> {
+async function recoverFrom(
+  world: TriggerHarness,
+  fault: TriggerHarness["fault"],
+  stop?: string,
+): Promise<void> {
   await world.fire();
   world.fault = fault;
   await world.send();
@@ -188,6 +192,6 @@ const SITUATIONS: readonly Situation[] = [
 export function triggerLifecycle(name: string, trigger: TriggerKind): void {
   describe(name, { concurrency: 4 }, () => {
     for (const [situation, mode, run] of SITUATIONS)
-      it(situation, async (t) => await run(await TriggerWorld.start(t, trigger, mode)));
+      it(situation, async (t) => await run(await TriggerHarness.start(t, trigger, mode)));
   });
 }

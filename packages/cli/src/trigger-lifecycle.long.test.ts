@@ -3,19 +3,19 @@ import assert from "node:assert/strict";
 
 import { event } from "@holdfast/sdk";
 
-import type { TriggerKind, TriggerWorld } from "./testing/trigger-world.ts";
+import type { TriggerKind, TriggerHarness } from "./testing/trigger-world.ts";
 import { triggerLifecycle } from "./trigger-lifecycle.contract.ts";
 
 const TIMING = { every: "1s", overlap: "allow", catchUp: "1h" } as const;
 const paid = event("paid");
 
-async function post({ server }: TriggerWorld, path: string, item: number): Promise<void> {
+async function post({ server }: TriggerHarness, path: string, item: number): Promise<void> {
   const headers = { "content-type": "application/json", "x-delivery": String(item) };
   const response = await fetch(server.ingressUrl + path, { method: "POST", headers, body: String(item) });
   assert.ok(response.ok, await response.text());
 }
 
-const emit = (world: TriggerWorld, item: number) => post(world, "/restate/events/paid", item);
+const emit = (world: TriggerHarness, item: number) => post(world, "/restate/events/paid", item);
 
 const KINDS: Readonly<Record<string, TriggerKind>> = {
   "a declared schedule": { kind: "schedule", options: { schedule: TIMING } },

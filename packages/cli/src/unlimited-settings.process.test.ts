@@ -5,7 +5,7 @@ import { service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { partitionedServer } from "./testing/partitioned-server.ts";
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 const mail = service("mail", { deliver: async () => "sent" });
 const signup = workflow("signup", { promises: { approval: z.boolean() } }, async () => {});
@@ -21,7 +21,8 @@ test("a partitioned server with unlimited settings", async (parent) => {
     "session.attemptsMax": "Infinity",
   });
   const variables = { HOLDFAST_ADMIN_URL: server.adminUrl, HOLDFAST_INGRESS_URL: server.ingressUrl };
-  const printed = async (...args: string[]) => (await runHere(args, { variables, now: Date.now })).stdout;
+  const printed = async (...args: string[]) =>
+    (await runInProcess(args, { variables, now: Date.now })).stdout;
   assert.equal(await client.call(mail.deliver, undefined, { idempotencyKey: "a" }), "sent");
 
   await parent.test("shows them as unlimited", async () => {
@@ -34,7 +35,8 @@ test("a partitioned server with unlimited settings", async (parent) => {
   await parent.test("shows no expiry date", async () => {
     const { invocationId } = await client.send(mail.deliver, undefined, { idempotencyKey: "a" });
     assert.match(await printed("invocations", "describe", invocationId), /Retained until:? +no expiry/);
-    const notes = async (...args: string[]) => (await runHere(args, { variables, now: Date.now })).stderr;
+    const notes = async (...args: string[]) =>
+      (await runInProcess(args, { variables, now: Date.now })).stderr;
     assert.match(await notes("promises", "resolve", "signup/ada", "approval", "true"), /workflow starts\./);
     assert.match(await notes("promises", "list", "signup/ada"), /do not expire/);
     assert.match(await printed("promises", "peek", "signup/ada", "approval"), /Retained until:? +no expiry/);

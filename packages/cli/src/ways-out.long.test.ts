@@ -47,7 +47,7 @@ const hintOf = async (op, code, ...words) => {
  * Builds a case in which the action is rejected for an invocation with this status. After the suggested fix, the invocation
  * has the status `after`.
  */
-const refusal = (code, input, status, [action, ...more], after, values = {}) => ({
+const rejection = (code, input, status, [action, ...more], after, values = {}) => ({
   code,
   async reach(op) {
     const id = await sent(op, input, status, status === "scheduled" ? { delay: "1d" } : {});
@@ -81,13 +81,15 @@ const replaced = (code, shop, ...more) => ({
 const lineOf = (message, number) => message.split("\n").find((line) => line.startsWith(`  ${number}.`));
 
 const CASES = [
-  refusal("invocation-completed", "", "completed", ["pause"], "completed"),
-  refusal("invocation-not-paused", "sleep", "suspended", ["complete-step", "--value", "1"], "paused"),
-  refusal("invocation-not-started", "", "scheduled", ["pause"], "completed"),
-  refusal("input-not-patchable", "fail", "completed", ["restart", "--patch", "{}"], "completed", {
+  rejection("invocation-completed", "", "completed", ["pause"], "completed"),
+  rejection("invocation-not-paused", "sleep", "suspended", ["complete-step", "--value", "1"], "paused"),
+  rejection("invocation-not-started", "", "scheduled", ["pause"], "completed"),
+  rejection("input-not-patchable", "fail", "completed", ["restart", "--patch", "{}"], "completed", {
     json: "1",
   }),
-  refusal("restart-unsafe", "unsafe", "completed", ["restart", "--from", "failed"], "completed", { n: "3" }),
+  rejection("restart-unsafe", "unsafe", "completed", ["restart", "--from", "failed"], "completed", {
+    n: "3",
+  }),
   {
     code: "step-outcome-unknown",
     async reach(op) {
@@ -103,7 +105,7 @@ const CASES = [
   ...[0, 1].map((which) => ({
     code: "invocation-not-completed",
     async reach(op) {
-      const way = await refusal(this.code, "sleep", "suspended", ["restart"], "completed").reach(op);
+      const way = await rejection(this.code, "sleep", "suspended", ["restart"], "completed").reach(op);
       return { ...way, text: way.text.match(COMMAND)[which] };
     },
   })),

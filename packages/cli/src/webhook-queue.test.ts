@@ -5,7 +5,7 @@ import { connect } from "@holdfast/client";
 import { handler, service, verifyGitHub } from "@holdfast/sdk";
 
 import { signedByGitHub, startWebhookServer } from "../../server/src/server/testing/webhook-server.ts";
-import { runHere } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-here.ts";
 
 test("webhook-queue lists, retries and deletes queued deliveries", async (t) => {
   // A verifier without a secret throws.
@@ -16,7 +16,7 @@ test("webhook-queue lists, retries and deletes queued deliveries", async (t) => 
   });
   const { server, post } = await startWebhookServer(t, [hooks]);
   const run = (...words: string[]) =>
-    runHere(["webhook-queue", ...words, "--admin-url", server.adminUrl], { now: Date.now });
+    runInProcess(["webhook-queue", ...words, "--admin-url", server.adminUrl], { now: Date.now });
   const signed = signedByGitHub("a");
   const { deliveryId } = (await post("/hooks/a/send", signed)).json;
   await assert.rejects(

@@ -1,18 +1,18 @@
 import {
-  flowProblem,
+  flowControlProblem,
   IngressHeader,
-  queueText,
+  formatQueueing,
   readQueueOptions,
-  flowOption,
+  readFlowOptions,
   type AnyHandlerRef,
   type FlowControl,
   type QueueOptions,
 } from "@holdfast/protocol";
 
-import { validated } from "./errors.ts";
+import { runValidation } from "./errors.ts";
 
 /** The arguments of a call, split into address, input and options. */
-export interface Address<Options> {
+export interface CallArguments<Options> {
   readonly segments: readonly string[];
   readonly key: string | undefined;
   readonly input: unknown;
@@ -23,7 +23,7 @@ export interface Address<Options> {
  * Splits the arguments that follow the handler reference into key, input and options. A key argument is expected only for
  * objects and workflows that do not derive their key from the input.
  */
-export function addressOf<Options>(ref: AnyHandlerRef, args: readonly unknown[]): Address<Options> {
+export function splitCallArgs<Options>(ref: AnyHandlerRef, args: readonly unknown[]): CallArguments<Options> {
   const { service, handler, kind } = (ref ?? {}) as Partial<AnyHandlerRef>;
   if (typeof service !== "string" || typeof handler !== "string") {
     throw new TypeError(
@@ -54,7 +54,7 @@ type Verb = "call" | "send";
 
 /** Returns the path of a call or send. `segments` are the segments of its address. */
 export function callPath(verb: Verb, segments: readonly string[], flow: FlowControl = {}): readonly string[] {
-  const within = pathWithin(flow);
+  const within = scopedPath(flow);
   if (within.length > 1) return [...within, verb, ...segments];
   return verb === "call" ? segments : [...segments, verb];
 }
@@ -63,25 +63,25 @@ export function callPath(verb: Verb, segments: readonly string[], flow: FlowCont
  * Returns the leading path segments, including the scope if there is one. Throws a TypeError if the scope or limit key is
  * invalid.
  */
-export function pathWithin(options: FlowControl): readonly string[] {
-  const flow = validated(() => flowOption(options));
-  const problem = flowProblem(flow);
+export function scopedPath(options: FlowControl): readonly string[] {
+  const flow = runValidation(() => readFlowOptions(options));
+  const problem = flowControlProblem(flow);
   if (problem !== undefined) throw new TypeError(`${problem}.`);
   return flow.scope === undefined ? ["restate"] : ["restate", "scope", flow.scope];
 }
 
 /** Returns the headers for the limit key and the queue options. Throws a TypeError if the queue options are invalid. */
-export function limitHeader(options: FlowControl & QueueOptions): Readonly<Record<string, string>> {
-  const { limitKey } = validated(() => flowOption(options));
-  const queue = queueTextOf(options);
+export function flowControlHeaders(options: FlowControl & QueueOptions): Readonly<Record<string, string>> {
+  const { limitKey } = runValidation(() => readFlowOptions(options));
+  const queue = formatQueueOptions(options);
   return {
     ...(limitKey === undefined ? {} : { [IngressHeader.limitKey]: limitKey }),
     ...(queue === undefined ? {} : { [IngressHeader.queue]: queue }),
   };
 }
 
-export function queueTextOf(options: QueueOptions): string | undefined {
+export function formatQueueOptions(options: QueueOptions): string | undefined {
   const queueing = readQueueOptions(options);
   if (typeof queueing === "string") throw new TypeError(`${queueing}.`);
-  return queueing && queueText(queueing);
+  return queueing && formatQueueing(queueing);
 }

@@ -36,9 +36,9 @@ import {
 
 import { defaultFetch } from "#default-fetch";
 
-import { addressOf, callPath, limitHeader } from "./address.ts";
+import { splitCallArgs, callPath, flowControlHeaders } from "./address.ts";
 import { AdminClient } from "./admin/admin-client.ts";
-import { deliveryQueued, validated } from "./errors.ts";
+import { queuedDeliveryError, runValidation } from "./errors.ts";
 import { emitEvent, emitEvents } from "./events.ts";
 import { InvocationHandle, WorkflowHandle } from "./invocation-handle.ts";
 import {
@@ -48,7 +48,7 @@ import {
   type PromiseNames,
   type PayloadOf,
 } from "./promise-handle.ts";
-import { Servers } from "./servers.ts";
+import { ServerSelector } from "./servers.ts";
 import { cancelStream, createStreamToken, readStream } from "./streams.ts";
 import { bearerHeader, inputBody, Transport, utf8Header, type RequestOptions } from "./transport.ts";
 import { DECODED_VALUES, EXACT_VALUES } from "./value-format.ts";
@@ -145,10 +145,10 @@ const ADMIN_URL_DEFAULT = "http://localhost:9070";
  * const receipt = await holdfast.call(payments.charge, { order: "4711", cents: 1999 });
  */
 export function connect(options: ConnectOptions = {}): Client {
-  const given: unknown = options;
+  const provided: unknown = options;
   // JavaScript callers may pass just the URL.
-  if (typeof given === "string" || given instanceof URL) return new Client({ url: String(given) });
-  if (typeof given === "object") return new Client(options ?? {});
+  if (typeof provided === "string" || provided instanceof URL) return new Client({ url: String(provided) });
+  if (typeof provided === "object") return new Client(options ?? {});
   throw new TypeError('connect requires an options object, e.g. { url: "http://localhost:8080" }.');
 }
 
@@ -159,7 +159,7 @@ export class Client {
   readonly #transport: Transport;
 
   constructor(options: ConnectOptions) {
-    this.#transport = transportTo(options.url ?? URL_DEFAULT, options.token, options);
+    this.#transport = createTransport(options.url ?? URL_DEFAULT, options.token, options);
     this.admin = connectAdmin(options);
   }
 
@@ -173,12 +173,12 @@ export class Client {
     handler: Ref,
     ...args: [...ArgsOf<Ref>, options?: CallOptions]
   ): Promise<OutputOfRef<Ref>> {
-    const { segments, input, options } = addressOf<CallOptions>(handler, args);
+    const { segments, input, options } = splitCallArgs<CallOptions>(handler, args);
     warnOfUnknownOptions(options, CALL_OPTIONS, "call");
     warnOfWorkflowReplace(handler, options);
     const value = await this.#transport.value(
       callPath("call", segments, options),
-      requestOf(this.#transport, handler, input, options),
+      buildRequest(this.#transport, handler, input, options),
     );
     return value as OutputOfRef<Ref>;
   }
@@ -193,17 +193,17 @@ export class Client {
     handler: Ref,
     ...args: [...ArgsOf<Ref>, options?: SendOptions]
   ): Promise<InvocationHandle<OutputOfRef<Ref>>> {
-    const { segments, input, options } = addressOf<SendOptions>(handler, args);
+    const { segments, input, options } = splitCallArgs<SendOptions>(handler, args);
     warnOfUnknownOptions(options, SEND_OPTIONS, "send");
     warnOfWorkflowReplace(handler, options);
     const response = await this.#transport.json<SendResponse | QueuedResponse>(
       callPath("send", segments, options),
       {
-        ...requestOf(this.#transport, handler, input, options),
+        ...buildRequest(this.#transport, handler, input, options),
         query: { delay: durationOption(options?.delay) },
       },
     );
-    if (response.status === "Queued") throw deliveryQueued(response);
+    if (response.status === "Queued") throw queuedDeliveryError(response);
     return new InvocationHandle(this.#transport, this.admin, response);
   }
 
@@ -248,7 +248,7 @@ export class Client {
    */
   async resolveAwakeable(id: string, value?: unknown): Promise<boolean> {
     const request = { method: "POST", body: this.#transport.values.encode(value, "value of the awakeable") };
-    return accepted(await this.#transport.send(["restate", "awakeables", id, "resolve"], request));
+    return wasAccepted(await this.#transport.send(["restate", "awakeables", id, "resolve"], request));
   }
 
   /** Rejects an awakeable with a failure. Returns false if this had no effect. */
@@ -257,7 +257,7 @@ export class Client {
       method: "POST",
       body: this.#transport.values.encode({ message: reasonText(reason) }, "reason"),
     };
-    return accepted(await this.#transport.send(["restate", "awakeables", id, "reject"], request));
+    return wasAccepted(await this.#transport.send(["restate", "awakeables", id, "reject"], request));
   }
 
   /**
@@ -321,14 +321,14 @@ export class Client {
 }
 
 /** Builds the request options that calls and sends share. */
-function requestOf(
+function buildRequest(
   transport: Transport,
   handler: AnyHandlerRef,
   input: unknown,
   raw: CallOptions | undefined,
 ): RequestOptions {
   const options = raw ?? {};
-  const idempotencyKey = validated(() => idempotencyKeyOption(options.idempotencyKey));
+  const idempotencyKey = runValidation(() => idempotencyKeyOption(options.idempotencyKey));
   const isRepeatable = idempotencyKey !== undefined;
   return {
     method: "POST",
@@ -336,14 +336,14 @@ function requestOf(
     headers: {
       ...headersOption(options.headers),
       ...(isRepeatable ? { [IngressHeader.idempotencyKey]: utf8Header(idempotencyKey) } : {}),
-      ...limitHeader(options),
+      ...flowControlHeaders(options),
     },
     signal: options.signal,
     isRepeatable,
   };
 }
 
-async function accepted(response: Response): Promise<boolean> {
+async function wasAccepted(response: Response): Promise<boolean> {
   const text = await response.text();
   if (text === "") return true;
   const { status } = JSON.parse(text) as { readonly status?: string };
@@ -354,12 +354,12 @@ async function accepted(response: Response): Promise<boolean> {
 export function connectAdmin(options: Omit<ConnectOptions, "url" | "token"> = {}): AdminClient {
   warnOfUnknownOptions(options, CONNECT_OPTIONS, "connect");
   const admin = new AdminClient(
-    transportTo(options.adminUrl ?? ADMIN_URL_DEFAULT, options.adminToken, options),
+    createTransport(options.adminUrl ?? ADMIN_URL_DEFAULT, options.adminToken, options),
   );
   return options.reason === undefined || options.reason === null ? admin : admin.because(options.reason);
 }
 
-function transportTo(
+function createTransport(
   urls: string | readonly string[],
   token: string | undefined,
   options: ConnectOptions,
@@ -367,7 +367,7 @@ function transportTo(
   const send = options.fetch ?? defaultFetch;
   if (typeof send !== "function") throw new TypeError("connect: fetch must be a function.");
   return new Transport({
-    servers: new Servers(urls, send),
+    servers: new ServerSelector(urls, send),
     headers: { ...headersOption(options.headers), ...bearerHeader(token) },
     overloadRetries: limitOption(options.overloadRetries, "connect: overloadRetries", "count", 0),
     values: options.exactValues === true ? EXACT_VALUES : DECODED_VALUES,

@@ -3,7 +3,7 @@ import {
   decodeValue,
   IngressHeader,
   MarkedError,
-  markErrorClasses,
+  brandErrorClasses,
   HoldfastError,
   type ErrorSource,
   type ProblemJson,
@@ -79,7 +79,7 @@ export class InvocationFailedError extends HoldfastClientError {
     super(message, details);
     const { name, data } = this.details;
     this.errorName = typeof name === "string" ? name : "TerminalError";
-    this.data = data === undefined ? undefined : revive(data);
+    this.data = data === undefined ? undefined : decodeEmbeddedValue(data);
     this.metadata = details.metadata ?? {};
     const { cancelReason, abandonedSteps = [] } = this.details as StopDetails;
     this.cancelReason = cancelReason;
@@ -87,7 +87,7 @@ export class InvocationFailedError extends HoldfastClientError {
   }
 }
 
-markErrorClasses({ HoldfastClientError, InvocationFailedError });
+brandErrorClasses({ HoldfastClientError, InvocationFailedError });
 
 /** Converts an unsuccessful response to an error. */
 export async function errorFromResponse(
@@ -95,7 +95,7 @@ export async function errorFromResponse(
   parse?: ValueFormat["parse"],
 ): Promise<HoldfastClientError> {
   const text = await response.text();
-  const problem = problemIn(text, parse);
+  const problem = parseProblem(text, parse);
   const invocationId = response.headers.get(IngressHeader.invocationId) ?? undefined;
   if (problem === undefined) {
     return new HoldfastClientError(
@@ -133,7 +133,10 @@ export function retryAfterMs({ headers }: Response): number | undefined {
 const BODY_SHOWN_MAX = 200;
 
 /** Parses the error in a response body. Returns undefined if the response did not come from Holdfast. */
-export function problemIn(text: string, parse: ValueFormat["parse"] = JSON.parse): ProblemJson | undefined {
+export function parseProblem(
+  text: string,
+  parse: ValueFormat["parse"] = JSON.parse,
+): ProblemJson | undefined {
   let body: unknown;
   try {
     body = parse(text);
@@ -146,7 +149,7 @@ export function problemIn(text: string, parse: ValueFormat["parse"] = JSON.parse
 }
 
 /** Decodes a value whose stored form is embedded in other JSON. */
-export function revive(stored: unknown, decode: ValueFormat["decode"] = decodeValue): unknown {
+export function decodeEmbeddedValue(stored: unknown, decode: ValueFormat["decode"] = decodeValue): unknown {
   return decode(new TextEncoder().encode(JSON.stringify(stored)));
 }
 
@@ -158,7 +161,7 @@ export function asClientError(error: unknown): never {
 }
 
 /** Runs a validation that the client shares with the server, and reports a failure as the server would. */
-export function validated<Value>(read: () => Value): Value {
+export function runValidation<Value>(read: () => Value): Value {
   try {
     return read();
   } catch (error) {
@@ -167,7 +170,7 @@ export function validated<Value>(read: () => Value): Value {
 }
 
 /** A queued webhook delivery has no invocation yet, so `send` cannot return a handle. */
-export function deliveryQueued({ deliveryId }: { readonly deliveryId: string }): HoldfastClientError {
+export function queuedDeliveryError({ deliveryId }: { readonly deliveryId: string }): HoldfastClientError {
   return new HoldfastClientError(
     `The server queued the delivery as ${deliveryId}, and will verify it later`,
     {

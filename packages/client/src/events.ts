@@ -1,8 +1,8 @@
 /** Sends events over HTTP. As with calls, a request is retried on another server only if IDs make that safe. */
 import {
   encodeEvent,
-  requireListLength,
-  throwForEntry,
+  requireEventListLength,
+  throwEventListError,
   validatePayload,
   type EncodedEvent,
   type EmitResponse,
@@ -10,7 +10,7 @@ import {
   type EventToSend,
 } from "@holdfast/protocol";
 
-import { pathWithin } from "./address.ts";
+import { scopedPath } from "./address.ts";
 import { asClientError } from "./errors.ts";
 import type { Transport } from "./transport.ts";
 
@@ -19,7 +19,7 @@ const CHUNK_BYTES = 8_192;
 
 export async function emitEvent(transport: Transport, event: EventToSend): Promise<EmitResponse> {
   const { name, key, id, scope, value } = await encode(transport, event).catch(asClientError);
-  return transport.json([...pathWithin(scope === undefined ? {} : { scope }), "events", name], {
+  return transport.json([...scopedPath(scope === undefined ? {} : { scope }), "events", name], {
     method: "POST",
     query: { key: key || undefined, id },
     body: value,
@@ -49,10 +49,10 @@ async function encode({ values }: Transport, event: EventToSend): Promise<Encode
 }
 
 async function encodeAll(transport: Transport, list: readonly EventToSend[]): Promise<EncodedEvent[]> {
-  requireListLength(list.length);
+  requireEventListLength(list.length);
   return await Promise.all(
     list.map((event, index) =>
-      encode(transport, event).catch((error: unknown) => throwForEntry(error, index)),
+      encode(transport, event).catch((error: unknown) => throwEventListError(error, index)),
     ),
   );
 }

@@ -7,7 +7,7 @@ import {
   type SubmitArgs,
 } from "@holdfast/protocol";
 
-import { callPath, limitHeader, pathWithin } from "./address.ts";
+import { callPath, flowControlHeaders, scopedPath } from "./address.ts";
 import type { AdminClient } from "./admin/admin-client.ts";
 import { HoldfastClientError } from "./errors.ts";
 import {
@@ -60,7 +60,7 @@ export class InvocationHandle<Output = unknown> {
    * the invocation failed.
    */
   output(): Promise<{ readonly value: Output } | undefined> {
-    return outputAt(this.#transport, ["restate", "invocation", this.invocationId, "output"]);
+    return fetchOutput(this.#transport, ["restate", "invocation", this.invocationId, "output"]);
   }
 
   /** Cancels the invocation. This uses the admin API. */
@@ -92,7 +92,7 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
     const { service, handler } = this.#workflow;
     return this.#transport.json(callPath("send", [service, this.key, handler], this.#flow), {
       method: "POST",
-      headers: limitHeader(this.#flow),
+      headers: flowControlHeaders(this.#flow),
       ...inputBody(this.#transport, this.#workflow, args[0]),
       isRepeatable: true,
     });
@@ -110,7 +110,7 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
    * the workflow failed.
    */
   output(): Promise<{ readonly value: OutputOfRef<Ref> } | undefined> {
-    return outputAt(this.#transport, this.#segments("output"));
+    return fetchOutput(this.#transport, this.#segments("output"));
   }
 
   /** Returns a handle to one of the promises that the workflow declares. */
@@ -124,11 +124,11 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
   }
 
   #segments(verb: "attach" | "output"): readonly string[] {
-    return [...pathWithin(this.#flow), "workflow", this.#workflow.service, this.key, verb];
+    return [...scopedPath(this.#flow), "workflow", this.#workflow.service, this.key, verb];
   }
 }
 
-async function outputAt<Output>(
+async function fetchOutput<Output>(
   transport: Transport,
   segments: readonly string[],
 ): Promise<{ readonly value: Output } | undefined> {

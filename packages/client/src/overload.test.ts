@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { Servers } from "./servers.ts";
+import { ServerSelector } from "./servers.ts";
 import { Transport } from "./transport.ts";
 import { DECODED_VALUES } from "./value-format.ts";
 
@@ -16,7 +16,7 @@ function rejecting(rejections: number, { source = "ingress", seconds = "0", over
           { status: 429, headers: { "retry-after": seconds } },
         );
   const transport = new Transport({
-    servers: new Servers("http://server.test", send),
+    servers: new ServerSelector("http://server.test", send),
     headers: {},
     values: DECODED_VALUES,
     overloadRetries,

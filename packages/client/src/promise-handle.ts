@@ -6,8 +6,8 @@ import {
   type SettlePromiseResponse,
 } from "@holdfast/protocol";
 
-import { pathWithin } from "./address.ts";
-import { HoldfastClientError, revive } from "./errors.ts";
+import { scopedPath } from "./address.ts";
+import { HoldfastClientError, decodeEmbeddedValue } from "./errors.ts";
 import type { RequestOptions, Transport } from "./transport.ts";
 
 export type { AnyWorkflowRef, PayloadOf, PromiseNames } from "@holdfast/protocol";
@@ -35,7 +35,7 @@ export function promisePath(
   name: string,
   scope: Pick<FlowControl, "scope">,
 ): readonly string[] {
-  return [...pathWithin(scope), "promises", workflow, key, name];
+  return [...scopedPath(scope), "promises", workflow, key, name];
 }
 
 /** A durable promise of a workflow run. */
@@ -64,7 +64,7 @@ export class PromiseHandle<Input, Value> {
   /** Returns the current state of the promise without waiting. */
   async peek(): Promise<PromisePeek<Value>> {
     try {
-      return peekOf(
+      return toPeek(
         this.#transport,
         await this.#transport.json<PromiseState>(this.#segments, { query: this.#query }),
       );
@@ -85,11 +85,11 @@ export class PromiseHandle<Input, Value> {
         headers: { "content-type": "application/json" },
         body,
       });
-      return { first: state.settled === "now", outcome: peekOf(this.#transport, state) };
+      return { first: state.settled === "now", outcome: toPeek(this.#transport, state) };
     } catch (error) {
-      const existing = existingIn(error);
+      const existing = existingOutcome(error);
       if (existing === undefined) throw error;
-      return { first: false, outcome: peekOf(this.#transport, existing) };
+      return { first: false, outcome: toPeek(this.#transport, existing) };
     }
   }
 }
@@ -98,19 +98,21 @@ export class PromiseHandle<Input, Value> {
  * Returns the promise's existing outcome if the server rejected the request because the promise was already settled. The
  * client treats that as a result, not an error.
  */
-function existingIn(error: unknown): PromiseState | undefined {
+function existingOutcome(error: unknown): PromiseState | undefined {
   if (!(error instanceof HoldfastClientError) || error.code !== "promise-already-completed") return undefined;
   return error.details["existing"] as PromiseState | undefined;
 }
 
-function peekOf<Value>({ values }: Transport, state: PromiseState): PromisePeek<Value> {
+function toPeek<Value>({ values }: Transport, state: PromiseState): PromisePeek<Value> {
   switch (state.status) {
     case "pending":
       return { ok: false, reason: "pending" };
     case "resolved":
       return {
         ok: true,
-        value: (state.value === undefined ? undefined : revive(state.value, values.decode)) as Value,
+        value: (state.value === undefined
+          ? undefined
+          : decodeEmbeddedValue(state.value, values.decode)) as Value,
       };
     case "rejected":
       return { ok: false, reason: "rejected", ...state.failure };

@@ -43,13 +43,13 @@ function twoServers(one: Answer, two: Answer = ok) {
 
 const IN_BOTH = ["one/payments/charge", "two/payments/charge"];
 
-for (const [what, answer] of [
+for (const [what, response] of [
   ["cannot be reached", refused],
   ["is shutting down", unavailable("shutting-down")],
   ["is not ready", unavailable("not-ready")],
 ] as const) {
   test(`the client switches permanently to the next server if a server ${what}`, async () => {
-    const { client, asked } = twoServers(answer);
+    const { client, asked } = twoServers(response);
     assert.equal(await client.call(charge, 1), "charged");
     assert.deepEqual(asked, IN_BOTH);
     assert.equal(await client.call(charge, 1), "charged");
@@ -57,17 +57,17 @@ for (const [what, answer] of [
   });
 }
 
-for (const [what, answer, code] of [
+for (const [what, response, code] of [
   ["the connection was lost", lost, "unreachable"],
   ["the server cannot tell", unavailable("outcome-unknown"), "outcome-unknown"],
   ["a proxy lost the server", badGateway, "unexpected-response"],
 ] as const) {
   test(`a call that may have been recorded, because ${what}, is retried only with an idempotency key`, async () => {
-    const keyed = twoServers(answer);
+    const keyed = twoServers(response);
     assert.equal(await keyed.client.call(charge, 1, { idempotencyKey: "order-1" }), "charged");
     assert.deepEqual(keyed.asked, IN_BOTH);
 
-    const { client, asked } = twoServers(answer);
+    const { client, asked } = twoServers(response);
     await assert.rejects(client.call(charge, 1), { code });
     assert.deepEqual(asked, IN_BOTH.slice(0, 1));
     assert.equal(await client.call(charge, 1), "charged", "the next call goes to the next server");
@@ -115,8 +115,8 @@ test("a failure response does not trigger a failover", async () => {
     () => new Response("{}", { status: 500 }),
     unavailable("not-ready", { source: "invocation", details }),
   ];
-  for (const answer of answers) {
-    const { client, asked } = twoServers(answer);
+  for (const response of answers) {
+    const { client, asked } = twoServers(response);
     await assert.rejects(client.call(charge, 1, { idempotencyKey: "order-1" }), HoldfastClientError);
     await assert.rejects(client.call(charge, 1), HoldfastClientError);
     assert.deepEqual(asked, ["one/payments/charge", "one/payments/charge"]);

@@ -2,11 +2,11 @@
  * Selects the server for each request, from a single server or a cluster. All requests go to the same server until it stops
  * responding.
  */
-import { IngressHeader, tlsFault } from "@holdfast/protocol";
+import { IngressHeader, explainTlsError } from "@holdfast/protocol";
 
-import { maySpareConnection } from "#default-fetch";
+import { canProbeLiveness } from "#default-fetch";
 
-import { HoldfastClientError, problemIn } from "./errors.ts";
+import { HoldfastClientError, parseProblem } from "./errors.ts";
 
 /** The interval between liveness probes while requests are waiting for a server, in milliseconds. */
 const LOOK_MS = 5_000;
@@ -28,14 +28,14 @@ export interface ServerRequest {
 /** The state of the liveness probes for a server that has pending requests. */
 type Watch = { readonly death: AbortController; waiting: number; stop: () => void };
 
-export class Servers {
+export class ServerSelector {
   readonly #urls: readonly string[];
   readonly #fetch: typeof fetch;
   #current = 0;
   readonly #watches = new Map<string, Watch>();
 
   constructor(urls: string | readonly string[], send: typeof fetch) {
-    this.#urls = [...new Set([urls].flat().map(addressFrom))];
+    this.#urls = [...new Set([urls].flat().map(parseAddress))];
     if (this.#urls.length === 0) throw new TypeError("connect: the list of URLs is empty.");
     this.#fetch = send;
   }
@@ -45,28 +45,28 @@ export class Servers {
    * work, tries the next one, unless that could execute the request twice. Throws HoldfastClientError if there is no
    * response.
    */
-  async ask(request: ServerRequest, urls: readonly string[] = this.#inOrder()): Promise<Response> {
+  async send(request: ServerRequest, urls: readonly string[] = this.#inOrder()): Promise<Response> {
     const [url = "", ...others] = urls;
     try {
-      const response = await this.#answerOf(url, request);
+      const response = await this.#sendToServer(url, request);
       if (others.length === 0 || !UNAVAILABLE.has(response.status)) return response;
       // The request may have taken effect, and its key no longer prevents another server from repeating the effect.
       if (response.headers.has(IngressHeader.final)) return response;
-      const problem = problemIn(await response.clone().text());
+      const problem = parseProblem(await response.clone().text());
       // Do not fail over after a handler failure or a pause. A handler can fail with any status and error code, and a pause
       // applies to all servers.
       if (problem?.source === "invocation" || problem?.error === "paused") return response;
-      this.#leave(url);
+      this.#skipServer(url);
       if (!request.isRepeatable && !TAKES_NOTHING.has(problem?.error ?? "")) return response;
     } catch (cause) {
       // Switch servers even if the caller aborted. Otherwise, calls with short timeouts would stay on a dead machine
       // forever.
-      this.#leave(url);
+      this.#skipServer(url);
       if (request.init.signal?.aborted === true) throw cause;
       if (others.length === 0 || (!request.isRepeatable && mayHaveArrived(cause)))
-        throw unanswered(others.length === 0 ? this.#urls : [url], cause);
+        throw noResponseError(others.length === 0 ? this.#urls : [url], cause);
     }
-    return this.ask(request, others);
+    return this.send(request, others);
   }
 
   #inOrder(): readonly string[] {
@@ -77,7 +77,7 @@ export class Servers {
    * Makes later requests start with the server after `url`. Does nothing if another failed request has already switched
    * servers.
    */
-  #leave(url: string): void {
+  #skipServer(url: string): void {
     if (this.#urls[this.#current] === url) this.#current = (this.#current + 1) % this.#urls.length;
   }
 
@@ -85,10 +85,10 @@ export class Servers {
    * Sends a request to one server. A machine that fails does not close its connections, so the server is probed periodically
    * if there is another server to fail over to. All pending requests share one probe.
    */
-  async #answerOf(url: string, { path, init }: ServerRequest): Promise<Response> {
+  async #sendToServer(url: string, { path, init }: ServerRequest): Promise<Response> {
     // Browsers throw if `fetch` is called as a method of another object.
     const send = this.#fetch;
-    if (this.#urls.length === 1 || !maySpareConnection) return send(url + path, init);
+    if (this.#urls.length === 1 || !canProbeLiveness) return send(url + path, init);
     const watch = this.#watches.get(url) ?? this.#watch(url);
     const signals = [watch.death.signal, init.signal].filter((signal) => signal instanceof AbortSignal);
     watch.waiting += 1;
@@ -103,7 +103,7 @@ export class Servers {
   #watch(url: string): Watch {
     const send = this.#fetch;
     const watch: Watch = { death: new AbortController(), waiting: 0, stop: () => {} };
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       try {
         // Any response counts as a successful probe, even a response from a proxy.
         const { body } = await send(`${url}/livez`, { signal: AbortSignal.timeout(ANSWER_MS_MAX) });
@@ -117,7 +117,7 @@ export class Servers {
       }
     };
     const lookLater = (): void => {
-      const timer = setTimeout(() => void look(), LOOK_MS);
+      const timer = setTimeout(() => void poll(), LOOK_MS);
       watch.stop = () => clearTimeout(timer);
     };
     lookLater();
@@ -132,7 +132,7 @@ export class Servers {
 }
 
 /** Removes a trailing slash, and adds "http://" to a bare host and port. */
-function addressFrom(url: string): string {
+function parseAddress(url: string): string {
   const address = String(url).replace(/\/+$/, "");
   return /^[\w.-]+:\d+(?:\/|$)/.test(address) ? `http://${address}` : address;
 }
@@ -150,10 +150,10 @@ function mayHaveArrived(error: unknown): boolean {
   return error.cause === undefined || mayHaveArrived(error.cause);
 }
 
-function unanswered(urls: readonly string[], cause: unknown): HoldfastClientError {
+function noResponseError(urls: readonly string[], cause: unknown): HoldfastClientError {
   // Node's global `fetch` wraps the connection error as the `cause` of its own error.
-  const codes = [cause, cause instanceof Error ? cause.cause : undefined].map(codeOf);
-  const fault = codes.map(tlsFault).find((found) => found !== undefined);
+  const codes = [cause, cause instanceof Error ? cause.cause : undefined].map(errorCode);
+  const fault = codes.map(explainTlsError).find((found) => found !== undefined);
   return new HoldfastClientError(`No response from ${urls.join(", ")}`, {
     code: "unreachable",
     status: 0,
@@ -165,6 +165,6 @@ function unanswered(urls: readonly string[], cause: unknown): HoldfastClientErro
   });
 }
 
-function codeOf(error: unknown): unknown {
+function errorCode(error: unknown): unknown {
   return error instanceof Error && "code" in error ? error.code : undefined;
 }

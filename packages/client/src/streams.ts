@@ -13,10 +13,10 @@ import {
   type StreamTokenResponse,
 } from "@holdfast/protocol";
 
-import { pathWithin } from "./address.ts";
+import { scopedPath } from "./address.ts";
 import { HoldfastClientError } from "./errors.ts";
 import { sleep } from "./overload.ts";
-import { BlockParser, storedEventIn } from "./server-sent-events.ts";
+import { SseParser, parseStreamEvent } from "./server-sent-events.ts";
 import type { Transport } from "./transport.ts";
 
 const EVENT_STREAM = "text/event-stream";
@@ -44,7 +44,7 @@ export async function* readStream<Item>(
   for (let failures = 0; ; failures++) {
     signal?.throwIfAborted();
     const isNewToken = token === undefined;
-    token ??= await tokenFrom(source);
+    token ??= await resolveToken(source);
     const connection = new Connection(signal);
     let delayMs = 0;
     try {
@@ -54,15 +54,16 @@ export async function* readStream<Item>(
         signal: connection.signal,
       });
       if (response.status === NO_CONTENT) return;
-      const reader = bodyOf(response).getReader();
-      const parser = new BlockParser();
+      const reader = requireBody(response).getReader();
+      const parser = new SseParser();
       hasConnected = true;
       for (let chunk; (chunk = await connection.read(reader)) !== undefined;) {
         failures = 0;
         for (const { id, data } of parser.push(chunk)) {
           signal?.throwIfAborted();
           after = id;
-          if (data !== undefined) yield decodeStreamEvent<Item>(storedEventIn(data), { name, scope }, codec);
+          if (data !== undefined)
+            yield decodeStreamEvent<Item>(parseStreamEvent(data), { name, scope }, codec);
           if (id === STREAM_END_ID) return;
         }
       }
@@ -134,7 +135,7 @@ function isTransientFailure({ status }: HoldfastClientError): boolean {
   return status === 0 || status === 408 || status === 429 || status >= 500;
 }
 
-function bodyOf({ body, headers, status }: Response): ReadableStream<Uint8Array> {
+function requireBody({ body, headers, status }: Response): ReadableStream<Uint8Array> {
   if (body !== null && headers.get("content-type")?.startsWith(EVENT_STREAM) === true) return body;
   throw new HoldfastClientError("The response is not a stream of server-sent events", {
     code: "unexpected-response",
@@ -166,16 +167,16 @@ export async function cancelStream(
   const { cancelled } = await transport.json<CancelStreamResponse>([...streamPath(name, scope), "cancel"], {
     method: "POST",
     query: { invocation },
-    headers: bearer(await tokenFrom(token)),
+    headers: bearer(await resolveToken(token)),
   });
   return cancelled;
 }
 
 function streamPath(name: string, scope: string | undefined): readonly string[] {
-  return [...pathWithin(scope ? { scope } : {}), "streams", name];
+  return [...scopedPath(scope ? { scope } : {}), "streams", name];
 }
 
-async function tokenFrom(source: CancelStreamOptions["token"]): Promise<string | undefined> {
+async function resolveToken(source: CancelStreamOptions["token"]): Promise<string | undefined> {
   return typeof source === "function" ? await source() : source;
 }
 

@@ -21,8 +21,8 @@ interface Seen {
   readonly body: string;
 }
 
-/** Creates a client whose requests are recorded in `seen` and handled by `answer`. */
-function fake(answer: () => Response | Promise<Response>): {
+/** Creates a client whose requests are recorded in `seen` and handled by `response`. */
+function fake(response: () => Response | Promise<Response>): {
   readonly client: Client;
   readonly seen: Seen[];
 } {
@@ -42,7 +42,7 @@ function fake(answer: () => Response | Promise<Response>): {
         headers: request.headers,
         body: await request.text(),
       });
-      return answer();
+      return response();
     },
   });
   return { client, seen };

@@ -1,13 +1,18 @@
 /** Sends requests. Builds URLs and headers, and converts unsuccessful responses to errors. */
-import { finiteJson, requireRawBytes, stringifyExactJson, type AnyHandlerRef } from "@holdfast/protocol";
+import {
+  stringifyFiniteJson,
+  requireRawBytes,
+  stringifyExactJson,
+  type AnyHandlerRef,
+} from "@holdfast/protocol";
 
 import { errorFromResponse, HoldfastClientError } from "./errors.ts";
 import { retryOverloaded } from "./overload.ts";
-import type { Servers } from "./servers.ts";
+import type { ServerSelector } from "./servers.ts";
 import type { ValueFormat } from "./value-format.ts";
 
 export interface TransportOptions {
-  readonly servers: Servers;
+  readonly servers: ServerSelector;
   /** See the option of `connect`. */
   readonly overloadRetries?: number | undefined;
   readonly values: ValueFormat;
@@ -69,9 +74,9 @@ export class Transport {
       ...(body === undefined ? {} : { body: body as Uint8Array<ArrayBuffer> }),
       ...(signal === undefined || signal === null ? {} : { signal }),
     };
-    const path = pathOf(segments) + queryOf(request.query ?? {});
+    const path = encodePath(segments) + encodeQuery(request.query ?? {});
     const { servers, overloadRetries } = this.#options;
-    return retryOverloaded(() => servers.ask({ path, init, isRepeatable }), signal, overloadRetries);
+    return retryOverloaded(() => servers.send({ path, init, isRepeatable }), signal, overloadRetries);
   }
 
   /** Sends a request and decodes the value in the response. */
@@ -107,17 +112,17 @@ const FRAMING_HEADER = /^(content-length|transfer-encoding)$/i;
  * otherwise fail as if the server were unreachable.
  */
 function sendable(headers: Readonly<Record<string, string>>): Record<string, string> {
-  const given = Object.entries(headers).filter(
+  const provided = Object.entries(headers).filter(
     ([name, value]) => value !== undefined && value !== null && !FRAMING_HEADER.test(name),
   );
-  for (const [name, value] of given) {
+  for (const [name, value] of provided) {
     const odd = /[^\t\x20-\x7e\x80-\xff]/u.exec(value)?.[0];
     if (odd === undefined) continue;
     throw new TypeError(
       `The header ${JSON.stringify(name)} cannot contain ${JSON.stringify(odd)}. Encode the value, for example with encodeURIComponent.`,
     );
   }
-  return Object.fromEntries(new Map(given.map((header) => [header[0].toLowerCase(), header])).values());
+  return Object.fromEntries(new Map(provided.map((header) => [header[0].toLowerCase(), header])).values());
 }
 
 export function bearerHeader(token: string | undefined): Record<string, string> {
@@ -135,7 +140,7 @@ export function inputBody(
   return { body: requireRawBytes(input), contentType };
 }
 
-function pathOf(segments: readonly string[]): string {
+function encodePath(segments: readonly string[]): string {
   return segments.map((segment) => `/${encodeSegment(segment)}`).join("");
 }
 
@@ -151,7 +156,7 @@ function encodeSegment(segment: string): string {
   throw new TypeError(`"${segment}" cannot be used in a URL path. A key must not be empty, "." or "..".`);
 }
 
-function queryOf(query: NonNullable<RequestOptions["query"]>): string {
+function encodeQuery(query: NonNullable<RequestOptions["query"]>): string {
   const pairs = Object.entries(query).filter(([, value]) => value !== undefined && value !== null);
   if (pairs.length === 0) return "";
   return `?${new URLSearchParams(pairs.map(([name, value]) => [name, String(value)]))}`;
@@ -167,7 +172,7 @@ export function utf8Header(text: string): string {
 
 /** Encodes the body of an admin request. Throws `request-invalid` for a value that JSON would turn into null. */
 export function jsonBody(body: object): Uint8Array {
-  finiteJson(
+  stringifyFiniteJson(
     body,
     (details, hint) =>
       new HoldfastClientError(`The request is invalid: ${details.reason}`, {

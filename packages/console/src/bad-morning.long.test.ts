@@ -8,13 +8,13 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 
-import { releaseId, withClockTimes } from "@holdfast/protocol";
+import { releaseId, localizeTimes } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { BEHIND_APPROVAL, CUSTOMERS, UNPAID_ORDERS } from "../../server/src/admin/testing/shop-week/week.ts";
 import { IN_BROWSER, launch } from "../../ui/src/testing/browser.ts";
-import { findHardToUse, openTab, press, summary } from "../../ui/src/testing/tabs.ts";
-import { badMorning } from "./testing/bad-morning.ts";
+import { findUsabilityIssues, openTab, press, summary } from "../../ui/src/testing/tabs.ts";
+import { startOutageScenario } from "./testing/bad-morning.ts";
 import { Operator } from "./testing/operator.ts";
 
 const CLICKS_MAX = 3;
@@ -23,7 +23,7 @@ const DESKTOP = { width: 1360, height: 900 };
 
 const opened = new AsyncDisposableStack();
 const complaints: string[] = [];
-let morning: Awaited<ReturnType<typeof badMorning>>;
+let morning: Awaited<ReturnType<typeof startOutageScenario>>;
 let browser;
 /** Maps each idempotency key that the console has shown for the "charge" step to its order. */
 const keysSeen = new Map<string, string>();
@@ -62,7 +62,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Operator) => Promise<void>>>
   "When did it begin, and with which release?": [
     async (you) => {
       const { createdAt } = await morning.holdfast.admin.deployments.get(morning.deployments["billing-2"]);
-      const time = withClockTimes(createdAt.replace(/:\d\d\.\d+Z$/, "Z"), Date.now());
+      const time = localizeTimes(createdAt.replace(/:\d\d\.\d+Z$/, "Z"), Date.now());
       await summary(you.page, `billing/charge has been failing since the release at ${time}`);
       await openPayments(you);
       await you.sees(/^Released /, you.page.getByRole("region", { name: "Timeline" }));
@@ -201,7 +201,7 @@ describe("the bad morning", IN_BROWSER, () => {
   before(async () => {
     const library = join(import.meta.dirname, "../../../tools/package/library.mjs");
     execFileSync(process.execPath, [library, "console"]);
-    morning = await badMorning(opened);
+    morning = await startOutageScenario(opened);
     browser = opened.use(await launch());
     const needSomeone = async () =>
       (await morning.holdfast.admin.incidents()).open.filter(
@@ -256,7 +256,7 @@ describe("the bad morning", IN_BROWSER, () => {
       await page.goto(morning.server.adminUrl);
       return page;
     };
-    const found = await findHardToUse(
+    const found = await findUsabilityIssues(
       open,
       morning.server.adminUrl,
       [...pages, ...Object.keys(dialogs)],

@@ -22,8 +22,8 @@ it("resumes a cross-origin EventSource after a restart, and stops it after the e
   await page.goto(origin);
   const url = `${server.url}/restate/streams/chat/1?token=${await server.client.streamToken("chat/1")}`;
   const open = (address) =>
-    page.evaluateHandle((given) => {
-      const source = Object.assign(new globalThis.EventSource(given), { seen: [] });
+    page.evaluateHandle((provided) => {
+      const source = Object.assign(new globalThis.EventSource(provided), { seen: [] });
       source.addEventListener("message", ({ data }) => source.seen.push(JSON.parse(data).value ?? "end"));
       return source;
     }, address);

@@ -2,8 +2,8 @@
 import { applyTheme } from "@holdfast/ui";
 import { render } from "preact";
 
-import { Console } from "./frame/frame.tsx";
+import { ConsoleApp } from "./frame/frame.tsx";
 
 applyTheme();
 const root = document.getElementById("page");
-if (root !== null) render(<Console />, root);
+if (root !== null) render(<ConsoleApp />, root);

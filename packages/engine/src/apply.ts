@@ -3,49 +3,49 @@
  * no random numbers, and no I/O other than reading rows of the latest checkpoint. The same records produce the same tables
  * on every machine, so replaying the log after a crash restores the previous state.
  */
-import type { Effect, Outcome } from "./effect.ts";
+import type { Effect, ApplyOutcome } from "./effect.ts";
 import { isConfigurationRecord, type LogRecord, type RecordBody } from "./record.ts";
 import { applyAction } from "./records/actions.ts";
-import { loseAttempt } from "./records/attempt-lost.ts";
+import { applyAttemptLost } from "./records/attempt-lost.ts";
 import { applyAttemptMessages } from "./records/attempt-messages/attempt-messages.ts";
 import { breakDeadlock } from "./records/break-deadlock.ts";
 import { changeSchedule } from "./records/change-schedule.ts";
 import { completePromiseFromOutside } from "./records/complete-promise.ts";
 import { changeConfiguration } from "./records/configuration.ts";
-import { deleteEvents, forgetEvents } from "./records/delete-events.ts";
+import { deleteEvents, removeExpiryMarkers } from "./records/delete-events.ts";
 import { emitEvent } from "./records/emit-event.ts";
-import { startEngine } from "./records/engine-started.ts";
+import { applyEngineStarted } from "./records/engine-started.ts";
 import { expireInvocations } from "./records/expire.ts";
-import { invoke } from "./records/invoke.ts";
-import { keepDocuments } from "./records/keep-documents.ts";
+import { applyInvoke } from "./records/invoke.ts";
+import { storeDocuments } from "./records/keep-documents.ts";
 import { moveInvocation } from "./records/move.ts";
 import { patchState } from "./records/patch-state.ts";
-import { receive } from "./records/receive.ts";
+import { receiveMessages } from "./records/receive.ts";
 import { redeliverEvent } from "./records/redeliver-event.ts";
 import { applyRestartSlice } from "./records/restart-slice.ts";
 import { fireSchedules } from "./records/schedules-due.ts";
 import { sendSignal } from "./records/signal.ts";
 import { fireTimers } from "./records/timers-fired.ts";
 import { trimStreams } from "./records/trim-streams.ts";
-import { watchBacklog } from "./rules/backlog-drain.ts";
-import { followDeclaredSchedules } from "./rules/declared-schedules.ts";
-import type { Fold, FoldWatcher } from "./rules/fold.ts";
-import { countRunning, watchPermits } from "./rules/limit-reports.ts";
-import { followSubscribers } from "./rules/lost-subscriptions.ts";
-import { budgetOf } from "./rules/slices.ts";
+import { serveBacklog } from "./rules/backlog-drain.ts";
+import { syncDeclaredSchedules } from "./rules/declared-schedules.ts";
+import type { ApplyContext, ApplyObserver } from "./rules/fold.ts";
+import { countRunning, schedulePermitReports } from "./rules/limit-reports.ts";
+import { syncLostSubscriptions } from "./rules/lost-subscriptions.ts";
+import { recordBudget } from "./rules/slices.ts";
 import type { Tables } from "./tables/tables.ts";
 
-const OK: Outcome = { ok: true };
+const OK: ApplyOutcome = { ok: true };
 
-export type Applied = { readonly outcome: Outcome; readonly effects: readonly Effect[] };
+export type ApplyResult = { readonly outcome: ApplyOutcome; readonly effects: readonly Effect[] };
 
-export class Partition {
+export class StateMachine {
   readonly tables: Tables;
-  readonly #fold: Fold;
+  readonly #context: ApplyContext;
 
-  constructor(tables: Tables, watcher?: FoldWatcher) {
+  constructor(tables: Tables, watcher?: ApplyObserver) {
     this.tables = tables;
-    this.#fold = {
+    this.#context = {
       tables,
       watcher,
       at: tables.meta.now,
@@ -57,82 +57,82 @@ export class Partition {
   }
 
   /** Applies one record. The caller performs the effects once the record is durable, and discards them during replay. */
-  apply(record: LogRecord): Applied {
-    const fold = this.#fold;
+  apply(record: LogRecord): ApplyResult {
+    const context = this.#context;
     // The partition's clock never moves backward, even if the system clock does.
-    fold.at = Math.max(record.at, this.tables.meta.now);
-    fold.effects = [];
-    fold.backlogged = 0;
-    fold.budget = budgetOf(this.tables.settings);
-    if (fold.at > this.tables.meta.now) this.tables.editMeta().now = fold.at;
+    context.at = Math.max(record.at, this.tables.meta.now);
+    context.effects = [];
+    context.backlogged = 0;
+    context.budget = recordBudget(this.tables.settings);
+    if (context.at > this.tables.meta.now) this.tables.editMeta().now = context.at;
     this.tables.begin();
     const { services, subscribers } = this.tables;
-    const outcome = applyBody(fold, record.body);
-    if (this.tables.services !== services) followDeclaredSchedules(fold);
-    if (this.tables.subscribers !== subscribers) followSubscribers(this.tables, subscribers);
+    const outcome = applyBody(context, record.body);
+    if (this.tables.services !== services) syncDeclaredSchedules(context);
+    if (this.tables.subscribers !== subscribers) syncLostSubscriptions(this.tables, subscribers);
     if (record.documents !== undefined && outcome.ok && outcome.detail?.unchanged !== true)
-      keepDocuments(this.tables, record.documents);
-    watchBacklog(fold);
-    watchPermits(fold);
+      storeDocuments(this.tables, record.documents);
+    serveBacklog(context);
+    schedulePermitReports(context);
     this.tables.end();
-    return { outcome, effects: fold.effects };
+    return { outcome, effects: context.effects };
   }
 }
 
-function applyBody(fold: Fold, body: RecordBody): Outcome {
+function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
   switch (body.kind) {
     case "engine-started":
-      startEngine(fold, body);
+      applyEngineStarted(context, body);
       return OK;
     case "invoke":
-      return invoke(fold, body);
+      return applyInvoke(context, body);
     case "attempt-messages":
-      return applyAttemptMessages(fold, body);
+      return applyAttemptMessages(context, body);
     case "attempt-lost":
-      return loseAttempt(fold, body);
+      return applyAttemptLost(context, body);
     case "timers-fired":
-      fireTimers(fold, body.keys);
+      fireTimers(context, body.keys);
       return OK;
     case "signal":
-      return sendSignal(fold, body, body.result, body.cause);
+      return sendSignal(context, body, body.result, body.cause);
     case "complete-promise":
-      return completePromiseFromOutside(fold, body);
+      return completePromiseFromOutside(context, body);
     case "expire":
-      return expireInvocations(fold, body);
+      return expireInvocations(context, body);
     case "trim-streams":
-      return trimStreams(fold, body);
+      return trimStreams(context, body);
     case "receive":
-      return receive(fold, body);
+      return receiveMessages(context, body);
     case "set-placement":
-      fold.tables.partitions.setPlacement(body.placement);
+      context.tables.partitions.setPlacement(body.placement);
       return OK;
     case "count-running":
-      countRunning(fold, body);
+      countRunning(context, body);
       return OK;
     case "patch-state":
-      return patchState(fold, body);
+      return patchState(context, body);
     case "move":
-      return moveInvocation(fold, body);
+      return moveInvocation(context, body);
     case "change-schedule":
-      return changeSchedule(fold, body);
+      return changeSchedule(context, body);
     case "schedules-due":
-      fireSchedules(fold, body.ticks);
+      fireSchedules(context, body.ticks);
       return OK;
     case "restart-slice":
-      return applyRestartSlice(fold, body);
+      return applyRestartSlice(context, body);
     case "emit-event":
-      return emitEvent(fold, body);
+      return emitEvent(context, body);
     case "delete-events":
-      return deleteEvents(fold, body);
+      return deleteEvents(context, body);
     case "forget-events":
-      return forgetEvents(fold, body);
+      return removeExpiryMarkers(context, body);
     case "redeliver-event":
-      return redeliverEvent(fold, body);
+      return redeliverEvent(context, body);
     case "break-deadlock":
-      return breakDeadlock(fold, body);
+      return breakDeadlock(context, body);
     case "keep-documents":
       return OK;
     default:
-      return isConfigurationRecord(body) ? changeConfiguration(fold, body) : applyAction(fold, body);
+      return isConfigurationRecord(body) ? changeConfiguration(context, body) : applyAction(context, body);
   }
 }

@@ -9,7 +9,7 @@ export type BacklogRow = {
   /** The non-empty queues, in round-robin order. */
   readonly queues: BacklogQueue[];
   /** The deployments that have recently rejected attempts. */
-  readonly breakers: Breaker[];
+  readonly breakers: CircuitBreaker[];
 };
 
 /** A FIFO queue in the inbox table. It has the sequence numbers head <= n < tail, with gaps for invocations that left early. */
@@ -36,16 +36,16 @@ export type BacklogQueue = {
 export type BacklogPosition = readonly [queue: number, seq: number];
 
 /** The circuit breaker of a deployment. See `rules/breaker.ts`. */
-export type Breaker = {
+export type CircuitBreaker = {
   readonly deployment: string;
   /** Until the breaker trips, the invocations that the deployment has rejected since it last finished an attempt. */
   readonly rejectedIds: string[];
   /** Set once the breaker has tripped. */
-  throttle?: Throttle;
+  throttle?: AttemptThrottle;
 };
 
 /** Limits the attempts that start on a deployment in each interval. */
-export type Throttle = {
+export type AttemptThrottle = {
   /** True if the deployment is unreachable, and false if it is full or recovering. */
   isDown: boolean;
   /** The message of the last rejection. */

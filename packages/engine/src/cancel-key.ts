@@ -1,21 +1,21 @@
 /** The stored data from which `rules/cancel-keys.ts` decides whether an event cancels an invocation. */
 
 /** Identifies a `cancelOn` event of a partition other than the coordinator. Such an event gets its position later. */
-export type Origin = readonly [partition: number, sequence: number];
+export type CancelEventOrigin = readonly [partition: number, sequence: number];
 
 /**
  * A vector clock of the `cancelOn` events that are known to have been sent, even if they have not arrived. The coordinator's
- * entry is a position. Any other partition's entry is the sequence of an `Origin`.
+ * entry is a position. Any other partition's entry is the sequence of an `CancelEventOrigin`.
  */
 export type CancelClock = Readonly<Record<number, number>>;
 
 /** An event precedes an invocation if its position is at most `after`, or if `clock` covers it. */
-export type Cutoff = { readonly after: number; readonly clock?: CancelClock };
+export type CancelCutoff = { readonly after: number; readonly clock?: CancelClock };
 
 /** The events that cancel an invocation: those with this key and one of the names, unless they precede the cutoff. */
 export type CancelKey = {
   readonly key: string;
-  readonly events: ReadonlyArray<Cutoff & { readonly name: string }>;
+  readonly events: ReadonlyArray<CancelCutoff & { readonly name: string }>;
   /** The position of the newest event when an event last cancelled the invocation. */
   readonly appliedUpTo?: number;
 };

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { FoldSettings } from "./limits.ts";
+import type { ApplySettings } from "./limits.ts";
 import type { ScheduleChange } from "./schedule-rows.ts";
 import { object, RESTATE, service, workflow } from "./testing/handlers.ts";
 import { World } from "./testing/world.ts";
 
 test("first-edition records are applied by first-edition rules until a newer server starts", () => {
-  const w = new World({ settings: { edition: undefined } as unknown as Partial<FoldSettings> });
+  const w = new World({ settings: { edition: undefined } as unknown as Partial<ApplySettings> });
   w.register([service("theirs", ["go"]), workflow("deploy", ["approve"])], { restate: RESTATE });
   const later = { idempotencyKey: "later", delayMs: 1_000 };
   const id = w.invoke("theirs/go", later);

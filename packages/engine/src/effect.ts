@@ -18,7 +18,7 @@
  */
 import type { Result, StartMessage } from "@holdfast/protocol";
 
-import type { Recipient } from "./event-rows.ts";
+import type { EventRecipient } from "./event-rows.ts";
 import type { JournalEntry, LimitRule } from "./rows.ts";
 
 export type StartAttemptEffect = {
@@ -91,7 +91,7 @@ export type Effect =
   | DeploymentsChangedEffect;
 
 /** The result of applying a record. It is reported to the proposer once the record is durable. */
-export type Outcome =
+export type ApplyOutcome =
   | { readonly ok: true; readonly detail?: OutcomeDetail }
   | { readonly ok: false; readonly code: string; readonly message: string };
 
@@ -103,7 +103,7 @@ export type OutcomeDetail = {
   /** invoke: the outcome, if the invocation existed and has completed. */
   readonly result?: Result;
   /** emit-event: the subscribers. The id is "" for a handler that takes batches. */
-  readonly started?: readonly Recipient[];
+  readonly started?: readonly EventRecipient[];
   /** expire: the number of invocations removed. trim-streams: the number of streams. */
   readonly removed?: number;
   /**

@@ -4,8 +4,8 @@
  */
 import type { BatchRule } from "@holdfast/protocol";
 
-import type { CancelClock, CancelKey, Origin } from "./cancel-key.ts";
-import type { Target } from "./rows.ts";
+import type { CancelClock, CancelKey, CancelEventOrigin } from "./cancel-key.ts";
+import type { HandlerTarget } from "./rows.ts";
 
 /** Identifies a topic. `key` is "" if the event has none. */
 export type TopicName = { readonly name: string; readonly key: string; readonly scope?: string | undefined };
@@ -14,7 +14,7 @@ export type NewEvent = TopicName & {
   /** Events with the same name, scope and ID are duplicates. */
   readonly id?: string | undefined;
   readonly value: Uint8Array;
-  readonly origin?: Origin | undefined;
+  readonly origin?: CancelEventOrigin | undefined;
 };
 
 /** The sender of a call or an event. Until it receives a cancellation, successors with its key and scope inherit its cutoffs. */
@@ -29,14 +29,14 @@ export type CancelLinkRow = {
 };
 
 /** A subscribed handler, and the ID for its invocation. The proposer chooses the ID. */
-export type Recipient = { readonly service: string; readonly handler: string; readonly id: string };
+export type EventRecipient = { readonly service: string; readonly handler: string; readonly id: string };
 
 export type EventRow = {
   readonly position: number;
   /** The sender's ID, or one that is derived from the position. */
   readonly id: string;
   readonly value: Uint8Array;
-  readonly origin?: Origin;
+  readonly origin?: CancelEventOrigin;
 };
 
 /** An event in its topic. */
@@ -99,9 +99,9 @@ export type EventWaiterRow = {
 };
 
 /** A recipient as it was resolved when the event was accepted. */
-export type Start = {
+export type SubscriberStart = {
   readonly id: string;
-  readonly target: Target;
+  readonly target: HandlerTarget;
   readonly batch?: BatchRule;
   readonly predecessor?: Predecessor;
   /** The clock of the sending handler's partition. */
@@ -113,15 +113,15 @@ export type PendingEventRow = EventRow & {
   readonly name: string;
   readonly key: string;
   /** The remaining subscribers, in reverse order. */
-  readonly starts: Start[];
+  readonly starts: SubscriberStart[];
 };
 
 export type BatchedEvent = EventRow & { readonly name: string; readonly key: string };
 
 /** The events that are waiting to start a handler together. */
-export type BatchRow = {
+export type EventBatchRow = {
   readonly id: string;
-  readonly target: Target;
+  readonly target: HandlerTarget;
   readonly timer: string;
   bytes: number;
   events: BatchedEvent[];
@@ -155,7 +155,10 @@ export type EventLogRow = {
 type EventFields = { readonly event: Omit<NewEvent, "value">; readonly bytes: Uint8Array };
 
 /** Brings a handler's event to the coordinator, with the subscribers that the handler's partition has resolved. */
-export type EmitMessage = EventFields & { readonly kind: "emit"; readonly starts: readonly Start[] };
+export type EmitMessage = EventFields & {
+  readonly kind: "emit";
+  readonly starts: readonly SubscriberStart[];
+};
 
 export type EventMessage =
   | EmitMessage

@@ -3,10 +3,10 @@
  * an attacker who controls the input can create collisions.
  */
 
-export const SEED_LOW = 0x9e3779b1;
-export const SEED_HIGH = 0x85ebca6b;
+export const HASH_SEED_LOW = 0x9e3779b1;
+export const HASH_SEED_HIGH = 0x85ebca6b;
 
-export function mix(hash: number): number {
+export function mixHash(hash: number): number {
   let h = hash;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
@@ -15,13 +15,13 @@ export function mix(hash: number): number {
 
 /** Combines two 32-bit lanes into a non-negative 53-bit integer, using the MurmurHash3 finalizer. */
 export function finishHash(low: number, high: number): number {
-  return (mix(high) & 0x1fffff) * 0x1_0000_0000 + mix(low);
+  return (mixHash(high) & 0x1fffff) * 0x1_0000_0000 + mixHash(low);
 }
 
 /** Returns a 53-bit hash of the bytes. */
 export function hashBytes(bytes: Uint8Array): number {
-  let low = SEED_LOW ^ bytes.length;
-  let high = SEED_HIGH ^ bytes.length;
+  let low = HASH_SEED_LOW ^ bytes.length;
+  let high = HASH_SEED_HIGH ^ bytes.length;
   for (let i = 0; i < bytes.length; i++) {
     const byte = bytes[i] as number;
     low = Math.imul(low ^ byte, 0x01000193);
@@ -33,8 +33,8 @@ export function hashBytes(bytes: Uint8Array): number {
 
 /** Like `hashBytes`, for the UTF-16 code units of a string. */
 export function hashText(text: string): number {
-  let low = SEED_LOW ^ text.length;
-  let high = SEED_HIGH ^ text.length;
+  let low = HASH_SEED_LOW ^ text.length;
+  let high = HASH_SEED_HIGH ^ text.length;
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i);
     low = Math.imul(low ^ unit, 0x01000193);
@@ -45,7 +45,7 @@ export function hashText(text: string): number {
 }
 
 /** Derives the 64-bit seed for a handler's random numbers from the invocation id. */
-export function randomSeedOf(invocationId: string): bigint {
+export function deriveRandomSeed(invocationId: string): bigint {
   const a = hashText(invocationId);
   const b = hashText(invocationId + "#seed");
   return (BigInt(a >>> 0) << 32n) | BigInt(b >>> 0);

@@ -1,8 +1,8 @@
 /** What an invocation inherits from an earlier one whose work it continues, so that no work is repeated. Stored as JSON. */
-import type { Failure, KeptCommand, KeptKeys } from "@holdfast/protocol";
+import type { Failure, InheritedCommand, InheritedStepKeys } from "@holdfast/protocol";
 
-export type Inheritance = {
-  readonly keys: KeptKeys;
+export type RestartInheritance = {
+  readonly keys: InheritedStepKeys;
   /** The earlier invocation's calls and sends that this one has not yet repeated. */
   readonly calls: readonly InheritedCall[];
   /** The earlier invocation's seed, if the random numbers must be the same. */
@@ -10,7 +10,7 @@ export type Inheritance = {
   /** If set, awakeables and signals addressed to the earlier invocation are delivered to this one. */
   readonly takesSignals?: true;
   /** Unlike `calls`, these remain after the handler has reached them. */
-  readonly kept?: readonly KeptCommand[];
+  readonly kept?: readonly InheritedCommand[];
   readonly state?: InheritedState;
 };
 
@@ -26,7 +26,7 @@ export type InheritedCall = {
   /** The id of the original callee. A call with the same input attaches to that callee, if the callee still exists. */
   readonly callee?: string;
   /** The data that a new callee inherits if the call does not attach to the original callee. */
-  readonly inherited: Inheritance;
+  readonly inherited: RestartInheritance;
   /** A matching call attaches to `callee` even if its input differs, and never starts a new callee. */
   readonly isKept?: true;
   /** The outcome of a kept call, which then does not need its callee. The value is in base64. */
@@ -46,10 +46,10 @@ export type InheritedState = {
    */
   readonly earlier?: ReadonlyArray<{ readonly name: string; readonly value?: string }>;
   /** The writes that are not applied again if their entry has changed. */
-  readonly writes?: readonly KeptWrite[];
+  readonly writes?: readonly InheritedWrite[];
 };
 
-export type KeptWrite = KeptCommand & {
+export type InheritedWrite = InheritedCommand & {
   readonly entry: string;
   /** The journal does not show whether the handler will issue the same write. Only the planner reads this. */
   readonly isUncertain?: true;

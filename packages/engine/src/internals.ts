@@ -1,6 +1,6 @@
 /** Exports engine internals for the fuzzer and for tests. This is not a public API: the names can change without notice. */
 export { decodeInvocation, encodeInvocation } from "./codec/invocation-codec.ts";
-export { decodeChunk, encodeChunk } from "./codec/journal-codec.ts";
+export { decodeJournalChunk, encodeJournalChunk } from "./codec/journal-codec.ts";
 export {
   decodeDeployment,
   decodeInbox,
@@ -15,4 +15,4 @@ export {
 } from "./codec/row-codec.ts";
 export type { Invocation, JournalEntry, ObjectRow } from "./rows.ts";
 export { REPLY_BYTES_MAX } from "./limits.ts";
-export { sendMessage } from "./rules/partition-outbox.ts";
+export { sendToPartition } from "./rules/partition-outbox.ts";

@@ -3,9 +3,9 @@
  * serialize the same JSON differently, so whitespace, key order, escapes and number notation are ignored. Numbers are never
  * converted to doubles, so every digit is significant. The hashes are stored, so they must never change.
  */
-import { asFirstStored } from "@holdfast/protocol";
+import { toLegacyEncoding } from "@holdfast/protocol";
 
-import { finishHash, hashBytes, mix, SEED_HIGH, SEED_LOW } from "./hash.ts";
+import { finishHash, hashBytes, mixHash, HASH_SEED_HIGH, HASH_SEED_LOW } from "./hash.ts";
 
 /** The maximum nesting depth. Input that is nested more deeply is hashed as bytes, so that the stack cannot overflow. */
 const DEPTH_MAX = 256;
@@ -35,9 +35,9 @@ export function hashJson(bytes: Uint8Array): number {
  * Returns true if `hash` is a hash of the value. Also accepts hashes from the fourth edition and earlier, which hashed the
  * raw bytes in either the current or the original storage encoding. `accepted` lists these hashes, if they are known.
  */
-export function isHashOf(hash: number, value: Uint8Array, accepted?: readonly number[]): boolean {
+export function matchesJsonHash(hash: number, value: Uint8Array, accepted?: readonly number[]): boolean {
   if (accepted !== undefined) return accepted.includes(hash);
-  return hash === hashJson(value) || hash === hashBytes(value) || hash === hashBytes(asFirstStored(value));
+  return hash === hashJson(value) || hash === hashBytes(value) || hash === hashBytes(toLegacyEncoding(value));
 }
 
 /** Hashes the input in a single pass. There is one method per JSON type. Each returns the hash of the value, or `NOT_JSON`. */
@@ -212,8 +212,8 @@ class JsonHasher {
   }
 
   #begin(kind: number): void {
-    this.#low = SEED_HIGH ^ kind;
-    this.#high = SEED_LOW ^ kind;
+    this.#low = HASH_SEED_HIGH ^ kind;
+    this.#high = HASH_SEED_LOW ^ kind;
   }
 
   #add(byte: number): void {
@@ -237,7 +237,7 @@ function upperBits(hash: number): number {
 
 /** Combines two hashes. The result depends on their order. */
 function hashPair(first: number, second: number): number {
-  const low = mix(first ^ SEED_LOW) + (second | 0);
-  const high = mix(upperBits(first) ^ SEED_HIGH) + upperBits(second);
-  return finishHash(low ^ mix(high), high + mix(low));
+  const low = mixHash(first ^ HASH_SEED_LOW) + (second | 0);
+  const high = mixHash(upperBits(first) ^ HASH_SEED_HIGH) + upperBits(second);
+  return finishHash(low ^ mixHash(high), high + mixHash(low));
 }

@@ -3,7 +3,7 @@
  * "engine-started" record carries these values and they are stored with the tables. A replay uses the values that were in
  * effect when a record was first applied, regardless of the current configuration.
  */
-import { eachDuration, type HandlerDurations, type RetryPolicy } from "@holdfast/protocol";
+import { mapDurationOptions, type HandlerDurations, type RetryPolicy } from "@holdfast/protocol";
 
 import { STATE_MACHINE_EDITION } from "./versions.ts";
 
@@ -15,7 +15,7 @@ export const RETENTION_NAMES = [
 export type RetentionName = (typeof RETENTION_NAMES)[number];
 
 /** The durations and the retry policy are defaults, used if neither the handler nor the service sets its own. */
-export type FoldSettings = HandlerDurations & {
+export type ApplySettings = HandlerDurations & {
   readonly retryPolicy: RetryPolicy;
   /** The retention periods that the operator has set, even if to their default values. See `rules/failure-retention.ts`. */
   readonly explicitRetentions?: readonly RetentionName[];
@@ -52,9 +52,9 @@ export type FoldSettings = HandlerDurations & {
 };
 
 /** Highest Restate protocol version of servers that predate the `restateVersionMax` setting. */
-export const RESTATE_VERSION_FIRST_MAX = 6;
+export const LEGACY_RESTATE_VERSION_MAX = 6;
 
-export const defaultFoldSettings: Required<FoldSettings> = {
+export const defaultApplySettings: Required<ApplySettings> = {
   retryPolicy: {
     initialIntervalMs: 500,
     factor: 2,
@@ -62,7 +62,7 @@ export const defaultFoldSettings: Required<FoldSettings> = {
     maxAttempts: 70,
     onMaxAttempts: "pause",
   },
-  ...eachDuration(({ defaultMs }) => defaultMs),
+  ...mapDurationOptions(({ defaultMs }) => defaultMs),
   explicitRetentions: [],
   journalEntriesMax: 1_000_000,
   journalBytesMax: 1024 * 1024 * 1024,
@@ -86,7 +86,7 @@ export const FAILURE_RETENTION_MS = 7 * 24 * 3_600_000;
  * How long to extend the retention of an expired invocation whose awakeables are still forwarded to its restart. The
  * extension is repeated each time the retention ends.
  */
-export const KEPT_FOR_HEIR_MS = 24 * 3_600_000;
+export const SUCCESSOR_RETENTION_MS = 24 * 3_600_000;
 
 /**
  * The maximum length of the key and the idempotency key in a handler's call, in characters. Keys are copied into every list,
@@ -98,13 +98,13 @@ export const KEY_LENGTH_MAX = 65_536;
  * The time for which a cancelled handler is assumed to be cleaning up, in milliseconds. After this period, the handler is
  * considered to be cleaning up only while a step or call that it started after the cancellation is in flight.
  */
-export const CLEAN_UP_MS = 3_600_000;
+export const CANCEL_CLEANUP_MS = 3_600_000;
 
 /** The number of events kept per invocation, for operators. Older events are dropped. */
-export const EVENTS_MAX = 20;
+export const INVOCATION_EVENTS_MAX = 20;
 
 /** The number of breaks (periods without an attempt) kept per invocation. */
-export const BREAKS_MAX = 40;
+export const IDLE_PERIODS_MAX = 40;
 
 /**
  * The maximum number of consecutive retries and resumptions that a queue starts while a new call is waiting in it. Stored
@@ -113,7 +113,7 @@ export const BREAKS_MAX = 40;
 export const RESUME_STREAK_MAX = 4;
 
 /** The number of closed buckets that can be skipped for one unit of a record's budget. Stored logs depend on this value. */
-export const SKIPS_PER_UNIT = 10;
+export const BUCKET_SKIPS_PER_UNIT = 10;
 
 /** The maximum number of limit rules. They are stored in one row, which is rewritten in full on every change. */
 export const LIMIT_RULES_MAX = 10_000;
@@ -134,7 +134,7 @@ export const RELEASES_MAX = 50;
 export const RELEASE_CHANGES_MAX = 100;
 export const RELEASE_HANDLERS_MAX = 100;
 /** The number of successes after which a handler's `opening` snapshot of its outcome counts on a release is frozen. */
-export const OPENING_SUCCESSES = 100;
+export const RELEASE_SAMPLE_SUCCESSES = 100;
 
 /** The number of entries in a schedule's history. The keys of their rows depend on this value. */
 export const SCHEDULE_ENTRIES_MAX = 100;

@@ -8,7 +8,7 @@ import type { SequenceEntry } from "./sequence-rows.ts";
 /** `values` grows by doubling, but reserves at most this many unused bytes. */
 const SPARE_BYTES_MAX = 4 * 1024;
 
-export type PageRow = {
+export type SequencePage = {
   readonly kinds: Array<SequenceEntry["kind"]>;
   readonly writers: string[];
   readonly tags: number[];
@@ -18,14 +18,14 @@ export type PageRow = {
   values: Uint8Array;
 };
 
-export function pageOf(entries: readonly SequenceEntry[]): PageRow {
+export function createPage(entries: readonly SequenceEntry[]): SequencePage {
   const values = new Uint8Array(entries.reduce((sum, { value }) => sum + value.length, 0));
-  const page: PageRow = { kinds: [], writers: [], tags: [], ends: [], values };
-  for (const entry of entries) addEntry(page, entry);
+  const page: SequencePage = { kinds: [], writers: [], tags: [], ends: [], values };
+  for (const entry of entries) addPageEntry(page, entry);
   return page;
 }
 
-export function addEntry(page: PageRow, { kind, writer, tag, value }: SequenceEntry): void {
+export function addPageEntry(page: SequencePage, { kind, writer, tag, value }: SequenceEntry): void {
   const start = page.ends.at(-1) ?? 0;
   const end = start + value.length;
   if (end > page.values.length) {
@@ -41,7 +41,7 @@ export function addEntry(page: PageRow, { kind, writer, tag, value }: SequenceEn
 }
 
 /** Returns the entries with `from <= index < to`. */
-export function pageEntries(page: Readonly<PageRow>, from = 0, to = page.ends.length): SequenceEntry[] {
+export function pageEntries(page: Readonly<SequencePage>, from = 0, to = page.ends.length): SequenceEntry[] {
   const { kinds, writers, tags, ends, values } = page;
   const entries: SequenceEntry[] = [];
   for (let index = from; index < Math.min(to, ends.length); index++)

@@ -4,8 +4,8 @@ import type { CancelReason, Result } from "@holdfast/protocol";
 import type { EventMessage } from "./event-rows.ts";
 import type { PermitGrantMessage, PermitReportMessage } from "./permit-rows.ts";
 import type { Placement } from "./placement.ts";
-import type { Inheritance, InvocationExtras, InvocationSource, Target } from "./rows.ts";
-import type { RunReport } from "./schedule-rows.ts";
+import type { RestartInheritance, InvocationExtras, InvocationSource, HandlerTarget } from "./rows.ts";
+import type { ScheduleRunReport } from "./schedule-rows.ts";
 import type { StreamMessage } from "./sequence-rows.ts";
 import type { Task } from "./task-rows.ts";
 
@@ -18,7 +18,7 @@ export type PlacementRow = {
 };
 
 /** Both directions of the exchange with one other partition. Messages are numbered from 1. */
-export type LinkRow = {
+export type PartitionLinkRow = {
   /** The outbox has the messages head <= n < tail. */
   head: number;
   tail: number;
@@ -30,7 +30,7 @@ export type LinkRow = {
 };
 
 /** The handler command that a `reply` completes. */
-export type Requester = {
+export type RemoteRequester = {
   /** `join` is a call that a restart has kept. Its callee already exists. */
   readonly kind: "call" | "send" | "join" | "attach" | "output" | "reschedule";
   readonly id: string;
@@ -46,9 +46,9 @@ export type Requester = {
 export type InvokeMessage = {
   readonly kind: "invoke";
   /** Absent if the sender is not a handler. Such a message gets no `reply`. See `rules/remote-starts.ts`. */
-  readonly requester?: Requester | undefined;
+  readonly requester?: RemoteRequester | undefined;
   readonly id: string;
-  readonly target: Target;
+  readonly target: HandlerTarget;
   /** The encoded Input command. */
   readonly bytes: Uint8Array;
   readonly inputHash: number;
@@ -56,7 +56,7 @@ export type InvokeMessage = {
   readonly startAt: number;
   readonly source: InvocationSource;
   readonly sentBy?: string | undefined;
-  readonly inherited?: Inheritance | undefined;
+  readonly inherited?: RestartInheritance | undefined;
   readonly extras?: InvocationExtras | undefined;
   /** Set if the caller is a restart: the callee of the original call, which this call joins if it still exists. */
   readonly joins?: string | undefined;
@@ -73,7 +73,7 @@ export type InvokeMessage = {
 };
 
 /** The messages about invocations that a schedule, a subscription or the database outbox starts in another partition. */
-export type StartMessage =
+export type RemoteStartMessage =
   | {
       readonly kind: "start-outcome";
       readonly key: string;
@@ -84,24 +84,24 @@ export type StartMessage =
       readonly kind: "run-report";
       readonly schedule: string;
       readonly id: string;
-      readonly report: RunReport;
+      readonly report: ScheduleRunReport;
     }
   | { readonly kind: "stop-run"; readonly id: string; readonly how: "cancel" | "kill" };
 
 /** Attaches to an invocation, reads its output or reschedules it, depending on the kind of the requester. */
 export type LookupMessage = {
   readonly kind: "lookup";
-  readonly requester: Requester;
+  readonly requester: RemoteRequester;
   readonly id: string;
   /** If set, the message refers to the latest run of this workflow. */
-  readonly workflow?: Pick<Target, "service" | "key" | "scope"> | undefined;
+  readonly workflow?: Pick<HandlerTarget, "service" | "key" | "scope"> | undefined;
   readonly startAt?: number | undefined;
 };
 
 /** Responds to `invoke` or `lookup`. A call or an attach without a result has become a waiter of the invocation. */
 export type ReplyMessage = {
   readonly kind: "reply";
-  readonly requester: Requester;
+  readonly requester: RemoteRequester;
   readonly id: string;
   /** The ID that the sender chose for the callee, if it differs from `id`. */
   readonly alias?: string | undefined;
@@ -149,7 +149,7 @@ export type PartitionMessage =
   | EventMessage
   | StreamMessage
   | InvokeMessage
-  | StartMessage
+  | RemoteStartMessage
   | LookupMessage
   | ReplyMessage
   | PermitReportMessage

@@ -1,5 +1,5 @@
 /** The rows and messages that apply one handler rule to all partitions together. See `rules/limit-permits.ts`. */
-import type { Debt } from "./rows.ts";
+import type { RateDebt } from "./rows.ts";
 
 /**
  * What the coordinator knows about the limits of a handler's bucket:
@@ -44,7 +44,7 @@ export type PermitsRow = {
 };
 
 /** An upper bound on what one partition uses in one handler's bucket. */
-export type Account = PermitUse & {
+export type PermitAccount = PermitUse & {
   readonly partition: number;
   readonly bucket: string;
   /** The permits that are included in this account, and have not been sent. */
@@ -54,13 +54,13 @@ export type Account = PermitUse & {
 };
 
 /** The coordinator's accounts for one service. */
-export type LedgerRow = {
+export type PermitLedgerRow = {
   /** For each partition: "unknown" until its first report, and "granted" from each grant until the response. */
   readonly partitions: Array<"unknown" | "granted" | "reported">;
   /** In round-robin order. */
-  accounts: Account[];
+  accounts: PermitAccount[];
   /** The rate debt of all partitions together, by bucket. */
-  readonly debts: Record<string, Debt>;
+  readonly debts: Record<string, RateDebt>;
   timer: string;
 };
 

@@ -6,18 +6,18 @@ import {
   formatInvocationId,
   PARTITION_KEY_BYTES,
   parseInvocationId,
-  partitionKeyOf,
+  hashPartitionKey,
 } from "@holdfast/protocol";
 
 /** The number of slots. Stored data depends on this value. */
-export const SLOTS = 1_024;
+export const PARTITION_SLOTS = 1_024;
 /** Each partition has its own log, and released SDKs track at most 100 logs. */
 export const PARTITIONS_MAX = 64;
 /** The partition that makes the decisions that concern all partitions. */
 export const COORDINATOR = 0;
 
 /** How an installation divides its work. All of its partitions have the same layout. */
-export type Layout = {
+export type PartitionLayout = {
   readonly count: number;
   /** The partition of each slot. */
   readonly slots: readonly number[];
@@ -28,7 +28,7 @@ export type Layout = {
 };
 
 /** A layout, and the number of one partition in it. */
-export type Placement = Layout & { readonly partition: number };
+export type Placement = PartitionLayout & { readonly partition: number };
 
 export type PlacedCall = {
   readonly service: string;
@@ -38,15 +38,15 @@ export type PlacedCall = {
   readonly idempotencyKey?: string | undefined;
 };
 
-export function evenLayout(count: number, pinned: readonly string[] = []): Layout {
-  return { count, slots: Array.from({ length: SLOTS }, (_, slot) => slot % count), pinned };
+export function evenLayout(count: number, pinned: readonly string[] = []): PartitionLayout {
+  return { count, slots: Array.from({ length: PARTITION_SLOTS }, (_, slot) => slot % count), pinned };
 }
 
 /**
  * Returns the text whose hash is the partition key of a call. Returns undefined if the call has no scope, pin, key or
  * idempotency key. Stored IDs depend on these rules.
  */
-export function placeOf(layout: Layout | undefined, call: PlacedCall): string | undefined {
+export function callRoutingKey(layout: PartitionLayout | undefined, call: PlacedCall): string | undefined {
   const { service, key, scope, idempotencyKey } = call;
   if (scope !== undefined) return scope;
   if (layout?.pinned.includes(service) === true) return service;
@@ -54,12 +54,12 @@ export function placeOf(layout: Layout | undefined, call: PlacedCall): string | 
   return idempotencyKey === undefined ? undefined : `${service},${idempotencyKey}`;
 }
 
-export function partitionOfPlace(layout: Layout, place: string): number {
-  return partitionOfKey(layout, partitionKeyOf(place));
+export function routeToPartition(layout: PartitionLayout, routingKey: string): number {
+  return partitionOfKey(layout, hashPartitionKey(routingKey));
 }
 
 /** Returns undefined if the text is not an invocation ID. */
-export function partitionOfId(layout: Layout, id: string): number | undefined {
+export function partitionOfId(layout: PartitionLayout, id: string): number | undefined {
   const { exceptions } = layout;
   if (exceptions !== undefined && Object.hasOwn(exceptions, id)) return exceptions[id];
   const raw = parseInvocationId(id);
@@ -68,24 +68,25 @@ export function partitionOfId(layout: Layout, id: string): number | undefined {
 
 /** Changes the slot of a partition key to the next one that belongs to this partition. */
 export function moveIntoPartition(placement: Placement, key: Uint8Array): Uint8Array {
-  let slot = slotOf(key);
-  while (placement.slots[slot] !== placement.partition) slot = (slot + 1) % SLOTS;
+  let slot = keySlot(key);
+  while (placement.slots[slot] !== placement.partition) slot = (slot + 1) % PARTITION_SLOTS;
   key[0] = slot >> 2;
   key[1] = ((slot & 3) << 6) | ((key[1] ?? 0) & 0x3f);
   return key;
 }
 
 /** Moves a new ID to its place. Without a place, spreads the IDs over the partitions. */
-export function placedId(layout: Layout, id: string, place: string | undefined): string {
+export function toRoutedId(layout: PartitionLayout, id: string, routingKey: string | undefined): string {
   const raw = parseInvocationId(id);
   if (raw === undefined) return id;
-  if (place === undefined) moveIntoPartition({ ...layout, partition: partitionOfPlace(layout, id) }, raw);
-  else raw.set(partitionKeyOf(place));
+  if (routingKey === undefined)
+    moveIntoPartition({ ...layout, partition: routeToPartition(layout, id) }, raw);
+  else raw.set(hashPartitionKey(routingKey));
   return formatInvocationId(raw);
 }
 
 /** Gives a new ID the partition key of another ID, so that both always belong to the same partition. */
-export function idNextTo(layout: Layout | undefined, id: string, other: string): string {
+export function colocateId(layout: PartitionLayout | undefined, id: string, other: string): string {
   const raw = parseInvocationId(id);
   raw?.set(parseInvocationId(other)?.subarray(0, PARTITION_KEY_BYTES) ?? []);
   const partition = layout && partitionOfId(layout, other);
@@ -94,10 +95,10 @@ export function idNextTo(layout: Layout | undefined, id: string, other: string):
   return raw === undefined ? id : formatInvocationId(raw);
 }
 
-function partitionOfKey({ slots }: Layout, key: Uint8Array): number {
-  return slots[slotOf(key)] ?? COORDINATOR;
+function partitionOfKey({ slots }: PartitionLayout, key: Uint8Array): number {
+  return slots[keySlot(key)] ?? COORDINATOR;
 }
 
-function slotOf(key: Uint8Array): number {
+function keySlot(key: Uint8Array): number {
   return ((key[0] ?? 0) << 2) | ((key[1] ?? 0) >> 6);
 }

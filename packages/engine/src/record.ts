@@ -12,18 +12,18 @@ import type {
   Result,
 } from "@holdfast/protocol";
 
-import type { EventPointer, NewEvent, Recipient } from "./event-rows.ts";
-import type { FoldSettings } from "./limits.ts";
+import type { EventPointer, NewEvent, EventRecipient } from "./event-rows.ts";
+import type { ApplySettings } from "./limits.ts";
 import type { ReceiveRecord, SetPlacementRecord } from "./partition-rows.ts";
 import type { CountRunningRecord } from "./permit-rows.ts";
 import type {
   CallExtras,
-  RuleContent,
-  Inheritance,
+  LimitRuleContent,
+  RestartInheritance,
   JournalEntry,
   InvocationSource,
   ServiceOverrides,
-  Target,
+  HandlerTarget,
 } from "./rows.ts";
 import type { ScheduleChange, ScheduleTick } from "./schedule-rows.ts";
 import type { NewWait } from "./task-rows.ts";
@@ -41,7 +41,7 @@ export type SessionMessage = {
 export type EngineStartedRecord = {
   readonly kind: "engine-started";
   readonly epoch: number;
-  readonly settings: FoldSettings;
+  readonly settings: ApplySettings;
   /** The number of running invocations, if there are any. Editions before the seventh did not count them. */
   readonly running?: number;
 };
@@ -49,7 +49,7 @@ export type EngineStartedRecord = {
 export type InvokeRecord = {
   readonly kind: "invoke";
   readonly id: string;
-  readonly target: Target;
+  readonly target: HandlerTarget;
   /** The encoded Input command, with headers and value. */
   readonly input: Uint8Array;
   /**
@@ -78,7 +78,7 @@ export type AttemptMessagesRecord = {
   readonly messages: readonly SessionMessage[];
   /**
    * Ids for the invocations that the Call and OneWayCall commands in `messages` create, in order. An EmitEvent command has its
-   * `Recipient` list as JSON in the place of an id, and an Error has the list of ids for its `invalidEvents`.
+   * `EventRecipient` list as JSON in the place of an id, and an Error has the list of ids for its `invalidEvents`.
    */
   readonly childIds: readonly string[];
 };
@@ -185,7 +185,7 @@ export type ActionRecords = {
   readonly [Kind in keyof typeof ACTION_RECORDS]: { readonly kind: Kind; readonly id: string } & Typed<
     (typeof ACTION_RECORDS)[Kind]["fields"]
   > &
-    (Kind extends "restart" ? RestartRest : unknown);
+    (Kind extends "restart" ? RestartExtras : unknown);
 };
 export type ActionRecord = ActionRecords[keyof ActionRecords];
 
@@ -196,7 +196,7 @@ export function isActionRecord(body: RecordBody): body is ActionRecord {
 }
 
 /** Returns the fields of an action record, in storage order. */
-export function actionFieldsOf(
+export function actionRecordFields(
   record: ActionRecord,
 ): ReadonlyArray<{ readonly type: keyof ActionFieldTypes; readonly name: string; readonly value: unknown }> {
   const values: Readonly<Record<string, unknown>> = record;
@@ -218,16 +218,16 @@ export function actionRecord(
 export type RestartRecord = ActionRecords["restart"];
 
 /** The fields that later formats added to a restart record. */
-type RestartRest = {
+type RestartExtras = {
   /** Replaces the recorded result of the last kept command. */
   readonly result?: Result;
-  readonly carryOver?: CarryOver;
+  readonly carryOver?: RestartCarryOver;
   /** An encoded Input command that replaces the recorded one. */
   readonly input?: Uint8Array;
 };
 
 /** How a restart differs from a plain copy of the journal up to a command. Computed by the server. */
-export type CarryOver = {
+export type RestartCarryOver = {
   /** The journal positions of the results and cancels to omit, so that their commands are executed again. */
   readonly dropped: readonly number[];
   /**
@@ -235,7 +235,7 @@ export type CarryOver = {
    * the call now waits for.
    */
   readonly callees: ReadonlyArray<readonly [old: string, restarted: string]>;
-  readonly inherited: Inheritance;
+  readonly inherited: RestartInheritance;
   /** If set, the signals after the last kept command are kept too, unless they are in `dropped`. */
   readonly keepsSignals?: true;
 };
@@ -253,7 +253,7 @@ export type PlannedRestart = {
   readonly record: RestartRecord;
   readonly expected: RestartPreconditions;
   /** If present, the new invocation gets only its input, and later slices append the rest of its journal. */
-  readonly sliced?: SlicedPlan;
+  readonly sliced?: SlicedRestartPlan;
 };
 
 /** The facts that a plan depends on. The state machine rejects the slice if one of them has changed. */
@@ -269,7 +269,7 @@ export type RestartPreconditions = {
   readonly needsLock: boolean;
 };
 
-export type SlicedPlan = {
+export type SlicedRestartPlan = {
   /** The command indexes of the kept calls whose callees are restarted. */
   readonly calls: readonly number[];
   /** True if the callees restart from all failed steps. */
@@ -375,7 +375,7 @@ export type ChangeLimitRulesRecord = {
 export type LimitRuleChange = {
   readonly pattern: string;
   /** The new rule; `undefined` removes it. */
-  readonly rule: RuleContent | undefined;
+  readonly rule: LimitRuleContent | undefined;
   /**
    * The change is rejected unless the rule has this version. 0 requires that the rule does not exist, and -1 skips the
    * check.
@@ -424,7 +424,7 @@ export type MoveRecord = {
 };
 
 /** A record with no effect of its own. It is used to store documents when there is no other record to attach them to. */
-export type KeepDocumentsRecord = { readonly kind: "keep-documents" };
+export type StoreDocumentsRecord = { readonly kind: "keep-documents" };
 
 export type ChangeScheduleRecord = {
   readonly kind: "change-schedule";
@@ -439,7 +439,7 @@ export type SchedulesDueRecord = { readonly kind: "schedules-due"; readonly tick
 export type EmitEventRecord = {
   readonly kind: "emit-event";
   readonly event: NewEvent;
-  readonly recipients: readonly Recipient[];
+  readonly recipients: readonly EventRecipient[];
 };
 
 /** Deletes retained events, and removes events from open batches. Events that no longer exist are ignored. */
@@ -465,7 +465,7 @@ export type ForgetEventsRecord = { readonly kind: "forget-events"; readonly even
 export type RedeliverEventRecord = {
   readonly kind: "redeliver-event";
   readonly event: EventPointer;
-  readonly recipient: Recipient;
+  readonly recipient: EventRecipient;
   readonly again: boolean;
 };
 
@@ -517,7 +517,7 @@ type OtherRecord =
   | ForgetEventsRecord
   | BreakDeadlockRecord
   | RedeliverEventRecord
-  | KeepDocumentsRecord;
+  | StoreDocumentsRecord;
 
 /** A small string that the engine stores by key on behalf of the server. `undefined` removes it. */
 export type DocumentChange = { readonly key: string; readonly text: string | undefined };

@@ -22,7 +22,7 @@ export type HandlerOutcomes = OutcomeCounts & {
    */
   suspended: number;
   /**
-   * A snapshot of the counts, updated at each of the first `OPENING_SUCCESSES` successes and then frozen. A later outage
+   * A snapshot of the counts, updated at each of the first `RELEASE_SAMPLE_SUCCESSES` successes and then frozen. A later outage
    * does not change it.
    */
   opening: OutcomeCounts;

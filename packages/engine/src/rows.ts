@@ -25,13 +25,13 @@ import type {
 
 import type { BacklogPosition } from "./backlog-rows.ts";
 import type { CancelKey } from "./cancel-key.ts";
-import type { Inheritance, InheritedCall } from "./inheritance-rows.ts";
+import type { RestartInheritance, InheritedCall } from "./inheritance-rows.ts";
 import type { RetentionName } from "./limits.ts";
 import type { WrittenStream } from "./sequence-rows.ts";
 
-export type { Inheritance, InheritedCall };
+export type { RestartInheritance, InheritedCall };
 
-export type Target = {
+export type HandlerTarget = {
   readonly service: string;
   readonly handler: string;
   /** "" for plain services. */
@@ -64,7 +64,7 @@ export type JournalEntry = {
 export type CallMode = "owned" | "cleanup" | "cancelled";
 
 /** The wait of a failed invocation for its callees. See `rules/ending.ts`. */
-export type Ending = {
+export type CalleeWait = {
   readonly since: number;
   /** The number of open calls, or 0 once the wait is over. */
   readonly calls: number;
@@ -137,7 +137,7 @@ export type InvocationEvent = {
 };
 
 /** A period during which a started invocation had no attempt. */
-export type Break = {
+export type IdlePeriod = {
   readonly why: "suspended" | "ready" | "backing-off" | "paused";
   readonly from: number;
   /** 0 while the break is ongoing. */
@@ -177,10 +177,10 @@ export type InvocationExtras = CallExtras & {
   readonly failureHandler?: string;
   /** The key of the handler's bucket. Set while the invocation is holding or waiting for a slot in that bucket. */
   readonly handlerBucket?: string;
-  readonly claim?: Claim;
+  readonly claim?: QueueClaim;
   /** Set while the invocation is in the backlog. See `rules/backlog.ts`. */
   readonly backlog?: BacklogPosition;
-  /** Set while a new call that has left the backlog is in a limit queue. See `placeUnder`. */
+  /** Set while a new call that has left the backlog is in a limit queue. See `selectQueue`. */
   readonly isReturned?: true;
   /** The number of initial attempts that did not reach a handler. See `rules/unreached.ts`. */
   readonly unreachedAttempts?: number;
@@ -196,8 +196,8 @@ export type InvocationExtras = CallExtras & {
   readonly cancels?: number;
   /** The reason of the first cancellation, unless it was a request. It is kept after completion. */
   readonly cancelReason?: CancelReason;
-  readonly ending?: Ending;
-  /** Set from a step that only has the name of an undo step, until the first real undo step. See `isUndoOf`. */
+  readonly ending?: CalleeWait;
+  /** Set from a step that only has the name of an undo step, until the first real undo step. See `isNamedUndoStep`. */
   readonly hasOrdinaryUndoName?: true;
   /** At most one for each command. They are removed with the journal. */
   readonly outcomes?: readonly RecordedOutcome[];
@@ -235,7 +235,7 @@ export type InvocationExtras = CallExtras & {
   readonly lists?: readonly number[];
   /** The size of the items of those reads, in bytes. A replay needs that much memory in addition to the journal. */
   readonly listBytes?: number;
-  /** The position after which the invocation sees events, if `createdAt` does not determine it. See `startPosition`. */
+  /** The position after which the invocation sees events, if `createdAt` does not determine it. See `eventStartPosition`. */
   readonly eventsAfter?: number;
   /** With several partitions, the invocation also sees all events after this position. See `withEventsSeen`. */
   readonly eventsSeen?: number;
@@ -250,14 +250,14 @@ export type InvocationExtras = CallExtras & {
   /** Set while requests to other partitions lack a reply after completion. `first` is the lowest request number. */
   readonly unconfirmed?: { readonly count: number; readonly first: number };
   /** The target of the calling invocation, if that is in another partition. Only SQL queries read it. */
-  readonly caller?: Pick<Target, "service" | "key" | "handler">;
+  readonly caller?: Pick<HandlerTarget, "service" | "key" | "handler">;
 };
 
 /**
  * A position in a scope's queue, held by an invocation that is also waiting in its handler's queue. See
  * `rules/limit-queues.ts`.
  */
-export type Claim = {
+export type QueueClaim = {
   /** The key of the bucket that is excluded from round-robin scheduling while the claim exists. */
   readonly parked: string;
   readonly bucket: string;
@@ -268,7 +268,7 @@ export type Claim = {
 
 export type Invocation = {
   readonly id: string;
-  readonly target: Target;
+  readonly target: HandlerTarget;
   readonly source: InvocationSource;
   readonly idempotencyKey: string | undefined;
   /** The hash of the input, which detects a repeated idempotency key with a different input. */
@@ -278,7 +278,7 @@ export type Invocation = {
    * invocation whose work this invocation continues. An id that can be reused gets a suffix. See `rules/identity.ts`.
    */
   readonly seedId: string;
-  inherited: Inheritance | undefined;
+  inherited: RestartInheritance | undefined;
   /** The optional fields. Undefined, instead of an empty object, if none is set. */
   extras: InvocationExtras | undefined;
   readonly createdAt: number;
@@ -340,7 +340,7 @@ export type Invocation = {
   output: Result | undefined;
   result: Result | undefined;
   /** The periods without an attempt, in chronological order. If there are too many, adjacent ones are merged. */
-  readonly breaks: Break[];
+  readonly breaks: IdlePeriod[];
   /**
    * The next time that retention removes something: the end of the journal's retention or `keptUntil`, whichever is earlier.
    * 0 until the invocation completes. `retain` in rules/completion.ts sets both fields.
@@ -396,7 +396,7 @@ export type ObjectRow = {
 export type InboxRow = { readonly id: string };
 
 /** The sequence numbers of an inbox: head <= n < tail, with gaps for invocations that left the queue early. */
-export type Places = { head: number; tail: number; length: number };
+export type QueueRange = { head: number; tail: number; length: number };
 
 /**
  * The counters and queues of a limit bucket. A bucket is a scope, or the part of a scope that a limit key selects: `s`,
@@ -409,15 +409,15 @@ export type BucketRow = {
   /** The number of ready invocations in this bucket and its descendants. */
   waiting: number;
   /** The ready invocations of this bucket itself. Those in `begun` have had an attempt, and those in `fresh` have not. */
-  readonly begun: Places;
-  readonly fresh: Places;
+  readonly begun: QueueRange;
+  readonly fresh: QueueRange;
   /**
    * The round-robin order of the queues that have waiting invocations. A child bucket is listed by the last part of its
    * name, and this bucket's own inbox as "".
    */
   readonly turns: Set<string>;
   /** Additional queues like `fresh`: one for each non-default priority, and one for claims. Empty queues are removed. */
-  readonly lines: Map<string, Places>;
+  readonly lines: Map<string, QueueRange>;
   /** The number of starts in this bucket's current round-robin turn. */
   startsInTurn: number;
   /**
@@ -432,18 +432,18 @@ export type BucketRow = {
    * or in the backlog. The rate limit reserves a start for each of them.
    */
   promised: number;
-  debt: Debt | undefined;
+  debt: RateDebt | undefined;
   /** The key of the timer for the bucket's debt, or "" if there is none. */
   timer: string;
   /** These three fields describe work that continues in later records. See `rules/limit-slices.ts`. */
   isDraining?: true | undefined;
-  sweep?: Sweep | undefined;
+  sweep?: BucketSweep | undefined;
   /** In a service's bucket, the running invocations that have yet to be counted toward a changed rule. */
   uncounted?: string[] | undefined;
 };
 
 /** The progress of a pass over a bucket and its descendants. */
-export type Sweep = {
+export type BucketSweep = {
   /** True if the pass reads each queued invocation, to move those that belong in a different queue. */
   readonly moves: boolean;
   /** The bucket that is being visited, and the next sequence number to read in each of its lines. */
@@ -454,10 +454,10 @@ export type Sweep = {
 };
 
 /** The rate allowance that has been used and not yet replenished, as of `at`. See `rules/limit-rates.ts`. */
-export type Debt = { readonly amount: number; readonly at: number; readonly rate: Rate };
+export type RateDebt = { readonly amount: number; readonly at: number; readonly rate: Rate };
 
 /** The ids of the in-flight calls in a `debounce` or `singleton` group. "" means none. */
-export type GroupRow = {
+export type CallGroupRow = {
   /** The call that is waiting for its debounce period to end, and the arrival time of the first call in its series. */
   debounced: string;
   since: number;
@@ -470,13 +470,13 @@ export type GroupRow = {
 
 type Described = RuleLimits & { readonly description: string; readonly disabled: boolean };
 
-export type RuleContent = Described & {
+export type LimitRuleContent = Described & {
   /** Used by the server in a pause rule: the rule to restore when the pause ends, or `null` if there is none. */
   readonly afterPause?: Described | null;
 };
 
 /** Limits the concurrency and the start rate of invocations in each bucket that the pattern matches. */
-export type LimitRule = RuleContent & {
+export type LimitRule = LimitRuleContent & {
   /**
    * A scope, optionally with parts of a limit key: "s", "s/a", "s/a/b"; "*" matches any single part. Or "handler:" and "service/*",
    * "service/handler" or "service/key/*".

@@ -5,7 +5,7 @@
 import type { Overlap, ScheduleSettings } from "@holdfast/protocol";
 
 /** An occurrence of a schedule. `at` is the time at which it fires: `due` plus jitter. */
-export type PlannedTime = { readonly due: number; readonly at: number };
+export type PlannedOccurrence = { readonly due: number; readonly at: number };
 
 /** The settings that determine when a schedule fires. */
 export type ScheduleTiming = Pick<ScheduleSettings, "cron" | "every" | "zone" | "start" | "end" | "jitter">;
@@ -81,7 +81,7 @@ export type ScheduleRow = {
    * The next occurrence. Absent if the schedule has ended. Also absent until the server has computed it, in which case the
    * timer is due immediately.
    */
-  next?: PlannedTime;
+  next?: PlannedOccurrence;
   /** The key of the schedule's timer, or "" if there is none. */
   timer: string;
   /** Present while the schedule is paused. The value is the reason, which may be "". */
@@ -100,7 +100,7 @@ export type ScheduleRow = {
   readonly counts: ScheduleCounts;
 };
 
-export type ScheduleRun = DueTime & {
+export type ScheduleRun = DueOccurrence & {
   /** The number of the run's history entry. */
   readonly entry: number;
   /**
@@ -115,15 +115,18 @@ export type ScheduleRun = DueTime & {
 };
 
 /** What a run's partition reports to the schedule. The run gets another ID if its workflow has reserved one. */
-export type RunReport =
+export type ScheduleRunReport =
   | { readonly startedAs: string }
   | { readonly why: "exists" | "refused"; readonly detail: string }
-  | RunEnd;
+  | ScheduleRunEnd;
 
 /** `message` is the shortened message of the failure. */
-export type RunEnd = { readonly result: NonNullable<ScheduleEntryRow["result"]>; readonly message: string };
+export type ScheduleRunEnd = {
+  readonly result: NonNullable<ScheduleEntryRow["result"]>;
+  readonly message: string;
+};
 
-export type NotRun =
+export type NotRunReason =
   | "overlap"
   | "replaced"
   | "paused"
@@ -139,7 +142,7 @@ export type ScheduleEntryRow = {
   readonly due: number;
   at: number;
   outcome: "ran" | "waiting" | "skipped" | "missed";
-  why?: NotRun;
+  why?: NotRunReason;
   /** The id of the conflicting invocation, or the message of a rejection. */
   detail?: string;
   readonly by?: "run" | "backfill";
@@ -153,7 +156,7 @@ export type ScheduleEntryRow = {
 export type ScheduleTotalsRow = ScheduleCounts & { schedules: number };
 
 /** An occurrence to run, with the id for its invocation. */
-export type DueTime = {
+export type DueOccurrence = {
   readonly due: number;
   readonly id: string;
   /** The calendar of the occurrence, and that calendar's next occurrence. Absent for a manual run, and before the sixth edition. */
@@ -177,7 +180,7 @@ export type ScheduleChange =
   | { readonly op: "delete" }
   | {
       readonly op: "run" | "backfill";
-      readonly times: readonly DueTime[];
+      readonly times: readonly DueOccurrence[];
       readonly overlap?: Overlap;
       /**
        * If set, occurrences that have already run or are waiting are omitted. Another backfill may have been applied since
@@ -196,11 +199,11 @@ export type ScheduleTick = {
     readonly count: number;
     readonly isMore: boolean;
   };
-  readonly times: readonly DueTime[];
+  readonly times: readonly DueOccurrence[];
   /** Set if an outage delayed the server's report of these occurrences. */
   readonly afterOutage?: true;
   /** The next occurrence. Absent if there is none. */
-  readonly next?: PlannedTime;
+  readonly next?: PlannedOccurrence;
   /** The reason why the occurrences cannot be computed, such as a time zone that is unknown on this machine. */
   readonly problem?: string;
 };

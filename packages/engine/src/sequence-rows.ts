@@ -1,7 +1,7 @@
 /** The rows of streams and lists. Both are sequences: entries that are only appended, and are stored in pages. */
 
 /** Positions in this list are stored, so only append to it. "succeeded", "failed" and "cancelled" are the outcomes of an invocation. */
-export const ENTRY_KINDS = [
+export const SEQUENCE_ENTRY_KINDS = [
   "item",
   "recorded",
   "stopped",
@@ -13,7 +13,7 @@ export const ENTRY_KINDS = [
 ] as const;
 
 export type SequenceEntry = {
-  readonly kind: (typeof ENTRY_KINDS)[number];
+  readonly kind: (typeof SEQUENCE_ENTRY_KINDS)[number];
   /** In a stream, the invocation that the entry belongs to. "" in a list. */
   readonly writer: string;
   /**

@@ -8,7 +8,7 @@ import type { CancelReason, Result } from "@holdfast/protocol";
  * |-----------------------|-------------------|-----------------------------------------------------------------------
  * | cancel, kill          | an invocation     | cancels or kills the subject, which `source` called
  * | kill-created          | an invocation     | kills the subject if `source` created it
- * | read-journal          | `journalSubject`  | adds `kill-created` tasks for the entries of `source` from index `number`
+ * | read-journal          | `journalTaskSubject`  | adds `kill-created` tasks for the entries of `source` from index `number`
  * | call, attach, promise | an invocation     | completes its operation `number`, which is waiting for `source`
  * | leave                 | an invocation     | removes the operation `number` of `source` from the subject's waiters
  * | clear-timer           | a timer key       | removes the timer of a sleep
@@ -50,10 +50,10 @@ export type TaskContext = {
 };
 
 /** The context of a task that runs without being stored in a page. */
-export type DirectContext = TaskContext & { readonly reason?: CancelReason | undefined };
+export type DirectTaskContext = TaskContext & { readonly reason?: CancelReason | undefined };
 
 /** The maximum number of tasks in a page. Stored logs depend on this value. */
-export const PAGE_TASKS = 500;
+export const TASKS_PER_PAGE_MAX = 500;
 
 /** A page in a stack of tasks. A timer of the kind `tasks` has the key of the top page. */
 export type TaskPage = TaskContext & {
@@ -64,7 +64,7 @@ export type TaskPage = TaskContext & {
 };
 
 /** A node of a search. `isPastOurs` is true if the path to the node includes a Holdfast SDK invocation. */
-export type SearchStep = {
+export type WaitSearchNode = {
   readonly id: string;
   readonly isPastOurs: boolean;
   /** The index of the previous step on the path, or -1. */
@@ -75,7 +75,7 @@ export type SearchStep = {
 export type WaitSearch = {
   readonly goal: string;
   readonly mustPassOurs: boolean;
-  readonly steps: SearchStep[];
+  readonly steps: WaitSearchNode[];
   /** The indexes of the steps whose neighbors are not known yet. */
   readonly frontier: number[];
   /** The neighbors of the step `current` that have not been added to `steps`, in reverse order. */

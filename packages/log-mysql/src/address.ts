@@ -4,20 +4,26 @@
  */
 
 import { SetupError } from "./errors.ts";
-import { isTlsOption, normalized, readTls, TLS_USAGE, type Tls } from "./tls-options.ts";
+import {
+  isTlsOption,
+  normalizeOptionName,
+  readTlsOptions,
+  TLS_USAGE,
+  type TlsOptions,
+} from "./tls-options.ts";
 
 /** One database server, with the options of the driver. */
-export type Server = {
+export type MysqlServer = {
   readonly host: string;
   readonly port: number;
   readonly user: string;
   readonly password: string;
   readonly database: string;
   readonly allowPublicKeyRetrieval: boolean;
-  readonly ssl?: Tls;
+  readonly ssl?: TlsOptions;
 };
 
-export type Address = { readonly servers: readonly Server[]; readonly options: URLSearchParams };
+export type MysqlAddress = { readonly servers: readonly MysqlServer[]; readonly options: URLSearchParams };
 
 const PARTS = /^([a-z]+:\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/is;
 const PORT = 3_306;
@@ -39,7 +45,7 @@ const IGNORED: ReadonlySet<string> = new Set([
 const LOOPBACK = /^(localhost|::1|127(\.\d{1,3}){3})$/;
 
 /** `others` lists the options that the caller supports in addition to the TLS options, in the form "name=VALUE". */
-export function readAddress(text: string, others: readonly string[] = []): Address {
+export function parseAddress(text: string, others: readonly string[] = []): MysqlAddress {
   const [, login = "", hosts = "", rest = ""] = PARTS.exec(text.trim()) ?? [];
   // Without this check, part of the password could be parsed as the host, which is then resolved and shown in errors.
   if (/[@#]/.test(rest) || /%(?![0-9a-f]{2})/i.test(text))
@@ -55,7 +61,7 @@ export function readAddress(text: string, others: readonly string[] = []): Addre
   const options = urls[0]?.searchParams ?? new URLSearchParams();
   const names = new Set(others.map((option) => option.split("=")[0]));
   const unknown = [...options.keys()].find(
-    (name) => !names.has(name) && !isTlsOption(name) && !IGNORED.has(normalized(name)),
+    (name) => !names.has(name) && !isTlsOption(name) && !IGNORED.has(normalizeOptionName(name)),
   );
   // The name is not part of the password, because no "@" follows it.
   if (unknown !== undefined)
@@ -63,17 +69,17 @@ export function readAddress(text: string, others: readonly string[] = []): Addre
       `the option ${JSON.stringify(unknown)} is unknown; the supported options are ${[...others, TLS_USAGE].join(", ")}`,
       "Correct the option, or remove it from the address.",
     );
-  return { servers: urls.map(serverOf), options };
+  return { servers: urls.map(parseServer), options };
 }
 
-function serverOf(url: URL): Server {
+function parseServer(url: URL): MysqlServer {
   const [user = "", password = "", database = ""] = [url.username, url.password, url.pathname.slice(1)].map(
     decodeURIComponent,
   );
   if (database === "")
     throw new Error("the database name is missing; expected mysql://user:password@host:3306/database");
   const host = url.hostname.replaceAll(/[[\]]/g, "");
-  const ssl = readTls(url.searchParams, LOOPBACK.test(host));
+  const ssl = readTlsOptions(url.searchParams, LOOPBACK.test(host));
   return {
     host,
     port: Number(url.port || PORT),

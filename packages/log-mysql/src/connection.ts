@@ -3,19 +3,19 @@
  * request times out within a few seconds, because a frozen server never closes its connections.
  */
 
-import type { Server } from "./address.ts";
-import { isTemporary, LOCK_TIMEOUT, numberOf, UnavailableError } from "./errors.ts";
-import { PrimarySession, type Row, type SessionOptions, type Value } from "./primary-session.ts";
+import type { MysqlServer } from "./address.ts";
+import { isTemporaryError, LOCK_TIMEOUT, errorNumber, UnavailableError } from "./errors.ts";
+import { PrimarySession, type SqlRow, type SessionOptions, type SqlValue } from "./primary-session.ts";
 import { ReadOnlyError } from "./replication.ts";
 
 const [CONNECT_MS, REQUEST_MS] = [2_000, 5_000];
 /** The timeout of a request that transfers or deletes several megabytes. */
-export const LARGE_MS = 15_000;
+export const LARGE_REQUEST_TIMEOUT_MS = 15_000;
 
 export class Connection {
   localAddress = "127.0.0.1";
   readonly #options: SessionOptions;
-  readonly #servers: readonly Server[];
+  readonly #servers: readonly MysqlServer[];
   /** The index of the server that is in use, or that the next session tries first. */
   #index = 0;
   #session: PrimarySession | undefined;
@@ -23,7 +23,7 @@ export class Connection {
   #queue: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  constructor(options: SessionOptions, servers: readonly Server[]) {
+  constructor(options: SessionOptions, servers: readonly MysqlServer[]) {
     this.#options = options;
     this.#servers = servers;
   }
@@ -38,12 +38,12 @@ export class Connection {
     return result;
   }
 
-  write(sql: string, values: readonly Value[], timeoutMs = REQUEST_MS): Promise<number> {
+  write(sql: string, values: readonly SqlValue[], timeoutMs = REQUEST_MS): Promise<number> {
     return this.run((session) => session.write(sql, values), timeoutMs);
   }
 
   /** Returns the primary's current rows, which would survive a failover. */
-  select(sql: string, values: readonly Value[] = []): Promise<readonly Row[]> {
+  select(sql: string, values: readonly SqlValue[] = []): Promise<readonly SqlRow[]> {
     return this.run(async (session) => {
       const rows = await session.select(sql, values);
       await session.prove();
@@ -52,8 +52,10 @@ export class Connection {
   }
 
   /** Deletes rows in several transactions, because a large one would delay every commit after it. */
-  async deleteAll(from: string, values: readonly Value[], rowsMax: number): Promise<void> {
-    while ((await this.write(`DELETE FROM ${from} LIMIT ${rowsMax}`, values, LARGE_MS)) === rowsMax);
+  async deleteAll(from: string, values: readonly SqlValue[], rowsMax: number): Promise<void> {
+    while (
+      (await this.write(`DELETE FROM ${from} LIMIT ${rowsMax}`, values, LARGE_REQUEST_TIMEOUT_MS)) === rowsMax
+    );
   }
 
   close(): void {
@@ -67,14 +69,14 @@ export class Connection {
   ): Promise<Result> {
     const session = this.#session?.isClosed === false ? this.#session : await this.#connect();
     try {
-      return await within(timeoutMs, request(session));
+      return await withTimeout(timeoutMs, request(session));
     } catch (error) {
-      const number = numberOf(error);
+      const number = errorNumber(error);
       session.close();
       // A former primary that has lost contact with its replica still appears usable, but its commits wait.
       if (number === LOCK_TIMEOUT || error instanceof UnavailableError)
         this.#index = (this.#index + 1) % this.#servers.length;
-      throw described(error);
+      throw describeError(error);
     }
   }
 
@@ -84,30 +86,30 @@ export class Connection {
       if (this.#isClosed) throw new UnavailableError("The connection to MySQL is closed");
       const session = (this.#session = new PrimarySession(this.#options, server));
       try {
-        await within(CONNECT_MS, session.begin());
+        await withTimeout(CONNECT_MS, session.begin());
         this.#index = this.#servers.indexOf(server);
         this.localAddress = session.localAddress ?? this.localAddress;
         return session;
       } catch (error) {
         session.close();
-        if (reason === undefined || relevanceOf(error) > relevanceOf(reason)) reason = error;
+        if (reason === undefined || rankError(error) > rankError(reason)) reason = error;
       }
     }
-    throw described(reason);
+    throw describeError(reason);
   }
 }
 
 /** Ranks the errors of several servers. A replica's rejection explains the least, and a server that did not respond comes next. */
-function relevanceOf(error: unknown): number {
+function rankError(error: unknown): number {
   if (error instanceof ReadOnlyError) return 0;
   const { fatal = false } = Object(error) as { readonly fatal?: boolean };
-  return error instanceof TimeoutError || (fatal && numberOf(error) === undefined) ? 1 : 2;
+  return error instanceof TimeoutError || (fatal && errorNumber(error) === undefined) ? 1 : 2;
 }
 
-function described(error: unknown): unknown {
-  if (!isTemporary(error)) return error;
+function describeError(error: unknown): unknown {
+  if (!isTemporaryError(error)) return error;
   const message =
-    numberOf(error) === LOCK_TIMEOUT
+    errorNumber(error) === LOCK_TIMEOUT
       ? "MySQL writes are blocked: a commit is waiting for the replica or the disk, or another session has locked the log's tables"
       : (error as Error).message;
   return new UnavailableError(message, { cause: error });
@@ -115,7 +117,7 @@ function described(error: unknown): unknown {
 
 class TimeoutError extends UnavailableError {}
 
-async function within<T>(ms: number, work: Promise<T>): Promise<T> {
+async function withTimeout<T>(ms: number, work: Promise<T>): Promise<T> {
   const { promise, reject } = Promise.withResolvers<never>();
   const timer = setTimeout(
     () => reject(new TimeoutError(`The request to MySQL timed out after ${ms} ms`)),

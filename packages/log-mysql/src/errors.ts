@@ -38,11 +38,11 @@ export class UnavailableError extends Error {
 }
 
 /** Returns the error number of a rejected statement, or undefined if the database did not respond. */
-export function numberOf(error: unknown): number | undefined {
+export function errorNumber(error: unknown): number | undefined {
   const { errno, sqlState } = Object(error) as { readonly errno?: unknown; readonly sqlState?: unknown };
   return typeof errno === "number" && sqlState !== undefined ? errno : undefined;
 }
 
-export function isTemporary(error: unknown): boolean {
-  return TEMPORARY.has(numberOf(error) ?? 0);
+export function isTemporaryError(error: unknown): boolean {
+  return TEMPORARY.has(errorNumber(error) ?? 0);
 }

@@ -6,16 +6,16 @@
  * either as part of that majority or when the member joined.
  */
 
-import { numberOf, SetupError, TABLE_ACCESS_DENIED } from "./errors.ts";
-import type { Variables } from "./replication.ts";
+import { errorNumber, SetupError, TABLE_ACCESS_DENIED } from "./errors.ts";
+import type { ServerVariables } from "./replication.ts";
 import type { Query } from "./session.ts";
 
 /** Makes a new primary apply the commits of its predecessor before it runs a statement. MySQL 8.0 does not by default. */
-export const AWAIT_BACKLOG = "SET SESSION group_replication_consistency = 'BEFORE_ON_PRIMARY_FAILOVER'";
+export const AWAIT_BACKLOG_SQL = "SET SESSION group_replication_consistency = 'BEFORE_ON_PRIMARY_FAILOVER'";
 
 const MEMBERS = "performance_schema.replication_group_members";
 
-export function hasGroup(settings: Variables): boolean {
+export function hasGroupReplication(settings: ServerVariables): boolean {
   return (settings.get("group_replication_group_name") ?? "") !== "";
 }
 
@@ -28,7 +28,7 @@ export async function countSecondaries(query: Query, isRequired: boolean): Promi
     `SELECT member_role, member_id = @@global.server_uuid FROM ${MEMBERS}
      WHERE member_state = 'ONLINE' AND @@global.group_replication_single_primary_mode`,
   ).catch((error: unknown) => {
-    if (numberOf(error) !== TABLE_ACCESS_DENIED) throw error;
+    if (errorNumber(error) !== TABLE_ACCESS_DENIED) throw error;
     if (!isRequired) return [];
     throw new SetupError(
       "the database user cannot read the members of the replication group",

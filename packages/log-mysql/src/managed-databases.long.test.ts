@@ -9,7 +9,7 @@ import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
 import { openMysqlEntries } from "./mysql-entries.ts";
-import { schemaOf, tablesOf } from "./tables.ts";
+import { tableDefinitions, tableNames } from "./tables.ts";
 
 async function append(...where: Parameters<typeof openMysqlEntries>): Promise<string | undefined> {
   const store = await openMysqlEntries(...where);
@@ -85,7 +85,7 @@ describe("with a restricted database", { skip: lacksMariadb() }, () => {
     await server.query("REVOKE CREATE, ALTER, INDEX, REFERENCES ON locked.* FROM locked@'127.0.0.1'");
     await assert.rejects(append(url), { name: "LogSetupError", hint: /mysql-schema\.md/ });
     for (const prefix of ["holdfast", "holdfast_p0"])
-      for (const [table, statement] of schemaOf(tablesOf(prefix)))
+      for (const [table, statement] of tableDefinitions(tableNames(prefix)))
         await server.query(statement.replace(table, `locked.${table}`));
     const found: string[][] = [];
     await append(url, "", (suffixes) => found.push(suffixes.toSorted()));

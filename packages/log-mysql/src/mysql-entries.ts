@@ -22,18 +22,18 @@ import {
   type StoredEntry,
 } from "@holdfast/storage/shared";
 
-import { readAddress } from "./address.ts";
-import { Connection, LARGE_MS } from "./connection.ts";
-import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, numberOf, SetupError, TABLE_FULL } from "./errors.ts";
-import { IS_WRITABLE, type PrimarySession, type Row } from "./primary-session.ts";
-import { POLICIES } from "./replication.ts";
+import { parseAddress } from "./address.ts";
+import { Connection, LARGE_REQUEST_TIMEOUT_MS } from "./connection.ts";
+import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, errorNumber, SetupError, TABLE_FULL } from "./errors.ts";
+import { IS_WRITABLE_SQL, type PrimarySession, type SqlRow } from "./primary-session.ts";
+import { REPLICATION_POLICIES } from "./replication.ts";
 import { PROXY_HINT } from "./route.ts";
 import { loadDriver } from "./session.ts";
-import { filesIn } from "./shared-files.ts";
-import { createTables, PART_BYTES, suffixesOf, tablesOf, type Tables } from "./tables.ts";
+import { createSharedFiles } from "./shared-files.ts";
+import { createTables, PART_BYTES, listLogSuffixes, tableNames, type TableNames } from "./tables.ts";
 import { tlsWarning } from "./tls-options.ts";
 
-const OPTIONS = ["prefix=NAME", ...POLICIES.map((policy) => `replication=${policy}`)];
+const OPTIONS = ["prefix=NAME", ...REPLICATION_POLICIES.map((policy) => `replication=${policy}`)];
 /** The name of the value that holds the position of the first entry. */
 const FIRST = "first position";
 /** The maximum number of entries and bytes in one response. Its last entry can exceed the byte limit. Vitess allows 16 MiB. */
@@ -50,17 +50,17 @@ export async function openMysqlEntries(
   suffix = "",
   inspect?: InspectLogs,
 ): Promise<EntryStore> {
-  const { servers, options } = readAddress(address, OPTIONS);
+  const { servers, options } = parseAddress(address, OPTIONS);
   const prefix = (options.get("prefix") ?? "holdfast") + suffix;
-  const tables = tablesOf(prefix);
+  const tables = tableNames(prefix);
   // Several hosts mean that a failover is expected.
   const replication = options.get("replication") ?? (servers.length > 1 ? "required" : "optional");
-  const policy = POLICIES.find((each) => each === replication);
+  const policy = REPLICATION_POLICIES.find((each) => each === replication);
   if (policy === undefined)
     throw new Error('the option "replication" must be "unconfirmed", "required" or "optional"');
   const driver = await loadDriver();
-  const proof = `INSERT INTO ${tables.proof} SELECT 1, 1 FROM DUAL WHERE ${IS_WRITABLE} ON DUPLICATE KEY UPDATE count = count + 1`;
-  const store = new MysqlEntries(
+  const proof = `INSERT INTO ${tables.proof} SELECT 1, 1 FROM DUAL WHERE ${IS_WRITABLE_SQL} ON DUPLICATE KEY UPDATE count = count + 1`;
+  const store = new MysqlEntryStore(
     `${servers[0]?.database}.${prefix}`,
     tables,
     tlsWarning(options),
@@ -73,11 +73,11 @@ export async function openMysqlEntries(
   return store;
 }
 
-class MysqlEntries implements EntryStore {
+class MysqlEntryStore implements EntryStore {
   readonly files: SharedFiles;
   readonly location: string;
   readonly #warnings: Partial<Record<"tls" | "proxy" | "server", string | undefined>>;
-  readonly #tables: Tables;
+  readonly #tables: TableNames;
   readonly #writer: Connection;
   readonly #reader: Connection;
   /** An SQL expression for the position of the very first entry. */
@@ -85,7 +85,7 @@ class MysqlEntries implements EntryStore {
 
   constructor(
     location: string,
-    tables: Tables,
+    tables: TableNames,
     tls: string | undefined,
     connect: (onCaution: (caution: string | undefined) => void) => Connection,
   ) {
@@ -96,7 +96,7 @@ class MysqlEntries implements EntryStore {
     this.#writer = connect(onCaution);
     this.#reader = connect(onCaution);
     this.#beginning = `COALESCE((SELECT CAST(value AS SIGNED) FROM ${tables.value} WHERE name = '${FIRST}'), 1)`;
-    this.files = filesIn(this.#reader, tables);
+    this.files = createSharedFiles(this.#reader, tables);
   }
 
   get caution(): string | undefined {
@@ -109,17 +109,17 @@ class MysqlEntries implements EntryStore {
 
   open(prefix: string, isMainLog: boolean, inspect: InspectLogs | undefined): Promise<void> {
     return this.#writer.run(async (session) => {
-      if (inspect !== undefined) inspect(await suffixesOf(session, prefix));
+      if (inspect !== undefined) inspect(await listLogSuffixes(session, prefix));
       const warning = await session.routeWarning();
       if (warning !== undefined) {
-        if (isMainLog && (await suffixesOf(session, prefix)).length === 0)
+        if (isMainLog && (await listLogSuffixes(session, prefix)).length === 0)
           throw new SetupError(warning, `${PROXY_HINT}.`);
         this.#warnings.proxy = `${warning}. ${PROXY_HINT}`;
       }
       await createTables(session, this.#tables);
       // Fail now instead of at the first trim if the user cannot delete. A write that changes nothing also makes a proof.
       await session.write(`DELETE FROM ${this.#tables.entry} WHERE position < 0`, []);
-    }, LARGE_MS);
+    }, LARGE_REQUEST_TIMEOUT_MS);
   }
 
   async range(): Promise<EntryRange> {
@@ -134,7 +134,9 @@ class MysqlEntries implements EntryStore {
     return scanForGaps(async (from, limit) => {
       const next = `SELECT position FROM ${this.#tables.entry} WHERE position >= CAST(? AS SIGNED) ORDER BY position LIMIT ${limit}`;
       const query = `SELECT COUNT(*), MIN(position), MAX(position) FROM (${next}) AS counted`;
-      return (await this.#reader.run((session) => session.select(query, [from]), LARGE_MS))[0];
+      return (
+        await this.#reader.run((session) => session.select(query, [from]), LARGE_REQUEST_TIMEOUT_MS)
+      )[0];
     });
   }
 
@@ -163,20 +165,20 @@ class MysqlEntries implements EntryStore {
           [position, content, part, bytes.subarray(part * PART_BYTES, (part + 1) * PART_BYTES)],
         );
       // The database rejects a null position. `INSERT … SELECT` would copy the bytes to a temporary table.
-      const insert = `INSERT INTO ${entry} VALUES (IF((${isNext}) AND ${IS_WRITABLE}, ?, NULL), ?, ?)`;
+      const insert = `INSERT INTO ${entry} VALUES (IF((${isNext}) AND ${IS_WRITABLE_SQL}, ?, NULL), ?, ?)`;
       return await this.#writer.run(async (session) => {
         try {
           await session.write(insert, [position, position, position, bytes.length, content]);
           return "stored";
         } catch (error) {
-          if (numberOf(error) !== DUPLICATE_KEY && numberOf(error) !== NULL_VALUE) throw error;
+          if (errorNumber(error) !== DUPLICATE_KEY && errorNumber(error) !== NULL_VALUE) throw error;
           // A former primary would reject this position forever.
           await session.prove();
           return "refused";
         }
       });
     } catch (error) {
-      const number = numberOf(error);
+      const number = errorNumber(error);
       if (number === DISK_FULL || number === TABLE_FULL) return "full";
       throw error;
     }
@@ -195,11 +197,11 @@ class MysqlEntries implements EntryStore {
       for (const row of rows) entries.push(await this.#entryOf(session, row));
       await session.prove();
       return entries;
-    }, LARGE_MS);
+    }, LARGE_REQUEST_TIMEOUT_MS);
   }
 
   /** If parts are missing, the entry fails its checksum. The caller then finds that it was trimmed, or reports the damage. */
-  async #entryOf(session: PrimarySession, [at, length, content]: Row): Promise<StoredEntry> {
+  async #entryOf(session: PrimarySession, [at, length, content]: SqlRow): Promise<StoredEntry> {
     const [position, bytes] = [Number(at), content as Buffer];
     if (bytes.length === Number(length)) return { position, bytes };
     const select = `SELECT bytes FROM ${this.#tables.entry_part} WHERE position = CAST(? AS SIGNED) AND digest = ? AND part = ?`;

@@ -4,36 +4,36 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { ResultSetHeader } from "mysql2/promise";
 
-import type { Server } from "./address.ts";
+import type { MysqlServer } from "./address.ts";
 import { UnavailableError } from "./errors.ts";
-import { AWAIT_BACKLOG, countSecondaries, hasGroup } from "./group-replication.ts";
+import { AWAIT_BACKLOG_SQL, countSecondaries, hasGroupReplication } from "./group-replication.ts";
 import {
-  cautionOf,
-  confirmationOf,
-  hasWaited,
-  isStalled,
-  isUnchanged,
+  durabilityWarning,
+  selectConfirmation,
+  hasWaitedForReplica,
+  isReplicationStalled,
+  isStatusUnchanged,
   NoReplicaError,
   ReadOnlyError,
   requireWritable,
-  SECONDARIES,
+  SECONDARY_COUNT_KEY,
   SHOW_SETTINGS,
-  variablesOf,
+  parseVariables,
   waitsAfterCommit,
-  type Confirmation,
-  type Policy,
-  type Variables,
+  type CommitConfirmation,
+  type ReplicationPolicy,
+  type ServerVariables,
 } from "./replication.ts";
-import { openRoute, type Route } from "./route.ts";
+import { openRoute, type SessionRoute } from "./route.ts";
 import { openSession, type Driver, type Query, type Session } from "./session.ts";
 
-export type Value = string | number | Uint8Array | null;
+export type SqlValue = string | number | Uint8Array | null;
 /** Column values by position. */
-export type Row = readonly unknown[];
+export type SqlRow = readonly unknown[];
 
 export type SessionOptions = {
   readonly driver: Driver;
-  readonly policy: Policy;
+  readonly policy: ReplicationPolicy;
   /** A statement that always changes one row, unless the server is read-only. */
   readonly proof: string;
   /** Receives the current warning whenever the server's settings are read. */
@@ -41,7 +41,7 @@ export type SessionOptions = {
 };
 
 /** An SQL condition. A user with administrative privileges could otherwise write to a primary that was demoted. */
-export const IS_WRITABLE = "CAST(@@global.read_only AS CHAR) IN ('0', 'OFF')";
+export const IS_WRITABLE_SQL = "CAST(@@global.read_only AS CHAR) IN ('0', 'OFF')";
 
 /** The settings that every statement needs, regardless of the defaults of the server. */
 const SETTINGS = [
@@ -59,17 +59,17 @@ const STALL_POLL_MS = 20;
 export class PrimarySession {
   readonly #options: SessionOptions;
   readonly #session: Session;
-  readonly #route: Promise<Route>;
+  readonly #route: Promise<SessionRoute>;
   /** The last reading of the status. The server was usable with this status. */
-  #status: Variables = new Map();
+  #status: ServerVariables = new Map();
   /** The settings and the confirmation are determined again whenever the status changes. */
-  #settings: Variables = new Map();
-  #confirmation: Confirmation = "semi-sync";
+  #settings: ServerVariables = new Map();
+  #confirmation: CommitConfirmation = "semi-sync";
   readonly #query: Query = async (sql) =>
-    (await (await this.#session.connection).query(sql))[0] as unknown as Row[];
+    (await (await this.#session.connection).query(sql))[0] as unknown as SqlRow[];
 
   /** Begins to connect. Call `begin` immediately, and await it before calling any other method. */
-  constructor(options: SessionOptions, server: Server) {
+  constructor(options: SessionOptions, server: MysqlServer) {
     this.#options = options;
     // The caller has its own timeouts. Without FOUND_ROWS, only a row that changes counts as affected.
     this.#session = openSession(options.driver, server, {
@@ -100,16 +100,16 @@ export class PrimarySession {
     await this.#inspect(initial);
     // No lock limits the number of waiting commits in this mode, so each retry would occupy another connection of the server.
     if (waitsAfterCommit(this.#settings))
-      while (isStalled(initial, await route.readStatus())) await sleep(STALL_POLL_MS);
+      while (isReplicationStalled(initial, await route.readStatus())) await sleep(STALL_POLL_MS);
   }
 
   /** The rows may not have reached a replica. */
-  async select(sql: string, values: readonly Value[]): Promise<readonly Row[]> {
-    return (await this.#execute(sql, values)) as Row[];
+  async select(sql: string, values: readonly SqlValue[]): Promise<readonly SqlRow[]> {
+    return (await this.#execute(sql, values)) as SqlRow[];
   }
 
   /** Returns the number of affected rows, once the statement and everything that it has seen would survive a failover. */
-  async write(sql: string, values: readonly Value[]): Promise<number> {
+  async write(sql: string, values: readonly SqlValue[]): Promise<number> {
     const { affectedRows } = (await this.#execute(sql, values)) as ResultSetHeader;
     if (affectedRows === 0 || !(await this.#isConfirmed())) await this.prove();
     return affectedRows;
@@ -147,34 +147,38 @@ export class PrimarySession {
   async #isConfirmed(): Promise<boolean> {
     const status = await (await this.#route).readStatus();
     const [before, after] = [this.#status, await this.#withGroup(status)];
-    if (!isUnchanged(before, after)) {
+    if (!isStatusUnchanged(before, after)) {
       await this.#inspect(status);
       return this.#confirmation === "none";
     }
     this.#status = after;
-    return this.#confirmation !== "semi-sync" || hasWaited(before, after);
+    return this.#confirmation !== "semi-sync" || hasWaitedForReplica(before, after);
   }
 
-  async #inspect(status: Variables): Promise<void> {
+  async #inspect(status: ServerVariables): Promise<void> {
     const { policy, onCaution } = this.#options;
-    const settings = (this.#settings = variablesOf(await this.#query(SHOW_SETTINGS)));
+    const settings = (this.#settings = parseVariables(await this.#query(SHOW_SETTINGS)));
     requireWritable(settings);
-    if (settings.get("group_replication_consistency") === "EVENTUAL") await this.#query(AWAIT_BACKLOG);
+    if (settings.get("group_replication_consistency") === "EVENTUAL") await this.#query(AWAIT_BACKLOG_SQL);
     const complete = await this.#withGroup(status);
-    this.#confirmation = confirmationOf(complete, settings, policy);
+    this.#confirmation = selectConfirmation(complete, settings, policy);
     this.#status = complete;
-    onCaution(cautionOf(settings, policy, this.#confirmation));
+    onCaution(durabilityWarning(settings, policy, this.#confirmation));
   }
 
-  async #withGroup(status: Variables): Promise<Variables> {
+  async #withGroup(status: ServerVariables): Promise<ServerVariables> {
     const { policy } = this.#options;
-    if (policy === "unconfirmed" || this.#settings.get("enabled") === "ON" || !hasGroup(this.#settings))
+    if (
+      policy === "unconfirmed" ||
+      this.#settings.get("enabled") === "ON" ||
+      !hasGroupReplication(this.#settings)
+    )
       return status;
     const count = await countSecondaries(this.#query, policy === "required");
-    return count === undefined ? status : new Map(status).set(SECONDARIES, String(count));
+    return count === undefined ? status : new Map(status).set(SECONDARY_COUNT_KEY, String(count));
   }
 
-  async #execute(sql: string, values: readonly Value[]): Promise<unknown> {
+  async #execute(sql: string, values: readonly SqlValue[]): Promise<unknown> {
     const connection = await this.#session.connection;
     const sent = values.map((value) =>
       value instanceof Uint8Array ? Buffer.from(value.buffer, value.byteOffset, value.length) : value,

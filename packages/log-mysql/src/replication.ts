@@ -10,17 +10,17 @@
 import { SetupError, UnavailableError } from "./errors.ts";
 
 /** Variables or status variables by lowercase name. The names of the semi-synchronous ones have no prefix. */
-export type Variables = ReadonlyMap<string, string>;
+export type ServerVariables = ReadonlyMap<string, string>;
 
 /** Whether a replica must have each commit. With "optional", it must while semi-synchronous replication is enabled. */
-export const POLICIES = ["required", "optional", "unconfirmed"] as const;
-export type Policy = (typeof POLICIES)[number];
+export const REPLICATION_POLICIES = ["required", "optional", "unconfirmed"] as const;
+export type ReplicationPolicy = (typeof REPLICATION_POLICIES)[number];
 
 /** The mechanism that shows that a replica has a commit. */
-export type Confirmation = "semi-sync" | "group" | "none";
+export type CommitConfirmation = "semi-sync" | "group" | "none";
 
 /** The item that a session adds to the status of a group's primary: the number of online secondaries. */
-export const SECONDARIES = "group_secondaries";
+export const SECONDARY_COUNT_KEY = "group_secondaries";
 
 const SEMI_SYNC = /^rpl_semi_sync_(source|master)_/;
 const SETTINGS = [
@@ -41,15 +41,15 @@ const KILLS = ["com_kill", "max_statement_time_exceeded"];
 /** In bytes. It is the smallest default of any supported server. */
 const PACKET_MIN = 4 * 1024 * 1024;
 
-export const SHOW_SETTINGS: string = `SHOW VARIABLES WHERE ${filterOf(SETTINGS)}`;
-export const STATUS_FILTER: string = filterOf(KILLS);
+export const SHOW_SETTINGS: string = `SHOW VARIABLES WHERE ${variableFilter(SETTINGS)}`;
+export const STATUS_FILTER: string = variableFilter(KILLS);
 export const SHOW_STATUS: string = `SHOW GLOBAL STATUS WHERE ${STATUS_FILTER}`;
 
-function filterOf(others: readonly string[]): string {
+function variableFilter(others: readonly string[]): string {
   return `Variable_name LIKE 'rpl_semi_sync%' OR Variable_name IN ('${others.join("', '")}')`;
 }
 
-export function variablesOf(rows: ReadonlyArray<readonly unknown[]>): Variables {
+export function parseVariables(rows: ReadonlyArray<readonly unknown[]>): ServerVariables {
   return new Map(
     rows.map(([name, value]) => [
       String(name).toLowerCase().replace(SEMI_SYNC, ""),
@@ -59,19 +59,19 @@ export function variablesOf(rows: ReadonlyArray<readonly unknown[]>): Variables 
 }
 
 /** True if the replication state has not changed between two readings of the status. */
-export function isUnchanged(before: Variables, after: Variables): boolean {
-  return ["status", "no_tx", "no_times", "clients", SECONDARIES, ...KILLS].every(
+export function isStatusUnchanged(before: ServerVariables, after: ServerVariables): boolean {
+  return ["status", "no_tx", "no_times", "clients", SECONDARY_COUNT_KEY, ...KILLS].every(
     (name) => before.get(name) === after.get(name),
   );
 }
 
 /** True if a commit has waited for a replica between two readings of the status. */
-export function hasWaited(before: Variables, after: Variables): boolean {
+export function hasWaitedForReplica(before: ServerVariables, after: ServerVariables): boolean {
   return after.get("status") === "ON" && before.get("yes_tx") !== after.get("yes_tx");
 }
 
 /** True if commits are waiting for a replica, and none has finished between two readings of the status. */
-export function isStalled(before: Variables, after: Variables): boolean {
+export function isReplicationStalled(before: ServerVariables, after: ServerVariables): boolean {
   return (
     Number(after.get("wait_sessions")) > 0 &&
     ["yes_tx", "no_tx"].every((name) => before.get(name) === after.get(name))
@@ -79,7 +79,7 @@ export function isStalled(before: Variables, after: Variables): boolean {
 }
 
 /** Throws if the server cannot store the log. */
-export function requireWritable(settings: Variables): void {
+export function requireWritable(settings: ServerVariables): void {
   // Aurora marks its readers only with innodb_read_only.
   if (settings.get("read_only") !== "OFF" || settings.get("innodb_read_only") === "ON")
     throw new ReadOnlyError();
@@ -100,7 +100,7 @@ export function requireWritable(settings: Variables): void {
     );
 }
 
-function hasBinaryLog(settings: Variables): boolean {
+function hasBinaryLog(settings: ServerVariables): boolean {
   return settings.get("log_bin") === "ON" && settings.get("sql_log_bin") === "ON";
 }
 
@@ -108,12 +108,16 @@ function hasBinaryLog(settings: Variables): boolean {
  * Returns how commits are confirmed, or throws if the server's replication does not satisfy the policy. A server whose status
  * is OFF after a fallback can be usable, because only a further commit lets it notice that a replica has caught up.
  */
-export function confirmationOf(status: Variables, settings: Variables, policy: Policy): Confirmation {
+export function selectConfirmation(
+  status: ServerVariables,
+  settings: ServerVariables,
+  policy: ReplicationPolicy,
+): CommitConfirmation {
   if (policy === "unconfirmed") return "none";
   if (settings.get("enabled") !== "ON") {
-    if (Number(status.get(SECONDARIES)) > 0 && hasBinaryLog(settings)) return "group";
+    if (Number(status.get(SECONDARY_COUNT_KEY)) > 0 && hasBinaryLog(settings)) return "group";
     if (policy === "optional") return "none";
-    if (status.get(SECONDARIES) === "0")
+    if (status.get(SECONDARY_COUNT_KEY) === "0")
       throw new UnavailableError(
         "MySQL writes are blocked: the primary is the only online member of its replication group",
       );
@@ -138,7 +142,7 @@ export function confirmationOf(status: Variables, settings: Variables, policy: P
 }
 
 /** True if a commit releases its locks before it waits for a replica. */
-export function waitsAfterCommit(settings: Variables): boolean {
+export function waitsAfterCommit(settings: ServerVariables): boolean {
   return settings.get("enabled") === "ON" && settings.get("wait_point") !== "AFTER_SYNC";
 }
 
@@ -157,10 +161,10 @@ export class ReadOnlyError extends UnavailableError {
 }
 
 /** Returns a warning if the settings allow the loss of committed writes. */
-export function cautionOf(
-  settings: Variables,
-  policy: Policy,
-  confirmation: Confirmation,
+export function durabilityWarning(
+  settings: ServerVariables,
+  policy: ReplicationPolicy,
+  confirmation: CommitConfirmation,
 ): string | undefined {
   const synced = [
     "innodb_flush_log_at_trx_commit",

@@ -1,16 +1,16 @@
 /** Determines how a session reaches the database server: directly, or through a proxy that routes each statement. */
 
-import { numberOf, SetupError, UnavailableError } from "./errors.ts";
-import { SHOW_STATUS, STATUS_FILTER, variablesOf, type Variables } from "./replication.ts";
+import { errorNumber, SetupError, UnavailableError } from "./errors.ts";
+import { SHOW_STATUS, STATUS_FILTER, parseVariables, type ServerVariables } from "./replication.ts";
 import type { Query } from "./session.ts";
 
-export type Route = {
+export type SessionRoute = {
   /** Set if the proxy is unsafe. An existing log then runs with this warning, and a new log is rejected. */
   readonly warning?: string;
   /** Returns the statement to send in place of `sql`. */
   rewrite(sql: string): string;
   /** Reads the replication status. Rejects if the session's statements may not all have reached the same primary. */
-  readStatus(): Promise<Variables>;
+  readStatus(): Promise<ServerVariables>;
 };
 
 const SYNTAX_ERROR = 1064;
@@ -19,17 +19,17 @@ const PROXYSQL_WARNING =
 export const PROXY_HINT = "List the database servers in the URL instead of the proxy";
 
 /** Rejects if the session leads to a Vitess keyspace that is not supported. */
-export async function openRoute(query: Query, database: string): Promise<Route> {
-  const direct: Route = {
+export async function openRoute(query: Query, database: string): Promise<SessionRoute> {
+  const direct: SessionRoute = {
     rewrite: (sql) => sql,
-    readStatus: async () => variablesOf(await query(SHOW_STATUS)),
+    readStatus: async () => parseVariables(await query(SHOW_STATUS)),
   };
   // ProxySQL responds to exactly this text itself, and forwards any other spelling.
   const [[product] = []] = await query("select @@version_comment limit 1");
   if (product === "(ProxySQL)") return { ...direct, warning: PROXYSQL_WARNING };
   // The version that Vitess reports is configurable, so test for a statement that only Vitess has.
   const shards = await query("SHOW VITESS_SHARDS").catch((error: unknown) => {
-    if (numberOf(error) !== SYNTAX_ERROR) throw error;
+    if (errorNumber(error) !== SYNTAX_ERROR) throw error;
   });
   if (shards !== undefined) return await openVitess(query, database, shards.flat().map(String));
   return direct;
@@ -40,7 +40,7 @@ export async function openRoute(query: Query, database: string): Promise<Route> 
  * server that never had the commit. Each reading therefore identifies the primary's term: the server, its start time, and how
  * often it has left semi-synchronous replication, as it does when it is demoted. A new term ends the session.
  */
-async function openVitess(query: Query, keyspace: string, shards: readonly string[]): Promise<Route> {
+async function openVitess(query: Query, keyspace: string, shards: readonly string[]): Promise<SessionRoute> {
   const [shard, ...others] = shards.filter((name) => name.startsWith(`${keyspace}/`));
   if (shard === undefined || others.length > 0)
     throw new SetupError(
@@ -65,7 +65,7 @@ async function openVitess(query: Query, keyspace: string, shards: readonly strin
           "Vitess does not report the status of MySQL",
           "Enable performance_schema in MySQL.",
         );
-      const [status, [, , server, now]] = [variablesOf(rows), rows[0]];
+      const [status, [, , server, now]] = [parseVariables(rows), rows[0]];
       // MySQL derives both times from the start of the statement, so their difference is constant.
       const term = [server, Number(now) - Number(status.get("uptime")), status.get("no_times")].join();
       if (term !== (firstTerm ??= term))

@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 
 import type { Connection, ConnectionOptions } from "mysql2/promise";
 
-import type { Server } from "./address.ts";
+import type { MysqlServer } from "./address.ts";
 
 export type Driver = Pick<typeof import("mysql2/promise"), "createConnection">;
 
@@ -36,7 +36,7 @@ export async function loadDriver(): Promise<Driver> {
 
 export function openSession(
   driver: Driver,
-  { port, ...server }: Server,
+  { port, ...server }: MysqlServer,
   options: ConnectionOptions,
 ): Session {
   const { host } = server;

@@ -6,14 +6,14 @@
 
 import { randomBytes } from "node:crypto";
 
-import { FileIncompleteError, partsOf, type SharedFiles } from "@holdfast/storage/shared";
+import { FileIncompleteError, rechunk, type SharedFiles } from "@holdfast/storage/shared";
 
-import { LARGE_MS, type Connection } from "./connection.ts";
-import { PART_BYTES, type Tables } from "./tables.ts";
+import { LARGE_REQUEST_TIMEOUT_MS, type Connection } from "./connection.ts";
+import { PART_BYTES, type TableNames } from "./tables.ts";
 
 const DELETED_PARTS_MAX = 2;
 
-export function filesIn(connection: Connection, { file, file_part }: Tables): SharedFiles {
+export function createSharedFiles(connection: Connection, { file, file_part }: TableNames): SharedFiles {
   const removeUnusedParts = async (): Promise<void> => {
     const unused = `SELECT DISTINCT upload FROM ${file_part} WHERE upload NOT IN (SELECT upload FROM ${file})`;
     for (const [upload] of await connection.select(unused))
@@ -37,11 +37,11 @@ export function filesIn(connection: Connection, { file, file_part }: Tables): Sh
       const upload = randomBytes(16);
       await connection.write(`INSERT INTO ${file} VALUES (?, NULL, 0)`, [upload]);
       let parts = 0;
-      for await (const part of partsOf(contents, PART_BYTES))
+      for await (const part of rechunk(contents, PART_BYTES))
         await connection.write(
           `INSERT INTO ${file_part} VALUES (?, ?, ?)`,
           [upload, parts++, part],
-          LARGE_MS,
+          LARGE_REQUEST_TIMEOUT_MS,
         );
       // One statement names the upload and removes an older file with that name.
       const complete = `REPLACE INTO ${file} SELECT upload, ?, ? FROM ${file} WHERE upload = ? FOR UPDATE`;
@@ -59,7 +59,7 @@ export function filesIn(connection: Connection, { file, file_part }: Tables): Sh
       for (let part = 0; part < Number(parts); part++) {
         const [row] = await connection.run(
           (session) => session.select(select, [upload as Buffer, part]),
-          LARGE_MS,
+          LARGE_REQUEST_TIMEOUT_MS,
         );
         if (row === undefined) throw new FileIncompleteError(name);
         yield row[0] as Uint8Array;

@@ -1,9 +1,9 @@
 /** The tables of one log. */
 
 import {
-  isTemporary,
+  isTemporaryError,
   NO_SUCH_TABLE,
-  numberOf,
+  errorNumber,
   SetupError,
   TABLE_ACCESS_DENIED,
   UNKNOWN_ERROR,
@@ -11,7 +11,7 @@ import {
 import type { PrimarySession } from "./primary-session.ts";
 
 /** Names are binary strings, so that the database's collation cannot equate two of them. */
-const COLUMNS: Readonly<Record<keyof Tables, readonly string[]>> = {
+const COLUMNS: Readonly<Record<keyof TableNames, readonly string[]>> = {
   entry: ["position BIGINT NOT NULL PRIMARY KEY", "length BIGINT NOT NULL", "bytes MEDIUMBLOB NOT NULL"],
   entry_part: [
     "position BIGINT NOT NULL",
@@ -32,7 +32,7 @@ const COLUMNS: Readonly<Record<keyof Tables, readonly string[]>> = {
 };
 
 /** The table names, which need no quoting. */
-export type Tables = Readonly<
+export type TableNames = Readonly<
   Record<"entry" | "entry_part" | "value" | "file" | "file_part" | "proof", string>
 >;
 
@@ -42,19 +42,19 @@ export const PART_BYTES: number = 2 * 1024 * 1024;
 /** The comment that identifies the log's tables. */
 const COMMENT = "Holdfast shared log";
 
-export function tablesOf(prefix: string): Tables {
+export function tableNames(prefix: string): TableNames {
   if (!/^[a-z][a-z0-9_]{0,47}$/.test(prefix))
     throw new Error(
       "the prefix must start with a letter, and have up to 48 lowercase letters, digits and underscores, including the suffix of a partition, such as _p12",
     );
-  return Object.fromEntries(Object.keys(COLUMNS).map((name) => [name, `${prefix}_${name}`])) as Tables;
+  return Object.fromEntries(Object.keys(COLUMNS).map((name) => [name, `${prefix}_${name}`])) as TableNames;
 }
 
 /** Returns the statement that creates each table, by table name. */
-export function schemaOf(tables: Tables): ReadonlyMap<string, string> {
+export function tableDefinitions(tables: TableNames): ReadonlyMap<string, string> {
   return new Map(
     Object.entries(COLUMNS).map(([name, columns]) => {
-      const table = tables[name as keyof Tables];
+      const table = tables[name as keyof TableNames];
       return [
         table,
         `CREATE TABLE IF NOT EXISTS ${table} (\n  ${columns.join(",\n  ")}\n) ENGINE = InnoDB COMMENT = '${COMMENT}'`,
@@ -64,7 +64,7 @@ export function schemaOf(tables: Tables): ReadonlyMap<string, string> {
 }
 
 /** Lists logs for `InspectLogs`. The result omits tables on which the user has no privilege. */
-export async function suffixesOf(session: PrimarySession, prefix: string): Promise<readonly string[]> {
+export async function listLogSuffixes(session: PrimarySession, prefix: string): Promise<readonly string[]> {
   const rows = await session.select(
     `SELECT table_name FROM information_schema.tables
      WHERE table_schema = DATABASE() AND table_name LIKE '${prefix}%entry' AND table_comment = '${COMMENT}'`,
@@ -86,13 +86,13 @@ async function isUnused(session: PrimarySession, prefix: string): Promise<boolea
       if ((await session.select(`SELECT 1 FROM ${table} LIMIT 1`, [])).length > 0) return false;
     return true;
   } catch (error) {
-    if (numberOf(error) === NO_SUCH_TABLE || numberOf(error) === TABLE_ACCESS_DENIED) return false;
+    if (errorNumber(error) === NO_SUCH_TABLE || errorNumber(error) === TABLE_ACCESS_DENIED) return false;
     throw error;
   }
 }
 
 /** Creates the missing tables. MySQL commits each one separately, so another server may have created only some of them. */
-export async function createTables(session: PrimarySession, tables: Tables): Promise<void> {
+export async function createTables(session: PrimarySession, tables: TableNames): Promise<void> {
   const rows = await session.select(
     `SELECT table_name, table_comment FROM information_schema.tables
      WHERE table_schema = DATABASE() AND table_name IN ('${Object.values(tables).join("', '")}')`,
@@ -105,12 +105,12 @@ export async function createTables(session: PrimarySession, tables: Tables): Pro
       `The database already contains tables whose names conflict with the log's tables (${foreign.join(", ")}). ` +
         "Choose a different prefix with ?prefix=NAME",
     );
-  for (const [table, statement] of schemaOf(tables)) {
+  for (const [table, statement] of tableDefinitions(tables)) {
     if (rows.some(([found]) => String(found) === table)) continue;
     await session.define(statement).catch((error: unknown) => {
-      const number = numberOf(error);
+      const number = errorNumber(error);
       // Vitess has no specific number for a keyspace that forbids DDL.
-      if (number === undefined || (isTemporary(error) && number !== UNKNOWN_ERROR)) throw error;
+      if (number === undefined || (isTemporaryError(error) && number !== UNKNOWN_ERROR)) throw error;
       throw new SetupError(
         `table ${table} is missing and cannot be created: ${(error as Error).message}`,
         "Run GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON name.* TO user, or create the tables as shown in docs/reference/mysql-schema.md.",

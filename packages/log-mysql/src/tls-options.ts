@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 
 /** The `ssl` option of the driver. */
-export type Tls = {
+export type TlsOptions = {
   readonly rejectUnauthorized: boolean;
   readonly verifyIdentity: boolean;
   readonly ca?: Buffer;
@@ -17,7 +17,7 @@ export type Tls = {
 /** "on" enables TLS, and lets another option choose the verification. */
 type Mode = "on" | "verified" | "verify-ca" | "unverified" | "off";
 
-/** Names and values are in the form that `normalized` returns. */
+/** Names and values are in the form that `normalizeOptionName` returns. */
 const MODE_OPTIONS = ["tls", "ssl", "sslmode", "sslaccept", "usessl"];
 /** A false value does not disable TLS. */
 const REQUIRE_OPTION = "requiressl";
@@ -45,16 +45,16 @@ export const TLS_USAGE =
   "tls=verified, tls=verify-ca, tls=unverified, tls=off, ca=FILE, cert=FILE and key=FILE";
 
 /** Makes `ssl-mode`, `ssl_mode` and `sslMode` equal. */
-export function normalized(text: string): string {
+export function normalizeOptionName(text: string): string {
   return text.toLowerCase().replaceAll(/[-_\s]/g, "");
 }
 
 export function isTlsOption(name: string): boolean {
-  return OPTIONS.has(normalized(name));
+  return OPTIONS.has(normalizeOptionName(name));
 }
 
 /** Returns undefined if TLS is off, which is the default only on loopback. */
-export function readTls(options: URLSearchParams, isLoopback: boolean): Tls | undefined {
+export function readTlsOptions(options: URLSearchParams, isLoopback: boolean): TlsOptions | undefined {
   const { ca, cert, key } = readFiles(options);
   const mode = readMode(options) ?? (isLoopback && (ca ?? cert) === undefined ? "off" : "verified");
   if (mode === "off") {
@@ -73,7 +73,7 @@ export function readTls(options: URLSearchParams, isLoopback: boolean): Tls | un
 
 /** Other clients verify the authority whenever they have its file. Holdfast's own spelling never does. */
 function ignoresCa(options: URLSearchParams): boolean {
-  return options.get("tls") === "unverified" && valuesOf(options, FILE_OPTIONS.ca).length > 0;
+  return options.get("tls") === "unverified" && optionValues(options, FILE_OPTIONS.ca).length > 0;
 }
 
 export function tlsWarning(options: URLSearchParams): string | undefined {
@@ -82,8 +82,8 @@ export function tlsWarning(options: URLSearchParams): string | undefined {
 }
 
 function readMode(options: URLSearchParams): Exclude<Mode, "on"> | undefined {
-  const required = valuesOf(options, [REQUIRE_OPTION]).filter((value) => modeOf(value) !== "off");
-  const modes = [...valuesOf(options, MODE_OPTIONS), ...required].map(modeOf);
+  const required = optionValues(options, [REQUIRE_OPTION]).filter((value) => parseMode(value) !== "off");
+  const modes = [...optionValues(options, MODE_OPTIONS), ...required].map(parseMode);
   if (modes.length === 0) return undefined;
   const [mode = "verified", ...others] = new Set(modes.filter((each) => each !== "on"));
   if (others.length > 0 || (mode === "off" && modes.includes("on")))
@@ -91,8 +91,8 @@ function readMode(options: URLSearchParams): Exclude<Mode, "on"> | undefined {
   return mode;
 }
 
-function modeOf(text: string): Mode {
-  const value = normalized(text);
+function parseMode(text: string): Mode {
+  const value = normalizeOptionName(text);
   if (ENCRYPT_ONLY.includes(value)) return "unverified";
   const [mode] = MODES.find(([, spellings]) => spellings.includes(value)) ?? [];
   if (mode === undefined) throw new Error(`the TLS mode is unknown; the TLS options are ${TLS_USAGE}`);
@@ -101,7 +101,7 @@ function modeOf(text: string): Mode {
 
 function readFiles(options: URLSearchParams): Record<keyof typeof FILE_OPTIONS, Buffer | undefined> {
   const [ca, cert, key] = Object.entries(FILE_OPTIONS).map(([name, spellings]) => {
-    const [path, ...others] = new Set(valuesOf(options, spellings));
+    const [path, ...others] = new Set(optionValues(options, spellings));
     if (others.length > 0) throw new Error(`the option "${name}" is specified more than once`);
     return path === undefined ? undefined : readFileSync(path);
   });
@@ -112,6 +112,6 @@ function readFiles(options: URLSearchParams): Record<keyof typeof FILE_OPTIONS, 
   return { ca, cert, key };
 }
 
-function valuesOf(options: URLSearchParams, names: readonly string[]): readonly string[] {
-  return [...options].filter(([name]) => names.includes(normalized(name))).map(([, value]) => value);
+function optionValues(options: URLSearchParams, names: readonly string[]): readonly string[] {
+  return [...options].filter(([name]) => names.includes(normalizeOptionName(name))).map(([, value]) => value);
 }

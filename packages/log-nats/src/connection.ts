@@ -42,7 +42,7 @@ const CUT_OFF_NS = 3e9;
 const HEADER_BYTES = 1_024;
 
 /** The error codes for a message whose expected sequence is wrong. */
-export const REFUSED: ReadonlySet<number> = new Set([10_071, 10_164]);
+export const WRONG_SEQUENCE_CODES: ReadonlySet<number> = new Set([10_071, 10_164]);
 const UNAVAILABLE = 10_008;
 const NO_MESSAGE = 404;
 
@@ -121,11 +121,11 @@ export class Connection {
     bytes: Uint8Array,
     options: Partial<JetStreamPublishOptions>,
   ): Promise<number> {
-    return (await this.#ask(() => this.#publisher.publish(subject, bytes, options))).seq;
+    return (await this.#request(() => this.#publisher.publish(subject, bytes, options))).seq;
   }
 
   create(configuration: Partial<StreamConfig> & Pick<StreamConfig, "name">): Promise<StreamInfo> {
-    return this.#ask(() => this.#manager.streams.add(configuration));
+    return this.#request(() => this.#manager.streams.add(configuration));
   }
 
   /**
@@ -133,7 +133,7 @@ export class Connection {
    * subjects.
    */
   info(stream: string, filter?: string): Promise<StreamInfo> {
-    return this.#ask(async () => {
+    return this.#request(async () => {
       const info = await this.#manager.streams.info(
         stream,
         filter === undefined ? undefined : { subjects_filter: filter },
@@ -150,7 +150,7 @@ export class Connection {
 
   /** Returns the names of the streams that have a matching subject. */
   streamsWith(subject: string): Promise<readonly string[]> {
-    return this.#ask(async () => {
+    return this.#request(async () => {
       const names: string[] = [];
       for await (const name of this.#manager.streams.names(subject)) names.push(name);
       return names;
@@ -158,26 +158,27 @@ export class Connection {
   }
 
   async purge(stream: string, what: PurgeOpts): Promise<void> {
-    await this.#ask(() => this.#manager.streams.purge(stream, what));
+    await this.#request(() => this.#manager.streams.purge(stream, what));
   }
 
   /** Returns the oldest message with this subject, from the stream's leader. */
   async oldest(stream: string, subject: string): Promise<StoredMsg | undefined> {
     // The leader supports this query too, although the client's types omit it.
     const query = { seq: 1, next_by_subj: subject };
-    return (await this.#ask(() => this.#manager.streams.getMessage(stream, query))) ?? undefined;
+    return (await this.#request(() => this.#manager.streams.getMessage(stream, query))) ?? undefined;
   }
 
   /** Asks the stream's leader to step down. */
   async dismissLeader(stream: string): Promise<void> {
     const subject = `$JS.API.STREAM.LEADER.STEPDOWN.${stream}`;
-    await this.#ask(() => this.#nats.request(subject, "", { timeout: REQUEST_MS }));
+    await this.#request(() => this.#nats.request(subject, "", { timeout: REQUEST_MS }));
   }
 
   /** Returns the newest message with this subject, from any replica of the stream. */
   async newest(stream: string, subject: string): Promise<StoredMsg | undefined> {
     return (
-      (await this.#ask(() => this.#manager.direct.getMessage(stream, { last_by_subj: subject }))) ?? undefined
+      (await this.#request(() => this.#manager.direct.getMessage(stream, { last_by_subj: subject }))) ??
+      undefined
     );
   }
 
@@ -200,14 +201,14 @@ export class Connection {
       else timer.refresh();
       before = received();
     }, SILENCE_MS);
-    const answer = await this.#manager.direct.getBatch(stream, {
+    const response = await this.#manager.direct.getBatch(stream, {
       seq,
       batch,
       max_bytes: bytesMax,
       callback: (end, message) => {
         timer.refresh();
         if (end === null) found.push(message);
-        else if (end.err === undefined || codeOf(end.err) === NO_MESSAGE) resolve();
+        else if (end.err === undefined || natsErrorCode(end.err) === NO_MESSAGE) resolve();
         else reject(end.err);
       },
     });
@@ -215,21 +216,21 @@ export class Connection {
       await promise;
     } finally {
       clearTimeout(timer);
-      answer.stop();
+      response.stop();
     }
     return found;
   }
 
-  async #ask<Answer>(request: () => Promise<Answer>): Promise<Answer> {
+  async #request<Answer>(request: () => Promise<Answer>): Promise<Answer> {
     try {
-      const answer = await request();
+      const response = await request();
       this.#answeredAt = performance.now();
-      return answer;
+      return response;
     } catch (error) {
-      const code = codeOf(error);
+      const code = natsErrorCode(error);
       const now = performance.now();
       // A partitioned server also rejects entries, so a rejection does not count as a healthy response.
-      if (code !== undefined && REFUSED.has(code)) throw error;
+      if (code !== undefined && WRONG_SEQUENCE_CODES.has(code)) throw error;
       if (code !== undefined && code !== UNAVAILABLE) this.#answeredAt = now;
       else if (now - this.#answeredAt > PATIENCE_MS) {
         this.#answeredAt = now;
@@ -247,15 +248,15 @@ export class Connection {
 }
 
 /** Returns the code of a server's error response, or undefined if the server did not respond. */
-export function codeOf(error: unknown): number | undefined {
+export function natsErrorCode(error: unknown): number | undefined {
   const { code } = error as { readonly code?: unknown };
   return typeof code === "number" ? code : undefined;
 }
 
 function requireVersion(version: string): void {
-  const [found = [], wanted = []] = [version, VERSION_MIN].map((text) => text.split(/\D/, 3).map(Number));
-  const differing = wanted.findIndex((part, index) => part !== found[index]);
-  if (differing < 0 || (found[differing] ?? 0) > (wanted[differing] ?? 0)) return;
+  const [found = [], desired = []] = [version, VERSION_MIN].map((text) => text.split(/\D/, 3).map(Number));
+  const differing = desired.findIndex((part, index) => part !== found[index]);
+  if (differing < 0 || (found[differing] ?? 0) > (desired[differing] ?? 0)) return;
   throw new Error(
     `NATS server version ${version} can lose log entries. Upgrade all servers to ${VERSION_MIN} or later. ` +
       "For testing, add ?allow-old-servers to the URL",

@@ -17,10 +17,10 @@ import type {
 } from "@holdfast/storage/shared";
 import type { StoredMsg } from "@nats-io/jetstream";
 
-import { codeOf, Connection, REFUSED, type Driver } from "./connection.ts";
-import { Pieces } from "./pieces.ts";
-import { readAddress } from "./server-address.ts";
-import { encode, filesIn } from "./shared-files.ts";
+import { natsErrorCode, Connection, WRONG_SEQUENCE_CODES, type Driver } from "./connection.ts";
+import { ChunkStore } from "./pieces.ts";
+import { parseAddress } from "./server-address.ts";
+import { encodeSubjectToken, createSharedFiles } from "./shared-files.ts";
 import { openStreams, STREAM_NOT_FOUND, type StreamNames } from "./streams.ts";
 
 /** The error codes for insufficient storage. */
@@ -47,7 +47,7 @@ const READ_TRIES = 10;
 const PIECES = "Holdfast-Pieces";
 
 /**
- * Connects to the servers, and creates the log if it does not exist. See `readAddress` for the format of `address`. Rejects
+ * Connects to the servers, and creates the log if it does not exist. See `parseAddress` for the format of `address`. Rejects
  * with the code ERR_MODULE_NOT_FOUND if the NATS client packages are not installed. `suffix` extends the log's name.
  */
 export async function openNatsEntries(
@@ -55,14 +55,14 @@ export async function openNatsEntries(
   suffix = "",
   inspect?: InspectLogs,
 ): Promise<EntryStore> {
-  const given = readAddress(address);
-  const where = { ...given, name: given.name + suffix };
+  const parsed = parseAddress(address);
+  const where = { ...parsed, name: parsed.name + suffix };
   const driver = await loadDriver();
   await Connection.tryLogin(driver, where);
   const writer = await Connection.open(driver, where);
   try {
     const { names, bytesMax } = await openStreams(writer, where, inspect);
-    return new NatsEntries(writer, await Connection.open(driver, where), names, bytesMax);
+    return new NatsEntryStore(writer, await Connection.open(driver, where), names, bytesMax);
   } catch (error) {
     await writer.close();
     throw error;
@@ -82,14 +82,14 @@ async function loadDriver(): Promise<Driver> {
   }
 }
 
-class NatsEntries implements EntryStore {
+class NatsEntryStore implements EntryStore {
   readonly files: SharedFiles;
   readonly bytesMax: number | undefined;
   readonly #writer: Connection;
   /** A separate connection for reads, so that large responses do not delay writes. */
   readonly #reader: Connection;
   readonly #names: StreamNames;
-  readonly #pieces: Pieces;
+  readonly #chunks: ChunkStore;
   /** The last result of `#readFirst`. */
   #first = 1;
   /** The servers whose replica is missing entries and that were already asked to step down. */
@@ -100,8 +100,8 @@ class NatsEntries implements EntryStore {
     this.#writer = writer;
     this.#reader = reader;
     this.#names = names;
-    this.#pieces = new Pieces(reader, names);
-    this.files = filesIn(this.#pieces);
+    this.#chunks = new ChunkStore(reader, names);
+    this.files = createSharedFiles(this.#chunks);
   }
 
   get location(): string {
@@ -134,7 +134,7 @@ class NatsEntries implements EntryStore {
       const first = Math.max(1, Math.min(state.first_seq, this.#first));
       return { range: { first, last: state.last_seq }, hasLost };
     } catch (error) {
-      if (codeOf(error) !== STREAM_NOT_FOUND) throw error;
+      if (natsErrorCode(error) !== STREAM_NOT_FOUND) throw error;
       const what = `the stream ${entries} no longer exists`;
       throw new LogCorruptError(`The shared log has been lost: ${what}`, {
         file: SHARED_LOG,
@@ -169,13 +169,13 @@ class NatsEntries implements EntryStore {
    */
   async #cut(first: number): Promise<void> {
     const older = await this.#positionsIn("first");
-    await this.#pieces.write(`first.${first}.0`, new Uint8Array(0));
-    for (const position of older) if (position < first) await this.#pieces.remove(`first.${position}`);
+    await this.#chunks.write(`first.${first}.0`, new Uint8Array(0));
+    for (const position of older) if (position < first) await this.#chunks.remove(`first.${position}`);
     await this.#reader.purge(this.#names.entries, { seq: first });
   }
 
   async #positionsIn(below: "first" | "entry"): Promise<readonly number[]> {
-    const subjects = await this.#pieces.list(below);
+    const subjects = await this.#chunks.list(below);
     return [...new Set(subjects.map((subject) => Number(subject.split(".")[1])))];
   }
 
@@ -197,8 +197,8 @@ class NatsEntries implements EntryStore {
       if (seq !== position) throw new Error(`NATS stored entry ${position} at unexpected sequence ${seq}`);
       return "stored";
     } catch (error) {
-      const code = codeOf(error) ?? 0;
-      if (REFUSED.has(code)) {
+      const code = natsErrorCode(error) ?? 0;
+      if (WRONG_SEQUENCE_CODES.has(code)) {
         // Before trusting the rejection, check that the server is not partitioned: `info` throws if it is. A partitioned
         // server rejects every entry after one that it could not store.
         await this.#writer.info(this.#names.entries);
@@ -215,11 +215,11 @@ class NatsEntries implements EntryStore {
    */
   async #split(position: number, bytes: Uint8Array): Promise<{ rest: Uint8Array; location?: string }> {
     if (bytes.length <= this.#writer.messageBytesMax) return { rest: bytes };
-    const size = this.#pieces.bytesMax;
+    const size = this.#chunks.bytesMax;
     const below = `entry.${position}.${hash("sha256", bytes).slice(0, 16)}`;
     let count = 0;
     for (; (count + 1) * size < bytes.length; count++)
-      await this.#pieces.write(`${below}.${count}`, bytes.subarray(count * size, (count + 1) * size));
+      await this.#chunks.write(`${below}.${count}`, bytes.subarray(count * size, (count + 1) * size));
     return { rest: bytes.subarray(count * size), location: `${below} ${count}` };
   }
 
@@ -260,13 +260,13 @@ class NatsEntries implements EntryStore {
     const location = header.get(PIECES);
     if (location === "") return data;
     const [below = "", count] = location.split(" ");
-    const pieces: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     for (let number = 0; number < Number(count); number++) {
-      const piece = await this.#pieces.read(`${below}.${number}`);
-      if (piece === undefined) return undefined;
-      pieces.push(piece);
+      const chunk = await this.#chunks.read(`${below}.${number}`);
+      if (chunk === undefined) return undefined;
+      chunks.push(chunk);
     }
-    return Buffer.concat([...pieces, data]);
+    return Buffer.concat([...chunks, data]);
   }
 
   async trim(upTo: number): Promise<void> {
@@ -274,7 +274,7 @@ class NatsEntries implements EntryStore {
     const kept = Math.min(upTo + 1, last);
     if (kept > first) await this.#cut(kept);
     for (const position of await this.#positionsIn("entry"))
-      if (position < kept) await this.#pieces.remove(`entry.${position}`);
+      if (position < kept) await this.#chunks.remove(`entry.${position}`);
   }
 
   /**
@@ -284,7 +284,7 @@ class NatsEntries implements EntryStore {
   async agree(name: string, value: Uint8Array): Promise<Uint8Array> {
     const found = await this.recall(name);
     if (found !== undefined) return found;
-    await this.#pieces.write(valueSubject(name), value);
+    await this.#chunks.write(valueSubject(name), value);
     return (await this.recall(name)) ?? value;
   }
 
@@ -299,5 +299,5 @@ class NatsEntries implements EntryStore {
 }
 
 function valueSubject(name: string): string {
-  return `value.${encode(name)}`;
+  return `value.${encodeSubjectToken(name)}`;
 }

@@ -21,17 +21,17 @@ import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { sequence } from "../../storage/src/log/log.contract.ts";
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
 import { openNatsEntries } from "./nats-entries.ts";
-import { readAddress } from "./server-address.ts";
+import { parseAddress } from "./server-address.ts";
 
 test("an address has servers, a login, a name and options", () => {
-  assert.deepEqual(readAddress("nats://me:a%40b@one:1,two:2/mine?replicas=5&bytes-max=1000"), {
+  assert.deepEqual(parseAddress("nats://me:a%40b@one:1,two:2/mine?replicas=5&bytes-max=1000"), {
     connection: { servers: ["one:1", "two:2"], user: "me", pass: "a@b" },
     name: "mine",
     replicas: 5,
     bytesMax: 1000,
     allowOldServers: false,
   });
-  const { connection, name } = readAddress(" tls://secret@[::1]:4222\n");
+  const { connection, name } = parseAddress(" tls://secret@[::1]:4222\n");
   assert.deepEqual([connection, name], [{ servers: ["[::1]:4222"], token: "secret", tls: {} }, "holdfast"]);
   for (const [address, message] of [
     ["http://me:secret@one", /must have the form nats:/],
@@ -42,7 +42,7 @@ test("an address has servers, a login, a name and options", () => {
     ...["@", "/", "/a?"].map((inside) => [`nats://me:1${inside}secret@one/mine`, /percent-encoded/] as const),
   ] as const)
     assert.throws(
-      () => readAddress(address),
+      () => parseAddress(address),
       (error: Error) => message.test(error.message) && !error.message.includes("secret"),
     );
 });

@@ -13,7 +13,7 @@ const WRITE_TRIES = 3;
 /** The number of read attempts. Every request goes to a random replica, which may be damaged or lag by a few milliseconds. */
 const READ_TRIES = 8;
 
-export class Pieces {
+export class ChunkStore {
   readonly #connection: Connection;
   readonly #names: StreamNames;
 

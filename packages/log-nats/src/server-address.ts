@@ -21,11 +21,11 @@ const HOSTS = /^(?:(?:\[[^\]]+\]|[^:,]+)(?::\d+)?(?:,|$))+$/;
 const OPTIONS = ["replicas", "bytes-max", "allow-old-servers", "ca", "cert", "key"];
 
 /** Parses an address. Errors describe the problem without revealing the password. */
-export function readAddress(text: string): ServerAddress {
+export function parseAddress(text: string): ServerAddress {
   const [, scheme = "", login, hosts = "", path = "", query = ""] = PARTS.exec(text.trim()) ?? [];
   // Reject malformed addresses early. Otherwise part of the password could be parsed as a host or log name, and then be
   // looked up or displayed.
-  if (!HOSTS.test(hosts) || /@/.test(path + query.replaceAll(/=[^&]*/g, ""))) throw malformed();
+  if (!HOSTS.test(hosts) || /@/.test(path + query.replaceAll(/=[^&]*/g, ""))) throw malformedError();
   const name = path === "" ? DEFAULT_NAME : path;
   if (!NAME.test(name)) throw new Error(`Invalid log name "${name}": use only letters, digits, "-" and "_"`);
   const options = new URLSearchParams(query);
@@ -41,18 +41,18 @@ export function readAddress(text: string): ServerAddress {
   return {
     connection: {
       servers: hosts.split(","),
-      ...loginOf(login),
+      ...parseLogin(login),
       // Require TLS if the address asks for it. Otherwise the connection is encrypted only if the server offers TLS.
       ...(scheme.toLowerCase() === "tls" || Object.keys(files).length > 0 ? { tls: files } : {}),
     },
     name,
-    replicas: numberOf(options, "replicas"),
-    bytesMax: numberOf(options, "bytes-max") ?? -1,
+    replicas: numberOption(options, "replicas"),
+    bytesMax: numberOption(options, "bytes-max") ?? -1,
     allowOldServers: options.has("allow-old-servers"),
   };
 }
 
-function loginOf(login: string | undefined): ConnectionOptions {
+function parseLogin(login: string | undefined): ConnectionOptions {
   if (login === undefined) return {};
   const colon = login.indexOf(":");
   if (colon < 0) return { token: decoded(login) };
@@ -63,18 +63,18 @@ function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
-    throw malformed();
+    throw malformedError();
   }
 }
 
-function malformed(): Error {
+function malformedError(): Error {
   return new Error(
     "The NATS URL must have the form nats://user:password@host:4222/NAME. Special characters in the user name and password must be " +
       "percent-encoded: @ is %40, / is %2F, % is %25",
   );
 }
 
-function numberOf(options: URLSearchParams, name: string): number | undefined {
+function numberOption(options: URLSearchParams, name: string): number | undefined {
   const text = options.get(name);
   if (text === null) return undefined;
   const value = Number(text);

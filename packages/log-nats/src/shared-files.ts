@@ -5,9 +5,9 @@
 
 import { randomBytes } from "node:crypto";
 
-import { FileIncompleteError, partsOf, type SharedFiles } from "@holdfast/storage/shared";
+import { FileIncompleteError, rechunk, type SharedFiles } from "@holdfast/storage/shared";
 
-import type { Pieces } from "./pieces.ts";
+import type { ChunkStore } from "./pieces.ts";
 
 /**
  * The age after which pieces that belong to no complete file are assumed to be left over from a crashed writer. The value
@@ -17,12 +17,12 @@ const ABANDONED_MS = 60 * 60 * 1_000;
 
 type File = { readonly name: string; readonly id: string; readonly pieces: number };
 
-export function filesIn(pieces: Pieces): SharedFiles {
-  const list = async (): Promise<readonly File[]> => (await pieces.list("file")).map(fileOf);
+export function createSharedFiles(chunks: ChunkStore): SharedFiles {
+  const list = async (): Promise<readonly File[]> => (await chunks.list("file")).map(parseFileSubject);
   const remove = async (name: string): Promise<void> => {
     const files = (await list()).filter((file) => file.name === name);
-    if (files.length > 0) await pieces.remove(`file.${encode(name)}`);
-    for (const { id } of files) await pieces.remove(`part.${id}`);
+    if (files.length > 0) await chunks.remove(`file.${encodeSubjectToken(name)}`);
+    for (const { id } of files) await chunks.remove(`part.${id}`);
   };
   return {
     async list() {
@@ -31,27 +31,27 @@ export function filesIn(pieces: Pieces): SharedFiles {
 
     async write(name, contents) {
       await remove(name);
-      await removeAbandoned(pieces, await list());
+      await removeAbandoned(chunks, await list());
       const id = `${Date.now()}-${randomBytes(8).toString("hex")}`;
       let count = 0;
       try {
-        for await (const piece of partsOf(contents, pieces.bytesMax))
-          await pieces.write(`part.${id}.${count++}`, piece);
+        for await (const chunk of rechunk(contents, chunks.bytesMax))
+          await chunks.write(`part.${id}.${count++}`, chunk);
       } catch (error) {
-        await pieces.remove(`part.${id}`).catch(() => undefined);
+        await chunks.remove(`part.${id}`).catch(() => undefined);
         throw error;
       }
       // If this write fails, keep the pieces, because the server may have stored the message anyway.
-      await pieces.write(`file.${encode(name)}.${id}.${count}`, new Uint8Array(0));
+      await chunks.write(`file.${encodeSubjectToken(name)}.${id}.${count}`, new Uint8Array(0));
     },
 
     async *read(name) {
       const file = (await list()).find((each) => each.name === name);
       if (file === undefined) throw new Error(`File ${name} does not exist`);
       for (let number = 0; number < file.pieces; number++) {
-        const piece = await pieces.read(`part.${file.id}.${number}`);
-        if (piece === undefined) throw new FileIncompleteError(name);
-        yield piece;
+        const chunk = await chunks.read(`part.${file.id}.${number}`);
+        if (chunk === undefined) throw new FileIncompleteError(name);
+        yield chunk;
       }
     },
 
@@ -59,20 +59,20 @@ export function filesIn(pieces: Pieces): SharedFiles {
   };
 }
 
-async function removeAbandoned(pieces: Pieces, files: readonly File[]): Promise<void> {
+async function removeAbandoned(chunks: ChunkStore, files: readonly File[]): Promise<void> {
   const complete = new Set(files.map(({ id }) => id));
-  const ids = new Set((await pieces.list("part")).map((subject) => subject.split(".")[1] ?? ""));
+  const ids = new Set((await chunks.list("part")).map((subject) => subject.split(".")[1] ?? ""));
   for (const id of ids)
     if (!complete.has(id) && Date.now() - Number.parseInt(id, 10) > ABANDONED_MS)
-      await pieces.remove(`part.${id}`);
+      await chunks.remove(`part.${id}`);
 }
 
 /** Encodes a name as a subject token, which cannot contain dots or spaces. */
-export function encode(name: string): string {
+export function encodeSubjectToken(name: string): string {
   return Buffer.from(name).toString("base64url");
 }
 
-function fileOf(subject: string): File {
-  const [, name = "", id = "", pieces = ""] = subject.split(".");
-  return { name: Buffer.from(name, "base64url").toString(), id, pieces: Number(pieces) };
+function parseFileSubject(subject: string): File {
+  const [, name = "", id = "", chunks = ""] = subject.split(".");
+  return { name: Buffer.from(name, "base64url").toString(), id, pieces: Number(chunks) };
 }

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { InspectLogs } from "@holdfast/storage/shared";
 import type { StreamConfig, StreamInfo } from "@nats-io/jetstream";
 
-import { codeOf, type Connection, REFUSED } from "./connection.ts";
+import { natsErrorCode, type Connection, WRONG_SEQUENCE_CODES } from "./connection.ts";
 import type { ServerAddress } from "./server-address.ts";
 
 export const STREAM_NOT_FOUND = 10_059;
@@ -33,7 +33,7 @@ const PAUSE_MS = 50;
  * The probe timeout, in milliseconds. It is short because NATS drops messages to a stream that has no leader yet, so waiting
  * longer would not help.
  */
-const ANSWER_MS = 200;
+const RESPONSE_TIMEOUT_MS = 200;
 
 export type StreamNames = {
   /** The name of the entry stream, and its subject. */
@@ -64,8 +64,8 @@ export async function openStreams(
     [await find(connection, names.entries), await find(connection, names.files)] as const;
   let [entries, files] = await look();
   // Another server may have created both streams between the two requests.
-  if (isHalf(entries, files)) [entries, files] = await look();
-  if (isHalf(entries, files)) {
+  if (isOneStreamLost(entries, files)) [entries, files] = await look();
+  if (isOneStreamLost(entries, files)) {
     const [lost, left] = files === undefined ? [names.files, names.entries] : [names.entries, names.files];
     throw new Error(
       `The shared log's stream ${lost} is missing, but ${left} still exists. Restore the missing stream, or start a new log by ` +
@@ -73,17 +73,17 @@ export async function openStreams(
     );
   }
   if (inspect !== undefined && (entries?.state.messages ?? 0) === 0)
-    inspect(await suffixesOf(connection, address.name));
-  const wanted = configurationsOf(names, address.bytesMax);
-  entries ??= await create(connection, wanted.entries, address.replicas);
-  requireSame(entries, wanted.entries);
-  requireSame(files ?? (await create(connection, wanted.files, address.replicas)), wanted.files);
+    inspect(await listLogSuffixes(connection, address.name));
+  const desired = streamConfigurations(names, address.bytesMax);
+  entries ??= await create(connection, desired.entries, address.replicas);
+  requireSame(entries, desired.entries);
+  requireSame(files ?? (await create(connection, desired.files, address.replicas)), desired.files);
   const { max_bytes: bytesMax } = entries.config;
   return { names, bytesMax: bytesMax > 0 ? bytesMax : undefined };
 }
 
 /** Lists logs for `InspectLogs`. The result is empty if the user may not list streams, which a log does not require. */
-async function suffixesOf(connection: Connection, name: string): Promise<readonly string[]> {
+async function listLogSuffixes(connection: Connection, name: string): Promise<readonly string[]> {
   const { entries: ending, entrySubject } = streamNames("");
   try {
     const streams = await connection.streamsWith(`*${entrySubject}`);
@@ -101,7 +101,7 @@ async function suffixesOf(connection: Connection, name: string): Promise<readonl
  * Returns true if one of the two streams was lost. Returns false if only the entry stream exists and it has never been
  * written to, because its creator may have crashed before creating the second stream.
  */
-function isHalf(entries: StreamInfo | undefined, files: StreamInfo | undefined): boolean {
+function isOneStreamLost(entries: StreamInfo | undefined, files: StreamInfo | undefined): boolean {
   return entries === undefined ? files !== undefined : files === undefined && entries.state.last_seq > 0;
 }
 
@@ -109,10 +109,10 @@ async function find(connection: Connection, stream: string, tries = TRIES): Prom
   try {
     return await connection.info(stream);
   } catch (error) {
-    if (codeOf(error) === STREAM_NOT_FOUND) return undefined;
+    if (natsErrorCode(error) === STREAM_NOT_FOUND) return undefined;
     // Requests for a stream that has no leader yet get no response.
     if (isTimeout(error) && tries > 1) return find(connection, stream, tries - 1);
-    if (DISABLED.has(codeOf(error) ?? 0) || (error as Error).name === "JetStreamNotEnabled")
+    if (DISABLED.has(natsErrorCode(error) ?? 0) || (error as Error).name === "JetStreamNotEnabled")
       throw new Error("JetStream is not enabled on the NATS servers: start them with -js", { cause: error });
     throw error;
   }
@@ -124,7 +124,7 @@ function isTimeout(error: unknown): boolean {
 
 type Configuration = Partial<StreamConfig> & { readonly name: string; readonly subjects: [string] };
 
-function configurationsOf(
+function streamConfigurations(
   names: StreamNames,
   bytesMax: number,
 ): { readonly entries: Configuration; readonly files: Configuration } {
@@ -152,24 +152,24 @@ function configurationsOf(
 
 async function create(
   connection: Connection,
-  wanted: Configuration,
+  desired: Configuration,
   replicas: number | undefined,
   deadline = performance.now() + START_MS,
 ): Promise<StreamInfo> {
   try {
-    const created = await connection.create({ ...wanted, num_replicas: replicas ?? REPLICAS });
-    await takesMessages(connection, wanted.subjects[0].replace(">", "new"), deadline);
-    return (await find(connection, wanted.name)) ?? created;
+    const created = await connection.create({ ...desired, num_replicas: replicas ?? REPLICAS });
+    await acceptsMessages(connection, desired.subjects[0].replace(">", "new"), deadline);
+    return (await find(connection, desired.name)) ?? created;
   } catch (error) {
-    const code = codeOf(error);
+    const code = natsErrorCode(error);
     if (code === NOT_CLUSTERED && replicas === undefined)
-      return await create(connection, wanted, 1, deadline);
+      return await create(connection, desired, 1, deadline);
     // Another server created the stream first, with a different number of replicas.
-    if (code === NAME_IN_USE) return await connection.info(wanted.name);
+    if (code === NAME_IN_USE) return await connection.info(desired.name);
     // Retrying is safe, because creating the same stream twice has no effect.
     if ((code === NO_PEERS || isTimeout(error)) && performance.now() < deadline) {
       await sleep(PAUSE_MS);
-      return await create(connection, wanted, replicas, deadline);
+      return await create(connection, desired, replicas, deadline);
     }
     if (code === NO_PEERS) {
       throw new Error(
@@ -186,13 +186,17 @@ async function create(
  * Waits until a new stream has elected a leader and responds, which takes about 100 ms. The probe is a message with an
  * impossible expected sequence, so the stream always rejects it.
  */
-async function takesMessages(connection: Connection, subject: string, deadline: number): Promise<void> {
-  const question = { expect: { lastSequence: Number.MAX_SAFE_INTEGER }, timeout: ANSWER_MS, retries: 1 };
+async function acceptsMessages(connection: Connection, subject: string, deadline: number): Promise<void> {
+  const question = {
+    expect: { lastSequence: Number.MAX_SAFE_INTEGER },
+    timeout: RESPONSE_TIMEOUT_MS,
+    retries: 1,
+  };
   for (;;) {
     try {
       await connection.publish(subject, new Uint8Array(0), question);
     } catch (error) {
-      if (REFUSED.has(codeOf(error) ?? 0)) return;
+      if (WRONG_SEQUENCE_CODES.has(natsErrorCode(error) ?? 0)) return;
       if (performance.now() > deadline) throw error;
       await sleep(PAUSE_MS);
     }
@@ -200,7 +204,7 @@ async function takesMessages(connection: Connection, subject: string, deadline: 
 }
 
 /** Throws if an unrelated stream has this name, or if the stream was reconfigured to discard entries. */
-function requireSame({ config }: StreamInfo, wanted: Configuration): void {
+function requireSame({ config }: StreamInfo, desired: Configuration): void {
   const kept = [
     "subjects",
     "retention",
@@ -210,10 +214,10 @@ function requireSame({ config }: StreamInfo, wanted: Configuration): void {
     "max_msgs",
     "max_msgs_per_subject",
   ] as const;
-  const differing = kept.find((key) => String(config[key]) !== String(wanted[key]));
+  const differing = kept.find((key) => String(config[key]) !== String(desired[key]));
   if (differing === undefined) return;
   throw new Error(
-    `The stream ${wanted.name} cannot store a shared log: its ${differing} is ${String(config[differing])}, but must be ` +
-      `${String(wanted[differing])}. Change the stream's configuration, or use a different name at the end of the URL`,
+    `The stream ${desired.name} cannot store a shared log: its ${differing} is ${String(config[differing])}, but must be ` +
+      `${String(desired[differing])}. Change the stream's configuration, or use a different name at the end of the URL`,
   );
 }

@@ -17,7 +17,7 @@ import type { Client } from "pg";
 import type { DatabaseAddress } from "./database-address.ts";
 
 const CONNECT_MS = 2_000;
-export const REQUEST_MS = 5_000;
+export const REQUEST_TIMEOUT_MS = 5_000;
 /** The length of prepared statement names. PostgreSQL allows up to 63 characters. */
 const NAME_LENGTH = 32;
 /** The application name. It is set after login, because PgBouncer would keep a name passed at login on its pooled sessions. */
@@ -103,7 +103,7 @@ type Value = string | number | boolean | Uint8Array;
 type Notice = { readonly message?: string | undefined; readonly routine?: string | undefined };
 
 /** Column values by position: strings, numbers or bytes. */
-export type Row = readonly unknown[];
+export type SqlRow = readonly unknown[];
 
 export class Connection {
   readonly #driver: Driver;
@@ -122,24 +122,28 @@ export class Connection {
   }
 
   /** Runs a statement after all earlier ones. Rejects if the database rejects the statement, or if its outcome is unknown. */
-  query(text: string, values: readonly Value[] = [], timeoutMs = REQUEST_MS): Promise<readonly Row[]> {
+  query(
+    text: string,
+    values: readonly Value[] = [],
+    timeoutMs = REQUEST_TIMEOUT_MS,
+  ): Promise<readonly SqlRow[]> {
     const asked = this.#asked.then(() => this.#query(text, values, timeoutMs));
     this.#asked = asked.catch(() => undefined);
     return asked;
   }
 
-  async #query(text: string, values: readonly Value[], timeoutMs: number): Promise<readonly Row[]> {
+  async #query(text: string, values: readonly Value[], timeoutMs: number): Promise<readonly SqlRow[]> {
     if (this.#isClosed) throw new UnavailableError("The connection to PostgreSQL is closed");
     this.#client ??= this.#open();
     const opening = this.#client;
     try {
       const client = await opening;
-      return await within(timeoutMs, ask(client, text, values)).catch((error: unknown) => {
+      return await withTimeout(timeoutMs, runQuery(client, text, values)).catch((error: unknown) => {
         throw classifyError(client, error);
       });
     } catch (error) {
       // A statement that the database rejected leaves the connection usable.
-      const code = codeOf(error);
+      const code = sqlStateCode(error);
       if (code === undefined || ELSEWHERE.has(code)) this.#drop(opening);
       throw error;
     }
@@ -182,41 +186,41 @@ export class Connection {
     client.on("error", () => undefined);
     try {
       await client.connect();
-      if (await within(CONNECT_MS, isDirect(client))) {
-        await within(CONNECT_MS, client.query(SESSION_SETTINGS));
+      if (await withTimeout(CONNECT_MS, isDirect(client))) {
+        await withTimeout(CONNECT_MS, client.query(SESSION_SETTINGS));
         directClients.add(client);
       }
       await requireWrites(client);
     } catch (error) {
       const reason = classifyError(client, error);
-      endAtOnce(client);
+      endImmediately(client);
       throw reason;
     }
-    this.localAddress = socketOf(client)?.localAddress ?? this.localAddress;
+    this.localAddress = clientSocket(client)?.localAddress ?? this.localAddress;
     return client;
   }
 
   #drop(opening: Promise<Client>): void {
     if (this.#client === opening) this.#client = undefined;
-    opening.then(endAtOnce, () => undefined);
+    opening.then(endImmediately, () => undefined);
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     const client = await this.#client?.catch(() => undefined);
-    if (client !== undefined) await within(CONNECT_MS, client.end()).catch(() => endAtOnce(client));
+    if (client !== undefined) await withTimeout(CONNECT_MS, client.end()).catch(() => endImmediately(client));
   }
 }
 
 /** Returns the SQLSTATE code of a rejected statement, or undefined if the database did not respond. */
-export function codeOf(error: unknown): string | undefined {
+export function sqlStateCode(error: unknown): string | undefined {
   const { code, severity } = error as { readonly code?: unknown; readonly severity?: unknown };
   // An error caused by a server shutdown or a closed connection is not a rejection. Note that `severity` is localized.
   const isRefusal = typeof code === "string" && (severity === "ERROR" || code === UNIQUE_VIOLATION);
   return isRefusal ? code : undefined;
 }
 
-async function ask(client: Client, text: string, values: readonly Value[]): Promise<readonly Row[]> {
+async function runQuery(client: Client, text: string, values: readonly Value[]): Promise<readonly SqlRow[]> {
   let warning: string | undefined;
   const onNotice = ({ message = "", routine = "" }: Notice): void => {
     if (!VACUUM_WARNERS.has(routine)) warning = message;
@@ -232,8 +236,12 @@ async function ask(client: Client, text: string, values: readonly Value[]): Prom
   }
 }
 
-async function queryDirect(client: Client, text: string, values: readonly Value[]): Promise<readonly Row[]> {
-  const sent = values.map((value) => (value instanceof Uint8Array ? bufferOf(value) : value));
+async function queryDirect(
+  client: Client,
+  text: string,
+  values: readonly Value[],
+): Promise<readonly SqlRow[]> {
+  const sent = values.map((value) => (value instanceof Uint8Array ? toBuffer(value) : value));
   // A named statement is parsed and planned only once per connection. Parsing and planning take longer than storing an
   // entry.
   const name = values.length === 0 ? "" : hash("sha256", text).slice(0, NAME_LENGTH);
@@ -245,15 +253,19 @@ async function queryDirect(client: Client, text: string, values: readonly Value[
  * parameterized statement in BEGIN and COMMIT would be unsafe, because a client that froze before COMMIT would keep its
  * locks.
  */
-async function queryPooled(client: Client, text: string, values: readonly Value[]): Promise<readonly Row[]> {
+async function queryPooled(
+  client: Client,
+  text: string,
+  values: readonly Value[],
+): Promise<readonly SqlRow[]> {
   const literals = values.map((value) =>
     value instanceof Uint8Array
-      ? `decode('${bufferOf(value).toString("base64")}', 'base64')`
+      ? `decode('${toBuffer(value).toString("base64")}', 'base64')`
       : client.escapeLiteral(String(value)),
   );
-  const statement = text.replaceAll(/\$(\d+)/g, (name, place: string) => literals[Number(place) - 1] ?? name);
+  const statement = text.replaceAll(/\$(\d+)/g, (name, index: string) => literals[Number(index) - 1] ?? name);
   const results: unknown = await client.query({ text: TRANSACTION_SETTINGS + statement, rowMode: "array" });
-  return (results as ReadonlyArray<{ readonly rows: readonly Row[] }>).at(-1)?.rows ?? [];
+  return (results as ReadonlyArray<{ readonly rows: readonly SqlRow[] }>).at(-1)?.rows ?? [];
 }
 
 /**
@@ -267,25 +279,27 @@ async function isDirect(client: Client): Promise<boolean> {
 
 /** Rejects if this database cannot currently make writes durable. */
 async function requireWrites(client: Client): Promise<void> {
-  const [mode] = await within(CONNECT_MS, ask(client, "SHOW transaction_read_only", [])).catch(
+  const [mode] = await withTimeout(CONNECT_MS, runQuery(client, "SHOW transaction_read_only", [])).catch(
     (error: unknown) => {
       // PgBouncer uses this code for all errors. It has accepted the login, so the error concerns its connection to the database.
-      if (codeOf(error) !== "08P01") throw error;
+      if (sqlStateCode(error) !== "08P01") throw error;
       throw new UnavailableError((error as Error).message, { cause: error });
     },
   );
   if (mode?.[0] === "on") throw new ReadOnlyError(TAKES_NO_WRITES);
   for (let waitedMs = 0; ; waitedMs += STUCK_MS) {
-    const [isStuck] = await within(CONNECT_MS, ask(client, IS_STUCK, [])).catch((error: unknown) => {
-      // Some administrators revoke access to `pg_stat_activity`.
-      if (codeOf(error) === undefined) throw error;
-      return [];
-    });
+    const [isStuck] = await withTimeout(CONNECT_MS, runQuery(client, IS_STUCK, [])).catch(
+      (error: unknown) => {
+        // Some administrators revoke access to `pg_stat_activity`.
+        if (sqlStateCode(error) === undefined) throw error;
+        return [];
+      },
+    );
     if (isStuck?.[0] !== true) break;
     if (waitedMs >= CONNECT_MS) throw new UnavailableError(WRITES_NOTHING);
     await sleep(STUCK_MS);
   }
-  await within(CONNECT_MS, ask(client, CONFIRM, [])).catch((cause: unknown) => {
+  await withTimeout(CONNECT_MS, runQuery(client, CONFIRM, [])).catch((cause: unknown) => {
     throw new UnavailableError(WRITES_NOTHING, { cause });
   });
 }
@@ -299,25 +313,25 @@ class ReadOnlyError extends UnavailableError {}
 
 /** The driver's errors for a lost connection and for a connection timeout have no code, so the socket's state identifies them. */
 function classifyError(client: Client, error: unknown): unknown {
-  const isLost = error instanceof Error && !("code" in error) && socketOf(client)?.readable === false;
+  const isLost = error instanceof Error && !("code" in error) && clientSocket(client)?.readable === false;
   return isLost ? new UnavailableError(error.message, { cause: error }) : error;
 }
 
 /** Wraps bytes in a Buffer, because the driver sends other arrays as text. */
-function bufferOf({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
+function toBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength);
 }
 
-function socketOf(client: Client): import("node:net").Socket | undefined {
+function clientSocket(client: Client): import("node:net").Socket | undefined {
   return (client as unknown as { readonly connection?: { readonly stream?: import("node:net").Socket } })
     .connection?.stream;
 }
 
-function endAtOnce(client: Client): void {
-  socketOf(client)?.destroy();
+function endImmediately(client: Client): void {
+  clientSocket(client)?.destroy();
 }
 
-async function within<T>(ms: number, work: Promise<T>): Promise<T> {
+async function withTimeout<T>(ms: number, work: Promise<T>): Promise<T> {
   const { promise, reject } = Promise.withResolvers<never>();
   const timer = setTimeout(
     () => reject(new UnavailableError(`The request to PostgreSQL timed out after ${ms} ms`)),

@@ -28,7 +28,7 @@ const DECISIVE = ["schema", "sslmode", "sslrootcert"];
 const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
 
 /** Parses an address. Errors describe the problem without revealing the password. */
-export function readAddress(text: string, suffix = ""): DatabaseAddress {
+export function parseAddress(text: string, suffix = ""): DatabaseAddress {
   const [, scheme = "", user = "", hosts = "", path = "", query = ""] = PARTS.exec(text.trim()) ?? [];
   if (scheme === "")
     throw new Error("The PostgreSQL URL must have the form postgres://user:password@host:5432/database");

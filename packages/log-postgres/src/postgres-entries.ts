@@ -19,9 +19,16 @@ import {
   type StoredEntry,
 } from "@holdfast/storage/shared";
 
-import { codeOf, Connection, REQUEST_MS, UNIQUE_VIOLATION, type Driver, type Row } from "./connection.ts";
-import { readAddress } from "./database-address.ts";
-import { filesIn } from "./shared-files.ts";
+import {
+  sqlStateCode,
+  Connection,
+  REQUEST_TIMEOUT_MS,
+  UNIQUE_VIOLATION,
+  type Driver,
+  type SqlRow,
+} from "./connection.ts";
+import { parseAddress } from "./database-address.ts";
+import { createSharedFiles } from "./shared-files.ts";
 
 /** SQLSTATE codes. */
 const FULL = new Set(["53100", "53200", "54000"]);
@@ -42,7 +49,7 @@ const READ_MS = 15_000;
 const PUT_BYTES_PER_MS = 1_000;
 
 /**
- * Connects to the database, and creates the tables if they do not exist. See `readAddress` for the format of `address`.
+ * Connects to the database, and creates the tables if they do not exist. See `parseAddress` for the format of `address`.
  * Rejects with the code ERR_MODULE_NOT_FOUND if the driver is not installed. `suffix` extends the schema's name.
  */
 export async function openPostgresEntries(
@@ -50,16 +57,16 @@ export async function openPostgresEntries(
   suffix = "",
   inspect?: InspectLogs,
 ): Promise<EntryStore> {
-  const where = readAddress(address, suffix);
+  const where = parseAddress(address, suffix);
   const driver = await loadDriver();
   const [writer, reader] = [new Connection(driver, where), new Connection(driver, where)];
   try {
     // Quoted, because the name may be an SQL keyword such as "user".
     const schema = `"${where.schema}"`;
-    if (inspect !== undefined) inspect(await suffixesOf(writer, where.schema));
+    if (inspect !== undefined) inspect(await listLogSuffixes(writer, where.schema));
     await createTables(writer, where.schema, schema);
     const [[database] = []] = await reader.query("SELECT current_database()");
-    return new PostgresEntries(writer, reader, String(database), schema, await cautionOf(reader));
+    return new PostgresEntryStore(writer, reader, String(database), schema, await durabilityWarning(reader));
   } catch (error) {
     await Promise.all([writer.close(), reader.close()]);
     throw error;
@@ -71,7 +78,7 @@ export async function openPostgresEntries(
  * statement.
  */
 export async function openPostgresConnection(address: string): Promise<Pick<Connection, "query" | "close">> {
-  const where = readAddress(address);
+  const where = parseAddress(address);
   return new Connection(await loadDriver(), where);
 }
 
@@ -89,7 +96,7 @@ async function loadDriver(): Promise<Driver> {
  * Returns a warning if `fsync` or `full_page_writes` is off. Without them, a crash of the database machine can lose
  * committed writes.
  */
-async function cautionOf(connection: Connection): Promise<string | undefined> {
+async function durabilityWarning(connection: Connection): Promise<string | undefined> {
   const off = await connection.query(
     "SELECT name FROM pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off' ORDER BY name",
   );
@@ -98,7 +105,7 @@ async function cautionOf(connection: Connection): Promise<string | undefined> {
 }
 
 /** Lists logs for `InspectLogs`. It reads only `pg_class`, because some administrators revoke access to other catalogs. */
-async function suffixesOf(connection: Connection, name: string): Promise<readonly string[]> {
+async function listLogSuffixes(connection: Connection, name: string): Promise<readonly string[]> {
   const rows = await connection.query(
     `SELECT btrim(relnamespace::regnamespace::text, '"') FROM pg_class WHERE relname = 'entry'`,
   );
@@ -141,7 +148,7 @@ async function createTables(connection: Connection, name: string, schema: string
   END $$`);
 }
 
-class PostgresEntries implements EntryStore {
+class PostgresEntryStore implements EntryStore {
   readonly files: SharedFiles;
   readonly location: string;
   readonly caution: string | undefined;
@@ -167,7 +174,7 @@ class PostgresEntries implements EntryStore {
     this.#reader = reader;
     this.#schema = schema;
     this.#proof = `(SELECT true FROM ${schema}.value WHERE name = '${PROOF}' FOR KEY SHARE)`;
-    this.files = filesIn(reader, schema);
+    this.files = createSharedFiles(reader, schema);
   }
 
   get localAddress(): string {
@@ -175,7 +182,7 @@ class PostgresEntries implements EntryStore {
   }
 
   /** Runs a query, and returns rows that are guaranteed to survive a failover. */
-  async #proven(...statement: Parameters<Connection["query"]>): Promise<readonly Row[]> {
+  async #proven(...statement: Parameters<Connection["query"]>): Promise<readonly SqlRow[]> {
     for (;;) {
       const rows = await this.#reader.query(...statement);
       if (rows[0]?.at(-1) !== null) return rows;
@@ -226,11 +233,11 @@ class PostgresEntries implements EntryStore {
       const rows = await this.#writer.query(
         `INSERT INTO ${schema}.entry SELECT $1::bigint, $2::bytea WHERE ${condition} RETURNING true`,
         [position, bytes],
-        REQUEST_MS + Math.floor(bytes.length / PUT_BYTES_PER_MS),
+        REQUEST_TIMEOUT_MS + Math.floor(bytes.length / PUT_BYTES_PER_MS),
       );
       return rows.length === 1 ? "stored" : "refused";
     } catch (error) {
-      const code = codeOf(error);
+      const code = sqlStateCode(error);
       if (code === UNIQUE_VIOLATION) return "refused";
       if (code !== undefined && FULL.has(code)) return "full";
       throw error;

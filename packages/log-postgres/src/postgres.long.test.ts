@@ -4,39 +4,39 @@ import { after, before, describe, it, test } from "node:test";
 import { PgBouncer, pgBouncerProgram, postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
 
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
-import { readAddress } from "./database-address.ts";
+import { parseAddress } from "./database-address.ts";
 import { openPostgresEntries } from "./postgres-entries.ts";
 
 test("an address may have several hosts, and a schema", () => {
-  assert.deepEqual(readAddress("postgres://me:a%40b@one:1,two:2/db?schema=mine&sslmode=require"), {
+  assert.deepEqual(parseAddress("postgres://me:a%40b@one:1,two:2/db?schema=mine&sslmode=require"), {
     schema: "mine",
     urls: ["postgres://me:a%40b@one:1/db?sslmode=require", "postgres://me:a%40b@two:2/db?sslmode=require"],
   });
-  assert.deepEqual(readAddress(" postgresql://[::1]/db\n"), {
+  assert.deepEqual(parseAddress(" postgresql://[::1]/db\n"), {
     schema: "holdfast",
     urls: ["postgresql://[::1]/db"],
   });
   assert.throws(
-    () => readAddress("mysql://me:secret@one/db"),
+    () => parseAddress("mysql://me:secret@one/db"),
     (error: Error) => !error.message.includes("secret"),
   );
-  assert.throws(() => readAddress("postgres://one/db?schema=Mine; DROP"), /lowercase letters/);
+  assert.throws(() => parseAddress("postgres://one/db?schema=Mine; DROP"), /lowercase letters/);
   for (const wrong of ["sslmode=require&shema=mine", "Schema=mine", "ssl_mode=verify-full"])
-    assert.throws(() => readAddress(`postgres://one/db?${wrong}`), /Unknown option .* Did you mean/, wrong);
+    assert.throws(() => parseAddress(`postgres://one/db?${wrong}`), /Unknown option .* Did you mean/, wrong);
   const provided =
     "postgres://one/db?sslmode=require&supa=base-pooler.x&pgbouncer=true&connection_limit=1&sslaccept=strict";
   const known =
     "&sslcert=a&sslkey=b&sslcrl=c&sslcrldir=d&sslsni=1&sslcertmode=allow&sslpassword=e&sslnegotiation=direct&service=f";
-  assert.deepEqual(readAddress(provided + known).urls, [provided + known]);
+  assert.deepEqual(parseAddress(provided + known).urls, [provided + known]);
   for (const password of ["se@cret", "se/cret", "se?cret", "se#cret"])
-    assert.throws(() => readAddress(`postgres://me:${password}@one/db`), /percent-encoded/, password);
+    assert.throws(() => parseAddress(`postgres://me:${password}@one/db`), /percent-encoded/, password);
 });
 
 test("sslrootcert=system is not treated as a file name", () => {
-  const { urls, tls } = readAddress("postgres://one/db?sslrootcert=system&sslmode=verify-full&x=1");
+  const { urls, tls } = parseAddress("postgres://one/db?sslrootcert=system&sslmode=verify-full&x=1");
   assert.deepEqual(urls, ["postgres://one/db?x=1"]);
   assert.ok(tls.ca.length > 0);
-  assert.throws(() => readAddress("postgres://one/db?sslrootcert=system&sslmode=disable"), /verify-full/);
+  assert.throws(() => parseAddress("postgres://one/db?sslrootcert=system&sslmode=disable"), /verify-full/);
 });
 
 if (postgresPrograms() === undefined) {

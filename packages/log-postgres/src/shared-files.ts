@@ -1,13 +1,13 @@
 /** Stores files as rows of up to one megabyte. A file is complete once it has a row in the `file` table. */
 
-import { FileIncompleteError, partsOf, type SharedFiles } from "@holdfast/storage/shared";
+import { FileIncompleteError, rechunk, type SharedFiles } from "@holdfast/storage/shared";
 
 import type { Connection } from "./connection.ts";
 
 const PART_BYTES = 1024 * 1024;
 const PART_MS = 15_000;
 
-export function filesIn(connection: Connection, schema: string): SharedFiles {
+export function createSharedFiles(connection: Connection, schema: string): SharedFiles {
   const remove = async (name: string): Promise<void> => {
     await connection.query(`DELETE FROM ${schema}.file WHERE name = $1`, [name]);
     await connection.query(`DELETE FROM ${schema}.file_part WHERE name = $1`, [name], PART_MS);
@@ -27,7 +27,7 @@ export function filesIn(connection: Connection, schema: string): SharedFiles {
         PART_MS,
       );
       let parts = 0;
-      for await (const part of partsOf(contents, PART_BYTES))
+      for await (const part of rechunk(contents, PART_BYTES))
         await connection.query(
           `INSERT INTO ${schema}.file_part VALUES ($1, $2, $3)`,
           [name, parts++, part],

@@ -1,5 +1,5 @@
 /** The error catalog entries for operator actions on invocations. */
-import type { ErrorEntry } from "./error-entry.ts";
+import type { ErrorCatalogueEntry } from "./error-entry.ts";
 
 export const actionErrors = {
   "invocation-completed": {
@@ -116,4 +116,4 @@ export const actionErrors = {
     message: 'Invocation "{invocationId}" cannot be restarted: {reason}',
     hint: "Restart the invocation from 0, which repeats everything. For a workflow, restart the most recent run.",
   },
-} as const satisfies Readonly<Record<string, ErrorEntry>>;
+} as const satisfies Readonly<Record<string, ErrorCatalogueEntry>>;

@@ -18,7 +18,7 @@ export type {
   RegisterDeploymentResponse,
   ServiceChange,
   ServiceInfo,
-  Wire,
+  TransportKind,
 } from "./admin/deployments.ts";
 export type {
   CheckTriggersRequest,
@@ -57,7 +57,7 @@ export {
   type HistoryPoint,
   type HistoryQuantiles,
   type HistorySeries,
-  type Release,
+  type ReleaseMarker,
   type SeriesKind,
 } from "./admin/history.ts";
 export type { CallTree, CallTreeNode, CallTreeOptions } from "./admin/call-tree.ts";
@@ -97,40 +97,40 @@ export {
   type StreamInfo,
 } from "./admin/streams.ts";
 export {
-  JOURNALS_END,
+  JOURNAL_EXPORT_END,
   checkGroupName,
-  CheckTally,
+  CheckReportBuilder,
   type CheckedInvocation,
   type CheckGroup,
   type CheckReport,
   type CheckRequest,
   isReplacedSchedule,
-  type JournalLine,
-  type JournalsOptions,
-  TagTally,
+  type JournalExportLine,
+  type JournalExportOptions,
+  TagCounter,
 } from "./admin/check.ts";
 export type { ReleaseCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
 export {
-  checkHeadline,
-  checkNotes,
-  checkSentence,
+  formatCheckHeadline,
+  formatCheckCaveats,
+  formatCheckGroup,
   hasVerdicts,
-  scheduleSentence,
+  formatScheduleFinding,
   withoutOtherServices,
 } from "./admin/check-text.ts";
 export {
-  confirmedFrom,
-  rollBackCautions,
-  rollBackFailures,
-  rollBackSentences,
-  uncheckable,
+  rollbackSourceRelease,
+  rollbackWarnings,
+  describeRollbackFailures,
+  describeRollback,
+  countUncheckable,
   type RollBack,
   type RollBackRequest,
 } from "./admin/roll-back.ts";
 export {
-  mayConcernOpenWork,
-  sinceVerdict,
-  takeOverSentences,
+  mayAffectInFlight,
+  formatSinceUsage,
+  describeTakeover,
   UNSERVED_CAUSES,
   unservedHeadline,
   type SinceName,
@@ -155,18 +155,18 @@ export {
   type AlertTestResponse,
   type AlertTestResult,
 } from "./admin/alerts.ts";
-export { pauseLine } from "./admin/limit-rules.ts";
+export { formatPause } from "./admin/limit-rules.ts";
 export {
   acknowledgementText,
-  closureText,
+  incidentClosureReason,
   INCIDENT_KINDS,
   INCIDENT_SEVERITIES,
   incidentCountsText,
   needsAttention,
-  incidentTimes,
-  sentenceTime,
-  withClockTimes,
-  type HitTag,
+  formatIncidentPeriod,
+  formatIncidentTime,
+  localizeTimes,
+  type AffectedTag,
   type AcknowledgeRequest,
   type Incident,
   type IncidentAcknowledgement,
@@ -203,13 +203,13 @@ export {
   type WebhookQueueChange,
   type WebhookQueueFilter,
 } from "./admin/webhook-queue.ts";
-export { tryAgain, type FailureGroupInfo, type FailureReport } from "./failure-report.ts";
+export { bulkRetryActions, type FailureGroupInfo, type FailureReport } from "./failure-report.ts";
 export {
   OPEN_STATUSES,
-  BY_TAG,
-  COUNTED_BY,
+  TAG_GROUP_PREFIX,
+  COUNT_GROUP_FIELDS,
   INVOCATION_FILTERS,
-  INVOCATION_REASONS,
+  WAIT_REASONS,
   INVOCATION_SORTS,
   INVOCATION_STATUSES,
   SORT_DIRECTIONS,
@@ -224,15 +224,15 @@ export {
   type InvocationStatus,
   type SortDirection,
   type WaitReason,
-  usualDirection,
+  defaultSortDirection,
 } from "./invocation-filter.ts";
 export { REASON_HEADER, REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } from "./audit.ts";
 export { auditActionText } from "./audit-text.ts";
 export type { RestartQuestionCount } from "./admin/actions.ts";
 export {
-  answerMeaning,
+  describeRestartAnswer,
   groupQuestions,
-  REREAD_STATE_MEANING,
-  restartQuestionsOf,
+  REREAD_STATE_HELP,
+  readRestartQuestions,
   type RestartAnswer,
 } from "./restart-questions.ts";

@@ -6,8 +6,8 @@
 const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
 const INVALID = 0xff;
 
-const urlAlphabet = alphabetOf(`${LETTERS}-_`);
-const standardAlphabet = alphabetOf(`${LETTERS}+/`);
+const urlAlphabet = createAlphabet(`${LETTERS}-_`);
+const standardAlphabet = createAlphabet(`${LETTERS}+/`);
 const asciiDecoder = new TextDecoder();
 
 /** Encodes with the URL-safe alphabet, without padding. */
@@ -34,7 +34,7 @@ export function decodeBase64(text: string): Uint8Array<ArrayBuffer> | undefined 
   return decode(text, end, standardAlphabet.values);
 }
 
-function alphabetOf(characters: string): { readonly codes: Uint8Array; readonly values: Uint8Array } {
+function createAlphabet(characters: string): { readonly codes: Uint8Array; readonly values: Uint8Array } {
   const codes = new Uint8Array(64);
   const values = new Uint8Array(128).fill(INVALID);
   for (let index = 0; index < 64; index++) {

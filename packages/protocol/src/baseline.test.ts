@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { conclude } from "./baseline.ts";
+import { finalVerdict } from "./baseline.ts";
 
 it("does not report an error after a timeout as compatible if the current code cannot replay the journal", () => {
   const outlook = {
@@ -16,8 +16,8 @@ it("does not report an error after a timeout as compatible if the current code c
     failure: { name: "TerminalError", message: "late", isTerminal: true, timers: 1, followsTimeout: true },
   };
   const verdict = { kind: "cannot-tell", cause: "no-baseline", reason: "", edit: "", outlook };
-  assert.equal(conclude(verdict, outlook).kind, "goes-on");
-  const { kind, cause } = conclude(verdict, "incompatible");
+  assert.equal(finalVerdict(verdict, outlook).kind, "goes-on");
+  const { kind, cause } = finalVerdict(verdict, "incompatible");
   assert.deepEqual([kind, cause], ["cannot-tell", "throws"]);
 });
 
@@ -32,7 +32,9 @@ it("reports a schema that rejects more values with the same name than the curren
     rejected: Array.from({ length: count }, () => 'signal "paid"'),
   });
   const kindOf = (count: number): string =>
-    conclude({ kind: "cannot-tell", cause: "no-baseline", reason: "", outlook: outlook(count) }, outlook(2))
-      .kind;
+    finalVerdict(
+      { kind: "cannot-tell", cause: "no-baseline", reason: "", outlook: outlook(count) },
+      outlook(2),
+    ).kind;
   assert.deepEqual([1, 2, 3].map(kindOf), ["goes-on", "goes-on", "stops"]);
 });

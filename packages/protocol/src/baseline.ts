@@ -2,27 +2,27 @@
  * Compares the look-ahead of new code with a baseline, which is the same replay check on the invocation's current code. An
  * error that the current code also throws is not caused by the change.
  */
-import type { Detour, Outlook, OutlookFailure } from "./outlook.ts";
-import { olderSdk, type Objection, type TrialSubject, type Verdict } from "./verdict.ts";
+import type { ErrorPathStep, LookAheadResult, LookAheadFailure } from "./outlook.ts";
+import { olderSdkFinding, type ReplayFinding, type ReplayCheckSubject, type Verdict } from "./verdict.ts";
 
 /**
- * The result of the replay check on the current code: an `Outlook`, or one of these values.
+ * The result of the replay check on the current code: an `LookAheadResult`, or one of these values.
  * - "incompatible": the current code cannot replay the journal, so the invocation cannot continue on that code.
  * - "unreachable": the invocation's deployment has been removed, or does not respond.
  */
-export type Baseline = Outlook | "incompatible" | "unreachable";
+export type ReplayBaseline = LookAheadResult | "incompatible" | "unreachable";
 
 /**
  * The suggested fix for a new error. The `ctx.since` guard must be at the start of the handler. Placed next to the `throw`,
  * the guard would return true for an old invocation that has not reached that point yet.
  */
-export const GUARD_ERROR: string =
+export const GUARD_ERROR_HINT: string =
   'To exempt in-flight invocations, start the handler with const isNew = ctx.since("…"), and throw only if isNew';
 
-export const SCHEMA_EDIT: string =
+export const SCHEMA_FIX_HINT: string =
   "Change the schema to also accept the old format: make new fields optional, and keep a field's old type in a union";
 
-export const LACKS_EVENTS: Objection = {
+export const MISSING_EVENTS_FINDING: ReplayFinding = {
   kind: "cannot-tell",
   cause: "stored-data",
   reason: "the new code waits for retained events that were not available to the check",
@@ -30,7 +30,7 @@ export const LACKS_EVENTS: Objection = {
 };
 
 /** Converts a verdict on the current code to a baseline. Returns undefined if the verdict is not usable. */
-export function baselineOf(verdict: Verdict): Baseline | undefined {
+export function toBaseline(verdict: Verdict): ReplayBaseline | undefined {
   if (verdict.outlook !== undefined || verdict.kind === "goes-on") return verdict.outlook;
   if (verdict.kind === "stops") return "incompatible";
   return verdict.cause === "unreachable" ? "unreachable" : undefined;
@@ -45,14 +45,14 @@ export function needsBaseline({ outlook }: Verdict): boolean {
  *
  * @param subject The next run of a schedule has not started, so its waits are not compared.
  */
-export function conclude(
+export function finalVerdict(
   verdict: Verdict,
-  baseline: Baseline | undefined,
-  subject: Pick<TrialSubject, "schedule" | "isAtCommand"> = {},
+  baseline: ReplayBaseline | undefined,
+  subject: Pick<ReplayCheckSubject, "schedule" | "isAtCommand"> = {},
 ): Verdict {
   if (verdict.kind === "goes-on" && verdict.outlook === undefined)
     return {
-      ...(subject.isAtCommand ? verdict : olderSdk("check beyond the end of the journal")),
+      ...(subject.isAtCommand ? verdict : olderSdkFinding("check beyond the end of the journal")),
       replays: true,
     };
   const isSchedule = subject.schedule !== undefined;
@@ -61,7 +61,7 @@ export function conclude(
   if (concluded.kind !== "goes-on" || now === undefined) return concluded;
   const { failsAlready: _failsAlready, ...kept } = concluded;
   const detour =
-    now.detour && detourObjection(now.detour, typeof baseline === "object" ? baseline : undefined);
+    now.detour && errorPathFinding(now.detour, typeof baseline === "object" ? baseline : undefined);
   return detour === undefined ? concluded : { ...kept, ...detour };
 }
 
@@ -69,7 +69,10 @@ export function conclude(
  * Returns an objection if the new code enters a catch or finally block where the current code does not.
  * `before` is undefined if the current code is not available.
  */
-function detourObjection({ kind, at }: Detour, before: Outlook | undefined): Objection | undefined {
+function errorPathFinding(
+  { kind, at }: ErrorPathStep,
+  before: LookAheadResult | undefined,
+): ReplayFinding | undefined {
   if (kind === "repeat" || before?.nextWork?.includes(at) === true) return undefined;
   const isExpected = {
     // A new catch or finally block is expected if it handles an error that the current code throws.
@@ -89,7 +92,7 @@ function detourObjection({ kind, at }: Detour, before: Outlook | undefined): Obj
 
 function compareLookAhead(
   verdict: Verdict,
-  baseline: Exclude<Baseline, "unreachable"> | undefined,
+  baseline: Exclude<ReplayBaseline, "unreachable"> | undefined,
   isSchedule: boolean,
 ): Verdict {
   const { outlook, since } = verdict;
@@ -99,12 +102,11 @@ function compareLookAhead(
   if (outlook.failure && outlook.hasReadRetained === true && before && !before.rejected) return verdict;
   const kept = { outlook, ...(since === undefined ? {} : { since }) };
   const { failure } = outlook;
-  const thrown = failure && failureObjection(verdict, failure, before);
-  const waits = isSchedule || before === undefined ? undefined : waitObjection(outlook, before);
-  const rejection = rejectionObjection(verdict, outlook, before);
-  const objection =
-    [rejection, thrown].find((each) => each?.kind === "stops") ?? waits ?? thrown ?? rejection;
-  if (objection !== undefined) return { ...objection, ...kept };
+  const thrown = failure && failureFinding(verdict, failure, before);
+  const waits = isSchedule || before === undefined ? undefined : removedWaitFinding(outlook, before);
+  const rejection = rejectionFinding(verdict, outlook, before);
+  const finding = [rejection, thrown].find((each) => each?.kind === "stops") ?? waits ?? thrown ?? rejection;
+  if (finding !== undefined) return { ...finding, ...kept };
   const failsAlready = failure !== undefined && !(failure.isTerminal && failure.followsTimeout);
   // If the baseline code replaced earlier code at the same address, it may already contain the change under test. An
   // identical failure then proves nothing. As when there is no baseline, only a cancelled invocation counts as compatible
@@ -119,27 +121,27 @@ function compareLookAhead(
  * Returns an objection if a schema rejects a stored value that the current code does not reject. The handler may not throw,
  * because it can catch the error, and a wait with a timeout returns the rejection as its result.
  */
-function rejectionObjection(
+function rejectionFinding(
   verdict: Verdict,
-  { rejected = [] }: Outlook,
-  before: Outlook | undefined,
-): Objection | undefined {
+  { rejected = [] }: LookAheadResult,
+  before: LookAheadResult | undefined,
+): ReplayFinding | undefined {
   if (rejected.length === 0 || verdict.kind === "goes-on") return undefined;
   if (before?.rejected === undefined || before.isReplacement === true) return verdict;
   // Several values can have the same name, so their numbers are compared.
   const [now, old] = [Map.groupBy(rejected, String), Map.groupBy(before.rejected, String)];
   if ([...now].every(([name, { length }]) => length <= (old.get(name)?.length ?? 0))) return undefined;
   const reason = "a signal, event, promise or awakeable that has arrived does not match the new schema";
-  return { kind: "stops", cause: "schema", reason, edit: SCHEMA_EDIT, detail: verdict.detail ?? "" };
+  return { kind: "stops", cause: "schema", reason, edit: SCHEMA_FIX_HINT, detail: verdict.detail ?? "" };
 }
 
-function failsSinceReplacement({ name, message = "", place }: OutlookFailure): Objection {
+function failsSinceReplacement({ name, message = "", place }: LookAheadFailure): ReplayFinding {
   return {
     kind: "cannot-tell",
     cause: "no-baseline",
     ...(place === undefined ? {} : { place }),
     reason: `the new code throws ${name}, and so does the current code, which replaced earlier code at the same address`,
-    edit: GUARD_ERROR,
+    edit: GUARD_ERROR_HINT,
     detail: message,
   };
 }
@@ -148,21 +150,21 @@ function failsSinceReplacement({ name, message = "", place }: OutlookFailure): O
  * Returns an objection if the new code fails differently from the current code. `before` is undefined if the current code
  * cannot replay the journal.
  */
-function failureObjection(
+function failureFinding(
   verdict: Verdict,
-  now: OutlookFailure,
-  before: Outlook | undefined,
-): Objection | undefined {
+  now: LookAheadFailure,
+  before: LookAheadResult | undefined,
+): ReplayFinding | undefined {
   const old = before?.failure;
   if (old !== undefined && isSameFailure(now, old)) return undefined;
   // The error is certain to stop the invocation. Examples are a TypeError, or a schema that rejects the input.
   if (verdict.kind === "stops") return verdict;
-  const thrown = (kind: Objection["kind"], condition: string): Objection => ({
+  const thrown = (kind: ReplayFinding["kind"], condition: string): ReplayFinding => ({
     kind,
     cause: "throws",
     ...(now.place === undefined ? {} : { place: now.place }),
     reason: `the new code throws ${now.name}${condition}`,
-    edit: GUARD_ERROR,
+    edit: GUARD_ERROR_HINT,
     detail: now.message ?? "",
   });
   if (now.isTerminal && now.followsTimeout) {
@@ -181,7 +183,7 @@ function failureObjection(
 /** Matches a date, a time of day or a Unix time. An error message may contain the time at which its replay check ran. */
 const TIME = /\d{4}-\d\d-\d\d|\d\d?:\d\d:\d\d(?:\.\d+)?|\b1\d{9}(?:\d{3})?\b/g;
 
-function isSameFailure(now: OutlookFailure, old: OutlookFailure): boolean {
+function isSameFailure(now: LookAheadFailure, old: LookAheadFailure): boolean {
   if (now.name !== old.name || now.isTerminal !== old.isTerminal) return false;
   // The old error occurs only after a timeout, so external input could still prevent it. The new error is unconditional.
   if (old.followsTimeout && !now.followsTimeout) return false;
@@ -189,7 +191,7 @@ function isSameFailure(now: OutlookFailure, old: OutlookFailure): boolean {
   return now.message.replace(TIME, "") === old.message.replace(TIME, "");
 }
 
-type Waits = Pick<Outlook, "current" | "waits" | "untaken">;
+type Waits = Pick<LookAheadResult, "current" | "waits" | "untaken">;
 
 const KEEP_WAITS =
   'Keep the old wait for in-flight invocations, and guard the new one: if (ctx.since("…")) { new } else { old }';
@@ -198,13 +200,13 @@ const KEEP_WAITS =
  * Returns an objection if the new code no longer waits for a signal or awakeable that the current code waits for. These
  * waits are not commands, so a replay does not detect the change.
  */
-export function waitObjection(now: Outlook, before: Waits): Objection | undefined {
+export function removedWaitFinding(now: LookAheadResult, before: Waits): ReplayFinding | undefined {
   const isLost = (wait: string): boolean => !now.waits.includes(wait);
   const gained = now.waits.find((wait) => !before.waits.includes(wait));
   const untakenBefore = new Map(before.untaken);
   const arrived = now.untaken.find(([wait, count]) => count > (untakenBefore.get(wait) ?? 0));
   const lost = arrived?.[0] ?? before.current.find(isLost);
-  const objection = (kind: Objection["kind"], reason: string): Objection => ({
+  const finding = (kind: ReplayFinding["kind"], reason: string): ReplayFinding => ({
     kind,
     cause: "other-wait",
     reason,
@@ -213,7 +215,7 @@ export function waitObjection(now: Outlook, before: Waits): Objection | undefine
   if (lost === undefined) {
     const later = before.waits.find((wait) => isLost(wait) && !now.ahead.includes(wait));
     if (later === undefined || gained === undefined) return undefined;
-    return objection(
+    return finding(
       "cannot-tell",
       `the current code will wait for ${waitText(later)}, but the new code will wait for ${waitText(gained, later)}`,
     );
@@ -223,15 +225,15 @@ export function waitObjection(now: Outlook, before: Waits): Objection | undefine
       ? `the invocation is waiting for ${waitText(lost)}`
       : `${waitText(lost)} has arrived`;
   if (gained !== undefined)
-    return objection("stops", `${fact}, but the new code waits for ${waitText(gained, lost)}`);
+    return finding("stops", `${fact}, but the new code waits for ${waitText(gained, lost)}`);
   if (now.end === "step")
-    return objection(
+    return finding(
       "cannot-tell",
       `${fact}, but the new code may not wait for it after its next step or call`,
     );
   // Only the author knows whether the invocation should complete without the awaited value.
   const isSkipped = now.end === "return" && !now.hasWaited && arrived === undefined;
-  return objection(isSkipped ? "cannot-tell" : "stops", `${fact}, but the new code does not wait for it`);
+  return finding(isSkipped ? "cannot-tell" : "stops", `${fact}, but the new code does not wait for it`);
 }
 
 function waitText(wait: string, other = ""): string {

@@ -5,7 +5,7 @@ import vm from "node:vm";
 
 import fc from "fast-check";
 
-import { BusyMap } from "./busy-map.ts";
+import { HighChurnMap } from "./busy-map.ts";
 
 test("behaves like a Map", () => {
   const step = fc.record({
@@ -15,7 +15,7 @@ test("behaves like a Map", () => {
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
-      const busy = new BusyMap<number, { readonly value: number }>();
+      const busy = new HighChurnMap<number, { readonly value: number }>();
       const plain = new Map<number, { readonly value: number }>();
       for (const { kind, key, value } of steps) {
         if (kind === "delete") assert.equal(busy.delete(key), plain.delete(key));
@@ -36,7 +36,7 @@ test("deleted values do not survive a young-generation collection", () => {
   const collect = vm.runInNewContext("gc") as (options: { readonly type: "minor" | "major" }) => void;
   const LIVE = 20;
   const VALUES = 4_000;
-  const map = new BusyMap<number, object>();
+  const map = new HighChurnMap<number, object>();
   const churn = (from: number, to: number): void => {
     for (let key = from; key < to; key++) {
       map.set(

@@ -8,7 +8,7 @@ type Box<Value> = { value: Value | undefined };
  * young-generation collection, long after they were deleted. In practice this retained thousands of finished attempts and
  * caused pauses of 20 ms. This map therefore stores each value in a box, which is emptied on deletion.
  */
-export class BusyMap<Key, Value extends object> {
+export class HighChurnMap<Key, Value extends object> {
   readonly #boxes = new Map<Key, Box<Value>>();
 
   get size(): number {

@@ -36,11 +36,11 @@ export function parseCancelReason(text: string | undefined): CancelReason | unde
   return CANCEL_REASONS.find((reason) => reason === text);
 }
 
-export function cancelReasonOf({ metadata }: WithMetadata): CancelReason | undefined {
+export function readCancelReason({ metadata }: WithMetadata): CancelReason | undefined {
   return parseCancelReason(metadata?.find(([key]) => key === CANCEL_REASON_KEY)?.[1]);
 }
 
-export function abandonedStepsOf({ metadata = [] }: WithMetadata): string[] {
+export function readAbandonedSteps({ metadata = [] }: WithMetadata): string[] {
   return metadata.filter(([key]) => key === ABANDONED_STEP_KEY).map(([, name]) => name);
 }
 
@@ -57,7 +57,7 @@ type StoredFailure = WithMetadata & { readonly code: number; readonly message: s
  * Recognizes the engine's failures for a kill, and for a requested cancellation before the first attempt. Restate's protocol fixes
  * both as constants without metadata. An error that a Holdfast SDK handler throws always has metadata.
  */
-export function engineStopOf({
+export function detectEngineStop({
   code,
   message,
   metadata = [],
@@ -66,8 +66,8 @@ export function engineStopOf({
   return message === "killed" || message === "cancelled" ? message : undefined;
 }
 
-export function stopDetailsOf(failure: StoredFailure): StopDetails {
-  const cancelReason = engineStopOf(failure) === "cancelled" ? "request" : cancelReasonOf(failure);
-  const abandonedSteps = abandonedStepsOf(failure);
+export function toStopDetails(failure: StoredFailure): StopDetails {
+  const cancelReason = detectEngineStop(failure) === "cancelled" ? "request" : readCancelReason(failure);
+  const abandonedSteps = readAbandonedSteps(failure);
   return { ...(cancelReason && { cancelReason }), ...(abandonedSteps.length > 0 && { abandonedSteps }) };
 }

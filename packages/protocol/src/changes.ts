@@ -4,7 +4,7 @@
  * One line of the stream. A counter that is larger than in the previous line indicates a change. The first line is sent
  * immediately.
  */
-export type ChangeLine = {
+export type ChangeFeedLine = {
   /** The counter for all changes. */
   readonly changes: number;
   /** The counter for changes to the invocation given in `?invocation=`, or to anything that the invocation is waiting for. */
@@ -12,4 +12,4 @@ export type ChangeLine = {
 };
 
 /** The maximum interval between lines, in milliseconds. */
-export const CHANGES_ALIVE_MS = 10_000;
+export const CHANGE_FEED_HEARTBEAT_MS = 10_000;

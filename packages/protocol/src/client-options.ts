@@ -1,7 +1,7 @@
 /** The options that the HTTP client and the in-process client share. */
 import { HoldfastError } from "./errors.ts";
 import type { EventToSend } from "./event-api.ts";
-import { flowOf } from "./flow-control.ts";
+import { pickFlowControl } from "./flow-control.ts";
 import type { FlowControl } from "./message.ts";
 import type { QueueOptions } from "./queue-options.ts";
 import type { CancelStreamOptions, ReadStreamOptions, StreamTokenOptions } from "./stream-api.ts";
@@ -51,8 +51,8 @@ export const STREAM_TOKEN_OPTIONS: OptionNames<StreamTokenOptions> = {
 };
 
 /** Reads the scope and the limit key from a caller's options. `null` counts as absent. */
-export function flowOption(options: FlowControl | null | undefined): FlowControl {
-  return flowOf({
+export function readFlowOptions(options: FlowControl | null | undefined): FlowControl {
+  return pickFlowControl({
     scope: identifierOption(options?.scope, "scope"),
     limitKey: identifierOption(options?.limitKey, "limitKey"),
   });

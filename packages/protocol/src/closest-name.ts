@@ -7,11 +7,11 @@ export function closestName(
   candidates: Iterable<string>,
   editsMax = Math.max(1, Math.floor(name.length / 3)),
 ): string | undefined {
-  const wanted = name.toLowerCase();
+  const requested = name.toLowerCase();
   let best: string | undefined;
   let bestDistance = editsMax + 1;
   for (const candidate of candidates) {
-    const distance = editDistance(wanted, candidate.toLowerCase(), bestDistance);
+    const distance = editDistance(requested, candidate.toLowerCase(), bestDistance);
     if (distance >= bestDistance) continue;
     best = candidate;
     bestDistance = distance;

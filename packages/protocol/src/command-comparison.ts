@@ -15,7 +15,7 @@ import {
   type InvocationTarget,
   type Result,
 } from "./message.ts";
-import { withoutMarks } from "./value-marks.ts";
+import { stripTypeMarkers } from "./value-marks.ts";
 
 /** The first field in which two commands differ, with both values as text. */
 export type CommandDifference = { readonly field: string; readonly recorded: string; readonly now: string };
@@ -88,7 +88,7 @@ function differentFields(a: Command, b: Command): CommandDifference | undefined 
     case MessageType.GetInvocationOutput:
       if (b.type !== a.type) return undefined;
       return (
-        differentText("target", showTarget(a.target), showTarget(b.target)) ??
+        differentText("target", formatTarget(a.target), formatTarget(b.target)) ??
         differentId(a.completionId, b.completionId)
       );
     case MessageType.Reschedule:
@@ -162,7 +162,7 @@ function differentText(
 ): CommandDifference | undefined {
   if (a === b) return undefined;
   const from = a === undefined || b === undefined ? 0 : excerptStart(a, b);
-  return { field, recorded: showText(a, from), now: showText(b, from) };
+  return { field, recorded: formatText(a, from), now: formatText(b, from) };
 }
 
 function differentId(a: number, b: number, field = "completionId"): CommandDifference | undefined {
@@ -177,7 +177,7 @@ function differentBytes(field: string, a: Uint8Array, b: Uint8Array): CommandDif
   const recorded = previewDecoder.decode(a);
   const now = previewDecoder.decode(b);
   if (recorded === now) return { field, recorded: `${a.length} bytes`, now: `${b.length} different bytes` };
-  const [first, second] = [withoutMarks(recorded), withoutMarks(now)];
+  const [first, second] = [stripTypeMarkers(recorded), stripTypeMarkers(now)];
   if (first === second || differInFieldOrder(first, second)) return undefined;
   return differentText(field, recorded, now);
 }
@@ -217,16 +217,16 @@ function differentPairs(
 function differentResult(a: Result, b: Result): CommandDifference | undefined {
   if (a.kind === "value" && b.kind === "value") return differentBytes("value", a.value, b.value);
   if (a.kind === "failure" && b.kind === "failure")
-    return differentText("failure", showFailure(a.failure), showFailure(b.failure));
+    return differentText("failure", formatFailure(a.failure), formatFailure(b.failure));
   return differentText("result", a.kind, b.kind);
 }
 
-function showFailure(failure: Failure): string {
+function formatFailure(failure: Failure): string {
   return JSON.stringify([failure.code, failure.message, failure.metadata ?? []]);
 }
 
 /** Formats a target. The result must be unambiguous, because it is compared as well as displayed. */
-function showTarget(target: InvocationTarget): string {
+function formatTarget(target: InvocationTarget): string {
   if (target.kind === "invocation") return target.id;
   const { service, key, scope } = target;
   if (target.kind === "workflow") return JSON.stringify(["workflow", service, key, scope]);
@@ -241,7 +241,7 @@ function excerptStart(a: string, b: string): number {
   return Math.max(0, common - SHOWN_CONTEXT_CHARACTERS);
 }
 
-function showText(text: string | undefined, from: number): string {
+function formatText(text: string | undefined, from: number): string {
   if (text === undefined) return "(none)";
   const end = from + SHOWN_CHARACTERS_MAX;
   return `${from > 0 ? "…" : ""}${text.slice(from, end)}${text.length > end ? "…" : ""}`;

@@ -1,11 +1,11 @@
 /** Decodes the bodies of commands; the counterpart of `command-encoder.ts`. */
 
 import {
-  AFTER_FIELD,
+  DELAY_FIELD,
   QUEUE_FIELD,
-  COMPLETION_RESULT,
-  OUTPUT_RESULT,
-  SIGNAL_RESULT,
+  COMPLETION_FIELDS,
+  OUTPUT_FIELDS,
+  SIGNAL_FIELDS,
 } from "./command-encoder.ts";
 import { readExtension } from "./extension-codec.ts";
 import {
@@ -37,11 +37,11 @@ import {
 } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
-import { readQueueText, type Queueing } from "./queue-options.ts";
+import { parseQueueing, type Queueing } from "./queue-options.ts";
 import {
   EMPTY_BYTES,
   VOID_RESULT,
-  readMeta,
+  readCommandMeta,
   readPair,
   readResult,
   requireCompletionId,
@@ -104,7 +104,7 @@ export function readCommand(reader: ProtobufReader, type: number): Command | und
 }
 
 /** A sub-message `{1: repeated bytes}`. */
-export function readKeys(reader: ProtobufReader): string[] {
+export function readStateKeys(reader: ProtobufReader): string[] {
   const keys: string[] = [];
   const outer = reader.enter();
   for (let field = reader.next(); field !== 0; field = reader.next()) {
@@ -121,7 +121,7 @@ function readPlain<T extends RunCommand | GetLazyStateKeysCommand>(
 ): T {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 11) command.completionId = reader.uint32();
-    else readMeta(reader, field, command);
+    else readCommandMeta(reader, field, command);
   }
   requireCompletionId(command.completionId, "The command");
   return command;
@@ -134,7 +134,7 @@ function readKeyed<T extends GetLazyStateCommand | GetPromiseCommand | PeekPromi
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
     else if (field === 11) command.completionId = reader.uint32();
-    else readMeta(reader, field, command);
+    else readCommandMeta(reader, field, command);
   }
   requireCompletionId(command.completionId, "The command");
   return command;
@@ -164,7 +164,7 @@ function readCall(reader: ProtobufReader): CallCommand {
     else if (field === 10) command.invocationIdCompletionId = reader.uint32();
     else if (field === 11) command.completionId = reader.uint32();
     else if (field === QUEUE_FIELD) command.queueing = readQueueing(reader);
-    else readMeta(reader, field, command);
+    else readCommandMeta(reader, field, command);
   }
   requireCompletionId(command.invocationIdCompletionId, "Call (invocation id)");
   requireCompletionId(command.completionId, "Call");
@@ -194,16 +194,16 @@ function readOneWayCall(reader: ProtobufReader): OneWayCallCommand {
     else if (field === 8) command.scope = reader.string();
     else if (field === 9) command.limitKey = reader.string();
     else if (field === 10) command.invocationIdCompletionId = reader.uint32();
-    else if (field === AFTER_FIELD) command.afterMs = reader.uint64();
+    else if (field === DELAY_FIELD) command.afterMs = reader.uint64();
     else if (field === QUEUE_FIELD) command.queueing = readQueueing(reader);
-    else readMeta(reader, field, command);
+    else readCommandMeta(reader, field, command);
   }
   requireCompletionId(command.invocationIdCompletionId, "OneWayCall");
   return command;
 }
 
 function readQueueing(reader: ProtobufReader): Queueing {
-  const queueing = readQueueText(reader.string());
+  const queueing = parseQueueing(reader.string());
   if (typeof queueing === "object") return queueing;
   throw new ProtocolError(
     "value-invalid",
@@ -215,9 +215,9 @@ function readSleep(reader: ProtobufReader): SleepCommand {
   const command: Mutable<SleepCommand> = { type: MessageType.Sleep, wakeUpAt: 0, completionId: 0 };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.wakeUpAt = reader.uint64();
-    else if (field === AFTER_FIELD) command.afterMs = reader.uint64();
+    else if (field === DELAY_FIELD) command.afterMs = reader.uint64();
     else if (field === 11) command.completionId = reader.uint32();
-    else readMeta(reader, field, command);
+    else readCommandMeta(reader, field, command);
   }
   requireCompletionId(command.completionId, "Sleep");
   return command;
@@ -229,7 +229,7 @@ function readInput(reader: ProtobufReader): InputCommand {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) headers.push(readPair(reader));
     else if (field === 14) command.value = reader.wrappedBytes();
-    else readMeta(reader, field, command);
+    else readCommandMeta(reader, field, command);
   }
   return command;
 }
@@ -237,7 +237,7 @@ function readInput(reader: ProtobufReader): InputCommand {
 function readOutput(reader: ProtobufReader): OutputCommand {
   const command: Mutable<OutputCommand> = { type: MessageType.Output, result: VOID_RESULT };
   for (let field = reader.next(); field !== 0; field = reader.next())
-    readResultOrMeta(reader, OUTPUT_RESULT, field, command);
+    readResultOrMeta(reader, OUTPUT_FIELDS, field, command);
   return command;
 }
 
@@ -246,7 +246,7 @@ function readSetState(reader: ProtobufReader): SetStateCommand {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
     else if (field === 3) command.value = reader.wrappedBytes();
-    else readMeta(reader, field, command);
+    else readCommandMeta(reader, field, command);
   }
   return command;
 }
@@ -255,14 +255,14 @@ function readClearState(reader: ProtobufReader): ClearStateCommand {
   const command: Mutable<ClearStateCommand> = { type: MessageType.ClearState, key: "" };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
-    else readMeta(reader, field, command);
+    else readCommandMeta(reader, field, command);
   }
   return command;
 }
 
 function readClearAllState(reader: ProtobufReader): ClearAllStateCommand {
   const command: Mutable<ClearAllStateCommand> = { type: MessageType.ClearAllState };
-  for (let field = reader.next(); field !== 0; field = reader.next()) readMeta(reader, field, command);
+  for (let field = reader.next(); field !== 0; field = reader.next()) readCommandMeta(reader, field, command);
   return command;
 }
 
@@ -275,7 +275,7 @@ function readGetEagerState(reader: ProtobufReader): GetEagerStateCommand {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
     else if (field === 14) command.value = reader.wrappedBytes();
-    else readMeta(reader, field, command);
+    else readCommandMeta(reader, field, command);
   }
   return command;
 }
@@ -283,8 +283,8 @@ function readGetEagerState(reader: ProtobufReader): GetEagerStateCommand {
 function readGetEagerStateKeys(reader: ProtobufReader): GetEagerStateKeysCommand {
   const command: Mutable<GetEagerStateKeysCommand> = { type: MessageType.GetEagerStateKeys, keys: [] };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 14) command.keys = readKeys(reader);
-    else readMeta(reader, field, command);
+    if (field === 14) command.keys = readStateKeys(reader);
+    else readCommandMeta(reader, field, command);
   }
   return command;
 }
@@ -299,7 +299,7 @@ function readCompletePromise(reader: ProtobufReader): CompletePromiseCommand {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
     else if (field === 11) command.completionId = reader.uint32();
-    else readResultOrMeta(reader, COMPLETION_RESULT, field, command);
+    else readResultOrMeta(reader, COMPLETION_FIELDS, field, command);
   }
   requireCompletionId(command.completionId, "CompletePromise");
   return command;
@@ -319,7 +319,7 @@ function readSendSignal(reader: ProtobufReader): SendSignalCommand {
     } else if (field === 3) {
       command.signalName = reader.string();
       delete command.index;
-    } else readResultOrMeta(reader, SIGNAL_RESULT, field, command);
+    } else readResultOrMeta(reader, SIGNAL_FIELDS, field, command);
   }
   if (command.index === undefined && command.signalName === undefined) {
     throw new ProtocolError("field-missing", "SendSignal does not specify a signal");
@@ -342,7 +342,7 @@ function readTargeted(
     else if (field === 1 || field === 3 || field === 4) {
       command.target = readTarget(reader, field);
       found = true;
-    } else readMeta(reader, field, command);
+    } else readCommandMeta(reader, field, command);
   }
   if (!found) throw new ProtocolError("field-missing", "The command does not specify an invocation");
   requireCompletionId(command.completionId, "The command");
@@ -375,7 +375,7 @@ function readCompleteAwakeable(reader: ProtobufReader): CompleteAwakeableCommand
   };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.awakeableId = reader.string();
-    else readResultOrMeta(reader, COMPLETION_RESULT, field, command);
+    else readResultOrMeta(reader, COMPLETION_FIELDS, field, command);
   }
   return command;
 }
@@ -390,9 +390,9 @@ function readReschedule(reader: ProtobufReader): RescheduleCommand {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.target = reader.string();
     else if (field === 2) command.invokeAt = reader.uint64();
-    else if (field === AFTER_FIELD) command.afterMs = reader.uint64();
+    else if (field === DELAY_FIELD) command.afterMs = reader.uint64();
     else if (field === 11) command.completionId = reader.uint32();
-    else readMeta(reader, field, command);
+    else readCommandMeta(reader, field, command);
   }
   requireCompletionId(command.completionId, "Reschedule");
   return command;
@@ -405,6 +405,6 @@ function readResultOrMeta(
   command: Mutable<OutputCommand | CompletePromiseCommand | SendSignalCommand | CompleteAwakeableCommand>,
 ): void {
   const result = readResult(reader, fields, field);
-  if (result === undefined) readMeta(reader, field, command);
+  if (result === undefined) readCommandMeta(reader, field, command);
   else command.result = result;
 }

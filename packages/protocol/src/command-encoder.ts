@@ -13,24 +13,24 @@ import {
   type SendSignalCommand,
 } from "./message.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
-import { queueText } from "./queue-options.ts";
-import { EMPTY_BYTES, writeMeta, writePairs, writeResult, type ResultFields } from "./result-codec.ts";
+import { formatQueueing } from "./queue-options.ts";
+import { EMPTY_BYTES, writeCommandMeta, writePairs, writeResult, type ResultFields } from "./result-codec.ts";
 
 /**
  * The number of the field that holds a command's time as a relative duration. It is the same in every command that specifies
  * a time.
  */
-export const AFTER_FIELD = 100;
+export const DELAY_FIELD = 100;
 /** A Holdfast extension: the queueing options of a call, as a string. */
 export const QUEUE_FIELD = 130;
 
-export const OUTPUT_RESULT: ResultFields = { void: 0, value: 14, failure: 15 };
-export const COMPLETION_RESULT: ResultFields = { void: 0, value: 2, failure: 3 };
-export const SIGNAL_RESULT: ResultFields = { void: 4, value: 5, failure: 6 };
+export const OUTPUT_FIELDS: ResultFields = { void: 0, value: 14, failure: 15 };
+export const COMPLETION_FIELDS: ResultFields = { void: 0, value: 2, failure: 3 };
+export const SIGNAL_FIELDS: ResultFields = { void: 4, value: 5, failure: 6 };
 
 export function writeCommand(writer: ProtobufWriter, command: Command): void {
   writeFields(writer, command);
-  writeMeta(writer, command);
+  writeCommandMeta(writer, command);
 }
 
 function writeFields(writer: ProtobufWriter, command: Command): void {
@@ -50,7 +50,7 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
       writePairs(writer, 1, command.headers);
       return writer.wrappedBytes(14, command.value);
     case MessageType.Output:
-      return writeResult(writer, OUTPUT_RESULT, command.result);
+      return writeResult(writer, OUTPUT_FIELDS, command.result);
     case MessageType.GetLazyState:
     case MessageType.GetPromise:
     case MessageType.PeekPromise:
@@ -68,10 +68,10 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
       if (command.value === undefined) return writer.presentBytes(13, EMPTY_BYTES);
       return writer.wrappedBytes(14, command.value);
     case MessageType.GetEagerStateKeys:
-      return writeKeys(writer, 14, command.keys);
+      return writeStateKeys(writer, 14, command.keys);
     case MessageType.CompletePromise:
       writer.string(1, command.key);
-      writeResult(writer, COMPLETION_RESULT, command.result);
+      writeResult(writer, COMPLETION_FIELDS, command.result);
       return writer.uint32(11, command.completionId);
     case MessageType.SendSignal:
       return writeSendSignal(writer, command);
@@ -81,7 +81,7 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
       return writer.uint32(11, command.completionId);
     case MessageType.CompleteAwakeable:
       writer.string(1, command.awakeableId);
-      return writeResult(writer, COMPLETION_RESULT, command.result);
+      return writeResult(writer, COMPLETION_FIELDS, command.result);
     case MessageType.WriteStream:
     case MessageType.AppendList:
     case MessageType.ReadList:
@@ -100,11 +100,11 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
 
 /** Writes the field even if it is 0, which is a valid duration. */
 function writeAfter(writer: ProtobufWriter, { afterMs }: { readonly afterMs?: number }): void {
-  if (afterMs !== undefined) writer.presentUint64(AFTER_FIELD, afterMs);
+  if (afterMs !== undefined) writer.presentUint64(DELAY_FIELD, afterMs);
 }
 
 /** State keys: a sub-message `{1: repeated bytes}`. */
-export function writeKeys(writer: ProtobufWriter, field: number, keys: readonly string[]): void {
+export function writeStateKeys(writer: ProtobufWriter, field: number, keys: readonly string[]): void {
   const mark = writer.begin(field);
   for (const key of keys) writer.presentString(1, key);
   writer.end(mark);
@@ -121,7 +121,7 @@ function writeCall(writer: ProtobufWriter, command: CallCommand): void {
   if (command.limitKey !== undefined) writer.presentString(8, command.limitKey);
   writer.uint32(10, command.invocationIdCompletionId);
   writer.uint32(11, command.completionId);
-  if (command.queueing !== undefined) writer.string(QUEUE_FIELD, queueText(command.queueing));
+  if (command.queueing !== undefined) writer.string(QUEUE_FIELD, formatQueueing(command.queueing));
 }
 
 function writeOneWayCall(writer: ProtobufWriter, command: OneWayCallCommand): void {
@@ -136,14 +136,14 @@ function writeOneWayCall(writer: ProtobufWriter, command: OneWayCallCommand): vo
   if (command.scope !== undefined) writer.presentString(8, command.scope);
   if (command.limitKey !== undefined) writer.presentString(9, command.limitKey);
   writer.uint32(10, command.invocationIdCompletionId);
-  if (command.queueing !== undefined) writer.string(QUEUE_FIELD, queueText(command.queueing));
+  if (command.queueing !== undefined) writer.string(QUEUE_FIELD, formatQueueing(command.queueing));
 }
 
 function writeSendSignal(writer: ProtobufWriter, command: SendSignalCommand): void {
   writer.string(1, command.target);
   if (command.index !== undefined) writer.presentUint32(2, command.index);
   if (command.signalName !== undefined) writer.presentString(3, command.signalName);
-  writeResult(writer, SIGNAL_RESULT, command.result);
+  writeResult(writer, SIGNAL_FIELDS, command.result);
 }
 
 function writeTarget(writer: ProtobufWriter, target: InvocationTarget): void {

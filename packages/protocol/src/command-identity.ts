@@ -1,9 +1,9 @@
-/** Matches commands with the `KeptCommand` entries of a restart. */
+/** Matches commands with the `InheritedCommand` entries of a restart. */
 import { hash32 } from "./hash32.ts";
 import { MessageType, type Command, type Message } from "./message.ts";
-import { roleOf, type StepRole } from "./step-role.ts";
+import { stepRole, type StepRole } from "./step-role.ts";
 
-/** Older journals record no role, so the roles that `roleOf` cannot distinguish there share an identity. */
+/** Older journals record no role, so the roles that `stepRole` cannot distinguish there share an identity. */
 const STEP_CLASSES: Partial<Record<StepRole, string>> = {
   clock: "clock",
   ticket: "ticket",
@@ -12,16 +12,18 @@ const STEP_CLASSES: Partial<Record<StepRole, string>> = {
 };
 
 /** Returns true for a command that is recorded but not applied, because an earlier invocation has applied it. */
-export function isKeptEffect(message: Message): boolean {
+export function isInheritedEffect(message: Message): boolean {
   const command = message as Command;
-  return command.isKept === true && command.type !== MessageType.Run && identityOf(command) !== undefined;
+  return (
+    command.isKept === true && command.type !== MessageType.Run && commandIdentity(command) !== undefined
+  );
 }
 
-/** Identifies a command apart from its position. Returns undefined if it cannot be a `KeptCommand`. Identities are stored. */
-export function identityOf(command: Command): string | undefined {
+/** Identifies a command apart from its position. Returns undefined if it cannot be a `InheritedCommand`. Identities are stored. */
+export function commandIdentity(command: Command): string | undefined {
   switch (command.type) {
     case MessageType.Run:
-      return `${STEP_CLASSES[roleOf(command)] ?? "run"}:${command.name ?? ""}`;
+      return `${STEP_CLASSES[stepRole(command)] ?? "run"}:${command.name ?? ""}`;
     case MessageType.SetState:
     case MessageType.ClearState:
       return `write:${command.key}`;
@@ -41,7 +43,7 @@ export function identityOf(command: Command): string | undefined {
 }
 
 /** Returns the values that a call, an event, an append or a signal carries. */
-export function payloadOf(command: Command): readonly Uint8Array[] {
+export function commandPayload(command: Command): readonly Uint8Array[] {
   if ("parameter" in command) return [command.parameter];
   if ("items" in command) return command.items;
   if (command.type === MessageType.EmitEvent) return [command.value];
@@ -49,8 +51,8 @@ export function payloadOf(command: Command): readonly Uint8Array[] {
 }
 
 /** Identifies a command whose order can change by the 32-bit FNV-1a hash of its payload. */
-export function payloadIdentityOf(command: Command): string | undefined {
-  const [identity, payload] = [identityOf(command), payloadOf(command)];
+export function payloadIdentity(command: Command): string | undefined {
+  const [identity, payload] = [commandIdentity(command), commandPayload(command)];
   if (identity === undefined || payload.length === 0) return undefined;
   let hash: number | undefined;
   for (const bytes of payload) hash = hash32(bytes, hash);

@@ -26,7 +26,7 @@ export type CommandMeta = {
    * this. Never part of the replay comparison.
    */
   readonly undoes?: number;
-  /** Set on every step, except by older SDKs. Read it with `roleOf`. Never part of the replay comparison. */
+  /** Set on every step, except by older SDKs. Read it with `stepRole`. Never part of the replay comparison. */
   readonly role?: StepRole;
   /**
    * The number of cancellations delivered before this command. Always set on the first command and on calls. Other commands
@@ -51,7 +51,7 @@ export type CommandMeta = {
   /** The command was issued through `ctx.cleanup`, so no cancellation affects it. Never part of the replay comparison. */
   readonly isCleanup?: true;
   /**
-   * The command matches a `KeptCommand`, so it has no new effect. The SDK proposes the kept result of a step. The engine records
+   * The command matches a `InheritedCommand`, so it has no new effect. The SDK proposes the kept result of a step. The engine records
    * any other command without applying it. Never part of the replay comparison.
    */
   readonly isKept?: true;

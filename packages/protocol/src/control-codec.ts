@@ -4,7 +4,7 @@ import { readAttemptTrace, writeAttemptTrace } from "./attempt-trace.ts";
 import type { InvalidEvent } from "./events.ts";
 import { readExtension, writeExtension } from "./extension-codec.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
-import { readKeptCommands, readKeptKeys, writeKeptKeys } from "./kept-keys-codec.ts";
+import { readInheritedCommands, readInheritedKeys, writeInheritedKeys } from "./kept-keys-codec.ts";
 import { readLookAhead, writeLookAhead } from "./look-ahead-codec.ts";
 import {
   ErrorBehavior,
@@ -62,7 +62,7 @@ const START_FLAGS = new Map<number, StartFlag>([
 
 export type ControlMessage = Exclude<Message, JournalMessage>;
 
-export function writeControl(writer: ProtobufWriter, message: ControlMessage): void {
+export function writeControlMessage(writer: ProtobufWriter, message: ControlMessage): void {
   switch (message.type) {
     case MessageType.ProposeRunCompletion:
       return writeProposal(writer, message);
@@ -100,7 +100,7 @@ export function writeControl(writer: ProtobufWriter, message: ControlMessage): v
 }
 
 /** Decodes a control message of the given type. Returns undefined if the type is not a control message. */
-export function readControl(reader: ProtobufReader, type: number): ControlMessage | undefined {
+export function readControlMessage(reader: ProtobufReader, type: number): ControlMessage | undefined {
   switch (type) {
     case MessageType.ProposeRunCompletion:
       return readProposal(reader);
@@ -191,7 +191,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
     writer.end(mark);
   }
   if (start.idempotencyKey !== undefined) writer.presentString(104, start.idempotencyKey);
-  if (start.keptKeys !== undefined) writeKeptKeys(writer, 109, start.keptKeys);
+  if (start.keptKeys !== undefined) writeInheritedKeys(writer, 109, start.keptKeys);
   writer.uint32(110, start.firstAwakeable ?? 0);
   if (start.kept !== undefined) writer.string(111, JSON.stringify(start.kept));
   writer.uint32(112, start.failedEntries ?? 0);
@@ -263,9 +263,9 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 102) start.attempt = reader.uint32();
     else if (field === 103) stepFailures.push(readStepFailure(reader));
     else if (field === 104) start.idempotencyKey = reader.string();
-    else if (field === 109) start.keptKeys = readKeptKeys(reader);
+    else if (field === 109) start.keptKeys = readInheritedKeys(reader);
     else if (field === 110) start.firstAwakeable = reader.uint32();
-    else if (field === 111) start.kept = readKeptCommands(reader);
+    else if (field === 111) start.kept = readInheritedCommands(reader);
     else if (field === 112) start.failedEntries = reader.uint32();
     else if (field === 113) start.lostEntries = reader.uint32();
     else if (field === 105) start.recordedOn = reader.string();
@@ -284,7 +284,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 150) start.trace = readAttemptTrace(reader);
     else readStartFlag(reader, start, START_FLAGS.get(field));
   }
-  start.invocationId = invocationIdOf(id, start.invocationId);
+  start.invocationId = checkInvocationId(id, start.invocationId);
   if (start.knownEntries === 0) Object.assign(start, { isTrial: true, knownEntries: trialEntries });
   if (start.knownEntries === 0)
     throw new ProtocolError("value-invalid", "The Start message declares no journal entries");
@@ -302,7 +302,7 @@ function readStartFlag(
 }
 
 /** Checks that the raw id and the string id match, and returns the string. An omitted string is restored from the raw id. */
-function invocationIdOf(raw: Uint8Array, text: string): string {
+function checkInvocationId(raw: Uint8Array, text: string): string {
   if (raw.length !== RAW_INVOCATION_ID_BYTES) {
     throw new ProtocolError(
       "value-invalid",
@@ -449,7 +449,7 @@ function readError(reader: ProtobufReader): ErrorMessage {
     else if (field === 5) error.relatedCommandName = reader.string();
     else if (field === 6) error.relatedCommandType = reader.uint32();
     else if (field === 8) error.nextRetryDelayMs = reader.uint64();
-    else if (field === 9) error.behavior = behaviorOf(reader.uint32());
+    else if (field === 9) error.behavior = toErrorBehavior(reader.uint32());
     else if (field === 100) error.awaiting = readInnerAwaiting(reader, "Error");
     else if (field === 102) invalidEvents.push(readInvalidEvent(reader));
     else if (field !== 101) reader.skip();
@@ -471,7 +471,7 @@ function readInvalidEvent(reader: ProtobufReader): InvalidEvent {
   return event;
 }
 
-function behaviorOf(value: number): ErrorBehavior {
+function toErrorBehavior(value: number): ErrorBehavior {
   if (value === ErrorBehavior.Retry || value === ErrorBehavior.Pause || value === ErrorBehavior.Fail)
     return value;
   throw new ProtocolError("value-invalid", `The Error message has an unknown behavior: ${value}`);

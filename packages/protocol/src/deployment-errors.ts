@@ -1,6 +1,6 @@
 /** The errors of deployments. `error-catalogue.ts` includes them, and describes their format. */
 
-import type { ErrorEntry } from "./error-entry.ts";
+import type { ErrorCatalogueEntry } from "./error-entry.ts";
 
 export const deploymentErrors = {
   "deployment-not-found": {
@@ -114,4 +114,4 @@ export const deploymentErrors = {
     message: '"{name}" is not a valid name: {reason}',
     hint: "A name starts with a letter and contains letters, digits and underscores. A service name may also contain dots and hyphens.",
   },
-} as const satisfies Readonly<Record<string, ErrorEntry>>;
+} as const satisfies Readonly<Record<string, ErrorCatalogueEntry>>;

@@ -8,7 +8,7 @@ import type { EndpointManifest } from "./manifest.ts";
 import type { EngineMessage, SdkMessage, StartMessage } from "./message.ts";
 
 /** The engine's end of one session, as the SDK sees it. Calls never throw and never re-enter the SDK synchronously. */
-export interface EngineEnd {
+export interface EngineSessionPort {
   /** Messages of one session arrive in the order in which they were sent. Nothing may follow Suspension, Error or End. */
   receive(message: SdkMessage): void;
   /** Reports that the SDK's side of the session has ended without a Suspension, Error or End message. Called at most once. */
@@ -16,7 +16,7 @@ export interface EngineEnd {
 }
 
 /** The SDK's end of one session, as the engine sees it. Calls never throw and never re-enter the engine synchronously. */
-export interface SdkEnd {
+export interface SdkSessionPort {
   /**
    * Receives a message. The stored journal follows Start immediately. Notifications, acknowledgements and suspend requests
    * follow once they are durable.
@@ -33,7 +33,7 @@ export interface SdkEnd {
 export interface HandlerEndpoint {
   readonly manifest: EndpointManifest;
   /** Opens a session for one attempt. `start` is delivered by this call; journal messages follow through `receive`. */
-  open(start: StartMessage, engine: EngineEnd): SdkEnd;
+  open(start: StartMessage, engine: EngineSessionPort): SdkSessionPort;
   /** In-process only. Returns the attempt whose handler is running the calling code, or undefined inside a step. */
   callingAttempt?(): StartMessage | undefined;
 }
@@ -84,21 +84,21 @@ export interface EndpointHost {
 
 /**
  * The property through which every definition can create an endpoint. An embedded server calls
- * `definitions[0][endpointOf](definitions)`, so it does not have to import the SDK.
+ * `definitions[0][ENDPOINT_FACTORY](definitions)`, so it does not have to import the SDK.
  */
-export const endpointOf: unique symbol = Symbol.for("holdfast.endpointOf") as never;
+export const ENDPOINT_FACTORY: unique symbol = Symbol.for("holdfast.endpointOf") as never;
 
 /** The option of `serve` with which `holdfast dev` enables its warnings. Older SDKs ignore it, because it is a symbol. */
-export const IN_DEVELOPMENT: symbol = Symbol.for("holdfast.in-development");
+export const DEV_MODE_OPTION: symbol = Symbol.for("holdfast.in-development");
 
 /** A definition created by an SDK's `service()`, `object()` or `workflow()`, as an embedded server sees it. */
 export interface Servable {
-  readonly [endpointOf]: (definitions: readonly Servable[], host?: EndpointHost) => HandlerEndpoint;
+  readonly [ENDPOINT_FACTORY]: (definitions: readonly Servable[], host?: EndpointHost) => HandlerEndpoint;
 }
 
-/** Reason for `SdkEnd.abort` when a handler made no progress and did not suspend in time. */
+/** Reason for `SdkSessionPort.abort` when a handler made no progress and did not suspend in time. */
 export const ABORT_TIMEOUT = "abort timeout";
-/** Reason for `SdkEnd.abort` when the invocation was killed. Later steps do not wait for functions that are still running. */
-export const KILLED = "killed";
-/** Reason for `SdkEnd.abort` during a graceful shutdown. Running functions continue, and the next attempt uses their results. */
-export const HANDED_OVER = "the server stops, and the next one continues";
+/** Reason for `SdkSessionPort.abort` when the invocation was killed. Later steps do not wait for functions that are still running. */
+export const ABORT_KILLED = "killed";
+/** Reason for `SdkSessionPort.abort` during a graceful shutdown. Running functions continue, and the next attempt uses their results. */
+export const ABORT_HANDOVER = "the server stops, and the next one continues";

@@ -12,7 +12,7 @@
 
 import { actionErrors } from "./action-errors.ts";
 import { deploymentErrors } from "./deployment-errors.ts";
-import type { ErrorEntry } from "./error-entry.ts";
+import type { ErrorCatalogueEntry } from "./error-entry.ts";
 import { executionErrors } from "./execution-errors.ts";
 import { limitErrors } from "./limit-errors.ts";
 import { streamErrors } from "./stream-errors.ts";
@@ -505,6 +505,6 @@ export const errorCatalogue = {
   ...limitErrors,
   ...streamErrors,
   ...executionErrors,
-} as const satisfies Readonly<Record<string, ErrorEntry>>;
+} as const satisfies Readonly<Record<string, ErrorCatalogueEntry>>;
 
 export type ErrorCode = keyof typeof errorCatalogue;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { reasonOf } from "./error-causes.ts";
+import { describeError } from "./error-causes.ts";
 
 const caused = (message, cause) => new Error(message, { cause });
 
@@ -24,17 +24,17 @@ test("the causes of an error are listed outermost first, each once", () => {
     [caused("no order", new Response(null, { status: 503 })), "no order (cause: status 503)"],
     [new AggregateError(["busy", "busy", 7], "none"), "none (cause: busy; 7)"],
   ])
-    assert.equal(reasonOf(error), reason);
+    assert.equal(describeError(error), reason);
 });
 
 test("endless, large or unreadable causes produce a short message", () => {
   const circle = new Error("round");
   circle.cause = caused("and round", circle);
-  assert.equal(reasonOf(circle), "round (cause: and round)");
+  assert.equal(describeError(circle), "round (cause: and round)");
   const endless = (n) =>
     Object.defineProperty(new Error(`${n}`.repeat(1e5)), "cause", { get: () => endless(n + 1) });
-  assert.ok(reasonOf(caused("long", endless(1))).length < 3_000);
+  assert.ok(describeError(caused("long", endless(1))).length < 3_000);
   const { proxy, revoke } = Proxy.revocable({}, {});
   revoke();
-  assert.equal(reasonOf(new AggregateError([proxy, { big: 1n }, "late"], "odd")), "odd (cause: late)");
+  assert.equal(describeError(new AggregateError([proxy, { big: 1n }, "late"], "odd")), "odd (cause: late)");
 });

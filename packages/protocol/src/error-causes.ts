@@ -14,13 +14,13 @@ export function errorMessage(error: unknown): string {
 }
 
 /** Returns the message of an error with its causes, or the string form of any other thrown value. */
-export function reasonOf(error: unknown): string {
+export function describeError(error: unknown): string {
   return error instanceof Error ? withCauses(error.message, error) : String(error);
 }
 
 /** Returns `message`, followed by any causes of the error that it does not already mention. */
 export function withCauses(message: string, error: object): string {
-  const causes = causesOf(message, error);
+  const causes = errorCauses(message, error);
   if (causes === undefined) return message;
   return message === "" ? causes : `${message} (cause: ${causes})`;
 }
@@ -29,16 +29,16 @@ export function withCauses(message: string, error: object): string {
  * Returns the causes that `message` does not mention, outermost first. Never throws, whatever user code has put in the
  * error.
  */
-export function causesOf(message: string, error: object): string | undefined {
+export function errorCauses(message: string, error: object): string | undefined {
   const texts: string[] = [];
   // Iterating a Set also visits items added during the loop, each only once. That matters because an error may be its own
   // cause.
   const found = new Set<unknown>([error]);
   for (const each of found) {
     try {
-      const text = each === error ? "" : textOf(each).slice(0, CAUSE_LENGTH_MAX).toWellFormed();
+      const text = each === error ? "" : formatCause(each).slice(0, CAUSE_LENGTH_MAX).toWellFormed();
       if (![message, ...texts].some((said) => said.includes(text))) texts.push(text);
-      for (const inner of innerOf(each)) if (found.size <= CAUSES_MAX) found.add(inner);
+      for (const inner of innerErrors(each)) if (found.size <= CAUSES_MAX) found.add(inner);
     } catch {
       // A getter threw, or the value cannot be converted to a string. The other causes are still useful.
     }
@@ -46,7 +46,7 @@ export function causesOf(message: string, error: object): string | undefined {
   return texts.length === 0 ? undefined : texts.join("; ");
 }
 
-function innerOf(error: unknown): readonly unknown[] {
+function innerErrors(error: unknown): readonly unknown[] {
   if (typeof error !== "object" || error === null) return [];
   const { cause, errors } = error as { readonly cause?: unknown; readonly errors?: unknown };
   // Skip plain objects in `errors`. Validators put them there, and they contain the rejected values.
@@ -59,7 +59,7 @@ function innerOf(error: unknown): readonly unknown[] {
  * Formats one cause. Only an error's message and code are shown, because its other fields often hold a request with
  * credentials.
  */
-function textOf(cause: unknown): string {
+function formatCause(cause: unknown): string {
   if (typeof cause !== "object" || cause === null) return String(cause);
   const { message, code, status } = cause as Readonly<Record<string, unknown>>;
   if (typeof message !== "string") {

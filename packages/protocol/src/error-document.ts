@@ -1,7 +1,7 @@
 /** Generates docs/errors.md from the catalogue. */
 
 import { errorCatalogue } from "./error-catalogue.ts";
-import type { ErrorEntry, ErrorSource } from "./error-entry.ts";
+import type { ErrorCatalogueEntry, ErrorSource } from "./error-entry.ts";
 
 const SECTIONS: ReadonlyArray<readonly [ErrorSource, string]> = [
   ["ingress", "Calling handlers"],
@@ -23,7 +23,7 @@ This page is generated from \`packages/protocol/src/error-catalogue.ts\`.
 
 /** Returns the complete page as Markdown. */
 export function errorDocumentation(): string {
-  const entries: ReadonlyArray<readonly [string, ErrorEntry]> = Object.entries(errorCatalogue);
+  const entries: ReadonlyArray<readonly [string, ErrorCatalogueEntry]> = Object.entries(errorCatalogue);
   let text = INTRODUCTION;
   for (const [source, title] of SECTIONS) {
     text += `\n## ${title}\n`;
@@ -34,6 +34,6 @@ export function errorDocumentation(): string {
   return text;
 }
 
-function describe(code: string, entry: ErrorEntry): string {
+function describe(code: string, entry: ErrorCatalogueEntry): string {
   return `\n### ${code}\n\n**${entry.status}** · ${entry.message.replaceAll(/\{(\w+)\}/g, "‹$1›")}\n\n${entry.hint.replaceAll(/<(\w+)>/g, "‹$1›")}\n`;
 }

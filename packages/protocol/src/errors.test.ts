@@ -5,10 +5,10 @@ import { assertGenerated } from "@holdfast/testkit";
 
 import { errorCatalogue } from "./error-catalogue.ts";
 import { errorDocumentation } from "./error-document.ts";
-import type { ErrorEntry } from "./error-entry.ts";
+import type { ErrorCatalogueEntry } from "./error-entry.ts";
 import { HoldfastError, isErrorCode, problemJson } from "./errors.ts";
 
-const entries: ReadonlyArray<readonly [string, ErrorEntry]> = Object.entries(errorCatalogue);
+const entries: ReadonlyArray<readonly [string, ErrorCatalogueEntry]> = Object.entries(errorCatalogue);
 
 test("docs/errors.md matches the catalog", () => {
   assertGenerated("docs/errors.md", errorDocumentation());

@@ -4,7 +4,7 @@
  */
 
 import { errorCatalogue, type ErrorCode } from "./error-catalogue.ts";
-import type { ErrorEntry, ErrorSource } from "./error-entry.ts";
+import type { ErrorCatalogueEntry, ErrorSource } from "./error-entry.ts";
 
 /** The details of one error. They fill the `{name}` placeholders in its message. */
 export type ErrorDetails = Readonly<Record<string, unknown>>;
@@ -44,9 +44,9 @@ export class HoldfastError extends Error {
       readonly source?: ErrorSource;
     },
   ) {
-    const entry: ErrorEntry = errorCatalogue[code];
+    const entry: ErrorCatalogueEntry = errorCatalogue[code];
     super(
-      options?.message ?? fillIn(entry.message, details),
+      options?.message ?? fillTemplate(entry.message, details),
       options?.cause === undefined ? undefined : { cause: options.cause },
     );
     this.code = code;
@@ -76,7 +76,7 @@ export function problemJson(error: HoldfastError, source: ErrorSource = error.so
     error: error.code,
     message: error.message,
     hint: error.hint,
-    docs: errorDocument(error.code),
+    docs: errorDocsLink(error.code),
     ...(hasDetails ? { details: error.details } : {}),
     source,
   };
@@ -94,11 +94,11 @@ export function isErrorCode(code: string): code is ErrorCode {
 }
 
 /** Returns the documentation link for a code. */
-export function errorDocument(code: ErrorCode): string {
+export function errorDocsLink(code: ErrorCode): string {
   return `docs/errors.md#${code}`;
 }
 
-function fillIn(template: string, details: ErrorDetails): string {
+function fillTemplate(template: string, details: ErrorDetails): string {
   return template.replace(/\{(\w+)\}/g, (_, name: string) => {
     const value = details[name];
     if (value === undefined) return "?";

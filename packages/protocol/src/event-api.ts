@@ -1,7 +1,7 @@
 /** The API for sending events, which the HTTP client, the embedded engine and the test engine share. */
 import { HoldfastError } from "./errors.ts";
 import { eventProblem, type EventRef } from "./events.ts";
-import { flowProblem } from "./flow-control.ts";
+import { flowControlProblem } from "./flow-control.ts";
 import { encodeValue } from "./value-encoder.ts";
 
 /** The maximum number of events in one list. */
@@ -78,18 +78,19 @@ type Definition = EventRef & {
 export function requireValidEvent(event: EncodedEvent): EncodedEvent {
   const { scope } = event;
   const reason =
-    eventProblem(event, event.value.length) ?? (scope === undefined ? undefined : flowProblem({ scope }));
+    eventProblem(event, event.value.length) ??
+    (scope === undefined ? undefined : flowControlProblem({ scope }));
   if (reason === undefined) return event;
   throw invalid(reason);
 }
 
-export function requireListLength(length: number): void {
+export function requireEventListLength(length: number): void {
   if (length > EVENT_LIST_MAX)
     throw invalid(`the list has ${length} events, but the limit is ${EVENT_LIST_MAX}. Send several lists`);
 }
 
 /** Rethrows the error of a list's entry. A HoldfastError gets the entry's index in its message and details. */
-export function throwForEntry(error: unknown, index: number): never {
+export function throwEventListError(error: unknown, index: number): never {
   if (!(error instanceof HoldfastError)) throw error;
   const message = `events[${index}]: ${error.message}`;
   throw new HoldfastError(error.code, { ...error.details, index }, { message });
@@ -115,14 +116,14 @@ export function encodeEvent({ event, payload, ...options }: EventToSend, validat
       `the payload of "${name}" does not match its schema: ${path && `${path}: `}${issue.message}`,
     );
   }
-  const given: unknown = options.key ?? (keyOf === undefined ? "" : keyOf(payload as never));
+  const input: unknown = options.key ?? (keyOf === undefined ? "" : keyOf(payload as never));
   const id: unknown = options.id ?? options.idempotencyKey ?? undefined;
-  if (typeof given !== "string")
-    throw invalid(`the key of "${name}" must be a string, but its type is ${typeof given}`);
+  if (typeof input !== "string")
+    throw invalid(`the key of "${name}" must be a string, but its type is ${typeof input}`);
   if (id !== undefined && typeof id !== "string")
     throw invalid(`the ID of "${name}" must be a string, but its type is ${typeof id}`);
   // A lone surrogate has no UTF-8 encoding. It becomes U+FFFD, as it does in a handler.
-  const address = { name, key: given.toWellFormed(), ...(options.scope ? { scope: options.scope } : {}) };
+  const address = { name, key: input.toWellFormed(), ...(options.scope ? { scope: options.scope } : {}) };
   const root = `event "${name}"`;
   const encoded = options.codec?.encode(payload, root, { kind: "event", ...address });
   // Copy the bytes, because a codec may reuse its buffer.

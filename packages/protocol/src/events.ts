@@ -1,6 +1,6 @@
 /** The names, limits and headers of events. */
 
-export const EVENT_NAME = /^[A-Za-z][\w./:-]{0,199}$/;
+export const EVENT_NAME_PATTERN = /^[A-Za-z][\w./:-]{0,199}$/;
 export const EVENT_NAME_RULE =
   'an event name is a letter followed by letters, digits, "_", "-", ".", ":" or "/", up to 200 characters in total';
 /** The maximum length of an event's key and of its ID, in characters. */
@@ -37,7 +37,8 @@ export type EventAddress = { readonly name: string; readonly key: string; readon
 
 /** Returns the reason why an event cannot be sent, or undefined if it can. */
 export function eventProblem({ name, key, id }: EventAddress, bytes = 0): string | undefined {
-  if (!EVENT_NAME.test(name)) return `${JSON.stringify(name.slice(0, 200))} is not valid: ${EVENT_NAME_RULE}`;
+  if (!EVENT_NAME_PATTERN.test(name))
+    return `${JSON.stringify(name.slice(0, 200))} is not valid: ${EVENT_NAME_RULE}`;
   if (id === "") return "The event ID is empty. Omit it, or pass a string that identifies the event";
   if (Math.max(key.length, id?.length ?? 0) > EVENT_KEY_LENGTH_MAX)
     return `The key and the ID of an event can have at most ${EVENT_KEY_LENGTH_MAX} characters each`;

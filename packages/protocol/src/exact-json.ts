@@ -4,9 +4,9 @@
  * 1.0, becomes a `JSON.rawJSON` object, which `JSON.stringify` writes as its source text.
  */
 
-import { roundedInteger } from "./rounded-integer.ts";
+import { findRoundedInteger } from "./rounded-integer.ts";
 import { ValueDecodeError } from "./value-error.ts";
-import { BUFFER_MARK } from "./value-marks.ts";
+import { BUFFER_MARKER } from "./value-marks.ts";
 
 /** A number with its source text. Its type is "object", so code that walks a value must test for it first. */
 export type ExactNumber = { readonly rawJSON: string };
@@ -17,7 +17,7 @@ const { rawJSON, isRawJSON } = JSON as {
   isRawJSON?: (value: unknown) => boolean;
 };
 
-/** The parsed objects that had `BUFFER_MARK`, which is whitespace and would otherwise be lost. */
+/** The parsed objects that had `BUFFER_MARKER`, which is whitespace and would otherwise be lost. */
 const buffers = new WeakSet<object>();
 
 export function isExactNumber(value: unknown): value is ExactNumber {
@@ -37,8 +37,8 @@ export function parseExactJson(text: string): unknown {
 
 /** Returns true if `JSON.parse` would lose a part of the values in `text`. */
 export function needsExactParsing(text: string): boolean {
-  for (const source of numbersIn(text)) if (String(Number(source)) !== source) return true;
-  return text.includes(BUFFER_MARK);
+  for (const source of scanNumbers(text)) if (String(Number(source)) !== source) return true;
+  return text.includes(BUFFER_MARKER);
 }
 
 /** Like `JSON.stringify`, but a parsed Buffer remains a Buffer. Use it for values that may be stored or edited. */
@@ -53,14 +53,16 @@ export function stringifyExactJson(value: unknown, indent?: number): string {
   });
   let index = 0;
   return text.replaceAll(/[{,]\s*"\$bytes": ?"/g, (start) =>
-    isBuffer[index++] === true && start.startsWith("{") ? BUFFER_MARK : start,
+    isBuffer[index++] === true && start.startsWith("{") ? BUFFER_MARKER : start,
   );
 }
 
 /** Compares parsed values. The order of keys and the notation of numbers do not matter. */
 export function isSameJson(a: unknown, b: unknown): boolean {
   if (isExactNumber(a) || isExactNumber(b))
-    return isNumber(a) && isNumber(b) && normalized(JSON.stringify(a)) === normalized(JSON.stringify(b));
+    return (
+      isNumber(a) && isNumber(b) && normalizeNumber(JSON.stringify(a)) === normalizeNumber(JSON.stringify(b))
+    );
   if (Array.isArray(a) && Array.isArray(b))
     return a.length === b.length && a.every((item, index) => isSameJson(item, b[index]));
   if (!isJsonObject(a) || !isJsonObject(b)) return a === b;
@@ -75,10 +77,10 @@ export function isSameJson(a: unknown, b: unknown): boolean {
 export function oversizedNumbers(text: string): string[] {
   const encoder = new TextEncoder();
   const oversized = new Set<string>();
-  for (const source of numbersIn(text)) {
+  for (const source of scanNumbers(text)) {
     // Conversion is slow, so skip the numbers that have a short integer part and no positive exponent.
     if (!/^-?\d{16}|e\+?\d/i.test(source)) continue;
-    if (!Number.isFinite(Number(source)) || roundedInteger(encoder.encode(source)) !== undefined)
+    if (!Number.isFinite(Number(source)) || findRoundedInteger(encoder.encode(source)) !== undefined)
       oversized.add(source);
   }
   return [...oversized];
@@ -89,7 +91,7 @@ export function comparableNumber(number: ExactNumber): ExactNumber | number {
   return oversizedNumbers(number.rawJSON).length > 0 ? number : Number(number.rawJSON);
 }
 
-function* numbersIn(text: string): Generator<string> {
+function* scanNumbers(text: string): Generator<string> {
   const token = /"|-?\d[\d.eE+-]*/g;
   for (let match; (match = token.exec(text)) !== null;) {
     const [source] = match;
@@ -119,30 +121,30 @@ function parseValid(text: string): unknown {
       enclosing.push({ items, start: index });
       items = [];
     } else if (source === "}" || source === "]") {
-      const value = source === "]" ? items : objectOf(items);
+      const value = source === "]" ? items : buildObject(items);
       const { items: outer = [], start = 0 } = enclosing.pop() ?? {};
-      if (text.startsWith(BUFFER_MARK, start)) buffers.add(value);
+      if (text.startsWith(BUFFER_MARKER, start)) buffers.add(value);
       items = outer;
       items.push(value);
     } else if (source === '"') {
       token.lastIndex = endOfString(text, index);
       items.push(JSON.parse(text.slice(index, token.lastIndex)));
-    } else items.push(literalOf(source));
+    } else items.push(parseLiteral(source));
   }
   return items[0];
 }
 
-function objectOf(items: readonly unknown[]): object {
+function buildObject(items: readonly unknown[]): object {
   const entries: Array<[string, unknown]> = [];
   for (let at = 0; at < items.length; at += 2) entries.push([items[at] as string, items[at + 1]]);
   return Object.fromEntries(entries);
 }
 
-function literalOf(source: string): unknown {
+function parseLiteral(source: string): unknown {
   const value: unknown = JSON.parse(source);
   if (typeof value !== "number" || String(value) === source) return value;
   if (rawJSON !== undefined) return rawJSON(source);
-  if (normalized(String(value)) === normalized(source)) return value;
+  if (normalizeNumber(String(value)) === normalizeNumber(source)) return value;
   throw new ValueDecodeError(
     `This runtime cannot preserve the number ${source.slice(0, 40)}. Use a current browser, or Node 22 or later`,
   );
@@ -153,7 +155,7 @@ function isNumber(value: unknown): boolean {
 }
 
 /** Returns the same string for all notations of a number. */
-function normalized(source: string): string {
+function normalizeNumber(source: string): string {
   const [mantissa = "", exponent = "0"] = source.toLowerCase().split("e");
   const [integer = "", fraction = ""] = mantissa.split(".");
   const digits = (integer + fraction).replace(/^-?0*/, "");

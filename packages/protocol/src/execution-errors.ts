@@ -1,5 +1,5 @@
 /** The error catalog entries for failures of attempts and handlers. These errors appear in an invocation's details. */
-import type { ErrorEntry } from "./error-entry.ts";
+import type { ErrorCatalogueEntry } from "./error-entry.ts";
 
 export const executionErrors = {
   "invocation-failed": {
@@ -154,4 +154,4 @@ export const executionErrors = {
       "Split the work: let the handler process one batch and send the rest to itself. For this invocation, raise the limit and " +
       "resume it, or cancel it. The journal reserves room for cleanup and undo steps.",
   },
-} as const satisfies Readonly<Record<string, ErrorEntry>>;
+} as const satisfies Readonly<Record<string, ErrorCatalogueEntry>>;

@@ -1,7 +1,7 @@
 import type { JournalEntryInfo } from "./admin/invocations.ts";
 
 /** Describes how often a step was executed, such as "once", "3 times" or "1 or 2 times". Returns undefined for other entries. */
-export function executedTimes(entry: JournalEntryInfo): string | undefined {
+export function formatExecutionCount(entry: JournalEntryInfo): string | undefined {
   const { executions, executionsUnknown = 0 } = entry;
   if (executions === undefined) return undefined;
   if (executionsUnknown > 0)

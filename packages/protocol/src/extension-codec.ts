@@ -3,7 +3,7 @@ import type { ExtensionMessage, ListRange, ReceivedEvent } from "./extension-mes
 import { isCommandType, MessageType } from "./message.ts";
 import { ProtobufReader } from "./protobuf-reader.ts";
 import { ProtobufWriter } from "./protobuf-writer.ts";
-import { EMPTY_BYTES, readMeta, requireCompletionId } from "./result-codec.ts";
+import { EMPTY_BYTES, readCommandMeta, requireCompletionId } from "./result-codec.ts";
 
 /** An "option" is a flag that can be absent. It is encoded as 1 for false and 2 for true. */
 type FieldKind = "text" | "number" | "flag" | "option" | "bytes" | "items" | "completion";
@@ -153,7 +153,7 @@ function readFields(
   for (let number = reader.next(); number !== 0; number = reader.next()) {
     const field = layout[number - 1];
     if (field === undefined) {
-      if (isCommand) readMeta(reader, number, fields);
+      if (isCommand) readCommandMeta(reader, number, fields);
       else reader.skip();
       continue;
     }

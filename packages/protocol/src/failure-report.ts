@@ -64,7 +64,10 @@ export type FailureGroupInfo = {
  * their failed step. The second resumes invocations that are retrying or paused. If the order were reversed, an invocation
  * that failed permanently after being resumed would also be restarted.
  */
-export function tryAgain(filter: InvocationFilter, choices: RestartChoices = {}): readonly BulkRequest[] {
+export function bulkRetryActions(
+  filter: InvocationFilter,
+  choices: RestartChoices = {},
+): readonly BulkRequest[] {
   return [
     { action: "restart", filter: { ...filter, result: "failure" }, fromCommand: "failed", ...choices },
     { action: "resume", filter: { ...filter, status: ["paused", "backing-off"] } },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { bareFailureMessage, bareMessage, withoutValues } from "./failure-text.ts";
+import { bareFailureMessage, stripStepPrefix, maskMessageValues } from "./failure-text.ts";
 
 test("the same failure is recognized regardless of its ids, numbers, addresses and values", () => {
   const same: ReadonlyArray<readonly [string, string]> = [
@@ -18,7 +18,7 @@ test("the same failure is recognized regardless of its ids, numbers, addresses a
     ["missing: 1, 2, 3", "missing: 17"],
     [`bad value "${"x".repeat(5_000)}"`, 'bad value "y"'],
   ];
-  for (const [one, other] of same) assert.equal(withoutValues(one), withoutValues(other));
+  for (const [one, other] of same) assert.equal(maskMessageValues(one), maskMessageValues(other));
 });
 
 test("different failures stay distinct", () => {
@@ -30,18 +30,18 @@ test("different failures stay distinct", () => {
     "connection refused",
     "connection reset",
   ];
-  assert.equal(new Set(texts.map(withoutValues)).size, texts.length);
+  assert.equal(new Set(texts.map(maskMessageValues)).size, texts.length);
 });
 
-test("bareMessage() strips the step prefix that the SDK adds", () => {
+test("stripStepPrefix() strips the step prefix that the SDK adds", () => {
   for (const message of [
     'step "charge \\"x\\"": Error: refused',
     'step "charge" failed 3 times, at last with: Error: refused',
     "Error: refused",
     "refused",
   ])
-    assert.equal(bareMessage(message), "refused");
-  assert.equal(bareMessage("TypeError: refused"), "TypeError: refused");
+    assert.equal(stripStepPrefix(message), "refused");
+  assert.equal(stripStepPrefix("TypeError: refused"), "TypeError: refused");
 });
 
 test("an exhausted step is recognized by its error name, whatever its wording", () => {

@@ -29,7 +29,7 @@ const NAME = /[\w-]+/g;
 const ROW = /#(?:[\s,.:;/-]*#)+/g;
 
 /** Returns the same string for messages that differ only in ids, numbers, addresses and quoted values. */
-export function withoutValues(text: string): string {
+export function maskMessageValues(text: string): string {
   return text
     .slice(0, READ_LENGTH)
     .replace(QUOTED, "#")
@@ -57,11 +57,11 @@ function withoutNumber(name: string): string {
 }
 
 /** Returns the error's own message, without the step name that the SDK puts before it. */
-export function bareMessage(message: string): string {
+export function stripStepPrefix(message: string): string {
   return withoutPrefix(message, PREFIX);
 }
 
-/** Like `bareMessage`, for the outcome of an invocation. For a step that ran out of attempts, returns the last error's message. */
+/** Like `stripStepPrefix`, for the outcome of an invocation. For a step that ran out of attempts, returns the last error's message. */
 export function bareFailureMessage({ message, metadata = [] }: Failure): string {
   const isExhausted = metadata.some(([key, value]) => key === "holdfast.name" && value === "StepExhausted");
   return withoutPrefix(message, isExhausted ? EXHAUSTED_PREFIX : PREFIX);

@@ -6,7 +6,7 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true });
  * Decodes a file in UTF-8, or in UTF-16 with a byte order mark (which PowerShell writes). The byte order mark is dropped.
  * Returns undefined for any other encoding, because decoding it would lose characters.
  */
-export function decodeText(bytes: Uint8Array): string | undefined {
+export function decodeTextFile(bytes: Uint8Array): string | undefined {
   const [first, second] = bytes;
   try {
     if (first === 0xff && second === 0xfe) return new TextDecoder("utf-16le", { fatal: true }).decode(bytes);

@@ -9,7 +9,10 @@ type InvalidField = { readonly reason: string; readonly field: string };
  * Throws for NaN, an infinite number or an invalid date. JSON would turn them into null, which selects a
  * field's default or removes its value.
  */
-export function finiteJson(request: object, errorOf: (details: InvalidField, hint: string) => Error): string {
+export function stringifyFiniteJson(
+  request: object,
+  errorOf: (details: InvalidField, hint: string) => Error,
+): string {
   return JSON.stringify(request, function (this: Record<string, unknown>, field, value: unknown) {
     const original = this[field];
     const isLost =

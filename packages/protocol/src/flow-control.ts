@@ -1,6 +1,6 @@
 /** Scopes and limit keys, which limit rules use to bound how many invocations run concurrently. */
 import type { FlowControl } from "./message.ts";
-import { HANDLER_NAME, SERVICE_NAME } from "./names.ts";
+import { HANDLER_NAME_PATTERN, SERVICE_NAME_PATTERN } from "./names.ts";
 
 /** The maximum length of a scope and of each part of a limit key, in characters. */
 export const FLOW_PART_CHARACTERS_MAX = 36;
@@ -14,7 +14,7 @@ const ANY_PART = "*";
  * The prefix that marks a pattern as a rule for a service, a handler or a key. It cannot be confused with a scope, because a
  * scope cannot contain ":".
  */
-export const HANDLER_RULE = "handler:";
+export const HANDLER_RULE_PREFIX = "handler:";
 const RULE_KEY_CHARACTERS_MAX = 1_024;
 
 const ALLOWED = `must have 1 to ${FLOW_PART_CHARACTERS_MAX} characters from a-z, A-Z, 0-9, "_", "." and "-"`;
@@ -22,7 +22,7 @@ const ALLOWED = `must have 1 to ${FLOW_PART_CHARACTERS_MAX} characters from a-z,
 type MaybeFlow = { readonly [Name in keyof FlowControl]: FlowControl[Name] | undefined };
 
 /** Returns only `scope` and `limitKey`, omitting those that are undefined. */
-export function flowOf({ scope, limitKey }: MaybeFlow): FlowControl {
+export function pickFlowControl({ scope, limitKey }: MaybeFlow): FlowControl {
   return { ...(scope === undefined ? {} : { scope }), ...(limitKey === undefined ? {} : { limitKey }) };
 }
 
@@ -31,10 +31,10 @@ export function isFlowPart(text: string): boolean {
   return PART.test(text);
 }
 
-export type FlowFault = "scope" | "no-scope" | "too-many-parts" | "part";
+export type FlowViolation = "scope" | "no-scope" | "too-many-parts" | "part";
 
 /** The message for each fault. The messages do not include the invalid values. */
-export const FLOW_FAULT_MESSAGES: Readonly<Record<FlowFault, string>> = {
+export const FLOW_VIOLATION_MESSAGES: Readonly<Record<FlowViolation, string>> = {
   scope: `A scope ${ALLOWED}`,
   "no-scope": "A limit key requires a scope",
   "too-many-parts": 'A limit key must have one or two parts, such as "a/b"',
@@ -42,7 +42,7 @@ export const FLOW_FAULT_MESSAGES: Readonly<Record<FlowFault, string>> = {
 };
 
 /** Returns the rule that a scope and limit key violate, or `undefined` if they are valid. */
-export function flowFault({ scope, limitKey }: FlowControl): FlowFault | undefined {
+export function findFlowViolation({ scope, limitKey }: FlowControl): FlowViolation | undefined {
   if (scope !== undefined && !isFlowPart(scope)) return "scope";
   if (limitKey === undefined) return undefined;
   if (scope === undefined) return "no-scope";
@@ -52,18 +52,19 @@ export function flowFault({ scope, limitKey }: FlowControl): FlowFault | undefin
 }
 
 /** Returns the reason why a scope and limit key are invalid, or `undefined` if they are valid. */
-export function flowProblem(flow: FlowControl): string | undefined {
-  const fault = flowFault(flow);
-  return fault && FLOW_FAULT_MESSAGES[fault];
+export function flowControlProblem(flow: FlowControl): string | undefined {
+  const fault = findFlowViolation(flow);
+  return fault && FLOW_VIOLATION_MESSAGES[fault];
 }
 
 /**
  * Normalizes a pattern by removing surrounding whitespace and a trailing slash. A bare service name matches all of its
  * handlers.
  */
-export function limitPatternOf(text: string): string {
+export function normalizeLimitPattern(text: string): string {
   const trimmed = text.trim();
-  if (trimmed.startsWith(HANDLER_RULE)) return trimmed.includes("/") ? trimmed : `${trimmed}/${ANY_PART}`;
+  if (trimmed.startsWith(HANDLER_RULE_PREFIX))
+    return trimmed.includes("/") ? trimmed : `${trimmed}/${ANY_PART}`;
   return trimmed.endsWith("/") ? trimmed.slice(0, -1) : trimmed;
 }
 
@@ -72,7 +73,8 @@ export function limitPatternOf(text: string): string {
  * pattern.
  */
 export function limitPatternProblem(pattern: string): string | undefined {
-  if (pattern.startsWith(HANDLER_RULE)) return handlerPatternProblem(pattern.slice(HANDLER_RULE.length));
+  if (pattern.startsWith(HANDLER_RULE_PREFIX))
+    return handlerPatternProblem(pattern.slice(HANDLER_RULE_PREFIX.length));
   const parts = pattern.split("/");
   if (parts.length > PATTERN_PARTS_MAX)
     return `A pattern must consist of a scope and at most ${LIMIT_KEY_PARTS_MAX} limit key parts`;
@@ -83,19 +85,19 @@ export function limitPatternProblem(pattern: string): string | undefined {
 function handlerPatternProblem(pattern: string): string | undefined {
   const [service = "", ...rest] = pattern.split("/");
   const [handler = "", key] = [rest.pop(), rest.join("/")];
-  const isOfHandler = rest.length === 0 && (handler === ANY_PART || HANDLER_NAME.test(handler));
+  const isOfHandler = rest.length === 0 && (handler === ANY_PART || HANDLER_NAME_PATTERN.test(handler));
   const isOfKey =
     handler === ANY_PART && key !== "" && key !== ANY_PART && key.length <= RULE_KEY_CHARACTERS_MAX;
-  if (SERVICE_NAME.test(service) && (isOfHandler || isOfKey) && key.isWellFormed()) return undefined;
+  if (SERVICE_NAME_PATTERN.test(service) && (isOfHandler || isOfKey) && key.isWellFormed()) return undefined;
   return "A rule must match all handlers of a service (mail/*), one handler (mail/send), or one key of an object (cart/ada/*)";
 }
 
 /** Returns the service name from the pattern of a handler rule. */
 export function serviceOfRule(pattern: string): string {
-  return pattern.slice(HANDLER_RULE.length, pattern.indexOf("/"));
+  return pattern.slice(HANDLER_RULE_PREFIX.length, pattern.indexOf("/"));
 }
 
 /** Returns a pattern as users write it, without the "handler:" prefix. */
-export function shownPattern(pattern: string): string {
-  return pattern.startsWith(HANDLER_RULE) ? pattern.slice(HANDLER_RULE.length) : pattern;
+export function formatPattern(pattern: string): string {
+  return pattern.startsWith(HANDLER_RULE_PREFIX) ? pattern.slice(HANDLER_RULE_PREFIX.length) : pattern;
 }

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import {
-  decodeAtWork,
+  decodeAtWorkFrame,
   decodeCredit,
-  decodeReason,
+  decodeCloseReason,
   FRAME_HEADER_BYTES,
   FrameDecoder,
   FrameType,
@@ -258,11 +258,11 @@ test("connection-level frames carry their payloads", () => {
   assert.deepEqual([ping?.type, ping?.session, ping?.body], [FrameType.Ping, 0, Uint8Array.of(1, 2)]);
   assert.deepEqual([pong?.type, pong?.session, pong?.body], [FrameType.Pong, 0, Uint8Array.of(1, 2)]);
   assert.deepEqual([close?.type, close?.session], [FrameType.CloseSession, 5]);
-  assert.equal(decodeReason(close?.body ?? new Uint8Array(0)), "aborted: paused by an operator");
+  assert.equal(decodeCloseReason(close?.body ?? new Uint8Array(0)), "aborted: paused by an operator");
   assert.deepEqual([credit?.type, credit?.session], [FrameType.Credit, 5]);
   assert.equal(decodeCredit(credit?.body ?? new Uint8Array(0)), 65_536);
   assert.deepEqual([goAway?.type, goAway?.session], [FrameType.GoAway, 0]);
-  assert.equal(decodeReason(goAway?.body ?? new Uint8Array(0)), "shutting down");
+  assert.equal(decodeCloseReason(goAway?.body ?? new Uint8Array(0)), "shutting down");
 });
 
 test("an AtWork list is split into frames of less than a kilobyte, and the last frame is marked", () => {
@@ -272,7 +272,7 @@ test("an AtWork list is split into frames of less than a kilobyte, and the last 
     writer.appendAtWork(ids.slice(0, count));
     const frames = new FrameDecoder().push(writer.take());
     assert.ok(frames.every(({ type, session }) => type === FrameType.AtWork && session === 0));
-    const lists = frames.map(({ body }) => decodeAtWork(body));
+    const lists = frames.map(({ body }) => decodeAtWorkFrame(body));
     assert.deepEqual(
       lists.flatMap(({ invocationIds }) => invocationIds),
       ids.slice(0, count),
@@ -282,7 +282,7 @@ test("an AtWork list is split into frames of less than a kilobyte, and the last 
       lists.map((_, index) => index < lists.length - 1),
     );
   }
-  assert.throws(() => decodeAtWork(Uint8Array.of(0x0a, 1, 7)), isRefused("value-invalid", /1 bytes/));
+  assert.throws(() => decodeAtWorkFrame(Uint8Array.of(0x0a, 1, 7)), isRefused("value-invalid", /1 bytes/));
 });
 
 test("frame types and message types do not overlap", () => {

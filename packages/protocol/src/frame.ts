@@ -10,7 +10,7 @@
  * | 6-7   | flags: none are defined, so they are 0 and receivers ignore them                           |
  * | 8-11  | session: assigned by the engine, starting at 1, never reused on a connection; 0 means the  |
  * |       | connection itself                                                                          |
- * | 12-15 | check word over the preceding twelve bytes, see `checkWord`                                |
+ * | 12-15 | check word over the preceding twelve bytes, see `frameHeaderChecksum`                                |
  *
  * Credit bounds the bytes of a session that are in flight in one direction. It counts the bodies of message frames,
  * including Start, but not their headers. A frame may be sent while any credit is left, and may overdraw it, so no message
@@ -81,7 +81,7 @@ const AT_WORK_IDS_MAX = 32;
  * bytes would be accepted as a length. It is not a checksum of the body, because the underlying transport already provides
  * one.
  */
-export function checkWord(length: number, typeAndFlags: number, session: number): number {
+export function frameHeaderChecksum(length: number, typeAndFlags: number, session: number): number {
   return (
     (CHECK_SEED ^
       length ^
@@ -156,7 +156,7 @@ export class FrameDecoder {
     const length = readUint32(bytes, at);
     const typeAndFlags = readUint32(bytes, at + 4);
     const session = readUint32(bytes, at + 8);
-    if (readUint32(bytes, at + 12) !== checkWord(length, typeAndFlags, session)) {
+    if (readUint32(bytes, at + 12) !== frameHeaderChecksum(length, typeAndFlags, session)) {
       throw new ProtocolError(
         "frame-header-invalid",
         "Expected a frame header, but the stream contains other data",
@@ -241,7 +241,7 @@ export class FrameWriter {
    * The output that precedes the current content of `#writer`. It consists of bytes taken from `#writer` earlier, and byte
    * fields that were not copied.
    */
-  #pieces: Uint8Array[] = [];
+  #chunks: Uint8Array[] = [];
   #pieceBytes = 0;
   readonly #bodyBytesMax: number;
 
@@ -326,32 +326,32 @@ export class FrameWriter {
 
   /** Returns everything appended since the last `take`. The caller owns the bytes. */
   take(): Uint8Array {
-    if (this.#pieces.length === 0) return this.#writer.take();
+    if (this.#chunks.length === 0) return this.#writer.take();
     const taken = new Uint8Array(this.length);
     let at = 0;
-    for (const piece of this.#takePieces()) {
-      taken.set(piece, at);
-      at += piece.length;
+    for (const chunk of this.#takeChunks()) {
+      taken.set(chunk, at);
+      at += chunk.length;
     }
     return taken;
   }
 
   /** Writes everything appended since the last `take`. Returns what the last `write` returned. */
   writeTo(sink: FrameSink): boolean {
-    if (this.#pieces.length === 0) return sink.write(this.#writer.take());
+    if (this.#chunks.length === 0) return sink.write(this.#writer.take());
     sink.cork?.();
     let isTaken = true;
-    for (const piece of this.#takePieces()) isTaken = sink.write(piece);
+    for (const chunk of this.#takeChunks()) isTaken = sink.write(chunk);
     sink.uncork?.();
     return isTaken;
   }
 
-  #takePieces(): readonly Uint8Array[] {
-    const pieces = this.#pieces;
-    this.#pieces = [];
+  #takeChunks(): readonly Uint8Array[] {
+    const chunks = this.#chunks;
+    this.#chunks = [];
     this.#pieceBytes = 0;
-    if (this.#writer.length > 0) pieces.push(this.#writer.take());
-    return pieces;
+    if (this.#writer.length > 0) chunks.push(this.#writer.take());
+    return chunks;
   }
 
   #begin(): number {
@@ -374,9 +374,9 @@ export class FrameWriter {
     this.#writer.patchUint32(start, length);
     this.#writer.patchUint32(start + 4, typeAndFlags);
     this.#writer.patchUint32(start + 8, session);
-    this.#writer.patchUint32(start + 12, checkWord(length, typeAndFlags, session));
+    this.#writer.patchUint32(start + 12, frameHeaderChecksum(length, typeAndFlags, session));
     if (reference !== undefined) {
-      this.#pieces.push(this.#writer.takeReference(reference), reference.bytes);
+      this.#chunks.push(this.#writer.takeReference(reference), reference.bytes);
       this.#pieceBytes += reference.at + reference.bytes.length;
     }
     return length;
@@ -384,7 +384,7 @@ export class FrameWriter {
 }
 
 /** The reason in a CloseSession or GoAway frame. */
-export function decodeReason(body: Uint8Array): string {
+export function decodeCloseReason(body: Uint8Array): string {
   const reader = new ProtobufReader();
   reader.open(body);
   let reason = "";
@@ -408,7 +408,7 @@ export function decodeCredit(body: Uint8Array): number {
 }
 
 /** Decodes the body of an AtWork frame. Throws ProtocolError. */
-export function decodeAtWork(body: Uint8Array): {
+export function decodeAtWorkFrame(body: Uint8Array): {
   readonly invocationIds: readonly string[];
   readonly goesOn: boolean;
   readonly sessionsMax?: number;

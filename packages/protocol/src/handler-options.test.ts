@@ -3,13 +3,13 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { formatDuration } from "./duration.ts";
-import { DURATIONS, FLAG_OPTIONS } from "./handler-options.ts";
+import { HANDLER_DURATIONS, FLAG_OPTIONS } from "./handler-options.ts";
 
 test("docs/reference/sdk.md has every option with its default", () => {
   const page = readFileSync(new URL("../../../docs/reference/sdk.md", import.meta.url), "utf8");
   const rows = page.split("\n").map((line) => line.split("|"));
   for (const [name, value] of [
-    ...DURATIONS.map(({ name, defaultMs }) => [name, formatDuration(defaultMs)]),
+    ...HANDLER_DURATIONS.map(({ name, defaultMs }) => [name, formatDuration(defaultMs)]),
     ...FLAG_OPTIONS.map((name) => [name, "false"]),
   ]) {
     assert.ok(

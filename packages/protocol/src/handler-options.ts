@@ -100,32 +100,32 @@ type NamedDuration = DurationOption & {
   readonly setting: (typeof DURATION_OPTIONS)[DurationName]["setting"];
 };
 
-export const DURATIONS: readonly NamedDuration[] = (Object.keys(DURATION_OPTIONS) as DurationName[]).map(
-  (name) => ({ ...DURATION_OPTIONS[name], name, field: `${name}Ms` }),
-);
+export const HANDLER_DURATIONS: readonly NamedDuration[] = (
+  Object.keys(DURATION_OPTIONS) as DurationName[]
+).map((name) => ({ ...DURATION_OPTIONS[name], name, field: `${name}Ms` }));
 
 /** An object with a value for each duration. */
-export function eachDuration<Value>(
+export function mapDurationOptions<Value>(
   valueOf: (option: NamedDuration) => Value,
 ): Record<keyof HandlerDurations, Value> {
-  const entries = DURATIONS.map((option) => [option.field, valueOf(option)]);
+  const entries = HANDLER_DURATIONS.map((option) => [option.field, valueOf(option)]);
   return Object.fromEntries(entries) as Record<keyof HandlerDurations, Value>;
 }
 
 /** An object with a value for each flag. */
-export function eachFlag<Value>(valueOf: (name: FlagName) => Value): Record<FlagName, Value> {
+export function mapFlagOptions<Value>(valueOf: (name: FlagName) => Value): Record<FlagName, Value> {
   return Object.fromEntries(FLAG_OPTIONS.map((name) => [name, valueOf(name)])) as Record<FlagName, Value>;
 }
 
-type ShownDuration = Pick<DurationOption, "label"> & { readonly text: string };
+type FormattedDuration = Pick<DurationOption, "label"> & { readonly text: string };
 
 /** Formats the durations that apply to a handler for display, keyed by column. */
-export function shownDurations(handler: Partial<HandlerDurations>): ReadonlyMap<string, ShownDuration> {
-  const shown = new Map<string, ShownDuration>();
-  for (const { field, column, label } of DURATIONS) {
+export function formatDurations(handler: Partial<HandlerDurations>): ReadonlyMap<string, FormattedDuration> {
+  const formatted = new Map<string, FormattedDuration>();
+  for (const { field, column, label } of HANDLER_DURATIONS) {
     const ms = handler[field];
     if (ms !== undefined)
-      shown.set(column, { label, text: ms < UNLIMITED ? formatDuration(ms) : "unlimited" });
+      formatted.set(column, { label, text: ms < UNLIMITED ? formatDuration(ms) : "unlimited" });
   }
-  return shown;
+  return formatted;
 }

@@ -14,8 +14,8 @@ import {
   parseAwakeableId,
   parseDeploymentId,
   parseInvocationId,
-  partitionKeyOf,
-  rawInvocationIdOf,
+  hashPartitionKey,
+  deriveRawInvocationId,
 } from "./ids.ts";
 
 const ID = "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k";
@@ -35,15 +35,15 @@ test("the smallest and the largest id are padded and bounded", () => {
 });
 
 test("partition keys are derived from keys", () => {
-  assert.equal(hex(partitionKeyOf("k1")), "548ae3cba54055b3");
-  assert.equal(hex(partitionKeyOf("w1")), "5164c775648d211b");
+  assert.equal(hex(hashPartitionKey("k1")), "548ae3cba54055b3");
+  assert.equal(hex(hashPartitionKey("w1")), "5164c775648d211b");
 });
 
 test("a partition key depends on the UTF-8 of the key, whatever its length", () => {
   for (const length of [0, 1, 100, 340, 341, 342, 5000]) {
     const ascii = "x".repeat(length);
-    assert.deepEqual(partitionKeyOf(ascii), partitionKeyOf(Buffer.from(ascii).toString()));
-    assert.notDeepEqual(partitionKeyOf(ascii), partitionKeyOf("é".repeat(length + 1)));
+    assert.deepEqual(hashPartitionKey(ascii), hashPartitionKey(Buffer.from(ascii).toString()));
+    assert.notDeepEqual(hashPartitionKey(ascii), hashPartitionKey("é".repeat(length + 1)));
   }
 });
 
@@ -62,14 +62,14 @@ for (const [parts, uuid, key, id] of DETERMINED) {
   test(`the id of ${parts} is deterministic`, () => {
     const actual = deterministicUuid(parts.split(","), sha256);
     assert.equal(hex(actual), uuid);
-    assert.equal(formatInvocationId(rawInvocationIdOf(partitionKeyOf(key), actual)), id);
+    assert.equal(formatInvocationId(deriveRawInvocationId(hashPartitionKey(key), actual)), id);
   });
 }
 
 test("an idempotent call of a plain service has a given partition key", () => {
   const uuid = deterministicUuid(["ik", "Greeter", "greet", "abc"], sha256);
   assert.equal(hex(uuid), "525648514f1d16907a51b00b82a991c2");
-  const raw = rawInvocationIdOf(bytes("6b03893edf92a757"), uuid);
+  const raw = deriveRawInvocationId(bytes("6b03893edf92a757"), uuid);
   assert.equal(formatInvocationId(raw), "inv_17wAacjsoPkD5V94Uwh9793XSUOPmpouFs");
 });
 

@@ -29,8 +29,8 @@ const AWAKEABLE_LENGTH = AWAKEABLE_PREFIX.length + 38;
 /** Restate's Java SDK appends this padding to awakeable ids, and programs may pass it on. */
 const AWAKEABLE_PADDING = "==";
 
-const invocationText = codesOf(INVOCATION_PREFIX, WIDTH_64 + WIDTH_128);
-const deploymentText = codesOf(DEPLOYMENT_PREFIX, WIDTH_128);
+const invocationText = scratchCodes(INVOCATION_PREFIX, WIDTH_64 + WIDTH_128);
+const deploymentText = scratchCodes(DEPLOYMENT_PREFIX, WIDTH_128);
 /** A shared buffer for hashing keys, because allocating one for every key would take longer than the hashing. */
 const keyBuffer = new Uint8Array(1024);
 const encoder = new TextEncoder();
@@ -64,7 +64,7 @@ export function newRawInvocationId(partitionKey: Uint8Array, timeMs: number, ran
 }
 
 /** A raw invocation id with a uuid that is derived from the call (its idempotency key), see `deterministicUuid`. */
-export function rawInvocationIdOf(partitionKey: Uint8Array, uuid: Uint8Array): Uint8Array {
+export function deriveRawInvocationId(partitionKey: Uint8Array, uuid: Uint8Array): Uint8Array {
   requireLength(partitionKey, PARTITION_KEY_BYTES, "partition key");
   requireLength(uuid, 16, "uuid");
   const raw = new Uint8Array(RAW_INVOCATION_ID_BYTES);
@@ -123,8 +123,8 @@ export function parseDeploymentId(text: string): Uint8Array | undefined {
 }
 
 /** Returns the partition key for `key`: the big-endian XXH3 hash of its UTF-8 bytes followed by 0xff. */
-export function partitionKeyOf(key: string): Uint8Array {
-  const buffer = bufferFor(key);
+export function hashPartitionKey(key: string): Uint8Array {
+  const buffer = scratchBuffer(key);
   const { written } = encoder.encodeInto(key, buffer);
   buffer[written] = 0xff;
   return xxh3(buffer.subarray(0, written + 1));
@@ -140,12 +140,12 @@ export function deterministicUuid(
   sha256: (bytes: Uint8Array) => Uint8Array,
 ): Uint8Array {
   const text = parts.join(",");
-  const buffer = bufferFor(text);
+  const buffer = scratchBuffer(text);
   return sha256(buffer.subarray(0, encoder.encodeInto(text, buffer).written)).slice(0, 16);
 }
 
 /** Returns scratch space for the UTF-8 bytes of a text and one more byte. */
-function bufferFor(text: string): Uint8Array {
+function scratchBuffer(text: string): Uint8Array {
   const bytesMax = text.length * 3 + 1;
   return bytesMax <= keyBuffer.length ? keyBuffer : new Uint8Array(bytesMax);
 }
@@ -154,7 +154,7 @@ function bufferFor(text: string): Uint8Array {
  * Returns scratch space for the character codes of an id, starting with its prefix. An id is created in one piece because V8
  * stores a concatenation as a pair of references, which slows down every later comparison and encoding.
  */
-function codesOf(prefix: string, digits: number): number[] {
+function scratchCodes(prefix: string, digits: number): number[] {
   return Array.from(prefix + "0".repeat(digits), (character) => character.charCodeAt(0));
 }
 

@@ -1,21 +1,21 @@
 /** The types and formats that separately deployed programs must agree on. */
 
 export { INCOMPATIBLE_CODE, JOURNAL_MISMATCH, PROTOCOL_VIOLATION } from "./attempt-error-codes.ts";
-export { counted, numberText, pluralOf } from "./counted.ts";
-export { executedTimes } from "./execution-words.ts";
-export { identityOf, isKeptEffect, payloadIdentityOf, payloadOf } from "./command-identity.ts";
+export { countNoun, formatNumber, pluralize } from "./counted.ts";
+export { formatExecutionCount } from "./execution-words.ts";
+export { commandIdentity, isInheritedEffect, payloadIdentity, commandPayload } from "./command-identity.ts";
 export { hash32 } from "./hash32.ts";
-export type { KeptCommand } from "./kept-commands.ts";
-export { ALL_STEPS, stepKey, StepKeys, type KeptKeys } from "./step-keys.ts";
+export type { InheritedCommand } from "./kept-commands.ts";
+export { ALL_STEPS, stepKey, StepKeys, type InheritedStepKeys } from "./step-keys.ts";
 export {
   ABORTED_KEY,
   hasRecordedOutcome,
   isTicketUsed,
   OUTCOME_KEY,
   outcomeOfFailure,
-  outcomeText,
+  formatStepOutcome,
   SKIPPED_UNDO_KEY,
-  skippedUndosOf,
+  readSkippedUndos,
   TICKET_USED,
   TICKET_USED_CODE,
   wasAborted,
@@ -27,8 +27,8 @@ export {
 export {
   CLOCK_STEP,
   isUndoStep,
-  keyNameOf,
-  roleOf,
+  stepKeyName,
+  stepRole,
   TICKET_PREFIX,
   UNDO_PREFIX,
   UNDO_TICKET_PREFIX,
@@ -37,11 +37,11 @@ export {
 export {
   awakeableSchemaSubject,
   CANCEL_SIGNAL,
-  INPUT_REFUSED,
+  INPUT_REJECTED,
   SCHEMA_SIGNAL,
   stepStartSubject,
-  sinceNameOf,
-  mayFollowOtherCode,
+  parseSinceName,
+  mayHaveCodeChanged,
   sinceSubject,
   ErrorBehavior,
   FIRST_AWAKEABLE_SIGNAL,
@@ -115,17 +115,17 @@ export type {
 } from "./handler-ref.ts";
 export {
   ABORT_TIMEOUT,
-  endpointOf,
-  IN_DEVELOPMENT,
-  HANDED_OVER,
-  KILLED,
+  ENDPOINT_FACTORY,
+  DEV_MODE_OPTION,
+  ABORT_HANDOVER,
+  ABORT_KILLED,
   type EndpointClock,
   type EndpointHost,
-  type EngineEnd,
+  type EngineSessionPort,
   type HandlerEndpoint,
   type LogEntry,
   type LogSink,
-  type SdkEnd,
+  type SdkSessionPort,
   type Servable,
 } from "./endpoint.ts";
 export type { AttemptTrace } from "./attempt-trace.ts";
@@ -134,11 +134,11 @@ export {
   INSTANCE_HEADER,
   FRAMES_MEDIA_TYPE,
   MANIFEST_MEDIA_TYPE,
-  NATIVE_WIRE_PATH,
-  NATIVE_WIRE_PROTOCOL,
+  NATIVE_TRANSPORT_PATH,
+  NATIVE_UPGRADE_TOKEN,
   isRestateEndpoint,
-  type CertainSchema,
-  type CertainSchemas,
+  type ServerSchema,
+  type ServerSchemas,
   type EndpointManifest,
   type HandlerKind,
   type HandlerManifest,
@@ -147,14 +147,14 @@ export {
   type RestateEndpoint,
   type ServiceKind,
   type ServiceManifest,
-  TERM_HEADER,
+  LEADER_TERM_HEADER,
 } from "./manifest.ts";
 export {
-  DURATIONS,
-  eachDuration,
-  eachFlag,
+  HANDLER_DURATIONS,
+  mapDurationOptions,
+  mapFlagOptions,
   FLAG_OPTIONS,
-  shownDurations,
+  formatDurations,
   type HandlerDurations,
   type HandlerFlags,
   type HandlerOptions,
@@ -174,16 +174,16 @@ export {
   parseAwakeableId,
   parseDeploymentId,
   parseInvocationId,
-  partitionKeyOf,
-  rawInvocationIdOf,
+  hashPartitionKey,
+  deriveRawInvocationId,
   type AwakeableId,
 } from "./ids.ts";
 export { decodeBase64, decodeBase64Url, encodeBase64, encodeBase64Url } from "./base64url.ts";
 
 export {
-  completionIdOf,
-  completionIdsOf,
-  completionTypeOf,
+  getCompletionId,
+  getCompletionIds,
+  getCompletionType,
   decodeJournalMessage,
   decodeMessage,
   encodeMessage,
@@ -194,16 +194,16 @@ export {
 export { commandDifference, type CommandDifference } from "./command-comparison.ts";
 export {
   FLOW_PART_CHARACTERS_MAX,
-  flowOf,
-  HANDLER_RULE,
+  pickFlowControl,
+  HANDLER_RULE_PREFIX,
   serviceOfRule,
-  shownPattern,
-  FLOW_FAULT_MESSAGES,
-  flowFault,
-  flowProblem,
-  type FlowFault,
+  formatPattern,
+  FLOW_VIOLATION_MESSAGES,
+  findFlowViolation,
+  flowControlProblem,
+  type FlowViolation,
   isFlowPart,
-  limitPatternOf,
+  normalizeLimitPattern,
   limitPatternProblem,
 } from "./flow-control.ts";
 export { ProtobufWriter } from "./protobuf-writer.ts";
@@ -217,15 +217,15 @@ export {
   FrameType,
   FrameWriter,
   INITIAL_SESSION_CREDIT_BYTES,
-  decodeAtWork,
+  decodeAtWorkFrame,
   decodeCredit,
-  decodeReason,
+  decodeCloseReason,
   type Frame,
 } from "./frame.ts";
 
 export {
   CHANNEL_HEADER,
-  channelInfo,
+  channelKeyInfo,
   CLOCK_SKEW_MS_MAX,
   EMPTY_BODY_HASH,
   formatPublicKey,
@@ -242,7 +242,7 @@ export {
   type SignedRequest,
 } from "./request-signature.ts";
 
-export { HANDLER_NAME, HEADER_NAME, isReservedName, SERVICE_NAME } from "./names.ts";
+export { HANDLER_NAME_PATTERN, HEADER_NAME_PATTERN, isReservedName, SERVICE_NAME_PATTERN } from "./names.ts";
 export {
   UnstorableValueError,
   ValueDecodeError,
@@ -252,41 +252,41 @@ export {
   registeredErrorClass,
   registerErrorClass,
 } from "./value-codec.ts";
-export { MarkedError, markErrorClasses } from "./marked-error.ts";
-export { isStoredBytes, rawBytesOf, requireRawBytes } from "./raw-input.ts";
+export { MarkedError, brandErrorClasses } from "./marked-error.ts";
+export { isStoredBytes, toRawBytes, requireRawBytes } from "./raw-input.ts";
 export {
   isDeliveryId,
-  isResponseType,
+  isSafeContentType,
   isVerificationResponse,
   RECEIVED_AT_HEADER,
   URL_HEADER,
-  verificationIn,
+  parseVerification,
   verificationMessage,
-  verificationOf,
+  toVerification,
   VERIFIED_HEADER,
   VERIFY_SUFFIX,
   type Verification,
 } from "./verification.ts";
-export { asFirstStored } from "./value-marks.ts";
+export { toLegacyEncoding } from "./value-marks.ts";
 export { VALUE_TAGS } from "./value-tags.ts";
 export { QUERY_EXAMPLES, type QueryExample } from "./query-examples.ts";
-export { csvOf, queryText, rowsAsObjects } from "./query-text.ts";
-export { CHANGES_ALIVE_MS, type ChangeLine } from "./changes.ts";
-export { causesOf, errorMessage, reasonOf, withCauses } from "./error-causes.ts";
-export { bareFailureMessage, bareMessage, withoutValues } from "./failure-text.ts";
+export { toCsv, formatQueryValue, rowsAsObjects } from "./query-text.ts";
+export { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "./changes.ts";
+export { errorCauses, errorMessage, describeError, withCauses } from "./error-causes.ts";
+export { bareFailureMessage, stripStepPrefix, maskMessageValues } from "./failure-text.ts";
 export {
-  attemptsOf,
-  TIME_WORDS,
+  attemptPeriods,
+  TIME_KIND_LABELS,
   TIMED_ENTRIES_MAX,
   timeSpent,
   type TimeKind,
   type TimeSpent,
 } from "./time-spent.ts";
-export { logLine } from "./log-line.ts";
-export { tlsFault } from "./tls-fault.ts";
-export { shownBytes } from "./shown-bytes.ts";
-export { shownSetting } from "./shown-setting.ts";
-export { capitalized, inOneLine, shortText, shownLine, shownLines } from "./shown-text.ts";
+export { formatLogLine } from "./log-line.ts";
+export { explainTlsError } from "./tls-fault.ts";
+export { formatBytes } from "./shown-bytes.ts";
+export { formatSetting } from "./shown-setting.ts";
+export { capitalize, toSingleLine, truncateText, formatLine, formatLines } from "./shown-text.ts";
 export {
   DAY,
   HOUR,
@@ -299,13 +299,13 @@ export {
   type Duration,
 } from "./duration.ts";
 export { parseInstant } from "./instant.ts";
-export { decodeText } from "./file-text.ts";
+export { decodeTextFile } from "./file-text.ts";
 
 export { errorCatalogue, type ErrorCode } from "./error-catalogue.ts";
-export type { ErrorEntry, ErrorSource } from "./error-entry.ts";
+export type { ErrorCatalogueEntry, ErrorSource } from "./error-entry.ts";
 export {
   HoldfastError,
-  errorDocument,
+  errorDocsLink,
   isErrorCode,
   problemJson,
   reasonText,
@@ -348,8 +348,8 @@ export {
   stringifyExactJson,
   type ExactNumber,
 } from "./exact-json.ts";
-export { roundedInteger, roundedIntegerMessage } from "./rounded-integer.ts";
-export { invocationNote } from "./invocation-note.ts";
+export { findRoundedInteger, roundedIntegerMessage } from "./rounded-integer.ts";
+export { invocationStatusNote } from "./invocation-note.ts";
 export {
   compareRuns,
   differenceText,
@@ -357,8 +357,8 @@ export {
   type ComparedStep,
   type StepDifference,
 } from "./run-comparison.ts";
-export { BusyMap } from "./busy-map.ts";
-export { shownAddress, withShownAddresses } from "./shown-address.ts";
+export { HighChurnMap } from "./busy-map.ts";
+export { redactAddress, redactAddresses } from "./shown-address.ts";
 export {
   formatJsonPath,
   formatTagFilter,
@@ -370,11 +370,11 @@ export {
   parseJsonPath,
   splitTag,
   TAG_LENGTH_MAX,
-  TAG_NAME,
+  TAG_NAME_PATTERN,
   TAG_NAME_RULE,
-  tagOf,
+  getTag,
   TAGS_MAX,
-  tagTexts,
+  formatTags,
   type JsonPath,
   type TagInfo,
   type TagPath,
@@ -383,36 +383,36 @@ export {
 } from "./tags.ts";
 export { ACCEPTS_RELEASE_HEADER, isReleaseName, RELEASE_NAME_RULE, releaseId } from "./release-name.ts";
 export {
-  conclude,
-  GUARD_ERROR,
-  LACKS_EVENTS,
+  finalVerdict,
+  GUARD_ERROR_HINT,
+  MISSING_EVENTS_FINDING,
   needsBaseline,
-  SCHEMA_EDIT,
-  waitObjection,
-  type Baseline,
-  baselineOf,
+  SCHEMA_FIX_HINT,
+  removedWaitFinding,
+  type ReplayBaseline,
+  toBaseline,
 } from "./baseline.ts";
-export type { Detour, Outlook, OutlookFailure } from "./outlook.ts";
-export { EVENT_ROUNDS_MAX, eventQueryKey, eventQueryOf, isEventQuery } from "./retained-data.ts";
+export type { ErrorPathStep, LookAheadResult, LookAheadFailure } from "./outlook.ts";
+export { EVENT_LOOKUP_ROUNDS_MAX, eventQueryKey, toEventQuery, isEventQuery } from "./retained-data.ts";
 export type { EventLookup, EventQuery, ListTail } from "./retained-data.ts";
 export {
-  GOES_ON,
-  handlerGone,
+  COMPATIBLE,
+  missingHandlerFinding,
   isUncheckable,
-  judge,
-  noAnswer,
+  runReplayCheck,
+  noResponseFinding,
   VERDICT_CODE,
-  verdictIn,
+  parseVerdict,
   verdictMessage,
   verdictOfManifest,
-  type Objection,
-  type TrialSubject,
+  type ReplayFinding,
+  type ReplayCheckSubject,
   type Verdict,
 } from "./verdict.ts";
-export { isStrictJournal, STRICT_UNSUPPORTED } from "./strict-support.ts";
+export { usesStrictCancellation, STRICT_CANCEL_UNSUPPORTED } from "./strict-support.ts";
 export {
   declaredScheduleName,
-  OVERLAPS,
+  OVERLAP_POLICIES,
   SCHEDULE_DUE_HEADER,
   SCHEDULE_HEADER,
   scheduleJson,
@@ -432,29 +432,29 @@ export {
 export {
   CONCURRENCY_MAX,
   isUnlimited,
-  rateText,
+  formatRate,
   readRuleLimits,
   normalizeRule,
-  ruleOptionsOf,
-  ruleText,
+  toRuleOptions,
+  formatLimitRule,
   type LimitRuleOptions,
   type Rate,
   type RuleLimits,
 } from "./limit-rule.ts";
 export {
   PRIORITY_STEP_MS,
-  queueOptionsOf,
-  queueText,
+  queueingToOptions,
+  formatQueueing,
   readQueueOptions,
-  readQueueText,
+  parseQueueing,
   type Queueing,
   type QueueOptions,
 } from "./queue-options.ts";
-export { shellWord } from "./shell-word.ts";
+export { shellQuote } from "./shell-word.ts";
 export {
   BATCH_SIZE_MAX,
   EVENT_BYTES_MAX,
-  EVENT_NAME,
+  EVENT_NAME_PATTERN,
   EVENT_NAME_RULE,
   eventProblem,
   EVENTS_HEADER,
@@ -512,9 +512,9 @@ export {
 export {
   encodeEvent,
   EVENT_LIST_MAX,
-  requireListLength,
+  requireEventListLength,
   requireValidEvent,
-  throwForEntry,
+  throwEventListError,
   validatePayload,
   type EmitResponse,
   type EmitResult,
@@ -531,14 +531,14 @@ export {
   durationOption,
   EVENT_OPTIONS,
   FLOW_OPTIONS,
-  flowOption,
+  readFlowOptions,
   idempotencyKeyOption,
   READ_STREAM_OPTIONS,
   STREAM_TOKEN_OPTIONS,
   warnOfWorkflowReplace,
 } from "./client-options.ts";
 export {
-  expectedNumber,
+  describeNumberRule,
   formatInvalid,
   isUnlimitedTime,
   limitOption,
@@ -546,19 +546,19 @@ export {
   UNLIMITED,
   type NumberRule,
 } from "./number-option.ts";
-export { requestJson } from "./request-json.ts";
+export { stringifyRequest } from "./request-json.ts";
 export { ACTION_HELP } from "./action-help.ts";
 export { closestName } from "./closest-name.ts";
-export { finiteJson } from "./finite-json.ts";
+export { stringifyFiniteJson } from "./finite-json.ts";
 export { headersOption } from "./headers-option.ts";
 export { isFirstWarning, warnOfUnknownOptions, type OptionNames } from "./unknown-options.ts";
 export {
   ABANDONED_STEP_KEY,
-  abandonedStepsOf,
+  readAbandonedSteps,
   CANCEL_REASON_KEY,
-  cancelReasonOf,
-  engineStopOf,
-  stopDetailsOf,
+  readCancelReason,
+  detectEngineStop,
+  toStopDetails,
   type StopDetails,
   type CancellationRule,
   type CancelReason,

@@ -19,13 +19,13 @@ export function parseInstant(text: string): number | undefined {
     if (!isDay(Number(year), Number(month), Number(day))) return undefined;
     const date = `${year}-${twoDigits(month)}-${twoDigits(day)}`;
     if (hour === undefined) return Date.parse(date);
-    return known(Date.parse(`${date}T${twoDigits(hour)}${rest}${zoned(zone)}`));
+    return unlessNaN(Date.parse(`${date}T${twoDigits(hour)}${rest}${normalizeOffset(zone)}`));
   }
   const [, before, name = "", after, ofYear] = WITH_MONTH_NAME.exec(trimmed) ?? [];
   const named = before ?? after;
   const monthNumber = MONTHS.indexOf(name.toLowerCase()) + 1;
   if (named === undefined || !isDay(Number(ofYear), monthNumber, Number(named))) return undefined;
-  return known(Date.parse(trimmed));
+  return unlessNaN(Date.parse(trimmed));
 }
 
 function twoDigits(text: string): string {
@@ -38,12 +38,12 @@ function isDay(year: number, month: number, day: number): boolean {
 }
 
 /** Normalizes "+0100" and "+01" to "+01:00", the only form that every JavaScript engine parses. */
-function zoned(zone: string): string {
+function normalizeOffset(zone: string): string {
   const [, hours, minutes = "00"] = /^([+-]\d\d):?(\d\d)?$/.exec(zone) ?? [];
   if (hours !== undefined) return `${hours}:${minutes}`;
   return zone === "" ? "" : "Z";
 }
 
-function known(ms: number): number | undefined {
+function unlessNaN(ms: number): number | undefined {
   return Number.isNaN(ms) ? undefined : ms;
 }

@@ -34,7 +34,7 @@ export const OPEN_STATUSES: readonly InvocationStatus[] = INVOCATION_STATUSES.fi
  * The reasons why an invocation can be waiting. Every in-flight invocation has exactly one, and a completed invocation has
  * none.
  */
-export const INVOCATION_REASONS = [
+export const WAIT_REASONS = [
   /** The invocation is waiting for a promise or an awakeable that must be settled externally. */
   "decision",
   /** Stopped until an operator resumes, cancels or kills it. */
@@ -60,7 +60,7 @@ export const INVOCATION_REASONS = [
   "running",
 ] as const;
 
-export type WaitReason = (typeof INVOCATION_REASONS)[number];
+export type WaitReason = (typeof WAIT_REASONS)[number];
 
 /** Selects invocations, in the query of a list and in the body of a bulk action. All given conditions must match. */
 export type InvocationFilter = {
@@ -134,7 +134,7 @@ export const INVOCATION_FILTERS = {
     kind: "reasons",
     option: "reason",
     value: "REASON",
-    help: `only invocations with one of these comma-separated wait reasons: ${INVOCATION_REASONS.join(", ")}`,
+    help: `only invocations with one of these comma-separated wait reasons: ${WAIT_REASONS.join(", ")}`,
   },
   deployment: {
     kind: "text",
@@ -216,15 +216,15 @@ export const SORT_DIRECTIONS = ["desc", "asc"] as const;
 export type SortDirection = (typeof SORT_DIRECTIONS)[number];
 
 /** Returns the default direction for a sort key. Strings sort from A to Z. */
-export function usualDirection(sort: InvocationSort): SortDirection {
+export function defaultSortDirection(sort: InvocationSort): SortDirection {
   return sort === "created" || sort === "duration" ? "desc" : "asc";
 }
 
 /** The fields that `GET /invocations/count` can group by. */
-export const COUNTED_BY = ["status", "service", "handler", "deployment", "reason"] as const;
+export const COUNT_GROUP_FIELDS = ["status", "service", "handler", "deployment", "reason"] as const;
 /** The prefix that selects grouping by a tag's values, as in "tag:customer". */
-export const BY_TAG = "tag:";
-export type CountedBy = (typeof COUNTED_BY)[number] | `${typeof BY_TAG}${string}`;
+export const TAG_GROUP_PREFIX = "tag:";
+export type CountedBy = (typeof COUNT_GROUP_FIELDS)[number] | `${typeof TAG_GROUP_PREFIX}${string}`;
 
 /**
  * The response of `GET /invocations/count`: the number of matching invocations, grouped by status, service, handler,

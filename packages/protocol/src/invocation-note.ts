@@ -2,7 +2,12 @@
 import type { InvocationSummary } from "./admin/invocations.ts";
 
 /** Returns the note, or "" if there is nothing to report. */
-export function invocationNote({ failure, reason, waitingFor, cancelRequested }: InvocationSummary): string {
+export function invocationStatusNote({
+  failure,
+  reason,
+  waitingFor,
+  cancelRequested,
+}: InvocationSummary): string {
   // Older servers do not send `reason`.
   const why = failure?.message ?? reason?.text ?? waitingFor?.[0]?.detail;
   const parts = [cancelRequested === true ? "cancel requested" : undefined, why];

@@ -5,7 +5,7 @@
 import type { Failure } from "./failure.ts";
 
 /** A command whose effect must not be repeated. It is stored as JSON. */
-export type KeptCommand = {
+export type InheritedCommand = {
   readonly identity: string;
   /** The number of earlier commands of that identity in the whole journal. -1 only states that the original had such a step. */
   readonly occurrence: number;

@@ -1,17 +1,17 @@
 /**
- * Encodes `KeptKeys` in a Start message. Bases (field 1) and step keys (field 2) both consist of a string and a number. Step
+ * Encodes `InheritedStepKeys` in a Start message. Bases (field 1) and step keys (field 2) both consist of a string and a number. Step
  * keys have a second string. Field 3 contains the keys with an unknown outcome.
  */
-import type { KeptCommand } from "./kept-commands.ts";
+import type { InheritedCommand } from "./kept-commands.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
-import type { KeptKeys } from "./step-keys.ts";
+import type { InheritedStepKeys } from "./step-keys.ts";
 
-export function writeKeptKeys(
+export function writeInheritedKeys(
   writer: ProtobufWriter,
   field: number,
-  { bases, steps, unknown = [] }: KeptKeys,
+  { bases, steps, unknown = [] }: InheritedStepKeys,
 ): void {
   const mark = writer.begin(field);
   for (const [base, last] of bases) writeItem(writer, 1, [base, last, ""]);
@@ -20,7 +20,7 @@ export function writeKeptKeys(
   writer.end(mark);
 }
 
-type Item = KeptKeys["steps"][number];
+type Item = InheritedStepKeys["steps"][number];
 
 function writeItem(writer: ProtobufWriter, field: number, [text, number, key]: Item): void {
   const mark = writer.begin(field);
@@ -30,7 +30,7 @@ function writeItem(writer: ProtobufWriter, field: number, [text, number, key]: I
   writer.end(mark);
 }
 
-export function readKeptKeys(reader: ProtobufReader): KeptKeys {
+export function readInheritedKeys(reader: ProtobufReader): InheritedStepKeys {
   const bases: Item[] = [];
   const steps: Item[] = [];
   const unknown: string[] = [];
@@ -46,10 +46,10 @@ export function readKeptKeys(reader: ProtobufReader): KeptKeys {
 }
 
 /** Reads the kept commands of a Start message, which are sent in their stored form, as JSON. */
-export function readKeptCommands(reader: ProtobufReader): readonly KeptCommand[] {
+export function readInheritedCommands(reader: ProtobufReader): readonly InheritedCommand[] {
   const text = reader.string();
   try {
-    const kept = JSON.parse(text) as readonly KeptCommand[];
+    const kept = JSON.parse(text) as readonly InheritedCommand[];
     if (kept.every(({ identity }) => typeof identity === "string")) return kept;
   } catch {
     // Reported below.

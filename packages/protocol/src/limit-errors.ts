@@ -1,6 +1,6 @@
 /** The error catalog entries for scopes, limit rules and pauses. */
 
-import type { ErrorEntry } from "./error-entry.ts";
+import type { ErrorCatalogueEntry } from "./error-entry.ts";
 
 export const limitErrors = {
   "scope-invalid": {
@@ -39,4 +39,4 @@ export const limitErrors = {
     message: "The rule does not have the expected version: {reason}",
     hint: "Another request has changed the rule. Read the rule again, and retry with its current version.",
   },
-} as const satisfies Readonly<Record<string, ErrorEntry>>;
+} as const satisfies Readonly<Record<string, ErrorCatalogueEntry>>;

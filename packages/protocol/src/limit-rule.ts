@@ -1,7 +1,7 @@
 /** Defines the settings of a limit rule in three forms: user input, stored form and display text. */
 import { formatDuration, parseDuration } from "./duration.ts";
-import { HANDLER_RULE } from "./flow-control.ts";
-import { queueOptionsOf, readQueueOptions, type Queueing, type QueueOptions } from "./queue-options.ts";
+import { HANDLER_RULE_PREFIX } from "./flow-control.ts";
+import { queueingToOptions, readQueueOptions, type Queueing, type QueueOptions } from "./queue-options.ts";
 
 /** The settings of a limit rule. Any queue options in the rule act as defaults for the calls that it matches. */
 export type LimitRuleOptions = Omit<QueueOptions, "group" | "timeout"> & {
@@ -49,7 +49,7 @@ const PERIOD_MS_MAX = 31 * 24 * 3_600_000;
  */
 const BURST_MS = 100;
 
-type Given = { readonly [Name in keyof LimitRuleOptions]?: unknown };
+type RawRule = { readonly [Name in keyof LimitRuleOptions]?: unknown };
 
 /** Converts a program's rule to the form that JSON can carry: `null` is absent, and an infinite concurrency is no limit. */
 export function normalizeRule<Rule extends LimitRuleOptions>(rule: Rule): Rule {
@@ -59,40 +59,40 @@ export function normalizeRule<Rule extends LimitRuleOptions>(rule: Rule): Rule {
   const normal = Object.fromEntries(entries) as Rule;
   if (rule.concurrency !== Infinity) return normal;
   // A rule with other settings would inherit the concurrency limit of a less specific rule.
-  const limits = readRuleLimits(HANDLER_RULE, normal);
+  const limits = readRuleLimits(HANDLER_RULE_PREFIX, normal);
   return typeof limits === "string" || isUnlimited(limits)
     ? normal
     : { ...normal, concurrency: CONCURRENCY_MAX };
 }
 
 /** Validates a rule's settings. Returns the stored form, or an error message. */
-export function readRuleLimits(pattern: string, given: Given): RuleLimits | string {
-  const { concurrency, weight } = given;
+export function readRuleLimits(pattern: string, input: RawRule): RuleLimits | string {
+  const { concurrency, weight } = input;
   if (!isCount(concurrency, 0, CONCURRENCY_MAX))
     return `concurrency must be an integer from 0 to ${CONCURRENCY_MAX}`;
   if (!isCount(weight, 1, WEIGHT_MAX)) return `weight must be an integer from 1 to ${WEIGHT_MAX}`;
-  const rate = readRate(given);
+  const rate = readRate(input);
   if (typeof rate === "string") return rate;
-  const queueing = readQueueOptions({ ...given, group: undefined, timeout: undefined });
+  const queueing = readQueueOptions({ ...input, group: undefined, timeout: undefined });
   if (typeof queueing === "string") return queueing;
-  const isOfHandler = pattern.startsWith(HANDLER_RULE);
+  const isOfHandler = pattern.startsWith(HANDLER_RULE_PREFIX);
   if (!isOfHandler && (queueing?.debounceMs ?? queueing?.debounceMaxMs ?? queueing?.singleton) !== undefined)
     return "debounce and singleton can be set only on handler rules and on individual calls";
   if (weight !== undefined && isOfHandler && /^[^/]*\/\*$/.test(pattern))
     return "a service-wide rule cannot have a weight: set the weight on a scope or a single handler";
   const isPause = concurrency === 0 || rate?.limit === 0;
-  if (given.refuse === true && !isPause)
+  if (input.refuse === true && !isPause)
     return 'the "refuse" option requires a concurrency limit or rate limit of 0';
-  if (given.unlimited === true && (concurrency ?? rate) !== undefined)
+  if (input.unlimited === true && (concurrency ?? rate) !== undefined)
     return "unlimited cannot be combined with concurrency or rate";
   const limits = {
     concurrency: isPause ? 0 : concurrency,
     ...(rate === undefined || rate.limit === 0 ? {} : { rate }),
     ...(weight === undefined ? {} : { weight }),
-    ...(given.refuse === true ? { refuse: true as const } : {}),
+    ...(input.refuse === true ? { refuse: true as const } : {}),
     ...(queueing === undefined ? {} : { queueing }),
   };
-  return given.unlimited === true && !isUnlimited(limits) ? { ...limits, unlimited: true } : limits;
+  return input.unlimited === true && !isUnlimited(limits) ? { ...limits, unlimited: true } : limits;
 }
 
 function isCount(value: unknown, least: number, most: number): value is number | undefined {
@@ -100,7 +100,7 @@ function isCount(value: unknown, least: number, most: number): value is number |
   return typeof value === "number" && Number.isInteger(value) && value >= least && value <= most;
 }
 
-function readRate({ rate, burst }: Given): Rate | string | undefined {
+function readRate({ rate, burst }: RawRule): Rate | string | undefined {
   if (rate === undefined) return burst === undefined ? undefined : "burst requires a rate";
   const [, count, period = ""] = (typeof rate === "string" && /^\s*(\d+)\s*\/\s*(.+)$/.exec(rate)) || [];
   const limit = Number(count);
@@ -108,8 +108,8 @@ function readRate({ rate, burst }: Given): Rate | string | undefined {
   if (!(limit <= RATE_MAX) || periodMs < 1 || periodMs > PERIOD_MS_MAX)
     return `rate must have the form 100/1s or 5/m, with at most ${RATE_MAX} starts and a period of at most 31 days`;
   if (!isCount(burst, 1, RATE_MAX)) return `burst must be an integer from 1 to ${RATE_MAX}`;
-  const usual = Math.min(RATE_MAX, Math.max(1, Math.floor((limit * BURST_MS) / periodMs)));
-  return { limit, periodMs, burst: burst ?? usual };
+  const defaultBurst = Math.min(RATE_MAX, Math.max(1, Math.floor((limit * BURST_MS) / periodMs)));
+  return { limit, periodMs, burst: burst ?? defaultBurst };
 }
 
 /** Returns true if the rule is exempt from the concurrency and rate limits of less specific rules. */
@@ -118,24 +118,24 @@ export function isUnlimited({ concurrency, rate, weight, queueing, unlimited }: 
 }
 
 /** Converts stored limits to the form that users write. This is the inverse of `readRuleLimits`. */
-export function ruleOptionsOf(limits: RuleLimits): LimitRuleOptions {
+export function toRuleOptions(limits: RuleLimits): LimitRuleOptions {
   const { concurrency, rate, weight, unlimited, refuse, queueing = {} } = limits;
   return {
     ...(concurrency === undefined ? {} : { concurrency }),
-    ...(rate === undefined ? {} : { rate: rateText(rate), burst: rate.burst }),
+    ...(rate === undefined ? {} : { rate: formatRate(rate), burst: rate.burst }),
     ...(weight === undefined ? {} : { weight }),
     ...(unlimited === undefined ? {} : { unlimited }),
     ...(refuse === undefined ? {} : { refuse }),
-    ...queueOptionsOf(queueing),
+    ...queueingToOptions(queueing),
   };
 }
 
-export function rateText({ limit, periodMs }: Rate): string {
+export function formatRate({ limit, periodMs }: Rate): string {
   return `${limit}/${formatDuration(periodMs).replaceAll(" ", "")}`;
 }
 
 /** Describes a rule, for example "20 concurrent, 100/1s with bursts of 20". */
-export function ruleText(rule: LimitRuleOptions): string {
+export function formatLimitRule(rule: LimitRuleOptions): string {
   const {
     concurrency,
     rate,

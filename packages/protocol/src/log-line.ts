@@ -4,7 +4,7 @@ import type { LogEntry } from "./endpoint.ts";
  * Formats a log entry for a console. The result may contain caller input, so pass it through `shownLine` before writing it
  * to a terminal.
  */
-export function logLine({ service, handler, key, invocationId, message }: LogEntry): string {
+export function formatLogLine({ service, handler, key, invocationId, message }: LogEntry): string {
   const target = key === "" ? `${service}/${handler}` : `${service}/${key}/${handler}`;
   return `[${target} ${invocationId}] ${message}`;
 }

@@ -3,7 +3,7 @@ import type { LookAhead, Result } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { readResult, VOID_RESULT, writeResult } from "./result-codec.ts";
-import type { EventLookup, ListTail, RetainedData } from "./retained-data.ts";
+import type { EventLookup, ListTail, LookAheadData } from "./retained-data.ts";
 
 const RESULT_FIELDS = { void: 2, value: 3, failure: 4 };
 
@@ -31,7 +31,7 @@ export function writeLookAhead(
   writer.end(outer);
 }
 
-function writeRetained(writer: ProtobufWriter, { events, lists }: RetainedData): void {
+function writeRetained(writer: ProtobufWriter, { events, lists }: LookAheadData): void {
   writer.bool(5, events !== undefined);
   for (const { event, key, scope, after, lookBackMs, received } of events ?? []) {
     const inner = writer.begin(6);

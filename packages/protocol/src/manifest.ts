@@ -9,8 +9,8 @@ import type { DeclaredSchedule } from "./schedules.ts";
 export const MANIFEST_MEDIA_TYPE = "application/vnd.holdfast.manifest.v1+json";
 
 /** The path (relative to the deployment's URL) and the upgrade token of the native transport. */
-export const NATIVE_WIRE_PATH = "/holdfast/v1";
-export const NATIVE_WIRE_PROTOCOL = "holdfast/1";
+export const NATIVE_TRANSPORT_PATH = "/holdfast/v1";
+export const NATIVE_UPGRADE_TOKEN = "holdfast/1";
 /**
  * In an upgrade request, the id of the engine's process. In the response, the id of the process that the request reached.
  * Both ids change at every start, and consist of 1 to 64 base64url characters. Older SDKs do not send this header.
@@ -22,7 +22,7 @@ export const INSTANCE_HEADER = "holdfast-instance";
  * leader. A request may arrive long after another leader has taken over, so an endpoint serves only the newest epoch of a
  * log.
  */
-export const TERM_HEADER = "holdfast-term";
+export const LEADER_TERM_HEADER = "holdfast-term";
 
 /**
  * The media type of the "request-response" transport. Each attempt is a POST to {base}/invoke/{service}/{handler}. The
@@ -61,7 +61,7 @@ export type OutputRule = {
  * A conservative approximation of a handler's schema. Any value that the approximation rejects is certain to be rejected by
  * the handler too. The engine rejects such values before starting an invocation. The handler may still reject other values.
  */
-export type CertainSchema = {
+export type ServerSchema = {
   /** JSON Schema, 2020-12. */
   readonly schema: unknown;
   /** True if a missing value is also rejected. */
@@ -69,10 +69,10 @@ export type CertainSchema = {
 };
 
 /** The conservative schemas of a handler's input and promises. If a schema is absent, the engine accepts any value. */
-export type CertainSchemas = {
-  readonly input?: CertainSchema;
+export type ServerSchemas = {
+  readonly input?: ServerSchema;
   /** Keyed by promise name. */
-  readonly promises?: Readonly<Record<string, CertainSchema>>;
+  readonly promises?: Readonly<Record<string, ServerSchema>>;
   /**
    * Present if the handler has a schema for its input or for promises. The engine stores the fingerprints with each call
    * that it accepts.
@@ -98,7 +98,7 @@ export type HandlerManifest = HandlerOptions & {
    */
   readonly inputSchema?: unknown;
   readonly outputSchema?: unknown;
-  readonly certain?: CertainSchemas;
+  readonly certain?: ServerSchemas;
   /** The `ctx.since` names that an older SDK found in the handler's source text. */
   readonly since?: readonly string[];
   /**

@@ -21,7 +21,7 @@ const marks = new Map<unknown, symbol>();
 type ErrorConstructor = abstract new (...args: never[]) => Error;
 
 /** Gives each class a mark that is derived from its key in `classes`. The keys must never change. */
-export function markErrorClasses(classes: Readonly<Record<string, ErrorConstructor>>): void {
+export function brandErrorClasses(classes: Readonly<Record<string, ErrorConstructor>>): void {
   for (const [name, errorClass] of Object.entries(classes)) {
     const mark = Symbol.for(`holdfast.${name}`);
     marks.set(errorClass, mark);

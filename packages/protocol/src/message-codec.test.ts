@@ -5,8 +5,8 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import {
-  completionIdOf,
-  completionTypeOf,
+  getCompletionId,
+  getCompletionType,
   decodeJournalMessage,
   decodeMessage,
   encodeMessage,
@@ -278,13 +278,13 @@ test("bytes of a decoded message are views into its body", () => {
 });
 
 test("completion ids and completion types are derived from messages", () => {
-  assert.equal(completionIdOf({ type: MessageType.RunAck, completionId: 3 }), 3);
-  assert.equal(completionIdOf({ type: MessageType.End }), undefined);
+  assert.equal(getCompletionId({ type: MessageType.RunAck, completionId: 3 }), 3);
+  assert.equal(getCompletionId({ type: MessageType.End }), undefined);
   fc.assert(
     fc.property(anyMessage, (message) => {
-      const isCompletable = isCommandType(message.type) && completionTypeOf(message.type) !== undefined;
-      if (isCompletable) assert.ok((completionIdOf(message) ?? 0) > 0);
-      else if (isCommandType(message.type)) assert.equal(completionIdOf(message), undefined);
+      const isCompletable = isCommandType(message.type) && getCompletionType(message.type) !== undefined;
+      if (isCompletable) assert.ok((getCompletionId(message) ?? 0) > 0);
+      else if (isCommandType(message.type)) assert.equal(getCompletionId(message), undefined);
     }),
   );
 });

@@ -8,7 +8,12 @@
 
 import { readCommand } from "./command-decoder.ts";
 import { writeCommand } from "./command-encoder.ts";
-import { readControl, writeControl, writeRestateStart, type ControlMessage } from "./control-codec.ts";
+import {
+  readControlMessage,
+  writeControlMessage,
+  writeRestateStart,
+  type ControlMessage,
+} from "./control-codec.ts";
 import {
   MessageType,
   isCommandType,
@@ -47,7 +52,7 @@ export function writeMessage(writer: ProtobufWriter, message: Message): void {
     if (isCommand(message)) writeCommand(writer, message);
     else writeNotification(writer, message);
   } else {
-    writeControl(writer, message);
+    writeControlMessage(writer, message);
   }
 }
 
@@ -58,7 +63,7 @@ export function decodeMessage(type: number, body: Uint8Array): Message {
     ? readCommand(sharedReader, type)
     : isNotificationType(type)
       ? readNotification(sharedReader, type)
-      : readControl(sharedReader, type);
+      : readControlMessage(sharedReader, type);
   sharedReader.close();
   if (message === undefined) throw unknownType(type);
   return message;
@@ -77,7 +82,7 @@ export function decodeJournalMessage(type: number, body: Uint8Array): JournalMes
  * has two ids, it is the id of the result. For a completion, proposal or acknowledgement, it is the id of the corresponding
  * command. Returns undefined for other messages.
  */
-export function completionIdOf(message: Message): number | undefined {
+export function getCompletionId(message: Message): number | undefined {
   if ("completionId" in message) return message.completionId;
   return message.type === MessageType.OneWayCall ? message.invocationIdCompletionId : undefined;
 }
@@ -86,7 +91,7 @@ export function completionIdOf(message: Message): number | undefined {
  * Returns all completion ids that a command uses. A call has two: one for the callee's invocation id, and then one for the
  * result.
  */
-export function completionIdsOf(command: Command): number[] {
+export function getCompletionIds(command: Command): number[] {
   const ids: number[] = [];
   if ("invocationIdCompletionId" in command) ids.push(command.invocationIdCompletionId);
   if ("completionId" in command) ids.push(command.completionId);
@@ -94,7 +99,7 @@ export function completionIdsOf(command: Command): number[] {
 }
 
 /** The type of the completion for a command's completion id, or undefined if it has none. */
-export function completionTypeOf(commandType: number): CompletionType | undefined {
+export function getCompletionType(commandType: number): CompletionType | undefined {
   switch (commandType) {
     case MessageType.GetLazyState:
       return MessageType.GetLazyStateCompletion;

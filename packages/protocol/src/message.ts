@@ -19,10 +19,10 @@ import {
   type StepStoppedMessage,
 } from "./extension-messages.ts";
 import type { Failure } from "./failure.ts";
-import type { KeptCommand } from "./kept-commands.ts";
+import type { InheritedCommand } from "./kept-commands.ts";
 import type { Queueing } from "./queue-options.ts";
-import type { RetainedData } from "./retained-data.ts";
-import type { KeptKeys } from "./step-keys.ts";
+import type { LookAheadData } from "./retained-data.ts";
+import type { InheritedStepKeys } from "./step-keys.ts";
 import type { SuspendOptions, SuspensionFlags } from "./suspend-options.ts";
 import type { Tags } from "./tags.ts";
 
@@ -100,7 +100,7 @@ export const FIRST_AWAKEABLE_SIGNAL = 17;
 export type { Failure };
 
 /** The "holdfast.code" metadata value of the failure with which the SDK rejects a handler's input. */
-export const INPUT_REFUSED = "input-invalid";
+export const INPUT_REJECTED = "input-invalid";
 
 /** The outcome of an operation: a value, void, or a failure. */
 export type Result =
@@ -148,9 +148,9 @@ export type StartMessage = FlowControl & {
   readonly stepDelays?: ReadonlyArray<readonly [completionId: number, ms: number]>;
   readonly idempotencyKey?: string;
   /** The idempotency keys of steps, if they do not all start with `invocationId`. */
-  keptKeys?: KeptKeys;
+  keptKeys?: InheritedStepKeys;
   /** The commands that a restart keeps beyond its copied journal. Requires `takesKeptCommands` in the manifest. */
-  kept?: readonly KeptCommand[];
+  kept?: readonly InheritedCommand[];
   /** The length of the journal when an attempt last ended without a suspension. Its open steps may have been executing. */
   failedEntries?: number;
   /**
@@ -199,7 +199,7 @@ export type StartMessage = FlowControl & {
 };
 
 /** Asks a replay check to simulate waking the invocation, and to run the handler up to its next step. */
-export type LookAhead = RetainedData & {
+export type LookAhead = LookAheadData & {
   /** Start of the simulated clock, in milliseconds since the Unix epoch. */
   readonly now: number;
   /** The settled promises of the workflow. Absent if they are unknown. */
@@ -244,13 +244,13 @@ export function stepStartSubject(completionId: number): string {
   return `start of step ${completionId}`;
 }
 
-/** Returns the subject of the note for an awakeable's schema. Its result is a `CertainSchema` as JSON, or void if none. */
+/** Returns the subject of the note for an awakeable's schema. Its result is a `ServerSchema` as JSON, or void if none. */
 export function awakeableSchemaSubject(signalIndex: number): string {
   return `schema of awakeable ${signalIndex}`;
 }
 
 /** Returns true unless the last command is known to come from the deployment and the release that run this attempt. */
-export function mayFollowOtherCode({ recordedOn, mayBeReplaced, isTrial }: StartMessage): boolean {
+export function mayHaveCodeChanged({ recordedOn, mayBeReplaced, isTrial }: StartMessage): boolean {
   return recordedOn !== "" || mayBeReplaced === true || isTrial === true;
 }
 
@@ -262,7 +262,7 @@ export function sinceSubject(name: string): string {
 }
 
 /** Returns the name from the subject of a `ctx.since` note, or undefined for other notes. */
-export function sinceNameOf({ subject }: SchemaNote): string | undefined {
+export function parseSinceName({ subject }: SchemaNote): string | undefined {
   return subject.startsWith(SINCE_PREFIX) ? subject.slice(SINCE_PREFIX.length) : undefined;
 }
 

@@ -1,6 +1,6 @@
 /** The patterns for valid service and handler names. These names appear in URL paths. */
-export const SERVICE_NAME: RegExp = /^([a-zA-Z]|_[a-zA-Z0-9])[a-zA-Z0-9._-]{0,199}$/;
-export const HANDLER_NAME: RegExp = /^([a-zA-Z]|_[a-zA-Z0-9])[a-zA-Z0-9_]{0,199}$/;
+export const SERVICE_NAME_PATTERN: RegExp = /^([a-zA-Z]|_[a-zA-Z0-9])[a-zA-Z0-9._-]{0,199}$/;
+export const HANDLER_NAME_PATTERN: RegExp = /^([a-zA-Z]|_[a-zA-Z0-9])[a-zA-Z0-9_]{0,199}$/;
 
 /** The ingress path prefixes that cannot be used as service names. */
 const RESERVED: ReadonlySet<string> = new Set(["restate", "holdfast", "openapi"]);
@@ -10,4 +10,4 @@ export function isReservedName(service: string): boolean {
 }
 
 /** The name of a request header that a manifest refers to. */
-export const HEADER_NAME: RegExp = /^[a-z0-9][a-z0-9_-]{0,99}$/;
+export const HEADER_NAME_PATTERN: RegExp = /^[a-z0-9][a-z0-9_-]{0,99}$/;

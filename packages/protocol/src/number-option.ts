@@ -41,7 +41,7 @@ function parseNumber(unit: NumberRule["unit"], text: string): number | undefined
 }
 
 /** Describes the valid values, for the error about the invalid value `raw`. */
-export function expectedNumber({ unit, min, max }: NumberRule, raw: unknown): string {
+export function describeNumberRule({ unit, min, max }: NumberRule, raw: unknown): string {
   if (unit === "count")
     return max === undefined ? `a number of at least ${min}` : `a number from ${min} to ${max}`;
   const range = raw === Infinity || raw === "Infinity" ? `minimum ${min}, not unlimited` : `minimum ${min}`;
@@ -67,5 +67,5 @@ export function limitOption(
   const rule = { unit, min, unlimited: UNLIMITED };
   const value = readNumber(rule, raw);
   if (value !== undefined) return value;
-  throw new TypeError(`${name} must be ${expectedNumber(rule, raw)}, but is ${formatInvalid(raw)}.`);
+  throw new TypeError(`${name} must be ${describeNumberRule(rule, raw)}, but is ${formatInvalid(raw)}.`);
 }

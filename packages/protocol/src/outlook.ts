@@ -2,7 +2,7 @@
 import { isEventQuery, type EventQuery } from "./retained-data.ts";
 
 /** The result of a look-ahead. A wait for external input is written as "signal:NAME", "promise:NAME" or "awakeable:INDEX". */
-export type Outlook = {
+export type LookAheadResult = {
   /**
    * Where the look-ahead ended:
    * - `return`, `error`: at the end of the handler.
@@ -33,12 +33,12 @@ export type Outlook = {
   readonly hasReadRetained?: boolean;
   /** The events that the handler requested and that `LookAhead.events` does not cover. Their waits stayed pending. */
   readonly eventQueries?: readonly EventQuery[];
-  readonly failure?: OutlookFailure;
-  readonly detour?: Detour;
-  /** The next send and the next step or call, formatted like `Detour.at`. Older SDKs do not report them. */
+  readonly failure?: LookAheadFailure;
+  readonly detour?: ErrorPathStep;
+  /** The next send and the next step or call, formatted like `ErrorPathStep.at`. Older SDKs do not report them. */
   readonly nextWork?: readonly string[];
   /** The verdict to use if no other problem is found, for example because an undo was removed. */
-  readonly doubt?: Doubt;
+  readonly doubt?: InconclusiveReason;
   /**
    * Set by the server on a baseline if the baseline's code replaced other code at the same address after the invocation or
    * schedule was created.
@@ -47,14 +47,14 @@ export type Outlook = {
 };
 
 /** A step or call that the handler would run next and that suggests a problem, unless the current code would run it too. */
-export type Detour = {
+export type ErrorPathStep = {
   /** The block that contains the step or call. Only older SDKs report `repeat`, which is ignored. */
   readonly kind: "catch" | "finally" | "repeat";
   /** The step or call, such as "`refund`". */
   readonly at: string;
 };
 
-export type Doubt = {
+export type InconclusiveReason = {
   readonly kind: "cannot-tell";
   readonly cause: "other-values" | "undo-removed" | "throws";
   readonly at?: string;
@@ -62,7 +62,7 @@ export type Doubt = {
   readonly edit: string;
 };
 
-export type OutlookFailure = {
+export type LookAheadFailure = {
   readonly name: string;
   /** Absent from exports that omit fields. */
   readonly message?: string;
@@ -78,7 +78,7 @@ export type OutlookFailure = {
 const ENDS: ReadonlySet<unknown> = new Set(["return", "error", "wait", "step"]);
 
 /** Validates an outlook that another program has sent. */
-export function isOutlook(value: unknown): value is Outlook {
+export function isLookAheadResult(value: unknown): value is LookAheadResult {
   const {
     end,
     current,
@@ -104,8 +104,8 @@ export function isOutlook(value: unknown): value is Outlook {
     Array.isArray(untaken) &&
     untaken.every((entry) => Array.isArray(entry) && isString(entry[0]) && typeof entry[1] === "number") &&
     (failure === undefined || isFailure(failure)) &&
-    (doubt === undefined || isDoubt(doubt)) &&
-    (detour === undefined || isDetour(detour))
+    (doubt === undefined || isInconclusiveReason(doubt)) &&
+    (detour === undefined || isErrorPathStep(detour))
   );
 }
 
@@ -114,12 +114,12 @@ function isFailure(value: unknown): boolean {
   return [name, message, place].every(isString) && typeof timers === "number";
 }
 
-function isDetour(value: unknown): boolean {
+function isErrorPathStep(value: unknown): boolean {
   const { kind, at } = { ...(value as object) } as Record<string, unknown>;
   return (kind === "catch" || kind === "finally" || kind === "repeat") && isString(at);
 }
 
-function isDoubt(value: unknown): boolean {
+function isInconclusiveReason(value: unknown): boolean {
   const doubt = { ...(value as object) } as Record<string, unknown>;
   return doubt.kind === "cannot-tell" && [doubt.cause, doubt.reason, ...Object.values(doubt)].every(isString);
 }

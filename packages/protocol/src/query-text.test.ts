@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { csvOf } from "./query-text.ts";
+import { toCsv } from "./query-text.ts";
 
 function csv(value, column = "value"): string[] {
-  return [...csvOf({ columns: [column], rows: [[value]] } as never)];
+  return [...toCsv({ columns: [column], rows: [[value]] } as never)];
 }
 
 test("CSV keeps ordinary values", () => {

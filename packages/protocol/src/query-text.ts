@@ -1,15 +1,15 @@
 /** Formats query results for display and export. */
 
 import type { QueryResponse, QueryValue } from "./admin/query.ts";
-import { shownLine } from "./shown-text.ts";
+import { formatLine } from "./shown-text.ts";
 
-export function queryText(value: QueryValue): string {
+export function formatQueryValue(value: QueryValue): string {
   if (value === null) return "";
   return typeof value === "object" ? value.join(", ") : String(value);
 }
 
 /** Yields RFC 4180 CSV records, starting with the column names. The output is safe for spreadsheets and terminals. */
-export function* csvOf({ columns, rows }: QueryResponse): Generator<string, void, void> {
+export function* toCsv({ columns, rows }: QueryResponse): Generator<string, void, void> {
   yield columns.map(csvField).join(",");
   for (const row of rows) yield row.map(csvField).join(",");
 }
@@ -23,11 +23,11 @@ const FORMULA = /(^|[;\t\n])(?=[ \u00a0\u3000"]*[=+\-@\uff1d\uff0b\uff0d\uff20])
 const NUMBER = /^-?\d+(\.\d+)?$/;
 
 function csvField(value: QueryValue): string {
-  const text = value !== null && typeof value === "object" ? JSON.stringify(value) : queryText(value);
+  const text = value !== null && typeof value === "object" ? JSON.stringify(value) : formatQueryValue(value);
   if (typeof value === "number" || NUMBER.test(text)) return text;
   const visible = text.replaceAll(
     /(\r\n|[\t\n])|[^\t\n\r]+|\r/g,
-    (part, kept?: string) => kept ?? shownLine(part),
+    (part, kept?: string) => kept ?? formatLine(part),
   );
   // Prefix formulas with an apostrophe, which makes spreadsheets treat the cell as text. Also prefix a leading tab or line
   // break, because some spreadsheets skip those characters.

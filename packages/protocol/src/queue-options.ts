@@ -46,7 +46,7 @@ export type Queueing = {
   readonly group?: string;
 };
 
-type Given = { readonly [Name in keyof QueueOptions]?: unknown };
+type RawOptions = { readonly [Name in keyof QueueOptions]?: unknown };
 
 const PRIORITY_MAX = 10;
 /** How much earlier a call is considered to have arrived for each priority level, in milliseconds. */
@@ -57,15 +57,15 @@ const DURATIONS = ["expireAfter", "debounce", "debounceMax", "timeout"] as const
 const QUEUE_OPTION_NAMES = ["priority", ...DURATIONS, "singleton", "group"] as const;
 
 /** Validates the options. Returns the stored form, an error message, or `undefined` if no option is set. */
-export function readQueueOptions(given: Given | undefined): Queueing | string | undefined {
-  if (given === undefined || given === null) return undefined;
-  const { priority, singleton, group } = given;
+export function readQueueOptions(input: RawOptions | undefined): Queueing | string | undefined {
+  if (input === undefined || input === null) return undefined;
+  const { priority, singleton, group } = input;
   if (
     (priority ??
-      given.expireAfter ??
-      given.timeout ??
-      given.debounce ??
-      given.debounceMax ??
+      input.expireAfter ??
+      input.timeout ??
+      input.debounce ??
+      input.debounceMax ??
       singleton ??
       group ??
       null) === null
@@ -78,7 +78,7 @@ export function readQueueOptions(given: Given | undefined): Queueing | string | 
     read.priority = priority === 0 ? 0 : priority;
   }
   for (const name of DURATIONS) {
-    const value = given[name];
+    const value = input[name];
     if (!isSet(value)) continue;
     const ms = typeof value === "string" ? parseDuration(value) : value;
     const ambiguity = ms === undefined ? durationAmbiguity(value) : undefined;
@@ -105,7 +105,7 @@ function isSet(value: unknown): boolean {
 }
 
 /** Converts stored options to the form that users write. */
-export function queueOptionsOf(queueing: Queueing): QueueOptions {
+export function queueingToOptions(queueing: Queueing): QueueOptions {
   const { priority, singleton, group } = queueing;
   const durations = DURATIONS.flatMap((name) => {
     const ms = queueing[`${name}Ms`];
@@ -120,15 +120,15 @@ export function queueOptionsOf(queueing: Queueing): QueueOptions {
 }
 
 /** Formats options as "priority=3, debounce=5s", the form used in the `x-holdfast-queue` header and in journal commands. */
-export function queueText(queueing: Queueing): string {
-  return Object.entries(queueOptionsOf(queueing))
+export function formatQueueing(queueing: Queueing): string {
+  return Object.entries(queueingToOptions(queueing))
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
     .join(", ");
 }
 
-/** Like `readQueueOptions`, but parses the format of `queueText`. */
-export function readQueueText(text: string): Queueing | string | undefined {
-  const given: Record<string, unknown> = {};
+/** Like `readQueueOptions`, but parses the format of `formatQueueing`. */
+export function parseQueueing(text: string): Queueing | string | undefined {
+  const input: Record<string, unknown> = {};
   for (const part of text.split(",")) {
     if (part.trim() === "") continue;
     const [, name, value = ""] = /^(\w+)=(.*)$/s.exec(part.trim()) ?? [];
@@ -136,10 +136,10 @@ export function readQueueText(text: string): Queueing | string | undefined {
       return `each option must have the form NAME=VALUE, where NAME is one of ${QUEUE_OPTION_NAMES.join(", ")}`;
     try {
       const isNumber = name === "priority" && /^[+-]?\d+$/.test(value);
-      given[name ?? ""] = isNumber ? Number(value) : decodeURIComponent(value);
+      input[name ?? ""] = isNumber ? Number(value) : decodeURIComponent(value);
     } catch {
       return `${name} contains an invalid percent-encoding: write "%" as %25`;
     }
   }
-  return readQueueOptions(given);
+  return readQueueOptions(input);
 }

@@ -3,10 +3,10 @@
  * displays inputs therefore handles it without knowing that the handler is raw.
  */
 
-import { BYTES } from "./value-marks.ts";
+import { BYTES_PREFIX } from "./value-marks.ts";
 
 /** Converts a caller's input for a raw handler to bytes. Returns undefined if it is not bytes, a string or `undefined`. */
-export function rawBytesOf(input: unknown): Uint8Array | undefined {
+export function toRawBytes(input: unknown): Uint8Array | undefined {
   if (input === undefined) return new Uint8Array(0);
   if (typeof input === "string") return new TextEncoder().encode(input);
   if (!ArrayBuffer.isView(input)) return undefined;
@@ -14,9 +14,9 @@ export function rawBytesOf(input: unknown): Uint8Array | undefined {
   return new Uint8Array(input.buffer, input.byteOffset, input.byteLength);
 }
 
-/** Like `rawBytesOf`, but throws a TypeError for any other input. */
+/** Like `toRawBytes`, but throws a TypeError for any other input. */
 export function requireRawBytes(input: unknown): Uint8Array {
-  const bytes = rawBytesOf(input);
+  const bytes = toRawBytes(input);
   if (bytes === undefined)
     throw new TypeError("The input of a raw handler must be a Uint8Array or a string.");
   return bytes;
@@ -24,5 +24,5 @@ export function requireRawBytes(input: unknown): Uint8Array {
 
 /** Returns true if the stored value starts like bytes in the default encoding. */
 export function isStoredBytes(value: Uint8Array): boolean {
-  return new TextDecoder().decode(value.subarray(0, BYTES.length)) === BYTES;
+  return new TextDecoder().decode(value.subarray(0, BYTES_PREFIX.length)) === BYTES_PREFIX;
 }

@@ -69,7 +69,7 @@ export function formatPublicKey(bytes: Uint8Array): string {
 
 /** Reverses `formatPublicKey`; `undefined` for anything else. */
 export function parsePublicKey(text: string): Uint8Array | undefined {
-  return text.startsWith(KEY_PREFIX) ? bytesOf(text.slice(KEY_PREFIX.length), KEY_BYTES) : undefined;
+  return text.startsWith(KEY_PREFIX) ? decodeBytes(text.slice(KEY_PREFIX.length), KEY_BYTES) : undefined;
 }
 
 /** Returns the string that is signed. No field can contain a line break, so different requests produce different strings. */
@@ -124,16 +124,16 @@ export function parseSignature(
     string,
     string,
   ];
-  const signature = bytesOf(signed, SIGNATURE_BYTES);
+  const signature = decodeBytes(signed, SIGNATURE_BYTES);
   const isWellFormed =
     version === VERSION &&
     parsePublicKey(key) !== undefined &&
     DEPLOYMENT.test(deployment) &&
     TIME.test(issued) &&
     TIME.test(expires) &&
-    bytesOf(nonce, NONCE_BYTES) !== undefined &&
-    bytesOf(bodyHash, HASH_BYTES) !== undefined &&
-    (channel === NONE || bytesOf(channel, SHARE_BYTES) !== undefined);
+    decodeBytes(nonce, NONCE_BYTES) !== undefined &&
+    decodeBytes(bodyHash, HASH_BYTES) !== undefined &&
+    (channel === NONE || decodeBytes(channel, SHARE_BYTES) !== undefined);
   if (!isWellFormed || signature === undefined) return undefined;
   return {
     claims: {
@@ -149,7 +149,7 @@ export function parseSignature(
   };
 }
 
-function bytesOf(text: string, length: number): Uint8Array | undefined {
+function decodeBytes(text: string, length: number): Uint8Array | undefined {
   const bytes = decodeBase64Url(text);
   return bytes?.length === length ? bytes : undefined;
 }
@@ -165,6 +165,6 @@ export const RECORD_HEADER_BYTES: number = 4 + RECORD_TAG_BYTES;
 export const RECORD_PAYLOAD_BYTES_MAX: number = 256 * 1024;
 
 /** Returns the HKDF `info` string for deriving the channel key. The salt is the SHA-256 of the signed text. */
-export function channelInfo(endpointShare: string): string {
+export function channelKeyInfo(endpointShare: string): string {
   return `holdfast channel v1 engine to endpoint ${endpointShare}`;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { HoldfastError } from "./errors.ts";
-import { answerMeaning, groupQuestions, restartQuestionsOf } from "./restart-questions.ts";
+import { describeRestartAnswer, groupQuestions, readRestartQuestions } from "./restart-questions.ts";
 
 const notify = { invocationId: "inv_1", commandIndex: 2, name: "notify", kind: "after-failure" };
 
@@ -23,16 +23,16 @@ test("the number of groups is limited, and the existing groups still count", () 
 
 test("only a restart-unsafe error has questions", () => {
   const details = { questions: [notify] };
-  assert.deepEqual(restartQuestionsOf(new HoldfastError("restart-unsafe", details)), [notify]);
+  assert.deepEqual(readRestartQuestions(new HoldfastError("restart-unsafe", details)), [notify]);
   for (const error of [
     new HoldfastError("restart-unsafe"),
     new HoldfastError("not-found", details),
     null,
     "x",
   ])
-    assert.deepEqual(restartQuestionsOf(error), []);
+    assert.deepEqual(readRestartQuestions(error), []);
 });
 
 test("a question of an unknown kind still has meanings", () => {
-  assert.equal(answerMeaning("newer", "rerun"), "It runs again.");
+  assert.equal(describeRestartAnswer("newer", "rerun"), "It runs again.");
 });

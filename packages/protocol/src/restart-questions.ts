@@ -5,12 +5,12 @@ export type RestartAnswer = RestartQuestion["answers"][number];
 
 const GROUPS_MAX = 100;
 
-export const REREAD_STATE_MEANING =
+export const REREAD_STATE_HELP =
   "The kept results do not depend on the changed state. The handler reads the current values.";
 
-type Meanings = { readonly keep?: string; readonly rerun?: string };
+type Descriptions = { readonly keep?: string; readonly rerun?: string };
 
-const MEANINGS: Readonly<Record<RestartQuestion["kind"], Meanings>> = {
+const MEANINGS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
   "after-failure": {
     keep: "It was regular work, and is not repeated.",
     rerun: "It handled the error, and runs if the handler reaches it again.",
@@ -29,14 +29,14 @@ const MEANINGS: Readonly<Record<RestartQuestion["kind"], Meanings>> = {
 };
 
 /** Returns what the operator states with an answer. `kind` can be unknown, because the server can be newer. */
-export function answerMeaning(kind: RestartQuestion["kind"], answer: RestartAnswer): string {
-  if (answer === "reread-state") return REREAD_STATE_MEANING;
-  const meanings = MEANINGS[kind] as Meanings | undefined;
+export function describeRestartAnswer(kind: RestartQuestion["kind"], answer: RestartAnswer): string {
+  if (answer === "reread-state") return REREAD_STATE_HELP;
+  const meanings = MEANINGS[kind] as Descriptions | undefined;
   return meanings?.[answer] ?? (answer === "keep" ? "Its result is kept." : "It runs again.");
 }
 
 /** Returns the open questions of a rejected restart. Returns an empty list for any other error. */
-export function restartQuestionsOf(error: unknown): readonly RestartQuestion[] {
+export function readRestartQuestions(error: unknown): readonly RestartQuestion[] {
   const { code, details } = (error ?? {}) as { code?: unknown; details?: { questions?: unknown } };
   const questions = code === "restart-unsafe" ? details?.questions : undefined;
   return Array.isArray(questions) ? (questions as readonly RestartQuestion[]) : [];

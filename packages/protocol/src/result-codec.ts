@@ -100,7 +100,7 @@ export function readPair(reader: ProtobufReader): Header {
 }
 
 /** Writes the fields that every command may have. */
-export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
+export function writeCommandMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.name !== undefined) writer.string(NAME_FIELD, meta.name);
   if (meta.callSite !== undefined) writer.string(CALL_SITE_FIELD, meta.callSite);
   if (meta.inputHash !== undefined) writer.fixed32(INPUT_HASH_FIELD, meta.inputHash);
@@ -119,7 +119,7 @@ export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
 }
 
 /** Reads the field that `reader.next()` returned into `meta`, or skips it. An empty name is treated as absent. */
-export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<CommandMeta>): void {
+export function readCommandMeta(reader: ProtobufReader, field: number, meta: Mutable<CommandMeta>): void {
   switch (field) {
     case NAME_FIELD: {
       const name = reader.string();

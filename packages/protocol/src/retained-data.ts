@@ -15,10 +15,10 @@ export type ListTail = {
 };
 
 /** An older server sends neither field. */
-export type RetainedData = {
+export type LookAheadData = {
   /**
    * Only a replay reveals which events a handler waits for. The SDK therefore reports the queries that are missing here in
-   * `Outlook.eventQueries`, and the check is repeated with their results.
+   * `LookAheadResult.eventQueries`, and the check is repeated with their results.
    */
   readonly events?: readonly EventLookup[];
   /** All lists of the invocation's key. */
@@ -26,14 +26,14 @@ export type RetainedData = {
 };
 
 /** The maximum number of times that one replay check is repeated with more events. */
-export const EVENT_ROUNDS_MAX = 8;
+export const EVENT_LOOKUP_ROUNDS_MAX = 8;
 
-export function eventQueryOf({ event, key, scope, after, lookBackMs }: EventQuery): EventQuery {
+export function toEventQuery({ event, key, scope, after, lookBackMs }: EventQuery): EventQuery {
   return { event, key, scope, after, lookBackMs };
 }
 
 export function eventQueryKey(query: EventQuery): string {
-  return JSON.stringify(eventQueryOf(query));
+  return JSON.stringify(toEventQuery(query));
 }
 
 export function isEventQuery(value: unknown): value is EventQuery {

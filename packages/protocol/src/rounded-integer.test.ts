@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { roundedInteger } from "./rounded-integer.ts";
+import { findRoundedInteger } from "./rounded-integer.ts";
 
-const find = (json: string) => roundedInteger(new TextEncoder().encode(json));
+const find = (json: string) => findRoundedInteger(new TextEncoder().encode(json));
 
 it("finds an integer whose digits JavaScript would change", () => {
   for (const integer of ["9007199254740993", "-9223372036854775807", "1152921504606846976", "1".repeat(310)])

@@ -17,7 +17,7 @@ const LENGTH_MAX = 320;
  * JavaScript wrote are never reported. Numbers with a fraction or an exponent are also ignored, because that notation is
  * approximate anyway.
  */
-export function roundedInteger(json: Uint8Array): string | undefined {
+export function findRoundedInteger(json: Uint8Array): string | undefined {
   if (!hasLongDigitRun(json)) return undefined;
   for (let at = 0; at < json.length; at++) {
     const code = json[at] ?? 0;
@@ -37,8 +37,8 @@ export function roundedInteger(json: Uint8Array): string | undefined {
 
 /** Returns the error message for a rounded integer. `subject` names the JSON value, such as "The input". */
 export function roundedIntegerMessage(subject: string, integer: string): string {
-  const shown = integer.length > 40 ? `${integer.slice(0, 40)}...` : integer;
-  return `${subject} contains the integer ${shown}, which JavaScript rounds to ${Number(integer)}. Pass it as a string, or as {"$bigint":"${shown}"}.`;
+  const formatted = integer.length > 40 ? `${integer.slice(0, 40)}...` : integer;
+  return `${subject} contains the integer ${formatted}, which JavaScript rounds to ${Number(integer)}. Pass it as a string, or as {"$bigint":"${formatted}"}.`;
 }
 
 /**

@@ -34,8 +34,10 @@ const DURATION_FACTOR = 2;
 const PAIRS_MAX = 4_000_000;
 
 export function compareRuns(one: Run, other: Run): readonly ComparedStep[] {
-  const [left, right] = [sidesOf(one), sidesOf(other)];
-  return aligned(left.map(keyOf), right.map(keyOf)).map(([a, b]) => stepOf(left[a ?? -1], right[b ?? -1]));
+  const [left, right] = [comparedSides(one), comparedSides(other)];
+  return alignLists(left.map(alignmentKey), right.map(alignmentKey)).map(([a, b]) =>
+    compareStep(left[a ?? -1], right[b ?? -1]),
+  );
 }
 
 /** Describes a step's differences, such as "different result". */
@@ -59,7 +61,7 @@ export function differenceText({ sides: [one, other], differences }: ComparedSte
   return words.join(", ");
 }
 
-function sidesOf({ journal, createdAt = "" }: Run): readonly ComparedSide[] {
+function comparedSides({ journal, createdAt = "" }: Run): readonly ComparedSide[] {
   const byIndex = new Map(journal.map((entry) => [entry.index, entry]));
   return journal
     .filter(({ kind }) => kind === "command")
@@ -85,11 +87,11 @@ function isOutput({ type }: JournalEntryInfo): boolean {
   return type === "Output";
 }
 
-function keyOf({ entry: { type, name = "" } }: ComparedSide): string {
+function alignmentKey({ entry: { type, name = "" } }: ComparedSide): string {
   return `${type} ${name}`;
 }
 
-function stepOf(one: ComparedSide | undefined, other: ComparedSide | undefined): ComparedStep {
+function compareStep(one: ComparedSide | undefined, other: ComparedSide | undefined): ComparedStep {
   const { type = "", name = "" } = (one ?? other)?.entry ?? {};
   const differences: StepDifference[] = [];
   if (one === undefined || other === undefined) differences.push("missing");
@@ -115,7 +117,7 @@ function isOtherDuration(one: number | undefined, other: number | undefined): bo
 type Pair = readonly [one: number | undefined, other: number | undefined];
 
 /** Aligns two lists by their longest common subsequence. Returns index pairs in order, with undefined for an unmatched side. */
-function aligned(one: readonly string[], other: readonly string[]): readonly Pair[] {
+function alignLists(one: readonly string[], other: readonly string[]): readonly Pair[] {
   let same = 0;
   while (same < one.length && same < other.length && one[same] === other[same]) same += 1;
   const pairs: Pair[] = Array.from({ length: same }, (_, place) => [place, place]);

@@ -7,9 +7,9 @@ import { encodeValue } from "./value-encoder.ts";
 export const SCHEDULE_HEADER = "x-holdfast-schedule";
 export const SCHEDULE_DUE_HEADER = "x-holdfast-due";
 
-export const OVERLAPS = ["skip", "queue-one", "queue", "cancel", "kill", "allow"] as const;
+export const OVERLAP_POLICIES = ["skip", "queue-one", "queue", "cancel", "kill", "allow"] as const;
 /** The policy for an occurrence that is due while an earlier run of the schedule is still in flight. */
-export type Overlap = (typeof OVERLAPS)[number];
+export type Overlap = (typeof OVERLAP_POLICIES)[number];
 
 /** When and how a schedule calls its handler. Either `cron` or `every` is required. */
 export type ScheduleOptions<Input = unknown> = {

@@ -1,10 +1,10 @@
-import { shownLine } from "./shown-text.ts";
+import { formatLine } from "./shown-text.ts";
 
 /**
  * Quotes a string as one shell argument. Invisible and bidirectional control characters become escapes that bash and zsh
  * understand.
  */
-export function shellWord(word: string): string {
-  if (shownLine(word) !== word) return `$'${shownLine(word.replace(/[\\']/g, String.raw`\$&`))}'`;
+export function shellQuote(word: string): string {
+  if (formatLine(word) !== word) return `$'${formatLine(word.replace(/[\\']/g, String.raw`\$&`))}'`;
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }

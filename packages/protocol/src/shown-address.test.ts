@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { shownAddress, withShownAddresses } from "./shown-address.ts";
+import { redactAddress, redactAddresses } from "./shown-address.ts";
 
 test("an address is shown without its password or token", () => {
-  for (const [address, shown] of [
+  for (const [address, formatted] of [
     [" postgres://me:hush@one,two/db?schema=a\n", "postgres://me:***@one,two/db?schema=a"],
     ["postgresql://me:h@u/s h@one/db", "postgresql://me:***@one/db"],
     [
@@ -14,14 +14,14 @@ test("an address is shown without its password or token", () => {
     ["nats://hush@one/log", "nats://***@one/log"],
     ["https://me:hush@one/users/a@b", "https://me:***@one/users/a@b"],
   ])
-    assert.equal(shownAddress(address), shown);
+    assert.equal(redactAddress(address), formatted);
   for (const plain of ["postgres://me@one/db", "http://one:8080/users/a@b/get", "s3://bucket/a", "./a@b"])
-    assert.equal(shownAddress(plain), plain);
+    assert.equal(redactAddress(plain), plain);
 });
 
 test("addresses inside a longer string are redacted too", () => {
   assert.equal(
-    withShownAddresses('"nats://a:hush@one" is not http://two, says a@b'),
+    redactAddresses('"nats://a:hush@one" is not http://two, says a@b'),
     '"nats://a:***@one" is not http://two, says a@b',
   );
 });

@@ -9,7 +9,7 @@ const LOGIN = /^(https?:\/\/)([^/]*)@|^(?!https?:)([a-z][a-z0-9+.:-]{0,30}:\/\/)
 const SECRET_OPTION = /([?&][\w-]{0,30}(?:password|secret|token|signature)=)[^&]*/gi;
 const ADDRESS = /\b[a-z][a-z0-9+]{0,20}:\/\/[^\s"]+/gi;
 
-export function shownAddress(address: string): string {
+export function redactAddress(address: string): string {
   return address
     .trim()
     .replace(SECRET_OPTION, `$1${HIDDEN}`)
@@ -22,7 +22,7 @@ export function shownAddress(address: string): string {
     });
 }
 
-/** Applies `shownAddress` to every address in a string. */
-export function withShownAddresses(text: string): string {
-  return text.replace(ADDRESS, shownAddress);
+/** Applies `redactAddress` to every address in a string. */
+export function redactAddresses(text: string): string {
+  return text.replace(ADDRESS, redactAddress);
 }

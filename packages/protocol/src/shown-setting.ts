@@ -12,7 +12,7 @@ const SIZES = [
  * Formats a setting without rounding, such as "7d" or "10 MiB". `unit` is absent for string settings and in responses from
  * older servers.
  */
-export function shownSetting(value: string, unit?: "bytes" | "ms" | "count"): string {
+export function formatSetting(value: string, unit?: "bytes" | "ms" | "count"): string {
   if (unit !== undefined && Number(value) === UNLIMITED) return "Infinity";
   if (unit === "ms") return formatDuration(Number(value));
   const bytes = unit === "bytes" ? Number(value) : 0;

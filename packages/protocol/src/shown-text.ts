@@ -10,28 +10,28 @@ const UNSAFE_BUT_NEWLINE = /(?!\n)[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\ufef
  * Truncates a string that is longer than `lengthMax`, and appends its original length. The result is a copy, because a slice
  * would keep the whole string in memory.
  */
-export function shortText(text: string, lengthMax: number): string {
+export function truncateText(text: string, lengthMax: number): string {
   if (text.length <= lengthMax) return text;
   // `toWellFormed` replaces the lone surrogate that is left if the cut splits a pair. A lone surrogate cannot be encoded.
   return [text.slice(0, lengthMax).toWellFormed(), "… (", text.length, " characters)"].join("");
 }
 
-export function capitalized(text: string): string {
+export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** Escapes every control character, including line breaks. */
-export function shownLine(text: string): string {
+export function formatLine(text: string): string {
   return text.replace(UNSAFE, escapeCharacter);
 }
 
 /** Collapses a multi-line message into one escaped line. */
-export function inOneLine(text: string): string {
-  return shownLine(text.trim().replaceAll(/\s+/g, " "));
+export function toSingleLine(text: string): string {
+  return formatLine(text.trim().replaceAll(/\s+/g, " "));
 }
 
 /** Escapes every control character except line breaks. */
-export function shownLines(text: string): string {
+export function formatLines(text: string): string {
   return text.replace(UNSAFE_BUT_NEWLINE, escapeCharacter);
 }
 

@@ -7,7 +7,7 @@
 export const ALL_STEPS = 0xffff_ffff;
 
 /** Step keys that do not start with the invocation's own id. */
-export type KeptKeys = {
+export type InheritedStepKeys = {
   /**
    * The key prefixes, sorted by ascending `lastCompletionId`. A step gets the key "base:completionId" from the first entry
    * whose `lastCompletionId` is at least the step's completion id.
@@ -24,10 +24,10 @@ export type KeptKeys = {
 
 export class StepKeys {
   readonly #invocationId: string;
-  readonly #bases: KeptKeys["bases"];
+  readonly #bases: InheritedStepKeys["bases"];
   readonly #named = new Map<string, { seen: number; readonly keys: Map<number, string> }>();
 
-  constructor(invocationId: string, { bases, steps }: KeptKeys) {
+  constructor(invocationId: string, { bases, steps }: InheritedStepKeys) {
     this.#invocationId = invocationId;
     this.#bases = bases;
     for (const [name, occurrence, key] of steps) {

@@ -51,12 +51,12 @@ export function isTicketUsed(failure: Failure): boolean {
 }
 
 /** Returns the names of the steps that may have taken effect, and were not undone because they lack `undoIfUnknown`. */
-export function skippedUndosOf({ metadata = [] }: Pick<Failure, "metadata">): string[] {
+export function readSkippedUndos({ metadata = [] }: Pick<Failure, "metadata">): string[] {
   return metadata.filter(([key]) => key === SKIPPED_UNDO_KEY).map(([, name]) => name);
 }
 
 /** Formats the outcome of a journal entry, such as "no effect" or "done (recorded by an operator)". */
-export function outcomeText(entry: {
+export function formatStepOutcome(entry: {
   readonly outcome?: StepOutcome;
   readonly isOutcomeRecorded?: true;
 }): string {

@@ -1,4 +1,4 @@
-/** What a step is for. All decisions use `roleOf`, and never the name of the step. */
+/** What a step is for. All decisions use `stepRole`, and never the name of the step. */
 
 /** The position of a role is its stored code, so only append to this list. */
 export const STEP_ROLES = [
@@ -33,7 +33,7 @@ type RecordedStep = { readonly role?: StepRole | undefined; readonly name?: stri
  * Returns the role of a `Run` command. Older SDKs and Restate's SDKs record none, so their reserved names determine it. Their
  * transactions have no reserved name, and count as ordinary steps.
  */
-export function roleOf({ role, name = "" }: RecordedStep): StepRole {
+export function stepRole({ role, name = "" }: RecordedStep): StepRole {
   if (role !== undefined) return role;
   if (name === CLOCK_STEP) return "clock";
   if (name.startsWith(UNDO_TICKET_PREFIX)) return "undo-ticket";
@@ -43,12 +43,12 @@ export function roleOf({ role, name = "" }: RecordedStep): StepRole {
 
 /** Returns true if the step is part of an undo. */
 export function isUndoStep(step: RecordedStep): boolean {
-  const role = roleOf(step);
+  const role = stepRole(step);
   return role === "undo" || role === "undo-ticket";
 }
 
 /** Returns the name under which a restart passes on a step's key. A user's step must not share it with the SDK's own steps. */
-export function keyNameOf({ role, name = "" }: RecordedStep): string {
+export function stepKeyName({ role, name = "" }: RecordedStep): string {
   const isOwn = role === undefined || role === "clock" || role === "ticket" || isUndoStep({ role });
-  return isOwn || roleOf({ name }) === "step" ? name : `\0${name}`;
+  return isOwn || stepRole({ name }) === "step" ? name : `\0${name}`;
 }

@@ -1,6 +1,6 @@
 /** The error catalog entries for streams and events. */
 
-import type { ErrorEntry } from "./error-entry.ts";
+import type { ErrorCatalogueEntry } from "./error-entry.ts";
 
 export const streamErrors = {
   "stream-trimmed": {
@@ -39,4 +39,4 @@ export const streamErrors = {
     message: "The event cannot be sent: {reason}",
     hint: "See docs/guides/events.md for the rules on names, keys and sizes.",
   },
-} as const satisfies Record<string, ErrorEntry>;
+} as const satisfies Record<string, ErrorCatalogueEntry>;

@@ -8,7 +8,7 @@ import { decodeMessage } from "./message-codec.ts";
 import { ErrorBehavior, isCommandType, MessageType, type Command, type ErrorMessage } from "./message.ts";
 
 /** Replaces a verdict in response to an attempt. It is retried, because another replica may already have been upgraded. */
-export const STRICT_UNSUPPORTED: ErrorMessage = {
+export const STRICT_CANCEL_UNSUPPORTED: ErrorMessage = {
   type: MessageType.Error,
   code: INCOMPATIBLE_CODE,
   message:
@@ -17,7 +17,7 @@ export const STRICT_UNSUPPORTED: ErrorMessage = {
   behavior: ErrorBehavior.Retry,
 };
 
-export function isStrictJournal(
+export function usesStrictCancellation(
   journal: ReadonlyArray<{ readonly type: number; readonly body: Uint8Array }>,
 ): boolean {
   const first = journal.find(({ type }) => isCommandType(type) && type !== MessageType.Input);

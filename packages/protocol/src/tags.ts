@@ -3,10 +3,10 @@
  * JSON path handling that the SDK, the engine and the admin API share.
  */
 
-/** Tag values by name. Use `tagOf` for lookups, because "constructor" is a valid tag name. */
+/** Tag values by name. Use `getTag` for lookups, because "constructor" is a valid tag name. */
 export type Tags = Readonly<Record<string, string>>;
 
-export const TAG_NAME = /^[A-Za-z][\w.-]{0,63}$/;
+export const TAG_NAME_PATTERN = /^[A-Za-z][\w.-]{0,63}$/;
 export const TAG_NAME_RULE =
   'a letter followed by letters, digits, "_", "-" or ".", up to 64 characters in total';
 /** The maximum number of tags from a handler, and also of operator-defined tags for one service. */
@@ -18,12 +18,12 @@ export const TAGS_MAX = 16;
 export const TAG_LENGTH_MAX = 256;
 const PATH_LENGTH_MAX = 500;
 
-export function tagOf(tags: Tags | undefined, name: string): string | undefined {
+export function getTag(tags: Tags | undefined, name: string): string | undefined {
   return tags !== undefined && Object.hasOwn(tags, name) ? tags[name] : undefined;
 }
 
-export function hasTags(tags: Tags | undefined, wanted: Tags): boolean {
-  return Object.entries(wanted).every(([name, value]) => tagOf(tags, name) === value);
+export function hasTags(tags: Tags | undefined, requested: Tags): boolean {
+  return Object.entries(requested).every(([name, value]) => getTag(tags, name) === value);
 }
 
 export function isTagValue(value: string): boolean {
@@ -31,14 +31,16 @@ export function isTagValue(value: string): boolean {
 }
 
 /** Formats each tag as "name=value", the form used in filters. */
-export function tagTexts(tags: Tags = {}): string[] {
+export function formatTags(tags: Tags = {}): string[] {
   return Object.entries(tags).map(([name, value]) => `${name}=${value}`);
 }
 
 /** Splits "name=value". Returns undefined if the name is invalid or there is no "=". */
 export function splitTag(text: string): readonly [name: string, value: string] | undefined {
   const at = text.indexOf("=");
-  return at > 0 && TAG_NAME.test(text.slice(0, at)) ? [text.slice(0, at), text.slice(at + 1)] : undefined;
+  return at > 0 && TAG_NAME_PATTERN.test(text.slice(0, at))
+    ? [text.slice(0, at), text.slice(at + 1)]
+    : undefined;
 }
 
 /**
@@ -46,7 +48,7 @@ export function splitTag(text: string): readonly [name: string, value: string] |
  * backslash.
  */
 export function formatTagFilter(tags: Tags): string {
-  return tagTexts(tags)
+  return formatTags(tags)
     .map((text) => text.replace(/[\\,]/g, "\\$&"))
     .join(",");
 }
@@ -81,9 +83,9 @@ const PART = /\.([^\s.[\]*'"?$@=]+)|\[(0|[1-9]\d{0,8})\]|\['([^'\\]*)'\]|\[("(?:
  * Parses the subset of JSONPath that selects a single value. The leading "$." is optional. Returns undefined for anything
  * else.
  */
-export function parseJsonPath(given: string): JsonPath | undefined {
-  if (given === "" || given.length > PATH_LENGTH_MAX) return undefined;
-  const text = given.startsWith("$") ? given.slice(1) : /^[.[]/.test(given) ? given : `.${given}`;
+export function parseJsonPath(input: string): JsonPath | undefined {
+  if (input === "" || input.length > PATH_LENGTH_MAX) return undefined;
+  const text = input.startsWith("$") ? input.slice(1) : /^[.[]/.test(input) ? input : `.${input}`;
   const path: string[] = [];
   for (PART.lastIndex = 0; PART.lastIndex < text.length;) {
     const [all, field, index, quoted, json] = PART.exec(text) ?? [];

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts";
-import { attemptsOf, timeSpent, type TimeKind } from "./time-spent.ts";
+import { attemptPeriods, timeSpent, type TimeKind } from "./time-spent.ts";
 
 type Detail = Parameters<typeof timeSpent>[0];
 type Break = NonNullable<InvocationDetail["breaks"]>[number];
@@ -88,15 +88,15 @@ test("attempts lie between the breaks", () => {
     completedAt: at(60),
     breaks: [pause("backing-off", 10, 20), pause("suspended", 30, 60)],
   };
-  assert.deepEqual(attemptsOf(ended, NOW), [
+  assert.deepEqual(attemptPeriods(ended, NOW), [
     { from: 5_000, to: 10_000 },
     { from: 20_000, to: 30_000 },
   ]);
-  assert.deepEqual(attemptsOf({ ...detail, breaks: [pause("suspended", 10)] }, NOW), [
+  assert.deepEqual(attemptPeriods({ ...detail, breaks: [pause("suspended", 10)] }, NOW), [
     { from: 5_000, to: 10_000 },
   ]);
-  assert.deepEqual(attemptsOf(detail, NOW), [{ from: 5_000, to: undefined }]);
-  assert.deepEqual(attemptsOf({ createdAt: at(0), journalEntries: 0 }, NOW), []);
+  assert.deepEqual(attemptPeriods(detail, NOW), [{ from: 5_000, to: undefined }]);
+  assert.deepEqual(attemptPeriods({ createdAt: at(0), journalEntries: 0 }, NOW), []);
 });
 
 test("the parts add up to the invocation's duration, however the spans overlap", () => {

@@ -21,7 +21,7 @@ export const TIME_KINDS = [
 ] as const;
 export type TimeKind = (typeof TIME_KINDS)[number];
 
-export const TIME_WORDS: Readonly<Record<TimeKind, string>> = {
+export const TIME_KIND_LABELS: Readonly<Record<TimeKind, string>> = {
   steps: "steps",
   retry: "retry delays",
   queue: "queue and limits",
@@ -51,7 +51,7 @@ type Timed = Pick<
  * The kinds of time spans, in order of precedence. Where spans overlap, the time is attributed to the kind that is listed
  * first.
  */
-const COVERS = [
+const SPAN_KINDS = [
   "paused",
   "queue",
   "retry",
@@ -63,8 +63,8 @@ const COVERS = [
   "call",
   "sleep",
 ] as const;
-type Cover = (typeof COVERS)[number];
-type Span = { readonly cover: Cover; readonly from: number; readonly to: number };
+type SpanKind = (typeof SPAN_KINDS)[number];
+type Span = { readonly cover: SpanKind; readonly from: number; readonly to: number };
 
 const BY_BREAK = {
   paused: "paused",
@@ -72,7 +72,7 @@ const BY_BREAK = {
   "backing-off": "retry",
   suspended: "suspended",
 } as const;
-const BY_COMMAND: Readonly<Record<string, Cover>> = {
+const BY_COMMAND: Readonly<Record<string, SpanKind>> = {
   Run: "steps",
   Call: "call",
   EndCalls: "callees",
@@ -94,24 +94,24 @@ export function timeSpent(detail: Timed, entries: readonly JournalEntryInfo[], n
   const from = Date.parse(detail.createdAt);
   const to = Math.max(from, detail.completedAt === undefined ? now : Date.parse(detail.completedAt));
   const spent = new Map<TimeKind, number>();
-  for (const { kind, ms } of slices(spansOf(detail, entries, to), from, to))
+  for (const { kind, ms } of slices(collectSpans(detail, entries, to), from, to))
     spent.set(kind, (spent.get(kind) ?? 0) + ms);
-  return rounded(spent, to - from);
+  return roundParts(spent, to - from);
 }
 
-function spansOf(detail: Timed, entries: readonly JournalEntryInfo[], end: number): readonly Span[] {
+function collectSpans(detail: Timed, entries: readonly JournalEntryInfo[], end: number): readonly Span[] {
   const { createdAt, scheduledAt, startedAt, breaks = [], journalEntries } = detail;
-  const [created, started] = [Date.parse(createdAt), timeOf(startedAt) ?? end];
-  const due = Math.min(started, Math.max(created, timeOf(scheduledAt) ?? created));
+  const [created, started] = [Date.parse(createdAt), parseTime(startedAt) ?? end];
+  const due = Math.min(started, Math.max(created, parseTime(scheduledAt) ?? created));
   const spans: Span[] = [
     { cover: "sleep", from: created, to: due },
     { cover: "queue", from: due, to: started },
   ];
   for (const { why, from, to } of breaks)
-    spans.push({ cover: BY_BREAK[why], from: Date.parse(from), to: timeOf(to) ?? end });
+    spans.push({ cover: BY_BREAK[why], from: Date.parse(from), to: parseTime(to) ?? end });
   for (const { type, at, completed, completedAt } of entries) {
     const cover = BY_COMMAND[type];
-    const closed = timeOf(completedAt) ?? (completed === false ? end : undefined);
+    const closed = parseTime(completedAt) ?? (completed === false ? end : undefined);
     if (cover !== undefined && closed !== undefined) spans.push({ cover, from: Date.parse(at), to: closed });
   }
   const last = entries.at(-1);
@@ -133,18 +133,18 @@ function* slices(
       { at: span.to, cover: span.cover, change: -1 },
     ])
     .toSorted((a, b) => a.at - b.at);
-  const open = new Map<Cover, number>();
+  const open = new Map<SpanKind, number>();
   let last = from;
   for (const { at, cover, change } of [...marks, { at: to, cover: "sleep" as const, change: 0 }]) {
     const next = Math.min(to, Math.max(last, at));
-    if (next > last) yield { kind: kindOf(open), ms: next - last };
+    if (next > last) yield { kind: classifyTime(open), ms: next - last };
     last = next;
     open.set(cover, (open.get(cover) ?? 0) + change);
   }
 }
 
-function kindOf(open: ReadonlyMap<Cover, number>): TimeKind {
-  const covers = COVERS.filter((cover) => (open.get(cover) ?? 0) > 0);
+function classifyTime(open: ReadonlyMap<SpanKind, number>): TimeKind {
+  const covers = SPAN_KINDS.filter((cover) => (open.get(cover) ?? 0) > 0);
   const [first, ...others] = covers;
   if (first === undefined) return "other";
   // A failed handler has abandoned its other open commands.
@@ -157,7 +157,7 @@ function kindOf(open: ReadonlyMap<Cover, number>): TimeKind {
 }
 
 /** Rounds the parts to readable units with the largest remainder method, so that the displayed numbers add up. */
-function rounded(spent: ReadonlyMap<TimeKind, number>, total: number): TimeSpent {
+function roundParts(spent: ReadonlyMap<TimeKind, number>, total: number): TimeSpent {
   const unit = total >= TENTHS_BELOW ? SECOND : total >= SECOND ? TENTH : 1;
   const totalMs = Math.floor(total / unit) * unit;
   const parts = [...spent].map(([kind, ms]) => ({ kind, ms: Math.floor(ms / unit) * unit, lost: ms % unit }));
@@ -177,24 +177,24 @@ function rounded(spent: ReadonlyMap<TimeKind, number>, total: number): TimeSpent
 }
 
 /** Returns the periods during which an attempt of the invocation was running. */
-export function attemptsOf(
+export function attemptPeriods(
   { startedAt, completedAt, breaks = [] }: Timed,
   now: number,
 ): ReadonlyArray<{ readonly from: number; readonly to: number | undefined }> {
   const attempts: Array<{ readonly from: number; readonly to: number | undefined }> = [];
-  let from = timeOf(startedAt);
+  let from = parseTime(startedAt);
   for (const pause of breaks) {
     if (from !== undefined) attempts.push({ from, to: Date.parse(pause.from) });
-    from = timeOf(pause.to);
+    from = parseTime(pause.to);
   }
   // An invocation that completed during a break had no attempt after it.
-  const end = timeOf(completedAt);
+  const end = parseTime(completedAt);
   const isOver = from === undefined || (end !== undefined && from >= end && attempts.length > 0);
   if (from !== undefined && !isOver)
     attempts.push({ from, to: end === undefined ? undefined : Math.min(end, now) });
   return attempts;
 }
 
-function timeOf(text: string | undefined): number | undefined {
+function parseTime(text: string | undefined): number | undefined {
   return text === undefined ? undefined : Date.parse(text);
 }

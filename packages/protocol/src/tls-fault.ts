@@ -1,17 +1,17 @@
 /** Explains why a TLS connection failed, based on Node's error codes. */
 
-export type TlsFault = {
+export type TlsErrorInfo = {
   /** The peer's problem, as a sentence fragment. */
   readonly reason: string;
   readonly hint: string;
 };
 
-const UNKNOWN_AUTHORITY: TlsFault = {
+const UNKNOWN_AUTHORITY: TlsErrorInfo = {
   reason: "its certificate is signed by an untrusted certificate authority",
   hint: "If you use a private CA, start this program with NODE_EXTRA_CA_CERTS=FILE, where FILE is the CA certificate in PEM format.",
 };
 
-const faults: Readonly<Record<string, TlsFault>> = {
+const faults: Readonly<Record<string, TlsErrorInfo>> = {
   CERT_HAS_EXPIRED: { reason: "its certificate has expired", hint: "Renew the server's certificate." },
   CERT_NOT_YET_VALID: {
     reason: "its certificate is not valid yet",
@@ -36,6 +36,6 @@ const faults: Readonly<Record<string, TlsFault>> = {
 };
 
 /** Returns the explanation for a Node error code, or undefined if it is not a known TLS error. */
-export function tlsFault(code: unknown): TlsFault | undefined {
+export function explainTlsError(code: unknown): TlsErrorInfo | undefined {
   return typeof code === "string" && Object.hasOwn(faults, code) ? faults[code] : undefined;
 }

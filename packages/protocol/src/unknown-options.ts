@@ -1,6 +1,6 @@
 /** Reports misspelled options. They cause a warning and not an error, because a program may pass an object with extra fields. */
 import { closestName } from "./closest-name.ts";
-import { capitalized } from "./shown-text.ts";
+import { capitalize } from "./shown-text.ts";
 
 /** A string is the dotted name that the option has elsewhere. That name is not accepted, but leads to the right suggestion. */
 type Names = { readonly [name: string]: true | string | Names };
@@ -81,7 +81,7 @@ function advice(name: string, siblings: Names, prefix: string, root: Names): str
   const overlapping = known.filter(
     (each) =>
       lower.startsWith(each.toLowerCase()) ||
-      name.endsWith(capitalized(each)) ||
+      name.endsWith(capitalize(each)) ||
       each.toLowerCase().includes(lower),
   );
   const sibling = (found: string | undefined): string | undefined => found && prefix + found;

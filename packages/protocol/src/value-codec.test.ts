@@ -11,7 +11,7 @@ import {
   UnstorableValueError,
   ValueDecodeError,
 } from "./value-codec.ts";
-import { withoutMarks } from "./value-marks.ts";
+import { stripTypeMarkers } from "./value-marks.ts";
 
 // -- round trips -----------------------------------------------------------------------------------------------------
 
@@ -245,9 +245,9 @@ test("removing the marks from a stored value gives the text that the first relea
   }
   const error = Object.assign(new CardError("no"), { stack: undefined, card: Buffer.from("hi") });
   const text = textOf(encodeValue({ '{"$error":{"$class":"x",': error }));
-  assert.notEqual(withoutMarks(text), text);
+  assert.notEqual(stripTypeMarkers(text), text);
   assert.equal(
-    withoutMarks(text),
+    stripTypeMarkers(text),
     '{"{\\"$error\\":{\\"$class\\":\\"x\\",":{"$error":{"name":"Card \\"Error\\"","message":"no","card":{"$bytes":"aGk="}}}}',
   );
 });

@@ -4,7 +4,7 @@ import { decodeBase64 } from "./base64url.ts";
 import { registeredErrorClass } from "./error-class-registry.ts";
 import { VALUE_DEPTH_MAX } from "./value-encoder.ts";
 import { ValueDecodeError } from "./value-error.ts";
-import { BUFFER_MARK, BYTES } from "./value-marks.ts";
+import { BUFFER_MARKER, BYTES_PREFIX } from "./value-marks.ts";
 import { isValueTag, type ValueTag } from "./value-tags.ts";
 
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
@@ -25,7 +25,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
     // Search for "$" first. A one-character search is several times faster than a two-character one, and usually finds
     // nothing.
     isTagged = text.includes("$") && text.includes('"$');
-    parsed = JSON.parse(isTagged ? text.replaceAll(BUFFER_MARK, `${BYTES}${BUFFER_ESCAPE}`) : text);
+    parsed = JSON.parse(isTagged ? text.replaceAll(BUFFER_MARKER, `${BYTES_PREFIX}${BUFFER_ESCAPE}`) : text);
   } catch (cause) {
     throw new ValueDecodeError("The stored value is not JSON in UTF-8", { cause });
   }
@@ -82,8 +82,8 @@ const revivers: Readonly<Record<ValueTag, Reviver>> = {
   $date: reviveDate,
   $bytes: reviveBytes,
   $typed: reviveTyped,
-  $map: (content, depth) => new Map(entriesOf(content, "$map", depth)),
-  $set: (content, depth) => new Set(reviveList(listOf(content, "$set"), depth)),
+  $map: (content, depth) => new Map(reviveEntries(content, "$map", depth)),
+  $set: (content, depth) => new Set(reviveList(requireArray(content, "$set"), depth)),
   $regexp: reviveRegExp,
   $url: reviveUrl,
   $error: reviveError,
@@ -102,7 +102,7 @@ function reviveNumber(content: unknown): number {
 }
 
 function reviveBigint(content: unknown): bigint {
-  const text = textOf(content, "$bigint");
+  const text = requireString(content, "$bigint");
   return /^-?\d+$/.test(text) ? BigInt(text) : malformed("$bigint");
 }
 
@@ -111,7 +111,7 @@ const ISO_DATE = /^(?:\d{4}|[+-]\d{6})-\d\d-\d\d(?:T[\d:.]+(?:Z|[+-]\d\d:\d\d))?
 
 function reviveDate(content: unknown): Date {
   if (content === null) return new Date(Number.NaN);
-  const text = textOf(content, "$date");
+  const text = requireString(content, "$date");
   const date = new Date(ISO_DATE.test(text) ? text : Number.NaN);
   return Number.isNaN(date.getTime()) ? malformed("$date") : date;
 }
@@ -122,16 +122,16 @@ interface BufferClass {
 
 /** Decodes bytes. Bytes that are marked as a Buffer become one if the runtime has that class. */
 function reviveBytes(content: unknown): Uint8Array {
-  const text = textOf(content, "$bytes");
-  if (!text.startsWith(BUFFER_SIGN)) return bytesOf(text, "$bytes");
-  const bytes = bytesOf(text.slice(BUFFER_SIGN.length), "$bytes");
+  const text = requireString(content, "$bytes");
+  if (!text.startsWith(BUFFER_SIGN)) return requireBytes(text, "$bytes");
+  const bytes = requireBytes(text.slice(BUFFER_SIGN.length), "$bytes");
   const { Buffer } = globalThis as { readonly Buffer?: BufferClass };
   return Buffer === undefined ? bytes : Buffer.from(bytes.buffer);
 }
 
 function reviveTyped(content: unknown): unknown {
-  const [name, base64] = pairOf(content, "$typed");
-  const bytes = bytesOf(base64, "$typed");
+  const [name, base64] = requirePair(content, "$typed");
+  const bytes = requireBytes(base64, "$typed");
   if (name === "ArrayBuffer") return bytes.buffer;
   if (name === "DataView") return new DataView(bytes.buffer);
   const view = typedArrays.get(name);
@@ -165,9 +165,9 @@ if (typeof float16 === "function")
   typedArrays.set("Float16Array", float16 as unknown as TypedArrayConstructor);
 
 function reviveRegExp(content: unknown): RegExp {
-  const [source, flags] = pairOf(content, "$regexp");
+  const [source, flags] = requirePair(content, "$regexp");
   try {
-    return new RegExp(textOf(source, "$regexp"), textOf(flags, "$regexp"));
+    return new RegExp(requireString(source, "$regexp"), requireString(flags, "$regexp"));
   } catch {
     return malformed("$regexp");
   }
@@ -178,7 +178,7 @@ function reviveUrl(content: unknown): unknown {
   if (typeof constructor !== "function")
     throw new ValueDecodeError("A stored URL cannot be decoded, because this runtime has no URL class");
   try {
-    return Reflect.construct(constructor, [textOf(content, "$url")]);
+    return Reflect.construct(constructor, [requireString(content, "$url")]);
   } catch {
     return malformed("$url");
   }
@@ -186,8 +186,8 @@ function reviveUrl(content: unknown): unknown {
 
 function reviveError(content: unknown, depth: number): Error {
   if (typeof content !== "object" || content === null || Array.isArray(content)) return malformed("$error");
-  const name = textOf(Reflect.get(content, "name"), "$error");
-  const message = textOf(Reflect.get(content, "message"), "$error");
+  const name = requireString(Reflect.get(content, "name"), "$error");
+  const message = requireString(Reflect.get(content, "message"), "$error");
   const stack: unknown = Reflect.get(content, "stack");
   const error = new Error(message);
   const marked: unknown = Reflect.get(content, "$class");
@@ -205,17 +205,17 @@ function reviveError(content: unknown, depth: number): Error {
 }
 
 function reviveEscaped(content: unknown, depth: number): object {
-  const entries = listOf(content, "$object").map((entry) => {
-    const [name, value] = pairOf(entry, "$object");
-    return [textOf(name, "$object"), value] as const;
+  const entries = requireArray(content, "$object").map((entry) => {
+    const [name, value] = requirePair(entry, "$object");
+    return [requireString(name, "$object"), value] as const;
   });
   const object = {};
   for (const [name, value] of entries) define(object, name, revive(value, depth + 1), true);
   return object;
 }
 
-function entriesOf(content: unknown, tag: ValueTag, depth: number): Array<[unknown, unknown]> {
-  const entries = listOf(content, tag).map((entry) => pairOf(entry, tag));
+function reviveEntries(content: unknown, tag: ValueTag, depth: number): Array<[unknown, unknown]> {
+  const entries = requireArray(content, tag).map((entry) => requirePair(entry, tag));
   return entries.map(([key, value]) => [revive(key, depth + 1), revive(value, depth + 1)]);
 }
 
@@ -223,20 +223,20 @@ function define(target: object, key: string, value: unknown, enumerable: boolean
   Object.defineProperty(target, key, { value, enumerable, writable: true, configurable: true });
 }
 
-function bytesOf(content: unknown, tag: ValueTag): Uint8Array<ArrayBuffer> {
-  return decodeBase64(textOf(content, tag)) ?? malformed(tag);
+function requireBytes(content: unknown, tag: ValueTag): Uint8Array<ArrayBuffer> {
+  return decodeBase64(requireString(content, tag)) ?? malformed(tag);
 }
 
-function textOf(content: unknown, tag: ValueTag): string {
+function requireString(content: unknown, tag: ValueTag): string {
   return typeof content === "string" ? content : malformed(tag);
 }
 
-function pairOf(content: unknown, tag: ValueTag): readonly [unknown, unknown] {
-  const list = listOf(content, tag);
+function requirePair(content: unknown, tag: ValueTag): readonly [unknown, unknown] {
+  const list = requireArray(content, tag);
   return list.length === 2 ? [list[0], list[1]] : malformed(tag);
 }
 
-function listOf(content: unknown, tag: ValueTag): unknown[] {
+function requireArray(content: unknown, tag: ValueTag): unknown[] {
   return Array.isArray(content) ? content : malformed(tag);
 }
 

@@ -4,7 +4,7 @@ import { encodeBase64 } from "./base64url.ts";
 import { nearestErrorClass, storedErrorName } from "./error-class-registry.ts";
 import { ProtobufWriter } from "./protobuf-writer.ts";
 import { UnstorableValueError } from "./value-error.ts";
-import { BUFFER_MARK, BYTES, errorClassMark } from "./value-marks.ts";
+import { BUFFER_MARKER, BYTES_PREFIX, errorClassMarker } from "./value-marks.ts";
 import { isValueTag } from "./value-tags.ts";
 
 /** Deeper nesting is rejected. It is most likely a mistake, and could overflow a reader's stack. */
@@ -109,12 +109,12 @@ class ValueWriter {
       case "bigint":
         return `{"$bigint":"${value}"}`;
       case "function":
-        return this.#refuse(
+        return this.#reject(
           "a function",
           "Store the data it needs, and create the function where it is used.",
         );
       case "symbol":
-        return this.#refuse("a symbol", "Store a string instead.");
+        return this.#reject("a symbol", "Store a string instead.");
       case "object":
         return value === null ? "null" : this.#writeObject(value);
     }
@@ -122,13 +122,13 @@ class ValueWriter {
 
   #writeObject(value: object): string {
     if (this.#ancestors.includes(value)) {
-      return this.#refuse(
+      return this.#reject(
         "a reference back to an object that contains it",
         "Store an id and look the object up.",
       );
     }
     if (this.#ancestors.length >= VALUE_DEPTH_MAX) {
-      return this.#refuse(
+      return this.#reject(
         `nesting deeper than ${VALUE_DEPTH_MAX} levels`,
         "Store it as a flat list that refers by id.",
       );
@@ -151,8 +151,8 @@ class ValueWriter {
     if (Object.getPrototypeOf(prototype) === null && isNamed(value, "Object"))
       return this.#writeRecord(value);
     if (tag === "[object Promise]")
-      return this.#refuse("a promise", "Await it, and store what it resolves to.");
-    return this.#refuse(describe(value), "Store plain data, and build the instance from it again.");
+      return this.#reject("a promise", "Await it, and store what it resolves to.");
+    return this.#reject(describe(value), "Store plain data, and build the instance from it again.");
   }
 
   #writeKnown(value: object, tag: string): string | undefined {
@@ -217,7 +217,7 @@ class ValueWriter {
     const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
     const name = Object.prototype.toString.call(view).slice(8, -1);
     return name === "Uint8Array"
-      ? `${isNamed(view, "Buffer") ? BUFFER_MARK : BYTES}${encodeBase64(bytes)}"}`
+      ? `${isNamed(view, "Buffer") ? BUFFER_MARKER : BYTES_PREFIX}${encodeBase64(bytes)}"}`
       : `{"$typed":["${name}","${encodeBase64(bytes)}"]}`;
   }
 
@@ -229,7 +229,7 @@ class ValueWriter {
     const error = value as Error;
     const name = storedErrorName(error);
     const className = nearestErrorClass(error);
-    let text = className === name || className === "Error" ? "" : errorClassMark(className);
+    let text = className === name || className === "Error" ? "" : errorClassMarker(className);
     text += `"name":${JSON.stringify(name)},"message":${JSON.stringify(String(error.message))}`;
     if (typeof error.stack === "string") text += `,"stack":${JSON.stringify(error.stack)}`;
     const keys = Object.keys(error).filter((key) => !ERROR_KEYS.has(key));
@@ -263,7 +263,7 @@ class ValueWriter {
     return text;
   }
 
-  #refuse(problem: string, hint: string): never {
+  #reject(problem: string, hint: string): never {
     let path = this.#root;
     for (const key of this.#path) path += step(key);
     throw new UnstorableValueError(path, problem, hint);

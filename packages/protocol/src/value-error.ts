@@ -1,5 +1,5 @@
 /** Errors for values that cannot be stored or read. */
-import { MarkedError, markErrorClasses } from "./marked-error.ts";
+import { MarkedError, brandErrorClasses } from "./marked-error.ts";
 
 /** Thrown by `encodeValue`. The message names the place in the value, the problem, and what to store instead. */
 export class UnstorableValueError extends MarkedError {
@@ -21,4 +21,4 @@ export class ValueDecodeError extends MarkedError {
   override readonly name: string = "ValueDecodeError";
 }
 
-markErrorClasses({ UnstorableValueError, ValueDecodeError });
+brandErrorClasses({ UnstorableValueError, ValueDecodeError });

@@ -8,14 +8,14 @@
  * The prefix of a stored Buffer. A Buffer is stored like a Uint8Array, but with a space before the key. This sequence cannot
  * occur inside a JSON string, because the quotes would be escaped there.
  */
-export const BUFFER_MARK = '{ "$bytes":"';
-export const BYTES = '{"$bytes":"';
+export const BUFFER_MARKER = '{ "$bytes":"';
+export const BYTES_PREFIX = '{"$bytes":"';
 
 /**
  * Returns the JSON field that records an error's class. The field is written first, and only if the error's name differs
  * from its class name.
  */
-export function errorClassMark(className: string): string {
+export function errorClassMarker(className: string): string {
   return `"$class":${JSON.stringify(className)},`;
 }
 
@@ -25,11 +25,13 @@ const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
 /** Converts a stored value to the bytes that the first release would have written for it. */
-export function asFirstStored(value: Uint8Array): Uint8Array {
-  return encoder.encode(withoutMarks(decoder.decode(value)));
+export function toLegacyEncoding(value: Uint8Array): Uint8Array {
+  return encoder.encode(stripTypeMarkers(decoder.decode(value)));
 }
 
-/** Like `asFirstStored`, for a string. */
-export function withoutMarks(text: string): string {
-  return text.includes("$") ? text.replaceAll(BUFFER_MARK, BYTES).replaceAll(ERROR_CLASS_MARK, "") : text;
+/** Like `toLegacyEncoding`, for a string. */
+export function stripTypeMarkers(text: string): string {
+  return text.includes("$")
+    ? text.replaceAll(BUFFER_MARKER, BYTES_PREFIX).replaceAll(ERROR_CLASS_MARK, "")
+    : text;
 }

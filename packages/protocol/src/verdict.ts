@@ -13,16 +13,16 @@ import {
   type SdkMessage,
   type StartMessage,
 } from "./message.ts";
-import { isOutlook, type Outlook } from "./outlook.ts";
+import { isLookAheadResult, type LookAheadResult } from "./outlook.ts";
 
-export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
+export type Verdict = (ReplayFinding | { readonly kind: "goes-on" }) & {
   /** The results of `ctx.since` during the replay, by name. */
   readonly since?: ReadonlyArray<readonly [name: string, answer: boolean]>;
   /**
    * The result of the look-ahead beyond the end of the journal. Absent if the verdict does not depend on a baseline. Older
    * SDKs do not send it.
    */
-  readonly outlook?: Outlook;
+  readonly outlook?: LookAheadResult;
   /** The invocation is compatible only because it fails in the same way with its current code. */
   readonly failsAlready?: true;
   /** The current code was needed for a comparison but did not respond, so a later check may give a different verdict. */
@@ -35,9 +35,9 @@ export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
 };
 
 /** Why an invocation is incompatible with the code ("stops"), or why that is unknown ("cannot-tell"). */
-export type Objection = {
+export type ReplayFinding = {
   readonly kind: "stops" | "cannot-tell";
-  readonly cause: ObjectionCause;
+  readonly cause: ReplayFindingCause;
   /** The recorded command at which the replay ends, e.g. "`migrate`". */
   readonly at?: string;
   /** Line of the new code, e.g. "deploy.ts:41". */
@@ -50,7 +50,7 @@ export type Objection = {
   readonly detail?: string;
 };
 
-export type ObjectionCause =
+export type ReplayFindingCause =
   /** The code issues different commands than the journal contains. */
   | "inserted"
   | "removed"
@@ -87,7 +87,7 @@ export type ObjectionCause =
   | "sdk"
   | "unreachable";
 
-export const GOES_ON: Verdict = { kind: "goes-on" };
+export const COMPATIBLE: Verdict = { kind: "goes-on" };
 
 /** The code of the Error message that ends a replay check. Its `message` is the verdict as JSON. */
 export const VERDICT_CODE = 572;
@@ -106,29 +106,29 @@ export function verdictMessage(verdict: Verdict): ErrorMessage {
 }
 
 /** Extracts and validates the verdict from the response to a replay check, which comes from another program. */
-export function verdictIn(message: SdkMessage): Verdict {
+export function parseVerdict(message: SdkMessage): Verdict {
   const isVerdict = message.type === MessageType.Error && message.code === VERDICT_CODE;
-  const fields = isVerdict ? fieldsOf(message.message) : {};
+  const fields = isVerdict ? parseFields(message.message) : {};
   const { kind, cause, reason, since, outlook } = fields;
   const answers = {
     ...(Array.isArray(since) && since.every(isAnswer) ? { since } : {}),
-    ...(isOutlook(outlook) ? { outlook } : {}),
+    ...(isLookAheadResult(outlook) ? { outlook } : {}),
   };
   if (kind === "goes-on") return { kind, ...answers };
   if ((kind !== "stops" && kind !== "cannot-tell") || typeof cause !== "string" || typeof reason !== "string")
-    return noAnswer("its response is not a verdict");
+    return noResponseFinding("its response is not a verdict");
   const texts = ["at", "place", "reason", "edit", "detail"].flatMap((name) => {
     const text = fields[name];
     return typeof text === "string" ? [[name, text.slice(0, TEXT_MAX)] as const] : [];
   });
-  return { kind, cause: cause as ObjectionCause, reason, ...Object.fromEntries(texts), ...answers };
+  return { kind, cause: cause as ReplayFindingCause, reason, ...Object.fromEntries(texts), ...answers };
 }
 
 function isAnswer(value: unknown): value is readonly [string, boolean] {
   return Array.isArray(value) && typeof value[0] === "string" && typeof value[1] === "boolean";
 }
 
-function fieldsOf(json: string): Readonly<Record<string, unknown>> {
+function parseFields(json: string): Readonly<Record<string, unknown>> {
   try {
     return { ...(JSON.parse(json) as object) };
   } catch {
@@ -140,11 +140,11 @@ function fieldsOf(json: string): Readonly<Record<string, unknown>> {
  * Returns true for an unknown verdict that `--unchecked` can override in a rollback. Returns false if the target deployment
  * did not respond, because that check is repeated instead.
  */
-export function isUncheckable({ kind, cause }: Objection): boolean {
+export function isUncheckable({ kind, cause }: ReplayFinding): boolean {
   return kind === "cannot-tell" && cause !== "unreachable";
 }
 
-export function noAnswer(why: string): Objection {
+export function noResponseFinding(why: string): ReplayFinding {
   return {
     kind: "cannot-tell",
     cause: "unreachable",
@@ -154,7 +154,7 @@ export function noAnswer(why: string): Objection {
 }
 
 /** The facts about an invocation that are known without its journal. */
-export type TrialSubject = {
+export type ReplayCheckSubject = {
   readonly service: string;
   readonly handler: string;
   readonly kind: HandlerKind;
@@ -171,14 +171,17 @@ export type TrialSubject = {
 };
 
 /** Returns the objection that follows from the manifest alone, or undefined if a replay check is needed. */
-export function verdictOfManifest(manifest: EndpointManifest, subject: TrialSubject): Objection | undefined {
+export function verdictOfManifest(
+  manifest: EndpointManifest,
+  subject: ReplayCheckSubject,
+): ReplayFinding | undefined {
   const { service, handler, kind, usesRestateSdk } = subject;
   const now = manifest.services
     .find(({ name }) => name === service)
     ?.handlers.find(({ name }) => name === handler);
-  const objection = subject.schedule && scheduleObjection(subject, subject.schedule.hasKey, now?.kind);
-  if (objection !== undefined) return objection;
-  if (now === undefined) return handlerGone(subject);
+  const finding = subject.schedule && scheduleFinding(subject, subject.schedule.hasKey, now?.kind);
+  if (finding !== undefined) return finding;
+  if (now === undefined) return missingHandlerFinding(subject);
   if (subject.isBatch === true && now.batch === undefined) {
     const reason = "the input is a batch of events, but the handler no longer has the option batch";
     return {
@@ -194,13 +197,13 @@ export function verdictOfManifest(manifest: EndpointManifest, subject: TrialSubj
       "Register the new code at a different address, and keep the old deployment until it has drained";
     return { kind: "cannot-tell", cause: "sdk", reason, edit };
   }
-  if (manifest.judges !== true) return olderSdk("replay journals without executing steps");
+  if (manifest.judges !== true) return olderSdkFinding("replay journals without executing steps");
   if (now.kind === kind) return undefined;
   const reason = `the handler's kind has changed from "${kind}" to "${now.kind}"`;
   return { kind: "cannot-tell", cause: "handler-kind", reason, edit: "Give the changed handler a new name" };
 }
 
-export function olderSdk(ability: string): Objection {
+export function olderSdkFinding(ability: string): ReplayFinding {
   const reason = `the SDK of the new code is too old to ${ability}`;
   return { kind: "cannot-tell", cause: "sdk", reason, edit: "Upgrade the SDK that the new code uses" };
 }
@@ -209,13 +212,13 @@ export function olderSdk(ability: string): Objection {
  * Returns the reason why the server would reject every run of a schedule, if any. `now` is the kind of its handler in the
  * new code.
  */
-function scheduleObjection(
-  subject: TrialSubject,
+function scheduleFinding(
+  subject: ReplayCheckSubject,
   hasKey: boolean,
   now: HandlerKind | undefined,
-): Objection | undefined {
+): ReplayFinding | undefined {
   const edit = "Leave the handler unchanged, or update or delete the schedule";
-  if (now === undefined) return { ...handlerGone(subject), edit };
+  if (now === undefined) return { ...missingHandlerFinding(subject), edit };
   // Each run of a workflow gets a generated key.
   if (now === "run" || hasKey === (now !== "plain")) return undefined;
   const reason = hasKey
@@ -224,7 +227,10 @@ function scheduleObjection(
   return { kind: "stops", cause: "handler-kind", reason, edit };
 }
 
-export function handlerGone({ service, handler }: Pick<TrialSubject, "service" | "handler">): Objection {
+export function missingHandlerFinding({
+  service,
+  handler,
+}: Pick<ReplayCheckSubject, "service" | "handler">): ReplayFinding {
   return {
     kind: "stops",
     cause: "handler-gone",
@@ -234,7 +240,7 @@ export function handlerGone({ service, handler }: Pick<TrialSubject, "service" |
 }
 
 /** Runs a replay check against in-process handlers. Their manifest must have `judges`. */
-export function judge(
+export function runReplayCheck(
   endpoint: HandlerEndpoint,
   start: StartMessage,
   journal: readonly JournalMessage[],
@@ -242,7 +248,10 @@ export function judge(
   return new Promise((resolve) => {
     const sdk = endpoint.open(
       { ...start, isTrial: true },
-      { receive: (message) => resolve(verdictIn(message)), closed: (reason) => resolve(noAnswer(reason)) },
+      {
+        receive: (message) => resolve(parseVerdict(message)),
+        closed: (reason) => resolve(noResponseFinding(reason)),
+      },
     );
     for (const message of journal) sdk.receive(message);
   });

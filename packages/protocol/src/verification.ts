@@ -40,12 +40,12 @@ export function isDeliveryId(id: unknown): id is string {
 }
 
 /** Returns true for a content type that is safe to send as a header, such as "text/xml; charset=utf-8". */
-export function isResponseType(type: unknown): type is string {
+export function isSafeContentType(type: unknown): type is string {
   return typeof type === "string" && /^[\w.+-]{1,100}\/[\w.+-]{1,100}(?:;[\w .+=;-]{1,100})?$/.test(type);
 }
 
 /** Returns only the known fields of a verifier's result, or undefined if the result is malformed. */
-export function verificationOf(result: unknown): Verification | undefined {
+export function toVerification(result: unknown): Verification | undefined {
   const { ok, id, reason } = (result ?? {}) as Readonly<Record<string, unknown>>;
   if (ok === true && (id === undefined || isDeliveryId(id))) return { ok, id };
   if (ok === false && typeof reason === "string") return { ok, reason: reason.slice(0, REASON_LENGTH_MAX) };
@@ -69,10 +69,10 @@ export function isVerificationResponse(message: SdkMessage): message is ErrorMes
 }
 
 /** Reads the response to a verification, which comes from another program. Returns undefined if it contains no result. */
-export function verificationIn(message: SdkMessage): Verification | undefined {
+export function parseVerification(message: SdkMessage): Verification | undefined {
   if (!isVerificationResponse(message)) return undefined;
   try {
-    return verificationOf(JSON.parse(message.message));
+    return toVerification(JSON.parse(message.message));
   } catch {
     return undefined; // The message is not JSON.
   }

@@ -273,7 +273,7 @@ export interface ObjectContext<State = OpenState> extends Context {
 export interface WorkflowContext<Promises = SchemaRecord, State = OpenState> extends Context {
   readonly state: State;
   /** Returns one of the promises that the workflow declares. Await it, or use its methods. */
-  promise<Name extends keyof Promises & string>(name: Name): PromiseOf<Promises[Name]>;
+  promise<Name extends keyof Promises & string>(name: Name): SchemaPromise<Promises[Name]>;
 }
 
 /**
@@ -282,10 +282,10 @@ export interface WorkflowContext<Promises = SchemaRecord, State = OpenState> ext
  */
 export interface WorkflowSharedContext<Promises = SchemaRecord, State = OpenStateView> extends Context {
   readonly state: State;
-  promise<Name extends keyof Promises & string>(name: Name): PromiseOf<Promises[Name]>;
+  promise<Name extends keyof Promises & string>(name: Name): SchemaPromise<Promises[Name]>;
 }
 
-export type PromiseOf<Schema> =
+export type SchemaPromise<Schema> =
   Schema extends StandardSchema<infer Input, infer Value> ? NamedPromise<Input, Value> : never;
 
 /** Identifies an invocation by its id, the handle from `ctx.send`, its workflow key, or its idempotency key. */
@@ -509,10 +509,10 @@ export interface TypedStateView<Schemas extends SchemaRecord> {
 }
 
 /** The state of an object: typed if its definition declares types, and untyped otherwise. */
-export type StateOf<Schemas extends SchemaRecord> = string extends keyof Schemas
+export type ObjectState<Schemas extends SchemaRecord> = string extends keyof Schemas
   ? OpenState
   : TypedState<Schemas>;
-export type StateViewOf<Schemas extends SchemaRecord> = string extends keyof Schemas
+export type ObjectStateView<Schemas extends SchemaRecord> = string extends keyof Schemas
   ? OpenStateView
   : TypedStateView<Schemas>;
 

@@ -9,7 +9,7 @@ import {
   PauseError,
   RetryableError,
   TerminalError,
-  terminalErrorOf,
+  asTerminalError,
   TimeoutError,
   UsageError,
 } from "./errors.ts";
@@ -54,7 +54,7 @@ test("other values are not recognized as SDK errors", () => {
   const others = [new Error("x"), new TerminalErrorOfOthers("x"), "TerminalError", null, undefined, {}, 4];
   for (const other of others) {
     assert.ok(!isTerminalError(other) && !isPauseError(other) && !isRetryableError(other));
-    assert.equal(terminalErrorOf(other), undefined);
+    assert.equal(asTerminalError(other), undefined);
   }
   assert.ok(!isTerminalError(new PauseError("x")) && !isTerminalError(new RetryableError("x")));
 });
@@ -75,7 +75,7 @@ test("a TerminalError from the first release, which has no marker, is terminal",
 });
 
 test("status and code are normalized to values that callers can receive", () => {
-  const given = [
+  const provided = [
     [{ code: 402 }, 402, 402],
     [{ code: "declined" }, "declined", 500],
     [{ code: 40_001 }, 40_001, 40_001],
@@ -84,7 +84,7 @@ test("status and code are normalized to values that callers can receive", () => 
     [{ status: Number.NaN }, 500, 500],
     [{ code: Number.NaN, status: 1e12 }, 500, 500],
   ] as const;
-  for (const [options, code, status] of given) {
+  for (const [options, code, status] of provided) {
     const error = new TerminalError("x", options);
     assert.deepEqual([error.code, error.status], [code, status]);
   }
@@ -110,16 +110,16 @@ test("an AggregateError is terminal if all of its errors are terminal", () => {
   const closed = new TerminalError("a is closed", { code: "closed", data: { at: 9 } });
   const full = new copy.TerminalError("b is full", { code: 429 });
   const aggregate = new AggregateError([closed, new AggregateError([full])]);
-  const error = terminalErrorOf(aggregate);
+  const error = asTerminalError(aggregate);
   assert.equal(error?.message, "a is closed; b is full");
   assert.deepEqual([error.code, error.status, error.cause], [500, 500, aggregate]);
   assert.deepEqual(error.data, [
     { message: "a is closed", code: "closed", data: { at: 9 } },
     { message: "b is full", code: 429, data: undefined },
   ]);
-  assert.equal(terminalErrorOf(new AggregateError([closed, new TerminalError("c", closed)]))?.code, "closed");
-  assert.equal(terminalErrorOf(new AggregateError([closed, new Error("down")])), undefined);
-  assert.equal(terminalErrorOf(new AggregateError([])), undefined);
+  assert.equal(asTerminalError(new AggregateError([closed, new TerminalError("c", closed)]))?.code, "closed");
+  assert.equal(asTerminalError(new AggregateError([closed, new Error("down")])), undefined);
+  assert.equal(asTerminalError(new AggregateError([])), undefined);
   const cancelled = new CancelledError();
-  assert.equal(terminalErrorOf(new AggregateError([cancelled, cancelled])), cancelled);
+  assert.equal(asTerminalError(new AggregateError([cancelled, cancelled])), cancelled);
 });

@@ -5,7 +5,7 @@
 import {
   type CancelReason,
   MarkedError,
-  markErrorClasses,
+  brandErrorClasses,
   registerErrorClass,
   UnstorableValueError,
 } from "@holdfast/protocol";
@@ -139,7 +139,7 @@ const stored = {
   PauseError,
 };
 for (const [name, errorClass] of Object.entries(stored)) registerErrorClass(errorClass, name);
-markErrorClasses({
+brandErrorClasses({
   ...stored,
   UsageError,
   UnawaitedOperationError,
@@ -167,10 +167,10 @@ export function isRetryableError(error: unknown): error is RetryableError {
  * are TerminalErrors, a retry would fail the same way, so they are combined into one. The combined error joins their
  * messages, lists them in `data`, and has the AggregateError as its `cause`.
  */
-export function terminalErrorOf(error: unknown): TerminalError | undefined {
+export function asTerminalError(error: unknown): TerminalError | undefined {
   if (isTerminalError(error)) return error;
   if (!isInstance(error, AggregateError) || !Array.isArray(error.errors)) return undefined;
-  const reasons = error.errors.map(terminalErrorOf).filter((reason) => reason !== undefined);
+  const reasons = error.errors.map(asTerminalError).filter((reason) => reason !== undefined);
   const [first] = reasons;
   if (first === undefined || reasons.length < error.errors.length) return undefined;
   // A cancellation rejects all promises with the same error.
@@ -186,12 +186,12 @@ export function terminalErrorOf(error: unknown): TerminalError | undefined {
 /** The maximum depth of a `cause` chain to follow, because causes can form a cycle. */
 const CAUSES_MAX = 16;
 
-/** Returns `wanted` if it is `error` or one of its causes. Node's AbortError has the signal's reason as its cause. */
-export function amongCauses<Wanted>(error: unknown, wanted: Wanted | undefined): Wanted | undefined {
-  if (wanted === undefined) return undefined;
+/** Returns `target` if it is `error` or one of its causes. Node's AbortError has the signal's reason as its cause. */
+export function findInCauses<Wanted>(error: unknown, target: Wanted | undefined): Wanted | undefined {
+  if (target === undefined) return undefined;
   try {
     for (let cause = error, depth = 0; depth < CAUSES_MAX && isError(cause); { cause } = cause, depth++)
-      if (cause === wanted) return wanted;
+      if (cause === target) return target;
   } catch {
     // A user-defined getter or Proxy threw.
   }
@@ -205,9 +205,9 @@ const READ_PROPERTIES = ["name", "message", "cause", "status", "code", "data", "
  * Returns the thrown value if its properties can be read, and otherwise an error that reports the problem. A getter or a
  * Proxy can throw on any access, and an AggregateError can contain itself.
  */
-export function readable(thrown: unknown): unknown {
+export function toReadableError(thrown: unknown): unknown {
   try {
-    terminalErrorOf(thrown);
+    asTerminalError(thrown);
     if (isError(thrown))
       for (const key of [...READ_PROPERTIES, ...Object.keys(thrown)]) Reflect.get(thrown, key);
     return thrown;
@@ -243,7 +243,7 @@ export function isError(value: unknown): value is Error {
 }
 
 /** Converts the value to a string. An object without a prototype cannot be converted, so it is shown as "[object Object]". */
-export function textOf(value: unknown): string {
+export function safeString(value: unknown): string {
   try {
     return String(value);
   } catch {
@@ -252,16 +252,16 @@ export function textOf(value: unknown): string {
 }
 
 /** Returns a short description of an invalid argument, for use in an error message. */
-export function shown(value: unknown): string {
-  if (typeof value === "string") return JSON.stringify(cut(value));
+export function formatValue(value: unknown): string {
+  if (typeof value === "string") return JSON.stringify(truncate(value));
   if (typeof value === "function") return "a function";
   if (isInstance(value, Promise)) return "a promise";
-  if (isInstance(value, Date)) return cut(textOf(value));
-  return typeof value === "object" && value !== null ? "an object" : cut(textOf(value));
+  if (isInstance(value, Date)) return truncate(safeString(value));
+  return typeof value === "object" && value !== null ? "an object" : truncate(safeString(value));
 }
 
 const SHOWN_MAX = 60;
 
-function cut(text: string): string {
+function truncate(text: string): string {
   return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
 }

@@ -2,11 +2,11 @@
  * The building blocks of an endpoint, for programs that assemble their own, such as the simulator with its simulated clock
  * and network. This is not a public API, and these names may change without notice.
  */
-export { definitionsIn } from "./definition/definition.ts";
+export { toDefinitions } from "./definition/definition.ts";
 export { endpointManifest } from "./endpoint/manifest.ts";
-export { type BytePipe, NativeConnection } from "./endpoint/native-connection.ts";
-export { ProgramTable } from "./endpoint/program-table.ts";
-export { Terms } from "./node/terms.ts";
+export { type ByteTransport, NativeConnection } from "./endpoint/native-connection.ts";
+export { HandlerTable } from "./endpoint/program-table.ts";
+export { LeaderTerms } from "./node/terms.ts";
 export { type Environment, systemEnvironment } from "./replay/environment.ts";
-export { LeftExecutions } from "./replay/executions.ts";
-export { createTurns, systemDefer } from "./replay/turns.ts";
+export { OrphanedExecutions } from "./replay/executions.ts";
+export { createDrainTracker, systemDefer } from "./replay/turns.ts";

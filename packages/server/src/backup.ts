@@ -6,7 +6,7 @@ export {
   BackupDamagedError,
   type BackupManifest,
   BackupVersionError,
-  backUpStopped,
+  backUpOffline,
   DirectoryDamagedError,
   DirectoryNotEmptyError,
   type PackedBackup,
@@ -14,13 +14,13 @@ export {
   restoreBackup,
   unpackBackup,
 } from "@holdfast/storage/backup";
-export { growDirectory, GrowthError } from "@holdfast/storage/growth";
+export { growPartitionCount, GrowthError } from "@holdfast/storage/growth";
 export { isSystemEntry } from "@holdfast/storage/internals";
 export {
-  backupBucket,
+  openBackupBucket,
   BackupDirectory,
   backupName,
-  type BackupPlace,
+  type BackupLocation,
   isS3Address,
   writeBackupFile,
 } from "./backup/backup-place.ts";

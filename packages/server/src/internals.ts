@@ -18,7 +18,7 @@ export {
   StoreMemory,
 } from "@holdfast/storage";
 export {
-  chunkName,
+  parseChunkKey,
   decodeFrame,
   decodeHeader,
   decodeSegmentHeader,
@@ -29,30 +29,36 @@ export {
   encodeSegmentHeader,
   frameBytes,
   type FrameHeader,
-  PLACE_BITS,
+  ENTRY_INDEX_BITS,
   readBatches,
   recoverLog,
-  type Recovery,
+  type LogRecovery,
   SEGMENT_HEADER_BYTES,
   segmentFileName,
   STORE_TABLES,
-  surveyLog,
+  scanLog,
   unpackWrites,
 } from "@holdfast/storage/internals";
-export { type Carry, decodeEntry, EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+export {
+  type RequestTransport,
+  decodeEntry,
+  EntryMemory,
+  MemoryEntryStore,
+  SharedLog,
+} from "@holdfast/storage/shared";
 
 export type { AdminSettings } from "./admin/admin-settings.ts";
 export { createAdmin } from "./admin/admin.ts";
 export { checkInvocations } from "./admin/check/check.ts";
 export type { ByteSocket } from "./base/byte-socket.ts";
-export { type Clock, clockFrom, systemClock } from "./base/clock.ts";
+export { type Clock, createClock, systemClock } from "./base/clock.ts";
 export { VirtualClock } from "./base/virtual-clock.ts";
-export { Fitness } from "./cluster/fitness.ts";
-export { Member, type Standby } from "./cluster/member.ts";
-export { writerOf } from "./cluster/node.ts";
-export { openReplica, type ReplicaPlace } from "./cluster/replica.ts";
+export { LeaderEligibility } from "./cluster/fitness.ts";
+export { ClusterMember, type Standby } from "./cluster/member.ts";
+export { toWriterId } from "./cluster/node.ts";
+export { openReplica, type ReplicaLocation } from "./cluster/replica.ts";
 export { SharedCheckpoints } from "./cluster/shared-checkpoints.ts";
-export { standbyOf } from "./cluster/standby.ts";
+export { createStandby } from "./cluster/standby.ts";
 export { LocalClient } from "./embedded/local-client.ts";
 export { defaultEngineLimits, Engine, type EngineLimits, type EngineOptions } from "./engine/engine.ts";
 export { eventRecord } from "./engine/event-record.ts";
@@ -63,20 +69,20 @@ export { PlainConnection } from "./http/plain-connection.ts";
 export { PlainRequestReader } from "./http/plain-request.ts";
 export { readPath } from "./http/request-path.ts";
 export { headerFilter } from "./http/stored-headers.ts";
-export { decodeUtf8, excessOf, suspiciousKey } from "./base/strict-json.ts";
+export { decodeUtf8, exceededJsonLimit, findUnsafeKey } from "./base/strict-json.ts";
 export type { IngressSettings } from "./ingress/ingress-settings.ts";
-export { endpointsOf } from "./invoker/own-endpoints.ts";
+export { createEndpoints } from "./invoker/own-endpoints.ts";
 export { createIngress } from "./ingress/ingress.ts";
 export { checkInput } from "./bodies/input-check.ts";
 export { parseManifest, parseRestateManifest } from "./invoker/discovery.ts";
 export { NativeConnection as EngineConnection } from "./invoker/native-connection.ts";
-export { NativeWire } from "./invoker/native-wire.ts";
-export type { Exchange, ExchangeListener } from "./invoker/restate/exchange.ts";
+export { NativeTransport } from "./invoker/native-wire.ts";
+export type { HttpExchange, ExchangeListener } from "./invoker/restate/exchange.ts";
 export { RestateSession } from "./invoker/restate/restate-session.ts";
-export type { RestateAttempt, Session, SessionListener, WhenLeading, Wire } from "./invoker/wire.ts";
+export type { RestateAttempt, Session, SessionListener, WhenLeading, Transport } from "./invoker/wire.ts";
 export type { CheckpointThresholds } from "./partition/checkpointer.ts";
-export { Completions } from "./partition/completions.ts";
+export { CompletionWaiters } from "./partition/completions.ts";
 export { IdSecret } from "./partition/id-secret.ts";
 export { changeRules, requireRule } from "./engine/limit-rule-changes.ts";
-export { evenLayout, partitionOfId, partitionOfPlace } from "@holdfast/engine";
-export type { MessageBatch, Progress } from "./partition/partition-links.ts";
+export { evenLayout, partitionOfId, routeToPartition } from "@holdfast/engine";
+export type { MessageBatch, LinkProgress } from "./partition/partition-links.ts";

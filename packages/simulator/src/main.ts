@@ -31,11 +31,11 @@ Exits with code 1 if an invariant was violated, or if coverage was too low for a
 await runCommand(HELP, async () => {
   const values = readOptions();
   // Inject the mutant before any product code is loaded.
-  if (values.mutant !== undefined) await putIn(values.mutant);
-  return carryOut(values);
+  if (values.mutant !== undefined) await installMutant(values.mutant);
+  return execute(values);
 });
 
-async function putIn(name: string): Promise<void> {
+async function installMutant(name: string): Promise<void> {
   const { mutants } = await import("./mutants/mutants.ts");
   const { applyMutant } = await import("./mutants/apply-mutant.ts");
   const mutant = mutants.find((each) => each.name === name);
@@ -43,16 +43,16 @@ async function putIn(name: string): Promise<void> {
   applyMutant(mutant);
 }
 
-async function carryOut(values: ReturnType<typeof readOptions>): Promise<number> {
+async function execute(values: ReturnType<typeof readOptions>): Promise<number> {
   if (values.help) {
     console.log(HELP);
     return 0;
   }
   if (values.worker !== undefined) {
-    const { runShare } = await import("./batch/worker.ts");
+    const { runShard } = await import("./batch/worker.ts");
     const print = (line: object): void => void process.stdout.write(`${JSON.stringify(line)}\n`);
-    const share = JSON.parse(values.worker) as Parameters<typeof runShare>[0];
-    print({ report: await runShare(share, (failure) => print({ failure })) });
+    const share = JSON.parse(values.worker) as Parameters<typeof runShard>[0];
+    print({ report: await runShard(share, (failure) => print({ failure })) });
     return 0;
   }
   if (values.histories !== undefined) {
@@ -74,14 +74,14 @@ async function carryOut(values: ReturnType<typeof readOptions>): Promise<number>
   if (values.changes !== undefined) {
     if (!/^[1-9]\d*$/.test(values.changes))
       throw new OptionError("--changes must be a positive integer, such as 100000");
-    const { compareVerdicts, problemsOf, tableOf } = await import("./changes/verdicts.ts");
+    const { compareVerdicts, problemsOf, formatVerdicts } = await import("./changes/verdicts.ts");
     const tally = await compareVerdicts(values.base ?? "changes", Number(values.changes));
-    console.log([tableOf(tally), ...problemsOf(tally)].join("\n"));
+    console.log([formatVerdicts(tally), ...problemsOf(tally)].join("\n"));
     return problemsOf(tally).length === 0 ? 0 : 1;
   }
   if (values.mutants) {
-    const { huntMutants } = await import("./mutants/hunt.ts");
-    return huntMutants(values);
+    const { testMutants } = await import("./mutants/hunt.ts");
+    return testMutants(values);
   }
   if (values.seed !== undefined || values.plan !== undefined) {
     for (const option of ["seeds", "minutes", "jobs", "base"] as const)

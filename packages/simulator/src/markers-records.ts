@@ -7,25 +7,25 @@
 import { ACTION_KINDS, timerDue, type Tables } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import type { Step } from "./invariants/durable-fold.ts";
-import { endOf } from "./invariants/entries.ts";
+import type { AppliedRecord } from "./invariants/durable-fold.ts";
+import { findEndMessage } from "./invariants/entries.ts";
 
 /** How late a timer must fire to count as a catch-up. */
 const LATE_MS = 5_000;
 
 /** Returns true if a record reaches a marker. `tables` is the state after the record. */
-type Shows = (step: Step, tables: Tables) => boolean;
+type MarkerPredicate = (step: AppliedRecord, tables: Tables) => boolean;
 
-function isLoss(code: string): Shows {
+function isLoss(code: string): MarkerPredicate {
   return ({ record: { body }, outcome }) => body.kind === "attempt-lost" && outcome.ok && body.code === code;
 }
 
-function isRefusal(code: string): Shows {
+function isRejection(code: string): MarkerPredicate {
   return ({ outcome }) => !outcome.ok && outcome.code === code;
 }
 
-export const RECORD_MARKERS: Readonly<Record<string, Shows>> = {
-  "attempt: a record from a stale attempt was rejected": isRefusal("stale-attempt"),
+export const RECORD_MARKERS: Readonly<Record<string, MarkerPredicate>> = {
+  "attempt: a record from a stale attempt was rejected": isRejection("stale-attempt"),
   "attempt: lost because the engine was restarted": isLoss("engine-restarted"),
   "attempt: lost because the connection failed": isLoss("connection-lost"),
   "attempt: lost because the deployment was unavailable": isLoss("deployment-unavailable"),
@@ -34,16 +34,16 @@ export const RECORD_MARKERS: Readonly<Record<string, Shows>> = {
     body.kind === "attempt-messages" && invocations.get(body.id)?.lastFailure?.code === "journal-mismatch",
   "suspension: an awaited notification had already arrived": ({ record: { body }, effects }) =>
     body.kind === "attempt-messages" &&
-    endOf(body)?.type === MessageType.Suspension &&
+    findEndMessage(body)?.type === MessageType.Suspension &&
     effects.some((effect) => effect.kind === "start-attempt" && effect.id === body.id),
   "timer: fired long after it was due": ({ record: { body, at } }) =>
     body.kind === "timers-fired" && body.keys.some((key) => at - timerDue(key) > LATE_MS),
-  "lock: the queue was full": isRefusal("overloaded"),
+  "lock: the queue was full": isRejection("overloaded"),
   "retention: removed an invocation": ({ record: { body }, removed }) =>
     body.kind === "expire" && removed.length > 0,
   "operator: changed state": ({ record: { body }, outcome }) => body.kind === "patch-state" && outcome.ok,
   ...Object.fromEntries(
-    ACTION_KINDS.map((kind): [string, Shows] => [
+    ACTION_KINDS.map((kind): [string, MarkerPredicate] => [
       `operator: ${kind} was accepted`,
       ({ record: { body }, outcome }) => body.kind === kind && outcome.ok,
     ]),

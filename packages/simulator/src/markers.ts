@@ -5,7 +5,7 @@
 
 import type { Tables } from "@holdfast/engine";
 
-import type { Step } from "./invariants/durable-fold.ts";
+import type { AppliedRecord } from "./invariants/durable-fold.ts";
 import type { Monitor } from "./invariants/monitor.ts";
 import type { EventOf, WorldEvent } from "./invariants/world-event.ts";
 import { LOG_MARKERS, LogMarkers, type LogMarker } from "./markers-log.ts";
@@ -51,7 +51,7 @@ export class Markers implements Monitor {
   /** The newest attempt of each invocation that was sent to a handler. */
   readonly #attempts = new Map<string, number>();
   /** The steps that have started but not finished, by key. */
-  readonly #begun = new Map<string, number>();
+  readonly #started = new Map<string, number>();
   /** Submissions with an idempotency key, by operation. `#unknown` holds those whose outcome is unknown. */
   readonly #sent = new Map<number, string>();
   readonly #unknown = new Set<string>();
@@ -73,7 +73,7 @@ export class Markers implements Monitor {
     this.counts.set(marker, (this.counts.get(marker) ?? 0) + 1);
   }
 
-  follow(step: Step): void {
+  follow(step: AppliedRecord): void {
     for (const [marker, shows] of Object.entries(RECORD_MARKERS))
       if (shows(step, this.#tables)) this.#count(marker);
     for (const { entry } of step.appended) this.#coverage.noteMessage(entry.type);
@@ -96,7 +96,7 @@ export class Markers implements Monitor {
         this.#stepBegan(event);
         return;
       case "step-ended":
-        this.#begun.delete(event.key);
+        this.#started.delete(event.key);
         if (event.attempt < (this.#attempts.get(event.invocation) ?? 0))
           this.#reach("handler: a step finished after a newer attempt had started");
         return;
@@ -105,20 +105,20 @@ export class Markers implements Monitor {
           this.#sent.set(event.operation, `${event.detail} ${event.idempotencyKey}`);
         return;
       case "client-told":
-        this.#told(event);
+        this.#onResponse(event);
         return;
       default:
     }
   }
 
   #stepBegan({ key, attempt }: EventOf<"step-began">): void {
-    const before = this.#begun.get(key);
+    const before = this.#started.get(key);
     if (before !== undefined && before < attempt)
       this.#reach("handler: a step was interrupted and executed again");
-    this.#begun.set(key, attempt);
+    this.#started.set(key, attempt);
   }
 
-  #told({ operation, outcome, status, body }: EventOf<"client-told">): void {
+  #onResponse({ operation, outcome, status, body }: EventOf<"client-told">): void {
     const sent = this.#sent.get(operation);
     if (sent !== undefined && outcome === "unknown") this.#unknown.add(sent);
     else if (sent !== undefined && this.#unknown.delete(sent))

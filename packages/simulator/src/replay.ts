@@ -9,21 +9,21 @@ import { runTrapped } from "./batch/worker.ts";
 import { planOf, type SeedResult } from "./run-seed.ts";
 import { describePlan, shrink } from "./shrink.ts";
 import type { Plan } from "./world/plan.ts";
-import { MODELED_FOLD_SETTINGS } from "./world/tuning.ts";
+import { MODELED_SETTINGS } from "./world/tuning.ts";
 
 /** The maximum number of runs to spend on shrinking. */
 const RUNS_MAX = 600;
 
 export type ReplayOptions = {
   readonly seed?: string | undefined;
-  /** The path of a file that contains a `KeptPlan`. */
+  /** The path of a file that contains a `SavedPlan`. */
   readonly plan?: string | undefined;
   /** If true, prints the full trace and skips shrinking. */
   readonly trace: boolean;
 };
 
 /** A plan that once failed, saved in its own file. */
-export type KeptPlan = { readonly seed: string; readonly plan: Plan };
+export type SavedPlan = { readonly seed: string; readonly plan: Plan };
 
 export async function replay(options: ReplayOptions): Promise<number> {
   const { seed, plan } = options.plan === undefined ? fromSeed(options.seed ?? "") : readPlan(options.plan);
@@ -36,7 +36,7 @@ export async function replay(options: ReplayOptions): Promise<number> {
   return 1;
 }
 
-function fromSeed(seed: string): KeptPlan {
+function fromSeed(seed: string): SavedPlan {
   return { seed, plan: planOf(seed) };
 }
 
@@ -45,14 +45,14 @@ function fromSeed(seed: string): KeptPlan {
  * than the plan get their defaults.
  */
 function inNewestEdition({ tuning, ...plan }: Plan): Plan {
-  const fold = { ...MODELED_FOLD_SETTINGS, ...tuning.fold, edition: MODELED_FOLD_SETTINGS.edition };
-  return { ...plan, tuning: { ...tuning, fold } };
+  const settings = { ...MODELED_SETTINGS, ...tuning.fold, edition: MODELED_SETTINGS.edition };
+  return { ...plan, tuning: { ...tuning, fold: settings } };
 }
 
 /** Reads a saved plan. Throws an `OptionError` if the file does not contain one. */
-export function readPlan(file: string): KeptPlan {
+export function readPlan(file: string): SavedPlan {
   try {
-    const kept = JSON.parse(readFileSync(file, "utf8")) as Partial<KeptPlan> | null;
+    const kept = JSON.parse(readFileSync(file, "utf8")) as Partial<SavedPlan> | null;
     if (kept?.seed !== undefined && kept.plan !== undefined)
       return { seed: kept.seed, plan: inNewestEdition(kept.plan) };
   } catch (error) {

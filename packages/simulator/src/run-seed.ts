@@ -1,6 +1,6 @@
 /** Runs a seed's plan, or a subset of it, with all monitors. */
 
-import { budgetOf, defaultFoldSettings } from "@holdfast/engine";
+import { recordBudget, defaultApplySettings } from "@holdfast/engine";
 
 import { Invariants, type InvariantsOptions } from "./invariants/invariants.ts";
 import { PartitionedInvariants } from "./invariants/partitioned-invariants.ts";
@@ -12,7 +12,7 @@ import { createRandom } from "./random.ts";
 import { isUnstable, run, type Observer, type RunResult } from "./run.ts";
 import { themeOf } from "./themes.ts";
 import { Trace } from "./trace.ts";
-import { CLUSTER, withServers } from "./world/cluster/cluster-plan.ts";
+import { CLUSTER_PREFIX, withServers } from "./world/cluster/cluster-plan.ts";
 import { withScopes } from "./world/plan-scopes.ts";
 import { drawPlan, type Plan } from "./world/plan.ts";
 
@@ -35,7 +35,7 @@ const CLUSTER_SPANS = [2_000, 20_000, 300_000];
 
 export function planOf(seed: string): Plan {
   const random = createRandom(seed);
-  const isCluster = seed.startsWith(CLUSTER);
+  const isCluster = seed.startsWith(CLUSTER_PREFIX);
   const unstable = random.fork("unstable").chance(0.1);
   const plan = drawPlan(
     random.fork("plan"),
@@ -50,7 +50,7 @@ export function planOf(seed: string): Plan {
     isCluster ? CLUSTER_SPANS : undefined,
   );
   const scoped = withScopes(random.fork("scopes"), plan);
-  const theme = themeOf(isCluster ? seed.slice(CLUSTER.length) : seed);
+  const theme = themeOf(isCluster ? seed.slice(CLUSTER_PREFIX.length) : seed);
   const themed = theme?.plan(random.fork("theme"), scoped) ?? scoped;
   if (isCluster && themed.tuning.partitions !== undefined)
     throw new RangeError("The simulator cannot run several partitions on a shared log");
@@ -78,10 +78,10 @@ export async function runSeed(seed: string, plan: Plan = planOf(seed), traced = 
   const options: InvariantsOptions = {
     impossible: impossibleIn(plan),
     accidents: ACCIDENTS,
-    usesModel: budgetOf(plan.tuning.fold) >= defaultFoldSettings.sliceSize,
+    usesModel: recordBudget(plan.tuning.fold) >= defaultApplySettings.sliceSize,
     hasStreams: plan.tuning.hasStreams === true,
-    further: (fold) => {
-      markers = new Markers(coverage, fold.tables);
+    further: (durable) => {
+      markers = new Markers(coverage, durable.tables);
       return [markers];
     },
   };

@@ -6,7 +6,7 @@
 import { checkTables, type Tables } from "@holdfast/engine";
 import type { Engine } from "@holdfast/server/internals";
 
-import type { RestFacts } from "./invariants/monitor.ts";
+import type { FinalState } from "./invariants/monitor.ts";
 import type { WorldEvent } from "./invariants/world-event.ts";
 import { ALWAYS_THROWN } from "./programs/interpret-library.ts";
 import { programServices } from "./programs/services.ts";
@@ -61,7 +61,7 @@ const RESUMES_MAX = 4;
 export interface Observer {
   observe(event: WorldEvent, at: number, partition: number | undefined): void;
   /** Called for each partition when all faults have been removed and all work has completed. */
-  atRest(facts: RestFacts, partition: number): void;
+  atRest(finalState: FinalState, partition: number): void;
 }
 
 export type RunOptions = {
@@ -172,13 +172,13 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
       await world.scheduler.run(world.scheduler.now + RETENTION_LOOK_MS, EVENTS_MAX);
       if (world.failure !== undefined) return;
       requireNoLostSession(world);
-      const facts = {
+      const finalState = {
         now: world.wall.now(),
         timerSlackMs: MINUTE,
         retentionSlackMs: RETENTION_LOOK_MS,
       };
       for (const [partition, tables] of all.entries())
-        for (const observer of observers) observer.atRest({ ...facts, tables }, partition);
+        for (const observer of observers) observer.atRest({ ...finalState, tables }, partition);
       return;
     }
   }

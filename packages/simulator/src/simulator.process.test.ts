@@ -10,7 +10,7 @@ import { shrink } from "./shrink.ts";
 
 const REGRESSIONS = new URL("../regressions/", import.meta.url);
 /**
- * Each plan is named after the seeded bug that reproduces the original defect. `hunt.ts` checks that the plan fails with
+ * Each plan is named after the seeded bug that reproduces the original defect. `detectMutant.ts` checks that the plan fails with
  * that bug.
  */
 const PLANS = readdirSync(REGRESSIONS).filter((file) => file.endsWith(".json"));

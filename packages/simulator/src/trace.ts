@@ -27,7 +27,7 @@ export class Trace implements Observer {
 
   observe(event: WorldEvent, at: number, partition: number | undefined): void {
     this.#count += 1;
-    const line = `${at} ${partition === undefined ? "" : `partition ${partition} `}${event.kind} ${factsOf(event)}`;
+    const line = `${at} ${partition === undefined ? "" : `partition ${partition} `}${event.kind} ${formatDetails(event)}`;
     for (let index = 0; index < line.length; index++)
       this.#hash = Math.imul(this.#hash ^ line.charCodeAt(index), FNV_PRIME);
     for (const body of bodiesOf(event)) this.#hash = crc32(body, this.#hash >>> 0);
@@ -37,7 +37,7 @@ export class Trace implements Observer {
   atRest(): void {}
 }
 
-function factsOf(event: WorldEvent): string {
+function formatDetails(event: WorldEvent): string {
   switch (event.kind) {
     case "appended":
       return `incarnation ${event.life} position ${event.position} ${event.hash.slice(0, 8)} ${event.records.map(({ body }) => ("id" in body ? `${body.kind} ${body.id}` : body.kind)).join(", ")}`;

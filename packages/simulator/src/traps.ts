@@ -12,42 +12,42 @@ import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers";
 import timersPromises from "node:timers/promises";
 
-type Place = { readonly owner: Record<string, unknown>; readonly name: string };
+type TrapTarget = { readonly owner: Record<string, unknown>; readonly name: string };
 
 const TIMERS = ["setTimeout", "setInterval", "setImmediate"] as const;
 
-const PLACES: readonly Place[] = [
-  ...places(Date, ["now"]),
-  ...places(Math, ["random"]),
-  ...places(performance, ["now"]),
-  ...places(process.hrtime, ["bigint"]),
-  ...places(globalThis, [...TIMERS, "fetch"]),
-  ...places(timers, TIMERS),
-  ...places(timersPromises, TIMERS),
-  ...places(crypto, ["randomBytes", "randomFillSync", "randomFill", "randomUUID", "randomInt"]),
+const TRAP_TARGETS: readonly TrapTarget[] = [
+  ...trapTargets(Date, ["now"]),
+  ...trapTargets(Math, ["random"]),
+  ...trapTargets(performance, ["now"]),
+  ...trapTargets(process.hrtime, ["bigint"]),
+  ...trapTargets(globalThis, [...TIMERS, "fetch"]),
+  ...trapTargets(timers, TIMERS),
+  ...trapTargets(timersPromises, TIMERS),
+  ...trapTargets(crypto, ["randomBytes", "randomFillSync", "randomFill", "randomUUID", "randomInt"]),
   // `getRandomValues` in node:crypto cannot be replaced, but it delegates to this one.
-  ...places(globalThis.crypto, ["getRandomValues", "randomUUID"]),
+  ...trapTargets(globalThis.crypto, ["getRandomValues", "randomUUID"]),
 ];
 
-function places(owner: object, names: readonly string[]): Place[] {
+function trapTargets(owner: object, names: readonly string[]): TrapTarget[] {
   return names.map((name) => ({ owner: owner as Record<string, unknown>, name }));
 }
 
 /** `Date` is trapped only partly, because constructing a date from an explicit time is deterministic. */
-const DATE: Place = { owner: globalThis as never, name: "Date" };
-const HRTIME: Place = { owner: process as never, name: "hrtime" };
-const STACK_FORMAT: Place = { owner: Error as never, name: "prepareStackTrace" };
+const DATE: TrapTarget = { owner: globalThis as never, name: "Date" };
+const HRTIME: TrapTarget = { owner: process as never, name: "hrtime" };
+const STACK_FORMAT: TrapTarget = { owner: Error as never, name: "prepareStackTrace" };
 
 class TrapError extends Error {}
 
 /** Installs the traps. Returns a function that removes them. */
 export function setTraps(): () => void {
-  const taken = [...PLACES, DATE, HRTIME, STACK_FORMAT].map(({ owner, name }) => ({
+  const taken = [...TRAP_TARGETS, DATE, HRTIME, STACK_FORMAT].map(({ owner, name }) => ({
     owner,
     name,
     before: Object.getOwnPropertyDescriptor(owner, name),
   }));
-  for (const { owner, name } of PLACES) put({ owner, name }, () => spring(name));
+  for (const { owner, name } of TRAP_TARGETS) put({ owner, name }, () => spring(name));
   put(
     DATE,
     new Proxy(Date, {
@@ -68,7 +68,7 @@ export function setTraps(): () => void {
   };
 }
 
-function put({ owner, name }: Place, value: unknown): void {
+function put({ owner, name }: TrapTarget, value: unknown): void {
   Object.defineProperty(owner, name, { configurable: true, writable: true, value });
 }
 

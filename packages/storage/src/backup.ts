@@ -10,15 +10,21 @@ export {
   readManifest,
   unpackBackup,
 } from "./backup/archive.ts";
-export { DirectoryMovedError, forgetMoved, hasMoved, noteMoved, requireNotMoved } from "./moved-directory.ts";
 export {
-  beginLog,
+  DirectoryMovedError,
+  clearMovedMarker,
+  isDirectoryMoved,
+  markDirectoryMoved,
+  requireNotMoved,
+} from "./moved-directory.ts";
+export {
+  createEmptyLog,
   DirectoryNotEmptyError,
   removeStore,
   replaceStore,
-  requireSpace,
+  requireDiskSpace,
   restoreBackup,
   type RestoreOptions,
-  SYNCED_BYTES,
+  SYNC_CHUNK_BYTES,
 } from "./backup/restore.ts";
-export { backUpStopped, DirectoryDamagedError } from "./backup/stopped-directory.ts";
+export { backUpOffline, DirectoryDamagedError } from "./backup/stopped-directory.ts";

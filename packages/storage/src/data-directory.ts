@@ -7,7 +7,7 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { lockDirectory, type DirectoryLock } from "./directory-lock.ts";
-import { requireNoObstacle } from "./directory-obstacles.ts";
+import { requireFileTypes } from "./directory-obstacles.ts";
 import { errorMessage } from "./error-message.ts";
 import { LogPositionWriter, readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
 import { EmbeddedLog } from "./log/embedded-log.ts";
@@ -17,7 +17,7 @@ import { requireOnePartition } from "./partition-layout.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
 
 export { DirectoryLockedError } from "./directory-lock.ts";
-export { DirectoryObstructedError, requireNoObstacle } from "./directory-obstacles.ts";
+export { DirectoryObstructedError, requireFileTypes } from "./directory-obstacles.ts";
 export {
   createLayout,
   partitionDirectories,
@@ -27,7 +27,7 @@ export {
   requireOnePartition,
   requirePartitionData,
   writeLayout,
-  writePlaceholder,
+  writePlaceholderStore,
   type StoredLayout,
 } from "./partition-layout.ts";
 
@@ -59,7 +59,7 @@ export async function openDataDirectory(
   dir: string,
   options: DataDirectoryOptions = {},
 ): Promise<DataDirectory> {
-  requireNoObstacle(dir);
+  requireFileTypes(dir);
   // The directory's own entry must be durable before anything in it is acknowledged. Otherwise a power cut could remove the
   // whole directory.
   new NodeDisk().makeDirectory(dir);
@@ -84,8 +84,8 @@ export async function openDataDirectory(
     ...(options.segmentBytes === undefined ? {} : { segmentBytes: options.segmentBytes }),
   });
   opened.defer(() => log.close());
-  const running = new RunningMark(join(dir, RUNNING_FILE), onWarning);
-  const wasCrash = running.isThere;
+  const running = new RunningMarker(join(dir, RUNNING_FILE), onWarning);
+  const wasCrash = running.exists;
   if (!wasCrash) running.set();
   const all = opened.move();
   return {
@@ -100,7 +100,7 @@ export async function openDataDirectory(
   };
 }
 
-class RunningMark {
+class RunningMarker {
   readonly #path: string;
   readonly #onWarning: (message: string) => void;
 
@@ -109,7 +109,7 @@ class RunningMark {
     this.#onWarning = onWarning;
   }
 
-  get isThere(): boolean {
+  get exists(): boolean {
     return existsSync(this.#path);
   }
 

@@ -57,7 +57,7 @@ export interface DirectoryLock {
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const path = join(directory, LOCK_FILE);
   makeFile(path);
-  giveToOwner(path, directory);
+  chownToDirectoryOwner(path, directory);
   const database = new DatabaseSync(path, { timeout: 0 });
   try {
     database.exec("BEGIN EXCLUSIVE");
@@ -74,7 +74,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const owner: Owner = { pid: process.pid, host: hostname(), since: new Date().toISOString() };
   // The owner file is used only for error messages. The lock itself is the open transaction.
   writeFileSync(join(directory, OWNER_FILE), JSON.stringify(owner), { mode: FILE_MODE });
-  giveToOwner(join(directory, OWNER_FILE), directory);
+  chownToDirectoryOwner(join(directory, OWNER_FILE), directory);
   let isReleased = false;
   const release = (): void => {
     if (isReleased) return;
@@ -104,7 +104,7 @@ function makeFile(path: string): void {
  * When running as root, changes a file's owner to the directory's owner. A server that runs as another user must still be
  * able to start after root has created files in its directory, for example with `holdfast doctor`.
  */
-export function giveToOwner(path: string, directory: string): void {
+export function chownToDirectoryOwner(path: string, directory: string): void {
   if (process.getuid?.() !== 0) return;
   const { uid, gid } = statSync(directory);
   if (uid !== 0) chownSync(path, uid, gid);

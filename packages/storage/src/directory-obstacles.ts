@@ -13,7 +13,7 @@ export class DirectoryObstructedError extends Error {
 }
 
 /** Throws if the directory, one of its parents or one of its parts exists with the wrong file type. Missing entries are fine. */
-export function requireNoObstacle(directory: string): void {
+export function requireFileTypes(directory: string): void {
   requireFolders(join(directory, "log"));
   for (const name of FILES) requireKind(join(directory, name), "a file");
 }
@@ -26,7 +26,7 @@ function requireFolders(path: string): void {
 function requireKind(path: string, needed: "a file" | "a directory"): void {
   const entry = lstatSync(path, { throwIfNoEntry: false });
   if (entry === undefined) return;
-  const target = entry.isSymbolicLink() ? followed(path) : entry;
+  const target = entry.isSymbolicLink() ? statLinkTarget(path) : entry;
   if (target === undefined) {
     // A file can be created through a dangling symbolic link, but a directory cannot.
     if (needed === "a file") return;
@@ -45,7 +45,7 @@ function requireKind(path: string, needed: "a file" | "a directory"): void {
   );
 }
 
-function followed(link: string): Stats | undefined {
+function statLinkTarget(link: string): Stats | undefined {
   try {
     return statSync(link, { throwIfNoEntry: false });
   } catch (error) {

@@ -24,11 +24,11 @@ import { crc32 } from "node:zlib";
 import {
   checkLinks,
   checkTables,
-  linkEndsOf,
+  readLinkEnds,
   type LinkEnds,
   decodeRecords,
   RecordVersionError,
-  Partition,
+  StateMachine,
   Tables,
   type RowSource,
   type TableReport,
@@ -36,7 +36,7 @@ import {
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
-import { requireNoObstacle } from "./directory-obstacles.ts";
+import { requireFileTypes } from "./directory-obstacles.ts";
 import { errorMessage } from "./error-message.ts";
 import { readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
 import { inspectLog, type LogInspection } from "./log/inspect.ts";
@@ -52,7 +52,7 @@ import {
 } from "./partition-layout.ts";
 import { StoreRows } from "./store/store-rows.ts";
 import { requireFormat } from "./store/store-schema.ts";
-import { damageIn, type FoundDamage } from "./store/store-verification.ts";
+import { findDamage, type FoundDamage } from "./store/store-verification.ts";
 import { StoreFormatError } from "./store/store.ts";
 
 const CHECKPOINT_FILE = "checkpoint.db";
@@ -113,7 +113,7 @@ export async function inspectTables(
   directory: string,
   onTables?: (tables: Tables) => void,
 ): Promise<DataDirectoryReport> {
-  requireNoObstacle(directory);
+  requireFileTypes(directory);
   requireLayoutFile(directory);
   const layout = readLayout(directory);
   return layout === undefined
@@ -137,7 +137,7 @@ async function inspectPartitions(
       partitions.push(
         problems.length === 0
           ? await inspectPartition(path, (tables) => {
-              ends.set(partition, linkEndsOf(tables));
+              ends.set(partition, readLinkEnds(tables));
               onTables?.(tables);
             })
           : {
@@ -158,13 +158,13 @@ async function inspectPartitions(
       ),
       ...checkLinks(layout, ends),
     ];
-    return { directory, inUseBy, store, log, tables: sumOf(partitions), problems, partitions };
+    return { directory, inUseBy, store, log, tables: sumTableReports(partitions), problems, partitions };
   } finally {
     await lock.release();
   }
 }
 
-function sumOf(partitions: readonly DataDirectoryReport[]): TableReport | undefined {
+function sumTableReports(partitions: readonly DataDirectoryReport[]): TableReport | undefined {
   const reports = partitions.flatMap(({ tables }) => tables ?? []);
   if (reports.length < partitions.length) return undefined;
   const sum = (field: Exclude<keyof TableReport, "byStatus" | "problems">): number =>
@@ -293,8 +293,8 @@ function openStore(path: string, canWrite: boolean): OpenedStore {
   try {
     database.exec("BEGIN");
     const format = requireFormat(database, path);
-    for (const found of damageIn(database, format)) {
-      damage.push(lineOf(found));
+    for (const found of findDamage(database, format)) {
+      damage.push(formatDamage(found));
       if (damage.length === DAMAGE_SHOWN) break;
     }
     const isIntact = damage.length === 0;
@@ -333,7 +333,7 @@ function whereReadOnly(path: string): { readonly location: URL | string; remove(
   return { location, remove: () => rmSync(copies, { recursive: true, force: true }) };
 }
 
-function lineOf({ table, key, what }: FoundDamage): string {
+function formatDamage({ table, key, what }: FoundDamage): string {
   return key === undefined ? `${table}: ${what}` : `${table}, row ${JSON.stringify(key)}: ${what}`;
 }
 
@@ -355,7 +355,7 @@ function rebuildTables(
   onTables: ((tables: Tables) => void) | undefined,
 ): TableReport {
   const tables = new Tables(store.rows);
-  const partition = new Partition(tables);
+  const partition = new StateMachine(tables);
   const from = store.appliedPosition + 1;
   const segments = log.segments.filter(({ fileName }) => !log.obsoleteFiles.includes(fileName));
   const batches = readBatches({

@@ -15,11 +15,11 @@ import { DatabaseSync } from "node:sqlite";
 import { before, test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { defaultFoldSettings, Tables } from "@holdfast/engine";
+import { defaultApplySettings, Tables } from "@holdfast/engine";
 import { STORE_VERSION } from "@holdfast/engine/versions";
 import { object, service, workflow, type Servable } from "@holdfast/sdk";
 import { Holdfast, LocalClient, Engine } from "@holdfast/server";
-import { systemClock, endpointsOf } from "@holdfast/server/internals";
+import { systemClock, createEndpoints } from "@holdfast/server/internals";
 import { IS_UPDATING, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
@@ -94,7 +94,7 @@ function fixture(name: string): string {
 async function withEngine(
   path: string,
   work: (engine: Engine, client: LocalClient) => Promise<void>,
-  settings = defaultFoldSettings,
+  settings = defaultApplySettings,
 ): Promise<void> {
   const directory = await openDataDirectory(path, { segmentBytes: SEGMENT_BYTES });
   const engine = await Engine.open({
@@ -102,7 +102,7 @@ async function withEngine(
     log: directory.log,
     store: directory.store,
     settings,
-    endpoints: endpointsOf(services),
+    endpoints: createEndpoints(services),
     onFailed: (reason) => {
       throw reason;
     },
@@ -293,23 +293,23 @@ test("the newest fixture has the newest edition, so every new edition needs a ne
   const directory = await openDataDirectory(copyOfFixture(t, STORE_VERSION));
   const { edition } = new Tables(rowSource(directory.store)).settings;
   await directory.close();
-  assert.equal(edition, defaultFoldSettings.edition);
+  assert.equal(edition, defaultApplySettings.edition);
 });
 
 for (const place of ["log", "checkpoint"]) {
   test(`a newer edition in the ${place} is rejected by the engine and by doctor`, async (t) => {
     const dir = copyOfFixture(t, STORE_VERSION);
-    const newer = { ...defaultFoldSettings, edition: defaultFoldSettings.edition + 1 };
+    const newer = { ...defaultApplySettings, edition: defaultApplySettings.edition + 1 };
     await withEngine(
       dir,
       async (engine) => (place === "checkpoint" ? engine.checkpoint() : undefined),
       newer,
     );
-    const refusal = {
+    const rejection = {
       name: "RecordVersionError",
       message: new RegExp(`edition ${newer.edition},.*Upgrade Holdfast`),
     };
-    await assert.rejects(Holdfast.open({ dir, services }), refusal);
-    await assert.rejects(inspectDataDirectory(dir), refusal);
+    await assert.rejects(Holdfast.open({ dir, services }), rejection);
+    await assert.rejects(inspectDataDirectory(dir), rejection);
   });
 }

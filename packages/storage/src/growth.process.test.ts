@@ -7,8 +7,8 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { openDataDirectory, partitionDirectories, readLayout } from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
-import { growDirectory } from "./growth.ts";
-import { noteMoved } from "./moved-directory.ts";
+import { growPartitionCount } from "./growth.ts";
+import { markDirectoryMoved } from "./moved-directory.ts";
 
 const FIXTURES = fileURLToPath(new URL("fixtures/", import.meta.url));
 
@@ -23,7 +23,7 @@ for (const name of ["3-busy", "5", "6-timed"])
     using data = new TemporaryDirectory();
     cpSync(`${FIXTURES}data-format-${name}`, data.path, { recursive: true });
     const [before, { log }] = [await summaryOf(data.path), await inspectDataDirectory(data.path)];
-    assert.equal(await growDirectory(data.path, 4), 1);
+    assert.equal(await growPartitionCount(data.path, 4), 1);
     assert.deepEqual(await summaryOf(data.path), before);
     const { partitions } = await inspectDataDirectory(data.path);
     assert.deepEqual(
@@ -40,9 +40,9 @@ test("the estimate includes the log, and is not made for a directory that is in 
     assert.ok(bytes > sizeOf("checkpoint.db") + sizeOf("checkpoint.db-wal")),
   );
   const running = await openDataDirectory(data.path);
-  await assert.rejects(growDirectory(data.path, 2, { onEstimate }), { name: "DirectoryLockedError" });
+  await assert.rejects(growPartitionCount(data.path, 2, { onEstimate }), { name: "DirectoryLockedError" });
   await running.close();
-  await growDirectory(data.path, 2, { onEstimate });
+  await growPartitionCount(data.path, 2, { onEstimate });
   assert.equal(onEstimate.mock.callCount(), 1);
 });
 
@@ -61,23 +61,23 @@ test("a crash at any step leaves the old partitions or the new ones, and the com
       crashes.set(step, folder.file(`${to}-${step}`));
       cpSync(data, crashes.get(step), { recursive: true, filter: (path) => !/lock\.|-shm$/.test(path) });
     };
-    assert.equal(await growDirectory(data, to, { onStep }), from);
+    assert.equal(await growPartitionCount(data, to, { onStep }), from);
     assert.equal(crashes.size, from === 1 ? 6 : 5);
     for (const [step, crashed] of crashes) {
       const count = ["switched", "replaced"].includes(step) ? to : from;
       assert.equal(readLayout(crashed)?.count ?? 1, count, step);
       assert.deepEqual(await summaryOf(crashed), before, step);
-      assert.equal(await growDirectory(crashed, to), count, step);
+      assert.equal(await growPartitionCount(crashed, to), count, step);
       assert.deepEqual(await summaryOf(crashed), before, step);
       const names = readdirSync(crashed).filter((name) => !name.startsWith("lock."));
       assert.deepEqual(names, ["checkpoint.db", `partitions-${to / 2}`, "partitions.json"], step);
     }
   }
-  await assert.rejects(growDirectory(data, 6), { name: "GrowthError", message: /from 4 to 6/ });
+  await assert.rejects(growPartitionCount(data, 6), { name: "GrowthError", message: /from 4 to 6/ });
   const [, second] = partitionDirectories(data, readLayout(data));
   const running = await openDataDirectory(second);
-  await assert.rejects(growDirectory(data, 8), { name: "DirectoryLockedError" });
+  await assert.rejects(growPartitionCount(data, 8), { name: "DirectoryLockedError" });
   await running.close();
-  noteMoved(second, "postgres://db/holdfast");
-  await assert.rejects(growDirectory(data, 8), { name: "GrowthError", hint: /log copy/ });
+  markDirectoryMoved(second, "postgres://db/holdfast");
+  await assert.rejects(growPartitionCount(data, 8), { name: "GrowthError", hint: /log copy/ });
 });

@@ -7,24 +7,24 @@ import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 import { decodeRecords, evenLayout, type LogRecord } from "@holdfast/engine";
-import { GrowthError, requireGrowth } from "@holdfast/engine/growth";
+import { GrowthError, validateGrowth } from "@holdfast/engine/growth";
 
-import { beginLog, requireSpace, syncPartition } from "./backup/restore.ts";
+import { createEmptyLog, requireDiskSpace, syncPartition } from "./backup/restore.ts";
 import { openDataDirectory, type DataDirectory } from "./data-directory.ts";
-import { giveToOwner, lockDirectory } from "./directory-lock.ts";
+import { chownToDirectoryOwner, lockDirectory } from "./directory-lock.ts";
 import { LOG_POSITION_FILE } from "./log-position.ts";
 import { NodeDisk } from "./log/node-disk.ts";
-import { hasMoved } from "./moved-directory.ts";
+import { isDirectoryMoved } from "./moved-directory.ts";
 import {
   generationName,
-  generationsIn,
+  listGenerations,
   partitionDirectories,
   partitionDirectory,
   readLayout,
   requireLayoutFile,
   requirePartitionData,
   writeLayout,
-  writePlaceholder,
+  writePlaceholderStore,
   type StoredLayout,
 } from "./partition-layout.ts";
 import { growPartitions, type NewPartition, type OldPartition } from "./store/grow-stores.ts";
@@ -48,7 +48,7 @@ export type GrowthOptions = {
 };
 
 /** Returns the previous number of partitions. If that is `count`, only the remains of an interrupted growth are removed. */
-export async function growDirectory(
+export async function growPartitionCount(
   directory: string,
   count: number,
   options: GrowthOptions = {},
@@ -56,7 +56,7 @@ export async function growDirectory(
   requireLayoutFile(directory);
   const old = readLayout(directory);
   const paths = old === undefined ? [directory] : partitionDirectories(directory, old);
-  if ([directory, ...paths].some(hasMoved))
+  if ([directory, ...paths].some(isDirectoryMoved))
     throw new GrowthError(
       `The data in ${directory} belongs to a shared log`,
       "Move the log to a new directory with holdfast log copy, and grow that directory.",
@@ -66,7 +66,7 @@ export async function growDirectory(
       `There is no Holdfast data in ${directory}`,
       "Specify the server's data directory with --data.",
     );
-  if (old?.count !== count) requireGrowth(old?.count ?? 1, count);
+  if (old?.count !== count) validateGrowth(old?.count ?? 1, count);
   for (const path of paths) requirePartitionData(path);
   await using locked = new AsyncDisposableStack();
   if (old !== undefined) locked.adopt(await lockDirectory(directory), (lock) => lock.release());
@@ -81,7 +81,7 @@ export async function growDirectory(
     options.onEstimate?.({ bytes, ms: 1_000 * Math.ceil(count / 4 + bytes / BYTES_PER_SECOND) });
     options.onStep?.("opened");
     removeGenerations(directory, generation);
-    requireSpace(directory, bytes);
+    requireDiskSpace(directory, bytes);
     const layout = await build(directory, { old, sources, count }, options).catch((error: unknown) => {
       removeGenerations(directory, generation);
       throw error;
@@ -93,7 +93,7 @@ export async function growDirectory(
   // With one partition, closing the old data has released the lock.
   if (old === undefined) locked.adopt(await lockDirectory(directory), (lock) => lock.release());
   if (existsSync(join(directory, "log"))) {
-    writePlaceholder(directory);
+    writePlaceholderStore(directory);
     options.onStep?.("replaced");
     for (const name of [LOG_POSITION_FILE, "running", "log"])
       rmSync(join(directory, name), { recursive: true, force: true });
@@ -126,7 +126,7 @@ async function openOld(
 }
 
 function removeGenerations(directory: string, kept: number): void {
-  for (const name of generationsIn(directory))
+  for (const name of listGenerations(directory))
     if (name !== generationName(kept)) rmSync(join(directory, name), { recursive: true });
 }
 
@@ -151,7 +151,7 @@ async function build(
   const targets: NewPartition[] = [];
   for (const dir of paths) {
     new NodeDisk().makeDirectory(dir);
-    beginLog(join(dir, "log"), position + 1);
+    createEmptyLog(join(dir, "log"), position + 1);
     const store = stores.use(await SqliteStore.open({ dir }));
     targets.push({
       rows: rowSource(store),
@@ -164,7 +164,7 @@ async function build(
   await stores.disposeAsync();
   const root = join(directory, generationName(generation));
   for (const name of ["", ...readdirSync(root, { recursive: true, encoding: "utf8" })])
-    giveToOwner(join(root, name), directory);
+    chownToDirectoryOwner(join(root, name), directory);
   for (const path of paths) syncPartition(path);
   return { ...layout, generation };
 }

@@ -14,10 +14,16 @@ export { LogMemory, MemoryLog } from "./log/memory-log.ts";
 export { failingSince } from "./store/failure-groups.ts";
 export { LabelMatches } from "./store/label-matches.ts";
 export { MemoryStore, StoreMemory } from "./store/memory-store.ts";
-export { compare, comparePlaces, meets, placeOf, present } from "./store/invocation-order.ts";
+export {
+  compareInvocations,
+  comparePositions,
+  meetsConditions,
+  sortPosition,
+  withCurrentReason,
+} from "./store/invocation-order.ts";
 export { mergeFailures, mergeTagCounts } from "./store/merge-tallies.ts";
 export { rowSource } from "./store/row-source.ts";
-export { storeDamage } from "./store/store-damage.ts";
+export { storeCorruptError } from "./store/store-damage.ts";
 export {
   type CheckpointStore,
   type CountedConditions,
@@ -29,7 +35,7 @@ export {
   type InvocationConditions,
   type InvocationHit,
   type InvocationOrder,
-  type InvocationPlace,
+  type InvocationCursor,
   type InvocationQuery,
   type KeyQuery,
   type MatchingCount,
@@ -42,6 +48,6 @@ export {
   type StoreTable,
   StoreUpgradeError,
 } from "./store/store.ts";
-export { TagTally, textsOfTags } from "./store/tag-counts.ts";
+export { TagValueCounter, tagSearchStrings } from "./store/tag-counts.ts";
 export { COPY_SLICE_BYTES, copyInSlices } from "./sliced-copy.ts";
 export { startWorker } from "./worker-source.ts";

@@ -6,7 +6,7 @@ export { decodeFrame, decodeHeader, encodeFrame, frameBytes, type FrameHeader } 
 export { readBatches } from "./log/log-reader.ts";
 export { NodeDisk } from "./log/node-disk.ts";
 export { probeDisk } from "./log/probe.ts";
-export { recoverLog, type Recovery, surveyLog } from "./log/recover.ts";
+export { recoverLog, type LogRecovery, scanLog } from "./log/recover.ts";
 export {
   decodeSegmentHeader,
   encodeSegmentHeader,
@@ -14,9 +14,9 @@ export {
   SEGMENT_HEADER_BYTES,
   segmentFileName,
 } from "./log/segment.ts";
-export { chunkName, PLACE_BITS } from "./store/journal-place.ts";
+export { parseChunkKey, ENTRY_INDEX_BITS } from "./store/journal-place.ts";
 export { STORE_TABLES, unpackWrites } from "./store/packed-writes.ts";
-export { blobOf } from "./store/invocation-rows.ts";
+export { readBlob } from "./store/invocation-rows.ts";
 export { SqliteStore } from "./store/sqlite-store.ts";
 export { StoreRows } from "./store/store-rows.ts";
 export { startWorker } from "./worker-source.ts";

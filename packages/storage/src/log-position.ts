@@ -13,7 +13,7 @@ import { setTimeout, clearTimeout } from "node:timers";
 import { crc32 } from "node:zlib";
 
 import { LogCorruptError } from "./log/log.ts";
-import type { TailWitness } from "./log/recover.ts";
+import type { DurableTailRecord } from "./log/recover.ts";
 
 export const LOG_POSITION_FILE = "log-position";
 const FILE_MODE = 0o600;
@@ -21,13 +21,13 @@ const FILE_MODE = 0o600;
 const DELAY_MS = 100;
 
 /** Every line has the same length, so a write replaces the previous one in place. */
-function lineOf(position: number): string {
+function formatPosition(position: number): string {
   const digits = String(position).padStart(16, "0");
   return `${digits} ${crc32(digits).toString(16).padStart(8, "0")}\n`;
 }
 
 /** Returns the recorded position, or undefined if the file is missing or damaged. */
-export function readLogPosition(directory: string): TailWitness | undefined {
+export function readLogPosition(directory: string): DurableTailRecord | undefined {
   const file = join(directory, LOG_POSITION_FILE);
   let text: string;
   try {
@@ -36,14 +36,14 @@ export function readLogPosition(directory: string): TailWitness | undefined {
     return undefined;
   }
   const position = Number.parseInt(text, 10);
-  return text.startsWith(lineOf(position)) ? { file, position } : undefined;
+  return text.startsWith(formatPosition(position)) ? { file, position } : undefined;
 }
 
 /**
  * Throws if both the log and the checkpoint are missing. Call this before opening the store, because opening it creates an
  * empty checkpoint.
  */
-export function requireLogOrCheckpoint(directory: string, { file, position }: TailWitness): void {
+export function requireLogOrCheckpoint(directory: string, { file, position }: DurableTailRecord): void {
   if (["log", "checkpoint.db"].some((name) => existsSync(join(directory, name)))) return;
   const witness = `${file} states that the log had reached position ${position}`;
   throw new LogCorruptError(
@@ -80,7 +80,7 @@ export class LogPositionWriter {
     const options = { flag: constants.O_WRONLY | constants.O_CREAT, mode: FILE_MODE };
     // Ignore a failure, such as a full disk. The file then keeps the previous position.
     this.#writing = this.#writing
-      .then(() => writeFile(this.#file, lineOf(this.#position), options))
+      .then(() => writeFile(this.#file, formatPosition(this.#position), options))
       .catch(() => undefined);
   }
 }

@@ -14,15 +14,15 @@ export class DirectoryMovedError extends Error {
 }
 
 /** Marks the directory as moved. `to` is the new location, which is used in error messages. */
-export function noteMoved(directory: string, to: string): void {
+export function markDirectoryMoved(directory: string, to: string): void {
   writeFileSync(join(directory, MOVED_FILE), to, { mode: FILE_MODE, flush: true });
 }
 
-export function forgetMoved(directory: string): void {
+export function clearMovedMarker(directory: string): void {
   rmSync(join(directory, MOVED_FILE), { force: true });
 }
 
-export function hasMoved(directory: string): boolean {
+export function isDirectoryMoved(directory: string): boolean {
   return existsSync(join(directory, MOVED_FILE));
 }
 

@@ -7,9 +7,9 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
-import type { Layout } from "@holdfast/engine";
+import type { PartitionLayout } from "@holdfast/engine";
 
-import { giveToOwner } from "./directory-lock.ts";
+import { chownToDirectoryOwner } from "./directory-lock.ts";
 import { DirectoryObstructedError } from "./directory-obstacles.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 import { APPLICATION_ID } from "./store/store-tables.ts";
@@ -21,14 +21,14 @@ const PLACEHOLDER_FORMAT = 1_000_000;
 const FORMAT = 1;
 const FILE_MODE = 0o600;
 
-export type StoredLayout = Layout & { readonly generation: number };
+export type StoredLayout = PartitionLayout & { readonly generation: number };
 
 export function generationName(generation: number): string {
   return `partitions-${generation}`;
 }
 
 /** Returns the names of all generations in a directory, including incomplete and replaced ones. */
-export function generationsIn(directory: string): string[] {
+export function listGenerations(directory: string): string[] {
   return existsSync(directory) ? readdirSync(directory).filter((name) => /^partitions-\d+$/.test(name)) : [];
 }
 
@@ -46,14 +46,14 @@ export function partitionDirectories(directory: string, { generation, count }: S
 export function readLayout(directory: string): StoredLayout | undefined {
   const path = join(directory, LAYOUT_FILE);
   if (!existsSync(path)) return undefined;
-  const { format, ...layout } = parsed(readFileSync(path, "utf8"));
+  const { format, ...layout } = parseLayout(readFileSync(path, "utf8"));
   if (format === FORMAT) return layout;
   throw new DirectoryObstructedError(
     `${path} is damaged, or is from a newer version. Upgrade Holdfast, or restore a backup`,
   );
 }
 
-function parsed(text: string): StoredLayout & { readonly format?: number } {
+function parseLayout(text: string): StoredLayout & { readonly format?: number } {
   try {
     return { ...(JSON.parse(text) as StoredLayout) };
   } catch {
@@ -68,11 +68,11 @@ export function writeLayout(directory: string, layout: StoredLayout): void {
     flush: true,
   });
   moveIntoPlace(directory, path);
-  if (!existsSync(join(directory, STORE_FILE))) writePlaceholder(directory);
+  if (!existsSync(join(directory, STORE_FILE))) writePlaceholderStore(directory);
 }
 
 function moveIntoPlace(directory: string, path: string): void {
-  giveToOwner(`${path}.new`, directory);
+  chownToDirectoryOwner(`${path}.new`, directory);
   const disk = new NodeDisk();
   disk.rename(`${path}.new`, path);
   disk.syncDirectory(directory);
@@ -89,7 +89,7 @@ export function createLayout(directory: string, layout: StoredLayout): void {
  * Replaces the store in the root directory with an empty placeholder. Versions before format 8 do not know the layout file and
  * would start without any data, but they all reject a store whose format they do not know.
  */
-export function writePlaceholder(directory: string): void {
+export function writePlaceholderStore(directory: string): void {
   const path = join(directory, STORE_FILE);
   writeFileSync(`${path}.new`, "", { mode: FILE_MODE });
   const database = new DatabaseSync(`${path}.new`);
@@ -105,7 +105,7 @@ export function requireLayoutFile(directory: string): void {
   if (existsSync(path) || (existsSync(log) && readdirSync(log).length > 0)) return;
   const hasData = (name: string): boolean =>
     readdirSync(join(directory, name)).some((each) => existsSync(join(directory, name, each, STORE_FILE)));
-  if (!generationsIn(directory).some(hasData)) return;
+  if (!listGenerations(directory).some(hasData)) return;
   throw new DirectoryObstructedError(
     `${path} is missing, but the directory contains partitions. If holdfast log copy was interrupted, repeat it. Otherwise, put the file back or restore a backup`,
   );

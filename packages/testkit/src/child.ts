@@ -22,7 +22,7 @@ export type ChildOptions = {
 };
 
 export type Exit = { readonly code: number | null; readonly signal: NodeJS.Signals | null };
-export type Ended = Exit & { readonly stdout: string; readonly stderr: string };
+export type ChildResult = Exit & { readonly stdout: string; readonly stderr: string };
 
 /**
  * The timeout for expected output. It is shorter than the test timeouts, because a test timeout error does not show what the
@@ -40,7 +40,7 @@ export class Child implements AsyncDisposable {
   /** Resolves when the process has exited. Its descendants may still hold its output open. */
   readonly exited: Promise<Exit>;
   /** Resolves when the process has exited and all of its output has arrived. */
-  readonly ended: Promise<Ended>;
+  readonly ended: Promise<ChildResult>;
   readonly #process: ChildProcess;
   readonly #logFile: string | undefined;
   readonly #waiting = new Set<() => void>();
@@ -60,11 +60,11 @@ export class Child implements AsyncDisposable {
     if (options.closeOutput === true) stdout?.destroy();
     stdout?.setEncoding("utf8").on("data", (text: string) => {
       this.#stdout += text;
-      this.#look();
+      this.#notifyWaiters();
     });
     stderr?.setEncoding("utf8").on("data", (text: string) => {
       this.#stderr += text;
-      this.#look();
+      this.#notifyWaiters();
     });
     const forget = atExit(() => this.signalAll("SIGKILL"));
     this.exited = new Promise((resolve) => {
@@ -82,7 +82,7 @@ export class Child implements AsyncDisposable {
     this.ended = new Promise((resolve) => {
       this.#process.once("close", (code, signal) => {
         this.#hasEnded = true;
-        this.#look();
+        this.#notifyWaiters();
         resolve({ code, signal, stdout: this.#stdout, stderr: this.#stderr });
       });
     });
@@ -169,16 +169,16 @@ export class Child implements AsyncDisposable {
     return new Error(`${what}\n${this.output.slice(-SHOWN_CHARACTERS)}`);
   }
 
-  #look(): void {
-    for (const look of this.#waiting) look();
+  #notifyWaiters(): void {
+    for (const check of this.#waiting) check();
   }
 
   async #until<Value>(what: string, find: () => Value | undefined, msMax = WORD_MS_MAX): Promise<Value> {
     const { promise, resolve, reject } = Promise.withResolvers<Value>();
-    const look = (): void => {
+    const check = (): void => {
       const found = find();
       if (found !== undefined) {
-        this.#waiting.delete(look);
+        this.#waiting.delete(check);
         resolve(found);
       } else if (this.#hasEnded) {
         const how = this.#exit?.signal ?? `exit code ${this.#exit?.code}`;
@@ -187,13 +187,13 @@ export class Child implements AsyncDisposable {
     };
     const giveUp = (): void => reject(this.failure(`timed out after ${msMax} ms waiting for ${what}`));
     const timer = setTimeout(giveUp, Math.min(msMax, TIMER_MS_MAX));
-    this.#waiting.add(look);
-    look();
+    this.#waiting.add(check);
+    check();
     try {
       return await promise;
     } finally {
       clearTimeout(timer);
-      this.#waiting.delete(look);
+      this.#waiting.delete(check);
     }
   }
 

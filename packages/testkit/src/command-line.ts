@@ -29,7 +29,7 @@ export function readNumber(option: string, text: string | undefined): number | u
   throw new OptionError(`${option} must be a number greater than 0, but got "${text}"`);
 }
 
-export function readWhole(
+export function readInteger(
   option: string,
   text: string | undefined,
   min: number,

@@ -38,11 +38,11 @@ export class EngineProcess implements AsyncDisposable {
 
   /** Starts a server and resolves once it accepts requests. Rejects with `EngineStartError` if it exits first. */
   static async start(options: EngineOptions): Promise<EngineProcess> {
-    const begun = performance.now();
+    const startedAt = performance.now();
     const child = spawnEngine(options);
     try {
       const ready = (await child.event("ready")) as Ready;
-      return new EngineProcess(child, ready, performance.now() - begun);
+      return new EngineProcess(child, ready, performance.now() - startedAt);
     } catch (error) {
       const { exit } = child;
       await child.kill();
@@ -66,9 +66,9 @@ export class EngineProcess implements AsyncDisposable {
   async register(url: string): Promise<void> {
     const headers = { "content-type": "application/json" };
     const body = JSON.stringify({ url });
-    const answer = await fetch(`${this.adminUrl}/deployments`, { method: "POST", headers, body });
-    const text = await answer.text();
-    if (!answer.ok) throw new Error(`cannot register ${url}: ${answer.status} ${text}`);
+    const response = await fetch(`${this.adminUrl}/deployments`, { method: "POST", headers, body });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`cannot register ${url}: ${response.status} ${text}`);
   }
 
   async kill(): Promise<void> {

@@ -19,11 +19,11 @@ export const IS_UPDATING = process.env["UPDATE"] === "1";
 export function assertGenerated(path: string, text: string, section?: string): void {
   const file = new URL(path, ROOT);
   const found = readFileSync(file, "utf8");
-  const wanted = section === undefined ? text : withSection(found, section, text);
-  if (found === wanted) return;
-  if (IS_UPDATING) return writeFileSync(file, wanted);
+  const expected = section === undefined ? text : withSection(found, section, text);
+  if (found === expected) return;
+  if (IS_UPDATING) return writeFileSync(file, expected);
 
-  const [foundLines, wantedLines] = [found.split("\n"), wanted.split("\n")];
+  const [foundLines, wantedLines] = [found.split("\n"), expected.split("\n")];
   let line = 0;
   while (foundLines[line] === wantedLines[line]) line++;
   assert.fail(

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 
-import { Child, type ChildOptions, type Ended } from "./child.ts";
+import { Child, type ChildOptions, type ChildResult } from "./child.ts";
 
 /** The file that `npx holdfast` runs. */
 export const HOLDFAST: string = fileURLToPath(new URL("../../cli/bin/holdfast.mjs", import.meta.url));
@@ -34,6 +34,6 @@ export class HoldfastProcess extends Child {
 }
 
 /** Runs a command to completion. */
-export function holdfast(words: readonly string[], options?: HoldfastOptions): Promise<Ended> {
-  return new HoldfastProcess(words, options).ended;
+export function holdfast(args: readonly string[], options?: HoldfastOptions): Promise<ChildResult> {
+  return new HoldfastProcess(args, options).ended;
 }

@@ -1,8 +1,8 @@
 export { atExit } from "./at-exit.ts";
 export { type CertificateOptions, makeCertificate, type TestCertificate } from "./certificate.ts";
-export { Child, type ChildOptions, type Ended, type Exit, killProcess } from "./child.ts";
+export { Child, type ChildOptions, type ChildResult, type Exit, killProcess } from "./child.ts";
 export { collectGarbage } from "./collect-garbage.ts";
-export { OptionError, parseOptions, readNames, readNumber, readWhole, runCommand } from "./command-line.ts";
+export { OptionError, parseOptions, readNames, readNumber, readInteger, runCommand } from "./command-line.ts";
 export { readSection, tableRows, writeSection } from "./document-section.ts";
 export { type EngineOptions, EngineProcess, EngineStartError, spawnEngine } from "./engine-process.ts";
 export { freePort } from "./free-port.ts";
@@ -23,4 +23,4 @@ export { type PostgresOptions, postgresPrograms, PostgresServer } from "./postgr
 export { runBuild, runProgram } from "./run-program.ts";
 export { seededRandom } from "./seeded-random.ts";
 export { TemporaryDirectory, temporaryDirectory } from "./temporary-directory.ts";
-export { type Patience, until } from "./until.ts";
+export { type WaitOptions, until } from "./until.ts";

@@ -31,20 +31,20 @@ export type NatsOptions = {
   readonly settings?: readonly string[];
   readonly storage?: readonly string[];
   /** One entry per server. By default, all servers listen on 127.0.0.1. */
-  readonly places?: readonly NatsPlace[];
+  readonly places?: readonly NatsHost[];
 };
 
-export type NatsPlace = {
+export type NatsHost = {
   /** The host to listen on. */
   readonly host: string;
   /** A command prefix for the server, such as one that enters a network namespace. */
   readonly wrapper: readonly string[];
 };
 
-const HERE: NatsPlace = { host: "127.0.0.1", wrapper: [] };
+const HERE: NatsHost = { host: "127.0.0.1", wrapper: [] };
 
 type Ports = {
-  readonly place: NatsPlace;
+  readonly place: NatsHost;
   readonly client: number;
   readonly monitor: number;
   readonly route: number;
@@ -103,9 +103,9 @@ export class NatsServer {
     let said = "nothing";
     await until(
       async () => {
-        const answer = await fetch(`http://${this.#monitor}/healthz`).catch(() => undefined);
-        said = (await answer?.text()) ?? "nothing";
-        return answer?.ok;
+        const response = await fetch(`http://${this.#monitor}/healthz`).catch(() => undefined);
+        said = (await response?.text()) ?? "nothing";
+        return response?.ok;
       },
       () => `${this.name} to become healthy (last response: ${said})`,
       { pauseMs: 50 },

@@ -2,7 +2,7 @@ import { spawnSync, type SpawnSyncOptions, type SpawnSyncReturns } from "node:ch
 
 import { Child, type ChildOptions } from "./child.ts";
 
-const TRIES_MAX = 3;
+const ATTEMPTS_MAX = 3;
 
 /** Runs a program to completion and returns its stdout. If it fails, the error includes its output. */
 export async function runProgram(
@@ -25,8 +25,8 @@ export function runBuild(
   args: readonly string[],
   options: Pick<SpawnSyncOptions, "cwd" | "env" | "timeout">,
 ): SpawnSyncReturns<string> {
-  for (let tries = 1; ; tries++) {
+  for (let attempts = 1; ; attempts++) {
     const done = spawnSync(command, args, { ...options, encoding: "utf8" });
-    if (done.status === 0 || done.error !== undefined || tries === TRIES_MAX) return done;
+    if (done.status === 0 || done.error !== undefined || attempts === ATTEMPTS_MAX) return done;
   }
 }

@@ -4,23 +4,23 @@ import { setTimeout as wait } from "node:timers/promises";
 const WAIT_MS_MAX = 180_000;
 const PAUSE_MS = 5;
 
-export type Patience = {
+export type WaitOptions = {
   readonly msMax?: number;
   readonly pauseMs?: number;
 };
 
 /**
- * Polls `look` until it returns a value other than `undefined` or `false`, and returns that value. By default it fails after
+ * Polls `check` until it returns a value other than `undefined` or `false`, and returns that value. By default it fails after
  * three minutes, with an error that includes `what`.
  */
 export async function until<Value>(
-  look: () => Value | Promise<Value>,
-  what: string | (() => string) = String(look),
-  { msMax = WAIT_MS_MAX, pauseMs = PAUSE_MS }: Patience = {},
+  check: () => Value | Promise<Value>,
+  what: string | (() => string) = String(check),
+  { msMax = WAIT_MS_MAX, pauseMs = PAUSE_MS }: WaitOptions = {},
 ): Promise<Exclude<Value, undefined | false>> {
   const deadline = performance.now() + msMax;
   for (;;) {
-    const found = await look();
+    const found = await check();
     if (found !== undefined && found !== false) return found as Exclude<Value, undefined | false>;
     if (performance.now() > deadline)
       throw new Error(`Timed out after ${msMax} ms waiting for: ${typeof what === "string" ? what : what()}`);

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { play } from "../demos.ts";
+import { runDemo } from "../demos.ts";
 import { connectors } from "./connectors.ts";
 import { missingPrograms } from "./servers.ts";
 
@@ -26,7 +26,7 @@ test(
   { skip: missingPrograms().join("; ") || false },
   async (t) => {
     const lines = [];
-    await play(connectors, (line) => {
+    await runDemo(connectors, (line) => {
       lines.push(line);
       t.diagnostic(line);
     });

@@ -2,14 +2,20 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
 import { CONFIG_FILE } from "../../src/platform/config-file.ts";
-import type { Finding } from "../../src/platform/examine-connectors.ts";
-import { findAllWithin } from "../../src/processes/leftovers.ts";
-import type { Answer } from "../demo-app.ts";
+import type { DoctorFinding } from "../../src/platform/examine-connectors.ts";
+import { findOwnedProcesses } from "../../src/processes/leftovers.ts";
+import type { DemoResponse } from "../demo-app.ts";
 import type { Demo } from "../demo.ts";
-import type { Stage } from "../stage.ts";
-import { ask, Visitors } from "../visitors.ts";
-import { Orders, type PausePoint } from "./orders.ts";
-import { missingPrograms, NAME, startServers, tablesWith, type Servers } from "./servers.ts";
+import type { DemoHarness } from "../stage.ts";
+import { fetchHomePage, LoadGenerator } from "../visitors.ts";
+import { OrdersApp, type PausePoint } from "./orders.ts";
+import {
+  missingPrograms,
+  RESOURCE_NAME,
+  startServers,
+  searchTables,
+  type ConnectorServers,
+} from "./servers.ts";
 
 const PROJECT = "orders";
 const DOMAIN = "orders.example";
@@ -19,9 +25,9 @@ const VISITS_PER_SECOND = 20;
 /** Tables that outlive a project. */
 const KEPT = ["audit", "deletion"];
 
-interface Scene extends Servers {
-  readonly stage: Stage;
-  readonly orders: Orders;
+interface DemoContext extends ConnectorServers {
+  readonly stage: DemoHarness;
+  readonly orders: OrdersApp;
 }
 
 interface Crash {
@@ -41,37 +47,37 @@ export const connectors: Demo = {
   promise:
     "One config file connects MariaDB, S3, a registry and containers. Deployments survive a crash of any of them.",
   startsSlipway: true,
-  play: async (stage) => {
+  play: async (harness) => {
     const missing = missingPrograms();
     if (missing.length > 0)
       throw new Error(["This demo cannot run on this machine. It", ...missing].join("\n      "));
-    stage.tell("Starting MariaDB, an S3 server, a registry and podman. Slipway uses this config.json:");
+    harness.log("Starting MariaDB, an S3 server, a registry and podman. Slipway uses this config.json:");
     const scene = {
-      stage,
-      ...(await startServers(stage)),
-      orders: await stage.own(() => Orders.open(stage)),
+      stage: harness,
+      ...(await startServers(harness)),
+      orders: await harness.own(() => OrdersApp.open(harness)),
     };
-    for (const line of readFileSync(join(stage.data, CONFIG_FILE), "utf8").split("\n"))
-      stage.tell(`  ${line}`);
-    stage.see("slipway doctor connects to all four.", await connectorsWith(stage, true), CONNECTORS);
-    await stage.start();
+    for (const line of readFileSync(join(harness.data, CONFIG_FILE), "utf8").split("\n"))
+      harness.log(`  ${line}`);
+    harness.see("slipway doctor connects to all four.", await listConnectors(harness, true), CONNECTORS);
+    await harness.start();
     const deployments = [await deployFirst(scene)];
-    const visitors = new Visitors({ port: stage.edgePort, host: DOMAIN, perSecond: VISITS_PER_SECOND });
+    const load = new LoadGenerator({ port: harness.edgePort, host: DOMAIN, perSecond: VISITS_PER_SECOND });
     try {
-      for (const crash of crashesOf(scene)) deployments.push(await deployThrough(scene, crash));
-      const switches = await stage.client.history({ project: PROJECT });
-      stage.see("Traffic was switched once for each deployment.", switches.length, deployments.length);
+      for (const crash of listCrashes(scene)) deployments.push(await deployWithCrash(scene, crash));
+      const switches = await harness.client.history({ project: PROJECT });
+      harness.see("Traffic was switched once for each deployment.", switches.length, deployments.length);
       await rollBack(scene);
     } finally {
-      await visitors.leave();
+      await load.leave();
     }
-    stage.see(`None of the ${visitors.visits.length} requests failed.`, visitors.failures, []);
+    harness.see(`None of the ${load.visits.length} requests failed.`, load.failures, []);
     await deleteAll(scene, deployments);
     await deployWithoutFile(scene);
   },
 };
 
-async function deployFirst(scene: Scene): Promise<string> {
+async function deployFirst(scene: DemoContext): Promise<string> {
   const { stage, orders, database, store, registry } = scene;
   await stage.command("env", "set", `PAUSE_URL=${orders.pauseUrl}`, "--plain", "--project", PROJECT);
   await orders.add("item");
@@ -80,16 +86,16 @@ async function deployFirst(scene: Scene): Promise<string> {
   const { id, image = "" } = await stage.client.deployment((await stage.environment(PROJECT)).live ?? "");
   stage.see(
     "The deployment's rows are in MariaDB.",
-    (await tablesWith(database, [id])).includes("deployment"),
+    (await searchTables(database, [id])).includes("deployment"),
   );
-  stage.see("The source is in the bucket.", store.objectsIn(NAME).length > 0);
+  stage.see("The source is in the bucket.", store.objectsIn(RESOURCE_NAME).length > 0);
   stage.see("The image is in the registry.", image.startsWith(`${registry.host}/team/${PROJECT}@sha256:`));
-  stage.see("The application runs in a container.", (await containersOf(scene)).includes(id));
-  await seeServed(scene, `${DOMAIN} routes to the deployment, and the migration has run.`);
+  stage.see("The application runs in a container.", (await listContainers(scene)).includes(id));
+  await expectServed(scene, `${DOMAIN} routes to the deployment, and the migration has run.`);
   return id;
 }
 
-function crashesOf({ stage, database, store, registry, engine }: Scene): readonly Crash[] {
+function listCrashes({ stage, database, store, registry, engine }: DemoContext): readonly Crash[] {
   const says =
     (expected: RegExp, ...words: readonly string[]) =>
     async (id: string) =>
@@ -143,91 +149,103 @@ function crashesOf({ stage, database, store, registry, engine }: Scene): readonl
   ];
 }
 
-async function deployThrough(scene: Scene, crash: Crash): Promise<string> {
+async function deployWithCrash(scene: DemoContext, crash: Crash): Promise<string> {
   const { stage, orders } = scene;
   const { program, at, isNoticed } = crash;
   await orders.add(crash.column);
   const id = await orders.deployUntil(at);
   const when = at === "check" ? "is being built" : "is running its migration";
-  stage.tell(`${program} is killed with kill -9 while version ${orders.columns.length} ${when}.`);
+  stage.log(`${program} is killed with kill -9 while version ${orders.columns.length} ${when}.`);
   await crash.kill();
   orders.goOn();
   if (isNoticed !== undefined)
-    await stage.awaitThat("The deployment waits and reports the reason.", () => isNoticed(id));
+    await stage.waitFor("The deployment waits and reports the reason.", () => isNoticed(id));
   await crash.start();
   const { isLive, failure, steps } = await stage.ended(id);
   stage.see(`${program} is running again, and the deployment is live.`, failure?.message ?? isLive);
   const done = steps.filter((step) => step.status === "done").map(({ name }) => name);
   stage.see("Each step completed exactly once.", done, [...new Set(done)]);
-  await seeServed(scene, "The domain routes to the new version, and the new column was added exactly once.");
+  await expectServed(
+    scene,
+    "The domain routes to the new version, and the new column was added exactly once.",
+  );
   return id;
 }
 
-async function rollBack(scene: Scene): Promise<void> {
+async function rollBack(scene: DemoContext): Promise<void> {
   await scene.stage.command("rollback");
   const version = scene.orders.columns.length - 1;
-  await seeServed(scene, `The domain routes to version ${version} again. The table is unchanged.`, version);
+  await expectServed(
+    scene,
+    `The domain routes to version ${version} again. The table is unchanged.`,
+    version,
+  );
 }
 
-async function deleteAll(scene: Scene, deployments: readonly string[]): Promise<void> {
+async function deleteAll(scene: DemoContext, deployments: readonly string[]): Promise<void> {
   const { stage, database, store } = scene;
   await stage.command("delete", PROJECT, "--after", "1s", "--yes");
-  await stage.awaitThat("The project is deleted.", async () => (await stage.client.projects()).length === 0);
-  const tables = await tablesWith(database, [PROJECT, ...deployments]);
+  await stage.waitFor("The project is deleted.", async () => (await stage.client.projects()).length === 0);
+  const tables = await searchTables(database, [PROJECT, ...deployments]);
   stage.see(
     "Only the audit log and the deletion record remain in MariaDB.",
     tables.filter((name) => !KEPT.includes(name)),
     [],
   );
-  await stage.awaitThat("The bucket is empty.", () => store.objectsIn(NAME).length === 0);
-  await stage.awaitThat("No containers remain.", async () => (await containersOf(scene)) === "");
-  stage.tell(
+  await stage.waitFor("The bucket is empty.", () => store.objectsIn(RESOURCE_NAME).length === 0);
+  await stage.waitFor("No containers remain.", async () => (await listContainers(scene)) === "");
+  stage.log(
     "The images remain in the registry and in the container engine's cache. Slipway does not delete them.",
   );
 }
 
-async function deployWithoutFile(scene: Scene): Promise<void> {
+async function deployWithoutFile(scene: DemoContext): Promise<void> {
   const { stage, database, store, registry, engine } = scene;
-  stage.tell("Stopping Slipway.");
+  stage.log("Stopping Slipway.");
   await stage.stop();
   await stage.command("move-rows", "sqlite");
   await Promise.all([database, store, registry, engine].map((server) => server.kill()));
   stage.see(
     "The four servers are stopped, and doctor reports each as unreachable.",
-    await connectorsWith(stage, false),
+    await listConnectors(stage, false),
     CONNECTORS,
   );
-  stage.tell("Removing config.json and starting Slipway.");
+  stage.log("Removing config.json and starting Slipway.");
   rmSync(join(stage.data, CONFIG_FILE));
   await stage.start();
   await stage.command("deploy", PROJECT);
   await stage.command("domain", "add", DOMAIN);
-  const { pid } = await seeServed(scene, "The same directory is built with Go, migrated and deployed.");
-  stage.see("The application runs as a local process.", findAllWithin(stage.data).includes(pid));
+  const { pid } = await expectServed(scene, "The same directory is built with Go, migrated and deployed.");
+  stage.see("The application runs as a local process.", findOwnedProcesses(stage.data).includes(pid));
 }
 
 /**
  * Waits until the domain serves a version (default: the newest). Checks that its table has each migration's column exactly
  * once.
  */
-async function seeServed({ stage, orders }: Scene, sentence: string, version = orders.columns.length) {
-  const answer = await stage.until(sentence, async () => {
-    const visit = await ask({ port: stage.edgePort, host: DOMAIN });
+async function expectServed(
+  { stage, orders }: DemoContext,
+  sentence: string,
+  version = orders.columns.length,
+) {
+  const response = await stage.until(sentence, async () => {
+    const visit = await fetchHomePage({ port: stage.edgePort, host: DOMAIN });
     return (
-      visit.answer?.version === String(version) && (visit.answer as Answer & { readonly columns: unknown })
+      visit.answer?.version === String(version) &&
+      (visit.answer as DemoResponse & { readonly columns: unknown })
     );
   });
-  stage.see(sentence, answer.columns, orders.columns);
-  return answer;
+  stage.see(sentence, response.columns, orders.columns);
+  return response;
 }
 
-async function connectorsWith(stage: Stage, isFine: boolean): Promise<readonly string[]> {
-  const findings = JSON.parse((await stage.slipway("doctor", "--json")).text) as readonly Finding[];
+async function listConnectors(harness: DemoHarness, isFine: boolean): Promise<readonly string[]> {
+  const findings = JSON.parse((await harness.slipway("doctor", "--json")).text) as readonly DoctorFinding[];
   return CONNECTORS.filter((name) =>
     findings.some((each) => each.subject === name && each.isFine === isFine),
   );
 }
 
-function containersOf({ engine }: Scene): Promise<string> {
+function listContainers({ engine }: DemoContext): Promise<string> {
   return engine.run("ps", "--all", "--format={{.Names}}");
 }

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
-import type { Stage } from "../stage.ts";
+import type { DemoHarness } from "../stage.ts";
 
 /** Where a deployment can pause: in the Dockerfile's `RUN` ("check"), or at the end of the release command ("migrate"). */
 export type PausePoint = "check" | "migrate";
@@ -15,11 +15,11 @@ export type PausePoint = "check" | "migrate";
  * Edits and deploys the Go service in `orders/`. At each pause point, the service calls this process and waits for the
  * response.
  */
-export class Orders implements AsyncDisposable {
+export class OrdersApp implements AsyncDisposable {
   /** The columns that the service's migrations add. */
   readonly columns: string[] = [];
   readonly folder: string;
-  readonly #stage: Stage;
+  readonly #harness: DemoHarness;
   readonly #waiting: ServerResponse[] = [];
   #pauseAt: PausePoint | undefined = undefined;
   readonly #server = createServer((request, response) => {
@@ -27,14 +27,14 @@ export class Orders implements AsyncDisposable {
     else response.end();
   });
 
-  private constructor(stage: Stage) {
-    this.#stage = stage;
-    this.folder = join(stage.folder, "orders");
+  private constructor(harness: DemoHarness) {
+    this.#harness = harness;
+    this.folder = join(harness.folder, "orders");
     cpSync(join(import.meta.dirname, "orders"), this.folder, { recursive: true });
   }
 
-  static async open(stage: Stage): Promise<Orders> {
-    const orders = new Orders(stage);
+  static async open(harness: DemoHarness): Promise<OrdersApp> {
+    const orders = new OrdersApp(harness);
     await once(orders.#server.listen(0, "127.0.0.1"), "listening");
     return orders;
   }
@@ -53,10 +53,10 @@ export class Orders implements AsyncDisposable {
 
   /** Starts a deployment and returns its ID once it reaches `point`. The deployment pauses there until `goOn` is called. */
   async deployUntil(point: PausePoint): Promise<string> {
-    const { client } = this.#stage;
+    const { client } = this.#harness;
     this.#pauseAt = point;
     const { id } = await client.deploy({ directory: this.folder });
-    await this.#stage.until(`${id} has reached "${point}".`, async () => {
+    await this.#harness.until(`${id} has reached "${point}".`, async () => {
       const { failure } = await client.deployment(id);
       if (failure !== undefined) throw new Error([failure.message, ...failure.lines].join("\n"));
       return this.#waiting.length > 0;

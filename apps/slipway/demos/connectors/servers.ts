@@ -11,12 +11,12 @@ import { CONFIG_FILE } from "../../src/platform/config-file.ts";
 import { podmanMissing, startPodman, type Podman } from "../../test-servers/podman.ts";
 import { registryMissing, RegistryServer } from "../../test-servers/registry-server.ts";
 import { S3_MISSING, s3Program, S3Server } from "../../test-servers/s3-server.ts";
-import type { Stage } from "../stage.ts";
+import type { DemoHarness } from "../stage.ts";
 
 /** The name of the database, the database user and the bucket. */
-export const NAME = "slipway";
+export const RESOURCE_NAME = "slipway";
 
-export interface Servers {
+export interface ConnectorServers {
   readonly database: MariadbServer;
   readonly store: S3Server;
   readonly registry: RegistryServer;
@@ -38,25 +38,25 @@ export function missingPrograms(): readonly string[] {
 }
 
 /** Starts the servers. Writes the configuration file, and the files that it references, to the data directory. */
-export async function startServers(stage: Stage): Promise<Servers> {
+export async function startServers(harness: DemoHarness): Promise<ConnectorServers> {
   const [database, store, registry, engine] = await Promise.all([
-    stage.own(() => MariadbServer.start(join(stage.folder, "mariadb"))),
-    stage.own(async () => {
-      const server = await S3Server.prepare(join(stage.folder, "s3"));
-      server.addBucket(NAME);
+    harness.own(() => MariadbServer.start(join(harness.folder, "mariadb"))),
+    harness.own(async () => {
+      const server = await S3Server.prepare(join(harness.folder, "s3"));
+      server.addBucket(RESOURCE_NAME);
       await server.start();
       return server;
     }),
-    stage.own(() => RegistryServer.start(join(stage.folder, "registry"))),
-    stage.own(() => startPodman()),
+    harness.own(() => RegistryServer.start(join(harness.folder, "registry"))),
+    harness.own(() => startPodman()),
   ]);
   const password = randomBytes(12).toString("hex");
-  await database.createDatabase(password, NAME);
-  const passwordFile = join(stage.data, "mysql-password");
+  await database.createDatabase(password, RESOURCE_NAME);
+  const passwordFile = join(harness.data, "mysql-password");
   // The file from docs/slipway/connectors.md, with the ports and directories of this run.
   const file = {
-    database: `mysql://${NAME}@127.0.0.1:${database.port}/${NAME}?password-file=${passwordFile}`,
-    store: `s3://${NAME}/team`,
+    database: `mysql://${RESOURCE_NAME}@127.0.0.1:${database.port}/${RESOURCE_NAME}?password-file=${passwordFile}`,
+    store: `s3://${RESOURCE_NAME}/team`,
     storeEndpoint: store.endpoint,
     storeCredentialsFile: "s3-credentials",
     registry: `${registry.host}/team`,
@@ -64,20 +64,23 @@ export async function startServers(stage: Stage): Promise<Servers> {
     containers: engine.address,
     containerNetwork: engine.network,
   };
-  mkdirSync(stage.data, { recursive: true });
+  mkdirSync(harness.data, { recursive: true });
   writeFileSync(passwordFile, password);
-  writeFileSync(join(stage.data, file.storeCredentialsFile), store.credentialsText);
-  copyFileSync(registry.authFile, join(stage.data, file.registryAuth));
-  writeFileSync(join(stage.data, CONFIG_FILE), JSON.stringify(file, undefined, 2));
+  writeFileSync(join(harness.data, file.storeCredentialsFile), store.credentialsText);
+  copyFileSync(registry.authFile, join(harness.data, file.registryAuth));
+  writeFileSync(join(harness.data, CONFIG_FILE), JSON.stringify(file, undefined, 2));
   return { database, store, registry, engine };
 }
 
 /** Returns the tables in which any row contains one of `words`. */
-export async function tablesWith(database: MariadbServer, words: readonly string[]): Promise<string[]> {
-  const tables = (await database.query(`SHOW TABLES FROM ${NAME}`)) as readonly Record<string, string>[];
+export async function searchTables(database: MariadbServer, words: readonly string[]): Promise<string[]> {
+  const tables = (await database.query(`SHOW TABLES FROM ${RESOURCE_NAME}`)) as readonly Record<
+    string,
+    string
+  >[];
   const found: string[] = [];
   for (const table of tables.flatMap((row) => Object.values(row))) {
-    const rows = JSON.stringify(await database.query(`SELECT * FROM ${NAME}.\`${table}\``));
+    const rows = JSON.stringify(await database.query(`SELECT * FROM ${RESOURCE_NAME}.\`${table}\``));
     if (words.some((word) => rows.includes(word))) found.push(table);
   }
   return found;

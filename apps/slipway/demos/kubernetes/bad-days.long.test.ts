@@ -4,35 +4,35 @@
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { readRunFacts } from "../../src/platform/data-lock.ts";
+import { readServerInfo } from "../../src/platform/data-lock.ts";
 import { KubernetesNode } from "../../test-servers/kubernetes-node.ts";
-import { enterOwnNetwork } from "../../test-servers/own-network.ts";
+import { enterNetns } from "../../test-servers/own-network.ts";
 import { RegistryServer } from "../../test-servers/registry-server.ts";
-import { signal, Stage } from "../stage.ts";
+import { sendSignal, DemoHarness } from "../stage.ts";
 import {
-  configure,
+  configureRegions,
   deleteShop,
   isHealthyIn,
   issueTokens,
   makeNamespace,
   makeShop,
   missingPrograms,
-  objectsIn,
+  listObjects,
   PROJECT,
   readyPods,
-  shopAt,
+  setShopVersion,
   startCluster,
 } from "./scene.ts";
 
 const skip = missingPrograms().join("; ") || false;
-if (!skip) await enterOwnNetwork();
+if (!skip) await enterNetns();
 
 /** Starts a deployment, which must report `reason`. After `mend` runs, the deployment must go live automatically. */
 async function deployThrough(scene, reason, mend) {
   const { stage, visitors, places } = scene;
   const version = String(++scene.version);
-  const { id } = await stage.client.deploy({ directory: shopAt(stage, version) });
-  await stage.awaitThat(`The deployment reports what it is waiting for: ${reason}`, async () => {
+  const { id } = await stage.client.deploy({ directory: setShopVersion(stage, version) });
+  await stage.waitFor(`The deployment reports what it is waiting for: ${reason}`, async () => {
     const { endedAt, failure, notes = [] } = await stage.client.deployment(id);
     if (endedAt !== undefined) throw new Error(`It has not waited. ${failure?.message ?? ""}`);
     return notes.some((note) => reason.test(note));
@@ -47,7 +47,7 @@ async function deployThrough(scene, reason, mend) {
   await mend();
   const { isLive, failure } = await stage.ended(id);
   stage.see("The deployment goes live automatically.", failure?.message ?? isLive);
-  await stage.awaitThat("Requests reach the new version, and the previous version has stopped.", async () => {
+  await stage.waitFor("Requests reach the new version, and the previous version has stopped.", async () => {
     const pods = await Promise.all(places.map(readyPods));
     return visitors.latest.version === version && pods.every(({ length }) => length === 1);
   });
@@ -57,11 +57,11 @@ const DAYS = {
   "a node disappears": async ({ stage, places: [east] }) => {
     const spare = await stage.own(() => KubernetesNode.start(east.cluster, "spare"));
     await east.node.kill();
-    await stage.awaitThat(
+    await stage.waitFor(
       "Slipway reports no healthy instances there.",
       async () => !(await isHealthyIn(stage, [east])),
     );
-    await stage.awaitThat(
+    await stage.waitFor(
       "Another node gets the pod.",
       async () => (await readyPods(east))[0]?.node === spare.name,
     );
@@ -90,10 +90,10 @@ const DAYS = {
     const { cluster } = west;
     const path = "/api/v1/namespaces/west/pods";
     const { resourceVersion } = JSON.parse(await cluster.read(path)).metadata;
-    const { pid } = readRunFacts(stage.data);
+    const { pid } = readServerInfo(stage.data);
     // Suspend Slipway. The first restart breaks its watches before the change, and the second discards the change from the
     // watch history.
-    signal(pid, "SIGSTOP");
+    sendSignal(pid, "SIGSTOP");
     await cluster.restartApiServer();
     const [old] = await readyPods(west);
     await cluster.kubectl(["-n", "west", "delete", "pod", old.name]);
@@ -101,8 +101,8 @@ const DAYS = {
     await cluster.restartApiServer();
     const watched = await cluster.read(`${path}?watch=1&timeoutSeconds=5&resourceVersion=${resourceVersion}`);
     stage.see("A pod was replaced, and no watch can be resumed.", watched.includes('"code":410'));
-    signal(pid, "SIGCONT");
-    await stage.awaitThat("Slipway lists the new pod instead of the old one.", async () => {
+    sendSignal(pid, "SIGCONT");
+    await stage.waitFor("Slipway lists the new pod instead of the old one.", async () => {
       const { instances } = await stage.client.deployment((await stage.environment(PROJECT)).live);
       const hosts = instances.filter(({ region }) => region === "west").map(({ address }) => address?.host);
       return hosts.join() === pod.address;
@@ -120,26 +120,28 @@ const DAYS = {
 };
 
 test("keeps a live application available during cluster failures", { skip }, async (t) => {
-  await using stage = new Stage((line) => t.diagnostic(`${Math.round(performance.now() / 1_000)} s${line}`));
+  await using harness = new DemoHarness((line) =>
+    t.diagnostic(`${Math.round(performance.now() / 1_000)} s${line}`),
+  );
   const regions = ["east", "west"];
   const [registry, , ...places] = await Promise.all([
-    stage.own(() => RegistryServer.start(join(stage.folder, "registry"))),
-    makeShop(stage, { regions }),
-    ...regions.map(async (name) => ({ ...(await startCluster(stage, name)), namespace: name })),
+    harness.own(() => RegistryServer.start(join(harness.folder, "registry"))),
+    makeShop(harness, { regions }),
+    ...regions.map(async (name) => ({ ...(await startCluster(harness, name)), namespace: name })),
   ]);
   for (const place of places) await makeNamespace(place);
-  await configure(stage, places, registry);
-  await stage.start();
-  const before = await objectsIn(places[0]);
-  shopAt(stage, "1");
-  await stage.command("deploy", PROJECT);
-  const scene = { stage, places, visitors: stage.visit(PROJECT, 20), version: 1 };
+  await configureRegions(harness, places, registry);
+  await harness.start();
+  const before = await listObjects(places[0]);
+  setShopVersion(harness, "1");
+  await harness.command("deploy", PROJECT);
+  const scene = { stage: harness, places, visitors: harness.visit(PROJECT, 20), version: 1 };
   for (const [name, day] of Object.entries(DAYS)) {
-    stage.tell(`Scenario: ${name}.`);
+    harness.log(`Scenario: ${name}.`);
     await day(scene);
-    await stage.awaitThat("The application is healthy in both clusters.", () => isHealthyIn(stage, places));
-    stage.see(`None of the ${scene.visitors.visits.length} requests failed.`, scene.visitors.failures, []);
+    await harness.waitFor("The application is healthy in both clusters.", () => isHealthyIn(harness, places));
+    harness.see(`None of the ${scene.visitors.visits.length} requests failed.`, scene.visitors.failures, []);
   }
   await scene.visitors.leave();
-  await deleteShop(stage, places, before);
+  await deleteShop(harness, places, before);
 });

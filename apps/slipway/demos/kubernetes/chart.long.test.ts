@@ -8,7 +8,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { KubernetesCluster, kubernetesMissing } from "../../test-servers/kubernetes-cluster.ts";
 import { helm, toolMissing } from "../../test-servers/kubernetes-tools.ts";
-import { CHART } from "./scene.ts";
+import { SLIPWAY_CHART } from "./scene.ts";
 
 const MANIFEST = join(import.meta.dirname, "fixtures/manifest-before-chart.yaml");
 const CLAIM = "/api/v1/namespaces/slipway/persistentvolumeclaims/data-slipway-0";
@@ -23,7 +23,7 @@ test("the chart keeps the volume and the applications", { skip }, async (t) => {
   const kubectl = (line) => cluster.kubectl(line.split(" "));
   const read = async (path) => JSON.parse((await cluster.read(path)) ?? "null") ?? undefined;
   const values = { image: "registry.example/team/slipway:2", server: { secretName: "slipway" } };
-  const release = ["slipway", CHART, "--namespace=slipway"];
+  const release = ["slipway", SLIPWAY_CHART, "--namespace=slipway"];
 
   await cluster.kubectl(["apply", "--filename", MANIFEST]);
   await kubectl("-n apps create deployment shop --image=shop --replicas=0");
@@ -62,8 +62,8 @@ test("the chart keeps the volume and the applications", { skip }, async (t) => {
   });
 
   await t.test("because it rejects an upgrade that renames the region", async () => {
-    const upgrade = (...words) =>
-      helm(["upgrade", ...release, "--dry-run=server", ...words], { cluster, values });
+    const upgrade = (...args) =>
+      helm(["upgrade", ...release, "--dry-run=server", ...args], { cluster, values });
     for (const change of ["--set=region.name=eu", "--set=region.namespace=other"])
       await assert.rejects(upgrade(change), /takes the region's applications offline/);
     await upgrade("--set=region.name=eu,region.allowChange=true");

@@ -9,16 +9,16 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { parseAllDocuments } from "yaml";
 
 import { withConfigFile } from "../../src/platform/config-file.ts";
-import { readConfig, SETTINGS } from "../../src/platform/config.ts";
+import { readConfig, SERVER_SETTINGS } from "../../src/platform/config.ts";
 import { helm, toolMissing } from "../../test-servers/kubernetes-tools.ts";
 import { FakeApiServer } from "./fake-api-server.ts";
-import { CHART } from "./scene.ts";
+import { SLIPWAY_CHART } from "./scene.ts";
 
 const EDGE = { trustProxies: ["10.0.0.0/8"] };
 
 async function render(values = {}) {
-  const words = ["template", "slipway", CHART, "--namespace=slipway"];
-  const text = await helm(words, { values: { image: "registry.example/slipway:1", ...values } });
+  const args = ["template", "slipway", SLIPWAY_CHART, "--namespace=slipway"];
+  const text = await helm(args, { values: { image: "registry.example/slipway:1", ...values } });
   const objects = parseAllDocuments(text).map((document) => document.toJS());
   return Object.fromEntries(objects.map((object) => [`${object.kind}/${object.metadata.name}`, object]));
 }
@@ -43,11 +43,13 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
   });
 
   it("accepts every server setting that works in a pod", () => {
-    const schema = JSON.parse(readFileSync(join(CHART, "values.schema.json"), "utf8"));
+    const schema = JSON.parse(readFileSync(join(SLIPWAY_CHART, "values.schema.json"), "utf8"));
     const accepted = Object.keys(schema.properties.server.properties.config.properties);
     const fixed = ["edgePort", "controlPort", "host", "apiHost", "applications", "limitedTokens"];
     const local = /^(?:acme|container|tlsPort$|certificates$|linger$|regions$)/;
-    const expected = Object.keys(SETTINGS).filter((name) => !fixed.includes(name) && !local.test(name));
+    const expected = Object.keys(SERVER_SETTINGS).filter(
+      (name) => !fixed.includes(name) && !local.test(name),
+    );
     assert.deepEqual(accepted.toSorted(), expected.toSorted());
   });
 
@@ -102,7 +104,7 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
   it("detects a changed region in an upgrade, regardless of the service account and the Role", async () => {
     await using server = await FakeApiServer.start(Object.values(await render()));
     const upgrade = (values) =>
-      server.render("slipway", CHART, "slipway", { image: "slipway:2", ...values }, "--is-upgrade");
+      server.render("slipway", SLIPWAY_CHART, "slipway", { image: "slipway:2", ...values }, "--is-upgrade");
     await upgrade({});
     for (const region of [{ name: "eu" }, { namespace: "other" }])
       await assert.rejects(
@@ -128,7 +130,7 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
       objects["Namespace/apps"].metadata.annotations = annotations;
       await using server = await FakeApiServer.start(Object.values(objects));
       return /^kind: Namespace$/m.test(
-        await server.render("slipway", CHART, "slipway", { image: "slipway:2" }),
+        await server.render("slipway", SLIPWAY_CHART, "slipway", { image: "slipway:2" }),
       );
     };
     const own = { "meta.helm.sh/release-name": "slipway", "meta.helm.sh/release-namespace": "slipway" };

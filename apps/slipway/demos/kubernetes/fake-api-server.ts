@@ -32,7 +32,7 @@ export class FakeApiServer implements AsyncDisposable {
 
   /** Starts a server that contains `objects`, and supports only their kinds. */
   static async start(objects: readonly ApiObject[]): Promise<FakeApiServer> {
-    const responses = responsesOf(objects);
+    const responses = buildResponses(objects);
     const server = createServer(({ url = "" }, response) => {
       const body = responses.get(url.replace(/\?.*/, ""));
       response.writeHead(body === undefined ? 404 : 200, { "content-type": "application/json" });
@@ -51,8 +51,8 @@ export class FakeApiServer implements AsyncDisposable {
     ...flags: string[]
   ): Promise<string> {
     const cluster = { folder: this.#folder.path, kubeconfig: this.#folder.file("kubeconfig") };
-    const words = ["template", release, chart, `--namespace=${namespace}`, "--dry-run=server", ...flags];
-    return helm([...words, "--disable-openapi-validation", "--take-ownership"], { cluster, values });
+    const args = ["template", release, chart, `--namespace=${namespace}`, "--dry-run=server", ...flags];
+    return helm([...args, "--disable-openapi-validation", "--take-ownership"], { cluster, values });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -61,7 +61,7 @@ export class FakeApiServer implements AsyncDisposable {
   }
 }
 
-function responsesOf(objects: readonly ApiObject[]): ReadonlyMap<string, object> {
+function buildResponses(objects: readonly ApiObject[]): ReadonlyMap<string, object> {
   const responses = new Map<string, object>([
     ["/version", { major: "1", minor: "34", gitVersion: "v1.34.0" }],
   ]);

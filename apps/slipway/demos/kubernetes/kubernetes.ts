@@ -1,23 +1,23 @@
 import { join } from "node:path";
 
-import type { Finding } from "../../src/platform/examine-connectors.ts";
+import type { DoctorFinding } from "../../src/platform/examine-connectors.ts";
 import { RegistryServer } from "../../test-servers/registry-server.ts";
 import type { Demo } from "../demo.ts";
-import type { Stage } from "../stage.ts";
-import type { Visitors } from "../visitors.ts";
+import type { DemoHarness } from "../stage.ts";
+import type { LoadGenerator } from "../visitors.ts";
 import {
-  configure,
+  configureRegions,
   deleteShop,
   isHealthyIn,
   makeNamespace,
   makeShop,
   missingPrograms,
-  objectsIn,
+  listObjects,
   PROJECT,
   readyPods,
-  shopAt,
+  setShopVersion,
   startCluster,
-  type Place,
+  type DemoNamespace,
 } from "./scene.ts";
 
 const REGIONS = ["east", "west"];
@@ -30,85 +30,90 @@ export const kubernetes: Demo = {
     "Cluster namespaces act as regions. Traffic survives the loss of one, and deploy, rollback and delete work as usual.",
   startsSlipway: true,
   needsOwnNetwork: true,
-  play: async (stage) => {
+  play: async (harness) => {
     const missing = missingPrograms();
     if (missing.length > 0)
       throw new Error(["This demo cannot run on this machine. It", ...missing].join("\n      "));
-    stage.tell("Starting a single-node Kubernetes cluster and a registry. Slipway uses this config.json:");
+    harness.log("Starting a single-node Kubernetes cluster and a registry. Slipway uses this config.json:");
     const [{ cluster }, registry] = await Promise.all([
-      startCluster(stage, "demo"),
-      stage.own(() => RegistryServer.start(join(stage.folder, "registry"))),
-      makeShop(stage, { regions: REGIONS }),
+      startCluster(harness, "demo"),
+      harness.own(() => RegistryServer.start(join(harness.folder, "registry"))),
+      makeShop(harness, { regions: REGIONS }),
     ]);
     const places = REGIONS.map((namespace) => ({ cluster, namespace }));
     for (const place of places) await makeNamespace(place);
-    for (const line of (await configure(stage, places, registry)).split("\n")) stage.tell(`  ${line}`);
-    const findings = JSON.parse((await stage.slipway("doctor", "--json")).text) as readonly Finding[];
+    for (const line of (await configureRegions(harness, places, registry)).split("\n"))
+      harness.log(`  ${line}`);
+    const findings = JSON.parse((await harness.slipway("doctor", "--json")).text) as readonly DoctorFinding[];
     const allowed = findings.filter(
       ({ isFine, text }) => isFine && text.includes("with all required permissions"),
     );
-    stage.see(
+    harness.see(
       "slipway doctor confirms the required permissions in both namespaces.",
       allowed.length,
       places.length,
     );
-    await stage.start();
-    const before = await Promise.all(places.map(objectsIn));
+    await harness.start();
+    const before = await Promise.all(places.map(listObjects));
 
-    shopAt(stage, "1");
-    await stage.command("deploy", PROJECT);
-    const { image = "" } = await stage.client.deployment((await stage.environment(PROJECT)).live ?? "");
-    stage.see(
+    setShopVersion(harness, "1");
+    await harness.command("deploy", PROJECT);
+    const { image = "" } = await harness.client.deployment((await harness.environment(PROJECT)).live ?? "");
+    harness.see(
       "The application was built as an image and pushed to the registry.",
       image.startsWith(`${registry.host}/team/${PROJECT}@sha256:`),
     );
-    const visitors = stage.visit(PROJECT, VISITS_PER_SECOND);
-    await seeServed(stage, visitors, places, "1");
-    await takeAway(stage, visitors, places);
+    const load = harness.visit(PROJECT, VISITS_PER_SECOND);
+    await expectServed(harness, load, places, "1");
+    await loseRegion(harness, load, places);
 
-    shopAt(stage, "2");
-    await stage.command("deploy", PROJECT);
-    await seeServed(stage, visitors, places, "2");
-    await stage.command("rollback");
-    await seeServed(stage, visitors, places, "1");
-    await visitors.leave();
-    stage.see(`None of the ${visitors.visits.length} requests failed.`, visitors.failures, []);
-    await deleteShop(stage, places, before[0] ?? []);
+    setShopVersion(harness, "2");
+    await harness.command("deploy", PROJECT);
+    await expectServed(harness, load, places, "2");
+    await harness.command("rollback");
+    await expectServed(harness, load, places, "1");
+    await load.leave();
+    harness.see(`None of the ${load.visits.length} requests failed.`, load.failures, []);
+    await deleteShop(harness, places, before[0] ?? []);
   },
 };
 
-async function seeServed(
-  stage: Stage,
-  visitors: Visitors,
-  places: readonly Place[],
+async function expectServed(
+  harness: DemoHarness,
+  load: LoadGenerator,
+  places: readonly DemoNamespace[],
   version: string,
 ): Promise<void> {
-  await stage.awaitThat(`Version ${version} is healthy in both namespaces.`, () =>
-    isHealthyIn(stage, places),
+  await harness.waitFor(`Version ${version} is healthy in both namespaces.`, () =>
+    isHealthyIn(harness, places),
   );
-  await stage.awaitThat(
+  await harness.waitFor(
     "The edge proxy routes requests to this version's pods, and the pods of other versions have stopped.",
     async () => {
       const pods = await Promise.all(places.map(readyPods));
-      const isServed = pods.flat().some(({ name }) => name === visitors.latest?.pod);
-      return isServed && visitors.latest?.version === version && pods.every(({ length }) => length === 1);
+      const isServed = pods.flat().some(({ name }) => name === load.latest?.pod);
+      return isServed && load.latest?.version === version && pods.every(({ length }) => length === 1);
     },
   );
 }
 
-async function takeAway(stage: Stage, visitors: Visitors, places: readonly Place[]): Promise<void> {
-  const lost = places.find(({ namespace }) => namespace === visitors.latest?.region);
+async function loseRegion(
+  harness: DemoHarness,
+  load: LoadGenerator,
+  places: readonly DemoNamespace[],
+): Promise<void> {
+  const lost = places.find(({ namespace }) => namespace === load.latest?.region);
   if (lost === undefined) throw new Error("No region is serving traffic.");
   const { cluster, namespace } = lost;
-  stage.tell(`$ kubectl delete namespace ${namespace}`);
+  harness.log(`$ kubectl delete namespace ${namespace}`);
   await cluster.kubectl(["delete", "namespace", namespace]);
-  await stage.awaitThat("Traffic moves to the other namespace.", () => visitors.latest?.region !== namespace);
-  await stage.awaitThat(
+  await harness.waitFor("Traffic moves to the other namespace.", () => load.latest?.region !== namespace);
+  await harness.waitFor(
     "Slipway reports no healthy instances in the deleted namespace.",
-    async () => !(await isHealthyIn(stage, [lost])),
+    async () => !(await isHealthyIn(harness, [lost])),
   );
-  stage.tell("The namespace is recreated with only Slipway's permissions.");
+  harness.log("The namespace is recreated with only Slipway's permissions.");
   await makeNamespace(lost);
-  await stage.awaitThat("Slipway recreates the instances automatically.", () => isHealthyIn(stage, places));
-  await stage.awaitThat("Traffic returns to the namespace.", () => visitors.latest?.region === namespace);
+  await harness.waitFor("Slipway recreates the instances automatically.", () => isHealthyIn(harness, places));
+  await harness.waitFor("Traffic returns to the namespace.", () => load.latest?.region === namespace);
 }

@@ -12,18 +12,18 @@ import { PATCH_FILE } from "../../src/model/cluster-patch.ts";
 import { startCluster } from "../../src/runtimes/kubernetes/testing/cluster-harness.ts";
 import { TEAM_MANIFESTS } from "../../src/runtimes/kubernetes/testing/team-manifests.ts";
 import { REGISTRY_LOGIN } from "../../src/testing/docker-registry.ts";
-import { enterOwnNetwork } from "../../test-servers/own-network.ts";
-import { Stage } from "../stage.ts";
-import { configure, makeNamespace, missingPrograms } from "./scene.ts";
+import { enterNetns } from "../../test-servers/own-network.ts";
+import { DemoHarness } from "../stage.ts";
+import { configureRegions, makeNamespace, missingPrograms } from "./scene.ts";
 
 const skip = missingPrograms().join("; ") || false;
-if (!skip) await enterOwnNetwork();
+if (!skip) await enterNetns();
 
 const ofPods = (spec, metadata = {}) => ({ kind: "Deployment", spec: { template: { metadata, spec } } });
 const inApp = (fields) => ofPods({ containers: [{ name: "app", ...fields }] });
 
 describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
-  let site, stage;
+  let site, harness;
   const kubectl = (namespace, line, input) =>
     site.cluster.kubectl(["-n", namespace, ...line.split(" ")], input);
   const list = async (kinds, selector, namespace = "eu") =>
@@ -31,18 +31,18 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
 
   /** Resolves with the deployment ID, the exit status, and the output with line breaks removed. */
   async function deploy(project, settings, patch) {
-    const folder = join(stage.folder, project);
+    const folder = join(harness.folder, project);
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, "slipway.json"), JSON.stringify({ name: project, grace: "2s", ...settings }));
     writeFileSync(join(folder, PATCH_FILE), typeof patch === "string" ? patch : JSON.stringify(patch));
-    const said = await stage.slipway("deploy", folder, "--image", site.image);
+    const said = await harness.slipway("deploy", folder, "--image", site.image);
     const [id] = new RegExp(`${project}-[0-9a-f]{8}`).exec(said.text) ?? [];
     return { id, status: said.code, text: said.text.replaceAll(/\s+/g, " ") };
   }
 
   before(async () => {
     site = await startCluster();
-    stage = new Stage(() => undefined);
+    harness = new DemoHarness(() => undefined);
     const { cluster, registry } = site;
     const places = ["eu", "us"].map((namespace) => ({ cluster, namespace }));
     for (const place of places) await makeNamespace(place);
@@ -50,14 +50,14 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     const limits = [{ type: "Container", max: { memory: "128Mi" } }];
     const range = { apiVersion: "v1", kind: "LimitRange", metadata: { name: "small" }, spec: { limits } };
     await kubectl("us", "apply --filename=-", JSON.stringify(range));
-    const authFile = join(stage.folder, "logins.json");
+    const authFile = join(harness.folder, "logins.json");
     const auth = btoa(`${REGISTRY_LOGIN.username}:${REGISTRY_LOGIN.password}`);
     writeFileSync(authFile, JSON.stringify({ auths: { [registry.host]: { auth } } }));
-    await configure(stage, places, { host: registry.host, authFile });
-    await stage.start();
+    await configureRegions(harness, places, { host: registry.host, authFile });
+    await harness.start();
   });
   after(async () => {
-    await stage?.[Symbol.asyncDispose]();
+    await harness?.[Symbol.asyncDispose]();
     await site?.servers.disposeAsync();
   });
 
@@ -71,9 +71,9 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     const second = await deploy("store", settings, TEAM_MANIFESTS);
     assert.equal(second.status, 0, second.text);
     assert.match(second.text, /Warning: .*The container "store" is the application/);
-    const { steps } = await stage.client.deployment(second.id);
+    const { steps } = await harness.client.deployment(second.id);
     assert.match(JSON.stringify(steps), /Slipway replaces spec.selector, spec.strategy/);
-    assert.match((await stage.slipway("logs", second.id)).text, /migrated-hello/);
+    assert.match((await harness.slipway("logs", second.id)).text, /migrated-hello/);
     const selected = await list("pods", "app=store,slipway/role!=release");
     assert.deepEqual(
       selected.map(({ metadata, spec }) => [
@@ -94,7 +94,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
       [command, args, livenessProbe, ports],
       [["/app", "idle"], undefined, undefined, undefined],
     );
-    assert.match((await stage.slipway("run", "store", "--", "/app", "say=ran")).text, /^ran$/m);
+    assert.match((await harness.slipway("run", "store", "--", "/app", "say=ran")).text, /^ran$/m);
     // The hook refers to its port by name.
     const [{ metadata }] = selected;
     const log = kubectl("eu", `logs --follow ${metadata.name} --since=1h`);
@@ -162,7 +162,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
       /us: pods of web: maximum memory/,
     ])
       assert.match(text, problem);
-    const { steps, failure } = await stage.client.deployment(id);
+    const { steps, failure } = await harness.client.deployment(id);
     assert.deepEqual([failure.code, steps.at(-1).name], ["cluster_refused", "check"]);
     assert.deepEqual(await list("pods,jobs,secrets,deployments", `slipway/deployment=${id}`), []);
     assert.deepEqual(await uids(), live);
@@ -189,14 +189,14 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     const [{ spec }] = await list("pods", `slipway/deployment=${first.id}`);
     assert.equal(JSON.stringify(spec).match(/slipway-absent-optional-object/g).length, 3);
     assert.doesNotMatch(
-      (await stage.slipway("status", "wiki")).text,
+      (await harness.slipway("status", "wiki")).text,
       /(changed|removed) (spec|data|an item)/,
     );
     assert.match((await deploy("wiki", {}, patch)).text, /Secret extra, which .* not granted/);
     await kubectl("eu", "annotate secret extra slipway/for=wiki");
     const granted = await deploy("wiki", {}, patch);
     assert.equal(granted.status, 0, granted.text);
-    await until(async () => (await stage.slipway("logs", granted.id)).text.includes("[hello,hello]"));
+    await until(async () => (await harness.slipway("logs", granted.id)).text.includes("[hello,hello]"));
   });
 
   it("shows the warnings of the API server", async () => {

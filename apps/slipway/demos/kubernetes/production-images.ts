@@ -6,8 +6,8 @@ import { basename, join } from "node:path";
 import { promisify } from "node:util";
 
 import type { RegistryServer } from "../../test-servers/registry-server.ts";
-import type { Stage } from "../stage.ts";
-import { makeShop, shopAt } from "./scene.ts";
+import type { DemoHarness } from "../stage.ts";
+import { makeShop, setShopVersion } from "./scene.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 /** The gRPC program. Its modules must be downloaded before the test enters a network namespace. */
@@ -18,30 +18,29 @@ const run = promisify(execFile);
  * Pushes slipway:1, slipway:2, shop:1, shop:2 and stock:1 under `team/`. Returns the path of the gRPC program, which is also
  * the gRPC client.
  */
-export async function pushImages(stage: Stage, registry: RegistryServer): Promise<string> {
+export async function pushImages(harness: DemoHarness, registry: RegistryServer): Promise<string> {
   const storage = [
     "--storage-driver=overlay",
-    `--root=${stage.folder}/images`,
-    `--runroot=${stage.folder}/run`,
+    `--root=${harness.folder}/images`,
+    `--runroot=${harness.folder}/run`,
   ];
   // Run buildah in its own mount namespace, so that its mounts disappear when it exits.
-  const buildah = (...words: readonly string[]) =>
-    run("unshare", ["--mount", "buildah", ...storage, ...words]);
+  const buildah = (...args: readonly string[]) => run("unshare", ["--mount", "buildah", ...storage, ...args]);
   const push = (image: string, name: string) =>
     buildah("push", "--tls-verify=false", "--compression-level=1", image, `${registry.host}/team/${name}`);
-  const build = async (name: string, ...words: readonly string[]): Promise<void> => {
-    await buildah("build", "--isolation=chroot", "--pull-never", `--tag=${name}`, ...words);
+  const build = async (name: string, ...args: readonly string[]): Promise<void> => {
+    await buildah("build", "--isolation=chroot", "--pull-never", `--tag=${name}`, ...args);
     await push(name, name);
   };
   const pushSlipway = async (): Promise<void> => {
-    await buildah("build", "--tag=node:24-bookworm", writeNodeImage(join(stage.folder, "base")));
+    await buildah("build", "--tag=node:24-bookworm", writeNodeImage(join(harness.folder, "base")));
     const file = join(ROOT, "apps/slipway/Dockerfile");
     await build("slipway:1", `--file=${file}`, `--ignorefile=${file}.dockerignore`, ROOT);
     await push("slipway:1", "slipway:2");
   };
-  const stock = join(stage.folder, "stock");
-  await Promise.all([pushSlipway(), makeShop(stage, {}), writeGrpcImage(stock)]);
-  for (const version of ["1", "2"]) await build(`shop:${version}`, shopAt(stage, version));
+  const stock = join(harness.folder, "stock");
+  await Promise.all([pushSlipway(), makeShop(harness, {}), writeGrpcImage(stock)]);
+  for (const version of ["1", "2"]) await build(`shop:${version}`, setShopVersion(harness, version));
   await build("stock:1", stock);
   return join(stock, "program");
 }

@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { GRPC_HOST, type Site } from "./production-site.ts";
+import { GRPC_HOST, type ProductionSite } from "./production-site.ts";
 
 const PAUSE_MS = 100;
 const TIMEOUT_MS = 60_000;
@@ -19,17 +19,17 @@ const REQUESTS = {
   call: { method: "POST", host: "front.apps.example", path: "/call/SHOP_URL" },
 } as const;
 
-export type Kind = keyof typeof REQUESTS | "grpc";
-export const KINDS: readonly Kind[] = ["get", "post", "call", "grpc"];
+export type LoadKind = keyof typeof REQUESTS | "grpc";
+export const LOAD_KINDS: readonly LoadKind[] = ["get", "post", "call", "grpc"];
 
 /** The origin of a successful response. gRPC responses have no version. */
-export interface Origin {
+export interface ResponseOrigin {
   readonly pod: string;
   readonly version?: string;
 }
 
 /** Sends one request. Rejects unless the application responds and echoes the request's body. */
-export async function send(port: number, kind: keyof typeof REQUESTS): Promise<Origin> {
+export async function sendRequest(port: number, kind: keyof typeof REQUESTS): Promise<ResponseOrigin> {
   const { method, host, path } = REQUESTS[kind];
   const body = method === "POST" ? crypto.randomUUID() : undefined;
   const signal = AbortSignal.timeout(TIMEOUT_MS);
@@ -38,21 +38,26 @@ export async function send(port: number, kind: keyof typeof REQUESTS): Promise<O
   sent.on("error", () => undefined); // Reading the response reports the same error.
   const content = await text(response);
   if (response.statusCode !== 200) throw new Error(`${response.statusCode} ${content}`);
-  const result = JSON.parse(content) as Origin & { readonly body?: string };
+  const result = JSON.parse(content) as ResponseOrigin & { readonly body?: string };
   if (result.body !== body) throw new Error(`The response does not echo the body: ${content}`);
   return result;
 }
 
 /** Runs one client of each kind. A client waits for each response, so a slow machine gets less load. */
-export class Load implements AsyncDisposable {
-  readonly responses: Readonly<Record<Kind, Origin[]>> = { get: [], post: [], call: [], grpc: [] };
+export class ProductionLoad implements AsyncDisposable {
+  readonly responses: Readonly<Record<LoadKind, ResponseOrigin[]>> = {
+    get: [],
+    post: [],
+    call: [],
+    grpc: [],
+  };
   readonly failures: string[] = [];
   readonly #stopping = new AbortController();
   readonly #clients: Promise<unknown>;
 
-  constructor(site: Site) {
+  constructor(site: ProductionSite) {
     this.#clients = Promise.all(
-      KINDS.map((kind) => (kind === "grpc" ? this.#runGrpc(site) : this.#runHttp(site, kind))),
+      LOAD_KINDS.map((kind) => (kind === "grpc" ? this.#runGrpc(site) : this.#runHttp(site, kind))),
     );
   }
 
@@ -62,10 +67,10 @@ export class Load implements AsyncDisposable {
     await this.#clients;
   }
 
-  async #runHttp({ port }: Site, kind: keyof typeof REQUESTS): Promise<void> {
+  async #runHttp({ port }: ProductionSite, kind: keyof typeof REQUESTS): Promise<void> {
     while (!this.#stopping.signal.aborted) {
       try {
-        this.responses[kind].push(await send(port, kind));
+        this.responses[kind].push(await sendRequest(port, kind));
       } catch (error) {
         this.#fail(kind, String(error));
       }
@@ -73,9 +78,9 @@ export class Load implements AsyncDisposable {
     }
   }
 
-  async #runGrpc({ port, grpcClient }: Site): Promise<void> {
-    const words = ["load", `127.0.0.1:${port}`, GRPC_HOST];
-    const client = spawn(grpcClient, words, { stdio: ["pipe", "pipe", "inherit"], env: {} });
+  async #runGrpc({ port, grpcClient }: ProductionSite): Promise<void> {
+    const args = ["load", `127.0.0.1:${port}`, GRPC_HOST];
+    const client = spawn(grpcClient, args, { stdio: ["pipe", "pipe", "inherit"], env: {} });
     this.#stopping.signal.addEventListener("abort", () => client.stdin.end());
     for await (const line of createInterface(client.stdout)) {
       if (line.startsWith("OK ")) this.responses.grpc.push({ pod: line.slice("OK ".length) });
@@ -84,7 +89,7 @@ export class Load implements AsyncDisposable {
     if (!this.#stopping.signal.aborted) this.#fail("grpc", "The client exited.");
   }
 
-  #fail(kind: Kind, reason: string): void {
+  #fail(kind: LoadKind, reason: string): void {
     this.failures.push(`${new Date().toISOString()} ${kind}: ${reason.trim()}`);
   }
 }

@@ -17,33 +17,35 @@ import { SlipwayClient } from "../../src/web/api/client.ts";
 import { KUBERNETES_PATH, KubernetesCluster } from "../../test-servers/kubernetes-cluster.ts";
 import { KubernetesNode, startKubeProxy } from "../../test-servers/kubernetes-node.ts";
 import { helm, startDns, startIngressController } from "../../test-servers/kubernetes-tools.ts";
-import { OWN_ADDRESS } from "../../test-servers/own-network.ts";
+import { HOST_ADDRESS } from "../../test-servers/own-network.ts";
 import { RegistryServer } from "../../test-servers/registry-server.ts";
 import { S3Server } from "../../test-servers/s3-server.ts";
-import type { Stage } from "../stage.ts";
+import type { DemoHarness } from "../stage.ts";
 import { pushImages } from "./production-images.ts";
-import { CHART, readyPods } from "./scene.ts";
+import { SLIPWAY_CHART, readyPods } from "./scene.ts";
 
 export const GRPC_HOST = "stock.apps.example";
 const POD_NETWORK = "10.201.0.0/16";
 const SECRETS = "/etc/slipway-secret";
 
-export type Site = Awaited<ReturnType<typeof startSite>>;
+export type ProductionSite = Awaited<ReturnType<typeof startSite>>;
 
 /** Starts everything except Slipway. */
-export async function startSite(stage: Stage) {
-  const folder = (name: string): string => join(stage.folder, name);
-  const registry = await stage.own(() => RegistryServer.start(folder("registry"), {}));
-  const grpcClient = await pushImages(stage, registry);
-  const cluster = await stage.own(() => KubernetesCluster.start(folder("cluster"), { address: OWN_ADDRESS }));
-  const node = (name: string) => stage.own(() => KubernetesNode.start(cluster, name));
+export async function startSite(harness: DemoHarness) {
+  const folder = (name: string): string => join(harness.folder, name);
+  const registry = await harness.own(() => RegistryServer.start(folder("registry"), {}));
+  const grpcClient = await pushImages(harness, registry);
+  const cluster = await harness.own(() =>
+    KubernetesCluster.start(folder("cluster"), { address: HOST_ADDRESS }),
+  );
+  const node = (name: string) => harness.own(() => KubernetesNode.start(cluster, name));
   const [first, second, database, store, ingress] = await Promise.all([
     node("first"),
     node("second"),
-    stage.own(() => MariadbServer.start(folder("mariadb"))),
-    stage.own(() => S3Server.prepare(folder("s3"))),
-    stage.own(() => startIngressController(cluster)),
-    stage.own(() => startDns(cluster)),
+    harness.own(() => MariadbServer.start(folder("mariadb"))),
+    harness.own(() => S3Server.prepare(folder("s3"))),
+    harness.own(() => startIngressController(cluster)),
+    harness.own(() => startDns(cluster)),
   ]);
   await startKubeProxy(cluster, first);
   await database.createDatabase("secret", "slipway");
@@ -70,7 +72,10 @@ export async function startSite(stage: Stage) {
 }
 
 /** Installs or upgrades the chart with Slipway's image of this version, and waits until every pod is ready. */
-export async function installChart({ cluster, images, config }: Site, version: number): Promise<void> {
+export async function installChart(
+  { cluster, images, config }: ProductionSite,
+  version: number,
+): Promise<void> {
   const env = [
     { name: "NODE_EXTRA_CA_CERTS", value: "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt" },
   ];
@@ -81,13 +86,21 @@ export async function installChart({ cluster, images, config }: Site, version: n
     edge: { trustProxies: ["10.201.1.1", "10.201.2.1"] },
     ingress: { hosts: ["*.apps.example"], grpcHosts: [GRPC_HOST] },
   };
-  const words = ["upgrade", "--install", "slipway", CHART, "--namespace=slipway", "--wait", "--timeout=10m"];
-  await helm(words, { cluster, values });
+  const args = [
+    "upgrade",
+    "--install",
+    "slipway",
+    SLIPWAY_CHART,
+    "--namespace=slipway",
+    "--wait",
+    "--timeout=10m",
+  ];
+  await helm(args, { cluster, values });
 }
 
 /** Returns a token for Slipway's API from the log of its first pod. */
-export function initialToken(stage: Stage, { cluster }: Site): Promise<string> {
-  return stage.until("Slipway has printed its initial token.", async () => {
+export function initialToken(harness: DemoHarness, { cluster }: ProductionSite): Promise<string> {
+  return harness.until("Slipway has printed its initial token.", async () => {
     const log = await cluster.read("/api/v1/namespaces/slipway/pods/slipway-0/log");
     return /shown only once\): (\S+)/.exec(log ?? "")?.[1];
   });
@@ -97,15 +110,19 @@ export function initialToken(stage: Stage, { cluster }: Site): Promise<string> {
  * Waits for Slipway's pod, and returns a client for it. Also blocks the pod's connections to all other pods, as if they were
  * in a remote cluster.
  */
-export async function reachSlipway(stage: Stage, { cluster }: Site, token: string): Promise<SlipwayClient> {
-  const address = await stage.until(
+export async function connectToSlipway(
+  harness: DemoHarness,
+  { cluster }: ProductionSite,
+  token: string,
+): Promise<SlipwayClient> {
+  const address = await harness.until(
     "Slipway's pod is ready.",
     async () => (await readyPods({ cluster, namespace: "slipway" }))[0]?.address,
   );
   const rule = ["-w", "-I", "FORWARD", "-s", address, "-d", POD_NETWORK, "-j", "DROP"];
   execFileSync("iptables", rule, { env: { PATH: KUBERNETES_PATH } });
   const client = new SlipwayClient({ url: `http://${address}:7070`, token });
-  await stage.until("Slipway accepts commands.", () => client.projects().catch(() => false));
+  await harness.until("Slipway accepts commands.", () => client.projects().catch(() => false));
   return client;
 }
 
@@ -142,6 +159,6 @@ async function relay(port: number | string, tls?: TlsOptions): Promise<string> {
   const pass = (socket: Socket): void =>
     void pipeline(socket, connect(Number(port), "127.0.0.1"), socket, () => undefined);
   const server = tls === undefined ? createServer(pass) : createTlsServer(tls, pass);
-  await once(server.listen(0, OWN_ADDRESS).unref(), "listening");
-  return `${OWN_ADDRESS}:${(server.address() as AddressInfo).port}`;
+  await once(server.listen(0, HOST_ADDRESS).unref(), "listening");
+  return `${HOST_ADDRESS}:${(server.address() as AddressInfo).port}`;
 }

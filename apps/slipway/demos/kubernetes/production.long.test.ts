@@ -9,12 +9,12 @@ import { runBuild } from "@holdfast/testkit";
 import { lacksMariadb } from "@holdfast/testkit/mariadb";
 
 import { toolMissing } from "../../test-servers/kubernetes-tools.ts";
-import { enterOwnNetwork, isInOwnNetwork } from "../../test-servers/own-network.ts";
+import { enterNetns, isInNetns } from "../../test-servers/own-network.ts";
 import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
-import { Stage } from "../stage.ts";
+import { DemoHarness } from "../stage.ts";
 import { GRPC_SOURCE } from "./production-images.ts";
-import { KINDS, Load, send } from "./production-load.ts";
-import { initialToken, installChart, reachSlipway, startSite } from "./production-site.ts";
+import { LOAD_KINDS, ProductionLoad, sendRequest } from "./production-load.ts";
+import { initialToken, installChart, connectToSlipway, startSite } from "./production-site.ts";
 import { missingPrograms, readyPods } from "./scene.ts";
 
 const skip =
@@ -23,9 +23,9 @@ const skip =
   lacksMariadb() ??
   (s3Program() === undefined && S3_MISSING);
 // The namespace has no route to the outside, so this build fills Go's caches first.
-if (!skip && !isInOwnNetwork())
+if (!skip && !isInNetns())
   runBuild("go", ["build", "-o", devNull], { cwd: GRPC_SOURCE, env: { ...process.env, CGO_ENABLED: "0" } });
-if (!skip) await enterOwnNetwork();
+if (!skip) await enterNetns();
 
 /** The settings that docs/slipway/kubernetes-hosting.md recommends for applications. */
 const AVAILABLE = {
@@ -46,30 +46,32 @@ const AVAILABLE = {
 const RESPONSES_MIN = 10;
 
 test("Slipway runs in production from its Helm chart", { skip }, async (t) => {
-  await using stage = new Stage((line) => t.diagnostic(`${Math.round(performance.now() / 1_000)} s${line}`));
-  const scene = await install(stage, await startSite(stage));
+  await using harness = new DemoHarness((line) =>
+    t.diagnostic(`${Math.round(performance.now() / 1_000)} s${line}`),
+  );
+  const scene = await install(harness, await startSite(harness));
   await using load = await startApplications(scene);
   for (const disruption of [canary, deleteSlipway, upgrade, outage, drain]) {
     await disruption(scene, load);
     await checkLoad(scene, load);
   }
   await load[Symbol.asyncDispose]();
-  stage.see("No request failed.", load.failures, []);
-  await stage.awaitThat("A scheduled backup is in S3.", () =>
+  harness.see("No request failed.", load.failures, []);
+  await harness.waitFor("A scheduled backup is in S3.", () =>
     scene.store.objectsIn("slipway").some((key) => /^backups\/slipway-.*\.tar$/.test(key)),
   );
   await loseNode(scene);
 });
 
-async function install(stage, site) {
-  stage.tell("The chart is installed.");
+async function install(harness, site) {
+  harness.log("The chart is installed.");
   await installChart(site, 1);
-  const token = await initialToken(stage, site);
+  const token = await initialToken(harness, site);
   const scene = {
     ...site,
-    stage,
+    stage: harness,
     client: undefined,
-    reconnect: async () => (scene.client = await reachSlipway(stage, site, token)),
+    reconnect: async () => (scene.client = await connectToSlipway(harness, site, token)),
     kubectl: (line) => site.cluster.kubectl(line.split(" ")),
   };
   await scene.reconnect();
@@ -90,7 +92,7 @@ async function idsOf(scene, name) {
 
 /** Waits until the pods in `old` have been deleted and `count` others are ready. */
 function awaitReplaced(scene, name, old, count) {
-  return scene.stage.awaitThat(`The pods of ${name} have been replaced.`, async () => {
+  return scene.stage.waitFor(`The pods of ${name} have been replaced.`, async () => {
     const pods = await podsOf(scene, name);
     const isNew = ({ metadata, status }) =>
       !old.includes(metadata.uid) && status.containerStatuses?.[0].ready;
@@ -107,7 +109,7 @@ async function deploy({ client, images }, name, image, settings = {}) {
 }
 
 function awaitLive({ stage, client }, id) {
-  return stage.awaitThat(`${id} is live.`, async () => {
+  return stage.waitFor(`${id} is live.`, async () => {
     const { failure, liveAt } = await client.deployment(id);
     assert.equal(failure, undefined);
     return liveAt;
@@ -134,12 +136,12 @@ async function startApplications(scene) {
     "first",
     "second",
   ]);
-  await stage.awaitThat("Every edge replica has the domains.", async () => {
+  await stage.waitFor("Every edge replica has the domains.", async () => {
     const { regions } = await client.machine();
     return regions.some(({ edge }) => edge?.current === 2);
   });
-  const { pod } = await stage.awaitThat("Traefik routes through the edge to a pod.", () =>
-    send(port, "call").catch(() => false),
+  const { pod } = await stage.waitFor("Traefik routes through the edge to a pod.", () =>
+    sendRequest(port, "call").catch(() => false),
   );
   const [served] = (await readyPods({ ...scene, namespace: "apps" })).filter(({ name }) => name === pod);
   const probe = `net.connect({ host: "${served.address}", port: 8080, timeout: 1000 })
@@ -149,31 +151,31 @@ async function startApplications(scene) {
     /exit code 7/,
     "Slipway's pod must not be able to connect to an application.",
   );
-  return new Load(scene);
+  return new ProductionLoad(scene);
 }
 
 /** Checks that no request has failed, and that every client still receives responses. */
 async function checkLoad({ stage }, { responses, failures }) {
-  const before = KINDS.map((kind) => responses[kind].length);
+  const before = LOAD_KINDS.map((kind) => responses[kind].length);
   await stage.until("Every client receives responses.", () => {
     assert.deepEqual(failures, []);
-    return KINDS.every((kind, index) => responses[kind].length >= before[index] + RESPONSES_MIN);
+    return LOAD_KINDS.every((kind, index) => responses[kind].length >= before[index] + RESPONSES_MIN);
   });
-  stage.tell(`✓ ${Object.values(responses).flat().length} requests have succeeded, and none has failed.`);
+  stage.log(`✓ ${Object.values(responses).flat().length} requests have succeeded, and none has failed.`);
 }
 
 async function canary(scene, { responses }) {
   const { stage, client } = scene;
-  await stage.awaitThat(
+  await stage.waitFor(
     "One gRPC connection reaches both pods.",
     () => new Set(responses.grpc.map(({ pod }) => pod)).size === 2,
   );
-  stage.tell("Version 2 of shop is rolled out as a canary, and then promoted.");
+  stage.log("Version 2 of shop is rolled out as a canary, and then promoted.");
   const old = await idsOf(scene, "shop");
   // The step outlasts the test, and the machine's speed must not cause a rollback.
   const rollout = { steps: [{ percent: 50, duration: "1h" }], latencyFactor: 1_000 };
   const id = await deploy(scene, "shop", "shop:2", { balance: "request", canary: rollout });
-  await stage.awaitThat("The replicas report requests for both versions.", async () => {
+  await stage.waitFor("The replicas report requests for both versions.", async () => {
     const detail = await client.deployment(id);
     assert.equal(detail.failure, undefined);
     const evidence = detail.canary?.steps[0].evidence[0];
@@ -186,7 +188,7 @@ async function canary(scene, { responses }) {
 }
 
 async function deleteSlipway(scene) {
-  scene.stage.tell("Slipway's pod is deleted.");
+  scene.stage.log("Slipway's pod is deleted.");
   const others = await idsOf(scene, "shop,stock,front,slipway-edge");
   await scene.kubectl("-n slipway delete pod slipway-0");
   await scene.reconnect();
@@ -198,7 +200,7 @@ async function deleteSlipway(scene) {
 }
 
 async function upgrade(scene) {
-  scene.stage.tell("Slipway and the edge are upgraded.");
+  scene.stage.log("Slipway and the edge are upgraded.");
   const [old, applications] = [
     await idsOf(scene, "slipway,slipway-edge"),
     await idsOf(scene, "shop,stock,front"),
@@ -211,7 +213,7 @@ async function upgrade(scene) {
 
 async function outage(scene, load) {
   const { stage, kubectl, database } = scene;
-  stage.tell("Slipway and MariaDB are down while the edge replicas and the application pods are replaced.");
+  stage.log("Slipway and MariaDB are down while the edge replicas and the application pods are replaced.");
   await database.kill();
   await kubectl("-n slipway scale statefulset slipway --replicas=0");
   await awaitReplaced(scene, "slipway", [], 0);
@@ -227,7 +229,7 @@ async function outage(scene, load) {
 
 async function drain(scene) {
   const [{ spec }] = await podsOf(scene, "slipway");
-  scene.stage.tell("Slipway's node is drained.");
+  scene.stage.log("Slipway's node is drained.");
   await scene.kubectl(`drain ${spec.nodeName} --delete-emptydir-data --timeout=5m`);
   await scene.reconnect();
   const nodes = (await podsOf(scene, "slipway,shop,stock,front,slipway-edge")).map(
@@ -238,7 +240,7 @@ async function drain(scene) {
 
 async function loseNode(scene) {
   const { stage, kubectl, cluster, nodes, port } = scene;
-  stage.tell("Slipway's node loses power while a deployment waits for a node.");
+  stage.log("Slipway's node loses power while a deployment waits for a node.");
   const [{ spec }] = await podsOf(scene, "slipway");
   const [lost, other] = nodes[0].name === spec.nodeName ? nodes : nodes.toReversed();
   await kubectl(`cordon ${lost.name}`);
@@ -252,14 +254,14 @@ async function loseNode(scene) {
   await kubectl(`uncordon ${other.name}`);
   // This taint is the only way to tell Kubernetes that the pod will never write to its volume again.
   await kubectl(`taint node ${lost.name} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`);
-  await stage.awaitThat(
+  await stage.waitFor(
     "Slipway's next pod is on the other node.",
     async () => (await podsOf(scene, "slipway"))[0]?.spec.nodeName === other.name,
   );
   await scene.reconnect();
   await awaitLive(scene, id);
-  await stage.awaitThat("Traffic reaches the new version.", async () => {
-    const response = await send(port, "call").catch(() => undefined);
+  await stage.waitFor("Traffic reaches the new version.", async () => {
+    const response = await sendRequest(port, "call").catch(() => undefined);
     return response?.version === "1";
   });
 }

@@ -16,12 +16,16 @@ import { Child, freePort } from "@holdfast/testkit";
 import { SimulatedPods } from "../../src/runtimes/kubernetes/testing/simulated-pods.ts";
 import { registryMissing, startRegistry } from "../../src/testing/docker-registry.ts";
 import { makeImage, pushImage } from "../../src/testing/made-images.ts";
-import { kubeconfigOf, KubernetesCluster, kubernetesMissing } from "../../test-servers/kubernetes-cluster.ts";
-import { enterOwnNetwork, ownNetworkMissing } from "../../test-servers/own-network.ts";
-import { Stage } from "../stage.ts";
+import {
+  buildKubeconfig,
+  KubernetesCluster,
+  kubernetesMissing,
+} from "../../test-servers/kubernetes-cluster.ts";
+import { enterNetns, netnsMissing } from "../../test-servers/own-network.ts";
+import { DemoHarness } from "../stage.ts";
 
-const skip = kubernetesMissing() ?? ownNetworkMissing() ?? registryMissing() ?? false;
-if (!skip) await enterOwnNetwork();
+const skip = kubernetesMissing() ?? netnsMissing() ?? registryMissing() ?? false;
+if (!skip) await enterNetns();
 
 const MAIN = join(import.meta.dirname, "../../src/main.ts");
 const SHOP = { project: "shop", environment: "production" };
@@ -89,10 +93,10 @@ function request({ address, port }, host, { path = "/", agent = false } = {}) {
 }
 
 describe("a region with edge replicas", { skip }, () => {
-  let stage, cluster, registry, pods, usLink, a, b, c, us, live;
+  let harness, cluster, registry, pods, usLink, a, b, c, us, live;
   let images = 0;
   let isOver = false;
-  const kubectl = (...words) => cluster.kubectl(["--namespace=apps", ...words]);
+  const kubectl = (...args) => cluster.kubectl(["--namespace=apps", ...args]);
   const create = (object) =>
     cluster.kubectl(["--namespace=apps", "create", "--filename=-"], JSON.stringify(object));
   const read = async (path) =>
@@ -100,10 +104,10 @@ describe("a region with edge replicas", { skip }, () => {
   const admin = (replica, path) => request({ ...replica, port: replica.adminPort }, "edge", { path });
   const servedBy = async (replica) => (await request(replica, "shop.localhost")).body.split(" ")[0];
   const switchOf = async (id) =>
-    (await stage.client.deployment(id)).steps.findLast(({ name }) => name === "switch");
+    (await harness.client.deployment(id)).steps.findLast(({ name }) => name === "switch");
   const untilNote = (pattern) =>
-    stage.until(String(pattern), async () =>
-      (await stage.environment("shop")).notes?.some((note) => pattern.test(note)),
+    harness.until(String(pattern), async () =>
+      (await harness.environment("shop")).notes?.some((note) => pattern.test(note)),
     );
 
   /** Each step continues from the state that the previous one left, so a failure skips the remaining steps. */
@@ -118,17 +122,17 @@ describe("a region with edge replicas", { skip }, () => {
 
   async function kubeconfigFor(account, name, url = cluster.url) {
     const user = { token: await cluster.tokenOf("apps", account, 3_600) };
-    const path = join(stage.folder, `${account}-${name}.kubeconfig`);
+    const path = join(harness.folder, `${account}-${name}.kubeconfig`);
     writeFileSync(
       path,
-      kubeconfigOf([{ cluster: { name, url, certificateFile: cluster.certificateFile }, user }]),
+      buildKubeconfig([{ cluster: { name, url, certificateFile: cluster.certificateFile }, user }]),
     );
     return path;
   }
 
   async function startReplica(name, region = "eu") {
     const [address, port, adminPort] = [pods.newAddress(), await freePort(), await freePort()];
-    const link = await stage.own(() => openLink(cluster.url));
+    const link = await harness.own(() => openLink(cluster.url));
     const labels = { "app.kubernetes.io/name": "slipway-edge", "slipway/edge": region };
     const containers = [
       { name: "app", image: "slipway", ports: [{ name: "admin", containerPort: adminPort }] },
@@ -145,8 +149,8 @@ describe("a region with edge replicas", { skip }, () => {
       "shutdown-delay": 1,
     };
     const args = [MAIN, "edge", ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
-    const child = await stage.own(
-      async () => new Child({ command: process.execPath, args, environment: { HOME: stage.folder } }),
+    const child = await harness.own(
+      async () => new Child({ command: process.execPath, args, environment: { HOME: harness.folder } }),
     );
     await pods.report(name, address, false);
     return { name, address, port, adminPort, link, child };
@@ -163,14 +167,14 @@ describe("a region with edge replicas", { skip }, () => {
     const label = JSON.stringify({ regions: ["eu"], instances: 2, keepWarm: "0s", ...settings });
     const tag = `v${++images}`;
     await pushImage(`http://${registry.host}/v2/shop`, tag, makeImage({ content: tag, label }));
-    return (await stage.client.deploy({ image: `${registry.host}/shop:${tag}`, ...place })).id;
+    return (await harness.client.deploy({ image: `${registry.host}/shop:${tag}`, ...place })).id;
   }
 
   async function deploy(settings, place) {
     const id = await begin(settings, place);
-    const { failure } = await stage.ended(id);
+    const { failure } = await harness.ended(id);
     assert.equal(failure?.message, undefined);
-    await stage.until("The switch is complete.", async () => (await switchOf(id))?.endedAt !== undefined);
+    await harness.until("The switch is complete.", async () => (await switchOf(id))?.endedAt !== undefined);
     return id;
   }
 
@@ -196,10 +200,10 @@ describe("a region with edge replicas", { skip }, () => {
   }
 
   before(async () => {
-    stage = new Stage(() => undefined);
+    harness = new DemoHarness(() => undefined);
     [cluster, registry] = await Promise.all([
-      stage.own(() => KubernetesCluster.start(join(stage.folder, "cluster"))),
-      stage.own(() => startRegistry()),
+      harness.own(() => KubernetesCluster.start(join(harness.folder, "cluster"))),
+      harness.own(() => startRegistry()),
     ]);
     await cluster.kubectl(["create", "namespace", "apps"]);
     const apiVersion = "rbac.authorization.k8s.io/v1";
@@ -224,47 +228,47 @@ describe("a region with edge replicas", { skip }, () => {
       ];
     });
     await create({ apiVersion: "v1", kind: "List", items });
-    await stage.until("The namespace is usable.", () => read("serviceaccounts/default"));
-    pods = await stage.own(async () => new SimulatedPods(cluster, "apps"));
-    usLink = await stage.own(() => openLink(cluster.url));
+    await harness.until("The namespace is usable.", () => read("serviceaccounts/default"));
+    pods = await harness.own(async () => new SimulatedPods(cluster, "apps"));
+    usLink = await harness.own(() => openLink(cluster.url));
     const kubernetes = {
       eu: { namespace: "apps", edge: "replicated", kubeconfig: await kubeconfigFor("slipway", "eu") },
       us: { namespace: "apps", edge: "both", kubeconfig: await kubeconfigFor("slipway", "us", usLink.url) },
     };
-    mkdirSync(stage.data, { recursive: true });
+    mkdirSync(harness.data, { recursive: true });
     writeFileSync(
-      join(stage.data, "config.json"),
+      join(harness.data, "config.json"),
       JSON.stringify({ kubernetes, registry: `${registry.host}/team` }),
     );
   });
   after(() => {
     isOver = true;
-    return stage?.[Symbol.asyncDispose]();
+    return harness?.[Symbol.asyncDispose]();
   });
 
   step("is not ready without routes, and becomes ready when Slipway starts", async () => {
     [a, b, us] = await Promise.all([startReplica("a"), startReplica("b"), startReplica("us", "us")]);
     await a.child.says(/slipway-routes-eu does not exist/);
     assert.deepEqual([(await admin(a, "/ready")).status, (await admin(a, "/live")).status], [503, 200]);
-    assert.match((await stage.slipway("doctor")).text, /no edge replica is ready/);
-    await stage.start();
+    assert.match((await harness.slipway("doctor")).text, /no edge replica is ready/);
+    await harness.start();
     await Promise.all([a, b, us].map(untilReady));
-    assert.match((await stage.slipway("doctor")).text, /2 of 2 edge replicas are ready/);
+    assert.match((await harness.slipway("doctor")).text, /2 of 2 edge replicas are ready/);
   });
 
   step("reports routes that belong to another server, even without a deployment", async () => {
     const routes = "configmap/slipway-routes-eu";
     const label = (owner) => kubectl("label", "--overwrite", routes, `slipway/owner=${owner}`);
     const owner = await kubectl("get", routes, "--output=jsonpath={.metadata.labels.slipway/owner}");
-    const reports = async () => /✗ routes eu .*restore a backup/.test((await stage.slipway("doctor")).text);
+    const reports = async () => /✗ routes eu .*restore a backup/.test((await harness.slipway("doctor")).text);
     await label("other");
-    await stage.until("doctor reports the conflict.", reports);
+    await harness.until("doctor reports the conflict.", reports);
     assert.match(
-      (await stage.slipway("status", "--json")).text,
+      (await harness.slipway("status", "--json")).text,
       /"regionNotes": \[\s*"eu: .*does not belong/,
     );
     await label(owner.trim());
-    await stage.until("doctor no longer reports the conflict.", async () => !(await reports()));
+    await harness.until("doctor no longer reports the conflict.", async () => !(await reports()));
   });
 
   step("serves a deployment only in its regions, with the same affinity on every replica", async () => {
@@ -273,10 +277,10 @@ describe("a region with edge replicas", { skip }, () => {
     assert.ok(first.body.startsWith(live));
     const cookie = first.headers["set-cookie"][0].split(";")[0];
     assert.deepEqual([second.headers["set-cookie"][0].split(";")[0], second.body], [cookie, first.body]);
-    await stage.until("The other region has the route.", async () =>
+    await harness.until("The other region has the route.", async () =>
       /does not run in the region us/.test((await request(us, "shop.localhost")).body),
     );
-    const own = await request({ address: "127.0.0.1", port: stage.edgePort }, "shop.localhost");
+    const own = await request({ address: "127.0.0.1", port: harness.edgePort }, "shop.localhost");
     assert.match(own.body, /served only by the edge replicas/);
     assert.equal((await admin(a, "/sync")).status, 403);
   });
@@ -286,7 +290,7 @@ describe("a region with edge replicas", { skip }, () => {
     async () => {
       const stopLoad = load(a, b);
       const slow = request(b, "shop.localhost", { path: "/slow" });
-      await stage.until("The slow request has arrived.", () => pods.slow.length === 1);
+      await harness.until("The slow request has arrived.", () => pods.slow.length === 1);
       const old = live;
       live = await deploy();
       assert.deepEqual([await servedBy(a), await servedBy(b)], [live, live]);
@@ -294,7 +298,7 @@ describe("a region with edge replicas", { skip }, () => {
       assert.equal(pods.of(old).length, 2);
       pods.slow.pop().end("done");
       assert.equal((await slow).body, "begun, done");
-      await stage.until("The old pods are gone.", () => pods.of(old).length === 0);
+      await harness.until("The old pods are gone.", () => pods.of(old).length === 0);
       assert.deepEqual(await stopLoad(), []);
     },
   );
@@ -306,12 +310,12 @@ describe("a region with edge replicas", { skip }, () => {
     assert.ok(
       (await request({ ...a, port: spec.ports[0].targetPort }, "blog.localhost")).body.startsWith(live),
     );
-    const [pod] = pods.of((await stage.environment("blog")).live);
+    const [pod] = pods.of((await harness.environment("blog")).live);
     assert.equal(pod.metadata.labels["app.kubernetes.io/instance"], "blog-production");
     const { data } = await read(`secrets/${pod.spec.containers[0].envFrom[0].secretRef.name}`);
     assert.equal(atob(data.SHOP_URL), "http://shop.apps.svc:80");
-    await stage.client.deleteProject("blog", { after: "1s" });
-    await stage.until("The Service is deleted.", async () => (await read("services/blog")) === undefined);
+    await harness.client.deleteProject("blog", { after: "1s" });
+    await harness.until("The Service is deleted.", async () => (await read("services/blog")) === undefined);
   });
 
   step("holds requests while a version that keeps files is replaced", async () => {
@@ -325,14 +329,14 @@ describe("a region with edge replicas", { skip }, () => {
     const id = await deploy({ instances: 1 }, place);
     for (const replica of [a, b, a]) await request(replica, "shop-cart.localhost");
     const counted = async () =>
-      (await stage.client.traffic(place)).points.reduce((sum, each) => sum + each.requests, 0);
-    await stage.until("The requests are counted.", async () => (await counted()) >= 3);
+      (await harness.client.traffic(place)).points.reduce((sum, each) => sum + each.requests, 0);
+    await harness.until("The requests are counted.", async () => (await counted()) >= 3);
     const idle = await deploy({ instances: 1, idleStop: "5s" }, place);
-    await stage.until("The preview has stopped.", () => pods.of(id).length + pods.of(idle).length === 0);
+    await harness.until("The preview has stopped.", () => pods.of(id).length + pods.of(idle).length === 0);
     assert.equal(await counted(), 3);
     assert.ok((await request(b, "shop-cart.localhost")).body.startsWith(idle));
-    await stage.client.stop(place);
-    await stage.until(
+    await harness.client.stop(place);
+    await harness.until(
       "The preview is offline.",
       async () => (await request(a, "shop-cart.localhost")).status === 503,
     );
@@ -341,7 +345,7 @@ describe("a region with edge replicas", { skip }, () => {
   step(
     "starts and follows pods while Slipway is down, and survives a restart and a deleted ConfigMap",
     async () => {
-      await stage.kill();
+      await harness.kill();
       const stopLoad = load(a, b);
       const before = pods.of(live).map(({ metadata }) => metadata.name);
       await kubectl("delete", "pods", ...before);
@@ -350,9 +354,9 @@ describe("a region with edge replicas", { skip }, () => {
         const [deployment, pod] = (await request(replica, "shop.localhost")).body.split(" ");
         assert.ok(deployment === live && !before.includes(pod));
       }
-      await stage.start();
+      await harness.start();
       await kubectl("delete", "configmap", "slipway-routes-eu");
-      await stage.until("The ConfigMap is recreated.", () => read("configmaps/slipway-routes-eu"));
+      await harness.until("The ConfigMap is recreated.", () => read("configmaps/slipway-routes-eu"));
       assert.deepEqual(await stopLoad(), []);
     },
   );
@@ -364,7 +368,7 @@ describe("a region with edge replicas", { skip }, () => {
     await request(link, "shop", { agent });
     const session = connectHttp2(`http://${c.address}:${c.port}`);
     const stream = session.request({ ":authority": "shop.localhost", ":path": "/slow" });
-    await stage.until("The slow request has arrived.", () => pods.slow.length === 1);
+    await harness.until("The slow request has arrived.", () => pods.slow.length === 1);
     const goaway = once(session, "goaway");
     c.child.signal("SIGTERM");
     await c.child.says(/Shutting down/);
@@ -375,17 +379,17 @@ describe("a region with edge replicas", { skip }, () => {
     await pods.report("c", c.address, false);
     const old = live;
     live = await deploy({ keepsFiles: false });
-    await stage.client.addDomain(SHOP, "shop.example");
-    await stage.until(
+    await harness.client.addDomain(SHOP, "shop.example");
+    await harness.until(
       "A later change has arrived.",
       async () => (await request(a, "shop.example")).status === 200,
     );
-    assert.equal((await stage.client.deployment(old)).status, "ready");
+    assert.equal((await harness.client.deployment(old)).status, "ready");
     pods.slow.pop().end("done");
     assert.equal(await text(stream), "begun, done");
     assert.equal((await c.child.exited).code, 0);
     await kubectl("delete", "pod", "c");
-    await stage.until("The old pods are gone.", () => pods.of(old).length === 0);
+    await harness.until("The old pods are gone.", () => pods.of(old).length === 0);
   });
 
   step(
@@ -409,38 +413,38 @@ describe("a region with edge replicas", { skip }, () => {
     // The pod of "b" is still ready, but its process has exited.
     const old = live;
     live = await begin({ drain: "1s" });
-    await stage.until("The other replica has switched.", async () => (await servedBy(a)) === live);
+    await harness.until("The other replica has switched.", async () => (await servedBy(a)) === live);
     await untilNote(/^eu: the edge replica b does not respond/);
-    const { edge } = (await stage.client.machine()).regions.find(({ name }) => name === "eu");
+    const { edge } = (await harness.client.machine()).regions.find(({ name }) => name === "eu");
     assert.deepEqual([edge.ready, edge.current], [2, 1]);
-    assert.match((await stage.slipway("status")).text, /the edge replica b does not respond/);
+    assert.match((await harness.slipway("status")).text, /the edge replica b does not respond/);
     assert.equal((await switchOf(live)).endedAt, undefined);
-    const rollback = stage.client.rollBack(SHOP);
-    await stage.until("The rollback has taken effect.", async () => (await servedBy(a)) === old);
+    const rollback = harness.client.rollBack(SHOP);
+    await harness.until("The rollback has taken effect.", async () => (await servedBy(a)) === old);
     await kubectl("delete", "pod", "b");
     await rollback;
-    await stage.client.unpin(SHOP);
+    await harness.client.unpin(SHOP);
   });
 
   step('completes a switch without an unreachable region if "ready" is "all but one"', async () => {
     const settings = { regions: ["eu", "us"], ready: "all but one", instances: 1 };
     const old = await deploy({ ...settings, keepWarm: "1h" });
     live = await deploy(settings);
-    assert.equal(await servedBy({ address: "127.0.0.1", port: stage.edgePort }), live);
+    assert.equal(await servedBy({ address: "127.0.0.1", port: harness.edgePort }), live);
     usLink.cut();
-    await stage.client.rollBack(SHOP);
+    await harness.client.rollBack(SHOP);
     assert.deepEqual([await servedBy(a), await servedBy(us)], [old, live]);
     await untilNote(/^us: the edge replicas do not have the latest routes/);
-    const isStopped = async () => (await stage.client.deployment(live)).status === "stopped";
-    await stage.client.stopDeployment(live);
-    await stage.until("The replaced version has stopped.", isStopped);
+    const isStopped = async () => (await harness.client.deployment(live)).status === "stopped";
+    await harness.client.stopDeployment(live);
+    await harness.until("The replaced version has stopped.", isStopped);
     // The region becomes reachable, but its replica cannot read the new routes.
     us.link.cut();
     usLink.restore();
     await untilNote(/^us: the edge replica us does not have the latest routes/);
     assert.equal(await servedBy(us), live);
     us.link.restore();
-    await stage.until("The region has caught up.", async () => (await servedBy(us)) === old);
-    await stage.until("The replaced pods are gone.", () => pods.of(live).length === 0);
+    await harness.until("The region has caught up.", async () => (await servedBy(us)) === old);
+    await harness.until("The replaced pods are gone.", () => pods.of(live).length === 0);
   });
 });

@@ -9,17 +9,17 @@ import { after, before, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { stopIn } from "../../src/runtimes/kubernetes/pod-events.ts";
+import { findStopReason } from "../../src/runtimes/kubernetes/pod-events.ts";
 import { startCluster } from "../../src/runtimes/kubernetes/testing/cluster-harness.ts";
 import { get } from "../../src/runtimes/local/testing/region-harness.ts";
 import { registryMissing } from "../../src/testing/docker-registry.ts";
 import { nodeMissing } from "../../test-servers/kubernetes-node.ts";
-import { enterOwnNetwork } from "../../test-servers/own-network.ts";
-import { Stage } from "../stage.ts";
+import { enterNetns } from "../../test-servers/own-network.ts";
+import { DemoHarness } from "../stage.ts";
 
 const skip =
   nodeMissing() || registryMissing() || (spawnSync("go", ["version"]).status !== 0 && "go is not installed");
-if (!skip) await enterOwnNetwork();
+if (!skip) await enterNetns();
 
 const PORT = 8080;
 const HEALTH_TIMEOUT_S = 20;
@@ -32,13 +32,13 @@ const READINESS = {
 /** A command that runs until the test tells it to exit. It also exits with 0 on SIGTERM. */
 const MIGRATION = "/app careful=/dev/null serve";
 let site;
-let stage;
+let harness;
 
 const eventually = (look) => until(look, String(look), { pauseMs: 250 });
 const kubectl = (line, input) => site.cluster.kubectl(["--namespace=apps", ...line.split(" ")], input);
 const ofPod = (spec, more) => ({ kind: "Deployment", spec: { ...more, template: { spec } } });
 const ofApp = (fields, more) => ofPod({ containers: [{ name: "app", ...fields }] }, more);
-const detailOf = (id) => stage.client.deployment(id);
+const detailOf = (id) => harness.client.deployment(id);
 const statusesOf = async (id) => (await detailOf(id)).instances.map(({ status }) => status).join();
 const untilStatuses = (id, ...statuses) => eventually(async () => (await statusesOf(id)) === statuses.join());
 const scale = (id, replicas) =>
@@ -47,12 +47,12 @@ const scale = (id, replicas) =>
 function startSlipway() {
   const regions = JSON.stringify({ eu: { kubeconfig: site.cluster.kubeconfig, namespace: "apps" } });
   const registry = ["--registry-auth", site.registry.authFile];
-  return stage.start("--kubernetes", regions, ...registry, "--health-timeout", String(HEALTH_TIMEOUT_S));
+  return harness.start("--kubernetes", regions, ...registry, "--health-timeout", String(HEALTH_TIMEOUT_S));
 }
 
 async function begin(project, settings, ...kubernetes) {
   const all = { port: PORT, ...settings, ...(kubernetes.length > 0 && { kubernetes }) };
-  return (await stage.client.deploy({ project, image: site.image, settings: all })).id;
+  return (await harness.client.deploy({ project, image: site.image, settings: all })).id;
 }
 
 /** Resolves with "live", or with the failure's code and message. */
@@ -103,7 +103,14 @@ function evict({ name }) {
 /** Sends a request through the edge proxy, with an affinity cookie for the first instance. */
 async function send(project, path, method = "GET") {
   const headers = { host: `${project}.localhost`, cookie: "slipway=eu-0" };
-  const outgoing = request({ host: "127.0.0.1", port: stage.edgePort, path, method, headers, agent: false });
+  const outgoing = request({
+    host: "127.0.0.1",
+    port: harness.edgePort,
+    path,
+    method,
+    headers,
+    agent: false,
+  });
   const [response] = await once(outgoing.end(), "response");
   return `${response.statusCode} ${await text(response)}`;
 }
@@ -115,12 +122,12 @@ async function addressesOf(id) {
 describe("a rollout in a cluster", { skip }, () => {
   before(async () => {
     site = await startCluster();
-    stage = new Stage(() => undefined);
+    harness = new DemoHarness(() => undefined);
     await site.cluster.kubectl(["create", "namespace", "apps"]);
     await startSlipway();
   });
   after(async () => {
-    await stage?.[Symbol.asyncDispose]();
+    await harness?.[Symbol.asyncDispose]();
     await site?.servers.disposeAsync();
   });
 
@@ -139,7 +146,7 @@ describe("a rollout in a cluster", { skip }, () => {
       assert.equal(await minimumOf(second), 2);
       await scale(second, 3);
       await untilStatuses(second, "healthy", "healthy", "healthy");
-      await stage.command("rollback", "scaled");
+      await harness.command("rollback", "scaled");
       assert.equal(await statusesOf(first), "healthy,healthy,healthy");
       assert.equal(await minimumOf(first), 3);
       await eventually(async () => (await minimumOf(first)) === 1);
@@ -257,13 +264,13 @@ describe("a rollout in a cluster", { skip }, () => {
       const events = await kubectl(
         `get events --field-selector=involvedObject.name=${victim.name} --output=json`,
       );
-      assert.match(stopIn(JSON.parse(events).items), /stopped its container/);
+      assert.match(findStopReason(JSON.parse(events).items), /stopped its container/);
       assert.match(await resultOf(late), /^release_failed: .*exceeded its deadline/);
     });
 
     it("reports an evicted one-off command as failed, although it exits with 0", async () => {
       const id = await deploy("console", {});
-      const command = stage.slipway("run", "console", "--", ...MIGRATION.split(" "));
+      const command = harness.slipway("run", "console", "--", ...MIGRATION.split(" "));
       await evict((await listening(id, 2)).find(({ name }) => name.includes("-run-")));
       const { code, text: output } = await command;
       assert.match(output, /The command was interrupted: its pod was evicted/);
@@ -291,7 +298,7 @@ describe("a rollout in a cluster", { skip }, () => {
     const evicted = await begin("interrupted", { release: MIGRATION });
     const finished = await begin("resumed", { release: MIGRATION, keepsFiles: true });
     const [[victim], [survivor]] = await Promise.all([listening(evicted), listening(finished)]);
-    await stage.kill();
+    await harness.kill();
     await get(survivor, "/?exit=0");
     await eventually(async () => (await podsOf(finished))[0].status.phase === "Succeeded");
     await Promise.all([evict(victim), evict(survivor)]);

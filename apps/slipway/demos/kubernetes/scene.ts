@@ -6,22 +6,22 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 
 import { CONFIG_FILE } from "../../src/platform/config-file.ts";
-import { conditionOf, type ClusterObject } from "../../src/runtimes/kubernetes/kinds.ts";
-import { kubeconfigOf, KubernetesCluster } from "../../test-servers/kubernetes-cluster.ts";
+import { getCondition, type ClusterObject } from "../../src/runtimes/kubernetes/kinds.ts";
+import { buildKubeconfig, KubernetesCluster } from "../../test-servers/kubernetes-cluster.ts";
 import { KubernetesNode, nodeMissing } from "../../test-servers/kubernetes-node.ts";
 import { helm, toolMissing } from "../../test-servers/kubernetes-tools.ts";
-import { OWN_ADDRESS } from "../../test-servers/own-network.ts";
+import { HOST_ADDRESS } from "../../test-servers/own-network.ts";
 import { registryMissing, type RegistryServer } from "../../test-servers/registry-server.ts";
-import type { Stage } from "../stage.ts";
+import type { DemoHarness } from "../stage.ts";
 
-export const CHART = join(import.meta.dirname, "../../../../deploy/helm/slipway");
+export const SLIPWAY_CHART = join(import.meta.dirname, "../../../../deploy/helm/slipway");
 export const PROJECT = "shop";
 /** The name of the chart's service account and of its namespace. */
 const ACCOUNT = "slipway";
 const DAY_SECONDS = 86_400;
 
 /** A namespace in a cluster. The namespace's name is also the region's name. */
-export interface Place {
+export interface DemoNamespace {
   readonly cluster: KubernetesCluster;
   readonly namespace: string;
 }
@@ -41,31 +41,31 @@ export function missingPrograms(): readonly string[] {
 
 /** Starts a cluster with one node. */
 export async function startCluster(
-  stage: Stage,
+  harness: DemoHarness,
   name: string,
 ): Promise<{ readonly cluster: KubernetesCluster; readonly node: KubernetesNode }> {
-  const options = { name, address: OWN_ADDRESS };
-  const cluster = await stage.own(() => KubernetesCluster.start(join(stage.folder, name), options));
-  return { cluster, node: await stage.own(() => KubernetesNode.start(cluster, `${name}-1`)) };
+  const options = { name, address: HOST_ADDRESS };
+  const cluster = await harness.own(() => KubernetesCluster.start(join(harness.folder, name), options));
+  return { cluster, node: await harness.own(() => KubernetesNode.start(cluster, `${name}-1`)) };
 }
 
 /** Creates a region's namespace with the chart's service account and permissions, but without edge replicas. */
-export async function makeNamespace({ cluster, namespace }: Place): Promise<void> {
+export async function makeNamespace({ cluster, namespace }: DemoNamespace): Promise<void> {
   // All namespaces of a cluster share one release name, and therefore one record of the region.
   const values = {
     region: { namespace, allowChange: true },
     server: { enabled: false },
     edge: { enabled: false },
   };
-  const objects = await helm(["template", ACCOUNT, CHART, `--namespace=${ACCOUNT}`], { values });
+  const objects = await helm(["template", ACCOUNT, SLIPWAY_CHART, `--namespace=${ACCOUNT}`], { values });
   const home = JSON.stringify({ apiVersion: "v1", kind: "Namespace", metadata: { name: ACCOUNT } });
   await cluster.kubectl(["apply", "--filename=-"], `---\n${home}\n${objects}`);
 }
 
 /** Configures Slipway with these regions and the registry. Returns the contents of the configuration file. */
-export async function configure(
-  stage: Stage,
-  places: readonly Place[],
+export async function configureRegions(
+  harness: DemoHarness,
+  places: readonly DemoNamespace[],
   registry: RegistryServer,
 ): Promise<string> {
   const regions = places.map(({ cluster, namespace }) => [
@@ -78,28 +78,28 @@ export async function configure(
     registryAuth: registry.authFile,
   };
   const text = JSON.stringify(file, undefined, 2);
-  mkdirSync(stage.data, { recursive: true });
-  writeFileSync(join(stage.data, CONFIG_FILE), text);
-  await issueTokens(stage, places);
+  mkdirSync(harness.data, { recursive: true });
+  writeFileSync(join(harness.data, CONFIG_FILE), text);
+  await issueTokens(harness, places);
   return text;
 }
 
 /** Writes Slipway's kubeconfig with tokens that are valid for `seconds`. */
 export async function issueTokens(
-  stage: Stage,
-  places: readonly Place[],
+  harness: DemoHarness,
+  places: readonly DemoNamespace[],
   seconds = DAY_SECONDS,
 ): Promise<void> {
   const entries = [...new Set(places.map(({ cluster }) => cluster))].map(async (cluster) => ({
     cluster,
     user: { token: await cluster.tokenOf(ACCOUNT, ACCOUNT, seconds) },
   }));
-  writeFileSync(join(stage.data, "kubeconfig"), kubeconfigOf(await Promise.all(entries)));
+  writeFileSync(join(harness.data, "kubeconfig"), buildKubeconfig(await Promise.all(entries)));
 }
 
 /** Copies the Go service in `shop/` to the stage's directory and compiles it. Writes `settings` as its slipway.json. */
-export async function makeShop(stage: Stage, settings: object): Promise<void> {
-  const folder = join(stage.folder, PROJECT);
+export async function makeShop(harness: DemoHarness, settings: object): Promise<void> {
+  const folder = join(harness.folder, PROJECT);
   cpSync(join(import.meta.dirname, PROJECT), folder, { recursive: true });
   writeFileSync(join(folder, "slipway.json"), JSON.stringify(settings));
   const env = { ...process.env, CGO_ENABLED: "0" };
@@ -107,15 +107,15 @@ export async function makeShop(stage: Stage, settings: object): Promise<void> {
 }
 
 /** Sets the service's version and returns its directory. */
-export function shopAt(stage: Stage, version: string): string {
-  writeFileSync(join(stage.folder, PROJECT, "version"), version);
-  return join(stage.folder, PROJECT);
+export function setShopVersion(harness: DemoHarness, version: string): string {
+  writeFileSync(join(harness.folder, PROJECT, "version"), version);
+  return join(harness.folder, PROJECT);
 }
 
 /** Returns "kind/name" for every object in the namespace, across all kinds except events. */
-export async function objectsIn({ cluster, namespace }: Place): Promise<readonly string[]> {
-  const lines = async (...words: readonly string[]) =>
-    (await cluster.kubectl([...words, "--output=name"])).split("\n").filter(Boolean);
+export async function listObjects({ cluster, namespace }: DemoNamespace): Promise<readonly string[]> {
+  const lines = async (...args: readonly string[]) =>
+    (await cluster.kubectl([...args, "--output=name"])).split("\n").filter(Boolean);
   const kinds = (await lines("api-resources", "--namespaced", "--verbs=list")).filter(
     (kind) => !kind.startsWith("events"),
   );
@@ -129,12 +129,12 @@ export interface Pod {
 }
 
 /** Returns the pods that are ready and not terminating. */
-export async function readyPods({ cluster, namespace }: Place): Promise<readonly Pod[]> {
+export async function readyPods({ cluster, namespace }: DemoNamespace): Promise<readonly Pod[]> {
   const list = (await cluster.read(`/api/v1/namespaces/${namespace}/pods`)) ?? "{}";
   const { items = [] } = JSON.parse(list) as { items?: readonly ClusterObject[] };
   return items
     .filter(
-      (pod) => pod.metadata.deletionTimestamp === undefined && conditionOf(pod, "Ready")?.status === "True",
+      (pod) => pod.metadata.deletionTimestamp === undefined && getCondition(pod, "Ready")?.status === "True",
     )
     .map(({ metadata, spec, status }) => ({
       name: metadata.name,
@@ -144,8 +144,8 @@ export async function readyPods({ cluster, namespace }: Place): Promise<readonly
 }
 
 /** Returns whether Slipway reports a healthy instance of the live version in each of these regions. */
-export async function isHealthyIn(stage: Stage, places: readonly Place[]): Promise<boolean> {
-  const { instances } = await stage.client.deployment((await stage.environment(PROJECT)).live ?? "");
+export async function isHealthyIn(harness: DemoHarness, places: readonly DemoNamespace[]): Promise<boolean> {
+  const { instances } = await harness.client.deployment((await harness.environment(PROJECT)).live ?? "");
   return places.every(({ namespace }) =>
     instances.some(({ region, status }) => region === namespace && status === "healthy"),
   );
@@ -153,16 +153,19 @@ export async function isHealthyIn(stage: Stage, places: readonly Place[]): Promi
 
 /** Deletes the project and checks that each namespace contains only the objects in `before`. */
 export async function deleteShop(
-  stage: Stage,
-  places: readonly Place[],
+  harness: DemoHarness,
+  places: readonly DemoNamespace[],
   before: readonly string[],
 ): Promise<void> {
-  await stage.command("delete", PROJECT, "--after", "1s", "--yes");
-  await stage.awaitThat("The project is deleted.", async () => (await stage.client.projects()).length === 0);
+  await harness.command("delete", PROJECT, "--after", "1s", "--yes");
+  await harness.waitFor(
+    "The project is deleted.",
+    async () => (await harness.client.projects()).length === 0,
+  );
   for (const place of places)
-    stage.see(
+    harness.see(
       `No objects were left behind in the namespace ${place.namespace}.`,
-      await objectsIn(place),
+      await listObjects(place),
       before,
     );
 }

@@ -4,12 +4,18 @@ import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 /** A defect injected into a version. Only a version with a slow migration still goes live. */
-export type Flaw = "build" | "migration" | "start" | "front page" | "slow migration" | "hanging migration";
+export type InjectedBug =
+  | "build"
+  | "migration"
+  | "start"
+  | "front page"
+  | "slow migration"
+  | "hanging migration";
 
-export interface Version {
+export interface AppVersion {
   /** The version number, unique across all applications in the demo. */
   readonly number: number;
-  readonly flaw?: Flaw;
+  readonly flaw?: InjectedBug;
   /** The file that the version's programs log their activity to. */
   readonly diary: string;
 }
@@ -71,8 +77,8 @@ export const APPLICATIONS = {
   },
 } as const satisfies Record<string, Application>;
 
-export type Name = keyof typeof APPLICATIONS;
-export const NAMES = Object.keys(APPLICATIONS) as readonly Name[];
+export type AppName = keyof typeof APPLICATIONS;
+export const APP_NAMES = Object.keys(APPLICATIONS) as readonly AppName[];
 
 function server(
   main: string,
@@ -88,7 +94,7 @@ function server(
   };
 }
 
-export function writeVersion(folder: string, { programs, files }: Application, version: Version): void {
+export function writeVersion(folder: string, { programs, files }: Application, version: AppVersion): void {
   for (const [path, content] of Object.entries({ ...files(version.number), "version.json": version })) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     writeFileSync(join(folder, path), typeof content === "string" ? content : JSON.stringify(content));

@@ -5,23 +5,23 @@ import { ExitCode } from "../../src/cli/exit-code.ts";
 import { Company } from "./company.ts";
 
 /** Takes a backup while clients write, then restores it to a second Slipway, which must pass the usual end-of-day checks. */
-export async function backUpAndRestore(company: Company, tell: (sentence: string) => void): Promise<void> {
-  tell("A backup is created while clients write, and is restored to a second Slipway server.");
+export async function backUpAndRestore(company: Company, log: (sentence: string) => void): Promise<void> {
+  log("A backup is created while clients write, and is restored to a second Slipway server.");
   const sites = Object.values(company.production);
   const before = new Map(sites.map((site) => [site, [...site.items]]));
   const [greeting = ""] = await company.read(company.production.api, "/greeting");
   const file = join(company.stage.folder, "backup.tar");
   await company.team.command("backup", file);
 
-  await using stage = company.stage.beside();
-  const { code, text } = await stage.slipway("restore", file);
+  await using harness = company.stage.beside();
+  const { code, text } = await harness.slipway("restore", file);
   assert.equal(code, ExitCode.ok, `The backup cannot be restored:\n${text}`);
-  await stage.start();
-  await using restored = new Company(stage, 0);
+  await harness.start();
+  await using restored = new Company(harness, 0);
   for (const { name, url, live } of sites) {
     const site = restored.production[name];
-    site.url = `http://${new URL(url).hostname}:${stage.edgePort}`;
-    if (live !== undefined) site.saidLive(live, 0);
+    site.url = `http://${new URL(url).hostname}:${harness.edgePort}`;
+    if (live !== undefined) site.recordLive(live, 0);
     await restored.welcome(site);
   }
   await restored.endDay();

@@ -6,16 +6,16 @@ import { createServer } from "node:http";
 import { test } from "node:test";
 
 import { Company } from "./company.ts";
-import { Crowd } from "./crowd.ts";
-import { overlaps } from "./diary.ts";
+import { SiteClients } from "./crowd.ts";
+import { findOverlaps } from "./diary.ts";
 import { Site } from "./site.ts";
-import { judgeWaits, waitsOf } from "./waits.ts";
+import { checkWaits, measureWaits } from "./waits.ts";
 
 const ONE = { version: 1, deployment: "api-one" };
 const TWO = { version: 2, deployment: "api-two" };
 
-async function served(t, name, answer) {
-  const server = createServer(answer).listen(0, "127.0.0.1");
+async function served(t, name, response) {
+  const server = createServer(response).listen(0, "127.0.0.1");
   await once(server, "listening");
   t.after(() => server.close());
   const site = new Site(name);
@@ -26,8 +26,8 @@ async function served(t, name, answer) {
 test("a response is a contradiction if its version is not yet live, no longer live or never reported live", () => {
   const found = (from, to, answeredBy) => {
     const site = new Site("api");
-    site.saidLive(ONE, 0, 10);
-    site.saidLive(TWO, 100, 200);
+    site.recordLive(ONE, 0, 10);
+    site.recordLive(TWO, 100, 200);
     site.calls.push({ what: "GET /", askedMs: 0, from, to, answeredBy });
     return site.contradictions().length;
   };
@@ -46,7 +46,7 @@ test("wait checks discount an application's own time only if it keeps files, and
       { from: 0, to: 2_000 },
       { from: 1_500, to: 2_500 },
     ];
-    return judgeWaits(waitsOf(site, { diary, absences: [{ from: 2_000, to: 3_000 }], dayOf: () => 4 }));
+    return checkWaits(measureWaits(site, { diary, absences: [{ from: 2_000, to: 3_000 }], dayOf: () => 4 }));
   };
   assert.match(judge("api", 3_000), /^No request waited/);
   assert.throws(() => judge("api", 3_001), /2001 ms \(api, day 4\)$/);
@@ -63,8 +63,8 @@ test("two versions overlap when one starts before the other has stopped", () => 
     { pid: 8, version: 2, from: 100, to: 110 },
     { pid: 7, version: 1, from: 90, to: stoppedAt },
   ];
-  assert.deepEqual(overlaps(diary(99)), []);
-  assert.deepEqual(overlaps(diary(101)), ["1 and 2"]);
+  assert.deepEqual(findOverlaps(diary(99)), []);
+  assert.deepEqual(findOverlaps(diary(101)), ["1 and 2"]);
 });
 
 test("clients record errors, aborted responses and incomplete downloads", async (t) => {
@@ -73,7 +73,7 @@ test("clients record errors, aborted responses and incomplete downloads", async 
     else if (url === "/cut") response.write("version 1\n", () => response.destroy());
     else response.end(`version 1\n${"0".repeat(100)}`);
   });
-  const crowd = new Crowd(site);
+  const crowd = new SiteClients(site);
   for (const path of ["/", "/error", "/cut", "/download"]) await crowd.read(path);
   await crowd.leave();
   assert.deepEqual(
@@ -86,7 +86,7 @@ test("clients record errors, aborted responses and incomplete downloads", async 
 test("the demo fails if an acknowledged item is lost", async (t) => {
   const site = await served(t, "ledger", (_, response) => response.end("version 1\n"));
   const company = new Company({ folder: "" }, 1);
-  const crowd = new Crowd(site);
+  const crowd = new SiteClients(site);
   company.crowds.set(site, crowd);
   await crowd.leaveItem();
   await assert.rejects(company.close(site), /lost 1 of 1 acknowledged items/);

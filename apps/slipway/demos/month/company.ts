@@ -1,35 +1,38 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 
-import { signal, type Stage } from "../stage.ts";
-import { type Name, NAMES } from "./applications.ts";
-import { Crowd } from "./crowd.ts";
-import { type Entry, readDiary, type Span } from "./diary.ts";
+import { sendSignal, type DemoHarness } from "../stage.ts";
+import { type AppName, APP_NAMES } from "./applications.ts";
+import { SiteClients } from "./crowd.ts";
+import { type ProcessEvent, readProcessLog, type TimeSpan } from "./diary.ts";
 import { Site } from "./site.ts";
 import { Team } from "./team.ts";
 
 /** The settings of a Slipway that runs as a system service. */
-export const SETTINGS = ["--keep-apps"];
+export const SERVICE_SETTINGS = ["--keep-apps"];
 /** The maximum number of findings shown per kind. */
 const SHOWN_MAX = 5;
 
 /** The state shared by all days of the month demo: the sites, their clients, the team that deploys, and the random source. */
 export class Company implements AsyncDisposable {
-  readonly stage: Stage;
+  readonly stage: DemoHarness;
   readonly team: Team;
   /** The clients of every site that has received traffic, including deleted previews. */
-  readonly crowds = new Map<Site, Crowd>();
+  readonly crowds = new Map<Site, SiteClients>();
   /** The sites that currently receive traffic. */
   readonly open = new Set<Site>();
-  readonly production = Object.fromEntries(NAMES.map((name) => [name, new Site(name)])) as Record<Name, Site>;
+  readonly production = Object.fromEntries(APP_NAMES.map((name) => [name, new Site(name)])) as Record<
+    AppName,
+    Site
+  >;
   /** The periods during which Slipway was not running. */
-  readonly absences: Span[] = [];
+  readonly absences: TimeSpan[] = [];
   readonly #seed: number;
   #draws = 0;
 
-  constructor(stage: Stage, seed: number) {
-    this.stage = stage;
-    this.team = new Team(stage);
+  constructor(harness: DemoHarness, seed: number) {
+    this.stage = harness;
+    this.team = new Team(harness);
     this.#seed = seed;
   }
 
@@ -51,13 +54,13 @@ export class Company implements AsyncDisposable {
   async restart(end: "kill" | "stop"): Promise<void> {
     const from = Date.now();
     await this.stage[end]();
-    await this.stage.start(...SETTINGS);
+    await this.stage.start(...SERVICE_SETTINGS);
     this.absences.push({ from, to: Date.now() });
   }
 
   /** Starts sending traffic to a site that has gone live. */
   async welcome(site: Site): Promise<void> {
-    const crowd = new Crowd(site);
+    const crowd = new SiteClients(site);
     this.crowds.set(site, crowd);
     this.open.add(site);
     crowd.come();
@@ -91,7 +94,7 @@ export class Company implements AsyncDisposable {
 
   async read(site: Site, path: string): Promise<readonly string[]> {
     const lines = await this.crowds.get(site)?.read(path);
-    refuse("Requests failed", site.failures());
+    assertNoFindings("Requests failed", site.failures());
     return lines ?? [];
   }
 
@@ -105,16 +108,16 @@ export class Company implements AsyncDisposable {
   }
 
   /** Returns the diary entries written by a site's programs. */
-  diaryOf({ versions }: Site): readonly Entry[] {
-    const isOwn = ({ version, files }: Entry): boolean =>
+  processLog({ versions }: Site): readonly ProcessEvent[] {
+    const isOwn = ({ version, files }: ProcessEvent): boolean =>
       versions.has(version) && files.startsWith(this.stage.data);
-    return readDiary(this.team.diary).filter(isOwn);
+    return readProcessLog(this.team.diary).filter(isOwn);
   }
 
   /** Returns the PID of the last process that logged `what`, if that process is running and belongs to the live version. */
-  processOf(site: Site, what: Entry["what"]): number | undefined {
-    const last = this.diaryOf(site).findLast((entry) => entry.what === what);
-    return last !== undefined && last.version === site.live?.version && signal(last.pid, 0)
+  findProcess(site: Site, what: ProcessEvent["what"]): number | undefined {
+    const last = this.processLog(site).findLast((entry) => entry.what === what);
+    return last !== undefined && last.version === site.live?.version && sendSignal(last.pid, 0)
       ? last.pid
       : undefined;
   }
@@ -141,8 +144,8 @@ export class Company implements AsyncDisposable {
   }
 
   checkCalls(site: Site): void {
-    refuse("Requests failed", site.failures());
-    refuse("Responses came from a version that was not reported as live", site.contradictions());
+    assertNoFindings("Requests failed", site.failures());
+    assertNoFindings("Responses came from a version that was not reported as live", site.contradictions());
     const closed = this.crowds.get(site)?.closed.withoutReason ?? 0;
     assert(closed === 0, `A stream of ${site.title} was closed unexpectedly.`);
   }
@@ -153,7 +156,7 @@ export class Company implements AsyncDisposable {
 }
 
 /** Throws if there are any findings. */
-export function refuse(sentence: string, findings: readonly string[]): void {
+export function assertNoFindings(sentence: string, findings: readonly string[]): void {
   if (findings.length === 0) return;
   throw new Error([`${sentence} (${findings.length}):`, ...findings.slice(0, SHOWN_MAX)].join("\n    "));
 }

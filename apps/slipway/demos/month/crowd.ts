@@ -4,8 +4,8 @@ import type { Duplex } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "../../src/model/error-reason.ts";
-import type { Call, Site } from "./site.ts";
+import { errorReason } from "../../src/model/error-reason.ts";
+import type { TimedRequest, Site } from "./site.ts";
 
 /** The interval between requests to a site, regardless of response times. */
 const PAUSE_MS = 100;
@@ -22,7 +22,7 @@ const QUESTION = Uint8Array.of(0x81, 0x81, 0, 0, 0, 0, 0x3f);
 
 type Stream = "events" | "socket";
 
-interface Asking {
+interface RequestOptions {
   readonly askedMs?: number;
   readonly headers?: Readonly<Record<string, string>>;
   /** Writes the body. */
@@ -30,7 +30,7 @@ interface Asking {
 }
 
 /** The simulated clients of one site. They record every request in the `Site` and never retry. */
-export class Crowd {
+export class SiteClients {
   /** The last version received on each stream. */
   readonly heard = new Map<Stream, number>();
   /** The number of times a stream was closed: in total, and on days when the site was not disturbed. */
@@ -85,7 +85,7 @@ export class Crowd {
       outgoing.write(item.subarray(item.length / 2));
     };
     if ((await this.#fetch("POST /items", { askedMs, send })) !== undefined)
-      this.#site.items.push(digestOf(item));
+      this.#site.items.push(hashBytes(item));
   }
 
   #begin(visit: Promise<unknown>): void {
@@ -115,7 +115,7 @@ export class Crowd {
         "sec-websocket-version": "13",
         "sec-websocket-key": randomBytes(16).toString("base64"),
       };
-      const opened = await this.#ask(`GET /${kind}`, kind === "socket" ? { headers } : {});
+      const opened = await this.#request(`GET /${kind}`, kind === "socket" ? { headers } : {});
       if (opened === undefined) continue;
       const { call, answer, socket } = opened;
       const stream = socket ?? answer;
@@ -125,11 +125,11 @@ export class Crowd {
       if (signal.aborted) close();
       let isNoted = false;
       stream.on("error", close).on("end", close);
-      stream.on("data", (piece: Buffer) => {
-        const version = versionIn(piece);
+      stream.on("data", (chunk: Buffer) => {
+        const version = parseVersion(chunk);
         if (version === undefined) return;
         this.heard.set(kind, version);
-        if (!isNoted) this.#note(call, answer, version);
+        if (!isNoted) this.#record(call, answer, version);
         isNoted = true;
       });
       if (!stream.closed) await new Promise((resolve) => stream.once("close", resolve));
@@ -142,27 +142,27 @@ export class Crowd {
   }
 
   /** Resolves with the response body, or undefined if the request failed or the body is incomplete. */
-  async #fetch(what: string, asking: Asking = {}): Promise<Buffer | undefined> {
-    const opened = await this.#ask(what, asking);
+  async #fetch(what: string, asking: RequestOptions = {}): Promise<Buffer | undefined> {
+    const opened = await this.#request(what, asking);
     if (opened === undefined) return undefined;
     const { call, answer } = opened;
     try {
       const body = await buffer(answer);
-      const version = versionIn(body);
+      const version = parseVersion(body);
       if (version === undefined) throw new Error("the response contains no version");
       const [content, end] = [body.subarray(0, -DIGEST_LENGTH), body.subarray(-DIGEST_LENGTH)];
-      if (what.startsWith("GET /download") && digestOf(content) !== end.toString())
+      if (what.startsWith("GET /download") && hashBytes(content) !== end.toString())
         throw new Error("the download is incomplete");
-      this.#note(call, answer, version);
+      this.#record(call, answer, version);
       return body;
     } catch (error) {
-      this.#site.calls.push({ ...call, failure: reasonOf(error) });
+      this.#site.calls.push({ ...call, failure: errorReason(error) });
       return undefined;
     }
   }
 
   /** Resolves when the headers of a successful response arrive. Records any other result as a failure. */
-  async #ask(what: string, { askedMs = 0, headers, send }: Asking) {
+  async #request(what: string, { askedMs = 0, headers, send }: RequestOptions) {
     const [method, path] = what.split(" ");
     const { host, port } = new URL(this.#site.url);
     const from = Date.now();
@@ -176,25 +176,25 @@ export class Crowd {
       agent: this.#agent,
     });
     const head = new Promise<[IncomingMessage, Duplex?]>((resolve, reject) => {
-      outgoing.once("response", (answer) => resolve([answer]));
-      outgoing.once("upgrade", (answer, socket) => resolve([answer, socket]));
+      outgoing.once("response", (response) => resolve([response]));
+      outgoing.once("upgrade", (response, socket) => resolve([response, socket]));
       outgoing.once("timeout", () => outgoing.destroy(new Error("the request timed out")));
       outgoing.on("error", reject);
     });
     try {
       const sent = Promise.resolve(send?.(outgoing)).then(() => outgoing.end());
-      const [[answer, socket]] = await Promise.all([head, sent]);
-      if (answer.statusCode === (headers === undefined ? 200 : 101))
-        return { call: { what, askedMs, from, to: Date.now() }, answer, socket };
-      answer.resume();
-      throw new Error(`${answer.statusCode} ${String(answer.headers["x-slipway-error"] ?? "")}`);
+      const [[response, socket]] = await Promise.all([head, sent]);
+      if (response.statusCode === (headers === undefined ? 200 : 101))
+        return { call: { what, askedMs, from, to: Date.now() }, answer: response, socket };
+      response.resume();
+      throw new Error(`${response.statusCode} ${String(response.headers["x-slipway-error"] ?? "")}`);
     } catch (error) {
-      this.#site.calls.push({ what, askedMs, from, to: Date.now(), failure: reasonOf(error) });
+      this.#site.calls.push({ what, askedMs, from, to: Date.now(), failure: errorReason(error) });
       return undefined;
     }
   }
 
-  #note(call: Call, { headers }: IncomingMessage, version: number): void {
+  #record(call: TimedRequest, { headers }: IncomingMessage, version: number): void {
     this.#site.calls.push({
       ...call,
       answeredBy: { version, deployment: String(headers["x-slipway-deployment"]) },
@@ -202,11 +202,11 @@ export class Crowd {
   }
 }
 
-function versionIn(body: Buffer): number | undefined {
+function parseVersion(body: Buffer): number | undefined {
   const found = /version (\d+)\n/.exec(body.toString("latin1", 0, DIGEST_LENGTH))?.[1];
   return found === undefined ? undefined : Number(found);
 }
 
-export function digestOf(bytes: Uint8Array): string {
+export function hashBytes(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
 }

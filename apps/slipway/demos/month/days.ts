@@ -2,25 +2,25 @@
 
 import assert from "node:assert/strict";
 
-import { UNDER_WAY } from "../../src/model/deployment-status.ts";
-import { signal } from "../stage.ts";
-import { type Flaw, type Name, NAMES } from "./applications.ts";
+import { IN_FLIGHT_STATUSES } from "../../src/model/deployment-status.ts";
+import { sendSignal } from "../stage.ts";
+import { type InjectedBug, type AppName, APP_NAMES } from "./applications.ts";
 import { backUpAndRestore } from "./backup-day.ts";
 import type { Company } from "./company.ts";
-import { digestOf } from "./crowd.ts";
-import type { Entry } from "./diary.ts";
+import { hashBytes } from "./crowd.ts";
+import type { ProcessEvent } from "./diary.ts";
 import { Site } from "./site.ts";
-import type { Shipment, Way } from "./team.ts";
+import type { PendingRelease, DeployMethod } from "./team.ts";
 
-export type Day = (company: Company, tell: (sentence: string) => void) => Promise<void>;
+export type Day = (company: Company, log: (sentence: string) => void) => Promise<void>;
 
-const WAYS: Readonly<Record<Way, string>> = {
+const WAYS: Readonly<Record<DeployMethod, string>> = {
   push: "is pushed",
   "shallow push": "is pushed from a shallow clone",
   deploy: "is deployed from its directory",
 };
 
-const FLAWS: Readonly<Record<Flaw, string>> = {
+const FLAWS: Readonly<Record<InjectedBug, string>> = {
   build: "whose build fails",
   migration: "whose migration fails",
   start: "that cannot start",
@@ -29,8 +29,8 @@ const FLAWS: Readonly<Record<Flaw, string>> = {
   "hanging migration": "whose migration hangs",
 };
 
-export const moveIn: Day = async (company, tell) => {
-  tell(`Variables are set, and eight applications are deployed: ${NAMES.join(", ")}.`);
+export const firstDay: Day = async (company, log) => {
+  log(`Variables are set, and eight applications are deployed: ${APP_NAMES.join(", ")}.`);
   await company.team.command("env", "set", "GREETING=hello", "--project", "api");
   await company.team.command("env", "set", "GREETING=preview", "--project", "ledger", "--previews");
   await all(Object.values(company.production), async (site) => {
@@ -42,17 +42,17 @@ export const moveIn: Day = async (company, tell) => {
 
 /** The days after the first. The seed determines their order. */
 export const DAYS: readonly Day[] = [
-  everybodyShips,
-  everybodyShips,
-  ships("api", "shallow push"),
-  ships("gallery", "deploy"),
-  ships("chat", "push"),
-  ships("ledger", "push", "slow migration"),
-  ships("board", "push", "build"),
-  ships("ledger", "push", "migration"),
-  ships("api", "deploy", "start"),
-  ships("gallery", "push", "start"),
-  ships("chat", "deploy", "front page"),
+  deployAll,
+  deployAll,
+  deploys("api", "shallow push"),
+  deploys("gallery", "deploy"),
+  deploys("chat", "push"),
+  deploys("ledger", "push", "slow migration"),
+  deploys("board", "push", "build"),
+  deploys("ledger", "push", "migration"),
+  deploys("api", "deploy", "start"),
+  deploys("gallery", "push", "start"),
+  deploys("chat", "deploy", "front page"),
   rollsBack("handbook", "board"),
   rollsBack("ledger"),
   rollsBack("gallery", "orders"),
@@ -73,43 +73,43 @@ export const DAYS: readonly Day[] = [
   update,
 ];
 
-async function everybodyShips(company: Company, tell: (sentence: string) => void): Promise<void> {
-  tell("All eight applications deploy a new version concurrently.");
+async function deployAll(company: Company, log: (sentence: string) => void): Promise<void> {
+  log("All eight applications deploy a new version concurrently.");
   await all(Object.values(company.production), (site) =>
     company.team.ship(site, company.oneOf("push", "deploy")),
   );
 }
 
-function ships(name: Name, way: Way, flaw?: Flaw): Day {
-  return async ({ team, production }, tell) => {
-    tell(`A version of ${name} ${flaw === undefined ? "" : `${FLAWS[flaw]} `}${WAYS[way]}.`);
+function deploys(name: AppName, way: DeployMethod, flaw?: InjectedBug): Day {
+  return async ({ team, production }, log) => {
+    log(`A version of ${name} ${flaw === undefined ? "" : `${FLAWS[flaw]} `}${WAYS[way]}.`);
     await team.ship(production[name], way, flaw);
   };
 }
 
-function rollsBack(...names: [Name, ...Name[]]): Day {
-  return async (company, tell) => {
+function rollsBack(...names: [AppName, ...AppName[]]): Day {
+  return async (company, log) => {
     const site = company.production[company.oneOf(...names)];
-    tell(`${site.name} gets a new version and is rolled back.`);
+    log(`${site.name} gets a new version and is rolled back.`);
     await company.team.ship(site, "push");
     await company.team.rollBack(site);
   };
 }
 
-function rollsBackAndPromotes(...names: [Name, ...Name[]]): Day {
-  return async (company, tell) => {
+function rollsBackAndPromotes(...names: [AppName, ...AppName[]]): Day {
+  return async (company, log) => {
     const site = company.production[company.oneOf(...names)];
-    tell(`${site.name} is rolled back by mistake, and the newer version is promoted again.`);
+    log(`${site.name} is rolled back by mistake, and the newer version is promoted again.`);
     if (site.way.length === 1) await company.team.ship(site, "push");
     await company.team.promote(site, await company.team.rollBack(site));
   };
 }
 
-function preview(name: Name): Day {
-  return async (company, tell) => {
+function preview(name: AppName): Day {
+  return async (company, log) => {
     const { stage, team } = company;
     const site = new Site(name, "idea");
-    tell(
+    log(
       `A branch of ${name} gets a preview, receives traffic, a bad commit and a good commit, and is deleted.`,
     );
     await team.ship(site, "push");
@@ -125,31 +125,35 @@ function preview(name: Name): Day {
 }
 
 /** Kills Slipway once the step has started. If the step is short, the kill may come just after it finishes. */
-function crashInDeployment(way: Way, names: [Name, ...Name[]], steps: [string, ...string[]]): Day {
-  return async (company, tell) => {
+function crashInDeployment(
+  way: DeployMethod,
+  names: [AppName, ...AppName[]],
+  steps: [string, ...string[]],
+): Day {
+  return async (company, log) => {
     const { team } = company;
     const [site, step] = [company.production[company.oneOf(...names)], company.oneOf(...steps)];
-    tell(`${site.name} ${WAYS[way]}, and Slipway is killed at the step "${step}".`);
-    const { shipment, deployment } = await shipUntil(company, site, { way, step });
+    log(`${site.name} ${WAYS[way]}, and Slipway is killed at the step "${step}".`);
+    const { shipment, deployment } = await deployUntil(company, site, { way, step });
     await company.restart("kill");
     // The CLI waits for Slipway to restart. Git cannot.
-    await (way === "deploy" ? team.hear(shipment) : team.askAfter(shipment, deployment));
+    await (way === "deploy" ? team.hear(shipment) : team.checkResumed(shipment, deployment));
   };
 }
 
-async function cancelMigration(company: Company, tell: (sentence: string) => void): Promise<void> {
-  tell("A migration of ledger hangs, and its deployment is cancelled.");
+async function cancelMigration(company: Company, log: (sentence: string) => void): Promise<void> {
+  log("A migration of ledger hangs, and its deployment is cancelled.");
   const how = { way: "deploy", flaw: "hanging migration", step: "release" } as const;
-  const { shipment, deployment } = await shipUntil(company, company.production.ledger, how);
+  const { shipment, deployment } = await deployUntil(company, company.production.ledger, how);
   await company.team.cancel(shipment, deployment);
 }
 
 /** Starts a deployment. Returns when the step has started, or when the deployment has finished without reaching it. */
-async function shipUntil(
+async function deployUntil(
   { stage, team }: Company,
   site: Site,
-  { way, flaw, step }: { readonly way: Way; readonly flaw?: Flaw; readonly step: string },
-): Promise<{ readonly shipment: Shipment; readonly deployment: string }> {
+  { way, flaw, step }: { readonly way: DeployMethod; readonly flaw?: InjectedBug; readonly step: string },
+): Promise<{ readonly shipment: PendingRelease; readonly deployment: string }> {
   const newest = async (): Promise<string | undefined> => (await stage.environment(site.name)).latest?.id;
   const before = await newest();
   const shipment = await team.begin(site, way, flaw);
@@ -159,46 +163,46 @@ async function shipUntil(
   });
   await stage.until(`The step "${step}" has started.`, async () => {
     const { status, steps } = await stage.client.deployment(deployment);
-    return steps.some(({ name }) => name === step) || !UNDER_WAY.includes(status);
+    return steps.some(({ name }) => name === step) || !IN_FLIGHT_STATUSES.includes(status);
   });
   return { shipment, deployment };
 }
 
 /** Kills a web process or a worker. */
-function kills(name: Name, what: Entry["what"], sentence: string): Day {
-  return async (company, tell) => {
+function kills(name: AppName, what: ProcessEvent["what"], sentence: string): Day {
+  return async (company, log) => {
     const site = company.production[name];
-    const newest = (): number | undefined => company.processOf(site, what);
-    tell(sentence);
+    const newest = (): number | undefined => company.findProcess(site, what);
+    log(sentence);
     site.isDisturbed = true;
     const pid = newest();
-    assert(pid !== undefined && signal(pid, "SIGKILL"), `No process of ${name} was found to kill.`);
+    assert(pid !== undefined && sendSignal(pid, "SIGKILL"), `No process of ${name} was found to kill.`);
     await company.stage.until("The process has been restarted.", () => ![pid, undefined].includes(newest()));
   };
 }
 
-async function changeVariable(company: Company, tell: (sentence: string) => void): Promise<void> {
+async function changeVariable(company: Company, log: (sentence: string) => void): Promise<void> {
   const site = company.production.api;
-  tell("A variable of api is changed, and api is redeployed.");
+  log("A variable of api is changed, and api is redeployed.");
   await company.team.command("env", "set", "GREETING=welcome", "--project", site.name);
   await company.expectGreeting(site, "hello");
   await company.team.redeploy(site);
   await company.expectGreeting(site, "welcome");
 }
 
-async function runOneOff({ team, production }: Company, tell: (sentence: string) => void): Promise<void> {
+async function runOneOff({ team, production }: Company, log: (sentence: string) => void): Promise<void> {
   const { name, live, items } = production.ledger;
-  tell("A one-off command adds a row to ledger.");
+  log("A one-off command adds a row to ledger.");
   const { text } = await team.command("run", name, "--", "node", "seed.mjs", "by hand");
   assert(
     text.includes(`version ${live?.version}\n`),
     `Expected the command to run in the live version:\n${text}`,
   );
-  items.push(digestOf(Buffer.from("by hand")));
+  items.push(hashBytes(Buffer.from("by hand")));
 }
 
-async function update(company: Company, tell: (sentence: string) => void): Promise<void> {
-  tell("Slipway is shut down gracefully and restarted, as in an upgrade.");
+async function update(company: Company, log: (sentence: string) => void): Promise<void> {
+  log("Slipway is shut down gracefully and restarted, as in an upgrade.");
   await company.restart("stop");
 }
 

@@ -3,12 +3,12 @@
 import { existsSync, readFileSync } from "node:fs";
 
 /** A time interval, in epoch milliseconds. */
-export interface Span {
+export interface TimeSpan {
   readonly from: number;
   readonly to: number;
 }
 
-export interface Entry extends Span {
+export interface ProcessEvent extends TimeSpan {
   /** The activity. "worker" means that a worker has started. No client waits for a worker, so that entry has no duration. */
   readonly what: "start" | "stop" | "release" | "worker";
   readonly version: number;
@@ -18,15 +18,15 @@ export interface Entry extends Span {
 }
 
 /** Returns the entries in the order in which they were written. */
-export function readDiary(path: string): readonly Entry[] {
+export function readProcessLog(path: string): readonly ProcessEvent[] {
   if (!existsSync(path)) return [];
   // The last line is empty or still being written.
   const lines = readFileSync(path, "utf8").split("\n").slice(0, -1);
-  return lines.map((line) => JSON.parse(line) as Entry);
+  return lines.map((line) => JSON.parse(line) as ProcessEvent);
 }
 
 /** Returns how many milliseconds of `wait` fall within `spans`. Overlapping spans count once. */
-export function covered(spans: readonly Span[], wait: Span): number {
+export function coveredMs(spans: readonly TimeSpan[], wait: TimeSpan): number {
   let [sum, reached] = [0, wait.from];
   for (const { from, to } of spans.toSorted((one, other) => one.from - other.from)) {
     const end = Math.min(to, wait.to);
@@ -37,7 +37,7 @@ export function covered(spans: readonly Span[], wait: Span): number {
 }
 
 /** Returns the pairs of versions that ran concurrently. A killed process counts as running until its last entry. */
-export function overlaps(entries: readonly Entry[]): readonly string[] {
+export function findOverlaps(entries: readonly ProcessEvent[]): readonly string[] {
   const lives = [...Map.groupBy(entries, ({ pid, version }) => `${pid} ${version}`).values()].map((own) => ({
     version: own[0]?.version ?? 0,
     from: Math.min(...own.map(({ from }) => from)),

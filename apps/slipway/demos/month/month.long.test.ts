@@ -1,6 +1,6 @@
 import { test } from "node:test";
 
-import { play } from "../demos.ts";
+import { runDemo } from "../demos.ts";
 import { month } from "./month.ts";
 
-test("21 month", (t) => play(month({ seed: 1, judgesWaits: false }), (line) => t.diagnostic(line)));
+test("21 month", (t) => runDemo(month({ seed: 1, checksWaits: false }), (line) => t.diagnostic(line)));

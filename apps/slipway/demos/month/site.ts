@@ -1,5 +1,5 @@
-import { type Application, APPLICATIONS, type Name } from "./applications.ts";
-import type { Span } from "./diary.ts";
+import { type Application, APPLICATIONS, type AppName } from "./applications.ts";
+import type { TimeSpan } from "./diary.ts";
 
 /** A version and the ID that Slipway assigned to its deployment. */
 export interface Release {
@@ -8,7 +8,7 @@ export interface Release {
 }
 
 /** A request, timed from its start until the response headers arrive. */
-export interface Call extends Span {
+export interface TimedRequest extends TimeSpan {
   /** The method and path, such as "GET /about". */
   readonly what: string;
   /** The delay that the client caused on purpose, by requesting a slow response or by sending slowly, in milliseconds. */
@@ -23,14 +23,14 @@ export interface Call extends Span {
  * The period in which a release may serve requests. It starts when the command that made the release live starts, and ends
  * when a command reports that another release is live.
  */
-interface Term extends Release {
+interface ServingPeriod extends Release {
   readonly from: number;
   to: number;
 }
 
 /** An environment of an application. Records what Slipway reported about it and which responses its clients received. */
 export class Site {
-  readonly name: Name;
+  readonly name: AppName;
   readonly application: Application;
   /** The branch name, "main" for production. */
   readonly branch: string;
@@ -40,14 +40,14 @@ export class Site {
   readonly way: Release[] = [];
   /** Every version deployed to this site, including failed ones. */
   readonly versions = new Set<number>();
-  readonly calls: Call[] = [];
+  readonly calls: TimedRequest[] = [];
   /** Digests of the rows, uploads or orders that the site has acknowledged. */
   readonly items: string[] = [];
   /** True if today's scenario may close the site's streams. */
   isDisturbed = false;
-  readonly #terms: Term[] = [];
+  readonly #terms: ServingPeriod[] = [];
 
-  constructor(name: Name, branch = "main") {
+  constructor(name: AppName, branch = "main") {
     this.name = name;
     this.application = APPLICATIONS[name];
     this.branch = branch;
@@ -66,7 +66,7 @@ export class Site {
   }
 
   /** Records that a command that started at `from` reported at `now` that this release is live. */
-  saidLive(release: Release, from: number, now = Date.now()): void {
+  recordLive(release: Release, from: number, now = Date.now()): void {
     const last = this.#terms.at(-1);
     if (last !== undefined) last.to = now;
     this.#terms.push({ ...release, from, to: Infinity });
@@ -100,7 +100,7 @@ export class Site {
     });
   }
 
-  #describe({ what, from }: Call, text: string): string {
+  #describe({ what, from }: TimedRequest, text: string): string {
     return `${this.title}, ${what} at ${new Date(from).toISOString()}: ${text}`;
   }
 }

@@ -5,25 +5,25 @@ import { join } from "node:path";
 import { ExitCode } from "../../src/cli/exit-code.ts";
 import { PRODUCTION } from "../../src/model/production.ts";
 import type { DeploymentDetail } from "../../src/operations/views.ts";
-import type { Said, Stage } from "../stage.ts";
-import { type Flaw, writeVersion } from "./applications.ts";
+import type { CommandResult, DemoHarness } from "../stage.ts";
+import { type InjectedBug, writeVersion } from "./applications.ts";
 import type { Release, Site } from "./site.ts";
 
 /** How a version is deployed. "shallow push" pushes from a clone without history, as a CI server would. */
-export type Way = "push" | "shallow push" | "deploy";
+export type DeployMethod = "push" | "shallow push" | "deploy";
 
 /** A version whose deployment is in flight. */
-export interface Shipment {
+export interface PendingRelease {
   readonly site: Site;
   readonly version: number;
-  readonly flaw: Flaw | undefined;
+  readonly flaw: InjectedBug | undefined;
   readonly from: number;
   /** Resolves when the command exits. */
-  readonly said: Promise<Said>;
+  readonly said: Promise<CommandResult>;
 }
 
 /** The cause that the failure message must mention for each flaw. */
-const CAUSES: Partial<Record<Flaw, string>> = {
+const CAUSES: Partial<Record<InjectedBug, string>> = {
   build: "This build fails.",
   migration: "This migration fails.",
   start: "This version cannot start.",
@@ -36,28 +36,28 @@ const CAUSES: Partial<Record<Flaw, string>> = {
  */
 export class Team {
   readonly diary: string;
-  readonly #stage: Stage;
+  readonly #harness: DemoHarness;
   #versions = 0;
 
-  constructor(stage: Stage) {
-    this.#stage = stage;
-    this.diary = join(stage.folder, "diary");
+  constructor(harness: DemoHarness) {
+    this.#harness = harness;
+    this.diary = join(harness.folder, "diary");
   }
 
   /** Deploys a new version and waits for it to succeed or fail. */
-  async ship(site: Site, way: Way, flaw?: Flaw): Promise<void> {
+  async ship(site: Site, way: DeployMethod, flaw?: InjectedBug): Promise<void> {
     await this.hear(await this.begin(site, way, flaw));
   }
 
-  async begin(site: Site, way: Way, flaw?: Flaw): Promise<Shipment> {
+  async begin(site: Site, way: DeployMethod, flaw?: InjectedBug): Promise<PendingRelease> {
     const version = ++this.#versions;
-    const folder = this.#folderOf(site);
+    const folder = this.#siteFolder(site);
     site.versions.add(version);
     site.isDisturbed = true;
     writeVersion(folder, site.application, { number: version, diary: this.diary, ...(flaw && { flaw }) });
     const shipment = { site, version, flaw, from: Date.now() };
     if (way === "deploy")
-      return { ...shipment, said: this.#stage.slipway("deploy", folder, "--project", site.name) };
+      return { ...shipment, said: this.#harness.slipway("deploy", folder, "--project", site.name) };
     if (!existsSync(join(folder, ".git"))) await this.#git(folder, "init");
     await this.#git(folder, "add", "--all");
     await this.#git(folder, "commit", "--message", `Version ${version}`);
@@ -69,7 +69,7 @@ export class Team {
   }
 
   /** Waits for the command and checks the outcome that it reports. */
-  async hear({ site, version, flaw, from, said }: Shipment): Promise<void> {
+  async hear({ site, version, flaw, from, said }: PendingRelease): Promise<void> {
     const { code, text } = await said;
     const deployment = /deploying (\S+) \(#/.exec(text)?.[1] ?? "";
     const url = /is live: (\S+)/.exec(text)?.[1];
@@ -85,18 +85,18 @@ export class Team {
     assert(code === ExitCode.ok && url !== undefined, `Expected version ${version} to go live:\n${text}`);
     if (site.url === "") site.url = url;
     assert.equal(url, site.url, `The URL of ${site.title} changed:\n${text}`);
-    site.saidLive({ version, deployment }, from);
+    site.recordLive({ version, deployment }, from);
   }
 
   /** Checks a push that was interrupted by a Slipway crash. `status` must report that its deployment went live anyway. */
-  async askAfter({ site, version, from, said }: Shipment, deployment: string): Promise<void> {
-    await Promise.all([said, this.#stage.ended(deployment)]);
+  async checkResumed({ site, version, from, said }: PendingRelease, deployment: string): Promise<void> {
+    await Promise.all([said, this.#harness.ended(deployment)]);
     const { text } = await this.command("status", deployment, "--json");
     assert((JSON.parse(text) as DeploymentDetail).isLive, `Expected version ${version} to go live:\n${text}`);
-    site.saidLive({ version, deployment }, from);
+    site.recordLive({ version, deployment }, from);
   }
 
-  async cancel({ said }: Shipment, deployment: string): Promise<void> {
+  async cancel({ said }: PendingRelease, deployment: string): Promise<void> {
     await this.command("cancel", deployment);
     const { code, text } = await said;
     assert(
@@ -108,7 +108,7 @@ export class Team {
   async redeploy(site: Site): Promise<void> {
     site.isDisturbed = true;
     const shipment = { site, version: site.live?.version ?? 0, flaw: undefined, from: Date.now() };
-    await this.hear({ ...shipment, said: this.#stage.slipway("redeploy", site.name) });
+    await this.hear({ ...shipment, said: this.#harness.slipway("redeploy", site.name) });
   }
 
   /** Rolls back and returns the release that was replaced. */
@@ -125,7 +125,7 @@ export class Team {
   }
 
   async deleteBranch(site: Site): Promise<void> {
-    const { code, text } = await this.#push(site, this.#folderOf(site), `:refs/heads/${site.branch}`);
+    const { code, text } = await this.#push(site, this.#siteFolder(site), `:refs/heads/${site.branch}`);
     assert(
       code === ExitCode.ok && text.includes(" was removed."),
       `Expected ${site.title} to be removed:\n${text}`,
@@ -141,31 +141,31 @@ export class Team {
   }
 
   /** Runs a command and asserts that it succeeds. */
-  async command(...words: readonly string[]): Promise<Said> {
-    const said = await this.#stage.slipway(...words);
-    assert.equal(said.code, ExitCode.ok, `slipway ${words.join(" ")} failed:\n${said.text}`);
+  async command(...args: readonly string[]): Promise<CommandResult> {
+    const said = await this.#harness.slipway(...args);
+    assert.equal(said.code, ExitCode.ok, `slipway ${args.join(" ")} failed:\n${said.text}`);
     return said;
   }
 
-  async #switch(site: Site, to: Release, ...words: readonly string[]): Promise<void> {
+  async #switch(site: Site, to: Release, ...args: readonly string[]): Promise<void> {
     const from = Date.now();
     site.isDisturbed = true;
-    const { text } = await this.command(...words);
+    const { text } = await this.command(...args);
     const expected = `${to.deployment} is live, in place of ${site.live?.deployment}.`;
-    assert(text.includes(expected), `Expected slipway ${words.join(" ")} to print "${expected}":\n${text}`);
-    site.saidLive(to, from);
+    assert(text.includes(expected), `Expected slipway ${args.join(" ")} to print "${expected}":\n${text}`);
+    site.recordLive(to, from);
   }
 
-  #folderOf({ name, branch }: Site): string {
-    return join(this.#stage.folder, branch === "main" ? PRODUCTION : branch, name);
+  #siteFolder({ name, branch }: Site): string {
+    return join(this.#harness.folder, branch === "main" ? PRODUCTION : branch, name);
   }
 
-  #push({ name }: Site, folder: string, ...words: readonly string[]): Promise<Said> {
-    return this.#stage.git(folder, "push", `${this.#stage.control}/git/${name}`, ...words);
+  #push({ name }: Site, folder: string, ...args: readonly string[]): Promise<CommandResult> {
+    return this.#harness.git(folder, "push", `${this.#harness.control}/git/${name}`, ...args);
   }
 
-  async #git(folder: string, ...words: readonly string[]): Promise<void> {
-    const { code, text } = await this.#stage.git(folder, ...words);
-    assert.equal(code, 0, `git ${words.join(" ")} failed:\n${text}`);
+  async #git(folder: string, ...args: readonly string[]): Promise<void> {
+    const { code, text } = await this.#harness.git(folder, ...args);
+    assert.equal(code, 0, `git ${args.join(" ")} failed:\n${text}`);
   }
 }

@@ -2,15 +2,15 @@
 
 import { availableParallelism, loadavg } from "node:os";
 
-import { refuse } from "./company.ts";
-import { covered, type Span } from "./diary.ts";
+import { assertNoFindings } from "./company.ts";
+import { coveredMs, type TimeSpan } from "./diary.ts";
 import type { Site } from "./site.ts";
 
 /** The maximum wait per request, excluding excused time. */
 const REST_MS_MAX = 2_000;
 
 /** The wait of one request, in milliseconds. Part of it is excused only if the application keeps files. */
-export interface Wait {
+export interface RequestWait {
   readonly where: string;
   readonly keepsFiles: boolean;
   readonly all: number;
@@ -21,20 +21,21 @@ export interface Wait {
   readonly rest: number;
 }
 
-interface Excuses {
-  readonly diary: readonly Span[];
-  readonly absences: readonly Span[];
+interface ExpectedDelays {
+  readonly diary: readonly TimeSpan[];
+  readonly absences: readonly TimeSpan[];
   readonly dayOf: (at: number) => number;
 }
 
-export function waitsOf(
+export function measureWaits(
   { calls, keepsFiles, title }: Site,
-  { diary, absences, dayOf }: Excuses,
-): readonly Wait[] {
+  { diary, absences, dayOf }: ExpectedDelays,
+): readonly RequestWait[] {
   return calls.map((call) => {
     // The delay that the client requested is at the end of the call.
     const wait = { from: call.from, to: call.to - call.askedMs };
-    const excused = (spans: readonly Span[]): number => (keepsFiles ? Math.round(covered(spans, wait)) : 0);
+    const excused = (spans: readonly TimeSpan[]): number =>
+      keepsFiles ? Math.round(coveredMs(spans, wait)) : 0;
     const [all, own] = [wait.to - wait.from, excused(diary)];
     const absent = excused([...diary, ...absences]) - own;
     return {
@@ -48,7 +49,7 @@ export function waitsOf(
   });
 }
 
-export function tellWaits(waits: readonly Wait[]): readonly string[] {
+export function formatWaits(waits: readonly RequestWait[]): readonly string[] {
   const withFiles = waits.filter(({ keepsFiles }) => keepsFiles);
   const without = waits.filter(({ keepsFiles }) => !keepsFiles);
   return [
@@ -62,19 +63,19 @@ export function tellWaits(waits: readonly Wait[]): readonly string[] {
  * Returns a summary if all waits are within the limit. Otherwise throws, listing the longest excessive wait per site and
  * day.
  */
-export function judgeWaits(waits: readonly Wait[]): string {
+export function checkWaits(waits: readonly RequestWait[]): string {
   const long = Map.groupBy(
     waits.filter(({ rest }) => rest > REST_MS_MAX),
     ({ where }) => where,
   );
-  refuse(
+  assertNoFindings(
     `Requests waited too long, at a load average of ${loadavg()[0]?.toFixed(1)} on ${availableParallelism()} processors`,
     [...long.values()].map((each) => longest(each, "rest")),
   );
   return "No request waited more than two seconds. With persistent files, this excludes the application's own time and Slipway restarts.";
 }
 
-function longest(waits: readonly Wait[], part: "all" | "rest"): string {
+function longest(waits: readonly RequestWait[], part: "all" | "rest"): string {
   const { all, own, absent, where } = waits.reduce((one, other) => (other[part] > one[part] ? other : one));
   return [
     `${all} ms (${where})`,

@@ -2,12 +2,12 @@ import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { jsonFault } from "../model/json-fault.ts";
-import { properties } from "../model/properties.ts";
+import { jsonSyntaxError } from "../model/json-fault.ts";
+import { asRecord } from "../model/properties.ts";
 import { readText } from "./text-files.ts";
 
 /** A parsed package.json. Fields that are missing or have the wrong type are empty. */
-export interface Manifest {
+export interface PackageJson {
   readonly name: string | undefined;
   readonly version: string | undefined;
   readonly main: string | undefined;
@@ -27,46 +27,47 @@ const DEPENDENCIES = ["dependencies", "devDependencies", "optionalDependencies"]
  * Reads a directory's package.json, or returns undefined if there is none. Throws TerminalError "build_detect_failed" if it
  * cannot be read.
  */
-export function readManifest(folder: string): Manifest | undefined {
+export function readPackageJson(folder: string): PackageJson | undefined {
   const content = readText(join(folder, "package.json"));
   if (content === undefined) return undefined;
-  const manifest = properties(parseManifest(content));
+  const manifest = asRecord(parsePackageJson(content));
   const { name, version, main, scripts, packageManager, workspaces, engines, config } = manifest;
-  const patterns = Array.isArray(workspaces) ? workspaces : properties(workspaces)["packages"];
+  const patterns = Array.isArray(workspaces) ? workspaces : asRecord(workspaces)["packages"];
   return {
-    name: textOf(name),
-    version: textOf(version),
-    main: textOf(main),
-    scripts: textsOf(scripts),
-    dependencies: DEPENDENCIES.flatMap((key) => Object.keys(properties(manifest[key]))),
-    packageManager: textOf(packageManager),
+    name: asString(name),
+    version: asString(version),
+    main: asString(main),
+    scripts: asStringMap(scripts),
+    dependencies: DEPENDENCIES.flatMap((key) => Object.keys(asRecord(manifest[key]))),
+    packageManager: asString(packageManager),
     workspaces: Array.isArray(patterns) ? patterns.filter((pattern) => typeof pattern === "string") : [],
-    engines: textsOf(engines),
-    config: textsOf(config),
+    engines: asStringMap(engines),
+    config: asStringMap(config),
   };
 }
 
-function parseManifest(content: string): unknown {
+function parsePackageJson(content: string): unknown {
   try {
     return JSON.parse(content);
   } catch {
     const fault =
-      jsonFault(content, { disallowComments: true }) ?? "it contains a character that JSON does not allow.";
-    throw detectFailed(`package.json is not valid JSON: ${fault}`);
+      jsonSyntaxError(content, { disallowComments: true }) ??
+      "it contains a character that JSON does not allow.";
+    throw detectionError(`package.json is not valid JSON: ${fault}`);
   }
 }
 
 /** Creates the error for an application that cannot be built or started without changes. */
-export function detectFailed(message: string): TerminalError {
+export function detectionError(message: string): TerminalError {
   return new TerminalError(message, { code: "build_detect_failed", status: 422 });
 }
 
-function textOf(value: unknown): string | undefined {
+function asString(value: unknown): string | undefined {
   return typeof value === "string" && value !== "" ? value : undefined;
 }
 
-function textsOf(value: unknown): Readonly<Record<string, string>> {
-  const texts = Object.entries(properties(value)).flatMap(([key, text]) =>
+function asStringMap(value: unknown): Readonly<Record<string, string>> {
+  const texts = Object.entries(asRecord(value)).flatMap(([key, text]) =>
     typeof text === "string" ? [[key, text] as const] : [],
   );
   return Object.fromEntries(texts);

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { detectFailed } from "./manifest.ts";
+import { detectionError } from "./manifest.ts";
 import { readLines } from "./text-files.ts";
 
 /** Command lines keyed by lowercase process type, such as "web" or "release". */
@@ -23,19 +23,19 @@ export function readProcfile(directory: string, warn: (warning: string) => void)
   const lines = readLines(join(directory, "Procfile"), warn).map((line) => line.trim());
   const processes = new Map<string, string>();
   for (let index = 0; index < lines.length; index++) {
-    const place = `Procfile: line ${index + 1}`;
+    const location = `Procfile: line ${index + 1}`;
     let line = lines[index] ?? "";
     if (line === "" || line.startsWith("#")) continue;
     while (line.endsWith("\\")) line = line.slice(0, -1) + (lines[++index] ?? "");
     const [, kind, command] = PROCESS.exec(line) ?? [];
     if (kind !== undefined && command !== undefined) {
       if (processes.has(kind.toLowerCase()))
-        warn(`${place} is ignored, because an earlier line has the same name.`);
+        warn(`${location} is ignored, because an earlier line has the same name.`);
       else processes.set(kind.toLowerCase(), command);
     } else if (MEANT_TO_RUN.test(line) && !/^(?!web\b)[\w-]+\s*:$/i.test(line)) {
-      throw detectFailed(`${place} must have the form NAME: COMMAND. For example: web: node server.js`);
+      throw detectionError(`${location} must have the form NAME: COMMAND. For example: web: node server.js`);
     } else {
-      warn(`${place} is ignored, because it does not have the form NAME: COMMAND.`);
+      warn(`${location} is ignored, because it does not have the form NAME: COMMAND.`);
     }
   }
   return processes;

@@ -5,7 +5,7 @@ import { basename, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { decodeText, plainLines, zeroBytesFault } from "../model/user-text.ts";
+import { decodeText, normalizeNewlines, zeroBytesError } from "../model/user-text.ts";
 
 /** Files that package managers, compilers and Node read directly. Most of these tools support only plain UTF-8. */
 const READ_BY_TOOLS = [
@@ -26,7 +26,7 @@ const LOCK_FILE = /(^|[/\\])(package-lock\.json|pnpm-lock\.yaml|yarn\.lock)$/;
  */
 export function readText(path: string): string | undefined {
   const text = decodeFile(path);
-  const fault = zeroBytesFault(text ?? "");
+  const fault = zeroBytesError(text ?? "");
   if (fault === undefined) return text;
   throw new TerminalError(`${basename(path)}: line ${fault}`, { code: "build_detect_failed", status: 422 });
 }
@@ -37,7 +37,7 @@ export function readText(path: string): string | undefined {
  */
 export function readLines(path: string, onPassedOver: (warning: string) => void): readonly string[] {
   const text = decodeFile(path);
-  const fault = zeroBytesFault(text ?? "");
+  const fault = zeroBytesError(text ?? "");
   if (fault !== undefined) onPassedOver(`${basename(path)}: line ${fault} The affected lines are ignored.`);
   return text?.split("\n").map((line) => (line.includes("\0") ? "" : line)) ?? [];
 }
@@ -51,18 +51,19 @@ export function skimText(path: string): string {
 }
 
 function decodeFile(path: string): string | undefined {
-  if (!isTooLarge(path)) return isFile(path) ? plainLines(decodeText(readFileSync(path)).text) : undefined;
-  throw new TerminalError(`${basename(path)} is larger than the limit of ${megabytesMaxOf(path)} MB.`, {
+  if (!isTooLarge(path))
+    return isFile(path) ? normalizeNewlines(decodeText(readFileSync(path)).text) : undefined;
+  throw new TerminalError(`${basename(path)} is larger than the limit of ${maxMegabytes(path)} MB.`, {
     code: "build_detect_failed",
     status: 422,
   });
 }
 
 function isTooLarge(path: string): boolean {
-  return isFile(path) && statSync(path).size > megabytesMaxOf(path) * 1024 * 1024;
+  return isFile(path) && statSync(path).size > maxMegabytes(path) * 1024 * 1024;
 }
 
-function megabytesMaxOf(path: string): number {
+function maxMegabytes(path: string): number {
   return LOCK_FILE.test(path) ? LOCK_FILE_MB_MAX : TEXT_MB_MAX;
 }
 

@@ -1,6 +1,6 @@
 import type { BuildSettings } from "../model/app-settings.ts";
-import { WORKER_NAME, type Worker } from "../model/workers.ts";
-import { detectFailed } from "./manifest.ts";
+import { WORKER_NAME_PATTERN, type Worker } from "../model/workers.ts";
+import { detectionError } from "./manifest.ts";
 import type { Procfile } from "./procfile.ts";
 
 const NO_WORKERS = new Set(["web", "release"]);
@@ -33,13 +33,13 @@ export function findWorkers(
   return [...names]
     .filter((name) => !NO_WORKERS.has(name))
     .map((name) => {
-      if (!WORKER_NAME.test(name))
-        throw detectFailed(`Procfile: the name "${name}" is longer than 40 characters.`);
+      if (!WORKER_NAME_PATTERN.test(name))
+        throw detectionError(`Procfile: the name "${name}" is longer than 40 characters.`);
       const own = processes.find((each) => each.name === name);
       const start = own?.start ?? procfile.get(name);
       if (start !== undefined)
         return { name, start, count: own?.count ?? (own === undefined && BY_HAND.has(name) ? 0 : 1) };
-      throw detectFailed(
+      throw detectionError(
         `The process "${name}" in slipway.json has no command. Set its "start" field, or add it to the Procfile.`,
       );
     });
@@ -52,13 +52,13 @@ export function findWorkers(
  *
  * @throws TerminalError "build_detect_failed" if there are workers and no web process.
  */
-export function refuseWorkersAlone(workers: readonly Worker[], web: string | undefined): void {
+export function rejectWorkersOnly(workers: readonly Worker[], web: string | undefined): void {
   const plain = (command: string): string => command.replace(/^python3 /, "python ").replace(" ./", " ");
   const isWeb = ({ start }: Worker): boolean =>
     web === undefined || plain(start) === plain(web) || /^(npm|pnpm|yarn)( run)? start$/.test(start);
   const worker = workers.find((each) => each.count > 0 && isWeb(each));
   if (worker === undefined) return;
-  throw detectFailed(
+  throw detectionError(
     `The worker "${worker.name}" requires a web process, but none is defined. Add a "web:" line to the Procfile or ` +
       '"start" to slipway.json, with a command that listens on $PORT.',
   );

@@ -13,7 +13,7 @@ import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { childEnvironment } from "../processes/child-environment.ts";
 import { GuardedProcess } from "../processes/guarded-process.ts";
-import { DirectoryStore } from "../storage/directory-store.ts";
+import { BlobTreeStore } from "../storage/directory-store.ts";
 import { FolderCaches } from "./folder-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";
 import { findSource } from "./source.ts";
@@ -24,11 +24,11 @@ const REACT = { react: "^19", "react-dom": "^19" };
 
 describe("applications of many kinds build and serve requests", () => {
   const data = new TemporaryDirectory();
-  let store: DirectoryStore;
+  let store: BlobTreeStore;
   let builder: LocalBuilder;
 
   before(async () => {
-    store = await DirectoryStore.open(data.file("store"));
+    store = await BlobTreeStore.open(data.file("store"));
     builder = new LocalBuilder({
       store,
       workDirectory: data.make("work"),
@@ -85,7 +85,7 @@ describe("applications of many kinds build and serve requests", () => {
   };
 
   it("Next.js", async (t) => {
-    const answer = await answerOf(t, {
+    const response = await answerOf(t, {
       "package.json": {
         scripts: { dev: "next dev", build: "next build", start: "next start" },
         dependencies: { next: "^16", ...REACT },
@@ -95,7 +95,7 @@ describe("applications of many kinds build and serve requests", () => {
       "app/page.jsx":
         'export const dynamic = "force-dynamic"; export default function Page() { return <p>from {process.env.NODE_ENV}</p>; }',
     });
-    assert.match(answer, /from (<!-- -->)?production/);
+    assert.match(response, /from (<!-- -->)?production/);
   });
 
   it("a single-page application with Vite", async (t) => {

@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { BuildRequest, Built } from "../model/interfaces/builder.ts";
+import type { BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
 import type { TreeStore } from "../model/interfaces/tree-store.ts";
 import { renameWithRetry } from "../storage/rename-with-retry.ts";
 import { cacheScope } from "./build-environment.ts";
@@ -10,14 +10,14 @@ import { cacheScope } from "./build-environment.ts";
 /** The cache version. Increment it whenever a change to Slipway alters the build output for the same source. */
 const EDITION = 3;
 
-export interface EarlierBuild {
-  readonly built: Built;
+export interface CachedBuild {
+  readonly built: BuildResult;
   /** The names of the links to other projects that were added, removed or changed since the build. */
   readonly changedLinks: readonly string[];
 }
 
 interface Entry {
-  readonly built: Built;
+  readonly built: BuildResult;
   readonly links: Readonly<Record<string, string | undefined>>;
 }
 
@@ -41,12 +41,12 @@ export class BuildCache {
    * Finds an earlier build with the same input, ignoring links to other projects. Retains that build's artifact for the
    * request's deployment.
    */
-  async find(request: BuildRequest): Promise<EarlierBuild | undefined> {
-    const path = this.#pathOf(request);
+  async find(request: BuildRequest): Promise<CachedBuild | undefined> {
+    const path = this.#entryPath(request);
     const entry = await readEntry(path);
     if (entry === undefined) return undefined;
     const { built, links: before } = entry;
-    const links = linksOf(request);
+    const links = entryLinks(request);
     const changedLinks = Object.keys({ ...before, ...links }).filter((name) => before[name] !== links[name]);
     if (await this.#store.hold(built.artifact.digest, request.deployment))
       return { built: { ...built, isCached: true }, changedLinks };
@@ -54,15 +54,15 @@ export class BuildCache {
     return undefined;
   }
 
-  async add(request: BuildRequest, built: Built): Promise<void> {
-    const path = this.#pathOf(request);
+  async add(request: BuildRequest, built: BuildResult): Promise<void> {
+    const path = this.#entryPath(request);
     await mkdir(this.#directory, { recursive: true });
     const aside = `${path}.${randomBytes(4).toString("hex")}`;
-    await writeFile(aside, JSON.stringify({ built, links: linksOf(request) } satisfies Entry));
+    await writeFile(aside, JSON.stringify({ built, links: entryLinks(request) } satisfies Entry));
     await renameWithRetry(aside, path);
   }
 
-  #pathOf(request: BuildRequest): string {
+  #entryPath(request: BuildRequest): string {
     const { source, folder = "", variables = {}, links = [] } = request;
     const sorted = Object.entries(variables)
       .filter(([name]) => !links.includes(name))
@@ -79,7 +79,7 @@ export class BuildCache {
   }
 }
 
-function linksOf({ variables = {}, links = [] }: BuildRequest): Entry["links"] {
+function entryLinks({ variables = {}, links = [] }: BuildRequest): Entry["links"] {
   return Object.fromEntries(links.map((name) => [name, variables[name]]));
 }
 

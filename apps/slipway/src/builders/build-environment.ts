@@ -6,7 +6,7 @@ import { childEnvironment } from "../processes/child-environment.ts";
 import { OWNER_VARIABLE } from "../processes/leftovers.ts";
 
 /** Set to the build's directory in every process that the build starts. Used to find leftover processes. */
-export const BUILD_VARIABLE = "SLIPWAY_BUILD";
+export const BUILD_DIR_VARIABLE = "SLIPWAY_BUILD";
 
 /**
  * Matches the environment variables that Slipway passes on to builds but not to applications. They configure registry access
@@ -23,7 +23,7 @@ const TOOL_SETTINGS = new RegExp(
   "i",
 );
 
-export interface BuildPlace {
+export interface BuildEnvOptions {
   /** Slipway's own environment. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The data directory. */
@@ -42,7 +42,7 @@ export interface BuildPlace {
 }
 
 /** Returns a build's environment: the basic system variables, the tool settings and the application's variables. */
-export function buildEnvironment(place: BuildPlace): Readonly<Record<string, string>> {
+export function buildEnvironment(place: BuildEnvOptions): Readonly<Record<string, string>> {
   const { environment, owner, cacheDirectory, root, directory, variables } = place;
   const settings = Object.entries(environment).flatMap(([name, value]) =>
     value !== undefined && TOOL_SETTINGS.test(name) ? [[name, value] as const] : [],
@@ -56,7 +56,7 @@ export function buildEnvironment(place: BuildPlace): Readonly<Record<string, str
   const additions = { ...Object.fromEntries(settings), ...own, ...variables, [OWNER_VARIABLE]: owner };
   const child = childEnvironment(environment, { owner, directory, root }, additions);
   const path = [...place.path, child["PATH"]].join(delimiter);
-  return { ...child, PATH: path, [BUILD_VARIABLE]: root };
+  return { ...child, PATH: path, [BUILD_DIR_VARIABLE]: root };
 }
 
 /** Returns a directory name that identifies the owner of a cache. */

@@ -54,7 +54,7 @@ export const BUILD_LIMITS: BuildLimits = {
 };
 
 /** Aborts `signal` with an error when a build exceeds a limit. Dispose of it when the build finishes. */
-export class LimitWatch implements Disposable {
+export class LimitMonitor implements Disposable {
   /** The build's process groups. */
   readonly groups = new Set<number>();
   readonly #directory: string;
@@ -77,7 +77,7 @@ export class LimitWatch implements Disposable {
     this.#timers = [
       setTimeout(late, limits.timeMs),
       setInterval(
-        () => void this.#look().catch((error: unknown) => this.#exceeded.abort(error)),
+        () => void this.#check().catch((error: unknown) => this.#exceeded.abort(error)),
         FREE_SPACE_INTERVAL_MS,
       ),
     ];
@@ -96,7 +96,7 @@ export class LimitWatch implements Disposable {
     for (const timer of this.#timers) clearTimeout(timer);
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { diskBytes, memoryBytes } = this.#limits;
     if (this.#isLooking) return;
     this.#isLooking = true;
@@ -105,17 +105,17 @@ export class LimitWatch implements Disposable {
       const begin = performance.now();
       if (begin < this.#measureAt) return;
       this.#memoryBytes =
-        process.platform === "darwin" ? await memoryWithPs(this.groups) : memoryOf(this.groups);
+        process.platform === "darwin" ? await memoryWithPs(this.groups) : measureMemory(this.groups);
       if (this.#memoryBytes > memoryBytes) {
         this.#end(
           "build_oom",
-          `The build was killed for exceeding its memory limit of ${inMegabytes(memoryBytes)}.`,
+          `The build was killed for exceeding its memory limit of ${formatMegabytes(memoryBytes)}.`,
         );
       }
       if ((await sizeOnDisk(this.#directory)) > diskBytes) {
         this.#end(
           "build_too_large",
-          `The build was killed for exceeding its disk limit of ${inMegabytes(diskBytes)}.`,
+          `The build was killed for exceeding its disk limit of ${formatMegabytes(diskBytes)}.`,
         );
       }
       const end = performance.now();
@@ -130,7 +130,7 @@ export class LimitWatch implements Disposable {
   }
 }
 
-function inMegabytes(bytes: number): string {
+function formatMegabytes(bytes: number): string {
   return `${Math.round(bytes / MB).toLocaleString("en-US")} MB`;
 }
 
@@ -147,16 +147,16 @@ export async function sizeOnDisk(folder: string): Promise<number> {
 }
 
 /** Returns the anonymous (not file-backed) resident memory of the processes in these groups. */
-function memoryOf(groups: ReadonlySet<number>): number {
+function measureMemory(groups: ReadonlySet<number>): number {
   if (process.platform !== "linux") return 0;
   return readdirSync("/proc")
-    .filter((name) => /^\d+$/.test(name) && groups.has(groupOf(name)))
+    .filter((name) => /^\d+$/.test(name) && groups.has(processGroup(name)))
     .map((pid) => Number(/^RssAnon:\s*(\d+)/m.exec(readProc(pid, "status"))?.[1] ?? 0) * BYTES_PER_KB)
     .reduce((sum, bytes) => sum + bytes, 0);
 }
 
 /** Returns the process group: the third field after the program name, which may itself contain spaces and parentheses. */
-function groupOf(pid: string): number {
+function processGroup(pid: string): number {
   const stat = readProc(pid, "stat");
   return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2]);
 }

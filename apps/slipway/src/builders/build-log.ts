@@ -25,7 +25,7 @@ export class LineSplitter {
     this.#add(first);
     const rest = others.pop();
     if (rest === undefined) return [];
-    const lines = [this.#take(), ...others.map((line) => shortened(line, line.length))];
+    const lines = [this.#take(), ...others.map((line) => truncateLine(line, line.length))];
     this.#add(rest);
     return lines;
   }
@@ -41,21 +41,21 @@ export class LineSplitter {
   }
 
   #take(): string {
-    const line = shortened(this.#line, this.#length);
+    const line = truncateLine(this.#line, this.#length);
     this.#line = "";
     this.#length = 0;
     return line;
   }
 }
 
-function shortened(line: string, length: number): string {
+function truncateLine(line: string, length: number): string {
   if (length <= LINE_CHARACTERS_MAX) return line;
   const more = (length - LINE_CHARACTERS_MAX).toLocaleString("en-US");
   return `${line.slice(0, LINE_CHARACTERS_MAX)} … (${more} more characters)`;
 }
 
 /** Returns a line as a terminal would show it, without text overwritten by a progress bar and without control sequences. */
-export function shownLine(line: string): string {
+export function renderLine(line: string): string {
   const written = line.replace(/\r+$/, "");
   return stripVTControlCharacters(written.slice(written.lastIndexOf("\r") + 1)).replaceAll(
     /[^\P{Cc}\t]/gu,
@@ -91,28 +91,28 @@ export class BuildLog {
   write(lines: readonly string[]): void {
     const room = this.#options.bytesMax - this.#bytes;
     if (this.#leftOut > 0 || lines.length === 0) {
-      this.#leaveOut(lines);
+      this.#discard(lines);
       return;
     }
     let bytes = 0;
     // Measure the lines before sanitizing them, which can only shorten them.
     const fitting = lines.findIndex((line) => (bytes += Buffer.byteLength(line) + 1) > room);
-    const written = (fitting === -1 ? lines : lines.slice(0, fitting)).map(shownLine);
+    const written = (fitting === -1 ? lines : lines.slice(0, fitting)).map(renderLine);
     this.#remember(written);
     this.#append(written, Date.now());
     if (fitting === -1) return;
     const megabytes = (this.#options.bytesMax / BYTES_PER_MB).toLocaleString("en-US");
     this.#append([`… The log was truncated at ${megabytes} MB. The build continues.`], Date.now());
-    this.#leaveOut(lines.slice(fitting));
+    this.#discard(lines.slice(fitting));
   }
 
   /**
    * Discards lines once the log has reached its size limit. Only the last lines are sanitized and remembered, because a
    * build can print lines faster than they can be sanitized.
    */
-  #leaveOut(lines: readonly string[]): void {
+  #discard(lines: readonly string[]): void {
     this.#leftOut += lines.length;
-    this.#remember(lines.slice(-LAST_LINES).map(shownLine));
+    this.#remember(lines.slice(-LAST_LINES).map(renderLine));
   }
 
   /** Appends the final lines to a truncated log. They were printed earlier, so they get no time. */

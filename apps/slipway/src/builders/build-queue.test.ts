@@ -8,26 +8,26 @@ describe("the build queue", () => {
   const never = new AbortController().signal;
 
   function harness(atOnce: number) {
-    const machine = { now: 0, hasRoom: true };
+    const machine = { now: 0, hasCapacity: true };
     const queue = new BuildQueue({
       atOnce,
       atMost: 5,
       turnMs: 100,
       now: () => machine.now,
-      hasRoom: () => machine.hasRoom,
+      hasCapacity: () => machine.hasCapacity,
     });
-    const begun: string[] = [];
+    const started: string[] = [];
     const end = new Map<string, () => void>();
     const add = (name: string, priority = "production", signal = never): Promise<void> =>
       queue.run({ deployment: name, project: /^\w+(?=-)/.exec(name)?.[0], priority }, signal, () => {
-        begun.push(name);
+        started.push(name);
         return new Promise((resolve) => end.set(name, resolve));
       });
     const finish = async (name: string): Promise<void> => {
       end.get(name)?.();
       await new Promise(setImmediate);
     };
-    return { queue, machine, begun, add, finish };
+    return { queue, machine, begun: started, add, finish };
   }
 
   it("limits concurrency, and starts production builds first and the rest in arrival order", async () => {
@@ -58,11 +58,11 @@ describe("the build queue", () => {
     assert.deepEqual(begun, ["shop-1", "shop-2", "blog-1"]);
     assert.deepEqual(queue.placeOf("shop-3"), { place: 1, behind: ["shop-1", "shop-2", "blog-1"] });
 
-    machine.hasRoom = false;
+    machine.hasCapacity = false;
     void add("shop-live");
     await later();
     assert.equal(begun.length, 3, "no more begin while memory is short");
-    machine.hasRoom = true;
+    machine.hasCapacity = true;
     await later();
     assert.equal(begun.at(-1), "shop-live");
 

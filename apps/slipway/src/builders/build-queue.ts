@@ -1,6 +1,6 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import type { BuildRequest, QueuePlace } from "../model/interfaces/builder.ts";
+import type { BuildRequest, QueuePosition } from "../model/interfaces/builder.ts";
 import type { BuildLimits } from "./build-limits.ts";
 
 /**
@@ -9,19 +9,19 @@ import type { BuildLimits } from "./build-limits.ts";
  */
 const LOOK_MS = 1_000;
 
-type Wanted = Pick<BuildRequest, "deployment" | "project" | "priority" | "succession">;
+type SlotRequest = Pick<BuildRequest, "deployment" | "project" | "priority" | "succession">;
 
 export interface BuildQueueOptions extends Pick<BuildLimits, "atOnce" | "atMost" | "turnMs"> {
   /** Returns whether the machine has capacity for more than `atOnce` builds. */
-  readonly hasRoom: () => boolean;
+  readonly hasCapacity: () => boolean;
   readonly now?: () => number;
 }
 
-interface Waiting extends Wanted {
+interface QueueEntry extends SlotRequest {
   readonly begin: () => void;
   readonly superseded: AbortController;
   /** The waiting build that takes over this build's slot when this build ends. */
-  successor?: Waiting | undefined;
+  successor?: QueueEntry | undefined;
   /** True if this build's `supersede` returned false, in which case the build has to wait for a free slot. */
   hasDeclined?: boolean;
 }
@@ -34,8 +34,8 @@ interface Waiting extends Wanted {
 export class BuildQueue {
   readonly #options: Required<BuildQueueOptions>;
   /** The running builds and their start times. */
-  readonly #running = new Map<Waiting, number>();
-  readonly #waiting = new Set<Waiting>();
+  readonly #running = new Map<QueueEntry, number>();
+  readonly #waiting = new Set<QueueEntry>();
   #timer: NodeJS.Timeout | undefined = undefined;
 
   constructor(options: BuildQueueOptions) {
@@ -43,20 +43,20 @@ export class BuildQueue {
   }
 
   /** Returns the deployment's position in the queue, or undefined if it is not waiting. */
-  placeOf(deployment: string): QueuePlace | undefined {
-    const waiting = this.#inOrder();
+  placeOf(deployment: string): QueuePosition | undefined {
+    const waiting = this.#sorted();
     const own = waiting.find((one) => one.deployment === deployment);
     if (own === undefined) return undefined;
-    return { place: waiting.indexOf(own) + 1, behind: this.#inTheWayOf(own).map((one) => one.deployment) };
+    return { place: waiting.indexOf(own) + 1, behind: this.#findBlockers(own).map((one) => one.deployment) };
   }
 
   /** Runs `work` once a slot is available. Rejects with the signal's reason if the signal aborts first. */
   async run<Result>(
-    wanted: Wanted,
+    requested: SlotRequest,
     signal: AbortSignal,
     work: (signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
-    const entry = await this.#turn(wanted, signal);
+    const entry = await this.#acquire(requested, signal);
     try {
       return await work(AbortSignal.any([signal, entry.superseded.signal]));
     } catch (error) {
@@ -69,7 +69,7 @@ export class BuildQueue {
     }
   }
 
-  #turn(wanted: Wanted, signal: AbortSignal): Promise<Waiting> {
+  #acquire(requested: SlotRequest, signal: AbortSignal): Promise<QueueEntry> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const leave = (): void => {
@@ -80,7 +80,7 @@ export class BuildQueue {
         signal.removeEventListener("abort", leave);
         resolve(entry);
       };
-      const entry = { ...wanted, begin, superseded: new AbortController() };
+      const entry = { ...requested, begin, superseded: new AbortController() };
       signal.addEventListener("abort", leave, { once: true });
       this.#waiting.add(entry);
       this.#next();
@@ -90,15 +90,15 @@ export class BuildQueue {
   #next(): void {
     clearTimeout(this.#timer);
     for (;;) {
-      const entry = this.#inOrder().find((one) => this.#inTheWayOf(one).length === 0);
+      const entry = this.#sorted().find((one) => this.#findBlockers(one).length === 0);
       if (entry === undefined) break;
       this.#begin(entry);
     }
-    for (const entry of this.#waiting) void this.#takeOver(entry);
+    for (const entry of this.#waiting) void this.#preempt(entry);
     if (this.#waiting.size > 0) this.#timer = setTimeout(() => this.#next(), LOOK_MS).unref();
   }
 
-  #begin(entry: Waiting): void {
+  #begin(entry: QueueEntry): void {
     this.#waiting.delete(entry);
     this.#running.set(entry, this.#options.now());
     entry.begin();
@@ -109,16 +109,16 @@ export class BuildQueue {
    * blocks `entry` has exceeded `turnMs`. Older builds keep running, so that at least one finishes even when deployments
    * arrive frequently.
    */
-  async #takeOver(entry: Waiting): Promise<void> {
+  async #preempt(entry: QueueEntry): Promise<void> {
     const { succession } = entry;
     if (succession === undefined || entry.hasDeclined === true) return;
     const { now, turnMs } = this.#options;
-    const blocking = this.#inTheWayOf(entry);
+    const blocking = this.#findBlockers(entry);
     if (blocking.some((one) => now() - (this.#running.get(one) ?? 0) < turnMs)) return;
     const [newest] = blocking
       .filter((one) => one.succession?.environment === succession.environment)
-      .toSorted((a, b) => numberOf(b) - numberOf(a));
-    if (newest === undefined || newest.successor !== undefined || numberOf(newest) >= succession.number)
+      .toSorted((a, b) => buildNumber(b) - buildNumber(a));
+    if (newest === undefined || newest.successor !== undefined || buildNumber(newest) >= succession.number)
       return;
     newest.successor = entry;
     // If `supersede` fails, the next queue check retries it.
@@ -133,32 +133,33 @@ export class BuildQueue {
   }
 
   /** Sorts the waiting builds: production before previews, then projects with fewer running builds, then by arrival. */
-  #inOrder(): readonly Waiting[] {
+  #sorted(): readonly QueueEntry[] {
     const running = [...this.#running.keys()];
-    const share = ({ project }: Wanted): number => running.filter((one) => one.project === project).length;
+    const share = ({ project }: SlotRequest): number =>
+      running.filter((one) => one.project === project).length;
     return [...this.#waiting].toSorted(
       (a, b) => Number(isPreview(a)) - Number(isPreview(b)) || share(a) - share(b),
     );
   }
 
-  /** Returns the running builds that prevent `wanted` from starting. */
-  #inTheWayOf(wanted: Wanted): readonly Waiting[] {
-    const { atOnce, atMost, turnMs, hasRoom, now } = this.#options;
+  /** Returns the running builds that prevent `requested` from starting. */
+  #findBlockers(requested: SlotRequest): readonly QueueEntry[] {
+    const { atOnce, atMost, turnMs, hasCapacity: hasRoom, now } = this.#options;
     if (this.#running.size < atOnce) return [];
     if (this.#running.size >= atMost || !hasRoom()) return [...this.#running.keys()];
     const counted = [...this.#running].filter(
       ([one, begunAt]) =>
         now() - begunAt < turnMs ||
-        (one.project === wanted.project && (isPreview(wanted) || !isPreview(one))),
+        (one.project === requested.project && (isPreview(requested) || !isPreview(one))),
     );
     return counted.length < atOnce ? [] : counted.map(([one]) => one);
   }
 }
 
-function numberOf({ succession }: Wanted): number {
+function buildNumber({ succession }: SlotRequest): number {
   return succession?.number ?? 0;
 }
 
-function isPreview({ priority }: Wanted): boolean {
+function isPreview({ priority }: SlotRequest): boolean {
   return priority === "preview";
 }

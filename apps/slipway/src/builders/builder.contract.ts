@@ -7,7 +7,7 @@ import { it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import type { Builder, BuildRequest, Built } from "../model/interfaces/builder.ts";
+import type { Builder, BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
 import type { BuildLimits } from "./build-limits.ts";
 
 export interface BuilderUnderTest {
@@ -20,7 +20,7 @@ export interface BuilderUnderTest {
    */
   sourceOf(script: string, settings?: object): Promise<string>;
   /** Returns the contents of the file "made" that the script wrote. */
-  madeBy(built: Built): Promise<string>;
+  madeBy(built: BuildResult): Promise<string>;
   /** Returns the build files that have not been cleaned up. */
   leftovers(): readonly string[];
 }

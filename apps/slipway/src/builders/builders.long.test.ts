@@ -10,7 +10,7 @@ import { until } from "@holdfast/testkit";
 
 import { registryMissing, startRegistry } from "../testing/docker-registry.ts";
 import { builderContract, wanted } from "./builder.contract.ts";
-import { BASE, deleteStorages, openBuilder as open } from "./testing/builder-harness.ts";
+import { BASE_DOCKERFILE, deleteStorages, openBuilder as open } from "./testing/builder-harness.ts";
 
 const notLinux = process.platform === "linux" ? undefined : "it looks at processes in /proc";
 const noBuildah = spawnSync("buildah", ["--version"]).status === 0 ? undefined : "buildah is not installed";
@@ -43,13 +43,16 @@ describe("the builder, for images", { skip: notLinux ?? noBuildah }, () => {
   builderContract(async (limits) => {
     const own = await open(limits);
     const sourceOf = (script, settings = {}) =>
-      own.put({ Dockerfile: `${BASE}ARG WORD\nCMD ["/app"]\nRUN ${script}\n`, "slipway.json": settings });
+      own.put({
+        Dockerfile: `${BASE_DOCKERFILE}ARG WORD\nCMD ["/app"]\nRUN ${script}\n`,
+        "slipway.json": settings,
+      });
     return { ...own, sourceOf };
   });
 
   it("warns about a duplicate key in slipway.json, with and without a Dockerfile", async () => {
     const own = await open();
-    for (const files of [{}, { Dockerfile: BASE }]) {
+    for (const files of [{}, { Dockerfile: BASE_DOCKERFILE }]) {
       const source = await own.put({ ...files, "slipway.json": '{ "start": "a", "start": "b" }' });
       const { warnings } = await own.builder.build(wanted(source), signal);
       assert.match(warnings.join(), /duplicate key "start"/);
@@ -60,7 +63,7 @@ describe("the builder, for images", { skip: notLinux ?? noBuildah }, () => {
     const own = await open();
     const source = await own.put({
       "slipway.json": { dockerfile: "deploy/it's.Dockerfile" },
-      "deploy/it's.Dockerfile": `${BASE}ARG TOKEN\nCOPY . /source\nCMD ["/app"]\nLABEL slipway.json='{"release":"/app migrate"}'
+      "deploy/it's.Dockerfile": `${BASE_DOCKERFILE}ARG TOKEN\nCOPY . /source\nCMD ["/app"]\nLABEL slipway.json='{"release":"/app migrate"}'
 RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOKEN]" > made\n`,
       Procfile: "web: go run .\nrelease: go run . migrate\n",
       ".dockerignore": "private.txt\n",
@@ -79,7 +82,7 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
   it("keeps HEALTHCHECK and STOPSIGNAL in the image", async () => {
     const own = await open();
     const source = await own.put({
-      Dockerfile: `${BASE}HEALTHCHECK CMD ["/up"]\nSTOPSIGNAL QUIT\nCMD ["/app"]\n`,
+      Dockerfile: `${BASE_DOCKERFILE}HEALTHCHECK CMD ["/up"]\nSTOPSIGNAL QUIT\nCMD ["/app"]\n`,
     });
     const { imageConfig } = await own.builder.build(wanted(source), signal);
     assert.partialDeepStrictEqual(imageConfig, { healthcheck: { command: ["/up"] }, stopSignal: 3 });
@@ -87,7 +90,7 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
 
   it("deletes layers that no build has used for two weeks", async () => {
     const [earlier, own] = [await open(), await open()];
-    const files = { Dockerfile: `${BASE}CMD ["/app"]` };
+    const files = { Dockerfile: `${BASE_DOCKERFILE}CMD ["/app"]` };
     await earlier.builder.build(wanted(await earlier.put(files)), signal);
     const storages = join(own.root, "buildah");
     renameSync(join(earlier.root, "buildah"), storages);
@@ -107,7 +110,7 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
         const own = await open({}, { registry: `${registry.host}/team`, registryAuth: registry.authFile });
         registry.setFull("team/shop", true);
         const building = own.builder.build(
-          wanted(await own.put({ Dockerfile: `${BASE}CMD ["/app"]` })),
+          wanted(await own.put({ Dockerfile: `${BASE_DOCKERFILE}CMD ["/app"]` })),
           signal,
         );
         await Promise.race([
@@ -191,7 +194,7 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
       await registry.kill();
       const own = await open({ registryMs: 0 }, { registry: registry.host });
       const building = own.builder.build(
-        wanted(await own.put({ Dockerfile: `${BASE}CMD ["/app"]` })),
+        wanted(await own.put({ Dockerfile: `${BASE_DOCKERFILE}CMD ["/app"]` })),
         signal,
       );
       await assert.rejects(building, { code: "registry_unavailable", message: /ECONNREFUSED/ });

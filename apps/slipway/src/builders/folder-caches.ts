@@ -3,7 +3,7 @@ import { mkdirSync, renameSync } from "node:fs";
 import { readdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { CacheOwner, Caches } from "../model/interfaces/caches.ts";
+import type { CacheOwner, BuildCaches } from "../model/interfaces/caches.ts";
 import { cacheVariables } from "./build-environment.ts";
 import { sizeOnDisk } from "./build-limits.ts";
 
@@ -15,7 +15,7 @@ const CLEARED = "cleared";
 const KEPT = new Set(["python", "builds", CLEARED]);
 
 /** Stores build caches in a directory, with one subdirectory per owner. */
-export class FolderCaches implements Caches {
+export class FolderCaches implements BuildCaches {
   readonly directory: string;
   readonly #bytesMax: number;
   #users = 0;

@@ -1,19 +1,19 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join, posix, sep } from "node:path";
 
-import { detectFailed } from "../app-files/manifest.ts";
+import { detectionError } from "../app-files/manifest.ts";
 import { readText, skimText } from "../app-files/text-files.ts";
-import { isCmd, quoteArgument } from "./host-shell.ts";
-import type { LanguagePlan, Place } from "./language-plan.ts";
-import { OWN_FOLDER } from "./site.ts";
+import { isWindowsShell, quoteArgument } from "./host-shell.ts";
+import type { LanguagePlan, AppLocation } from "./language-plan.ts";
+import { SLIPWAY_FOLDER } from "./site.ts";
 
-const PROGRAM = isCmd ? `${OWN_FOLDER}\\program.exe` : `${OWN_FOLDER}/program`;
+const PROGRAM = isWindowsShell ? `${SLIPWAY_FOLDER}\\program.exe` : `${SLIPWAY_FOLDER}/program`;
 
 /**
  * Plans a Go build, or returns undefined if there is no go.mod. The artifact keeps the program's other files, such as
  * templates.
  */
-export function planGo({ root, folder }: Place): LanguagePlan | undefined {
+export function planGo({ root, folder }: AppLocation): LanguagePlan | undefined {
   const directory = join(root, folder);
   const module = readText(join(directory, "go.mod"));
   if (module === undefined) return undefined;
@@ -35,7 +35,7 @@ function mainPackage(directory: string, module: string): string {
   const preferred = ["server", "web", "api", posix.basename(path)].find((name) => commands.includes(name));
   const [only] = commands.length === 1 ? commands : [preferred];
   if (only !== undefined) return `./cmd/${only}`;
-  throw detectFailed(
+  throw detectionError(
     commands.length === 0
       ? 'The Go module has no "package main" in its root or in a subdirectory of cmd.'
       : `The Go module has several main packages (${commands.join(", ")}). Choose one in slipway.json: ` +

@@ -1,6 +1,6 @@
 /** Generates command lines for this machine's shell. As in npm, that is cmd.exe on Windows and /bin/sh elsewhere. */
 
-export const isCmd = process.platform === "win32";
+export const isWindowsShell = process.platform === "win32";
 
 /** Quotes a string as a single argument for /bin/sh, which is also the shell of images. */
 export function quotePosix(text: string): string {
@@ -9,12 +9,12 @@ export function quotePosix(text: string): string {
 
 /** Quotes a path or a package name as a single argument. On Windows, neither can contain a double quote. */
 export function quoteArgument(text: string): string {
-  if (!isCmd) return quotePosix(text);
+  if (!isWindowsShell) return quotePosix(text);
   // A backslash before the closing quote would escape it.
   return /^[\w./@+:-]+$/.test(text) ? text : `"${text.replace(/\\+$/, "$&$&")}"`;
 }
 
 /** Returns a command line that runs `second` only if `first` succeeds. */
-export function inSequence(first: string, second: string): string {
-  return isCmd ? `(${first}) && (${second})` : `(${first}) || exit; ${second}`;
+export function chainCommands(first: string, second: string): string {
+  return isWindowsShell ? `(${first}) && (${second})` : `(${first}) || exit; ${second}`;
 }

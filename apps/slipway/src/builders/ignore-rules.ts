@@ -7,9 +7,9 @@ import ignore, { type Ignore } from "ignore";
 
 import { readLines } from "../app-files/text-files.ts";
 
-export const OWN_IGNORE_FILE = ".slipwayignore";
+export const SLIPWAY_IGNORE_FILE = ".slipwayignore";
 /** Read in this order, so the second file takes precedence. */
-const IGNORE_FILES = [".gitignore", OWN_IGNORE_FILE];
+const IGNORE_FILES = [".gitignore", SLIPWAY_IGNORE_FILE];
 /** Matching ignores case on systems with case-insensitive file names, as Git does. */
 const hasLetterCase = process.platform !== "win32" && process.platform !== "darwin";
 const MATCH_MS_MAX = 1_000;
@@ -37,12 +37,12 @@ export class IgnoreRules {
   readonly #above: readonly { readonly folder: string; readonly path: string }[];
   readonly #rules = new Map<string, Matcher | undefined>();
 
-  constructor(root: string, above = foldersAbove(root), files = IGNORE_FILES) {
+  constructor(root: string, above = parentFolders(root), files = IGNORE_FILES) {
     this.#root = root;
     this.#files = files;
     // Users sometimes deploy a build output directory that the repository ignores. If the root itself is ignored, do not
     // apply the rules of its parent directories to its contents.
-    const isIgnored = above.some(({ folder, path }) => this.#judge(folder, `${path}/`) === true);
+    const isIgnored = above.some(({ folder, path }) => this.#match(folder, `${path}/`) === true);
     this.#above = isIgnored ? [] : above;
   }
 
@@ -53,7 +53,7 @@ export class IgnoreRules {
   ignores(path: string, isFolder: boolean): boolean {
     const name = isFolder ? `${path}/` : path;
     for (let folder = posix.dirname(path); ; folder = posix.dirname(folder)) {
-      const verdict = this.#judge(
+      const verdict = this.#match(
         join(this.#root, folder),
         folder === "." ? name : name.slice(folder.length + 1),
       );
@@ -61,13 +61,13 @@ export class IgnoreRules {
       if (posix.dirname(folder) === folder) break;
     }
     for (const { folder, path: between } of this.#above) {
-      const verdict = this.#judge(folder, `${between}/${name}`);
+      const verdict = this.#match(folder, `${between}/${name}`);
       if (verdict !== undefined) return verdict;
     }
     return false;
   }
 
-  #judge(folder: string, path: string): boolean | undefined {
+  #match(folder: string, path: string): boolean | undefined {
     if (!this.#rules.has(folder)) this.#rules.set(folder, this.#read(folder));
     const verdict = this.#rules.get(folder)?.(path);
     if (verdict?.ignored === true) return true;
@@ -77,7 +77,7 @@ export class IgnoreRules {
   #read(folder: string): Matcher | undefined {
     const warn = (warning: string): void => void this.warnings.push(warning);
     const lines = this.#files.flatMap((name) => readLines(join(folder, name), warn));
-    return lines.length === 0 ? undefined : matcherOf(lines);
+    return lines.length === 0 ? undefined : createMatcher(lines);
   }
 }
 
@@ -85,7 +85,7 @@ export class IgnoreRules {
  * Creates a matcher for the patterns. Each pattern is compiled to a regular expression, which can backtrack for hours if it
  * has many wildcards. Only a `vm` timeout can interrupt such a match.
  */
-function matcherOf(lines: readonly string[]): Matcher {
+function createMatcher(lines: readonly string[]): Matcher {
   const rules = ignore({ ignorecase: !hasLetterCase }).add(lines.join("\n"));
   const isSimple = (line: string): boolean => line.split(/\*+/).length - 1 <= SIMPLE.wildcards;
   const areSimple = lines.length <= SIMPLE.lines && lines.every(isSimple);
@@ -107,7 +107,7 @@ function matcherOf(lines: readonly string[]): Matcher {
 }
 
 /** Returns the parent directories up to the repository root. Empty if `root` is not inside a repository. */
-function foldersAbove(root: string): readonly { readonly folder: string; readonly path: string }[] {
+function parentFolders(root: string): readonly { readonly folder: string; readonly path: string }[] {
   const above: { folder: string; path: string }[] = [];
   let path = "";
   for (let folder = root; !existsSync(join(folder, ".git")); folder = dirname(folder)) {

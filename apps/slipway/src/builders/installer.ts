@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import type { Manifest } from "../app-files/manifest.ts";
+import type { PackageJson } from "../app-files/manifest.ts";
 import { readText } from "../app-files/text-files.ts";
-import { isCmd } from "./host-shell.ts";
+import { isWindowsShell } from "./host-shell.ts";
 
-export interface Installer {
+export interface PackageInstaller {
   /** The npm package that provides the package manager, such as "pnpm@10.0.0". Undefined for npm itself. */
   readonly tool: string | undefined;
   readonly install: string;
@@ -18,7 +18,7 @@ const YARN = "yarn";
 const YARN_BERRY = "@yarnpkg/cli-dist";
 
 /** Detects the package manager of a package or workspace root, from `packageManager` or from the lock file. */
-export function installerOf(root: string, manifest: Manifest | undefined): Installer {
+export function detectInstaller(root: string, manifest: PackageJson | undefined): PackageInstaller {
   const has = (name: string): boolean => existsSync(join(root, name));
   const [, name, version] = /^(npm|pnpm|yarn)@(\d[^+]*)/.exec(manifest?.packageManager ?? "") ?? [];
   if (name === PNPM || (name === undefined && (has("pnpm-lock.yaml") || has("pnpm-workspace.yaml")))) {
@@ -47,14 +47,15 @@ function pnpmVersion(root: string): string {
   return versions[lockVersion] ?? "10";
 }
 
-function yarn(root: string, version: string | undefined): Installer {
+function yarn(root: string, version: string | undefined): PackageInstaller {
   const lock = readText(join(root, "yarn.lock"));
   const isFirst = version === undefined ? !(lock ?? "").includes("__metadata:") : version.startsWith("1.");
   const isLocked = lock !== undefined && lock.trim() !== "";
   // In CI, newer Yarn versions do not write a lock file unless explicitly allowed to.
   const [first, later] = isLocked ? [" --frozen-lockfile", " --immutable"] : ["", " --no-immutable"];
   // Without a lock file, newer Yarn versions search the parent directories for the project.
-  const mark = lock === undefined && !isFirst ? `${isCmd ? "type nul >" : "touch"} yarn.lock && ` : "";
+  const mark =
+    lock === undefined && !isFirst ? `${isWindowsShell ? "type nul >" : "touch"} yarn.lock && ` : "";
   return {
     tool: isFirst ? `${YARN}@${version ?? "1"}` : `${YARN_BERRY}@${version ?? "4"}`,
     install: `${mark}yarn install${isFirst ? first : later}`,

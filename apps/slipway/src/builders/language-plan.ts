@@ -1,7 +1,7 @@
 import type { BuildSettings } from "../model/app-settings.ts";
 
 /** An application's location and the build settings from its slipway.json. */
-export interface Place {
+export interface AppLocation {
   /** Root of the unpacked tree. */
   readonly root: string;
   /** The application's directory relative to `root`, or "" for the root itself. */
@@ -9,7 +9,7 @@ export interface Place {
   readonly settings: BuildSettings;
 }
 
-export interface Step {
+export interface BuildStep {
   readonly command: string;
   /** The working directory, relative to the root of the tree. */
   readonly folder: string;
@@ -22,9 +22,9 @@ export interface LanguagePlan {
   /** Required tools that Slipway can download, such as "pnpm@10.0.0". */
   readonly tools?: readonly string[];
   /** Steps that run first, even before a custom install command. */
-  readonly setup?: readonly Step[];
-  readonly install: readonly Step[];
-  readonly build: readonly Step[];
+  readonly setup?: readonly BuildStep[];
+  readonly install: readonly BuildStep[];
+  readonly build: readonly BuildStep[];
   /** Directories to add to `PATH`, relative to the application's directory. */
   readonly path?: readonly string[];
   /** Environment variables that the application receives at run time. */
@@ -39,10 +39,10 @@ export interface LanguagePlan {
    */
   readonly isServer: boolean;
   /** Finds the start command. Called after all steps have run. */
-  readonly findStart: () => Start | undefined;
+  readonly findStart: () => StartPlan | undefined;
 }
 
-export interface Start {
+export interface StartPlan {
   readonly command: string;
   /** True if the result is a static site. A static site does not need its build dependencies at run time. */
   readonly isSite?: boolean;

@@ -7,8 +7,8 @@ import { TerminalError } from "@holdfast/sdk";
 import { until, TemporaryDirectory } from "@holdfast/testkit";
 
 import type { BuildRequest } from "../model/interfaces/builder.ts";
-import { findAllWithin, killLeftovers } from "../processes/leftovers.ts";
-import { DirectoryStore } from "../storage/directory-store.ts";
+import { findOwnedProcesses, killOrphans } from "../processes/leftovers.ts";
+import { BlobTreeStore } from "../storage/directory-store.ts";
 import type { BuildLimits } from "./build-limits.ts";
 import { FolderCaches } from "./folder-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";
@@ -17,7 +17,7 @@ const HUNGRY = `node -e "globalThis.kept = Buffer.alloc(200e6, 1); setInterval((
 
 describe("the builder", () => {
   let root = "";
-  let store: DirectoryStore;
+  let store: BlobTreeStore;
   let builder: LocalBuilder;
   const output: string[] = [];
   const { signal } = new AbortController();
@@ -26,11 +26,11 @@ describe("the builder", () => {
     root = new TemporaryDirectory().path;
     mkdirSync(join(root, "work"));
     output.length = 0;
-    store = await DirectoryStore.open(join(root, "store"));
+    store = await BlobTreeStore.open(join(root, "store"));
     builder = newBuilder();
   });
   afterEach(() => {
-    killLeftovers(root);
+    killOrphans(root);
   });
 
   function newBuilder(limits: Partial<BuildLimits> = {}): LocalBuilder {
@@ -147,7 +147,7 @@ describe("the builder", () => {
     const scripts = { build: "node leave.cjs && echo built", start: "x" };
     await build({ "package.json": JSON.stringify({ scripts }), "leave.cjs": leave });
     assert.ok(output.includes("built"));
-    assert.deepEqual(findAllWithin(root), []);
+    assert.deepEqual(findOwnedProcesses(root), []);
   });
 
   it("kills the build and its child processes when it is aborted", async () => {
@@ -157,18 +157,18 @@ describe("the builder", () => {
     await until(() => output.includes("rowing"));
     abort.abort(new Error("no longer wanted"));
     await assert.rejects(outcome, /no longer wanted/);
-    assert.deepEqual(findAllWithin(root), []);
+    assert.deepEqual(findOwnedProcesses(root), []);
   });
 
   it("reuses an earlier build with the same source and variables", async () => {
     const files = command("echo $COLOUR; echo $COLOUR > made.txt; date >> made.txt");
     const first = await build(files, signal, { variables: { COLOUR: "red" } });
-    let begun = 0;
-    const onBegin = (): void => void (begun += 1);
+    let started = 0;
+    const onBegin = (): void => void (started += 1);
     const again = { deployment: "shop-2", variables: { COLOUR: "red" }, onBegin };
     const second = await build(files, signal, again);
     assert.deepEqual([second.artifact, second.start, second.isCached], [first.artifact, first.start, true]);
-    assert.equal(begun, 1);
+    assert.equal(started, 1);
     const fresh = await build(files, signal, { ...again, isFresh: true });
     assert.equal(fresh.isCached, false);
     await store.release("shop-1");
@@ -206,7 +206,7 @@ describe("the builder", () => {
         build(command(line)),
         (error) => error instanceof TerminalError && error.code === code,
       );
-      assert.deepEqual(findAllWithin(root), []);
+      assert.deepEqual(findOwnedProcesses(root), []);
       assert.deepEqual(readdirSync(join(root, "work")), []);
     };
     await exceeds({ timeMs: 500 }, "sleep 1000", "build_timeout");

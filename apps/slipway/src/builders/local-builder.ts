@@ -6,25 +6,25 @@ import { TerminalError } from "@holdfast/sdk";
 import { readText, recodeForTools } from "../app-files/text-files.ts";
 import type { LocalImages } from "../images/local-images.ts";
 import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../model/app-settings.ts";
-import type { Builder, BuildRequest, Built, QueuePlace } from "../model/interfaces/builder.ts";
+import type { Builder, BuildRequest, BuildResult, QueuePosition } from "../model/interfaces/builder.ts";
 import type { TreeStore } from "../model/interfaces/tree-store.ts";
-import { diskFull, isDiskFull, requireFreeSpace } from "../storage/free-space.ts";
-import { BuildCache, type EarlierBuild } from "./build-cache.ts";
+import { diskFullError, isDiskFull, requireFreeSpace } from "../storage/free-space.ts";
+import { BuildCache, type CachedBuild } from "./build-cache.ts";
 import { buildEnvironment, cacheScope } from "./build-environment.ts";
-import { BUILD_LIMITS, type BuildLimits, LimitWatch, sizeOnDisk } from "./build-limits.ts";
+import { BUILD_LIMITS, type BuildLimits, LimitMonitor, sizeOnDisk } from "./build-limits.ts";
 import { BuildLog } from "./build-log.ts";
 import { BuildQueue } from "./build-queue.ts";
-import type { Build } from "./build.ts";
+import type { BuildState } from "./build.ts";
 import { findDockerfile } from "./dockerfile/dockerfile.ts";
-import type { ImageBuilds } from "./dockerfile/image-build.ts";
+import type { ImageBuilder } from "./dockerfile/image-build.ts";
 import type { FolderCaches } from "./folder-caches.ts";
-import type { Step } from "./language-plan.ts";
-import { mentionsAny } from "./mentions.ts";
+import type { BuildStep } from "./language-plan.ts";
+import { treeContainsAny } from "./mentions.ts";
 import { explainMissingFiles } from "./missing-files.ts";
-import { type Plan, planBuild } from "./plan.ts";
-import { runStep } from "./run-step.ts";
+import { type BuildPlan, planBuild } from "./plan.ts";
+import { runBuildStep } from "./run-step.ts";
 import { addStartFiles } from "./start-environment.ts";
-import { Toolbox } from "./toolbox.ts";
+import { ToolInstaller } from "./toolbox.ts";
 import { unsetVariablesWarning } from "./unset-variables.ts";
 
 /** Build by-products, at any depth, that are not needed at run time. */
@@ -61,14 +61,14 @@ export class LocalBuilder implements Builder {
   readonly #queue: BuildQueue;
   readonly #cache: BuildCache;
   /** The resource limit monitors of the running builds. */
-  readonly #watches = new Set<LimitWatch>();
-  #imageBuilds: ImageBuilds | undefined = undefined;
+  readonly #watches = new Set<LimitMonitor>();
+  #imageBuilds: ImageBuilder | undefined = undefined;
   #builds = 0;
 
   constructor(options: LocalBuilderOptions) {
     this.#options = options;
     this.#limits = { ...BUILD_LIMITS, ...options.limits };
-    this.#queue = new BuildQueue({ ...this.#limits, hasRoom: () => this.#hasRoom() });
+    this.#queue = new BuildQueue({ ...this.#limits, hasCapacity: () => this.#hasRoom() });
     this.#cache = new BuildCache(
       join(options.caches.directory, "builds"),
       options.store,
@@ -76,11 +76,11 @@ export class LocalBuilder implements Builder {
     );
   }
 
-  placeOf(deployment: string): QueuePlace | undefined {
+  placeOf(deployment: string): QueuePosition | undefined {
     return this.#queue.placeOf(deployment);
   }
 
-  async build(request: BuildRequest, signal: AbortSignal): Promise<Built> {
+  async build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult> {
     const known = await this.#findEarlier(request);
     if (known !== undefined) return known;
     return this.#queue.run(request, signal, async (whileWanted) => {
@@ -98,29 +98,29 @@ export class LocalBuilder implements Builder {
     return bytes < this.#limits.memoryBytes / 2;
   }
 
-  async #findEarlier(request: BuildRequest): Promise<Built | undefined> {
+  async #findEarlier(request: BuildRequest): Promise<BuildResult | undefined> {
     const earlier = await this.#earlier(request);
     if (earlier === undefined || earlier.changedLinks.length > 0) return undefined;
     await request.onBegin?.();
     return reuse(earlier.built, this.#openLog(request.deployment));
   }
 
-  async #earlier(request: BuildRequest): Promise<EarlierBuild | undefined> {
+  async #earlier(request: BuildRequest): Promise<CachedBuild | undefined> {
     return request.isFresh === true ? undefined : this.#cache.find(request);
   }
 
-  async #buildNow(request: BuildRequest, signal: AbortSignal): Promise<Built> {
+  async #buildNow(request: BuildRequest, signal: AbortSignal): Promise<BuildResult> {
     const { store, workDirectory } = this.#options;
     this.#builds += 1;
     const root = join(workDirectory, `${request.deployment}.${this.#builds}`);
     const log = this.#openLog(request.deployment);
-    using watch = new LimitWatch(root, this.#limits);
+    using watch = new LimitMonitor(root, this.#limits);
     this.#watches.add(watch);
     try {
       await requireFreeSpace(workDirectory, 0);
       await store.unpack(request.source, root);
       const earlier = await this.#earlier(request);
-      const isGood = earlier !== undefined && !(await mentionsAny(root, earlier.changedLinks));
+      const isGood = earlier !== undefined && !(await treeContainsAny(root, earlier.changedLinks));
       const built = isGood
         ? reuse(earlier.built, log)
         : await this.#buildIn({ request, root, log, watch, signal });
@@ -128,7 +128,7 @@ export class LocalBuilder implements Builder {
       if (built.image === undefined) await this.#cache.add(request, built);
       return built;
     } catch (error) {
-      throw isDiskFull(error) ? diskFull(`The disk that contains ${workDirectory} is full.`) : error;
+      throw isDiskFull(error) ? diskFullError(`The disk that contains ${workDirectory} is full.`) : error;
     } finally {
       this.#watches.delete(watch);
       log.end();
@@ -136,7 +136,7 @@ export class LocalBuilder implements Builder {
     }
   }
 
-  async #buildIn(build: Build): Promise<Built> {
+  async #buildIn(build: BuildState): Promise<BuildResult> {
     const { request, root, log } = build;
     const { folder = "" } = request;
     const { store, workDirectory, images } = this.#options;
@@ -183,9 +183,9 @@ export class LocalBuilder implements Builder {
     };
   }
 
-  async #buildImage(build: Build, dockerfile: string, images: LocalImages): Promise<Built> {
+  async #buildImage(build: BuildState, dockerfile: string, images: LocalImages): Promise<BuildResult> {
     const loaded = await import("./dockerfile/image-build.ts");
-    this.#imageBuilds ??= new loaded.ImageBuilds({
+    this.#imageBuilds ??= new loaded.ImageBuilder({
       ...this.#options,
       images,
       registryMs: this.#limits.registryMs,
@@ -193,12 +193,15 @@ export class LocalBuilder implements Builder {
     return this.#imageBuilds.build(build, dockerfile);
   }
 
-  async #runSteps(build: Build, plan: Plan): Promise<void> {
+  async #runSteps(build: BuildState, plan: BuildPlan): Promise<void> {
     const { environment, caches, workDirectory } = this.#options;
     const machine = environment["PATH"] ?? "";
     // Use a project-specific tool directory, because the project's variables can select a different package registry for the
     // installation.
-    const toolbox = new Toolbox(join(caches.directory, cacheScope(build.request), "tools"), workDirectory);
+    const toolbox = new ToolInstaller(
+      join(caches.directory, cacheScope(build.request), "tools"),
+      workDirectory,
+    );
     const tools = await toolbox.prepare(plan.tools, machine, (command, directory) =>
       this.#run(build, { command, folder: "", isInstall: true }, [], directory),
     );
@@ -208,8 +211,8 @@ export class LocalBuilder implements Builder {
   }
 
   async #run(
-    build: Build,
-    step: Step,
+    build: BuildState,
+    step: BuildStep,
     path: readonly string[],
     directory = join(build.root, step.folder),
   ): Promise<void> {
@@ -218,7 +221,7 @@ export class LocalBuilder implements Builder {
     const variables = { ...request.variables };
     // With NODE_ENV=production, package managers would skip dependencies that the build needs.
     if (step.isInstall === true) delete variables["NODE_ENV"];
-    await runStep({
+    await runBuildStep({
       command: step.command,
       commandLine: step.command.replace(/^npm (?=ci|install|run)/, `${npm} `),
       directory,
@@ -248,7 +251,7 @@ export class LocalBuilder implements Builder {
   }
 }
 
-function reuse(built: Built, log: BuildLog): Built {
+function reuse(built: BuildResult, log: BuildLog): BuildResult {
   log.write(["Reusing an earlier build with the same source and variables."]);
   warn(log, built.warnings);
   return built;

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join, posix } from "node:path";
 
-import { detectFailed } from "../app-files/manifest.ts";
+import { detectionError } from "../app-files/manifest.ts";
 import { IgnoreRules } from "./ignore-rules.ts";
 
 /**
@@ -29,7 +29,7 @@ export function explainMissingFiles(root: string, folder: string, command: strin
   const variables = command.includes(`--env-file=${missing}`)
     ? "set its variables with env set and remove --env-file, or "
     : "";
-  throw detectFailed(
+  throw detectionError(
     `"${command}" needs ${missing}, which is not uploaded because .gitignore lists it. Generate the file during the build, or ${variables}add ` +
       `"!${missing}" to .slipwayignore.`,
   );

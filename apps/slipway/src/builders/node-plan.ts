@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { type Manifest, readManifest } from "../app-files/manifest.ts";
+import { type PackageJson, readPackageJson } from "../app-files/manifest.ts";
 import { skimText } from "../app-files/text-files.ts";
-import { inSequence, isCmd, quoteArgument } from "./host-shell.ts";
-import { installerOf } from "./installer.ts";
-import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
-import { otherNodeWarnings } from "./node-version.ts";
-import { findSite } from "./site.ts";
+import { chainCommands, isWindowsShell, quoteArgument } from "./host-shell.ts";
+import { detectInstaller } from "./installer.ts";
+import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
+import { nodeVersionWarnings } from "./node-version.ts";
+import { findStaticSite } from "./site.ts";
 import { neededPackages } from "./workspace.ts";
 
 /** Entry points to try, in order, if there is no start script. */
@@ -29,31 +29,31 @@ const DEVELOPMENT_SERVER =
 const WRAPPERS =
   /^(\w+=("[^"]*"|'[^']*'|\S*)\s+|(cross-env|env|npx|exec|(pnpm|npm|yarn) exec)\s+(-\S+\s+)*|(dotenv|env-cmd)\s+(-[ef]\s+\S+\s+)*(--\s+)?|(\.\/)?node_modules\/\.bin\/)+/;
 /** Next.js reads PORT from the environment but not HOST. Without `--hostname` it would listen on all interfaces. */
-const NEXT = isCmd ? "next start --hostname %HOST%" : 'next start --hostname "${HOST:-127.0.0.1}"';
+const NEXT = isWindowsShell ? "next start --hostname %HOST%" : 'next start --hostname "${HOST:-127.0.0.1}"';
 /** The name of the npm script that builds a package. */
 const BUILD = "build";
 
 /** Plans a Node build. Returns undefined if the directory has no Node application. */
-export function planNode(place: Place): LanguagePlan | undefined {
-  const { root, folder } = place;
+export function planNode(location: AppLocation): LanguagePlan | undefined {
+  const { root, folder } = location;
   const directory = join(root, folder);
-  const manifest = readManifest(directory);
-  const findStart = (): Start | undefined => startOf(directory, manifest);
-  const warnings = otherNodeWarnings([directory, root], manifest?.engines["node"]);
+  const manifest = readPackageJson(directory);
+  const findStart = (): StartPlan | undefined => planStart(directory, manifest);
+  const warnings = nodeVersionWarnings([directory, root], manifest?.engines["node"]);
   if (manifest === undefined) {
-    if (entryOf(directory, undefined) === undefined) return undefined;
+    if (findEntryPoint(directory, undefined) === undefined) return undefined;
     // Add a package.json. Otherwise, a package.json in a parent directory would determine whether `.js` files are CommonJS.
     const files = { "package.json": '{ "private": true }\n' };
     return { install: [], build: [], files, warnings, isServer: true, findStart };
   }
-  const rootManifest = folder === "" ? manifest : readManifest(root);
-  const installer = installerOf(root, rootManifest);
+  const rootManifest = folder === "" ? manifest : readPackageJson(root);
+  const installer = detectInstaller(root, rootManifest);
   const needed = folder === "" ? [] : neededPackages(root, folder);
   const hasDependencies =
     manifest.dependencies.length > 0 ||
     (rootManifest?.dependencies.length ?? 0) > 0 ||
     (rootManifest?.workspaces.length ?? 0) > 0;
-  const builds: Step[] = [...needed, { folder, manifest }]
+  const builds: BuildStep[] = [...needed, { folder, manifest }]
     .filter((local) => local.manifest.scripts[BUILD] !== undefined)
     .map((local) => ({ command: installer.run(BUILD), folder: local.folder }));
   const start = startScript(manifest);
@@ -63,12 +63,12 @@ export function planNode(place: Place): LanguagePlan | undefined {
     build: builds,
     warnings,
     environment: start === undefined ? {} : scriptVariables(manifest, start),
-    isServer: start !== undefined || entryOf(directory, manifest) !== undefined,
+    isServer: start !== undefined || findEntryPoint(directory, manifest) !== undefined,
     findStart,
   };
 }
 
-function startScript({ scripts, dependencies }: Manifest): string | undefined {
+function startScript({ scripts, dependencies }: PackageJson): string | undefined {
   const { start } = scripts;
   // Ignore the start script that `react-scripts eject` generates, which runs a development server.
   if (start?.endsWith("node scripts/start.js") === true && dependencies.includes("react-dev-utils"))
@@ -78,7 +78,7 @@ function startScript({ scripts, dependencies }: Manifest): string | undefined {
 
 /** Returns whether `line` only calls a start script that Slipway ignores in favor of the build output. */
 export function callsUnusedStart(directory: string, line: string): boolean {
-  const manifest = /^(npm|pnpm|yarn)( run)? start$/.test(line) ? readManifest(directory) : undefined;
+  const manifest = /^(npm|pnpm|yarn)( run)? start$/.test(line) ? readPackageJson(directory) : undefined;
   if (manifest?.scripts["start"] === undefined || manifest.scripts[BUILD] === undefined) return false;
   return startScript(manifest) === undefined;
 }
@@ -87,7 +87,7 @@ export function callsUnusedStart(directory: string, line: string): boolean {
  * Returns whether the script's last command is a development server. A script that starts several commands concurrently does
  * not count, because one may be a real server.
  */
-function isForDevelopment(line: string, scripts: Manifest["scripts"]): boolean {
+function isForDevelopment(line: string, scripts: PackageJson["scripts"]): boolean {
   const commands = line.split(/&&|;/).filter((command) => !/^\s*(set|export) /i.test(command));
   const last = (commands.at(-1) ?? "").trim().replace(WRAPPERS, "");
   // These programs can also start a production server. If other commands come first, keep the script, because those commands
@@ -103,27 +103,28 @@ function isForDevelopment(line: string, scripts: Manifest["scripts"]): boolean {
   return DEVELOPMENT_SERVER.test(command) || /^(@11ty\/)?eleventy\b.* --serve\b/.test(last);
 }
 
-function startOf(directory: string, manifest: Manifest | undefined): Start | undefined {
+function planStart(directory: string, manifest: PackageJson | undefined): StartPlan | undefined {
   const script = manifest === undefined ? undefined : startScript(manifest);
   if (script !== undefined) {
     if (/^next start\b/.test(script) && isExported(directory)) return undefined;
     const before = manifest?.scripts["prestart"];
     const command = script === "next start" ? NEXT : script;
-    return { command: before === undefined ? command : inSequence(before, command) };
+    return { command: before === undefined ? command : chainCommands(before, command) };
   }
   for (const [server, mark] of BUILT_SERVERS) {
     if (existsSync(join(directory, server)) && existsSync(join(directory, mark)))
       return { command: `node ${server}` };
   }
   if (existsSync(join(directory, ".next", "BUILD_ID")) && !isExported(directory)) return { command: NEXT };
-  const entry = entryOf(directory, manifest);
+  const entry = findEntryPoint(directory, manifest);
   return entry === undefined ? undefined : { command: `node ${quoteArgument(entry)}` };
 }
 
 /** Returns whether Next.js has exported a static site, which `next start` cannot serve. */
 function isExported(directory: string): boolean {
   return (
-    existsSync(join(directory, ".next", "export-detail.json")) && findSite(directory, ["out"]) !== undefined
+    existsSync(join(directory, ".next", "export-detail.json")) &&
+    findStaticSite(directory, ["out"]) !== undefined
   );
 }
 
@@ -131,9 +132,9 @@ function isExported(directory: string): boolean {
  * Finds the server's entry point. If the directory has HTML pages, a script may be browser code, so the script is accepted
  * only if it listens on a port.
  */
-function entryOf(directory: string, manifest: Manifest | undefined): string | undefined {
+function findEntryPoint(directory: string, manifest: PackageJson | undefined): string | undefined {
   const names = manifest?.main === undefined ? ENTRIES : [manifest.main, ...ENTRIES];
-  const hasPages = findSite(directory) !== undefined;
+  const hasPages = findStaticSite(directory) !== undefined;
   return names.find((name) => {
     const path = join(directory, name);
     if (!/\.[cm]?[jt]s$/.test(name) || !existsSync(path)) return false;
@@ -142,7 +143,7 @@ function entryOf(directory: string, manifest: Manifest | undefined): string | un
 }
 
 /** Returns the package variables that `npm start` would set. */
-function scriptVariables(manifest: Manifest, start: string): Readonly<Record<string, string>> {
+function scriptVariables(manifest: PackageJson, start: string): Readonly<Record<string, string>> {
   const { name, version, config, engines } = manifest;
   return {
     npm_lifecycle_event: "start",

@@ -5,11 +5,11 @@ import { it } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { otherNodeWarnings } from "./node-version.ts";
+import { nodeVersionWarnings } from "./node-version.ts";
 import { planBuild } from "./plan.ts";
 
 it("warns about a range only if it excludes the running major version", () => {
-  const warns = (range) => otherNodeWarnings([], range, "24.3.0").length > 0;
+  const warns = (range) => nodeVersionWarnings([], range, "24.3.0").length > 0;
   const allowing = ["*", "24.x", "^24.9", ">= 18", ">24.1", "<24.5", "^20 || ^24", "18 - 24", "lts/*", ""];
   assert.deepEqual(allowing.filter(warns), []);
   const others = ["18.x", "v20.1.0", "~22.1", ">=18 <24.0.0", ">24", ">=26", "^18 || ^20", "18 - 22"];

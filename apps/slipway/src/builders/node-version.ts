@@ -11,7 +11,7 @@ const COMPARISON = /(<=?|>=?)?\s*v?(\d+)((?:\.[\dx*]+)*)\S*/gi;
  * Returns a warning if Slipway's Node version is outside the range that the application requests. Compares major versions
  * only. Unrecognized ranges, such as "lts/*", allow any version.
  */
-export function otherNodeWarnings(
+export function nodeVersionWarnings(
   directories: readonly string[],
   engine: string | undefined,
   own = process.versions.node,
@@ -23,12 +23,12 @@ export function otherNodeWarnings(
   );
   const major = Number.parseInt(own, 10);
   return [['"engines" in package.json', engine ?? ""] as const, ...inFiles]
-    .filter(([, wanted]) => /^[\d\s.<>=^~|*vx-]+$/i.test(wanted))
-    .filter(([, wanted]) => !wanted.split("||").some((range) => allows(range, major)))
+    .filter(([, requested]) => /^[\d\s.<>=^~|*vx-]+$/i.test(requested))
+    .filter(([, requested]) => !requested.split("||").some((range) => allows(range, major)))
     .slice(0, 1)
     .map(
-      ([name, wanted]) =>
-        `${name} requests Node ${wanted}, but Slipway builds and runs applications with Node ${own}.`,
+      ([name, requested]) =>
+        `${name} requests Node ${requested}, but Slipway builds and runs applications with Node ${own}.`,
     );
 }
 

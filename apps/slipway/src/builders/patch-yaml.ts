@@ -13,7 +13,7 @@ import {
 } from "yaml";
 
 import { invalidPatch } from "../model/cluster-patch.ts";
-import { DEPTH_MAX } from "../model/patch/read-patch.ts";
+import { PATCH_DEPTH_MAX } from "../model/patch/read-patch.ts";
 
 const TOKENS_MAX = 120_000;
 const ALIASES_MAX = 500;
@@ -51,7 +51,7 @@ export function parsePatchYaml(text: string): readonly unknown[] {
     size += prepare(document, invalid);
     if (size > EXPANDED_MAX) throw invalidPatch(["the aliases expand to too much data. Use fewer aliases."]);
   }
-  return documents.map(valueOf).filter((document) => document !== null);
+  return documents.map(toValue).filter((document) => document !== null);
 }
 
 /** Enforces the token, alias and nesting limits. Reads the text token by token, without recursion. */
@@ -64,8 +64,8 @@ function checkLimits(text: string): void {
       throw invalidPatch([`the file has more than ${TOKENS_MAX} YAML tokens. Shorten it.`]);
     if (token.startsWith("*") && ++aliases > ALIASES_MAX)
       throw invalidPatch([`the file has more than ${ALIASES_MAX} aliases. Use fewer aliases.`]);
-    if (parser.stack.length > DEPTH_MAX)
-      throw invalidPatch([`the file is nested more than ${DEPTH_MAX} levels deep.`]);
+    if (parser.stack.length > PATCH_DEPTH_MAX)
+      throw invalidPatch([`the file is nested more than ${PATCH_DEPTH_MAX} levels deep.`]);
   }
 }
 
@@ -108,7 +108,7 @@ function readAsBoolean(node: unknown): void {
   if (/^(n|no|off)$/i.test(node.source ?? "")) node.value = false;
 }
 
-function valueOf(document: Document): unknown {
+function toValue(document: Document): unknown {
   try {
     return JSON.parse(JSON.stringify(document.toJS({ maxAliasCount: -1 }))) as unknown;
   } catch {

@@ -6,7 +6,7 @@ import { describe, it, type TestContext } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { parseSettings } from "../model/app-settings.ts";
-import { isCmd } from "./host-shell.ts";
+import { isWindowsShell } from "./host-shell.ts";
 import { explainMissingFiles } from "./missing-files.ts";
 import { planBuild } from "./plan.ts";
 
@@ -36,7 +36,7 @@ function plan(t: TestContext, files: Files, made: Files = {}, folder = "") {
   };
 }
 
-const GO_BUILD = isCmd ? "go build -o .slipway\\program.exe" : "go build -o .slipway/program";
+const GO_BUILD = isWindowsShell ? "go build -o .slipway\\program.exe" : "go build -o .slipway/program";
 const SITE = "node .slipway/site-server.mts";
 
 describe("the build plan", () => {
@@ -55,7 +55,7 @@ describe("the build plan", () => {
     assert.equal(commands({ "yarn.lock": "# v1" }), "yarn@1, yarn install --frozen-lockfile, yarn run build");
     assert.equal(
       commands({ "package.json": { ...manifest, packageManager: "yarn@4.6.0+sha224.ab" } }),
-      `@yarnpkg/cli-dist@4.6.0, ${isCmd ? "type nul >" : "touch"} yarn.lock && yarn install --no-immutable, yarn run build`,
+      `@yarnpkg/cli-dist@4.6.0, ${isWindowsShell ? "type nul >" : "touch"} yarn.lock && yarn install --no-immutable, yarn run build`,
     );
   });
 
@@ -101,7 +101,7 @@ describe("the build plan", () => {
       "package.json": { scripts: { prestart: "migrate", start: "serve" } },
     });
     assert.deepEqual(steps, []);
-    assert.equal(start, isCmd ? "(migrate) && (serve)" : "(migrate) || exit; serve");
+    assert.equal(start, isWindowsShell ? "(migrate) && (serve)" : "(migrate) || exit; serve");
   });
 
   it("first builds the workspace packages that an application needs, in dependency order", (t) => {
@@ -151,7 +151,7 @@ describe("the build plan", () => {
     const named = { ...vite, "slipway.json": { static: "my site" } };
     assert.equal(
       plan(t, named, { "my site/index.html": "" }).start,
-      isCmd ? `${SITE} "my site"` : `${SITE} 'my site'`,
+      isWindowsShell ? `${SITE} "my site"` : `${SITE} 'my site'`,
     );
     assert.throws(() => plan(t, named), /"my site" has no index\.html\. Check the "static" setting/);
   });

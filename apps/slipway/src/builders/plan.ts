@@ -3,24 +3,24 @@ import { join } from "node:path";
 
 import type { TerminalError } from "@holdfast/sdk";
 
-import { detectFailed } from "../app-files/manifest.ts";
+import { detectionError } from "../app-files/manifest.ts";
 import { type Procfile, readProcfile } from "../app-files/procfile.ts";
-import { findWorkers, refuseWorkersAlone } from "../app-files/workers.ts";
+import { findWorkers, rejectWorkersOnly } from "../app-files/workers.ts";
 import type { Worker } from "../model/workers.ts";
 import { planGo } from "./go-plan.ts";
-import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
+import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
 import { callsUnusedStart, planNode } from "./node-plan.ts";
 import { planPython } from "./python-plan.ts";
-import { findSite, siteStart } from "./site.ts";
+import { findStaticSite, staticSiteStart } from "./site.ts";
 import { localPackages } from "./workspace.ts";
 
-export interface Plan extends Required<
+export interface BuildPlan extends Required<
   Omit<LanguagePlan, "setup" | "install" | "build" | "isServer" | "findStart">
 > {
-  readonly steps: readonly Step[];
+  readonly steps: readonly BuildStep[];
   readonly workers: readonly Worker[];
   /** @throws TerminalError "build_detect_failed", listing the files that Slipway looked for. */
-  readonly findStart: () => Start;
+  readonly findStart: () => StartPlan;
 }
 
 const LOOKED_FOR = [
@@ -51,11 +51,11 @@ const HINTS = [
  *
  * @throws TerminalError "build_detect_failed", listing the files that Slipway looked for.
  */
-export function planBuild(place: Place): Plan {
-  const { settings, folder } = place;
-  const languages = languagesOf(place);
+export function planBuild(location: AppLocation): BuildPlan {
+  const { settings, folder } = location;
+  const languages = detectLanguages(location);
   const warnings = languages.flatMap((language) => language.warnings ?? []);
-  const procfile = readProcfile(join(place.root, folder), (warning) => warnings.push(warning));
+  const procfile = readProcfile(join(location.root, folder), (warning) => warnings.push(warning));
   const workers = findWorkers(procfile, settings.processes);
   const isKnown =
     languages.some(({ isServer, build }) => isServer || build.length > 0) ||
@@ -63,21 +63,21 @@ export function planBuild(place: Place): Plan {
     procfile.has("web") ||
     settings.start !== undefined ||
     settings.static !== undefined ||
-    findSite(join(place.root, folder)) !== undefined;
+    findStaticSite(join(location.root, folder)) !== undefined;
   if (!isKnown) {
-    refuseWorkersAlone(workers, undefined);
-    throw nothingToStart(place);
+    rejectWorkersOnly(workers, undefined);
+    throw noStartError(location);
   }
 
-  const own = (command: string | undefined, isInstall: boolean): readonly Step[] | undefined => {
+  const own = (command: string | undefined, isInstall: boolean): readonly BuildStep[] | undefined => {
     if (command === undefined) return undefined;
     return command === "" ? [] : [{ command, folder, isInstall }];
   };
   return {
     tools: languages.flatMap(({ tools = [] }) => tools),
     path: languages.flatMap(({ path = [] }) => path),
-    environment: merged(languages.map(({ environment }) => environment)),
-    files: merged(languages.map(({ files }) => files)),
+    environment: mergePlans(languages.map(({ environment }) => environment)),
+    files: mergePlans(languages.map(({ files }) => files)),
     steps: [
       ...languages.flatMap(({ setup = [] }) => setup),
       ...(own(settings.install, true) ?? languages.flatMap(({ install }) => install)),
@@ -86,7 +86,7 @@ export function planBuild(place: Place): Plan {
     workers,
     warnings,
     findStart: () => {
-      const found = namedStart(place, procfile) ?? guessStart(place, languages, workers);
+      const found = configuredStart(location, procfile) ?? guessStart(location, languages, workers);
       const release = settings.release ?? procfile.get("release") ?? found.release;
       const { command, files = {}, isSite = false } = found;
       return { command, files, isSite, ...(release === undefined || release === "" ? {} : { release }) };
@@ -94,19 +94,19 @@ export function planBuild(place: Place): Plan {
   };
 }
 
-function merged(
+function mergePlans(
   records: readonly (Readonly<Record<string, string>> | undefined)[],
 ): Readonly<Record<string, string>> {
   return Object.fromEntries(records.flatMap((record) => Object.entries(record ?? {})));
 }
 
-function namedStart({ settings, root, folder }: Place, procfile: Procfile): Start | undefined {
+function configuredStart({ settings, root, folder }: AppLocation, procfile: Procfile): StartPlan | undefined {
   if (settings.start !== undefined && settings.start !== "") return { command: settings.start };
   const directory = join(root, folder);
   if (settings.static !== undefined) {
-    const site = findSite(directory, [settings.static]);
-    if (site !== undefined) return siteStart(site);
-    throw detectFailed(
+    const site = findStaticSite(directory, [settings.static]);
+    if (site !== undefined) return staticSiteStart(site);
+    throw detectionError(
       `The directory "${settings.static}" has no index.html. Check the "static" setting in slipway.json.`,
     );
   }
@@ -114,31 +114,37 @@ function namedStart({ settings, root, folder }: Place, procfile: Procfile): Star
   return web === undefined || callsUnusedStart(directory, web) ? undefined : { command: web };
 }
 
-function guessStart(place: Place, languages: readonly LanguagePlan[], workers: readonly Worker[]): Start {
+function guessStart(
+  location: AppLocation,
+  languages: readonly LanguagePlan[],
+  workers: readonly Worker[],
+): StartPlan {
   for (const language of languages) {
     const start = language.findStart();
     if (start === undefined) continue;
-    refuseWorkersAlone(workers, start.command);
+    rejectWorkersOnly(workers, start.command);
     return start;
   }
-  const site = findSite(join(place.root, place.folder));
-  if (site !== undefined) return siteStart(site);
-  refuseWorkersAlone(workers, undefined);
-  throw nothingToStart(place);
+  const site = findStaticSite(join(location.root, location.folder));
+  if (site !== undefined) return staticSiteStart(site);
+  rejectWorkersOnly(workers, undefined);
+  throw noStartError(location);
 }
 
 /**
  * Detects the languages. If one provides the server, the others are included only if they build something, such as the front
  * end of a Django application.
  */
-function languagesOf(place: Place): readonly LanguagePlan[] {
-  const found = [planNode(place), planGo(place), planPython(place)].filter((plan) => plan !== undefined);
+function detectLanguages(location: AppLocation): readonly LanguagePlan[] {
+  const found = [planNode(location), planGo(location), planPython(location)].filter(
+    (plan) => plan !== undefined,
+  );
   const server = found.find(({ isServer }) => isServer);
   if (server === undefined) return found;
   return [...found.filter((plan) => plan !== server && !plan.isServer && plan.build.length > 0), server];
 }
 
-function nothingToStart({ root, folder }: Place): TerminalError {
+function noStartError({ root, folder }: AppLocation): TerminalError {
   const directory = join(root, folder);
   const applications = localPackages(directory)
     .filter(
@@ -147,10 +153,10 @@ function nothingToStart({ root, folder }: Place): TerminalError {
     .map((local) => local.folder);
   if (applications.length > 0) {
     const names = applications.join(", ");
-    return detectFailed(
+    return detectionError(
       `This directory is a workspace root, not an application. Deploy one of its applications: ${names}.`,
     );
   }
   const hint = HINTS.find(([path]) => existsSync(join(directory, path)))?.[1] ?? "";
-  return detectFailed(`No start command was detected. ${hint}Looked for: ${LOOKED_FOR}.`);
+  return detectionError(`No start command was detected. ${hint}Looked for: ${LOOKED_FOR}.`);
 }

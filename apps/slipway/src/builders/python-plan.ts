@@ -1,9 +1,9 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 
-import { detectFailed } from "../app-files/manifest.ts";
+import { detectionError } from "../app-files/manifest.ts";
 import { readText, skimText } from "../app-files/text-files.ts";
-import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
+import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
 
 /** The tool that installs Python packages. It also downloads Python if the machine has no compatible version. */
 export const UV = "uv";
@@ -14,17 +14,17 @@ const ADDRESS = '"${HOST:-127.0.0.1}:$PORT"';
 const WSGI = `gunicorn --threads 8 --bind ${ADDRESS}`;
 
 /** The server for a kind of application. `needs` is the package that provides it. */
-interface Server extends Start {
+interface Server extends StartPlan {
   readonly needs?: string;
 }
 
 /** Plans a Python build. Returns undefined if the directory has no Python application. */
-export function planPython({ root, folder, settings }: Place): LanguagePlan | undefined {
+export function planPython({ root, folder, settings }: AppLocation): LanguagePlan | undefined {
   const directory = join(root, folder);
   const has = (name: string): boolean => existsSync(join(directory, name));
   const project = readText(join(directory, "pyproject.toml"));
   const isPython = project !== undefined || ["requirements.txt", "manage.py", "Pipfile"].some(has);
-  const server = serverOf(directory);
+  const server = detectServer(directory);
   if (!isPython && server === undefined) return undefined;
 
   // Seed the environment with pip if there is a custom install command, which may call it.
@@ -39,15 +39,15 @@ export function planPython({ root, folder, settings }: Place): LanguagePlan | un
     settings.install === undefined &&
     (has("Pipfile") || project?.includes("[tool.poetry") === true)
   ) {
-    throw detectFailed(
+    throw detectionError(
       "Slipway installs Python packages from requirements.txt or from the [project] table of pyproject.toml. Export a " +
         'requirements.txt from Poetry or Pipenv, or set "install" in slipway.json.',
     );
   }
-  const steps = (commands: readonly string[]): readonly Step[] =>
+  const steps = (commands: readonly string[]): readonly BuildStep[] =>
     commands.map((command) => ({ command, folder, isInstall: true }));
-  const hasStaticFiles = has("manage.py") && /^STATIC_ROOT\b/m.test(settingsOf(directory) ?? "");
-  const build: Step[] = hasStaticFiles
+  const hasStaticFiles = has("manage.py") && /^STATIC_ROOT\b/m.test(findSettings(directory) ?? "");
+  const build: BuildStep[] = hasStaticFiles
     ? [{ command: "python manage.py collectstatic --noinput", folder }]
     : [];
   return {
@@ -64,7 +64,7 @@ export function planPython({ root, folder, settings }: Place): LanguagePlan | un
   };
 }
 
-function serverOf(directory: string): Server | undefined {
+function detectServer(directory: string): Server | undefined {
   const django = djangoModule(directory);
   if (django !== undefined) {
     return {
@@ -96,7 +96,7 @@ function djangoModule(directory: string): string | undefined {
   return /DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+?)\.settings/.exec(manage)?.[1];
 }
 
-function settingsOf(directory: string): string | undefined {
+function findSettings(directory: string): string | undefined {
   const module = djangoModule(directory);
   return module === undefined
     ? undefined

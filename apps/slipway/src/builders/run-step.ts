@@ -4,9 +4,9 @@ import { StringDecoder } from "node:string_decoder";
 import { TerminalError } from "@holdfast/sdk";
 
 import { GuardedProcess } from "../processes/guarded-process.ts";
-import { killMarked } from "../processes/leftovers.ts";
-import { BUILD_VARIABLE } from "./build-environment.ts";
-import type { LimitWatch } from "./build-limits.ts";
+import { killByVariable } from "../processes/leftovers.ts";
+import { BUILD_DIR_VARIABLE } from "./build-environment.ts";
+import type { LimitMonitor } from "./build-limits.ts";
 import { type BuildLog, LineSplitter } from "./build-log.ts";
 
 /** How long to wait for remaining output after a command exits. */
@@ -20,14 +20,14 @@ const UNPROCESSABLE = 422;
  */
 const GIVE_WAY = "{ renice -n 5 -p $$; echo 700 > /proc/self/oom_score_adj; } > /dev/null 2>&1; ";
 
-export interface RunOptions {
+export interface BuildStepOptions {
   /** The command as shown to the user. */
   readonly command: string;
   readonly commandLine: string;
   readonly directory: string;
   readonly environment: Readonly<Record<string, string>>;
   readonly log: BuildLog;
-  readonly watch: LimitWatch;
+  readonly watch: LimitMonitor;
   readonly signal: AbortSignal;
 }
 
@@ -38,7 +38,7 @@ export interface RunOptions {
  * @throws TerminalError "build_command_failed" or "build_oom", with the relevant log lines in `data`, or the signal's
  * reason.
  */
-export async function runStep(options: RunOptions): Promise<void> {
+export async function runBuildStep(options: BuildStepOptions): Promise<void> {
   const { command, directory, environment, log, watch } = options;
   const signal = AbortSignal.any([options.signal, watch.signal]);
   signal.throwIfAborted();
@@ -54,7 +54,7 @@ export async function runStep(options: RunOptions): Promise<void> {
   const stop = (): void => void child.stop(); // `exited` is awaited below.
   signal.addEventListener("abort", stop, { once: true });
   const exitCode = await child.exited;
-  killMarked(`${BUILD_VARIABLE}=${environment[BUILD_VARIABLE]}`);
+  killByVariable(`${BUILD_DIR_VARIABLE}=${environment[BUILD_DIR_VARIABLE]}`);
   // On systems other than Linux, leftover processes may keep the command's output streams open forever.
   const lastWords = setTimeout(() => {
     for (const output of child.outputs) output.destroy();
@@ -66,7 +66,7 @@ export async function runStep(options: RunOptions): Promise<void> {
   if (exitCode !== 0) throw commandFailed(exitCode, options);
 }
 
-function commandFailed(exitCode: number, { command, log }: RunOptions): TerminalError {
+function commandFailed(exitCode: number, { command, log }: BuildStepOptions): TerminalError {
   const lastLines = log.excerpt();
   const isOutOfMemory = exitCode === KILLED || lastLines.some((line) => line.includes("heap out of memory"));
   const reason = isOutOfMemory

@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 
 import { readText } from "../app-files/text-files.ts";
-import { SETTINGS_FILE, settingsIn } from "../model/app-settings.ts";
+import { SETTINGS_FILE, parseRawSettings } from "../model/app-settings.ts";
 import { invalidPatch, PATCH_FILE } from "../model/cluster-patch.ts";
 import { readPatch } from "../model/patch/read-patch.ts";
 import { parsePatchYaml } from "./patch-yaml.ts";
@@ -15,10 +15,10 @@ const PATCH_KB_MAX = 1_024;
  *
  * @throws TerminalError "settings_invalid".
  */
-export function settingsOfImage(directory: string): Readonly<Record<string, unknown>> {
-  const settings = settingsIn(readText(join(directory, SETTINGS_FILE)));
+export function readImageSettings(directory: string): Readonly<Record<string, unknown>> {
+  const settings = parseRawSettings(readText(join(directory, SETTINGS_FILE)));
   const path = join(directory, PATCH_FILE);
-  if (sizeOf(path) > PATCH_KB_MAX * 1_024)
+  if (fileSize(path) > PATCH_KB_MAX * 1_024)
     throw invalidPatch([`the file is larger than ${PATCH_KB_MAX} KB. Shorten it.`]);
   const yaml = readText(path);
   if (yaml === undefined) return settings;
@@ -28,7 +28,7 @@ export function settingsOfImage(directory: string): Readonly<Record<string, unkn
 }
 
 /** Returns the file size, or 0 if `readText` would find no file, as with a circular link. */
-function sizeOf(path: string): number {
+function fileSize(path: string): number {
   try {
     return statSync(path).size;
   } catch {

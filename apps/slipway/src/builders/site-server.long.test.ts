@@ -45,13 +45,13 @@ async function serve(t: TestContext, files: Readonly<Record<string, string>>, si
     new Promise((resolve, reject) => {
       const options = { host: "127.0.0.1", port, path, headers, method, agent: false };
       request(options, (response) => {
-        const pieces: Buffer[] = [];
-        response.on("data", (piece: Buffer) => pieces.push(piece));
+        const chunks: Buffer[] = [];
+        response.on("data", (chunk: Buffer) => chunks.push(chunk));
         response.on("end", () =>
           resolve({
             status: response.statusCode ?? 0,
             headers: response.headers,
-            body: Buffer.concat(pieces),
+            body: Buffer.concat(chunks),
           }),
         );
       })

@@ -66,22 +66,22 @@ const [folder = "."] = process.argv.slice(2);
 const { PORT = "3000", HOST = "127.0.0.1", DEPLOYMENT = "" } = process.env;
 const root = resolve(folder);
 const isOwnFolder = root === process.cwd();
-const errorPage = fileAt("404.html");
+const errorPage = resolveFile("404.html");
 /** The page that is served for unknown paths, to support client-side routing. */
 const fallback =
-  namedFallback() ?? (errorPage === undefined && isApplication() ? fileAt("index.html") : undefined);
+  namedFallback() ?? (errorPage === undefined && isApplication() ? resolveFile("index.html") : undefined);
 
-interface Small {
+interface CachedFile {
   readonly etag: string;
   readonly identity: Uint8Array;
   readonly compressed: Map<string, Promise<Uint8Array>>;
 }
 
-const kept = new Map<string, Small>();
-let keptBytes = 0;
+const cache = new Map<string, CachedFile>();
+let cachedBytes = 0;
 
 const server = createServer((request, response) => {
-  answer(request, response).catch((error: unknown) => {
+  respond(request, response).catch((error: unknown) => {
     if (!response.headersSent) sendText(response, 500, "This page could not be read.\n");
     response.destroy();
     if (error instanceof Error && !/premature|ECONNRESET|EPIPE/i.test(error.message)) console.error(error);
@@ -94,7 +94,7 @@ server.listen(Number(PORT), HOST, () => {
 });
 process.on("SIGTERM", () => server.close(() => process.exit(0)));
 
-async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
   if (request.method !== "GET" && request.method !== "HEAD") {
     response.setHeader("allow", "GET, HEAD");
     sendText(response, 405, "Method not allowed.\n");
@@ -133,11 +133,11 @@ function find(encoded: string): string | undefined {
   if (!parts.every(isPublic)) return undefined;
   const plain = parts.join("/");
   if (path.endsWith("/")) {
-    const isPage = plain !== "" && encoded.endsWith("/") && fileAt(`${plain}.html`) !== undefined;
-    return fileAt(join(plain, "index.html")) ?? (isPage ? "page" : undefined);
+    const isPage = plain !== "" && encoded.endsWith("/") && resolveFile(`${plain}.html`) !== undefined;
+    return resolveFile(join(plain, "index.html")) ?? (isPage ? "page" : undefined);
   }
-  const page = fileAt(plain) ?? fileAt(`${plain}.html`);
-  return page ?? (fileAt(join(plain, "index.html")) === undefined ? undefined : "folder");
+  const page = resolveFile(plain) ?? resolveFile(`${plain}.html`);
+  return page ?? (resolveFile(join(plain, "index.html")) === undefined ? undefined : "folder");
 }
 
 function isPublic(part: string, index: number): boolean {
@@ -147,7 +147,7 @@ function isPublic(part: string, index: number): boolean {
 }
 
 /** Returns the absolute path of a file in the site, if it exists. */
-function fileAt(path: string): string | undefined {
+function resolveFile(path: string): string | undefined {
   const file = join(root, path);
   try {
     return statSync(file, { throwIfNoEntry: false })?.isFile() === true ? file : undefined;
@@ -161,12 +161,12 @@ function fileAt(path: string): string | undefined {
  * `_redirects` or with a `200.html` file.
  */
 function namedFallback(): string | undefined {
-  const [, page = "200.html"] = /^\s*\/\*\s+\/(\S*)\s+200\b/m.exec(textOf("_redirects")) ?? [];
-  return page.split("/").every(isPublic) ? fileAt(page === "" ? "index.html" : page) : undefined;
+  const [, page = "200.html"] = /^\s*\/\*\s+\/(\S*)\s+200\b/m.exec(readText("_redirects")) ?? [];
+  return page.split("/").every(isPublic) ? resolveFile(page === "" ? "index.html" : page) : undefined;
 }
 
 function isApplication(): boolean {
-  const page = textOf("index.html");
+  const page = readText("index.html");
   // A front page with scripts but no links indicates a single-page application. A multi-page site would link to its other
   // pages.
   const isOnlyScript = /<script[^<>]* src=/i.test(page) && !/<a\s/i.test(page);
@@ -174,8 +174,8 @@ function isApplication(): boolean {
 }
 
 /** Reads a file as text. Removing zero bytes makes ASCII text in UTF-16 readable too. */
-function textOf(path: string): string {
-  const file = fileAt(path);
+function readText(path: string): string {
+  const file = resolveFile(path);
   return file === undefined ? "" : readFileSync(file, "utf8").replaceAll(/[\0\uFFFD]/g, "");
 }
 
@@ -202,21 +202,21 @@ async function send(request: IncomingMessage, response: ServerResponse, page: Pa
   const type = TYPES[extname(page.path).toLowerCase()] ?? "application/octet-stream";
   const { size } = statSync(page.path);
   const isCompressible = COMPRESSIBLE.test(type) && size >= COMPRESSED_BYTES_MIN && size <= SMALL_BYTES_MAX;
-  const small = size <= SMALL_BYTES_MAX ? await readSmall(page.path) : undefined;
+  const small = size <= SMALL_BYTES_MAX ? await readCached(page.path) : undefined;
   // Large files are not hashed. All instances of a deployment have the same files, so the deployment, path and size identify
   // the content.
-  const etag = small?.etag ?? hashOf(`${DEPLOYMENT} ${page.path} ${size}`);
+  const etag = small?.etag ?? computeHash(`${DEPLOYMENT} ${page.path} ${size}`);
   response.setHeader("content-type", type);
   response.setHeader("cache-control", "public, max-age=0, must-revalidate");
   if (isCompressible) response.setHeader("vary", "accept-encoding");
-  const encoding = isCompressible ? encodingFor(request) : undefined;
+  const encoding = isCompressible ? chooseEncoding(request) : undefined;
   const tag = encoding === undefined ? `"${etag}"` : `"${etag}-${encoding}"`;
   response.setHeader("etag", tag);
   if (page.status === 200 && isKnown(request, etag)) {
     response.writeHead(304).end();
     return;
   }
-  const range = page.status === 200 ? rangeOf(request, size, tag) : undefined;
+  const range = page.status === 200 ? parseRange(request, size, tag) : undefined;
   if (range === "outside") {
     response.writeHead(416, { "content-range": `bytes */${size}` }).end();
     return;
@@ -242,7 +242,7 @@ function isKnown(request: IncomingMessage, etag: string): boolean {
   return known !== undefined && (known === "*" || known.includes(`"${etag}`));
 }
 
-function encodingFor(request: IncomingMessage): "br" | "gzip" | undefined {
+function chooseEncoding(request: IncomingMessage): "br" | "gzip" | undefined {
   const accepted = (request.headers["accept-encoding"]?.toString() ?? "")
     .split(",")
     .filter((one) => !/;\s*q=0(\.0*)?\s*$/.test(one))
@@ -256,7 +256,7 @@ interface Range {
 }
 
 /** Parses the Range header. A request for multiple ranges gets the whole file, which HTTP allows. */
-function rangeOf(request: IncomingMessage, size: number, tag: string): Range | "outside" | undefined {
+function parseRange(request: IncomingMessage, size: number, tag: string): Range | "outside" | undefined {
   const condition = request.headers["if-range"];
   const [, first = "", last = ""] = /^bytes=(\d*)-(\d*)$/.exec(request.headers.range ?? "") ?? [];
   if ((first === "" && last === "") || (condition !== undefined && condition !== tag)) return undefined;
@@ -265,20 +265,20 @@ function rangeOf(request: IncomingMessage, size: number, tag: string): Range | "
   return start > end || start >= size ? "outside" : { start, end };
 }
 
-async function readSmall(path: string): Promise<Small> {
-  const known = kept.get(path);
+async function readCached(path: string): Promise<CachedFile> {
+  const known = cache.get(path);
   if (known !== undefined) return known;
   const identity = await readFile(path);
-  const small = { etag: hashOf(identity), identity, compressed: new Map<string, Promise<Uint8Array>>() };
+  const small = { etag: computeHash(identity), identity, compressed: new Map<string, Promise<Uint8Array>>() };
   // A file and its compressed copies together never exceed twice the file's size.
-  if (keptBytes + 2 * identity.length <= KEPT_BYTES_MAX && !kept.has(path)) {
-    keptBytes += 2 * identity.length;
-    kept.set(path, small);
+  if (cachedBytes + 2 * identity.length <= KEPT_BYTES_MAX && !cache.has(path)) {
+    cachedBytes += 2 * identity.length;
+    cache.set(path, small);
   }
   return small;
 }
 
-function compress(small: Small, encoding: "br" | "gzip"): Promise<Uint8Array> {
+function compress(small: CachedFile, encoding: "br" | "gzip"): Promise<Uint8Array> {
   const known = small.compressed.get(encoding);
   if (known !== undefined) return known;
   const content =
@@ -287,7 +287,7 @@ function compress(small: Small, encoding: "br" | "gzip"): Promise<Uint8Array> {
   return content;
 }
 
-function hashOf(content: string | Uint8Array): string {
+function computeHash(content: string | Uint8Array): string {
   return createHash("sha256").update(content).digest("base64url").slice(0, 22);
 }
 

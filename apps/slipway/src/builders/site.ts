@@ -4,16 +4,16 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { quoteArgument } from "./host-shell.ts";
-import type { Start } from "./language-plan.ts";
+import type { StartPlan } from "./language-plan.ts";
 
 /** The directory in an artifact for files that Slipway adds. */
-export const OWN_FOLDER = ".slipway";
+export const SLIPWAY_FOLDER = ".slipway";
 const SERVER = new URL("site-server.ts", import.meta.url);
 /**
  * The server's path in the artifact. The extension is `.mts`, because the application's package.json could make Node treat a
  * `.ts` file as CommonJS.
  */
-const SERVER_PATH = `${OWN_FOLDER}/site-server.mts`;
+const SERVER_PATH = `${SLIPWAY_FOLDER}/site-server.mts`;
 /**
  * Common output directories, in search order. The application's own directory comes last, because its HTML files might be
  * unbuilt templates.
@@ -21,7 +21,7 @@ const SERVER_PATH = `${OWN_FOLDER}/site-server.mts`;
 const OUTPUTS = ["dist", "build", "out", "_site", ".output/public", "public", "."];
 
 /** Returns the directory that contains the pages, relative to the application's directory. */
-export function findSite(directory: string, folders: readonly string[] = OUTPUTS): string | undefined {
+export function findStaticSite(directory: string, folders: readonly string[] = OUTPUTS): string | undefined {
   return folders
     .flatMap((folder) => [folder, ...angularFolders(directory, folder)])
     .find((folder) => existsSync(join(directory, folder, "index.html")));
@@ -39,7 +39,7 @@ function angularFolders(directory: string, folder: string): readonly string[] {
  * Returns the start command for a site. The server is part of the artifact, so an old deployment behaves the same after
  * Slipway is upgraded.
  */
-export function siteStart(folder: string): Start {
+export function staticSiteStart(folder: string): StartPlan {
   const files = { [SERVER_PATH]: readFileSync(SERVER, "utf8") };
   return { command: `node ${SERVER_PATH} ${quoteArgument(folder)}`, files, isSite: true };
 }

@@ -3,15 +3,15 @@ import { basename, join, posix, relative, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { readManifest } from "../app-files/manifest.ts";
+import { readPackageJson } from "../app-files/manifest.ts";
 import { readText } from "../app-files/text-files.ts";
 import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../model/app-settings.ts";
-import type { LeaveOut } from "../model/interfaces/tree-store.ts";
+import type { ExcludeFilter } from "../model/interfaces/tree-store.ts";
 import { DockerfileUpload } from "./dockerfile/dockerfile-upload.ts";
 import { findDockerfile } from "./dockerfile/dockerfile.ts";
-import { IgnoreRules, OWN_IGNORE_FILE } from "./ignore-rules.ts";
+import { IgnoreRules, SLIPWAY_IGNORE_FILE } from "./ignore-rules.ts";
 import { planBuild } from "./plan.ts";
-import { EXAMPLES } from "./unset-variables.ts";
+import { ENV_EXAMPLE_FILES } from "./unset-variables.ts";
 import { workspaceRoot } from "./workspace.ts";
 
 /** Files and directories that are not part of an application's source, at any depth. */
@@ -21,14 +21,14 @@ const PYTHON_ENVIRONMENT = "pyvenv.cfg";
 const ENV_IS_LEFT_OUT = `.env is not uploaded, because .gitignore lists it. To upload it, add "!.env" to .slipwayignore.`;
 
 /** The files to upload in order to deploy the application in a directory. */
-export interface Source {
+export interface AppSource {
   /** The application's own name, without the npm scope. */
   readonly name: string;
   /** The directory to upload: the application's own, or the root of the workspace that it belongs to. */
   readonly root: string;
   /** The application's directory relative to `root`. Undefined if it is the root. */
   readonly folder: string | undefined;
-  readonly leaveOut: LeaveOut;
+  readonly leaveOut: ExcludeFilter;
   /**
    * Notices, as full sentences, about behavior that may surprise the user. Read them only after the source archive has been
    * created.
@@ -49,7 +49,7 @@ export interface SourceOptions {
  *
  * @throws TerminalError with the cause if the application definitely cannot be deployed.
  */
-export function findSource(directory: string, ownData: string, options: SourceOptions = {}): Source {
+export function findSource(directory: string, ownData: string, options: SourceOptions = {}): AppSource {
   const { isCommit = false, buildsImages = true } = options;
   requireDirectory(directory);
   if (readdirSync(directory).length === 0) throw notFound(`The directory ${directory} is empty.`);
@@ -57,13 +57,13 @@ export function findSource(directory: string, ownData: string, options: SourceOp
   const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
   const dockerfile = findDockerfile(directory, build);
   if (dockerfile === undefined) requirePlan(directory);
-  const name = build.name ?? readManifest(directory)?.name ?? basename(resolve(directory));
-  const { root, folder } = isCommit ? { root: directory, folder: undefined } : placeInSource(directory);
-  const ownRules = new IgnoreRules(root, [], [OWN_IGNORE_FILE]);
+  const name = build.name ?? readPackageJson(directory)?.name ?? basename(resolve(directory));
+  const { root, folder } = isCommit ? { root: directory, folder: undefined } : locateApp(directory);
+  const ownRules = new IgnoreRules(root, [], [SLIPWAY_IGNORE_FILE]);
   const rules = isCommit ? ownRules : new IgnoreRules(root);
   // The build reads the example files to warn about unset variables. Upload them even if `.gitignore` contains `.env*`,
   // because that pattern is rarely intended to match them.
-  const examples = EXAMPLES.map((example) => posix.join(folder ?? "", example));
+  const examples = ENV_EXAMPLE_FILES.map((example) => posix.join(folder ?? "", example));
   const own = relative(root, ownData).replaceAll("\\", "/");
   const upload =
     dockerfile === undefined || !buildsImages
@@ -72,7 +72,7 @@ export function findSource(directory: string, ownData: string, options: SourceOp
   // Traverse a generated directory if the Dockerfile may need a file in it. The directory's other contents are still
   // omitted.
   const generated = new Set<string>();
-  const leaveOut: LeaveOut = (path, isFolder) => {
+  const leaveOut: ExcludeFilter = (path, isFolder) => {
     if (path === own) return true;
     const isGenerated =
       NOT_SOURCE.has(posix.basename(path)) ||
@@ -105,16 +105,16 @@ export function requirePlan(directory: string): void {
 }
 
 /**
- * Returns a directory's settings, as `settingsOfImage` does. The server receives only the parsed settings, so the caller
+ * Returns a directory's settings, as `readImageSettings` does. The server receives only the parsed settings, so the caller
  * must display the warnings.
  */
-export async function settingsOfFolder(
+export async function readFolderSettings(
   directory: string,
   onWarning: (warning: string) => void,
 ): Promise<Readonly<Record<string, unknown>>> {
   requireDirectory(directory);
-  const { settingsOfImage } = await import("./settings-of-image.ts");
-  const settings = settingsOfImage(directory);
+  const { readImageSettings } = await import("./settings-of-image.ts");
+  const settings = readImageSettings(directory);
   for (const warning of duplicateKeyWarnings(readText(join(directory, SETTINGS_FILE)))) onWarning(warning);
   return settings;
 }
@@ -127,7 +127,7 @@ function requireDirectory(directory: string): void {
 }
 
 /** Returns the source root (the workspace root or the application's own directory) and the application's path within it. */
-export function placeInSource(directory: string): Pick<Source, "root" | "folder"> {
+export function locateApp(directory: string): Pick<AppSource, "root" | "folder"> {
   const root = workspaceRoot(resolve(directory));
   const folder = relative(root, resolve(directory)).replaceAll("\\", "/");
   return { root, folder: folder === "" ? undefined : folder };

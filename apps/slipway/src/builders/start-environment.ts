@@ -2,10 +2,10 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 
 import { quotePosix } from "./host-shell.ts";
-import type { Plan } from "./plan.ts";
-import { OWN_FOLDER } from "./site.ts";
+import type { BuildPlan } from "./plan.ts";
+import { SLIPWAY_FOLDER } from "./site.ts";
 
-const FILE = `${OWN_FOLDER}/environment.sh`;
+const FILE = `${SLIPWAY_FOLDER}/environment.sh`;
 /** Stored builds contain this prefix and the file, in the same format on every platform. */
 const PREFIX = `. ./${FILE}; `;
 /** Matches the two kinds of statement that `addStartFiles` writes. A quoted value can span lines. */
@@ -17,7 +17,7 @@ const EXPORT = /export (?:PATH="(?<path>.*)\$PATH"|(?<name>\w+)=(?<value>(?:'[^'
  */
 export function addStartFiles(
   directory: string,
-  plan: Pick<Plan, "environment" | "path" | "files">,
+  plan: Pick<BuildPlan, "environment" | "path" | "files">,
   files: Readonly<Record<string, string>>,
 ): string {
   const variables = Object.entries(plan.environment)

@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, renameSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 
-import { detectFailed } from "../app-files/manifest.ts";
+import { detectionError } from "../app-files/manifest.ts";
 import { quoteArgument } from "./host-shell.ts";
 import { UV } from "./python-plan.ts";
 
@@ -14,7 +14,7 @@ export type RunCommand = (command: string, directory: string) => Promise<void>;
  * Installs package managers that the machine lacks. Each version has its own directory under the data directory, and is
  * added to the `PATH` of the builds that need it.
  */
-export class Toolbox {
+export class ToolInstaller {
   readonly #directory: string;
   readonly #workDirectory: string;
 
@@ -29,7 +29,7 @@ export class Toolbox {
     const folders: string[] = [];
     for (const tool of tools) {
       if (tool === UV && process.platform === "win32")
-        throw detectFailed(
+        throw detectionError(
           "Slipway cannot build Python applications on Windows. Run Slipway in WSL instead.",
         );
       if (tool === UV && isOnPath(UV, path)) continue;

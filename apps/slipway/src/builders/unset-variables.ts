@@ -1,18 +1,18 @@
 import { join } from "node:path";
 
 import { skimText } from "../app-files/text-files.ts";
-import { OWN_VARIABLES, parseEnvFile } from "../model/env-file.ts";
+import { RESERVED_VARIABLES, parseEnvFile } from "../model/env-file.ts";
 
 /** The files in which an application lists the variables it needs. The first one that exists is used. */
-export const EXAMPLES = [".env.example", ".env.sample", ".env.template", ".env.dist"];
-const GIVEN_BY_SLIPWAY = [...OWN_VARIABLES, "NODE_ENV", "DATA_DIR"];
+export const ENV_EXAMPLE_FILES = [".env.example", ".env.sample", ".env.template", ".env.dist"];
+const GIVEN_BY_SLIPWAY = [...RESERVED_VARIABLES, "NODE_ENV", "DATA_DIR"];
 
 /** Returns a warning about variables in the example file that are set neither by Slipway nor by the application's own `.env`. */
 export function unsetVariablesWarning(directory: string, set: readonly string[]): string | undefined {
-  const example = EXAMPLES.find((name) => skimText(join(directory, name)) !== "");
+  const example = ENV_EXAMPLE_FILES.find((name) => skimText(join(directory, name)) !== "");
   if (example === undefined) return undefined;
-  const given = new Set([...GIVEN_BY_SLIPWAY, ...set, ...namesIn(join(directory, ".env"))]);
-  const unset = [...new Set(namesIn(join(directory, example)))].filter((name) => !given.has(name));
+  const provided = new Set([...GIVEN_BY_SLIPWAY, ...set, ...variableNames(join(directory, ".env"))]);
+  const unset = [...new Set(variableNames(join(directory, example)))].filter((name) => !provided.has(name));
   if (unset.length === 0) return undefined;
   return `${example} lists variables that are not set: ${unset.join(", ")}. To set one: env set NAME`;
 }
@@ -21,7 +21,7 @@ export function unsetVariablesWarning(directory: string, set: readonly string[])
  * Returns the variable names in a file. Example files are never loaded, so they may contain prose or unclosed quotes. In
  * that case, falls back to the lines that look like variables.
  */
-function namesIn(path: string): readonly string[] {
+function variableNames(path: string): readonly string[] {
   const text = skimText(path);
   try {
     return [...parseEnvFile(text).keys()];

@@ -3,7 +3,7 @@
 import { globSync } from "node:fs";
 import { dirname, join, matchesGlob, relative } from "node:path";
 
-import { type Manifest, readManifest } from "../app-files/manifest.ts";
+import { type PackageJson, readPackageJson } from "../app-files/manifest.ts";
 import { readText } from "../app-files/text-files.ts";
 
 const PNPM_FILE = "pnpm-workspace.yaml";
@@ -11,17 +11,17 @@ const PNPM_FILE = "pnpm-workspace.yaml";
 /** Returns the root of the workspace that contains the directory, or the directory itself if there is no workspace. */
 export function workspaceRoot(folder: string): string {
   for (let above = dirname(folder), last = folder; above !== last; last = above, above = dirname(above)) {
-    if (isMember(relative(above, folder).replaceAll("\\", "/"), patternsOf(above))) return above;
+    if (isMember(relative(above, folder).replaceAll("\\", "/"), workspaceGlobs(above))) return above;
   }
   return folder;
 }
 
 /** Returns the glob patterns of a workspace's package directories. A pattern that starts with "!" excludes directories. */
-function patternsOf(root: string): readonly string[] {
+function workspaceGlobs(root: string): readonly string[] {
   const pnpm = readText(join(root, PNPM_FILE));
   if (pnpm !== undefined) return pnpmPatterns(pnpm);
   try {
-    return readManifest(root)?.workspaces ?? [];
+    return readPackageJson(root)?.workspaces ?? [];
   } catch {
     return []; // An invalid file in a parent directory must not affect the application.
   }
@@ -52,7 +52,7 @@ function isMember(path: string, patterns: readonly string[]): boolean {
 export interface LocalPackage {
   /** The package's directory, relative to the workspace root. */
   readonly folder: string;
-  readonly manifest: Manifest;
+  readonly manifest: PackageJson;
 }
 
 /**
@@ -66,7 +66,7 @@ export function neededPackages(root: string, folder: string): readonly LocalPack
   }
   const needed = new Set<LocalPackage>();
   const seen = new Set<string>();
-  const visit = (manifest: Manifest | undefined): void => {
+  const visit = (manifest: PackageJson | undefined): void => {
     for (const name of manifest?.dependencies ?? []) {
       const local = byName.get(name);
       if (local === undefined || seen.has(name)) continue;
@@ -75,13 +75,13 @@ export function neededPackages(root: string, folder: string): readonly LocalPack
       needed.add(local);
     }
   };
-  visit(readManifest(join(root, folder)));
+  visit(readPackageJson(join(root, folder)));
   return [...needed].filter((local) => local.folder !== folder);
 }
 
 /** Returns all packages of the workspace at `root`. */
 export function localPackages(root: string): readonly LocalPackage[] {
-  const patterns = patternsOf(root);
+  const patterns = workspaceGlobs(root);
   const manifests = patterns
     .filter((pattern) => !pattern.startsWith("!"))
     .flatMap((pattern) =>
@@ -93,7 +93,7 @@ export function localPackages(root: string): readonly LocalPackage[] {
   return [...new Set(manifests.map((path) => dirname(path).replaceAll("\\", "/")))]
     .filter((folder) => isMember(folder, patterns))
     .flatMap((folder) => {
-      const manifest = readManifest(join(root, folder));
+      const manifest = readPackageJson(join(root, folder));
       return manifest === undefined ? [] : [{ folder, manifest }];
     });
 }

@@ -15,7 +15,7 @@ export interface InterruptOptions {
  * Handles Ctrl-C while watching a deployment. Asks whether to cancel the deployment or only stop watching. Without a
  * terminal, or on a second Ctrl-C, stops watching.
  */
-export function askAtInterrupt({ context, view, deployment, leave }: InterruptOptions): { close(): void } {
+export function promptOnInterrupt({ context, view, deployment, leave }: InterruptOptions): { close(): void } {
   const { input, terminal } = context.caller;
   const asking = new AbortController();
   let isAsking = false;
@@ -25,9 +25,9 @@ export function askAtInterrupt({ context, view, deployment, leave }: InterruptOp
     view.hold();
     try {
       const question = `\n  Cancel ${deployment}? [y] yes  [n] no, stop watching  [Enter] keep watching: `;
-      const answer = (await lines.question(question, { signal: asking.signal })).trim().toLowerCase();
-      if (answer.startsWith("y")) await context.client.cancel(deployment);
-      else if (answer.startsWith("n")) leave();
+      const reply = (await lines.question(question, { signal: asking.signal })).trim().toLowerCase();
+      if (reply.startsWith("y")) await context.client.cancel(deployment);
+      else if (reply.startsWith("n")) leave();
     } finally {
       lines.close();
       view.goOn();

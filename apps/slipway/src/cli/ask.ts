@@ -1,12 +1,12 @@
 import { createInterface } from "node:readline/promises";
 
-import { decodeText, plainLines } from "../model/user-text.ts";
+import { decodeText, normalizeNewlines } from "../model/user-text.ts";
 import { UsageError } from "../platform/config.ts";
 import { printable } from "../text/printable.ts";
-import type { Caller } from "./caller.ts";
+import type { CliProcess } from "./caller.ts";
 
 /** Asks a yes/no question. Without a terminal, throws an error that tells the user to pass `flag`. */
-export async function confirm(caller: Caller, question: string, flag = "--yes"): Promise<boolean> {
+export async function confirm(caller: CliProcess, question: string, flag = "--yes"): Promise<boolean> {
   if (caller.terminal.keys === undefined)
     throw new UsageError(`${question}\nCannot prompt without a terminal. To confirm, add ${flag}.`);
   const lines = createInterface({ input: caller.input, output: process.stdout });
@@ -18,10 +18,10 @@ export async function confirm(caller: Caller, question: string, flag = "--yes"):
 }
 
 /** Decodes user-supplied bytes as text. Prints a warning if the encoding had to be guessed. */
-export function textOf({ printError }: Caller, bytes: Uint8Array): string {
+export function decodeInput({ printError }: CliProcess, bytes: Uint8Array): string {
   const { text, guessedLine } = decodeText(bytes);
   if (guessedLine === undefined) return text;
-  if (/[^\P{Cc}\s]/u.test(plainLines(text)))
+  if (/[^\P{Cc}\s]/u.test(normalizeNewlines(text)))
     throw new UsageError(
       "The input is binary data. Encode it as Base64 to store it in a variable. Nothing was set.",
     );
@@ -35,13 +35,13 @@ export function textOf({ printError }: Caller, bytes: Uint8Array): string {
  * Reads a secret: one hidden line from a terminal, or all input from a pipe. Strips the newline that `echo` adds to a single
  * line. Multiline input keeps its final newline, because OpenSSH rejects a key without it.
  */
-export async function readSecret(caller: Caller, name: string): Promise<string> {
+export async function readSecret(caller: CliProcess, name: string): Promise<string> {
   const { terminal, input, printError } = caller;
   const { keys } = terminal;
   if (keys === undefined || !input.isTTY) {
-    const pieces: Uint8Array[] = [];
-    for await (const piece of input as AsyncIterable<Uint8Array>) pieces.push(piece);
-    return textOf(caller, Buffer.concat(pieces)).replace(/^([^\r\n]*)[\r\n]+$/, "$1");
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of input as AsyncIterable<Uint8Array>) chunks.push(chunk);
+    return decodeInput(caller, Buffer.concat(chunks)).replace(/^([^\r\n]*)[\r\n]+$/, "$1");
   }
   printError(`Enter the value of ${name} (input is hidden):`);
   keys.setRawMode(true);

@@ -1,13 +1,13 @@
 import type { Writable } from "node:stream";
 
-import { userFolder, type Environment } from "../platform/config.ts";
-import { programOf } from "../platform/installation.ts";
+import { workingDirectory, type EnvVars } from "../platform/config.ts";
+import { launchCommand } from "../platform/installation.ts";
 import { printable } from "../text/printable.ts";
 import { openTerminal, type Terminal } from "./terminal.ts";
 
 /** The context in which a command was invoked, and the process resources that it may use. */
-export interface Caller {
-  readonly environment: Environment;
+export interface CliProcess {
+  readonly environment: EnvVars;
   /** The working directory of the user's shell. */
   readonly folder: string;
   /** The program name as the user typed it, such as "npx slipway". */
@@ -19,13 +19,13 @@ export interface Caller {
   readonly printError: (text: string) => void;
 }
 
-export function callerOf(process: NodeJS.Process): Caller {
+export function toCliProcess(process: NodeJS.Process): CliProcess {
   const { env: environment, stdin: input, stdout: output, stderr } = process;
   stderr.on("error", () => undefined); // The reader has closed the stream.
   return {
     environment,
-    folder: userFolder(environment, process.cwd()),
-    program: programOf(environment),
+    folder: workingDirectory(environment, process.cwd()),
+    program: launchCommand(environment),
     terminal: openTerminal({ input, output }, environment),
     input,
     outputs: { stdout: output, stderr },

@@ -1,12 +1,12 @@
-import { commandText, type CallingWords } from "../text/report.ts";
+import { formatCommand, type CliInvocation } from "../text/report.ts";
 import type { SlipwayClient } from "../web/api/client.ts";
-import type { Caller } from "./caller.ts";
+import type { CliProcess } from "./caller.ts";
 import {
   connectionFlags,
   findSlipway,
   retryBehindProxy,
   type ConnectionOptions,
-  type Found,
+  type ServerConnection,
 } from "./connection.ts";
 
 /** Options that every command takes. */
@@ -17,20 +17,20 @@ export interface SharedOptions extends ConnectionOptions {
 
 /** Gives a command access to its caller, its options and the Slipway server. */
 export class CommandContext {
-  readonly caller: Caller;
+  readonly caller: CliProcess;
   readonly options: SharedOptions;
   /** The command-line arguments, as given. */
   readonly line: readonly string[];
-  #found: Found | undefined = undefined;
+  #found: ServerConnection | undefined = undefined;
 
-  constructor(caller: Caller, options: SharedOptions, line: readonly string[] = []) {
+  constructor(caller: CliProcess, options: SharedOptions, line: readonly string[] = []) {
     this.line = line;
     this.caller = caller;
     this.options = options;
   }
 
   /** The Slipway server that the command targets. Throws `NotRunningError`. */
-  get slipway(): Found {
+  get slipway(): ServerConnection {
     const { environment, folder, printError } = this.caller;
     // With --json, standard error holds only the final error.
     const onWait = (message: string): void => void (this.options.json !== true && printError(message));
@@ -40,7 +40,7 @@ export class CommandContext {
   }
 
   /** Discards the cached connection, because Slipway may have restarted. */
-  lookAgain(): void {
+  resetConnection(): void {
     this.#found = undefined;
   }
 
@@ -48,13 +48,13 @@ export class CommandContext {
     return this.slipway.client;
   }
 
-  get words(): CallingWords {
+  get words(): CliInvocation {
     return { program: this.caller.program, flags: connectionFlags(this.options, this.caller.folder) };
   }
 
   /** Formats another command so that the user can copy and run it. */
   command(text: string): string {
-    return commandText(this.words, text);
+    return formatCommand(this.words, text);
   }
 
   print(text: string): void {

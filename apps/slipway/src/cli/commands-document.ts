@@ -1,7 +1,7 @@
 import type { Command, Option } from "commander";
 
 /** Renders all commands as Markdown for docs/slipway/commands.md. */
-export function commandsDocument(program: Command): string {
+export function commandReference(program: Command): string {
   const shared = ["## Global options", "", ...optionTable(program.options)];
   const parts = program.commands.flatMap((command) =>
     command.commands.length === 0 ? [command] : command.commands,
@@ -14,9 +14,9 @@ function section(command: Command): readonly string[] {
   const args = command.registeredArguments.filter(({ description }) => description !== "");
   const about = args.map((argument) => `\`${argument.name()}\`: ${cell(argument.description)}.`);
   return [
-    `## ${pathOf(command)}`,
+    `## ${commandPath(command)}`,
     "",
-    `\`${[pathOf(command), ...command.registeredArguments.map(argumentText)].join(" ")}\``,
+    `\`${[commandPath(command), ...command.registeredArguments.map(argumentText)].join(" ")}\``,
     "",
     [command.description(), ...about].join(" "),
     ...options,
@@ -29,10 +29,10 @@ function argumentText(argument: { name(): string; required: boolean; variadic: b
   return argument.required ? `<${name}>` : `[${name}]`;
 }
 
-function pathOf(command: Command): string {
+function commandPath(command: Command): string {
   const { parent } = command;
   const isBelowAnother = parent !== null && parent.parent !== null;
-  return isBelowAnother ? `${pathOf(parent)} ${command.name()}` : command.name();
+  return isBelowAnother ? `${commandPath(parent)} ${command.name()}` : command.name();
 }
 
 function optionTable(options: readonly Option[]): readonly string[] {

@@ -9,8 +9,8 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { findInstances } from "../testing/find-instances.ts";
 import {
-  askOldRoute,
-  controlOf,
+  callLegacyRoute,
+  apiUrl,
   fetchPage,
   startLive,
   TestData,
@@ -42,10 +42,10 @@ describe("npm start", () => {
     assert.match((await fetchPage(port, HOST)).body, /It floats/);
 
     const first = await where();
-    const again = await askOldRoute(data, "/deploy", { directory: SAMPLE });
+    const again = await callLegacyRoute(data, "/deploy", { directory: SAMPLE });
     assert.equal(again.previous, first);
     assert.equal(await where(), again.deployment);
-    await askOldRoute(data, "/rollback", {});
+    await callLegacyRoute(data, "/rollback", {});
     assert.equal(await where(), first);
 
     const failed = data.start("deploy", BROKEN);
@@ -103,7 +103,7 @@ it("git push deploys, reports progress, and fails if the deployment fails", asyn
     await git("commit", "--quiet", "--message", "a version");
   };
   await git("init", "--quiet", "--initial-branch=main");
-  await git("remote", "add", "slipway", `${controlOf(data)}/git/shop`);
+  await git("remote", "add", "slipway", `${apiUrl(data)}/git/shop`);
   const server = 'require("http").createServer((_, answer) => answer.end("open")).listen(process.env.PORT);';
   await commit({ "server.js": server });
   // Committed files are deployed even if .gitignore now lists them.

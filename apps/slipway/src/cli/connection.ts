@@ -3,13 +3,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DatabaseError } from "../database/database-error.ts";
 import {
   commandFlags,
-  dataDirectoryOf,
+  resolveDataDir,
   readSetting,
-  SETTINGS,
+  SERVER_SETTINGS,
   UsageError,
-  type Environment,
+  type EnvVars,
 } from "../platform/config.ts";
-import { isAlive, readRunFacts } from "../platform/data-lock.ts";
+import { isProcessAlive, readServerInfo } from "../platform/data-lock.ts";
 import { SlipwayClient, SlipwayError, type ClientOptions } from "../web/api/client.ts";
 
 /**
@@ -36,7 +36,7 @@ export interface ConnectionOptions {
   readonly controlPort?: string;
 }
 
-export interface Found {
+export interface ServerConnection {
   readonly client: SlipwayClient;
   readonly url: string;
   /** True if Slipway runs on this machine and sees the same files. */
@@ -54,24 +54,24 @@ export class NotRunningError extends Error {
  */
 export function findSlipway(
   options: ConnectionOptions,
-  environment: Environment,
+  environment: EnvVars,
   folder: string,
   retry?: ClientOptions["retry"],
-): Found {
+): ServerConnection {
   const token = options.token ?? environment["SLIPWAY_TOKEN"] ?? "";
   const common = { readTimeoutMs: READ_TIMEOUT_MS, ...(token !== "" && { token }) };
-  const named = namedAddress(options, environment);
-  const dataDirectory = dataDirectoryOf(options, environment, folder);
-  const { control, pid, token: own, waitsFor } = readRunFacts(dataDirectory) ?? {};
+  const named = explicitAddress(options, environment);
+  const dataDirectory = resolveDataDir(options, environment, folder);
+  const { control, pid, token: own, waitsFor } = readServerInfo(dataDirectory) ?? {};
   const atPort = portAddress(options);
-  const isItsPort = atPort !== undefined && atPort === control && pid !== undefined && isAlive(pid);
+  const isItsPort = atPort !== undefined && atPort === control && pid !== undefined && isProcessAlive(pid);
   if (named !== undefined && !isItsPort)
     return {
       client: new SlipwayClient({ url: named, retry, ...common }),
       url: named,
       isHere: named === atPort,
     };
-  if (waitsFor !== undefined && pid !== undefined && isAlive(pid))
+  if (waitsFor !== undefined && pid !== undefined && isProcessAlive(pid))
     throw new DatabaseError(
       "database_away",
       waitsFor,
@@ -91,17 +91,16 @@ export function findSlipway(
  * variables, because the other command inherits them.
  */
 export function connectionFlags(options: ConnectionOptions, folder: string): string {
-  if (options.url !== undefined) return ` --url ${addressOf(options.url)}`;
-  if (options.data !== undefined)
-    return commandFlags({ dataDirectory: dataDirectoryOf(options, {}, folder) });
+  if (options.url !== undefined) return ` --url ${toAddress(options.url)}`;
+  if (options.data !== undefined) return commandFlags({ dataDirectory: resolveDataDir(options, {}, folder) });
   return portAddress(options) === undefined ? "" : ` --control-port ${options.controlPort}`;
 }
 
 /** Returns the address that the user specified, or undefined if the data directory determines it. */
-export function namedAddress(options: ConnectionOptions, environment: Environment): string | undefined {
+export function explicitAddress(options: ConnectionOptions, environment: EnvVars): string | undefined {
   const usual = options.data === undefined ? environment["SLIPWAY_URL"] : undefined;
   const url = options.url ?? portAddress(options) ?? usual ?? "";
-  return url === "" ? undefined : addressOf(url);
+  return url === "" ? undefined : toAddress(url);
 }
 
 /**
@@ -110,7 +109,7 @@ export function namedAddress(options: ConnectionOptions, environment: Environmen
  */
 function portAddress({ url, data, controlPort = "" }: ConnectionOptions): string | undefined {
   if (url !== undefined || data !== undefined || controlPort === "") return undefined;
-  const port = readSetting(SETTINGS.controlPort, controlPort);
+  const port = readSetting(SERVER_SETTINGS.controlPort, controlPort);
   return port === 0 ? undefined : `http://127.0.0.1:${port}`;
 }
 
@@ -167,7 +166,7 @@ export function isNotRunning(error: unknown): boolean {
   return error instanceof TypeError && error.cause !== undefined;
 }
 
-function addressOf(url: string): string {
+function toAddress(url: string): string {
   const address = URL.parse(/^[a-z]+:\/\//i.test(url) ? url : `http://${url}`);
   if (address === null || !/^https?:$/.test(address.protocol))
     throw new UsageError(`--url must be a URL such as https://slipway.example.com, but is "${url}".`);

@@ -1,17 +1,17 @@
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 
 import { DatabaseError } from "../database/database-error.ts";
 import { BackupError } from "../platform/backup/backup-error.ts";
-import { dataDirectoryOf, UsageError } from "../platform/config.ts";
+import { resolveDataDir, UsageError } from "../platform/config.ts";
 import { SecretsKeyError } from "../secrets/key-file.ts";
-import { shownMessage } from "../text/report.ts";
+import { formatMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
 import {
   isConnectionLost,
   isGatewayError,
   isNotRunning,
-  namedAddress,
+  explicitAddress,
   NotRunningError,
 } from "./connection.ts";
 import { ExitCode } from "./exit-code.ts";
@@ -23,28 +23,30 @@ export async function explainFailure(error: unknown, context: CommandContext): P
   const say = (message: string, code: string, more: readonly string[] = []): void =>
     options.json === true
       ? printError(JSON.stringify({ error: message, code, ...(more.length > 0 ? { more } : {}) }))
-      : printError([shownMessage(message), ...more.map(shownLine)].join("\n"));
+      : printError([formatMessage(message), ...more.map(formatLine)].join("\n"));
   if (error instanceof UsageError) {
     const [message = "", ...lines] = error.message.split("\n");
     say(message, "usage", [...lines, `See ${caller.program} --help`]);
     return ExitCode.usage;
   }
   if (isNotRunning(error)) {
-    const where = namedAddress(options, caller.environment);
+    const where = explicitAddress(options, caller.environment);
     const cause = isGatewayError(error)
-      ? `The proxy in front of Slipway${at(where)} returned ${error.status}.`
-      : `The connection to Slipway${at(where)} was lost.`;
+      ? `The proxy in front of Slipway${urlSuffix(where)} returned ${error.status}.`
+      : `The connection to Slipway${urlSuffix(where)} was lost.`;
     const absent = isConnectionLost(error)
       ? `${cause} An accepted deployment, rollback or promotion continues, even after a restart. ` +
         `Before you retry the command, check its status: ${context.command("status")}`
-      : `Slipway is not running${at(where)}.`;
+      : `Slipway is not running${urlSuffix(where)}.`;
     const message = error instanceof NotRunningError ? error.message : absent;
     const { program, flags } = context.words;
     const start = flags === "" ? program.replace(/ --$/, "") : `${program}${flags}`;
     say(
       message,
       "not_running",
-      where === undefined ? [`Start it in another terminal: ${start}`, ...(await leftRunning(context))] : [],
+      where === undefined
+        ? [`Start it in another terminal: ${start}`, ...(await runningAppsNotice(context))]
+        : [],
     );
     return ExitCode.notRunning;
   }
@@ -69,13 +71,13 @@ export async function explainFailure(error: unknown, context: CommandContext): P
 }
 
 /** Returns a notice if applications are still running without Slipway. */
-export async function leftRunning(context: CommandContext): Promise<readonly string[]> {
-  const { isServing } = await import("../platform/left-running.ts");
+export async function runningAppsNotice(context: CommandContext): Promise<readonly string[]> {
+  const { isEdgeRunning } = await import("../platform/left-running.ts");
   const { options, caller } = context;
-  if (!(await isServing(dataDirectoryOf(options, caller.environment, caller.folder)))) return [];
+  if (!(await isEdgeRunning(resolveDataDir(options, caller.environment, caller.folder)))) return [];
   return [`Applications keep running without Slipway. To stop them: ${context.command("end-apps")}`];
 }
 
-function at(url: string | undefined): string {
+function urlSuffix(url: string | undefined): string {
   return url === undefined ? "" : ` at ${url}`;
 }

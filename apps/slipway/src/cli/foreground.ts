@@ -1,30 +1,30 @@
 import { randomBytes } from "node:crypto";
 import { flushCompileCache } from "node:module";
 
-import { UNDER_WAY } from "../model/deployment-status.ts";
+import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/production.ts";
-import type { BegunDeployment } from "../operations/deployments.ts";
-import { failingWorkers, follow } from "../operations/follow.ts";
+import type { StartedDeployment } from "../operations/deployments.ts";
+import { failingWorkers, followDeployment } from "../operations/follow.ts";
 import type { DeploymentView } from "../operations/views.ts";
 import { commandFlags, type Config } from "../platform/config.ts";
 import { lockData, type DataLock } from "../platform/data-lock.ts";
 import { Platform } from "../platform/platform.ts";
 import { ProgressView } from "../text/progress-view.ts";
 import {
-  commandText,
+  formatCommand,
   deploymentTitle,
-  endReport,
+  outcomeReport,
   failureReport,
   liveTable,
-  welcome,
-  type CallingWords,
+  welcomeMessage,
+  type CliInvocation,
 } from "../text/report.ts";
 import { ApiServer, type ApiOptions } from "../web/api/api-server.ts";
 import { dashboardPage } from "../web/dashboard/dashboard-page.ts";
 import { GitServer } from "../web/git/git-server.ts";
 import { PushDeployments } from "../web/git/push-deployments.ts";
 import type { RegistryServer } from "../web/registry/registry-server.ts";
-import { watchKeys } from "./keys.ts";
+import { watchKeyPresses } from "./keys.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** How long to wait for a previously live instance to become healthy again. */
@@ -46,7 +46,7 @@ export interface StartCommand {
   readonly program: string;
 }
 
-interface Parts {
+interface ForegroundDeps {
   readonly config: Config;
   readonly command: StartCommand;
   readonly terminal: Terminal;
@@ -61,9 +61,9 @@ interface Parts {
 const TOKEN_BYTES = 24;
 
 /** Runs Slipway in a terminal. Shows every deployment, regardless of who started it, and shuts down on request. */
-export class Foreground {
-  readonly #parts: Parts;
-  readonly #words: CallingWords;
+export class ForegroundServer {
+  readonly #parts: ForegroundDeps;
+  readonly #cli: CliInvocation;
   readonly #quit = new AbortController();
   readonly #startedAt = Date.now();
   /** The target of the `d` (deploy) and `r` (roll back) keys. */
@@ -71,25 +71,25 @@ export class Foreground {
   readonly #shown = new Map<string, Promise<boolean>>();
   #isWelcome = false;
 
-  private constructor(parts: Parts) {
+  private constructor(parts: ForegroundDeps) {
     this.#parts = parts;
-    this.#words = { program: parts.command.program, flags: commandFlags(parts.config) };
+    this.#cli = { program: parts.command.program, flags: commandFlags(parts.config) };
   }
 
   /** Runs until the work is done or the user quits. Returns the exit code. Throws `DataLockedError`. */
   static async run(config: Config, command: StartCommand, terminal: Terminal): Promise<number> {
     flushCompileCache(); // Flush now, because the cache is lost if this process is killed.
-    const facts = { pid: process.pid, startedAt: new Date().toISOString() };
-    const lock = lockData(config.dataDirectory, facts);
+    const info = { pid: process.pid, startedAt: new Date().toISOString() };
+    const lock = lockData(config.dataDirectory, info);
     const view = new ProgressView({ screen: terminal.screen, style: terminal.style, now: () => Date.now() });
     const onWarning = (message: string): void => view.print(`  ${terminal.style.dim(message)}`);
     // Interrupted deployments resume during `Platform.open`, before the display is ready. Buffer them until it is.
-    const early: BegunDeployment[] = [];
-    let onDeployment = (deployment: BegunDeployment): void => void early.push(deployment);
+    const early: StartedDeployment[] = [];
+    let onDeployment = (deployment: StartedDeployment): void => void early.push(deployment);
     let isStarting = true;
     const platform = await Platform.open(config, {
       onDatabase: (waitsFor) => {
-        if (isStarting) lock.describe(waitsFor === undefined ? facts : { ...facts, waitsFor });
+        if (isStarting) lock.describe(waitsFor === undefined ? info : { ...info, waitsFor });
       },
       onDeployment: (deployment) => onDeployment(deployment),
       onBuildOutput: (_deployment, line) => view.printOutput(line),
@@ -111,9 +111,18 @@ export class Foreground {
     const address = await api.listen(config.controlPort);
     isStarting = false;
     platform.images.servedAt(new URL(address).host);
-    lock.describe({ ...facts, control: address, token });
+    lock.describe({ ...info, control: address, token });
     if (config.apiHost !== undefined) await createFirstToken(platform, config.firstToken, view);
-    const foreground = new Foreground({ config, command, terminal, view, lock, platform, api, address });
+    const foreground = new ForegroundServer({
+      config,
+      command,
+      terminal,
+      view,
+      lock,
+      platform,
+      api,
+      address,
+    });
     onDeployment = (deployment) => void foreground.#show(deployment, "deploying");
     for (const deployment of early) onDeployment(deployment);
     return foreground.#untilDone();
@@ -126,7 +135,7 @@ export class Foreground {
       this.#quit.signal.addEventListener("abort", () => resolve(false)),
     );
     try {
-      const isFine = await Promise.race([this.#deployWhatIsDue(), quit]);
+      const isFine = await Promise.race([this.#deployAtStartup(), quit]);
       if (command.once) return isFine ? 0 : 1;
       await quit;
       return 0;
@@ -137,7 +146,7 @@ export class Foreground {
   }
 
   /** Resumes interrupted deployments and starts the requested one. Resolves with true if all of them go live. */
-  async #deployWhatIsDue(): Promise<boolean> {
+  async #deployAtStartup(): Promise<boolean> {
     const { platform, view, address, terminal } = this.#parts;
     view.print(`Slipway: traffic on port ${platform.edgePort}, dashboard and API on ${address}`);
     if (platform.leftovers > 0)
@@ -145,7 +154,7 @@ export class Foreground {
         `  stopped ${platform.leftovers} ${platform.leftovers === 1 ? "process" : "processes"} left over from an earlier run`,
       );
 
-    const open = await platform.views.deployments({ status: UNDER_WAY });
+    const open = await platform.views.deployments({ status: IN_FLIGHT_STATUSES });
     const resumed = open
       .filter(({ liveAt }) => liveAt === undefined)
       .map(async (deployment) => {
@@ -154,27 +163,27 @@ export class Foreground {
         return ended;
       });
     try {
-      const due = await this.#directoryDue();
+      const due = await this.#startupDirectory();
       if (due !== undefined) resumed.push(this.#deploy(due));
     } catch (error) {
       view.print(`\n${failureReport("Nothing was deployed", error, terminal.style)}\n`);
       resumed.push(Promise.resolve(false));
     }
-    if (resumed.length === 0) return this.#showWhatIsLive();
+    if (resumed.length === 0) return this.#showLive();
     return (await Promise.all(resumed)).every(Boolean);
   }
 
   /** Returns the directory to deploy at startup: the requested one, or the sample if it is new or has changed. */
-  async #directoryDue(): Promise<string | undefined> {
+  async #startupDirectory(): Promise<string | undefined> {
     const { platform, config, command } = this.#parts;
     if (command.deploy === "nothing") return undefined;
-    const asked = command.deploy === "sample" ? undefined : command.deploy.directory;
-    const directory = asked ?? config.sampleDirectory;
+    const requested = command.deploy === "sample" ? undefined : command.deploy.directory;
+    const directory = requested ?? config.sampleDirectory;
     const deployments = await platform.views.deployments();
-    const same = deployments.filter((deployment) => directoryOf(deployment) === directory);
-    if (same.some(({ status, liveAt }) => liveAt === undefined && UNDER_WAY.includes(status)))
+    const same = deployments.filter((deployment) => sourceDirectory(deployment) === directory);
+    if (same.some(({ status, liveAt }) => liveAt === undefined && IN_FLIGHT_STATUSES.includes(status)))
       return undefined;
-    if (asked !== undefined) return directory;
+    if (requested !== undefined) return directory;
     const latest = same.find(({ liveAt }) => liveAt !== undefined);
     if (latest === undefined)
       return deployments.some(({ failure }) => failure === undefined) ? undefined : directory;
@@ -195,29 +204,29 @@ export class Foreground {
   }
 
   /** Shows a deployment until it finishes. Resolves with true if it is live and no worker keeps failing. */
-  #show(deployment: Shown, verb: string): Promise<boolean> {
+  #show(deployment: DeploymentSummary, verb: string): Promise<boolean> {
     const shown = this.#follow(deployment, verb).finally(() => this.#shown.delete(deployment.id));
     this.#shown.set(deployment.id, shown);
     return shown;
   }
 
-  async #follow(deployment: Shown, verb: string): Promise<boolean> {
+  async #follow(deployment: DeploymentSummary, verb: string): Promise<boolean> {
     const { platform, view, terminal } = this.#parts;
     const { id, project } = deployment;
     const { signal } = this.#quit;
     view.print(deploymentTitle(deployment, verb, terminal.style));
     if (this.#shown.size >= FOLLOWED_MAX) return this.#untilEnd(id);
-    const ended = await follow({
+    const ended = await followDeployment({
       read: () => platform.views.deployment(id),
       onChange: (detail) => view.show(detail, this.#startedAt),
       signal,
     });
     view.forget(id);
     if (ended === undefined) return false;
-    this.#latest = { directory: directoryOf(ended), project };
+    this.#latest = { directory: sourceDirectory(ended), project };
     const { host } = await platform.views.place(project, ended.environment);
-    const facts = { words: this.#words, url: platform.urlOf(host), logs: platform.directoryOf(id) };
-    view.print(`\n${endReport(ended, { ...facts, above: view.recentOutput }, terminal.style)}\n`);
+    const info = { words: this.#cli, url: platform.urlOf(host), logs: platform.sourceDirectory(id) };
+    view.print(`\n${outcomeReport(ended, { ...info, above: view.recentOutput }, terminal.style)}\n`);
     if (ended.isLive) this.#welcome(project);
     return ended.isLive && failingWorkers(ended).length === 0;
   }
@@ -233,7 +242,7 @@ export class Foreground {
   }
 
   /** Shows the previously live deployments once they are healthy again. Used when there is nothing to deploy. */
-  async #showWhatIsLive(): Promise<boolean> {
+  async #showLive(): Promise<boolean> {
     const { platform, view, terminal } = this.#parts;
     const projects = await platform.views.projects();
     const apps = await Promise.all(
@@ -254,7 +263,7 @@ export class Foreground {
     const [first] = served;
     if (first !== undefined) {
       const detail = await platform.views.deployment(first.live);
-      this.#latest = { directory: detail && directoryOf(detail), project: first.name };
+      this.#latest = { directory: detail && sourceDirectory(detail), project: first.name };
       view.print(`\n${liveTable(served, terminal.style)}\n`);
     }
     this.#welcome(first?.name ?? "my-app");
@@ -269,8 +278,8 @@ export class Foreground {
     const dashboard = address.replace("127.0.0.1", "localhost");
     const hasKeys = terminal.keys !== undefined;
     const isImagesOnly = config.applications === "images";
-    const facts = { words: this.#words, dashboard, pid: process.pid, project, hasKeys, isImagesOnly };
-    view.print(welcome(facts, terminal.style));
+    const info = { words: this.#cli, dashboard, pid: process.pid, project, hasKeys, isImagesOnly };
+    view.print(welcomeMessage(info, terminal.style));
   }
 
   /** Listens for signals and, in a terminal, for key presses. Returns a function that stops listening. */
@@ -281,7 +290,7 @@ export class Foreground {
     for (const signal of signals) process.once(signal, quit);
     const { keys } = terminal;
     const stopKeys =
-      keys === undefined || command.once ? undefined : watchKeys(keys, (key) => this.#onKey(key));
+      keys === undefined || command.once ? undefined : watchKeyPresses(keys, (key) => this.#onKey(key));
     return () => {
       for (const signal of signals) process.off(signal, quit);
       stopKeys?.();
@@ -292,10 +301,12 @@ export class Foreground {
     const latest = this.#latest;
     if (key === "q") this.#quit.abort();
     if (key === "d" && latest?.directory !== undefined) {
-      this.#deploy(latest.directory).catch((error: unknown) => this.#complain("Nothing was deployed", error));
+      this.#deploy(latest.directory).catch((error: unknown) =>
+        this.#printError("Nothing was deployed", error),
+      );
     }
     if (key === "r" && latest !== undefined) {
-      this.#rollBack(latest.project).catch((error: unknown) => this.#complain("Rollback failed", error));
+      this.#rollBack(latest.project).catch((error: unknown) => this.#printError("Rollback failed", error));
     }
   }
 
@@ -306,18 +317,20 @@ export class Foreground {
     view.print(outcome === "switch" ? `Rolled back ${host} from ${from} to ${to}.` : `${to} stays live.`);
   }
 
-  #complain(what: string, error: unknown): void {
+  #printError(what: string, error: unknown): void {
     this.#parts.view.print(failureReport(what, error, this.#parts.terminal.style));
   }
 
   async #close(): Promise<void> {
     const { view, platform, api, lock, command } = this.#parts;
     view.close();
-    const open = await platform.presence.ifThere(platform.views.deployments({ status: UNDER_WAY }));
+    const open = await platform.presence.ifAvailable(
+      platform.views.deployments({ status: IN_FLIGHT_STATUSES }),
+    );
     for (const { id } of open ?? []) view.print(`${id} will resume when Slipway restarts.`);
     if (command.keepApps)
       view.print(
-        `Applications keep running without Slipway. To stop them: ${commandText(this.#words, "end-apps")}`,
+        `Applications keep running without Slipway. To stop them: ${formatCommand(this.#cli, "end-apps")}`,
       );
     else if (!command.once) view.print("Stopping applications. They will start again when Slipway restarts.");
     await api.close();
@@ -371,8 +384,8 @@ function openGit(platform: Platform, onWarning: (message: string) => void): GitS
   return new GitServer({ target, onWarning });
 }
 
-type Shown = Pick<DeploymentView, "id" | "number" | "source" | "project">;
+type DeploymentSummary = Pick<DeploymentView, "id" | "number" | "source" | "project">;
 
-function directoryOf({ source }: Pick<DeploymentView, "source">): string | undefined {
+function sourceDirectory({ source }: Pick<DeploymentView, "source">): string | undefined {
   return source.kind === "directory" ? source.directory : undefined;
 }

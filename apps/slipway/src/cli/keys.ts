@@ -3,7 +3,7 @@ import type { ReadStream } from "node:tty";
 const CONTROL_C = "\u0003";
 
 /** Calls `onKey` for each key press, reporting Ctrl-C as "q". Returns a function that stops listening. */
-export function watchKeys(input: ReadStream, onKey: (key: string) => void): () => void {
+export function watchKeyPresses(input: ReadStream, onKey: (key: string) => void): () => void {
   const onData = (text: string): void => {
     for (const key of text) onKey(key === CONTROL_C ? "q" : key.toLowerCase());
   };

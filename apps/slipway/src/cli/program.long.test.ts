@@ -31,8 +31,8 @@ describe("the command line", () => {
       [["rollback", "--version", "3"], /unknown option '--version'/],
       [["status", "--url", "ftp://x"], /--url must be a URL .* "ftp:/],
     ] as const;
-    for (const [words, message] of cases) {
-      const { code, errors } = await harness.run(...words);
+    for (const [args, message] of cases) {
+      const { code, errors } = await harness.run(...args);
       assert.match(errors, message);
       assert.equal(code, 2, errors);
     }
@@ -44,9 +44,9 @@ describe("the command line", () => {
 
   it("checks the build tools only if source code can be deployed", async () => {
     await using harness = await CommandHarness.open();
-    const checksGo = async (...words) =>
+    const checksGo = async (...args) =>
       JSON.parse(
-        (await harness.run("doctor", "--json", "--edge-port=0", "--control-port=0", ...words)).output,
+        (await harness.run("doctor", "--json", "--edge-port=0", "--control-port=0", ...args)).output,
       ).some(({ subject }) => subject === "Go");
     assert.deepEqual([await checksGo(), await checksGo("--applications", "images")], [true, false]);
   });
@@ -116,9 +116,9 @@ describe("the command line", () => {
   it("follows a deployment until it succeeds or fails", async () => {
     await using harness = await CommandHarness.open();
     const { world } = harness.api;
-    const deploy = async (...words: readonly string[]) => {
+    const deploy = async (...args: readonly string[]) => {
       const before = (await world.views.deployments()).length;
-      const running = harness.run("deploy", "shop", ...words);
+      const running = harness.run("deploy", "shop", ...args);
       await until(async () => (await world.views.deployments()).length > before, "a deployment");
       const [deployment] = await world.views.deployments();
       return { running, id: deployment?.id ?? "" };
@@ -179,11 +179,11 @@ describe("the command line", () => {
 
   it("waits a limited time for Slipway to restart", async () => {
     await using harness = await CommandHarness.open();
-    const begun = await harness.api.client.deployment(await harness.api.world.begin());
+    const started = await harness.api.client.deployment(await harness.api.world.begin());
     const context = new CommandContext(harness.caller(), { url: `http://127.0.0.1:${await freePort()}` });
-    await assert.rejects(watchDeployment(context, begun, 1), {
+    await assert.rejects(watchDeployment(context, started, 1), {
       name: "NotRunningError",
-      message: `Slipway has stopped. ${begun.id} will resume when Slipway restarts.`,
+      message: `Slipway has stopped. ${started.id} will resume when Slipway restarts.`,
     });
   });
 
@@ -251,9 +251,9 @@ describe("the command line", () => {
       [["delete", "shop", "--yes"], "shop is offline and will be deleted in "],
       [["restore", "shop"], "shop was restored."],
     ] as const;
-    for (const [words, text] of steps) {
-      const { code, output, errors } = await harness.run(...words);
-      assert.ok(output.startsWith(text), `${words.join(" ")}: ${output}${errors}`);
+    for (const [args, text] of steps) {
+      const { code, output, errors } = await harness.run(...args);
+      assert.ok(output.startsWith(text), `${args.join(" ")}: ${output}${errors}`);
       assert.equal(code, 0);
     }
   });
@@ -331,8 +331,8 @@ describe("the command line", () => {
       listed.map(({ value }) => value),
       [key, "one"],
     );
-    for (const words of [["set", "KEY", key], ["set", `KEY ${key}`], ["import"]]) {
-      const { code, errors } = await harness.runWith(key, "env", ...words);
+    for (const args of [["set", "KEY", key], ["set", `KEY ${key}`], ["import"]]) {
+      const { code, errors } = await harness.runWith(key, "env", ...args);
       assert.notEqual(code, 0);
       assert.doesNotMatch(errors, /hush/);
     }

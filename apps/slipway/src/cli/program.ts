@@ -1,61 +1,61 @@
 import { Command, CommanderError, Option } from "commander";
 
 import { CONFIG_FILE, withConfigFile } from "../platform/config-file.ts";
-import { SETTINGS } from "../platform/config.ts";
+import { SERVER_SETTINGS } from "../platform/config.ts";
 import { installedVersion } from "../platform/installation.ts";
-import type { Caller } from "./caller.ts";
+import type { CliProcess } from "./caller.ts";
 import { CommandContext, type SharedOptions } from "./command-context.ts";
-import { addBackup } from "./commands/backup.ts";
-import { addCanary } from "./commands/canary.ts";
-import { addDemo } from "./commands/demo.ts";
-import { addDeploy } from "./commands/deploy.ts";
-import { addDoctor } from "./commands/doctor.ts";
-import { addEdge } from "./commands/edge.ts";
-import { addLook } from "./commands/look.ts";
-import { addMoveRows } from "./commands/move-rows.ts";
+import { addBackupCommand } from "./commands/backup.ts";
+import { addCanaryCommands } from "./commands/canary.ts";
+import { addDemoCommand } from "./commands/demo.ts";
+import { addDeployCommand } from "./commands/deploy.ts";
+import { addDoctorCommand } from "./commands/doctor.ts";
+import { addEdgeCommand } from "./commands/edge.ts";
+import { addStatusCommands } from "./commands/look.ts";
+import { addMoveRowsCommand } from "./commands/move-rows.ts";
 import { addProjectCommands } from "./commands/project.ts";
-import { addRecords } from "./commands/records.ts";
-import { addRun } from "./commands/run.ts";
-import { addSettings } from "./commands/settings.ts";
-import { addStart } from "./commands/start.ts";
-import { addSwitches } from "./commands/switches.ts";
-import { addTokens } from "./commands/tokens.ts";
+import { addLogCommands } from "./commands/records.ts";
+import { addRunCommand } from "./commands/run.ts";
+import { addSettingsCommands } from "./commands/settings.ts";
+import { addStartCommands } from "./commands/start.ts";
+import { addSwitchCommands } from "./commands/switches.ts";
+import { addTokenCommands } from "./commands/tokens.ts";
 import { ExitCode } from "./exit-code.ts";
 import { explainFailure } from "./failure.ts";
-import type { Runner, Work } from "./runner.ts";
+import type { CommandRunner, CommandHandler } from "./runner.ts";
 
 const KEY_AS_OPTION =
   "error: the argument looks like a key, not an option. To set it as a variable: env set NAME < FILE";
 
 /** Runs a command line and prints any errors. Resolves with the exit code. */
-export async function runCommandLine(words: readonly string[], own: Caller): Promise<number> {
+export async function runCommandLine(args: readonly string[], own: CliProcess): Promise<number> {
   // Handle `--version` here instead of as a global option. Otherwise, `rollback --version 3` would print the version and
   // exit with 0.
-  if (words.length === 1 && words[0] === "--version") {
+  if (args.length === 1 && args[0] === "--version") {
     own.terminal.screen.write(`${installedVersion()}\n`);
     return ExitCode.ok;
   }
-  const caller = { ...own, printError: (text: string) => own.printError(withoutPasswords(text, words)) };
+  const caller = { ...own, printError: (text: string) => own.printError(withoutPasswords(text, args)) };
   let code: number = ExitCode.ok;
-  const run: Runner =
-    <Args extends readonly unknown[]>(work: Work<Args>) =>
-    async (...given) => {
-      const command = given.at(-1) as Command;
+  const run: CommandRunner =
+    <Args extends readonly unknown[]>(work: CommandHandler<Args>) =>
+    async (...input) => {
+      const command = input.at(-1) as Command;
       const options = command.optsWithGlobals<SharedOptions>();
-      let context = new CommandContext(caller, options, words);
+      let context = new CommandContext(caller, options, args);
       try {
         if (options.url === undefined) {
           const environment = withConfigFile(options, caller.environment, caller.folder);
-          context = new CommandContext({ ...caller, environment }, options, words);
+          context = new CommandContext({ ...caller, environment }, options, args);
         }
-        code = (await work(context, ...(given.slice(0, -1) as unknown as Args))) ?? ExitCode.ok;
+        code = (await work(context, ...(input.slice(0, -1) as unknown as Args))) ?? ExitCode.ok;
       } catch (error) {
         code = await explainFailure(error, context);
       }
     };
   const program = createProgram(run, caller);
   try {
-    await program.parseAsync([...words], { from: "user" });
+    await program.parseAsync([...args], { from: "user" });
     return code;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
@@ -64,15 +64,15 @@ export async function runCommandLine(words: readonly string[], own: Caller): Pro
 }
 
 /** Redacts passwords, because an error may quote a misplaced argument such as a database URL. */
-function withoutPasswords(text: string, words: readonly string[]): string {
-  const passwords = words.flatMap((word) => /:\/\/[^:/]*(:.+@)/s.exec(word)?.[1] ?? []);
+function withoutPasswords(text: string, args: readonly string[]): string {
+  const passwords = args.flatMap((word) => /:\/\/[^:/]*(:.+@)/s.exec(word)?.[1] ?? []);
   return passwords.reduce((rest, password) => rest.replaceAll(password, ":…@"), text);
 }
 
 /** Defines all commands with their options and help texts. docs/slipway/commands.md is generated from this definition. */
 export function createProgram(
-  run: Runner,
-  caller: Pick<Caller, "program" | "printError" | "terminal">,
+  run: CommandRunner,
+  caller: Pick<CliProcess, "program" | "printError" | "terminal">,
 ): Command {
   const program = new Command(caller.program)
     .description(
@@ -91,25 +91,25 @@ export function createProgram(
     .showHelpAfterError(`See ${caller.program} --help`)
     .exitOverride();
   addSharedOptions(program);
-  addStart(program, run);
-  addEdge(program, run);
+  addStartCommands(program, run);
+  addEdgeCommand(program, run);
   program.commandsGroup("Deploy:");
-  addDeploy(program, run);
-  addSwitches(program, run);
-  addCanary(program, run);
-  addRun(program, run);
+  addDeployCommand(program, run);
+  addSwitchCommands(program, run);
+  addCanaryCommands(program, run);
+  addRunCommand(program, run);
   program.commandsGroup("Inspect:");
-  addLook(program, run);
-  addRecords(program, run);
-  addDoctor(program, run);
-  addDemo(program, run);
+  addStatusCommands(program, run);
+  addLogCommands(program, run);
+  addDoctorCommand(program, run);
+  addDemoCommand(program, run);
   program.commandsGroup("Configure:");
-  addSettings(program, run);
-  addTokens(program, run);
+  addSettingsCommands(program, run);
+  addTokenCommands(program, run);
 
   addProjectCommands(program, run);
-  addBackup(program, run);
-  addMoveRows(program, run);
+  addBackupCommand(program, run);
+  addMoveRowsCommand(program, run);
   return program;
 }
 
@@ -126,7 +126,7 @@ function addSharedOptions(program: Command): void {
       "--config <FILE>",
       `JSON file with these settings (SLIPWAY_CONFIG; default: ${CONFIG_FILE} in the data directory)`,
     );
-  for (const { flag, variable, help, standard } of Object.values(SETTINGS)) {
+  for (const { flag, variable, help, standard } of Object.values(SERVER_SETTINGS)) {
     const [name, value] = flag.split(" ");
     const usual = standard === undefined ? "" : `; default: ${String(standard)}`;
     program.addOption(new Option(`${name} <${value}>`, `${help} (${variable}${usual})`));

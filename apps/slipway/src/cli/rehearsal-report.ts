@@ -1,6 +1,6 @@
 /** Runs `slipway serve --rehearse` and prints its report. */
 
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 
 import { rehearsePlatform, type PlatformRehearsal } from "../platform/backup/rehearsal.ts";
 import type { Config } from "../platform/config.ts";
@@ -35,7 +35,7 @@ function format(report: PlatformRehearsal): string {
     "Rehearsal: nothing was started or changed.",
     `  Newest workflow record: ${report.lastRecordAt ?? "unknown"}`,
     ...Object.entries(sections).flatMap(([heading, lines]) =>
-      lines.length === 0 ? [] : ["", heading, ...lines.map((line) => `  ${shownLine(line)}`)],
+      lines.length === 0 ? [] : ["", heading, ...lines.map((line) => `  ${formatLine(line)}`)],
     ),
   ].join("\n");
 }

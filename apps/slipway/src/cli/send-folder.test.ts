@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { it } from "node:test";
 
-import { sendFolder } from "./send-folder.ts";
+import { uploadSource } from "./send-folder.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 
 it("reports omitted files locally, because the remote Slipway cannot know about them", async () => {
@@ -10,6 +10,8 @@ it("reports omitted files locally, because the remote Slipway cannot know about 
   for (const name of [".gitignore", ".env"]) writeFileSync(harness.folder.file(`shop/${name}`), ".env");
   const notices: string[] = [];
   const deploy = () => Promise.resolve();
-  await sendFolder(harness.folder.file("shop"), harness.api.client, deploy, (notice) => notices.push(notice));
+  await uploadSource(harness.folder.file("shop"), harness.api.client, deploy, (notice) =>
+    notices.push(notice),
+  );
   assert.match(notices.join(), /^\.env is not uploaded/);
 });

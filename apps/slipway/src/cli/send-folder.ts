@@ -7,8 +7,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { findSource } from "../builders/source.ts";
 import type { NewUpload } from "../operations/upload-requests.ts";
-import { packInto } from "../storage/archive-file.ts";
-import { isOfBucket, SlipwayError, type SlipwayClient, type UploadedSource } from "../web/api/client.ts";
+import { packArchive } from "../storage/archive-file.ts";
+import {
+  isBucketUploadUrl,
+  SlipwayError,
+  type SlipwayClient,
+  type UploadedSource,
+} from "../web/api/client.ts";
 
 const TRIES_MAX = 3;
 /** The maximum number of attempts while the store is unavailable. With backoff, they take about half an hour. */
@@ -19,7 +24,7 @@ const PAUSE_S_MAX = 30;
  * Uploads an application's source to a remote Slipway. Calls `deploy` before uploading, so that the deployment is already
  * visible as waiting for its source. `onNotice` receives notices for the user.
  */
-export async function sendFolder<Result>(
+export async function uploadSource<Result>(
   directory: string,
   client: SlipwayClient,
   deploy: (source: UploadedSource) => Promise<Result>,
@@ -30,18 +35,18 @@ export async function sendFolder<Result>(
     const found = findSource(directory, work);
     const { name, root, folder, leaveOut } = found;
     const file = join(work, "source");
-    await packInto(file, root, { leaveOut });
+    await packArchive(file, root, { leaveOut });
     for (const notice of found.notices) onNotice(notice);
     const upload = await client.createUpload({
       bytes: (await stat(file)).size,
-      sha256: await digestOf(file),
+      sha256: await computeDigest(file),
     });
     const origin = `${hostname()}:${directory}`;
     const source = { upload: upload.upload, name, origin, ...(folder === undefined ? {} : { folder }) };
-    const begun = await deploy(source);
-    if (isOfBucket(upload.url)) await sendToBucket(client, upload, file, onNotice);
+    const started = await deploy(source);
+    if (isBucketUploadUrl(upload.url)) await sendToBucket(client, upload, file, onNotice);
     else await sendToSlipway(client, upload, file);
-    return begun;
+    return started;
   } finally {
     await rm(work, { recursive: true, force: true });
   }
@@ -68,15 +73,15 @@ async function sendToBucket(
   file: string,
   onNotice: (message: string) => void,
 ): Promise<void> {
-  for (let upload = first, tries = 1, refusals = 0; ; tries++) {
+  for (let upload = first, tries = 1, rejections = 0; ; tries++) {
     try {
       await client.upload(upload, await openAsBlob(file));
       // If this request fails, Slipway still detects the upload through the object store's event or by polling.
       return await client.completeUpload(upload.upload).catch(() => undefined);
     } catch (error) {
       if (!(error instanceof SlipwayError)) throw error;
-      if (error.status < 500 && error.status !== 429) refusals += 1;
-      if (refusals === TRIES_MAX || tries === TRIES_WHILE_AWAY_MAX) throw error;
+      if (error.status < 500 && error.status !== 429) rejections += 1;
+      if (rejections === TRIES_MAX || tries === TRIES_WHILE_AWAY_MAX) throw error;
       const seconds = Math.min(2 ** (tries - 1), PAUSE_S_MAX);
       onNotice(`${error.message} Retrying in ${seconds} s.`);
       await sleep(seconds * 1_000);
@@ -85,8 +90,8 @@ async function sendToBucket(
   }
 }
 
-async function digestOf(file: string): Promise<string> {
+async function computeDigest(file: string): Promise<string> {
   const hash = createHash("sha256");
-  for await (const piece of createReadStream(file) as AsyncIterable<Uint8Array>) hash.update(piece);
+  for await (const chunk of createReadStream(file) as AsyncIterable<Uint8Array>) hash.update(chunk);
   return hash.digest("hex");
 }

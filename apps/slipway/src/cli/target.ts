@@ -1,16 +1,16 @@
-import { planAfter, type EnvironmentPlan } from "../model/environment-plan.ts";
+import { planAfterCommand, type EnvironmentPlan } from "../model/environment-plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import type { CanaryView } from "../operations/canary-view.ts";
 import type { ProjectView } from "../operations/views.ts";
 import { UsageError } from "../platform/config.ts";
-import type { PlaceName } from "../web/api/client.ts";
+import type { EnvironmentName } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
 
 /** The target that a command-line argument refers to: an environment or a single deployment. */
-export type Target =
+export type CommandTarget =
   | {
       readonly kind: "environment";
-      readonly place: Required<PlaceName>;
+      readonly place: Required<EnvironmentName>;
       readonly live: string | undefined;
       readonly latest?: string | undefined;
       readonly canary?: CanaryView | undefined;
@@ -24,9 +24,10 @@ export async function findTarget(
   context: CommandContext,
   word: string | undefined,
   environment = PRODUCTION,
-): Promise<Target> {
+): Promise<CommandTarget> {
   const projects = await context.client.projects();
-  const project = word === undefined ? onlyOne(projects) : projects.find(({ name }) => name === word);
+  const project =
+    word === undefined ? requireOneProject(projects) : projects.find(({ name }) => name === word);
   if (project === undefined) return { kind: "deployment", id: word ?? "" };
   const found = project.environments.find(({ name }) => name === environment);
   if (found === undefined) {
@@ -46,11 +47,11 @@ export async function findTarget(
   };
 }
 
-export async function findPlace(
+export async function resolveEnvironment(
   context: CommandContext,
   word: string | undefined,
   environment?: string,
-): Promise<Extract<Target, { readonly kind: "environment" }>> {
+): Promise<Extract<CommandTarget, { readonly kind: "environment" }>> {
   const target = await findTarget(context, word, environment);
   if (target.kind === "environment") return target;
   const projects = await context.client.projects();
@@ -64,7 +65,7 @@ export async function findPlace(
  * while another deployment is replacing a version that has persistent files. The switch cannot proceed until that
  * deployment's release command and instances have stopped.
  */
-export async function sayWhatComesFirst(context: CommandContext, target: Target): Promise<void> {
+export async function printBlocker(context: CommandContext, target: CommandTarget): Promise<void> {
   const { client, caller, options } = context;
   if (options.json === true) return;
   const place =
@@ -80,7 +81,7 @@ export async function sayWhatComesFirst(context: CommandContext, target: Target)
 /** Runs a command whose response has no body, and returns the resulting plan of the target's environment. */
 export async function withPlan(
   { client }: CommandContext,
-  target: Target,
+  target: CommandTarget,
   command: () => Promise<void>,
 ): Promise<EnvironmentPlan | undefined> {
   const place =
@@ -93,10 +94,10 @@ export async function withPlan(
   await command();
   // The command has succeeded, so a failure of this request must not be reported as its result.
   const after = await read().catch(() => undefined);
-  return before && after && planAfter(before, after);
+  return before && after && planAfterCommand(before, after);
 }
 
-export function onlyOne(projects: readonly ProjectView[]): ProjectView {
+export function requireOneProject(projects: readonly ProjectView[]): ProjectView {
   const [first, second] = projects;
   if (first === undefined) throw new UsageError("Nothing has been deployed.");
   if (second === undefined) return first;

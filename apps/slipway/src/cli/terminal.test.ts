@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { it } from "node:test";
 
-import { callerOf } from "./caller.ts";
+import { toCliProcess } from "./caller.ts";
 
 it("prints its own colors, and escapes all other control sequences on both outputs", () => {
   const stdout = Object.assign(new PassThrough({ encoding: "utf8" }), { isTTY: true });
   const stderr = new PassThrough({ encoding: "utf8" });
-  const caller = callerOf({ env: {}, cwd: () => "/", stdout, stderr } as unknown as NodeJS.Process);
+  const caller = toCliProcess({ env: {}, cwd: () => "/", stdout, stderr } as unknown as NodeJS.Process);
   const { screen, style } = caller.terminal;
   const message = "fix\u001B[31m\u009B2J\r\u202E\tdone\n";
   const escaped = "fix\\u001b[31m\\u009b2J\\r\\u202e\tdone\n";

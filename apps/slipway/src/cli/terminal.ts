@@ -1,23 +1,23 @@
 import { ReadStream } from "node:tty";
 
-import type { Environment } from "../platform/config.ts";
+import type { EnvVars } from "../platform/config.ts";
 import { printable } from "../text/printable.ts";
 import type { Screen } from "../text/progress-view.ts";
-import { styleOf, type Style } from "../text/style.ts";
+import { createStyle, type TextStyle } from "../text/style.ts";
 
 const COLUMNS = 100;
 
 /** The terminal that Slipway runs in, or a plain output. */
 export interface Terminal {
   readonly screen: Screen;
-  readonly style: Style;
+  readonly style: TextStyle;
   /** Undefined if this is not an interactive terminal. */
   readonly keys: ReadStream | undefined;
 }
 
 export function openTerminal(
   streams: { readonly input: NodeJS.ReadStream; readonly output: NodeJS.WriteStream },
-  environment: Environment,
+  environment: EnvVars,
 ): Terminal {
   const { input, output } = streams;
   const isTerminal = output.isTTY && environment["TERM"] !== "dumb";
@@ -31,7 +31,7 @@ export function openTerminal(
       },
       write: (text) => void output.write(printable(text)),
     },
-    style: styleOf(isTerminal && (environment["NO_COLOR"] ?? "") === ""),
+    style: createStyle(isTerminal && (environment["NO_COLOR"] ?? "") === ""),
     keys: isTerminal && input instanceof ReadStream ? input : undefined,
   };
 }

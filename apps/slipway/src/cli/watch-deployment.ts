@@ -1,16 +1,16 @@
 import { DatabaseError } from "../database/database-error.ts";
-import type { Planned } from "../model/environment-plan.ts";
-import { failingWorkers, follow } from "../operations/follow.ts";
+import type { WithPlan } from "../model/environment-plan.ts";
+import { failingWorkers, followDeployment } from "../operations/follow.ts";
 import type { DeploymentDetail } from "../operations/views.ts";
 import { displacementLines } from "../text/plan-report.ts";
 import { ProgressView } from "../text/progress-view.ts";
-import { deploymentTitle, earlierLines, endReport, shownMessage } from "../text/report.ts";
+import { deploymentTitle, renameWarning, outcomeReport, formatMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
-import { askAtInterrupt } from "./ask-at-interrupt.ts";
+import { promptOnInterrupt } from "./ask-at-interrupt.ts";
 import type { CommandContext } from "./command-context.ts";
 import { isNotRunning, NotRunningError, REMOTE_RESTART_MS } from "./connection.ts";
 import { ExitCode } from "./exit-code.ts";
-import { addressOfPlace } from "./places.ts";
+import { environmentUrl } from "./places.ts";
 
 const RECONNECT_MS = 500;
 /** How long to wait for a local Slipway. A restart takes seconds, and scripts should not hang if Slipway stays down. */
@@ -22,17 +22,17 @@ const PATIENCE_MS = 30_000;
 const BUILD_LINES = 500;
 
 /** Prints how to check on a deployment that continues in the background. */
-export function answerBegun(context: CommandContext, begun: Planned<DeploymentDetail>): void {
-  context.answer(begun, () =>
+export function printStarted(context: CommandContext, started: WithPlan<DeploymentDetail>): void {
+  context.answer(started, () =>
     [
-      deploymentTitle(begun, "deploying", context.caller.terminal.style),
-      `  ${context.command(`status ${begun.id}`)}`,
-      ...displacementLines(begun.plan),
+      deploymentTitle(started, "deploying", context.caller.terminal.style),
+      `  ${context.command(`status ${started.id}`)}`,
+      ...displacementLines(started.plan),
       // This step has the warnings about the environment's name.
-      ...begun.steps.flatMap(({ name, note }) =>
-        name === "environment" && note !== undefined ? `  ${shownMessage(note)}` : [],
+      ...started.steps.flatMap(({ name, note }) =>
+        name === "environment" && note !== undefined ? `  ${formatMessage(note)}` : [],
       ),
-      ...earlierLines(begun, context.words),
+      ...renameWarning(started, context.words),
     ].join("\n"),
   );
 }
@@ -43,7 +43,7 @@ export function answerBegun(context: CommandContext, begun: Planned<DeploymentDe
  */
 export async function watchDeployment(
   context: CommandContext,
-  begun: Planned<DeploymentDetail>,
+  started: WithPlan<DeploymentDetail>,
   patienceMs = context.slipway.isHere ? PATIENCE_MS : REMOTE_RESTART_MS,
 ): Promise<ExitCode> {
   const { terminal } = context.caller;
@@ -53,24 +53,24 @@ export async function watchDeployment(
   const { signal } = stop;
   if (isShown)
     view.print(
-      [deploymentTitle(begun, "deploying", terminal.style), ...displacementLines(begun.plan)].join("\n"),
+      [deploymentTitle(started, "deploying", terminal.style), ...displacementLines(started.plan)].join("\n"),
     );
   const stopOutput = new AbortController();
-  const output = isShown ? showBuild(context, begun.id, view, stopOutput.signal) : undefined;
-  const interrupts = askAtInterrupt({ context, view, deployment: begun.id, leave: () => stop.abort() });
+  const output = isShown ? showBuild(context, started.id, view, stopOutput.signal) : undefined;
+  const interrupts = promptOnInterrupt({ context, view, deployment: started.id, leave: () => stop.abort() });
   try {
-    const ended = await follow({
-      read: () => readPatiently(context, begun.id, { view, signal, patienceMs }),
+    const ended = await followDeployment({
+      read: () => readWithRetry(context, started.id, { view, signal, patienceMs }),
       onChange: (detail) => isShown && view.show(detail),
       signal,
     });
     view.close();
-    if (ended === undefined) return leftAlone(context, begun.id, signal);
+    if (ended === undefined) return reportDetached(context, started.id, signal);
     // The report omits lines that were already printed, so stop the build output first.
     stopOutput.abort();
     await output;
-    await answerEnd(context, ended, view.recentOutput);
-    return exitCodeOf(ended);
+    await printOutcome(context, ended, view.recentOutput);
+    return toExitCode(ended);
   } finally {
     stopOutput.abort();
     interrupts.close();
@@ -90,25 +90,25 @@ async function showBuild(
     for await (const lines of client.followLog(id, { source: "build", lines: BUILD_LINES, signal }))
       for (const line of lines) view.printOutput(line);
   } catch {
-    // Slipway has restarted in the meantime. `follow` reports that.
+    // Slipway has restarted in the meantime. `followDeployment` reports that.
   }
 }
 
-async function answerEnd(
+async function printOutcome(
   context: CommandContext,
   ended: DeploymentDetail,
   above: readonly string[],
 ): Promise<void> {
   // The deployment has ended, so a timeout must not change the exit code.
-  const url = await addressOfPlace(context, ended).catch((error: unknown) => {
+  const url = await environmentUrl(context, ended).catch((error: unknown) => {
     if (isTimeout(error)) return "";
     throw error;
   });
-  const facts = { words: context.words, url, logs: undefined, above };
-  context.answer({ ...ended, url }, () => `\n${endReport(ended, facts, context.caller.terminal.style)}`);
+  const info = { words: context.words, url, logs: undefined, above };
+  context.answer({ ...ended, url }, () => `\n${outcomeReport(ended, info, context.caller.terminal.style)}`);
 }
 
-function leftAlone(context: CommandContext, id: string, signal: AbortSignal): ExitCode {
+function reportDetached(context: CommandContext, id: string, signal: AbortSignal): ExitCode {
   if (!signal.aborted) {
     context.caller.printError(`${id} has been deleted.`);
     return ExitCode.failed;
@@ -119,23 +119,23 @@ function leftAlone(context: CommandContext, id: string, signal: AbortSignal): Ex
   return ExitCode.interrupted;
 }
 
-function exitCodeOf(detail: DeploymentDetail): ExitCode {
+function toExitCode(detail: DeploymentDetail): ExitCode {
   const { status, liveAt } = detail;
   if (status === "failed" || failingWorkers(detail).length > 0) return ExitCode.failed;
   return liveAt === undefined ? ExitCode.overtaken : ExitCode.ok;
 }
 
-interface Patience {
+interface RetryOptions {
   readonly view: ProgressView;
   readonly signal: AbortSignal;
   readonly patienceMs: number;
 }
 
 /** Reads the deployment, retrying during outages. Waits up to `patienceMs` for Slipway, and indefinitely for its database. */
-async function readPatiently(
+async function readWithRetry(
   context: CommandContext,
   id: string,
-  { view, signal, patienceMs }: Patience,
+  { view, signal, patienceMs }: RetryOptions,
 ): Promise<DeploymentDetail | undefined> {
   let awaySince: number | undefined = undefined;
   let reason: string | undefined = undefined;
@@ -156,7 +156,7 @@ async function readPatiently(
         isSlow = true;
         continue;
       }
-      const outage = outageIn(error);
+      const outage = outageReason(error);
       if (outage === undefined && !isNotRunning(error) && !isUnrouted(error)) throw error;
       if (signal.aborted) return undefined;
       if (outage !== undefined && outage !== reason) say(`${outage} ${id} is waiting for the database.`);
@@ -169,7 +169,7 @@ async function readPatiently(
       throw new NotRunningError(`Slipway has stopped. ${id} will resume when Slipway restarts.`);
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
     // After a restart, Slipway has a new PID and possibly a new port.
-    context.lookAgain();
+    context.resetConnection();
   }
 }
 
@@ -183,7 +183,7 @@ function isTimeout(error: unknown): boolean {
 }
 
 /** Returns the reason if the error reports a database outage. */
-function outageIn(error: unknown): string | undefined {
+function outageReason(error: unknown): string | undefined {
   if (error instanceof DatabaseError) return error.reason;
   return error instanceof SlipwayError && error.code === "database_away" ? error.message : undefined;
 }

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { controlOf, fetchPage, startLive, TestData, untilNothingRuns } from "../testing/slipway-process.ts";
+import { apiUrl, fetchPage, startLive, TestData, untilNothingRuns } from "../testing/slipway-process.ts";
 import { SlipwayClient } from "../web/api/client.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
@@ -47,7 +47,7 @@ function application(settings) {
 
 async function open(data, ...args) {
   const { slipway, port } = await startLive(data, ...args);
-  const client = new SlipwayClient({ url: controlOf(data) });
+  const client = new SlipwayClient({ url: apiUrl(data) });
   const served = async () => (await fetchPage(port, "shop.localhost")).body;
   return { slipway, client, served, first: await served() };
 }

@@ -2,17 +2,17 @@
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { Decision } from "../model/activation.ts";
+import type { ActivationDecision } from "../model/activation.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
-import { recordDeed } from "./audit.ts";
-import type { Change, Reader } from "./database.ts";
+import { recordAudit } from "./audit.ts";
+import type { DbTransaction, DbReader } from "./database.ts";
 import { dispatch, lockEnvironment } from "./environment-state.ts";
 import { appendEvent } from "./event-log.ts";
-import { transition } from "./transition.ts";
+import { transitionStatus } from "./transition.ts";
 
 export interface Activation {
   /** The decision. "not running" means that the deployment has stopped since the last check and must be started first. */
-  readonly outcome: Decision | "not running";
+  readonly outcome: ActivationDecision | "not running";
   /** The previously live deployment. */
   readonly from?: string;
   readonly to: string;
@@ -20,7 +20,7 @@ export interface Activation {
   readonly routeVersion?: number;
 }
 
-export function interrupted(): TerminalError {
+export function interruptedError(): TerminalError {
   return new TerminalError("Interrupted by a later request or a cancellation.", {
     code: "interrupted",
     status: 409,
@@ -32,8 +32,8 @@ export function interrupted(): TerminalError {
  *
  * @throws TerminalError if the request was cancelled or its deployment has ended.
  */
-export async function conclude(
-  change: Change,
+export async function concludeRequest(
+  change: DbTransaction,
   environment: string,
   request: ActivationRequest,
   at: number,
@@ -58,8 +58,8 @@ export async function conclude(
  *
  * @throws TerminalError "interrupted", unless the request's standing is "first".
  */
-export async function activate(
-  change: Change,
+export async function activateDeployment(
+  change: DbTransaction,
   environment: string,
   request: ActivationRequest,
   at: number,
@@ -69,12 +69,17 @@ export async function activate(
   const made = await change.selectFrom("activation").selectAll().where("id", "=", id).executeTakeFirst();
   if (made !== undefined) {
     const { outcome, fromId, toId: to, routeVersion } = made;
-    return { outcome: outcome as Decision, to, routeVersion, ...(fromId === null ? {} : { from: fromId }) };
+    return {
+      outcome: outcome as ActivationDecision,
+      to,
+      routeVersion,
+      ...(fromId === null ? {} : { from: fromId }),
+    };
   }
 
   const row = await findEnvironment(change, environment);
   const outcome = await dispatch(change, environment, "switchTraffic", request, at);
-  if (outcome === "interrupted" || row === undefined) throw interrupted();
+  if (outcome === "interrupted" || row === undefined) throw interruptedError();
   const { routeVersion } = row;
   const result = { to: deployment, routeVersion, ...(row.liveId === null ? {} : { from: row.liveId }) };
   if (outcome === "not running") return { ...result, outcome };
@@ -99,14 +104,14 @@ export async function activate(
   if (isDeed) {
     const { reason } = request;
     const detail = { from: row.liveId, ...(reason === undefined ? {} : { reason }) };
-    await recordDeed(change, { at, actor, action: kind, target: deployment, detail });
+    await recordAudit(change, { at, actor, action: kind, target: deployment, detail });
   }
   return { ...result, outcome, routeVersion: routeVersion + 1 };
 }
 
 /** Stops a running deployment, unless it receives traffic or is about to. */
-export async function stopUnvisited(
-  change: Change,
+export async function stopIfUnrouted(
+  change: DbTransaction,
   environment: string,
   deployment: string,
   at: number,
@@ -115,12 +120,12 @@ export async function stopUnvisited(
   await lockEnvironment(change, environment);
   const { liveId, replacingId } = await environmentRow(change, environment);
   if (liveId === deployment || replacingId === deployment) return "visited";
-  const isStopped = await transition(change, { deployment, from: ["ready"], to: "stopped", at });
+  const isStopped = await transitionStatus(change, { deployment, from: ["ready"], to: "stopped", at });
   return isStopped ? "stopped" : "not running";
 }
 
 async function record(
-  change: Change,
+  change: DbTransaction,
   environmentId: string,
   { id, kind, actor, reason }: ActivationRequest,
   { outcome, from, to, routeVersion }: Required<Pick<Activation, "routeVersion">> & Activation,
@@ -144,11 +149,11 @@ async function record(
     .execute();
 }
 
-function findEnvironment(reader: Reader, id: string) {
+function findEnvironment(reader: DbReader, id: string) {
   return reader.selectFrom("environment").selectAll().where("id", "=", id).executeTakeFirst();
 }
 
-async function environmentRow(reader: Reader, id: string) {
+async function environmentRow(reader: DbReader, id: string) {
   const row = await findEnvironment(reader, id);
   if (row !== undefined) return row;
   throw new TerminalError(`The environment ${id} no longer exists.`, { code: "not_found", status: 404 });

@@ -1,10 +1,10 @@
 import { randomBytes } from "node:crypto";
 
-import type { Change, Reader } from "./database.ts";
+import type { DbTransaction, DbReader } from "./database.ts";
 
 const ID_BYTES = 9;
 
-export interface Deed {
+export interface AuditEntry {
   readonly at: number;
   readonly actor: string;
   /** The action, such as "promote" or "variable set". */
@@ -18,16 +18,19 @@ export interface Deed {
  * Writes an audit entry for a user's action, in the transaction that performs the action. A committed action therefore has
  * exactly one entry, and a rolled-back action has none.
  */
-export async function recordDeed(change: Change, { detail = {}, ...deed }: Deed): Promise<void> {
+export async function recordAudit(
+  change: DbTransaction,
+  { detail = {}, ...entry }: AuditEntry,
+): Promise<void> {
   const id = `audit_${randomBytes(ID_BYTES).toString("hex")}`;
   await change
     .insertInto("audit")
-    .values({ id, ...deed, detail: JSON.stringify(detail) })
+    .values({ id, ...entry, detail: JSON.stringify(detail) })
     .execute();
 }
 
 /** Returns an environment's display name, such as "shop/production". */
-export async function nameOfEnvironment(reader: Reader, id: string): Promise<string> {
+export async function environmentTitle(reader: DbReader, id: string): Promise<string> {
   const row = await reader
     .selectFrom("environment")
     .innerJoin("project", "project.id", "environment.projectId")

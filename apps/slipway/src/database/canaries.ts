@@ -1,11 +1,11 @@
 /** Reads and writes the state of canary rollouts. */
 
-import { parseCanary, splitOf, type Canary } from "../model/canary.ts";
+import { parseCanary, canarySplit, type Canary } from "../model/canary.ts";
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
-import type { Change, Reader } from "./database.ts";
+import type { DbTransaction, DbReader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
 
-export async function readCanary(reader: Reader, deployment: string): Promise<Canary | undefined> {
+export async function readCanary(reader: DbReader, deployment: string): Promise<Canary | undefined> {
   const row = await reader
     .selectFrom("deployment")
     .select("canary")
@@ -16,7 +16,7 @@ export async function readCanary(reader: Reader, deployment: string): Promise<Ca
 
 /** Stores the state. If `at` is given, also appends an event, which makes dashboard pages reload the deployment. */
 export async function writeCanary(
-  change: Change,
+  change: DbTransaction,
   deployment: string,
   canary: Canary,
   at?: number,
@@ -41,7 +41,7 @@ export async function writeCanary(
  * Returns the traffic split of each environment with a canary, by environment ID. A split ends with the transaction that
  * changes the deployment's status, ends its request or replaces its baseline. Of two canaries, the newer one gets the traffic.
  */
-export async function canarySplits(reader: Reader): Promise<ReadonlyMap<string, EdgeCanary>> {
+export async function canarySplits(reader: DbReader): Promise<ReadonlyMap<string, EdgeCanary>> {
   const rows = await reader
     .selectFrom("request")
     .innerJoin("deployment", "deployment.id", "request.id")
@@ -55,14 +55,14 @@ export async function canarySplits(reader: Reader): Promise<ReadonlyMap<string, 
   return new Map(
     rows.flatMap(({ id, environmentId, liveId, canary: text }) => {
       const canary = parseCanary(text);
-      const split = canary?.baseline === liveId ? splitOf(id, canary) : undefined;
+      const split = canary?.baseline === liveId ? canarySplit(id, canary) : undefined;
       return split === undefined ? [] : [[environmentId, split] as const];
     }),
   );
 }
 
 /** Returns the state of a deployment's rollout if the rollout is running. */
-export async function runningCanary(reader: Reader, deployment: string): Promise<Canary | undefined> {
+export async function runningCanary(reader: DbReader, deployment: string): Promise<Canary | undefined> {
   const row = await reader
     .selectFrom("deployment")
     .select("canary")
@@ -74,7 +74,7 @@ export async function runningCanary(reader: Reader, deployment: string): Promise
 }
 
 /** Returns a canary of the live version that a command has interrupted permanently, unless a newer deployment has been live. */
-export async function endedCanaryOf(reader: Reader, environment: string): Promise<string | undefined> {
+export async function findEndedCanary(reader: DbReader, environment: string): Promise<string | undefined> {
   const rows = await reader
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")

@@ -2,7 +2,7 @@
 
 import { sql, type Kysely } from "kysely";
 
-import { Database, sqliteDialect, type Reader } from "./database.ts";
+import { Database, sqliteDialect, type DbReader } from "./database.ts";
 
 const PAGE_ROWS = 200;
 /** The maximum size of one INSERT statement, unless a single row is larger. */
@@ -18,14 +18,14 @@ interface Table {
 }
 
 /** Replaces all rows of `to` and returns the number of rows copied. The caller must prevent other writes to both databases. */
-export async function copyRows(from: Reader, to: Reader): Promise<number> {
+export async function copyRows(from: DbReader, to: DbReader): Promise<number> {
   const tables = await allTables();
   const target = plain(to);
   for (const { name } of tables.toReversed()) await target.deleteFrom(name).execute();
   let count = 0;
   for (const table of tables) {
-    for await (const page of pagesOf(from, table)) {
-      for (const rows of batchesOf(page)) await target.insertInto(table.name).values(rows).execute();
+    for await (const page of readPages(from, table)) {
+      for (const rows of toBatches(page)) await target.insertInto(table.name).values(rows).execute();
       count += page.length;
     }
   }
@@ -33,10 +33,10 @@ export async function copyRows(from: Reader, to: Reader): Promise<number> {
 }
 
 /** Compares every value. Returns the name of a table that differs, if there is one. */
-export async function findDifference(one: Reader, other: Reader): Promise<string | undefined> {
+export async function findDifference(one: DbReader, other: DbReader): Promise<string | undefined> {
   for (const table of await allTables()) {
-    const others = pagesOf(other, table);
-    for await (const page of pagesOf(one, table)) {
+    const others = readPages(other, table);
+    for await (const page of readPages(one, table)) {
       const { value: same = [] } = await others.next();
       const isEqual = (row: Row, index: number): boolean =>
         Object.keys(row).every((column) => row[column] === same[index]?.[column]);
@@ -65,7 +65,7 @@ async function allTables(): Promise<readonly Table[]> {
 }
 
 /** Yields a table's rows in pages, in key order. Every supported database orders keys bytewise. */
-async function* pagesOf(reader: Reader, { name, key }: Table): AsyncGenerator<readonly Row[], undefined> {
+async function* readPages(reader: DbReader, { name, key }: Table): AsyncGenerator<readonly Row[], undefined> {
   let all = plain(reader).selectFrom(name).selectAll().limit(PAGE_ROWS);
   for (const column of key) all = all.orderBy(column);
   const [first = ""] = key;
@@ -80,7 +80,7 @@ async function* pagesOf(reader: Reader, { name, key }: Table): AsyncGenerator<re
   }
 }
 
-function* batchesOf(page: readonly Row[]): Generator<readonly Row[]> {
+function* toBatches(page: readonly Row[]): Generator<readonly Row[]> {
   let batch: Row[] = [];
   let characters = 0;
   for (const row of page) {
@@ -95,12 +95,12 @@ function* batchesOf(page: readonly Row[]): Generator<readonly Row[]> {
   yield batch;
 }
 
-function plain(reader: Reader): Plain {
+function plain(reader: DbReader): Plain {
   return reader.withoutPlugins() as unknown as Plain;
 }
 
 /** Copies the rows into a new SQLite file. Leaves no WAL or shared-memory files behind. */
-export async function copyRowsToFile(from: Reader, path: string): Promise<number> {
+export async function copyRowsToFile(from: DbReader, path: string): Promise<number> {
   await using file = await Database.open(sqliteDialect(path));
   return await file.change((change) => copyRows(from, change));
 }

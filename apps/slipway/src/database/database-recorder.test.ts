@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { DatabaseRecorder } from "./database-recorder.ts";
 
 it("a step that finished before a crash is not executed again", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const deployment = await world.deploy();
   const open = () => new DatabaseRecorder(world.machine);
   const step = { deployment, name: "build", key: "k1" };

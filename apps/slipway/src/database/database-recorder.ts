@@ -1,7 +1,7 @@
-import { reasonOf } from "../model/error-reason.ts";
+import { errorReason } from "../model/error-reason.ts";
 import type { Clock } from "../model/interfaces/clock.ts";
 import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
-import type { Change, Database } from "./database.ts";
+import type { DbTransaction, Database } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
 
 export interface DatabaseRecorderOptions {
@@ -34,7 +34,7 @@ export class DatabaseRecorder implements StepRecorder {
       await this.#end(step, attempt, "done", describe(result), result);
       return result;
     } catch (error) {
-      await this.#end(step, attempt, "failed", reasonOf(error));
+      await this.#end(step, attempt, "failed", errorReason(error));
       throw error;
     }
   }
@@ -100,7 +100,11 @@ export class DatabaseRecorder implements StepRecorder {
   }
 
   /** Appends an event for the dashboard pages that show the deployment. */
-  async #appendEvent(change: Change, { deployment, name }: StepExecution, status: string): Promise<void> {
+  async #appendEvent(
+    change: DbTransaction,
+    { deployment, name }: StepExecution,
+    status: string,
+  ): Promise<void> {
     const place = await change
       .selectFrom("deployment")
       .innerJoin("environment", "environment.id", "deployment.environmentId")

@@ -3,15 +3,15 @@ import { describe, it } from "node:test";
 
 import type { Dialect } from "kysely";
 
-import { listDeeds } from "../operations/audit.ts";
+import { listAuditEntries } from "../operations/audit.ts";
 import { Domains } from "../operations/domains.ts";
 import { readInventory } from "../operations/inventory.ts";
-import { deleteOld } from "../operations/retention.ts";
+import { pruneDeployments } from "../operations/retention.ts";
 import { Tokens } from "../operations/tokens.ts";
 import { UploadRequests } from "../operations/upload-requests.ts";
 import { Variables } from "../operations/variables.ts";
-import { World } from "../testing/world.ts";
-import { recordDeed } from "./audit.ts";
+import { TestSlipway } from "../testing/world.ts";
+import { recordAudit } from "./audit.ts";
 import { copyRows, findDifference } from "./copy-rows.ts";
 import { Database, sqliteDialect } from "./database.ts";
 import { readState } from "./environment-state.ts";
@@ -23,7 +23,7 @@ import { readState } from "./environment-state.ts";
 export function testDatabase(name: string, open: () => Promise<Dialect>): void {
   describe(name, () => {
     it("tracks deployments through their lifecycle and switches between them", async () => {
-      await using world = await World.open(await open());
+      await using world = await TestSlipway.open(await open());
       const first = await world.deploy();
       const second = await world.deploy({ clientKey: "two" });
       assert.equal(await world.deploy({ clientKey: "two" }), second);
@@ -50,7 +50,7 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
     });
 
     it("stores an environment's variables, domains and tokens, and audits changes", async () => {
-      await using world = await World.open(await open());
+      await using world = await TestSlipway.open(await open());
       await world.deploy();
       const { id } = await world.production();
       const [variables, domains, tokens] = [
@@ -79,18 +79,18 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
       const limited = await tokens.create("team", "deploy", "ada", ["shop", "blog"]);
       assert.deepEqual((await tokens.find({ token: limited.token }))?.projects, ["blog", "shop"]);
       const actionsIn = async (...scope: readonly string[]): Promise<ReadonlySet<string>> =>
-        new Set((await listDeeds(world.core, { scope })).map(({ action }) => action));
+        new Set((await listAuditEntries(world.core, { scope })).map(({ action }) => action));
       assert.deepEqual(
         await actionsIn("shop"),
         new Set(["deploy", "variable set", "variable remove", "domain add"]),
       );
       assert.deepEqual(await actionsIn("sho", "ci"), new Set());
-      const deeds = await listDeeds(world.core);
+      const deeds = await listAuditEntries(world.core);
       assert.ok(deeds.length >= 4 && deeds.every(({ actor }) => actor === "ada"));
     });
 
     it("gives each branch its own environment, and permanently assigns production to main", async () => {
-      await using world = await World.open(await open());
+      await using world = await TestSlipway.open(await open());
       const push = async (branch: string) => {
         const source = { kind: "git", repository: "shop", branch, commit: "1" } as const;
         const id = await world.deploy({ project: "shop", source });
@@ -112,7 +112,7 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
     });
 
     it("deletes old deployments, uploads and whole projects", async () => {
-      await using world = await World.open(await open());
+      await using world = await TestSlipway.open(await open());
       await world.deploy();
       await new Variables(world.core).set(
         { project: "shop", environment: "*" },
@@ -122,7 +122,7 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
       await new UploadRequests(world.core).create({ bytes: 1, sha256: "0" }, "http://slipway");
       for (let number = 0; number < 12; number++) await world.deploy();
       await world.advance("15d");
-      assert.equal((await deleteOld(world.core)).length, 2);
+      assert.equal((await pruneDeployments(world.core)).length, 2);
       await world.deletions.delete("shop", "ada");
       await world.deletions.restore("shop", "ada");
       await world.deletions.delete("shop", "ada");
@@ -140,7 +140,7 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
 /** Tests the queries that derive an environment's state, the revisions and the inventory from the rows. */
 function testState(open: () => Promise<Dialect>): void {
   it("counts deployments by status, and records which one superseded another", async () => {
-    await using world = await World.open(await open());
+    await using world = await TestSlipway.open(await open());
     await world.deploy({ environment: "next" });
     const waiting = await world.begin({ tree: undefined });
     await world.advance("2s");
@@ -168,7 +168,7 @@ function testState(open: () => Promise<Dialect>): void {
   });
 
   it("deletes a project only at its current revision, which a stop changes", async () => {
-    await using world = await World.open(await open());
+    await using world = await TestSlipway.open(await open());
     await world.deploy();
     const guard = async () => ({ ifRevision: (await world.views.projects())[0]?.revision ?? "" });
     const outdated = await guard();
@@ -204,15 +204,15 @@ function testValues(open: () => Promise<Dialect>): void {
       .executeTakeFirst();
     assert.equal(same.numUpdatedRows, 1n);
 
-    const deed = { at: 2 ** 53 - 1, actor: "\0", action: "domain add", target: "x".repeat(500) };
+    const entry = { at: 2 ** 53 - 1, actor: "\0", action: "domain add", target: "x".repeat(500) };
     const detail = { text: "\u{1F680}\n".repeat(300_000) };
-    await database.change((change) => recordDeed(change, { ...deed, detail }));
+    await database.change((change) => recordAudit(change, { ...entry, detail }));
     const { id: _, ...row } = await read
       .selectFrom("audit")
       .selectAll()
       .orderBy("at")
       .executeTakeFirstOrThrow();
-    assert.deepEqual(row, { ...deed, detail: JSON.stringify(detail) });
+    assert.deepEqual(row, { ...entry, detail: JSON.stringify(detail) });
   });
 
   it("rejects a foreign key violation and rolls back the whole transaction", async () => {
@@ -241,7 +241,7 @@ function testValues(open: () => Promise<Dialect>): void {
   });
 
   it("copies all rows to another database and back", async () => {
-    await using world = await World.open(await open());
+    await using world = await TestSlipway.open(await open());
     const { database } = world.machine;
     const deploymentId = await world.deploy();
     const step = { deploymentId, stepKey: "", status: "done", begunAt: 0 } as const;

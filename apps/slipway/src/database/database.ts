@@ -13,34 +13,34 @@ import {
 import { Migrator } from "kysely/migration";
 
 import { migrations } from "./migrations.ts";
-import { Presence } from "./presence.ts";
+import { DbAvailability } from "./presence.ts";
 import type { Tables } from "./tables.ts";
 
 /** The SQLite busy timeout. It is needed because an operator might open the file with another program. */
 const BUSY_MS = 10_000;
 
 /** A database transaction. */
-export type Change = Transaction<Tables>;
+export type DbTransaction = Transaction<Tables>;
 /** A handle for read-only statements, inside or outside a transaction. */
-export type Reader = Kysely<Tables>;
+export type DbReader = Kysely<Tables>;
 
 /** Stores Slipway's domain model: the projects and the state of their deployments. */
 export class Database implements AsyncDisposable {
-  readonly read: Reader;
-  readonly presence: Presence;
+  readonly read: DbReader;
+  readonly presence: DbAvailability;
   readonly #listeners = new Set<() => void>();
 
-  private constructor(read: Reader, presence: Presence) {
+  private constructor(read: DbReader, availability: DbAvailability) {
     this.read = read;
-    this.presence = presence;
+    this.presence = availability;
   }
 
   /** Opens the database and brings its schema up to date. Fails if a newer Slipway wrote it. */
-  static async open(dialect: Dialect, presence = new Presence()): Promise<Database> {
-    const read: Reader = new Kysely<Tables>({ dialect, plugins: [new CamelCasePlugin()] });
+  static async open(dialect: Dialect, availability = new DbAvailability()): Promise<Database> {
+    const read: DbReader = new Kysely<Tables>({ dialect, plugins: [new CamelCasePlugin()] });
     const provider = { getMigrations: () => Promise.resolve({ ...migrations }) };
     const { error } = await new Migrator({ db: read, provider }).migrateToLatest();
-    if (error === undefined) return new Database(read, presence);
+    if (error === undefined) return new Database(read, availability);
     await read.destroy();
     throw error instanceof Error
       ? error
@@ -51,7 +51,7 @@ export class Database implements AsyncDisposable {
    * Runs `work` in a transaction. Transactions run serially. A workflow step may retry a transaction that has already
    * committed, so every transaction must first check whether its change was already made.
    */
-  async change<Result>(work: (change: Change) => Promise<Result>): Promise<Result> {
+  async change<Result>(work: (change: DbTransaction) => Promise<Result>): Promise<Result> {
     const result = await this.read.transaction().execute(work);
     for (const listener of this.#listeners) listener();
     return result;
@@ -79,14 +79,14 @@ export function sqliteDialect(path: string): Dialect {
   if (path !== ":memory:") chmodSync(path, 0o600);
   file.exec("PRAGMA fullfsync = ON"); // On macOS, a plain fsync leaves the data in the drive's cache.
   file.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA foreign_keys = ON;");
-  return new WholeMigrations({ database: forKysely(file) });
+  return new AtomicMigrations({ database: adaptForKysely(file) });
 }
 
 /**
  * Runs each migration in a transaction, which Kysely does not do for SQLite by default. Without a transaction, a crash could
  * leave a migration half applied, and the next start would fail because some tables already exist.
  */
-class WholeMigrations extends SqliteDialect {
+class AtomicMigrations extends SqliteDialect {
   override createAdapter(): DialectAdapter {
     const adapter = super.createAdapter();
     Object.defineProperty(adapter, "supportsTransactionalDdl", { value: true });
@@ -95,7 +95,7 @@ class WholeMigrations extends SqliteDialect {
 }
 
 /** Adapts Node's SQLite to the interface that Kysely expects. */
-function forKysely(file: DatabaseSync): SqliteDatabase {
+function adaptForKysely(file: DatabaseSync): SqliteDatabase {
   return {
     close: () => file.close(),
     prepare: (text) => {

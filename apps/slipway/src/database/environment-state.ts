@@ -1,28 +1,33 @@
 /** Runs an environment's state machine on the database: derives the state from the rows, and stores the state's changes. */
 
 import { endCanary, parseCanary } from "../model/canary.ts";
-import { UNDER_WAY } from "../model/deployment-status.ts";
-import { decide, type EventName, type InputOf, type OutcomeOf } from "../model/environment-machine.ts";
+import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import {
-  deploymentIn,
-  requestIn,
+  applyEvent,
+  type EventName,
+  type EventInput,
+  type EventOutcome,
+} from "../model/environment-machine.ts";
+import {
+  getDeployment,
+  getRequest,
   type DeploymentState,
   type EnvironmentState,
   type RequestState,
   type Rollout,
 } from "../model/environment-state.ts";
 import { readCanary, writeCanary } from "./canaries.ts";
-import type { Change, Reader } from "./database.ts";
+import type { DbTransaction, DbReader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
-import { requestsOf, type RequestRow } from "./requests.ts";
-import { transition } from "./transition.ts";
+import { readRequests, type RequestRow } from "./requests.ts";
+import { transitionStatus } from "./transition.ts";
 
 /**
  * Locks the environment's row. This must be the first statement of any transaction whose decision depends on the live
  * deployment. If the database runs transactions concurrently, the statement waits for other transactions that hold the lock,
  * so that subsequent reads see their writes.
  */
-export async function lockEnvironment(change: Change, environment: string): Promise<void> {
+export async function lockEnvironment(change: DbTransaction, environment: string): Promise<void> {
   await change
     .updateTable("environment")
     .set((row) => ({ routeVersion: row("routeVersion", "+", 0) }))
@@ -32,19 +37,19 @@ export async function lockEnvironment(change: Change, environment: string): Prom
 
 /** Applies an event to the environment in the caller's transaction, and returns the outcome. */
 export async function dispatch<Name extends EventName>(
-  change: Change,
+  change: DbTransaction,
   environment: string,
   event: Name,
-  input: InputOf<Name>,
+  input: EventInput<Name>,
   at: number,
-): Promise<OutcomeOf<Name>> {
+): Promise<EventOutcome<Name>> {
   await lockEnvironment(change, environment);
   const named: { readonly deployment?: string } = { ...(input as object | undefined) };
   const before = await readState(change, environment, named.deployment);
-  const { state, outcome } = decide(before, event, input, at);
+  const { state, outcome } = applyEvent(before, event, input, at);
   await storeEnvironment(change, environment, before, state);
   for (const deployment of state.deployments)
-    await storeDeployment(change, deploymentIn(before, deployment.id) ?? deployment, deployment, at);
+    await storeDeployment(change, getDeployment(before, deployment.id) ?? deployment, deployment, at);
   const isListChanged = await storeRequests(change, environment, before, state);
   const isOverruled = state.overruledUpTo !== before.overruledUpTo && state.live === before.live;
   if (isListChanged || isOverruled) await announce(change, environment, at);
@@ -56,11 +61,11 @@ export async function dispatch<Name extends EventName>(
  * deleted environment has a state without deployments.
  */
 export async function readState(
-  reader: Reader,
+  reader: DbReader,
   environment: string,
   named?: string,
 ): Promise<EnvironmentState> {
-  const requests = await requestsOf(reader, environment);
+  const requests = await readRequests(reader, environment);
   const row = await reader
     .selectFrom("environment")
     .selectAll()
@@ -81,7 +86,7 @@ export async function readState(
       "canary",
     ])
     .where("environmentId", "=", environment)
-    .where((where) => where("status", "in", UNDER_WAY).or("id", "in", ids))
+    .where((where) => where("status", "in", IN_FLIGHT_STATUSES).or("id", "in", ids))
     .orderBy("number")
     .execute();
   return {
@@ -104,18 +109,18 @@ export async function readState(
       source: sourceDigest ?? undefined,
       wasLive: liveAt !== null,
       supersededBy: supersededBy ?? undefined,
-      rollout: requests.some(({ id }) => id === columns.id) ? rolloutOf(canary) : undefined,
+      rollout: requests.some(({ id }) => id === columns.id) ? toRollout(canary) : undefined,
     })),
-    requests: requests.map(requestOf),
+    requests: requests.map(toRequestState),
   };
 }
 
-function requestOf(row: RequestRow): RequestState {
+function toRequestState(row: RequestRow): RequestState {
   const { environmentId: _environment, invocationId: _invocation, ...columns } = row;
   return { ...columns, isQueued: row.isQueued === 1, wantsRelease: row.wantsRelease === 1 };
 }
 
-function rolloutOf(text: string | null): Rollout | undefined {
+function toRollout(text: string | null): Rollout | undefined {
   const canary = parseCanary(text);
   if (canary === undefined) return undefined;
   const { state, baseline, reason, isWithdrawn } = canary;
@@ -123,7 +128,7 @@ function rolloutOf(text: string | null): Rollout | undefined {
 }
 
 async function storeEnvironment(
-  change: Change,
+  change: DbTransaction,
   id: string,
   before: EnvironmentState,
   after: EnvironmentState,
@@ -142,7 +147,7 @@ async function storeEnvironment(
 }
 
 async function storeDeployment(
-  change: Change,
+  change: DbTransaction,
   before: DeploymentState,
   { id, status, failure, supersededBy, rollout }: DeploymentState,
   at: number,
@@ -156,7 +161,9 @@ async function storeDeployment(
       failure !== undefined
         ? { failure }
         : status === "superseded" && supersededBy !== undefined && { supersededBy };
-    if (!(await transition(change, { deployment: id, from: [before.status], to: status, at, ...cause })))
+    if (
+      !(await transitionStatus(change, { deployment: id, from: [before.status], to: status, at, ...cause }))
+    )
       throw new Error(`The status of ${id} was changed concurrently.`);
   }
   const canary = rollout === before.rollout ? undefined : await readCanary(change, id);
@@ -168,7 +175,7 @@ async function storeDeployment(
 
 /** Returns true if a request other than a deployment was added or removed. */
 async function storeRequests(
-  change: Change,
+  change: DbTransaction,
   environmentId: string,
   before: EnvironmentState,
   after: EnvironmentState,
@@ -180,11 +187,11 @@ async function storeRequests(
     releasingSince,
     endedAs,
   });
-  const removed = before.requests.filter(({ id }) => requestIn(after, id) === undefined);
+  const removed = before.requests.filter(({ id }) => getRequest(after, id) === undefined);
   const added: RequestState[] = [];
   for (const { id } of removed) await change.deleteFrom("request").where("id", "=", id).execute();
   for (const request of after.requests) {
-    const stored = requestIn(before, request.id);
+    const stored = getRequest(before, request.id);
     const columns = columnsOf(request);
     if (stored === undefined) {
       added.push(request);
@@ -203,7 +210,7 @@ function isSame<Columns extends object>(one: Columns, other: Columns): boolean {
 }
 
 /** Appends an event that makes dashboard pages reload the environment. */
-async function announce(change: Change, environmentId: string, at: number): Promise<void> {
+async function announce(change: DbTransaction, environmentId: string, at: number): Promise<void> {
   const row = await change
     .selectFrom("environment")
     .select("projectId")

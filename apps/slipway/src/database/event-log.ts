@@ -1,4 +1,4 @@
-import type { Change } from "./database.ts";
+import type { DbTransaction } from "./database.ts";
 
 export interface NewEvent {
   readonly at: number;
@@ -22,7 +22,7 @@ export interface NewEvent {
  * Appends an event. Its sequence number comes from a row that stays locked until the commit. The numbers therefore have no
  * gaps, and a reader that sees an event can also see all earlier ones.
  */
-export async function appendEvent(change: Change, event: NewEvent): Promise<void> {
+export async function appendEvent(change: DbTransaction, event: NewEvent): Promise<void> {
   const seq = await nextNumber(change, "event");
   await change
     .insertInto("event")
@@ -38,7 +38,7 @@ export async function appendEvent(change: Change, event: NewEvent): Promise<void
     .execute();
 }
 
-async function nextNumber(change: Change, name: string): Promise<number> {
+async function nextNumber(change: DbTransaction, name: string): Promise<number> {
   const grown = await change
     .updateTable("counter")
     .set((row) => ({ value: row("value", "+", 1) }))

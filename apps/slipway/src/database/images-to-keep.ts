@@ -1,6 +1,6 @@
-import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
+import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
-import type { Reader } from "./database.ts";
+import type { DbReader } from "./database.ts";
 
 /**
  * The number of earlier versions per environment whose images are kept locally, so that a rollback to them does not need a
@@ -12,7 +12,7 @@ const EARLIER_VERSIONS = 2;
  * Returns the images that a container engine must keep. An image is kept if its deployment is running, in flight, live, or
  * among the most recent versions that were live.
  */
-export async function imagesToKeep(reader: Reader): Promise<ReadonlySet<string>> {
+export async function imagesToKeep(reader: DbReader): Promise<ReadonlySet<string>> {
   const rows = await reader
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -31,7 +31,9 @@ export async function imagesToKeep(reader: Reader): Promise<ReadonlySet<string>>
       if (id === liveId) return true;
       const rank = liveAt === null ? Number.POSITIVE_INFINITY : (earlier.get(environmentId) ?? 0) + 1;
       if (liveAt !== null) earlier.set(environmentId, rank);
-      return rank <= EARLIER_VERSIONS || RUNNING.includes(status) || UNDER_WAY.includes(status);
+      return (
+        rank <= EARLIER_VERSIONS || RUNNING_STATUSES.includes(status) || IN_FLIGHT_STATUSES.includes(status)
+      );
     })
     .map(({ id }) => id);
   if (ids.length === 0) return new Set();

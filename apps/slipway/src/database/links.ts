@@ -1,31 +1,31 @@
-import { serviceNameOf } from "../model/service-discovery.ts";
-import type { Reader } from "./database.ts";
+import { toServiceName } from "../model/service-discovery.ts";
+import type { DbReader } from "./database.ts";
 
 /** Returns the variables that give an application the URLs of other projects, such as SHOP_API_URL for the project shop-api. */
-export async function linksFor(
-  reader: Reader,
+export async function linkVariables(
+  reader: DbReader,
   environmentId: string,
 ): Promise<readonly (readonly [name: string, url: string])[]> {
   return (await linkedEnvironments(reader, environmentId)).map(({ name, port }) => [
     linkName(name),
-    urlOf(port),
+    linkUrl(port),
   ]);
 }
 
 /** Returns the Service name for the URL of each link. See `Discovery.links`. */
 export async function linkedServices(
-  reader: Reader,
+  reader: DbReader,
   environmentId: string,
 ): Promise<Readonly<Record<string, string>>> {
   const rows = await linkedEnvironments(reader, environmentId);
-  return Object.fromEntries(rows.map(({ port, label }) => [urlOf(port), serviceNameOf(label)]));
+  return Object.fromEntries(rows.map(({ port, label }) => [linkUrl(port), toServiceName(label)]));
 }
 
-function urlOf(port: number | null): string {
+function linkUrl(port: number | null): string {
   return `http://127.0.0.1:${port}`;
 }
 
-function linkedEnvironments(reader: Reader, environmentId: string) {
+function linkedEnvironments(reader: DbReader, environmentId: string) {
   return reader
     .selectFrom("environment")
     .innerJoin("project", "project.id", "environment.projectId")

@@ -1,25 +1,25 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { Presence } from "./presence.ts";
+import { DbAvailability } from "./presence.ts";
 
 it("hides a short outage, and reports the latest reason for a long one", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const presence = new Presence(3_000);
-  presence.lost("gone");
-  const patient = presence.require();
+  const availability = new DbAvailability(3_000);
+  availability.lost("gone");
+  const patient = availability.require();
   t.mock.timers.tick(2_999);
-  presence.found();
+  availability.found();
   await patient;
 
-  const begun = presence.unlessAway(new Promise(() => undefined));
-  presence.lost("gone");
+  const started = availability.failOnOutage(new Promise(() => undefined));
+  availability.lost("gone");
   t.mock.timers.tick(2_000);
-  presence.lost("read-only");
+  availability.lost("read-only");
   t.mock.timers.tick(1_000);
-  await assert.rejects(begun, { code: "database_away", message: "read-only" });
-  await assert.rejects(presence.require(), { message: "read-only" });
-  assert.equal(await presence.ifThere(new Promise(() => undefined)), undefined);
-  presence.found();
-  assert.equal(await presence.unlessAway(Promise.resolve(1)), 1);
+  await assert.rejects(started, { code: "database_away", message: "read-only" });
+  await assert.rejects(availability.require(), { message: "read-only" });
+  assert.equal(await availability.ifAvailable(new Promise(() => undefined)), undefined);
+  availability.found();
+  assert.equal(await availability.failOnOutage(Promise.resolve(1)), 1);
 });

@@ -8,7 +8,7 @@ const GRACE_MS = 3_000;
  * responds to users checks this class, so that it can report the outage instead of hanging. A file database is always
  * available.
  */
-export class Presence {
+export class DbAvailability {
   readonly #graceMs: number;
   /** Called with an error when an outage exceeds the grace period, and without an argument when it ends. */
   readonly #listeners = new Set<(error?: DatabaseError) => void>();
@@ -48,14 +48,14 @@ export class Presence {
     const { promise, resolve } = Promise.withResolvers<void>();
     const listener = (error?: DatabaseError): void => void (error === undefined && resolve());
     this.#listeners.add(listener);
-    await this.unlessAway(promise).finally(() => this.#listeners.delete(listener));
+    await this.failOnOutage(promise).finally(() => this.#listeners.delete(listener));
   }
 
   /**
    * Resolves with the result of `work`, or rejects with `DatabaseError` if an outage exceeds the grace period. The work
    * still continues when the database returns.
    */
-  unlessAway<Result>(work: Promise<Result>): Promise<Result> {
+  failOnOutage<Result>(work: Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       const listener = (error?: DatabaseError): void => void (error !== undefined && reject(error));
       if (this.#isLasting) listener(this.#error());
@@ -64,10 +64,10 @@ export class Presence {
     });
   }
 
-  /** Like `unlessAway`, but resolves with undefined during an outage. Use it when the caller can proceed without the result. */
-  async ifThere<Result>(work: Promise<Result>): Promise<Result | undefined> {
+  /** Like `failOnOutage`, but resolves with undefined during an outage. Use it when the caller can proceed without the result. */
+  async ifAvailable<Result>(work: Promise<Result>): Promise<Result | undefined> {
     try {
-      return await this.unlessAway(work);
+      return await this.failOnOutage(work);
     } catch (error) {
       if (error instanceof DatabaseError) return undefined;
       throw error;

@@ -4,34 +4,34 @@
  */
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { DIGEST, storedImageName } from "../model/image-name.ts";
+import { DIGEST_PATTERN, storedImageName } from "../model/image-name.ts";
 import { parsePlan } from "../model/plan.ts";
-import type { Change, Reader } from "./database.ts";
+import type { DbTransaction, DbReader } from "./database.ts";
 import type { Tables } from "./tables.ts";
 
 /** The maximum number of undeployed tags that are stored per project. Such tags expire only when this limit is exceeded. */
 const STORED_TAGS_MAX = 100;
 
 /** Records a tag that is not deployed, and deletes the project's oldest such tags beyond the limit. */
-export async function storeTag(change: Change, row: Tables["storedTag"]): Promise<void> {
+export async function storeTag(change: DbTransaction, row: Tables["storedTag"]): Promise<void> {
   const { projectId } = row;
-  await forgetTag(change, projectId, row.tag);
+  await deleteTag(change, projectId, row.tag);
   const others = await change
     .selectFrom("storedTag")
     .select("tag")
     .where("projectId", "=", projectId)
     .orderBy("pushedAt", "desc")
     .execute();
-  for (const { tag } of others.slice(STORED_TAGS_MAX - 1)) await forgetTag(change, projectId, tag);
+  for (const { tag } of others.slice(STORED_TAGS_MAX - 1)) await deleteTag(change, projectId, tag);
   await change.insertInto("storedTag").values(row).execute();
 }
 
-export async function forgetTag(change: Change, projectId: string, tag: string): Promise<void> {
+export async function deleteTag(change: DbTransaction, projectId: string, tag: string): Promise<void> {
   await change.deleteFrom("storedTag").where("projectId", "=", projectId).where("tag", "=", tag).execute();
 }
 
 /** Returns the digest of each tag's latest push, regardless of whether its deployment succeeded. */
-export async function tagsOf(reader: Reader, project: string): Promise<ReadonlyMap<string, string>> {
+export async function readTags(reader: DbReader, project: string): Promise<ReadonlyMap<string, string>> {
   const rows = await reader
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -60,7 +60,7 @@ export async function tagsOf(reader: Reader, project: string): Promise<ReadonlyM
  * Returns the digests of the manifests that stored tags reference, or that deployments need to run or be redeployed. Covers
  * all projects unless `project` is given.
  */
-export async function imagesInUse(reader: Reader, project?: string): Promise<ReadonlySet<string>> {
+export async function imagesInUse(reader: DbReader, project?: string): Promise<ReadonlySet<string>> {
   const all = reader
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -80,7 +80,7 @@ export async function imagesInUse(reader: Reader, project?: string): Promise<Rea
     ...stored.map(({ digest }) => digest),
     ...names
       .flatMap((name) => (name === undefined ? [] : [storedImageName(name)]))
-      .filter(({ registry, reference }) => registry === undefined && DIGEST.test(reference))
+      .filter(({ registry, reference }) => registry === undefined && DIGEST_PATTERN.test(reference))
       .map(({ reference }) => reference),
   ]);
 }

@@ -3,13 +3,13 @@
 import type { Selectable } from "kysely";
 
 import { isInFlight } from "../model/environment-state.ts";
-import type { Reader } from "./database.ts";
+import type { DbReader } from "./database.ts";
 import type { RequestTable } from "./tables.ts";
 
 export type RequestRow = Selectable<RequestTable>;
 
 /** Returns an environment's requests, oldest first. Includes ended requests whose workflows are still cleaning up. */
-export function requestsOf(reader: Reader, environment: string): Promise<readonly RequestRow[]> {
+export function readRequests(reader: DbReader, environment: string): Promise<readonly RequestRow[]> {
   return reader
     .selectFrom("request")
     .selectAll()
@@ -19,16 +19,16 @@ export function requestsOf(reader: Reader, environment: string): Promise<readonl
     .execute();
 }
 
-export async function pendingRequests(reader: Reader, environment: string): Promise<readonly RequestRow[]> {
-  return (await requestsOf(reader, environment)).filter(({ endedAs }) => endedAs === null);
+export async function pendingRequests(reader: DbReader, environment: string): Promise<readonly RequestRow[]> {
+  return (await readRequests(reader, environment)).filter(({ endedAs }) => endedAs === null);
 }
 
-export function findRequest(reader: Reader, id: string): Promise<RequestRow | undefined> {
+export function findRequest(reader: DbReader, id: string): Promise<RequestRow | undefined> {
   return reader.selectFrom("request").selectAll().where("id", "=", id).executeTakeFirst();
 }
 
 /** The promotions, rollbacks and restarts in flight that would start the deployment. */
-export async function requestsToStart(reader: Reader, deployment: string): Promise<readonly RequestRow[]> {
+export async function requestsToStart(reader: DbReader, deployment: string): Promise<readonly RequestRow[]> {
   const rows = await reader
     .selectFrom("request")
     .selectAll()

@@ -5,8 +5,8 @@ import { createHash } from "node:crypto";
 import type { Selectable } from "kysely";
 
 import { isInFlight } from "../model/environment-state.ts";
-import type { Reader } from "./database.ts";
-import { requestsOf, type RequestRow } from "./requests.ts";
+import type { DbReader } from "./database.ts";
+import { readRequests, type RequestRow } from "./requests.ts";
 import type { EnvironmentTable } from "./tables.ts";
 
 const REVISION_CHARACTERS = 16;
@@ -17,7 +17,7 @@ const REVISION_CHARACTERS = 16;
  *
  * @param liveAt The time at which the live version went live. It distinguishes two periods in which one version was live.
  */
-export function revisionOf(
+export function environmentRevision(
   row: Selectable<EnvironmentTable>,
   liveAt: number | null,
   requests: readonly RequestRow[],
@@ -26,17 +26,27 @@ export function revisionOf(
   const inFlight = requests
     .filter((each) => each.kind !== "deploy" && isInFlight(each))
     .map((each) => each.id);
-  return digestOf([id, liveId, liveAt, isStopped, heldUpTo, heldAt, overruledUpTo, latestNumber, inFlight]);
+  return computeDigest([
+    id,
+    liveId,
+    liveAt,
+    isStopped,
+    heldUpTo,
+    heldAt,
+    overruledUpTo,
+    latestNumber,
+    inFlight,
+  ]);
 }
 
 /** A project's revision changes with the revision of any of its environments, and when an environment is added or removed. */
-export function projectRevisionOf(environmentRevisions: readonly string[]): string {
-  return digestOf(environmentRevisions.toSorted());
+export function projectRevision(environmentRevisions: readonly string[]): string {
+  return computeDigest(environmentRevisions.toSorted());
 }
 
 /** Returns the revision of one environment, or those of all environments of a project. */
 export async function readRevisions(
-  reader: Reader,
+  reader: DbReader,
   column: "id" | "projectId",
   id: string,
 ): Promise<readonly string[]> {
@@ -48,10 +58,11 @@ export async function readRevisions(
     .where(`environment.${column}`, "=", id)
     .execute();
   const revisions: string[] = [];
-  for (const row of rows) revisions.push(revisionOf(row, row.liveAt, await requestsOf(reader, row.id)));
+  for (const row of rows)
+    revisions.push(environmentRevision(row, row.liveAt, await readRequests(reader, row.id)));
   return revisions;
 }
 
-function digestOf(state: readonly unknown[]): string {
+function computeDigest(state: readonly unknown[]): string {
   return createHash("sha256").update(JSON.stringify(state)).digest("hex").slice(0, REVISION_CHARACTERS);
 }

@@ -7,7 +7,7 @@ import { Kysely, sql, type Dialect } from "kysely";
 import { Migrator } from "kysely/migration";
 
 import { Tokens } from "../operations/tokens.ts";
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { testDatabase } from "./database.contract.ts";
 import { Database, sqliteDialect } from "./database.ts";
 import { migrations } from "./migrations.ts";
@@ -53,7 +53,7 @@ it("a crash in the middle of a migration leaves a database that the next start c
 });
 
 it("the migration derives the branch of existing environments from their deployments", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const pushes = [
     ["production", "main"],
     ["production", "master"],

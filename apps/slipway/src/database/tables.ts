@@ -8,11 +8,11 @@ import type { FailureCode } from "../model/failure-codes.ts";
 import type { Role } from "../model/roles.ts";
 
 /** Milliseconds since the Unix epoch. */
-export type Time = number;
+export type EpochMs = number;
 /** 0 or 1, because not every database has a boolean type. */
-export type Flag = number;
+export type SqlBoolean = number;
 /** A JSON document as text. */
-export type Json = string;
+export type JsonText = string;
 
 export interface Tables {
   /** Counters that issue gapless numbers in commit order. */
@@ -33,7 +33,7 @@ export interface Tables {
     readonly projectId: string;
     readonly tag: string;
     readonly digest: string;
-    readonly pushedAt: Time;
+    readonly pushedAt: EpochMs;
   };
   readonly step: StepTable;
   readonly activation: ActivationTable;
@@ -48,8 +48,8 @@ export interface ProjectTable {
   readonly id: string;
   readonly name: string;
   /** The locations that the project was deployed from, as a list of strings. */
-  origins: Json;
-  readonly createdAt: Time;
+  origins: JsonText;
+  readonly createdAt: EpochMs;
   /** The deletion that is scheduled or in progress. */
   deletionId: string | null;
   /**
@@ -80,7 +80,7 @@ export interface EnvironmentTable {
   /** Number of the newest deployment. */
   latestNumber: Generated<number>;
   /** Set if a user stopped the environment. Incoming traffic then does not restart it. */
-  isStopped: Generated<Flag>;
+  isStopped: Generated<SqlBoolean>;
   /**
    * The deployment that is replacing the live version. Set only if the live version has persistent files and therefore must
    * stop first. Incoming HTTP requests are held while this is set.
@@ -90,15 +90,15 @@ export interface EnvironmentTable {
    * Set while a live version with persistent files is about to be replaced. During this time, its workers must stop, but it
    * still serves HTTP requests.
    */
-  isHandingOver: Generated<Flag>;
+  isHandingOver: Generated<SqlBoolean>;
   /** See `heldUpTo` in `model/activation.ts`. The following columns record who rolled back, why and when. */
   heldUpTo: number | null;
   heldBy: string | null;
   heldReason: string | null;
-  heldAt: Time | null;
+  heldAt: EpochMs | null;
   /** Deployments up to this number were accepted before a promotion, an abort or a stop, and do not go live automatically. */
   overruledUpTo: Generated<number>;
-  readonly createdAt: Time;
+  readonly createdAt: EpochMs;
 }
 
 export interface VariableTable {
@@ -106,15 +106,15 @@ export interface VariableTable {
   readonly name: string;
   /** The encrypted value. */
   value: string;
-  isSecret: Flag;
-  changedAt: Time;
+  isSecret: SqlBoolean;
+  changedAt: EpochMs;
 }
 
 /** A custom domain. */
 export interface DomainTable {
   readonly host: string;
   readonly environmentId: string;
-  readonly createdAt: Time;
+  readonly createdAt: EpochMs;
 }
 
 export interface DeploymentTable {
@@ -125,15 +125,15 @@ export interface DeploymentTable {
   status: DeploymentStatus;
   statusVersion: Generated<number>;
   /** The origin of the source, as a `DeploymentSource`. */
-  readonly source: Json;
+  readonly source: JsonText;
   /** Digest of the source tree, once it has arrived. */
   sourceDigest: string | null;
   /** The result of the build, as a `Plan`. */
-  plan: Json | null;
+  plan: JsonText | null;
   /** The state and evidence of the canary rollout, as a `Canary`. Null if the deployment has no rollout. */
-  canary: Generated<Json | null>;
+  canary: Generated<JsonText | null>;
   /** Set if the user asked to ignore the "canary" setting. */
-  readonly skipsCanary: Generated<Flag>;
+  readonly skipsCanary: Generated<SqlBoolean>;
   /** The number of instances that the deployment needs across all regions. Set together with `plan`. */
   instances: Generated<number>;
   /** An encrypted snapshot of the environment's variables when the deployment started. */
@@ -141,24 +141,24 @@ export interface DeploymentTable {
   failureCode: FailureCode | null;
   failureMessage: string | null;
   /** The log lines that explain the failure. */
-  failureLines: Json | null;
+  failureLines: JsonText | null;
   readonly trigger: string;
   readonly actor: string;
   supersededBy: string | null;
   /** The `Scope` of the token that supplied the source. It limits which images the deployment may reference. */
-  readonly scope: Generated<Json | null>;
+  readonly scope: Generated<JsonText | null>;
   /** The caller's idempotency key. Requests with the same key create only one deployment. */
   readonly clientKey: string | null;
-  readonly createdAt: Time;
+  readonly createdAt: EpochMs;
   /** The time at which the deployment first finished, successfully or not. */
-  endedAt: Time | null;
+  endedAt: EpochMs | null;
   /** The time at which the deployment last went live. */
-  liveAt: Time | null;
+  liveAt: EpochMs | null;
   /**
    * The time at which the deployment will be deleted, unless it goes live again first. If null, the deployment is deleted
    * based on its age. See `operations/retention.ts`.
    */
-  removeAt: Generated<Time | null>;
+  removeAt: Generated<EpochMs | null>;
   /** The invocation of the deployment's workflow. Cleared once the workflow is known to have completed. */
   invocationId: string | null;
 }
@@ -182,18 +182,18 @@ export interface RequestTable {
   readonly sequence: number;
   readonly actor: string;
   readonly reason: string | null;
-  readonly acceptedAt: Time;
+  readonly acceptedAt: EpochMs;
   /** The time from which earlier requests yield to this one. */
-  claimsAt: Time | null;
+  claimsAt: EpochMs | null;
   /**
    * Set while the request is waiting for or running in the environment's exclusive handler. Earlier requests yield to it
    * during that time.
    */
-  isQueued: Generated<Flag>;
+  isQueued: Generated<SqlBoolean>;
   /** Set while the request is waiting to run its release command. */
-  wantsRelease: Generated<Flag>;
+  wantsRelease: Generated<SqlBoolean>;
   /** Set while the request's release command may be running. At most one request per environment has it set. */
-  releasingSince: Time | null;
+  releasingSince: EpochMs | null;
   endedAs: "succeeded" | "failed" | "cancelled" | "superseded" | null;
   /** The invocation of the request's workflow. Null for a deploy request, because the deployment row stores that ID. */
   invocationId: string | null;
@@ -208,10 +208,10 @@ export interface StepTable {
   /** A key that is unique to the step and shared by all of its executions. */
   readonly stepKey: string;
   status: "begun" | "done" | "failed";
-  readonly begunAt: Time;
-  endedAt: Time | null;
+  readonly begunAt: EpochMs;
+  endedAt: EpochMs | null;
   note: string | null;
-  result: Json | null;
+  result: JsonText | null;
 }
 
 /** A switch of an environment's traffic. */
@@ -226,7 +226,7 @@ export interface ActivationTable {
   readonly toId: string;
   readonly actor: string;
   readonly reason: string | null;
-  readonly at: Time;
+  readonly at: EpochMs;
 }
 
 export interface DeletionTable {
@@ -234,10 +234,10 @@ export interface DeletionTable {
   readonly projectId: string;
   readonly projectName: string;
   state: "scheduled" | "restored" | "purging" | "done";
-  dueAt: Time;
+  dueAt: EpochMs;
   readonly actor: string;
   readonly reason: string | null;
-  readonly createdAt: Time;
+  readonly createdAt: EpochMs;
   /** The delayed invocation that will delete the project, or the invocation that has restored it. */
   invocationId: string | null;
 }
@@ -245,12 +245,12 @@ export interface DeletionTable {
 /** The ordered event log. The dashboard and the CLI follow it. */
 export interface EventTable {
   readonly seq: number;
-  readonly at: Time;
+  readonly at: EpochMs;
   readonly projectId: string;
   readonly environmentId: string | null;
   readonly deploymentId: string | null;
   readonly kind: string;
-  readonly detail: Json;
+  readonly detail: JsonText;
 }
 
 /** An access token. */
@@ -262,19 +262,19 @@ export interface TokenTable {
   readonly hash: string;
   readonly role: Role;
   /** The token's `Scope`. Null if unrestricted. */
-  readonly scope: Json | null;
-  readonly createdAt: Time;
-  usedAt: Time | null;
+  readonly scope: JsonText | null;
+  readonly createdAt: EpochMs;
+  usedAt: EpochMs | null;
 }
 
 /** The audit log of user actions. */
 export interface AuditTable {
   readonly id: string;
-  readonly at: Time;
+  readonly at: EpochMs;
   readonly actor: string;
   readonly action: string;
   readonly target: string;
-  readonly detail: Json;
+  readonly detail: JsonText;
 }
 
 /** A source upload that a remote client has requested. The object store tracks whether the data has arrived. */
@@ -284,6 +284,6 @@ export interface UploadTable {
   readonly sha256: string;
   /** The token that requested the upload, if any. */
   readonly tokenId: string | null;
-  readonly createdAt: Time;
-  readonly expiresAt: Time;
+  readonly createdAt: EpochMs;
+  readonly expiresAt: EpochMs;
 }

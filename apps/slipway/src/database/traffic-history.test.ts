@@ -6,7 +6,7 @@ import { it, type TestContext } from "node:test";
 
 import { needsPosix, temporaryDirectory } from "@holdfast/testkit";
 
-import { RESOLUTIONS, TrafficHistory } from "./traffic-history.ts";
+import { TRAFFIC_RESOLUTIONS, TrafficHistory } from "./traffic-history.ts";
 
 const HOUR = 3_600_000;
 const NOW = 1_000 * HOUR;
@@ -38,7 +38,7 @@ it("each resolution keeps a bounded number of intervals", (t) => {
   const hourly = Array.from({ length: 1_000 }, (_, hour) => sample(hour * HOUR));
   history.add(hourly, 0);
   history.expire("env_a", NOW);
-  const kept = RESOLUTIONS.map(({ stepMs }) => history.read("env_a", stepMs, 0, Infinity).length);
+  const kept = TRAFFIC_RESOLUTIONS.map(({ stepMs }) => history.read("env_a", stepMs, 0, Infinity).length);
   assert.deepEqual(kept, [2, 7, 26, 744]);
 });
 

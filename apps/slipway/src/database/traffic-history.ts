@@ -1,11 +1,11 @@
 import { rmSync } from "node:fs";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 
-import { reasonOf } from "../model/error-reason.ts";
+import { errorReason } from "../model/error-reason.ts";
 import {
   addCounts,
   emptyCounts,
-  SAMPLE_MS,
+  SAMPLE_INTERVAL_MS,
   type TrafficCounts,
   type TrafficSample,
 } from "../model/traffic-counts.ts";
@@ -14,8 +14,8 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 
 /** The stored interval lengths, shortest first, and how long each is kept. An environment has at most about 2,200 rows. */
-export const RESOLUTIONS: readonly { readonly stepMs: number; readonly keepMs: number }[] = [
-  { stepMs: SAMPLE_MS, keepMs: 2 * HOUR_MS },
+export const TRAFFIC_RESOLUTIONS: readonly { readonly stepMs: number; readonly keepMs: number }[] = [
+  { stepMs: SAMPLE_INTERVAL_MS, keepMs: 2 * HOUR_MS },
   { stepMs: MINUTE_MS, keepMs: 7 * HOUR_MS },
   { stepMs: 5 * MINUTE_MS, keepMs: 26 * HOUR_MS },
   { stepMs: HOUR_MS, keepMs: 31 * 24 * HOUR_MS },
@@ -69,7 +69,7 @@ export class TrafficHistory {
   add(samples: readonly TrafficSample[], now: number): void {
     this.#use((connection) => {
       connection.database.exec("BEGIN");
-      for (const { stepMs, keepMs } of RESOLUTIONS) {
+      for (const { stepMs, keepMs } of TRAFFIC_RESOLUTIONS) {
         for (const sum of sumByInterval(samples, stepMs)) {
           const { environment, at } = sum;
           if (at < now - keepMs) continue;
@@ -96,7 +96,7 @@ export class TrafficHistory {
   /** Deletes the intervals that are too old at `now`. Infinity deletes the environment's whole history. */
   expire(environment: string, now: number): void {
     this.#use(({ expire }) => {
-      for (const { stepMs, keepMs } of RESOLUTIONS) expire.run(environment, stepMs, now - keepMs);
+      for (const { stepMs, keepMs } of TRAFFIC_RESOLUTIONS) expire.run(environment, stepMs, now - keepMs);
     });
   }
 
@@ -111,9 +111,9 @@ export class TrafficHistory {
       return work(this.#connection);
     } catch (error) {
       this.#rollBack();
-      if (isDamage(error)) this.#discard(error);
+      if (isCorruption(error)) this.#discard(error);
       else if (!this.#hasWarned)
-        this.#onWarning(`Some traffic history is lost, because ${this.#path} failed: ${reasonOf(error)}`);
+        this.#onWarning(`Some traffic history is lost, because ${this.#path} failed: ${errorReason(error)}`);
       this.#hasWarned = true;
       return undefined;
     }
@@ -132,7 +132,7 @@ export class TrafficHistory {
     try {
       return connect(this.#path);
     } catch (error) {
-      if (isDamage(error)) this.#discard(error);
+      if (isCorruption(error)) this.#discard(error);
       else this.#useMemory(error);
       return connect(this.#path);
     }
@@ -142,7 +142,9 @@ export class TrafficHistory {
     this.close();
     try {
       for (const ending of ["-wal", "-shm", ""]) rmSync(`${this.#path}${ending}`, { force: true });
-      this.#onWarning(`The traffic history was reset, because ${this.#path} is damaged: ${reasonOf(damage)}`);
+      this.#onWarning(
+        `The traffic history was reset, because ${this.#path} is damaged: ${errorReason(damage)}`,
+      );
     } catch (error) {
       this.#useMemory(error);
     }
@@ -150,7 +152,7 @@ export class TrafficHistory {
 
   #useMemory(error: unknown): void {
     this.#onWarning(
-      `New traffic history is kept only until Slipway stops, because ${this.#path} cannot be used: ${reasonOf(error)}`,
+      `New traffic history is kept only until Slipway stops, because ${this.#path} cannot be used: ${errorReason(error)}`,
     );
     this.#path = IN_MEMORY;
   }
@@ -206,7 +208,7 @@ function parseCounts(text: string): TrafficCounts {
 }
 
 /** SQLite has no checksums, so damage inside a row appears as invalid JSON. */
-function isDamage(error: unknown): boolean {
+function isCorruption(error: unknown): boolean {
   const { errcode = 0 } = error as { readonly errcode?: number };
   return error instanceof SyntaxError || DAMAGED.has(errcode & PRIMARY_CODE);
 }

@@ -1,10 +1,15 @@
-import { isFinal, mayFollow, RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
+import {
+  isFinalStatus,
+  canTransition,
+  RUNNING_STATUSES,
+  type DeploymentStatus,
+} from "../model/deployment-status.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
 import { parsePlan } from "../model/plan.ts";
-import type { Change, Reader } from "./database.ts";
+import type { DbTransaction, DbReader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
 
-export interface Transition {
+export interface StatusTransition {
   readonly deployment: string;
   /** The transition applies only if the deployment has one of these statuses. */
   readonly from: readonly DeploymentStatus[];
@@ -20,9 +25,9 @@ export interface Transition {
  * Returns false if the status was changed concurrently. A transition to the current status succeeds without a change, so a
  * retried step is idempotent.
  */
-export async function transition(change: Change, wanted: Transition): Promise<boolean> {
-  const { deployment, from, to, at } = wanted;
-  const illegal = from.find((status) => status !== to && !mayFollow(status, to));
+export async function transitionStatus(change: DbTransaction, requested: StatusTransition): Promise<boolean> {
+  const { deployment, from, to, at } = requested;
+  const illegal = from.find((status) => status !== to && !canTransition(status, to));
   if (illegal !== undefined) throw new Error(`A deployment that is ${illegal} cannot become ${to}.`);
 
   const row = await change
@@ -37,22 +42,23 @@ export async function transition(change: Change, wanted: Transition): Promise<bo
   if (!from.includes(row.status)) return false;
 
   const isReleased =
-    isFinal(to) &&
+    isFinalStatus(to) &&
     parsePlan(row.plan)?.release !== undefined &&
     // A deployment that has yielded to a later request returns to "building", so its status alone does not show whether the
     // release command has run.
-    (RUNNING.includes(row.status) || (await hasReleased(change, deployment)));
-  const reason = wanted.supersededBy === undefined ? wanted.failure : replacedBy(wanted.supersededBy);
+    (RUNNING_STATUSES.includes(row.status) || (await hasReleased(change, deployment)));
+  const reason =
+    requested.supersededBy === undefined ? requested.failure : replacedBy(requested.supersededBy);
   const failure = isReleased ? afterRelease(reason) : reason;
   // A held deployment stops without ever having been ready.
-  const isEnd = isFinal(to) || to === "ready" || to === "stopped";
+  const isEnd = isFinalStatus(to) || to === "ready" || to === "stopped";
   const { numUpdatedRows } = await change
     .updateTable("deployment")
     .set({
       status: to,
       statusVersion: row.statusVersion + 1,
       ...(isEnd && row.endedAt === null ? { endedAt: at } : {}),
-      ...(wanted.supersededBy === undefined ? {} : { supersededBy: wanted.supersededBy }),
+      ...(requested.supersededBy === undefined ? {} : { supersededBy: requested.supersededBy }),
       ...(failure === undefined ? {} : failureColumns(failure)),
       // Clear any failure from an earlier restart attempt.
       ...(to === "ready" ? { failureCode: null, failureMessage: null, failureLines: null } : {}),
@@ -76,7 +82,7 @@ export async function transition(change: Change, wanted: Transition): Promise<bo
  * Allows incoming traffic to restart a stopped deployment again. Traffic triggers only one restart per status version, so
  * the version must be incremented if a restart ends without changing the status.
  */
-export async function allowWake(change: Change, deployment: string): Promise<void> {
+export async function allowWake(change: DbTransaction, deployment: string): Promise<void> {
   await change
     .updateTable("deployment")
     .set((row) => ({ statusVersion: row("statusVersion", "+", 1) }))
@@ -86,7 +92,7 @@ export async function allowWake(change: Change, deployment: string): Promise<voi
 }
 
 /** Whether the deployment's release command has succeeded. */
-export async function hasReleased(reader: Reader, deployment: string): Promise<boolean> {
+export async function hasReleased(reader: DbReader, deployment: string): Promise<boolean> {
   const step = await reader
     .selectFrom("step")
     .select("attempt")
@@ -98,7 +104,7 @@ export async function hasReleased(reader: Reader, deployment: string): Promise<b
 }
 
 /** Returns the newest deployment of the same environment that is newer than `deployment` and has started its release command. */
-export async function newerRelease(reader: Reader, deployment: string): Promise<string | undefined> {
+export async function newerRelease(reader: DbReader, deployment: string): Promise<string | undefined> {
   const row = await reader
     .selectFrom("deployment as own")
     .innerJoin("deployment as newer", "newer.environmentId", "own.environmentId")

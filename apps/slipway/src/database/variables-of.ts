@@ -1,11 +1,11 @@
 import { PRODUCTION } from "../model/production.ts";
-import type { Reader } from "./database.ts";
+import type { DbReader } from "./database.ts";
 
 /**
  * Returns the variable rows that a deployment of the environment receives, sorted by name. Each value is encrypted for the
  * row's own `environmentId`.
  */
-export async function variablesOf(reader: Reader, environmentId: string) {
+export async function readVariableRows(reader: DbReader, environmentId: string) {
   const own = await reader
     .selectFrom("variable")
     .selectAll()

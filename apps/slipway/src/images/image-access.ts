@@ -2,10 +2,10 @@
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { DIGEST, readImageName, type ImageName } from "../model/image-name.ts";
-import { isInScope, type Scope } from "../model/scope.ts";
-import { GRACE_MS, type ImageStore } from "./image-store.ts";
-import { imageNotFound, type Manifest } from "./manifests.ts";
+import { DIGEST_PATTERN, parseImageName, type ImageName } from "../model/image-name.ts";
+import { isInScope, type TokenScope } from "../model/scope.ts";
+import { PUSH_GRACE_MS, type ImageStore } from "./image-store.ts";
+import { imageNotFound, type ImageManifest } from "./manifests.ts";
 
 export interface ImageAccessOptions {
   readonly imageStore: ImageStore;
@@ -38,13 +38,13 @@ export class ImageAccess {
   }
 
   /** Records that a blob was uploaded to a project. Call this only after the client has proved that it has the content. */
-  noteUpload(project: string, digest: string): void {
+  recordUpload(project: string, digest: string): void {
     const now = this.#options.now();
     const key = `${project} ${digest}`;
     this.#uploadedAt.delete(key);
     this.#uploadedAt.set(key, now);
     for (const [oldest, at] of this.#uploadedAt) {
-      if (at > now - GRACE_MS) break;
+      if (at > now - PUSH_GRACE_MS) break;
       this.#uploadedAt.delete(oldest);
     }
   }
@@ -53,7 +53,7 @@ export class ImageAccess {
    * Returns the digest of a manifest part that no project in the scope can access, if there is one. Checks nested manifests
    * too, because a client can upload a blob that is itself a manifest and references another project's layers.
    */
-  async hiddenPart(scope: Scope, manifest: Manifest): Promise<string | undefined> {
+  async hiddenPart(scope: TokenScope, manifest: ImageManifest): Promise<string | undefined> {
     if (scope === undefined) return undefined;
     const seen = new Set<string>();
     const manifests = [manifest];
@@ -72,32 +72,32 @@ export class ImageAccess {
     return undefined;
   }
 
-  async #firstHidden(scope: Scope, digests: readonly string[]): Promise<string | undefined> {
+  async #firstHidden(scope: TokenScope, digests: readonly string[]): Promise<string | undefined> {
     if (scope === undefined) return undefined;
     let hidden = digests.filter((digest) => !scope.some((name) => this.#uploadedAt.has(`${name} ${digest}`)));
     for (const project of scope) {
       if (hidden.length === 0) break;
-      for (const parts of await this.#imagesOf(project)) hidden = hidden.filter((each) => !parts.has(each));
+      for (const parts of await this.#listImages(project)) hidden = hidden.filter((each) => !parts.has(each));
     }
     return hidden[0];
   }
 
-  async canRead(scope: Scope, digest: string): Promise<boolean> {
+  async canRead(scope: TokenScope, digest: string): Promise<boolean> {
     return (await this.#firstHidden(scope, [digest])) === undefined;
   }
 
   /** @throws TerminalError if the image belongs to a project outside the scope. */
-  async require(scope: Scope, image: ImageName): Promise<void> {
+  async require(scope: TokenScope, image: ImageName): Promise<void> {
     if (scope === undefined) return;
     const { registry, repository, reference } = image;
-    const project = this.#projectOf(image);
+    const project = this.#findProject(image);
     if (project !== undefined && !isInScope(scope, project))
       throw new TerminalError(
         `The image ${registry === undefined ? "" : `${registry}/`}${repository} is reserved for the project "${project}". ` +
           `The token of this deployment is limited to: ${scope.join(", ")}.`,
         { code: "image_denied", status: 403 },
       );
-    if (registry !== undefined || !DIGEST.test(reference)) return;
+    if (registry !== undefined || !DIGEST_PATTERN.test(reference)) return;
     const manifest = (await this.canRead(scope, reference))
       ? await this.#options.imageStore.manifest(reference)
       : undefined;
@@ -106,18 +106,18 @@ export class ImageAccess {
   }
 
   /** Returns the project that owns an image. Undefined if the image is neither in Slipway's registry nor under `--registry`. */
-  #projectOf({ registry, repository }: ImageName): string | undefined {
+  #findProject({ registry, repository }: ImageName): string | undefined {
     if (registry === undefined) return repository;
     if (this.#options.registry === undefined) return undefined;
     // Parse a sample name with two path components, so that the parser does not add Docker Hub's "library/" prefix.
-    const sample = readImageName(`${this.#options.registry}/a/b`);
+    const sample = parseImageName(`${this.#options.registry}/a/b`);
     const prefix = sample.repository.slice(0, -"a/b".length);
     if (canonicalHost(registry) !== canonicalHost(sample.registry) || !repository.startsWith(prefix))
       return undefined;
     return repository.slice(prefix.length).split("/")[0];
   }
 
-  async #imagesOf(project: string): Promise<Iterable<ReadonlySet<string>>> {
+  async #listImages(project: string): Promise<Iterable<ReadonlySet<string>>> {
     const { imageStore, usedBy } = this.#options;
     const known = this.#contents.get(project);
     const current = new Map<string, ReadonlySet<string>>();

@@ -5,9 +5,9 @@ import { gzipSync, zstdCompressSync } from "node:zlib";
 
 import { containerCommand } from "../model/command-words.ts";
 import { clusterImageWarnings } from "../model/image-warnings.ts";
-import { objectsOf, programOf } from "../runtimes/kubernetes/objects.ts";
-import { header, padding } from "../storage/tar-header.ts";
-import { inspectImage, PLATFORM } from "./inspect-image.ts";
+import { buildObjects, toWorkload } from "../runtimes/kubernetes/objects.ts";
+import { encodeTarHeader, tarPadding } from "../storage/tar-header.ts";
+import { inspectImage, IMAGE_PLATFORM } from "./inspect-image.ts";
 
 const WRAPPER = '#!/bin/sh\nexport READY=1\nexec "$@"\n';
 const ACCOUNTS = {
@@ -17,16 +17,16 @@ const ACCOUNTS = {
 
 function layerOf(files) {
   const entries = Object.entries(files).flatMap(([path, text]) => [
-    ...header({ path, type: "0", mode: 0o755, size: text.length, target: "" }),
+    ...encodeTarHeader({ path, type: "0", mode: 0o755, size: text.length, target: "" }),
     Buffer.from(text),
-    padding(text.length),
+    tarPadding(text.length),
   ]);
   return Buffer.concat(entries);
 }
 
 function inspect(config, { layers = [], settings, procfile = {} } = {}) {
   const blobs = layers.map((each) => (each instanceof Uint8Array ? each : gzipSync(layerOf(each))));
-  const [os, architecture] = PLATFORM.split("/");
+  const [os, architecture] = IMAGE_PLATFORM.split("/");
   const reader = {
     document: async () => Buffer.from(JSON.stringify({ os, architecture, config })),
     get: async (index) => Readable.from([blobs[index]]),
@@ -43,7 +43,7 @@ function inspect(config, { layers = [], settings, procfile = {} } = {}) {
 function podOf({ imageConfig, start }, patch, role = "web") {
   const site = { region: "eu", identity: "secret", graceMs: 1_000 };
   const spec = { deployment: "shop-1", start, cluster: { ...imageConfig, patch } };
-  return objectsOf(site, programOf(site, spec, role), { reference: "shop" }).at(-1).spec.template.spec;
+  return buildObjects(site, toWorkload(site, spec, role), { reference: "shop" }).at(-1).spec.template.spec;
 }
 
 describe("ENTRYPOINT", () => {

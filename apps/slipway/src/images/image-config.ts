@@ -3,7 +3,7 @@
 import { z } from "zod";
 
 import { namesEntrypoint } from "../model/command-words.ts";
-import { entrypointUse, programPathsOf, type ProgramLookup } from "../model/entrypoint.ts";
+import { entrypointUse, programSearchPaths, type ProgramLookup } from "../model/entrypoint.ts";
 import { exposedPorts } from "../model/image-ports.ts";
 import { hasAccountName, resolveUser, unverifiedAccount, type ImageAccount } from "../model/image-user.ts";
 import type { ImageConfig, ImageHealthcheck } from "../model/interfaces/builder.ts";
@@ -25,7 +25,7 @@ const amount = z.number().nullish();
  * The fields with `catch` tolerate malformed values, because earlier Slipway versions did not validate them. The container
  * engine decides how to handle such an image.
  */
-export const configSchema = z.object({
+export const imageConfigSchema = z.object({
   Entrypoint: words,
   Cmd: words,
   User: z.string().nullish(),
@@ -42,7 +42,7 @@ export const configSchema = z.object({
     .catch(undefined),
 });
 
-type Config = z.infer<typeof configSchema>;
+type Config = z.infer<typeof imageConfigSchema>;
 
 export interface ImageUse {
   /** The command lines of the web process, the release command and the workers. */
@@ -51,28 +51,28 @@ export interface ImageUse {
   readonly entrypoint: boolean | undefined;
 }
 
-export async function imageConfigOf(
+export async function resolveImageConfig(
   config: Config,
   files: ImageFiles,
   use: ImageUse,
 ): Promise<{ readonly imageConfig: ImageConfig; readonly warnings: readonly string[] }> {
-  const { wrapper, warnings } = await wrapperOf(config, files, use);
+  const { wrapper, warnings } = await resolveWrapper(config, files, use);
   const stopSignal = config.StopSignal ? signalNumber(config.StopSignal) : undefined;
   if (config.StopSignal && stopSignal === undefined)
     warnings.push(`The image's STOPSIGNAL "${config.StopSignal}" is not a signal. Slipway sends SIGTERM.`);
   warnings.push(...overriddenVariables(config));
   const user = config.User ?? "";
-  const account = await accountOf(user, files);
+  const account = await resolveAccount(user, files);
   const [port, ...otherPorts] = exposedPorts(config.ExposedPorts);
   const volumes = Object.keys(config.Volumes ?? {});
-  const healthcheck = healthcheckOf(config);
+  const healthcheck = toHealthcheck(config);
   const urlVariables = (config.Env ?? []).flatMap((entry) => /^\w+_URL(?==)/.exec(entry) ?? []);
   const imageConfig = {
     ...(port !== undefined && { port }),
     ...(otherPorts.length > 0 && { otherPorts }),
     ...(user !== "" && { user }),
     ...(account && { account }),
-    ...(wrapper.length > 0 && { wrapper, lookup: lookupOf(config) }),
+    ...(wrapper.length > 0 && { wrapper, lookup: toProgramLookup(config) }),
     ...(stopSignal !== undefined && { stopSignal }),
     ...(healthcheck && { healthcheck }),
     ...(volumes.length > 0 && { volumes }),
@@ -104,17 +104,21 @@ function overriddenVariables({ Env }: Config): readonly string[] {
  * Resolves USER to numeric IDs where needed. The kubelet handles a bare user ID correctly, but it cannot verify a user name
  * and it ignores a group.
  */
-async function accountOf(user: string, files: ImageFiles): Promise<ImageAccount | undefined> {
+async function resolveAccount(user: string, files: ImageFiles): Promise<ImageAccount | undefined> {
   if (!hasAccountName(user) && !user.includes(":")) return undefined;
   const texts = await files.read(hasAccountName(user) ? ["/etc/passwd", "/etc/group"] : []);
   if (texts === undefined) return unverifiedAccount(user);
   return resolveUser(user, { passwd: texts.get("/etc/passwd") ?? "", group: texts.get("/etc/group") ?? "" });
 }
 
-async function wrapperOf(config: Config, files: ImageFiles, { commandLines, entrypoint: setting }: ImageUse) {
+async function resolveWrapper(
+  config: Config,
+  files: ImageFiles,
+  { commandLines, entrypoint: setting }: ImageUse,
+) {
   const entrypoint = config.Entrypoint?.[0] ? config.Entrypoint : [];
-  const lookup = lookupOf(config);
-  const paths = setting === undefined ? programPathsOf(entrypoint, lookup) : [];
+  const lookup = toProgramLookup(config);
+  const paths = setting === undefined ? programSearchPaths(entrypoint, lookup) : [];
   const texts = await files.read(paths, 1);
   const text = paths.map((path) => texts?.get(path)).find((each) => each !== undefined);
   // Only shell scripts can be analyzed, not binaries or scripts in other languages.
@@ -131,12 +135,12 @@ async function wrapperOf(config: Config, files: ImageFiles, { commandLines, entr
   return { wrapper, warnings };
 }
 
-function lookupOf({ Env, WorkingDir }: Config): ProgramLookup {
+function toProgramLookup({ Env, WorkingDir }: Config): ProgramLookup {
   const searchPath = Env?.findLast((each) => each.startsWith("PATH="))?.slice("PATH=".length);
   return { ...(WorkingDir && { workingDir: WorkingDir }), ...(searchPath && { searchPath }) };
 }
 
-function healthcheckOf({ Healthcheck: check, Shell }: Config): ImageHealthcheck | undefined {
+function toHealthcheck({ Healthcheck: check, Shell }: Config): ImageHealthcheck | undefined {
   const [kind, ...command] = check?.Test ?? [];
   if (!check || command.length === 0 || (kind !== "CMD" && kind !== "CMD-SHELL")) return undefined;
   const ms = (ns: number | null | undefined): number =>

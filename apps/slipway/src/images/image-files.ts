@@ -4,9 +4,9 @@ import { posix } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createZstdDecompress } from "node:zlib";
 
-import { readContent, tarEntries } from "../storage/tar-entries.ts";
+import { readTarContent, tarEntries } from "../storage/tar-entries.ts";
 import { TarError } from "../storage/tar-header.ts";
-import type { Descriptor, ImageReader } from "./manifests.ts";
+import type { OciDescriptor, ImageReader } from "./manifests.ts";
 
 /** The maximum number of uncompressed bytes and entries read from one image. */
 const READ_BYTES_MAX = 1024 * 1024 * 1024;
@@ -30,11 +30,11 @@ class UnreadableLayer extends Error {}
 /** Every method resolves with undefined if the layers that it needs cannot be read. */
 export class ImageFiles {
   readonly #reader: ImageReader;
-  readonly #layers: readonly Descriptor[];
+  readonly #layers: readonly OciDescriptor[];
   #bytesLeft = READ_BYTES_MAX;
   #entriesLeft = ENTRIES_MAX;
 
-  constructor(reader: ImageReader, layers: readonly Descriptor[]) {
+  constructor(reader: ImageReader, layers: readonly OciDescriptor[]) {
     this.#reader = reader;
     this.#layers = layers;
   }
@@ -50,7 +50,7 @@ export class ImageFiles {
       for (const layer of this.#layers.toReversed()) {
         if (open.size === 0 || texts.size >= count) break;
         const hidden = new Set<string>();
-        for await (const { path, text } of this.#entriesOf(layer, open)) {
+        for await (const { path, text } of this.#readEntries(layer, open)) {
           if (open.delete(path) && text !== undefined) texts.set(path, text);
           if (open.size === 0) break;
           for (const each of open) if (hides(path, each)) hidden.add(each);
@@ -66,25 +66,28 @@ export class ImageFiles {
   hasShell(): Promise<boolean | undefined> {
     return unlessUnreadable(async () => {
       for (const layer of this.#layers)
-        for await (const { path } of this.#entriesOf(layer, new Set())) if (SHELLS.has(path)) return true;
+        for await (const { path } of this.#readEntries(layer, new Set())) if (SHELLS.has(path)) return true;
       return false;
     });
   }
 
-  async *#entriesOf({ digest, size }: Descriptor, wanted: ReadonlySet<string>): AsyncGenerator<Entry> {
+  async *#readEntries(
+    { digest, size }: OciDescriptor,
+    requested: ReadonlySet<string>,
+  ): AsyncGenerator<Entry> {
     const content = size > this.#bytesLeft ? undefined : await this.#reader.get(digest);
     if (content === undefined) throw new UnreadableLayer();
-    const pieces = this.#uncompressed(content);
+    const chunks = this.#uncompressed(content);
     try {
       // Some builders omit the blocks that end an archive.
-      for await (const entry of tarEntries(pieces, { isEndOptional: true })) {
+      for await (const entry of tarEntries(chunks, { isEndOptional: true })) {
         if ((this.#entriesLeft -= 1) < 0) throw new UnreadableLayer();
         const path = posix.resolve("/", entry.path);
-        const isWanted = wanted.has(path) && entry.type === "file";
-        yield { path, text: isWanted ? (await readContent(entry, FILE_BYTES_MAX)).toString() : undefined };
+        const isWanted = requested.has(path) && entry.type === "file";
+        yield { path, text: isWanted ? (await readTarContent(entry, FILE_BYTES_MAX)).toString() : undefined };
       }
     } finally {
-      await pieces.return(undefined);
+      await chunks.return(undefined);
     }
   }
 
@@ -104,9 +107,9 @@ export class ImageFiles {
       // On an error, `pipeline` destroys its last stream with that error. The loop below then throws it, so the callback can
       // be empty.
       const plain = create === undefined ? whole : pipeline(Readable.from(whole), create(), () => undefined);
-      for await (const piece of plain as AsyncIterable<Uint8Array>) {
-        if ((this.#bytesLeft -= piece.length) < 0) throw new UnreadableLayer();
-        yield piece;
+      for await (const chunk of plain as AsyncIterable<Uint8Array>) {
+        if ((this.#bytesLeft -= chunk.length) < 0) throw new UnreadableLayer();
+        yield chunk;
       }
     } finally {
       await source.return?.();

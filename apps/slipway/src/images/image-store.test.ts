@@ -7,14 +7,14 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { FolderBlobs } from "../storage/folder-blobs.ts";
 import { makeImage, makeIndex } from "../testing/made-images.ts";
 import { ImageStore } from "./image-store.ts";
-import { digestOf, parseManifest } from "./manifests.ts";
+import { sha256Digest, parseManifest } from "./manifests.ts";
 
 it("looks up each part of an index once, however often it is listed", async (t) => {
   const blobs = await FolderBlobs.open(new TemporaryDirectory().path);
   const imageStore = new ImageStore(blobs);
   const image = makeImage();
   for (const blob of [...image.blobs, image.manifest])
-    await imageStore.put({ digest: digestOf(blob), size: blob.length }, Readable.from([blob]));
+    await imageStore.put({ digest: sha256Digest(blob), size: blob.length }, Readable.from([blob]));
   const index = parseManifest(makeIndex(...Array.from({ length: 50 }, () => image)).manifest);
   assert.ok(index);
   const lookups = t.mock.method(blobs, "sizeOf");

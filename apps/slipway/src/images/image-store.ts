@@ -1,13 +1,13 @@
 import { Readable } from "node:stream";
 
-import type { BlobRange, Blobs } from "../model/interfaces/blobs.ts";
+import type { BlobRange, BlobStore } from "../model/interfaces/blobs.ts";
 import {
-  hexOf,
+  digestHex,
   parseManifest,
   readDocument,
-  type Descriptor,
+  type OciDescriptor,
   type ImageReader,
-  type Manifest,
+  type ImageManifest,
 } from "./manifests.ts";
 
 const FOLDER = "images/";
@@ -15,13 +15,13 @@ const FOLDER = "images/";
  * The maximum time between the upload of a push's first blob and the upload of its manifest. Unreferenced blobs are kept
  * this long.
  */
-export const GRACE_MS = 3_600_000;
+export const PUSH_GRACE_MS = 3_600_000;
 
 /** The destination of a built image. Write the blobs first, then the manifest. */
 export interface ImageWriter {
   has(digest: string): Promise<boolean>;
-  put(blob: Descriptor, content: AsyncIterable<Uint8Array>): Promise<void>;
-  putManifest(manifest: Manifest): Promise<void>;
+  put(blob: OciDescriptor, content: AsyncIterable<Uint8Array>): Promise<void>;
+  putManifest(manifest: ImageManifest): Promise<void>;
 }
 
 /**
@@ -32,13 +32,13 @@ export interface ImageWriter {
  * within the last hour. It deletes nothing in the first hour after startup, because it has no record of earlier requests.
  */
 export class ImageStore implements ImageReader, ImageWriter {
-  readonly #blobs: Blobs;
+  readonly #blobs: BlobStore;
   readonly #now: () => number;
   readonly #openedAt: number;
   readonly #wantedAt = new Map<string, number>();
   readonly #deleting = new Map<string, Promise<unknown>>();
 
-  constructor(blobs: Blobs, now: () => number = Date.now) {
+  constructor(blobs: BlobStore, now: () => number = Date.now) {
     this.#blobs = blobs;
     this.#now = now;
     this.#openedAt = now();
@@ -46,7 +46,7 @@ export class ImageStore implements ImageReader, ImageWriter {
 
   /** Returns the blob's size, or undefined if it does not exist. */
   async sizeOf(digest: string): Promise<number | undefined> {
-    return this.#blobs.sizeOf(await this.#want(digest));
+    return this.#blobs.sizeOf(await this.#protect(digest));
   }
 
   async has(digest: string): Promise<boolean> {
@@ -54,19 +54,19 @@ export class ImageStore implements ImageReader, ImageWriter {
   }
 
   get(digest: string, range?: BlobRange): Promise<AsyncIterable<Uint8Array> | undefined> {
-    return this.#blobs.get(keyOf(digest), range);
+    return this.#blobs.get(blobKey(digest), range);
   }
 
-  async put({ digest, size }: Descriptor, content: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.#blobs.put(await this.#want(digest), content, { bytes: size, sha256: hexOf(digest) });
+  async put({ digest, size }: OciDescriptor, content: AsyncIterable<Uint8Array>): Promise<void> {
+    await this.#blobs.put(await this.#protect(digest), content, { bytes: size, sha256: digestHex(digest) });
   }
 
-  /** See `Blobs.moveIn`. */
+  /** See `BlobStore.moveIn`. */
   async moveIn(digest: string, file: string): Promise<void> {
-    await this.#blobs.moveIn(await this.#want(digest), file);
+    await this.#blobs.moveIn(await this.#protect(digest), file);
   }
 
-  putManifest({ digest, bytes }: Manifest): Promise<void> {
+  putManifest({ digest, bytes }: ImageManifest): Promise<void> {
     return this.put({ digest, size: bytes.length }, Readable.from([bytes]));
   }
 
@@ -75,7 +75,7 @@ export class ImageStore implements ImageReader, ImageWriter {
     return content && readDocument(content);
   }
 
-  async manifest(digest: string): Promise<Manifest | undefined> {
+  async manifest(digest: string): Promise<ImageManifest | undefined> {
     const bytes = await this.document(digest);
     return bytes && parseManifest(bytes);
   }
@@ -84,12 +84,12 @@ export class ImageStore implements ImageReader, ImageWriter {
    * Returns the digest of the first part that is missing or whose size differs from the manifest. Protects the parts that
    * exist from garbage collection for an hour.
    */
-  lacking(manifest: Manifest): Promise<string | undefined> {
-    return this.#lacking(manifest, new Set());
+  lacking(manifest: ImageManifest): Promise<string | undefined> {
+    return this.#findMissing(manifest, new Set());
   }
 
   /** `checked` holds the parts already found, so a part that is listed repeatedly costs one lookup. */
-  async #lacking(manifest: Manifest, checked: Set<string>): Promise<string | undefined> {
+  async #findMissing(manifest: ImageManifest, checked: Set<string>): Promise<string | undefined> {
     const isIndex = manifest.config === undefined;
     for (const { digest, size } of manifest.parts) {
       const part = `${isIndex ? "manifest" : "blob"} ${digest} ${size}`;
@@ -99,15 +99,15 @@ export class ImageStore implements ImageReader, ImageWriter {
       if (!isIndex) continue;
       const inner = await this.manifest(digest);
       // Reject nested indexes, which would let a client make this traversal arbitrarily long.
-      const missing = inner?.config === undefined ? digest : await this.#lacking(inner, checked);
+      const missing = inner?.config === undefined ? digest : await this.#findMissing(inner, checked);
       if (missing !== undefined) return missing;
     }
     return undefined;
   }
 
   /** Returns the keys of these manifests and indexes and of all blobs that they reference. */
-  async keysOf(digests: Iterable<string>): Promise<ReadonlySet<string>> {
-    return new Set([...(await this.digestsOf(digests))].map(keyOf));
+  async blobKeys(digests: Iterable<string>): Promise<ReadonlySet<string>> {
+    return new Set([...(await this.digestsOf(digests))].map(blobKey));
   }
 
   /** Returns the digests of these manifests and indexes and of all blobs that they reference. */
@@ -129,9 +129,9 @@ export class ImageStore implements ImageReader, ImageWriter {
   async collect(used: () => Promise<Iterable<string>>): Promise<void> {
     // Compute the cutoff before reading the rows. A row written later references only blobs that were requested after the
     // cutoff.
-    const since = this.#now() - GRACE_MS;
+    const since = this.#now() - PUSH_GRACE_MS;
     if (this.#openedAt > since) return;
-    const kept = await this.keysOf(await used());
+    const kept = await this.blobKeys(await used());
     for (const key of await this.#blobs.list(FOLDER)) {
       if (kept.has(key) || (this.#wantedAt.get(key) ?? since) > since) continue;
       const deleted = this.#blobs.delete(key);
@@ -142,14 +142,14 @@ export class ImageStore implements ImageReader, ImageWriter {
   }
 
   /** Protects a blob from collection and waits for any deletion in flight. Resolves with the blob's key. */
-  async #want(digest: string): Promise<string> {
-    const key = keyOf(digest);
+  async #protect(digest: string): Promise<string> {
+    const key = blobKey(digest);
     this.#wantedAt.set(key, this.#now());
     await this.#deleting.get(key);
     return key;
   }
 }
 
-function keyOf(digest: string): string {
-  return FOLDER + hexOf(digest);
+function blobKey(digest: string): string {
+  return FOLDER + digestHex(digest);
 }

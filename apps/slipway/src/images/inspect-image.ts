@@ -3,21 +3,32 @@ import { z } from "zod";
 
 import type { Procfile } from "../app-files/procfile.ts";
 import { findWorkers } from "../app-files/workers.ts";
-import { duplicateKeyWarnings, parseSettings, settingsIn, SETTINGS_FILE } from "../model/app-settings.ts";
-import type { Built } from "../model/interfaces/builder.ts";
-import type { WantedImage } from "../model/interfaces/images.ts";
-import { configSchema, imageConfigOf } from "./image-config.ts";
+import {
+  duplicateKeyWarnings,
+  parseSettings,
+  parseRawSettings,
+  SETTINGS_FILE,
+} from "../model/app-settings.ts";
+import type { BuildResult } from "../model/interfaces/builder.ts";
+import type { ExternalImage } from "../model/interfaces/images.ts";
+import { imageConfigSchema, resolveImageConfig } from "./image-config.ts";
 import { ImageFiles } from "./image-files.ts";
-import { imageInvalid, imageNotFound, jsonIn, type ImageReader, type Manifest } from "./manifests.ts";
+import {
+  imageInvalid,
+  imageNotFound,
+  tryParseJson,
+  type ImageReader,
+  type ImageManifest,
+} from "./manifests.ts";
 
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386", ppc64: "ppc64le" };
 /** The container platform. Containers run on Linux even if Slipway does not. */
-export const PLATFORM = `linux/${ARCHITECTURES[process.arch] ?? process.arch}`;
+export const IMAGE_PLATFORM = `linux/${ARCHITECTURES[process.arch] ?? process.arch}`;
 
 const configuration = z.object({
   os: z.string().min(1),
   architecture: z.string().min(1),
-  config: configSchema.nullish(),
+  config: imageConfigSchema.nullish(),
 });
 
 /** The interactive programs that base images have as their CMD. Without a terminal they exit immediately. */
@@ -26,26 +37,28 @@ const BASE_COMMAND =
 const IGNORED_WEB =
   'The "web" line of the Procfile is not used, because the image has its own command. To use the line, copy it to "start" in slipway.json.';
 
-export type HowToRun = Pick<
-  Built,
+export type ImageRunSettings = Pick<
+  BuildResult,
   "start" | "release" | "workers" | "settings" | "imageConfig" | "warnings" | "externalSettings"
 >;
 
 /**
  * Determines how to run an image. The given settings take precedence, then the image's label, then its own command and the
- * Procfile. `wanted.image` is the image's name for messages.
+ * Procfile. `requested.image` is the image's name for messages.
  *
  * @throws TerminalError "image_invalid", "image_not_found" or "settings_invalid".
  */
 export async function inspectImage(
   reader: ImageReader,
-  top: Manifest,
-  wanted: WantedImage,
+  top: ImageManifest,
+  requested: ExternalImage,
   procfile: Procfile = new Map(),
-): Promise<HowToRun> {
-  const { config, layers } = await configurationOf(reader, top, wanted.image);
+): Promise<ImageRunSettings> {
+  const { config, layers } = await readConfiguration(reader, top, requested.image);
   const label = labelSettings(config?.Labels?.[SETTINGS_FILE]);
-  const { app, build } = parseSettings(JSON.stringify({ ...wanted.inherited, ...label, ...wanted.settings }));
+  const { app, build } = parseSettings(
+    JSON.stringify({ ...requested.inherited, ...label, ...requested.settings }),
+  );
   const hasCommand = [...(config?.Entrypoint ?? []), ...(config?.Cmd ?? [])].some((word) => word !== "");
   const named = build.start ?? "";
   const web = procfile.get("web");
@@ -53,12 +66,12 @@ export async function inspectImage(
   const start = named !== "" || (hasCommand && !isInherited) ? named : web;
   if (start === undefined)
     throw imageInvalid(
-      `${wanted.image} has no CMD and no ENTRYPOINT, and there is no "start" in slipway.json.`,
+      `${requested.image} has no CMD and no ENTRYPOINT, and there is no "start" in slipway.json.`,
     );
   const release = build.release ?? procfile.get("release") ?? "";
   const workers = findWorkers(procfile, build.processes);
   const commandLines = [start, release, ...workers.map((worker) => worker.start)];
-  const { imageConfig, warnings } = await imageConfigOf(config ?? {}, new ImageFiles(reader, layers), {
+  const { imageConfig, warnings } = await resolveImageConfig(config ?? {}, new ImageFiles(reader, layers), {
     commandLines,
     entrypoint: build.entrypoint,
   });
@@ -70,9 +83,9 @@ export async function inspectImage(
   const isFromProcfile = workers.some(({ name }) => procfile.has(name));
   const externalSettings = {
     ...Object.fromEntries(
-      Object.entries(wanted.inherited ?? {}).filter(([name]) => label?.[name] === undefined),
+      Object.entries(requested.inherited ?? {}).filter(([name]) => label?.[name] === undefined),
     ),
-    ...wanted.settings,
+    ...requested.settings,
     ...(start !== named && { start }),
     ...(build.release === undefined && release !== "" && { release }),
     ...(isFromProcfile && {
@@ -93,7 +106,7 @@ export async function inspectImage(
 }
 
 /** Whether the command is one that a Dockerfile without CMD inherits from its base image. */
-function hasOnlyBaseCommand({ Entrypoint, Cmd }: z.infer<typeof configSchema>): boolean {
+function hasOnlyBaseCommand({ Entrypoint, Cmd }: z.infer<typeof imageConfigSchema>): boolean {
   const command = Cmd?.join(" ") ?? "";
   const entrypoint = Entrypoint?.join(" ") ?? "";
   if (command === "")
@@ -101,48 +114,54 @@ function hasOnlyBaseCommand({ Entrypoint, Cmd }: z.infer<typeof configSchema>): 
   return BASE_COMMAND.test(command);
 }
 
-async function configurationOf(reader: ImageReader, top: Manifest, image: string) {
+async function readConfiguration(reader: ImageReader, top: ImageManifest, image: string) {
   const { config, parts } = top.config === undefined ? await ownPlatform(reader, top, image) : top;
   const bytes = config === undefined ? new Uint8Array() : await reader.document(config.digest);
   if (bytes === undefined) throw imageNotFound(`The configuration of ${image} is missing from the registry.`);
-  const { data } = configuration.safeParse(jsonIn(bytes));
+  const { data } = configuration.safeParse(tryParseJson(bytes));
   if (data === undefined)
     throw imageInvalid(`${image} is not a runnable image. It may be a Helm chart or a signature.`);
-  if (platformOf(data) !== PLATFORM) throw otherPlatform(image, [platformOf(data)]);
+  if (formatPlatform(data) !== IMAGE_PLATFORM) throw platformError(image, [formatPlatform(data)]);
   return { ...data, layers: parts.slice(1) };
 }
 
-async function ownPlatform(reader: ImageReader, index: Manifest, image: string): Promise<Manifest> {
+async function ownPlatform(reader: ImageReader, index: ImageManifest, image: string): Promise<ImageManifest> {
   const platforms = index.parts.map(({ platform }) =>
-    platform === undefined ? PLATFORM : platformOf(platform),
+    platform === undefined ? IMAGE_PLATFORM : formatPlatform(platform),
   );
-  const part = index.parts[platforms.indexOf(PLATFORM)];
+  const part = index.parts[platforms.indexOf(IMAGE_PLATFORM)];
   // An index lists attestations with the platform "unknown/unknown".
   if (part === undefined)
-    throw otherPlatform(
+    throw platformError(
       image,
       platforms.filter((each) => !each.startsWith("unknown/")),
     );
   const manifest = await reader.manifest(part.digest);
   if (manifest === undefined)
-    throw imageNotFound(`The ${PLATFORM} manifest of ${image} is missing from the registry.`);
+    throw imageNotFound(`The ${IMAGE_PLATFORM} manifest of ${image} is missing from the registry.`);
   return manifest;
 }
 
-function platformOf({ os, architecture }: { readonly os: string; readonly architecture: string }): string {
+function formatPlatform({
+  os,
+  architecture,
+}: {
+  readonly os: string;
+  readonly architecture: string;
+}): string {
   return `${os}/${architecture}`;
 }
 
-function otherPlatform(image: string, platforms: readonly string[]): TerminalError {
+function platformError(image: string, platforms: readonly string[]): TerminalError {
   const own = platforms.join(", ") || "an unknown platform";
   return imageInvalid(
-    `${image} is built for ${own}, but this machine runs ${PLATFORM}. Build it with --platform ${PLATFORM}.`,
+    `${image} is built for ${own}, but this machine runs ${IMAGE_PLATFORM}. Build it with --platform ${IMAGE_PLATFORM}.`,
   );
 }
 
-function labelSettings(label: string | undefined): WantedImage["settings"] {
+function labelSettings(label: string | undefined): ExternalImage["settings"] {
   try {
-    return settingsIn(label);
+    return parseRawSettings(label);
   } catch (error) {
     if (!(error instanceof TerminalError)) throw error;
     throw new TerminalError(`The image's label ${error.message}`, { code: error.code, status: error.status });

@@ -3,27 +3,33 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { Database } from "../database/database.ts";
-import { imagesInUse, tagsOf } from "../database/pushed-images.ts";
-import { DIGEST, imageText, readImageName, storedImageName, type ImageName } from "../model/image-name.ts";
-import type { Blobs } from "../model/interfaces/blobs.ts";
-import type { Built } from "../model/interfaces/builder.ts";
-import type { Images, ImageSources, Pull, WantedImage } from "../model/interfaces/images.ts";
-import type { Tree, TreeStore } from "../model/interfaces/tree-store.ts";
+import { imagesInUse, readTags } from "../database/pushed-images.ts";
+import {
+  DIGEST_PATTERN,
+  formatImageName,
+  parseImageName,
+  storedImageName,
+  type ImageName,
+} from "../model/image-name.ts";
+import type { BlobStore } from "../model/interfaces/blobs.ts";
+import type { BuildResult } from "../model/interfaces/builder.ts";
+import type { Images, ImageSources, ImagePull, ExternalImage } from "../model/interfaces/images.ts";
+import type { FileTree, TreeStore } from "../model/interfaces/tree-store.ts";
 import { pullSecretWarnings } from "../model/registry-credentials.ts";
-import type { Scope } from "../model/scope.ts";
+import type { TokenScope } from "../model/scope.ts";
 import { canonicalHost, ImageAccess } from "./image-access.ts";
 import { ImageStore, type ImageWriter } from "./image-store.ts";
-import { inspectImage, type HowToRun } from "./inspect-image.ts";
-import { imageNotFound, type ImageReader, type Manifest } from "./manifests.ts";
+import { inspectImage, type ImageRunSettings } from "./inspect-image.ts";
+import { imageNotFound, type ImageReader, type ImageManifest } from "./manifests.ts";
 import { RegistryLogins } from "./registry-logins.ts";
-import type { SessionOptions } from "./registry-session.ts";
+import type { RegistrySessionOptions } from "./registry-session.ts";
 
 const PASS_BYTES = 24;
 const PROBE_MS = 60_000;
 
 export interface LocalImagesOptions {
   readonly database: Database;
-  readonly blobs: Blobs;
+  readonly blobs: BlobStore;
   readonly store: TreeStore;
   readonly workDirectory: string;
   readonly canRun: boolean;
@@ -71,7 +77,7 @@ export class LocalImages implements Images, ImageSources {
     this.#ownHost.resolve(host);
   }
 
-  async pullOf(image: string): Promise<Pull> {
+  async pullOf(image: string): Promise<ImagePull> {
     const { registry, repository, reference } = storedImageName(image);
     if (registry === undefined) {
       const credentials = { username: "region", password: this.pullPass };
@@ -92,19 +98,19 @@ export class LocalImages implements Images, ImageSources {
   }
 
   /** Returns the digest of each of a project's tags in Slipway's own registry. */
-  tagsOf(project: string): Promise<ReadonlyMap<string, string>> {
-    return tagsOf(this.#options.database.read, project);
+  listTags(project: string): Promise<ReadonlyMap<string, string>> {
+    return readTags(this.#options.database.read, project);
   }
 
   /** Returns a manifest from Slipway's own registry. */
-  async manifestOf(project: string, reference: string): Promise<Manifest | undefined> {
-    const digest = DIGEST.test(reference) ? reference : (await this.tagsOf(project)).get(reference);
+  async findManifest(project: string, reference: string): Promise<ImageManifest | undefined> {
+    const digest = DIGEST_PATTERN.test(reference) ? reference : (await this.listTags(project)).get(reference);
     return digest !== undefined && (await this.imageStore.has(digest))
       ? this.imageStore.manifest(digest)
       : undefined;
   }
 
-  async requireAccess(scope: Scope, image: ImageName): Promise<void> {
+  async requireAccess(scope: TokenScope, image: ImageName): Promise<void> {
     if (scope === undefined) return;
     // Apply the rules for Slipway's own registry if the image uses that registry's address. Regions pull from that address
     // with a password that can read every project.
@@ -114,25 +120,25 @@ export class LocalImages implements Images, ImageSources {
     await this.access.require(scope, isOwn ? { ...image, registry: undefined } : image);
   }
 
-  async adopt(wanted: WantedImage, deployment: string, signal: AbortSignal): Promise<Built> {
-    const name = storedImageName(wanted.image);
+  async adopt(requested: ExternalImage, deployment: string, signal: AbortSignal): Promise<BuildResult> {
+    const name = storedImageName(requested.image);
     const { reader, manifest } = await this.#find(name, signal);
-    if (manifest === undefined) throw imageNotFound(`There is no image ${wanted.image}.`);
-    const how = await inspectImage(reader, manifest, wanted);
-    const image = imageText({ ...name, reference: manifest.digest });
+    if (manifest === undefined) throw imageNotFound(`There is no image ${requested.image}.`);
+    const how = await inspectImage(reader, manifest, requested);
+    const image = formatImageName({ ...name, reference: manifest.digest });
     return {
       ...(await this.withLoginWarnings(how, name)),
       image,
-      artifact: await this.artifactOf(image, deployment),
+      artifact: await this.createArtifact(image, deployment),
       isCached: false,
     };
   }
 
   /** Adds a warning if clusters may be unable to pull the image with Slipway's login. */
   async withLoginWarnings(
-    how: HowToRun,
+    how: ImageRunSettings,
     { registry, repository }: Omit<ImageName, "reference">,
-  ): Promise<HowToRun> {
+  ): Promise<ImageRunSettings> {
     if (registry === undefined || this.#options.hasClusters !== true) return how;
     const warnings = pullSecretWarnings(registry, (await this.logins.find(registry, repository)).credentials);
     return warnings.length === 0 ? how : { ...how, warnings: [...(how.warnings ?? []), ...warnings] };
@@ -148,19 +154,19 @@ export class LocalImages implements Images, ImageSources {
   }
 
   /** Returns where to store the image that is built for a deployment. */
-  async placeFor(
+  async pushTarget(
     project: string,
     deployment: string,
     signal: AbortSignal,
   ): Promise<{ readonly name: Omit<ImageName, "reference">; readonly writer: ImageWriter }> {
     if (this.#options.registry === undefined)
       return { name: { registry: undefined, repository: project }, writer: this.imageStore };
-    const name = readImageName(`${this.#options.registry}/${project}`);
+    const name = parseImageName(`${this.#options.registry}/${project}`);
     return { name, writer: await this.#remote({ ...name, actions: "pull,push", signal }, deployment) };
   }
 
   /** Creates the artifact that every deployment needs. For an image, the artifact contains only the image's name. */
-  async artifactOf(image: string, deployment: string): Promise<Tree> {
+  async createArtifact(image: string, deployment: string): Promise<FileTree> {
     const folder = await mkdtemp(join(this.workDirectory, "image-"));
     try {
       await writeFile(join(folder, "image"), `${image}\n`);
@@ -173,17 +179,20 @@ export class LocalImages implements Images, ImageSources {
   async #find(
     { registry, repository, reference }: ImageName,
     signal: AbortSignal,
-  ): Promise<{ readonly reader: ImageReader; readonly manifest: Manifest | undefined }> {
+  ): Promise<{ readonly reader: ImageReader; readonly manifest: ImageManifest | undefined }> {
     if (registry !== undefined) {
       const reader = await this.#remote({ registry, repository, actions: "pull", signal });
       return { reader, manifest: await reader.manifest(reference) };
     }
-    const manifest = await this.manifestOf(repository, reference);
+    const manifest = await this.findManifest(repository, reference);
     const isWhole = manifest !== undefined && (await this.imageStore.lacking(manifest)) === undefined;
     return { reader: this.imageStore, manifest: isWhole ? manifest : undefined };
   }
 
-  async #remote(options: Omit<SessionOptions, "logins">, tag?: string): Promise<ImageReader & ImageWriter> {
+  async #remote(
+    options: Omit<RegistrySessionOptions, "logins">,
+    tag?: string,
+  ): Promise<ImageReader & ImageWriter> {
     const { RemoteRepository } = await import("./remote-repository.ts");
     return new RemoteRepository({ ...options, logins: this.logins }, tag);
   }

@@ -5,8 +5,8 @@ import { createHash } from "node:crypto";
 import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { DIGEST } from "../model/image-name.ts";
-import { jsonLimitFault } from "../model/json-fault.ts";
+import { DIGEST_PATTERN } from "../model/image-name.ts";
+import { jsonLimitError } from "../model/json-fault.ts";
 
 /** The maximum size of a manifest, an index or an image configuration. These documents are read into memory. */
 export const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
@@ -18,7 +18,7 @@ const INDEX_TYPES = [OCI_INDEX, "application/vnd.docker.distribution.manifest.li
 export const MANIFEST_TYPES: readonly string[] = [...IMAGE_TYPES, ...INDEX_TYPES];
 
 const descriptor = z.object({
-  digest: z.string().regex(DIGEST),
+  digest: z.string().regex(DIGEST_PATTERN),
   size: z.number().int().nonnegative(),
   mediaType: z.string().optional(),
   platform: z.object({ os: z.string(), architecture: z.string() }).optional(),
@@ -41,38 +41,38 @@ const manifest = z.union([
   }),
 ]);
 
-export type Descriptor = z.infer<typeof descriptor>;
+export type OciDescriptor = z.infer<typeof descriptor>;
 
-export interface Manifest {
+export interface ImageManifest {
   readonly bytes: Uint8Array;
   readonly digest: string;
   readonly mediaType: string;
   /** Undefined for an index. */
-  readonly config: Descriptor | undefined;
+  readonly config: OciDescriptor | undefined;
   /** The configuration and the layers of an image, or the manifests of an index. */
-  readonly parts: readonly Descriptor[];
+  readonly parts: readonly OciDescriptor[];
 }
 
 /** Reads the documents of one repository. Each method resolves with undefined if the document does not exist. */
 export interface ImageReader {
-  manifest(reference: string): Promise<Manifest | undefined>;
+  manifest(reference: string): Promise<ImageManifest | undefined>;
   document(digest: string): Promise<Uint8Array | undefined>;
   /** Streams a layer. */
   get(digest: string): Promise<AsyncIterable<Uint8Array> | undefined>;
 }
 
 /** Returns undefined if the bytes are not a valid manifest or index. */
-export function parseManifest(bytes: Uint8Array): Manifest | undefined {
-  const { data } = manifest.safeParse(jsonIn(bytes));
+export function parseManifest(bytes: Uint8Array): ImageManifest | undefined {
+  const { data } = manifest.safeParse(tryParseJson(bytes));
   if (data === undefined) return undefined;
   const parts = data.config === undefined ? data.manifests : [data.config, ...(data.layers ?? [])];
-  return { bytes, digest: digestOf(bytes), mediaType: data.mediaType, config: data.config, parts };
+  return { bytes, digest: sha256Digest(bytes), mediaType: data.mediaType, config: data.config, parts };
 }
 
-/** Undefined if the bytes are not JSON, or exceed the limits of `jsonLimitFault`. */
-export function jsonIn(bytes: Uint8Array): unknown {
+/** Undefined if the bytes are not JSON, or exceed the limits of `jsonLimitError`. */
+export function tryParseJson(bytes: Uint8Array): unknown {
   const text = new TextDecoder().decode(bytes);
-  if (jsonLimitFault(text) !== undefined) return undefined;
+  if (jsonLimitError(text) !== undefined) return undefined;
   try {
     return JSON.parse(text);
   } catch {
@@ -80,12 +80,12 @@ export function jsonIn(bytes: Uint8Array): unknown {
   }
 }
 
-export function digestOf(bytes: Uint8Array): string {
+export function sha256Digest(bytes: Uint8Array): string {
   return `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
 }
 
-export function hexOf(digest: string): string {
-  if (!DIGEST.test(digest)) throw new Error(`"${digest}" is not a valid digest.`);
+export function digestHex(digest: string): string {
+  if (!DIGEST_PATTERN.test(digest)) throw new Error(`"${digest}" is not a valid digest.`);
   return digest.slice("sha256:".length);
 }
 
@@ -93,14 +93,14 @@ export function hexOf(digest: string): string {
 export async function readDocument(
   content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<Uint8Array | undefined> {
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let bytes = 0;
-  for await (const piece of content) {
-    bytes += piece.length;
+  for await (const chunk of content) {
+    bytes += chunk.length;
     if (bytes > DOCUMENT_BYTES_MAX) return undefined;
-    pieces.push(piece);
+    chunks.push(chunk);
   }
-  return Buffer.concat(pieces);
+  return Buffer.concat(chunks);
 }
 
 export function imageInvalid(message: string): TerminalError {
@@ -111,6 +111,6 @@ export function imageNotFound(message: string): TerminalError {
   return new TerminalError(message, { code: "image_not_found", status: 404 });
 }
 
-export function denied(message: string): TerminalError {
+export function imageDenied(message: string): TerminalError {
   return new TerminalError(message, { code: "registry_denied", status: 422 });
 }

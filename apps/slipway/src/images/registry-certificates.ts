@@ -5,8 +5,8 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 
 import type { TlsSettings } from "../network/outbound-request.ts";
-import type { Environment } from "../network/proxy-choice.ts";
-import { denied } from "./manifests.ts";
+import type { ProxyEnv } from "../network/proxy-choice.ts";
+import { imageDenied } from "./manifests.ts";
 
 /**
  * Reads the folders named after the registry. `*.crt` files are certificate authorities. The first `*.cert` file is the client
@@ -14,7 +14,7 @@ import { denied } from "./manifests.ts";
  *
  * @throws TerminalError "registry_denied" if a file cannot be read.
  */
-export async function certificatesOf(registry: string, environment: Environment): Promise<TlsSettings> {
+export async function readRegistryCerts(registry: string, environment: ProxyEnv): Promise<TlsSettings> {
   const home = environment["HOME"] || homedir();
   const roots = [".config/containers", ".config/docker", ".docker"].map((folder) => join(home, folder));
   const files: string[] = [];
@@ -36,6 +36,6 @@ export async function certificatesOf(registry: string, environment: Environment)
 
 function read(file: string): Promise<string> {
   return readFile(file, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
-    throw denied(`${file} cannot be read (${code}). Make it readable by the user that runs Slipway.`);
+    throw imageDenied(`${file} cannot be read (${code}). Make it readable by the user that runs Slipway.`);
   });
 }

@@ -7,9 +7,9 @@ import { describe, it } from "node:test";
 
 import { makeCertificate, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { baseLogins } from "../builders/dockerfile/base-logins.ts";
+import { baseImageLogins } from "../builders/dockerfile/base-logins.ts";
 import { pullSecretLogin, pullSecretWarnings } from "../model/registry-credentials.ts";
-import { listenFor, startProxy } from "../network/testing/proxies.ts";
+import { listenDuringTest, startProxy } from "../network/testing/proxies.ts";
 import { openImages } from "../testing/image-harness.ts";
 import { makeImage } from "../testing/made-images.ts";
 import { RegistryLogins } from "./registry-logins.ts";
@@ -92,7 +92,7 @@ describe("config.json", () => {
       auths: { "r.test": { registrytoken: "t" } },
     });
     const bases = ["token.test", "r.test"].map((registry) => ({ registry, repository: "base" }));
-    const { content, warnings } = await baseLogins(logins, bases);
+    const { content, warnings } = await baseImageLogins(logins, bases);
     assert.equal(JSON.parse(content).auths["token.test/base"].identitytoken, "refresh");
     assert.match(warnings.join(), /"registrytoken" for r\.test/);
     const [identity, bearer] = await Promise.all(
@@ -129,7 +129,7 @@ async function privateRegistry(t, file) {
       return response.writeHead(307, { location: "https://cdn.test/manifest" }).end();
     return response.writeHead(401, { "www-authenticate": 'Bearer realm="https://r.test/token"' }).end();
   };
-  const port = await listenFor(
+  const port = await listenDuringTest(
     t,
     createServer(
       { cert, key, ca: authority.cert, requestCert: true },

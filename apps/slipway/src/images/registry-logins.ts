@@ -5,11 +5,11 @@ import { join } from "node:path";
 
 import { z } from "zod";
 
-import { DOCKER_HUB, registryOf } from "../model/image-name.ts";
+import { DOCKER_HUB, canonicalRegistry } from "../model/image-name.ts";
 import { RegistryUnavailableError, type RegistryCredentials } from "../model/interfaces/images.ts";
 import { decodeText } from "../model/user-text.ts";
-import type { Environment } from "../network/proxy-choice.ts";
-import { denied, jsonIn } from "./manifests.ts";
+import type { ProxyEnv } from "../network/proxy-choice.ts";
+import { imageDenied, tryParseJson } from "./manifests.ts";
 
 /** Docker stores the login for Docker Hub under this key. */
 const HUB_KEY = "https://index.docker.io/v1/";
@@ -44,7 +44,7 @@ const loginFile = fields({
 });
 const helperResponse = fields({ username: text, secret: z.string() });
 
-export interface Lookup {
+export interface LoginLookup {
   readonly credentials?: RegistryCredentials | undefined;
   /**
    * Set if the credential store failed and nothing indicates that it has a login for the registry. Public images need no
@@ -59,35 +59,35 @@ export interface Lookup {
  */
 export class RegistryLogins {
   readonly file: string;
-  readonly environment: Environment;
+  readonly environment: ProxyEnv;
 
   /** If `file` is undefined, uses Docker's own config.json. */
-  constructor(file: string | undefined, environment: Environment) {
+  constructor(file: string | undefined, environment: ProxyEnv) {
     const folder = environment["DOCKER_CONFIG"] || join(environment["HOME"] ?? homedir(), ".docker");
     this.file = file ?? join(folder, "config.json");
     this.environment = environment;
   }
 
   /** @throws TerminalError "registry_denied" if the file is invalid, and RegistryUnavailableError if the registry's helper fails. */
-  async find(registry: string, repository = ""): Promise<Lookup> {
+  async find(registry: string, repository = ""): Promise<LoginLookup> {
     const matching = <Value>(entries: Readonly<Record<string, Value>>) =>
-      entriesFor(entries, registryOf(registry), repository);
+      matchingEntries(entries, canonicalRegistry(registry), repository);
     const stored = ({ auths }: z.infer<typeof loginFile>): RegistryCredentials | undefined =>
       matching(auths)
-        .map(([, entry]) => credentialsOf(entry))
+        .map(([, entry]) => toCredentials(entry))
         .find((credentials) => credentials !== undefined);
     const fromVariable = stored(parse(this.environment[VARIABLE] ?? "", VARIABLE));
     if (fromVariable !== undefined) return { credentials: fromVariable };
     const config = await this.#read();
     const [helperKey, helper] = matching(config.credhelpers)[0] ?? [];
     const [key] = matching(config.auths)[0] ?? [];
-    const server = registryOf(registry) === DOCKER_HUB ? HUB_KEY : registry;
-    if (helper) return { credentials: await this.#ask(helper, [server, helperKey]) };
+    const server = canonicalRegistry(registry) === DOCKER_HUB ? HUB_KEY : registry;
+    if (helper) return { credentials: await this.#queryHelper(helper, [server, helperKey]) };
     const inFile = stored(config);
     // An empty helper name exempts the registry from the credential store.
     if (helper === "" || config.credsstore === "") return { credentials: inFile };
     try {
-      return { credentials: (await this.#ask(config.credsstore, [server, key])) ?? inFile };
+      return { credentials: (await this.#queryHelper(config.credsstore, [server, key])) ?? inFile };
     } catch (error) {
       if (inFile !== undefined) return { credentials: inFile };
       if (key !== undefined || !(error instanceof RegistryUnavailableError)) throw error;
@@ -98,7 +98,7 @@ export class RegistryLogins {
   async #read(): Promise<z.infer<typeof loginFile>> {
     const bytes = await readFile(this.file).catch(({ code }: NodeJS.ErrnoException) => {
       if (code === "ENOENT") return new Uint8Array();
-      throw denied(`${this.file} cannot be read (${code}).`);
+      throw imageDenied(`${this.file} cannot be read (${code}).`);
     });
     return parse(decodeText(bytes).text, this.file);
   }
@@ -107,7 +107,7 @@ export class RegistryLogins {
    * Queries a credential helper with each server name in turn. The helper might store the credentials under the registry's
    * host name, or only under the key used in the login file.
    */
-  async #ask(
+  async #queryHelper(
     helper: string,
     servers: readonly (string | undefined)[],
   ): Promise<RegistryCredentials | undefined> {
@@ -124,7 +124,7 @@ export class RegistryLogins {
     return new Promise((resolve, reject) => {
       const options = { env: this.environment, timeout: HELPER_TIMEOUT_MS, killSignal: "SIGKILL" } as const;
       const child = execFile(program, ["get"], options, (error, output) => {
-        const { data } = helperResponse.safeParse(jsonIn(Buffer.from(output)));
+        const { data } = helperResponse.safeParse(tryParseJson(Buffer.from(output)));
         if (data?.secret === "" || (data === undefined && output.includes("credentials not found")))
           resolve(undefined);
         else if (data?.username === TOKEN_USER)
@@ -142,12 +142,12 @@ export class RegistryLogins {
 }
 
 function parse(content: string, source: string): z.infer<typeof loginFile> {
-  const { data } = loginFile.safeParse(jsonIn(Buffer.from(content.trim() || "{}")));
+  const { data } = loginFile.safeParse(tryParseJson(Buffer.from(content.trim() || "{}")));
   if (data !== undefined) return data;
-  throw denied(`${source} is not in the format that docker login writes.`);
+  throw imageDenied(`${source} is not in the format that docker login writes.`);
 }
 
-function credentialsOf(entry: z.infer<typeof login>): RegistryCredentials | undefined {
+function toCredentials(entry: z.infer<typeof login>): RegistryCredentials | undefined {
   const { auth, identitytoken, registrytoken } = entry;
   const [name = "", ...rest] = Buffer.from(auth, "base64").toString().split(":");
   const [username, password] = name === "" ? [entry.username, entry.password] : [name, rest.join(":")];
@@ -164,8 +164,12 @@ function credentialsOf(entry: z.infer<typeof login>): RegistryCredentials | unde
  * The entries whose key names the registry, best match first: Docker's own key, then the longest path that contains the repository,
  * then any other key with the same host. Port 443 is the same as no port.
  */
-function entriesFor<Value>(entries: Readonly<Record<string, Value>>, registry: string, repository: string) {
-  const withoutDefaultPort = (host: string): string => registryOf(host.replace(/:443$/, ""));
+function matchingEntries<Value>(
+  entries: Readonly<Record<string, Value>>,
+  registry: string,
+  repository: string,
+) {
+  const withoutDefaultPort = (host: string): string => canonicalRegistry(host.replace(/:443$/, ""));
   const ranked = Object.entries(entries).flatMap((entry) => {
     const [key] = entry;
     const [host = "", ...parts] = key.replace(/^https?:\/\//, "").split("/");

@@ -1,14 +1,14 @@
 import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { reasonOf } from "../model/error-reason.ts";
-import { DOCKER_HUB, isLoopback, registryOf } from "../model/image-name.ts";
+import { errorReason } from "../model/error-reason.ts";
+import { DOCKER_HUB, isLocalRegistry, canonicalRegistry } from "../model/image-name.ts";
 import { RegistryUnavailableError, type RegistryCredentials } from "../model/interfaces/images.ts";
 import { encodedLogin } from "../model/registry-credentials.ts";
-import { denied, jsonIn, readDocument } from "./manifests.ts";
-import { certificatesOf } from "./registry-certificates.ts";
-import type { Lookup, RegistryLogins } from "./registry-logins.ts";
-import { registryTransport, type Transport } from "./registry-transport.ts";
+import { imageDenied, tryParseJson, readDocument } from "./manifests.ts";
+import { readRegistryCerts } from "./registry-certificates.ts";
+import type { LoginLookup, RegistryLogins } from "./registry-logins.ts";
+import { registryTransport, type RegistryTransport } from "./registry-transport.ts";
 
 const SILENCE_MS = 60_000;
 const SHOWN_CHARACTERS = 200;
@@ -16,10 +16,10 @@ const NO_TLS = /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
 /** Permanent errors, for which a retry would fail the same way. */
 const LASTING = /CERT|UNABLE_TO_VERIFY|^ERR_SSL_|^ENOTFOUND$/;
 
-const issued = z.object({ token: z.string(), access_token: z.string() }).partial();
-const complaints = z.object({ errors: z.array(z.object({ message: z.string() })) });
+const tokenBody = z.object({ token: z.string(), access_token: z.string() }).partial();
+const errorBody = z.object({ errors: z.array(z.object({ message: z.string() })) });
 
-export interface SessionOptions {
+export interface RegistrySessionOptions {
   readonly registry: string;
   readonly repository: string;
   readonly actions: "pull" | "pull,push";
@@ -27,10 +27,10 @@ export interface SessionOptions {
   readonly signal: AbortSignal;
   /** A request is aborted after this time without progress. */
   readonly silenceMs?: number;
-  readonly fetch?: Transport;
+  readonly fetch?: RegistryTransport;
 }
 
-export interface Asked {
+export interface RegistryCall {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
@@ -38,7 +38,7 @@ export interface Asked {
   readonly isStreamed?: boolean;
 }
 
-export interface Answer {
+export interface RegistryResponse {
   readonly status: number;
   readonly headers: Headers;
   readonly url: URL;
@@ -49,16 +49,17 @@ export interface Answer {
 
 /** Sends requests to one repository of a registry. Authenticates when challenged, and again when the token expires. */
 export class RegistrySession {
-  readonly #options: SessionOptions;
+  readonly #options: RegistrySessionOptions;
   #origin: string;
   #authorization: string | undefined = undefined;
-  #lookup: Lookup = {};
-  #transport: Transport | undefined;
+  #lookup: LoginLookup = {};
+  #transport: RegistryTransport | undefined;
 
-  constructor(options: SessionOptions) {
+  constructor(options: RegistrySessionOptions) {
     this.#options = options;
     this.#transport = options.fetch;
-    const host = registryOf(options.registry) === DOCKER_HUB ? "registry-1.docker.io" : options.registry;
+    const host =
+      canonicalRegistry(options.registry) === DOCKER_HUB ? "registry-1.docker.io" : options.registry;
     // Normalize with `URL.origin`, which drops the default port. Response URLs are compared with this value in the same
     // form.
     this.#origin = new URL(`https://${host}`).origin;
@@ -70,43 +71,44 @@ export class RegistrySession {
    *
    * @throws TerminalError "registry_denied", or RegistryUnavailableError for transient failures.
    */
-  async ask(path: string | URL, asked: Asked = {}): Promise<Answer> {
-    let answer = await this.#send(path, asked);
-    if (answer.status === 401 && answer.url.origin === this.#origin) {
-      await this.#signIn(answer.headers.get("www-authenticate") ?? "");
-      if (asked.body !== undefined && !(asked.body instanceof Uint8Array))
+  async ask(path: string | URL, call: RegistryCall = {}): Promise<RegistryResponse> {
+    let response = await this.#send(path, call);
+    if (response.status === 401 && response.url.origin === this.#origin) {
+      await this.#signIn(response.headers.get("www-authenticate") ?? "");
+      if (call.body !== undefined && !(call.body instanceof Uint8Array))
         throw new RegistryUnavailableError(
           `The token for ${this.#options.registry} expired during an upload.`,
         );
-      answer = await this.#send(path, asked);
+      response = await this.#send(path, call);
     }
-    if (answer.status < 300 || answer.status === 404) return answer;
-    throw this.#refusal(answer);
+    if (response.status < 300 || response.status === 404) return response;
+    throw this.#toError(response);
   }
 
-  async #send(path: string | URL, asked: Asked): Promise<Answer> {
+  async #send(path: string | URL, call: RegistryCall): Promise<RegistryResponse> {
     const { registry, repository } = this.#options;
     const url = new URL(path, `${this.#origin}/v2/${repository}/`);
     const authorization = url.origin === this.#origin ? this.#authorization : undefined;
     try {
-      return await this.#exchange(url, asked, authorization);
+      return await this.#exchange(url, call, authorization);
     } catch (error) {
-      const isPlain = NO_TLS.test(codeOf(error)) && isLoopback(registry) && this.#origin.startsWith("https:");
+      const isPlain =
+        NO_TLS.test(errorCode(error)) && isLocalRegistry(registry) && this.#origin.startsWith("https:");
       if (!isPlain) throw this.#unreachable(url, error);
       this.#origin = new URL(`http://${registry}`).origin;
-      return this.#send(path, asked);
+      return this.#send(path, call);
     }
   }
 
   async #exchange(
     url: URL,
-    { method = "GET", headers, body, isStreamed }: Asked,
+    { method = "GET", headers, body, isStreamed }: RegistryCall,
     authorization?: string,
-  ): Promise<Answer> {
+  ): Promise<RegistryResponse> {
     const { silenceMs = SILENCE_MS, registry, logins } = this.#options;
     const { environment } = logins;
     const fetch = (this.#transport ??= registryTransport(
-      await certificatesOf(registry, environment),
+      await readRegistryCerts(registry, environment),
       environment,
     ));
     const silence = new AbortController();
@@ -115,9 +117,9 @@ export class RegistrySession {
       silenceMs,
     );
     async function* watched(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-      for await (const piece of content) {
+      for await (const chunk of content) {
         timer.refresh();
-        yield piece;
+        yield chunk;
       }
     }
     const isStream = body !== undefined && !(body instanceof Uint8Array);
@@ -148,9 +150,9 @@ export class RegistrySession {
       silenceMs,
     );
     try {
-      for await (const piece of body) {
+      for await (const chunk of body) {
         timer.refresh();
-        yield piece;
+        yield chunk;
       }
     } catch (error) {
       throw this.#unreachable(url, error);
@@ -171,14 +173,15 @@ export class RegistrySession {
       return quoted ?? bare ?? "";
     };
     const realm = URL.parse(field("realm"));
-    const isSafe = realm?.protocol === "https:" || (isLoopback(registry) && isLoopback(realm?.host ?? ""));
+    const isSafe =
+      realm?.protocol === "https:" || (isLocalRegistry(registry) && isLocalRegistry(realm?.host ?? ""));
     if (realm === null || !isSafe)
-      throw denied(`${registry} requires authentication at a URL that does not use HTTPS.`);
-    const answer = await this.#requestToken(realm, field("service"), login).catch((error: unknown) => {
+      throw imageDenied(`${registry} requires authentication at a URL that does not use HTTPS.`);
+    const response = await this.#requestToken(realm, field("service"), login).catch((error: unknown) => {
       throw this.#unreachable(realm, error);
     });
-    if (answer.status >= 300) throw this.#refusal(answer);
-    const { data } = issued.safeParse(jsonIn(answer.bytes));
+    if (response.status >= 300) throw this.#toError(response);
+    const { data } = tokenBody.safeParse(tryParseJson(response.bytes));
     const token = data?.token ?? data?.access_token ?? "";
     if (!/^[!-~]+$/.test(token)) throw new RegistryUnavailableError(`${realm.host} did not return a token.`);
     this.#authorization = `Bearer ${token}`;
@@ -188,16 +191,20 @@ export class RegistrySession {
    * Requests an access token. Uses OAuth 2 if the login has an identity token, and the Distribution project's token protocol
    * otherwise.
    */
-  #requestToken(realm: URL, service: string, login: RegistryCredentials | undefined): Promise<Answer> {
+  #requestToken(
+    realm: URL,
+    service: string,
+    login: RegistryCredentials | undefined,
+  ): Promise<RegistryResponse> {
     const { repository, actions } = this.#options;
-    const wanted = { ...(service !== "" && { service }), scope: `repository:${repository}:${actions}` };
+    const requested = { ...(service !== "" && { service }), scope: `repository:${repository}:${actions}` };
     if (login?.identitytoken === undefined) {
       const url = new URL(realm);
-      for (const [name, value] of Object.entries(wanted)) url.searchParams.set(name, value);
+      for (const [name, value] of Object.entries(requested)) url.searchParams.set(name, value);
       return this.#exchange(url, {}, basic(login));
     }
     const form = {
-      ...wanted,
+      ...requested,
       grant_type: "refresh_token",
       refresh_token: login.identitytoken,
       client_id: "slipway",
@@ -209,37 +216,37 @@ export class RegistrySession {
     });
   }
 
-  #refusal({ status, bytes, url }: Answer): Error {
+  #toError({ status, bytes, url }: RegistryResponse): Error {
     const { registry, repository, logins } = this.#options;
-    const message = complaints.safeParse(jsonIn(bytes)).data?.errors[0]?.message;
+    const message = errorBody.safeParse(tryParseJson(bytes)).data?.errors[0]?.message;
     const said =
       message === undefined ? "" : ` (${message.replaceAll(/\p{Cc}/gu, " ").slice(0, SHOWN_CHARACTERS)})`;
     const answers = `${url.host} responded with ${status}${said}`;
     if (status >= 500 || status === 408 || status === 429) return new RegistryUnavailableError(`${answers}.`);
-    if (status !== 401 && status !== 403) return denied(`${answers} for ${repository}.`);
+    if (status !== 401 && status !== 403) return imageDenied(`${answers} for ${repository}.`);
     if (this.#lookup.storeFailure !== undefined) return this.#lookup.storeFailure;
     const why = this.#lookup.credentials
       ? `using the login in ${logins.file}`
       : `and ${logins.file} has no login for ${registry}`;
-    return denied(`${answers} for ${repository}, ${why}.`);
+    return imageDenied(`${answers} for ${repository}, ${why}.`);
   }
 
   #unreachable({ host }: URL, error: unknown): unknown {
     const { signal } = this.#options;
     if (signal.aborted) return signal.reason;
     if (error instanceof TerminalError) return error;
-    const code = codeOf(error);
+    const code = errorCode(error);
     const reason = NO_TLS.test(code)
       ? "it does not support HTTPS"
       : code === "ABORT_ERR"
-        ? reasonOf((error as Error).cause)
+        ? errorReason((error as Error).cause)
         : code || (error as Error).message;
     const message = `${host} is unreachable: ${reason}.`;
-    return LASTING.test(code) ? unavailable(message) : new RegistryUnavailableError(message);
+    return LASTING.test(code) ? registryUnavailable(message) : new RegistryUnavailableError(message);
   }
 }
 
-export function unavailable(message: string): TerminalError {
+export function registryUnavailable(message: string): TerminalError {
   return new TerminalError(message, { code: "registry_unavailable", status: 503 });
 }
 
@@ -248,7 +255,7 @@ function basic(login: RegistryCredentials | undefined): string | undefined {
   return login === undefined || login.username === "" ? undefined : `Basic ${encodedLogin(login)}`;
 }
 
-function codeOf(error: unknown): string {
+function errorCode(error: unknown): string {
   const code = (error as { readonly code?: unknown } | undefined)?.code;
   return typeof code === "string" ? code : "";
 }

@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 
 import { outboundRequest, type TlsSettings } from "../network/outbound-request.ts";
-import { proxyFor, type Environment } from "../network/proxy-choice.ts";
+import { selectProxy, type ProxyEnv } from "../network/proxy-choice.ts";
 
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const REDIRECTS_MAX = 10;
@@ -17,23 +17,23 @@ export interface RegistryRequest {
   readonly signal: AbortSignal;
 }
 
-export type Transport = (url: URL, request: RegistryRequest) => Promise<Response>;
+export type RegistryTransport = (url: URL, request: RegistryRequest) => Promise<Response>;
 
 /**
  * Creates a transport that follows redirects. It sends the authorization header only to the original origin, and redirects a
  * request with a body only within that origin.
  */
-export function registryTransport(tls: TlsSettings, environment: Environment): Transport {
+export function registryTransport(tls: TlsSettings, environment: ProxyEnv): RegistryTransport {
   return async (first, { method, headers, body, signal }) => {
     const { authorization: _, ...anonymous } = headers;
     for (let url = first, redirects = 0; ; redirects++) {
       const own = { "user-agent": "slipway", ...(url.origin === first.origin ? headers : anonymous) };
-      const route = { tls, proxy: proxyFor(url, environment) };
+      const route = { tls, proxy: selectProxy(url, environment) };
       const request = outboundRequest(url, route, { method, headers: own, signal });
       const response = await exchange(request, url, body);
       const { location } = response.headers;
       if (!REDIRECTS.has(response.statusCode ?? 0) || location === undefined)
-        return responseOf(response, url);
+        return toResponse(response, url);
       response.destroy();
       if (redirects === REDIRECTS_MAX) throw new Error("too many redirects");
       url = new URL(location, url);
@@ -66,7 +66,7 @@ async function exchange(
   return response;
 }
 
-function responseOf(message: IncomingMessage, url: URL): Response {
+function toResponse(message: IncomingMessage, url: URL): Response {
   const { statusCode: status = 0, headersDistinct } = message;
   const headers = Object.entries(headersDistinct).map(([name, values = []]): [string, string] => [
     name,

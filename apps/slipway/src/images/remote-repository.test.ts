@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readImageName } from "../model/image-name.ts";
+import { parseImageName } from "../model/image-name.ts";
 import { makeImage } from "../testing/made-images.ts";
 import { RegistryLogins } from "./registry-logins.ts";
 import { RemoteRepository } from "./remote-repository.ts";
@@ -19,12 +19,12 @@ function loginsOf(file) {
   return { folder, logins: new RegistryLogins(undefined, { DOCKER_CONFIG: folder, PATH: folder }) };
 }
 
-/** No request leaves the process: `answer` stands in for the network. */
-function repositoryOf(name, answer, file = {}, silenceMs = 60_000) {
+/** No request leaves the process: `response` stands in for the network. */
+function repositoryOf(name, response, file = {}, silenceMs = 60_000) {
   const { signal } = new AbortController();
-  const fetch = async (url, init) => answer(String(url), init.headers.authorization, init);
+  const fetch = async (url, init) => response(String(url), init.headers.authorization, init);
   return new RemoteRepository({
-    ...readImageName(name),
+    ...parseImageName(name),
     actions: "pull",
     ...loginsOf(file),
     signal,
@@ -42,12 +42,12 @@ function challenge(realm) {
 
 describe("an external registry", () => {
   it("resolves a short name at Docker Hub, and renews an expired token", async () => {
-    const asked = [];
+    const call = [];
     let valid = 1;
     const hub = repositoryOf(
       "nginx",
       (url, authorization) => {
-        asked.push([url, authorization]);
+        call.push([url, authorization]);
         if (url.includes("/token")) return Response.json({ token: `t${valid}` });
         return authorization === `Bearer t${valid}`
           ? new Response(image.manifest)
@@ -56,7 +56,7 @@ describe("an external registry", () => {
       { auths: { "https://index.docker.io/v1/": { auth: AUTH } } },
     );
     assert.equal((await hub.manifest("latest")).digest, image.digest);
-    assert.deepEqual(asked, [
+    assert.deepEqual(call, [
       ["https://registry-1.docker.io/v2/library/nginx/manifests/latest", undefined],
       ["https://auth.example/token?service=a%2Cb&scope=repository%3Alibrary%2Fnginx%3Apull", `Basic ${AUTH}`],
       ["https://registry-1.docker.io/v2/library/nginx/manifests/latest", "Bearer t1"],
@@ -66,9 +66,9 @@ describe("an external registry", () => {
   });
 
   it("never receives a password without HTTPS", async () => {
-    const answer = (url) =>
+    const response = (url) =>
       url.startsWith("https://r.example") ? challenge("http://r.example/token") : assert.fail(url);
-    const repository = repositoryOf("r.example/api", answer, { auths: { "r.example": { auth: AUTH } } });
+    const repository = repositoryOf("r.example/api", response, { auths: { "r.example": { auth: AUTH } } });
     await assert.rejects(repository.manifest("1"), {
       code: "registry_denied",
       message: /does not use HTTPS/,

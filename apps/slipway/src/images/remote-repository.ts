@@ -1,16 +1,16 @@
-import { DIGEST } from "../model/image-name.ts";
+import { DIGEST_PATTERN } from "../model/image-name.ts";
 import { RegistryUnavailableError } from "../model/interfaces/images.ts";
 import type { ImageWriter } from "./image-store.ts";
 import {
-  digestOf,
+  sha256Digest,
   imageInvalid,
   MANIFEST_TYPES,
   parseManifest,
-  type Descriptor,
+  type OciDescriptor,
   type ImageReader,
-  type Manifest,
+  type ImageManifest,
 } from "./manifests.ts";
-import { RegistrySession, type Answer, type SessionOptions } from "./registry-session.ts";
+import { RegistrySession, type RegistryResponse, type RegistrySessionOptions } from "./registry-session.ts";
 
 /** A repository in an external registry. Content requested by digest is verified against that digest. */
 export class RemoteRepository implements ImageReader, ImageWriter {
@@ -19,13 +19,13 @@ export class RemoteRepository implements ImageReader, ImageWriter {
   readonly #tag: string | undefined;
 
   /** `tag` is applied to the pushed manifest, because registries delete untagged manifests. */
-  constructor(options: SessionOptions, tag?: string) {
+  constructor(options: RegistrySessionOptions, tag?: string) {
     this.#session = new RegistrySession(options);
     this.#name = `${options.registry}/${options.repository}`;
     this.#tag = tag;
   }
 
-  async manifest(reference: string): Promise<Manifest | undefined> {
+  async manifest(reference: string): Promise<ImageManifest | undefined> {
     const bytes = await this.#read("manifests", reference);
     if (bytes === undefined) return undefined;
     const manifest = parseManifest(bytes);
@@ -47,29 +47,29 @@ export class RemoteRepository implements ImageReader, ImageWriter {
     return (await this.#session.ask(`blobs/${digest}`, { method: "HEAD" })).status !== 404;
   }
 
-  async put({ digest, size }: Descriptor, content: AsyncIterable<Uint8Array>): Promise<void> {
-    const begun = this.#taken(await this.#session.ask("blobs/uploads/", { method: "POST" }));
-    const url = new URL(begun.headers.get("location") ?? "", begun.url);
+  async put({ digest, size }: OciDescriptor, content: AsyncIterable<Uint8Array>): Promise<void> {
+    const started = this.#requireFound(await this.#session.ask("blobs/uploads/", { method: "POST" }));
+    const url = new URL(started.headers.get("location") ?? "", started.url);
     url.search += `${url.search === "" ? "" : "&"}digest=${digest}`;
     const headers = { "content-type": "application/octet-stream", "content-length": String(size) };
-    this.#taken(await this.#session.ask(url, { method: "PUT", headers, body: content }));
+    this.#requireFound(await this.#session.ask(url, { method: "PUT", headers, body: content }));
   }
 
-  async putManifest({ bytes, digest, mediaType }: Manifest): Promise<void> {
-    const asked = { method: "PUT", headers: { "content-type": mediaType }, body: bytes };
-    this.#taken(await this.#session.ask(`manifests/${this.#tag ?? digest}`, asked));
+  async putManifest({ bytes, digest, mediaType }: ImageManifest): Promise<void> {
+    const call = { method: "PUT", headers: { "content-type": mediaType }, body: bytes };
+    this.#requireFound(await this.#session.ask(`manifests/${this.#tag ?? digest}`, call));
   }
 
   async #read(kind: "manifests" | "blobs", reference: string): Promise<Uint8Array | undefined> {
     const headers = kind === "manifests" ? { accept: MANIFEST_TYPES.join(", ") } : {};
     const { status, bytes } = await this.#session.ask(`${kind}/${reference}`, { headers });
     if (status === 404) return undefined;
-    if (!DIGEST.test(reference) || digestOf(bytes) === reference) return bytes;
+    if (!DIGEST_PATTERN.test(reference) || sha256Digest(bytes) === reference) return bytes;
     throw imageInvalid(`The content that ${this.#name} returned does not match the digest ${reference}.`);
   }
 
-  #taken(answer: Answer): Answer {
-    if (answer.status !== 404) return answer;
+  #requireFound(response: RegistryResponse): RegistryResponse {
+    if (response.status !== 404) return response;
     throw new RegistryUnavailableError(
       `${this.#name} responded to an upload with 404. You may need to create the repository first.`,
     );

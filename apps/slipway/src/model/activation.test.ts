@@ -12,19 +12,19 @@ it("an environment never returns to an older deployment unless a user requests i
     let live: { readonly id: string; readonly number: number } | undefined;
     let heldUpTo: number | undefined;
     let latest = 0;
-    const underWay: { readonly id: string; readonly number: number }[] = [];
+    const inFlight: { readonly id: string; readonly number: number }[] = [];
     const known: { readonly id: string; readonly number: number }[] = [];
     for (let event = 0; event < 30; event++) {
       const kind = random.pick(["begin", "end", "end", "promote", "rollback"] as const);
       if (kind === "begin") {
         latest += 1;
-        underWay.push({ id: `d${latest}`, number: latest });
+        inFlight.push({ id: `d${latest}`, number: latest });
         continue;
       }
-      const from = kind === "end" ? underWay : known;
+      const from = kind === "end" ? inFlight : known;
       if (from.length === 0 || (kind === "rollback" && live === undefined)) continue;
       const target = random.pick(from);
-      if (kind === "end") underWay.splice(underWay.indexOf(target), 1);
+      if (kind === "end") inFlight.splice(inFlight.indexOf(target), 1);
       known.push(target);
       const decision = decideActivation({
         kind: kind === "end" ? "deploy" : kind,

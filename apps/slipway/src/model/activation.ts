@@ -8,10 +8,10 @@ export type ActivationKind =
   /** The live deployment is stopped and is being restarted. */
   | "wake";
 
-export interface ActivationFacts {
+export interface ActivationInput {
   readonly kind: ActivationKind;
-  readonly target: Numbered;
-  readonly live: Numbered | undefined;
+  readonly target: NumberedDeployment;
+  readonly live: NumberedDeployment | undefined;
   /**
    * The number of the newest deployment that had started at the time of the last rollback. That deployment and older ones do
    * not go live automatically. Later deployments do, because they were requested after the rollback.
@@ -26,13 +26,13 @@ export interface ActivationFacts {
   readonly seen: string | undefined;
 }
 
-export interface Numbered {
+export interface NumberedDeployment {
   readonly id: string;
   /** The deployment's 1-based sequence number in its environment. Higher is newer. */
   readonly number: number;
 }
 
-export type Decision =
+export type ActivationDecision =
   | "switch"
   /** The target is already live, or a concurrent request changed the live deployment first. */
   | "unchanged"
@@ -43,8 +43,8 @@ export type Decision =
   /** A later request has taken effect, and this one must not override it. */
   | "superseded";
 
-export function decideActivation(facts: ActivationFacts): Decision {
-  const { kind, target, live, heldUpTo, overruledUpTo = 0, seen } = facts;
+export function decideActivation(info: ActivationInput): ActivationDecision {
+  const { kind, target, live, heldUpTo, overruledUpTo = 0, seen } = info;
   const isLive = live?.id === target.id;
   switch (kind) {
     case "deploy":
@@ -62,7 +62,7 @@ export function decideActivation(facts: ActivationFacts): Decision {
   }
 }
 
-export interface Switch {
+export interface SwitchRecord {
   readonly kind: ActivationKind;
   readonly toId: string;
 }
@@ -75,7 +75,10 @@ export interface Switch {
  * `history` contains the environment's latest traffic switches. `startable` contains the deployments that were once live and
  * can be started again. Both lists are ordered newest first.
  */
-export function wayBack(history: readonly Switch[], startable: readonly string[]): readonly string[] {
+export function rollbackChain(
+  history: readonly SwitchRecord[],
+  startable: readonly string[],
+): readonly string[] {
   const way: string[] = [];
   const wereLive = new Set<string>();
   for (const { kind, toId } of history.toReversed()) {

@@ -34,7 +34,7 @@ describe("slipway.json", () => {
   });
 
   it("is rejected with the invalid setting and the expected value", () => {
-    const refusals: readonly (readonly [string, RegExp])[] = [
+    const rejections: readonly (readonly [string, RegExp])[] = [
       ['{ "region": "fra" }', /unknown setting "region"\. Did you mean "regions"\?/],
       ['{ "buildpack": "x" }', /unknown setting "buildpack"\. Valid settings: name, install,/],
       ['{ "__proto__": {"start": "x"}, "constructor": 1 }', /unknown setting "constructor"/],
@@ -48,7 +48,7 @@ describe("slipway.json", () => {
       ["[]", /must contain an object/],
       ["", /not valid JSON/],
     ];
-    for (const [content, message] of refusals) {
+    for (const [content, message] of rejections) {
       assert.throws(
         () => parseSettings(content),
         (error) =>

@@ -1,13 +1,13 @@
 import { parseDuration, TerminalError } from "@holdfast/sdk";
 import { findNodeAtLocation, parse, parseTree, visit } from "jsonc-parser";
 
-import { CANARY_EXPECTED, readCanary, type CanarySettings } from "./canary-settings.ts";
+import { CANARY_FORMAT_HINT, parseCanarySettings, type CanarySettings } from "./canary-settings.ts";
 import { closestName } from "./closest-name.ts";
 import type { PatchDocument } from "./cluster-patch.ts";
-import { jsonFault, jsonLimitFault } from "./json-fault.ts";
+import { jsonSyntaxError, jsonLimitError } from "./json-fault.ts";
 import { readPatch } from "./patch/read-patch.ts";
-import { lineAt } from "./user-text.ts";
-import { WORKER_NAME } from "./workers.ts";
+import { lineNumber } from "./user-text.ts";
+import { WORKER_NAME_PATTERN } from "./workers.ts";
 
 /** The name of the settings file in an application's directory. */
 export const SETTINGS_FILE = "slipway.json";
@@ -117,10 +117,10 @@ export const DEFAULT_SETTINGS: AppSettings = {
 };
 
 /** Creates the error for a nested part of a setting. */
-type Fault = (reason: string, ...path: readonly string[]) => TerminalError;
+type ErrorFactory = (reason: string, ...path: readonly string[]) => TerminalError;
 
 /** Parses the value of a setting. Returns undefined if the value is invalid. */
-type Reader<Value> = (value: unknown, fault: Fault) => Value | undefined;
+type Reader<Value> = (value: unknown, fault: ErrorFactory) => Value | undefined;
 
 interface Setting<Value> {
   readonly read: Reader<Value>;
@@ -225,7 +225,7 @@ const APP_SETTINGS = {
         : undefined,
     expected: `a whole number from 1 to ${PORT_MAX}`,
   },
-  canary: { read: readCanary, expected: CANARY_EXPECTED },
+  canary: { read: parseCanarySettings, expected: CANARY_FORMAT_HINT },
   kubernetes: { read: readPatch, expected: "a list of patches" },
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
@@ -245,17 +245,17 @@ export function parseSettings(content: string | undefined): SettingsFile {
   const read: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(values)) {
     if (key === SCHEMA_KEY) continue;
-    if (!Object.hasOwn(ALL_SETTINGS, key)) throw invalid(`${unknownKey(key)} ${placeOf(json, key)}`);
+    if (!Object.hasOwn(ALL_SETTINGS, key)) throw invalid(`${unknownKey(key)} ${formatLocation(json, key)}`);
     const setting = ALL_SETTINGS[key];
     read[key] = setting?.read(value, (reason, ...path) =>
-      invalid(`${reason} ${placeOf(json, key, ...path)}`),
+      invalid(`${reason} ${formatLocation(json, key, ...path)}`),
     );
     if (read[key] === undefined) {
       // Do not quote a command, which may contain a password.
       const hidden =
         setting === command ? "is not a string" : setting === processes ? "is not an object" : undefined;
       const found = hidden ?? `is ${JSON.stringify(value)}`;
-      throw invalid(`"${key}" must be ${setting?.expected}, but it ${found}. ${placeOf(json, key)}`);
+      throw invalid(`"${key}" must be ${setting?.expected}, but it ${found}. ${formatLocation(json, key)}`);
     }
   }
   const {
@@ -283,7 +283,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
   if (canary !== undefined && keepsFiles === true) {
     const reason =
       '"canary" runs two versions concurrently, which "keepsFiles": true forbids. Remove one of the settings.';
-    throw invalid(`${reason} ${placeOf(json, "canary")}`);
+    throw invalid(`${reason} ${formatLocation(json, "canary")}`);
   }
   const app = {
     regions: regions ?? DEFAULT_SETTINGS.regions,
@@ -308,7 +308,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
 }
 
 /** Returns the raw settings of a `slipway.json`, without the data of Secrets in "kubernetes". Throws like `parseSettings`. */
-export function settingsIn(content: string | undefined): Readonly<Record<string, unknown>> {
+export function parseRawSettings(content: string | undefined): Readonly<Record<string, unknown>> {
   const { kubernetes } = parseSettings(content).app;
   if (content === undefined) return {};
   return { ...parseObject(content.replace(/^\uFEFF/, "")), ...(kubernetes && { kubernetes }) };
@@ -333,14 +333,14 @@ export function duplicateKeyWarnings(content = ""): readonly string[] {
 }
 
 /** Parses a process setting: a command line, an instance count, or an object with either or both. */
-function readProcess(name: string, value: unknown, fault: Fault): ProcessSetting {
+function readProcess(name: string, value: unknown, fault: ErrorFactory): ProcessSetting {
   const refuse = (reason: string): TerminalError => fault(`the process "${name}" ${reason}.`, name);
   if (name === "web") throw refuse('is configured with the top-level settings "start" and "instances"');
   if (name === "release") throw refuse('is configured with the top-level setting "release"');
-  if (!WORKER_NAME.test(name))
+  if (!WORKER_NAME_PATTERN.test(name))
     throw refuse('must have a name of at most 40 lowercase letters, digits, "-" and "_"');
-  const given = isObject(value) ? value : typeof value === "number" ? { instances: value } : { start: value };
-  const { start, instances: count, ...others } = given as Readonly<Record<string, unknown>>;
+  const input = isObject(value) ? value : typeof value === "number" ? { instances: value } : { start: value };
+  const { start, instances: count, ...others } = input as Readonly<Record<string, unknown>>;
   const [other] = Object.keys(others);
   if (other !== undefined)
     throw refuse(`has an unknown setting "${other}". Valid settings: start, instances`);
@@ -351,7 +351,7 @@ function readProcess(name: string, value: unknown, fault: Fault): ProcessSetting
   return { name, start: start && checkedCommand(start, (reason) => fault(reason, name)), count };
 }
 
-function checkedCommand(value: string, fault: Fault): string {
+function checkedCommand(value: string, fault: ErrorFactory): string {
   const line = value.trim();
   if (line.includes("\0")) throw fault("a command cannot contain a null byte.");
   if (new TextEncoder().encode(line).length >= COMMAND_BYTES_MAX)
@@ -368,9 +368,9 @@ function readMemory(value: unknown): number | undefined {
 }
 
 function parseObject(content: string): object {
-  const exceeded = jsonLimitFault(content);
+  const exceeded = jsonLimitError(content);
   if (exceeded !== undefined) throw invalid(`the file exceeds a limit. ${exceeded}`);
-  const fault = jsonFault(content, { allowTrailingComma: true });
+  const fault = jsonSyntaxError(content, { allowTrailingComma: true });
   if (fault !== undefined) throw invalid(`the file is not valid JSON: ${fault}`);
   const value: unknown = parse(content);
   if (!isObject(value)) {
@@ -379,10 +379,10 @@ function parseObject(content: string): object {
   return value;
 }
 
-function placeOf(json: string, ...path: readonly string[]): string {
+function formatLocation(json: string, ...path: readonly string[]): string {
   const tree = parseTree(json);
   const offset = tree === undefined ? 0 : (findNodeAtLocation(tree, [...path])?.parent?.offset ?? 0);
-  return `See line ${lineAt(json, offset)}.`;
+  return `See line ${lineNumber(json, offset)}.`;
 }
 
 function unknownKey(key: string): string {

@@ -1,13 +1,20 @@
 /** The kinds of bad requests that a canary comparison checks, and their tolerances. */
 
-import { increaseOf, percentOf, rounded, type Share } from "./share-statistics.ts";
-import { bucketEnd, bucketOf, percentile, sumOf, timed, type TrafficCounts } from "./traffic-counts.ts";
+import { shareIncrease, sharePercent, rounded, type RequestShare } from "./share-statistics.ts";
+import {
+  bucketEnd,
+  latencyBucket,
+  percentile,
+  sumNumbers,
+  timedCounts,
+  type TrafficCounts,
+} from "./traffic-counts.ts";
 
 /** A kind of bad request whose share must not be much higher in the canary than in the reference. */
-export interface Check {
+export interface CanaryCheck {
   readonly name: string;
-  readonly reference: Share;
-  readonly canary: Share;
+  readonly reference: RequestShare;
+  readonly canary: RequestShare;
   /** The tolerated increase of the share, from 0 to 1. */
   readonly limit: number;
   /** True if a short burst of bad requests must not cause a rollback. */
@@ -15,7 +22,7 @@ export interface Check {
   readonly finding: string;
 }
 
-export interface Tolerances {
+export interface CanaryTolerances {
   /** The tolerated increase in the share of server errors, from 0 to 1. */
   readonly serverErrors: number;
   readonly clientErrors: number;
@@ -24,7 +31,7 @@ export interface Tolerances {
 
 type ErrorKind = "serverErrors" | "clientErrors" | "abandoned" | "cancelled" | "incomplete";
 
-export const LATENCY = "latency";
+export const LATENCY_CHECK = "latency";
 /** The fraction of the reference's share that is added to the tolerance of an outcome that can also be normal. */
 const GROWTH = 0.25;
 /** The tolerated increase in the share of slow requests, at each percentile of the reference. */
@@ -37,21 +44,21 @@ const SLOW_LIMITS = [
 const IRRELEVANT_MS = 5;
 
 /** Both counts must have at least one request. The findings refer to the reference as `referenceName`. */
-export function checksOf(
+export function canaryChecks(
   reference: TrafficCounts,
   canary: TrafficCounts,
-  tolerances: Tolerances,
+  tolerances: CanaryTolerances,
   referenceName = "the live version",
-): readonly Check[] {
-  const errors = (kind: ErrorKind, name: string, limit: number): Check => {
+): readonly CanaryCheck[] {
+  const errors = (kind: ErrorKind, name: string, limit: number): CanaryCheck => {
     const shares = { reference: errorShare(reference, kind), canary: errorShare(canary, kind) };
-    const finding = `The canary had ${name} in ${shareText(shares.canary)}, and ${referenceName} in ${shareText(shares.reference)}.`;
+    const finding = `The canary had ${name} in ${formatShare(shares.canary)}, and ${referenceName} in ${formatShare(shares.reference)}.`;
     return { name, ...shares, limit, toleratesBursts: kind !== "serverErrors", finding };
   };
   // A request that fails is often fast. If the canary fixes such requests, they can become slow or turn into client errors.
   const fixed = (kind: ErrorKind): number =>
-    Math.max(0, -increaseOf(errorShare(reference, kind), errorShare(canary, kind)));
-  const interruptions = (kind: "abandoned" | "cancelled" | "incomplete", name: string): Check => {
+    Math.max(0, -shareIncrease(errorShare(reference, kind), errorShare(canary, kind)));
+  const interruptions = (kind: "abandoned" | "cancelled" | "incomplete", name: string): CanaryCheck => {
     const growth = (GROWTH * (reference[kind] ?? 0)) / reference.requests;
     return errors(kind, name, tolerances.serverErrors + growth + fixed("serverErrors"));
   };
@@ -62,19 +69,23 @@ export function checksOf(
     interruptions("abandoned", "client disconnects"),
     interruptions("cancelled", "cancellations after a message"),
     interruptions("incomplete", "incomplete responses"),
-    ...latencyChecks(timed(reference), timed(canary), slow, referenceName),
+    ...latencyChecks(timedCounts(reference), timedCounts(canary), slow, referenceName),
   ];
 }
 
 /** Compares the WebSockets on their own, because they are often too few to affect the share of all requests. */
-export function socketChecks(live: TrafficCounts, canary: TrafficCounts, limit: number): readonly Check[] {
-  const shareOf = ({ sockets = 0, droppedSockets = 0 }: TrafficCounts): Share => ({
+export function socketChecks(
+  live: TrafficCounts,
+  canary: TrafficCounts,
+  limit: number,
+): readonly CanaryCheck[] {
+  const shareOf = ({ sockets = 0, droppedSockets = 0 }: TrafficCounts): RequestShare => ({
     count: Math.min(droppedSockets, sockets),
     of: sockets,
   });
   const shares = { reference: shareOf(live), canary: shareOf(canary) };
   if (shares.reference.of === 0 || shares.canary.of === 0) return [];
-  const finding = `The canary dropped ${shareText(shares.canary, "WebSockets")}, and the live version ${shareText(shares.reference, "WebSockets")}.`;
+  const finding = `The canary dropped ${formatShare(shares.canary, "WebSockets")}, and the live version ${formatShare(shares.reference, "WebSockets")}.`;
   const growth = (GROWTH * shares.reference.count) / shares.reference.of;
   return [{ name: "dropped WebSockets", ...shares, limit: limit + growth, toleratesBursts: true, finding }];
 }
@@ -85,31 +96,31 @@ function latencyChecks(
   canary: TrafficCounts,
   { factor, allowance }: { readonly factor: number; readonly allowance: number },
   referenceName: string,
-): readonly Check[] {
+): readonly CanaryCheck[] {
   if (reference.requests === 0 || canary.requests === 0) return [];
   return SLOW_LIMITS.map(({ percent, limit }) => {
-    const bucket = bucketOf(percentile(reference, percent));
+    const bucket = latencyBucket(percentile(reference, percent));
     const ms = bucketEnd(bucket);
-    const canaryBucket = bucketOf(Math.max(ms * factor, ms + IRRELEVANT_MS));
+    const canaryBucket = latencyBucket(Math.max(ms * factor, ms + IRRELEVANT_MS));
     const slow = { reference: shareAbove(reference, bucket), canary: shareAbove(canary, canaryBucket) };
     const finding =
-      `The canary took more than ${rounded(bucketEnd(canaryBucket))} ms for ${shareText(slow.canary)}, ` +
-      `and ${referenceName} more than ${rounded(ms)} ms for ${shareText(slow.reference)}.`;
-    return { name: LATENCY, ...slow, limit: limit + allowance, toleratesBursts: true, finding };
+      `The canary took more than ${rounded(bucketEnd(canaryBucket))} ms for ${formatShare(slow.canary)}, ` +
+      `and ${referenceName} more than ${rounded(ms)} ms for ${formatShare(slow.reference)}.`;
+    return { name: LATENCY_CHECK, ...slow, limit: limit + allowance, toleratesBursts: true, finding };
   });
 }
 
 /** The kinds are compared separately, so that fewer errors of one kind cannot hide more errors of another. */
-function errorShare(counts: TrafficCounts, kind: ErrorKind): Share {
+function errorShare(counts: TrafficCounts, kind: ErrorKind): RequestShare {
   const count = (counts[kind] ?? 0) - (kind === "clientErrors" ? (counts.abandoned ?? 0) : 0);
   // The failure of a response body can arrive in a later period than its request.
   return { count: Math.min(count, counts.requests), of: counts.requests };
 }
 
-function shareAbove({ requests, latency }: TrafficCounts, bucket: number): Share {
-  return { count: sumOf(latency.slice(bucket + 1)), of: requests };
+function shareAbove({ requests, latency }: TrafficCounts, bucket: number): RequestShare {
+  return { count: sumNumbers(latency.slice(bucket + 1)), of: requests };
 }
 
-export function shareText(share: Share, unit = "requests"): string {
-  return `${share.count} of ${share.of} ${unit} (${percentOf(share)}%)`;
+export function formatShare(share: RequestShare, unit = "requests"): string {
+  return `${share.count} of ${share.of} ${unit} (${sharePercent(share)}%)`;
 }

@@ -1,7 +1,7 @@
 /** Summarizes the request counts of one version for users. */
 
-import { percentOf } from "./share-statistics.ts";
-import { percentile, timed, type TrafficCounts } from "./traffic-counts.ts";
+import { sharePercent } from "./share-statistics.ts";
+import { percentile, timedCounts, type TrafficCounts } from "./traffic-counts.ts";
 
 /** Covers all requests, including the excluded ones. Rollouts of earlier Slipway versions lack the optional counts. */
 export interface VersionEvidence {
@@ -20,26 +20,26 @@ export interface VersionEvidence {
   readonly latency?: { readonly p50: number; readonly p90: number; readonly p99: number };
 }
 
-export function versionEvidenceOf(counts: TrafficCounts): VersionEvidence {
+export function toVersionEvidence(counts: TrafficCounts): VersionEvidence {
   const { requests, incomplete = 0, excluded } = counts;
   return {
-    ...historyEvidenceOf(counts),
+    ...toHistoryEvidence(counts),
     incomplete,
-    incompletePercent: percentOf({ count: incomplete, of: requests }),
+    incompletePercent: sharePercent({ count: incomplete, of: requests }),
     excluded: excluded?.requests ?? 0,
   };
 }
 
 /** Summarizes only the counts that the traffic history has. */
-export function historyEvidenceOf(counts: TrafficCounts): VersionEvidence {
+export function toHistoryEvidence(counts: TrafficCounts): VersionEvidence {
   const { requests, serverErrors, clientErrors } = counts;
-  const measured = timed(counts);
+  const measured = timedCounts(counts);
   return {
     requests,
     serverErrors,
     clientErrors,
-    serverErrorPercent: percentOf({ count: serverErrors, of: requests }),
-    clientErrorPercent: percentOf({ count: clientErrors, of: requests }),
+    serverErrorPercent: sharePercent({ count: serverErrors, of: requests }),
+    clientErrorPercent: sharePercent({ count: clientErrors, of: requests }),
     ...(measured.requests > 0 && {
       latency: {
         p50: percentile(measured, 50),

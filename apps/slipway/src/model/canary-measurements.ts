@@ -1,14 +1,14 @@
-import { deploymentOfStep, emptyPeriod, type Measurement } from "./canary.ts";
+import { deploymentOfStep, emptyPeriod, type CanaryMeasurement } from "./canary.ts";
 import { addCounts, emptyCounts, type TrafficSample } from "./traffic-counts.ts";
 
 /** The most time that one arrival of canary requests adds to a step. The rest of a longer gap counts as not measured. */
-export const GAP_MS_MAX = 10_000;
+export const SAMPLE_GAP_MS_MAX = 10_000;
 /** The arrival time of a step is forgotten after this long. */
 const FORGET_MS = 600_000;
 
 /** Sums up the samples of all edge proxies by step and region. */
 export class CanaryMeasurements {
-  readonly #sums = new Map<string, Measurement>();
+  readonly #sums = new Map<string, CanaryMeasurement>();
   /** The time at which canary requests last arrived, by step and region. */
   readonly #arrivals = new Map<string, number>();
 
@@ -26,13 +26,13 @@ export class CanaryMeasurements {
       addCounts(version, sample);
       if (sample.isExcluded === true) addCounts((version.excluded ??= emptyCounts()), sample);
       if (!isCanary) continue;
-      sum.measuredMs += Math.max(0, Math.min(now - (this.#arrivals.get(key) ?? now), GAP_MS_MAX));
+      sum.measuredMs += Math.max(0, Math.min(now - (this.#arrivals.get(key) ?? now), SAMPLE_GAP_MS_MAX));
       this.#arrivals.set(key, now);
     }
   }
 
   /** Removes and returns the sums. */
-  take(): readonly Measurement[] {
+  take(): readonly CanaryMeasurement[] {
     const sums = [...this.#sums.values()];
     this.#sums.clear();
     return sums;

@@ -18,7 +18,7 @@ export interface CanarySettings {
   readonly limits: Partial<CanaryRules>;
 }
 
-type Fault = (reason: string, ...path: readonly string[]) => Error;
+type ErrorFactory = (reason: string, ...path: readonly string[]) => Error;
 
 const STEPS_MAX = 10;
 /** The live version must keep some traffic, because the canary is compared with it. */
@@ -26,7 +26,7 @@ const PERCENT_MAX = 99;
 const DURATION_MS_MIN = 1_000;
 const DURATION_MS_MAX = 7 * 86_400_000;
 const STEP = '{ "percent": 5, "duration": "10m" }';
-export const CANARY_EXPECTED = `an object, such as { "steps": [${STEP}] }`;
+export const CANARY_FORMAT_HINT = `an object, such as { "steps": [${STEP}] }`;
 
 const LIMITS: Readonly<Record<keyof CanaryLimits, readonly [(value: number) => boolean, string]>> = {
   errorIncrease: [
@@ -42,9 +42,9 @@ const LIMITS: Readonly<Record<keyof CanaryLimits, readonly [(value: number) => b
 };
 
 /** Returns undefined if the value is not an object. Throws the result of `fault` for any other mistake. */
-export function readCanary(value: unknown, fault: Fault): CanarySettings | undefined {
+export function parseCanarySettings(value: unknown, fault: ErrorFactory): CanarySettings | undefined {
   if (!isObject(value)) return undefined;
-  const { steps: given, maxWait, onInconclusive, ...limits } = value;
+  const { steps: input, maxWait, onInconclusive, ...limits } = value;
   for (const [name, limit] of Object.entries(limits)) {
     if (!Object.hasOwn(LIMITS, name)) {
       const known = ["steps", ...Object.keys(LIMITS), "maxWait", "onInconclusive"].join(", ");
@@ -54,18 +54,18 @@ export function readCanary(value: unknown, fault: Fault): CanarySettings | undef
     if (typeof limit !== "number" || !isValid(limit))
       throw fault(`"canary.${name}" must be ${expected}, but it is ${JSON.stringify(limit)}.`, name);
   }
-  const reject = (reason: string): Error => fault(reason, ...(given === undefined ? [] : ["steps"]));
-  if (!Array.isArray(given) || given.length === 0 || given.length > STEPS_MAX)
+  const reject = (reason: string): Error => fault(reason, ...(input === undefined ? [] : ["steps"]));
+  if (!Array.isArray(input) || input.length === 0 || input.length > STEPS_MAX)
     throw reject(`"canary.steps" must be a list of 1 to ${STEPS_MAX} steps, such as [${STEP}].`);
   const steps: CanarySettings["steps"][number][] = [];
-  for (const step of given as readonly unknown[]) {
+  for (const step of input as readonly unknown[]) {
     const name = `canary step ${steps.length + 1}`;
     steps.push(readStep(step, steps.at(-1)?.percent ?? 0, (reason) => reject(`${name} ${reason}.`)));
   }
   return { steps, limits: { ...limits, ...readDeadline(maxWait, onInconclusive, fault) } };
 }
 
-function readDeadline(maxWait: unknown, onInconclusive: unknown, fault: Fault): Partial<CanaryRules> {
+function readDeadline(maxWait: unknown, onInconclusive: unknown, fault: ErrorFactory): Partial<CanaryRules> {
   const reject = (name: string, expected: string, value: unknown): Error =>
     fault(`"canary.${name}" must be ${expected}, but it is ${JSON.stringify(value)}.`, name);
   const maxWaitMs = readDuration(maxWait);
@@ -85,7 +85,11 @@ function readDuration(value: unknown): number | undefined {
   return ms === undefined || ms < DURATION_MS_MIN || ms > DURATION_MS_MAX ? undefined : Math.ceil(ms);
 }
 
-function readStep(step: unknown, percentBefore: number, fault: Fault): CanarySettings["steps"][number] {
+function readStep(
+  step: unknown,
+  percentBefore: number,
+  fault: ErrorFactory,
+): CanarySettings["steps"][number] {
   if (!isObject(step)) throw fault(`must be an object, such as ${STEP}`);
   const { percent, duration, ...others } = step;
   const [other] = Object.keys(others);
@@ -105,7 +109,7 @@ function readStep(step: unknown, percentBefore: number, fault: Fault): CanarySet
 }
 
 /** Formats the steps, such as "5% for 10m, 50% for 1h". */
-export function stepsText({ steps }: CanarySettings): string {
+export function formatCanarySteps({ steps }: CanarySettings): string {
   return steps.map(({ percent, durationMs }) => `${percent}% for ${formatDuration(durationMs)}`).join(", ");
 }
 

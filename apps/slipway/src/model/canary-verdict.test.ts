@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { compareVersions, withoutWarmUp } from "./canary-verdict.ts";
-import { HARMFUL, HEALTHY, simulate } from "./testing/canary-simulation.ts";
+import { compareCanary, withoutWarmUp } from "./canary-verdict.ts";
+import { HARMFUL_RELEASES, HEALTHY_RELEASES, simulateCanary } from "./testing/canary-simulation.ts";
 import { countRequest, emptyCounts } from "./traffic-counts.ts";
 
 /** Builds counts from groups of [requests, status, milliseconds]. */
@@ -14,10 +14,10 @@ function counts(...groups) {
 }
 
 const LIVE = counts([9_950, 200, 20], [50, 500, 20]);
-const verdictOf = (...parameters) => compareVersions(...parameters).verdict;
+const verdictOf = (...parameters) => compareCanary(...parameters).verdict;
 
 test("the evidence has the counts, the rates, the percentiles and the reason", () => {
-  const { verdict, reason, live, canary } = compareVersions(LIVE, counts([450, 200, 20], [50, 503, 20]));
+  const { verdict, reason, live, canary } = compareCanary(LIVE, counts([450, 200, 20], [50, 503, 20]));
   assert.equal(verdict, "unhealthy");
   assert.equal(
     reason,
@@ -63,7 +63,7 @@ test("client disconnects are compared separately from errors", () => {
     [abandoning(300, [700, 200, 20]), "unhealthy", /client disconnects in 300 of/],
   ]) {
     assert.equal(verdictOf(live, canary), verdict);
-    assert.match(compareVersions(live, canary).reason, reason);
+    assert.match(compareCanary(live, canary).reason, reason);
   }
   assert.equal(verdictOf(LIVE, abandoning(60, [940, 200, 20])), "unhealthy");
 });
@@ -92,7 +92,7 @@ test("client errors have their own limit", () => {
 
 test("dropped WebSockets are compared with the other WebSockets, even if they are a small part of the requests", () => {
   const dropping = (dropped) => ({ ...LIVE, sockets: 50, droppedSockets: dropped, incomplete: dropped });
-  assert.match(compareVersions(dropping(1), dropping(50)).reason, /^The canary dropped 50 of 50 WebSockets/);
+  assert.match(compareCanary(dropping(1), dropping(50)).reason, /^The canary dropped 50 of 50 WebSockets/);
   assert.deepEqual(
     [verdictOf(dropping(1), dropping(50)), verdictOf(dropping(48), dropping(50))],
     ["unhealthy", "healthy"],
@@ -100,7 +100,7 @@ test("dropped WebSockets are compared with the other WebSockets, even if they ar
 });
 
 test("the reason mentions the requests that hang", () => {
-  const { reason } = compareVersions(LIVE, { ...emptyCounts(), inFlight: 55 });
+  const { reason } = compareCanary(LIVE, { ...emptyCounts(), inFlight: 55 });
   assert.match(reason, /0 of the 100 required requests\. It has not responded to 55 more\.$/);
 });
 
@@ -125,13 +125,13 @@ test("the limits apply", () => {
   );
 });
 
-for (const [name, release] of Object.entries(HEALTHY))
+for (const [name, release] of Object.entries(HEALTHY_RELEASES))
   test(`a healthy release is not rolled back: ${name}`, () => {
-    const outcomes = simulate(release, { runs: 10, percent: 5, canaryRequests: 1_000 });
+    const outcomes = simulateCanary(release, { runs: 10, percent: 5, canaryRequests: 1_000 });
     assert(outcomes.unhealthy === 0 && outcomes.healthy >= 7, JSON.stringify(outcomes));
   });
 
-for (const [name, release] of Object.entries(HARMFUL))
+for (const [name, release] of Object.entries(HARMFUL_RELEASES))
   test(`a harmful release is rolled back during the first step: ${name}`, () => {
-    assert.equal(simulate(release, { runs: 10, percent: 5, canaryRequests: 1_000 }).unhealthy, 10);
+    assert.equal(simulateCanary(release, { runs: 10, percent: 5, canaryRequests: 1_000 }).unhealthy, 10);
   });

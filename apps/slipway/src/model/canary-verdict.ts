@@ -1,8 +1,15 @@
 /** Compares a canary with the live version. docs/slipway/canary-analysis.md describes the rules and their error rates. */
 
-import { checksOf, LATENCY, shareText, socketChecks, type Check, type Tolerances } from "./canary-checks.ts";
-import { versionEvidenceOf, type VersionEvidence } from "./canary-evidence.ts";
-import { divergence, evidenceAgainst, increaseOf, type Share } from "./share-statistics.ts";
+import {
+  canaryChecks,
+  LATENCY_CHECK,
+  formatShare,
+  socketChecks,
+  type CanaryCheck,
+  type CanaryTolerances,
+} from "./canary-checks.ts";
+import { toVersionEvidence, type VersionEvidence } from "./canary-evidence.ts";
+import { divergence, logLikelihoodRatio, shareIncrease, type RequestShare } from "./share-statistics.ts";
 import { failingClientCount, withoutExcluded, type TrafficCounts } from "./traffic-counts.ts";
 
 export interface CanaryLimits {
@@ -16,10 +23,10 @@ export interface CanaryLimits {
   readonly minRequests: number;
 }
 
-export type Verdict = "healthy" | "unhealthy" | "not-enough-data";
+export type CanaryVerdict = "healthy" | "unhealthy" | "not-enough-data";
 
-export interface Comparison {
-  readonly verdict: Verdict;
+export interface CanaryComparison {
+  readonly verdict: CanaryVerdict;
   /** The explanation of the verdict, in complete sentences. */
   readonly reason: string;
   readonly live: VersionEvidence;
@@ -27,7 +34,7 @@ export interface Comparison {
 }
 
 /** What is known about a step besides the counts of the two versions. */
-export interface Circumstances {
+export interface ComparisonContext {
   /** The canary's share of the clients, from 0 to 100. */
   readonly percent?: number;
   /** The requests of the whole environment before the release command, and in this step. */
@@ -70,17 +77,17 @@ export function withoutWarmUp(counts: TrafficCounts, progress: number): TrafficC
 }
 
 /** Returns the number of compared requests that the canary needs to be healthy if no request fails. */
-export function fewestRequests(limits: Partial<CanaryLimits>): number {
-  const { serverErrors, clientErrors } = tolerancesOf(limits);
+export function minCanaryRequests(limits: Partial<CanaryLimits>): number {
+  const { serverErrors, clientErrors } = toTolerances(limits);
   const forProof = Math.ceil(PROOF_OF_HEALTH / (2 * Math.min(serverErrors, clientErrors)));
   return Math.max(limits.minRequests ?? DEFAULTS.minRequests, forProof);
 }
 
-function tolerancesOf({
+function toTolerances({
   errorIncrease = DEFAULTS.errorIncrease,
   clientErrorIncrease = Math.min(2 * errorIncrease, CLIENT_ERROR_INCREASE),
   latencyFactor = DEFAULTS.latencyFactor,
-}: Partial<CanaryLimits>): Tolerances {
+}: Partial<CanaryLimits>): CanaryTolerances {
   return { serverErrors: errorIncrease / 100, clientErrors: clientErrorIncrease / 100, latencyFactor };
 }
 
@@ -92,28 +99,28 @@ function tolerancesOf({
  * requests and client errors then make the canary unhealthy only if they would exceed the limit for the whole step. Without
  * `progress`, an early comparison can mistake a short stall for a slow release.
  */
-export function compareVersions(
+export function compareCanary(
   allLive: TrafficCounts,
   allCanary: TrafficCounts,
   limits: Partial<CanaryLimits> = {},
   progress = 1,
-  { percent, release }: Circumstances = {},
-): Comparison {
-  const tolerances = tolerancesOf(limits);
+  { percent, release }: ComparisonContext = {},
+): CanaryComparison {
+  const tolerances = toTolerances(limits);
   const [live, canary] = [withoutExcluded(allLive), withoutExcluded(allCanary)];
-  const result = (verdict: Verdict, reason: string): Comparison => ({
+  const result = (verdict: CanaryVerdict, reason: string): CanaryComparison => ({
     verdict,
     reason,
-    live: versionEvidenceOf(allLive),
-    canary: versionEvidenceOf(allCanary),
+    live: toVersionEvidence(allLive),
+    canary: toVersionEvidence(allCanary),
   });
   const hasBoth = live.requests > 0 && canary.requests > 0;
-  const checks = hasBoth ? checksOf(live, canary, tolerances) : [];
+  const checks = hasBoth ? canaryChecks(live, canary, tolerances) : [];
   const failed = checks.find((check) => hasFailed(check, progress, canary.cookieFailures));
   if (failed !== undefined) return result("unhealthy", failed.finding);
   const concerns = [
     ...socketChecks(live, canary, tolerances.serverErrors).flatMap(
-      (check) => concernOf(check, progress) ?? [],
+      (check) => findConcern(check, progress) ?? [],
     ),
     ...(hasBoth && percent !== undefined
       ? clientConcerns(live, allCanary, tolerances, progress, percent)
@@ -148,21 +155,21 @@ function lackOfRequests(
 }
 
 function lackOfProof(
-  checks: readonly Check[],
+  checks: readonly CanaryCheck[],
   live: TrafficCounts,
   canary: TrafficCounts,
-  tolerances: Tolerances,
+  tolerances: CanaryTolerances,
 ): string | undefined {
   const open = checks.find((check) => !hasPassed(check));
   if (open !== undefined) return `The comparison of ${open.name} is inconclusive. ${open.finding}`;
-  if (!checks.some(({ name }) => name === LATENCY))
+  if (!checks.some(({ name }) => name === LATENCY_CHECK))
     return "Latency is not measured until the canary has warmed up.";
   if (canary.serverErrors * 2 > canary.requests)
     return "Both versions fail most requests, so the comparison is inconclusive.";
   // A request that hangs is not an error until it times out, so wait for its result.
   const waiting = { live: inFlightShare(live), canary: inFlightShare(canary) };
-  if (increaseOf(waiting.live, waiting.canary) <= tolerances.serverErrors) return undefined;
-  return `The canary has not responded to ${shareText(waiting.canary)} yet, and the live version to ${shareText(waiting.live)}.`;
+  if (shareIncrease(waiting.live, waiting.canary) <= tolerances.serverErrors) return undefined;
+  return `The canary has not responded to ${formatShare(waiting.canary)} yet, and the live version to ${formatShare(waiting.live)}.`;
 }
 
 /**
@@ -172,7 +179,7 @@ function lackOfProof(
 function clientConcerns(
   live: TrafficCounts,
   allCanary: TrafficCounts,
-  tolerances: Tolerances,
+  tolerances: CanaryTolerances,
   progress: number,
   percent: number,
 ): readonly Concern[] {
@@ -182,13 +189,15 @@ function clientConcerns(
   const evidence = divergence(share, percent / 100);
   if (evidence < SUSPICION) return [];
   // The clients matter only if all their failures together exceed a limit.
-  return checksOf(live, allCanary, tolerances)
-    .filter((check) => check.name !== LATENCY && increaseOf(check.reference, check.canary) > check.limit)
+  return canaryChecks(live, allCanary, tolerances)
+    .filter(
+      (check) => check.name !== LATENCY_CHECK && shareIncrease(check.reference, check.canary) > check.limit,
+    )
     .map((check) => ({
       isProven: evidence >= PROOF_OF_HARM && hasFailed(check, progress),
       finding:
         `Requests keep failing for ${atCanary} clients of the canary and for ${atLive} of the live version. ` +
-        `The canary had ${check.name} in ${shareText(check.canary)}.`,
+        `The canary had ${check.name} in ${formatShare(check.canary)}.`,
     }));
 }
 
@@ -197,9 +206,9 @@ function clientConcerns(
  * region may always have been worse than the others. The canary must be worse too, because otherwise it is the fix.
  */
 function releaseConcerns(
-  { before, after }: NonNullable<Circumstances["release"]>,
+  { before, after }: NonNullable<ComparisonContext["release"]>,
   canary: TrafficCounts,
-  tolerances: Tolerances,
+  tolerances: CanaryTolerances,
   progress: number,
 ): readonly Concern[] {
   if (before.requests === 0) return [];
@@ -210,8 +219,8 @@ function releaseConcerns(
   };
   const concernsOf = ({ requests, clientErrors, serverErrors, cutOff = 0, latency }: TrafficCounts) => {
     const asInHistory = { requests, clientErrors, serverErrors: serverErrors - cutOff, latency };
-    return checksOf(before, asInHistory, wider, "the live version before the release command").map((check) =>
-      concernOf({ ...check, toleratesBursts: true }, progress),
+    return canaryChecks(before, asInHistory, wider, "the live version before the release command").map(
+      (check) => findConcern({ ...check, toleratesBursts: true }, progress),
     );
   };
   const overall = concernsOf(after);
@@ -223,9 +232,9 @@ function releaseConcerns(
   });
 }
 
-function concernOf(check: Check, progress: number): Concern | undefined {
+function findConcern(check: CanaryCheck, progress: number): Concern | undefined {
   const { reference, canary, limit, finding } = check;
-  if (increaseOf(reference, canary) <= limit || evidenceAgainst(limit, reference, canary) < SUSPICION)
+  if (shareIncrease(reference, canary) <= limit || logLikelihoodRatio(limit, reference, canary) < SUSPICION)
     return undefined;
   return { isProven: hasFailed(check, progress), finding };
 }
@@ -234,23 +243,26 @@ function concernOf(check: Check, progress: number): Concern | undefined {
  * Returns true if the increase is certainly above the limit. The first failures of a client with a cookie are compared at every
  * edge replica before the client is excluded, so they are tolerated like a burst.
  */
-function hasFailed(check: Check, progress: number, cookieFailures = 0): boolean {
+function hasFailed(check: CanaryCheck, progress: number, cookieFailures = 0): boolean {
   const { reference, toleratesBursts } = check;
   const tolerated = toleratesBursts ? BURST_REQUESTS : Math.min(cookieFailures, BURST_REQUESTS);
   const canary = { ...check.canary, count: check.canary.count - tolerated };
   const measuredPart = Math.min(Math.max((progress - WARM_UP) / (1 - WARM_UP), 0), 1);
   const limit = toleratesBursts ? check.limit / measuredPart : check.limit;
-  return increaseOf(reference, canary) > limit && evidenceAgainst(limit, reference, canary) >= PROOF_OF_HARM;
-}
-
-/** Returns true if the measured increase is within the limit, and the true increase is certainly below twice the limit. */
-function hasPassed({ reference, canary, limit }: Check): boolean {
   return (
-    increaseOf(reference, canary) <= limit && evidenceAgainst(2 * limit, reference, canary) >= PROOF_OF_HEALTH
+    shareIncrease(reference, canary) > limit && logLikelihoodRatio(limit, reference, canary) >= PROOF_OF_HARM
   );
 }
 
-function inFlightShare({ requests, inFlight = 0 }: TrafficCounts): Share {
+/** Returns true if the measured increase is within the limit, and the true increase is certainly below twice the limit. */
+function hasPassed({ reference, canary, limit }: CanaryCheck): boolean {
+  return (
+    shareIncrease(reference, canary) <= limit &&
+    logLikelihoodRatio(2 * limit, reference, canary) >= PROOF_OF_HEALTH
+  );
+}
+
+function inFlightShare({ requests, inFlight = 0 }: TrafficCounts): RequestShare {
   const count = Math.max(0, inFlight); // The sum can be negative if a crash has lost samples.
   return { count, of: requests + count };
 }

@@ -2,7 +2,7 @@
 
 import { failureRatesText } from "./canary-evidence.ts";
 import type { CanaryRules, CanarySettings } from "./canary-settings.ts";
-import { compareVersions, withoutWarmUp, type Comparison } from "./canary-verdict.ts";
+import { compareCanary, withoutWarmUp, type CanaryComparison } from "./canary-verdict.ts";
 import type { EdgeCanary } from "./interfaces/edge.ts";
 import { addCounts, emptyCounts, type TrafficCounts } from "./traffic-counts.ts";
 
@@ -76,7 +76,7 @@ export interface CanaryStep {
   counts?: readonly RegionCounts[] | undefined;
 }
 
-export interface RegionEvidence extends Comparison {
+export interface RegionEvidence extends CanaryComparison {
   readonly region: string;
 }
 
@@ -98,9 +98,9 @@ export interface RegionCounts extends Period {
 }
 
 /** The new requests of one step in one region. */
-export interface Measurement extends Period {
+export interface CanaryMeasurement extends Period {
   readonly region: string;
-  /** See `stepId`. */
+  /** See `canaryStepId`. */
   readonly step: string;
 }
 
@@ -114,7 +114,10 @@ const REGION_SHARE_MIN = 0.25;
 const WAIT_MS_MIN = 3_600_000;
 
 /** Returns the steps of a rollout. Each region goes through all configured steps before the next region starts. */
-export function stepsOf({ steps }: CanarySettings, regions: readonly string[]): readonly CanaryStep[] {
+export function planCanarySteps(
+  { steps }: CanarySettings,
+  regions: readonly string[],
+): readonly CanaryStep[] {
   return regions.flatMap((region) => steps.map((step) => ({ region, ...step, measuredMs: 0, evidence: [] })));
 }
 
@@ -123,7 +126,7 @@ export function parseCanary(text: string | null): Canary | undefined {
 }
 
 /** Returns the ID that the edge proxy copies into the samples of a step. */
-export function stepId(deployment: string, { run }: Canary, index: number): string {
+export function canaryStepId(deployment: string, { run }: Canary, index: number): string {
   return `${deployment}/${run}/${index}`;
 }
 
@@ -132,14 +135,14 @@ export function deploymentOfStep(step: string): string {
 }
 
 /** Returns the canary's share of traffic. A region that has completed its steps keeps its last percentage. */
-export function splitOf(deployment: string, canary: Canary): EdgeCanary | undefined {
+export function canarySplit(deployment: string, canary: Canary): EdgeCanary | undefined {
   const { state, steps, current, spreadsRegions } = canary;
   if (state !== "running" && state !== "passed" && state !== "promoted") return undefined;
   if (canary.isWithdrawn === true) return undefined;
   const percent = Object.fromEntries(steps.slice(0, current + 1).map((step) => [step.region, step.percent]));
   return {
     deployment,
-    step: stepId(deployment, canary, current),
+    step: canaryStepId(deployment, canary, current),
     percent,
     ...(spreadsRegions && { spreadsRegions }),
   };
@@ -149,7 +152,7 @@ export function splitOf(deployment: string, canary: Canary): EdgeCanary | undefi
 export function addMeasurements(
   deployment: string,
   canary: Canary,
-  all: readonly Measurement[],
+  all: readonly CanaryMeasurement[],
   now: number,
 ): void {
   for (const measurement of all) addMeasurement(deployment, canary, measurement, now);
@@ -159,10 +162,10 @@ export function addMeasurements(
 }
 
 /** A late measurement of the previous step counts for that step and can still cause a rollback. Older ones are ignored. */
-function addMeasurement(deployment: string, canary: Canary, more: Measurement, now: number): void {
+function addMeasurement(deployment: string, canary: Canary, more: CanaryMeasurement, now: number): void {
   const { region } = more;
   const index = [canary.current, canary.current - 1].find(
-    (each) => stepId(deployment, canary, each) === more.step,
+    (each) => canaryStepId(deployment, canary, each) === more.step,
   );
   const step = canary.steps[index ?? -1];
   if (canary.state !== "running" || step === undefined) return;
@@ -175,7 +178,7 @@ function addMeasurement(deployment: string, canary: Canary, more: Measurement, n
   const { durationMs } = step;
   // The late requests of the previous step are mostly slow ones, so they must not be compared on their own.
   if (index === canary.current && sum.measuredMs >= durationMs) {
-    if (sum.recent === undefined || sum.recent.measuredMs >= recentMsOf(step)) sum.recent = emptyPeriod();
+    if (sum.recent === undefined || sum.recent.measuredMs >= recentWindowMs(step)) sum.recent = emptyPeriod();
     addPeriod(sum.recent, more);
   }
   // The canary has already warmed up in the regions that have completed their steps.
@@ -187,7 +190,7 @@ function addMeasurement(deployment: string, canary: Canary, more: Measurement, n
   step.evidence = step.counts.map((each) => compareRegion(canary, step, each));
   const failed = step.evidence.find(({ verdict }) => verdict === "unhealthy");
   if (failed === undefined) return;
-  const percent = percentIn(canary, step, failed.region);
+  const percent = regionPercent(canary, step, failed.region);
   endCanary(
     canary,
     "rolled-back",
@@ -198,38 +201,38 @@ function addMeasurement(deployment: string, canary: Canary, more: Measurement, n
 function compareRegion(canary: Canary, step: CanaryStep, counts: RegionCounts): RegionEvidence {
   const { limits, beforeRelease: before } = canary;
   const { region, recent } = counts;
-  const percent = percentIn(canary, step, region);
-  const release = before ? { before, after: totalOf(step.counts ?? []) } : undefined;
+  const percent = regionPercent(canary, step, region);
+  const release = before ? { before, after: totalCounts(step.counts ?? []) } : undefined;
   // A region that has completed its steps makes progress even while the step's own region has no traffic.
   const progress = Math.max(step.measuredMs, counts.measuredMs) / step.durationMs;
   const whole = {
     region,
-    ...compareVersions(counts.live, counts.canary, limits, progress, { percent, release }),
+    ...compareCanary(counts.live, counts.canary, limits, progress, { percent, release }),
   };
   if (recent === undefined || whole.verdict === "unhealthy") return whole;
-  const late = compareVersions(recent.live, recent.canary, limits, recent.measuredMs / recentMsOf(step));
+  const late = compareCanary(recent.live, recent.canary, limits, recent.measuredMs / recentWindowMs(step));
   const reason = `This comparison covers the most recent requests. ${late.reason}`;
   return late.verdict === "unhealthy" ? { ...whole, ...late, reason } : whole;
 }
 
-function recentMsOf({ durationMs }: CanaryStep): number {
+function recentWindowMs({ durationMs }: CanaryStep): number {
   return Math.max(durationMs, RECENT_MS_MIN);
 }
 
 /** Returns the canary's percentage in a region during a step. */
-function percentIn({ steps }: Canary, step: CanaryStep, region: string): number {
+function regionPercent({ steps }: Canary, step: CanaryStep, region: string): number {
   return steps.slice(0, steps.indexOf(step) + 1).findLast((each) => each.region === region)?.percent ?? 0;
 }
 
 /** Returns true if almost all requests go to other regions than the step's, as they do if there are few client addresses. */
 function lacksTraffic({ steps }: Canary, { region, counts = [] }: CanaryStep): boolean {
-  const all = totalOf(counts).requests;
-  const own = totalOf(counts.filter((each) => each.region === region)).requests;
+  const all = totalCounts(counts).requests;
+  const own = totalCounts(counts.filter((each) => each.region === region)).requests;
   const regions = new Set([...steps, ...counts].map((each) => each.region)).size;
   return all >= DISTRIBUTION_REQUESTS && own < (REGION_SHARE_MIN * all) / regions;
 }
 
-function totalOf(periods: readonly Period[]): TrafficCounts {
+function totalCounts(periods: readonly Period[]): TrafficCounts {
   const total = emptyCounts();
   for (const { live, canary } of periods) for (const counts of [live, canary]) addCounts(total, counts);
   return total;
@@ -246,7 +249,7 @@ function addPeriod(sum: Period, more: Period): void {
 }
 
 /** Returns the comparison that decides whether a step is complete. */
-export function evidenceOf({ evidence, region }: CanaryStep): RegionEvidence | undefined {
+export function stepEvidence({ evidence, region }: CanaryStep): RegionEvidence | undefined {
   return evidence.find((each) => each.region === region);
 }
 
@@ -266,7 +269,7 @@ export function advanceCanary(
   const step = canary.steps[canary.current];
   if (canary.state !== "running" || step === undefined) return false;
   const isPaused = canary.pausedBy !== undefined;
-  const isHealthy = problem === undefined && evidenceOf(step)?.verdict === "healthy";
+  const isHealthy = problem === undefined && stepEvidence(step)?.verdict === "healthy";
   const isOverdue = now >= dueAt(step);
   const waitingSince = isOverdue && !isPaused ? Math.max(step.waitingSince ?? now, observedSince) : undefined;
   if (problem?.isFatal === true)
@@ -275,7 +278,7 @@ export function advanceCanary(
   else if (isHealthy && !isPaused && step.measuredMs >= step.durationMs) passStep(canary, now);
   else if (step.waitingSince !== waitingSince || (isOverdue && step.isOverdue !== true))
     Object.assign(step, { waitingSince }, isOverdue && { isOverdue });
-  else if (waitingSince === undefined || now < deadlineOf(canary, step)) return false;
+  else if (waitingSince === undefined || now < stepDeadline(canary, step)) return false;
   else if (isHealthy) passStep(canary, now);
   else endWithoutVerdict(canary, step, now);
   return true;
@@ -300,7 +303,8 @@ function passStep(canary: Canary, now: number): void {
 function endWithoutVerdict(canary: Canary, step: CanaryStep, now: number): void {
   step.isInconclusive = true;
   if (resultAtDeadline(canary, step) === "continue") return passStep(canary, now);
-  const reason = canary.problem ?? evidenceOf(step)?.reason ?? `No requests were measured in ${step.region}.`;
+  const reason =
+    canary.problem ?? stepEvidence(step)?.reason ?? `No requests were measured in ${step.region}.`;
   endCanary(
     canary,
     "rolled-back",
@@ -311,7 +315,7 @@ function endWithoutVerdict(canary: Canary, step: CanaryStep, now: number): void 
 /** Returns what happens if the step's deadline arrives in the current state. */
 export function resultAtDeadline(canary: Canary, step: CanaryStep): CanaryRules["onInconclusive"] {
   if (canary.problem !== undefined) return "rollback";
-  const evidence = evidenceOf(step);
+  const evidence = stepEvidence(step);
   if (evidence?.verdict === "healthy") return "continue";
   const { requests = 0, serverErrors = 0 } = evidence?.canary ?? {};
   return serverErrors * 2 > requests ? "rollback" : (canary.limits.onInconclusive ?? "rollback");
@@ -322,20 +326,20 @@ function dueAt({ startedAt = 0, durationMs }: CanaryStep): number {
 }
 
 /** Returns the time at which a step that is not paused ends at the latest. */
-export function deadlineOf({ limits }: Canary, step: CanaryStep): number {
+export function stepDeadline({ limits }: Canary, step: CanaryStep): number {
   return (step.waitingSince ?? dueAt(step)) + (limits.maxWaitMs ?? Math.max(step.durationMs, WAIT_MS_MIN));
 }
 
 /** Returns the next time at which `advanceCanary` can change the state without new input, if there is one. */
 export function nextCheckAt(canary: Canary, step: CanaryStep): number | undefined {
   if (step.isOverdue !== true) return dueAt(step);
-  return step.waitingSince === undefined ? undefined : deadlineOf(canary, step);
+  return step.waitingSince === undefined ? undefined : stepDeadline(canary, step);
 }
 
 /** Describes a step that has passed, in one line. */
-export function stepNote(step: CanaryStep): string {
+export function describePassedStep(step: CanaryStep): string {
   const result = step.isInconclusive === true ? "no verdict at the deadline" : "healthy";
-  const { canary, live } = evidenceOf(step) ?? {};
+  const { canary, live } = stepEvidence(step) ?? {};
   if (canary === undefined || live === undefined) return `${result}: no requests`;
   const { requests, excluded = 0 } = canary;
   const exclusion =

@@ -16,14 +16,14 @@ export const DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container";
 /** A placeholder for the deployed image in a container other than the application's. It is not a valid image name. */
 export const APP_IMAGE = "<app>";
 /** Name of the application's port. Probes and hooks can use it even if the patch renames the port. */
-export const APP_PORT = "web";
-export const PROBES = ["livenessProbe", "readinessProbe", "startupProbe"] as const;
+export const APP_PORT_NAME = "web";
+export const PROBE_FIELDS = ["livenessProbe", "readinessProbe", "startupProbe"] as const;
 /** Application container fields that apply only to the web server. They would break a worker or a one-off command. */
-export const SERVER_FIELDS = [...PROBES, "ports", "command", "args", "lifecycle"] as const;
+export const WEB_ONLY_FIELDS = [...PROBE_FIELDS, "ports", "command", "args", "lifecycle"] as const;
 
 const PROBLEMS_SHOWN = 50;
 
-export type Fields = Readonly<Record<string, unknown>>;
+export type JsonObject = Readonly<Record<string, unknown>>;
 
 export interface PatchDocument {
   readonly kind: (typeof PATCH_KINDS)[number];
@@ -32,12 +32,12 @@ export interface PatchDocument {
   readonly spec?: {
     readonly replicas?: number;
     readonly template?: {
-      readonly metadata?: { readonly labels?: Fields; readonly annotations?: Fields };
+      readonly metadata?: { readonly labels?: JsonObject; readonly annotations?: JsonObject };
       readonly spec?: PatchedPod;
     };
   };
   /**
-   * The other processes that this document also applies to. They get all of its fields except `SERVER_FIELDS`. "release"
+   * The other processes that this document also applies to. They get all of its fields except `WEB_ONLY_FIELDS`. "release"
    * stands for all one-off commands. Only Slipway sets this field.
    */
   readonly sharedWith?: readonly string[];
@@ -45,27 +45,27 @@ export interface PatchDocument {
   readonly omitsPort?: boolean;
 }
 
-export function isFields(value: unknown): value is Fields {
+export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Returns the object at `path` in unvalidated input, or an empty object if there is none. */
-export function fieldsAt(value: unknown, ...path: readonly string[]): Fields {
-  const found = path.reduce((each, name) => (isFields(each) ? each[name] : undefined), value);
-  return isFields(found) ? found : {};
+export function getObject(value: unknown, ...path: readonly string[]): JsonObject {
+  const found = path.reduce((each, name) => (isJsonObject(each) ? each[name] : undefined), value);
+  return isJsonObject(found) ? found : {};
 }
 
 /** Returns the elements of an unvalidated array that are objects. Returns an empty array if `value` is not an array. */
-export function itemsOf(value: unknown): readonly Fields[] {
-  return Array.isArray(value) ? value.filter(isFields) : [];
+export function objectItems(value: unknown): readonly JsonObject[] {
+  return Array.isArray(value) ? value.filter(isJsonObject) : [];
 }
 
-export function without<Value extends object>(value: Value, names: readonly string[]): Value {
+export function omit<Value extends object>(value: Value, names: readonly string[]): Value {
   return Object.fromEntries(Object.entries(value).filter(([name]) => !names.includes(name))) as Value;
 }
 
 /** Returns the documents' entries for the application's container, in merge order. */
-export function appContainersOf(documents: readonly PatchDocument[]): readonly PatchedContainer[] {
+export function appContainers(documents: readonly PatchDocument[]): readonly PatchedContainer[] {
   return documents
     .flatMap(({ spec }) => spec?.template?.spec?.containers ?? [])
     .filter(({ name }) => name === APP_CONTAINER);
@@ -75,7 +75,7 @@ export function appContainersOf(documents: readonly PatchDocument[]): readonly P
  * Returns the documents of one kind that apply to a process, in order. An unnamed Deployment applies to all processes. An
  * unnamed autoscaler or disruption budget applies to the web process.
  */
-export function documentsFor(
+export function selectPatches(
   patch: readonly PatchDocument[],
   kind: PatchDocument["kind"],
   process: string | undefined,

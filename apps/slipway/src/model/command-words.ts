@@ -10,7 +10,7 @@ const VARIABLE = /\$(?:\w+|\{\w+(?::?-[\w.]*)?\})/gu;
  * Splits a command line into a program and arguments for an image. Uses a shell only if the line needs one, because many
  * images have no shell.
  */
-export function commandWords(commandLine: string): readonly string[] {
+export function splitCommandLine(commandLine: string): readonly string[] {
   const words = commandLine.match(WORD) ?? [];
   const isPlain = /^[ \t]*$/.test(commandLine.replaceAll(WORD, "")) && !/^\w+=/.test(words[0] ?? "");
   if (!isPlain) return ["/bin/sh", "-c", commandLine];
@@ -28,7 +28,7 @@ export function containerCommand(
   commandLine: string,
   { wrapper = [], lookup = {} }: ImageConfig = {},
 ): readonly string[] {
-  const words = commandWords(commandLine);
+  const words = splitCommandLine(commandLine);
   // A command that names the wrapper itself must not run it twice.
   return words.length === 0 || namesEntrypoint(commandLine, wrapper, lookup) ? words : [...wrapper, ...words];
 }
@@ -43,6 +43,6 @@ export function namesEntrypoint(
   lookup: ProgramLookup,
 ): boolean {
   return [commandLine, commandLine.replaceAll(VARIABLE, "0")].some((line) =>
-    startsWithEntrypoint(commandWords(line), entrypoint, lookup),
+    startsWithEntrypoint(splitCommandLine(line), entrypoint, lookup),
   );
 }

@@ -3,17 +3,17 @@ import { randomBytes } from "node:crypto";
 import { hostLabel, LABEL_CHARACTERS_MAX } from "./host-label.ts";
 
 /** Number of hexadecimal digits that follow the prefix. */
-export const ID_DIGITS = 8;
+export const DEPLOYMENT_ID_DIGITS = 8;
 
 /** Generates a deployment ID, such as "shop-1a2b3c4d". The ID is a valid DNS label. */
 export function newDeploymentId(project: string): string {
-  return deploymentIdPrefix(project) + randomBytes(ID_DIGITS / 2).toString("hex");
+  return deploymentIdPrefix(project) + randomBytes(DEPLOYMENT_ID_DIGITS / 2).toString("hex");
 }
 
 export function deploymentIdPrefix(project: string): string {
-  return `${hostLabel(project, LABEL_CHARACTERS_MAX - ID_DIGITS - 1)}-`;
+  return `${hostLabel(project, LABEL_CHARACTERS_MAX - DEPLOYMENT_ID_DIGITS - 1)}-`;
 }
 
-export function isDeploymentOf(project: string, id: string): boolean {
-  return id.slice(0, -ID_DIGITS) === deploymentIdPrefix(project);
+export function isProjectDeployment(project: string, id: string): boolean {
+  return id.slice(0, -DEPLOYMENT_ID_DIGITS) === deploymentIdPrefix(project);
 }

@@ -17,13 +17,13 @@ export type DeploymentSource =
     }
   | {
       readonly kind: "image";
-      /** The image name with a tag or digest, as formatted by `imageText`. */
+      /** The image name with a tag or digest, as formatted by `formatImageName`. */
       readonly image: string;
       /** The tag in Slipway's own registry that the image was pushed to. */
       readonly tag?: string;
       /** The pushed deployment that this one redeploys. Both inherit the same settings. */
       readonly settingsFrom?: string;
-      /** See `WantedImage`. */
+      /** See `ExternalImage`. */
       readonly settings?: Readonly<Record<string, unknown>>;
       readonly folder?: never;
     }

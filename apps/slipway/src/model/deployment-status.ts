@@ -36,16 +36,16 @@ const NEXT: Readonly<Record<DeploymentStatus, readonly DeploymentStatus[]>> = {
   superseded: [],
 };
 
-export const STATUSES = Object.keys(NEXT) as readonly DeploymentStatus[];
+export const DEPLOYMENT_STATUSES = Object.keys(NEXT) as readonly DeploymentStatus[];
 
 /**
  * The statuses in which the deployment's instances should run. The regions' desired state is derived solely from these
  * statuses.
  */
-export const RUNNING: readonly DeploymentStatus[] = ["deploying", "verifying", "ready"];
+export const RUNNING_STATUSES: readonly DeploymentStatus[] = ["deploying", "verifying", "ready"];
 
 /** The statuses in which a workflow is rolling out the deployment for the first time. */
-export const UNDER_WAY: readonly DeploymentStatus[] = [
+export const IN_FLIGHT_STATUSES: readonly DeploymentStatus[] = [
   "awaiting_upload",
   "queued",
   "building",
@@ -53,11 +53,11 @@ export const UNDER_WAY: readonly DeploymentStatus[] = [
   "verifying",
 ];
 
-export function mayFollow(from: DeploymentStatus, to: DeploymentStatus): boolean {
+export function canTransition(from: DeploymentStatus, to: DeploymentStatus): boolean {
   return NEXT[from].includes(to);
 }
 
 /** Returns whether the status is terminal. */
-export function isFinal(status: DeploymentStatus): boolean {
+export function isFinalStatus(status: DeploymentStatus): boolean {
   return NEXT[status].length === 0;
 }

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { DEFAULT_SETTINGS } from "./app-settings.ts";
-import { differences, type Version } from "./differences.ts";
+import { diffVersions, type ComparedVersion } from "./differences.ts";
 
 const plan = { artifact: "a", start: "node server.js", settings: DEFAULT_SETTINGS, regions: ["fra"] };
-const live: Version = { sourceDigest: "sha256:1", plan, variables: { KEY: "secret", OLD: "x" } };
+const live: ComparedVersion = { sourceDigest: "sha256:1", plan, variables: { KEY: "secret", OLD: "x" } };
 
 it("lists the differences without revealing variable values", () => {
   const settings = { ...DEFAULT_SETTINGS, instances: 2 };
@@ -14,7 +14,7 @@ it("lists the differences without revealing variable values", () => {
     plan: { ...plan, settings, release: ". ./.slipway/environment.sh; npm run migrate" },
     variables: { KEY: "other secret", NEW: "y" },
   };
-  const found = differences(live, next);
+  const found = diffVersions(live, next);
   assert.deepEqual(found, [
     { kind: "source", change: "changed" },
     { kind: "setting", name: "instances", change: "changed", before: "1", after: "2" },
@@ -27,6 +27,6 @@ it("lists the differences without revealing variable values", () => {
 });
 
 it("finds no differences between equal versions, and no setting differences before the build", () => {
-  assert.deepEqual(differences(live, live), []);
-  assert.deepEqual(differences(live, { ...live, plan: undefined }), []);
+  assert.deepEqual(diffVersions(live, live), []);
+  assert.deepEqual(diffVersions(live, { ...live, plan: undefined }), []);
 });

@@ -2,17 +2,17 @@
 
 import { hash } from "node:crypto";
 
-import { stepsText } from "./canary-settings.ts";
-import { ownCommand, type Plan } from "./plan.ts";
+import { formatCanarySteps } from "./canary-settings.ts";
+import { originalCommand, type RunPlan } from "./plan.ts";
 
-export interface Version {
+export interface ComparedVersion {
   readonly sourceDigest: string | null;
   /** Undefined until the version is built. */
-  readonly plan: Plan | undefined;
+  readonly plan: RunPlan | undefined;
   readonly variables: Readonly<Record<string, string>>;
 }
 
-export interface Difference {
+export interface VersionDifference {
   readonly kind: "source" | "setting" | "variable";
   /** The name of the setting or variable. */
   readonly name?: string;
@@ -22,13 +22,13 @@ export interface Difference {
   readonly change: "added" | "changed" | "removed";
 }
 
-export function differences(before: Version, after: Version): readonly Difference[] {
+export function diffVersions(before: ComparedVersion, after: ComparedVersion): readonly VersionDifference[] {
   const isOther = before.sourceDigest !== after.sourceDigest;
   return [
     ...(isOther ? [{ kind: "source", change: "changed" } as const] : []),
     ...(before.plan === undefined || after.plan === undefined
       ? []
-      : compare(settingsOf(before.plan), settingsOf(after.plan)).map(({ name, ...rest }) => ({
+      : compare(planSettings(before.plan), planSettings(after.plan)).map(({ name, ...rest }) => ({
           kind: "setting" as const,
           name,
           ...rest,
@@ -42,10 +42,10 @@ export function differences(before: Version, after: Version): readonly Differenc
 }
 
 /** Returns a plan's settings, keyed by their names in `slipway.json`. */
-function settingsOf(plan: Plan): Readonly<Record<string, string>> {
+function planSettings(plan: RunPlan): Readonly<Record<string, string>> {
   const { start, folder, release, regions, settings, workers = [] } = plan;
   const { instances, ready, health, protocol, keepWarmMs, idleStopMs, drainMs, keepsFiles } = settings;
-  const commands = { start: ownCommand(start), release: release && ownCommand(release) };
+  const commands = { start: originalCommand(start), release: release && originalCommand(release) };
   const all = { ...commands, folder, regions: regions.join(", "), instances, ready, health, keepsFiles };
   const times = {
     keepWarm: `${keepWarmMs / 1_000}s`,
@@ -64,9 +64,9 @@ function settingsOf(plan: Plan): Readonly<Record<string, string>> {
   // Show only a hash, because a patch is long and may contain variable values.
   const kubernetes =
     settings.kubernetes && `patch ${hash("sha256", JSON.stringify(settings.kubernetes)).slice(0, 8)}`;
-  const canary = settings.canary && stepsText(settings.canary);
+  const canary = settings.canary && formatCanarySteps(settings.canary);
   const processes = Object.fromEntries(
-    workers.map((each) => [`processes.${each.name}`, `${each.count} × ${ownCommand(each.start)}`]),
+    workers.map((each) => [`processes.${each.name}`, `${each.count} × ${originalCommand(each.start)}`]),
   );
   return Object.fromEntries(
     Object.entries({ ...all, protocol, ...times, ...terms, canary, kubernetes, ...processes }).flatMap(
@@ -75,7 +75,7 @@ function settingsOf(plan: Plan): Readonly<Record<string, string>> {
   );
 }
 
-type Named = Omit<Difference, "kind"> & { readonly name: string };
+type Named = Omit<VersionDifference, "kind"> & { readonly name: string };
 
 function compare(
   before: Readonly<Record<string, string>>,

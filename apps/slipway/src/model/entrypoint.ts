@@ -27,7 +27,7 @@ export interface ProgramLookup {
   readonly searchPath?: string;
 }
 
-export interface EntrypointFacts {
+export interface EntrypointInput {
   readonly entrypoint: readonly string[];
   readonly cmd: readonly string[];
   /** The "entrypoint" setting. */
@@ -43,55 +43,55 @@ export interface EntrypointUse {
   readonly isCertain: boolean;
 }
 
-export function entrypointUse({ entrypoint, cmd, setting, script }: EntrypointFacts): EntrypointUse {
+export function entrypointUse({ entrypoint, cmd, setting, script }: EntrypointInput): EntrypointUse {
   if (setting !== undefined) return { wrapper: setting ? entrypoint : [], isCertain: true };
   const init = entrypoint.slice(0, initLength(entrypoint));
   const rest = entrypoint.slice(init.length);
   if (rest.length === 0 || RUNNER.test([baseName(rest[0]), ...rest.slice(1)].join(" ")))
     return { wrapper: entrypoint, isCertain: true };
-  const inline = inlineScriptOf(rest);
+  const inline = inlineScript(rest);
   // `sh -c` assigns the first argument after the script to $0. If the ENTRYPOINT has no such argument, "$@" would lose the
   // command's program name, so the script cannot act as a wrapper.
   const text = inline === undefined ? script : rest.at(-1) === inline ? "" : inline;
   const isWrapper =
     text === undefined
-      ? /entrypoint/i.test(baseName(programOf(entrypoint))) && /^[^-]/.test(cmd[0] ?? "")
+      ? /entrypoint/i.test(baseName(findProgram(entrypoint))) && /^[^-]/.test(cmd[0] ?? "")
       : runsArguments(text);
   return isWrapper ? { wrapper: entrypoint, isCertain: true } : { wrapper: init, isCertain: false };
 }
 
 /** Returns the paths that a container searches, in order, for the file that a command runs. */
-export function programPathsOf(words: readonly string[], lookup: ProgramLookup): readonly string[] {
-  const program = programOf(words);
+export function programSearchPaths(args: readonly string[], lookup: ProgramLookup): readonly string[] {
+  const program = findProgram(args);
   if (program === undefined) return [];
   // A shell also finds its script in the working directory.
-  return pathsOf(program, lookup, program !== words[initLength(words)]);
+  return searchPaths(program, lookup, program !== args[initLength(args)]);
 }
 
 /** Returns whether a command already starts with the ENTRYPOINT's program. */
 export function startsWithEntrypoint(
-  words: readonly string[],
+  args: readonly string[],
   entrypoint: readonly string[],
   lookup: ProgramLookup,
 ): boolean {
   // Two inline scripts are different programs, even if the same shell runs them.
-  if (inlineScriptOf(entrypoint.slice(initLength(entrypoint))) !== undefined) return false;
+  if (inlineScript(entrypoint.slice(initLength(entrypoint))) !== undefined) return false;
   const candidatesOf = (all: readonly string[]): readonly string[] =>
-    programOf(all) === undefined
-      ? all.slice(0, 1).flatMap((word) => pathsOf(word, lookup))
-      : programPathsOf(all, lookup);
+    findProgram(all) === undefined
+      ? all.slice(0, 1).flatMap((word) => searchPaths(word, lookup))
+      : programSearchPaths(all, lookup);
   const own = candidatesOf(entrypoint);
-  return candidatesOf(words).some((path) => own.includes(path));
+  return candidatesOf(args).some((path) => own.includes(path));
 }
 
 /** The file that a command runs, after any init process or shell. Undefined if it runs no file. */
-function programOf(words: readonly string[]): string | undefined {
-  const rest = words.slice(initLength(words));
+function findProgram(args: readonly string[]): string | undefined {
+  const rest = args.slice(initLength(args));
   if (!SHELL.test(baseName(rest[0]))) return rest[0];
   return rest.some(isCommandOption) ? undefined : rest.slice(1).find((word) => !word.startsWith("-"));
 }
 
-function pathsOf(program: string, lookup: ProgramLookup, isScript = false): readonly string[] {
+function searchPaths(program: string, lookup: ProgramLookup, isScript = false): readonly string[] {
   const { workingDir = "", searchPath = DEFAULT_PATH } = lookup;
   const folders = program.includes("/") ? ["."] : [...(isScript ? ["."] : []), ...searchPath.split(":", 100)];
   return [...new Set(folders.map((folder) => posix.resolve("/", workingDir, folder, program)))];
@@ -109,9 +109,9 @@ function runsArguments(script: string): boolean {
 }
 
 /** Returns SCRIPT if the command has the form `sh -c SCRIPT`. */
-function inlineScriptOf(words: readonly string[]): string | undefined {
-  const option = SHELL.test(baseName(words[0])) ? words.findIndex(isCommandOption) : -1;
-  return option === -1 ? undefined : words[option + 1];
+function inlineScript(args: readonly string[]): string | undefined {
+  const option = SHELL.test(baseName(args[0])) ? args.findIndex(isCommandOption) : -1;
+  return option === -1 ? undefined : args[option + 1];
 }
 
 function isCommandOption(word: string): boolean {
@@ -119,14 +119,14 @@ function isCommandOption(word: string): boolean {
 }
 
 /** Returns the number of leading arguments that belong to an init process and its options. */
-function initLength(words: readonly string[]): number {
-  if (!INIT.test(baseName(words[0]))) return 0;
-  const separator = words.indexOf("--");
-  const program = words.findIndex(
+function initLength(args: readonly string[]): number {
+  if (!INIT.test(baseName(args[0]))) return 0;
+  const separator = args.indexOf("--");
+  const program = args.findIndex(
     (word, index) => index > 0 && !/^(-|\w+=|\d+(:\d+)?$|SIG[A-Z]+$)/.test(word),
   );
   if (separator !== -1 && (program === -1 || separator < program)) return separator + 1;
-  return program === -1 ? words.length : program;
+  return program === -1 ? args.length : program;
 }
 
 function baseName(path = ""): string {

@@ -1,10 +1,11 @@
 /** Parses `.env` files. Rejects a file rather than truncating or corrupting a value. */
 
-import { lineAt, plainLines, zeroBytesFault } from "./user-text.ts";
+import { lineNumber, normalizeNewlines, zeroBytesError } from "./user-text.ts";
 
 /** Slipway sets these for each instance. */
-export const OWN_VARIABLES: readonly string[] = ["PORT", "HOST", "REGION", "DEPLOYMENT"];
-export const NAME_RULE = "A name must start with a letter or _, and contain only letters, digits and _.";
+export const RESERVED_VARIABLES: readonly string[] = ["PORT", "HOST", "REGION", "DEPLOYMENT"];
+export const VARIABLE_NAME_RULE =
+  "A name must start with a letter or _, and contain only letters, digits and _.";
 
 /**
  * A parse error, with the line number and the cause. The message never quotes the file, because any part of the file may be
@@ -15,7 +16,7 @@ export class EnvFileError extends Error {
 }
 
 /** A parsed value and the offset just after it. */
-interface Piece {
+interface ParsedValue {
   readonly value: string;
   readonly end: number;
 }
@@ -35,18 +36,19 @@ const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", '"': '"', 
  * @throws EnvFileError
  */
 export function parseEnvFile(file: string): ReadonlyMap<string, string> {
-  const text = plainLines(file).replaceAll(/\r+\n?/g, "\n");
-  const zeroBytes = zeroBytesFault(text);
+  const text = normalizeNewlines(file).replaceAll(/\r+\n?/g, "\n");
+  const zeroBytes = zeroBytesError(text);
   if (zeroBytes !== undefined) throw new EnvFileError(`Line ${zeroBytes}`);
   const variables = new Map<string, string>();
   for (let at = 0; ;) {
     at += matchAt(BLANKS_AND_COMMENTS, text, at)?.[0].length ?? 0;
     if (at === text.length) return variables;
     const [assignment, name] = matchAt(ASSIGNMENT, text, at) ?? [];
-    if (assignment === undefined || name === undefined) throw fault(text, at, whyNoAssignment(text, at));
+    if (assignment === undefined || name === undefined)
+      throw syntaxError(text, at, assignmentProblem(text, at));
     const { value, end } = readValue(text, at + assignment.length);
     if (value.includes("\uFFFD"))
-      throw fault(
+      throw syntaxError(
         text,
         at,
         "has a character that was corrupted by an encoding conversion. Retype it, and save the file as UTF-8.",
@@ -56,28 +58,28 @@ export function parseEnvFile(file: string): ReadonlyMap<string, string> {
   }
 }
 
-function whyNoAssignment(text: string, at: number): string {
-  const line = lineFrom(text, at);
+function assignmentProblem(text: string, at: number): string {
+  const line = restOfLine(text, at);
   if (line.startsWith("-----")) return 'is part of a key without a name. Write NAME="-----BEGIN … -----".';
   if (/^"|^\w*[\t;,]/.test(line))
     return "is not in the form NAME=value. It looks like a spreadsheet row or JSON.";
-  if (/^[^\s=:]+\s*=/.test(line)) return `has an invalid variable name. ${NAME_RULE}`;
+  if (/^[^\s=:]+\s*=/.test(line)) return `has an invalid variable name. ${VARIABLE_NAME_RULE}`;
   return "is not in the form NAME=value. Start comments with #, and quote multiline values.";
 }
 
-function readValue(text: string, at: number): Piece {
+function readValue(text: string, at: number): ParsedValue {
   const first = text.charAt(at);
   if (/["'`]/.test(first)) return readQuoted(text, at, first);
-  const line = lineFrom(text, at);
+  const line = restOfLine(text, at);
   if (/^[“„‘].*[”“’]\s*(#.*)?$/.test(line))
-    throw fault(text, at, 'has typographic quotes. Use straight quotes (").');
-  const json = jsonAt(text, at);
+    throw syntaxError(text, at, 'has typographic quotes. Use straight quotes (").');
+  const json = readJson(text, at);
   if (json !== undefined && endsLine(text, json.end)) return json;
   if (/^[{[]\s*$|^\{\s*".*[,{[]\s*$/.test(line))
-    throw fault(text, at, "starts a JSON value that is invalid or incomplete.");
+    throw syntaxError(text, at, "starts a JSON value that is invalid or incomplete.");
   if (line.startsWith("-----BEGIN ") && !line.includes("-----END ")) {
     const [value] = matchAt(PEM_BLOCKS, text, at) ?? [];
-    if (value === undefined) throw fault(text, at, "starts a key that has no -----END line.");
+    if (value === undefined) throw syntaxError(text, at, "starts a key that has no -----END line.");
     return { value, end: at + value.length };
   }
   // As in a shell, # starts a comment only after whitespace. Passwords, colors and URLs may contain it.
@@ -85,19 +87,19 @@ function readValue(text: string, at: number): Piece {
   return { value, end: at + line.length };
 }
 
-function readQuoted(text: string, at: number, quote: string): Piece {
+function readQuoted(text: string, at: number, quote: string): ParsedValue {
   // Some tools wrap JSON in quotes without escaping the quotes inside it.
-  const json = jsonAt(text, at + 1);
+  const json = readJson(text, at + 1);
   if (json !== undefined && text[json.end] === quote && endsLine(text, json.end + 1))
     return { value: json.value, end: json.end + 1 };
   const [quotedPath, path] = matchAt(WINDOWS_PATH, text, at) ?? [];
   if (quotedPath !== undefined && path !== undefined && endsLine(text, at + quotedPath.length))
     return { value: path, end: at + quotedPath.length };
   const close = quote === '"' ? closingQuote(text, at) : text.indexOf(quote, at + 1);
-  if (close === -1) throw fault(text, at, `opens a quote (${quote}) that is never closed.`);
+  if (close === -1) throw syntaxError(text, at, `opens a quote (${quote}) that is never closed.`);
   if (!endsLine(text, close + 1)) {
-    const cause = `has a value that continues after its closing quote on line ${lineAt(text, close)}.`;
-    throw fault(
+    const cause = `has a value that continues after its closing quote on line ${lineNumber(text, close)}.`;
+    throw syntaxError(
       text,
       at,
       `${cause} Add the missing quote, or escape quotes inside a double-quoted value as \\".`,
@@ -110,7 +112,7 @@ function readQuoted(text: string, at: number, quote: string): Piece {
 /** Resolves escape sequences. Inside JSON strings, "\n" must remain two characters. */
 function unescaped(inside: string): string {
   const json = inside.replaceAll(/\\(["\\])/g, "$1");
-  if (jsonAt(json, 0)?.end === json.length) return json;
+  if (readJson(json, 0)?.end === json.length) return json;
   return inside.replaceAll(/\\(.)/g, (escape, character: string) => ESCAPES[character] ?? escape);
 }
 
@@ -122,7 +124,7 @@ function closingQuote(text: string, at: number): number {
 }
 
 /** Returns the JSON object or array that starts at `at`, verbatim. */
-function jsonAt(text: string, at: number): Piece | undefined {
+function readJson(text: string, at: number): ParsedValue | undefined {
   if (text[at] !== "{" && text[at] !== "[") return undefined;
   let depth = 0;
   for (let index = at; index < text.length; index++) {
@@ -151,7 +153,7 @@ function endsLine(text: string, at: number): boolean {
   return matchAt(END_OF_LINE, text, at) !== null;
 }
 
-function lineFrom(text: string, at: number): string {
+function restOfLine(text: string, at: number): string {
   return matchAt(REST_OF_LINE, text, at)?.[0] ?? "";
 }
 
@@ -160,6 +162,6 @@ function matchAt(sticky: RegExp, text: string, at: number): RegExpExecArray | nu
   return sticky.exec(text);
 }
 
-function fault(text: string, at: number, cause: string): EnvFileError {
-  return new EnvFileError(`Line ${lineAt(text, at)} ${cause}`);
+function syntaxError(text: string, at: number, cause: string): EnvFileError {
+  return new EnvFileError(`Line ${lineNumber(text, at)} ${cause}`);
 }

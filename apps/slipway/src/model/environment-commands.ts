@@ -1,17 +1,17 @@
 /** The transitions that a user's commands cause. Each function changes the copy of the state that `decide` passes to it. */
 
-import { UNDER_WAY } from "./deployment-status.ts";
-import { canaryOf } from "./environment-plan.ts";
+import { IN_FLIGHT_STATUSES } from "./deployment-status.ts";
+import { plannedCanary } from "./environment-plan.ts";
 import {
   addRequest,
-  deploymentIn,
+  getDeployment,
   overruleEarlier,
-  requestIn,
+  getRequest,
   setStatus,
   type EnvironmentState,
   type RequestKind,
 } from "./environment-state.ts";
-import { canCompare, requestsFor } from "./request-order.ts";
+import { canCompareCanary, startRequests } from "./request-order.ts";
 
 interface Command {
   /** The ID that the request gets if it is recorded. */
@@ -25,7 +25,7 @@ interface Named {
 }
 
 /** `request` is the ID of the request that carries out the command. It is undefined if there is nothing to carry out. */
-export interface Acceptance {
+export interface AcceptedCommand {
   readonly request?: string;
 }
 
@@ -42,8 +42,8 @@ export function deploy(state: EnvironmentState, { deployment }: Named): readonly
 }
 
 /** Promoting the live version releases a rollback's hold. During a canary, which no hold affects, it ends the canary instead. */
-export function promote(state: EnvironmentState, command: Command & Named, now: number): Acceptance {
-  const releasesHold = state.hold !== undefined && canaryOf(state) === undefined;
+export function promote(state: EnvironmentState, command: Command & Named, now: number): AcceptedCommand {
+  const releasesHold = state.hold !== undefined && plannedCanary(state) === undefined;
   if (command.deployment === state.live && !releasesHold) return keepLive(state);
   return accept(state, "promote", command.deployment, command, now);
 }
@@ -63,11 +63,11 @@ export function rollback(
   state: EnvironmentState,
   command: Rollback,
   now: number,
-): Acceptance & { readonly target: string | undefined } {
+): AcceptedCommand & { readonly target: string | undefined } {
   const { to, previous, seen, seenCanary } = command;
   // If the canary that the user saw has gone live since, the user still wants the version before it.
   if (state.live !== seen && state.live !== seenCanary) return { target: state.live };
-  const canary = seenCanary ?? canaryOf(state);
+  const canary = seenCanary ?? plannedCanary(state);
   const target = to ?? (canary === undefined || canary === state.live ? previous : state.live);
   if (target === undefined) return { target };
   return {
@@ -76,18 +76,18 @@ export function rollback(
   };
 }
 
-export function wake(state: EnvironmentState, command: Command & Named, now: number): Acceptance {
+export function wake(state: EnvironmentState, command: Command & Named, now: number): AcceptedCommand {
   const { deployment } = command;
-  const isRunning = state.live === deployment && deploymentIn(state, deployment)?.status === "ready";
+  const isRunning = state.live === deployment && getDeployment(state, deployment)?.status === "ready";
   const isStopping = state.requests.some(({ kind, endedAs }) => kind === "stop" && endedAs === null);
   return isRunning && !state.isStopped && !isStopping ? {} : accept(state, "wake", deployment, command, now);
 }
 
-export function stop(state: EnvironmentState, command: Command, now: number): Required<Acceptance> {
+export function stop(state: EnvironmentState, command: Command, now: number): Required<AcceptedCommand> {
   return accept(state, "stop", null, command, now);
 }
 
-export function remove(state: EnvironmentState, command: Command, now: number): Required<Acceptance> {
+export function remove(state: EnvironmentState, command: Command, now: number): Required<AcceptedCommand> {
   return accept(state, "remove", null, command, now);
 }
 
@@ -106,12 +106,12 @@ export function abort(
   state: EnvironmentState,
   { deployment, reason }: Named & { readonly reason: string },
 ): boolean {
-  const target = deploymentIn(state, deployment);
-  const request = requestIn(state, deployment);
+  const target = getDeployment(state, deployment);
+  const request = getRequest(state, deployment);
   if (target?.rollout === undefined || request?.endedAs !== null) return false;
   const { rollout, status } = target;
   const isRunning = rollout.state === "running" && status === "verifying";
-  if (!isRunning && !(rollout.state === "interrupted" && UNDER_WAY.includes(status))) return false;
+  if (!isRunning && !(rollout.state === "interrupted" && IN_FLIGHT_STATUSES.includes(status))) return false;
   target.rollout = { ...rollout, state: "aborted", reason };
   request.endedAs = "cancelled";
   overruleEarlier(state, request, []);
@@ -124,8 +124,8 @@ export function promoteCanary(
   { deployment, reason }: Named & { readonly reason: string },
   now: number,
 ): boolean {
-  const target = deploymentIn(state, deployment);
-  if (target?.rollout?.state !== "running" || !canCompare(state, deployment, now)) return false;
+  const target = getDeployment(state, deployment);
+  if (target?.rollout?.state !== "running" || !canCompareCanary(state, deployment, now)) return false;
   target.rollout = { ...target.rollout, state: "promoted", reason };
   return true;
 }
@@ -138,19 +138,20 @@ export function cancel(
   state: EnvironmentState,
   { deployment, actor }: Named & { readonly actor: string },
 ): "requests" | "deployment" | "unchanged" | "rejected" {
-  const target = deploymentIn(state, deployment);
+  const target = getDeployment(state, deployment);
   if (target === undefined) return "rejected";
   const message = `Cancelled by ${actor}.`;
   if (target.rollout?.state === "running" && abort(state, { deployment, reason: message })) return "requests";
-  const requests = requestsFor(state, deployment);
-  if (requests.length > 0 || (target.wasLive && UNDER_WAY.includes(target.status))) {
+  const requests = startRequests(state, deployment);
+  if (requests.length > 0 || (target.wasLive && IN_FLIGHT_STATUSES.includes(target.status))) {
     for (const request of requests) request.endedAs = "cancelled";
     setStatus(target, ["deploying", "verifying"], "stopped");
     return "requests";
   }
   if (target.status === "cancelled") return "unchanged";
-  if (!setStatus(target, UNDER_WAY, "cancelled", { code: "cancelled_by_user", message })) return "rejected";
-  const own = requestIn(state, deployment);
+  if (!setStatus(target, IN_FLIGHT_STATUSES, "cancelled", { code: "cancelled_by_user", message }))
+    return "rejected";
+  const own = getRequest(state, deployment);
   if (own !== undefined) own.endedAs ??= "cancelled";
   return "deployment";
 }
@@ -161,7 +162,7 @@ export function cancelRequests(state: EnvironmentState): void {
 }
 
 /** The target is already live. Nothing accepted earlier may switch traffic away later. Stops and restarts are not affected. */
-function keepLive(state: EnvironmentState): Acceptance {
+function keepLive(state: EnvironmentState): AcceptedCommand {
   overruleEarlier(state, { afterNumber: state.latestNumber, sequence: Infinity }, ["promote", "rollback"]);
   return {};
 }
@@ -173,7 +174,7 @@ function accept(
   deploymentId: string | null,
   { id, actor, reason }: Command,
   now: number,
-): Required<Acceptance> {
+): Required<AcceptedCommand> {
   const { latestNumber: afterNumber, requests } = state;
   const newest = requests.findLast(({ endedAs }) => endedAs === null);
   if (newest?.kind === kind && newest.deploymentId === deploymentId && newest.afterNumber === afterNumber)

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { planAfter } from "./environment-plan.ts";
+import { planAfterCommand } from "./environment-plan.ts";
 import {
   ACTIONS,
   twoVersions,
@@ -127,7 +127,9 @@ function check(action: Action, before: Seen, simulation: EnvironmentSimulation, 
   const requested = new Set(notes.requested);
   if (SWITCHES.includes(action) && !(action === "rollback" && before.canary !== undefined))
     requested.add(before.previous);
-  const abandoned = planAfter(before.plan, after.plan).abandoned.filter(({ kind }) => kind === "deploy");
+  const abandoned = planAfterCommand(before.plan, after.plan).abandoned.filter(
+    ({ kind }) => kind === "deploy",
+  );
   const ended = new Set([...notes.ended, ...abandoned.map(({ deployment }) => deployment)]);
   if (before.canary !== undefined && before.canary !== after.canary && before.canary !== after.live) {
     // An earlier rollback can change the live version, and the canary then starts over.

@@ -1,40 +1,40 @@
 /**
- * The state machine of an environment. `decide` is a pure function that determines what every command, step and failure does.
+ * The state machine of an environment. `applyEvent` is a pure function that determines what every command, step and failure does.
  * Operations and workflows call it through `dispatch` in `database/environment-state.ts`, and carry out the outcome.
  */
 
-import { isFinal, UNDER_WAY } from "./deployment-status.ts";
+import { isFinalStatus, IN_FLIGHT_STATUSES } from "./deployment-status.ts";
 import * as commands from "./environment-commands.ts";
 import * as progress from "./environment-progress.ts";
 import {
   copyState,
-  deploymentIn,
+  getDeployment,
   hasRolloutFailed,
-  requestIn,
+  getRequest,
   type EnvironmentState,
   type RequestState,
 } from "./environment-state.ts";
-import { deployRequest, keepsLiveVersion, standingOf } from "./request-order.ts";
+import { deployRequest, keepsLiveVersion, getPrecedence } from "./request-order.ts";
 
 const { withdrawRollout, ...steps } = progress;
 const TRANSITIONS = { ...commands, ...steps };
 
 export type EventName = keyof typeof TRANSITIONS;
-export type InputOf<Name extends EventName> = Parameters<(typeof TRANSITIONS)[Name]>[1];
-export type OutcomeOf<Name extends EventName> = ReturnType<(typeof TRANSITIONS)[Name]>;
+export type EventInput<Name extends EventName> = Parameters<(typeof TRANSITIONS)[Name]>[1];
+export type EventOutcome<Name extends EventName> = ReturnType<(typeof TRANSITIONS)[Name]>;
 
 /** Returns the state after an event, and the outcome that the caller must carry out or report. Does not change `before`. */
-export function decide<Name extends EventName>(
+export function applyEvent<Name extends EventName>(
   before: EnvironmentState,
   event: Name,
-  input: InputOf<Name>,
+  input: EventInput<Name>,
   now: number,
-): { readonly state: EnvironmentState; readonly outcome: OutcomeOf<Name> } {
+): { readonly state: EnvironmentState; readonly outcome: EventOutcome<Name> } {
   const transition = TRANSITIONS[event] as (
     state: EnvironmentState,
-    input: InputOf<Name>,
+    input: EventInput<Name>,
     now: number,
-  ) => OutcomeOf<Name>;
+  ) => EventOutcome<Name>;
   const state = copyState(before);
   // Time alone can make a canary yield. Record that first, because the event may end the request that it has yielded to.
   endReplacedCanaries(state, now);
@@ -50,12 +50,12 @@ export function decide<Name extends EventName>(
 function endReplacedCanaries(state: EnvironmentState, now: number): void {
   for (const deployment of state.deployments) {
     const { id, status, rollout } = deployment;
-    if (rollout === undefined || hasRolloutFailed(rollout) || !UNDER_WAY.includes(status)) continue;
-    const request = requestIn(state, id);
+    if (rollout === undefined || hasRolloutFailed(rollout) || !IN_FLIGHT_STATUSES.includes(status)) continue;
+    const request = getRequest(state, id);
     if (request?.endedAs !== null) continue;
-    const standing = standingOf(state, deployRequest(id), now);
-    const successor = standing.later.findLast((each) => canReplaceCanary(state, each));
-    if (standing.state !== "over" && successor === undefined) continue;
+    const precedence = getPrecedence(state, deployRequest(id), now);
+    const successor = precedence.later.findLast((each) => canReplaceCanary(state, each));
+    if (precedence.state !== "over" && successor === undefined) continue;
     request.endedAs = "superseded";
     if (successor?.kind === "deploy") deployment.supersededBy = successor.id;
     const cause = deployment.supersededBy ?? "A later request";
@@ -64,13 +64,13 @@ function endReplacedCanaries(state: EnvironmentState, now: number): void {
 }
 
 function canReplaceCanary(state: EnvironmentState, request: RequestState): boolean {
-  const { status, rollout } = deploymentIn(state, request.id) ?? {};
-  const hasFailed = (status !== undefined && isFinal(status)) || hasRolloutFailed(rollout);
+  const { status, rollout } = getDeployment(state, request.id) ?? {};
+  const hasFailed = (status !== undefined && isFinalStatus(status)) || hasRolloutFailed(rollout);
   return !hasFailed && !keepsLiveVersion(state, request);
 }
 
 /** What the regions report about the live version. */
-export interface LiveFacts {
+export interface LiveVersionInfo {
   /** True if its last start has failed, or if none of its instances is healthy and all of them keep failing. */
   readonly isFailing: boolean;
   /** True if none of its regions is configured, although all regions of the new version are. */
@@ -78,11 +78,11 @@ export interface LiveFacts {
 }
 
 /** Returns why a canary cannot be compared with the live version, and therefore goes live without a rollout. */
-export function reasonToSkipCanary(state: EnvironmentState, facts: LiveFacts): string | undefined {
-  const live = deploymentIn(state, state.live);
+export function reasonToSkipCanary(state: EnvironmentState, info: LiveVersionInfo): string | undefined {
+  const live = getDeployment(state, state.live);
   if (live === undefined) return "no version is live";
   if (state.isStopped || (live.status === "stopped" && state.replacing === undefined))
     return "the live version is not running";
-  if (facts.hasLostRegions) return "none of the live version's regions is configured";
-  return facts.isFailing ? "the live version is down" : undefined;
+  if (info.hasLostRegions) return "none of the live version's regions is configured";
+  return info.isFailing ? "the live version is down" : undefined;
 }

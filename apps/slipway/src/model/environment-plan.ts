@@ -1,11 +1,11 @@
 /** Derives an environment's plan from its state: what is live, what will be live, and what is abandoned. */
 
-import { UNDER_WAY } from "./deployment-status.ts";
+import { IN_FLIGHT_STATUSES } from "./deployment-status.ts";
 import {
   comparePositions,
-  deploymentIn,
+  getDeployment,
   hasRolloutFailed,
-  requestIn,
+  getRequest,
   type DeploymentState,
   type EnvironmentState,
   type RequestKind,
@@ -33,9 +33,9 @@ export interface EnvironmentPlan {
 }
 
 /** A command's result. `plan` is absent if the command was a repetition, or if an older Slipway version responded. */
-export type Planned<Result> = Result & { readonly plan?: EnvironmentPlan };
+export type WithPlan<Result> = Result & { readonly plan?: EnvironmentPlan };
 
-export function planOf(state: EnvironmentState): EnvironmentPlan {
+export function environmentPlan(state: EnvironmentState): EnvironmentPlan {
   const inFlight = newDeployments(state);
   const viable = inFlight.filter((each) => canGoLive(state, each));
   const requests = [
@@ -57,7 +57,7 @@ export function planOf(state: EnvironmentState): EnvironmentPlan {
     kind,
     ...(deploymentId !== null && { deployment: deploymentId }),
   });
-  const canary = canaryOf(state);
+  const canary = plannedCanary(state);
   return {
     ...(state.live !== undefined && { live: state.live }),
     ...(state.isStopped && { isStopped: true }),
@@ -71,7 +71,7 @@ export function planOf(state: EnvironmentState): EnvironmentPlan {
 }
 
 /** Returns the plan that results from a command. Its `abandoned` lists the requests of `before` that were given up since. */
-export function planAfter(before: EnvironmentPlan, after: EnvironmentPlan): EnvironmentPlan {
+export function planAfterCommand(before: EnvironmentPlan, after: EnvironmentPlan): EnvironmentPlan {
   const requestsOf = ({ replaced, next }: EnvironmentPlan): readonly PlannedRequest[] =>
     next === undefined ? replaced : [...replaced, next];
   const remaining = requestsOf(after);
@@ -83,7 +83,7 @@ export function planAfter(before: EnvironmentPlan, after: EnvironmentPlan): Envi
 }
 
 /** See `EnvironmentPlan.canary`. */
-export function canaryOf(state: EnvironmentState): string | undefined {
+export function plannedCanary(state: EnvironmentState): string | undefined {
   return newDeployments(state).findLast((each) => each.rollout !== undefined && canGoLive(state, each))?.id;
 }
 
@@ -92,8 +92,8 @@ export function canaryOf(state: EnvironmentState): string | undefined {
  * the live version would abandon that source, so the user must say which one to redeploy.
  */
 export function competingSource(state: EnvironmentState): string | undefined {
-  const live = deploymentIn(state, state.live);
-  const next = deploymentIn(state, planOf(state).next?.deployment);
+  const live = getDeployment(state, state.live);
+  const next = getDeployment(state, environmentPlan(state).next?.deployment);
   if (live === undefined || next === undefined || next === live) return undefined;
   return next.source !== undefined && next.source === live.source ? undefined : next.id;
 }
@@ -102,7 +102,7 @@ export function competingSource(state: EnvironmentState): string | undefined {
 function newDeployments({ deployments, requests }: EnvironmentState): readonly DeploymentState[] {
   return deployments.filter(
     ({ id, status, wasLive }) =>
-      UNDER_WAY.includes(status) &&
+      IN_FLIGHT_STATUSES.includes(status) &&
       !wasLive &&
       requests.every(({ kind, deploymentId }) => kind === "deploy" || deploymentId !== id),
   );
@@ -110,6 +110,6 @@ function newDeployments({ deployments, requests }: EnvironmentState): readonly D
 
 function canGoLive(state: EnvironmentState, { id, rollout }: DeploymentState): boolean {
   // A deployment has no request until it has been built.
-  const hasEnded = (requestIn(state, id)?.endedAs ?? null) !== null;
+  const hasEnded = (getRequest(state, id)?.endedAs ?? null) !== null;
   return !hasEnded && !hasRolloutFailed(rollout) && !isObsolete(state, deployRequest(id));
 }

@@ -3,14 +3,14 @@
  * `decide` passes to it. A step can run again after a crash, so every transition tolerates being repeated.
  */
 
-import type { Decision } from "./activation.ts";
-import { UNDER_WAY } from "./deployment-status.ts";
+import type { ActivationDecision } from "./activation.ts";
+import { IN_FLIGHT_STATUSES } from "./deployment-status.ts";
 import {
   addRequest,
-  deploymentIn,
+  getDeployment,
   isLater,
   overruleEarlier,
-  requestIn,
+  getRequest,
   setStatus,
   supersedeEarlier,
   type ActivationRequest,
@@ -19,7 +19,13 @@ import {
   type EnvironmentState,
   type RequestState,
 } from "./environment-state.ts";
-import { earlierStarts, foresee, releaseAhead, requestsFor, standingOf } from "./request-order.ts";
+import {
+  earlierStarts,
+  predictSwitch,
+  blockingRelease,
+  startRequests,
+  getPrecedence,
+} from "./request-order.ts";
 
 /**
  * How long a deployment can take to start before earlier requests yield to it. A deployment that takes longer might be
@@ -32,8 +38,8 @@ type Named = Pick<ActivationRequest, "deployment">;
 
 /** A request begins or resumes. A new deployment gets its request now, at the position at which it was accepted. */
 export function enter(state: EnvironmentState, { id, kind, deployment }: ActivationRequest): void {
-  const own = requestIn(state, id);
-  const target = deploymentIn(state, deployment);
+  const own = getRequest(state, id);
+  const target = getDeployment(state, deployment);
   if (own !== undefined) own.isQueued = false;
   else if (kind === "deploy" && target !== undefined) {
     const { actor, number: afterNumber, createdAt: acceptedAt } = target;
@@ -60,24 +66,24 @@ export function claim(
   { id, isImmediate = false }: RequestId & { readonly isImmediate?: boolean },
   now: number,
 ): void {
-  const own = requestIn(state, id);
+  const own = getRequest(state, id);
   if (own?.kind === "deploy") own.claimsAt = isImmediate ? now : (own.claimsAt ?? now + CONCURRENT_START_MS);
 }
 
 /** Stops the instances that earlier requests are starting, because request `id` needs their capacity or their files. */
 export function freeCapacity(state: EnvironmentState, { id }: RequestId): void {
   for (const { kind, deploymentId } of earlierStarts(state, id))
-    suspendStart(deploymentIn(state, deploymentId), kind);
+    suspendStart(getDeployment(state, deploymentId), kind);
 }
 
 /** A request is about to call the environment's exclusive handler. */
 export function queue(state: EnvironmentState, { id }: RequestId): void {
-  const own = requestIn(state, id);
+  const own = getRequest(state, id);
   if (own !== undefined) own.isQueued = true;
 }
 
 export function awaitRelease(state: EnvironmentState, { id }: RequestId): void {
-  const own = requestIn(state, id);
+  const own = getRequest(state, id);
   if (own !== undefined) own.wantsRelease = true;
 }
 
@@ -91,28 +97,28 @@ export function beginRelease(
   now: number,
 ): "acquired" | "busy" | "interrupted" | DeploymentFailure {
   const { id, kind, deployment, newerRelease } = request;
-  if (standingOf(state, request, now).state !== "first") return "interrupted";
-  if (releaseAhead(state, id) !== undefined) return "busy";
+  if (getPrecedence(state, request, now).state !== "first") return "interrupted";
+  if (blockingRelease(state, id) !== undefined) return "busy";
   if (kind === "deploy" && newerRelease !== undefined) {
     const message =
       `The release command of ${deployment} did not run, because that of the newer deployment ${newerRelease} has already run. ` +
       `To run it anyway, redeploy ${deployment}.`;
     return { code: "superseded_by_newer", message };
   }
-  const own = requestIn(state, id);
+  const own = getRequest(state, id);
   if (own !== undefined) Object.assign(own, { wantsRelease: false, releasingSince: now });
   return "acquired";
 }
 
 export function endRelease(state: EnvironmentState, { id }: RequestId, now: number): void {
-  const own = requestIn(state, id);
+  const own = getRequest(state, id);
   if (own !== undefined) own.releasingSince = null;
   claim(state, { id }, now);
 }
 
 /** A canary loses its traffic. */
 export function withdraw(state: EnvironmentState, { deployment }: Named): void {
-  const target = deploymentIn(state, deployment);
+  const target = getDeployment(state, deployment);
   if (target !== undefined) withdrawRollout(target, "Another request interrupted the rollout.");
 }
 
@@ -129,16 +135,16 @@ export function switchTraffic(
   state: EnvironmentState,
   request: ActivationRequest,
   now: number,
-): Decision | "not running" | "interrupted" {
+): ActivationDecision | "not running" | "interrupted" {
   const { id, kind, deployment, actor, reason, isRecorded = false } = request;
-  const outcome = foresee(state, request);
-  if (outcome === undefined || standingOf(state, request, now).state !== "first") return "interrupted";
-  const target = deploymentIn(state, deployment);
+  const outcome = predictSwitch(state, request);
+  if (outcome === undefined || getPrecedence(state, request, now).state !== "first") return "interrupted";
+  const target = getDeployment(state, deployment);
   if (target === undefined || !setStatus(target, ["verifying"], "ready")) return "not running";
   target.wasLive = true;
   state.live = deployment;
   state.isStopped = false;
-  const own = requestIn(state, id);
+  const own = getRequest(state, id);
   if (own !== undefined) own.endedAs ??= "succeeded";
   const position = own ?? { afterNumber: state.latestNumber, sequence: 0 };
   if (outcome === "unchanged") {
@@ -159,7 +165,7 @@ export function close(
   { id }: { readonly id: string | undefined },
 ): "stopped" | "unchanged" | "superseded" {
   if (id !== undefined) {
-    const own = requestIn(state, id);
+    const own = getRequest(state, id);
     if (own?.endedAs !== null) return "superseded";
     overruleEarlier(state, own);
   }
@@ -174,19 +180,19 @@ export function conclude(
   request: ActivationRequest,
 ): "unchanged" | "superseded" | "held" | "cancelled" | "ended" {
   const { id, kind, deployment } = request;
-  const endedAs = requestIn(state, id)?.endedAs;
+  const endedAs = getRequest(state, id)?.endedAs;
   if (endedAs === "cancelled") return "cancelled";
   // Stopping an environment does not clear `live`. If a stop has superseded this restart, the outcome must not be "unchanged".
   if (state.live === deployment && !(kind === "wake" && endedAs === "superseded")) return "unchanged";
   if (kind !== "deploy") return "superseded";
-  const target = deploymentIn(state, deployment);
+  const target = getDeployment(state, deployment);
   if (target === undefined) return "ended";
   const successor =
-    target.supersededBy ?? (foresee(state, request) === "superseded" ? state.live : undefined);
+    target.supersededBy ?? (predictSwitch(state, request) === "superseded" ? state.live : undefined);
   if (successor === undefined)
     return setStatus(target, ["queued", "building", "deploying", "verifying"], "stopped") ? "held" : "ended";
-  if (UNDER_WAY.includes(target.status)) target.supersededBy = successor;
-  return setStatus(target, UNDER_WAY, "superseded") ? "superseded" : "ended";
+  if (IN_FLIGHT_STATUSES.includes(target.status)) target.supersededBy = successor;
+  return setStatus(target, IN_FLIGHT_STATUSES, "superseded") ? "superseded" : "ended";
 }
 
 /** Stops the instances that a request has started, and releases its locks. Unless the request has failed, it can resume. */
@@ -194,36 +200,42 @@ export function standDown(
   state: EnvironmentState,
   { id, kind, deployment, hasFailed }: ActivationRequest & { readonly hasFailed: boolean },
 ): void {
-  const own = requestIn(state, id);
+  const own = getRequest(state, id);
   if (own !== undefined) {
     Object.assign(own, { isQueued: false, wantsRelease: false, releasingSince: null });
     if (hasFailed) own.endedAs ??= "failed";
   }
   const isTakenOver =
     own !== undefined &&
-    requestsFor(state, deployment).some((each) => each.kind !== "wake" && isLater(each, own));
+    startRequests(state, deployment).some((each) => each.kind !== "wake" && isLater(each, own));
   // If the deployment was replacing the live version, always stop its instances, even if a later request needs them. The
   // live version may restart before that request runs.
-  if (!isTakenOver || state.replacing === deployment) suspendStart(deploymentIn(state, deployment), kind);
+  if (!isTakenOver || state.replacing === deployment) suspendStart(getDeployment(state, deployment), kind);
 }
 
 type Failed = Named & { readonly failure: DeploymentFailure };
 
 /** A deployment cannot continue. One that has been live is only stopped, so that it can be started again. */
 export function fail(state: EnvironmentState, { deployment, failure }: Failed): void {
-  const target = deploymentIn(state, deployment);
+  const target = getDeployment(state, deployment);
   if (target?.wasLive === true) setStatus(target, ["deploying", "verifying"], "stopped", failure);
-  else setStatus(target, UNDER_WAY, failure.code === "cancelled_by_user" ? "cancelled" : "failed", failure);
+  else
+    setStatus(
+      target,
+      IN_FLIGHT_STATUSES,
+      failure.code === "cancelled_by_user" ? "cancelled" : "failed",
+      failure,
+    );
 }
 
 /** A deployment ends because its release command must not run, or must make way for a later request. */
 export function supersede(state: EnvironmentState, { deployment, failure }: Failed): void {
-  setStatus(deploymentIn(state, deployment), UNDER_WAY, "superseded", failure);
+  setStatus(getDeployment(state, deployment), IN_FLIGHT_STATUSES, "superseded", failure);
 }
 
 /** A request's workflow has ended. Returns false if the request was already removed. */
 export function finish(state: EnvironmentState, { id }: RequestId): boolean {
-  const own = requestIn(state, id);
+  const own = getRequest(state, id);
   state.requests = state.requests.filter((each) => each !== own);
   return own !== undefined;
 }

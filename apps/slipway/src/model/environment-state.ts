@@ -17,7 +17,7 @@ export interface EnvironmentState {
   /** The number of the newest deployment. */
   readonly latestNumber: number;
   /** Set after a rollback. */
-  hold: Hold | undefined;
+  hold: RollbackHold | undefined;
   /** Deployments up to this number do not go live automatically. Unlike `hold`, this is permanent. */
   overruledUpTo: number;
   /** The deployments that are live, in flight, or named by a request or by the current event. Oldest first. */
@@ -26,7 +26,7 @@ export interface EnvironmentState {
   requests: readonly RequestState[];
 }
 
-export interface Hold {
+export interface RollbackHold {
   /** Deployments up to this number do not go live automatically. */
   readonly upTo: number;
   readonly actor: string;
@@ -70,7 +70,7 @@ export interface Rollout {
 export type RequestKind = ActivationKind | "stop" | "remove";
 
 /** Requests are ordered by `afterNumber`, then by `sequence`. */
-export interface Position {
+export interface RequestPosition {
   /** The number of the newest deployment when the request was accepted. */
   readonly afterNumber: number;
   /** 0 for the deploy request of that deployment. */
@@ -78,7 +78,7 @@ export interface Position {
 }
 
 /** See `RequestTable` for the meaning of the fields. Only the state machine changes them. */
-export interface RequestState extends Position {
+export interface RequestState extends RequestPosition {
   readonly id: string;
   readonly kind: RequestKind;
   readonly deploymentId: string | null;
@@ -100,7 +100,7 @@ export interface ActivationRequest {
   readonly deployment: string;
   readonly actor: string;
   readonly reason?: string;
-  /** See `ActivationFacts`. */
+  /** See `ActivationInput`. */
   readonly seen?: string;
   /**
    * True if the request has a row in the `request` table. Automatic restarts and requests accepted by an earlier Slipway
@@ -112,22 +112,22 @@ export interface ActivationRequest {
   readonly isCanary?: boolean;
 }
 
-export function deploymentIn(
+export function getDeployment(
   { deployments }: EnvironmentState,
   id: string | null | undefined,
 ): DeploymentState | undefined {
   return deployments.find((each) => each.id === id);
 }
 
-export function requestIn({ requests }: EnvironmentState, id: string): RequestState | undefined {
+export function getRequest({ requests }: EnvironmentState, id: string): RequestState | undefined {
   return requests.find((each) => each.id === id);
 }
 
-export function comparePositions(one: Position, other: Position): number {
+export function comparePositions(one: RequestPosition, other: RequestPosition): number {
   return one.afterNumber - other.afterNumber || one.sequence - other.sequence;
 }
 
-export function isLater(one: Position, other: Position): boolean {
+export function isLater(one: RequestPosition, other: RequestPosition): boolean {
   return comparePositions(one, other) > 0;
 }
 
@@ -178,7 +178,7 @@ export function addRequest(
 /** Ends the pending requests of the given kinds that precede `position`. Their workflows then clean up. */
 export function supersedeEarlier(
   state: EnvironmentState,
-  position: Position,
+  position: RequestPosition,
   kinds: readonly RequestKind[] = ["promote", "rollback", "wake", "stop"],
 ): void {
   for (const request of state.requests)
@@ -188,7 +188,7 @@ export function supersedeEarlier(
 /** Like `supersedeEarlier`, and also prevents earlier deployments from going live automatically. */
 export function overruleEarlier(
   state: EnvironmentState,
-  position: Position,
+  position: RequestPosition,
   kinds?: readonly RequestKind[],
 ): void {
   supersedeEarlier(state, position, kinds);

@@ -10,7 +10,7 @@ export function errorMessage(error: unknown): string {
 }
 
 /** Returns the message of an error, followed by the causes that the message does not mention. */
-export function reasonOf(error: unknown): string {
+export function errorReason(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { message } = error;
   const causes: string[] = [];
@@ -25,7 +25,7 @@ export function reasonOf(error: unknown): string {
     for (const cause of inner) {
       if (causes.length === CAUSES_MAX) break;
       if (cause instanceof Error) chain.add(cause);
-      const text = textOf(cause).slice(0, CAUSE_LENGTH_MAX).toWellFormed();
+      const text = formatCause(cause).slice(0, CAUSE_LENGTH_MAX).toWellFormed();
       if (![message, ...causes].some((known) => known.includes(text))) causes.push(text);
     }
   }
@@ -37,7 +37,7 @@ export function reasonOf(error: unknown): string {
  * Returns a cause's message and error code. Other fields and non-Error objects are omitted, because they often contain a
  * request and its credentials.
  */
-function textOf(cause: unknown): string {
+function formatCause(cause: unknown): string {
   if (!(cause instanceof Error)) return typeof cause === "string" ? cause : "";
   const { message, code } = cause as NodeJS.ErrnoException;
   return typeof code === "string" && message !== "" && !message.includes(code)

@@ -9,7 +9,7 @@ export interface FailureKind {
   readonly isRetryable: boolean;
 }
 
-export const FAILURES = {
+export const FAILURE_KINDS = {
   upload_expired: {
     meaning: "The source upload timed out.",
     hint: "Deploy again. An upload must complete within one hour.",
@@ -224,8 +224,8 @@ export const FAILURES = {
   },
 } as const satisfies Readonly<Record<string, FailureKind>>;
 
-export type FailureCode = keyof typeof FAILURES;
+export type FailureCode = keyof typeof FAILURE_KINDS;
 
 export function isFailureCode(code: unknown): code is FailureCode {
-  return typeof code === "string" && Object.hasOwn(FAILURES, code);
+  return typeof code === "string" && Object.hasOwn(FAILURE_KINDS, code);
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { STATUSES } from "./deployment-status.ts";
-import { possibleActions, type GateFacts } from "./gate.ts";
+import { DEPLOYMENT_STATUSES } from "./deployment-status.ts";
+import { possibleActions, type ActionContext } from "./gate.ts";
 
-const LIVE: GateFacts = {
+const LIVE: ActionContext = {
   status: "ready",
   wasLive: true,
   isLive: true,
@@ -16,7 +16,7 @@ const LIVE: GateFacts = {
 it("a deployment's state determines its available actions", () => {
   const first = { ...LIVE, wasLive: false, isLive: false };
   const replaced = { ...LIVE, isLive: false };
-  const cases: readonly (readonly [GateFacts, readonly string[]])[] = [
+  const cases: readonly (readonly [ActionContext, readonly string[]])[] = [
     [{ ...first, status: "awaiting_upload" }, ["cancel"]],
     [{ ...first, status: "building" }, ["cancel", "redeploy"]],
     [{ ...first, status: "failed" }, ["redeploy"]],
@@ -28,8 +28,7 @@ it("a deployment's state determines its available actions", () => {
     [{ ...replaced, status: "deploying" }, ["cancel", "promote", "redeploy"]],
     [{ ...replaced, status: "stopped", isRequested: true }, ["cancel", "promote", "redeploy"]],
   ];
-  for (const [facts, actions] of cases)
-    assert.deepEqual(possibleActions(facts), actions, JSON.stringify(facts));
-  for (const status of STATUSES)
+  for (const [info, actions] of cases) assert.deepEqual(possibleActions(info), actions, JSON.stringify(info));
+  for (const status of DEPLOYMENT_STATUSES)
     assert.deepEqual(possibleActions({ ...LIVE, status, isProjectDeleted: true }), [], status);
 });

@@ -3,11 +3,11 @@
  * all use this module.
  */
 
-import { UNDER_WAY, type DeploymentStatus } from "./deployment-status.ts";
+import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "./deployment-status.ts";
 
 export type DeploymentAction = "cancel" | "promote" | "rollback" | "stop" | "wake" | "redeploy";
 
-export interface GateFacts {
+export interface ActionContext {
   readonly status: DeploymentStatus;
   /** True if the deployment is or has been live. */
   readonly wasLive: boolean;
@@ -25,26 +25,26 @@ export interface GateFacts {
 }
 
 /** Returns the reason why the action is not possible, or undefined if it is possible. */
-export function obstacle(action: DeploymentAction, facts: GateFacts): string | undefined {
-  const { status, isLive } = facts;
-  if (facts.isProjectDeleted) return "its project is scheduled for deletion. Restore the project first";
+export function actionBlocker(action: DeploymentAction, info: ActionContext): string | undefined {
+  const { status, isLive } = info;
+  if (info.isProjectDeleted) return "its project is scheduled for deletion. Restore the project first";
   switch (action) {
     case "cancel":
-      if (facts.isRequested === true || UNDER_WAY.includes(status)) return undefined;
+      if (info.isRequested === true || IN_FLIGHT_STATUSES.includes(status)) return undefined;
       return `it is ${status}, so there is nothing to cancel`;
     case "promote":
-      if (isLive) return facts.isHeld ? undefined : "it is already live";
-      return canStart(facts) ? undefined : notStartable(status);
+      if (isLive) return info.isHeld ? undefined : "it is already live";
+      return canStart(info) ? undefined : notStartable(status);
     case "rollback":
       if (!isLive) return "it is not live";
-      return facts.hasEarlier ? undefined : "there is no earlier deployment to roll back to";
+      return info.hasEarlier ? undefined : "there is no earlier deployment to roll back to";
     case "stop":
       return status === "ready" ? undefined : `it is not running (status: ${status})`;
     case "wake":
       if (status === "ready") return "it is already running";
       // Only the live deployment can be woken. Any other would run alongside the live version and write to the same files.
       if (!isLive) return "it is not live. Promote it to start it";
-      return canStart(facts) ? undefined : notStartable(status);
+      return canStart(info) ? undefined : notStartable(status);
     case "redeploy":
       return status === "awaiting_upload" ? "its source has not been uploaded" : undefined;
   }
@@ -59,13 +59,13 @@ export const DEPLOYMENT_ACTIONS: readonly DeploymentAction[] = [
   "redeploy",
 ];
 
-export function possibleActions(facts: GateFacts): readonly DeploymentAction[] {
-  return DEPLOYMENT_ACTIONS.filter((action) => obstacle(action, facts) === undefined);
+export function possibleActions(info: ActionContext): readonly DeploymentAction[] {
+  return DEPLOYMENT_ACTIONS.filter((action) => actionBlocker(action, info) === undefined);
 }
 
 /** Returns whether the deployment was live earlier, and a rollback can make it live again. */
-export function canRollBackTo(facts: Omit<GateFacts, "isHeld" | "hasEarlier">): boolean {
-  return facts.wasLive && !facts.isLive && !facts.isProjectDeleted && canStart(facts);
+export function canRollBackTo(info: Omit<ActionContext, "isHeld" | "hasEarlier">): boolean {
+  return info.wasLive && !info.isLive && !info.isProjectDeleted && canStart(info);
 }
 
 /**
@@ -76,14 +76,16 @@ function canStart({
   status,
   wasLive,
   isRequested = false,
-}: Pick<GateFacts, "status" | "wasLive" | "isRequested">): boolean {
+}: Pick<ActionContext, "status" | "wasLive" | "isRequested">): boolean {
   return (
-    status === "ready" || status === "stopped" || ((wasLive || isRequested) && UNDER_WAY.includes(status))
+    status === "ready" ||
+    status === "stopped" ||
+    ((wasLive || isRequested) && IN_FLIGHT_STATUSES.includes(status))
   );
 }
 
 function notStartable(status: DeploymentStatus): string {
-  return UNDER_WAY.includes(status)
+  return IN_FLIGHT_STATUSES.includes(status)
     ? `it is still ${status}`
     : `its status is ${status}. Redeploy it instead`;
 }

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { imageText, isRegistryPath, readImageName, storedImageName } from "./image-name.ts";
+import { formatImageName, isRegistryPath, parseImageName, storedImageName } from "./image-name.ts";
 
 const DIGEST = `sha256:${"ab".repeat(32)}`;
 
 it("expands short names as Docker does", () => {
-  for (const [given, spelled] of [
+  for (const [input, spelled] of [
     ["nginx", "docker.io/library/nginx:latest"],
     ["nginx:1.27", "docker.io/library/nginx:1.27"],
     ["team/api", "docker.io/team/api:latest"],
@@ -19,8 +19,8 @@ it("expands short names as Docker does", () => {
     [`api@${DIGEST}`, `docker.io/library/api@${DIGEST}`],
     [`registry.example/api:1@${DIGEST}`, `registry.example/api@${DIGEST}`],
   ]) {
-    assert.equal(imageText(readImageName(given)), spelled);
-    assert.equal(imageText(storedImageName(spelled)), spelled);
+    assert.equal(formatImageName(parseImageName(input)), spelled);
+    assert.equal(formatImageName(storedImageName(spelled)), spelled);
   }
 });
 
@@ -34,7 +34,7 @@ it("distinguishes names in Slipway's own registry from short names", () => {
 });
 
 it("rejects an invalid name without quoting it", () => {
-  for (const given of [
+  for (const input of [
     "",
     "Api",
     "a//b",
@@ -47,9 +47,9 @@ it("rejects an invalid name without quoting it", () => {
     "r.example:99999/a",
   ]) {
     assert.throws(
-      () => readImageName(given),
+      () => parseImageName(input),
       (error) => error.code === "image_invalid" && !error.message.includes("hunter2"),
-      given,
+      input,
     );
   }
   assert.deepEqual(

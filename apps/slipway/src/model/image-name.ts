@@ -3,9 +3,9 @@
 import { TerminalError } from "@holdfast/sdk";
 
 export const DOCKER_HUB = "docker.io";
-export const LATEST = "latest";
-export const DIGEST = /^sha256:[0-9a-f]{64}$/;
-export const TAG = /^\w[\w.-]{0,127}$/;
+export const LATEST_TAG = "latest";
+export const DIGEST_PATTERN = /^sha256:[0-9a-f]{64}$/;
+export const TAG_PATTERN = /^\w[\w.-]{0,127}$/;
 
 const PART = /^[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*$/;
 const HOST = /^([a-z0-9]([a-z0-9.-]*[a-z0-9])?|\[[0-9a-f:]+\])(:\d{1,5})?$/i;
@@ -26,20 +26,20 @@ export interface ImageName {
  *
  * @throws TerminalError "image_invalid". The message does not quote the text, which may be a URL with a password.
  */
-export function readImageName(text: string): ImageName & { readonly registry: string } {
+export function parseImageName(text: string): ImageName & { readonly registry: string } {
   if (text.includes("://")) throw invalid('The name must not start with a scheme, such as "https://"');
   const [named = "", digest, more] = text.split("@");
-  if (more !== undefined || (digest !== undefined && !DIGEST.test(digest)))
+  if (more !== undefined || (digest !== undefined && !DIGEST_PATTERN.test(digest)))
     throw invalid('"@" must be followed by "sha256:" and 64 hexadecimal digits');
   const colon = named.lastIndexOf(":");
   const hasTag = colon > named.lastIndexOf("/");
-  const tag = hasTag ? named.slice(colon + 1) : LATEST;
-  if (!TAG.test(tag)) throw invalid('A tag can have up to 128 letters, digits, "_", "." and "-"');
+  const tag = hasTag ? named.slice(colon + 1) : LATEST_TAG;
+  if (!TAG_PATTERN.test(tag)) throw invalid('A tag can have up to 128 letters, digits, "_", "." and "-"');
   const parts = (hasTag ? named.slice(0, colon) : named).split("/");
   const [first = ""] = parts;
   const hasHost = parts.length > 1 && (/[.:A-Z]/.test(first) || first === "localhost");
   if (hasHost && !isHost(first)) throw invalid("The part before the first slash is not a valid host");
-  const registry = hasHost ? registryOf(first) : DOCKER_HUB;
+  const registry = hasHost ? canonicalRegistry(first) : DOCKER_HUB;
   const path = hasHost ? parts.slice(1) : parts;
   if (!path.every((part) => PART.test(part)) || path.join("/").length > NAME_CHARACTERS_MAX)
     throw invalid(
@@ -53,32 +53,32 @@ export function readImageName(text: string): ImageName & { readonly registry: st
   };
 }
 
-/** Parses the output of `imageText`. Only names in Slipway's own registry have no slash. */
+/** Parses the output of `formatImageName`. Only names in Slipway's own registry have no slash. */
 export function storedImageName(text: string): ImageName {
-  if (text.includes("/")) return readImageName(text);
+  if (text.includes("/")) return parseImageName(text);
   const end = text.search(/[@:]/);
   return { registry: undefined, repository: text.slice(0, end), reference: text.slice(end + 1) };
 }
 
-export function imageText({ registry, repository, reference }: ImageName): string {
+export function formatImageName({ registry, repository, reference }: ImageName): string {
   const host = registry === undefined ? "" : `${registry}/`;
-  return `${host}${repository}${DIGEST.test(reference) ? "@" : ":"}${reference}`;
+  return `${host}${repository}${DIGEST_PATTERN.test(reference) ? "@" : ":"}${reference}`;
 }
 
 /** Abbreviates the digest in an image name. */
-export function shortImage(image: string): string {
+export function shortImageName(image: string): string {
   const at = image.indexOf("@");
   return at === -1 ? image : image.slice(0, at + 1 + SHOWN_DIGEST);
 }
 
 /** Returns a registry's canonical name. Docker Hub has three names. */
-export function registryOf(host: string): string {
+export function canonicalRegistry(host: string): string {
   const name = host.toLowerCase();
   return HUB_NAMES.has(name) ? DOCKER_HUB : name;
 }
 
 /** Returns whether the registry is on this machine, in which case TLS is optional. */
-export function isLoopback(registry: string): boolean {
+export function isLocalRegistry(registry: string): boolean {
   return /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$/.test(registry);
 }
 

@@ -1,7 +1,7 @@
 /** Selects one of the ports that an image exposes, and formats the warning for when that choice is a guess. */
 
 /** The common HTTP ports, in order of preference. */
-export const USUAL_HTTP_PORTS: readonly number[] = [8080, 80, 3000, 8000];
+export const COMMON_HTTP_PORTS: readonly number[] = [8080, 80, 3000, 8000];
 /** FTP, SSH, SMTP, DNS, MySQL, PostgreSQL and Redis. */
 export const NON_HTTP_PORTS: readonly number[] = [21, 22, 25, 53, 3306, 5432, 6379];
 const TLS_PORTS: readonly number[] = [443, 8443];
@@ -23,11 +23,11 @@ export function exposedPorts(ports: object | null | undefined): readonly number[
     .filter((port) => /^\d+(\/tcp)?$/.test(port))
     .map((port) => Number.parseInt(port, 10))
     .toSorted((one, other) => one - other);
-  return [...new Set([...USUAL_HTTP_PORTS.filter((port) => exposed.includes(port)), ...exposed])];
+  return [...new Set([...COMMON_HTTP_PORTS.filter((port) => exposed.includes(port)), ...exposed])];
 }
 
 /** Returns a `PortGuess` if a candidate other than `port` may serve plain HTTP. Otherwise returns undefined. */
-export function guessAmong(port: number | undefined, candidates: readonly number[]): PortGuess | undefined {
+export function toPortGuess(port: number | undefined, candidates: readonly number[]): PortGuess | undefined {
   const excluded = new Set([port, ...NON_HTTP_PORTS, ...TLS_PORTS]);
   const others = [...new Set(candidates)].filter((each) => !excluded.has(each));
   return port === undefined || others.length === 0 ? undefined : { port, others };

@@ -1,8 +1,8 @@
-import { appContainersOf, documentsFor, fieldsAt, type PatchDocument } from "./cluster-patch.ts";
-import { reasonOf } from "./error-reason.ts";
+import { appContainers, selectPatches, getObject, type PatchDocument } from "./cluster-patch.ts";
+import { errorReason } from "./error-reason.ts";
 import { portGuessText } from "./image-ports.ts";
 import { hasAccountName, missingUserWarning, resolveUser } from "./image-user.ts";
-import type { Plan } from "./plan.ts";
+import type { RunPlan } from "./plan.ts";
 
 /** Returns warnings about image fields that behave differently in a cluster than under Docker. */
 export function clusterImageWarnings({
@@ -10,7 +10,7 @@ export function clusterImageWarnings({
   portGuess,
   settings,
   workers = [],
-}: Plan): readonly string[] {
+}: RunPlan): readonly string[] {
   const { user = "", account, healthcheck, volumes } = imageConfig;
   const [name = "", group = ""] = user.split(":");
   // Only plans from earlier releases have a user name without an account.
@@ -41,19 +41,19 @@ export function clusterImageWarnings({
 }
 
 function choosesUser(process: string, patch: readonly PatchDocument[] = []): boolean {
-  const documents = documentsFor(patch, "Deployment", process);
-  return [...documents.map(({ spec }) => spec?.template?.spec), ...appContainersOf(documents)].some(
-    (each) => fieldsAt(each, "securityContext")["runAsUser"] !== undefined,
+  const documents = selectPatches(patch, "Deployment", process);
+  return [...documents.map(({ spec }) => spec?.template?.spec), ...appContainers(documents)].some(
+    (each) => getObject(each, "securityContext")["runAsUser"] !== undefined,
   );
 }
 
 /** Returns the warning to show when Slipway could not check for warnings. */
-export function checkFailed(error: unknown): readonly string[] {
-  return [`Slipway could not check for warnings: ${reasonOf(error)}`];
+export function checkFailedWarning(error: unknown): readonly string[] {
+  return [`Slipway could not check for warnings: ${errorReason(error)}`];
 }
 
 /** Returns a step's description followed by its warnings. Warnings are separated by newlines. */
 export function withWarnings(text: string, warnings: readonly string[] = []): string {
-  const shown = [...new Set(warnings)].map((warning) => `Warning: ${warning}`).join("\n");
-  return [text, shown].filter((part) => part !== "").join(". ");
+  const formatted = [...new Set(warnings)].map((warning) => `Warning: ${warning}`).join("\n");
+  return [text, formatted].filter((part) => part !== "").join(". ");
 }

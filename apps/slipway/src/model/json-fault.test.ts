@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { parseSettings } from "./app-settings.ts";
-import { jsonLimitFault } from "./json-fault.ts";
+import { jsonLimitError } from "./json-fault.ts";
 
 const nested = (depth: number): string => "[".repeat(depth) + "]".repeat(depth);
 
 it("limits the depth of JSON, and ignores brackets in strings and comments", () => {
-  assert.equal(jsonLimitFault(nested(100)), undefined);
-  assert.equal(jsonLimitFault(`/* ${nested(200)} */ ["\\"${nested(200)}"]`), undefined);
-  for (const text of [nested(101), "[}".repeat(101)]) assert.match(jsonLimitFault(text) ?? "", /100 levels/);
+  assert.equal(jsonLimitError(nested(100)), undefined);
+  assert.equal(jsonLimitError(`/* ${nested(200)} */ ["\\"${nested(200)}"]`), undefined);
+  for (const text of [nested(101), "[}".repeat(101)]) assert.match(jsonLimitError(text) ?? "", /100 levels/);
 });
 
 it("rejects deeply nested and huge settings as invalid", () => {

@@ -1,6 +1,6 @@
 import { createScanner, type ParseError, type ParseOptions, parse, printParseErrorCode } from "jsonc-parser";
 
-import { lineAt } from "./user-text.ts";
+import { lineNumber } from "./user-text.ts";
 
 const DEPTH_MAX = 100;
 const VALUES_MAX = 50_000;
@@ -21,7 +21,7 @@ const CAUSES = [
  * parsing, because parsers and `JSON.stringify` are recursive and validation time grows with the number of values. The text
  * may contain comments and syntax errors.
  */
-export function jsonLimitFault(text: string): string | undefined {
+export function jsonLimitError(text: string): string | undefined {
   const scanner = createScanner(text, true);
   const open: string[] = [];
   // Each value takes at most four tokens: a key, a colon, the value and a comma. Counting tokens instead of values also
@@ -43,8 +43,8 @@ export function jsonLimitFault(text: string): string | undefined {
  * Returns where and why a text is invalid JSON, or undefined if it is valid. Never quotes the text, which may contain
  * secrets.
  */
-export function jsonFault(text: string, options: ParseOptions): string | undefined {
-  const exceeded = jsonLimitFault(text);
+export function jsonSyntaxError(text: string, options: ParseOptions): string | undefined {
+  const exceeded = jsonLimitError(text);
   if (exceeded !== undefined) return exceeded;
   const errors: ParseError[] = [];
   parse(text, errors, options);
@@ -55,6 +55,6 @@ export function jsonFault(text: string, options: ParseOptions): string | undefin
   const reason = printParseErrorCode(error)
     .replaceAll(/\B(?=[A-Z])/g, " ")
     .toLowerCase();
-  const cause = CAUSES.find(([piece]) => piece.test(text.slice(offset)))?.[1];
-  return `${reason} at line ${lineAt(text, offset)}, column ${column}.${cause === undefined ? "" : ` ${cause}.`}`;
+  const cause = CAUSES.find(([chunk]) => chunk.test(text.slice(offset)))?.[1];
+  return `${reason} at line ${lineNumber(text, offset)}, column ${column}.${cause === undefined ? "" : ` ${cause}.`}`;
 }

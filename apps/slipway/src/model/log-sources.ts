@@ -2,7 +2,7 @@ import { workerLog } from "./workers.ts";
 
 export const BUILD_LOG = "build";
 /** The source that merges the logs of all instances and workers. No region or worker can have this name. */
-export const ALL_INSTANCES = "*";
+export const ALL_INSTANCES_LOG = "*";
 
 /** One log of a deployment. `name` selects the log in the API, and `index` is the 0-based number of the instance. */
 export type LogSource = { readonly name: string } & (
@@ -12,7 +12,7 @@ export type LogSource = { readonly name: string } & (
 );
 
 /** Returns the source with this name, or undefined if no log can have the name. A valid name is a safe file name. */
-export function logSourceOf(name: string, regions: readonly string[]): LogSource | undefined {
+export function parseLogSource(name: string, regions: readonly string[]): LogSource | undefined {
   if (name === BUILD_LOG) return { name, kind: "build" };
   if (regions.includes(name)) return { name, kind: "web", region: name, index: 0 };
   const [, region = "", index] = /^(.+)-(\d+)$/.exec(name) ?? [];

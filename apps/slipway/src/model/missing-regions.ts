@@ -1,7 +1,10 @@
 import type { Region } from "./interfaces/region.ts";
 
 /** Returns the planned regions that have been renamed or removed in the configuration. */
-export function missingRegionsOf(regions: readonly Region[], planned: readonly string[]): readonly string[] {
+export function findMissingRegions(
+  regions: readonly Region[],
+  planned: readonly string[],
+): readonly string[] {
   return planned.filter((region) => !regions.some(({ name }) => name === region));
 }
 

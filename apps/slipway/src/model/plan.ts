@@ -2,22 +2,22 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
 import type { PortGuess } from "./image-ports.ts";
-import type { Built, ImageConfig } from "./interfaces/builder.ts";
+import type { BuildResult, ImageConfig } from "./interfaces/builder.ts";
 import type { InstanceSpec, Region, ResourceRequests } from "./interfaces/region.ts";
 import { resolvePatch } from "./patch/resolve-patch.ts";
-import type { Discovery } from "./service-discovery.ts";
-import { labelsOf, type Worker } from "./workers.ts";
+import type { ServiceDiscovery } from "./service-discovery.ts";
+import { workerLabels, type Worker } from "./workers.ts";
 
 /** The result of building a source. Contains everything needed to run it, now or at any later time. */
-export interface Plan {
+export interface RunPlan {
   /** Digest of the artifact. */
   readonly artifact: string;
-  /** See `Built`. */
+  /** See `BuildResult`. */
   readonly image?: string;
   readonly imageConfig?: ImageConfig;
   /** Set if Slipway had to choose among several ports. */
   readonly portGuess?: PortGuess;
-  readonly externalSettings?: Built["externalSettings"];
+  readonly externalSettings?: BuildResult["externalSettings"];
   readonly start: string;
   readonly folder?: string;
   /** The release command, which runs once before the deployment first starts. */
@@ -33,7 +33,7 @@ export interface Plan {
   /** The names of the regions that the deployment runs in. */
   readonly regions: readonly string[];
   /** Set if one of the regions had edge replicas when the deployment was planned. */
-  readonly discovery?: Discovery;
+  readonly discovery?: ServiceDiscovery;
   /**
    * The default resource requests by region name. They are fixed when the deployment is planned, because a later change
    * would restart its pods.
@@ -45,20 +45,20 @@ export interface Plan {
  * Creates the plan for a build. `all` holds the existing regions. If the settings name no region, uses the first one that
  * can run the deployment.
  */
-export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes">[]): Plan {
+export function createRunPlan(built: BuildResult, all: readonly Pick<Region, "name" | "takes">[]): RunPlan {
   const regions = all.map(({ name }) => name);
   const { artifact, image, imageConfig, start, folder, release } = built;
   const able = all.find(({ takes }) => takes !== (image === undefined ? "images" : "folders"));
-  const wanted = built.settings.regions ?? (able === undefined ? regions.slice(0, 1) : [able.name]);
-  const unknown = wanted.find((name) => !regions.includes(name));
+  const requested = built.settings.regions ?? (able === undefined ? regions.slice(0, 1) : [able.name]);
+  const unknown = requested.find((name) => !regions.includes(name));
   if (unknown !== undefined) {
     throw new TerminalError(`There is no region "${unknown}". Available regions: ${regions.join(", ")}.`, {
       code: "no_region",
       status: 422,
     });
   }
-  const cluster = all.find(({ name, takes }) => takes === "images" && wanted.includes(name));
-  if (image === undefined && cluster !== undefined) throw needsImage(cluster.name);
+  const cluster = all.find(({ name, takes }) => takes === "images" && requested.includes(name));
+  if (image === undefined && cluster !== undefined) throw imageRequiredError(cluster.name);
   const {
     settings,
     workers,
@@ -69,7 +69,7 @@ export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes"
     artifact: artifact.digest,
     start,
     settings,
-    regions: wanted,
+    regions: requested,
     ...(image === undefined ? {} : { image }),
     ...(imageConfig === undefined ? {} : { imageConfig }),
     ...(portGuess && { portGuess }),
@@ -81,7 +81,7 @@ export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes"
   };
 }
 
-export function needsImage(region: string): TerminalError {
+export function imageRequiredError(region: string): TerminalError {
   return new TerminalError(`The region "${region}" is in a cluster, which runs only images.`, {
     code: "image_required",
     status: 422,
@@ -89,8 +89,8 @@ export function needsImage(region: string): TerminalError {
 }
 
 /** Returns the part of an instance spec that only clusters need. */
-export function clusterTermsOf(
-  { image, imageConfig, patchWarnings, discovery, defaultRequests, settings: { kubernetes: patch } }: Plan,
+export function clusterSpec(
+  { image, imageConfig, patchWarnings, discovery, defaultRequests, settings: { kubernetes: patch } }: RunPlan,
   { project, environment }: { readonly project: string; readonly environment: string },
 ): Pick<InstanceSpec, "cluster"> {
   if (image === undefined) return {};
@@ -107,11 +107,11 @@ export function clusterTermsOf(
 }
 
 /** Returns the settings and limits that apply to every program of the plan. */
-export function termsOf({
+export function commonSpec({
   settings,
   imageConfig,
   portGuess,
-}: Plan): Pick<InstanceSpec, "graceMs" | "memoryBytes" | "cpus" | "port" | "portGuess" | "imageConfig"> {
+}: RunPlan): Pick<InstanceSpec, "graceMs" | "memoryBytes" | "cpus" | "port" | "portGuess" | "imageConfig"> {
   const { graceMs, memoryBytes, cpus, port } = settings;
   return Object.fromEntries(
     Object.entries({ graceMs, memoryBytes, cpus, port, portGuess, imageConfig }).filter(
@@ -121,18 +121,18 @@ export function termsOf({
 }
 
 /** Returns the plan's total number of instances while it is live. */
-export function instancesOf({ regions, settings, workers }: Plan): number {
-  return regions.length * settings.instances + labelsOf(workers).length;
+export function countInstances({ regions, settings, workers }: RunPlan): number {
+  return regions.length * settings.instances + workerLabels(workers).length;
 }
 
 /** Returns a command as the user wrote it, without the environment prefix that the build added. */
-export function ownCommand(command: string): string {
+export function originalCommand(command: string): string {
   return command.replace(/^\. \.\/\S+\/environment\.sh; /, "");
 }
 
-export function parsePlan(text: string | null): Plan | undefined {
+export function parsePlan(text: string | null): RunPlan | undefined {
   if (text === null) return undefined;
-  const plan = JSON.parse(text) as Plan;
+  const plan = JSON.parse(text) as RunPlan;
   // Plans from earlier Slipway versions lack some settings.
   return { ...plan, settings: { ...DEFAULT_SETTINGS, ...plan.settings } };
 }

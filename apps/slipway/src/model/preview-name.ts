@@ -14,7 +14,7 @@ export interface NamedEnvironment {
 }
 
 /** Returns the branch, tag or `--env` value that an environment was created for. */
-export function ownerOf({ branch, givenName }: NamedEnvironment): string | null {
+export function previewOrigin({ branch, givenName }: NamedEnvironment): string | null {
   return branch ?? givenName;
 }
 
@@ -23,17 +23,18 @@ export function ownerOf({ branch, givenName }: NamedEnvironment): string | null 
  * DNS label get separate environments. The first gets the plain label, and later ones get a suffix. Names are compared in
  * code because some databases compare them case-insensitively.
  */
-export function previewOf(given: string, kind: "branch" | "tag", all: readonly NamedEnvironment[]): string {
+export function previewName(input: string, kind: "branch" | "tag", all: readonly NamedEnvironment[]): string {
   const previews = all.filter(({ name }) => name !== PRODUCTION);
   const own =
-    previews.find((each) => each.branch === given) ?? previews.find((each) => ownerOf(each) === given);
+    previews.find((each) => each.branch === input) ?? previews.find((each) => previewOrigin(each) === input);
   if (own !== undefined) return own.name;
-  const label = hostLabel(given);
-  const suffix = hash("sha256", given).slice(0, HASH_CHARACTERS);
+  const label = hostLabel(input);
+  const suffix = hash("sha256", input).slice(0, HASH_CHARACTERS);
   let name = label === PRODUCTION ? `${kind}-${PRODUCTION}` : label;
   // A branch can take over an existing preview that has no branch and whose given name is already the DNS label.
   const isFree = (each: NamedEnvironment): boolean =>
-    ownerOf(each) === null || (kind === "branch" && each.branch === null && each.givenName === each.name);
+    previewOrigin(each) === null ||
+    (kind === "branch" && each.branch === null && each.givenName === each.name);
   const isTaken = (): boolean => previews.some((each) => each.name === name && !isFree(each));
   while (isTaken()) name = hostLabel(`${name}-${suffix}`);
   return name;
@@ -43,42 +44,42 @@ export function previewOf(given: string, kind: "branch" | "tag", all: readonly N
  * Returns the name of the environment that an `--env` value refers to. Unlike a tag, the value is matched
  * case-insensitively, and it can also match the environment's own name.
  */
-export function environmentOf(given: string, all: readonly NamedEnvironment[]): string {
-  const label = hostLabel(given);
-  if (label === given || label === PRODUCTION) return label;
-  const lower = given.toLowerCase();
+export function resolveEnvName(input: string, all: readonly NamedEnvironment[]): string {
+  const label = hostLabel(input);
+  if (label === input || label === PRODUCTION) return label;
+  const lower = input.toLowerCase();
   const own =
-    all.find((each) => ownerOf(each) === given) ??
-    all.find((each) => ownerOf(each)?.toLowerCase() === lower) ??
+    all.find((each) => previewOrigin(each) === input) ??
+    all.find((each) => previewOrigin(each)?.toLowerCase() === lower) ??
     all.find(({ name }) => name === lower);
-  return own?.name ?? previewOf(given, "tag", all);
+  return own?.name ?? previewName(input, "tag", all);
 }
 
 /**
- * Returns a warning if `given` resolves to a different environment than the user probably expects. `all` lists the
+ * Returns a warning if `input` resolves to a different environment than the user probably expects. `all` lists the
  * environments that existed before the deployment.
  */
-export function nameWarning(
-  given: string,
+export function envNameWarning(
+  input: string,
   name: string,
   all: readonly NamedEnvironment[],
 ): string | undefined {
-  const label = hostLabel(given);
+  const label = hostLabel(input);
   if (name === PRODUCTION)
-    return given.toLowerCase() === PRODUCTION
+    return input.toLowerCase() === PRODUCTION
       ? undefined
-      : `"${given}" is treated as the environment "${PRODUCTION}".`;
+      : `"${input}" is treated as the environment "${PRODUCTION}".`;
   const used = all.find((each) => each.name === name);
   if (used !== undefined) {
-    const owner = ownerOf(used);
-    if (owner === given || (given === name && (owner === null || hostLabel(owner) !== name)))
+    const owner = previewOrigin(used);
+    if (owner === input || (input === name && (owner === null || hostLabel(owner) !== name)))
       return undefined;
     if (owner === null)
-      return `"${given}" is treated as the existing preview "${name}", and shares its variables and files.`;
-    return `The preview "${name}" was created for "${owner}", and "${given}" shares its live version, variables and files. For a separate preview, choose another name.`;
+      return `"${input}" is treated as the existing preview "${name}", and shares its variables and files.`;
+    return `The preview "${name}" was created for "${owner}", and "${input}" shares its live version, variables and files. For a separate preview, choose another name.`;
   }
   const holder = all.find((each) => each.name === label);
-  const owner = (holder && ownerOf(holder)) ?? undefined;
+  const owner = (holder && previewOrigin(holder)) ?? undefined;
   if (owner === undefined) return undefined;
-  return `The preview "${label}" belongs to "${owner}", so "${given}" gets the separate preview "${name}", with its own variables and files.`;
+  return `The preview "${label}" belongs to "${owner}", so "${input}" gets the separate preview "${name}", with its own variables and files.`;
 }

@@ -1,4 +1,4 @@
 /** Returns a value's properties, or an empty object if the value is not an object. */
-export function properties(value: unknown): Readonly<Record<string, unknown>> {
+export function asRecord(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
 }

@@ -17,7 +17,7 @@ export function isHostName(host: string): boolean {
 }
 
 /** Returns the generated host name that users see for an environment's label or a deployment's ID. */
-export function publicHostOf(name: string, publicDomains: readonly string[]): string {
+export function publicHost(name: string, publicDomains: readonly string[]): string {
   return `${name}.${publicDomains[0] ?? LOCAL_DOMAIN}`;
 }
 
@@ -25,12 +25,12 @@ export function publicHostOf(name: string, publicDomains: readonly string[]): st
  * Returns an environment's generated host name, followed by its custom domains. If another environment has the public name
  * as a custom domain, the local name takes its place.
  */
-export function hostsOf(
+export function environmentHosts(
   { id, label }: { readonly id: string; readonly label: string },
   publicDomains: readonly string[],
   domains: readonly { readonly host: string; readonly environmentId: string }[],
 ): readonly [string, ...string[]] {
-  const generated = publicHostOf(label, publicDomains);
+  const generated = publicHost(label, publicDomains);
   const isTaken = domains.some(({ host, environmentId }) => host === generated && environmentId !== id);
   const own = domains.filter(({ host, environmentId }) => environmentId === id && host !== generated);
   return [isTaken ? `${label}.${LOCAL_DOMAIN}` : generated, ...own.map(({ host }) => host)];

@@ -6,20 +6,20 @@
  * or is cancelled, the earlier request resumes, unless it is a canary.
  */
 
-import { decideActivation, type Decision } from "./activation.ts";
-import { isFinal, UNDER_WAY } from "./deployment-status.ts";
+import { decideActivation, type ActivationDecision } from "./activation.ts";
+import { isFinalStatus, IN_FLIGHT_STATUSES } from "./deployment-status.ts";
 import {
-  deploymentIn,
+  getDeployment,
   hasRolloutFailed,
   isInFlight,
   isLater,
-  requestIn,
+  getRequest,
   type ActivationRequest,
   type EnvironmentState,
   type RequestState,
 } from "./environment-state.ts";
 
-export interface Standing {
+export interface Precedence {
   /** "first": the request may proceed. "behind": it must yield to a later request. "over": it will not switch traffic. */
   readonly state: "first" | "behind" | "over";
   /** The requests to yield to, oldest first. Empty unless `state` is "behind". */
@@ -37,28 +37,31 @@ export function deployRequest(deployment: string): ActivationRequest {
 }
 
 /** Returns the result that the request's traffic switch would have now. Returns undefined if its deployment was deleted. */
-export function foresee(state: EnvironmentState, request: ActivationRequest): Decision | undefined {
-  const target = deploymentIn(state, request.deployment);
+export function predictSwitch(
+  state: EnvironmentState,
+  request: ActivationRequest,
+): ActivationDecision | undefined {
+  const target = getDeployment(state, request.deployment);
   if (target === undefined) return undefined;
   return decideActivation({
     kind: request.kind,
     seen: request.seen,
     target,
-    live: deploymentIn(state, state.live),
+    live: getDeployment(state, state.live),
     heldUpTo: state.hold?.upTo,
     overruledUpTo: state.overruledUpTo,
   });
 }
 
 /** Determines whether a request may continue. */
-export function standingOf(state: EnvironmentState, request: ActivationRequest, now: number): Standing {
+export function getPrecedence(state: EnvironmentState, request: ActivationRequest, now: number): Precedence {
   const pending = state.requests.filter(({ endedAs }) => endedAs === null);
   const own = pending.find(({ id }) => id === request.id);
   if ((request.isRecorded === true && own === undefined) || isObsolete(state, request))
     return { state: "over", later: [] };
   // A rollout can last for hours, so only another canary yields to it. Any other request continues, and the rollout restarts
   // if that request replaces its baseline.
-  const isCanary = deploymentIn(state, request.id)?.rollout !== undefined;
+  const isCanary = getDeployment(state, request.id)?.rollout !== undefined;
   const others = pending.filter(
     (each) => (own === undefined || isLater(each, own)) && (isCanary || !isRollingOut(state, each)),
   );
@@ -73,18 +76,18 @@ export function standingOf(state: EnvironmentState, request: ActivationRequest, 
 }
 
 function isRollingOut(state: EnvironmentState, { id }: RequestState): boolean {
-  const rollout = deploymentIn(state, id)?.rollout;
+  const rollout = getDeployment(state, id)?.rollout;
   return rollout?.state === "running" || hasRolloutFailed(rollout);
 }
 
 /** Returns true if the request can no longer switch traffic, regardless of the other requests in flight. */
 export function isObsolete(state: EnvironmentState, request: ActivationRequest): boolean {
-  const status = deploymentIn(state, request.deployment)?.status;
-  if (status === undefined || isFinal(status)) return true;
+  const status = getDeployment(state, request.deployment)?.status;
+  if (status === undefined || isFinalStatus(status)) return true;
   // Only a user may restart an environment that a user has stopped.
   if (request.kind === "wake" && request.isRecorded !== true && state.isStopped) return true;
-  const decision = foresee(state, request);
-  if (request.kind === "deploy") return decision !== "switch" || !UNDER_WAY.includes(status);
+  const decision = predictSwitch(state, request);
+  if (request.kind === "deploy") return decision !== "switch" || !IN_FLIGHT_STATUSES.includes(status);
   return decision === "superseded" || (decision === "unchanged" && request.kind !== "wake");
 }
 
@@ -97,14 +100,14 @@ export function keepsLiveVersion(
 }
 
 /** Returns true if a canary may receive traffic: it need not yield, and neither version has been stopped or replaced. */
-export function canCompare(state: EnvironmentState, id: string, now: number): boolean {
-  const deployment = deploymentIn(state, id);
+export function canCompareCanary(state: EnvironmentState, id: string, now: number): boolean {
+  const deployment = getDeployment(state, id);
   if (deployment?.status !== "verifying" || deployment.rollout?.baseline !== state.live) return false;
-  return !state.isStopped && standingOf(state, deployRequest(id), now).state === "first";
+  return !state.isStopped && getPrecedence(state, deployRequest(id), now).state === "first";
 }
 
 /** Returns the promotions, rollbacks and restarts in flight that would start the deployment. */
-export function requestsFor(state: EnvironmentState, deployment: string): readonly RequestState[] {
+export function startRequests(state: EnvironmentState, deployment: string): readonly RequestState[] {
   return state.requests.filter(
     (each) => each.deploymentId === deployment && each.kind !== "deploy" && isInFlight(each),
   );
@@ -112,10 +115,10 @@ export function requestsFor(state: EnvironmentState, deployment: string): readon
 
 /** Returns the requests that precede request `id` and are currently starting a different deployment. */
 export function earlierStarts(state: EnvironmentState, id: string): readonly RequestState[] {
-  const own = requestIn(state, id);
+  const own = getRequest(state, id);
   if (own === undefined) return [];
   return state.requests.filter((each) => {
-    const status = deploymentIn(state, each.deploymentId)?.status;
+    const status = getDeployment(state, each.deploymentId)?.status;
     if (each.kind === "wake" || (status !== "deploying" && status !== "verifying")) return false;
     return isLater(own, each) && each.deploymentId !== own.deploymentId;
   });
@@ -125,8 +128,8 @@ export function earlierStarts(state: EnvironmentState, id: string): readonly Req
  * Returns the request that the release command of request `id` must wait for. The newest waiting command runs first. No
  * command starts while a later request is starting, because an older migration could undo a newer one.
  */
-export function releaseAhead(state: EnvironmentState, id: string): RequestState | undefined {
-  const own = requestIn(state, id);
+export function blockingRelease(state: EnvironmentState, id: string): RequestState | undefined {
+  const own = getRequest(state, id);
   if (own === undefined || own.releasingSince !== null) return undefined;
   return (
     state.requests.find(({ releasingSince }) => releasingSince !== null) ??
@@ -149,7 +152,7 @@ export function blockedByRelease(state: EnvironmentState, own: RequestState): Re
 }
 
 /** Returns the request that prevents a deployment from starting, and whether its result or its release command is awaited. */
-export function blockerOf(
+export function findBlocker(
   state: EnvironmentState,
   deployment: string,
   now: number,
@@ -158,10 +161,10 @@ export function blockerOf(
   if (own === undefined || own.kind === "stop" || own.kind === "remove" || own.releasingSince !== null)
     return undefined;
   const { id, kind, actor } = own;
-  const later = standingOf(state, { id, kind, deployment, actor, isRecorded: true }, now).later.at(-1);
+  const later = getPrecedence(state, { id, kind, deployment, actor, isRecorded: true }, now).later.at(-1);
   if (later !== undefined) return { request: later, for: "result" };
   const ahead = own.wantsRelease
-    ? releaseAhead(state, id)
+    ? blockingRelease(state, id)
     : own.isQueued
       ? exclusiveRelease(state, id)
       : undefined;

@@ -2,6 +2,6 @@
 export const ROLES = ["read", "deploy", "admin"] as const;
 export type Role = (typeof ROLES)[number];
 
-export function includesRole(role: Role, wanted: Role): boolean {
-  return ROLES.indexOf(role) >= ROLES.indexOf(wanted);
+export function includesRole(role: Role, required: Role): boolean {
+  return ROLES.indexOf(role) >= ROLES.indexOf(required);
 }

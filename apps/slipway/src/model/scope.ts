@@ -1,22 +1,22 @@
 /** The projects that a token may use. */
 
 /** Project names. The projects need not exist. Undefined grants access to all projects and to the server itself. */
-export type Scope = readonly string[] | undefined;
+export type TokenScope = readonly string[] | undefined;
 
-export function isInScope(scope: Scope, project: string): boolean {
+export function isInScope(scope: TokenScope, project: string): boolean {
   return scope === undefined || scope.includes(project);
 }
 
 /** Serializes a scope for a database column. */
-export function scopeColumn(scope: Scope): string | null {
+export function scopeColumn(scope: TokenScope): string | null {
   return scope === undefined ? null : JSON.stringify(scope);
 }
 
-export function parseScope(column: string | null): Scope {
+export function parseScope(column: string | null): TokenScope {
   return column === null ? undefined : (JSON.parse(column) as readonly string[]);
 }
 
 /** Returns the error message for a project outside the scope. The message does not reveal whether the project exists. */
-export function outsideScope(scope: readonly string[], project: string): string {
+export function outOfScopeMessage(scope: readonly string[], project: string): string {
   return `This token cannot use the project "${project}". It is limited to: ${scope.join(", ")}.`;
 }

@@ -10,7 +10,7 @@ const DIGIT_PREFIX = "app--";
  * The service discovery of one deployment. It is fixed when the deployment is planned, because a later change would alter
  * the pod template and restart the pods.
  */
-export interface Discovery {
+export interface ServiceDiscovery {
   /** The namespace of each region in which the deployment uses service discovery, by region name. */
   readonly namespaces: Readonly<Record<string, string>>;
   /** The Service name for the loopback URL of each link to another project. */
@@ -18,7 +18,7 @@ export interface Discovery {
 }
 
 /** Returns the Service name for an environment's host label. Unlike a host label, it must start with a letter. */
-export function serviceNameOf(label: string): string {
+export function toServiceName(label: string): string {
   if (/^[a-z]/.test(label)) return label;
   return DIGIT_PREFIX + hostLabel(label, LABEL_CHARACTERS_MAX - DIGIT_PREFIX.length);
 }
@@ -26,7 +26,7 @@ export function serviceNameOf(label: string): string {
 /** Replaces the links in the variables with the URLs of Services. The port is explicit, because gRPC clients default to 443. */
 export function withServiceLinks(
   variables: Readonly<Record<string, string>>,
-  discovery: Discovery | undefined,
+  discovery: ServiceDiscovery | undefined,
   region: string,
 ): Readonly<Record<string, string>> {
   if (!usesDiscovery(discovery, region)) return variables;
@@ -41,6 +41,9 @@ export function withServiceLinks(
   );
 }
 
-export function usesDiscovery(discovery: Discovery | undefined, region: string): discovery is Discovery {
+export function usesDiscovery(
+  discovery: ServiceDiscovery | undefined,
+  region: string,
+): discovery is ServiceDiscovery {
   return discovery !== undefined && Object.hasOwn(discovery.namespaces, region);
 }

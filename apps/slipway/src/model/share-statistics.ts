@@ -1,13 +1,13 @@
 /** Likelihood-ratio tests for shares of requests. */
 
-export interface Share {
+export interface RequestShare {
   readonly count: number;
   readonly of: number;
 }
 
 const SEARCH_ROUNDS = 60;
 
-export function increaseOf(reference: Share, measured: Share): number {
+export function shareIncrease(reference: RequestShare, measured: RequestShare): number {
   return measured.count / measured.of - reference.count / reference.of;
 }
 
@@ -15,7 +15,11 @@ export function increaseOf(reference: Share, measured: Share): number {
  * Returns the log-likelihood ratio against the hypothesis that the true share of `measured` exceeds that of `reference` by
  * exactly `increase`. Unlike a normal approximation, the ratio remains valid for small counts.
  */
-export function evidenceAgainst(increase: number, reference: Share, measured: Share): number {
+export function logLikelihoodRatio(
+  increase: number,
+  reference: RequestShare,
+  measured: RequestShare,
+): number {
   if (increase >= 1) return Infinity;
   const ratioAt = (share: number): number =>
     divergence(reference, share) + divergence(measured, share + increase);
@@ -30,13 +34,13 @@ export function evidenceAgainst(increase: number, reference: Share, measured: Sh
 }
 
 /** Returns the log-likelihood ratio of the measured share against the true share `expected`. */
-export function divergence({ count, of }: Share, expected: number): number {
+export function divergence({ count, of }: RequestShare, expected: number): number {
   const term = (seen: number, share: number): number => (seen === 0 ? 0 : seen * Math.log(seen / of / share));
   return term(count, expected) + term(of - count, 1 - expected);
 }
 
 /** Returns the share from 0 to 100, for display. */
-export function percentOf({ count, of }: Share): number {
+export function sharePercent({ count, of }: RequestShare): number {
   return of === 0 ? 0 : rounded((100 * count) / of);
 }
 

@@ -1,7 +1,7 @@
 /** Request counts and latency histograms. The history stores bucket numbers, so the bucket layout must never change. */
 
 /** The length of the shortest interval, in milliseconds. */
-export const SAMPLE_MS = 10_000;
+export const SAMPLE_INTERVAL_MS = 10_000;
 
 /** Bucket `i` holds the latencies in (FIRST_MS * GROWTH^(i-1), FIRST_MS * GROWTH^i]. The last bucket ends at 3 minutes. */
 const FIRST_MS = 0.1;
@@ -83,7 +83,7 @@ export function emptyCounts(): TrafficCounts {
 }
 
 /** Returns the bucket that holds a latency. */
-export function bucketOf(ms: number): number {
+export function latencyBucket(ms: number): number {
   return Math.min(Math.max(0, Math.ceil(Math.log(ms / FIRST_MS) / Math.log(GROWTH))), BUCKETS - 1);
 }
 
@@ -98,7 +98,7 @@ export function countRequest(counts: TrafficCounts, status: number, ms: number):
   if (status >= STATUS_SERVER_ERROR) counts.serverErrors += 1;
   else if (status >= STATUS_CLIENT_ERROR) counts.clientErrors += 1;
   const { latency } = counts;
-  const bucket = bucketOf(ms);
+  const bucket = latencyBucket(ms);
   while (latency.length <= bucket) latency.push(0);
   latency[bucket] = (latency[bucket] ?? 0) + 1;
 }
@@ -134,11 +134,11 @@ export function withoutExcluded({ excluded, ...all }: TrafficCounts): TrafficCou
 }
 
 /** Returns the counts with only the requests whose latency was measured. A canary step does not measure it during the warm-up. */
-export function timed(counts: TrafficCounts): TrafficCounts {
-  return { ...counts, requests: sumOf(counts.latency) };
+export function timedCounts(counts: TrafficCounts): TrafficCounts {
+  return { ...counts, requests: sumNumbers(counts.latency) };
 }
 
-export function sumOf(numbers: readonly number[]): number {
+export function sumNumbers(numbers: readonly number[]): number {
   return numbers.reduce((sum, each) => sum + each, 0);
 }
 

@@ -7,6 +7,6 @@ export function unsavedFilesText(paths: readonly string[]): string {
 
 /** Quotes the first few paths for a message. */
 export function listPaths(paths: readonly string[]): string {
-  const shown = paths.slice(0, SHOWN_MAX).map((path) => JSON.stringify(path));
-  return `${shown.join(", ")}${paths.length > SHOWN_MAX ? " and more" : ""}`;
+  const formatted = paths.slice(0, SHOWN_MAX).map((path) => JSON.stringify(path));
+  return `${formatted.join(", ")}${paths.length > SHOWN_MAX ? " and more" : ""}`;
 }

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 
-export interface UserText {
+export interface DecodedText {
   /** The text without a byte-order mark. Line endings are unchanged. */
   readonly text: string;
   /** The 1-based number of the first line that was not Unicode and was decoded as Windows-1252. */
@@ -23,19 +23,19 @@ const WINDOWS_1252 = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8DŽ\x8F\x90‘’�
 const ADDED_LINE = /(?:\xFF\xFE)?(?=[^\0]\0[^\0]\0)(?:..)*?(?:(\n\0)|.?$)/gs;
 
 /** Decodes UTF-8 and UTF-16, with or without a byte-order mark. Any other line is decoded as Windows-1252. */
-export function decodeText(bytes: Uint8Array): UserText {
-  const wide = utf16Of(bytes);
+export function decodeText(bytes: Uint8Array): DecodedText {
+  const wide = detectUtf16(bytes);
   if (wide !== undefined) {
     const end = endOfUtf16(bytes);
     const text = new TextDecoder(wide).decode(bytes.subarray(0, end));
     const { text: added, guessedLine } = decodeText(bytes.subarray(end));
     if (guessedLine === undefined) return { text: text + added };
-    return { text: text + added, guessedLine: lineAt(text, text.length) - 1 + guessedLine };
+    return { text: text + added, guessedLine: lineNumber(text, text.length) - 1 + guessedLine };
   }
   return decodeNarrow(bytes.includes(0) ? withAddedLinesInUtf8(bytes) : bytes);
 }
 
-function decodeNarrow(bytes: Uint8Array): UserText {
+function decodeNarrow(bytes: Uint8Array): DecodedText {
   const whole = asUtf8(bytes);
   if (whole !== undefined) return { text: whole };
   // Decode line by line, because another editor may have appended to the file.
@@ -57,25 +57,25 @@ function decodeNarrow(bytes: Uint8Array): UserText {
  * ends in CR CR LF is left unchanged unless every line ends that way. This preserves the entry "Icon\r", which many macOS
  * `.gitignore` files contain.
  */
-export function plainLines(text: string): string {
+export function normalizeNewlines(text: string): string {
   const lineEnd = /(?<!\r\r)\n/.test(text) ? /(?<!\r)\r\n/g : /\r\r\n|\r/g;
   const lines = text.replaceAll(lineEnd, "\n").replaceAll(/^\uFEFF+/gm, "");
   return lines.endsWith("\x1A") ? lines.slice(0, -1) : lines;
 }
 
 /** Describes where a text has zero bytes, as a message that follows the word "line". Returns undefined if there are none. */
-export function zeroBytesFault(text: string): string | undefined {
+export function zeroBytesError(text: string): string | undefined {
   if (!text.includes("\0")) return undefined;
-  return `${lineAt(text, text.indexOf("\0"))} contains null bytes, which can happen when PowerShell appends to a file. Save the entire file as UTF-8.`;
+  return `${lineNumber(text, text.indexOf("\0"))} contains null bytes, which can happen when PowerShell appends to a file. Save the entire file as UTF-8.`;
 }
 
 /** Returns the 1-based line number of an offset. */
-export function lineAt(text: string, offset: number): number {
+export function lineNumber(text: string, offset: number): number {
   return text.slice(0, offset).split("\n").length;
 }
 
 /** Detects UTF-16 from a byte-order mark, or from the zero bytes in the first two characters. */
-function utf16Of([first, second, third, fourth]: Uint8Array): string | undefined {
+function detectUtf16([first, second, third, fourth]: Uint8Array): string | undefined {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0 && fourth === 0)) return "utf-16le";
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && third === 0)) return "utf-16be";
   return undefined;

@@ -7,7 +7,7 @@ export interface Worker {
   readonly count: number;
 }
 
-export const WORKER_NAME = /^[a-z0-9_-]{1,40}$/;
+export const WORKER_NAME_PATTERN = /^[a-z0-9_-]{1,40}$/;
 
 /** Returns the display name of an instance: "mail", "mail.2", "mail.3". */
 export function workerLabel(name: string, index: number): string {
@@ -20,7 +20,7 @@ export function workerLog(label: string): string {
 }
 
 /** Returns the labels of all worker instances that should run. */
-export function labelsOf(workers: readonly Pick<Worker, "name" | "count">[] = []): readonly string[] {
+export function workerLabels(workers: readonly Pick<Worker, "name" | "count">[] = []): readonly string[] {
   return workers.flatMap(({ name, count }) =>
     Array.from({ length: count }, (_, index) => workerLabel(name, index)),
   );

@@ -3,8 +3,8 @@ import { createServer, type AddressInfo } from "node:net";
 /** The ports reserved by this process. The OS may offer a port again before its intended user listens on it. */
 const taken = new Set<number>();
 
-/** Returns a free port. Release it with `returnPort`. */
-export async function takeFreePort(): Promise<number> {
+/** Returns a free port. Release it with `releasePort`. */
+export async function reserveFreePort(): Promise<number> {
   for (;;) {
     const port = await anyPort();
     if (taken.has(port)) continue;
@@ -14,11 +14,11 @@ export async function takeFreePort(): Promise<number> {
 }
 
 /** Reserves a port that is used by a program started before this process. */
-export function takePort(port: number): void {
+export function reservePort(port: number): void {
   taken.add(port);
 }
 
-export function returnPort(port: number): void {
+export function releasePort(port: number): void {
   taken.delete(port);
 }
 

@@ -7,10 +7,14 @@ const NEXT_PORTS_MAX = 20;
  * The listen backlog, subject to the system's limit. It is large because all streaming clients reconnect at the same time
  * after a traffic switch.
  */
-export const BACKLOG = 65_535;
+export const LISTEN_BACKLOG = 65_535;
 
 /** Listens on the requested port, or on the next free one. Returns the port. */
-export async function listenNear(server: Server, wantedPort: number, host = "127.0.0.1"): Promise<number> {
+export async function listenOnFreePort(
+  server: Server,
+  wantedPort: number,
+  host = "127.0.0.1",
+): Promise<number> {
   const ports =
     wantedPort === 0 ? [0] : [...Array.from({ length: NEXT_PORTS_MAX }, (_, step) => wantedPort + step), 0];
   for (const port of ports) {
@@ -34,7 +38,7 @@ export function listen(server: Server, port: number, host: string): Promise<numb
     };
     server.once("error", onError);
     server.once("listening", onListening);
-    server.listen(port, host, BACKLOG);
+    server.listen(port, host, LISTEN_BACKLOG);
   });
 }
 

@@ -6,7 +6,7 @@ import { isIP } from "node:net";
 import type { Duplex } from "node:stream";
 import { checkServerIdentity, connect, createSecureContext, getCACertificates } from "node:tls";
 
-import { hostOf } from "./proxy-choice.ts";
+import { urlHost } from "./proxy-choice.ts";
 import { openTunnel } from "./tunnel.ts";
 
 const AGENTS_MAX = 64;
@@ -24,7 +24,7 @@ export interface TlsSettings {
   readonly rejectUnauthorized?: boolean;
 }
 
-export interface Route {
+export interface OutboundRoute {
   readonly tls: TlsSettings;
   readonly proxy: URL | undefined;
 }
@@ -35,14 +35,18 @@ export type OutboundOptions = http.RequestOptions & { readonly signal: AbortSign
 const agents = new Map<string, http.Agent>();
 
 /** Starts a request. The caller must call `end` on it. */
-export function outboundRequest(url: URL, route: Route, options: OutboundOptions): http.ClientRequest {
+export function outboundRequest(
+  url: URL,
+  route: OutboundRoute,
+  options: OutboundOptions,
+): http.ClientRequest {
   return (url.protocol === "https:" ? https : http).request(url, routedOptions(url, route, options));
 }
 
 /** Returns the request options with an agent for the route. Intended for clients that create the request themselves. */
 export function routedOptions(
   url: URL,
-  route: Route,
+  route: OutboundRoute,
   options: OutboundOptions,
 ): OutboundOptions & { readonly tunnelSignal: AbortSignal } {
   const key = JSON.stringify([url.origin, route.tls, route.proxy]);
@@ -56,8 +60,8 @@ export function routedOptions(
   return { ...options, agent, tunnelSignal: options.signal };
 }
 
-function createAgent(origin: URL, { tls, proxy }: Route): http.Agent {
-  const { ca, extraCa = "", cert, key, servername = hostOf(origin), rejectUnauthorized } = tls;
+function createAgent(origin: URL, { tls, proxy }: OutboundRoute): http.Agent {
+  const { ca, extraCa = "", cert, key, servername = urlHost(origin), rejectUnauthorized } = tls;
   const secureContext = createSecureContext({
     ca: ca ?? [...new Set([...getCACertificates("default"), ...getCACertificates("system")]), extraCa],
     cert,

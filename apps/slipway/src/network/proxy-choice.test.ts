@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { proxyFor } from "./proxy-choice.ts";
+import { selectProxy } from "./proxy-choice.ts";
 
 it("chooses the variable by scheme, in upper or lower case", () => {
   const environment = { https_proxy: "secure.example:3128", HTTP_PROXY: "socks5://plain.example" };
   const chosen = ["https://a.example", "http://a.example", "https://127.0.0.1:6443", "https://localhost"].map(
-    (url) => proxyFor(new URL(url), environment)?.href,
+    (url) => selectProxy(new URL(url), environment)?.href,
   );
   assert.deepEqual(chosen, ["http://secure.example:3128/", "socks5://plain.example", undefined, undefined]);
   assert.throws(
-    () => proxyFor(new URL("https://a.example"), { HTTPS_PROXY: "ftp://ada:hunter2@p.example" }),
+    () => selectProxy(new URL("https://a.example"), { HTTPS_PROXY: "ftp://ada:hunter2@p.example" }),
     {
       message: "HTTPS_PROXY must be an http, https or socks5 URL",
     },
@@ -31,7 +31,7 @@ it("applies NO_PROXY to domains, ports, addresses and ranges", () => {
     ["*", ["a.example"], []],
   ] as const) {
     const isDirect = (host: string): boolean =>
-      proxyFor(new URL(`https://${host}`), { HTTPS_PROXY: "p.example", NO_PROXY }) === undefined;
+      selectProxy(new URL(`https://${host}`), { HTTPS_PROXY: "p.example", NO_PROXY }) === undefined;
     assert.deepEqual([...direct, ...proxied].filter(isDirect), direct, NO_PROXY);
   }
 });

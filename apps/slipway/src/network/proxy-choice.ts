@@ -2,18 +2,18 @@
 
 import { BlockList, isIP } from "node:net";
 
-import { isLoopback } from "../model/image-name.ts";
+import { isLocalRegistry } from "../model/image-name.ts";
 
-export type Environment = Readonly<Record<string, string | undefined>>;
+export type ProxyEnv = Readonly<Record<string, string | undefined>>;
 
 const SCHEMES = ["http:", "https:", "socks5:", "socks5h:"];
 
 /** The proxy that `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` select. Loopback addresses never use one. */
-export function proxyFor(url: URL, environment: Environment): URL | undefined {
+export function selectProxy(url: URL, environment: ProxyEnv): URL | undefined {
   const variable = (name: string): string => environment[name] || environment[name.toLowerCase()] || "";
   const name = url.protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
   const value = variable(name);
-  if (value === "" || isLoopback(url.host)) return undefined;
+  if (value === "" || isLocalRegistry(url.host)) return undefined;
   const exceptions = variable("NO_PROXY").toLowerCase().split(",");
   if (exceptions.some((entry) => matches(entry.trim(), url))) return undefined;
   return parseProxy(value.includes("://") ? value : `http://${value}`, name);
@@ -27,11 +27,11 @@ export function parseProxy(value: string, setting: string): URL {
 }
 
 /** The host name, or the IP address without brackets. */
-export function hostOf(url: URL): string {
+export function urlHost(url: URL): string {
   return url.hostname.replace(/^\[(.*)\]$/, "$1");
 }
 
-export function portOf(url: URL): number {
+export function urlPort(url: URL): number {
   return Number(url.port || { "http:": 80, "https:": 443 }[url.protocol] || 1080);
 }
 
@@ -41,9 +41,9 @@ export function portOf(url: URL): number {
  */
 function matches(entry: string, url: URL): boolean {
   if (entry === "*") return true;
-  const host = hostOf(url);
+  const host = urlHost(url);
   const [, bracketed, plain, port] = /^(?:\[(.*)\]|([^:]*))(?::(\d+))?$/.exec(entry) ?? [];
-  if (port !== undefined && Number(port) !== portOf(url)) return false;
+  if (port !== undefined && Number(port) !== urlPort(url)) return false;
   const name = bracketed ?? plain ?? entry;
   if (isIP(host) !== 0) return isInRange(host, name);
   const domain = name.replace(/^\*\./, ".");

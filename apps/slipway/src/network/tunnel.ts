@@ -7,8 +7,8 @@ import { connect, isIPv4, type Socket } from "node:net";
 import { unescape } from "node:querystring";
 import type { SecureContext } from "node:tls";
 
-import { reasonOf } from "../model/error-reason.ts";
-import { hostOf, portOf } from "./proxy-choice.ts";
+import { errorReason } from "../model/error-reason.ts";
+import { urlHost, urlPort } from "./proxy-choice.ts";
 
 const TIMEOUT_MS = 20_000;
 const SOCKS = { version: 5, anonymous: 0, password: 2, connect: 1, ipv4: 1, domain: 3, ipv6: 4 };
@@ -31,7 +31,7 @@ export async function openTunnel(
       ? socksTunnel(proxy, target, handshake.signal)
       : httpTunnel(proxy, target, secureContext, handshake.signal));
   } catch (error) {
-    const reason = handshake.signal.aborted ? "no response" : reasonOf(error);
+    const reason = handshake.signal.aborted ? "no response" : errorReason(error);
     throw new Error(`the proxy ${proxy.host} failed: ${reason}`, { cause: error });
   } finally {
     clearTimeout(timer);
@@ -40,14 +40,14 @@ export async function openTunnel(
 }
 
 /** The `Authorization` value for the user and password of a URL. */
-export function basicAuthorizationOf({ username, password }: URL): string | undefined {
+export function basicAuthorization({ username, password }: URL): string | undefined {
   if (username === "") return undefined;
   return `Basic ${Buffer.from(`${unescape(username)}:${unescape(password)}`).toString("base64")}`;
 }
 
 async function httpTunnel(proxy: URL, target: URL, secureContext: SecureContext, signal: AbortSignal) {
-  const path = `${target.hostname}:${portOf(target)}`;
-  const authorization = basicAuthorizationOf(proxy);
+  const path = `${target.hostname}:${urlPort(target)}`;
+  const authorization = basicAuthorization(proxy);
   const options = {
     method: "CONNECT",
     path,
@@ -67,7 +67,7 @@ async function httpTunnel(proxy: URL, target: URL, secureContext: SecureContext,
 
 /** Opens a SOCKS5 tunnel (RFC 1928), with optional password authentication (RFC 1929). The proxy resolves host names. */
 async function socksTunnel(proxy: URL, target: URL, signal: AbortSignal): Promise<Socket> {
-  const socket = connect({ host: hostOf(proxy), port: portOf(proxy), signal });
+  const socket = connect({ host: urlHost(proxy), port: urlPort(proxy), signal });
   const closed = once(socket, "close").then(() => Promise.reject(new Error("it closed the connection")));
   closed.catch(() => undefined); // Only a failure during the handshake matters.
   const read = async (bytes: number): Promise<Buffer> => {
@@ -86,7 +86,7 @@ async function socksTunnel(proxy: URL, target: URL, signal: AbortSignal): Promis
       socket.write(Buffer.of(1, ...counted(unescape(proxy.username)), ...counted(unescape(proxy.password))));
       if ((await read(2))[1] !== 0) throw new Error("it rejected the user name or password");
     } else if (method !== SOCKS.anonymous) throw new Error("it requires authentication");
-    const [host, port] = [hostOf(target), portOf(target)];
+    const [host, port] = [urlHost(target), urlPort(target)];
     const address = isIPv4(host)
       ? [SOCKS.ipv4, ...host.split(".").map(Number)]
       : [SOCKS.domain, ...counted(host)];

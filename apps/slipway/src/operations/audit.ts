@@ -1,12 +1,12 @@
 import type { ExpressionBuilder } from "kysely";
 
 import type { Tables } from "../database/tables.ts";
-import { deploymentIdPrefix, ID_DIGITS } from "../model/deployment-id.ts";
-import type { Scope } from "../model/scope.ts";
-import type { Core } from "./core.ts";
+import { deploymentIdPrefix, DEPLOYMENT_ID_DIGITS } from "../model/deployment-id.ts";
+import type { TokenScope } from "../model/scope.ts";
+import type { OperationDeps } from "./core.ts";
 
 /** An audit log entry for a user's action. */
-export interface DeedView {
+export interface AuditEntryView {
   readonly id: string;
   readonly at: number;
   readonly actor: string;
@@ -42,19 +42,19 @@ const ON_ENVIRONMENT = [
 ];
 
 /** Returns audit log entries, newest first. */
-export async function listDeeds(
-  { database }: Pick<Core, "database">,
+export async function listAuditEntries(
+  { database }: Pick<OperationDeps, "database">,
   {
     before,
     limit = LIMIT,
     scope,
-  }: { readonly before?: number; readonly limit?: number; readonly scope?: Scope } = {},
-): Promise<readonly DeedView[]> {
+  }: { readonly before?: number; readonly limit?: number; readonly scope?: TokenScope } = {},
+): Promise<readonly AuditEntryView[]> {
   let query = database.read.selectFrom("audit").selectAll().orderBy("at", "desc").orderBy("id").limit(limit);
   if (before !== undefined) query = query.where("at", "<", before);
   if (scope !== undefined) query = query.where((where) => concerns(where, scope));
   const rows = await query.execute();
-  return rows.map((row) => ({ ...row, detail: JSON.parse(row.detail) as DeedView["detail"] }));
+  return rows.map((row) => ({ ...row, detail: JSON.parse(row.detail) as AuditEntryView["detail"] }));
 }
 
 /** Matches entries by target name, because an entry outlives its target. Project names contain no LIKE wildcards. */
@@ -66,6 +66,6 @@ function concerns(where: ExpressionBuilder<Tables, "audit">, projects: readonly 
     where("action", "in", ON_ENVIRONMENT).and(targetLike((project) => `${project}/%`)),
     where("action", "in", ON_DEPLOYMENT)
       .and("target", "not like", "%/%")
-      .and(targetLike((project) => deploymentIdPrefix(project) + "_".repeat(ID_DIGITS))),
+      .and(targetLike((project) => deploymentIdPrefix(project) + "_".repeat(DEPLOYMENT_ID_DIGITS))),
   ]);
 }

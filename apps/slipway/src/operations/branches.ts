@@ -3,17 +3,17 @@
  * commit.
  */
 
-import type { Change, Reader } from "../database/database.ts";
+import type { DbTransaction, DbReader } from "../database/database.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { isFinal } from "../model/deployment-status.ts";
-import { nameWarning, previewOf } from "../model/preview-name.ts";
+import { isFinalStatus } from "../model/deployment-status.ts";
+import { envNameWarning, previewName } from "../model/preview-name.ts";
 import { PRODUCTION } from "../model/production.ts";
-import { ensurePlace, type Destination } from "./places.ts";
+import { ensureDestination, type DeployDestination } from "./places.ts";
 
-export const MAIN = "main";
+export const MAIN_BRANCH = "main";
 
 /** The deployment that a push started. */
-export interface Push {
+export interface PushDeployment {
   readonly id: string;
   readonly number: number;
   readonly source: Extract<DeploymentSource, { readonly kind: "git" }>;
@@ -23,17 +23,17 @@ export interface Branch {
   readonly environmentId: string;
   readonly environment: string;
   /** The branch's tip: its newest push that is in flight or has succeeded. */
-  readonly tip: Push | undefined;
+  readonly tip: PushDeployment | undefined;
   /** The newest push, regardless of its outcome. */
-  readonly latest: Push | undefined;
+  readonly latest: PushDeployment | undefined;
 }
 
 /**
  * Returns a project's branches by name. Returns no branches for a project that is pending deletion. As a result, Git never
  * skips a push as up to date, and Slipway can reject the push with an explanation.
  */
-export async function branchesOf(reader: Reader, project: string): Promise<ReadonlyMap<string, Branch>> {
-  const environments = await environmentsOf(reader, project);
+export async function readBranches(reader: DbReader, project: string): Promise<ReadonlyMap<string, Branch>> {
+  const environments = await readEnvironments(reader, project);
   const branches = new Map<string, Branch>();
   for (const { id: environmentId, name: environment, branch } of environments) {
     if (branch === null) continue;
@@ -47,7 +47,7 @@ export async function branchesOf(reader: Reader, project: string): Promise<Reado
       const source = JSON.parse(row.source) as DeploymentSource;
       return source.kind === "git" && source.branch === branch ? [{ ...row, source }] : [];
     });
-    const tip = pushes.find(({ status }) => !isFinal(status));
+    const tip = pushes.find(({ status }) => !isFinalStatus(status));
     branches.set(branch, { environmentId, environment, tip, latest: pushes[0] });
   }
   return branches;
@@ -55,22 +55,22 @@ export async function branchesOf(reader: Reader, project: string): Promise<Reado
 
 /** Returns the environment that a branch deploys to. Creates the environment if needed, and records the branch on it. */
 export async function ensureBranch(
-  change: Change,
-  to: Destination,
+  change: DbTransaction,
+  to: DeployDestination,
   branch: string,
   at: number,
-): ReturnType<typeof ensurePlace> {
-  const environments = await environmentsOf(change, to.project ?? to.name);
+): ReturnType<typeof ensureDestination> {
+  const environments = await readEnvironments(change, to.project ?? to.name);
   const main = environments.find(({ name }) => name === PRODUCTION)?.branch;
-  const isProduction = branch === MAIN || (branch === "master" && main !== MAIN);
-  const environment = isProduction ? PRODUCTION : previewOf(branch, "branch", environments);
-  const place = await ensurePlace(change, { ...to, environment, naming: "listed" }, at);
-  await change.updateTable("environment").set({ branch }).where("id", "=", place.environmentId).execute();
-  const warning = isProduction ? undefined : nameWarning(branch, environment, environments);
-  return warning === undefined ? place : { ...place, warnings: [...place.warnings, warning] };
+  const isProduction = branch === MAIN_BRANCH || (branch === "master" && main !== MAIN_BRANCH);
+  const environment = isProduction ? PRODUCTION : previewName(branch, "branch", environments);
+  const target = await ensureDestination(change, { ...to, environment, naming: "listed" }, at);
+  await change.updateTable("environment").set({ branch }).where("id", "=", target.environmentId).execute();
+  const warning = isProduction ? undefined : envNameWarning(branch, environment, environments);
+  return warning === undefined ? target : { ...target, warnings: [...target.warnings, warning] };
 }
 
-function environmentsOf(reader: Reader, project: string) {
+function readEnvironments(reader: DbReader, project: string) {
   return reader
     .selectFrom("environment")
     .innerJoin("project", "project.id", "environment.projectId")

@@ -1,15 +1,15 @@
-import { recordDeed } from "../database/audit.ts";
+import { recordAudit } from "../database/audit.ts";
 import { runningCanary, writeCanary } from "../database/canaries.ts";
-import type { Change, Reader } from "../database/database.ts";
+import type { DbTransaction, DbReader } from "../database/database.ts";
 import { dispatch, readState } from "../database/environment-state.ts";
 import { findRequest } from "../database/requests.ts";
-import { UNDER_WAY } from "../model/deployment-status.ts";
-import { canCompare } from "../model/request-order.ts";
+import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { canCompareCanary } from "../model/request-order.ts";
 import { instanceProblem } from "../workflows/canary-health.ts";
-import { until } from "../workflows/precedence.ts";
+import { waitUntil } from "../workflows/precedence.ts";
 import { canaryView, type CanaryAction, type CanaryView } from "./canary-view.ts";
-import { RefusedError, type Core } from "./core.ts";
-import type { Intent } from "./environments.ts";
+import { RefusedError, type OperationDeps } from "./core.ts";
+import type { ActionRequest } from "./environments.ts";
 import { requireRevision } from "./revision.ts";
 
 export interface CanaryResult {
@@ -28,9 +28,9 @@ const DONE: Readonly<Record<CanaryAction, readonly CanaryView["state"][]>> = {
 
 /** Carries out a user's decisions about a rollout. Each decision is one transaction, which the deployment's workflow follows. */
 export class Canaries {
-  readonly #core: Core;
+  readonly #core: OperationDeps;
 
-  constructor(core: Core) {
+  constructor(core: OperationDeps) {
     this.#core = core;
   }
 
@@ -43,7 +43,7 @@ export class Canaries {
   async act(
     action: CanaryAction,
     deployment: string,
-    intent: Intent,
+    intent: ActionRequest,
     signal = new AbortController().signal,
   ): Promise<CanaryResult> {
     const { database, desired } = this.#core;
@@ -54,10 +54,10 @@ export class Canaries {
   }
 
   async #record(
-    change: Change,
+    change: DbTransaction,
     action: CanaryAction,
     deployment: string,
-    { actor, reason, ...guard }: Intent,
+    { actor, reason, ...guard }: ActionRequest,
   ): Promise<CanaryResult["outcome"]> {
     const at = this.#core.clock.now();
     const { view, status, environmentId } = await this.#find(change, deployment);
@@ -73,7 +73,7 @@ export class Canaries {
     if (action === "abort") {
       if (!(await dispatch(change, environmentId, "abort", ending("aborted"), at))) {
         const isInFlight =
-          UNDER_WAY.includes(status) && (await findRequest(change, deployment))?.endedAs === null;
+          IN_FLIGHT_STATUSES.includes(status) && (await findRequest(change, deployment))?.endedAs === null;
         throw reject(
           notRunning + (isInFlight ? ` To cancel the deployment, run \`slipway cancel ${deployment}\`.` : ""),
         );
@@ -81,7 +81,7 @@ export class Canaries {
     } else {
       const canary = await runningCanary(change, deployment);
       if (canary === undefined) throw reject(notRunning);
-      if (!canCompare(await readState(change, environmentId), deployment, at))
+      if (!canCompareCanary(await readState(change, environmentId), deployment, at))
         throw reject("Another request is interrupting its rollout.");
       if (action === "promote") {
         const problem = await instanceProblem(this.#core, change, deployment);
@@ -97,13 +97,13 @@ export class Canaries {
         );
     }
     const detail = reason === undefined ? {} : { reason };
-    await recordDeed(change, { at, actor, action: `canary ${action}`, target: deployment, detail });
+    await recordAudit(change, { at, actor, action: `canary ${action}`, target: deployment, detail });
     return "changed";
   }
 
   async #untilLive(deployment: string, signal: AbortSignal): Promise<void> {
     const { database, desired } = this.#core;
-    await until(this.#core, signal, async () => {
+    await waitUntil(this.#core, signal, async () => {
       const { status, liveId, liveAt, failureMessage } = await this.#find(database.read, deployment);
       if (liveId === deployment || (status === "verifying" && liveAt === null))
         return { isMet: liveId === deployment };
@@ -119,7 +119,7 @@ export class Canaries {
     await desired.apply();
   }
 
-  async #find(reader: Reader, deployment: string) {
+  async #find(reader: DbReader, deployment: string) {
     const row = await reader
       .selectFrom("deployment")
       .innerJoin("environment", "environment.id", "deployment.environmentId")

@@ -1,8 +1,8 @@
 import { runningCanary, writeCanary } from "../database/canaries.ts";
 import { CanaryMeasurements } from "../model/canary-measurements.ts";
-import { addMeasurements, deploymentOfStep, type Measurement } from "../model/canary.ts";
+import { addMeasurements, deploymentOfStep, type CanaryMeasurement } from "../model/canary.ts";
 import type { TrafficCounts, TrafficSample } from "../model/traffic-counts.ts";
-import type { Core } from "./core.ts";
+import type { OperationDeps } from "./core.ts";
 
 /** The minimum time between two events that only report new counts. */
 const EVENT_MS = 5_000;
@@ -18,13 +18,13 @@ type ReadHistory = (environment: string, at: number) => Promise<TrafficCounts>;
  * are kept only in memory, so the time during which Slipway is down does not count either.
  */
 export class CanarySamples {
-  readonly #core: Pick<Core, "clock" | "database" | "desired">;
+  readonly #core: Pick<OperationDeps, "clock" | "database" | "desired">;
   readonly #readHistory: ReadHistory;
   /** The sums that wait for the database. */
   readonly #waiting = new CanaryMeasurements();
   #isStoring = false;
 
-  constructor(core: Pick<Core, "clock" | "database" | "desired">, readHistory: ReadHistory) {
+  constructor(core: Pick<OperationDeps, "clock" | "database" | "desired">, readHistory: ReadHistory) {
     this.#core = core;
     this.#readHistory = readHistory;
   }
@@ -46,7 +46,7 @@ export class CanarySamples {
     }
   }
 
-  async #storeFor(deployment: string, measurements: readonly Measurement[]): Promise<void> {
+  async #storeFor(deployment: string, measurements: readonly CanaryMeasurement[]): Promise<void> {
     const { database, desired, clock } = this.#core;
     const beforeRelease = await this.#beforeRelease(deployment);
     const hasNewRoute = await database.change(async (change) => {

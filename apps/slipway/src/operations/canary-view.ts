@@ -2,21 +2,21 @@
 
 import { formatDuration } from "@holdfast/sdk";
 
-import { historyEvidenceOf, type VersionEvidence } from "../model/canary-evidence.ts";
-import { GAP_MS_MAX } from "../model/canary-measurements.ts";
-import { fewestRequests } from "../model/canary-verdict.ts";
+import { toHistoryEvidence, type VersionEvidence } from "../model/canary-evidence.ts";
+import { SAMPLE_GAP_MS_MAX } from "../model/canary-measurements.ts";
+import { minCanaryRequests } from "../model/canary-verdict.ts";
 import {
-  deadlineOf,
-  evidenceOf,
+  stepDeadline,
+  stepEvidence,
   parseCanary,
   resultAtDeadline,
-  splitOf,
+  canarySplit,
   type Canary,
   type CanaryState,
   type CanaryStep,
   type RegionEvidence,
 } from "../model/canary.ts";
-import { UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
+import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
 
 const MINUTE_MS = 60_000;
@@ -78,7 +78,7 @@ export function canaryView(
   if (
     canary.state === "running"
       ? status !== "verifying"
-      : canary.state === "pending" && !UNDER_WAY.includes(status)
+      : canary.state === "pending" && !IN_FLIGHT_STATUSES.includes(status)
   )
     Object.assign(canary, {
       state: "interrupted",
@@ -89,34 +89,34 @@ export function canaryView(
   const step = isRunning && pausedBy === undefined ? steps[canary.current] : undefined;
   return {
     deployment: id,
-    ...stateOf(canary, now, regions),
+    ...describeState(canary, now, regions),
     ...(baseline !== undefined && { baseline }),
-    percent: (isRunning ? splitOf(id, canary)?.percent : undefined) ?? {},
+    percent: (isRunning ? canarySplit(id, canary)?.percent : undefined) ?? {},
     steps: steps.map(
       ({ region, percent, durationMs, measuredMs, startedAt, isInconclusive, evidence }, index) => ({
         region,
         percent,
         durationMs,
         measuredMs,
-        status: startedAt === undefined ? "pending" : statusOf(canary, index),
+        status: startedAt === undefined ? "pending" : stepStatus(canary, index),
         ...(startedAt !== undefined && { startedAt }),
         ...(isInconclusive && { isInconclusive }),
         evidence,
       }),
     ),
-    ...(step && { deadline: { at: deadlineOf(canary, step), result: resultAtDeadline(canary, step) } }),
-    ...(beforeRelease && { beforeRelease: historyEvidenceOf(beforeRelease) }),
+    ...(step && { deadline: { at: stepDeadline(canary, step), result: resultAtDeadline(canary, step) } }),
+    ...(beforeRelease && { beforeRelease: toHistoryEvidence(beforeRelease) }),
     actions: isRunning ? ["promote", pausedBy === undefined ? "pause" : "resume", "abort"] : [],
   };
 }
 
-function statusOf({ state, current, steps }: Canary, index: number): CanaryStepView["status"] {
+function stepStatus({ state, current, steps }: Canary, index: number): CanaryStepView["status"] {
   if (steps[index]?.evidence.some(({ verdict }) => verdict === "unhealthy") === true) return "ended";
   if (index < current || state === "passed") return "passed";
   return state === "running" ? "running" : "ended";
 }
 
-function stateOf(
+function describeState(
   canary: Canary,
   now: number,
   regions: readonly Region[],
@@ -135,15 +135,18 @@ function stateOf(
   const details = canary.problem === undefined ? share : `${canary.problem} ${share}`;
   if (pausedBy !== undefined) return { state: "paused", summary: `Paused by ${pausedBy}. ${details}` };
   if (canary.problem !== undefined) return { state: "waiting", summary: details };
-  const lack = step.isOverdue === true ? lackOf(step, now) : undefined;
+  const lack = step.isOverdue === true ? overdueReason(step, now) : undefined;
   if (lack === undefined) return { state, summary: share };
-  return { state: "waiting", summary: `Not enough data. ${lack} ${share}${estimateOf(canary, step, now)}` };
+  return {
+    state: "waiting",
+    summary: `Not enough data. ${lack} ${share}${formatEstimate(canary, step, now)}`,
+  };
 }
 
 /** Returns a sentence, with a leading space, about the time that the step still needs. Returns "" if that is unknown. */
-function estimateOf({ limits }: Canary, step: CanaryStep, now: number): string {
-  const { requests = 0, excluded = 0 } = evidenceOf(step)?.canary ?? {};
-  const [compared, needed] = [requests - excluded, fewestRequests(limits)];
+function formatEstimate({ limits }: Canary, step: CanaryStep, now: number): string {
+  const { requests = 0, excluded = 0 } = stepEvidence(step)?.canary ?? {};
+  const [compared, needed] = [requests - excluded, minCanaryRequests(limits)];
   if (compared === 0 || compared >= needed) return "";
   const ms = ((now - (step.startedAt ?? now)) * (needed - compared)) / compared;
   const minutes = Math.max(1, Math.ceil(ms / MINUTE_MS));
@@ -151,8 +154,8 @@ function estimateOf({ limits }: Canary, step: CanaryStep, now: number): string {
 }
 
 /** Explains why an overdue step is not complete. Returns undefined if it only needs more time. */
-function lackOf(step: CanaryStep, now: number): string | undefined {
-  const evidence = evidenceOf(step);
+function overdueReason(step: CanaryStep, now: number): string | undefined {
+  const evidence = stepEvidence(step);
   if (evidence === undefined) {
     const none = `No requests have been measured in ${step.region}.`;
     if (step.evidence.length === 0) return none;
@@ -160,6 +163,6 @@ function lackOf(step: CanaryStep, now: number): string | undefined {
     return `${none} All requests went to ${others}.`;
   }
   if (evidence.verdict !== "healthy") return evidence.reason;
-  const isSilent = now - (step.measuredAt ?? step.startedAt ?? 0) > GAP_MS_MAX;
+  const isSilent = now - (step.measuredAt ?? step.startedAt ?? 0) > SAMPLE_GAP_MS_MAX;
   return isSilent ? "The canary has not received requests recently." : undefined;
 }

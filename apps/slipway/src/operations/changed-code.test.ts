@@ -4,11 +4,11 @@ import { it } from "node:test";
 import { workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { servablesOf } from "../workflows/services.ts";
 
 it("an in-flight deployment restarts after Slipway's code changes, without being rebuilt", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const { services } = world.core;
   // An earlier version of the workflow, which had a different first step.
   const before = workflow("deployment", { promises: { uploaded: z.unknown() } }, async (ctx) => {
@@ -39,7 +39,7 @@ it("an in-flight deployment restarts after Slipway's code changes, without being
 });
 
 it("the live version stays stopped until a restarted deployment resumes replacing it", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const [region] = world.machine.regions;
   const { database, builder } = world.machine;
   builder.settings = { keepsFiles: true };

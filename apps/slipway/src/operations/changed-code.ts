@@ -1,6 +1,6 @@
 import type { InvocationSummary } from "@holdfast/server";
 
-import type { Core } from "./core.ts";
+import type { OperationDeps } from "./core.ts";
 
 /** The error code of an attempt whose handler diverges from its journal. */
 const JOURNAL_MISMATCH = "journal-mismatch";
@@ -14,14 +14,14 @@ const STARTED = ["ready", "running", "backing-off", "suspended", "paused"] as co
  * A restart repeats no side effects: finished builds are recorded in the database, and every other step first checks whether
  * it has already been done. This function must not be called concurrently.
  */
-export async function restartIncompatible(core: Core): Promise<void> {
+export async function restartIncompatible(core: OperationDeps): Promise<void> {
   const ids: string[] = [];
   for await (const { id, lastFailure } of core.engine.list({ status: STARTED }))
     if (lastFailure?.errorCode === JOURNAL_MISMATCH) ids.push(id);
   for (const id of ids) await restart(core, id);
 }
 
-async function restart(core: Core, invocationId: string): Promise<void> {
+async function restart(core: OperationDeps, invocationId: string): Promise<void> {
   const failed = core.engine.describe(invocationId);
   if (failed === undefined || failed.result !== undefined) return; // An earlier restart killed it along with its caller.
   // Killing only this invocation would make its caller fail. Instead, kill and restart the outermost caller, which also
@@ -37,7 +37,7 @@ async function restart(core: Core, invocationId: string): Promise<void> {
   });
 }
 
-function outermost(core: Core, invocation: InvocationSummary): InvocationSummary {
+function outermost(core: OperationDeps, invocation: InvocationSummary): InvocationSummary {
   const { invokedBy } = invocation;
   const caller = invokedBy?.kind === "invocation" ? core.engine.describe(invokedBy.id) : undefined;
   return caller === undefined || caller.result !== undefined ? invocation : outermost(core, caller);

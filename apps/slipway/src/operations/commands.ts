@@ -2,11 +2,11 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 
 import { quotePosix } from "../builders/host-shell.ts";
-import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
+import { environmentTitle, recordAudit } from "../database/audit.ts";
 import type { CommandOutput, RunningCommand } from "../model/interfaces/region.ts";
-import { ownCommand, parsePlan } from "../model/plan.ts";
-import { regionNamed } from "../workflows/regions.ts";
-import { RefusedError, type Core } from "./core.ts";
+import { originalCommand, parsePlan } from "../model/plan.ts";
+import { requireRegion } from "../workflows/regions.ts";
+import { RefusedError, type OperationDeps } from "./core.ts";
 import { Environments } from "./environments.ts";
 
 /** The maximum number of characters of a command that the audit log records. */
@@ -14,17 +14,17 @@ const RECORDED_LETTERS = 1_000;
 /** How long a write waits for the command to read its input. Shorter than typical proxy timeouts. */
 const INPUT_PATIENCE_MS = 20_000;
 
-export interface BegunCommand {
+export interface StartedCommand {
   readonly id: string;
   /** The deployment that was live when the command started. */
   readonly deployment: string;
   readonly output: AsyncIterable<CommandOutput>;
-  readonly ended: Promise<CommandEnd>;
+  readonly ended: Promise<CommandExit>;
   /** Stops the command and discards its output. Called when the caller has disconnected. */
   abandon(): void;
 }
 
-export interface CommandEnd {
+export interface CommandExit {
   readonly code: number;
   /** True if the command was stopped because its deployment stopped. */
   readonly isCutOff: boolean;
@@ -34,11 +34,11 @@ export interface CommandEnd {
  * Runs users' one-off commands alongside the live deployment. Commands have no database row. Each stops when its caller
  * disconnects, its deployment stops, or this process exits.
  */
-export class Commands {
-  readonly #core: Core;
+export class OneOffCommands {
+  readonly #core: OperationDeps;
   readonly #running = new Map<string, { readonly actor: string; readonly command: RunningCommand }>();
 
-  constructor(core: Core) {
+  constructor(core: OperationDeps) {
     this.#core = core;
   }
 
@@ -52,7 +52,7 @@ export class Commands {
     words: readonly string[],
     actor: string,
     requireHostAccess?: () => void,
-  ): Promise<BegunCommand> {
+  ): Promise<StartedCommand> {
     const { database, clock, regions } = this.#core;
     const sleeping = await this.#live(environmentId);
     if (sleeping.status !== "ready") await new Environments(this.#core).wake(environmentId, { actor });
@@ -60,13 +60,13 @@ export class Commands {
     if (plan.image === undefined) requireHostAccess?.();
     const text = words.map(quotePosix).join(" ");
     await database.change(async (change) => {
-      const target = await nameOfEnvironment(change, environmentId);
+      const target = await environmentTitle(change, environmentId);
       const detail = { command: text.slice(0, RECORDED_LETTERS), deployment };
-      await recordDeed(change, { at: clock.now(), actor, action: "run", target, detail });
+      await recordAudit(change, { at: clock.now(), actor, action: "run", target, detail });
     });
     // Reuse the prefix that the build added to its own commands, for example to activate Python's virtual environment.
-    const before = plan.start.slice(0, plan.start.length - ownCommand(plan.start).length);
-    const region = regionNamed(regions, plan.regions[0] ?? "");
+    const before = plan.start.slice(0, plan.start.length - originalCommand(plan.start).length);
+    const region = requireRegion(regions, plan.regions[0] ?? "");
     const command = await region.startCommand(deployment, `${before}exec ${text}`);
     if (command === undefined)
       throw new RefusedError("conflict", `${deployment} stopped before the command could start.`);
@@ -118,7 +118,7 @@ export class Commands {
       .select(["environment.isStopped", "environment.replacingId", "environment.isHandingOver"])
       .where("environment.id", "=", environmentId)
       .executeTakeFirst();
-    const name = await nameOfEnvironment(read, environmentId);
+    const name = await environmentTitle(read, environmentId);
     const refuse = (why: string): RefusedError =>
       new RefusedError("conflict", `Cannot run a command in ${name}: ${why}.`);
     const plan = parsePlan(row?.plan ?? null);

@@ -1,11 +1,11 @@
 import type { Holdfast } from "@holdfast/server";
 
-import { outsideScope, type Scope } from "../model/scope.ts";
-import type { Machine } from "../workflows/machine.ts";
+import { outOfScopeMessage, type TokenScope } from "../model/scope.ts";
+import type { Dependencies } from "../workflows/machine.ts";
 import type { Services } from "../workflows/services.ts";
 
 /** The dependencies of the operations: the database holds the current state, and the engine runs the pending work. */
-export interface Core extends Machine {
+export interface OperationDeps extends Dependencies {
   readonly engine: Pick<Holdfast, "call" | "send" | "handle" | "promise" | "workflow" | "describe" | "list">;
   readonly services: Services;
 }
@@ -27,7 +27,7 @@ export class RefusedError extends Error {
   }
 }
 
-export function requireInScope(scope: Scope, project: string): void {
+export function requireInScope(scope: TokenScope, project: string): void {
   if (scope !== undefined && !scope.includes(project))
-    throw new RefusedError("project_denied", outsideScope(scope, project));
+    throw new RefusedError("project_denied", outOfScopeMessage(scope, project));
 }

@@ -1,6 +1,6 @@
-import { RefusedError, type Core } from "./core.ts";
+import { RefusedError, type OperationDeps } from "./core.ts";
 import { newId } from "./places.ts";
-import type { Guard } from "./revision.ts";
+import type { RevisionGuard } from "./revision.ts";
 
 /** The default time during which a project's deletion can be undone. */
 export const DELETION_DELAY_MS = 3 * 24 * 3_600_000;
@@ -13,10 +13,10 @@ export interface PlannedDeletion {
 }
 
 /** Schedules delayed project deletions. */
-export class Deletions {
-  readonly #core: Core;
+export class ProjectDeletions {
+  readonly #core: OperationDeps;
 
-  constructor(core: Core) {
+  constructor(core: OperationDeps) {
     this.#core = core;
   }
 
@@ -27,10 +27,10 @@ export class Deletions {
     {
       afterMs = DELETION_DELAY_MS,
       ...options
-    }: Guard & { readonly afterMs?: number; readonly reason?: string } = {},
+    }: RevisionGuard & { readonly afterMs?: number; readonly reason?: string } = {},
   ): Promise<PlannedDeletion> {
     const { engine, services, clock } = this.#core;
-    const key = await this.#idOf(project);
+    const key = await this.#findId(project);
     const request = { ...options, id: newId("deletion"), dueAt: clock.now() + afterMs, actor };
     const outcome = await engine.call(services.project.delete, key, request);
     if (outcome.kind === "outdated") {
@@ -43,7 +43,7 @@ export class Deletions {
   /** Cancels the deletion. The previously live deployments go live again shortly afterwards. */
   async restore(project: string, actor: string): Promise<void> {
     const { engine, services } = this.#core;
-    const isRestored = await engine.call(services.project.restore, await this.#idOf(project), actor);
+    const isRestored = await engine.call(services.project.restore, await this.#findId(project), actor);
     if (!isRestored)
       throw new RefusedError(
         "conflict",
@@ -51,7 +51,7 @@ export class Deletions {
       );
   }
 
-  async #idOf(project: string): Promise<string> {
+  async #findId(project: string): Promise<string> {
     const row = await this.#core.database.read
       .selectFrom("project")
       .select("id")

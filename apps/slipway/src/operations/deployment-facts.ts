@@ -1,18 +1,18 @@
-import type { Reader } from "../database/database.ts";
+import type { DbReader } from "../database/database.ts";
 import { readState } from "../database/environment-state.ts";
 import { requestsToStart } from "../database/requests.ts";
-import { wayBack } from "../model/activation.ts";
-import { UNDER_WAY } from "../model/deployment-status.ts";
-import { canaryOf } from "../model/environment-plan.ts";
-import type { GateFacts } from "../model/gate.ts";
+import { rollbackChain } from "../model/activation.ts";
+import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { plannedCanary } from "../model/environment-plan.ts";
+import type { ActionContext } from "../model/gate.ts";
 
 const HISTORY_LIMIT = 50;
 
 /** Returns the facts that `model/gate.ts` needs about a deployment, or undefined if it does not exist. */
-export async function factsOf(
-  reader: Reader,
+export async function readActionContext(
+  reader: DbReader,
   deployment: string,
-): Promise<(GateFacts & { readonly environmentId: string }) | undefined> {
+): Promise<(ActionContext & { readonly environmentId: string }) | undefined> {
   const row = await reader
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -31,15 +31,15 @@ export async function factsOf(
     isHeld: row.heldUpTo !== null,
     hasEarlier:
       isLive &&
-      ((await previousOf(reader, row.environmentId)) ??
-        canaryOf(await readState(reader, row.environmentId))) !== undefined,
+      ((await findRollbackTarget(reader, row.environmentId)) ??
+        plannedCanary(await readState(reader, row.environmentId))) !== undefined,
     isRequested: (await requestsToStart(reader, deployment)).length > 0,
     isProjectDeleted: row.deletionId !== null,
   };
 }
 
 /** Returns an environment's latest switches, newest first. */
-export function historyOf(reader: Reader, environmentId: string) {
+export function readSwitchHistory(reader: DbReader, environmentId: string) {
   return reader
     .selectFrom("activation")
     .selectAll()
@@ -50,8 +50,11 @@ export function historyOf(reader: Reader, environmentId: string) {
 }
 
 /** Returns the deployment that a rollback would switch to if no canary is in flight. */
-export async function previousOf(reader: Reader, environmentId: string): Promise<string | undefined> {
-  return (await earlierVersionsOf(reader, environmentId)).way[0];
+export async function findRollbackTarget(
+  reader: DbReader,
+  environmentId: string,
+): Promise<string | undefined> {
+  return (await earlierVersions(reader, environmentId)).way[0];
 }
 
 /**
@@ -59,14 +62,17 @@ export async function previousOf(reader: Reader, environmentId: string): Promise
  * that order, and continues with the other versions that are older than the live one. During a canary, the first version is
  * the live one.
  */
-export async function rollbackTargetsOf(reader: Reader, environmentId: string): Promise<readonly string[]> {
-  const { way, older } = await earlierVersionsOf(reader, environmentId);
+export async function listRollbackTargets(
+  reader: DbReader,
+  environmentId: string,
+): Promise<readonly string[]> {
+  const { way, older } = await earlierVersions(reader, environmentId);
   const state = await readState(reader, environmentId);
-  const live = canaryOf(state) === undefined ? [] : [state.live ?? []].flat();
+  const live = plannedCanary(state) === undefined ? [] : [state.live ?? []].flat();
   return [...new Set([...live, ...way, ...older])];
 }
 
-async function earlierVersionsOf(reader: Reader, environmentId: string) {
+async function earlierVersions(reader: DbReader, environmentId: string) {
   const startable = await reader
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -76,12 +82,12 @@ async function earlierVersionsOf(reader: Reader, environmentId: string) {
     .whereRef("deployment.id", "!=", "environment.liveId")
     .where("deployment.liveAt", "is not", null)
     // Include a deployment that another rollback is currently starting.
-    .where("deployment.status", "in", ["ready", "stopped", ...UNDER_WAY])
+    .where("deployment.status", "in", ["ready", "stopped", ...IN_FLIGHT_STATUSES])
     .orderBy("deployment.number", "desc")
     .execute();
   const ids = startable.map(({ id }) => id);
   return {
-    way: wayBack(await historyOf(reader, environmentId), ids),
+    way: rollbackChain(await readSwitchHistory(reader, environmentId), ids),
     older: startable.filter(({ number, liveNumber }) => number < liveNumber).map(({ id }) => id),
   };
 }

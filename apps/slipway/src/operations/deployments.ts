@@ -1,33 +1,33 @@
-import { recordDeed } from "../database/audit.ts";
-import type { Change } from "../database/database.ts";
+import { recordAudit } from "../database/audit.ts";
+import type { DbTransaction } from "../database/database.ts";
 import { dispatch, readState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { linksFor } from "../database/links.ts";
-import { forgetTag, storeTag } from "../database/pushed-images.ts";
-import { variablesOf } from "../database/variables-of.ts";
+import { linkVariables } from "../database/links.ts";
+import { deleteTag, storeTag } from "../database/pushed-images.ts";
+import { readVariableRows } from "../database/variables-of.ts";
 import { newDeploymentId } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { isFinal } from "../model/deployment-status.ts";
-import { planAfter, planOf, type EnvironmentPlan } from "../model/environment-plan.ts";
+import { isFinalStatus } from "../model/deployment-status.ts";
+import { planAfterCommand, environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
-import { imageText, storedImageName } from "../model/image-name.ts";
+import { formatImageName, storedImageName } from "../model/image-name.ts";
 import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { ImageSources } from "../model/interfaces/images.ts";
-import type { Tree } from "../model/interfaces/tree-store.ts";
+import type { FileTree } from "../model/interfaces/tree-store.ts";
 import { PRODUCTION } from "../model/production.ts";
-import { parseScope, scopeColumn, type Scope } from "../model/scope.ts";
+import { parseScope, scopeColumn, type TokenScope } from "../model/scope.ts";
 import type { DeployResult } from "../workflows/deployment.ts";
-import { failureOf, giveUp } from "../workflows/give-up.ts";
+import { toDeploymentFailure, failDeployment } from "../workflows/give-up.ts";
 import { ensureBranch } from "./branches.ts";
-import { RefusedError, type Core } from "./core.ts";
-import { ensurePlace, type Destination, type Place } from "./places.ts";
-import { requireRevision, type Guard } from "./revision.ts";
+import { RefusedError, type OperationDeps } from "./core.ts";
+import { ensureDestination, type DeployDestination, type EnvironmentRef } from "./places.ts";
+import { requireRevision, type RevisionGuard } from "./revision.ts";
 
-export interface NewDeployment extends Destination, Guard {
+export interface NewDeployment extends DeployDestination, RevisionGuard {
   readonly source: DeploymentSource;
   /** The source tree, if it is already stored. No upload is needed then. */
-  readonly tree?: Pick<Tree, "digest">;
+  readonly tree?: Pick<FileTree, "digest">;
   readonly trigger: string;
   readonly actor: string;
   /** The idempotency key. Requests with the same key return the same deployment. */
@@ -36,7 +36,7 @@ export interface NewDeployment extends Destination, Guard {
   readonly skipCanary?: boolean;
 }
 
-export interface BegunDeployment extends Place {
+export interface StartedDeployment extends EnvironmentRef {
   readonly id: string;
   readonly number: number;
   readonly source: DeploymentSource;
@@ -58,38 +58,39 @@ interface StartedWorkflow {
  * because the workflow's key is the deployment ID.
  */
 export class Deployments {
-  readonly #core: Core;
-  readonly #onBegun: (deployment: BegunDeployment) => void;
+  readonly #core: OperationDeps;
+  readonly #onBegun: (deployment: StartedDeployment) => void;
 
-  constructor(core: Core, onBegun: (deployment: BegunDeployment) => void = () => undefined) {
+  constructor(core: OperationDeps, onBegun: (deployment: StartedDeployment) => void = () => undefined) {
     this.#core = core;
     this.#onBegun = onBegun;
   }
 
   /** Records a deployment and starts it. Once recorded, the deployment proceeds even after a crash. */
-  async create(wanted: NewDeployment): Promise<BegunDeployment> {
+  async create(requested: NewDeployment): Promise<StartedDeployment> {
     const { database, clock, desired } = this.#core;
-    if (wanted.source.kind === "image") {
+    if (requested.source.kind === "image") {
       requireContainers(this.#core.images);
       // Check access before creating the row, because the row itself gives the project read access to the image.
-      await this.#core.images.requireAccess(wanted.scope, storedImageName(wanted.source.image));
+      await this.#core.images.requireAccess(requested.scope, storedImageName(requested.source.image));
     }
     const { begun, replaced } = await database.change(async (change) => {
       const at = clock.now();
-      const { source } = wanted;
+      const { source } = requested;
       const { warnings, ...place } = await (source.kind === "git"
-        ? ensureBranch(change, wanted, source.branch, at)
-        : ensurePlace(change, wanted, at));
+        ? ensureBranch(change, requested, source.branch, at)
+        : ensureDestination(change, requested, at));
       if (source.kind === "image" && source.tag !== undefined)
-        await forgetTag(change, place.projectId, source.tag);
-      const known = (await findByKey(change, place, wanted)) ?? (await findSamePush(change, place, source));
+        await deleteTag(change, place.projectId, source.tag);
+      const known =
+        (await findByKey(change, place, requested)) ?? (await findSamePush(change, place, source));
       if (known !== undefined) return { begun: known, replaced: [] };
-      await requireRevision(change, place.environmentId, wanted);
-      const before = planOf(await readState(change, place.environmentId));
-      const made = await this.#insert(change, place, wanted, at);
-      await notePlace(change, made, warnings, at);
+      await requireRevision(change, place.environmentId, requested);
+      const before = environmentPlan(await readState(change, place.environmentId));
+      const made = await this.#insert(change, place, requested, at);
+      await recordDestination(change, made, warnings, at);
       const superseded = await dispatch(change, place.environmentId, "deploy", { deployment: made.id }, at);
-      const plan = planAfter(before, planOf(await readState(change, place.environmentId)));
+      const plan = planAfterCommand(before, environmentPlan(await readState(change, place.environmentId)));
       return { begun: { ...made, plan }, replaced: superseded };
     });
     if (replaced.length > 0) await desired.apply();
@@ -100,11 +101,11 @@ export class Deployments {
   }
 
   /** Records a tag of Slipway's registry without deploying it. */
-  async storeTag(project: string, tag: string, digest: string, scope: Scope): Promise<void> {
+  async storeTag(project: string, tag: string, digest: string, scope: TokenScope): Promise<void> {
     const { database, clock } = this.#core;
     await database.change(async (change) => {
       const at = clock.now();
-      const { projectId } = await ensurePlace(change, { name: project, project, scope }, at);
+      const { projectId } = await ensureDestination(change, { name: project, project, scope }, at);
       await storeTag(change, { projectId, tag, digest, pushedAt: at });
     });
   }
@@ -128,18 +129,18 @@ export class Deployments {
       await change.updateTable("deployment").set({ invocationId: current }).where("id", "=", id).execute();
       return current;
     });
-    return { result: () => this.#end(id, invocationId) };
+    return { result: () => this.#awaitResult(id, invocationId) };
   }
 
   /** Starts a deployment, or resumes it after an interruption, and fetches its source. */
   async resume(id: string): Promise<StartedWorkflow> {
-    const begun = await this.begin(id);
+    const started = await this.begin(id);
     await this.bringSource(id);
-    return begun;
+    return started;
   }
 
   /** Waits for the workflow's result. If the workflow is restarted after an upgrade, waits for the new invocation. */
-  async #end(id: string, invocationId: string): Promise<DeployResult> {
+  async #awaitResult(id: string, invocationId: string): Promise<DeployResult> {
     const { engine, database } = this.#core;
     try {
       return await engine.handle<DeployResult>(invocationId).attach();
@@ -151,7 +152,7 @@ export class Deployments {
         .executeTakeFirst();
       const next = row?.invocationId ?? invocationId;
       if (next === invocationId) throw error;
-      return this.#end(id, next);
+      return this.#awaitResult(id, next);
     }
   }
 
@@ -160,7 +161,7 @@ export class Deployments {
     id: string,
     actor: string,
     options: Pick<NewDeployment, "environment" | "clientKey" | "scope" | "ifRevision" | "skipCanary"> = {},
-  ): Promise<BegunDeployment> {
+  ): Promise<StartedDeployment> {
     const row = await this.#core.database.read
       .selectFrom("deployment")
       .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -188,7 +189,7 @@ export class Deployments {
   }
 
   /** Reports that the source has arrived. May be called more than once, and before the workflow waits for it. */
-  async sourceArrived(id: string, tree: Tree): Promise<void> {
+  async sourceArrived(id: string, tree: FileTree): Promise<void> {
     const { engine, services } = this.#core;
     await engine.promise(services.deployment, id, "uploaded").resolve(tree);
   }
@@ -196,7 +197,7 @@ export class Deployments {
   /** Fails the deployment because its source will not arrive. */
   async sourceFailed(id: string, failure: DeploymentFailure): Promise<void> {
     const { engine, services } = this.#core;
-    await giveUp(this.#core, id, failure);
+    await failDeployment(this.#core, id, failure);
     await engine.promise(services.deployment, id, "uploaded").reject(failure.message);
   }
 
@@ -207,7 +208,7 @@ export class Deployments {
       if (tree !== null) await this.sourceArrived(id, tree);
     } catch (error) {
       if (error instanceof StoreUnavailableError) return; // The workflow checks again and waits for the store.
-      const { code, ...failure } = failureOf(error);
+      const { code, ...failure } = toDeploymentFailure(error);
       // Treat an unrecognized error as an unreadable file.
       await this.sourceFailed(id, { ...failure, code: code === "internal" ? "source_invalid" : code });
     }
@@ -217,7 +218,7 @@ export class Deployments {
    * Cancels an in-flight deployment, or the rollback, promotion or restart that is starting the deployment. Stops any
    * instances that were starting. A canary loses its traffic and is drained first, unless it is cancelled a second time.
    */
-  async cancel(id: string, actor: string, guard: Guard = {}): Promise<void> {
+  async cancel(id: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
     const { database, clock, desired, engine } = this.#core;
     const row = await database.change(async (change) => {
       const found = await change
@@ -230,9 +231,9 @@ export class Deployments {
       const at = clock.now();
       const outcome = await dispatch(change, found.environmentId, "cancel", { deployment: id, actor }, at);
       if (outcome === "requests" || outcome === "deployment")
-        await recordDeed(change, { at, actor, action: "cancel", target: id });
+        await recordAudit(change, { at, actor, action: "cancel", target: id });
       if (outcome !== "rejected") return outcome === "requests" ? { invocationId: null } : found;
-      const why = isFinal(found.status)
+      const why = isFinalStatus(found.status)
         ? `it has already finished (status: ${found.status})`
         : `it is ${found.status}`;
       throw new RefusedError("conflict", `${id} cannot be cancelled: ${why}.`);
@@ -244,11 +245,11 @@ export class Deployments {
   }
 
   async #insert(
-    change: Change,
-    place: Place,
+    change: DbTransaction,
+    place: EnvironmentRef,
     { source, tree, trigger, actor, clientKey, scope, skipCanary = false }: NewDeployment,
     at: number,
-  ): Promise<BegunDeployment> {
+  ): Promise<StartedDeployment> {
     const { environmentId, projectId, project } = place;
     const { latestNumber } = await change
       .selectFrom("environment")
@@ -298,15 +299,15 @@ export class Deployments {
       detail: { from: null, to: status, number, trigger, actor },
     });
     const detail = { trigger, number, environment: place.environment, ...(skipCanary && { skipCanary }) };
-    await recordDeed(change, { at, actor, action: "deploy", target: id, detail });
+    await recordAudit(change, { at, actor, action: "deploy", target: id, detail });
     return { ...place, id, number, source, isOld: false };
   }
 
   /** Encrypts a snapshot of the current variables. Later changes apply only to the next deployment. */
-  async #sealVariables(change: Change, environmentId: string): Promise<string> {
+  async #sealVariables(change: DbTransaction, environmentId: string): Promise<string> {
     const { secrets } = this.#core;
-    const rows = await variablesOf(change, environmentId);
-    const links = await linksFor(change, environmentId);
+    const rows = await readVariableRows(change, environmentId);
+    const links = await linkVariables(change, environmentId);
     if (rows.length + links.length === 0) return "";
     const own = rows.map((row) => [row.name, secrets.open(row.value, row.environmentId)] as const);
     return secrets.seal(JSON.stringify(Object.fromEntries([...links, ...own])), environmentId);
@@ -317,13 +318,13 @@ export class Deployments {
  * Records an initial step that explains how the deployment's environment was chosen. Does nothing unless there are warnings
  * or a tag created a new preview.
  */
-async function notePlace(
-  change: Change,
-  begun: BegunDeployment,
+async function recordDestination(
+  change: DbTransaction,
+  started: StartedDeployment,
   warnings: readonly string[],
   at: number,
 ): Promise<void> {
-  const { id: deploymentId, environment, source, number } = begun;
+  const { id: deploymentId, environment, source, number } = started;
   const isNewByTag =
     source.kind === "image" && source.tag !== undefined && number === 1 && environment !== PRODUCTION;
   if (warnings.length === 0 && !isNewByTag) return;
@@ -362,7 +363,9 @@ function sameSource(
     const { tag, ...rest } = source;
     const same = tag === undefined && rest.settingsFrom === undefined ? rest : { ...rest, settingsFrom: id };
     const image =
-      digest === null ? source.image : imageText({ ...storedImageName(source.image), reference: digest });
+      digest === null
+        ? source.image
+        : formatImageName({ ...storedImageName(source.image), reference: digest });
     return { source: { ...same, image } };
   }
   if (digest === null) throw new RefusedError("conflict", `The source of ${id} was never uploaded.`);
@@ -384,10 +387,10 @@ function sameSource(
  * same image after a failure or after another deployment counts as a new push.
  */
 async function findSamePush(
-  change: Change,
-  place: Place,
+  change: DbTransaction,
+  place: EnvironmentRef,
   source: DeploymentSource,
-): Promise<BegunDeployment | undefined> {
+): Promise<StartedDeployment | undefined> {
   if (source.kind !== "image" || source.tag === undefined) return undefined;
   const newest = await change
     .selectFrom("deployment")
@@ -396,15 +399,15 @@ async function findSamePush(
     .orderBy("number", "desc")
     .limit(1)
     .executeTakeFirst();
-  if (newest?.source !== JSON.stringify(source) || isFinal(newest.status)) return undefined;
+  if (newest?.source !== JSON.stringify(source) || isFinalStatus(newest.status)) return undefined;
   return { ...place, id: newest.id, number: newest.number, source, isOld: true };
 }
 
 async function findByKey(
-  change: Change,
-  place: Place,
+  change: DbTransaction,
+  place: EnvironmentRef,
   { clientKey, source }: NewDeployment,
-): Promise<BegunDeployment | undefined> {
+): Promise<StartedDeployment | undefined> {
   if (clientKey === undefined) return undefined;
   const row = await change
     .selectFrom("deployment")

@@ -1,13 +1,13 @@
 import { isIP } from "node:net";
 import { domainToASCII } from "node:url";
 
-import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
-import type { Change } from "../database/database.ts";
+import { environmentTitle, recordAudit } from "../database/audit.ts";
+import type { DbTransaction } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import type { CertificateState } from "../model/interfaces/certificates.ts";
-import { isHostName, publicHostOf } from "../model/public-hosts.ts";
-import { isInScope, type Scope } from "../model/scope.ts";
-import { RefusedError, type Core } from "./core.ts";
+import { isHostName, publicHost } from "../model/public-hosts.ts";
+import { isInScope, type TokenScope } from "../model/scope.ts";
+import { RefusedError, type OperationDeps } from "./core.ts";
 
 export interface DomainView {
   readonly host: string;
@@ -18,9 +18,9 @@ export interface DomainView {
 
 /** Manages custom domains. Each belongs to one environment. */
 export class Domains {
-  readonly #core: Core;
+  readonly #core: OperationDeps;
 
-  constructor(core: Core) {
+  constructor(core: OperationDeps) {
     this.#core = core;
   }
 
@@ -42,17 +42,17 @@ export class Domains {
     environmentId: string,
     name: string,
     actor: string,
-    scope?: Scope,
+    scope?: TokenScope,
     guard: DomainGuard = {},
   ): Promise<DomainView> {
     const { database, clock, desired, baseDomain, publicDomains, certificates } = this.#core;
-    const host = hostOf(name, baseDomain);
+    const host = normalizeHost(name, baseDomain);
     const added = await database.change(async (change) => {
       await requireSame(change, host, guard);
       const known = await change.selectFrom("domain").selectAll().where("host", "=", host).executeTakeFirst();
       if (known?.environmentId === environmentId) return { host, createdAt: known.createdAt };
       if (known !== undefined) {
-        const owner = await nameOfEnvironment(change, known.environmentId);
+        const owner = await environmentTitle(change, known.environmentId);
         const [project = ""] = owner.split("/");
         throw new RefusedError(
           "conflict",
@@ -64,7 +64,7 @@ export class Domains {
       await requireUnreserved(change, host, environmentId, publicDomains);
       const createdAt = clock.now();
       await change.insertInto("domain").values({ host, environmentId, createdAt }).execute();
-      await this.#note(change, environmentId, { action: "domain add", host, actor });
+      await this.#record(change, environmentId, { action: "domain add", host, actor });
       return { host, createdAt };
     });
     await desired.apply();
@@ -74,7 +74,7 @@ export class Domains {
 
   async remove(environmentId: string, name: string, actor: string, guard: DomainGuard = {}): Promise<void> {
     const { database, desired, baseDomain } = this.#core;
-    const host = hostOf(name, baseDomain);
+    const host = normalizeHost(name, baseDomain);
     await database.change(async (change) => {
       await requireSame(change, host, guard);
       const { numDeletedRows } = await change
@@ -84,7 +84,7 @@ export class Domains {
         .executeTakeFirst();
       if (numDeletedRows === 0n)
         throw new RefusedError("not_found", `${host} is not a domain of this environment.`);
-      await this.#note(change, environmentId, { action: "domain remove", host, actor });
+      await this.#record(change, environmentId, { action: "domain remove", host, actor });
     });
     await desired.apply();
   }
@@ -98,11 +98,11 @@ export class Domains {
     const environments = await database.read.selectFrom("environment").select(["id", "label"]).execute();
     const warnings: string[] = [];
     for (const { id, label } of environments) {
-      const host = publicHostOf(label, publicDomains);
+      const host = publicHost(label, publicDomains);
       const owner = owners.get(host) ?? id;
       if (owner === id) continue;
       const [name, other] = await Promise.all(
-        [id, owner].map((each) => nameOfEnvironment(database.read, each)),
+        [id, owner].map((each) => environmentTitle(database.read, each)),
       );
       warnings.push(
         `${name} is not served at ${host}, which is a domain of ${other}. Remove that domain, or add another domain to ${name}.`,
@@ -133,8 +133,8 @@ export class Domains {
     return { host, createdAt, ...(certificates && { certificate: certificates.stateOf(host) }) };
   }
 
-  async #note(
-    change: Change,
+  async #record(
+    change: DbTransaction,
     environmentId: string,
     { action, host, actor }: { readonly action: string; readonly host: string; readonly actor: string },
   ): Promise<void> {
@@ -144,15 +144,15 @@ export class Domains {
       .select("projectId")
       .where("id", "=", environmentId)
       .executeTakeFirstOrThrow();
-    const target = await nameOfEnvironment(change, environmentId);
+    const target = await environmentTitle(change, environmentId);
     const detail = { host, action };
     await appendEvent(change, { at, projectId, environmentId, kind: "domain", detail });
-    await recordDeed(change, { at, actor, action, target, detail: { host } });
+    await recordAudit(change, { at, actor, action, target, detail: { host } });
   }
 }
 
 /** Normalizes a host name as browsers do: lowercase, Punycode-encoded and without a trailing dot. */
-function hostOf(name: string, baseDomain: string): string {
+function normalizeHost(name: string, baseDomain: string): string {
   const host = domainToASCII(name.trim().replace(/\.$/, "")).toLowerCase();
   if (!isHostName(host) || isIP(host) !== 0) {
     const rule = "Use a name such as shop.example.com, without http:// or a port.";
@@ -172,7 +172,7 @@ function hostOf(name: string, baseDomain: string): string {
  * generated name, so it would take their traffic.
  */
 async function requireUnreserved(
-  change: Change,
+  change: DbTransaction,
   host: string,
   environmentId: string,
   publicDomains: readonly string[],
@@ -197,7 +197,7 @@ export interface DomainGuard {
 }
 
 /** @throws RefusedError "environment_changed". */
-async function requireSame(change: Change, host: string, { ifCreatedAt }: DomainGuard): Promise<void> {
+async function requireSame(change: DbTransaction, host: string, { ifCreatedAt }: DomainGuard): Promise<void> {
   if (ifCreatedAt === undefined) return;
   const row = await change
     .selectFrom("domain")

@@ -2,12 +2,12 @@
 
 import type { Selectable } from "kysely";
 
-import type { Reader } from "../database/database.ts";
+import type { DbReader } from "../database/database.ts";
 import { readState } from "../database/environment-state.ts";
 import type { RequestRow } from "../database/requests.ts";
 import type { DeploymentTable, EnvironmentTable } from "../database/tables.ts";
-import { UNDER_WAY } from "../model/deployment-status.ts";
-import { competingSource, planOf, type EnvironmentPlan } from "../model/environment-plan.ts";
+import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { competingSource, environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
 import { switchViews, type RequestView } from "./request-views.ts";
 
 export interface EnvironmentActivity {
@@ -31,8 +31,8 @@ export interface EnvironmentActivity {
   }[];
 }
 
-export async function activityOf(
-  reader: Reader,
+export async function readActivity(
+  reader: DbReader,
   environment: Selectable<EnvironmentTable>,
   deployments: readonly Selectable<DeploymentTable>[],
   requests: readonly RequestRow[],
@@ -41,7 +41,7 @@ export async function activityOf(
   const switches = switchViews(requests);
   // A version that a rollback, promotion or restart is starting has the same statuses as a new deployment.
   const inFlight = deployments
-    .filter(({ status, liveAt }) => UNDER_WAY.includes(status) && liveAt === null)
+    .filter(({ status, liveAt }) => IN_FLIGHT_STATUSES.includes(status) && liveAt === null)
     .filter(({ id }) => switches.every(({ deployment }) => deployment !== id))
     .map(({ id, number }) => ({
       id,
@@ -62,7 +62,7 @@ export async function activityOf(
   };
   const competing = state && competingSource(state);
   return {
-    plan: state === undefined ? { ...idle, replaced: [], abandoned: [] } : planOf(state),
+    plan: state === undefined ? { ...idle, replaced: [], abandoned: [] } : environmentPlan(state),
     ...(competing !== undefined && { competingSource: competing }),
     ...(switches.length > 0 && { requests: switches }),
     ...(isStopped === 0 && requests.some(({ kind }) => kind === "stop") && { isStopping: true }),

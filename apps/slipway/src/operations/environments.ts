@@ -1,29 +1,34 @@
 import { randomUUID } from "node:crypto";
 
-import { stopUnvisited, type Activation } from "../database/activate.ts";
-import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
-import { endedCanaryOf, runningCanary } from "../database/canaries.ts";
-import type { Change, Reader } from "../database/database.ts";
+import { stopIfUnrouted, type Activation } from "../database/activate.ts";
+import { environmentTitle, recordAudit } from "../database/audit.ts";
+import { findEndedCanary, runningCanary } from "../database/canaries.ts";
+import type { DbTransaction, DbReader } from "../database/database.ts";
 import { dispatch, readState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import type { Acceptance } from "../model/environment-commands.ts";
-import { canaryOf, planAfter, planOf, type Planned } from "../model/environment-plan.ts";
-import { obstacle, type DeploymentAction } from "../model/gate.ts";
+import type { AcceptedCommand } from "../model/environment-commands.ts";
+import {
+  plannedCanary,
+  planAfterCommand,
+  environmentPlan,
+  type WithPlan,
+} from "../model/environment-plan.ts";
+import { actionBlocker, type DeploymentAction } from "../model/gate.ts";
 import { PRODUCTION } from "../model/production.ts";
-import { RefusedError, type Core } from "./core.ts";
-import { factsOf, previousOf } from "./deployment-facts.ts";
+import { RefusedError, type OperationDeps } from "./core.ts";
+import { readActionContext, findRollbackTarget } from "./deployment-facts.ts";
 import { submitRequest } from "./requests.ts";
-import { requireRevision, type Guard } from "./revision.ts";
+import { requireRevision, type RevisionGuard } from "./revision.ts";
 import { wakeLive } from "./wake-live.ts";
-import { endAbandoned } from "./watch.ts";
+import { reconcileAbandoned } from "./watch.ts";
 
-export interface Intent extends Guard {
+export interface ActionRequest extends RevisionGuard {
   readonly actor: string;
   readonly reason?: string;
 }
 
 /** What the user saw when requesting a rollback. Both default to the current state. */
-export interface RollbackIntent extends Intent {
+export interface RollbackRequest extends ActionRequest {
   readonly seen?: string;
   /** Null if the user saw that there is no canary. */
   readonly seenCanary?: string | null;
@@ -32,9 +37,9 @@ export interface RollbackIntent extends Intent {
 
 /** Switches environments' traffic between deployments, and stops and restarts environments. */
 export class Environments {
-  readonly #core: Core;
+  readonly #core: OperationDeps;
 
-  constructor(core: Core) {
+  constructor(core: OperationDeps) {
     this.#core = core;
   }
 
@@ -42,7 +47,7 @@ export class Environments {
   async withPlanOf<Result extends object>(
     deployment: string,
     command: () => Promise<Result>,
-  ): Promise<Planned<Result>> {
+  ): Promise<WithPlan<Result>> {
     const row = await this.#core.database.read
       .selectFrom("deployment")
       .select("environmentId")
@@ -56,15 +61,18 @@ export class Environments {
   async withPlan<Result extends object>(
     environmentId: string,
     command: () => Promise<Result>,
-  ): Promise<Planned<Result>> {
+  ): Promise<WithPlan<Result>> {
     const { read } = this.#core.database;
-    const before = planOf(await readState(read, environmentId));
+    const before = environmentPlan(await readState(read, environmentId));
     const result = await command();
-    return { ...result, plan: planAfter(before, planOf(await readState(read, environmentId))) };
+    return {
+      ...result,
+      plan: planAfterCommand(before, environmentPlan(await readState(read, environmentId))),
+    };
   }
 
   /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
-  async promote(deployment: string, intent: Intent): Promise<Activation> {
+  async promote(deployment: string, intent: ActionRequest): Promise<Activation> {
     if ((await runningCanary(this.#core.database.read, deployment)) !== undefined) {
       const message = `${deployment} is in a canary rollout. To skip its remaining steps, run: slipway canary promote ${deployment}`;
       throw new RefusedError("conflict", message);
@@ -77,21 +85,21 @@ export class Environments {
    * Rolls back to `to`. The default is the live version during a canary, and the previously live deployment otherwise. If the
    * same request is sent several times, only one takes effect. The others return the current live deployment.
    */
-  async rollBack(environmentId: string, intent: RollbackIntent): Promise<Activation> {
+  async rollBack(environmentId: string, intent: RollbackRequest): Promise<Activation> {
     const { database } = this.#core;
     const state = await readState(database.read, environmentId);
     const { live } = state;
     if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
     const { seen = live, to, actor, reason } = intent;
-    const seenCanary = intent.seenCanary ?? canaryOf(state);
+    const seenCanary = intent.seenCanary ?? plannedCanary(state);
     // `seen` promises that a repetition is harmless, but ending a canary does not change the live version.
     const reliesOnSeen = intent.seen !== undefined && intent.seenCanary === undefined && to === undefined;
     if (intent.to !== undefined) {
-      const facts = await this.#require("promote", intent.to, ["it is already live"]);
-      if (facts.environmentId !== environmentId)
+      const info = await this.#require("promote", intent.to, ["it is already live"]);
+      if (info.environmentId !== environmentId)
         throw new RefusedError("invalid", `${intent.to} belongs to another environment.`);
     }
-    const made = await this.#carryOut(environmentId, intent, async (change, id, at) => {
+    const made = await this.#execute(environmentId, intent, async (change, id, at) => {
       const command = {
         id,
         actor,
@@ -99,9 +107,9 @@ export class Environments {
         seen,
         seenCanary,
         to,
-        previous: await previousOf(change, environmentId),
+        previous: await findRollbackTarget(change, environmentId),
       };
-      const before = planOf(await readState(change, environmentId));
+      const before = environmentPlan(await readState(change, environmentId));
       const accepted = await dispatch(change, environmentId, "rollback", command, at);
       if (accepted.target === undefined)
         throw new RefusedError("conflict", `There is no deployment before ${seen} to roll back to.`);
@@ -109,21 +117,21 @@ export class Environments {
         await rejectPossibleRepetition(change, environmentId, accepted.target);
       // A rollback that switches traffic is audited with the switch.
       if (accepted.request !== undefined) return accepted;
-      const { abandoned } = planAfter(before, planOf(await readState(change, environmentId)));
+      const { abandoned } = planAfterCommand(before, environmentPlan(await readState(change, environmentId)));
       const detail = {
         abandoned: abandoned.flatMap(({ deployment }) => deployment ?? []),
         ...(reason !== undefined && { reason }),
       };
       if (abandoned.length > 0)
-        await recordDeed(change, { at, actor, action: "rollback", target: accepted.target, detail });
+        await recordAudit(change, { at, actor, action: "rollback", target: accepted.target, detail });
       return accepted;
     });
     if (made !== undefined && made.outcome !== "unchanged") return made;
-    return { outcome: "unchanged", to: (await liveOf(database.read, environmentId)) ?? live };
+    return { outcome: "unchanged", to: (await findLiveId(database.read, environmentId)) ?? live };
   }
 
   /** Stops the live deployment. Requests then get an offline page. */
-  async stop(environmentId: string, actor: string, guard: Guard = {}): Promise<void> {
+  async stop(environmentId: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
     const invocationId = await this.#submit(environmentId, "stop", actor, guard);
     await this.#core.engine.handle(invocationId).attach();
   }
@@ -143,11 +151,11 @@ export class Environments {
       );
     // Record which workflows have completed. The removal waits for this information, and `Watch` would otherwise record it
     // only every ten seconds.
-    await endAbandoned(this.#core);
+    await reconcileAbandoned(this.#core);
     const invocationId = await this.#submit(environmentId, "remove", actor);
     return {
       hasEnded: async () => {
-        await endAbandoned(this.#core);
+        await reconcileAbandoned(this.#core);
         const call = engine.describe(invocationId);
         return call === undefined || call.result !== undefined;
       },
@@ -165,7 +173,7 @@ export class Environments {
    * Releases the hold after a rollback. The next deployment that becomes ready goes live, even if it started before the
    * rollback.
    */
-  async unpin(environmentId: string, actor: string, guard: Guard = {}): Promise<void> {
+  async unpin(environmentId: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
     const { database, clock } = this.#core;
     await database.change(async (change) => {
       await requireRevision(change, environmentId, guard);
@@ -178,13 +186,13 @@ export class Environments {
         .executeTakeFirstOrThrow();
       const detail = { held: false, actor };
       await appendEvent(change, { at, projectId, environmentId, kind: "environment", detail });
-      const target = await nameOfEnvironment(change, environmentId);
-      await recordDeed(change, { at, actor, action: "unpin", target });
+      const target = await environmentTitle(change, environmentId);
+      await recordAudit(change, { at, actor, action: "unpin", target });
     });
   }
 
   /** Stops a deployment. If it is live, requests then get an offline page. */
-  async stopDeployment(deployment: string, actor: string, guard: Guard = {}): Promise<void> {
+  async stopDeployment(deployment: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
     const { database, clock, desired } = this.#core;
     const { environmentId, isLive, status } = await this.#require("stop", deployment, [
       "it is not running (status: stopped)",
@@ -194,23 +202,23 @@ export class Environments {
       await requireRevision(change, environmentId, guard);
       if (status === "stopped") return;
       const at = clock.now();
-      const outcome = await stopUnvisited(change, environmentId, deployment, at);
+      const outcome = await stopIfUnrouted(change, environmentId, deployment, at);
       if (outcome === "visited")
         throw new RefusedError("conflict", `Cannot stop ${deployment} while it is going live.`);
-      if (outcome === "stopped") await recordDeed(change, { at, actor, action: "stop", target: deployment });
+      if (outcome === "stopped") await recordAudit(change, { at, actor, action: "stop", target: deployment });
     });
     await desired.apply();
   }
 
   /** Restarts a live deployment that has stopped. */
-  async wakeDeployment(deployment: string, intent: Intent): Promise<Activation> {
+  async wakeDeployment(deployment: string, intent: ActionRequest): Promise<Activation> {
     const { environmentId } = await this.#require("wake", deployment, ["it is already running"]);
     return this.wake(environmentId, intent);
   }
 
   /** Restarts the environment's live deployment. */
-  async wake(environmentId: string, intent: Intent): Promise<Activation> {
-    const live = await liveOf(this.#core.database.read, environmentId);
+  async wake(environmentId: string, intent: ActionRequest): Promise<Activation> {
+    const live = await findLiveId(this.#core.database.read, environmentId);
     if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
     return this.#activate(environmentId, "wake", live, intent);
   }
@@ -221,9 +229,9 @@ export class Environments {
   }
 
   async #require(action: DeploymentAction, deployment: string, allowed: readonly string[]) {
-    const facts = await factsOf(this.#core.database.read, deployment);
-    if (facts === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
-    const why = obstacle(action, facts);
+    const info = await readActionContext(this.#core.database.read, deployment);
+    if (info === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
+    const why = actionBlocker(action, info);
     // The obstacles in `allowed` mean that the deployment is already in the requested state, which is not an error.
     if (why !== undefined && !allowed.includes(why)) {
       throw new RefusedError(
@@ -231,14 +239,14 @@ export class Environments {
         `Cannot ${action === "rollback" ? "roll back" : action} ${deployment}: ${why}.`,
       );
     }
-    return facts;
+    return info;
   }
 
   async #submit(
     environmentId: string,
     kind: "stop" | "remove",
     actor: string,
-    guard: Guard = {},
+    guard: RevisionGuard = {},
   ): Promise<string> {
     const { database, clock } = this.#core;
     const { request } = await database.change(async (change) => {
@@ -252,10 +260,10 @@ export class Environments {
     environmentId: string,
     kind: "promote" | "wake",
     deployment: string,
-    intent: Intent,
+    intent: ActionRequest,
   ): Promise<Activation> {
     const { actor, reason } = intent;
-    const made = await this.#carryOut(environmentId, intent, (change, id, at) =>
+    const made = await this.#execute(environmentId, intent, (change, id, at) =>
       dispatch(change, environmentId, kind, { id, deployment, actor, reason }, at),
     );
     return made ?? { outcome: "unchanged", to: deployment };
@@ -265,10 +273,10 @@ export class Environments {
    * Passes a command to the state machine, which determines its order relative to other requests, and waits for its result.
    * Returns undefined if this command has not switched traffic.
    */
-  async #carryOut(
+  async #execute(
     environmentId: string,
-    guard: Guard,
-    accept: (change: Change, id: string, at: number) => Promise<Acceptance>,
+    guard: RevisionGuard,
+    accept: (change: DbTransaction, id: string, at: number) => Promise<AcceptedCommand>,
   ): Promise<Activation | undefined> {
     const { database, clock, engine, desired } = this.#core;
     const own = randomUUID();
@@ -286,7 +294,7 @@ export class Environments {
   }
 }
 
-async function liveOf(reader: Reader, environmentId: string): Promise<string | undefined> {
+async function findLiveId(reader: DbReader, environmentId: string): Promise<string | undefined> {
   const row = await reader
     .selectFrom("environment")
     .select("liveId")
@@ -297,11 +305,11 @@ async function liveOf(reader: Reader, environmentId: string): Promise<string | u
 
 /** @throws RefusedError "conflict" if an earlier copy of the rollback may have ended a canary. This undoes the transaction. */
 async function rejectPossibleRepetition(
-  change: Change,
+  change: DbTransaction,
   environmentId: string,
   target: string,
 ): Promise<void> {
-  const canary = await endedCanaryOf(change, environmentId);
+  const canary = await findEndedCanary(change, environmentId);
   if (canary === undefined) return;
   throw new RefusedError(
     "conflict",

@@ -1,7 +1,7 @@
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { isInScope, type Scope } from "../model/scope.ts";
-import type { Core } from "./core.ts";
+import { isInScope, type TokenScope } from "../model/scope.ts";
+import type { OperationDeps } from "./core.ts";
 
 /** An entry of the event log. */
 export interface EventView {
@@ -18,10 +18,10 @@ export interface EventView {
 const PAGE = 100;
 
 /** Reads the ordered event log. */
-export class Events {
-  readonly #core: Pick<Core, "database">;
+export class EventLog {
+  readonly #core: Pick<OperationDeps, "database">;
 
-  constructor(core: Pick<Core, "database">) {
+  constructor(core: Pick<OperationDeps, "database">) {
     this.#core = core;
   }
 
@@ -36,7 +36,7 @@ export class Events {
   }
 
   /** Yields all events after `after`, then new events as they occur, until the signal aborts. */
-  async *follow(after: number, signal: AbortSignal, scope?: Scope): AsyncGenerator<EventView> {
+  async *follow(after: number, signal: AbortSignal, scope?: TokenScope): AsyncGenerator<EventView> {
     const { database } = this.#core;
     let changed = Promise.withResolvers<void>();
     const wake = (): void => changed.resolve();

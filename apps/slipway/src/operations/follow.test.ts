@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { failingWorkers, follow } from "./follow.ts";
+import { failingWorkers, followDeployment } from "./follow.ts";
 
 test("a finished deployment is followed until its last step is recorded, ignoring steps interrupted by a crash", async () => {
   const steps = [
@@ -14,7 +14,10 @@ test("a finished deployment is followed until its last step is recorded, ignorin
   }));
   const last = seen.at(-1);
   const read = () => Promise.resolve(seen.shift());
-  assert.equal(await follow({ read, onChange: () => undefined, signal: new AbortController().signal }), last);
+  assert.equal(
+    await followDeployment({ read, onChange: () => undefined, signal: new AbortController().signal }),
+    last,
+  );
 });
 
 test("a live deployment is followed until no worker is pending", async () => {
@@ -28,7 +31,10 @@ test("a live deployment is followed until no worker is pending", async () => {
   }));
   const last = seen.at(-1);
   const read = () => Promise.resolve(seen.shift());
-  assert.equal(await follow({ read, onChange: () => undefined, signal: new AbortController().signal }), last);
+  assert.equal(
+    await followDeployment({ read, onChange: () => undefined, signal: new AbortController().signal }),
+    last,
+  );
 });
 
 test("a live deployment is followed until its workers run or fail persistently", async () => {
@@ -42,7 +48,11 @@ test("a live deployment is followed until its workers run or fail persistently",
       workers: [{ name: "mail", instances: [instance] }],
     }));
     const read = () => Promise.resolve(seen.shift());
-    const ended = await follow({ read, onChange: () => undefined, signal: new AbortController().signal });
+    const ended = await followDeployment({
+      read,
+      onChange: () => undefined,
+      signal: new AbortController().signal,
+    });
     assert.deepEqual([seen.length, failingWorkers(ended).length], [0, end.trouble === undefined ? 0 : 1]);
   }
 });
@@ -58,5 +68,8 @@ test("a live deployment is followed for as long as its switch waits for a region
   }));
   const last = seen.at(-1);
   const read = () => Promise.resolve(seen.shift());
-  assert.equal(await follow({ read, onChange: () => undefined, signal: new AbortController().signal }), last);
+  assert.equal(
+    await followDeployment({ read, onChange: () => undefined, signal: new AbortController().signal }),
+    last,
+  );
 });

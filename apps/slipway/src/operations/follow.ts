@@ -1,4 +1,4 @@
-import { UNDER_WAY } from "../model/deployment-status.ts";
+import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import type { DeploymentDetail, StepView } from "./views.ts";
 
 const INTERVAL_MS = 250;
@@ -23,7 +23,7 @@ export interface FollowOptions {
  * Polls a deployment until it finishes, with no timeout. Polling is used because it cannot miss an update if a process
  * restarts. Resolves with undefined if the deployment is deleted or the signal aborts.
  */
-export async function follow({
+export async function followDeployment({
   read,
   onChange,
   signal,
@@ -35,7 +35,7 @@ export async function follow({
     onChange(detail);
     if (hasEnded(detail) && pendingWorkers(detail).length === 0) {
       endedAt ??= Date.now();
-      const open = openSteps(detail.steps);
+      const open = runningSteps(detail.steps);
       // The deployment is live before the edge replicas have confirmed the switch. A region that lags adds a note.
       const isSwitching = detail.isLive && open.some(({ name }) => name === "switch");
       const switchMs = detail.notes === undefined ? SWITCH_MS : Number.POSITIVE_INFINITY;
@@ -49,7 +49,7 @@ export async function follow({
 }
 
 /** Returns the running steps. Excludes attempts that a crash interrupted, which stay "begun" forever. */
-export function openSteps(steps: readonly StepView[]): readonly StepView[] {
+export function runningSteps(steps: readonly StepView[]): readonly StepView[] {
   return steps.filter(
     ({ name, attempt, status }) =>
       status === "begun" && !steps.some((other) => other.name === name && other.attempt > attempt),
@@ -80,11 +80,11 @@ export function failingWorkers({
 }: DeploymentDetail): readonly { readonly name: string; readonly reason: string }[] {
   return workers.flatMap(({ name, readiness, instances }) => {
     if (readiness?.status === "overdue") return { name, reason: `is not ready: ${readiness.reason ?? ""}` };
-    const trouble = instances.find((each) => each.trouble !== undefined)?.trouble;
-    if (trouble === undefined) return [];
+    const problem = instances.find((each) => each.trouble !== undefined)?.trouble;
+    if (problem === undefined) return [];
     return {
       name,
-      reason: `${trouble.kind === "start" ? "fails to start" : "keeps crashing"}: ${trouble.reason}`,
+      reason: `${problem.kind === "start" ? "fails to start" : "keeps crashing"}: ${problem.reason}`,
     };
   });
 }
@@ -94,7 +94,7 @@ export function failingWorkers({
  * will never go live.
  */
 export function hasEnded({ status }: Pick<DeploymentDetail, "status">): boolean {
-  return !UNDER_WAY.includes(status);
+  return !IN_FLIGHT_STATUSES.includes(status);
 }
 
 export function pause(ms: number, signal: AbortSignal): Promise<void> {

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import type { Instance } from "../model/interfaces/region.ts";
-import { World } from "../testing/world.ts";
-import { InstanceNews } from "./instance-news.ts";
+import { TestSlipway } from "../testing/world.ts";
+import { InstanceEvents } from "./instance-news.ts";
 
 it("an instance change produces one event per affected deployment", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const id = await world.deploy();
   const { database, clock } = world.machine;
   const instance = {
@@ -26,7 +26,7 @@ it("an instance change produces one event per affected deployment", async () => 
       return () => undefined;
     },
   });
-  const news = new InstanceNews({ database, clock, regions: [region] }, (message) => assert.fail(message));
+  const news = new InstanceEvents({ database, clock, regions: [region] }, (message) => assert.fail(message));
   const noted = Promise.withResolvers<void>();
   const stop = database.onChange(noted.resolve);
   instances = [{ ...instance, status: "restarting", restarts: 1 }];

@@ -1,26 +1,29 @@
 import { appendEvent } from "../database/event-log.ts";
-import type { Core } from "./core.ts";
+import type { OperationDeps } from "./core.ts";
 
 /** Changes within this time are combined into one event per deployment. */
 const TOGETHER_MS = 200;
 
 /** Appends events when instances start, become healthy or exit, so that the dashboard and the CLI can update. */
-export class InstanceNews {
-  readonly #core: Pick<Core, "database" | "clock" | "regions">;
+export class InstanceEvents {
+  readonly #core: Pick<OperationDeps, "database" | "clock" | "regions">;
   readonly #onWarning: (message: string) => void;
   readonly #leave: ReadonlyArray<() => void>;
   /** The last recorded instance state of each deployment. */
   #noted: ReadonlyMap<string, string>;
   #timer: NodeJS.Timeout | undefined;
-  #turn: Promise<void> = Promise.resolve();
+  #lock: Promise<void> = Promise.resolve();
 
-  constructor(core: Pick<Core, "database" | "clock" | "regions">, onWarning: (message: string) => void) {
+  constructor(
+    core: Pick<OperationDeps, "database" | "clock" | "regions">,
+    onWarning: (message: string) => void,
+  ) {
     this.#core = core;
     this.#onWarning = onWarning;
-    this.#noted = this.#look();
+    this.#noted = this.#snapshot();
     this.#leave = core.regions.map((region) =>
       region.onChange(() => {
-        this.#timer ??= setTimeout(() => this.#note(), TOGETHER_MS).unref();
+        this.#timer ??= setTimeout(() => this.#recordChanges(), TOGETHER_MS).unref();
       }),
     );
   }
@@ -28,10 +31,10 @@ export class InstanceNews {
   async close(): Promise<void> {
     for (const leave of this.#leave) leave();
     clearTimeout(this.#timer);
-    await this.#turn;
+    await this.#lock;
   }
 
-  #look(): ReadonlyMap<string, string> {
+  #snapshot(): ReadonlyMap<string, string> {
     const found = new Map<string, string>();
     for (const region of this.#core.regions) {
       for (const { deployment, worker, index, status, restarts, trouble } of region.list()) {
@@ -47,15 +50,15 @@ export class InstanceNews {
     return found;
   }
 
-  #note(): void {
+  #recordChanges(): void {
     this.#timer = undefined;
     const before = this.#noted;
-    const now = this.#look();
+    const now = this.#snapshot();
     this.#noted = now;
     const changed = [...new Set([...before.keys(), ...now.keys()])].filter(
       (deployment) => before.get(deployment) !== now.get(deployment),
     );
-    this.#turn = this.#turn
+    this.#lock = this.#lock
       .then(() => this.#append(changed))
       .catch((error: unknown) => this.#onWarning(`Failed to record instance changes: ${String(error)}`));
   }

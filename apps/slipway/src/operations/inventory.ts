@@ -1,5 +1,9 @@
-import { STATUSES, UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
-import type { Core } from "./core.ts";
+import {
+  DEPLOYMENT_STATUSES,
+  IN_FLIGHT_STATUSES,
+  type DeploymentStatus,
+} from "../model/deployment-status.ts";
+import type { OperationDeps } from "./core.ts";
 
 /** Counts of the rows of all projects. */
 export interface Inventory {
@@ -11,7 +15,7 @@ export interface Inventory {
   readonly oldestInFlightMs: number;
 }
 
-export async function readInventory({ database: { read }, clock }: Core): Promise<Inventory> {
+export async function readInventory({ database: { read }, clock }: OperationDeps): Promise<Inventory> {
   const count = async (table: "project" | "environment"): Promise<number> => {
     const query = read.selectFrom(table).select(({ fn }) => fn.countAll().as("count"));
     return Number((await query.executeTakeFirstOrThrow()).count);
@@ -22,11 +26,13 @@ export async function readInventory({ database: { read }, clock }: Core): Promis
     .groupBy("status")
     .execute();
   const now = clock.now();
-  const ages = rows.filter(({ status }) => UNDER_WAY.includes(status)).map(({ oldest }) => now - oldest);
+  const ages = rows
+    .filter(({ status }) => IN_FLIGHT_STATUSES.includes(status))
+    .map(({ oldest }) => now - oldest);
   return {
     projects: await count("project"),
     environments: await count("environment"),
-    deployments: STATUSES.map((status) => [
+    deployments: DEPLOYMENT_STATUSES.map((status) => [
       status,
       Number(rows.find((row) => row.status === status)?.count ?? 0),
     ]),

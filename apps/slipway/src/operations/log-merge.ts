@@ -4,7 +4,7 @@ import { setImmediate as nextTick } from "node:timers/promises";
 
 import { withoutStyles } from "../model/terminal-styles.ts";
 import {
-  readAfter,
+  readLogAfter,
   readLog,
   TICK_LINES_MAX,
   type LogLine,
@@ -15,7 +15,7 @@ import {
 const PAGE_CHARACTERS_MAX = 1024 * 1024;
 
 /** A position in each log, by source name. */
-export type Positions = ReadonlyMap<string, LogPosition>;
+export type LogPositions = ReadonlyMap<string, LogPosition>;
 
 export interface MergedLogs {
   /** The path of each log, by source name. */
@@ -32,7 +32,7 @@ export interface SourcedLine extends LogLine {
 export interface MergedPage {
   /** Oldest first. */
   readonly lines: readonly SourcedLine[];
-  readonly end: Positions;
+  readonly end: LogPositions;
 }
 
 interface Reader {
@@ -49,13 +49,13 @@ interface Reader {
  * Returns the newest lines, or those before `before`. A log that is missing from `before` or from the returned `older` has
  * no older lines.
  */
-export async function mergeBefore(
+export async function mergeLogsBefore(
   { paths, search, signal }: MergedLogs,
   linesMax: number,
-  before?: Positions,
-): Promise<MergedPage & { readonly older: Positions }> {
-  const readers = readersOf(paths, before).filter(({ source }) => before?.has(source) ?? true);
-  const matches = matcherOf(search);
+  before?: LogPositions,
+): Promise<MergedPage & { readonly older: LogPositions }> {
+  const readers = createReaders(paths, before).filter(({ source }) => before?.has(source) ?? true);
+  const matches = createMatcher(search);
   const end = new Map<string, LogPosition>();
   const fill = async (reader: Reader): Promise<void> => {
     while (reader.lines.length === 0 && reader.hasMore && !signal.aborted) {
@@ -88,15 +88,15 @@ export async function mergeBefore(
  * Returns the next complete lines after `after`. A log that is missing from `after` is read from its start. `hasMore` is
  * false if all logs were read to their end.
  */
-export async function mergeAfter(
+export async function mergeLogsAfter(
   { paths, search }: MergedLogs,
-  after: Positions,
+  after: LogPositions,
 ): Promise<MergedPage & { readonly hasMore: boolean }> {
-  const readers = readersOf(paths, after);
-  const matches = matcherOf(search);
+  const readers = createReaders(paths, after);
+  const matches = createMatcher(search);
   const end = new Map(after);
   for (const reader of readers) {
-    const page = readAfter(reader.path, reader.position);
+    const page = readLogAfter(reader.path, reader.position);
     reader.lines = page.lines.filter(matches).toReversed();
     reader.position = page.end;
     reader.hasMore = page.hasMore;
@@ -121,7 +121,7 @@ export async function mergeAfter(
   return { lines, end, hasMore: readers.some((reader) => reader.hasMore || reader.lines.length > 0) };
 }
 
-function readersOf(paths: MergedLogs["paths"], positions: Positions | undefined): readonly Reader[] {
+function createReaders(paths: MergedLogs["paths"], positions: LogPositions | undefined): readonly Reader[] {
   return [...paths].map(([source, path]) => ({
     source,
     path,
@@ -145,7 +145,7 @@ function pick(
   return picked;
 }
 
-function matcherOf(search: string): (line: LogLine) => boolean {
-  const wanted = search.toLowerCase();
-  return ({ text }) => wanted === "" || withoutStyles(text).toLowerCase().includes(wanted);
+function createMatcher(search: string): (line: LogLine) => boolean {
+  const requested = search.toLowerCase();
+  return ({ text }) => requested === "" || withoutStyles(text).toLowerCase().includes(requested);
 }

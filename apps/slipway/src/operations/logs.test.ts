@@ -6,7 +6,7 @@ import { it, type TestContext } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { systemClock } from "../platform/system-clock.ts";
-import { LimitedLog } from "../processes/limited-log.ts";
+import { RotatingLog } from "../processes/limited-log.ts";
 import { Logs, type LogEntry } from "./logs.ts";
 
 const SOURCES = ["fra", "fra-1", "worker.mail.2"];
@@ -14,14 +14,14 @@ const SOURCES = ["fra", "fra-1", "worker.mail.2"];
 function open(t: TestContext, bytesMax?: number) {
   const directory = temporaryDirectory(t);
   const stop = new AbortController();
-  const files = new Map<string, LimitedLog>();
+  const files = new Map<string, RotatingLog>();
   t.after(() => {
     stop.abort();
     for (const file of files.values()) file.close();
   });
   const write = (entry: LogEntry): LogEntry => {
     const { source, text, at } = entry;
-    const file = files.get(source) ?? new LimitedLog(join(directory, "shop-1", `${source}.log`), bytesMax);
+    const file = files.get(source) ?? new RotatingLog(join(directory, "shop-1", `${source}.log`), bytesMax);
     files.set(source, file);
     file.write(Buffer.from(`${text}\n`), at);
     return entry;

@@ -2,10 +2,16 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
 import type { Clock } from "../model/interfaces/clock.ts";
-import { ALL_INSTANCES, BUILD_LOG, logSourceOf, type LogSource } from "../model/log-sources.ts";
+import { ALL_INSTANCES_LOG, BUILD_LOG, parseLogSource, type LogSource } from "../model/log-sources.ts";
 import { readLog, type LogPosition } from "../runtimes/local/log-reader.ts";
 import { RefusedError } from "./core.ts";
-import { mergeAfter, mergeBefore, type MergedLogs, type Positions, type SourcedLine } from "./log-merge.ts";
+import {
+  mergeLogsAfter,
+  mergeLogsBefore,
+  type MergedLogs,
+  type LogPositions,
+  type SourcedLine,
+} from "./log-merge.ts";
 
 const POLL_MS = 250;
 const KINDS: readonly LogSource["kind"][] = ["build", "web", "worker"];
@@ -32,7 +38,7 @@ export type LogView = Omit<LogEntries, "entries"> & { readonly lines: readonly s
 
 export interface LogSelection {
   readonly deployment: string;
-  /** The name of a `LogSource`, or `ALL_INSTANCES`. */
+  /** The name of a `LogSource`, or `ALL_INSTANCES_LOG`. */
   readonly source: string;
   /** Selects the lines that contain this text, ignoring case. */
   readonly search?: string | undefined;
@@ -54,11 +60,11 @@ export class Logs {
 
   /** Returns the logs that exist: the build log, then the web instances, then the workers. */
   sources(deployment: string): readonly LogSource[] {
-    const names = filesIn(join(this.#directory, deployment)).flatMap(
+    const names = listFiles(join(this.#directory, deployment)).flatMap(
       (file) => /^(.+)\.log(?:\.1)?$/.exec(file)?.[1] ?? [],
     );
     return [...new Set(names)]
-      .flatMap((name) => logSourceOf(name, this.#regions) ?? [])
+      .flatMap((name) => parseLogSource(name, this.#regions) ?? [])
       .toSorted(
         (one, other) =>
           KINDS.indexOf(one.kind) - KINDS.indexOf(other.kind) ||
@@ -71,52 +77,55 @@ export class Logs {
     const { deployment, source, search = "" } = selection;
     const positions = before === undefined ? undefined : parseCursor(source, before);
     const { lines, older, end } =
-      source === ALL_INSTANCES || search !== ""
-        ? await mergeBefore(this.#logsOf(selection), linesMax, positions)
-        : readOne(source, this.#pathOf(deployment, source), linesMax, positions);
-    return { ...pageOf(source, lines, end), ...(older.size === 0 ? {} : { older: cursorOf(source, older) }) };
+      source === ALL_INSTANCES_LOG || search !== ""
+        ? await mergeLogsBefore(this.#selectLogs(selection), linesMax, positions)
+        : readOne(source, this.#logPath(deployment, source), linesMax, positions);
+    return {
+      ...toPage(source, lines, end),
+      ...(older.size === 0 ? {} : { older: formatCursor(source, older) }),
+    };
   }
 
   /** Returns the cursor at the current end of one log, or undefined if the log does not exist. */
   endOf(deployment: string, source: string): string | undefined {
-    const { end } = readLog(this.#pathOf(deployment, source), 0);
+    const { end } = readLog(this.#logPath(deployment, source), 0);
     return end && positionText(end);
   }
 
   /** Yields the lines after a cursor, or all lines without one, until the signal aborts. Throws immediately for bad input. */
   follow(selection: LogSelection, after: string | undefined): AsyncGenerator<LogEntries> {
-    this.#logsOf(selection);
+    this.#selectLogs(selection);
     return this.#follow(selection, after === undefined ? new Map() : parseCursor(selection.source, after));
   }
 
-  async *#follow(selection: LogSelection, after: Positions): AsyncGenerator<LogEntries> {
+  async *#follow(selection: LogSelection, after: LogPositions): AsyncGenerator<LogEntries> {
     const { source, signal } = selection;
     for (let positions = after; !signal.aborted;) {
       // List the logs on every pass, because instances may start later.
-      const { lines, end, hasMore } = await mergeAfter(this.#logsOf(selection), positions);
+      const { lines, end, hasMore } = await mergeLogsAfter(this.#selectLogs(selection), positions);
       positions = end;
-      if (lines.length > 0) yield pageOf(source, lines, end);
+      if (lines.length > 0) yield toPage(source, lines, end);
       if (!hasMore) await this.#clock.sleep(POLL_MS, signal).catch(() => undefined);
     }
   }
 
-  #logsOf({ deployment, source, search = "", signal }: LogSelection): MergedLogs {
+  #selectLogs({ deployment, source, search = "", signal }: LogSelection): MergedLogs {
     const names =
-      source === ALL_INSTANCES
+      source === ALL_INSTANCES_LOG
         ? this.sources(deployment).flatMap(({ name, kind }) => (kind === "build" ? [] : [name]))
         : [source];
-    return { paths: new Map(names.map((name) => [name, this.#pathOf(deployment, name)])), search, signal };
+    return { paths: new Map(names.map((name) => [name, this.#logPath(deployment, name)])), search, signal };
   }
 
-  #pathOf(deployment: string, source: string): string {
-    if (logSourceOf(source, this.#regions) !== undefined)
+  #logPath(deployment: string, source: string): string {
+    if (parseLogSource(source, this.#regions) !== undefined)
       return join(this.#directory, deployment, `${source}.log`);
     const available = [BUILD_LOG, ...this.#regions].join(", ");
     throw new RefusedError("not_found", `There is no log "${source}". Available logs: ${available}.`);
   }
 }
 
-function filesIn(directory: string): readonly string[] {
+function listFiles(directory: string): readonly string[] {
   try {
     return readdirSync(directory);
   } catch (error) {
@@ -126,9 +135,9 @@ function filesIn(directory: string): readonly string[] {
 }
 
 /** Reads one page of a single log. Unlike a merged page, it ends at the reader's size limit. */
-function readOne(source: string, path: string, linesMax: number, before: Positions | undefined) {
+function readOne(source: string, path: string, linesMax: number, before: LogPositions | undefined) {
   const { lines, older, end } = readLog(path, linesMax, before?.get(source));
-  const positionsOf = (position: LogPosition | undefined): Positions =>
+  const positionsOf = (position: LogPosition | undefined): LogPositions =>
     new Map(position && [[source, position]]);
   return {
     lines: lines.map((line) => ({ ...line, source })),
@@ -137,26 +146,27 @@ function readOne(source: string, path: string, linesMax: number, before: Positio
   };
 }
 
-function pageOf(selected: string, lines: readonly SourcedLine[], end: Positions): LogEntries {
+function toPage(selected: string, lines: readonly SourcedLine[], end: LogPositions): LogEntries {
   const entries = lines.map(({ at, source, text }) => ({
     ...(at === undefined ? {} : { at }),
     source,
     text,
   }));
-  const cursor = cursorOf(selected, end);
+  const cursor = formatCursor(selected, end);
   return cursor === "" ? { entries } : { entries, end: cursor };
 }
 
-/** The cursor of one log is a position. The cursor of `ALL_INSTANCES` has the form "*,fra=POSITION,iad=POSITION". */
-function cursorOf(source: string, positions: Positions): string {
-  if (source !== ALL_INSTANCES) return [...positions.values()].map(positionText).join();
+/** The cursor of one log is a position. The cursor of `ALL_INSTANCES_LOG` has the form "*,fra=POSITION,iad=POSITION". */
+function formatCursor(source: string, positions: LogPositions): string {
+  if (source !== ALL_INSTANCES_LOG) return [...positions.values()].map(positionText).join();
   return [source, ...[...positions].map(([name, position]) => `${name}=${positionText(position)}`)].join();
 }
 
-function parseCursor(source: string, cursor: string): Positions {
+function parseCursor(source: string, cursor: string): LogPositions {
   const invalid = (): RefusedError =>
     new RefusedError("invalid", `${JSON.stringify(cursor)} is not a valid log position.`);
-  const [first, ...parts] = source === ALL_INSTANCES ? cursor.split(",") : [source, `${source}=${cursor}`];
+  const [first, ...parts] =
+    source === ALL_INSTANCES_LOG ? cursor.split(",") : [source, `${source}=${cursor}`];
   if (first !== source) throw invalid();
   return new Map(
     parts.map((part) => {

@@ -1,11 +1,11 @@
 import { statfs } from "node:fs/promises";
 
 import type { BackupStatus } from "../model/backup-status.ts";
-import { isDeploymentOf } from "../model/deployment-id.ts";
-import { RUNNING } from "../model/deployment-status.ts";
+import { isProjectDeployment } from "../model/deployment-id.ts";
+import { RUNNING_STATUSES } from "../model/deployment-status.ts";
 import type { RegionEdgeStatus } from "../model/interfaces/edge.ts";
-import type { Scope } from "../model/scope.ts";
-import type { Core } from "./core.ts";
+import type { TokenScope } from "../model/scope.ts";
+import type { OperationDeps } from "./core.ts";
 
 /** The information about Slipway's machine that is relevant to users who deploy. */
 export interface MachineView {
@@ -28,7 +28,7 @@ export interface MachineView {
   readonly backups?: BackupStatus;
 }
 
-export interface MachineFacts {
+export interface MachineInfo {
   readonly dataDirectory: string;
   readonly program: string;
   readonly backups?: BackupStatus | undefined;
@@ -37,19 +37,19 @@ export interface MachineFacts {
 
 /** Describes the machine. With a scope, counts only the instances of its projects. */
 export async function viewMachine(
-  core: Core,
-  { dataDirectory, program, backups, urlOf }: MachineFacts,
-  scope?: Scope,
+  core: OperationDeps,
+  { dataDirectory, program, backups, urlOf }: MachineInfo,
+  scope?: TokenScope,
 ): Promise<MachineView> {
   const { database, regions, instancesMax, baseDomain, publicDomains } = core;
   const isCounted = (deployment: string): boolean =>
-    scope === undefined || scope.some((project) => isDeploymentOf(project, deployment));
+    scope === undefined || scope.some((project) => isProjectDeployment(project, deployment));
   const running = await database.read
     .selectFrom("deployment")
     .select(["id", "instances"])
-    .where("status", "in", RUNNING)
+    .where("status", "in", RUNNING_STATUSES)
     .execute();
-  const wanted = running.filter(({ id }) => isCounted(id)).reduce((sum, row) => sum + row.instances, 0);
+  const desired = running.filter(({ id }) => isCounted(id)).reduce((sum, row) => sum + row.instances, 0);
   const { bavail, blocks, bsize } = await statfs(dataDirectory);
   return {
     url: urlOf(publicDomains[0] ?? baseDomain),
@@ -60,7 +60,7 @@ export async function viewMachine(
       const edge = region.edge?.status();
       return { name: region.name, instances: instances.length, healthy, ...(edge && { edge }) };
     }),
-    instances: { wanted, max: instancesMax },
+    instances: { wanted: desired, max: instancesMax },
     disk: { free: bavail * bsize, size: blocks * bsize },
     ...(backups === undefined || scope !== undefined ? {} : { backups }),
   };

@@ -1,14 +1,14 @@
-import type { Presence } from "../database/presence.ts";
+import type { DbAvailability } from "../database/presence.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
-import { listDeeds, type DeedView } from "./audit.ts";
+import { listAuditEntries, type AuditEntryView } from "./audit.ts";
 import { Canaries } from "./canaries.ts";
-import { Commands } from "./commands.ts";
-import type { Core } from "./core.ts";
-import { Deletions } from "./deletions.ts";
-import { Deployments, type BegunDeployment } from "./deployments.ts";
+import { OneOffCommands } from "./commands.ts";
+import type { OperationDeps } from "./core.ts";
+import { ProjectDeletions } from "./deletions.ts";
+import { Deployments, type StartedDeployment } from "./deployments.ts";
 import { Domains } from "./domains.ts";
 import { Environments } from "./environments.ts";
-import { Events } from "./events.ts";
+import { EventLog } from "./events.ts";
 import { readInventory, type Inventory } from "./inventory.ts";
 import { Logs } from "./logs.ts";
 import { Tokens } from "./tokens.ts";
@@ -19,14 +19,14 @@ import { Views } from "./views.ts";
 /** All user-facing actions and queries. The CLI, the API and the dashboard use only this class. */
 export class Operations {
   /** The database's availability. All operations wait while the database is unavailable. */
-  readonly presence: Presence;
+  readonly presence: DbAvailability;
   readonly views: Views;
-  readonly events: Events;
+  readonly events: EventLog;
   readonly deployments: Deployments;
   readonly environments: Environments;
   readonly canaries: Canaries;
-  readonly commands: Commands;
-  readonly deletions: Deletions;
+  readonly commands: OneOffCommands;
+  readonly deletions: ProjectDeletions;
   readonly variables: Variables;
   readonly domains: Domains;
   readonly logs: Logs;
@@ -35,18 +35,18 @@ export class Operations {
   readonly uploads: UploadRequests;
   readonly inventory: () => Promise<Inventory>;
   /** Returns audit log entries, newest first. */
-  readonly deeds: (page: Parameters<typeof listDeeds>[1]) => Promise<readonly DeedView[]>;
+  readonly deeds: (page: Parameters<typeof listAuditEntries>[1]) => Promise<readonly AuditEntryView[]>;
 
   /** `logs` has one subdirectory per deployment. */
-  constructor(core: Core, logs: string, onDeployment?: (deployment: BegunDeployment) => void) {
+  constructor(core: OperationDeps, logs: string, onDeployment?: (deployment: StartedDeployment) => void) {
     this.presence = core.database.presence;
     this.views = new Views(core);
-    this.events = new Events(core);
+    this.events = new EventLog(core);
     this.deployments = new Deployments(core, onDeployment);
     this.environments = new Environments(core);
     this.canaries = new Canaries(core);
-    this.commands = new Commands(core);
-    this.deletions = new Deletions(core);
+    this.commands = new OneOffCommands(core);
+    this.deletions = new ProjectDeletions(core);
     this.variables = new Variables(core);
     this.domains = new Domains(core);
     const regions = core.regions.map(({ name }) => name);
@@ -55,6 +55,6 @@ export class Operations {
     this.secrets = core.secrets;
     this.uploads = new UploadRequests(core);
     this.inventory = () => readInventory(core);
-    this.deeds = (page) => listDeeds(core, page);
+    this.deeds = (page) => listAuditEntries(core, page);
   }
 }

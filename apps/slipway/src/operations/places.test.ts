@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { Variables } from "./variables.ts";
 
-async function deploy(world: World, wanted: Parameters<World["begin"]>[0]) {
-  const detail = await world.views.deployment(await world.deploy(wanted));
+async function deploy(world: TestSlipway, requested: Parameters<TestSlipway["begin"]>[0]) {
+  const detail = await world.views.deployment(await world.deploy(requested));
   return { environment: detail?.environment ?? "", note: detail?.steps[0]?.note ?? "" };
 }
 
 it("a name whose label belongs to another preview gets a separate preview, with a warning", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   await deploy(world, { environment: "test-1-2" });
   const { environment, note } = await deploy(world, { environment: "test 1.2" });
   assert.match(environment, /^test-1-2-[0-9a-f]{6}$/);
@@ -25,7 +25,7 @@ it("a name whose label belongs to another preview gets a separate preview, with 
 });
 
 it("deploying to a preview's listed name warns if the preview was created for another name", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const first = await world.deploy({ environment: "test 1.2" });
   const { id } = await world.deployments.redeploy(first, "ada");
   assert.deepEqual((await world.views.deployment(id))?.steps, []);
@@ -35,7 +35,7 @@ it("deploying to a preview's listed name warns if the preview was created for an
 });
 
 it("a preview created by an earlier Slipway version adopts the name that it is deployed with", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   await deploy(world, { environment: "test 1.2" });
   await world.machine.database.change((change) =>
     change.updateTable("environment").set({ givenName: null }).execute(),
@@ -45,7 +45,7 @@ it("a preview created by an earlier Slipway version adopts the name that it is d
 });
 
 it("changing a variable warns if the preview was created for another name", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   await deploy(world, { environment: "fix/cart" });
   const variables = new Variables(world.core);
   for (const [environment, isShared] of [
@@ -61,7 +61,7 @@ it("changing a variable warns if the preview was created for another name", asyn
 });
 
 it("other spellings of production and of an existing project get a warning", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   await deploy(world, { project: "shop-api" });
   const { note } = await deploy(world, { project: "shop_api", origin: "/other", environment: "_production" });
   assert.match(note, /existing project "shop-api".\n.*treated as the environment "production"/);

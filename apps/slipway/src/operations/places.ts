@@ -1,10 +1,10 @@
 import { randomBytes, randomInt } from "node:crypto";
 
-import type { Change, Reader } from "../database/database.ts";
+import type { DbTransaction, DbReader } from "../database/database.ts";
 import { hostLabel } from "../model/host-label.ts";
-import { environmentOf, nameWarning, previewOf, type NamedEnvironment } from "../model/preview-name.ts";
+import { resolveEnvName, envNameWarning, previewName, type NamedEnvironment } from "../model/preview-name.ts";
 import { PRODUCTION } from "../model/production.ts";
-import { isInScope, type Scope } from "../model/scope.ts";
+import { isInScope, type TokenScope } from "../model/scope.ts";
 import { RefusedError, requireInScope } from "./core.ts";
 
 const ID_BYTES = 6;
@@ -16,7 +16,7 @@ const LINK_PORTS = { min: 20_000, max: 32_000 };
 const HASH_BYTES = 3;
 
 /** The destination of a deployment. */
-export interface Destination {
+export interface DeployDestination {
   /** The application's own name. */
   readonly name: string;
   /** The source's location: a directory on this machine or a repository URL. */
@@ -29,7 +29,7 @@ export interface Destination {
   /** Default: production. */
   readonly environment?: string;
   /** The projects that the caller may use. */
-  readonly scope?: Scope;
+  readonly scope?: TokenScope;
   /**
    * How to interpret `environment`: as an image tag ("tag") or as the exact name of an environment ("listed"). By default,
    * it is interpreted as an `--env` value.
@@ -41,9 +41,9 @@ export interface Destination {
  * A destination whose origin is optional, because variables can be set before the first deployment. The first deployment
  * that uses the project's name then claims the project.
  */
-type Wanted = Omit<Destination, "origin"> & { readonly origin?: string };
+type DestinationInput = Omit<DeployDestination, "origin"> & { readonly origin?: string };
 
-export interface Place {
+export interface EnvironmentRef {
   readonly projectId: string;
   readonly project: string;
   readonly environmentId: string;
@@ -52,39 +52,46 @@ export interface Place {
 }
 
 /** Returns a deployment's environment. Creates the environment and its project if they do not exist. */
-export async function ensurePlace(
-  change: Change,
-  to: Wanted,
+export async function ensureDestination(
+  change: DbTransaction,
+  to: DestinationInput,
   at: number,
-): Promise<Place & { readonly warnings: readonly string[] }> {
+): Promise<EnvironmentRef & { readonly warnings: readonly string[] }> {
   const warnings = await projectWarnings(change, to);
   const project = await ensureProject(change, to, at);
-  const { environment: given = PRODUCTION, naming } = to;
+  const { environment: input = PRODUCTION, naming } = to;
   const all = await namedEnvironments(change, project.name);
   const name =
-    naming === "listed" ? given : naming === "tag" ? previewOf(given, "tag", all) : environmentOf(given, all);
-  const place = await ensureEnvironment(change, project, name, at);
-  if (naming === "listed") return { ...place, warnings };
+    naming === "listed"
+      ? input
+      : naming === "tag"
+        ? previewName(input, "tag", all)
+        : resolveEnvName(input, all);
+  const target = await ensureEnvironment(change, project, name, at);
+  if (naming === "listed") return { ...target, warnings };
   // Record the name that the user gave as the preview's `givenName`. Skip this if the caller is only setting variables and
   // used the DNS label itself, so that the variables apply to the first deployment whose name has that label.
-  if (name !== PRODUCTION && (to.origin !== undefined || given !== name)) {
+  if (name !== PRODUCTION && (to.origin !== undefined || input !== name)) {
     await change
       .updateTable("environment")
-      .set({ givenName: given })
-      .where("id", "=", place.environmentId)
+      .set({ givenName: input })
+      .where("id", "=", target.environmentId)
       .where("givenName", "is", null)
       .where("branch", "is", null)
       .execute();
   }
-  const warning = nameWarning(given, name, all);
-  return { ...place, warnings: warning === undefined ? warnings : [...warnings, warning] };
+  const warning = envNameWarning(input, name, all);
+  return { ...target, warnings: warning === undefined ? warnings : [...warnings, warning] };
 }
 
 /**
  * Returns a warning if the given name normalizes to an existing project's name, as "shop_api" does to "shop-api". Warns only
  * on the first deployment from each new origin.
  */
-async function projectWarnings(reader: Reader, { project, origin }: Wanted): Promise<readonly string[]> {
+async function projectWarnings(
+  reader: DbReader,
+  { project, origin }: DestinationInput,
+): Promise<readonly string[]> {
   if (project === undefined || origin === undefined || hostLabel(project) === project) return [];
   const name = hostLabel(project);
   const row = await reader
@@ -98,14 +105,14 @@ async function projectWarnings(reader: Reader, { project, origin }: Wanted): Pro
 }
 
 async function ensureEnvironment(
-  change: Change,
+  change: DbTransaction,
   project: { readonly id: string; readonly name: string },
   environment: string,
   at: number,
-): Promise<Place> {
+): Promise<EnvironmentRef> {
   const known = await findEnvironment(change, project.id, environment);
   if (known !== undefined) {
-    await givePort(change, known);
+    await assignPort(change, known);
     return known;
   }
   const id = newId("env");
@@ -130,26 +137,26 @@ async function ensureEnvironment(
     .execute();
   const made = await findEnvironment(change, project.id, environment);
   if (made === undefined) throw new Error(`The environment ${id} was not found after it was created.`);
-  await givePort(change, made);
+  await assignPort(change, made);
   return made;
 }
 
 /** Returns the name of the environment that an `--env` value refers to. The value can also be a preview's branch or tag. */
-export async function environmentNamed(reader: Reader, project: string, name: string): Promise<string> {
-  return hostLabel(name) === name ? name : environmentOf(name, await namedEnvironments(reader, project));
+export async function lookUpEnvName(reader: DbReader, project: string, name: string): Promise<string> {
+  return hostLabel(name) === name ? name : resolveEnvName(name, await namedEnvironments(reader, project));
 }
 
-/** Returns a warning if the `--env` value `given` refers to a preview that was created for another name. */
-export async function nameWarnings(
-  reader: Reader,
-  given: string,
-  { project, environment }: Place,
+/** Returns a warning if the `--env` value `input` refers to a preview that was created for another name. */
+export async function envNameWarnings(
+  reader: DbReader,
+  input: string,
+  { project, environment }: EnvironmentRef,
 ): Promise<readonly string[]> {
   if (environment === PRODUCTION) return [];
-  return [nameWarning(given, environment, await namedEnvironments(reader, project)) ?? []].flat();
+  return [envNameWarning(input, environment, await namedEnvironments(reader, project)) ?? []].flat();
 }
 
-function namedEnvironments(reader: Reader, project: string): Promise<readonly NamedEnvironment[]> {
+function namedEnvironments(reader: DbReader, project: string): Promise<readonly NamedEnvironment[]> {
   return reader
     .selectFrom("environment")
     .innerJoin("project", "project.id", "environment.projectId")
@@ -159,7 +166,10 @@ function namedEnvironments(reader: Reader, project: string): Promise<readonly Na
 }
 
 /** Assigns a production environment its permanent port, at which other projects' applications reach it. */
-async function givePort(change: Change, { environmentId, environment }: Place): Promise<void> {
+async function assignPort(
+  change: DbTransaction,
+  { environmentId, environment }: EnvironmentRef,
+): Promise<void> {
   if (environment !== PRODUCTION) return;
   const rows = await change.selectFrom("environment").select(["id", "port"]).execute();
   if (rows.some(({ id, port }) => id === environmentId && port !== null)) return;
@@ -169,7 +179,7 @@ async function givePort(change: Change, { environmentId, environment }: Place): 
   await change.updateTable("environment").set({ port }).where("id", "=", environmentId).execute();
 }
 
-async function ensureProject(change: Change, to: Wanted, at: number) {
+async function ensureProject(change: DbTransaction, to: DestinationInput, at: number) {
   const { origin } = to;
   const name = hostLabel(to.project ?? to.name);
   requireInScope(to.scope, name);
@@ -183,7 +193,7 @@ async function ensureProject(change: Change, to: Wanted, at: number) {
     // Look for an earlier project from the same origin, because the application may have been renamed by accident. Skip this
     // if the user specified the project name.
     const earlierId =
-      to.project === undefined && origin !== undefined ? await projectFrom(change, origin) : null;
+      to.project === undefined && origin !== undefined ? await findByOrigin(change, origin) : null;
     const origins = JSON.stringify(origin === undefined ? [] : [origin]);
     const row = { id, name, origins, createdAt: at, deletionId: null, earlierId };
     await change.insertInto("project").values(row).execute();
@@ -213,7 +223,7 @@ async function ensureProject(change: Change, to: Wanted, at: number) {
 }
 
 /** Returns the newest project that was deployed from `origin`. */
-async function projectFrom(reader: Reader, origin: string): Promise<string | null> {
+async function findByOrigin(reader: DbReader, origin: string): Promise<string | null> {
   const rows = await reader
     .selectFrom("project")
     .select(["id", "origins"])
@@ -223,7 +233,11 @@ async function projectFrom(reader: Reader, origin: string): Promise<string | nul
   return found?.id ?? null;
 }
 
-async function findEnvironment(reader: Reader, projectId: string, name: string): Promise<Place | undefined> {
+async function findEnvironment(
+  reader: DbReader,
+  projectId: string,
+  name: string,
+): Promise<EnvironmentRef | undefined> {
   const row = await reader
     .selectFrom("environment")
     .innerJoin("project", "project.id", "environment.projectId")
@@ -237,12 +251,12 @@ async function findEnvironment(reader: Reader, projectId: string, name: string):
 }
 
 /** Returns an existing environment. If no project is given, uses the only project. */
-export async function findPlace(
-  reader: Reader,
+export async function findDestination(
+  reader: DbReader,
   project?: string,
   environment = PRODUCTION,
-  scope?: Scope,
-): Promise<Place> {
+  scope?: TokenScope,
+): Promise<EnvironmentRef> {
   const all = await reader.selectFrom("project").select(["id", "name"]).orderBy("name").execute();
   const projects = all.filter(({ name }) => isInScope(scope, name));
   const names = projects.map(({ name }) => name).join(", ");
@@ -253,8 +267,8 @@ export async function findPlace(
   if (found === undefined) {
     throw new RefusedError("not_found", `There is no project "${project}". Available projects: ${names}.`);
   }
-  const place = await findEnvironment(reader, found.id, environment);
-  if (place !== undefined) return place;
+  const target = await findEnvironment(reader, found.id, environment);
+  if (target !== undefined) return target;
   throw new RefusedError("not_found", `${found.name} has no environment "${environment}".`);
 }
 
@@ -262,7 +276,7 @@ export async function findPlace(
  * Returns an unused host label. Labels can collide: "shop-next" may be one project's production and another project's
  * preview.
  */
-async function freeLabel(change: Change, name: string): Promise<string> {
+async function freeLabel(change: DbTransaction, name: string): Promise<string> {
   const label = hostLabel(name);
   const taken = await change
     .selectFrom("environment")

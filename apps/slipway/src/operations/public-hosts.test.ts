@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { Domains } from "./domains.ts";
 
 /** Has the effect of restarting Slipway with another `--base-domain`. */
@@ -14,7 +14,7 @@ const servedAt = ({ machine }, host) => machine.edge.routes.get(host)?.deploymen
 
 describe("a base domain", () => {
   it("adds host names, and removes them when it changes", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     await configure(world, "new.example", "old.example");
     for (const host of ["shop.localhost", "shop.new.example", "shop.old.example", `${live}.new.example`])
@@ -31,7 +31,7 @@ describe("a base domain", () => {
   });
 
   it("leaves existing custom domains with their environments", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     const other = await world.deploy({ name: "blog", origin: "/blog" });
     const { id } = await world.production();
@@ -55,7 +55,7 @@ describe("a base domain", () => {
   });
 
   it("keeps a preview running that has requests at any of its host names", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     await configure(world, "apps.example");
     const preview = await world.deploy({ environment: "next" });
     const { environmentId } = await world.views.place("shop", "next");

@@ -1,6 +1,6 @@
-import { RUNNING, UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
+import { RUNNING_STATUSES, IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
-import { missingRegionsOf, missingRegionText, unavailableWorkersText } from "../model/missing-regions.ts";
+import { findMissingRegions, missingRegionText, unavailableWorkersText } from "../model/missing-regions.ts";
 import { parsePlan } from "../model/plan.ts";
 import { setAsideWarning } from "../model/set-aside-files.ts";
 
@@ -24,12 +24,14 @@ type RegionReport = Partial<
  * Collects the regions' notes about a deployment, and the effects of its missing regions. A region that was renamed or
  * removed reports nothing, so its deployments would otherwise look healthy.
  */
-export function regionReportOf(regions: readonly Region[], row: Row): RegionReport {
+export function buildRegionReport(regions: readonly Region[], row: Row): RegionReport {
   const { id, status } = row;
   const isLive = row.liveId === id;
-  const isInUse = isLive ? row.isStopped === 0 : RUNNING.includes(status) || UNDER_WAY.includes(status);
+  const isInUse = isLive
+    ? row.isStopped === 0
+    : RUNNING_STATUSES.includes(status) || IN_FLIGHT_STATUSES.includes(status);
   const { regions: planned = [], workers = [] } = parsePlan(row.plan) ?? {};
-  const missingRegions = isInUse ? missingRegionsOf(regions, planned) : [];
+  const missingRegions = isInUse ? findMissingRegions(regions, planned) : [];
   // Workers do not move to another region, because a removed cluster may still be running them.
   const unavailableWorkers =
     isLive && missingRegions.includes(planned[0] ?? "")

@@ -1,11 +1,11 @@
 /** Requests in flight, as the API reports them. */
 
-import type { Reader } from "../database/database.ts";
+import type { DbReader } from "../database/database.ts";
 import { readState } from "../database/environment-state.ts";
 import type { RequestRow } from "../database/requests.ts";
 import { isInFlight, type RequestState } from "../model/environment-state.ts";
-import { blockerOf } from "../model/request-order.ts";
-import type { Core } from "./core.ts";
+import { findBlocker } from "../model/request-order.ts";
+import type { OperationDeps } from "./core.ts";
 
 export interface RequestView {
   readonly kind: RequestRow["kind"];
@@ -18,7 +18,9 @@ export interface RequestView {
 }
 
 /** Returns the requests in flight other than deployments, by environment, oldest first. */
-export async function requestsInFlight(reader: Reader): Promise<ReadonlyMap<string, readonly RequestRow[]>> {
+export async function requestsInFlight(
+  reader: DbReader,
+): Promise<ReadonlyMap<string, readonly RequestRow[]>> {
   const rows = await reader
     .selectFrom("request")
     .selectAll()
@@ -33,22 +35,22 @@ export async function requestsInFlight(reader: Reader): Promise<ReadonlyMap<stri
 export function switchViews(requests: readonly RequestRow[]): readonly RequestView[] {
   return requests
     .filter(({ kind }) => kind !== "stop" && kind !== "remove")
-    .map((row) => ({ ...viewOf(row), afterNumber: row.afterNumber }));
+    .map((row) => ({ ...toView(row), afterNumber: row.afterNumber }));
 }
 
 /**
  * Returns the request that is blocking a deployment from starting. This is either a later request or a request whose release
  * command must finish first.
  */
-export async function waitsFor(
-  { database, clock }: Core,
+export async function blockingRequest(
+  { database, clock }: OperationDeps,
   environment: string,
   deployment: string,
 ): Promise<(RequestView & { readonly for: "result" | "release" }) | undefined> {
-  const blocker = blockerOf(await readState(database.read, environment), deployment, clock.now());
-  return blocker && { ...viewOf(blocker.request), for: blocker.for };
+  const blocker = findBlocker(await readState(database.read, environment), deployment, clock.now());
+  return blocker && { ...toView(blocker.request), for: blocker.for };
 }
 
-function viewOf({ kind, deploymentId, actor, acceptedAt }: RequestRow | RequestState): RequestView {
+function toView({ kind, deploymentId, actor, acceptedAt }: RequestRow | RequestState): RequestView {
   return { kind, ...(deploymentId !== null && { deployment: deploymentId }), actor, acceptedAt };
 }

@@ -1,6 +1,6 @@
 import { dispatch } from "../database/environment-state.ts";
-import { giveUp } from "../workflows/give-up.ts";
-import type { Core } from "./core.ts";
+import { failDeployment } from "../workflows/give-up.ts";
+import type { OperationDeps } from "./core.ts";
 
 /**
  * Starts the workflow of an accepted request and returns its invocation ID.
@@ -8,7 +8,10 @@ import type { Core } from "./core.ts";
  * Crash argument: the row is written first, and `recoverRequests` submits any row that has no workflow. The request ID is
  * the workflow's key, so submitting twice is harmless.
  */
-export async function submitRequest({ engine, services, database }: Core, id: string): Promise<string> {
+export async function submitRequest(
+  { engine, services, database }: OperationDeps,
+  id: string,
+): Promise<string> {
   const { invocationId } = await engine.workflow(services.request, id).submit({ id });
   await database.change((change) =>
     change.updateTable("request").set({ invocationId }).where("id", "=", id).execute(),
@@ -20,7 +23,7 @@ export async function submitRequest({ engine, services, database }: Core, id: st
  * Submits requests that a crash left without a workflow, and deletes requests whose workflows were killed. Without this
  * recovery, earlier requests would yield to these requests forever.
  */
-export async function recoverRequests(core: Core): Promise<void> {
+export async function recoverRequests(core: OperationDeps): Promise<void> {
   const { database, engine, clock } = core;
   const rows = await database.read
     .selectFrom("request")
@@ -40,7 +43,7 @@ export async function recoverRequests(core: Core): Promise<void> {
       dispatch(change, environmentId, "finish", { id }, clock.now()),
     );
     if (isLeft && endedAs === null && deploymentId !== null && kind !== "deploy")
-      await giveUp(core, deploymentId, {
+      await failDeployment(core, deploymentId, {
         code: "engine_killed",
         message: "The workflow that was starting it was killed.",
       });

@@ -1,23 +1,23 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { World } from "../testing/world.ts";
-import { deleteOld } from "./retention.ts";
+import { TestSlipway } from "../testing/world.ts";
+import { pruneDeployments } from "./retention.ts";
 
 it("old deployments are deleted, except for the newest ones that were live", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const ids: string[] = [];
   for (let number = 0; number < 13; number++) ids.push(await world.deploy());
-  assert.deepEqual(await deleteOld(world.core), []);
+  assert.deepEqual(await pruneDeployments(world.core), []);
   await world.advance("15d");
   // The live deployment and ten others are kept.
-  assert.deepEqual((await deleteOld(world.core)).toSorted(), ids.slice(0, 2).toSorted());
+  assert.deepEqual((await pruneDeployments(world.core)).toSorted(), ids.slice(0, 2).toSorted());
   assert.equal((await world.views.deployments()).length, 11);
   assert.deepEqual(world.machine.store.released.toSorted(), ids.slice(0, 2).toSorted());
 });
 
 it("a scheduled removal happens unless the deployment goes live again first", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const removed = await world.deploy();
   const kept = await world.deploy();
   const live = await world.deploy();
@@ -31,5 +31,5 @@ it("a scheduled removal happens unless the deployment goes live again first", as
   await world.environments.promote(kept, { actor: "ada" });
   await world.environments.promote(live, { actor: "ada" });
   await world.advance("1m");
-  assert.deepEqual(await deleteOld(world.core), [removed]);
+  assert.deepEqual(await pruneDeployments(world.core), [removed]);
 });

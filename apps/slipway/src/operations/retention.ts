@@ -1,6 +1,6 @@
-import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
+import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import type { Core } from "./core.ts";
+import type { OperationDeps } from "./core.ts";
 
 const DAY_MS = 86_400_000;
 /** Every deployment is kept for this long. */
@@ -13,7 +13,7 @@ const EVENTS_KEPT_MS = 30 * DAY_MS;
  * Deletes old deployments with their sources, artifacts and logs. Safe to interrupt and repeat, because the rows are deleted
  * last.
  */
-export async function deleteOld(core: Core): Promise<readonly string[]> {
+export async function pruneDeployments(core: OperationDeps): Promise<readonly string[]> {
   const { database, store, workspace, clock } = core;
   const now = clock.now();
   const rows = await database.read
@@ -25,7 +25,8 @@ export async function deleteOld(core: Core): Promise<readonly string[]> {
     .execute();
   const kept = new Map<string, number>();
   const old = rows.filter(({ id, environmentId, liveAt, createdAt, removeAt, status, liveId }) => {
-    if (id === liveId || RUNNING.includes(status) || UNDER_WAY.includes(status)) return false;
+    if (id === liveId || RUNNING_STATUSES.includes(status) || IN_FLIGHT_STATUSES.includes(status))
+      return false;
     const count = (kept.get(environmentId) ?? 0) + (liveAt === null ? 0 : 1);
     kept.set(environmentId, count);
     if (removeAt !== null && removeAt <= now) return true;
@@ -52,7 +53,7 @@ export async function deleteOld(core: Core): Promise<readonly string[]> {
 }
 
 /** Deletes expired uploads. Sources that arrived in time are already in the tree store. */
-async function deleteUploads({ database, objects, clock }: Core): Promise<void> {
+async function deleteUploads({ database, objects, clock }: OperationDeps): Promise<void> {
   const over = await database.read
     .selectFrom("upload")
     .select("id")

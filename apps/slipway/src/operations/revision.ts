@@ -1,11 +1,11 @@
 /** An environment's revision lets a client make an action conditional on the state that its user saw. */
 
-import type { Change } from "../database/database.ts";
+import type { DbTransaction } from "../database/database.ts";
 import { lockEnvironment } from "../database/environment-state.ts";
 import { readRevisions } from "../database/revisions.ts";
 import { RefusedError } from "./core.ts";
 
-export interface Guard {
+export interface RevisionGuard {
   /** If set, the action is rejected unless the environment still has this revision. */
   readonly ifRevision?: string;
 }
@@ -17,9 +17,9 @@ export interface Guard {
  * @throws RefusedError "environment_changed".
  */
 export async function requireRevision(
-  change: Change,
+  change: DbTransaction,
   environment: string,
-  { ifRevision }: Guard,
+  { ifRevision }: RevisionGuard,
 ): Promise<void> {
   if (ifRevision === undefined) return;
   await lockEnvironment(change, environment);

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { transition } from "../database/transition.ts";
-import { World } from "../testing/world.ts";
-import { StoppedProduction } from "./stopped-production.ts";
+import { transitionStatus } from "../database/transition.ts";
+import { TestSlipway } from "../testing/world.ts";
+import { ProductionRestarter } from "./stopped-production.ts";
 
 it("production that stopped unexpectedly is restarted with growing delays, unless a user stopped it", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const { database, desired, regions, recorder } = world.machine;
-  const stopped = new StoppedProduction(world.core);
+  const stopped = new ProductionRestarter(world.core);
   const run = async (minutes: number) => {
     for (let minute = 0; minute < minutes; minute++) {
       await stopped.restart();
@@ -17,7 +17,7 @@ it("production that stopped unexpectedly is restarted with growing delays, unles
   };
   const live = await world.deploy();
   await database.change((change) =>
-    transition(change, { deployment: live, from: ["ready"], to: "stopped", at: 0 }),
+    transitionStatus(change, { deployment: live, from: ["ready"], to: "stopped", at: 0 }),
   );
   await desired.apply();
   regions[0].broken.set(live, "no database");

@@ -1,6 +1,6 @@
 import { PRODUCTION } from "../model/production.ts";
 import { shouldRun } from "../model/unexpected-stop.ts";
-import type { Core } from "./core.ts";
+import type { OperationDeps } from "./core.ts";
 import { wakeLive } from "./wake-live.ts";
 
 const FIRST_DELAY_MS = 60_000;
@@ -11,11 +11,11 @@ const DELAY_MS_MAX = 3_600_000;
  * client's request also restarts them, but an application that only runs workers gets no requests. The delay doubles with
  * each attempt, because every attempt adds steps to the deployment. It is kept in memory and starts over with Slipway.
  */
-export class StoppedProduction {
-  readonly #core: Core;
+export class ProductionRestarter {
+  readonly #core: OperationDeps;
   readonly #retries = new Map<string, { readonly dueAt: number; readonly delayMs: number }>();
 
-  constructor(core: Core) {
+  constructor(core: OperationDeps) {
     this.#core = core;
   }
 

@@ -1,11 +1,11 @@
 import { createHash, randomBytes } from "node:crypto";
 
-import { recordDeed } from "../database/audit.ts";
+import { recordAudit } from "../database/audit.ts";
 import type { TokenTable } from "../database/tables.ts";
 import { hostLabel } from "../model/host-label.ts";
 import type { Role } from "../model/roles.ts";
-import { parseScope, scopeColumn, type Scope } from "../model/scope.ts";
-import { RefusedError, type Core } from "./core.ts";
+import { parseScope, scopeColumn, type TokenScope } from "../model/scope.ts";
+import { RefusedError, type OperationDeps } from "./core.ts";
 import { newId } from "./places.ts";
 
 export interface TokenView {
@@ -31,10 +31,10 @@ const USE_NOTED_MS = 60_000;
 
 /** Manages the access tokens of remote users and programs. */
 export class Tokens {
-  readonly #core: Pick<Core, "database" | "clock">;
+  readonly #core: Pick<OperationDeps, "database" | "clock">;
   readonly #removalListeners = new Set<(id: string) => void>();
 
-  constructor(core: Pick<Core, "database" | "clock">) {
+  constructor(core: Pick<OperationDeps, "database" | "clock">) {
     this.#core = core;
   }
 
@@ -44,14 +44,20 @@ export class Tokens {
       .selectAll()
       .orderBy("createdAt")
       .execute();
-    return rows.map(viewOf);
+    return rows.map(toView);
   }
 
-  create(name: string, role: Role, actor: string, projects?: Scope): Promise<NewToken> {
+  create(name: string, role: Role, actor: string, projects?: TokenScope): Promise<NewToken> {
     return this.#store(newSecret(), name, role, actor, projects);
   }
 
-  async #store(token: string, name: string, role: Role, actor: string, projects?: Scope): Promise<NewToken> {
+  async #store(
+    token: string,
+    name: string,
+    role: Role,
+    actor: string,
+    projects?: TokenScope,
+  ): Promise<NewToken> {
     const scope = projects && checkedScope(projects);
     const { database, clock } = this.#core;
     const row = {
@@ -68,12 +74,12 @@ export class Tokens {
         throw new RefusedError("name_taken", `A token named "${name}" already exists.`);
       await change
         .insertInto("token")
-        .values({ ...row, hash: hashOf(token) })
+        .values({ ...row, hash: hashToken(token) })
         .execute();
       const detail = { role, ...(scope && { projects: scope }) };
-      await recordDeed(change, { at: row.createdAt, actor, action: "token create", target: name, detail });
+      await recordAudit(change, { at: row.createdAt, actor, action: "token create", target: name, detail });
     });
-    return { ...viewOf(row), token };
+    return { ...toView(row), token };
   }
 
   /** Creates an initial admin token if there are no tokens. */
@@ -83,7 +89,10 @@ export class Tokens {
 
   /** Returns true if a token is valid. Unlike `find`, does not record a use. */
   async has(token: string): Promise<boolean> {
-    const query = this.#core.database.read.selectFrom("token").select("id").where("hash", "=", hashOf(token));
+    const query = this.#core.database.read
+      .selectFrom("token")
+      .select("id")
+      .where("hash", "=", hashToken(token));
     return (await query.executeTakeFirst()) !== undefined;
   }
 
@@ -94,7 +103,7 @@ export class Tokens {
       const row = await change.selectFrom("token").select("name").where("id", "=", id).executeTakeFirst();
       if (row === undefined) throw new RefusedError("not_found", `There is no token ${id}.`);
       await change.deleteFrom("token").where("id", "=", id).execute();
-      await recordDeed(change, { at: clock.now(), actor, action: "token remove", target: row.name });
+      await recordAudit(change, { at: clock.now(), actor, action: "token remove", target: row.name });
     });
     for (const listener of this.#removalListeners) listener(id);
   }
@@ -109,7 +118,7 @@ export class Tokens {
     const { database, clock } = this.#core;
     const query = database.read.selectFrom("token").selectAll();
     const row = await (
-      "id" in by ? query.where("id", "=", by.id) : query.where("hash", "=", hashOf(by.token))
+      "id" in by ? query.where("id", "=", by.id) : query.where("hash", "=", hashToken(by.token))
     ).executeTakeFirst();
     if (row === undefined) return undefined;
     const usedAt = clock.now();
@@ -118,7 +127,7 @@ export class Tokens {
         change.updateTable("token").set({ usedAt }).where("id", "=", row.id).execute(),
       );
     }
-    return viewOf(row);
+    return toView(row);
   }
 }
 
@@ -127,7 +136,7 @@ function newSecret(): string {
 }
 
 /** Hashes a token. No salt is needed, because tokens are long and random. */
-function hashOf(token: string): string {
+function hashToken(token: string): string {
   return createHash("sha256").update(token).digest("hex");
 }
 
@@ -142,7 +151,7 @@ function checkedScope(projects: readonly string[]): readonly string[] {
   );
 }
 
-function viewOf({ id, name, role, scope, createdAt, usedAt }: Omit<TokenTable, "hash">): TokenView {
+function toView({ id, name, role, scope, createdAt, usedAt }: Omit<TokenTable, "hash">): TokenView {
   const projects = parseScope(scope);
   return { id, name, role, ...(projects && { projects }), createdAt, ...(usedAt === null ? {} : { usedAt }) };
 }

@@ -1,6 +1,6 @@
 /** Divides a requested time range into intervals that the traffic history can fill. */
 
-import { RESOLUTIONS } from "../database/traffic-history.ts";
+import { TRAFFIC_RESOLUTIONS } from "../database/traffic-history.ts";
 import { RefusedError } from "./core.ts";
 
 const MINUTE_MS = 60_000;
@@ -16,7 +16,7 @@ const STEPS_MS: readonly number[] = [
   ...[1, 2, 7, 30].map((days) => days * DAY_MS),
 ];
 
-export interface WantedRange {
+export interface RequestedRange {
   /** The length of a range that ends now, in milliseconds. Default: one hour. */
   readonly last?: number;
   readonly from?: number;
@@ -36,14 +36,14 @@ export interface TrafficRange {
 }
 
 /** Widens the range to whole intervals of the shortest possible length, and limits it to the last 30 days. */
-export function rangeOf({ last, points, ...given }: WantedRange, now: number): TrafficRange {
-  if (last !== undefined && (given.from !== undefined || given.to !== undefined))
+export function toTrafficRange({ last, points, ...input }: RequestedRange, now: number): TrafficRange {
+  if (last !== undefined && (input.from !== undefined || input.to !== undefined))
     throw new RefusedError("invalid", 'Specify either "last", or "from" and "to".');
-  if (given.to !== undefined && (given.from === undefined || given.from >= given.to))
+  if (input.to !== undefined && (input.from === undefined || input.from >= input.to))
     throw new RefusedError("invalid", '"to" requires a "from" that is earlier.');
   const clamped = (time: number): number => Math.min(Math.max(time, now - RANGE_MS_MAX), now);
-  const start = clamped(given.from ?? now - (last ?? HOUR_MS));
-  const end = clamped(given.to ?? now);
+  const start = clamped(input.from ?? now - (last ?? HOUR_MS));
+  const end = clamped(input.to ?? now);
   const rangeWith = (stepMs: number): TrafficRange => ({
     from: Math.floor(start / stepMs) * stepMs,
     to: Math.min(Math.ceil(end / stepMs) * stepMs, now),
@@ -51,13 +51,13 @@ export function rangeOf({ last, points, ...given }: WantedRange, now: number): T
     stepMs,
   });
   const isPossible = ({ from, to, stepMs }: TrafficRange): boolean =>
-    to - from <= points * stepMs && from >= now - resolutionOf(stepMs).keepMs;
+    to - from <= points * stepMs && from >= now - chooseResolution(stepMs).keepMs;
   return STEPS_MS.map(rangeWith).find(isPossible) ?? rangeWith(RANGE_MS_MAX);
 }
 
 /** Returns the longest stored resolution that divides `stepMs`. */
-export function resolutionOf(stepMs: number): (typeof RESOLUTIONS)[number] {
-  const resolution = RESOLUTIONS.findLast((each) => stepMs % each.stepMs === 0);
+export function chooseResolution(stepMs: number): (typeof TRAFFIC_RESOLUTIONS)[number] {
+  const resolution = TRAFFIC_RESOLUTIONS.findLast((each) => stepMs % each.stepMs === 0);
   if (resolution === undefined) throw new Error(`No stored resolution divides ${stepMs} ms.`);
   return resolution;
 }

@@ -3,9 +3,9 @@ import { it } from "node:test";
 
 import { TrafficHistory } from "../database/traffic-history.ts";
 import { countRequest, emptyCounts } from "../model/traffic-counts.ts";
-import { World } from "../testing/world.ts";
-import { rangeOf } from "./traffic-range.ts";
-import { Traffic } from "./traffic.ts";
+import { TestSlipway } from "../testing/world.ts";
+import { toTrafficRange } from "./traffic-range.ts";
+import { TrafficStats } from "./traffic.ts";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -14,14 +14,19 @@ const MIDNIGHT = 20_000 * DAY;
 const NOW = MIDNIGHT + 4_000;
 
 /** Reports `count` requests with the same status and latency from the edge proxy. */
-function report(world: World, environment: string, at: number, [count, status, ms]: readonly number[]): void {
+function report(
+  world: TestSlipway,
+  environment: string,
+  at: number,
+  [count, status, ms]: readonly number[],
+): void {
   const sample = { environment, at, ...emptyCounts() };
   for (let index = 0; index < count; index++) countRequest(sample, status, ms);
   world.machine.edge.samples.push(sample);
 }
 
 it("a range gets the shortest intervals that the limit and the history allow", () => {
-  const stepOf = (wanted) => rangeOf({ points: 120, ...wanted }, NOW).stepMs;
+  const stepOf = (requested) => toTrafficRange({ points: 120, ...requested }, NOW).stepMs;
   const lengths = [15 * MINUTE, HOUR, 6 * HOUR, DAY, 7 * DAY, 400 * DAY];
   assert.deepEqual(
     lengths.map((last) => stepOf({ last })),
@@ -31,20 +36,23 @@ it("a range gets the shortest intervals that the limit and the history allow", (
     [HOUR, 3 * HOUR, 8 * HOUR, 2 * DAY].map((ago) => stepOf({ from: NOW - ago, to: NOW - ago + MINUTE })),
     [10_000, MINUTE, 5 * MINUTE, HOUR],
   );
-  assert.deepEqual(rangeOf({ last: 15 * MINUTE, points: 120 }, NOW), {
+  assert.deepEqual(toTrafficRange({ last: 15 * MINUTE, points: 120 }, NOW), {
     from: MIDNIGHT - 15 * MINUTE,
     to: NOW,
     now: NOW,
     stepMs: 10_000,
   });
-  assert.equal(rangeOf({ from: NOW - HOUR, to: MIDNIGHT - 15_000, points: 500 }, NOW).to, MIDNIGHT - 10_000);
-  for (const wanted of [{ last: 1, from: 1 }, { to: 5 }, { from: 5, to: 5 }])
-    assert.throws(() => stepOf(wanted), { code: "invalid" });
+  assert.equal(
+    toTrafficRange({ from: NOW - HOUR, to: MIDNIGHT - 15_000, points: 500 }, NOW).to,
+    MIDNIGHT - 10_000,
+  );
+  for (const requested of [{ last: 1, from: 1 }, { to: 5 }, { from: 5, to: 5 }])
+    assert.throws(() => stepOf(requested), { code: "invalid" });
 });
 
 it("an environment's traffic has merged percentiles and the switches in the range", async () => {
-  await using world = await World.open();
-  const traffic = new Traffic(world.core, new TrafficHistory(undefined, assert.fail));
+  await using world = await TestSlipway.open();
+  const traffic = new TrafficStats(world.core, new TrafficHistory(undefined, assert.fail));
   const [first, second] = [await world.deploy(), await world.deploy()];
   await world.advance("10m");
   const { id } = await world.production();
@@ -68,9 +76,9 @@ it("an environment's traffic has merged percentiles and the switches in the rang
 });
 
 it("the overview respects the scope, and a removed environment loses its history", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const history = new TrafficHistory(undefined, assert.fail);
-  const traffic = new Traffic(world.core, history);
+  const traffic = new TrafficStats(world.core, history);
   await world.deploy();
   await world.deploy({ environment: "next" });
   await world.deploy({ name: "blog", origin: "/blog" });

@@ -1,19 +1,19 @@
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { RESOLUTIONS, sumByInterval, type TrafficHistory } from "../database/traffic-history.ts";
+import { TRAFFIC_RESOLUTIONS, sumByInterval, type TrafficHistory } from "../database/traffic-history.ts";
 import type { ActivationKind } from "../model/activation.ts";
-import { isInScope, type Scope } from "../model/scope.ts";
+import { isInScope, type TokenScope } from "../model/scope.ts";
 import {
   addCounts,
   emptyCounts,
   percentile,
-  SAMPLE_MS,
+  SAMPLE_INTERVAL_MS,
   type TrafficCounts,
   type TrafficSample,
 } from "../model/traffic-counts.ts";
 import { CanarySamples } from "./canary-samples.ts";
-import type { Core } from "./core.ts";
-import { rangeOf, resolutionOf, type TrafficRange, type WantedRange } from "./traffic-range.ts";
+import type { OperationDeps } from "./core.ts";
+import { toTrafficRange, chooseResolution, type TrafficRange, type RequestedRange } from "./traffic-range.ts";
 
 /** Canary rollouts get the samples more often than the history, so that a rollback is fast. */
 const TAKE_MS = 1_000;
@@ -65,10 +65,10 @@ export interface TrafficOverview extends TrafficRange {
 }
 
 /** Moves the edge proxy's request counts into the history and the canary rollouts, and reads the history. */
-export class Traffic {
+export class TrafficStats {
   /** The requests that the edge proxies have reported since this process started. */
   readonly totals = { requests: 0, clientErrors: 0, serverErrors: 0 };
-  readonly #core: Pick<Core, "clock" | "database" | "desired" | "edge">;
+  readonly #core: Pick<OperationDeps, "clock" | "database" | "desired" | "edge">;
   readonly #history: TrafficHistory;
   readonly #canaries: CanarySamples;
   /** The batches of samples that the history has not stored yet. */
@@ -78,7 +78,7 @@ export class Traffic {
   #isPruning = false;
   #isClosed = false;
 
-  constructor(core: Pick<Core, "clock" | "database" | "desired" | "edge">, history: TrafficHistory) {
+  constructor(core: Pick<OperationDeps, "clock" | "database" | "desired" | "edge">, history: TrafficHistory) {
     this.#core = core;
     this.#history = history;
     this.#canaries = new CanarySamples(core, (environment, at) => this.#before(environment, at));
@@ -109,8 +109,8 @@ export class Traffic {
     this.#history.close();
   }
 
-  async of(environmentId: string, wanted: WantedRange): Promise<TrafficView> {
-    const range = rangeOf(wanted, this.#core.clock.now());
+  async of(environmentId: string, requested: RequestedRange): Promise<TrafficView> {
+    const range = toTrafficRange(requested, this.#core.clock.now());
     await this.#collect();
     const rows = await this.#core.database.read
       .selectFrom("activation")
@@ -129,13 +129,13 @@ export class Traffic {
     const sums = this.#sums(environmentId, range);
     const total = emptyCounts();
     for (const sum of sums) addCounts(total, sum);
-    const overall = total.requests === 0 ? {} : { overall: percentilesOf(total) };
-    return { ...range, points: sums.map(pointOf), switches, ...overall };
+    const overall = total.requests === 0 ? {} : { overall: toPercentiles(total) };
+    return { ...range, points: sums.map(toPoint), switches, ...overall };
   }
 
   /** Returns the traffic of every environment in the scope, ordered by project name. */
-  async overview(scope: Scope, wanted: WantedRange): Promise<TrafficOverview> {
-    const range = rangeOf(wanted, this.#core.clock.now());
+  async overview(scope: TokenScope, requested: RequestedRange): Promise<TrafficOverview> {
+    const range = toTrafficRange(requested, this.#core.clock.now());
     await this.#collect();
     const rows = await this.#core.database.read
       .selectFrom("environment")
@@ -146,7 +146,7 @@ export class Traffic {
       .execute();
     const environments: TrafficOverview["environments"][number][] = [];
     for (const { id, ...place } of rows.filter(({ project }) => isInScope(scope, project))) {
-      environments.push({ ...place, points: this.#sums(id, range).map(pointOf) });
+      environments.push({ ...place, points: this.#sums(id, range).map(toPoint) });
       await nextTick();
     }
     return { ...range, environments };
@@ -185,7 +185,7 @@ export class Traffic {
     await this.#collect();
     const from = at - BEFORE_RELEASE_MS;
     const age = this.#core.clock.now() - from;
-    const stepMs = RESOLUTIONS.find(({ keepMs }) => age < keepMs)?.stepMs ?? SAMPLE_MS;
+    const stepMs = TRAFFIC_RESOLUTIONS.find(({ keepMs }) => age < keepMs)?.stepMs ?? SAMPLE_INTERVAL_MS;
     const total = emptyCounts();
     for (const sum of this.#history.read(environmentId, stepMs, from - stepMs + 1, at - stepMs + 1))
       addCounts(total, sum);
@@ -208,7 +208,7 @@ export class Traffic {
       await this.#take();
       const samples = this.#taken.splice(0).flat();
       for (let first = 0; first < samples.length; first += MERGED_MAX) {
-        const sums = sumByInterval(samples.slice(first, first + MERGED_MAX), SAMPLE_MS);
+        const sums = sumByInterval(samples.slice(first, first + MERGED_MAX), SAMPLE_INTERVAL_MS);
         for (const { requests, clientErrors, serverErrors } of sums) {
           this.totals.requests += requests;
           this.totals.clientErrors += clientErrors;
@@ -224,15 +224,18 @@ export class Traffic {
   }
 
   #sums(environmentId: string, { from, to, stepMs }: TrafficRange): readonly TrafficSample[] {
-    return sumByInterval(this.#history.read(environmentId, resolutionOf(stepMs).stepMs, from, to), stepMs);
+    return sumByInterval(
+      this.#history.read(environmentId, chooseResolution(stepMs).stepMs, from, to),
+      stepMs,
+    );
   }
 }
 
-function percentilesOf(counts: TrafficCounts): Pick<TrafficPoint, "p50" | "p99"> {
+function toPercentiles(counts: TrafficCounts): Pick<TrafficPoint, "p50" | "p99"> {
   return { p50: percentile(counts, 50), p99: percentile(counts, 99) };
 }
 
-function pointOf(sample: TrafficSample): TrafficPoint {
+function toPoint(sample: TrafficSample): TrafficPoint {
   const { at, requests, clientErrors, serverErrors } = sample;
-  return { at, requests, clientErrors, serverErrors, ...percentilesOf(sample) };
+  return { at, requests, clientErrors, serverErrors, ...toPercentiles(sample) };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 describe("a stopped live deployment", () => {
   for (const { when, environment = "production", columns = {}, isReported = false } of [
@@ -11,7 +11,7 @@ describe("a stopped live deployment", () => {
     { when: "during a replacement", columns: { replacingId: "next" } },
   ])
     it(`is ${isReported ? "reported" : "not reported"} ${when}`, async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const live = await world.deploy({ environment });
       await world.machine.database.change(async (change) => {
         await change.updateTable("deployment").set({ status: "stopped" }).execute();

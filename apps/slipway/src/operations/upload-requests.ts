@@ -1,7 +1,7 @@
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import type { ObjectFacts } from "../model/interfaces/object-store.ts";
-import type { Scope } from "../model/scope.ts";
-import { RefusedError, type Core } from "./core.ts";
+import type { ObjectInfo } from "../model/interfaces/object-store.ts";
+import type { TokenScope } from "../model/scope.ts";
+import { RefusedError, type OperationDeps } from "./core.ts";
 import { Deployments } from "./deployments.ts";
 import { newId } from "./places.ts";
 
@@ -21,19 +21,19 @@ export interface NewUpload {
  */
 export interface Uploader {
   readonly tokenId?: string;
-  readonly scope?: Scope;
+  readonly scope?: TokenScope;
 }
 
 /** Manages sources uploaded from other machines. A deployment may be created before, during or after its upload. */
 export class UploadRequests {
-  readonly #core: Core;
+  readonly #core: OperationDeps;
 
-  constructor(core: Core) {
+  constructor(core: OperationDeps) {
     this.#core = core;
   }
 
   /** Creates an upload for a source archive and returns its URL. `api` is the address at which the client reaches Slipway. */
-  async create({ bytes, sha256 }: ObjectFacts, api: string, { tokenId }: Uploader = {}): Promise<NewUpload> {
+  async create({ bytes, sha256 }: ObjectInfo, api: string, { tokenId }: Uploader = {}): Promise<NewUpload> {
     const { database, clock, objects } = this.#core;
     const upload = newId("upload");
     const createdAt = clock.now();
@@ -66,8 +66,8 @@ export class UploadRequests {
       .execute();
     const deployments = new Deployments(this.#core);
     for (const { id, source } of rows) {
-      const wanted = JSON.parse(source) as DeploymentSource;
-      if (wanted.kind === "upload" && wanted.upload === upload) await deployments.bringSource(id);
+      const requested = JSON.parse(source) as DeploymentSource;
+      if (requested.kind === "upload" && requested.upload === upload) await deployments.bringSource(id);
     }
   }
 

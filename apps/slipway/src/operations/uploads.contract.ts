@@ -6,32 +6,32 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { DatabaseRecorder } from "../database/database-recorder.ts";
-import type { Blobs } from "../model/interfaces/blobs.ts";
+import type { BlobStore } from "../model/interfaces/blobs.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import { LocalSources } from "../sources/local-sources.ts";
-import { Repositories } from "../sources/repositories.ts";
-import { packInto } from "../storage/archive-file.ts";
-import { DirectoryStore } from "../storage/directory-store.ts";
-import { World } from "../testing/world.ts";
+import { GitRepositories } from "../sources/repositories.ts";
+import { packArchive } from "../storage/archive-file.ts";
+import { BlobTreeStore } from "../storage/directory-store.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { UploadRequests } from "./upload-requests.ts";
 
 /** Opens the object store under test. `put` uploads to a URL as a client would. */
 export type OpenUploads = (
   directory: TemporaryDirectory,
-  machine: World["machine"],
+  machine: TestSlipway["machine"],
 ) => {
   readonly objects: ObjectStore;
-  readonly blobs?: Blobs;
+  readonly blobs?: BlobStore;
   readonly put: (url: string, content: Blob) => Promise<unknown>;
 };
 
 /** Creates a Slipway that accepts uploads, and a source archive to upload. */
 export async function openWorld(open: OpenUploads) {
-  const world = await World.open();
+  const world = await TestSlipway.open();
   const directory = new TemporaryDirectory();
   const { machine } = world;
   const { objects, blobs, put } = open(directory, machine);
-  const store = await DirectoryStore.open(directory.file("store"), blobs);
+  const store = await BlobTreeStore.open(directory.file("store"), blobs);
   const { database, clock } = machine;
   const recorder = new DatabaseRecorder({ database, clock });
   const sources = new LocalSources({
@@ -39,7 +39,7 @@ export async function openWorld(open: OpenUploads) {
     recorder,
     objects,
     store,
-    repositories: new Repositories(directory.file("git")),
+    repositories: new GitRepositories(directory.file("git")),
     workDirectory: directory.path,
     dataDirectory: directory.path,
   });
@@ -49,7 +49,7 @@ export async function openWorld(open: OpenUploads) {
   const application = new TemporaryDirectory();
   writeFileSync(application.file("server.js"), "listen()");
   const file = directory.file("packed");
-  await packInto(file, application.path, { leaveOut: () => false });
+  await packArchive(file, application.path, { leaveOut: () => false });
   const content = readFileSync(file);
   const sha256 = createHash("sha256").update(content).digest("hex");
   const uploads = new UploadRequests(world.core);
@@ -60,8 +60,8 @@ export async function openWorld(open: OpenUploads) {
   };
   const deploy = async (upload: string) => {
     const source = { kind: "upload", upload } as const;
-    const wanted = { name: "shop", origin: "laptop:/shop", source, trigger: "api", actor: "ada" };
-    const { id } = await world.deployments.create(wanted);
+    const requested = { name: "shop", origin: "laptop:/shop", source, trigger: "api", actor: "ada" };
+    const { id } = await world.deployments.create(requested);
     await world.deployments.bringSource(id);
     return id;
   };

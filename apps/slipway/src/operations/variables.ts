@@ -1,26 +1,32 @@
-import { recordDeed } from "../database/audit.ts";
-import type { Change, Reader } from "../database/database.ts";
+import { recordAudit } from "../database/audit.ts";
+import type { DbTransaction, DbReader } from "../database/database.ts";
 import { readState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { variablesOf } from "../database/variables-of.ts";
-import { EnvFileError, NAME_RULE, OWN_VARIABLES, parseEnvFile } from "../model/env-file.ts";
-import { planOf } from "../model/environment-plan.ts";
+import { readVariableRows } from "../database/variables-of.ts";
+import { EnvFileError, VARIABLE_NAME_RULE, RESERVED_VARIABLES, parseEnvFile } from "../model/env-file.ts";
+import { environmentPlan } from "../model/environment-plan.ts";
 import { hostLabel } from "../model/host-label.ts";
 import { ALL_PREVIEWS, PRODUCTION } from "../model/production.ts";
-import type { Scope } from "../model/scope.ts";
-import { RefusedError, type Core } from "./core.ts";
-import { ensurePlace, environmentNamed, findPlace, nameWarnings, type Place } from "./places.ts";
+import type { TokenScope } from "../model/scope.ts";
+import { RefusedError, type OperationDeps } from "./core.ts";
+import {
+  ensureDestination,
+  lookUpEnvName,
+  findDestination,
+  envNameWarnings,
+  type EnvironmentRef,
+} from "./places.ts";
 
 /** Identifies the owner of variables by name. The environment may be `ALL_PREVIEWS`. */
-export interface Owner {
+export interface VariableOwner {
   readonly project: string;
   readonly environment: string;
   /** The projects that an error message may suggest. */
-  readonly scope?: Scope;
+  readonly scope?: TokenScope;
 }
 
 /** The location of an owner's variable rows. */
-interface VariableLocation extends Place {
+interface VariableLocation extends EnvironmentRef {
   readonly table: "variable" | "previewVariable";
 }
 
@@ -67,18 +73,18 @@ const NOTE_UNCHANGED = "Nothing has changed.";
 
 /** Manages the variables of environments. They are encrypted at rest, and each deployment gets a snapshot when it starts. */
 export class Variables {
-  readonly #core: Core;
+  readonly #core: OperationDeps;
 
-  constructor(core: Core) {
+  constructor(core: OperationDeps) {
     this.#core = core;
   }
 
-  async list(owner: Owner): Promise<readonly VariableView[]> {
+  async list(owner: VariableOwner): Promise<readonly VariableView[]> {
     const { database, secrets } = this.#core;
     const location = await findLocation(database.read, owner);
     const rows = await (location.table === "variable"
-      ? variablesOf(database.read, location.environmentId)
-      : rowsOf(database.read, location));
+      ? readVariableRows(database.read, location.environmentId)
+      : selectRows(database.read, location));
     return rows.map(({ environmentId, name, value, isSecret, changedAt }) => ({
       name,
       isSecret: isSecret === 1,
@@ -93,24 +99,24 @@ export class Variables {
    * variables.
    */
   async set(
-    owner: Owner,
-    wanted: readonly NewVariable[],
+    owner: VariableOwner,
+    requested: readonly NewVariable[],
     actor: string,
     guard: VariableGuard = {},
   ): Promise<VariableChange> {
-    for (const variable of wanted) check(variable);
+    for (const variable of requested) check(variable);
     const { database, clock } = this.#core;
     return database.change(async (change) => {
       const { project } = owner;
-      const { table, environment } = tableOf(owner);
-      const place = await ensurePlace(change, { name: project, project, environment }, clock.now());
-      const location = { ...place, table };
-      await requireUnchanged(change, location, wanted, guard);
+      const { table, environment } = chooseTable(owner);
+      const target = await ensureDestination(change, { name: project, project, environment }, clock.now());
+      const location = { ...target, table };
+      await requireUnchanged(change, location, requested, guard);
       const changed: string[] = [];
-      for (const variable of wanted)
+      for (const variable of requested)
         if (await this.#setOne(change, location, variable)) changed.push(variable.name);
       const done = await this.#record(change, location, changed, { actor, action: "variable set" });
-      return withNotes(done, [...place.warnings, ...(await noteIfUnused(change, location))]);
+      return withNotes(done, [...target.warnings, ...(await noteIfUnused(change, location))]);
     });
   }
 
@@ -119,23 +125,23 @@ export class Variables {
    * local development.
    */
   async import(
-    owner: Owner,
+    owner: VariableOwner,
     file: string,
     { isSecret, actor, ...guard }: VariableGuard & { readonly isSecret: boolean; readonly actor: string },
   ): Promise<VariableChange> {
     const all = [...readFile(file)].map(([name, value]) => ({ name, value, isSecret }));
     if (all.length === 0) throw new RefusedError("invalid", "The file contains no NAME=value lines.");
-    const wanted = all.filter(({ name }) => !OWN_VARIABLES.includes(name));
-    const own = all.filter(({ name }) => OWN_VARIABLES.includes(name));
-    const referring = wanted.filter(({ value }) => /\$\{\w+[^}]*\}/.test(value));
-    return withNotes(await this.set(owner, wanted, actor, guard), [
-      ...noteAbout(own, "Skipped, because Slipway sets them for each instance"),
-      ...noteAbout(referring, "Imported literally, without expanding ${…}"),
+    const requested = all.filter(({ name }) => !RESERVED_VARIABLES.includes(name));
+    const own = all.filter(({ name }) => RESERVED_VARIABLES.includes(name));
+    const referring = requested.filter(({ value }) => /\$\{\w+[^}]*\}/.test(value));
+    return withNotes(await this.set(owner, requested, actor, guard), [
+      ...formatNote(own, "Skipped, because Slipway sets them for each instance"),
+      ...formatNote(referring, "Imported literally, without expanding ${…}"),
     ]);
   }
 
   async remove(
-    owner: Owner,
+    owner: VariableOwner,
     name: string,
     actor: string,
     guard: VariableGuard = {},
@@ -151,11 +157,11 @@ export class Variables {
       const changed = numDeletedRows === 0n ? [] : [name];
       const done = await this.#record(change, location, changed, { actor, action: "variable remove" });
       const left =
-        location.environment === PRODUCTION ? [] : await variablesOf(change, location.environmentId);
+        location.environment === PRODUCTION ? [] : await readVariableRows(change, location.environmentId);
       const inherited = left.filter((row) => row.name === name);
       return withNotes(done, [
-        ...(await nameWarnings(change, owner.environment, location)),
-        ...noteAbout(inherited, "This preview still inherits the value set for all previews"),
+        ...(await envNameWarnings(change, owner.environment, location)),
+        ...formatNote(inherited, "This preview still inherits the value set for all previews"),
       ]);
     });
   }
@@ -165,18 +171,18 @@ export class Variables {
    * their values.
    */
   async #record(
-    change: Change,
+    change: DbTransaction,
     { table, project, projectId, environment, environmentId }: VariableLocation,
     changed: readonly string[],
-    deed: { readonly actor: string; readonly action: string },
+    action: { readonly actor: string; readonly action: string },
   ): Promise<VariableChange> {
     if (changed.length === 0) return { changed, note: NOTE_UNCHANGED };
     const at = this.#core.clock.now();
     const target = `${project}/${table === "variable" ? environment : ALL_PREVIEWS}`;
     const detail = { names: changed };
     await appendEvent(change, { at, projectId, environmentId, kind: "variable", detail });
-    await recordDeed(change, { at, ...deed, target, detail });
-    const { next } = planOf(await readState(change, environmentId));
+    await recordAudit(change, { at, ...action, target, detail });
+    const { next } = environmentPlan(await readState(change, environmentId));
     if (table !== "variable" || next?.kind !== "deploy") return { changed, note: NOTE };
     const inFlight = `${next.deployment} is in flight and does not get the change. To release it with the change, run: slipway redeploy ${next.deployment}`;
     return { changed, note: `${NOTE} ${inFlight}` };
@@ -184,7 +190,7 @@ export class Variables {
 
   /** Sets one variable. Returns false if it is unchanged. */
   async #setOne(
-    change: Change,
+    change: DbTransaction,
     { table, environmentId }: VariableLocation,
     { name, value, isSecret }: NewVariable,
   ) {
@@ -219,7 +225,10 @@ export class Variables {
   }
 }
 
-function rowsOf(reader: Reader, { table, environmentId }: Pick<VariableLocation, "table" | "environmentId">) {
+function selectRows(
+  reader: DbReader,
+  { table, environmentId }: Pick<VariableLocation, "table" | "environmentId">,
+) {
   return reader
     .selectFrom(table)
     .selectAll()
@@ -228,21 +237,21 @@ function rowsOf(reader: Reader, { table, environmentId }: Pick<VariableLocation,
     .execute();
 }
 
-function tableOf({ environment }: Owner): Pick<VariableLocation, "table" | "environment"> {
+function chooseTable({ environment }: VariableOwner): Pick<VariableLocation, "table" | "environment"> {
   return environment === ALL_PREVIEWS
     ? { table: "previewVariable", environment: PRODUCTION }
     : { table: "variable", environment };
 }
 
-async function findLocation(reader: Reader, owner: Owner): Promise<VariableLocation> {
-  const { table, environment } = tableOf(owner);
+async function findLocation(reader: DbReader, owner: VariableOwner): Promise<VariableLocation> {
+  const { table, environment } = chooseTable(owner);
   const project = hostLabel(owner.project);
-  const name = await environmentNamed(reader, project, environment);
-  return { ...(await findPlace(reader, project, name, owner.scope)), table };
+  const name = await lookUpEnvName(reader, project, environment);
+  return { ...(await findDestination(reader, project, name, owner.scope)), table };
 }
 
 /** Returns a note if the project or environment has no deployments, so that the user notices a mistyped name. */
-async function noteIfUnused(reader: Reader, location: VariableLocation): Promise<readonly string[]> {
+async function noteIfUnused(reader: DbReader, location: VariableLocation): Promise<readonly string[]> {
   const { table, project, projectId, environment, environmentId } = location;
   const used = await reader
     .selectFrom("environment")
@@ -255,7 +264,7 @@ async function noteIfUnused(reader: Reader, location: VariableLocation): Promise
   return isUsed ? [] : [`The environment ${environment} is new: nothing has been deployed to it yet.`];
 }
 
-function noteAbout(variables: readonly { readonly name: string }[], what: string): readonly string[] {
+function formatNote(variables: readonly { readonly name: string }[], what: string): readonly string[] {
   return variables.length === 0 ? [] : [`${what}: ${variables.map(({ name }) => name).join(", ")}.`];
 }
 
@@ -275,10 +284,10 @@ function readFile(file: string): ReadonlyMap<string, string> {
 
 function check({ name, value }: NewVariable): void {
   if (!NAME.test(name) || name.length > NAME_CHARACTERS_MAX) {
-    const shown = QUOTABLE.test(name) ? JSON.stringify(name) : "This";
-    throw new RefusedError("invalid", `${shown} is not a valid variable name. ${NAME_RULE}`);
+    const formatted = QUOTABLE.test(name) ? JSON.stringify(name) : "This";
+    throw new RefusedError("invalid", `${formatted} is not a valid variable name. ${VARIABLE_NAME_RULE}`);
   }
-  if (OWN_VARIABLES.includes(name))
+  if (RESERVED_VARIABLES.includes(name))
     throw new RefusedError("invalid", `${name} is reserved. Slipway sets it for each instance.`);
   if (value.includes("\0")) throw new RefusedError("invalid", `The value of ${name} contains a null byte.`);
   if (Buffer.byteLength(value) > VALUE_BYTES_MAX) {
@@ -288,14 +297,14 @@ function check({ name, value }: NewVariable): void {
 
 /** @throws RefusedError "environment_changed". */
 async function requireUnchanged(
-  change: Change,
+  change: DbTransaction,
   location: VariableLocation,
   named: readonly { readonly name: string }[],
   { ifUnchangedSince }: VariableGuard,
 ): Promise<void> {
   if (ifUnchangedSince === undefined) return;
   const names = new Set(named.map(({ name }) => name));
-  const rows = await rowsOf(change, location);
+  const rows = await selectRows(change, location);
   const newer = rows.find(({ name, changedAt }) => names.has(name) && changedAt > ifUnchangedSince);
   if (newer === undefined) return;
   throw new RefusedError(

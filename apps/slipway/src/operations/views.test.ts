@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 it("only a deployment that was live earlier is a rollback target", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const [first, second] = [await world.deploy(), await world.deploy()];
   await world.deploy({ tree: undefined }); // Its source never arrives.
   const targets = async () =>
@@ -19,7 +19,7 @@ it("only a deployment that was live earlier is a rollback target", async () => {
 });
 
 it("repeated redeployments keep the original source", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const second = await world.deployments.redeploy(await world.deploy(), "ada");
   await world.advance("10s");
   const third = await world.deployments.redeploy(second.id, "ada");
@@ -31,7 +31,7 @@ it("repeated redeployments keep the original source", async () => {
 });
 
 it("an environment reports a region that is no longer configured", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const live = await world.deploy();
   assert.equal((await world.production()).notes, undefined);
   world.machine.regions[0].name = "renamed";

@@ -2,33 +2,33 @@
 
 import type { Selectable } from "kysely";
 
-import { linkName, linksFor } from "../database/links.ts";
+import { linkName, linkVariables } from "../database/links.ts";
 import type { RequestRow } from "../database/requests.ts";
-import { projectRevisionOf, revisionOf } from "../database/revisions.ts";
+import { projectRevision, environmentRevision } from "../database/revisions.ts";
 import type { ActivationTable, DeploymentTable } from "../database/tables.ts";
-import { isDeploymentOf } from "../model/deployment-id.ts";
+import { isProjectDeployment } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { UNDER_WAY, type DeploymentStatus } from "../model/deployment-status.ts";
-import { differences, type Difference, type Version } from "../model/differences.ts";
-import { FAILURES, type FailureCode } from "../model/failure-codes.ts";
+import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
+import { diffVersions, type VersionDifference, type ComparedVersion } from "../model/differences.ts";
+import { FAILURE_KINDS, type FailureCode } from "../model/failure-codes.ts";
 import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/gate.ts";
-import type { Instance, InstanceTrouble, WorkerReadiness } from "../model/interfaces/region.ts";
-import { readinessFieldsOf } from "../model/patch/worker-readiness.ts";
-import { parsePlan, type Plan } from "../model/plan.ts";
-import { hostsOf, publicHostOf } from "../model/public-hosts.ts";
-import { isInScope, type Scope } from "../model/scope.ts";
+import type { Instance, InstanceFailure, WorkerReadiness } from "../model/interfaces/region.ts";
+import { readinessFields } from "../model/patch/worker-readiness.ts";
+import { parsePlan, type RunPlan } from "../model/plan.ts";
+import { environmentHosts, publicHost } from "../model/public-hosts.ts";
+import { isInScope, type TokenScope } from "../model/scope.ts";
 import { shouldRun, unexpectedStopText } from "../model/unexpected-stop.ts";
 import type { Worker } from "../model/workers.ts";
-import { readVariables } from "../workflows/desired-state.ts";
-import { branchesOf, type Branch } from "./branches.ts";
+import { decryptVariables } from "../workflows/desired-state.ts";
+import { readBranches, type Branch } from "./branches.ts";
 import { canaryView, type CanaryView } from "./canary-view.ts";
-import { RefusedError, type Core } from "./core.ts";
-import { factsOf, historyOf, rollbackTargetsOf } from "./deployment-facts.ts";
-import { activityOf, type EnvironmentActivity } from "./environment-activity.ts";
-import { findPlace, type Place } from "./places.ts";
-import { regionReportOf } from "./region-report.ts";
-import { requestsInFlight, waitsFor, type RequestView } from "./request-views.ts";
-import { troubleOf, type WorkflowTrouble } from "./workflow-trouble.ts";
+import { RefusedError, type OperationDeps } from "./core.ts";
+import { readActionContext, readSwitchHistory, listRollbackTargets } from "./deployment-facts.ts";
+import { readActivity, type EnvironmentActivity } from "./environment-activity.ts";
+import { findDestination, type EnvironmentRef } from "./places.ts";
+import { buildRegionReport } from "./region-report.ts";
+import { requestsInFlight, blockingRequest, type RequestView } from "./request-views.ts";
+import { workflowProblem, type WorkflowProblem } from "./workflow-trouble.ts";
 
 export interface ProjectView {
   readonly id: string;
@@ -57,7 +57,7 @@ export interface EnvironmentView extends EnvironmentActivity {
     readonly all: number;
     readonly healthy: number;
     /** The web process's problem, if any. Otherwise, a worker's problem. */
-    readonly trouble?: InstanceTrouble;
+    readonly trouble?: InstanceFailure;
   };
   /** The live deployment's regions that are no longer configured. */
   readonly missingRegions?: readonly string[];
@@ -106,7 +106,7 @@ export interface DeploymentView {
   /** True if the deployment should be running but none of its instances responds. */
   readonly isDown?: true;
   /** The problem, if the deployment is running but not working. */
-  readonly unwell?: InstanceTrouble;
+  readonly unwell?: InstanceFailure;
   /** A host name that routes directly to this deployment while it is running. */
   readonly host: string;
   readonly source: DeploymentSource;
@@ -140,7 +140,7 @@ export interface FailureView {
   readonly isRetryable: boolean;
 }
 
-export type PlacedInstance = Instance & { readonly region: string };
+export type RegionInstance = Instance & { readonly region: string };
 
 export interface DeploymentDetail extends DeploymentView {
   readonly actions: readonly DeploymentAction[];
@@ -148,10 +148,10 @@ export interface DeploymentDetail extends DeploymentView {
   /** The image name with its digest, if the deployment runs as an image. A name without a host is in Slipway's own registry. */
   readonly image?: string;
   /** The instances of the web process. */
-  readonly instances: readonly PlacedInstance[];
+  readonly instances: readonly RegionInstance[];
   /** The workers, if any. They have instances only while the deployment is live. */
   readonly workers?: readonly (Pick<Worker, "name" | "count"> & {
-    readonly instances: readonly PlacedInstance[];
+    readonly instances: readonly RegionInstance[];
     /** Set while the worker runs in a cluster, if the patch defines its readiness. */
     readonly readiness?: WorkerReadiness;
   })[];
@@ -163,13 +163,13 @@ export interface DeploymentDetail extends DeploymentView {
   readonly notes?: readonly string[];
   readonly filesWarning?: string;
   /** The differences from the live deployment. Undefined if this deployment is live or nothing is live. */
-  readonly againstLive?: readonly Difference[];
+  readonly againstLive?: readonly VersionDifference[];
   /**
    * If the application was renamed, the project that this directory was previously deployed to. Set only if that project
    * still serves traffic and no earlier deployment of the new project has gone live.
    */
   readonly earlierProject?: string;
-  readonly trouble?: WorkflowTrouble;
+  readonly trouble?: WorkflowProblem;
 }
 
 export interface StepView {
@@ -202,16 +202,16 @@ export interface DeploymentFilter {
 const LIMIT = 50;
 
 export class Views {
-  readonly #core: Core;
-  readonly #scope: Scope;
+  readonly #core: OperationDeps;
+  readonly #scope: TokenScope;
 
-  constructor(core: Core, scope?: Scope) {
+  constructor(core: OperationDeps, scope?: TokenScope) {
     this.#core = core;
     this.#scope = scope;
   }
 
   /** Returns views that hide the projects outside the scope. */
-  within(scope: Scope): Views {
+  within(scope: TokenScope): Views {
     return new Views(this.#core, scope);
   }
 
@@ -221,16 +221,16 @@ export class Views {
   }
 
   /** Returns an environment and its host name. By default, selects the production environment of the only project. */
-  async place(project?: string, environment?: string): Promise<Place & { readonly host: string }> {
+  async place(project?: string, environment?: string): Promise<EnvironmentRef & { readonly host: string }> {
     const { database, publicDomains } = this.#core;
-    const place = await findPlace(database.read, project, environment, this.#scope);
+    const place = await findDestination(database.read, project, environment, this.#scope);
     const domains = await database.read.selectFrom("domain").selectAll().execute();
-    const [host] = hostsOf({ id: place.environmentId, label: place.label }, publicDomains, domains);
+    const [host] = environmentHosts({ id: place.environmentId, label: place.label }, publicDomains, domains);
     return { ...place, host };
   }
 
   branches(project: string): Promise<ReadonlyMap<string, Branch>> {
-    return branchesOf(this.#core.database.read, project);
+    return readBranches(this.#core.database.read, project);
   }
 
   async projects(): Promise<readonly ProjectView[]> {
@@ -251,8 +251,8 @@ export class Views {
         name,
         createdAt,
         environments: own,
-        revision: projectRevisionOf(own.map(({ revision }) => revision)),
-        ...(dueAt === null ? {} : { deletion: { dueAt, actor: actor ?? "", ...given("reason", reason) } }),
+        revision: projectRevision(own.map(({ revision }) => revision)),
+        ...(dueAt === null ? {} : { deletion: { dueAt, actor: actor ?? "", ...optional("reason", reason) } }),
       };
     });
   }
@@ -266,7 +266,7 @@ export class Views {
         where.or([
           where("deployment.id", "=", where.ref("environment.liveId")),
           where("deployment.number", "=", where.ref("environment.latestNumber")),
-          where("deployment.status", "in", UNDER_WAY),
+          where("deployment.status", "in", IN_FLIGHT_STATUSES),
           where("deployment.status", "=", "stopped").and("deployment.failureCode", "is not", null),
         ]),
       )
@@ -279,23 +279,28 @@ export class Views {
       const live = relevant.find(({ id }) => id === row.liveId);
       const latest = relevant.find(({ number }) => number === row.latestNumber);
       const { heldUpTo: upTo, heldBy, heldAt, heldReason } = row;
-      const held = { upTo: upTo ?? 0, actor: heldBy ?? "", at: heldAt ?? 0, ...given("reason", heldReason) };
+      const held = {
+        upTo: upTo ?? 0,
+        actor: heldBy ?? "",
+        at: heldAt ?? 0,
+        ...optional("reason", heldReason),
+      };
       const canary = relevant
         .map((each) => canaryView(each, this.#core.clock.now(), this.#core.regions))
         .findLast((each) => each !== undefined && each.actions.length > 0);
       const view = {
         id: row.id,
         name: row.name,
-        hosts: hostsOf(row, publicDomains, domains),
-        revision: revisionOf(row, live?.liveAt ?? null, requests.get(row.id) ?? []),
+        hosts: environmentHosts(row, publicDomains, domains),
+        revision: environmentRevision(row, live?.liveAt ?? null, requests.get(row.id) ?? []),
         isStopped: row.isStopped === 1,
-        instances: this.#instancesOf(live?.id),
-        ...(live && this.#reportOf(live, requests)),
-        ...given("live", row.liveId),
-        ...given("awaited", row.replacingId),
-        ...given("liveNumber", live?.number ?? null),
-        ...(await activityOf(database.read, row, relevant, requests.get(row.id) ?? [])),
-        ...given("liveSince", live?.liveAt ?? null),
+        instances: this.#instanceSummary(live?.id),
+        ...(live && this.#regionReport(live, requests)),
+        ...optional("live", row.liveId),
+        ...optional("awaited", row.replacingId),
+        ...optional("liveNumber", live?.number ?? null),
+        ...(await readActivity(database.read, row, relevant, requests.get(row.id) ?? [])),
+        ...optional("liveSince", live?.liveAt ?? null),
         ...(latest === undefined ? {} : { latest: this.#view(latest) }),
         ...(canary && { canary }),
         ...(upTo === null ? {} : { held }),
@@ -306,26 +311,26 @@ export class Views {
   }
 
   /** Adds an unexpected stop to the regions' report. A request in flight is about to start, replace or stop the deployment. */
-  #reportOf(row: DeploymentRow, requests: ReadonlyMap<string, readonly RequestRow[]> | undefined) {
-    const report = regionReportOf(this.#core.regions, row);
+  #regionReport(row: DeploymentRow, requests: ReadonlyMap<string, readonly RequestRow[]> | undefined) {
+    const report = buildRegionReport(this.#core.regions, row);
     if (row.status !== "stopped" || !shouldRun(row) || requests?.has(row.environmentId) === true)
       return report;
     const notes = [...(report.notes ?? []), `${unexpectedStopText(row.id)}.`];
     return { ...report, notes, isStoppedUnexpectedly: true as const };
   }
 
-  #instancesOf(deployment: string | undefined): EnvironmentView["instances"] {
-    const all = this.#placed(deployment);
+  #instanceSummary(deployment: string | undefined): EnvironmentView["instances"] {
+    const all = this.#listInstances(deployment);
     const instances = all.filter(({ worker }) => worker === undefined);
     const healthy = instances.filter(({ status }) => status === "healthy").length;
-    const troubles = instances.flatMap(({ trouble }) => trouble ?? []);
+    const problems = instances.flatMap(({ trouble }) => trouble ?? []);
     // An instance that fails to start does not affect traffic as long as another one responds.
     const ofWorker = all.find((each) => each.worker !== undefined && each.trouble !== undefined)?.trouble;
-    const trouble = troubles.find(({ kind }) => kind === "end") ?? (healthy === 0 ? troubles[0] : ofWorker);
-    return { all: instances.length, healthy, ...(trouble && { trouble }) };
+    const problem = problems.find(({ kind }) => kind === "end") ?? (healthy === 0 ? problems[0] : ofWorker);
+    return { all: instances.length, healthy, ...(problem && { trouble: problem }) };
   }
 
-  #placed(deployment: string | undefined): readonly PlacedInstance[] {
+  #listInstances(deployment: string | undefined): readonly RegionInstance[] {
     return this.#core.regions.flatMap((region) =>
       region
         .list()
@@ -348,8 +353,8 @@ export class Views {
     const views: DeploymentView[] = [];
     for (const row of await query.limit(filter.limit ?? LIMIT).execute()) {
       const blocker =
-        row.status === "building" ? await waitsFor(this.#core, row.environmentId, row.id) : undefined;
-      views.push({ ...this.#view(row), ...given("waitsFor", blocker ?? null) });
+        row.status === "building" ? await blockingRequest(this.#core, row.environmentId, row.id) : undefined;
+      views.push({ ...this.#view(row), ...optional("waitsFor", blocker ?? null) });
     }
     return views;
   }
@@ -357,8 +362,8 @@ export class Views {
   async deployment(id: string): Promise<DeploymentDetail | undefined> {
     const { database, engine } = this.#core;
     const row = await this.#deployments().where("deployment.id", "=", id).executeTakeFirst();
-    const facts = await factsOf(database.read, id);
-    if (row === undefined || facts === undefined) return undefined;
+    const info = await readActionContext(database.read, id);
+    if (row === undefined || info === undefined) return undefined;
     const steps = await database.read
       .selectFrom("step")
       .select(["name", "attempt", "status", "begunAt", "endedAt", "note"])
@@ -367,67 +372,68 @@ export class Views {
       .orderBy("name")
       .orderBy("attempt")
       .execute();
-    const trouble = troubleOf(engine.describe(row.invocationId ?? ""));
-    const againstLive = await this.#againstLive(row);
+    const problem = workflowProblem(engine.describe(row.invocationId ?? ""));
+    const againstLive = await this.#diffWithLive(row);
     const earlierProject = await this.#earlierProject(row);
     const plan = parsePlan(row.plan);
-    const instances = this.#placed(id);
+    const instances = this.#listInstances(id);
     const requests = row.status === "stopped" ? await requestsInFlight(database.read) : undefined;
-    const { notes, filesWarning } = this.#reportOf(row, requests);
+    const { notes, filesWarning } = this.#regionReport(row, requests);
     const workers = plan?.workers?.map(({ name, count }) => ({
       name,
       count,
       instances: instances.filter(({ worker }) => worker === name),
-      ...given("readiness", count === 0 ? null : this.#readinessOf(row, plan, name)),
+      ...optional("readiness", count === 0 ? null : this.#readiness(row, plan, name)),
     }));
     return {
       ...this.#view(row),
-      actions: possibleActions(facts),
+      actions: possibleActions(info),
       steps: steps.map(({ endedAt, note, ...step }) => ({
         ...step,
-        ...given("endedAt", endedAt),
-        ...given("note", note === "" ? null : note),
+        ...optional("endedAt", endedAt),
+        ...optional("note", note === "" ? null : note),
       })),
       regions: plan?.regions ?? [],
       ...(notes && { notes }),
-      ...given("filesWarning", filesWarning ?? null),
-      ...given("image", plan?.image ?? null),
+      ...optional("filesWarning", filesWarning ?? null),
+      ...optional("image", plan?.image ?? null),
       instances: instances.filter(({ worker }) => worker === undefined),
       ...(workers === undefined ? {} : { workers }),
       ...(againstLive === undefined ? {} : { againstLive }),
       ...(earlierProject === undefined ? {} : { earlierProject }),
-      ...(trouble === undefined ? {} : { trouble }),
-      ...given("waitsFor", (await waitsFor(this.#core, row.environmentId, id)) ?? null),
+      ...(problem === undefined ? {} : { trouble: problem }),
+      ...optional("waitsFor", (await blockingRequest(this.#core, row.environmentId, id)) ?? null),
     };
   }
 
-  #readinessOf(row: DeploymentRow, { regions, settings }: Plan, worker: string): WorkerReadiness | null {
+  #readiness(row: DeploymentRow, { regions, settings }: RunPlan, worker: string): WorkerReadiness | null {
     // Report readiness only while the workers run, that is, while their version is live and is not being replaced. A stopped
     // worker would be reported as pending forever.
     if (row.liveId !== row.id || row.status !== "ready" || row.isHandingOver === 1) return null;
-    if (readinessFieldsOf(settings.kubernetes, worker).length === 0) return null;
+    if (readinessFields(settings.kubernetes, worker).length === 0) return null;
     return this.#core.regions.find(({ name }) => name === regions[0])?.readinessOf?.(row.id, worker) ?? null;
   }
 
-  async #againstLive(row: DeploymentRow): Promise<readonly Difference[] | undefined> {
+  async #diffWithLive(row: DeploymentRow): Promise<readonly VersionDifference[] | undefined> {
     if (row.liveId === null || row.liveId === row.id) return undefined;
     const live = await this.#deployments().where("deployment.id", "=", row.liveId).executeTakeFirst();
     if (live === undefined) return undefined;
     // Hide the links to projects outside the scope, because a link's variable is named after its project.
     const visible = this.#scope?.map(linkName);
-    const links = visible === undefined ? [] : await linksFor(this.#core.database.read, row.environmentId);
+    const links =
+      visible === undefined ? [] : await linkVariables(this.#core.database.read, row.environmentId);
     const hidden = new Map(links.filter(([name]) => visible?.includes(name) === false));
-    const versionOf = ({ sourceDigest, plan, variables, environmentId }: DeploymentRow): Version => ({
+    const versionOf = ({ sourceDigest, plan, variables, environmentId }: DeploymentRow): ComparedVersion => ({
       sourceDigest,
       plan: parsePlan(plan),
       variables: Object.fromEntries(
-        Object.entries(readVariables(this.#core.secrets, variables, environmentId)).filter(
+        Object.entries(decryptVariables(this.#core.secrets, variables, environmentId)).filter(
           ([name, value]) => hidden.get(name) !== value,
         ),
       ),
     });
     try {
-      return differences(versionOf(live), versionOf(row));
+      return diffVersions(versionOf(live), versionOf(row));
     } catch {
       return undefined; // The encryption key is missing. Operations that need the variables report that.
     }
@@ -462,7 +468,7 @@ export class Views {
   /** Returns an environment's traffic switches, newest first. */
   async history(environmentId: string): Promise<readonly ActivationView[]> {
     const { read } = this.#core.database;
-    const history = await historyOf(read, environmentId);
+    const history = await readSwitchHistory(read, environmentId);
     if (history.length === 0) return [];
     const ids = history.flatMap(({ fromId, toId }) => (fromId === null ? [toId] : [fromId, toId]));
     const rows = await read
@@ -473,14 +479,14 @@ export class Views {
     const numberOf = (id: string | null): number | null => rows.find((row) => row.id === id)?.number ?? null;
     return history.map((each) => ({
       ...each,
-      ...given("fromNumber", numberOf(each.fromId)),
-      ...given("toNumber", numberOf(each.toId)),
+      ...optional("fromNumber", numberOf(each.fromId)),
+      ...optional("toNumber", numberOf(each.toId)),
     }));
   }
 
-  /** Returns the first versions of `rollbackTargetsOf`. */
+  /** Returns the first versions of `listRollbackTargets`. */
   async rollbackTargets(environmentId: string): Promise<readonly DeploymentView[]> {
-    const ids = (await rollbackTargetsOf(this.#core.database.read, environmentId)).slice(0, LIMIT);
+    const ids = (await listRollbackTargets(this.#core.database.read, environmentId)).slice(0, LIMIT);
     if (ids.length === 0) return [];
     const rows = await this.#deployments().where("deployment.id", "in", ids).execute();
     return rows
@@ -505,11 +511,11 @@ export class Views {
     const { builder, publicDomains } = this.#core;
     const { id, project, environment, environmentId, number, status, trigger, actor, createdAt } = row;
     const isVisible = (other: string): boolean =>
-      this.#scope?.some((name) => isDeploymentOf(name, other)) ?? true;
+      this.#scope?.some((name) => isProjectDeployment(name, other)) ?? true;
     const isLive = row.liveId === id;
-    const facts = { status, isLive, wasLive: row.liveAt !== null, isProjectDeleted: row.deletionId !== null };
+    const info = { status, isLive, wasLive: row.liveAt !== null, isProjectDeleted: row.deletionId !== null };
     const queued = builder.placeOf(id);
-    const instances = status === "ready" ? this.#instancesOf(id) : undefined;
+    const instances = status === "ready" ? this.#instanceSummary(id) : undefined;
     return {
       ...(instances?.healthy === 0 ? { isDown: true } : {}),
       ...(instances?.trouble && { unwell: instances.trouble }),
@@ -523,16 +529,16 @@ export class Views {
       actor,
       createdAt,
       isLive,
-      canRollBackTo: canRollBackTo(facts),
-      ...(isLive ? given("awaited", row.replacingId) : {}),
-      host: publicHostOf(id, publicDomains),
+      canRollBackTo: canRollBackTo(info),
+      ...(isLive ? optional("awaited", row.replacingId) : {}),
+      host: publicHost(id, publicDomains),
       source: JSON.parse(row.source) as DeploymentSource,
-      ...given("sourceDigest", row.sourceDigest),
-      ...given("endedAt", row.endedAt),
-      ...given("liveAt", row.liveAt),
-      ...given("removeAt", row.removeAt),
-      ...given("supersededBy", row.supersededBy),
-      ...given("canary", canaryView(row, this.#core.clock.now(), this.#core.regions) ?? null),
+      ...optional("sourceDigest", row.sourceDigest),
+      ...optional("endedAt", row.endedAt),
+      ...optional("liveAt", row.liveAt),
+      ...optional("removeAt", row.removeAt),
+      ...optional("supersededBy", row.supersededBy),
+      ...optional("canary", canaryView(row, this.#core.clock.now(), this.#core.regions) ?? null),
       ...(row.failureCode === null ? {} : { failure: failureView(row, row.failureCode) }),
       ...(queued === undefined
         ? {}
@@ -555,11 +561,11 @@ type DeploymentRow = Selectable<DeploymentTable> & {
 
 function failureView(row: DeploymentRow, code: FailureCode): FailureView {
   const lines = row.failureLines === null ? [] : (JSON.parse(row.failureLines) as readonly string[]);
-  return { code, message: row.failureMessage ?? "", lines, ...FAILURES[code] };
+  return { code, message: row.failureMessage ?? "", lines, ...FAILURE_KINDS[code] };
 }
 
 /** Returns an object with the given property, or an empty object if the value is null. */
-function given<Name extends string, Value>(
+function optional<Name extends string, Value>(
   name: Name,
   value: Value | null,
 ): Partial<Readonly<Record<Name, Value>>> {

@@ -1,8 +1,8 @@
-import type { Core } from "./core.ts";
+import type { OperationDeps } from "./core.ts";
 
 /** Starts a live deployment that has stopped, unless a user has stopped it. Concurrent calls start it only once. */
 export async function wakeLive(
-  { database, engine, services }: Core,
+  { database, engine, services }: OperationDeps,
   deployment: string,
   actor: string,
 ): Promise<void> {
@@ -18,6 +18,6 @@ export async function wakeLive(
     .executeTakeFirst();
   if (row === undefined) return;
   const id = `visit:${deployment}:${row.statusVersion}`;
-  const wanted = { id, kind: "wake", deployment, actor } as const;
-  await engine.send(services.environment.activate, row.id, wanted, { idempotencyKey: id });
+  const requested = { id, kind: "wake", deployment, actor } as const;
+  await engine.send(services.environment.activate, row.id, requested, { idempotencyKey: id });
 }

@@ -1,17 +1,17 @@
 import { dispatch } from "../database/environment-state.ts";
 import { imagesToKeep } from "../database/images-to-keep.ts";
 import { pendingRequests, requestsToStart } from "../database/requests.ts";
-import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
+import { isFinalStatus, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
-import { giveUp } from "../workflows/give-up.ts";
-import { commandsOf } from "../workflows/regions.ts";
+import { failDeployment } from "../workflows/give-up.ts";
+import { commandExits } from "../workflows/regions.ts";
 import { restartIncompatible } from "./changed-code.ts";
-import type { Core } from "./core.ts";
+import type { OperationDeps } from "./core.ts";
 import { Deployments } from "./deployments.ts";
 import { recoverRequests } from "./requests.ts";
-import { deleteOld } from "./retention.ts";
-import { StoppedProduction } from "./stopped-production.ts";
+import { pruneDeployments } from "./retention.ts";
+import { ProductionRestarter } from "./stopped-production.ts";
 
 const INTERVAL_MS = 10_000;
 /**
@@ -27,19 +27,19 @@ const RETENTION_INTERVAL_MS = 3_600_000;
  * Periodically checks for abandoned work, such as workflows that an operator killed and calls that were lost. Restarts that
  * work or marks it as failed. Every action is idempotent and safe to run concurrently with other work.
  */
-export class Watch {
-  readonly #core: Core;
+export class MaintenanceLoop {
+  readonly #core: OperationDeps;
   readonly #timers: readonly NodeJS.Timeout[];
-  readonly #stopped: StoppedProduction;
-  #turn: Promise<void> = Promise.resolve();
+  readonly #stopped: ProductionRestarter;
+  #lock: Promise<void> = Promise.resolve();
   /** The time of the next check for old deployments. */
   #nextRetention = 0;
 
-  constructor(core: Core, onWarning: (message: string) => void) {
+  constructor(core: OperationDeps, onWarning: (message: string) => void) {
     this.#core = core;
-    this.#stopped = new StoppedProduction(core);
+    this.#stopped = new ProductionRestarter(core);
     const enqueue = (work: () => Promise<void>): void => {
-      this.#turn = this.#turn
+      this.#lock = this.#lock
         .then(work)
         .catch((error: unknown) => onWarning(`Background cleanup failed: ${String(error)}`));
     };
@@ -52,13 +52,13 @@ export class Watch {
   /** Stops the checks. Resolves when the check in progress has finished. */
   async close(): Promise<void> {
     for (const timer of this.#timers) clearTimeout(timer);
-    await this.#turn;
+    await this.#lock;
   }
 
   async look(): Promise<void> {
     await restartIncompatible(this.#core);
-    await this.#beginForgotten();
-    await endAbandoned(this.#core);
+    await this.#startOrphaned();
+    await reconcileAbandoned(this.#core);
     await recoverRequests(this.#core);
     await this.#settleInterrupted();
     await this.#deleteOverdue();
@@ -70,18 +70,18 @@ export class Watch {
     const now = this.#core.clock.now();
     if (now < this.#nextRetention) return;
     this.#nextRetention = now + RETENTION_INTERVAL_MS;
-    await deleteOld(this.#core);
+    await pruneDeployments(this.#core);
     await this.#core.caches.limit();
     await this.#core.images.collect();
   }
 
   /** Starts deployments that were recorded just before a crash and never started. */
-  async #beginForgotten(): Promise<void> {
+  async #startOrphaned(): Promise<void> {
     const { database, clock } = this.#core;
     const rows = await database.read
       .selectFrom("deployment")
       .select("id")
-      .where("status", "in", UNDER_WAY)
+      .where("status", "in", IN_FLIGHT_STATUSES)
       .where("liveAt", "is", null)
       .where("invocationId", "is", null)
       .where("createdAt", "<", clock.now() - INTERVAL_MS)
@@ -119,7 +119,7 @@ export class Watch {
     for (const { id, routeVersion, statusVersion, nextStatus, nextLiveAt } of rows) {
       // Skip the environment if the replacing deployment is still in flight. After an upgrade, its restarted workflow
       // resumes the switch. Until then, the live version must not start, because its files might be half migrated.
-      if (nextStatus !== null && nextLiveAt === null && UNDER_WAY.includes(nextStatus)) continue;
+      if (nextStatus !== null && nextLiveAt === null && IN_FLIGHT_STATUSES.includes(nextStatus)) continue;
       const idempotencyKey = `settle:${id}:${routeVersion}:${statusVersion ?? 0}`;
       await engine.send(services.environment.settle, id, undefined, { idempotencyKey });
     }
@@ -150,7 +150,7 @@ export class Watch {
       .where("deployment.status", "=", "ready")
       .execute();
     for (const { id, label, plan, liveAt, live } of rows) {
-      if (commandsOf(regions, live).length > 0 || (await pendingRequests(database.read, id)).length > 0)
+      if (commandExits(regions, live).length > 0 || (await pendingRequests(database.read, id)).length > 0)
         continue;
       const { settings, regions: names = [] } = parsePlan(plan) ?? {};
       // A replica that does not respond may be serving the preview.
@@ -172,7 +172,7 @@ export class Watch {
  * Reconciles deployments with their workflows. Fails in-flight deployments whose workflows have already completed, and
  * cancels workflows whose deployments have ended.
  */
-export async function endAbandoned(core: Core): Promise<void> {
+export async function reconcileAbandoned(core: OperationDeps): Promise<void> {
   const { database, engine } = core;
   const rows = await database.read
     .selectFrom("deployment")
@@ -186,17 +186,17 @@ export async function endAbandoned(core: Core): Promise<void> {
       // Do not cancel the workflow if its deployment has failed or if cancellation was already requested. Such a workflow
       // might be restarting the previously live version, and it completes on its own.
       const isUnaware = status !== "failed" && row.cancelRequested !== true;
-      if (isFinal(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
+      if (isFinalStatus(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
       continue;
     }
     // Do not fail the deployment if a promotion is starting it. That can happen to a deployment that a rollback held back.
     if (
       liveAt === null &&
-      UNDER_WAY.includes(status) &&
+      IN_FLIGHT_STATUSES.includes(status) &&
       (await requestsToStart(database.read, id)).length === 0
     ) {
       const message = "The deployment's workflow was terminated externally, for example by an operator.";
-      await giveUp(core, id, { code: "engine_killed", message });
+      await failDeployment(core, id, { code: "engine_killed", message });
     }
     await database.change(async (change) => {
       await change.updateTable("deployment").set({ invocationId: null }).where("id", "=", id).execute();

@@ -1,11 +1,11 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import type { Core } from "./core.ts";
+import type { OperationDeps } from "./core.ts";
 import type { Views } from "./views.ts";
 
 /** Resolves when an environment's live deployment is healthy and serves requests. */
 export async function whenServed(
-  { regions, edge }: Core,
+  { regions, edge }: OperationDeps,
   views: Views,
   { host, live }: { readonly host: string; readonly live: string },
   signal: AbortSignal,

@@ -8,7 +8,7 @@ import { after, before, describe, it } from "node:test";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program, S3Server } from "../../test-servers/s3-server.ts";
-import { controlOf, TestData } from "../testing/slipway-process.ts";
+import { apiUrl, TestData } from "../testing/slipway-process.ts";
 import { attempt, command, serve, writeShop } from "./backup/testing/backup-harness.ts";
 
 describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING }, () => {
@@ -33,7 +33,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
   const tryTo = (...words) => attempt(...words, "--data", data.directory);
   const sendFromAfar = (version) => {
     writeShop(shop, version, { release: "node --version" });
-    return attempt("deploy", shop, "--project", "shop", "--url", controlOf(data));
+    return attempt("deploy", shop, "--project", "shop", "--url", apiUrl(data));
   };
   const localTrees = () => readdirSync(join(data.directory, "store", "trees"));
   const idOf = (version) => data.deployments()[version - 1];
@@ -55,7 +55,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     const before = localTrees();
     const sent = sendFromAfar(2);
     await until(() => idOf(2));
-    store.eventsUrl = `${controlOf(data)}/v1/store/events`;
+    store.eventsUrl = `${apiUrl(data)}/v1/store/events`;
     await store.start();
     const { code, output } = await sent;
     said.push(output);

@@ -10,7 +10,7 @@ import { promisify } from "node:util";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { controlOf, startLive, TestData } from "../testing/slipway-process.ts";
+import { apiUrl, startLive, TestData } from "../testing/slipway-process.ts";
 import { SlipwayClient } from "../web/api/client.ts";
 
 const RELEASES = 20;
@@ -63,7 +63,7 @@ async function open(data: TestData, more = {}) {
   writeFileSync(folder.file("slipway.json"), JSON.stringify({ ...settings, ...more }));
   const write = (options?) => writeFileSync(folder.file("server.cjs"), server(options));
   write();
-  const client = () => new SlipwayClient({ url: controlOf(data) });
+  const client = () => new SlipwayClient({ url: apiUrl(data) });
   const when = async (id, condition) => {
     let detail;
     await until(
@@ -102,7 +102,7 @@ it("rolls back 10% failures and tripled latency during the first step", async ()
   await git("init", "--initial-branch=main");
   await git("add", ".");
   await git("commit", "--message=Fail");
-  await assert.rejects(git("push", `${controlOf(data)}/git/shop`, "main"), {
+  await assert.rejects(git("push", `${apiUrl(data)}/git/shop`, "main"), {
     code: 1,
     stderr: /The canary was rolled back[^]*canary +\d+ requests, [\d.]+% server errors/,
   });

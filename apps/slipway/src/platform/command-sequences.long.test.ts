@@ -11,7 +11,7 @@ import { createRandom } from "@holdfast/simulator/random";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { twoVersions, UNTIMED_ACTIONS, type Action } from "../model/testing/environment-simulation.ts";
-import { controlOf, fetchPage, TestData } from "../testing/slipway-process.ts";
+import { apiUrl, fetchPage, TestData } from "../testing/slipway-process.ts";
 import { SlipwayClient } from "../web/api/client.ts";
 
 const SEED = process.env["HOLDFAST_SEED"] ?? "command-sequences";
@@ -43,7 +43,7 @@ class Project {
   }
 
   get #client(): SlipwayClient {
-    return new SlipwayClient({ url: controlOf(this.#data) });
+    return new SlipwayClient({ url: apiUrl(this.#data) });
   }
 
   async open(): Promise<void> {
@@ -135,8 +135,8 @@ class Project {
       setInterval(check, 200);
       require("node:http").createServer((_, response) => response.end(DEPLOYMENT)).listen(PORT, HOST);`,
     );
-    const wanted = { directory: folder.path, project: this.#name, skipCanary: action === "hotfix" };
-    this.#ids.push((await this.#client.deploy(wanted)).id);
+    const requested = { directory: folder.path, project: this.#name, skipCanary: action === "hotfix" };
+    this.#ids.push((await this.#client.deploy(requested)).id);
   }
 }
 
@@ -146,7 +146,7 @@ it(`a real Slipway that is killed after every command follows the state machine,
   const start = async () => {
     const slipway = data.start("serve", "--instances-max", "100", "--health-timeout", "300");
     const [, port] = await slipway.says(/traffic on port (\d+)/);
-    const isUp = async () => new SlipwayClient({ url: controlOf(data) }).projects();
+    const isUp = async () => new SlipwayClient({ url: apiUrl(data) }).projects();
     await until(() => isUp().then(Boolean, () => false), "the API", PATIENCE);
     return { slipway, port: Number(port) };
   };

@@ -12,8 +12,8 @@ function read(content, { flags = {}, environment = {} } = {}) {
   using folder = new TemporaryDirectory();
   mkdirSync(join(folder.path, "tls"));
   writeFileSync(join(folder.path, "config.json"), content);
-  const given = { data: folder.path, ...flags };
-  return readConfig(given, withConfigFile(given, environment, "/"), "/");
+  const input = { data: folder.path, ...flags };
+  return readConfig(input, withConfigFile(input, environment, "/"), "/");
 }
 
 describe("the configuration file", () => {

@@ -10,23 +10,23 @@ import { getNodeValue, parseTree, type Node } from "jsonc-parser";
 
 import { readText } from "../app-files/text-files.ts";
 import { closestName } from "../model/closest-name.ts";
-import { reasonOf } from "../model/error-reason.ts";
-import { jsonFault } from "../model/json-fault.ts";
-import { lineAt } from "../model/user-text.ts";
+import { errorReason } from "../model/error-reason.ts";
+import { jsonSyntaxError } from "../model/json-fault.ts";
+import { lineNumber } from "../model/user-text.ts";
 import { clustersText, readClusters } from "../runtimes/kubernetes/cluster-settings.ts";
 import {
-  dataDirectoryOf,
-  SETTINGS,
+  resolveDataDir,
+  SERVER_SETTINGS,
   UsageError,
-  userFolder,
-  type Environment,
+  workingDirectory,
+  type EnvVars,
   type Setting,
 } from "./config.ts";
 
 export const CONFIG_FILE = "config.json";
 
 const JSON_OPTIONS = { allowTrailingComma: true };
-const BY_NAME: ReadonlyMap<string, Setting<unknown>> = new Map(Object.entries(SETTINGS));
+const BY_NAME: ReadonlyMap<string, Setting<unknown>> = new Map(Object.entries(SERVER_SETTINGS));
 const TAKES_PATH = / (?:DIR|FILE)$/;
 
 /**
@@ -37,19 +37,19 @@ const TAKES_PATH = / (?:DIR|FILE)$/;
  */
 export function withConfigFile(
   options: { readonly config?: string; readonly data?: string },
-  environment: Environment,
+  environment: EnvVars,
   cwd: string,
-): Environment {
+): EnvVars {
   const named = options.config ?? environment["SLIPWAY_CONFIG"] ?? "";
-  const usual = join(dataDirectoryOf(options, environment, cwd), CONFIG_FILE);
+  const usual = join(resolveDataDir(options, environment, cwd), CONFIG_FILE);
   if (named === "" && !existsSync(usual)) return environment;
-  const path = named === "" ? usual : resolve(userFolder(environment, cwd), named);
-  const added = variablesIn(path).filter(([variable]) => (environment[variable] ?? "") === "");
+  const path = named === "" ? usual : resolve(workingDirectory(environment, cwd), named);
+  const added = readVariables(path).filter(([variable]) => (environment[variable] ?? "") === "");
   return { ...environment, ...Object.fromEntries(added) };
 }
 
-function variablesIn(path: string): readonly (readonly [variable: string, value: string])[] {
-  const json = jsonIn(path);
+function readVariables(path: string): readonly (readonly [variable: string, value: string])[] {
+  const json = readJsonText(path);
   const root = parseTree(json, [], JSON_OPTIONS);
   if (root?.type !== "object")
     throw new UsageError(`${path} must contain an object, such as { "edgePort": 80 }.`);
@@ -57,19 +57,19 @@ function variablesIn(path: string): readonly (readonly [variable: string, value:
   return (root.children ?? []).map(({ offset, children: [key, value] = [] }) => {
     const name = String(key?.value);
     const fault = (reason: string): UsageError =>
-      new UsageError(`${path}, line ${lineAt(json, offset)}: ${reason}`);
+      new UsageError(`${path}, line ${lineNumber(json, offset)}: ${reason}`);
     const setting = BY_NAME.get(name);
-    if (setting === undefined) throw fault(`unknown setting "${name}". ${wayOut(name)}`);
+    if (setting === undefined) throw fault(`unknown setting "${name}". ${suggestFix(name)}`);
     if (seen.has(name)) throw fault(`"${name}" is set twice.`);
     seen.add(name);
-    if (setting === SETTINGS.kubernetes && value !== undefined) {
+    if (setting === SERVER_SETTINGS.kubernetes && value !== undefined) {
       try {
         return [setting.variable, clustersText(readClusters(getNodeValue(value) ?? {}, dirname(path)))];
       } catch (error) {
-        throw fault(`"${name}" ${reasonOf(error)}.`);
+        throw fault(`"${name}" ${errorReason(error)}.`);
       }
     }
-    const text = textOf(value);
+    const text = toFlagValue(value);
     if (text === undefined || (text !== "" && setting.read(text) === undefined))
       throw fault(`"${name}" must be ${setting.expected}.`);
     const isPath = text !== "" && TAKES_PATH.test(setting.flag);
@@ -77,29 +77,29 @@ function variablesIn(path: string): readonly (readonly [variable: string, value:
   });
 }
 
-function jsonIn(path: string): string {
+function readJsonText(path: string): string {
   let json: string | undefined;
   try {
     json = readText(path);
   } catch (error) {
-    throw new UsageError(`${path} cannot be read: ${reasonOf(error)}`);
+    throw new UsageError(`${path} cannot be read: ${errorReason(error)}`);
   }
   if (json === undefined) throw new UsageError(`The configuration file ${path} does not exist.`);
   if (json.trim() === "") return "{}";
-  const fault = jsonFault(json, JSON_OPTIONS);
+  const fault = jsonSyntaxError(json, JSON_OPTIONS);
   if (fault !== undefined) throw new UsageError(`${path} is not valid JSON: ${fault}`);
   return json;
 }
 
 /** Converts a JSON value to its flag form. Null selects the default. */
-function textOf(node: Node | undefined): string | undefined {
+function toFlagValue(node: Node | undefined): string | undefined {
   if (node === undefined || node.type === "object") return undefined;
   if (node.type !== "array") return String(node.value ?? "");
-  const items = (node.children ?? []).map(textOf);
+  const items = (node.children ?? []).map(toFlagValue);
   return items.includes(undefined) ? undefined : items.join(",");
 }
 
-function wayOut(name: string): string {
+function suggestFix(name: string): string {
   if (name === "data") return "Set the data directory with --data or SLIPWAY_DATA.";
   const closest = closestName(name, [...BY_NAME.keys()]);
   return closest === undefined

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { commandFlags, readConfig, type GivenSettings } from "./config.ts";
+import { commandFlags, readConfig, type SettingFlags } from "./config.ts";
 
 describe("the settings", () => {
   it("come from flags first, then the environment, then the defaults", () => {
@@ -27,7 +27,7 @@ describe("the settings", () => {
   });
 
   it("schedule backups with the endpoint of the store, and reject an incomplete schedule", () => {
-    const backups = (given: GivenSettings) => readConfig(given, {}, "/repo").backups;
+    const backups = (input: SettingFlags) => readConfig(input, {}, "/repo").backups;
     const backupTo = "s3://backups/team";
     assert.equal(backups({}), undefined);
     assert.deepEqual(backups({ backupTo }), { to: { address: backupTo }, everyMs: 86_400_000, keep: 7 });
@@ -43,16 +43,16 @@ describe("the settings", () => {
   });
 
   it("add regions to the built-in ones", () => {
-    const regions = (given?: string) =>
-      readConfig(given === undefined ? {} : { regions: given }, { SLIPWAY_REGIONS: "lhr" }, "/repo").regions;
+    const regions = (input?: string) =>
+      readConfig(input === undefined ? {} : { regions: input }, { SLIPWAY_REGIONS: "lhr" }, "/repo").regions;
     assert.deepEqual(regions(), ["fra", "iad", "lhr"]);
     assert.deepEqual(regions("syd, fra,"), ["fra", "iad", "syd"]);
     assert.throws(() => regions("../x"), /--regions is "..\/x"/);
   });
 
   it("expose the edge proxy only on request, and validate its options", () => {
-    const edge = (given: GivenSettings = {}) =>
-      readConfig(given, { INIT_CWD: import.meta.dirname }, "/repo").edge;
+    const edge = (input: SettingFlags = {}) =>
+      readConfig(input, { INIT_CWD: import.meta.dirname }, "/repo").edge;
     assert.equal(edge().host, "127.0.0.1");
     assert.equal(edge().tlsPort, undefined);
     const open = edge({
@@ -81,8 +81,8 @@ describe("the settings", () => {
     using folder = new TemporaryDirectory();
     const hmacKey = "c2VjcmV0-_c2VjcmV0";
     const account = { tlsPort: "443", acmeServer: "https://ca.example/", acmeEmail: "ann@shop.example" };
-    const read = (given: GivenSettings) =>
-      readConfig({ ...account, ...given }, {}, folder.path).edge.authority;
+    const read = (input: SettingFlags) =>
+      readConfig({ ...account, ...input }, {}, folder.path).edge.authority;
     const given = { acmeEabId: "ann", acmeEabKeyFile: "key" };
     for (const encoding of ["utf8", "utf16le"] as const) {
       writeFileSync(join(folder.path, "key"), `\uFEFF${hmacKey}\r\n`, encoding);

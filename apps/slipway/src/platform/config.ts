@@ -3,30 +3,30 @@ import { isIP } from "node:net";
 import { resolve } from "node:path";
 
 import { parseDuration } from "@holdfast/sdk";
-import { shellWord } from "@holdfast/ui/text";
+import { shellQuote } from "@holdfast/ui/text";
 import { parse } from "jsonc-parser";
 
 import { readText } from "../app-files/text-files.ts";
 import { readMysqlAddress, type MysqlAddress } from "../database/mysql/address.ts";
-import { reasonOf } from "../model/error-reason.ts";
+import { errorReason } from "../model/error-reason.ts";
 import { isRegistryPath } from "../model/image-name.ts";
 import { ALL_TAGS, readTagPatterns } from "../model/preview-tags.ts";
-import type { AuthoritySettings } from "../proxy/certificates/certificate-authority.ts";
+import type { AcmeSettings } from "../proxy/certificates/certificate-authority.ts";
 import { parseTrustedHeaders } from "../proxy/forwarded-headers.ts";
-import { FRONT_DEFAULTS } from "../proxy/front.ts";
+import { LISTENER_DEFAULTS } from "../proxy/front.ts";
 import type { EdgeConfig } from "../proxy/open-edge.ts";
-import { trustProxies } from "../proxy/origin.ts";
+import { parseTrustedProxies } from "../proxy/origin.ts";
 import type { ContainerSettings } from "../runtimes/containers/containers.ts";
 import { containerSocket } from "../runtimes/containers/engine-address.ts";
 import { readClusters, type ClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
-import { DEFAULT_DATA, SAMPLE_DIRECTORY } from "./installation.ts";
+import { DEFAULT_DATA_DIR, SAMPLE_APP_DIR } from "./installation.ts";
 import { PUBLIC_SETTINGS, readPublicAddress, type PublicAddress } from "./public-address.ts";
 import { readSecretFiles, SECRET_FILE_SETTINGS, type SecretFiles } from "./secret-files.ts";
-import { readSetting, text, UsageError, whole, type Setting } from "./setting.ts";
+import { readSetting, textSetting, UsageError, integerSetting, type Setting } from "./setting.ts";
 
 export { readSetting, UsageError, type Setting };
 
-export type Environment = Readonly<Record<string, string | undefined>>;
+export type EnvVars = Readonly<Record<string, string | undefined>>;
 
 /** Slipway's configuration on this machine. */
 export interface Config extends PublicAddress, SecretFiles {
@@ -67,7 +67,7 @@ export interface Config extends PublicAddress, SecretFiles {
   /** The command line that runs npm. */
   readonly npm: string;
   /** Environment of this process. `childEnvironment` decides what child processes get. */
-  readonly environment: Environment;
+  readonly environment: EnvVars;
 }
 
 export interface BucketConfig {
@@ -95,68 +95,75 @@ const BACKUP_EVERY_MS = 24 * 3_600_000;
 const BACKUP_KEEP = 7;
 
 const LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory";
-const TLS_PORT = whole("--tls-port N", "", { standard: 0, max: PORT_MAX });
+const TLS_PORT = integerSetting("--tls-port N", "", { standard: 0, max: PORT_MAX });
 
 /** All settings, keyed by the name that the command-line parser gives each flag. */
-export const SETTINGS = {
-  edgePort: whole("--edge-port N", "port for application traffic; 0 for any free port", {
+export const SERVER_SETTINGS = {
+  edgePort: integerSetting("--edge-port N", "port for application traffic; 0 for any free port", {
     standard: 8_000,
     max: PORT_MAX,
   }),
-  controlPort: whole("--control-port N", "port for the dashboard, API and CLI; 0 for any free port", {
-    standard: 7_070,
-    max: PORT_MAX,
-  }),
-  apiHost: text(
+  controlPort: integerSetting(
+    "--control-port N",
+    "port for the dashboard, API and CLI; 0 for any free port",
+    {
+      standard: 7_070,
+      max: PORT_MAX,
+    },
+  ),
+  apiHost: textSetting(
     "--api-host ADDRESS",
     "listen address of the dashboard and API, such as 0.0.0.0 for all interfaces; if set, every client needs a token; default: local access only, without tokens",
   ),
   ...SECRET_FILE_SETTINGS,
-  limitedTokens: text(
+  limitedTokens: textSetting(
     "--limited-tokens KIND",
     'what project-limited tokens can deploy: "all", or "images" to prevent their code from running on this machine; default: all',
   ),
-  applications: text(
+  applications: textSetting(
     "--applications KIND",
     'what anyone can deploy: "all", or "images" to reject source code, which is built and run on this machine; default: all',
   ),
-  host: text(
+  host: textSetting(
     "--host ADDRESS",
     "listen address for application traffic; 0.0.0.0 for all interfaces; default: 127.0.0.1",
   ),
   ...PUBLIC_SETTINGS,
-  tlsPort: text("--tls-port N", "port for HTTPS traffic; default: none"),
-  certificates: text(
+  tlsPort: textSetting("--tls-port N", "port for HTTPS traffic; default: none"),
+  certificates: textSetting(
     "--certificates DIR",
     "directory with certificates and their private keys, under any file names",
   ),
-  acmeEmail: text(
+  acmeEmail: textSetting(
     "--acme-email ADDRESS",
     "order missing certificates from Let's Encrypt, and accept its terms",
   ),
-  acmeServer: text("--acme-server URL", "order certificates from a different certificate authority"),
-  acmeEabId: text(
+  acmeServer: textSetting("--acme-server URL", "order certificates from a different certificate authority"),
+  acmeEabId: textSetting(
     "--acme-eab-id ID",
     "key ID for external account binding, if the certificate authority issued one",
   ),
-  acmeEabKeyFile: text("--acme-eab-key-file FILE", "file that contains the secret HMAC key for that key ID"),
-  trustProxies: text(
+  acmeEabKeyFile: textSetting(
+    "--acme-eab-key-file FILE",
+    "file that contains the secret HMAC key for that key ID",
+  ),
+  trustProxies: textSetting(
     "--trust-proxies LIST",
     "proxies trusted to report client addresses; default: 127.0.0.0/8,::1",
   ),
-  trustHeaders: text(
+  trustHeaders: textSetting(
     "--trust-headers LIST",
     "headers that only a trusted proxy can send to applications, such as X-Forwarded-Email; the proxy must set or remove them in every request; default: none",
   ),
-  database: text(
+  database: textSetting(
     "--database URL",
     "MySQL or MariaDB database: mysql://USER:PASSWORD@HOST/NAME; default: a file in the data directory",
   ),
-  registry: text(
+  registry: textSetting(
     "--registry NAME",
     "registry for images that Slipway builds, such as registry.example/team; default: the built-in registry",
   ),
-  registryAuth: text(
+  registryAuth: textSetting(
     "--registry-auth FILE",
     "registry credentials, as written by docker login; default: ~/.docker/config.json",
   ),
@@ -168,7 +175,7 @@ export const SETTINGS = {
     expected: '"none", or tags separated by commas, in which * matches any characters',
     standard: ALL_TAGS,
   },
-  healthTimeout: whole("--health-timeout S", "seconds to wait for an instance to become healthy", {
+  healthTimeout: integerSetting("--health-timeout S", "seconds to wait for an instance to become healthy", {
     standard: 60,
     max: HEALTH_TIMEOUT_S_MAX,
   }),
@@ -186,30 +193,34 @@ export const SETTINGS = {
     help: "comma-separated regions in addition to fra and iad",
     read: (text: string) => {
       const names = text.split(",").map((name) => name.trim());
-      const given = names.filter((name) => name !== "");
-      return given.every((name) => REGION_NAME.test(name)) ? [...new Set([...REGIONS, ...given])] : undefined;
+      const input = names.filter((name) => name !== "");
+      return input.every((name) => REGION_NAME.test(name)) ? [...new Set([...REGIONS, ...input])] : undefined;
     },
     expected: 'a list of names that consist of lowercase letters, digits and hyphens, such as "lhr,syd"',
     standard: REGIONS,
   },
-  instancesMax: whole("--instances-max N", "maximum number of running instances across all applications", {
-    standard: 200,
-    max: INSTANCES_MAX_MAX,
-  }),
-  store: text(
+  instancesMax: integerSetting(
+    "--instances-max N",
+    "maximum number of running instances across all applications",
+    {
+      standard: 200,
+      max: INSTANCES_MAX_MAX,
+    },
+  ),
+  store: textSetting(
     "--store URL",
     "s3://bucket/prefix for sources, artifacts and images; default: the data directory",
   ),
-  storeEndpoint: text(
+  storeEndpoint: textSetting(
     "--store-endpoint URL",
     "endpoint of an S3-compatible store other than AWS; default: AWS_ENDPOINT_URL",
   ),
-  storeRegion: text("--store-region NAME", "region of the store; default: AWS_REGION, or us-east-1"),
-  storeCredentialsFile: text(
+  storeRegion: textSetting("--store-region NAME", "region of the store; default: AWS_REGION, or us-east-1"),
+  storeCredentialsFile: textSetting(
     "--store-credentials-file FILE",
     "file in the format of ~/.aws/credentials, read for every request; default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
   ),
-  backupTo: text(
+  backupTo: textSetting(
     "--backup-to URL",
     "s3://bucket/prefix for scheduled backups, with the endpoint, region and credentials of the store; default: none",
   ),
@@ -232,22 +243,22 @@ export const SETTINGS = {
     expected: "a positive integer",
     standard: undefined,
   },
-  containers: text(
+  containers: textSetting(
     "--containers ADDRESS",
     "container engine that runs images: docker, podman, or unix:///path/to/engine.sock; default: none",
   ),
-  containerNetwork: text(
+  containerNetwork: textSetting(
     "--container-network NAME",
     "network for containers, or host to use this machine's network; default: bridge",
   ),
-  kubernetes: text(
+  kubernetes: textSetting(
     "--kubernetes JSON",
     'regions that run in Kubernetes namespaces: {"eu":{"kubeconfig":"FILE","context":"NAME","namespace":"NAME"}}; default: none',
   ),
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
 /** The settings given on the command line, keyed by flag name. */
-export type GivenSettings = { readonly [Name in keyof typeof SETTINGS]?: string } & {
+export type SettingFlags = { readonly [Name in keyof typeof SERVER_SETTINGS]?: string } & {
   readonly data?: string;
 };
 
@@ -255,99 +266,103 @@ export type GivenSettings = { readonly [Name in keyof typeof SETTINGS]?: string 
  * Reads the configuration. Flags override the environment, which overrides the defaults. Throws `UsageError` for invalid
  * settings.
  */
-export function readConfig(given: GivenSettings, environment: Environment, cwd: string): Config {
-  const value = <Value>(name: keyof typeof SETTINGS, setting: Setting<Value>): Value =>
-    readSetting(setting, given[name] ?? environment[setting.variable]);
-  const rows = readRowsConfig(given, environment, cwd);
+export function readConfig(input: SettingFlags, environment: EnvVars, cwd: string): Config {
+  const value = <Value>(name: keyof typeof SERVER_SETTINGS, setting: Setting<Value>): Value =>
+    readSetting(setting, input[name] ?? environment[setting.variable]);
+  const rows = readDatabaseConfig(input, environment, cwd);
   return {
     ...rows,
-    sampleDirectory: SAMPLE_DIRECTORY,
-    edgePort: value("edgePort", SETTINGS.edgePort),
-    edge: edgeConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
-    controlPort: value("controlPort", SETTINGS.controlPort),
-    apiHost: value("apiHost", SETTINGS.apiHost),
-    limitedTokens: kindOf("--limited-tokens", value("limitedTokens", SETTINGS.limitedTokens)),
-    applications: kindOf("--applications", value("applications", SETTINGS.applications)),
-    healthTimeoutMs: 1_000 * value("healthTimeout", SETTINGS.healthTimeout),
-    lingerMs: 1_000 * (value("linger", SETTINGS.linger) ?? Number.POSITIVE_INFINITY),
-    regions: value("regions", SETTINGS.regions),
-    ...readPublicAddress((name) => given[name] ?? environment[SETTINGS[name].variable]),
+    sampleDirectory: SAMPLE_APP_DIR,
+    edgePort: value("edgePort", SERVER_SETTINGS.edgePort),
+    edge: edgeConfig((name) => value(name, SERVER_SETTINGS[name]), workingDirectory(environment, cwd)),
+    controlPort: value("controlPort", SERVER_SETTINGS.controlPort),
+    apiHost: value("apiHost", SERVER_SETTINGS.apiHost),
+    limitedTokens: parseKind("--limited-tokens", value("limitedTokens", SERVER_SETTINGS.limitedTokens)),
+    applications: parseKind("--applications", value("applications", SERVER_SETTINGS.applications)),
+    healthTimeoutMs: 1_000 * value("healthTimeout", SERVER_SETTINGS.healthTimeout),
+    lingerMs: 1_000 * (value("linger", SERVER_SETTINGS.linger) ?? Number.POSITIVE_INFINITY),
+    regions: value("regions", SERVER_SETTINGS.regions),
+    ...readPublicAddress((name) => input[name] ?? environment[SERVER_SETTINGS[name].variable]),
     ...readSecretFiles(
-      (name) => value(name, SETTINGS[name]),
-      userFolder(environment, cwd),
+      (name) => value(name, SERVER_SETTINGS[name]),
+      workingDirectory(environment, cwd),
       rows.dataDirectory,
     ),
-    instancesMax: value("instancesMax", SETTINGS.instancesMax),
-    previewTags: value("previewTags", SETTINGS.previewTags),
-    ...registryConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
-    ...readBuckets(given, environment, cwd),
-    containers: containersOf((name) => value(name, SETTINGS[name]), environment),
-    kubernetes: clustersOf(
-      value("kubernetes", SETTINGS.kubernetes),
-      value("regions", SETTINGS.regions),
-      userFolder(environment, cwd),
+    instancesMax: value("instancesMax", SERVER_SETTINGS.instancesMax),
+    previewTags: value("previewTags", SERVER_SETTINGS.previewTags),
+    ...registryConfig((name) => value(name, SERVER_SETTINGS[name]), workingDirectory(environment, cwd)),
+    ...readBuckets(input, environment, cwd),
+    containers: containersConfig((name) => value(name, SERVER_SETTINGS[name]), environment),
+    kubernetes: clustersConfig(
+      value("kubernetes", SERVER_SETTINGS.kubernetes),
+      value("regions", SERVER_SETTINGS.regions),
+      workingDirectory(environment, cwd),
     ),
     npm: npmCommand(environment),
     environment,
   };
 }
 
-export function dataDirectoryOf(
-  { data }: Pick<GivenSettings, "data">,
-  environment: Environment,
+export function resolveDataDir(
+  { data }: Pick<SettingFlags, "data">,
+  environment: EnvVars,
   cwd: string,
 ): string {
-  const given = data ?? environment["SLIPWAY_DATA"] ?? "";
-  return given === "" ? DEFAULT_DATA : resolve(userFolder(environment, cwd), given);
+  const input = data ?? environment["SLIPWAY_DATA"] ?? "";
+  return input === "" ? DEFAULT_DATA_DIR : resolve(workingDirectory(environment, cwd), input);
 }
 
 /**
  * Returns the user's working directory. npm runs scripts in the repository root, and passes the user's directory in
  * `INIT_CWD`.
  */
-export function userFolder(environment: Environment, cwd: string): string {
+export function workingDirectory(environment: EnvVars, cwd: string): string {
   return environment["INIT_CWD"] ?? cwd;
 }
 
 /** Returns the flags that make another command use the same data directory. */
 export function commandFlags({ dataDirectory }: Pick<Config, "dataDirectory">): string {
-  if (dataDirectory === DEFAULT_DATA) return "";
+  if (dataDirectory === DEFAULT_DATA_DIR) return "";
   if (process.platform === "win32") return ` --data "${dataDirectory}"`;
   // Avoid double quotes if the path contains characters that a shell would still expand inside them.
-  return ` --data ${/[$`!]/.test(dataDirectory) ? shellWord(dataDirectory) : JSON.stringify(dataDirectory)}`;
+  return ` --data ${/[$`!]/.test(dataDirectory) ? shellQuote(dataDirectory) : JSON.stringify(dataDirectory)}`;
 }
 
 /** The location of the database. This is all that a command needs to access the database without a running Slipway. */
-export type RowsConfig = Pick<Config, "dataDirectory" | "database">;
+export type DatabaseConfig = Pick<Config, "dataDirectory" | "database">;
 
-export function readRowsConfig(given: GivenSettings, environment: Environment, cwd: string): RowsConfig {
-  const dataDirectory = dataDirectoryOf(given, environment, cwd);
-  const url = readSetting(SETTINGS.database, given.database ?? environment[SETTINGS.database.variable]);
+export function readDatabaseConfig(input: SettingFlags, environment: EnvVars, cwd: string): DatabaseConfig {
+  const dataDirectory = resolveDataDir(input, environment, cwd);
+  const url = readSetting(
+    SERVER_SETTINGS.database,
+    input.database ?? environment[SERVER_SETTINGS.database.variable],
+  );
   try {
-    const database = url === undefined ? undefined : readMysqlAddress(url, userFolder(environment, cwd));
+    const database =
+      url === undefined ? undefined : readMysqlAddress(url, workingDirectory(environment, cwd));
     return { dataDirectory, database };
   } catch (error) {
-    throw new UsageError(`--database ${reasonOf(error)}.`);
+    throw new UsageError(`--database ${errorReason(error)}.`);
   }
 }
 
-function kindOf(flag: string, given = "all"): "all" | "images" {
-  if (given === "all" || given === "images") return given;
-  throw new UsageError(`${flag} is "${given}", but must be "all" or "images".`);
+function parseKind(flag: string, input = "all"): "all" | "images" {
+  if (input === "all" || input === "images") return input;
+  throw new UsageError(`${flag} is "${input}", but must be "all" or "images".`);
 }
 
 /** Reads the settings of the store and of scheduled backups. */
 function readBuckets(
-  given: GivenSettings,
-  environment: Environment,
+  input: SettingFlags,
+  environment: EnvVars,
   cwd: string,
 ): Pick<Config, "store" | "backups"> {
-  const value = <Value>(name: keyof typeof SETTINGS, setting: Setting<Value>): Value =>
-    readSetting(setting, given[name] ?? environment[setting.variable]);
-  const [store, to] = [value("store", SETTINGS.store), value("backupTo", SETTINGS.backupTo)];
-  const everyMs = value("backupEvery", SETTINGS.backupEvery);
-  const keep = value("backupKeep", SETTINGS.backupKeep);
-  const access = readBucketAccess(given, environment, cwd);
+  const value = <Value>(name: keyof typeof SERVER_SETTINGS, setting: Setting<Value>): Value =>
+    readSetting(setting, input[name] ?? environment[setting.variable]);
+  const [store, to] = [value("store", SERVER_SETTINGS.store), value("backupTo", SERVER_SETTINGS.backupTo)];
+  const everyMs = value("backupEvery", SERVER_SETTINGS.backupEvery);
+  const keep = value("backupKeep", SERVER_SETTINGS.backupKeep);
+  const access = readBucketAccess(input, environment, cwd);
   if ((store ?? to) === undefined && Object.keys(access).length > 0)
     throw new UsageError("The store settings require a bucket: --store s3://bucket/prefix");
   if (to === undefined && (everyMs ?? keep) !== undefined)
@@ -376,14 +391,14 @@ export function bucketAddress(subject: string, address: string): string {
 
 /** Reads the endpoint, region and credentials, which apply to every bucket. */
 export function readBucketAccess(
-  given: GivenSettings,
-  environment: Environment,
+  input: SettingFlags,
+  environment: EnvVars,
   cwd: string,
 ): Omit<BucketConfig, "address"> {
   const [endpoint, region, file] = (["storeEndpoint", "storeRegion", "storeCredentialsFile"] as const).map(
-    (name) => readSetting(SETTINGS[name], given[name] ?? environment[SETTINGS[name].variable]),
+    (name) => readSetting(SERVER_SETTINGS[name], input[name] ?? environment[SERVER_SETTINGS[name].variable]),
   );
-  const from = userFolder(environment, cwd);
+  const from = workingDirectory(environment, cwd);
   if (file !== undefined && !existsSync(resolve(from, file)))
     throw new UsageError(
       "--store-credentials-file: the file does not exist. Pass a path, not the key itself.",
@@ -395,11 +410,11 @@ export function readBucketAccess(
   };
 }
 
-function containersOf(
-  given: (name: "containers" | "containerNetwork") => string | undefined,
-  environment: Environment,
+function containersConfig(
+  input: (name: "containers" | "containerNetwork") => string | undefined,
+  environment: EnvVars,
 ): ContainerSettings | undefined {
-  const [address, network] = [given("containers"), given("containerNetwork")];
+  const [address, network] = [input("containers"), input("containerNetwork")];
   if (address === undefined && network === undefined) return undefined;
   if (address === undefined)
     throw new UsageError("--container-network requires a container engine: --containers docker");
@@ -412,14 +427,18 @@ function containersOf(
   return { socket, network: network ?? "bridge" };
 }
 
-function clustersOf(json: string | undefined, local: readonly string[], from: string): Config["kubernetes"] {
+function clustersConfig(
+  json: string | undefined,
+  local: readonly string[],
+  from: string,
+): Config["kubernetes"] {
   try {
     const clusters = json === undefined ? [] : readClusters(parse(json), from);
     const taken = clusters.find(({ name }) => local.includes(name));
     if (taken !== undefined) throw new Error(`defines "${taken.name}", which is already a local region`);
     return clusters;
   } catch (error) {
-    throw new UsageError(`--kubernetes ${reasonOf(error)}.`);
+    throw new UsageError(`--kubernetes ${errorReason(error)}.`);
   }
 }
 
@@ -430,59 +449,59 @@ type EdgeSetting =
   | `acme${"Email" | "Server" | "EabId" | "EabKeyFile"}`
   | `trust${"Proxies" | "Headers"}`;
 
-function edgeConfig(given: (name: EdgeSetting) => string | undefined, from: string): EdgeConfig {
-  const host = given("host") ?? FRONT_DEFAULTS.host;
+function edgeConfig(input: (name: EdgeSetting) => string | undefined, from: string): EdgeConfig {
+  const host = input("host") ?? LISTENER_DEFAULTS.host;
   if (isIP(host) === 0)
     throw new UsageError(`--host is "${host}", but must be an IP address, such as 0.0.0.0.`);
-  const tlsPort = given("tlsPort");
-  const [certificates, email] = [given("certificates"), given("acmeEmail")];
+  const tlsPort = input("tlsPort");
+  const [certificates, email] = [input("certificates"), input("acmeEmail")];
   if (tlsPort === undefined && (certificates ?? email) !== undefined)
     throw new UsageError("Certificates require an HTTPS port: --tls-port 443");
   const certificateFolder = certificates && resolve(from, certificates);
   if (certificateFolder !== undefined && !existsSync(certificateFolder))
     throw new UsageError(`--certificates: the directory ${certificateFolder} does not exist.`);
-  const proxies = given("trustProxies");
-  const trustedProxies = proxies === undefined ? FRONT_DEFAULTS.trustedProxies : proxies.split(/[\s,]+/);
+  const proxies = input("trustProxies");
+  const trustedProxies = proxies === undefined ? LISTENER_DEFAULTS.trustedProxies : proxies.split(/[\s,]+/);
   try {
-    trustProxies(trustedProxies);
+    parseTrustedProxies(trustedProxies);
   } catch (error) {
-    throw new UsageError(`--trust-proxies: ${reasonOf(error)}.`);
+    throw new UsageError(`--trust-proxies: ${errorReason(error)}.`);
   }
   return {
     host,
     tlsPort: tlsPort === undefined ? undefined : readSetting(TLS_PORT, tlsPort),
     trustedProxies,
-    trustedHeaders: trustedHeadersOf(given("trustHeaders")),
+    trustedHeaders: readTrustedHeaders(input("trustHeaders")),
     certificateFolder,
-    authority: authorityOf(given, from),
+    authority: authorityConfig(input, from),
   };
 }
 
-function trustedHeadersOf(list = ""): readonly string[] {
+function readTrustedHeaders(list = ""): readonly string[] {
   try {
     return parseTrustedHeaders(list);
   } catch (error) {
-    throw new UsageError(`--trust-headers: ${reasonOf(error)}.`);
+    throw new UsageError(`--trust-headers: ${errorReason(error)}.`);
   }
 }
 
-function authorityOf(
-  given: (name: EdgeSetting) => string | undefined,
+function authorityConfig(
+  input: (name: EdgeSetting) => string | undefined,
   from: string,
-): AuthoritySettings | undefined {
-  const server = given("acmeServer") ?? LETS_ENCRYPT;
+): AcmeSettings | undefined {
+  const server = input("acmeServer") ?? LETS_ENCRYPT;
   if (!URL.canParse(server)) throw new UsageError(`--acme-server is "${server}", but must be a URL.`);
-  const [email, kid, file] = [given("acmeEmail"), given("acmeEabId"), given("acmeEabKeyFile")];
+  const [email, kid, file] = [input("acmeEmail"), input("acmeEabId"), input("acmeEabKeyFile")];
   if (kid === undefined && file === undefined) return email === undefined ? undefined : { server, email };
-  if (kid === undefined || file === undefined || email === undefined || given("acmeServer") === undefined) {
+  if (kid === undefined || file === undefined || email === undefined || input("acmeServer") === undefined) {
     const flags = "--acme-server, --acme-email, --acme-eab-id and --acme-eab-key-file";
     throw new UsageError(`External account binding requires all of ${flags}.`);
   }
-  return { server, email, binding: { kid, hmacKey: hmacKeyIn(resolve(from, file)) } };
+  return { server, email, binding: { kid, hmacKey: readHmacKey(resolve(from, file)) } };
 }
 
 /** Reads the HMAC key. Error messages never include the path, because the user may have passed the key instead. */
-function hmacKeyIn(path: string): string {
+function readHmacKey(path: string): string {
   let key: string | undefined;
   try {
     key = readText(path)?.trim();
@@ -500,10 +519,10 @@ function hmacKeyIn(path: string): string {
 
 /** Reads the registry settings. Error messages never quote the input, which may contain a password. */
 function registryConfig(
-  given: (name: "registry" | "registryAuth") => string | undefined,
+  input: (name: "registry" | "registryAuth") => string | undefined,
   from: string,
 ): Pick<Config, "registry" | "registryAuth"> {
-  const [registry, file] = [given("registry")?.replace(/\/$/, ""), given("registryAuth")];
+  const [registry, file] = [input("registry")?.replace(/\/$/, ""), input("registryAuth")];
   if (registry !== undefined && !isRegistryPath(registry))
     throw new UsageError(
       "--registry must be a host with an optional path, such as registry.example/team. Set credentials with --registry-auth.",
@@ -517,7 +536,7 @@ function registryConfig(
 }
 
 /** The npm that started this process, otherwise the one on the path. */
-function npmCommand(environment: Environment): string {
+function npmCommand(environment: EnvVars): string {
   const script = environment["npm_execpath"];
   const isNpm = script !== undefined && /npm-cli\.c?js$/.test(script) && existsSync(script);
   return isNpm ? `"${process.execPath}" "${script}"` : "npm";

@@ -12,19 +12,19 @@ describe("the lock on a data directory", () => {
   beforeEach(() => {
     directory = new TemporaryDirectory().path;
   });
-  const facts = { pid: 4_711, startedAt: "2030-01-01T00:00:00Z" };
+  const info = { pid: 4_711, startedAt: "2030-01-01T00:00:00Z" };
 
   it("has a single holder, which is reported to other processes", () => {
-    const lock = lockData(directory, facts);
+    const lock = lockData(directory, info);
     try {
       assert.throws(
-        () => lockData(directory, { ...facts, pid: 4_712 }),
+        () => lockData(directory, { ...info, pid: 4_712 }),
         (error) => error instanceof DataLockedError && error.holder?.pid === 4_711,
       );
     } finally {
       lock.release();
     }
-    lockData(directory, facts).release();
+    lockData(directory, info).release();
   });
 
   it(
@@ -34,14 +34,14 @@ describe("the lock on a data directory", () => {
       writeFileSync(join(directory, "config.json"), "{}");
       for (const mode of [0o700, 0o755]) {
         chmodSync(directory, 0o755);
-        lockData(directory, facts).release();
+        lockData(directory, info).release();
         assert.equal(statSync(directory).mode & 0o777, mode);
       }
     },
   );
 
   it("keeps the directory out of git", () => {
-    lockData(directory, facts).release();
+    lockData(directory, info).release();
     assert.equal(readFileSync(join(directory, ".gitignore"), "utf8"), "*\n");
   });
 });

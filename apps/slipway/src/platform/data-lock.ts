@@ -7,7 +7,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
-import { properties } from "../model/properties.ts";
+import { asRecord } from "../model/properties.ts";
 import { CONFIG_FILE } from "./config-file.ts";
 
 const LOCK_FILE = "lock.db";
@@ -16,7 +16,7 @@ const SQLITE_BUSY = 5;
 const PRIMARY_CODE = 0xff;
 
 /** Information that a running Slipway publishes for other processes. */
-export interface RunFacts {
+export interface ServerInfo {
   readonly pid: number;
   readonly startedAt: string;
   /** The URL that CLI commands connect to. Undefined while Slipway is starting. */
@@ -29,10 +29,10 @@ export interface RunFacts {
 
 export class DataLockedError extends Error {
   override readonly name = "DataLockedError";
-  /** The process that holds the lock. Undefined if it has not written its `RunFacts` yet. */
-  readonly holder: RunFacts | undefined;
+  /** The process that holds the lock. Undefined if it has not written its `ServerInfo` yet. */
+  readonly holder: ServerInfo | undefined;
 
-  constructor(directory: string, holder: RunFacts | undefined) {
+  constructor(directory: string, holder: ServerInfo | undefined) {
     super(
       `Slipway is already running on ${directory}${holder === undefined ? "" : ` (process ${holder.pid})`}.`,
     );
@@ -42,12 +42,12 @@ export class DataLockedError extends Error {
 
 export interface DataLock {
   /** Updates the information that is published for other processes. */
-  describe(facts: RunFacts): void;
+  describe(info: ServerInfo): void;
   release(): void;
 }
 
 /** Creates the directory and acquires its lock. Throws `DataLockedError` immediately if another process holds it. */
-export function lockData(directory: string, facts: RunFacts): DataLock {
+export function lockData(directory: string, info: ServerInfo): DataLock {
   // The directory contains the applications' secrets.
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   // If the user created the directory to hold the configuration file, it is probably world-readable, so restrict its
@@ -61,16 +61,16 @@ export function lockData(directory: string, facts: RunFacts): DataLock {
     database.exec("BEGIN EXCLUSIVE");
   } catch (error) {
     database.close();
-    if (isBusy(error)) throw new DataLockedError(directory, readRunFacts(directory));
+    if (isBusy(error)) throw new DataLockedError(directory, readServerInfo(directory));
     throw error;
   }
-  const describe = (more: RunFacts): void => {
+  const describe = (more: ServerInfo): void => {
     const path = join(directory, RUN_FILE);
     writeFileSync(path, "", { mode: 0o600 });
     chmodSync(path, 0o600); // The file may have been created by an earlier version with wider permissions.
     writeFileSync(path, `${JSON.stringify(more)}\n`);
   };
-  describe(facts);
+  describe(info);
   // The listener also keeps the connection reachable. If it were garbage-collected, the lock would be released.
   const release = (): void => {
     process.off("exit", release);
@@ -80,11 +80,11 @@ export function lockData(directory: string, facts: RunFacts): DataLock {
   return { describe, release };
 }
 
-/** Returns the `RunFacts` of the latest run, even if that process has exited. */
-export function readRunFacts(directory: string): RunFacts | undefined {
+/** Returns the `ServerInfo` of the latest run, even if that process has exited. */
+export function readServerInfo(directory: string): ServerInfo | undefined {
   try {
-    const facts = properties(JSON.parse(readFileSync(join(directory, RUN_FILE), "utf8")));
-    const { pid, startedAt, control, token, waitsFor } = facts;
+    const info = asRecord(JSON.parse(readFileSync(join(directory, RUN_FILE), "utf8")));
+    const { pid, startedAt, control, token, waitsFor } = info;
     if (typeof pid !== "number" || typeof startedAt !== "string") return undefined;
     return {
       pid,
@@ -99,7 +99,7 @@ export function readRunFacts(directory: string): RunFacts | undefined {
 }
 
 /** Returns whether a process with this PID exists. The PID may have been reused since the facts were written. */
-export function isAlive(pid: number): boolean {
+export function isProcessAlive(pid: number): boolean {
   try {
     process.kill(pid, 0);
     return true;
@@ -109,6 +109,6 @@ export function isAlive(pid: number): boolean {
 }
 
 function isBusy(error: unknown): boolean {
-  const { errcode } = properties(error);
+  const { errcode } = asRecord(error);
   return typeof errcode === "number" && (errcode & PRIMARY_CODE) === SQLITE_BUSY;
 }

@@ -5,16 +5,16 @@
 
 import { RegistryLogins } from "../images/registry-logins.ts";
 import { RegistrySession } from "../images/registry-session.ts";
-import { reasonOf } from "../model/error-reason.ts";
+import { errorReason } from "../model/error-reason.ts";
 import { ContainerEngine } from "../runtimes/containers/container-engine.ts";
 import type { Config } from "./config.ts";
-import { bucketOf } from "./open-store.ts";
+import { createBucketClient } from "./open-store.ts";
 
 const SILENCE_MS = 10_000;
 /** The name used in probe requests. It need not exist. */
 const NAME = "doctor";
 
-export interface Finding {
+export interface DoctorFinding {
   readonly subject: string;
   readonly isFine: boolean;
   /** Set if the command lacks the settings for this check. A skipped check does not affect the exit code. */
@@ -23,33 +23,33 @@ export interface Finding {
 }
 
 /** Returns one finding per configured connector. */
-export function examineConnectors(config: Config): Promise<readonly Finding[]> {
+export function checkConnectors(config: Config): Promise<readonly DoctorFinding[]> {
   const { store, registry, containers, environment } = config;
   const findings = [
     store &&
-      examine("store", async () => {
-        const { bucket, prefix } = bucketOf(store, environment);
+      runCheck("store", async () => {
+        const { bucket, prefix } = createBucketClient(store, environment);
         await bucket.list(`${prefix}${NAME}/`);
         return `${store.address} is readable`;
       }),
-    registry === undefined ? undefined : examine("registry", () => askRegistry(registry, config)),
+    registry === undefined ? undefined : runCheck("registry", () => checkRegistry(registry, config)),
     containers &&
-      examine("containers", async () => {
+      runCheck("containers", async () => {
         const engine = new ContainerEngine(containers.socket);
-        const answer = await engine.call<{ Version: string }>("GET", "/version", { silenceMs: SILENCE_MS });
-        return `${containers.socket} is reachable, version ${answer.Version}`;
+        const response = await engine.call<{ Version: string }>("GET", "/version", { silenceMs: SILENCE_MS });
+        return `${containers.socket} is reachable, version ${response.Version}`;
       }),
     ...config.kubernetes.map((cluster) =>
-      examine(`region ${cluster.name}`, async () => {
-        const { examineCluster } = await import("../runtimes/kubernetes/examine-cluster.ts");
-        return examineCluster(cluster, environment);
+      runCheck(`region ${cluster.name}`, async () => {
+        const { checkCluster } = await import("../runtimes/kubernetes/examine-cluster.ts");
+        return checkCluster(cluster, environment);
       }),
     ),
   ];
   return Promise.all(findings.filter((finding) => finding !== undefined));
 }
 
-async function askRegistry(name: string, { registryAuth, environment }: Config): Promise<string> {
+async function checkRegistry(name: string, { registryAuth, environment }: Config): Promise<string> {
   const [registry = "", ...path] = name.split("/");
   const session = new RegistrySession({
     registry,
@@ -63,9 +63,9 @@ async function askRegistry(name: string, { registryAuth, environment }: Config):
   return `${name} is readable`;
 }
 
-function examine(subject: string, ask: () => Promise<string>): Promise<Finding> {
+function runCheck(subject: string, ask: () => Promise<string>): Promise<DoctorFinding> {
   return ask().then(
     (text) => ({ subject, isFine: true, text }),
-    (error: unknown) => ({ subject, isFine: false, text: reasonOf(error).replaceAll("\n", " ") }),
+    (error: unknown) => ({ subject, isFine: false, text: errorReason(error).replaceAll("\n", " ") }),
   );
 }

@@ -25,8 +25,8 @@ it("the base domains are normalized, and invalid ones are rejected", () => {
 });
 
 it("a URL has the port of the public proxy, or else the edge port", () => {
-  const urlOf = (host, given) =>
-    urlOfHost(host, 8_000, readConfig({ baseDomain: "apps.example", ...given }, {}, "/").publicProxy);
+  const urlOf = (host, input) =>
+    urlOfHost(host, 8_000, readConfig({ baseDomain: "apps.example", ...input }, {}, "/").publicProxy);
   assert.equal(urlOf("a.apps.example", {}), "http://a.apps.example:8000");
   assert.equal(urlOf("a.apps.example", { publicScheme: "https" }), "https://a.apps.example");
   assert.equal(

@@ -6,7 +6,7 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { controlOf, fetchPage, startLive, TestData } from "../testing/slipway-process.ts";
+import { apiUrl, fetchPage, startLive, TestData } from "../testing/slipway-process.ts";
 
 const TOKEN = "first-token-".repeat(3);
 
@@ -19,7 +19,7 @@ test("Slipway takes its token and key from files, and its base domain can change
   writeFileSync(secrets.file("key"), "ab".repeat(32));
   const access = ["--api-host=127.0.0.1", `--first-token-file=${secrets.file("token")}`];
   const flags = [...access, `--secrets-key-file=${secrets.file("key")}`, "--public-scheme=https"];
-  const call = (path) => fetch(controlOf(data) + path, { headers: { authorization: `Bearer ${TOKEN}` } });
+  const call = (path) => fetch(apiUrl(data) + path, { headers: { authorization: `Bearer ${TOKEN}` } });
 
   const first = await startLive(data, ...flags, "--base-domain=old.example");
   assert.match(first.slipway.output, /https:\/\/sample-app\.old\.example\s/);

@@ -12,7 +12,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { podmanMissing, startPodman } from "../../test-servers/podman.ts";
 import { registryMissing, startRegistry } from "../testing/docker-registry.ts";
-import { controlOf, fetchPage, TestData } from "../testing/slipway-process.ts";
+import { apiUrl, fetchPage, TestData } from "../testing/slipway-process.ts";
 import { attempt, command } from "./backup/testing/backup-harness.ts";
 
 const absent = ["buildah --version", "skopeo --version", "go version"]
@@ -74,12 +74,12 @@ describe("images", { skip }, () => {
     const [, port] = await slipway.says(/traffic on port (\d+)/);
     const version = async (label) =>
       (await fetchPage(Number(port), `${label}.localhost`, "/?tell=$VERSION")).body;
-    const serves = (label, wanted) =>
+    const serves = (label, requested) =>
       until(
-        async () => (await version(label)) === wanted,
-        () => `${wanted} at ${label}. Slipway said:\n${slipway.output}`,
+        async () => (await version(label)) === requested,
+        () => `${requested} at ${label}. Slipway said:\n${slipway.output}`,
       );
-    return { slipway, serves, host: new URL(controlOf(data)).host };
+    return { slipway, serves, host: new URL(apiUrl(data)).host };
   }
 
   it("are pushed by podman, buildah and skopeo with a token, and are restored from a backup", async () => {
@@ -182,13 +182,13 @@ describe("images", { skip }, () => {
     await using data = new TestData();
     // The first build waits for a response that never arrives.
     let isOpen = false;
-    const asked = Promise.withResolvers();
-    await using server = createServer((_, response) => (isOpen ? response.end() : asked.resolve()));
+    const requested = Promise.withResolvers();
+    await using server = createServer((_, response) => (isOpen ? response.end() : requested.resolve()));
     await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
     const folder = folderOf("built", `RUN ["/app", "fetch=http://127.0.0.1:${server.address().port}"]\n`);
     const first = await serve(data);
     await command(data, "deploy", folder, "--detach");
-    await asked.promise;
+    await requested.promise;
     await first.slipway.kill();
     isOpen = true;
     const { slipway, serves } = await serve(data);

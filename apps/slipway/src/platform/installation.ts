@@ -14,7 +14,7 @@ export function installedVersion(): string {
   return (JSON.parse(readFileSync(join(PACKAGE, "package.json"), "utf8")) as { version: string }).version;
 }
 
-export const SAMPLE_DIRECTORY: string = join(PACKAGE, "sample-app");
+export const SAMPLE_APP_DIR: string = join(PACKAGE, "sample-app");
 
 /** In a clone, `npm ci` builds this file (tools/package/library.mjs). */
 export const DASHBOARD_FILE: string = join(
@@ -27,13 +27,13 @@ export const DASHBOARD_FILE: string = join(
  * elsewhere, because applications under the clone would resolve modules from the clone's `node_modules`.
  */
 const DATA_IN_CLONE = join(PACKAGE, "../../.slipway");
-export const DEFAULT_DATA: string =
+export const DEFAULT_DATA_DIR: string =
   IS_CLONE && existsSync(DATA_IN_CLONE) ? DATA_IN_CLONE : join(homedir(), ".slipway");
 
 /**
  * Returns the command that starts Slipway in the user's shell, such as "npx slipway". Every launcher except `npm start` sets
  * SLIPWAY_CALLED_AS.
  */
-export function programOf(environment: Readonly<Record<string, string | undefined>>): string {
+export function launchCommand(environment: Readonly<Record<string, string | undefined>>): string {
   return environment["SLIPWAY_CALLED_AS"] ?? (IS_CLONE ? "npm start --" : "slipway");
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { buildsBegun, killDeployments } from "../testing/kill-deployments.ts";
+import { buildsStarted, killDeployments } from "../testing/kill-deployments.ts";
 import { TestData, untilNothingRuns } from "../testing/slipway-process.ts";
 
 describe("a deployment under kill -9", () => {
@@ -23,10 +23,10 @@ describe("a build that is killed repeatedly", () => {
     const kills = 21;
     for (let kill = 0; kill < kills; kill++) {
       const slipway = data.start();
-      await slipway.until(() => buildsBegun(data) > kill);
+      await slipway.until(() => buildsStarted(data) > kill);
       await slipway.kill();
     }
-    assert.equal(buildsBegun(data), kills);
+    assert.equal(buildsStarted(data), kills);
     const slipway = data.start();
     await slipway.says(/is live: /);
     assert.equal(await slipway.terminate(), 0);

@@ -3,55 +3,55 @@
 import { globSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import { findAllWithin, killLeftovers } from "../processes/leftovers.ts";
-import { holdAgain, isRunningAt } from "../processes/lifeline.ts";
-import { edgeLineIn } from "../proxy/edge-process.ts";
+import { findOwnedProcesses, killOrphans } from "../processes/leftovers.ts";
+import { reconnectDetached, isDetachedRunning } from "../processes/lifeline.ts";
+import { edgeLifelinePath } from "../proxy/edge-process.ts";
 import { sendMessage } from "../proxy/messages.ts";
-import { ENGINE_FILE, removeStrays } from "../runtimes/containers/strays.ts";
-import { GRACE_MS } from "../runtimes/local/open-regions.ts";
-import { readIfThere } from "../runtimes/local/version-folder.ts";
-import { SupervisedProcess, LINE_FILE } from "../runtimes/supervisor/supervised-process.ts";
-import { resume } from "./backup/paused.ts";
+import { ENGINE_SOCKET_FILE, removeOrphans } from "../runtimes/containers/strays.ts";
+import { STOP_GRACE_MS } from "../runtimes/local/open-regions.ts";
+import { readIfExists } from "../runtimes/local/version-folder.ts";
+import { SupervisedProcess, LIFELINE_FILE } from "../runtimes/supervisor/supervised-process.ts";
+import { resumeProcesses } from "./backup/paused.ts";
 
 /** Returns whether the data directory's edge proxy is running. */
-export function isServing(dataDirectory: string): Promise<boolean> {
-  return isRunningAt(edgeLineIn(dataDirectory));
+export function isEdgeRunning(dataDirectory: string): Promise<boolean> {
+  return isDetachedRunning(edgeLifelinePath(dataDirectory));
 }
 
 /**
  * Stops the edge proxy and instances gracefully, and returns what was running. The caller must hold the data directory's
  * lock.
  */
-export async function endLeftRunning(
+export async function stopDetached(
   dataDirectory: string,
 ): Promise<{ readonly edge: boolean; readonly instances: number }> {
   resumePaused(dataDirectory);
-  const edge = await holdAgain(edgeLineIn(dataDirectory));
+  const edge = await reconnectDetached(edgeLifelinePath(dataDirectory));
   const held = await Promise.all(
-    instanceLines(dataDirectory).map((file) => SupervisedProcess.takeOver(dirname(file))),
+    instanceLifelines(dataDirectory).map((file) => SupervisedProcess.takeOver(dirname(file))),
   );
   const instances = held.filter((instance) => instance !== undefined);
-  disown(dataDirectory);
+  disownProcesses(dataDirectory);
   if (edge !== undefined) {
     sendMessage(edge, { kind: "close" });
     await new Promise((resolve) =>
       edge.destroyed ? resolve(undefined) : edge.resume().once("close", resolve),
     );
   }
-  for (const instance of instances) instance.stop(instance.graceMs ?? GRACE_MS);
+  for (const instance of instances) instance.stop(instance.graceMs ?? STOP_GRACE_MS);
   await Promise.all(instances.map(({ exited }) => exited));
-  killLeftovers(dataDirectory);
+  killOrphans(dataDirectory);
   await removeContainers(dataDirectory);
   return { edge: edge !== undefined, instances: instances.length };
 }
 
 /** Removes the containers whose supervisors were killed. */
 async function removeContainers(dataDirectory: string): Promise<void> {
-  const socket = readIfThere(join(dataDirectory, ENGINE_FILE));
+  const socket = readIfExists(join(dataDirectory, ENGINE_SOCKET_FILE));
   if (socket === undefined) return;
   const { ContainerEngine } = await import("../runtimes/containers/container-engine.ts");
   // If the engine is unavailable, the next Slipway run removes them.
-  await removeStrays(new ContainerEngine(socket), dataDirectory, () => true).catch(() => undefined);
+  await removeOrphans(new ContainerEngine(socket), dataDirectory, () => true).catch(() => undefined);
 }
 
 /**
@@ -59,21 +59,21 @@ async function removeContainers(dataDirectory: string): Promise<void> {
  * children are killed. The caller must hold the data directory's lock.
  */
 export function resumePaused(dataDirectory: string): void {
-  resume(findAllWithin(join(dataDirectory, "apps")));
+  resumeProcesses(findOwnedProcesses(join(dataDirectory, "apps")));
 }
 
 /**
  * Deletes the lifeline files of the edge proxy and the instances. Call this before stopping those processes, so that they
  * exit on their own if the caller is killed partway through.
  */
-export function disown(dataDirectory: string): void {
-  for (const file of [edgeLineIn(dataDirectory), ...instanceLines(dataDirectory)])
+export function disownProcesses(dataDirectory: string): void {
+  for (const file of [edgeLifelinePath(dataDirectory), ...instanceLifelines(dataDirectory)])
     rmSync(file, { force: true });
 }
 
-function instanceLines(dataDirectory: string): readonly string[] {
+function instanceLifelines(dataDirectory: string): readonly string[] {
   const apps = join(dataDirectory, "apps");
   // Skip the `app` directories, which contain the applications' own files.
-  const files = globSync(`*/*/${LINE_FILE}`, { cwd: apps, exclude: ["*/app/*"] });
+  const files = globSync(`*/*/${LIFELINE_FILE}`, { cwd: apps, exclude: ["*/app/*"] });
   return files.map((file) => join(apps, file));
 }

@@ -7,7 +7,7 @@ import { DatabaseRecorder } from "../database/database-recorder.ts";
 import { LocalImages } from "../images/local-images.ts";
 import type { Images } from "../model/interfaces/images.ts";
 import { LOCAL_DOMAIN } from "../model/public-hosts.ts";
-import type { BegunDeployment } from "../operations/deployments.ts";
+import type { StartedDeployment } from "../operations/deployments.ts";
 import type { EdgeServer } from "../proxy/edge-server.ts";
 import { openEdge } from "../proxy/open-edge.ts";
 import type { Containers } from "../runtimes/containers/containers.ts";
@@ -16,29 +16,29 @@ import type { AppFolders } from "../runtimes/local/app-folders.ts";
 import { openRegions } from "../runtimes/local/open-regions.ts";
 import { FileSecrets } from "../secrets/file-secrets.ts";
 import { LocalSources } from "../sources/local-sources.ts";
-import { Repositories } from "../sources/repositories.ts";
+import { GitRepositories } from "../sources/repositories.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
-import type { Machine } from "../workflows/machine.ts";
+import type { Dependencies } from "../workflows/machine.ts";
 import type { Config } from "./config.ts";
 import { openStores, type Stores } from "./open-store.ts";
-import { openRows, type Waiting } from "./rows/open-rows.ts";
+import { openDatabase, type OutageOptions } from "./rows/open-rows.ts";
 import { systemClock } from "./system-clock.ts";
 
 /** Callbacks that report platform events for display. */
-export interface PlatformEvents extends Waiting {
+export interface PlatformEvents extends OutageOptions {
   /** Called when a deployment starts, however it was triggered. */
-  readonly onDeployment: (deployment: BegunDeployment) => void;
+  readonly onDeployment: (deployment: StartedDeployment) => void;
   readonly onBuildOutput: (deployment: string, line: string) => void;
 }
 
-/** The real `Machine` implementation, plus the components that the workflows do not use. */
-export interface LocalMachine extends Machine, Pick<Stores, "blobs" | "ownUploads" | "closeStore"> {
+/** The real `Dependencies` implementation, plus the components that the workflows do not use. */
+export interface LocalMachine extends Dependencies, Pick<Stores, "blobs" | "ownUploads" | "closeStore"> {
   readonly edge: EdgeServer;
   readonly folders: AppFolders;
   readonly images: LocalImages;
   readonly uploads: LocalSources;
   /** The repositories that receive Git pushes. */
-  readonly repositories: Repositories;
+  readonly repositories: GitRepositories;
   /** The directory with one log subdirectory per deployment. */
   readonly deploymentsDirectory: string;
   readonly dataDirectory: string;
@@ -69,7 +69,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   await rm(workDirectory, { recursive: true, force: true });
   await mkdir(workDirectory, { recursive: true });
 
-  const database = await openRows(config, events);
+  const database = await openDatabase(config, events);
   const secrets = FileSecrets.open(join(owner, "secrets.key"), config.secretsKey);
   const stores = await openStores(config, secrets, events.onWarning);
   const { store, objects } = stores;
@@ -104,7 +104,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
       rm(join(deploymentsDirectory, deployment), { recursive: true, force: true }),
     removeFiles: (environment: string): Promise<void> => folders.deleteFiles(environment),
   };
-  const repositories = new Repositories(join(owner, "git"));
+  const repositories = new GitRepositories(join(owner, "git"));
   const uploads = new LocalSources({
     objects,
     database,

@@ -2,15 +2,15 @@ import { join } from "node:path";
 
 import { HoldfastError, openBucket, type S3Options } from "@holdfast/server";
 
-import { reasonOf } from "../model/error-reason.ts";
-import type { Blobs } from "../model/interfaces/blobs.ts";
+import { errorReason } from "../model/error-reason.ts";
+import type { BlobStore } from "../model/interfaces/blobs.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { BucketBlobs } from "../storage/bucket-blobs.ts";
-import { bucketNames, hasUsedBucket } from "../storage/bucket-names.ts";
+import { bucketPrefixes, hasUsedBucket } from "../storage/bucket-names.ts";
 import { BucketObjects } from "../storage/bucket-objects.ts";
-import type { BucketPlace } from "../storage/bucket-place.ts";
-import { DirectoryStore } from "../storage/directory-store.ts";
+import type { BucketLocation } from "../storage/bucket-place.ts";
+import { BlobTreeStore } from "../storage/directory-store.ts";
 import { FolderBlobs } from "../storage/folder-blobs.ts";
 import { FolderObjects } from "../storage/folder-objects.ts";
 import { UsageError, type BucketConfig, type Config } from "./config.ts";
@@ -25,8 +25,8 @@ type StoreConfig = Pick<Config, "dataDirectory" | "store" | "environment">;
 
 /** The storage for sources, artifacts and images. */
 export interface Stores {
-  readonly blobs: Blobs;
-  readonly store: DirectoryStore;
+  readonly blobs: BlobStore;
+  readonly store: BlobTreeStore;
   readonly objects: ObjectStore;
   /** Receives the uploads that are sent directly to Slipway. */
   readonly ownUploads: FolderObjects;
@@ -46,13 +46,13 @@ export async function openStores(
   const closing = new AbortController();
   const closeStore = (): void => closing.abort();
   const { blobs, place } = await openBlobs(config, { signal: closing.signal, onWarning });
-  const store = await DirectoryStore.open(directory, blobs);
+  const store = await BlobTreeStore.open(directory, blobs);
   const ownUploads = new FolderObjects(join(config.dataDirectory, "uploads"), secrets, Date.now);
   const stores = { blobs, store, ownUploads, closeStore, isPartial: hasUsedBucket(directory) };
   if (place === undefined) return { ...stores, objects: ownUploads };
   store.deleteUnheld().catch((error: unknown) => {
     if (!closing.signal.aborted)
-      onWarning(`${reasonOf(error)} Live versions keep running. New deployments wait for the store.`);
+      onWarning(`${errorReason(error)} Live versions keep running. New deployments wait for the store.`);
   });
   return { ...stores, objects: new BucketObjects(place, ownUploads, Date.now) };
 }
@@ -64,26 +64,26 @@ export async function openStores(
 export async function openBlobs(
   { dataDirectory, store, environment }: StoreConfig,
   { signal, onWarning }: { readonly signal?: AbortSignal; readonly onWarning?: (text: string) => void } = {},
-): Promise<{ readonly blobs: Blobs; readonly place?: BucketPlace }> {
+): Promise<{ readonly blobs: BlobStore; readonly place?: BucketLocation }> {
   const directory = join(dataDirectory, "store");
   const folder = await FolderBlobs.open(directory);
   if (store === undefined) return { blobs: folder };
   const { address } = store;
-  const opened = bucketOf(store, environment, signal);
-  const { own, inherited, isNew } = await bucketNames(directory);
+  const opened = createBucketClient(store, environment, signal);
+  const { own, inherited, isNew } = await bucketPrefixes(directory);
   if (isNew && inherited.length > 0) {
     onWarning?.(
       `This data directory is a copy. It writes under the new prefix ${own} in ${address}, and treats ${inherited.join(", ")} as read-only.`,
     );
   }
   const prefixOf = (name: string): string => `${opened.prefix}${name}/`;
-  const place = { bucket: opened.bucket, own: prefixOf(own), inherited: inherited.map(prefixOf) };
-  return { blobs: new BucketBlobs(place, folder), place };
+  const location = { bucket: opened.bucket, own: prefixOf(own), inherited: inherited.map(prefixOf) };
+  return { blobs: new BucketBlobs(location, folder), place: location };
 }
 
 /** Creates the bucket client without sending a request. Throws `UsageError` if the settings are incomplete. */
-export function bucketOf(
-  { address, ...given }: BucketConfig,
+export function createBucketClient(
+  { address, ...input }: BucketConfig,
   environment: Config["environment"],
   signal?: AbortSignal,
   { subject, retries }: { readonly subject: string; readonly retries: S3Options } = {
@@ -92,7 +92,7 @@ export function bucketOf(
   },
 ): ReturnType<typeof openBucket> {
   try {
-    return openBucket(address, { ...given, ...retries, environment, ...(signal && { signal }) });
+    return openBucket(address, { ...input, ...retries, environment, ...(signal && { signal }) });
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
     throw new UsageError(`${subject}: ${error.message.replace(/\.$/, "")}.\n${error.hint}`);

@@ -6,25 +6,25 @@ import { findSource, requirePlan } from "../builders/source.ts";
 import { TrafficHistory } from "../database/traffic-history.ts";
 import type { LocalImages } from "../images/local-images.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import type { Scope } from "../model/scope.ts";
-import type { Core } from "../operations/core.ts";
-import type { BegunDeployment } from "../operations/deployments.ts";
-import { InstanceNews } from "../operations/instance-news.ts";
+import type { TokenScope } from "../model/scope.ts";
+import type { OperationDeps } from "../operations/core.ts";
+import type { StartedDeployment } from "../operations/deployments.ts";
+import { InstanceEvents } from "../operations/instance-news.ts";
 import { viewMachine, type MachineView } from "../operations/machine.ts";
 import { Operations } from "../operations/operations.ts";
-import { Traffic } from "../operations/traffic.ts";
-import { Watch } from "../operations/watch.ts";
+import { TrafficStats } from "../operations/traffic.ts";
+import { MaintenanceLoop } from "../operations/watch.ts";
 import { whenServed } from "../operations/when-served.ts";
-import { killLeftovers } from "../processes/leftovers.ts";
-import type { Repositories } from "../sources/repositories.ts";
+import { killOrphans } from "../processes/leftovers.ts";
+import type { GitRepositories } from "../sources/repositories.ts";
 import { defineServices, servablesOf } from "../workflows/services.ts";
 import { BackupSchedule } from "./backup/backup-schedule.ts";
-import { settleRestored } from "./backup/first-start.ts";
-import { RunningBackups } from "./backup/running-backups.ts";
+import { finishRestore } from "./backup/first-start.ts";
+import { OnlineBackups } from "./backup/running-backups.ts";
 import { removeBackupStatus } from "./backup/status-file.ts";
 import type { Config } from "./config.ts";
-import { programOf } from "./installation.ts";
-import { disown, resumePaused } from "./left-running.ts";
+import { launchCommand } from "./installation.ts";
+import { disownProcesses, resumePaused } from "./left-running.ts";
 import { openMachine, type LocalMachine, type PlatformEvents } from "./local-machine.ts";
 import { urlOfHost } from "./public-address.ts";
 import { systemClock } from "./system-clock.ts";
@@ -49,25 +49,25 @@ export interface FolderDeployment {
 /** A running Slipway: the durable workflows on Holdfast, plus the regions, edge proxy and builder on this machine. */
 export class Platform extends Operations {
   /** The repositories that receive Git pushes. */
-  readonly repositories: Repositories;
+  readonly repositories: GitRepositories;
   readonly images: LocalImages;
-  readonly backups: RunningBackups;
-  readonly traffic: Traffic;
+  readonly backups: OnlineBackups;
+  readonly traffic: TrafficStats;
   /** The number of processes from an earlier run that had to be killed. */
   readonly leftovers: number;
   readonly edgePort: number;
   readonly #closing = new AbortController();
-  readonly #core: Core;
+  readonly #core: OperationDeps;
   readonly #engine: Holdfast;
   readonly #machine: LocalMachine;
   readonly #program: string;
   readonly #publicProxy: Config["publicProxy"];
   readonly #schedule: BackupSchedule | undefined;
-  readonly #watch: Watch;
-  readonly #news: InstanceNews;
+  readonly #watch: MaintenanceLoop;
+  readonly #news: InstanceEvents;
 
   private constructor(parts: {
-    readonly core: Core;
+    readonly core: OperationDeps;
     readonly engine: Holdfast;
     readonly machine: LocalMachine;
     readonly config: Config;
@@ -82,19 +82,19 @@ export class Platform extends Operations {
     this.#core = core;
     this.#engine = parts.engine;
     this.#machine = parts.machine;
-    this.#program = programOf(parts.config.environment);
+    this.#program = launchCommand(parts.config.environment);
     this.#publicProxy = parts.config.publicProxy;
-    this.#watch = new Watch(core, onWarning);
-    this.#news = new InstanceNews(core, onWarning);
+    this.#watch = new MaintenanceLoop(core, onWarning);
+    this.#news = new InstanceEvents(core, onWarning);
     this.leftovers = parts.leftovers;
     this.edgePort = parts.edgePort;
     this.repositories = parts.machine.repositories;
     this.images = parts.machine.images;
-    this.backups = new RunningBackups(parts.machine, parts.engine, onWarning);
+    this.backups = new OnlineBackups(parts.machine, parts.engine, onWarning);
     this.#schedule = parts.schedule;
     this.#schedule?.start((signal) => this.backups.open("schedule", signal));
     const history = new TrafficHistory(join(parts.machine.dataDirectory, "traffic.db"), onWarning);
-    this.traffic = new Traffic(core, history);
+    this.traffic = new TrafficStats(core, history);
     this.traffic.start(onWarning);
     core.certificates?.onChange((hosts) => {
       this.domains
@@ -125,12 +125,12 @@ export class Platform extends Operations {
     if (schedule === undefined) removeBackupStatus(dataDirectory);
 
     // 1. Kill processes left over from an earlier run, so that they cannot modify the files that the following steps read.
-    const leftovers = killLeftovers(config.dataDirectory);
+    const leftovers = killOrphans(config.dataDirectory);
     resumePaused(config.dataDirectory);
     const machine = await openMachine(config, events);
     const upgrade = await upgradeData(machine);
     if (upgrade !== undefined) events.onWarning(upgrade);
-    await settleRestored(machine, events.onWarning);
+    await finishRestore(machine, events.onWarning);
 
     // 2. The machine is ready, so interrupted workflows can resume.
     const services = defineServices(machine);
@@ -146,7 +146,7 @@ export class Platform extends Operations {
       },
       onWarning: events.onWarning,
     });
-    const core: Core = { ...machine, engine, services };
+    const core: OperationDeps = { ...machine, engine, services };
 
     const projects = await machine.database.read.selectFrom("project").select("name").execute();
     await machine.repositories.keepOnly(projects.map(({ name }) => name));
@@ -168,7 +168,7 @@ export class Platform extends Operations {
     return urlOfHost(host, this.edgePort, this.#publicProxy);
   }
 
-  machine(scope?: Scope): Promise<MachineView> {
+  machine(scope?: TokenScope): Promise<MachineView> {
     const { dataDirectory } = this.#machine;
     return viewMachine(
       this.#core,
@@ -183,7 +183,7 @@ export class Platform extends Operations {
   }
 
   /** Directory of a deployment's logs. */
-  directoryOf(deployment: string): string {
+  sourceDirectory(deployment: string): string {
     return join(this.#machine.deploymentsDirectory, deployment);
   }
 
@@ -197,11 +197,11 @@ export class Platform extends Operations {
    *
    * @throws TerminalError with the reason if the directory has nothing to deploy.
    */
-  async deploy({ directory, ...wanted }: FolderDeployment): Promise<BegunDeployment> {
+  async deploy({ directory, ...requested }: FolderDeployment): Promise<StartedDeployment> {
     const { name, folder } = findSource(directory, this.#machine.dataDirectory);
     if (!this.images.canRun) requirePlan(directory);
     const source = { kind: "directory", directory, ...(folder === undefined ? {} : { folder }) } as const;
-    return this.deployments.create({ ...wanted, name, origin: directory, source });
+    return this.deployments.create({ ...requested, name, origin: directory, source });
   }
 
   /** Accepts a source uploaded from another machine. */
@@ -220,10 +220,10 @@ export class Platform extends Operations {
    */
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     this.#closing.abort();
-    if (options.keep !== true) disown(this.#machine.dataDirectory);
+    if (options.keep !== true) disownProcesses(this.#machine.dataDirectory);
     this.#machine.closeStore();
-    await this.presence.ifThere(Promise.resolve(this.#schedule?.close()));
-    await this.presence.ifThere(Promise.all([this.#watch.close(), this.#news.close()]));
+    await this.presence.ifAvailable(Promise.resolve(this.#schedule?.close()));
+    await this.presence.ifAvailable(Promise.all([this.#watch.close(), this.#news.close()]));
     await this.#machine.edge.close(options);
     await this.traffic.close();
     // Close the engine first. Its steps may wait for regions, which stop responding once they are closed.

@@ -4,7 +4,7 @@ import { it } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { controlOf, fetchPage, startLive, TestData } from "../testing/slipway-process.ts";
+import { apiUrl, fetchPage, startLive, TestData } from "../testing/slipway-process.ts";
 import { SlipwayClient } from "../web/api/client.ts";
 
 const SERVER = `require("node:http").createServer(({ url }, response) => {
@@ -19,7 +19,7 @@ it("traffic and log times are recorded across a restart, including while Slipway
   writeFileSync(app.file("web.cjs"), SERVER);
   writeFileSync(app.file("slipway.json"), JSON.stringify(settings));
   const { slipway, port } = await startLive(data, app.path);
-  let client = new SlipwayClient({ url: controlOf(data) });
+  let client = new SlipwayClient({ url: apiUrl(data) });
   const counted = async () => {
     const { points } = await client.traffic({ project: "shop" }, { last: "15m" });
     return ["requests", "serverErrors"].map((name) => points.reduce((sum, point) => sum + point[name], 0));
@@ -33,7 +33,7 @@ it("traffic and log times are recorded across a restart, including while Slipway
   await fetchPage(port, "shop.localhost", "/page/broken");
   await startLive(data);
   const restartedAt = Date.now();
-  client = new SlipwayClient({ url: controlOf(data) });
+  client = new SlipwayClient({ url: apiUrl(data) });
   await until(async () => (await counted())[0] > 1);
   assert.deepEqual(await counted(), [2, 1]);
 

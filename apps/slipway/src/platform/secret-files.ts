@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 
-import { text, UsageError } from "./setting.ts";
+import { textSetting, UsageError } from "./setting.ts";
 
 export interface SecretFiles {
   /** The first admin token. If undefined, Slipway generates and prints one. */
@@ -17,11 +17,11 @@ const KEY_BYTES = 32;
 const TOKEN = /^[!-~]{32,512}$/;
 
 export const SECRET_FILE_SETTINGS = {
-  firstTokenFile: text(
+  firstTokenFile: textSetting(
     "--first-token-file FILE",
     "file with the admin token to create if there are no tokens; default: generate a token and print it",
   ),
-  secretsKeyFile: text(
+  secretsKeyFile: textSetting(
     "--secrets-key-file FILE",
     "file with the encryption key, which the data directory and backups then omit; default: generate secrets.key",
   ),
@@ -41,8 +41,9 @@ export function readSecretFiles(
       "--secrets-key-file must not be the data directory's own secrets.key, because Slipway removes the key from that file. Copy the file to another location, and pass the copy.",
     );
   return {
-    firstToken: tokenFile && tokenIn(read("--first-token-file", resolve(from, tokenFile))),
-    secretsKey: keyFile === undefined ? undefined : keyIn(read("--secrets-key-file", resolve(from, keyFile))),
+    firstToken: tokenFile && parseToken(read("--first-token-file", resolve(from, tokenFile))),
+    secretsKey:
+      keyFile === undefined ? undefined : parseKey(read("--secrets-key-file", resolve(from, keyFile))),
   };
 }
 
@@ -60,7 +61,7 @@ function read(flag: string, path: string): Buffer {
   }
 }
 
-function tokenIn(content: Buffer): string {
+function parseToken(content: Buffer): string {
   const token = content.toString().trim();
   if (TOKEN.test(token)) return token;
   throw new UsageError(
@@ -68,7 +69,7 @@ function tokenIn(content: Buffer): string {
   );
 }
 
-function keyIn(content: Buffer): Uint8Array {
+function parseKey(content: Buffer): Uint8Array {
   if (content.length === KEY_BYTES) return content;
   const encoded = content.toString().trim();
   if (/^[\da-f]{64}$/i.test(encoded)) return Buffer.from(encoded, "hex");

@@ -11,13 +11,13 @@ export interface Setting<Value> {
   readonly variable: string;
   readonly help: string;
   /** Returns undefined if the text is not valid. */
-  readonly read: (text: string) => Value | undefined;
+  readonly read: (textSetting: string) => Value | undefined;
   /** A description of the valid values, which completes the error message "… must be …". */
   readonly expected: string;
   readonly standard: Value;
 }
 
-/** Parses a setting. Returns the default if `text` is empty. Throws `UsageError` if `text` is invalid. */
+/** Parses a setting. Returns the default if `textSetting` is empty. Throws `UsageError` if `textSetting` is invalid. */
 export function readSetting<Value>(
   { flag, read: parse, expected, standard }: Setting<Value>,
   text = "",
@@ -28,30 +28,30 @@ export function readSetting<Value>(
   throw new UsageError(`${flag.split(" ")[0]} is "${text}", but must be ${expected}.`);
 }
 
-export function text(flag: string, help: string): Setting<string | undefined> {
+export function textSetting(flag: string, help: string): Setting<string | undefined> {
   return {
     flag,
-    variable: variableOf(flag),
+    variable: variableName(flag),
     help,
-    read: (given) => given.trim() || undefined,
+    read: (input) => input.trim() || undefined,
     expected: "a string",
     standard: undefined,
   };
 }
 
-function variableOf(flag: string): string {
+function variableName(flag: string): string {
   const [name = ""] = flag.slice(2).split(" ");
   return `SLIPWAY_${name.toUpperCase().replaceAll("-", "_")}`;
 }
 
-export function whole(
+export function integerSetting(
   flag: string,
   help: string,
   { standard, max }: { readonly standard: number; readonly max: number },
 ): Setting<number> {
   return {
     flag,
-    variable: variableOf(flag),
+    variable: variableName(flag),
     help,
     read: (text) => {
       const value = Number(text);

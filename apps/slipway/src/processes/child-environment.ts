@@ -20,7 +20,7 @@ const SHARED = new RegExp(
 /** npm prepends its own package's tool directories to `PATH`. Those tools belong to Slipway, not to the application. */
 const TOOLS_OF_OTHERS = /[\\/]node_modules[\\/](\.bin|.*node-gyp-bin)[\\/]?$/;
 
-export interface ChildPlace {
+export interface ChildLocation {
   /** The directory that the program belongs to: the data directory or one of its subdirectories. */
   readonly owner: string;
   /** The program's working directory. */
@@ -32,7 +32,7 @@ export interface ChildPlace {
 /** Returns a program's environment: the inherited variables and `additions`, with its own tools first on `PATH`. */
 export function childEnvironment(
   ours: Readonly<Record<string, string | undefined>>,
-  { owner, directory, root = directory }: ChildPlace,
+  { owner, directory, root = directory }: ChildLocation,
   additions: Readonly<Record<string, string>>,
 ): Readonly<Record<string, string>> {
   const shared: Record<string, string> = {};

@@ -23,7 +23,7 @@ const ROUNDS_MAX = 200;
 const PAUSE_MS = 5;
 
 /** Returns the PIDs of the processes that belong to the directory or its subdirectories, excluding this process. */
-export function findAllWithin(directory: string): readonly number[] {
+export function findOwnedProcesses(directory: string): readonly number[] {
   const mark = `${OWNER_VARIABLE}=${directory}`;
   return findByVariable((variable) => variable === mark || variable.startsWith(mark + sep));
 }
@@ -32,12 +32,12 @@ export function findAllWithin(directory: string): readonly number[] {
  * Kills the processes that belong to exactly this directory, including any that they start in the meantime. Waits a limited
  * time for them to exit. Returns the number of processes killed. The caller must hold the data directory's lock.
  */
-export function killLeftovers(owner: string): number {
-  return killMarked(`${OWNER_VARIABLE}=${owner}`);
+export function killOrphans(owner: string): number {
+  return killByVariable(`${OWNER_VARIABLE}=${owner}`);
 }
 
-/** Like `killLeftovers`, for all processes whose environment contains `mark`, given as "NAME=value". */
-export function killMarked(mark: string): number {
+/** Like `killOrphans`, for all processes whose environment contains `mark`, given as "NAME=value". */
+export function killByVariable(mark: string): number {
   const killed = new Set<number>();
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const pids = findByVariable((variable) => variable === mark);
@@ -60,11 +60,11 @@ function findByVariable(isMeant: (variable: string) => boolean): readonly number
   if (process.platform !== "linux") return [];
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name) && name !== String(process.pid))
-    .filter((pid) => environmentOf(pid).some(isMeant))
+    .filter((pid) => readEnvironment(pid).some(isMeant))
     .map(Number);
 }
 
-function environmentOf(pid: string): readonly string[] {
+function readEnvironment(pid: string): readonly string[] {
   try {
     return readFileSync(`/proc/${pid}/environ`, "utf8").split("\0");
   } catch {

@@ -56,7 +56,7 @@ const GONE = new Set(["ENOENT", "ECONNREFUSED"]);
 const MISSING = new Set(["ENOENT", "ENOTDIR"]);
 
 export interface LifelineOptions {
-  /** The program's arguments, as passed by `startHeld`. */
+  /** The program's arguments, as passed by `startDetached`. */
   readonly words: readonly string[];
   /** Called for each new holder. Both sides may write to the connection. */
   readonly onHolder: (holder: Socket) => void;
@@ -141,11 +141,11 @@ export class Lifeline {
   }
 }
 
-export interface HeldProgram {
+export interface DetachedProgram {
   /** The module's path. Its arguments are the socket path, the linger time in milliseconds, `file`, and then `args`. */
   readonly module: string;
   readonly args: readonly string[];
-  /** The file that stores the socket's path for `holdAgain`. */
+  /** The file that stores the socket's path for `reconnectDetached`. */
   readonly file: string;
   readonly directory: string;
   readonly environment: Readonly<Record<string, string>>;
@@ -164,13 +164,13 @@ export interface HeldProgram {
  *
  * @throws Error if the program exits before the connection is established.
  */
-export async function startHeld(program: HeldProgram): Promise<Socket> {
+export async function startDetached(program: DetachedProgram): Promise<Socket> {
   const { module, args, file, lingerMs = LINGER_MS } = program;
-  const last = socketOf(file);
+  const last = findSocketPath(file);
   if (last !== undefined) removeSocket(last); // The previous process has exited. If it was killed, it could not remove its socket.
   const socket = newSocketPath();
   writeFileSync(`${file}.new`, socket, { mode: PRIVATE_MODE });
-  appendFileSync(`${file}.new`, `\n${identityOf(`${file}.new`)}`);
+  appendFileSync(`${file}.new`, `\n${readIdentity(`${file}.new`)}`);
   renameSync(`${file}.new`, file);
   const words = [module, socket, String(lingerMs), file, ...args];
   let failure: string | undefined;
@@ -190,7 +190,7 @@ export async function startHeld(program: HeldProgram): Promise<Socket> {
 }
 
 function launch(
-  { directory, environment, stdio }: HeldProgram,
+  { directory, environment, stdio }: DetachedProgram,
   args: readonly string[],
   fail: (reason: string) => void,
 ): void {
@@ -217,11 +217,11 @@ function compileCache(): Readonly<Record<string, string>> {
 }
 
 /**
- * Reconnects to the program that `startHeld` started with this file, possibly from an earlier Slipway process. Returns
+ * Reconnects to the program that `startDetached` started with this file, possibly from an earlier Slipway process. Returns
  * undefined if the program has exited.
  */
-export async function holdAgain(file: string): Promise<Socket | undefined> {
-  const socket = socketOf(file);
+export async function reconnectDetached(file: string): Promise<Socket | undefined> {
+  const socket = findSocketPath(file);
   if (socket === undefined) return undefined;
   let holder = await connectTo(socket);
   // A process that dies while the connection is pending resets it. The next attempt shows whether it is gone.
@@ -233,15 +233,15 @@ export async function holdAgain(file: string): Promise<Socket | undefined> {
 }
 
 /** Returns whether the program for this file is running. Changes no files, so it does not require the data directory's lock. */
-export async function isRunningAt(file: string): Promise<boolean> {
-  const socket = socketOf(file);
+export async function isDetachedRunning(file: string): Promise<boolean> {
+  const socket = findSocketPath(file);
   const holder = socket === undefined ? "" : await connectTo(socket);
   if (typeof holder !== "string") holder.destroy();
   return typeof holder !== "string";
 }
 
-/** Like `readSocketPath`, but treats an unreadable file as missing. `startHeld` then replaces the file. */
-function socketOf(file: string): string | undefined {
+/** Like `readSocketPath`, but treats an unreadable file as missing. `startDetached` then replaces the file. */
+function findSocketPath(file: string): string | undefined {
   try {
     return readSocketPath(file);
   } catch {
@@ -257,7 +257,7 @@ function readSocketPath(file: string): string | undefined {
   try {
     // Earlier Slipway versions wrote only the first line.
     const [socket, ...identity] = readFileSync(file, "utf8").split("\n");
-    const isOriginal = identity.length === 0 || identity.join("\n") === identityOf(file);
+    const isOriginal = identity.length === 0 || identity.join("\n") === readIdentity(file);
     return isOriginal && socket !== "" ? socket : undefined;
   } catch (error) {
     if (MISSING.has((error as NodeJS.ErrnoException).code ?? "")) return undefined;
@@ -265,7 +265,7 @@ function readSocketPath(file: string): string | undefined {
   }
 }
 
-function identityOf(file: string): string {
+function readIdentity(file: string): string {
   return `${statSync(file, { bigint: true }).ino} ${realpathSync(dirname(file))}`;
 }
 

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 
-import { LogTimesWriter, timesPathOf } from "./log-times.ts";
+import { LogTimesWriter, logTimesPath } from "./log-times.ts";
 
 /**
  * The size at which a log file is rotated. Including the previous file, a log takes at most twice this size. The
@@ -19,7 +19,7 @@ import { LogTimesWriter, timesPathOf } from "./log-times.ts";
 const LOG_BYTES_MAX = 10 * 1024 * 1024;
 
 /** The prefix of the log lines that Slipway writes, as opposed to the program. */
-export const OWN_LINE = "[slipway] ";
+export const SLIPWAY_LOG_PREFIX = "[slipway] ";
 
 const LINE_END = 10;
 const PRIVATE_MODE = 0o600;
@@ -31,7 +31,7 @@ const PRIVATE_MODE = 0o600;
  * The program must never block on its log. Output that cannot be written, for example because the disk is full, is therefore
  * dropped. The next successful write adds a line that reports the loss.
  */
-export class LimitedLog {
+export class RotatingLog {
   readonly #path: string;
   readonly #bytesMax: number;
   readonly #times: LogTimesWriter;
@@ -55,14 +55,14 @@ export class LimitedLog {
     }
     const cut = data.subarray(0, Math.max(room, 0)).lastIndexOf(LINE_END) + 1;
     if (cut > 0) this.#append(data.subarray(0, cut), at);
-    this.#putAside();
+    this.#rotate();
     // A pipe chunk is much smaller than the file limit, so the remainder fits.
     this.#append(data.subarray(cut), at);
   }
 
   /** Writes a line from Slipway itself. */
   note(text: string): void {
-    this.write(new TextEncoder().encode(`${OWN_LINE}${text}\n`), Date.now());
+    this.write(new TextEncoder().encode(`${SLIPWAY_LOG_PREFIX}${text}\n`), Date.now());
   }
 
   close(): void {
@@ -75,7 +75,7 @@ export class LimitedLog {
     try {
       this.#file ??= this.#open();
       if (this.#lost > 0) {
-        const note = `${OWN_LINE}${this.#lost} bytes of output could not be written to this log\n`;
+        const note = `${SLIPWAY_LOG_PREFIX}${this.#lost} bytes of output could not be written to this log\n`;
         this.#size += writeSync(this.#file, note);
         this.#lost = 0;
       }
@@ -101,14 +101,14 @@ export class LimitedLog {
     return file;
   }
 
-  #putAside(): void {
+  #rotate(): void {
     this.close();
     const rotated = `${this.#path}.1`;
     try {
       // In this order, a crash can leave a log without times, but never with the times of another log.
       rmSync(rotated, { force: true });
-      rmSync(timesPathOf(rotated), { force: true });
-      if (existsSync(timesPathOf(this.#path))) renameSync(timesPathOf(this.#path), timesPathOf(rotated));
+      rmSync(logTimesPath(rotated), { force: true });
+      if (existsSync(logTimesPath(this.#path))) renameSync(logTimesPath(this.#path), logTimesPath(rotated));
       renameSync(this.#path, rotated);
       this.#size = 0;
     } catch {

@@ -14,7 +14,7 @@ const TIME_AT = 8;
 const READ_RECORDS = 4_096;
 const PRIVATE_MODE = 0o600;
 
-export function timesPathOf(log: string): string {
+export function logTimesPath(log: string): string {
   return `${log}.times`;
 }
 
@@ -26,7 +26,7 @@ export class LogTimesWriter {
   #file: number | undefined = undefined;
 
   constructor(log: string) {
-    this.#path = timesPathOf(log);
+    this.#path = logTimesPath(log);
   }
 
   /** Records that the log's bytes in [start, end) were written at `at`, in epoch milliseconds. Never throws. */
@@ -72,7 +72,7 @@ export interface LogTime {
 }
 
 /** Returns the time of each log offset. The offsets must be ascending. `file` is the open times file, if there is one. */
-export function readTimes(file: number | undefined, offsets: readonly number[]): readonly LogTime[] {
+export function readLogTimes(file: number | undefined, offsets: readonly number[]): readonly LogTime[] {
   const count = file === undefined ? 0 : Math.floor(fstatSync(file).size / RECORD_BYTES);
   const block = Buffer.alloc(Math.min(count, READ_RECORDS) * RECORD_BYTES);
   let loaded = -1;

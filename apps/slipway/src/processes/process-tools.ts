@@ -31,14 +31,22 @@ export function findWithPs(matches: (variable: string) => boolean): readonly num
 
 /** Returns the resident memory of the processes in these groups, in bytes. */
 export async function memoryWithPs(groups: ReadonlySet<number>): Promise<number> {
-  return parseRows(await outputOf("ps", ["-A", "-o", "pgid=", "-o", "rss="]))
+  return parseRows(await captureOutput("ps", ["-A", "-o", "pgid=", "-o", "rss="]))
     .filter(([group]) => groups.has(group))
     .reduce((sum, [, kilobytes]) => sum + Number(kilobytes) * BYTES_PER_KB, 0);
 }
 
 /** Returns the TCP ports that the processes of a group listen on, in ascending order. */
 export async function portsWithLsof(group: number): Promise<readonly number[]> {
-  const output = await outputOf("lsof", ["-nP", "-a", "-g", String(group), "-iTCP", "-sTCP:LISTEN", "-Fn"]);
+  const output = await captureOutput("lsof", [
+    "-nP",
+    "-a",
+    "-g",
+    String(group),
+    "-iTCP",
+    "-sTCP:LISTEN",
+    "-Fn",
+  ]);
   const ports = [...output.matchAll(/^n.*:(\d+)$/gm)].map(([, port]) => Number(port));
   return [...new Set(ports)].toSorted((one, other) => one - other);
 }
@@ -53,6 +61,6 @@ function parseRows(output: string): readonly (readonly [number, string])[] {
 }
 
 /** Ignores the exit code, because `lsof` also fails when it finds nothing. */
-function outputOf(program: string, args: readonly string[]): Promise<string> {
+function captureOutput(program: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve) => execFile(program, args, OPTIONS, (_error, stdout) => resolve(stdout)));
 }

@@ -18,7 +18,7 @@ export interface ProgramOptions {
   readonly onOutput: (data: Uint8Array) => void;
 }
 
-export interface ProgramEnd {
+export interface ExitStatus {
   /** The exit code. Undefined if the program could not be started. */
   readonly code: number | undefined;
   /** How the program exited, as a sentence fragment. */
@@ -28,11 +28,11 @@ export interface ProgramEnd {
 }
 
 /** Runs a command line and its child processes in their own process group. */
-export class Program {
+export class ProcessGroup {
   /** The PID of the process group leader. */
   readonly pid: number | undefined;
   /** Resolves when the whole process group has exited and its output has been read. */
-  readonly exited: Promise<ProgramEnd>;
+  readonly exited: Promise<ExitStatus>;
   readonly #child: ChildProcess;
   /** The timers that kill the program after a grace period. */
   readonly #overdue: NodeJS.Timeout[] = [];
@@ -44,22 +44,22 @@ export class Program {
       output?.on("data", onOutput).on("error", () => undefined); // A "close" event follows.
     }
     const closed = new Promise<void>((resolve) => child.once("close", () => resolve()));
-    this.exited = new Promise<ProgramEnd>((resolve) => {
+    this.exited = new Promise<ExitStatus>((resolve) => {
       child.once("error", (error) => {
         resolve({ code: undefined, reason: `it could not be started: ${error.message}` });
       });
-      child.once("exit", (code, signal) => resolve(endOf(code, signal)));
+      child.once("exit", (code, signal) => resolve(toExitStatus(code, signal)));
     }).then(async (end) => {
       for (const timer of this.#overdue) clearTimeout(timer);
       signalGroup(this.pid, "SIGKILL"); // Kill any processes that the program left running.
-      if (this.pid !== undefined) await within(LAST_WORDS_MS, closed);
+      if (this.pid !== undefined) await waitAtMost(LAST_WORDS_MS, closed);
       child.stdout?.destroy();
       child.stderr?.destroy();
       return end;
     });
   }
 
-  static start({ commandLine, directory, environment, onOutput }: ProgramOptions): Program {
+  static start({ commandLine, directory, environment, onOutput }: ProgramOptions): ProcessGroup {
     // SIGTERM goes to the whole group, including the shell. The trap makes the shell wait for the program, which may need
     // time to shut down. Unlike an ignored signal, a trap is not inherited by the program.
     const child = spawn(isWindows ? commandLine : `exec 2>&1; trap : TERM; ${commandLine}`, {
@@ -70,7 +70,7 @@ export class Program {
       detached: !isWindows,
       windowsHide: true,
     });
-    return new Program(child, onOutput);
+    return new ProcessGroup(child, onOutput);
   }
 
   /** Asks the program to exit, and kills it after `graceMs`. Calling this again can only shorten the grace period. */
@@ -91,7 +91,7 @@ export function signalGroup(leader: number | undefined, signal: NodeJS.Signals):
   }
 }
 
-export function endOf(exitCode: number | null, signal: NodeJS.Signals | null): ProgramEnd {
+export function toExitStatus(exitCode: number | null, signal: NodeJS.Signals | null): ExitStatus {
   const code = exitCode ?? SIGNALLED + (signal === null ? 0 : constants.signals[signal]);
   const name = Object.entries(constants.signals).find(([, number]) => SIGNALLED + number === code)?.[0];
   if (name === undefined) return { code, reason: `its process exited with code ${code}` };
@@ -99,7 +99,7 @@ export function endOf(exitCode: number | null, signal: NodeJS.Signals | null): P
   return { code, reason: `its process was terminated by ${name}${cause}` };
 }
 
-export async function within(ms: number, wait: Promise<void>): Promise<void> {
+export async function waitAtMost(ms: number, wait: Promise<void>): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   await Promise.race([wait, new Promise<void>((resolve) => (timer = setTimeout(resolve, ms)))]);
   clearTimeout(timer);

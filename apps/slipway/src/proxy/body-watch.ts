@@ -1,15 +1,15 @@
 import type { EventEmitter } from "node:events";
 import type { Readable } from "node:stream";
 
-import type { Measured, Traffic } from "./traffic.ts";
+import type { MeasuredRequest, TrafficCounter } from "./traffic.ts";
 
 /** A body without data for this many milliseconds counts as in flight, which keeps its step from passing. */
 const STALLED_MS = 1_000;
 /** A body without data for this many milliseconds counts as incomplete. The response is not interrupted. */
-export const HANGING_MS = 30_000;
+export const BODY_STALL_MS = 30_000;
 
 interface Body {
-  readonly request: Measured;
+  readonly request: MeasuredRequest;
   readonly source: Readable;
   /** The time of the last progress, from `performance.now()`. */
   progressAt: number;
@@ -17,17 +17,17 @@ interface Body {
 }
 
 /** Counts the response bodies that hang, or that their clients leave, for the canary comparison. */
-export class BodyWatch {
-  readonly #traffic: Traffic;
+export class BodyStallMonitor {
+  readonly #traffic: TrafficCounter;
   readonly #bodies = new Set<Body>();
 
-  constructor(traffic: Traffic) {
+  constructor(traffic: TrafficCounter) {
     this.#traffic = traffic;
   }
 
   /** Follows a body if its route has a canary. The caller must start to forward `source` in the same tick. */
   add(
-    request: Measured,
+    request: MeasuredRequest,
     source: Readable,
     response: EventEmitter & { readonly writableEnded: boolean },
   ): void {
@@ -43,7 +43,7 @@ export class BodyWatch {
     for (const body of this.#bodies) {
       // A slow client pauses the source. That is not the instance's failure.
       if (body.source.isPaused() || body.source.readableEnded) body.progressAt = now;
-      if (now - body.progressAt >= HANGING_MS) this.#end(body, false);
+      if (now - body.progressAt >= BODY_STALL_MS) this.#end(body, false);
       else this.#setStalled(body, now - body.progressAt >= STALLED_MS);
     }
   }

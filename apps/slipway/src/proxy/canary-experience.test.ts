@@ -10,11 +10,11 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { seededRandom, until } from "@holdfast/testkit";
 
 import { CanaryMeasurements } from "../model/canary-measurements.ts";
-import { compareVersions } from "../model/canary-verdict.ts";
-import { addCounts, emptyCounts, SAMPLE_MS } from "../model/traffic-counts.ts";
-import { BodyWatch, HANGING_MS } from "./body-watch.ts";
+import { compareCanary } from "../model/canary-verdict.ts";
+import { addCounts, emptyCounts, SAMPLE_INTERVAL_MS } from "../model/traffic-counts.ts";
+import { BodyStallMonitor, BODY_STALL_MS } from "./body-watch.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
-import { ABSENT_MS, Traffic } from "./traffic.ts";
+import { SLIPWAY_ABSENT_MS, TrafficCounter } from "./traffic.ts";
 
 const [LIVE, CANARY] = ["shop-1", "shop-2"];
 const STEP = `${CANARY}/1/0`;
@@ -178,7 +178,7 @@ describe("an edge proxy with a canary", () => {
     route();
     const served = async () => (await get("/", { cookie: ON_CANARY })).body;
     assert.equal(await served(), CANARY);
-    const later = Date.now() + SAMPLE_MS + ABSENT_MS + 1;
+    const later = Date.now() + SAMPLE_INTERVAL_MS + SLIPWAY_ABSENT_MS + 1;
     t.mock.method(Date, "now", () => later);
     assert.equal(await served(), LIVE);
     harness.edge.takeSamples();
@@ -241,8 +241,8 @@ function count(traffic, deployment, client, status, ms = 20) {
 }
 
 it("a stalled body is in flight until it counts as incomplete, unless its client is slow", () => {
-  const traffic = new Traffic();
-  const watch = new BodyWatch(traffic);
+  const traffic = new TrafficCounter();
+  const watch = new BodyStallMonitor(traffic);
   const sources = [new PassThrough(), new PassThrough()];
   for (const source of sources) watch.add(count(traffic, CANARY, undefined, 200), source, new PassThrough());
   sources[1].pause();
@@ -254,21 +254,21 @@ it("a stalled body is in flight until it counts as incomplete, unless its client
     return [sum.inFlight, sum.incomplete ?? 0];
   };
   assert.deepEqual(after(2_000), [1, 0]);
-  assert.deepEqual(after(HANGING_MS + 1), [0, 1]);
-  assert.deepEqual(after(3 * HANGING_MS), [0, 1]);
+  assert.deepEqual(after(BODY_STALL_MS + 1), [0, 1]);
+  assert.deepEqual(after(3 * BODY_STALL_MS), [0, 1]);
 });
 
 describe("the weight of clients with cookies", () => {
   /** Compares 10,000 good requests without cookies, at 10%, and the requests that `more` adds after every 10 of them. */
   function compare(more, replicas = 1) {
-    const edges = Array.from({ length: replicas }, () => new Traffic());
+    const edges = Array.from({ length: replicas }, () => new TrafficCounter());
     for (let round = 0; round < 1_000; round++) {
       const traffic = edges[round % replicas];
       for (let index = 0; index < 10; index++) count(traffic, index === 0 ? CANARY : LIVE, undefined, 200);
       more(traffic, round);
     }
     const { live, canary } = measure(edges.flatMap((traffic) => traffic.takeSamples()));
-    return compareVersions(live, canary, {}, 1, { percent: 10 });
+    return compareCanary(live, canary, {}, 1, { percent: 10 });
   }
 
   for (const [name, more] of [
@@ -306,10 +306,10 @@ describe("the weight of clients with cookies", () => {
   });
 
   it("a few busy clients are enough for a verdict", () => {
-    const traffic = new Traffic();
+    const traffic = new TrafficCounter();
     for (let round = 0; round < 200; round++)
       for (const client of [1, 2, 3, 4]) count(traffic, client < 3 ? CANARY : LIVE, client, 200);
     const { live, canary } = measure(traffic.takeSamples());
-    assert.equal(compareVersions(live, canary, {}, 1, { percent: 50 }).verdict, "healthy");
+    assert.equal(compareCanary(live, canary, {}, 1, { percent: 50 }).verdict, "healthy");
   });
 });

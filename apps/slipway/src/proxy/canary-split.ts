@@ -1,9 +1,14 @@
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
 import type { SampleVersion } from "../model/traffic-counts.ts";
-import type { Purpose } from "./request-purpose.ts";
-import type { Target } from "./snapshot.ts";
-import { cookieAttributes, instanceIn, type TargetChoice, type ClientIdentity } from "./target-choice.ts";
-import type { Measured, Traffic } from "./traffic.ts";
+import type { RequestPurpose } from "./request-purpose.ts";
+import type { Upstream } from "./snapshot.ts";
+import {
+  cookieAttributes,
+  readStickyCookie,
+  type LoadBalancer,
+  type ClientIdentity,
+} from "./target-choice.ts";
+import type { MeasuredRequest, TrafficCounter } from "./traffic.ts";
 
 /** The number of positions per percentage point. A client is in the canary's share if its position is below the share. */
 const POSITIONS_PER_PERCENT = 100;
@@ -15,16 +20,16 @@ const PAGE_COOKIE = /(?:^|;\s*)slipway-canary-page=([^;]+)/;
 const [CLIENT_ERROR, NOT_FOUND, UNAVAILABLE] = [400, 404, 503];
 
 /** A deployment and the instances of it that a request may be sent to. */
-export interface Version {
+export interface VersionTargets {
   readonly deployment: string;
-  readonly targets: readonly Target[];
+  readonly targets: readonly Upstream[];
   /** True if the choice of an instance must not change the client's affinity. */
   readonly isPerRequest?: true;
 }
 
-export interface SplitParts {
-  readonly choice: TargetChoice;
-  readonly traffic: Traffic;
+export interface CanarySplitDeps {
+  readonly choice: LoadBalancer;
+  readonly traffic: TrafficCounter;
   /** Returns a number from 0 to 1. */
   readonly random: () => number;
 }
@@ -37,8 +42,8 @@ interface Assignment {
 
 export interface SplitRoute {
   readonly canary: EdgeCanary;
-  readonly live: Version;
-  readonly canaryTargets: readonly Target[];
+  readonly live: VersionTargets;
+  readonly canaryTargets: readonly Upstream[];
   /** The regions in which the canary's health is not known yet. */
   readonly unchecked: readonly string[];
   readonly isPerRequest: boolean;
@@ -49,10 +54,10 @@ export interface SplitRoute {
  * route, so all replicas of the edge proxy agree on it.
  */
 export class CanarySplit {
-  readonly #request: Measured;
+  readonly #request: MeasuredRequest;
   readonly #client: ClientIdentity;
-  readonly #purpose: Purpose;
-  readonly #parts: SplitParts;
+  readonly #purpose: RequestPurpose;
+  readonly #parts: CanarySplitDeps;
   /** The position of a client without a cookie. It stays the same for all attempts of the request. */
   readonly #position: number;
   /** The route of the latest `choose`. */
@@ -65,7 +70,12 @@ export class CanarySplit {
   #isFallbackCounted = false;
   #newCookie: string | undefined;
 
-  constructor(request: Measured, client: ClientIdentity, purpose: Purpose, parts: SplitParts) {
+  constructor(
+    request: MeasuredRequest,
+    client: ClientIdentity,
+    purpose: RequestPurpose,
+    parts: CanarySplitDeps,
+  ) {
     this.#request = request;
     this.#client = client;
     this.#purpose = purpose;
@@ -77,18 +87,19 @@ export class CanarySplit {
    * Chooses the version for the next attempt, and labels the request with it for the traffic counts. If the request belongs
    * to the canary but only the live version can serve it, also counts a failure of the canary, unless its health is unknown.
    */
-  choose(route: SplitRoute, silent: ReadonlySet<string>): Version {
+  choose(route: SplitRoute, silent: ReadonlySet<string>): VersionTargets {
     const { choice, traffic } = this.#parts;
     const { canary, live, canaryTargets, isPerRequest } = route;
     const { step, deployment, percent } = canary;
     this.#route = route;
     const alternative = this.#lacking && this.#chooseAlternative(route, this.#lacking, silent);
     if (alternative !== undefined) return alternative;
-    const cookie = this.#cookieOf(route);
-    const isSpread = canary.spreadsRegions === true && instanceIn(live.targets, this.#client) === undefined;
+    const cookie = this.#readCookie(route);
+    const isSpread =
+      canary.spreadsRegions === true && readStickyCookie(live.targets, this.#client) === undefined;
     const liveRegion = isSpread
       ? this.#randomRegion(live.targets, silent, cookie?.region)
-      : this.#regionOf(live.targets, isPerRequest, silent);
+      : this.#defaultRegion(live.targets, isPerRequest, silent);
     const { position, region } = this.#assign(route, cookie, liveRegion, silent);
     const share = Object.hasOwn(percent, region) ? (percent[region] ?? 0) : 0;
     const isSuspended = liveRegion !== undefined && traffic.isUnattended();
@@ -161,7 +172,7 @@ export class CanarySplit {
   }
 
   /** Returns the usable instances of the other version. */
-  #alternatives(route: SplitRoute, isCanary: boolean, silent: ReadonlySet<string>): readonly Target[] {
+  #alternatives(route: SplitRoute, isCanary: boolean, silent: ReadonlySet<string>): readonly Upstream[] {
     if (this.#hasCanaryFailed) return [];
     return this.#parts.choice.usable(isCanary ? route.live.targets : route.canaryTargets, silent);
   }
@@ -171,7 +182,7 @@ export class CanarySplit {
     route: SplitRoute,
     lacking: SampleVersion,
     silent: ReadonlySet<string>,
-  ): Version | undefined {
+  ): VersionTargets | undefined {
     const isFromCanary = lacking.deployment === route.canary.deployment;
     const all = this.#alternatives(route, isFromCanary, silent);
     const region = this.#randomRegion(all, silent, lacking.region);
@@ -182,7 +193,7 @@ export class CanarySplit {
     return { deployment, targets: all.filter((target) => target.region === region), isPerRequest: true };
   }
 
-  #cookieOf({ canary, isPerRequest }: SplitRoute): Assignment | undefined {
+  #readCookie({ canary, isPerRequest }: SplitRoute): Assignment | undefined {
     const cookie = isPerRequest ? null : COOKIE.exec(this.#client.cookie ?? "");
     if (cookie?.[1] !== canary.deployment) return undefined;
     return { position: Number(cookie[2]), region: cookie[3] ?? "" };
@@ -197,19 +208,19 @@ export class CanarySplit {
     const { position = this.#position, region: known = "" } = cookie ?? {};
     this.#request.client = cookie?.position;
     // A region in which neither version has an instance is down or out of reach. That is not the canary's failure.
-    const isInKnown = (target: Target): boolean => target.region === known;
+    const isInKnown = (target: Upstream): boolean => target.region === known;
     const region =
       live.targets.some(isInKnown) || canaryTargets.some(isInKnown)
         ? known
-        : (liveRegion ?? this.#regionOf(canaryTargets, isPerRequest, silent));
+        : (liveRegion ?? this.#defaultRegion(canaryTargets, isPerRequest, silent));
     this.#newCookie =
       isPerRequest || region === known ? undefined : `${canary.deployment}:${position}:${region}`;
     return { position, region: region ?? Object.keys(canary.percent)[0] ?? "" };
   }
 
   /** Returns the region that would serve the request without a canary. Undefined if no instance is usable. */
-  #regionOf(
-    targets: readonly Target[],
+  #defaultRegion(
+    targets: readonly Upstream[],
     isPerRequest: boolean,
     silent: ReadonlySet<string>,
   ): string | undefined {
@@ -221,7 +232,7 @@ export class CanarySplit {
 
   /** Returns `preferred` if it has a usable instance, and otherwise the region of a random usable instance. */
   #randomRegion(
-    targets: readonly Target[],
+    targets: readonly Upstream[],
     silent: ReadonlySet<string>,
     preferred: string | undefined,
   ): string | undefined {

@@ -39,8 +39,8 @@ export class ClientWeights {
   /** Records a request, and returns true if it is compared. `client` is undefined for a request without the cookie. */
   admit(client: number | undefined, isCanary: boolean, hasFailed: boolean): boolean {
     if (client !== undefined) {
-      const record = this.#recordOf(client);
-      const isCompared = record.debt < DEBT_LIMIT && record.compared < this.#quotaOf(record);
+      const record = this.#clientRecord(client);
+      const isCompared = record.debt < DEBT_LIMIT && record.compared < this.#clientQuota(record);
       record.requests += 1;
       this.#cookieRequests += 1;
       if (!hasFailed) record.debt = Math.max(0, record.debt - this.#allowance());
@@ -57,7 +57,7 @@ export class ClientWeights {
    * The client is checked again, because many of its responses may have started before the first one failed.
    */
   fail(client: number | undefined, isAdmitted: boolean): boolean {
-    const record = client === undefined ? undefined : this.#recordOf(client);
+    const record = client === undefined ? undefined : this.#clientRecord(client);
     const isCompared = isAdmitted && (record?.debt ?? 0) < DEBT_LIMIT;
     if (record !== undefined) record.debt = Math.min(record.debt + 1, DEBT_MAX);
     if (isCompared) this.#comparedFailures += 1;
@@ -66,13 +66,13 @@ export class ClientWeights {
 
   /** Returns true, once, when a client fails so often that it is excluded. */
   hasStartedFailing(client: number): boolean {
-    const record = this.#recordOf(client);
+    const record = this.#clientRecord(client);
     if (record.isReported || record.debt < DEBT_LIMIT) return false;
     record.isReported = true;
     return true;
   }
 
-  #recordOf(client: number): ClientRecord {
+  #clientRecord(client: number): ClientRecord {
     let record = this.#clients.get(client);
     if (record === undefined) {
       record = { requests: 0, compared: 0, debt: 0, isReported: false };
@@ -81,7 +81,7 @@ export class ClientWeights {
     return record;
   }
 
-  #quotaOf({ requests }: ClientRecord): number {
+  #clientQuota({ requests }: ClientRecord): number {
     const average = (this.#cookieRequests - requests) / Math.max(1, this.#clients.size - 1);
     return Math.max(REQUESTS_MIN, AVERAGE_FACTOR * average, CANARY_SHARE * this.#comparedAtCanary);
   }

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { fetchPage } from "../testing/slipway-process.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { EdgeServer } from "./edge-server.ts";
-import { refuseUpgrade } from "./proxy-upgrade.ts";
+import { rejectUpgrade } from "./proxy-upgrade.ts";
 
 const SCRIPT = `<script>alert(1)</script>"'&`;
 const request = { method: "GET", headers: {} };
@@ -54,7 +54,7 @@ test("pages sent in response to an upgrade have the same headers", async () => {
       done();
     },
   });
-  refuseUpgrade(new IncomingMessage(new Socket()), visitor, page);
+  rejectUpgrade(new IncomingMessage(new Socket()), visitor, page);
   await new Promise((resolve) => visitor.once("finish", resolve));
   for (const [name, value] of Object.entries(PAGE_HEADERS))
     assert.ok(sent.includes(`${name}: ${value}\r\n`), name);

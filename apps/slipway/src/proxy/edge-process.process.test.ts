@@ -35,17 +35,17 @@ afterEach(async () => {
 /** Opens the edge proxy as the next Slipway run on the same data directory would. */
 async function open(
   version = "1",
-  wanted = 0,
+  requested = 0,
 ): Promise<{ edge: EdgeServer; front: EdgeProcess; port: number }> {
-  const front = new EdgeProcess({
+  const listener = new EdgeProcess({
     dataDirectory: folder.path,
     version,
     onWarning: (message) => warnings.push(message),
   });
-  const edge = new EdgeServer([region], front);
+  const edge = new EdgeServer([region], listener);
   edges.push(edge);
   edge.route(HOST, { deployment: "shop-1", version: 1, environment: "env_shop" });
-  return { edge, front, port: await edge.listen(wanted) };
+  return { edge, front: listener, port: await edge.listen(requested) };
 }
 
 for (const [what, version] of [

@@ -7,12 +7,12 @@ import { fileURLToPath } from "node:url";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
-import { killLeftovers, OWNER_VARIABLE } from "../processes/leftovers.ts";
-import { holdAgain, LINGER_MS, startHeld } from "../processes/lifeline.ts";
+import { killOrphans, OWNER_VARIABLE } from "../processes/leftovers.ts";
+import { reconnectDetached, LINGER_MS, startDetached } from "../processes/lifeline.ts";
 import type { Certificate } from "./certificate.ts";
-import type { Front, FrontSettings, Ports } from "./front.ts";
-import { onMessage, sendMessage, type Order, type Report } from "./messages.ts";
-import type { Snapshot } from "./snapshot.ts";
+import type { EdgeListener, ListenerSettings, EdgePorts } from "./front.ts";
+import { onMessage, sendMessage, type EdgeCommand, type EdgeReport } from "./messages.ts";
+import type { RoutingSnapshot } from "./snapshot.ts";
 
 const PROGRAM = fileURLToPath(new URL("program.ts", import.meta.url));
 /** The initial delay before restarting a process that exited immediately. It doubles with each attempt. */
@@ -30,21 +30,21 @@ export interface EdgeProcessOptions {
   readonly version?: string;
 }
 
-/** Runs the `Front` in a separate process. Adopts the process of an earlier Slipway run, and restarts the process if it dies. */
-export class EdgeProcess implements Front {
+/** Runs the `EdgeListener` in a separate process. Adopts the process of an earlier Slipway run, and restarts the process if it dies. */
+export class EdgeProcess implements EdgeListener {
   readonly #options: EdgeProcessOptions;
   readonly #directory: string;
   readonly #version: string;
-  /** The pending drains, keyed by the ID of their `Order`. */
-  readonly #draining = new Map<number, { readonly order: Order; readonly tell: () => void }>();
+  /** The pending drains, keyed by the ID of their `EdgeCommand`. */
+  readonly #draining = new Map<number, { readonly order: EdgeCommand; readonly tell: () => void }>();
   readonly #lastVisits = new Map<string, number>();
   readonly #samples: TrafficSample[] = [];
   #onWanted: (host: string, deployment: string) => void = () => undefined;
-  #snapshot: Snapshot | undefined;
+  #snapshot: RoutingSnapshot | undefined;
   #certificates: readonly Certificate[] | undefined;
   #traffic: readonly HostTraffic[] = [];
   #connection: Socket | undefined;
-  #ports: Ports | undefined;
+  #ports: EdgePorts | undefined;
   #isClosed = false;
   #drains = 0;
   /** Process id of the program. */
@@ -56,11 +56,11 @@ export class EdgeProcess implements Front {
     this.#version = options.version ?? versionOfProgram(options.lingerMs ?? LINGER_MS);
   }
 
-  listen(settings: FrontSettings): Promise<Ports> {
+  listen(settings: ListenerSettings): Promise<EdgePorts> {
     return this.#connect(settings);
   }
 
-  take(snapshot: Snapshot): void {
+  take(snapshot: RoutingSnapshot): void {
     this.#snapshot = snapshot;
     this.#send({ kind: "take", snapshot });
   }
@@ -115,26 +115,26 @@ export class EdgeProcess implements Front {
   }
 
   /** Connects to the process. Resolves when it is listening and has received the current state. */
-  async #connect(settings: FrontSettings): Promise<Ports> {
-    const known = await holdAgain(this.#file);
+  async #connect(settings: ListenerSettings): Promise<EdgePorts> {
+    const known = await reconnectDetached(this.#file);
     // Kill any edge proxy process that cannot be reconnected to, because it might still hold the ports. Such a process can
     // be left over from an earlier data directory at the same path.
-    if (known === undefined) killLeftovers(this.#directory);
+    if (known === undefined) killOrphans(this.#directory);
     const connection = known ?? (await this.#start());
     const held = Promise.withResolvers<string>();
-    const listening = Promise.withResolvers<Ports>();
+    const listening = Promise.withResolvers<EdgePorts>();
     let isServing = false;
-    onMessage<Report>(connection, (report) => {
+    onMessage<EdgeReport>(connection, (report) => {
       if (report.kind === "held") {
         this.pid = report.pid;
         held.resolve(report.program);
       } else if (report.kind === "listening") listening.resolve(report.ports);
       else if (report.kind === "failed") listening.reject(new Error(report.message));
-      else this.#hear(report);
+      else this.#onReport(report);
     });
     connection.once("close", () => {
       for (const awaited of [held, listening]) awaited.reject(new Error("the process exited"));
-      if (isServing) void this.#connectAgain(settings);
+      if (isServing) void this.#reconnect(settings);
     });
     for (const { promise } of [held, listening]) promise.catch(() => undefined); // They may reject before they are awaited.
     if (known !== undefined && (await held.promise) !== this.#version) {
@@ -149,8 +149,8 @@ export class EdgeProcess implements Front {
     for (const { order } of this.#draining.values()) this.#send(order);
     const ports = await listening.promise;
     isServing = true;
-    this.#warnOfOthers(settings.port, this.#ports?.port, ports.port);
-    this.#warnOfOthers(settings.tlsPort, this.#ports?.tlsPort, ports.tlsPort);
+    this.#warnOfPortChange(settings.port, this.#ports?.port, ports.port);
+    this.#warnOfPortChange(settings.tlsPort, this.#ports?.tlsPort, ports.tlsPort);
     this.#ports = ports;
     return ports;
   }
@@ -159,7 +159,7 @@ export class EdgeProcess implements Front {
    * Warns if the actual port differs from the one that clients expect, which is the previously used port or otherwise the
    * requested one.
    */
-  #warnOfOthers(wanted = 0, before = wanted, present = before): void {
+  #warnOfPortChange(requested = 0, before = requested, present = before): void {
     if (before === 0 || before === present) return;
     const reason = "it is in use or requires more privileges";
     this.#options.onWarning(
@@ -167,7 +167,7 @@ export class EdgeProcess implements Front {
     );
   }
 
-  async #connectAgain(settings: FrontSettings): Promise<void> {
+  async #reconnect(settings: ListenerSettings): Promise<void> {
     if (this.#isClosed) return;
     this.#options.onWarning("The edge proxy exited and is being restarted.");
     for (let pause = BACKOFF_MS; !this.#isClosed; pause = Math.min(2 * pause, BACKOFF_MS_MAX)) {
@@ -182,14 +182,14 @@ export class EdgeProcess implements Front {
   }
 
   get #file(): string {
-    return edgeLineIn(this.#options.dataDirectory);
+    return edgeLifelinePath(this.#options.dataDirectory);
   }
 
   #start(launch?: (args: readonly string[]) => void): Promise<Socket> {
     const directory = this.#directory;
     mkdirSync(directory, { recursive: true, mode: FOLDER_MODE });
     const log = openSync(join(directory, "edge.log"), "a", LOG_MODE);
-    return startHeld({
+    return startDetached({
       module: PROGRAM,
       args: [this.#version],
       file: this.#file,
@@ -218,7 +218,7 @@ export class EdgeProcess implements Front {
     }
   }
 
-  #hear(report: Report): void {
+  #onReport(report: EdgeReport): void {
     switch (report.kind) {
       case "wanted":
         return this.#onWanted(report.host, report.deployment);
@@ -236,13 +236,13 @@ export class EdgeProcess implements Front {
     }
   }
 
-  #send(order: Order): void {
+  #send(order: EdgeCommand): void {
     if (this.#connection !== undefined) sendMessage(this.#connection, order);
   }
 }
 
 /** Returns the path of the lifeline file for a data directory's edge proxy. */
-export function edgeLineIn(dataDirectory: string): string {
+export function edgeLifelinePath(dataDirectory: string): string {
   return join(dataDirectory, "edge", "socket");
 }
 

@@ -7,7 +7,7 @@ import { freePort, until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeServer } from "./edge-server.ts";
-import { FRONT_DEFAULTS } from "./front.ts";
+import { LISTENER_DEFAULTS } from "./front.ts";
 import { PublicServer } from "./public-server.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
@@ -241,10 +241,10 @@ describe("the edge proxy", () => {
     });
     fra.serve("shop-1", serving);
     route("shop-1", 1);
-    const answer = await talk("parrot", "land ho");
-    assert.match(answer, /^HTTP\/1\.1 101 /);
-    assert.match(answer, /\r\nUpgrade: parrot\r\n/);
-    assert.match(answer, /\r\n\r\nhello you said land ho$/);
+    const response = await talk("parrot", "land ho");
+    assert.match(response, /^HTTP\/1\.1 101 /);
+    assert.match(response, /\r\nUpgrade: parrot\r\n/);
+    assert.match(response, /\r\n\r\nhello you said land ho$/);
   });
 
   it("rejects an upgrade with an error page when no instance is available", async () => {
@@ -364,8 +364,8 @@ describe("the edge proxy", () => {
 
   it("can listen on the same port with different settings", async () => {
     const server = new PublicServer();
-    const { port: first } = await server.listen({ ...FRONT_DEFAULTS, port: await freePort() });
-    const settings = { ...FRONT_DEFAULTS, port: first, tlsPort: 0 };
+    const { port: first } = await server.listen({ ...LISTENER_DEFAULTS, port: await freePort() });
+    const settings = { ...LISTENER_DEFAULTS, port: first, tlsPort: 0 };
     const ports = await server.listen(settings);
     assert.equal(ports.port, first);
     assert.deepEqual(await server.listen(settings), ports);
@@ -407,18 +407,18 @@ describe("the edge proxy", () => {
   /** Requests a protocol upgrade, sends `text` once it is accepted, and returns everything received. */
   function talk(protocol: string, text: string): Promise<string> {
     return new Promise((resolve, reject) => {
-      let answer = "";
+      let response = "";
       const socket = connect(port, "127.0.0.1", () => {
         socket.write(
           `GET / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: Upgrade\r\nUpgrade: ${protocol}\r\n\r\n`,
         );
       });
       socket.setEncoding("utf8").on("data", (data: string) => {
-        if (answer === "" && text !== "") socket.write(text);
-        answer += data;
+        if (response === "" && text !== "") socket.write(text);
+        response += data;
       });
       socket.once("error", reject);
-      socket.once("close", () => resolve(answer));
+      socket.once("close", () => resolve(response));
     });
   }
 });

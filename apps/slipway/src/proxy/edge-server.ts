@@ -1,17 +1,17 @@
 import { randomUUID } from "node:crypto";
 import { request as httpRequest } from "node:http";
 
-import type { DrainOptions, Edge, EdgeAnswer, EdgeRoute, HostTraffic } from "../model/interfaces/edge.ts";
+import type { DrainOptions, Edge, EdgeResponse, EdgeRoute, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { checkGrpcHealth } from "../network/http2-question.ts";
 import type { Certificate } from "./certificate.ts";
-import { VISIT_HEADER } from "./forwarded-headers.ts";
-import { FRONT_DEFAULTS, type Front, type FrontSettings } from "./front.ts";
+import { SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
+import { LISTENER_DEFAULTS, type EdgeListener, type ListenerSettings } from "./front.ts";
 import { PublicServer } from "./public-server.ts";
-import { targetsOf, type RegionView, type Snapshot } from "./snapshot.ts";
+import { collectTargets, type RegionView, type RoutingSnapshot } from "./snapshot.ts";
 
-/** The timeout for the `Front` to receive an ACME challenge response. */
+/** The timeout for the `EdgeListener` to receive an ACME challenge response. */
 const CHALLENGE_MS_MAX = 10_000;
 /**
  * The header size limit for internal requests. It is higher than usual because the edge proxy adds its own headers to the
@@ -21,13 +21,13 @@ const VISIT_HEADERS_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
 /** The HTTP statuses with which gRPC servers reject an ordinary GET request. */
 const NO_PAGES = new Set([405, 415]);
 
-/** Publishes the routing state to the `Front`: the routes from the durable objects, and the instances from the regions. */
+/** Publishes the routing state to the `EdgeListener`: the routes from the durable objects, and the instances from the regions. */
 export class EdgeServer implements Edge {
   /** The TLS port. Undefined if the edge proxy does not listen for TLS. */
   tlsPort: number | undefined;
   readonly #regions: readonly RegionView[];
-  readonly #front: Front;
-  readonly #settings: FrontSettings;
+  readonly #listener: EdgeListener;
+  readonly #settings: ListenerSettings;
   readonly #routes = new Map<string, EdgeRoute>();
   readonly #challenges = new Map<string, string>();
   readonly #pass = randomUUID();
@@ -37,12 +37,12 @@ export class EdgeServer implements Edge {
 
   constructor(
     regions: readonly RegionView[],
-    front: Front = new PublicServer(),
-    settings: Partial<FrontSettings> = {},
+    listener: EdgeListener = new PublicServer(),
+    settings: Partial<ListenerSettings> = {},
   ) {
-    this.#settings = { ...FRONT_DEFAULTS, ...settings };
+    this.#settings = { ...LISTENER_DEFAULTS, ...settings };
     this.#regions = regions;
-    this.#front = front;
+    this.#listener = listener;
     for (const region of regions) {
       const stop = region.onChange?.(() => this.#changed());
       if (stop !== undefined) this.closeWith({ close: stop });
@@ -53,7 +53,7 @@ export class EdgeServer implements Edge {
   async listen(port: number): Promise<number> {
     const all = { ...this.#settings, port };
     this.#publish();
-    const { port: listening, tlsPort } = await this.#front.listen(all);
+    const { port: listening, tlsPort } = await this.#listener.listen(all);
     this.tlsPort = tlsPort;
     const host = all.host === "0.0.0.0" || all.host === "::" ? "127.0.0.1" : all.host;
     this.#listening.resolve({ host, port: listening });
@@ -73,16 +73,16 @@ export class EdgeServer implements Edge {
     deployment?: string,
     path = "/",
     region?: string,
-  ): Promise<EdgeAnswer> {
+  ): Promise<EdgeResponse> {
     const choice = [this.#pass, deployment, region].filter((part) => part !== undefined).join(" ");
-    const page = this.#visitPage(host, signal, { deployment, choice }, path);
+    const page = this.#fetchPage(host, signal, { deployment, choice }, path);
     const { targets = [] } =
-      targetsOf(this.#regions).get(deployment ?? this.#routes.get(host)?.deployment ?? "") ?? {};
+      collectTargets(this.#regions).get(deployment ?? this.#routes.get(host)?.deployment ?? "") ?? {};
     if (targets[0]?.address.protocol !== "h2c") return page;
     const shown = await page.catch(() => undefined);
     if (shown !== undefined && !NO_PAGES.has(shown.status)) return shown;
     const address = await this.#listening.promise;
-    const headers = { ":authority": `${host}:${address.port}`, [VISIT_HEADER]: choice };
+    const headers = { ":authority": `${host}:${address.port}`, [SMOKE_TEST_HEADER]: choice };
     const health = await checkGrpcHealth({ address, headers, signal });
     const answered = health?.headers["x-slipway-deployment"];
     return health !== undefined && typeof answered === "string"
@@ -90,19 +90,19 @@ export class EdgeServer implements Edge {
       : page;
   }
 
-  async #visitPage(
+  async #fetchPage(
     host: string,
     signal: AbortSignal,
     { deployment, choice }: { readonly deployment: string | undefined; readonly choice: string },
     path: string,
-  ): Promise<EdgeAnswer> {
+  ): Promise<EdgeResponse> {
     const address = await this.#listening.promise;
     return new Promise((resolve, reject) => {
       // Node does not resolve subdomains of "localhost" on every system, so send the name only in the Host header.
       const headers = {
         host: `${host}:${address.port}`,
         accept: "text/html, application/json",
-        [VISIT_HEADER]: choice,
+        [SMOKE_TEST_HEADER]: choice,
       };
       const visit = httpRequest({
         ...address,
@@ -121,7 +121,7 @@ export class EdgeServer implements Edge {
         else
           reject(
             new Error(
-              `no instance responded for ${host} (${this.#statesOf(deployment ?? this.#routes.get(host)?.deployment)})`,
+              `no instance responded for ${host} (${this.#describeStates(deployment ?? this.#routes.get(host)?.deployment)})`,
             ),
           );
       });
@@ -131,20 +131,20 @@ export class EdgeServer implements Edge {
 
   whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void> {
     this.#publish(); // Apply pending changes before the drain.
-    return this.#front.whenDrained(deployment, signal, options);
+    return this.#listener.whenDrained(deployment, signal, options);
   }
 
   onWanted(listener: (host: string, deployment: string) => void): void {
-    this.#front.onWanted(listener);
+    this.#listener.onWanted(listener);
   }
 
   lastVisit(host: string): number | undefined {
-    return this.#front.lastVisit(host);
+    return this.#listener.lastVisit(host);
   }
 
   /** Replaces the TLS certificates. Requests for their host names are redirected to HTTPS. */
   certificates(all: readonly Certificate[]): void {
-    this.#front.certificates(all);
+    this.#listener.certificates(all);
   }
 
   /** Registers a resource to close along with the edge proxy. */
@@ -162,23 +162,23 @@ export class EdgeServer implements Edge {
   }
 
   /**
-   * Sets the response to an ACME challenge token, or removes it if `answer` is undefined. Resolves when the edge proxy has
+   * Sets the response to an ACME challenge token, or removes it if `response` is undefined. Resolves when the edge proxy has
    * applied the change.
    */
-  async answerChallenge(token: string, answer: string | undefined): Promise<void> {
-    if (answer === undefined) this.#challenges.delete(token);
-    else this.#challenges.set(token, answer);
-    // The `Front` processes messages in order, so this no-op drain resolves only after the `Front` has received the
+  async answerChallenge(token: string, response: string | undefined): Promise<void> {
+    if (response === undefined) this.#challenges.delete(token);
+    else this.#challenges.set(token, response);
+    // The `EdgeListener` processes messages in order, so this no-op drain resolves only after the `EdgeListener` has received the
     // challenge response.
     await this.whenDrained("", AbortSignal.timeout(CHALLENGE_MS_MAX));
   }
 
   traffic(): readonly HostTraffic[] {
-    return this.#front.traffic();
+    return this.#listener.traffic();
   }
 
   takeSamples(): readonly TrafficSample[] {
-    return this.#front.takeSamples();
+    return this.#listener.takeSamples();
   }
 
   /**
@@ -187,7 +187,7 @@ export class EdgeServer implements Edge {
    */
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     for (const part of this.#parts) part.close();
-    await this.#front.close(options);
+    await this.#listener.close(options);
   }
 
   /** Batches all changes of the current tick into one publish. */
@@ -201,17 +201,18 @@ export class EdgeServer implements Edge {
 
   #publish(): void {
     this.#isPublishing = false;
-    const snapshot: Snapshot = {
+    const snapshot: RoutingSnapshot = {
       hosts: [...this.#routes],
-      deployments: [...targetsOf(this.#regions)],
+      deployments: [...collectTargets(this.#regions)],
       pass: this.#pass,
       challenges: [...this.#challenges],
     };
-    this.#front.take(snapshot);
+    this.#listener.take(snapshot);
   }
 
-  #statesOf(deployment: string | undefined): string {
-    const states = deployment === undefined ? undefined : targetsOf(this.#regions).get(deployment)?.states;
+  #describeStates(deployment: string | undefined): string {
+    const states =
+      deployment === undefined ? undefined : collectTargets(this.#regions).get(deployment)?.states;
     return states ?? "no instances are running";
   }
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
-import { probe } from "../runtimes/local/health-probe.ts";
+import { probeHealth } from "../runtimes/local/health-probe.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 const GET = `GET / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\n\r\n`;
@@ -27,7 +27,10 @@ describe("headers at the edge proxy", () => {
     const port = await serve((_, response) => response.setHeader("Policy", policy).end());
     for (const request of [GET, UPGRADE]) assert.ok((await harness.talk(request)).includes(policy));
     assert.equal((await harness.edge.visit(HOST, AbortSignal.timeout(60_000))).status, 200);
-    assert.notEqual((await probe({ port, host: HOST, path: undefined })).reason?.includes("OVERFLOW"), true);
+    assert.notEqual(
+      (await probeHealth({ port, host: HOST, path: undefined })).reason?.includes("OVERFLOW"),
+      true,
+    );
   });
 
   it("that are too large are reported as the cause, and the request is not retried", async () => {

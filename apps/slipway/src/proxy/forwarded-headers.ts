@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 
-import type { Origin } from "./origin.ts";
+import type { RequestOrigin } from "./origin.ts";
 
 type Head = Pick<IncomingMessage, "headers"> & { readonly rawHeaders: readonly string[] };
 type Fields = Record<string, string | string[]>;
@@ -24,7 +24,7 @@ const HOP_BY_HOP = new Set([
 const INDISPENSABLE = new Set(["host", "content-length"]);
 
 /** The header with which an internal request selects a specific deployment. */
-export const VISIT_HEADER = "x-slipway-visit";
+export const SMOKE_TEST_HEADER = "x-slipway-visit";
 
 /**
  * Headers that identify a request's origin. The edge proxy drops the client's values and sets its own, because an
@@ -51,7 +51,7 @@ export function parseTrustedHeaders(list: string): readonly string[] {
   });
 }
 
-function isRemoved(name: string, { isFromProxy, trustedHeaders }: Origin): boolean {
+function isRemoved(name: string, { isFromProxy, trustedHeaders }: RequestOrigin): boolean {
   if (trustedHeaders.length === 0) return OWN.test(name);
   if (trustedHeaders.includes(name)) return !isFromProxy;
   // CGI, WSGI and Rack give `X_User` and `X-User` the same name, but a proxy overwrites only the second.
@@ -62,7 +62,7 @@ function isRemoved(name: string, { isFromProxy, trustedHeaders }: Origin): boole
  * Returns the request's path. Removes the scheme and host if the request target is an absolute URL, as it is in requests
  * sent to a proxy.
  */
-export function pathOf({ url = "/" }: IncomingMessage): string {
+export function requestPath({ url = "/" }: IncomingMessage): string {
   const path = url.replace(/^https?:\/\/[^/?#]*/i, "");
   return path.startsWith("/") || path === "*" ? path : `/${path}`;
 }
@@ -72,7 +72,7 @@ export function pathOf({ url = "/" }: IncomingMessage): string {
  * chunked. Node does not do that for methods that usually have no body, and the instance would then parse the body as the
  * next request.
  */
-export function requestHeaders(request: IncomingMessage, origin: Origin): string[] {
+export function requestHeaders(request: IncomingMessage, origin: RequestOrigin): string[] {
   const isChunked = request.headers["transfer-encoding"] !== undefined;
   return [
     ...(isChunked ? ["Transfer-Encoding", "chunked"] : []),
@@ -89,19 +89,19 @@ export function requestHeaders(request: IncomingMessage, origin: Origin): string
 }
 
 /** Like `requestHeaders`, for an upgrade request. The upgrade headers must reach the instance. */
-export function upgradeHeaders(request: IncomingMessage, origin: Origin): string[] {
+export function upgradeHeaders(request: IncomingMessage, origin: RequestOrigin): string[] {
   const protocol = request.headers.upgrade ?? "";
   return [...requestHeaders(request, origin), "Connection", "Upgrade", "Upgrade", protocol];
 }
 
 /** Like `requestHeaders`, for an HTTP/2 instance. The edge proxy handles `Expect` itself. */
-export function http2Headers(request: IncomingMessage, origin: Origin): Fields {
-  const fields = fieldsOf(requestHeaders(request, origin));
+export function http2Headers(request: IncomingMessage, origin: RequestOrigin): Fields {
+  const fields = headersByName(requestHeaders(request, origin));
   for (const name of ["host", "transfer-encoding", "expect", "http2-settings"]) delete fields[name];
   if (/\btrailers\b/i.test(String(request.headers["te"]))) fields["te"] = "trailers";
   fields[":method"] = request.method ?? "GET";
   fields[":authority"] = request.headers.host ?? "";
-  fields[":path"] = pathOf(request);
+  fields[":path"] = requestPath(request);
   return fields;
 }
 
@@ -109,7 +109,7 @@ export function http2Headers(request: IncomingMessage, origin: Origin): Fields {
  * Returns the headers keyed by lowercase name, without HTTP/2 pseudo-headers. Repeated values are not joined, because that
  * would alter gRPC metadata.
  */
-export function fieldsOf(raw: readonly string[]): Fields {
+export function headersByName(raw: readonly string[]): Fields {
   const fields = Object.create(null) as Fields;
   for (let index = 0; index + 1 < raw.length; index += 2) {
     const [name, value] = [raw[index]?.toLowerCase() ?? "", raw[index + 1] ?? ""];

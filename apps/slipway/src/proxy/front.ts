@@ -1,9 +1,9 @@
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import type { Certificate } from "./certificate.ts";
-import type { Snapshot } from "./snapshot.ts";
+import type { RoutingSnapshot } from "./snapshot.ts";
 
-export interface FrontSettings {
+export interface ListenerSettings {
   /** The address to listen on. "127.0.0.1" and "0.0.0.0" also include their IPv6 equivalents. */
   readonly host: string;
   /** The HTTP port. If it is in use, one of the following ports is used. 0 selects any port. */
@@ -18,7 +18,7 @@ export interface FrontSettings {
   readonly heldMsMax: number;
 }
 
-export const FRONT_DEFAULTS: FrontSettings = {
+export const LISTENER_DEFAULTS: ListenerSettings = {
   host: "127.0.0.1",
   port: 0,
   tlsPort: undefined,
@@ -28,16 +28,16 @@ export const FRONT_DEFAULTS: FrontSettings = {
 };
 
 /** The ports that the edge proxy listens on. */
-export interface Ports {
+export interface EdgePorts {
   readonly port: number;
   readonly tlsPort: number | undefined;
 }
 
 /** The client-facing part of the edge proxy. It runs in this process, or in a separate process that outlives this one. */
-export interface Front {
+export interface EdgeListener {
   /** Starts listening. May be called again with different settings, which leaves open connections intact. */
-  listen(settings: FrontSettings): Promise<Ports>;
-  take(snapshot: Snapshot): void;
+  listen(settings: ListenerSettings): Promise<EdgePorts>;
+  take(snapshot: RoutingSnapshot): void;
   certificates(all: readonly Certificate[]): void;
   whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void>;
   onWanted(listener: (host: string, deployment: string) => void): void;

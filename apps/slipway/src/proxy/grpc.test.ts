@@ -10,7 +10,7 @@ import { makeCertificate, until } from "@holdfast/testkit";
 
 import { addCounts, emptyCounts } from "../model/traffic-counts.ts";
 import { fetchPage } from "../testing/slipway-process.ts";
-import { Messages, timeoutText } from "./grpc.ts";
+import { MessageFraming, formatTimeout } from "./grpc.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 const GRPC = { "content-type": "application/grpc" };
@@ -51,9 +51,9 @@ const echo = (stream) => stream.pipe(begin(stream));
 
 /** Starts an instance whose requests the test responds to manually. */
 async function serveByHand(deployment: string, settings = {}) {
-  const asked = [];
-  await serve(deployment, (stream, headers) => asked.push({ stream, headers }), settings);
-  return async () => (await until(() => asked.length > 0), asked.shift());
+  const requested = [];
+  await serve(deployment, (stream, headers) => requested.push({ stream, headers }), settings);
+  return async () => (await until(() => requested.length > 0), requested.shift());
 }
 
 function call(headers = {}, session = client, options = {}) {
@@ -352,9 +352,9 @@ describe("an HTTP/2 application", () => {
     harness.iad.become({ deployment: "shop-1", status: "healthy", address });
     const next = await serveByHand("shop-1", { maxConcurrentStreams: 2 });
     const calls = Array.from({ length: 5 }, () => unary({ cookie: "slipway=iad-0" }));
-    const asked = [];
-    while (asked.length < calls.length) asked.push(await next());
-    for (const { stream } of asked) echo(stream);
+    const requested = [];
+    while (requested.length < calls.length) requested.push(await next());
+    for (const { stream } of requested) echo(stream);
     for (const { body } of await Promise.all(calls)) assert.deepEqual(body, message("ahoy"));
   });
 
@@ -404,9 +404,9 @@ describe("an HTTP/2 application", () => {
     const upload = ask({ method: "PUT" });
     upload.write("x".repeat(300_000));
     upload.addTrailers({ sum: "42" });
-    const [answer] = await once(upload.end(), "response");
-    assert.equal(Buffer.concat(await answer.toArray()).length, 300_000);
-    assert.deepEqual([answer.headers["set-cookie"], answer.trailers.sum], [["a=1", "b=2"], "42"]);
+    const [response] = await once(upload.end(), "response");
+    assert.equal(Buffer.concat(await response.toArray()).length, 300_000);
+    assert.deepEqual([response.headers["set-cookie"], response.trailers.sum], [["a=1", "b=2"], "42"]);
     assert.match(
       await harness.talk(`HEAD / HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`),
       /^HTTP\/1.1 200 [^]*content-length: 7/,
@@ -451,7 +451,7 @@ it("gRPC message boundaries are found wherever the data is split", () => {
   const data = Buffer.concat([message(""), message("x".repeat(300)), message("y")]);
   for (let cut = 1; cut < data.length; cut++) {
     let count = 0;
-    const messages = new Messages(() => count++);
+    const messages = new MessageFraming(() => count++);
     for (const part of [data.subarray(0, cut), data.subarray(cut)]) {
       assert.equal(messages.isBetween, part.byteOffset === data.byteOffset || cut === 5 || cut === 310);
       for (let at = 0; at < part.length;) at = messages.read(part, at);
@@ -461,7 +461,7 @@ it("gRPC message boundaries are found wherever the data is split", () => {
 });
 
 it("a timeout has at most eight digits", () => {
-  assert.deepEqual([0.2, 99_999_999, 1e8, 3.6e14 - 3.6e6].map(timeoutText), [
+  assert.deepEqual([0.2, 99_999_999, 1e8, 3.6e14 - 3.6e6].map(formatTimeout), [
     "1m",
     "99999999m",
     "100000S",

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 
 import type { EdgePage } from "./edge-page.ts";
-import type { Units } from "./relay.ts";
+import type { StreamFraming } from "./relay.ts";
 
 export const DEADLINE_EXCEEDED = 4;
 const FAILED_PRECONDITION = 9;
@@ -54,13 +54,13 @@ export function isGrpcCall({ httpVersionMajor, headers }: IncomingMessage): bool
 }
 
 /** Returns the client's timeout in milliseconds. Undefined if the grpc-timeout header is missing or malformed. */
-export function timeoutOf({ headers }: IncomingMessage): number | undefined {
+export function parseTimeout({ headers }: IncomingMessage): number | undefined {
   const [, amount, unit = ""] = /^(\d{1,8})([HMSmun])$/.exec(String(headers["grpc-timeout"])) ?? [];
   return amount === undefined ? undefined : Number(amount) * (UNIT_MS[unit] ?? 0);
 }
 
 /** Formats a value for the grpc-timeout header. Rounds up, so that the instance never times out before the client. */
-export function timeoutText(ms: number): string {
+export function formatTimeout(ms: number): string {
   const unit = ["m", "S", "M"].find((each) => ms / (UNIT_MS[each] ?? 1) <= TIMEOUT_MAX) ?? "H";
   return `${Math.ceil(ms / (UNIT_MS[unit] ?? 1))}${unit}`;
 }
@@ -87,7 +87,7 @@ export function pageAsStatus({ code, text, hint }: EdgePage): Record<string, str
 }
 
 /** Tracks the message boundaries in one direction of a call. */
-export class Messages implements Units {
+export class MessageFraming implements StreamFraming {
   readonly #onEnd: () => void;
   /** The number of bytes read of the current prefix. */
   #prefix = 0;

@@ -9,7 +9,7 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 
 /** The protocols offered to clients through ALPN. */
-export const PROTOCOLS: readonly string[] = ["h2", "http/1.1"];
+export const ALPN_PROTOCOLS: readonly string[] = ["h2", "http/1.1"];
 
 /**
  * Flow-control windows per request and per connection, in bytes. An upload sends at most one window per round trip, and the
@@ -40,7 +40,7 @@ class Response extends Http2ServerResponse {
  * Serves HTTP/2 clients. Requests are converted to their HTTP/1.1 form, so the rest of the edge proxy has one code path for
  * both protocols.
  */
-export class Http2Front {
+export class Http2Listener {
   readonly #server = createServer({
     settings: { enablePush: false, initialWindowSize: REQUEST_WINDOW },
     maxSessionMemory: MEMORY_MB_MAX,

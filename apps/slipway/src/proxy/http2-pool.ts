@@ -42,7 +42,7 @@ interface Connection {
 }
 
 /** A slot for one request on a connection. */
-export interface Place {
+export interface StreamSlot {
   readonly session: ClientHttp2Session;
   readonly release: () => void;
   /** Called when the edge proxy resets the request. */
@@ -55,15 +55,15 @@ export class Http2Pool {
   readonly #connections = new Map<string, Set<Connection>>();
 
   /** Reserves a slot on a connection. Rejects if it cannot connect, in which case no part of the request has been sent. */
-  async take(address: Address): Promise<Place> {
+  async take(address: Address): Promise<StreamSlot> {
     const key = `${address.host} ${address.port}`;
     for (;;) {
-      const known = [...(this.#connections.get(key) ?? [])].find(hasRoom);
+      const known = [...(this.#connections.get(key) ?? [])].find(hasCapacity);
       const connection = known ?? this.#connect(key, address);
       await connection.greeted;
       // Check the capacity again. Other requests may have been waiting for the same connection, whose stream limit was
       // unknown until now.
-      if (!hasRoom(connection)) {
+      if (!hasCapacity(connection)) {
         if (connection.uses > 0) continue;
         connection.session.close();
         throw new Error("it does not accept requests");
@@ -103,11 +103,11 @@ export class Http2Pool {
       maxSessionMemory: MEMORY_MB_MAX,
     });
     const giveUp = (): void => void socket.destroy(new Error("the connection timed out"));
-    let patience = setTimeout(giveUp, CONNECT_MS_MAX);
+    let timer = setTimeout(giveUp, CONNECT_MS_MAX);
     session.once("connect", () => {
-      clearTimeout(patience);
+      clearTimeout(timer);
       if (session.destroyed) return;
-      patience = setTimeout(giveUp, GREETING_MS_MAX);
+      timer = setTimeout(giveUp, GREETING_MS_MAX);
       session.setLocalWindowSize(CONNECTION_WINDOW);
     });
     const greeted = new Promise<void>((resolve, reject) => {
@@ -115,7 +115,7 @@ export class Http2Pool {
       // Keep this listener attached, so that later errors are handled. Requests receive them on their own streams.
       session.on("error", reject);
       session.once("close", () => reject(new Error("it closed the connection")));
-    }).finally(() => clearTimeout(patience));
+    }).finally(() => clearTimeout(timer));
     const connection = { session, greeted, open: 0, uses: 0, swept: 0, resets: 0 };
     const connections = this.#connections.get(key) ?? new Set();
     this.#connections.set(key, connections.add(connection));
@@ -127,7 +127,7 @@ export class Http2Pool {
   }
 }
 
-function hasRoom({ session, open, uses, resets }: Connection): boolean {
+function hasCapacity({ session, open, uses, resets }: Connection): boolean {
   if (session.closed || session.destroyed || uses >= USES_MAX || resets >= RESETS_MAX) return false;
   return open < Math.min(REQUESTS_MAX, session.remoteSettings.maxConcurrentStreams ?? REQUESTS_MAX);
 }

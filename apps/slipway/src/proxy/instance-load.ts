@@ -1,4 +1,4 @@
-import type { Target } from "./snapshot.ts";
+import type { Upstream } from "./snapshot.ts";
 
 /** The weight of the latest request in an instance's failure rate. */
 const LATEST_WEIGHT = 0.1;
@@ -22,12 +22,12 @@ interface Load {
 /** Tracks the requests in flight and the recent failures of each instance, for per-request balancing. */
 export class InstanceLoads {
   #byAddress = new Map<string, Load>();
-  /** Each snapshot has new `Target` objects. A request that outlasts its snapshot still finds the same `Load`. */
-  readonly #byTarget = new WeakMap<Target, Load>();
+  /** Each snapshot has new `Upstream` objects. A request that outlasts its snapshot still finds the same `Load`. */
+  readonly #byTarget = new WeakMap<Upstream, Load>();
   #requests = 0;
 
   /** Registers the instances of a new snapshot, and forgets all others. */
-  keep(targets: readonly Target[]): void {
+  keep(targets: readonly Upstream[]): void {
     const before = this.#byAddress;
     this.#byAddress = new Map();
     for (const target of targets) {
@@ -38,14 +38,14 @@ export class InstanceLoads {
     }
   }
 
-  begin(target: Target): void {
+  begin(target: Upstream): void {
     const load = this.#byTarget.get(target);
     if (load === undefined) return;
     load.inFlight += 1;
     load.lastRequest = ++this.#requests;
   }
 
-  end(target: Target, hasFailed: boolean): void {
+  end(target: Upstream, hasFailed: boolean): void {
     const load = this.#byTarget.get(target);
     if (load === undefined) return;
     load.inFlight -= 1;
@@ -59,10 +59,10 @@ export class InstanceLoads {
    * An instance that fails quickly has few requests in flight, and would attract most of the traffic. An instance with
    * recent failures therefore counts as at least as busy as the busiest instance.
    */
-  leastBusy(targets: readonly Target[], now: number): Target | undefined {
+  leastBusy(targets: readonly Upstream[], now: number): Upstream | undefined {
     let busiest = 0;
     for (const target of targets) busiest = Math.max(busiest, this.#byTarget.get(target)?.inFlight ?? 0);
-    let best: Target | undefined = undefined;
+    let best: Upstream | undefined = undefined;
     let bestScore = Infinity;
     let bestRequest = Infinity;
     for (const target of targets) {
@@ -79,6 +79,6 @@ export class InstanceLoads {
   }
 }
 
-export function addressKey({ address }: Target): string {
+export function addressKey({ address }: Upstream): string {
   return `${address.host} ${address.port}`;
 }

@@ -1,7 +1,7 @@
 import type { Server } from "node:http";
 
 import { listen, stopListening } from "../network/listen.ts";
-import type { Snapshot } from "./snapshot.ts";
+import type { RoutingSnapshot } from "./snapshot.ts";
 
 /** The delay between attempts to listen, in milliseconds. The edge proxy being replaced may still hold the port. */
 const RETRY_MS = 200;
@@ -33,20 +33,20 @@ export class LinkPorts {
   }
 
   /** Returns the host name that this port routes to. */
-  hostAt(port: number | undefined): string | undefined {
+  hostByPort(port: number | undefined): string | undefined {
     return this.#hosts.get(port ?? 0);
   }
 
-  take(hosts: Snapshot["hosts"]): void {
-    const wanted = new Map(hosts.flatMap(([host, { port }]) => (port === undefined ? [] : [[port, host]])));
+  take(hosts: RoutingSnapshot["hosts"]): void {
+    const desired = new Map(hosts.flatMap(([host, { port }]) => (port === undefined ? [] : [[port, host]])));
     this.#hosts.clear();
-    for (const [port, host] of wanted) this.#hosts.set(port, host);
+    for (const [port, host] of desired) this.#hosts.set(port, host);
     for (const [port, server] of this.#servers) {
-      if (wanted.has(port)) continue;
+      if (desired.has(port)) continue;
       this.#servers.delete(port);
       server.close();
     }
-    for (const port of wanted.keys()) if (!this.#servers.has(port)) void this.#open(port);
+    for (const port of desired.keys()) if (!this.#servers.has(port)) void this.#open(port);
   }
 
   async #open(port: number): Promise<void> {
@@ -59,7 +59,7 @@ export class LinkPorts {
         return;
       }
       if (tries === TRIES_MAX) {
-        const host = this.hostAt(port);
+        const host = this.hostByPort(port);
         this.#options.onProblem(
           `Port ${port} is in use by another program, so applications cannot reach ${host} on it.`,
         );

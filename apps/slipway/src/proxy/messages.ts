@@ -3,14 +3,14 @@ import type { Duplex } from "node:stream";
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import type { Certificate } from "./certificate.ts";
-import type { FrontSettings, Ports } from "./front.ts";
-import type { Snapshot } from "./snapshot.ts";
+import type { ListenerSettings, EdgePorts } from "./front.ts";
+import type { RoutingSnapshot } from "./snapshot.ts";
 
 /** A message from Slipway to the edge proxy process. */
-export type Order =
+export type EdgeCommand =
   /** `last` holds the ports that the edge proxy listened on before, if any. Clients expect those ports to stay the same. */
-  | { readonly kind: "listen"; readonly settings: FrontSettings; readonly last: Ports | undefined }
-  | { readonly kind: "take"; readonly snapshot: Snapshot }
+  | { readonly kind: "listen"; readonly settings: ListenerSettings; readonly last: EdgePorts | undefined }
+  | { readonly kind: "take"; readonly snapshot: RoutingSnapshot }
   | { readonly kind: "certificates"; readonly all: readonly Certificate[] }
   | {
       readonly kind: "drain";
@@ -26,10 +26,10 @@ export type Order =
   | { readonly kind: "close" };
 
 /** A message from the edge proxy process to Slipway. */
-export type Report =
+export type EdgeReport =
   /** `program`: the version of the edge proxy program that the process runs. */
   | { readonly kind: "held"; readonly pid: number; readonly program: string }
-  | { readonly kind: "listening"; readonly ports: Ports }
+  | { readonly kind: "listening"; readonly ports: EdgePorts }
   | { readonly kind: "failed"; readonly message: string }
   | { readonly kind: "drained"; readonly id: number }
   | { readonly kind: "wanted"; readonly host: string; readonly deployment: string }
@@ -40,21 +40,21 @@ export type Report =
   | { readonly kind: "samples"; readonly samples: readonly TrafficSample[] };
 
 /** Sends a message as one line of JSON. The peer is also Slipway code, but may be a different version. */
-export function sendMessage(connection: Duplex, message: Order | Report): void {
+export function sendMessage(connection: Duplex, message: EdgeCommand | EdgeReport): void {
   if (connection.writable) connection.write(`${JSON.stringify(message)}\n`);
 }
 
-export function onMessage<Message extends Order | Report>(
+export function onMessage<Message extends EdgeCommand | EdgeReport>(
   connection: Duplex,
   listener: (message: Message) => void,
 ): void {
-  let begun: string[] = [];
+  let buffered: string[] = [];
   connection.setEncoding("utf8").on("data", (text: string) => {
     const [first = "", ...others] = text.split("\n");
-    begun.push(first);
+    buffered.push(first);
     for (const next of others) {
-      listener(JSON.parse(begun.join("")) as Message);
-      begun = [next];
+      listener(JSON.parse(buffered.join("")) as Message);
+      buffered = [next];
     }
   });
 }

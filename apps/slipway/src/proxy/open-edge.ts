@@ -1,21 +1,21 @@
 import { join } from "node:path";
 
 import type { Clock } from "../model/interfaces/clock.ts";
-import { CertificateAuthority, type AuthoritySettings } from "./certificates/certificate-authority.ts";
+import { CertificateAuthority, type AcmeSettings } from "./certificates/certificate-authority.ts";
 import { CertificateRenewer } from "./certificates/certificate-renewer.ts";
 import { EdgeProcess } from "./edge-process.ts";
 import { EdgeServer } from "./edge-server.ts";
-import type { FrontSettings } from "./front.ts";
+import type { ListenerSettings } from "./front.ts";
 import { RegionalEdgeServer, type EdgeRegion } from "./regional-edge-server.ts";
 
 /** Command-line settings that determine how clients reach the applications. */
-export type EdgeConfig = Pick<FrontSettings, "host" | "tlsPort" | "trustedProxies" | "trustedHeaders"> & {
+export type EdgeConfig = Pick<ListenerSettings, "host" | "tlsPort" | "trustedProxies" | "trustedHeaders"> & {
   /** The directory that contains certificates and private keys. */
   readonly certificateFolder: string | undefined;
-  readonly authority: AuthoritySettings | undefined;
+  readonly authority: AcmeSettings | undefined;
 };
 
-export interface EdgeParts {
+export interface EdgeDeps {
   readonly config: EdgeConfig;
   readonly clock: Clock;
   readonly dataDirectory: string;
@@ -32,21 +32,14 @@ export interface OpenEdge {
 }
 
 /** Sets up the edge proxy, which runs in its own process, and the renewal of its certificates. */
-export function openEdge({
-  config,
-  clock,
-  dataDirectory,
-  lingerMs,
-  regions,
-  onWarning,
-}: EdgeParts): OpenEdge {
+export function openEdge({ config, clock, dataDirectory, lingerMs, regions, onWarning }: EdgeDeps): OpenEdge {
   const { authority, certificateFolder, ...settings } = config;
   const Server = regions.some((region) => region.edge !== undefined) ? RegionalEdgeServer : EdgeServer;
   const edge = new Server(regions, new EdgeProcess({ dataDirectory, lingerMs, onWarning }), settings);
   if (settings.tlsPort === undefined) return { edge, certificates: undefined };
   const folder = join(dataDirectory, "certificates");
-  const answerChallenge: EdgeServer["answerChallenge"] = (token, answer) =>
-    edge.answerChallenge(token, answer);
+  const answerChallenge: EdgeServer["answerChallenge"] = (token, response) =>
+    edge.answerChallenge(token, response);
   const orders = authority && new CertificateAuthority({ ...authority, folder, answerChallenge });
   const renewer = new CertificateRenewer({
     clock,

@@ -3,11 +3,11 @@ import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import { describe, it } from "node:test";
 
-import { originOf, trustProxies } from "./origin.ts";
+import { requestOrigin, parseTrustedProxies } from "./origin.ts";
 
 const PROXY = "10.1.2.3";
 const STRANGER = "203.0.113.9";
-const trusted = trustProxies(["10.1.0.0/16", "::1"]);
+const trusted = parseTrustedProxies(["10.1.0.0/16", "::1"]);
 
 function requestFrom(remoteAddress: string, headers: IncomingMessage["headers"] = {}): IncomingMessage {
   const socket = new Socket();
@@ -25,7 +25,7 @@ describe("the origin of a request", () => {
       "x-forwarded-host": "bank.example",
       forwarded: "for=6.6.6.6;proto=https",
     };
-    assert.deepEqual(originOf(requestFrom(STRANGER, headers), trusted), {
+    assert.deepEqual(requestOrigin(requestFrom(STRANGER, headers), trusted), {
       address: STRANGER,
       addresses: STRANGER,
       host: "shop.example",
@@ -42,7 +42,7 @@ describe("the origin of a request", () => {
       "x-forwarded-proto": "https",
       "x-forwarded-host": "public.example",
     };
-    const origin = originOf(requestFrom(`::ffff:${PROXY}`, headers), trusted);
+    const origin = requestOrigin(requestFrom(`::ffff:${PROXY}`, headers), trusted);
     assert.equal(origin.address, STRANGER);
     assert.equal(origin.addresses, `6.6.6.6, ${STRANGER}, ${PROXY}`);
     assert.equal(origin.protocol, "https");
@@ -52,7 +52,7 @@ describe("the origin of a request", () => {
 
   it("can be given in the Forwarded header", () => {
     const forwarded = 'For="[2001:db8::9]:4711";Proto=https;Host="public.example", for=10.1.9.9';
-    const origin = originOf(requestFrom("::1", { forwarded }), trusted);
+    const origin = requestOrigin(requestFrom("::1", { forwarded }), trusted);
     assert.equal(origin.address, "2001:db8::9");
     assert.equal(origin.addresses, "2001:db8::9, 10.1.9.9");
     assert.equal(origin.protocol, "https");
@@ -61,9 +61,9 @@ describe("the origin of a request", () => {
   });
 
   it("is the proxy itself if the proxy sends no forwarding headers", () => {
-    assert.equal(originOf(requestFrom(PROXY), trusted).addresses, PROXY);
+    assert.equal(requestOrigin(requestFrom(PROXY), trusted).addresses, PROXY);
     assert.equal(
-      originOf(requestFrom("::1"), trusted).forwarded,
+      requestOrigin(requestFrom("::1"), trusted).forwarded,
       'for="[::1]";host="shop.example";proto=http',
     );
   });
@@ -71,6 +71,6 @@ describe("the origin of a request", () => {
 
 it("rejects trusted proxy entries that are not addresses or networks", () => {
   for (const entry of ["proxy.example", "10.0.0.0/33", "10.0.0.0/x", "::1/129", ""]) {
-    assert.throws(() => trustProxies([entry]), /neither an IP address nor a network/, entry);
+    assert.throws(() => parseTrustedProxies([entry]), /neither an IP address nor a network/, entry);
   }
 });

@@ -3,7 +3,7 @@ import { BlockList, isIP } from "node:net";
 import { TLSSocket } from "node:tls";
 
 /** The origin of a request, as reported to the application. */
-export interface Origin {
+export interface RequestOrigin {
   /** The client's address. */
   readonly address: string;
   /** The X-Forwarded-For value: the client's address, preceded by any earlier addresses that a trusted proxy listed. */
@@ -14,12 +14,12 @@ export interface Origin {
   readonly forwarded: string;
   /** True if the connection's peer is a trusted proxy. */
   readonly isFromProxy: boolean;
-  /** See `FrontSettings.trustedHeaders`. */
+  /** See `ListenerSettings.trustedHeaders`. */
   readonly trustedHeaders: readonly string[];
 }
 
 /** Parses the trusted proxies, given as addresses or as networks such as 10.0.0.0/8. Throws if an entry is neither. */
-export function trustProxies(entries: readonly string[]): BlockList {
+export function parseTrustedProxies(entries: readonly string[]): BlockList {
   const trusted = new BlockList();
   for (const entry of entries) {
     const [address = "", bits] = entry.split("/");
@@ -34,24 +34,24 @@ export function trustProxies(entries: readonly string[]): BlockList {
 }
 
 /** Determines a request's origin from the connection, or from the forwarding headers if the peer is a trusted proxy. */
-export function originOf(
+export function requestOrigin(
   request: IncomingMessage,
   trusted: BlockList,
   trustedHeaders: readonly string[] = [],
-): Origin {
+): RequestOrigin {
   const { headers, socket } = request;
   const peer = plainAddress(socket.remoteAddress ?? "");
   const own = { host: headers.host ?? "", protocol: socket instanceof TLSSocket ? "https" : "http" };
   if (!isTrusted(peer, trusted))
     return origin({ ...own, address: peer, addresses: peer, isFromProxy: false, trustedHeaders });
-  const said = forwardedOf(headers.forwarded);
-  const addresses = textOf(headers["x-forwarded-for"]) ?? said.addresses ?? peer;
+  const said = parseForwarded(headers.forwarded);
+  const addresses = joinHeader(headers["x-forwarded-for"]) ?? said.addresses ?? peer;
   return {
     ...origin({
-      address: visitorOf(addresses, trusted),
+      address: clientAddress(addresses, trusted),
       addresses,
-      host: textOf(headers["x-forwarded-host"]) ?? said.host ?? own.host,
-      protocol: textOf(headers["x-forwarded-proto"]) ?? said.protocol ?? own.protocol,
+      host: joinHeader(headers["x-forwarded-host"]) ?? said.host ?? own.host,
+      protocol: joinHeader(headers["x-forwarded-proto"]) ?? said.protocol ?? own.protocol,
       isFromProxy: true,
       trustedHeaders,
     }),
@@ -59,15 +59,15 @@ export function originOf(
   };
 }
 
-function origin(facts: Omit<Origin, "forwarded">): Origin {
-  const { address, host, protocol } = facts;
+function origin(info: Omit<RequestOrigin, "forwarded">): RequestOrigin {
+  const { address, host, protocol } = info;
   const name = isIP(address) === 6 ? `"[${address}]"` : address || "unknown";
   const forwarded = `for=${name};host="${host.replaceAll(/["\\]/g, "")}";proto=${protocol}`;
-  return { ...facts, forwarded };
+  return { ...info, forwarded };
 }
 
 /** Returns the last address that is not a trusted proxy. The client can forge the addresses before it. */
-function visitorOf(addresses: string, trusted: BlockList): string {
+function clientAddress(addresses: string, trusted: BlockList): string {
   const all = addresses.split(",").map((address) => plainAddress(address.trim()));
   return all.findLast((address) => !isTrusted(address, trusted)) ?? all[0] ?? "";
 }
@@ -83,7 +83,7 @@ function plainAddress(address: string): string {
 }
 
 /** Parses the client's addresses, host and protocol from the Forwarded header (RFC 7239). */
-function forwardedOf(header = ""): { addresses?: string; host?: string; protocol?: string } {
+function parseForwarded(header = ""): { addresses?: string; host?: string; protocol?: string } {
   const values = (name: string): readonly string[] =>
     [...header.matchAll(new RegExp(`(?:^|[;,\\s])${name}=(?:"([^"]*)"|([^;,\\s]*))`, "gi"))].map(
       ([, quoted, plain]) => quoted ?? plain ?? "",
@@ -99,7 +99,7 @@ function forwardedOf(header = ""): { addresses?: string; host?: string; protocol
 }
 
 /** Joins the values of a repeated header. Returns undefined if the header is missing or blank. */
-function textOf(header: string | readonly string[] | undefined): string | undefined {
+function joinHeader(header: string | readonly string[] | undefined): string | undefined {
   const text = typeof header === "object" ? header.join(", ") : header;
   return text === undefined || text.trim() === "" ? undefined : text;
 }

@@ -1,5 +1,5 @@
 import type { EdgePage } from "./edge-page.ts";
-import { SILENCE_MS_MAX } from "./proxy-request.ts";
+import { RESPONSE_IDLE_MS } from "./proxy-request.ts";
 
 const RETRY_S = 5;
 const BROKEN_RETRY_S = 30;
@@ -22,7 +22,7 @@ export function unknownHost(host: string, links: readonly string[]): EdgePage {
   };
 }
 
-export function index(links: readonly string[]): EdgePage {
+export function hostIndex(links: readonly string[]): EdgePage {
   const text = links.length === 0 ? "Nothing is deployed yet." : "Deployed applications:";
   return { status: 200, code: "index", title: "Slipway", text, links };
 }
@@ -37,7 +37,7 @@ export function offline(host: string, reason = `${host} has been stopped.`): Edg
   };
 }
 
-export function heldTooLong(host: string): EdgePage {
+export function waitTimedOut(host: string): EdgePage {
   return {
     status: UNAVAILABLE,
     code: "held_too_long",
@@ -69,7 +69,7 @@ export function noInstance(host: string, deployment: string, states: string | un
 }
 
 /** The page for an application that has never responded despite several start attempts or a long wait. */
-export function broken(host: string): EdgePage {
+export function startFailed(host: string): EdgePage {
   return {
     status: UNAVAILABLE,
     code: "does_not_start",
@@ -87,7 +87,7 @@ export function instanceFailed(deployment: string, region: string, reason: strin
       status: GATEWAY_TIMEOUT,
       code: "instance_timeout",
       title: "Gateway timeout",
-      text: `The instance of ${deployment} in ${region} did not respond within ${SILENCE_MS_MAX / 1_000} s.`,
+      text: `The instance of ${deployment} in ${region} did not respond within ${RESPONSE_IDLE_MS / 1_000} s.`,
       hint: "Your request may have been processed. Check before you retry it.",
     };
   }
@@ -105,7 +105,7 @@ export function uploadStalled(): EdgePage {
     status: TOO_SLOW,
     code: "upload_stalled",
     title: "Upload timed out",
-    text: `No request data was received for ${SILENCE_MS_MAX / 1_000} s.`,
+    text: `No request data was received for ${RESPONSE_IDLE_MS / 1_000} s.`,
     hint: "Check your connection and try again.",
   };
 }

@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 const PREFACE = Buffer.from("PRI * HTTP/2.0");
 
 /** Detects cleartext HTTP/2 connections by their first bytes. gRPC clients use HTTP/2 without negotiating it. */
-export class PriorKnowledge {
+export class H2cDetector {
   readonly #onHttp2: (socket: Socket) => void;
   /** Connections that have not yet sent enough bytes to classify, oldest first, with their `performance.now()` start times. */
   readonly #undecided = new Map<Socket, number>();
@@ -22,16 +22,16 @@ export class PriorKnowledge {
     const others = server.listeners("connection");
     server.removeAllListeners("connection");
     server.on("connection", (socket: Socket) => {
-      let begun: Buffer | undefined = undefined;
+      let buffered: Buffer | undefined = undefined;
       const drop = (): void => {
         this.#undecided.delete(socket);
         socket.destroy();
       };
       const look = (data: Buffer): void => {
-        const all = begun === undefined ? data : Buffer.concat([begun, data]);
+        const all = buffered === undefined ? data : Buffer.concat([buffered, data]);
         const length = Math.min(all.length, PREFACE.length);
         const isHttp2 = all[0] === PREFACE[0] && PREFACE.compare(all, 0, length, 0, length) === 0;
-        begun = all;
+        buffered = all;
         if (isHttp2 && length < PREFACE.length) return;
         this.#undecided.delete(socket);
         socket.off("data", look).off("end", drop).off("error", drop);
@@ -53,9 +53,9 @@ export class PriorKnowledge {
     }
   }
 
-  #passToHttp2(socket: Socket, begun: Buffer): void {
+  #passToHttp2(socket: Socket, buffered: Buffer): void {
     socket.allowHalfOpen = false; // HTTP/2 treats a half-closed connection as closed.
-    socket.pause().unshift(begun);
+    socket.pause().unshift(buffered);
     this.#onHttp2(socket);
     // The session consumes the buffered data on the next tick. After that, the socket must be flowing, or it would never
     // emit "end".

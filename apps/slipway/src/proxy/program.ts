@@ -13,7 +13,7 @@ import { Server, type Socket } from "node:net";
 
 import { errorMessage } from "../model/error-reason.ts";
 import { Lifeline } from "../processes/lifeline.ts";
-import { onMessage, sendMessage, type Order, type Report } from "./messages.ts";
+import { onMessage, sendMessage, type EdgeCommand, type EdgeReport } from "./messages.ts";
 import { PublicServer, type ListeningPort } from "./public-server.ts";
 
 /** The interval between traffic reports to Slipway, in milliseconds. */
@@ -27,36 +27,36 @@ const words = process.argv.slice(2);
 const program = words.at(-1) ?? "";
 let isLeaving = false;
 const holders = new Set<Socket>();
-const tell = (report: Report): void => {
+const broadcast = (report: EdgeReport): void => {
   for (const holder of holders) sendMessage(holder, report);
 };
 /** Problems seen in the last minute. Each is reported once. */
 const problems = new Set<string>();
-const complain = (message: string): void => {
+const reportProblem = (message: string): void => {
   if (problems.size === 0) setTimeout(() => problems.clear(), PROBLEM_MS).unref();
-  if (!problems.has(message) && problems.size < PROBLEMS_MAX) tell({ kind: "problem", message });
+  if (!problems.has(message) && problems.size < PROBLEMS_MAX) broadcast({ kind: "problem", message });
   problems.add(message);
 };
 // An error in one request must not abort all the others.
 process.on("uncaughtException", (error) =>
-  complain(`The edge proxy recovered from an internal error: ${error.stack ?? error.message}`),
+  reportProblem(`The edge proxy recovered from an internal error: ${error.stack ?? error.message}`),
 );
 
-const front = new PublicServer(complain);
+const listener = new PublicServer(reportProblem);
 
 /** The connection of the running Slipway. Other holders connect only briefly and would discard the samples. */
 let collector: Socket | undefined = undefined;
 let reported = "";
 const reporting = setInterval(() => {
   sendSamples();
-  const report: Report = { kind: "traffic", hosts: front.traffic() };
+  const report: EdgeReport = { kind: "traffic", hosts: listener.traffic() };
   if (JSON.stringify(report) === reported) return;
   reported = JSON.stringify(report);
-  tell(report);
+  broadcast(report);
 }, REPORT_MS);
 
 if (process.connected) await inherit();
-front.onWanted((host, deployment) => tell({ kind: "wanted", host, deployment }));
+listener.onWanted((host, deployment) => broadcast({ kind: "wanted", host, deployment }));
 const line = await Lifeline.open({ words, onHolder: hold, onAbandoned: end });
 // Ignore terminal signals. Ctrl-C is meant for Slipway, which might still need to send messages to this process. Slipway
 // stops this process through the socket.
@@ -68,7 +68,7 @@ function inherit(): Promise<void> {
   return new Promise((resolve) => {
     process.on("message", (port: ListeningPort, server: unknown) => {
       // Adopt the server immediately, because this process is already accepting connections on it.
-      if (server instanceof Server) return front.adopt(port, server);
+      if (server instanceof Server) return listener.adopt(port, server);
       process.send?.("listening", () => process.disconnect());
       resolve();
     });
@@ -78,7 +78,7 @@ function inherit(): Promise<void> {
 /** Sends one batch of samples. Samples wait in this process while Slipway is down or stalled. */
 function sendSamples(): void {
   if (collector?.writable !== true || collector.writableNeedDrain) return;
-  const samples = front.takeSamples();
+  const samples = listener.takeSamples();
   if (samples.length > 0) sendMessage(collector, { kind: "samples", samples });
 }
 
@@ -91,15 +91,19 @@ function hold(holder: Socket): void {
   });
   reported = ""; // The new connection has not received a report yet.
   sendMessage(holder, { kind: "held", pid: process.pid, program });
-  onMessage<Order>(holder, (order) => void obey(order, holder, drains));
+  onMessage<EdgeCommand>(holder, (order) => void handleCommand(order, holder, drains));
 }
 
-async function obey(order: Order, holder: Socket, drains: Map<number, AbortController>): Promise<void> {
+async function handleCommand(
+  order: EdgeCommand,
+  holder: Socket,
+  drains: Map<number, AbortController>,
+): Promise<void> {
   switch (order.kind) {
     case "listen":
       collector = holder;
       try {
-        const ports = await front.listen(order.settings, order.last);
+        const ports = await listener.listen(order.settings, order.last);
         sendMessage(holder, { kind: "listening", ports });
       } catch (error) {
         sendMessage(holder, {
@@ -109,14 +113,14 @@ async function obey(order: Order, holder: Socket, drains: Map<number, AbortContr
       }
       return;
     case "take":
-      return front.take(order.snapshot);
+      return listener.take(order.snapshot);
     case "certificates":
-      return front.certificates(order.all);
+      return listener.certificates(order.all);
     case "drain": {
       const { id, deployment, options } = order;
       const drain = new AbortController();
       drains.set(id, drain);
-      await front.whenDrained(deployment, drain.signal, options).then(
+      await listener.whenDrained(deployment, drain.signal, options).then(
         () => sendMessage(holder, { kind: "drained", id }),
         () => undefined, // The drain was aborted.
       );
@@ -133,7 +137,7 @@ async function obey(order: Order, holder: Socket, drains: Map<number, AbortContr
 }
 
 function replace(args: readonly string[], holder: Socket): void {
-  for (let samples; (samples = front.takeSamples()).length > 0;)
+  for (let samples; (samples = listener.takeSamples()).length > 0;)
     sendMessage(holder, { kind: "samples", samples });
   const next = spawn(process.execPath, args, {
     stdio: ["ignore", "inherit", "inherit", "ipc"],
@@ -142,13 +146,13 @@ function replace(args: readonly string[], holder: Socket): void {
   });
   // Logging is enough, because Slipway detects that the successor does not respond.
   next.on("error", (error) => console.error(error.message));
-  for (const { port, server } of front.listening()) next.send(port, server);
+  for (const { port, server } of listener.listening()) next.send(port, server);
   next.send("all");
   next.once("message", () => {
     next.unref();
     isLeaving = true;
     clearInterval(reporting);
-    void front.leave(LEAVE_MS).finally(exit);
+    void listener.leave(LEAVE_MS).finally(exit);
   });
 }
 
@@ -156,7 +160,7 @@ function end(): void {
   if (isLeaving) return; // Do not cut short the grace period of in-flight requests.
   isLeaving = true;
   clearInterval(reporting);
-  void front.close().finally(exit);
+  void listener.close().finally(exit);
 }
 
 function exit(): void {

@@ -3,19 +3,19 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { constants, Http2ServerResponse, type ClientHttp2Stream, type IncomingHttpHeaders } from "node:http2";
 
-import { fieldsOf, http2Headers, responseHeaders } from "./forwarded-headers.ts";
+import { headersByName, http2Headers, responseHeaders } from "./forwarded-headers.ts";
 import * as grpc from "./grpc.ts";
-import type { Http2Pool, Place } from "./http2-pool.ts";
+import type { Http2Pool, StreamSlot } from "./http2-pool.ts";
 import {
   hasBody,
-  passHints,
-  SILENCE_MS_MAX,
-  streamOf,
-  type Exchange,
-  type Outcome,
+  forwardEarlyHints,
+  RESPONSE_IDLE_MS,
+  detectFraming,
+  type ProxyExchange,
+  type ProxyOutcome,
 } from "./proxy-request.ts";
-import { BYTES, relay, type CloseStream, type Units } from "./relay.ts";
-import type { Target } from "./snapshot.ts";
+import { BYTE_FRAMING, relayStream, type CloseStream, type StreamFraming } from "./relay.ts";
+import type { Upstream } from "./snapshot.ts";
 import { CLIENT_CLOSED } from "./traffic.ts";
 
 const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
@@ -26,9 +26,9 @@ const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = co
 const STREAM_MS = 1_000;
 /** A client's deadline can expire this many milliseconds before the edge proxy's copy of that deadline. */
 const DEADLINE_SLACK_MS = 25;
-const OVER: Outcome = { kind: "over" };
+const OVER: ProxyOutcome = { kind: "over" };
 const TOO_LATE = "Slipway: The deadline was exceeded.";
-const UNSENT: Outcome = {
+const UNSENT: ProxyOutcome = {
   kind: "failed",
   reason: "it closed the connection",
   isSent: false,
@@ -37,11 +37,11 @@ const UNSENT: Outcome = {
 
 /** The HTTP/2 counterpart of `proxyRequest`. `arrived` is the request's arrival time, from `performance.now()`. */
 export async function proxyHttp2(
-  exchange: Exchange,
-  target: Target,
+  exchange: ProxyExchange,
+  target: Upstream,
   pool: Http2Pool,
   arrived: number,
-): Promise<Outcome> {
+): Promise<ProxyOutcome> {
   const outcome = await attempt(exchange, target, pool, arrived);
   // Retry once on the same instance if the request was not sent. Healthy instances also retire connections with GOAWAY, so
   // one occurrence does not indicate a failure.
@@ -49,50 +49,50 @@ export async function proxyHttp2(
 }
 
 async function attempt(
-  exchange: Exchange,
-  { address }: Target,
+  exchange: ProxyExchange,
+  { address }: Upstream,
   pool: Http2Pool,
   arrived: number,
-): Promise<Outcome> {
+): Promise<ProxyOutcome> {
   const { request, response } = exchange;
-  let place: Place;
+  let slot: StreamSlot;
   try {
-    place = await pool.take(address);
+    slot = await pool.take(address);
   } catch (error) {
     if (response.destroyed) return OVER;
     return { kind: "failed", reason: (error as Error).message, isSent: false, isBrokenOff: true };
   }
   try {
     if (response.destroyed) return OVER;
-    const timeout = grpc.isGrpcCall(request) ? grpc.timeoutOf(request) : undefined;
+    const timeout = grpc.isGrpcCall(request) ? grpc.parseTimeout(request) : undefined;
     const deadline = arrived + (timeout ?? Infinity);
-    if (performance.now() < deadline) return await new Http2Exchange(exchange, place, deadline).outcome;
-    answerTooLate(exchange);
+    if (performance.now() < deadline) return await new Http2Exchange(exchange, slot, deadline).outcome;
+    sendDeadlineError(exchange);
     return OVER;
   } catch (error) {
     // Some HTTP/1.1 requests are invalid in HTTP/2, such as those with two content types.
     return { kind: "failed", reason: String(error), isSent: true, isBrokenOff: false };
   } finally {
-    place.release();
+    slot.release();
   }
 }
 
 /** Sends a response that consists of a single HEADERS frame, like gRPC's trailers-only response. */
-export function answerWithHeaders(response: ServerResponse, headers: Readonly<Record<string, string>>): void {
+export function sendHeadersOnly(response: ServerResponse, headers: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
   end(response);
 }
 
-function answerTooLate({ response, onStatus }: Exchange): void {
+function sendDeadlineError({ response, onStatus }: ProxyExchange): void {
   onStatus(grpc.countedStatus(grpc.DEADLINE_EXCEEDED));
-  answerWithHeaders(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
+  sendHeadersOnly(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
 }
 
 /** One request to an instance, from its headers to its trailers. */
 class Http2Exchange {
-  readonly #result = Promise.withResolvers<Outcome>();
+  readonly #result = Promise.withResolvers<ProxyOutcome>();
   readonly outcome = this.#result.promise;
-  readonly #exchange: Exchange;
+  readonly #exchange: ProxyExchange;
   readonly #outgoing: ClientHttp2Stream;
   /**
    * Aborting this controller resets the stream. `close` is not used because it would end the request body first, and the
@@ -109,28 +109,28 @@ class Http2Exchange {
   #reason: string | undefined;
   #streamTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(exchange: Exchange, { session, onReset }: Place, deadline: number) {
+  constructor(exchange: ProxyExchange, { session, onReset }: StreamSlot, deadline: number) {
     const { request, response, origin, passage } = exchange;
     this.#exchange = exchange;
     this.#deadline = deadline;
     const headers = http2Headers(request, origin);
     if (deadline < Infinity)
-      headers["grpc-timeout"] = grpc.timeoutText(Math.max(1, deadline - performance.now()));
+      headers["grpc-timeout"] = grpc.formatTimeout(Math.max(1, deadline - performance.now()));
     const isBodyless = !hasBody(request);
     const options = { endStream: isBodyless, waitForTrailers: !isBodyless, signal: this.#cancel.signal };
     const outgoing = session.request(headers, options);
     this.#outgoing = outgoing;
     this.#cancel.signal.addEventListener("abort", onReset);
-    passage.cut = () => this.#breakOff("its version was stopped");
+    passage.cut = () => this.#abort("its version was stopped");
     passage.abandon = (reason) => void (this.#state === "asking" && this.#fail(reason, true));
     // Run before the listener that counts a request without a status.
     response.prependOnceListener("close", this.#onClientGone);
     // Do not apply the idle timeout to gRPC calls. A stream may be idle for days before its first message, and the client
     // sets its own deadline.
-    if (!grpc.isGrpcCall(request)) outgoing.setTimeout(SILENCE_MS_MAX, () => this.#breakOff("silence"));
+    if (!grpc.isGrpcCall(request)) outgoing.setTimeout(RESPONSE_IDLE_MS, () => this.#abort("silence"));
     outgoing.on("error", ({ message }: Error) => (this.#reason ??= message)); // "close" follows.
     outgoing.on("headers", (hints: IncomingHttpHeaders) =>
-      passHints({ statusCode: Number(hints[":status"]), headers: hints }, exchange),
+      forwardEarlyHints({ statusCode: Number(hints[":status"]), headers: hints }, exchange),
     );
     outgoing.once("response", (head, flags, raw: readonly string[]) => this.#onHead(head, flags, raw));
     outgoing.once("trailers", (trailers: IncomingHttpHeaders, _, raw: readonly string[]) => {
@@ -153,7 +153,7 @@ class Http2Exchange {
     if (performance.now() + DEADLINE_SLACK_MS >= this.#deadline)
       onStatus(grpc.countedStatus(grpc.DEADLINE_EXCEEDED));
     else if (this.#isGrpcAnswer && !this.#outgoing.readableDidRead) onStatus(CLIENT_CLOSED);
-    this.#leaveInstance();
+    this.#releaseInstance();
     this.#result.resolve(OVER);
   };
 
@@ -164,9 +164,9 @@ class Http2Exchange {
     outgoing.once("wantTrailers", () => {
       if (outgoing.closed || outgoing.destroyed) return;
       try {
-        outgoing.sendTrailers(fieldsOf(request.rawTrailers));
+        outgoing.sendTrailers(headersByName(request.rawTrailers));
       } catch (error) {
-        this.#breakOff(String(error)); // These trailers are invalid in HTTP/2.
+        this.#abort(String(error)); // These trailers are invalid in HTTP/2.
       }
     });
     // Node also emits "end" for the request body when an HTTP/2 client cancels.
@@ -181,7 +181,7 @@ class Http2Exchange {
     this.#outgoing.setTimeout(0);
     if (this.#exchange.declines(status, headers["content-type"])) return this.#giveUp({ kind: "declined" });
     try {
-      const fields = fieldsOf(responseHeaders({ headers, rawHeaders }, additions));
+      const fields = headersByName(responseHeaders({ headers, rawHeaders }, additions));
       for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
       response.statusCode = status;
       onHead();
@@ -196,16 +196,16 @@ class Http2Exchange {
     this.#isGrpcAnswer = grpc.isGrpcCall(request) && grpc.isGrpcType(headers["content-type"]);
     if (!this.#isGrpcAnswer) onStatus(status);
     else if (isAll) onStatus(grpc.countedStatus(headers["grpc-status"]));
-    if (isAll) return this.#leaveInstance();
+    if (isAll) return this.#releaseInstance();
     this.#state = "answering";
     if (this.#isGrpcAnswer && this.#deadline === Infinity) {
       const onMessage = (): void => void (this.#streamTimer ??= setTimeout(keep, STREAM_MS));
-      const keep = this.#relay(new grpc.Messages(onMessage), false);
+      const keep = this.#relay(new grpc.MessageFraming(onMessage), false);
       return;
     }
-    const units = request.method === "GET" ? streamOf(headers) : undefined;
-    if (!this.#isGrpcAnswer && streamOf(headers) === undefined) this.#exchange.onBody(this.#outgoing);
-    const keep = this.#relay(units ?? BYTES, headers["content-length"] !== undefined);
+    const units = request.method === "GET" ? detectFraming(headers) : undefined;
+    if (!this.#isGrpcAnswer && detectFraming(headers) === undefined) this.#exchange.onBody(this.#outgoing);
+    const keep = this.#relay(units ?? BYTE_FRAMING, headers["content-length"] !== undefined);
     if (units === undefined) return;
     keep();
     if (request.httpVersionMajor === 2) return;
@@ -220,9 +220,9 @@ class Http2Exchange {
    * Forwards the response body. The returned function marks the response as a stream, which a traffic switch does not wait
    * for.
    */
-  #relay(units: Units, hasLength: boolean): () => void {
+  #relay(units: StreamFraming, hasLength: boolean): () => void {
     const { response, onStatus, onStream } = this.#exchange;
-    const stop = relay(this.#outgoing, response, units);
+    const stop = relayStream(this.#outgoing, response, units);
     const close: CloseStream = async (withinMs) => {
       if (this.#state !== "answering") return;
       this.#state = "closing";
@@ -233,14 +233,14 @@ class Http2Exchange {
         this.#endWith(grpc.UNAVAILABLE, "Slipway: The server is being replaced. Retry the call.");
       else if (hasLength) response.destroy(new Error("closed"));
       else end(response);
-      this.#leaveInstance();
+      this.#releaseInstance();
     };
     return () => onStream(close);
   }
 
   /** Called when the instance ends the response, resets the stream or loses the connection. */
   #onEnd(trailers?: readonly string[]): void {
-    if (this.#state === "asking") return this.#onNoAnswer();
+    if (this.#state === "asking") return this.#onNoResponse();
     if (this.#state !== "answering") return;
     const { response } = this.#exchange;
     const outgoing = this.#outgoing;
@@ -251,43 +251,43 @@ class Http2Exchange {
     if (trailers !== undefined) this.#passTrailers(trailers);
     else if (this.#isGrpcAnswer && this.#isLate()) this.#endWith(grpc.DEADLINE_EXCEEDED, TOO_LATE);
     else if (this.#isGrpcAnswer)
-      this.#endWith(grpc.UNAVAILABLE, `Slipway: The instance aborted the call (${this.#why()}).`);
+      this.#endWith(grpc.UNAVAILABLE, `Slipway: The instance aborted the call (${this.#failureReason()}).`);
     else if (isBroken) {
       this.#exchange.onCutOff();
-      response.destroy(new Error(this.#why()));
+      response.destroy(new Error(this.#failureReason()));
     } else end(response);
-    this.#leaveInstance();
+    this.#releaseInstance();
   }
 
   #passTrailers(trailers: readonly string[]): void {
     const { response } = this.#exchange;
     try {
-      response.addTrailers(fieldsOf(trailers));
+      response.addTrailers(headersByName(trailers));
       end(response);
     } catch (error) {
       response.destroy(error as Error); // Node can parse some trailers that it refuses to write.
     }
   }
 
-  #onNoAnswer(): void {
+  #onNoResponse(): void {
     const { request, response, onStatus } = this.#exchange;
     const isRefused = this.#outgoing.rstCode === NGHTTP2_REFUSED_STREAM;
-    if (this.#isLate()) answerTooLate(this.#exchange);
+    if (this.#isLate()) sendDeadlineError(this.#exchange);
     else if (isRefused && !this.#isSent) return this.#giveUp(UNSENT);
     // The instance did not process the request. Pass REFUSED_STREAM on to the client, which still has the body and can
     // safely resend it.
     else if (isRefused && hasBody(request) && response instanceof Http2ServerResponse) {
       onStatus(grpc.countedStatus(grpc.UNAVAILABLE));
       response.stream.close(NGHTTP2_REFUSED_STREAM);
-    } else return this.#fail(this.#why(), this.#reason !== "silence");
-    this.#leaveInstance();
+    } else return this.#fail(this.#failureReason(), this.#reason !== "silence");
+    this.#releaseInstance();
   }
 
   #isLate(): boolean {
     return performance.now() >= this.#deadline;
   }
 
-  #why(): string {
+  #failureReason(): string {
     return this.#reason ?? "the request was reset, or the connection closed";
   }
 
@@ -297,7 +297,7 @@ class Http2Exchange {
     end(this.#exchange.response);
   }
 
-  #breakOff(reason: string): void {
+  #abort(reason: string): void {
     this.#reason ??= reason;
     this.#cancel.abort();
   }
@@ -307,14 +307,14 @@ class Http2Exchange {
     this.#giveUp({ kind: "failed", reason, isSent: true, isBrokenOff });
   }
 
-  #giveUp(outcome: Outcome): void {
+  #giveUp(outcome: ProxyOutcome): void {
     const { response } = this.#exchange;
-    this.#leaveInstance(outcome === UNSENT);
+    this.#releaseInstance(outcome === UNSENT);
     response.off("close", this.#onClientGone);
     this.#result.resolve(response.destroyed ? OVER : outcome);
   }
 
-  #leaveInstance(keepsBody = false): void {
+  #releaseInstance(keepsBody = false): void {
     if (this.#state === "over") return;
     this.#state = "over";
     clearTimeout(this.#streamTimer);

@@ -9,14 +9,14 @@ import {
 import { Transform, type Readable } from "node:stream";
 
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
-import { pathOf, requestHeaders, responseHeaders } from "./forwarded-headers.ts";
-import type { Origin } from "./origin.ts";
-import { BYTES, Events, relay, type CloseStream, type Units } from "./relay.ts";
-import type { Target } from "./snapshot.ts";
-import type { Passage } from "./under-way.ts";
+import { requestPath, requestHeaders, responseHeaders } from "./forwarded-headers.ts";
+import type { RequestOrigin } from "./origin.ts";
+import { BYTE_FRAMING, SseFraming, relayStream, type CloseStream, type StreamFraming } from "./relay.ts";
+import type { Upstream } from "./snapshot.ts";
+import type { InFlightRequest } from "./under-way.ts";
 
 /** The idle timeout before the response starts, in milliseconds. There is no idle timeout after that. */
-export const SILENCE_MS_MAX = 60_000;
+export const RESPONSE_IDLE_MS = 60_000;
 /** The timeout for connecting to an instance, in milliseconds. */
 export const CONNECT_MS_MAX = 1_000;
 /**
@@ -33,13 +33,13 @@ const EARLY_HINTS = 103;
 const STREAM = /^(text\/event-stream|multipart\/x-mixed-replace)/i;
 const EVENTS = /^text\/event-stream/i;
 
-export interface Exchange {
+export interface ProxyExchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  readonly origin: Origin;
+  readonly origin: RequestOrigin;
   /** Headers that the edge proxy adds to the response. */
   readonly additions: Readonly<Record<string, string>>;
-  readonly passage: Passage;
+  readonly passage: InFlightRequest;
   /** Called after the headers of a streaming response have been forwarded. */
   readonly onStream: (close: CloseStream) => void;
   /** Called first when the instance responds. Returns true if the response must be discarded. */
@@ -54,7 +54,7 @@ export interface Exchange {
   readonly onBody: (source: Readable) => void;
 }
 
-export type Outcome =
+export type ProxyOutcome =
   /** The client received a response or disconnected. */
   | { readonly kind: "over" }
   /** The instance's response was discarded, and nothing was sent to the client. */
@@ -73,7 +73,7 @@ export type Outcome =
     };
 
 /** Classifies an error on a connection to an instance. */
-export function causeOf({
+export function classifyError({
   code = "",
   message,
 }: NodeJS.ErrnoException): [reason: string, isBrokenOff: boolean] {
@@ -82,16 +82,20 @@ export function causeOf({
 }
 
 /** Streams a request to an instance, and the response back to the client. */
-export function proxyRequest(exchange: Exchange, { address }: Target, agent: Agent): Promise<Outcome> {
+export function proxyRequest(
+  exchange: ProxyExchange,
+  { address }: Upstream,
+  agent: Agent,
+): Promise<ProxyOutcome> {
   const { request, response, origin, additions, passage, onHead, onStatus } = exchange;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
     method: request.method,
-    path: pathOf(request),
+    path: requestPath(request),
     headers: requestHeaders(request, origin),
     agent,
-    timeout: SILENCE_MS_MAX,
+    timeout: RESPONSE_IDLE_MS,
     maxHeaderSize: HEADERS_BYTES_MAX,
   });
   passage.cut = () => outgoing.destroy(new Error("its version was stopped"));
@@ -110,9 +114,9 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
     };
     response.once("close", onClientGone);
     passage.abandon = (reason) => fail(reason, true);
-    outgoing.on("error", (error) => fail(...causeOf(error))); // Not `once`: a failed request may emit more errors.
+    outgoing.on("error", (error) => fail(...classifyError(error))); // Not `once`: a failed request may emit more errors.
     outgoing.once("timeout", () => fail("silence"));
-    outgoing.on("information", (information) => passHints(information, exchange));
+    outgoing.on("information", (information) => forwardEarlyHints(information, exchange));
     outgoing.once("upgrade", (_, socket) => {
       socket.destroy();
       fail("it switched protocols without an upgrade request");
@@ -153,12 +157,12 @@ function discard(incoming: IncomingMessage): void {
   incoming.once("close", () => clearTimeout(timeout)).resume();
 }
 
-function passBody(incoming: IncomingMessage, exchange: Exchange): void {
+function passBody(incoming: IncomingMessage, exchange: ProxyExchange): void {
   const { request, response, onStream, onCutOff, onBody } = exchange;
-  const units = streamOf(incoming.headers);
+  const units = detectFraming(incoming.headers);
   if (units === undefined) onBody(incoming);
   let isClosing = false;
-  incoming.once("end", () => response.addTrailers(fieldsOf(incoming.rawTrailers)));
+  incoming.once("end", () => response.addTrailers(toFields(incoming.rawTrailers)));
   // If the instance's response is aborted, abort the client's too. The headers are already sent, so there is no other way to
   // signal the error.
   incoming.once("close", () => {
@@ -178,7 +182,7 @@ function passBody(incoming: IncomingMessage, exchange: Exchange): void {
   // Clients reconnect only to GET streams, so events in response to a POST are treated as an ordinary long response.
   // Use `pipe` rather than `pipeline`, which would double the time spent in this module.
   if (units === undefined || request.method !== "GET") return void incoming.pipe(response);
-  const stop = relay(incoming, response, units);
+  const stop = relayStream(incoming, response, units);
   incoming.once("end", () => response.end());
   onStream(async (withinMs) => {
     isClosing = true;
@@ -191,17 +195,17 @@ function passBody(incoming: IncomingMessage, exchange: Exchange): void {
 }
 
 /** Returns the framing of a response that streams indefinitely, or undefined for other responses. */
-export function streamOf(headers: IncomingHttpHeaders): Units | undefined {
+export function detectFraming(headers: IncomingHttpHeaders): StreamFraming | undefined {
   const type = headers["content-type"] ?? "";
   if (!STREAM.test(type)) return undefined;
   const isReadable = EVENTS.test(type) && (headers["content-encoding"] ?? "identity") === "identity";
-  return isReadable ? new Events() : BYTES;
+  return isReadable ? new SseFraming() : BYTE_FRAMING;
 }
 
 /** Forwards 103 Early Hints, which let a browser load a page's resources while the page is being generated. */
-export function passHints(
+export function forwardEarlyHints(
   { statusCode, headers }: Pick<InformationEvent, "statusCode" | "headers">,
-  { request, response }: Exchange,
+  { request, response }: ProxyExchange,
 ): void {
   const { link } = headers;
   if (statusCode !== EARLY_HINTS || typeof link !== "string" || request.httpVersion === "1.0") return;
@@ -219,12 +223,9 @@ export function passHints(
 export function whenConnected(outgoing: ReturnType<typeof httpRequest>, send: () => void): void {
   outgoing.once("socket", (socket) => {
     if (!socket.connecting) return send();
-    const patience = setTimeout(
-      () => outgoing.destroy(new Error("the connection timed out")),
-      CONNECT_MS_MAX,
-    );
+    const timer = setTimeout(() => outgoing.destroy(new Error("the connection timed out")), CONNECT_MS_MAX);
     socket.once("connect", send);
-    for (const event of ["connect", "close"]) socket.once(event, () => clearTimeout(patience));
+    for (const event of ["connect", "close"]) socket.once(event, () => clearTimeout(timer));
   });
 }
 
@@ -239,15 +240,15 @@ function sendBody(
   const body = new Transform({ transform: (chunk, _, done) => void setImmediate(done, null, chunk) });
   outgoing.once("close", () => request.unpipe(body).resume());
   const pipe = (): void => {
-    body.once("end", () => outgoing.addTrailers(fieldsOf(request.rawTrailers)));
+    body.once("end", () => outgoing.addTrailers(toFields(request.rawTrailers)));
     request.pipe(body).pipe(outgoing);
   };
   if (request.headers.expect === undefined) return pipe();
   // The client sent `Expect: 100-continue` and is waiting for the instance's reply. Some instances never send one.
-  const patience = setTimeout(() => outgoing.emit("continue"), CONTINUE_MS_MAX);
-  outgoing.once("close", () => clearTimeout(patience));
+  const timer = setTimeout(() => outgoing.emit("continue"), CONTINUE_MS_MAX);
+  outgoing.once("close", () => clearTimeout(timer));
   outgoing.once("continue", () => {
-    clearTimeout(patience);
+    clearTimeout(timer);
     if (outgoing.destroyed || response.headersSent) return;
     response.writeContinue();
     pipe();
@@ -260,7 +261,7 @@ export function hasBody({ headers }: IncomingMessage): boolean {
   return headers["transfer-encoding"] !== undefined || (length !== undefined && length !== "0");
 }
 
-function fieldsOf(raw: readonly string[]): Record<string, string> {
+function toFields(raw: readonly string[]): Record<string, string> {
   const fields = raw.flatMap((name, index) =>
     index % 2 === 0 ? [[name, raw[index + 1] ?? ""] as const] : [],
   );

@@ -3,27 +3,33 @@ import { finished, type Duplex } from "node:stream";
 
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
-import { pathOf, responseHeaders, upgradeHeaders } from "./forwarded-headers.ts";
-import type { Origin } from "./origin.ts";
-import { causeOf, SILENCE_MS_MAX, whenConnected, type Outcome } from "./proxy-request.ts";
-import { BYTES, relay, type CloseStream } from "./relay.ts";
-import type { Target } from "./snapshot.ts";
-import type { Passage } from "./under-way.ts";
-import { closingFrame, Frames, GOING_AWAY, NORMAL, RESTART } from "./websocket-frames.ts";
+import { requestPath, responseHeaders, upgradeHeaders } from "./forwarded-headers.ts";
+import type { RequestOrigin } from "./origin.ts";
+import { classifyError, RESPONSE_IDLE_MS, whenConnected, type ProxyOutcome } from "./proxy-request.ts";
+import { BYTE_FRAMING, relayStream, type CloseStream } from "./relay.ts";
+import type { Upstream } from "./snapshot.ts";
+import type { InFlightRequest } from "./under-way.ts";
+import {
+  closingFrame,
+  WebSocketFraming,
+  CLOSE_GOING_AWAY,
+  CLOSE_NORMAL,
+  CLOSE_RESTART,
+} from "./websocket-frames.ts";
 
 /** How long the peer may keep a connection open after the last byte was sent to it, in milliseconds. */
 const KEEP_MS_MAX = 1_000;
 /** How long a peer may take to read buffered data after the other side has closed, in milliseconds. */
 const FLUSH_MS_MAX = 10_000;
 
-export interface Upgrade {
+export interface UpgradeExchange {
   readonly request: IncomingMessage;
   readonly client: Duplex;
   /** Bytes that the client has already sent in the new protocol. */
   readonly head: Uint8Array;
-  readonly origin: Origin;
+  readonly origin: RequestOrigin;
   readonly additions: Readonly<Record<string, string>>;
-  readonly passage: Passage;
+  readonly passage: InFlightRequest;
   /** Called with the status of the instance's response. */
   readonly onStatus: (status: number) => void;
   /** Called when both sides have switched to the new protocol. */
@@ -36,16 +42,16 @@ export interface Upgrade {
  * Forwards an upgrade request, such as a WebSocket handshake, and then relays bytes in both directions. Resolves when the
  * instance has responded or the attempt has failed.
  */
-export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Outcome> {
+export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): Promise<ProxyOutcome> {
   const { request, client, head, origin, additions, passage, onStatus, onStream } = upgrade;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
     method: request.method,
-    path: pathOf(request),
+    path: requestPath(request),
     headers: upgradeHeaders(request, origin),
     agent: false,
-    timeout: SILENCE_MS_MAX,
+    timeout: RESPONSE_IDLE_MS,
     maxHeaderSize: HEADERS_BYTES_MAX,
   });
   passage.abandon = (reason) => outgoing.destroy(new Error(reason)); // `abandon` is not called once the response has started.
@@ -57,32 +63,32 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
     };
     client.once("close", onClientGone);
     outgoing.once("timeout", () => outgoing.destroy(new Error("silence")));
-    outgoing.once("upgrade", (answer, instance, instanceHead) => {
-      onStatus(answer.statusCode ?? 0);
+    outgoing.once("upgrade", (response, instance, instanceHead) => {
+      onStatus(response.statusCode ?? 0);
       instance.setTimeout(0);
       client.off("close", onClientGone);
-      const protocol = ["Connection", "Upgrade", "Upgrade", answer.headers.upgrade ?? ""];
-      client.write(responseHead(answer, [...responseHeaders(answer, additions), ...protocol]));
+      const protocol = ["Connection", "Upgrade", "Upgrade", response.headers.upgrade ?? ""];
+      client.write(responseHead(response, [...responseHeaders(response, additions), ...protocol]));
       instance.unshift(instanceHead);
       client.unshift(head);
       instance.on("error", () => undefined); // "close" follows.
-      const isWebSocket = answer.headers.upgrade?.toLowerCase() === "websocket";
+      const isWebSocket = response.headers.upgrade?.toLowerCase() === "websocket";
       onStream(join(client, instance, isWebSocket, upgrade.onDropped));
       resolve({ kind: "over" });
     });
-    outgoing.once("response", (answer) => {
+    outgoing.once("response", (response) => {
       // The instance rejected the upgrade. Closing the connection marks the end of its response.
       outgoing.setTimeout(0);
-      onStatus(answer.statusCode ?? 0);
-      client.write(responseHead(answer, [...responseHeaders(answer, additions), "Connection", "close"]));
-      answer.pipe(client);
-      answer.on("error", () => client.destroy());
-      letGo(client);
+      onStatus(response.statusCode ?? 0);
+      client.write(responseHead(response, [...responseHeaders(response, additions), "Connection", "close"]));
+      response.pipe(client);
+      response.on("error", () => client.destroy());
+      closeAfterEnd(client);
       resolve({ kind: "over" });
     });
     outgoing.on("error", (error) => {
       client.off("close", onClientGone);
-      const [reason, isBrokenOff] = causeOf(error);
+      const [reason, isBrokenOff] = classifyError(error);
       resolve({ kind: "failed", reason, isSent, isBrokenOff: isBrokenOff && reason !== "silence" });
     });
     whenConnected(outgoing, () => {
@@ -103,18 +109,18 @@ function join(client: Duplex, instance: Duplex, isWebSocket: boolean, onDropped:
     hasEnded = true;
   };
   const direction = (from: Duplex, to: Duplex, farewell: () => Uint8Array): CloseStream => {
-    const onCloseFrame = (code = NORMAL): void => onEnd(from === instance && code !== NORMAL);
-    const frames = isWebSocket ? new Frames(onCloseFrame) : undefined;
+    const onCloseFrame = (code = CLOSE_NORMAL): void => onEnd(from === instance && code !== CLOSE_NORMAL);
+    const frames = isWebSocket ? new WebSocketFraming(onCloseFrame) : undefined;
     for (const event of ["end", "close"]) from.once(event, () => onEnd(from === instance));
-    const stop = relay(from, to, frames ?? BYTES);
-    from.once("end", () => to.end()).once("close", () => hangUp(to));
+    const stop = relayStream(from, to, frames ?? BYTE_FRAMING);
+    from.once("end", () => to.end()).once("close", () => flushAndClose(to));
     return async (withinMs) => {
       await stop(withinMs);
       if (frames?.isBetween === true && !frames.hasClosed && to.writable) to.write(farewell());
     };
   };
-  const down = direction(instance, client, () => closingFrame(RESTART, "client"));
-  const up = direction(client, instance, () => closingFrame(GOING_AWAY, "server"));
+  const down = direction(instance, client, () => closingFrame(CLOSE_RESTART, "client"));
+  const up = direction(client, instance, () => closingFrame(CLOSE_GOING_AWAY, "server"));
   return async (withinMs) => {
     // Close the direction toward the instance last. After receiving a close frame, the instance would drop the rest of any
     // frame that it is sending.
@@ -122,20 +128,20 @@ function join(client: Duplex, instance: Duplex, isWebSocket: boolean, onDropped:
     onEnd(false);
     await down(withinMs);
     await up(Math.max(0, withinMs - (performance.now() - begin)));
-    for (const side of [client, instance]) hangUp(side);
+    for (const side of [client, instance]) flushAndClose(side);
   };
 }
 
 /** Closes a connection after flushing the data written to it. */
-function hangUp(side: Duplex): void {
+function flushAndClose(side: Duplex): void {
   if (side.destroyed) return;
-  const patience = setTimeout(() => side.destroy(), FLUSH_MS_MAX).unref();
-  side.once("close", () => clearTimeout(patience));
-  letGo(side.end());
+  const timer = setTimeout(() => side.destroy(), FLUSH_MS_MAX).unref();
+  side.once("close", () => clearTimeout(timer));
+  closeAfterEnd(side.end());
 }
 
 /** Responds to an upgrade request with an edge proxy page and closes the connection. */
-export function refuseUpgrade(request: IncomingMessage, client: Duplex, page: EdgePage): void {
+export function rejectUpgrade(request: IncomingMessage, client: Duplex, page: EdgePage): void {
   const { type, body } = renderPage(page, request);
   const length = new TextEncoder().encode(body).length;
   const headers = Object.entries(pageHeaders(page, type))
@@ -145,11 +151,11 @@ export function refuseUpgrade(request: IncomingMessage, client: Duplex, page: Ed
     `HTTP/1.1 ${page.status} ${STATUS_CODES[page.status] ?? ""}\r\n` +
       `${headers}Content-Length: ${length}\r\nConnection: close\r\n\r\n${body}`,
   );
-  letGo(client);
+  closeAfterEnd(client);
 }
 
 /** Closes a connection after its last byte. Keeps reading, because a paused socket does not report that the peer has closed. */
-function letGo(side: Duplex): void {
+function closeAfterEnd(side: Duplex): void {
   side.resume();
   finished(side, { readable: false }, () => setTimeout(() => side.destroy(), KEEP_MS_MAX).unref());
 }

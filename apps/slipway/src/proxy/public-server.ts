@@ -7,29 +7,29 @@ import { Server as TlsServer } from "node:tls";
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
-import { BACKLOG, listen, listenNear, stopListening } from "../network/listen.ts";
-import { BodyWatch } from "./body-watch.ts";
+import { LISTEN_BACKLOG, listen, listenOnFreePort, stopListening } from "../network/listen.ts";
+import { BodyStallMonitor } from "./body-watch.ts";
 import type { Certificate } from "./certificate.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
-import { pathOf, VISIT_HEADER } from "./forwarded-headers.ts";
-import { FRONT_DEFAULTS, type Front, type FrontSettings, type Ports } from "./front.ts";
+import { requestPath, SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
+import { LISTENER_DEFAULTS, type EdgeListener, type ListenerSettings, type EdgePorts } from "./front.ts";
 import { isGrpcCall, pageAsStatus } from "./grpc.ts";
-import { Http2Front, PROTOCOLS } from "./http2-front.ts";
+import { Http2Listener, ALPN_PROTOCOLS } from "./http2-front.ts";
 import { Http2Pool } from "./http2-pool.ts";
 import { LinkPorts } from "./link-ports.ts";
-import { originOf, trustProxies, type Origin } from "./origin.ts";
+import { requestOrigin, parseTrustedProxies, type RequestOrigin } from "./origin.ts";
 import { httpsRequired } from "./pages.ts";
-import { PriorKnowledge } from "./prior-knowledge.ts";
-import { answerWithHeaders, proxyHttp2 } from "./proxy-http2.ts";
+import { H2cDetector } from "./prior-knowledge.ts";
+import { sendHeadersOnly, proxyHttp2 } from "./proxy-http2.ts";
 import { proxyRequest } from "./proxy-request.ts";
-import { proxyUpgrade, refuseUpgrade } from "./proxy-upgrade.ts";
+import { proxyUpgrade, rejectUpgrade } from "./proxy-upgrade.ts";
 import type { CloseStream } from "./relay.ts";
 import { lacksAsset } from "./request-purpose.ts";
-import { Routing, type Call } from "./routing.ts";
-import { SecureHosts } from "./secure-hosts.ts";
-import type { Snapshot } from "./snapshot.ts";
-import { CLIENT_CLOSED, Traffic } from "./traffic.ts";
-import { UnderWay } from "./under-way.ts";
+import { RequestRouter, type RoutedRequest } from "./routing.ts";
+import { TlsContexts } from "./secure-hosts.ts";
+import type { RoutingSnapshot } from "./snapshot.ts";
+import { CLIENT_CLOSED, TrafficCounter } from "./traffic.ts";
+import { InFlightTracker } from "./under-way.ts";
 
 /**
  * The idle timeout for connections to instances. It is short because many servers close idle connections after a few seconds
@@ -61,31 +61,31 @@ const OTHER_FAMILY: Readonly<Record<string, string>> = { "127.0.0.1": "::1", "0.
 export interface ListeningPort {
   /** The host and port settings that produced these ports. */
   readonly wanted: string;
-  readonly ports: Ports;
+  readonly ports: EdgePorts;
   readonly isSecure: boolean;
 }
 
 /** The public server in front of all applications. It selects the application by host name. */
-export class PublicServer implements Front {
+export class PublicServer implements EdgeListener {
   readonly #servers: Server[] = [];
   readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_MS_MAX });
   readonly #pool = new Http2Pool();
-  readonly #traffic = new Traffic();
-  readonly #bodies = new BodyWatch(this.#traffic);
-  readonly #underWay = new UnderWay();
-  readonly #routing = new Routing(this.#traffic, this.#underWay);
+  readonly #traffic = new TrafficCounter();
+  readonly #bodies = new BodyStallMonitor(this.#traffic);
+  readonly #inFlight = new InFlightTracker();
+  readonly #routing = new RequestRouter(this.#traffic, this.#inFlight);
   readonly #open = new Set<ServerResponse>();
   /** Connections that requested a protocol upgrade. Node's servers no longer track them. */
   readonly #upgraded = new Set<Duplex>();
-  readonly #http2 = new Http2Front((request, response) => this.#serveRequest(request, response));
-  readonly #priorKnowledge = new PriorKnowledge((socket) => this.#http2.take(socket));
+  readonly #http2 = new Http2Listener((request, response) => this.#serveRequest(request, response));
+  readonly #priorKnowledge = new H2cDetector((socket) => this.#http2.take(socket));
   readonly #onProblem: (message: string) => void;
   readonly #links: LinkPorts;
-  #trusted: BlockList = trustProxies(FRONT_DEFAULTS.trustedProxies);
-  #trustedHeaders: readonly string[] = FRONT_DEFAULTS.trustedHeaders;
-  #secure = new SecureHosts([], () => undefined);
-  #wanted = "";
-  #ports: Ports = { port: 0, tlsPort: undefined };
+  #trusted: BlockList = parseTrustedProxies(LISTENER_DEFAULTS.trustedProxies);
+  #trustedHeaders: readonly string[] = LISTENER_DEFAULTS.trustedHeaders;
+  #secure = new TlsContexts([], () => undefined);
+  #requested = "";
+  #ports: EdgePorts = { port: 0, tlsPort: undefined };
   #isLeaving = false;
   #sweeper: ReturnType<typeof setInterval> | undefined;
 
@@ -98,25 +98,25 @@ export class PublicServer implements Front {
     this.#links = new LinkPorts({ createServer: () => this.#createServer(false), host: linkHost, onProblem });
   }
 
-  async listen(settings: FrontSettings, last?: Ports): Promise<Ports> {
-    this.#trusted = trustProxies(settings.trustedProxies);
+  async listen(settings: ListenerSettings, last?: EdgePorts): Promise<EdgePorts> {
+    this.#trusted = parseTrustedProxies(settings.trustedProxies);
     this.#trustedHeaders = settings.trustedHeaders;
     this.#routing.heldMsMax = settings.heldMsMax;
     this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
     const { host, port, tlsPort } = settings;
-    const wanted = `${host} ${port} ${tlsPort}`;
-    if (this.#wanted === wanted) return this.#ports;
+    const requested = `${host} ${port} ${tlsPort}`;
+    if (this.#requested === requested) return this.#ports;
     for (const server of this.#servers) stopListening(server);
     this.#ports = {
       port: await this.#listenOn(host, last?.port ?? port, false),
       tlsPort: tlsPort === undefined ? undefined : await this.#listenOn(host, last?.tlsPort ?? tlsPort, true),
     };
-    this.#wanted = wanted;
+    this.#requested = requested;
     return this.#ports;
   }
 
-  async #listenOn(host: string, wanted: number, isSecure: boolean): Promise<number> {
-    const port = await listenNear(this.#serve(isSecure), wanted, host);
+  async #listenOn(host: string, requested: number, isSecure: boolean): Promise<number> {
+    const port = await listenOnFreePort(this.#serve(isSecure), requested, host);
     const other = OTHER_FAMILY[host];
     if (other !== undefined) await listen(this.#serve(isSecure), port, other).catch(() => undefined); // IPv6 may be unavailable.
     return port;
@@ -124,30 +124,30 @@ export class PublicServer implements Front {
 
   /** Takes over a port from the edge proxy that is being replaced. */
   adopt({ wanted, ports, isSecure }: ListeningPort, server: NetServer): void {
-    this.#wanted = wanted;
+    this.#requested = wanted;
     this.#ports = ports;
-    this.#serve(isSecure).listen(server, BACKLOG);
+    this.#serve(isSecure).listen(server, LISTEN_BACKLOG);
   }
 
   /** Returns the listening ports, for handover to a successor. */
   listening(): readonly { readonly port: ListeningPort; readonly server: NetServer }[] {
-    const facts = { wanted: this.#wanted, ports: this.#ports };
+    const info = { wanted: this.#requested, ports: this.#ports };
     return this.#servers.flatMap((server) =>
-      server.listening ? [{ port: { ...facts, isSecure: server instanceof TlsServer }, server }] : [],
+      server.listening ? [{ port: { ...info, isSecure: server instanceof TlsServer }, server }] : [],
     );
   }
 
   certificates(all: readonly Certificate[]): void {
-    this.#secure = new SecureHosts(all, this.#onProblem);
+    this.#secure = new TlsContexts(all, this.#onProblem);
   }
 
-  take(snapshot: Snapshot): void {
+  take(snapshot: RoutingSnapshot): void {
     this.#routing.take(snapshot);
     if (!this.#isLeaving) this.#links.take(snapshot.hosts);
   }
 
   whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void> {
-    return this.#underWay.whenDrained(deployment, signal, options);
+    return this.#inFlight.whenDrained(deployment, signal, options);
   }
 
   onWanted(listener: (host: string, deployment: string) => void): void {
@@ -188,7 +188,7 @@ export class PublicServer implements Front {
     const begin = performance.now();
     const closing = setInterval(() => {
       const ms = performance.now() - begin;
-      this.#underWay.closeStreams();
+      this.#inFlight.closeStreams();
       for (const server of [...this.#servers, ...links]) {
         if (ms >= idleMs) server.closeIdleConnections();
         if (ms >= CLOSE_MS_MAX) server.closeAllConnections();
@@ -225,7 +225,7 @@ export class PublicServer implements Front {
     const server = isSecure
       ? createSecureServer({
           ...options,
-          ALPNProtocols: [...PROTOCOLS],
+          ALPNProtocols: [...ALPN_PROTOCOLS],
           SNICallback: (host, done) => done(null, this.#secure.find(host)),
         })
       : createServer(options);
@@ -252,7 +252,7 @@ export class PublicServer implements Front {
   async #onRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.on("error", () => undefined); // The response is closed as well.
     this.#open.add(response);
-    const call = this.#callOf(request, () => response.destroyed);
+    const call = this.#toRoutedRequest(request, () => response.destroyed);
     const onStatus = (status: number): void => this.#traffic.count(call, status);
     response.once("close", () => {
       this.#open.delete(response);
@@ -260,17 +260,17 @@ export class PublicServer implements Front {
       if (call.headersAt === 0) onStatus(CLIENT_CLOSED);
       else this.#traffic.countCancelled(call, response.statusCode);
     });
-    const challenge = this.#challengeAnswer(request);
+    const challenge = this.#challengeResponse(request);
     if (challenge !== undefined) return void response.end(challenge);
     const elsewhere = this.#secureAddress(call);
-    if (elsewhere !== undefined) return answer(request, response, httpsRequired(elsewhere));
+    if (elsewhere !== undefined) return sendPage(request, response, httpsRequired(elsewhere));
     const page = await this.#routing.send(call, ({ target, additions, passage, leave }) => {
       const onHead = (): void => {
         leave?.();
         call.headersAt = performance.now();
         if (this.#isLeaving) response.shouldKeepAlive = false;
       };
-      const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, response, close);
+      const onStream = (close: CloseStream): void => this.#inFlight.keepAsStream(passage, response, close);
       const { origin } = call;
       const exchange = {
         request,
@@ -293,12 +293,12 @@ export class PublicServer implements Front {
     if (page === undefined || response.destroyed) return;
     if (this.#isLeaving) response.shouldKeepAlive = false;
     onStatus(page.status);
-    answer(request, response, page);
+    sendPage(request, response, page);
   }
 
   async #onUpgrade(request: IncomingMessage, client: Duplex, head: Uint8Array): Promise<void> {
     this.#upgraded.add(client);
-    const call = this.#callOf(request, () => client.destroyed);
+    const call = this.#toRoutedRequest(request, () => client.destroyed);
     const onStatus = (status: number): void => this.#traffic.count(call, status);
     client.once("close", () => {
       this.#upgraded.delete(client);
@@ -307,7 +307,7 @@ export class PublicServer implements Front {
     client.on("error", () => client.destroy());
     const page = await this.#routing.send(call, ({ target, additions, passage }) => {
       passage.cut = () => client.destroy();
-      const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, client, close);
+      const onStream = (close: CloseStream): void => this.#inFlight.keepAsStream(passage, client, close);
       const onDropped = (): void => this.#traffic.countLateFailure(call, "droppedSocket");
       return proxyUpgrade(
         { request, client, head, origin: call.origin, additions, passage, onStatus, onStream, onDropped },
@@ -316,15 +316,15 @@ export class PublicServer implements Front {
     });
     if (page === undefined || !client.writable) return;
     onStatus(page.status);
-    refuseUpgrade(request, client, page);
+    rejectUpgrade(request, client, page);
   }
 
-  #callOf(request: IncomingMessage, isGone: () => boolean): Call {
-    const origin: Origin = originOf(request, this.#trusted, this.#trustedHeaders);
+  #toRoutedRequest(request: IncomingMessage, isGone: () => boolean): RoutedRequest {
+    const origin: RequestOrigin = requestOrigin(request, this.#trusted, this.#trustedHeaders);
     // The Host header without its port or the trailing dot of a fully qualified name.
-    const asked = (request.headers.host ?? "").replace(/\.?(:\d*)?$/, "").toLowerCase();
-    const host = this.#links.hostAt(request.socket.localPort) ?? asked;
-    const visit = String(request.headers[VISIT_HEADER] ?? "");
+    const requested = (request.headers.host ?? "").replace(/\.?(:\d*)?$/, "").toLowerCase();
+    const host = this.#links.hostByPort(request.socket.localPort) ?? requested;
+    const visit = String(request.headers[SMOKE_TEST_HEADER] ?? "");
     const arrivedAt = performance.now();
     return {
       request,
@@ -344,19 +344,19 @@ export class PublicServer implements Front {
     };
   }
 
-  #challengeAnswer({ url = "" }: IncomingMessage): string | undefined {
+  #challengeResponse({ url = "" }: IncomingMessage): string | undefined {
     return url.startsWith(CHALLENGE_PATH)
       ? this.#routing.challenge(url.slice(CHALLENGE_PATH.length))
       : undefined;
   }
 
   /** Returns the https URL to redirect to, if the request used plain HTTP and the host name has a certificate. */
-  #secureAddress({ host, origin, request, visit }: Call): string | undefined {
+  #secureAddress({ host, origin, request, visit }: RoutedRequest): string | undefined {
     const { tlsPort } = this.#ports;
     if (tlsPort === undefined || origin.protocol !== "http" || visit !== "") return undefined;
     if (this.#secure.find(host) === undefined) return undefined;
-    const asked = pathOf(request);
-    const path = /^\/[\x21-\x7E]*$/.test(asked) ? asked : "/";
+    const requested = requestPath(request);
+    const path = /^\/[\x21-\x7E]*$/.test(requested) ? requested : "/";
     return `https://${host}${tlsPort === TLS_PORT ? "" : `:${tlsPort}`}${path}`;
   }
 
@@ -381,10 +381,10 @@ export class PublicServer implements Front {
   }
 }
 
-function answer(request: IncomingMessage, response: ServerResponse, page: EdgePage): void {
+function sendPage(request: IncomingMessage, response: ServerResponse, page: EdgePage): void {
   if (isGrpcCall(request)) {
     request.resume();
-    return answerWithHeaders(response, pageAsStatus(page));
+    return sendHeadersOnly(response, pageAsStatus(page));
   }
   const { type, body } = renderPage(page, request);
   response.writeHead(page.status, pageHeaders(page, type)).end(request.method === "HEAD" ? "" : body);

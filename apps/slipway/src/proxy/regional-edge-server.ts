@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type {
   DrainOptions,
-  EdgeAnswer,
+  EdgeResponse,
   EdgeRoute,
   HostTraffic,
   RegionEdge,
@@ -10,7 +10,7 @@ import type {
 import type { Region } from "../model/interfaces/region.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { EdgeServer } from "./edge-server.ts";
-import type { Front, FrontSettings } from "./front.ts";
+import type { EdgeListener, ListenerSettings } from "./front.ts";
 import type { RegionView } from "./snapshot.ts";
 
 const RETRY_MS = 250;
@@ -26,9 +26,9 @@ export class RegionalEdgeServer extends EdgeServer {
   /** The deployment of each host name. */
   readonly #deployments = new Map<string, string>();
 
-  constructor(regions: readonly EdgeRegion[], front: Front, settings: Partial<FrontSettings>) {
+  constructor(regions: readonly EdgeRegion[], listener: EdgeListener, settings: Partial<ListenerSettings>) {
     const served = regions.filter(({ edge }) => edge?.isExclusive !== true);
-    super(served, front, settings);
+    super(served, listener, settings);
     this.#regions = regions;
     this.#edges = regions.flatMap(({ edge }) => edge ?? []);
   }
@@ -46,7 +46,7 @@ export class RegionalEdgeServer extends EdgeServer {
     deployment?: string,
     path?: string,
     only?: string,
-  ): Promise<EdgeAnswer> {
+  ): Promise<EdgeResponse> {
     const regions = this.#regions.filter(({ name }) => only === undefined || name === only);
     for (; ; await sleep(RETRY_MS, undefined, { signal })) {
       const target = deployment ?? this.#deployments.get(host);
@@ -65,11 +65,11 @@ export class RegionalEdgeServer extends EdgeServer {
   }
 
   override async whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void> {
-    const drainAll = async (given: DrainOptions | undefined): Promise<number> => {
+    const drainAll = async (input: DrainOptions | undefined): Promise<number> => {
       const begunAt = performance.now();
       await Promise.all([
-        super.whenDrained(deployment, signal, given),
-        ...this.#edges.map((edge) => edge.whenDrained(deployment, signal, given)),
+        super.whenDrained(deployment, signal, input),
+        ...this.#edges.map((edge) => edge.whenDrained(deployment, signal, input)),
       ]);
       return performance.now() - begunAt;
     };

@@ -11,9 +11,9 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { makeCertificate, until } from "@holdfast/testkit";
 
-import { Events } from "./relay.ts";
+import { SseFraming } from "./relay.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
-import { Frames } from "./websocket-frames.ts";
+import { WebSocketFraming } from "./websocket-frames.ts";
 
 const { signal } = new AbortController();
 const { cert, key } = makeCertificate({ names: [HOST] });
@@ -33,9 +33,9 @@ function frame(length, { isMasked = false, first = 0x82 } = {}) {
 function endsIn(units, data, size) {
   const ends = [];
   for (let offset = 0; offset < data.length; offset += size) {
-    const piece = data.subarray(offset, offset + size);
-    for (let at = 0; at < piece.length;) {
-      at = units.read(piece, at);
+    const chunk = data.subarray(offset, offset + size);
+    for (let at = 0; at < chunk.length;) {
+      at = units.read(chunk, at);
       if (units.isBetween) ends.push(offset + at);
     }
   }
@@ -55,7 +55,7 @@ it("finds the boundaries of frames of every length, however the data is chunked"
   let sum = 0;
   const ends = all.map(({ length }) => (sum += length));
   for (const size of [1, 3, 1_000, sum]) {
-    const frames = new Frames();
+    const frames = new WebSocketFraming();
     assert.deepEqual(endsIn(frames, Buffer.concat(all), size), ends);
     assert.equal(frames.hasClosed, false);
   }
@@ -68,9 +68,9 @@ it("finds event boundaries with every line ending, and does not treat a comment 
     );
     const data = Buffer.from(parts.join(""));
     const ends = [parts[0].length, parts[0].length + parts[1].length];
-    assert.deepEqual(endsIn(new Events(), data, data.length), ends);
+    assert.deepEqual(endsIn(new SseFraming(), data, data.length), ends);
     const inPieces = end === "\r\n" ? ends.flatMap((at) => [at - 1, at]) : ends;
-    assert.deepEqual(endsIn(new Events(), data, 1), inPieces);
+    assert.deepEqual(endsIn(new SseFraming(), data, 1), inPieces);
   }
 });
 
@@ -162,15 +162,15 @@ describe("streams during a traffic switch", () => {
   }
 
   it("writes no close frame inside an unfinished frame or after the application's own close frame", async () => {
-    const begun = [frame(100).subarray(0, 50), frame(0, { first: 0x88 })];
+    const started = [frame(100).subarray(0, 50), frame(0, { first: 0x88 })];
     const clients = [];
-    for (const data of begun) {
+    for (const data of started) {
       clients.push(await webSocket());
       application.resume().write(data);
     }
     await until(() => clients.every((client) => client.readableLength > 0));
     await leadTo("one", 2, "held");
-    assert.deepEqual(await Promise.all(clients.map((client) => buffer(client))), begun);
+    assert.deepEqual(await Promise.all(clients.map((client) => buffer(client))), started);
   });
 
   it("delivers everything that an application sent before it closed", async () => {

@@ -3,7 +3,7 @@
 import type { Readable, Writable } from "node:stream";
 
 /** Tracks the boundaries of a stream's units, such as frames or events. */
-export interface Units {
+export interface StreamFraming {
   /** True if the data read so far ends at a unit boundary. */
   readonly isBetween: boolean;
   /** Reads from `start` to the end of the next unit or of the data, and returns that offset. */
@@ -17,7 +17,7 @@ export type CloseStream = (withinMs: number) => Promise<void>;
  * Forwards all data without ending `to`. The returned function stops the relay after the current unit, discards the rest,
  * and resolves once stopped. The relay stops mid-unit if the timeout expires or either side closes.
  */
-export function relay(from: Readable, to: Writable, units: Units): CloseStream {
+export function relayStream(from: Readable, to: Writable, units: StreamFraming): CloseStream {
   const stopped = Promise.withResolvers<void>();
   let isStopping = false;
   const pass = (data: Uint8Array): void => {
@@ -35,18 +35,18 @@ export function relay(from: Readable, to: Writable, units: Units): CloseStream {
   return (withinMs) => {
     isStopping = true;
     if (units.isBetween) stop();
-    const patience = setTimeout(stop, withinMs);
-    return stopped.promise.finally(() => clearTimeout(patience));
+    const timer = setTimeout(stop, withinMs);
+    return stopped.promise.finally(() => clearTimeout(timer));
   };
 }
 
 /** The framing for opaque streams, which can stop at any byte. */
-export const BYTES: Units = { isBetween: true, read: (data) => data.length };
+export const BYTE_FRAMING: StreamFraming = { isBetween: true, read: (data) => data.length };
 
 const [LF, CR, COLON] = [0x0a, 0x0d, 0x3a];
 
 /** The framing for server-sent events. An empty line ends an event. A comment line (leading colon) does not start one. */
-export class Events implements Units {
+export class SseFraming implements StreamFraming {
   #last = LF;
   #hasFields = false;
 

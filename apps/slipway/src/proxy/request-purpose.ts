@@ -5,7 +5,7 @@ import type { IncomingMessage } from "node:http";
 import { hasBody } from "./proxy-request.ts";
 
 /** A "file" has the path of an asset, but no header shows that a page has requested it. */
-export type Purpose = "page" | "asset" | "file" | "other";
+export type RequestPurpose = "page" | "asset" | "file" | "other";
 
 /** The values of Sec-Fetch-Dest with which a browser requests a page. Every other value except "empty" is an asset. */
 const PAGE_DESTINATIONS = new Set(["document", "iframe", "frame", "fencedframe", "embed", "object"]);
@@ -17,7 +17,7 @@ const HTML = /text\/html/i;
 const [OK, NOT_FOUND] = [200, 404];
 
 /** A request for an asset or a file has a safe method and no body. */
-export function purposeOf(request: IncomingMessage): Purpose {
+export function requestPurpose(request: IncomingMessage): RequestPurpose {
   const { method, url = "", headers } = request;
   const destination = headers["sec-fetch-dest"];
   if (destination !== undefined && PAGE_DESTINATIONS.has(destination)) return "page";

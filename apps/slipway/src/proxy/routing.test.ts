@@ -2,20 +2,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 
-import { Routing, SAME_INSTANCE_DELAY_MS } from "./routing.ts";
-import { Traffic } from "./traffic.ts";
-import { PLACE_MS, PLACES } from "./turnstile.ts";
-import { UnderWay } from "./under-way.ts";
+import { RequestRouter, SAME_INSTANCE_DELAY_MS } from "./routing.ts";
+import { TrafficCounter } from "./traffic.ts";
+import { ADMISSION_SLOT_MS, ADMISSION_SLOTS } from "./turnstile.ts";
+import { InFlightTracker } from "./under-way.ts";
 
 const HOST = "shop.localhost";
 const REFUSED = { kind: "failed", reason: "refused", isSent: false, isBrokenOff: true };
 
-/** Creates a `Routing` on a mock clock. `arrived` lists the requests that have reached an instance. */
+/** Creates a `RequestRouter` on a mock clock. `arrived` lists the requests that have reached an instance. */
 function harness(t) {
   let now = 0;
   t.mock.timers.enable({ apis: ["setTimeout"] });
   t.mock.method(performance, "now", () => now);
-  const routing = new Routing(new Traffic(), new UnderWay());
+  const routing = new RequestRouter(new TrafficCounter(), new InFlightTracker());
   const arrived = [];
   const gone = new Set();
   let visitors = 0;
@@ -61,31 +61,31 @@ function harness(t) {
 test("held requests reach the new version in order, a few at a time, and new requests do not wait for them", async (t) => {
   const { arrived, lead, come, pass, end } = harness(t);
   await lead("shop-1", "held");
-  await come(3 * PLACES);
+  await come(3 * ADMISSION_SLOTS);
   await lead("shop-2");
-  assert.equal(arrived.length, PLACES);
+  assert.equal(arrived.length, ADMISSION_SLOTS);
   await end(arrived.slice(0, 10));
-  assert.equal(arrived.length, PLACES + 10);
-  await pass(PLACE_MS);
-  assert.equal(arrived.length, 2 * PLACES + 10, "slow requests make room");
-  await end(arrived.slice(0, PLACES + 10));
-  assert.equal(arrived.length, 2 * PLACES + 10, "and do not make it again at their end");
+  assert.equal(arrived.length, ADMISSION_SLOTS + 10);
+  await pass(ADMISSION_SLOT_MS);
+  assert.equal(arrived.length, 2 * ADMISSION_SLOTS + 10, "slow requests make room");
+  await end(arrived.slice(0, ADMISSION_SLOTS + 10));
+  assert.equal(arrived.length, 2 * ADMISSION_SLOTS + 10, "and do not make it again at their end");
   assert(arrived.every(({ number }, index) => number === index));
   await come(1);
-  assert.equal(arrived.at(-1).number, 3 * PLACES);
+  assert.equal(arrived.at(-1).number, 3 * ADMISSION_SLOTS);
 });
 
 test("a queued request follows the route in effect when it is released, and is dropped if its client has left", async (t) => {
   const { arrived, gone, lead, come, end } = harness(t);
   await lead("shop-1", "held");
-  await come(PLACES + 2);
+  await come(ADMISSION_SLOTS + 2);
   await lead("shop-2");
-  gone.add(PLACES);
+  gone.add(ADMISSION_SLOTS);
   await lead("shop-3");
   await end(arrived.slice(0, 1));
   assert.deepEqual(
-    arrived.slice(PLACES).map(({ number, deployment }) => [number, deployment]),
-    [[PLACES + 1, "shop-3"]],
+    arrived.slice(ADMISSION_SLOTS).map(({ number, deployment }) => [number, deployment]),
+    [[ADMISSION_SLOTS + 1, "shop-3"]],
   );
 });
 

@@ -3,17 +3,17 @@ import type { IncomingMessage } from "node:http";
 import type { EdgeRoute } from "../model/interfaces/edge.ts";
 import { CanarySplit } from "./canary-split.ts";
 import type { EdgePage } from "./edge-page.ts";
-import { FRONT_DEFAULTS } from "./front.ts";
+import { LISTENER_DEFAULTS } from "./front.ts";
 import { isGrpcCall } from "./grpc.ts";
-import type { Origin } from "./origin.ts";
+import type { RequestOrigin } from "./origin.ts";
 import * as pages from "./pages.ts";
-import { hasBody, type Outcome } from "./proxy-request.ts";
-import { purposeOf } from "./request-purpose.ts";
-import type { DeploymentTargets, Snapshot, Target } from "./snapshot.ts";
-import { cookieFor, TargetChoice, type ClientIdentity } from "./target-choice.ts";
-import type { Measured, Traffic } from "./traffic.ts";
-import { Turnstile } from "./turnstile.ts";
-import type { Passage, UnderWay } from "./under-way.ts";
+import { hasBody, type ProxyOutcome } from "./proxy-request.ts";
+import { requestPurpose } from "./request-purpose.ts";
+import type { DeploymentTargets, RoutingSnapshot, Upstream } from "./snapshot.ts";
+import { stickyCookie, LoadBalancer, type ClientIdentity } from "./target-choice.ts";
+import type { MeasuredRequest, TrafficCounter } from "./traffic.ts";
+import { AdmissionQueue } from "./turnstile.ts";
+import type { InFlightRequest, InFlightTracker } from "./under-way.ts";
 
 /**
  * The maximum number of times that one request is sent, across all instances. The limit prevents a request that crashes an
@@ -36,9 +36,9 @@ const SERVER_ERROR = 500;
 const PROXY_HEADERS = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
 
 /** A request that is being routed to an application. */
-export interface Call extends Measured {
+export interface RoutedRequest extends MeasuredRequest {
   readonly request: IncomingMessage;
-  readonly origin: Origin;
+  readonly origin: RequestOrigin;
   readonly host: string;
   readonly isGone: () => boolean;
   /** The value of the visit header. Slipway's own requests set it to the `pass` token followed by the deployment and region. */
@@ -47,11 +47,11 @@ export interface Call extends Measured {
   split: CanarySplit | undefined;
 }
 
-export interface Attempt {
-  readonly target: Target;
+export interface ProxyAttempt {
+  readonly target: Upstream;
   /** Headers to add to the response. */
   readonly additions: Readonly<Record<string, string>>;
-  readonly passage: Passage;
+  readonly passage: InFlightRequest;
   /**
    * Call this when the response starts. The instance has accepted the connection by then, so the next queued request can
    * proceed.
@@ -59,53 +59,53 @@ export interface Attempt {
   readonly leave: (() => void) | undefined;
 }
 
-interface DeploymentPlace {
+interface DeploymentRoute {
   readonly kind: "deployment";
   readonly deployment: string;
-  readonly targets: readonly Target[];
+  readonly targets: readonly Upstream[];
   readonly isAsleep: boolean;
   readonly isPerRequest: boolean;
   /** The page to return if the wait times out. */
   readonly page: EdgePage;
 }
 
-type Place = { readonly kind: "page"; readonly page: EdgePage } | DeploymentPlace;
+type ResolvedRoute = { readonly kind: "page"; readonly page: EdgePage } | DeploymentRoute;
 
 /**
  * Routes requests to instances according to the latest snapshot. Holds requests while an instance may still become
  * available.
  */
-export class Routing {
+export class RequestRouter {
   onWanted: (host: string, deployment: string) => void = () => undefined;
-  heldMsMax = FRONT_DEFAULTS.heldMsMax;
+  heldMsMax = LISTENER_DEFAULTS.heldMsMax;
   isClosing = false;
-  readonly #traffic: Traffic;
-  readonly #underWay: UnderWay;
-  readonly #choice = new TargetChoice();
-  readonly #turnstile = new Turnstile();
+  readonly #traffic: TrafficCounter;
+  readonly #inFlight: InFlightTracker;
+  readonly #choice = new LoadBalancer();
+  readonly #admission = new AdmissionQueue();
   readonly #waiting = new Set<() => void>();
   /** The time of the last start request for each deployment that is not running. */
-  readonly #asked = new Map<string, number>();
+  readonly #requested = new Map<string, number>();
   #hosts: ReadonlyMap<string, EdgeRoute> | undefined;
   #deployments: ReadonlyMap<string, DeploymentTargets> = new Map();
   #challenges: ReadonlyMap<string, string> = new Map();
   #pass: string | undefined;
 
-  constructor(traffic: Traffic, underWay: UnderWay) {
-    this.#underWay = underWay;
+  constructor(traffic: TrafficCounter, inFlight: InFlightTracker) {
+    this.#inFlight = inFlight;
     this.#traffic = traffic;
   }
 
-  take({ hosts, deployments, challenges, pass }: Snapshot): void {
+  take({ hosts, deployments, challenges, pass }: RoutingSnapshot): void {
     this.#hosts = new Map(hosts);
     this.#deployments = new Map(deployments);
     this.#challenges = new Map(challenges);
     this.#pass = pass;
-    this.#asked.clear();
+    this.#requested.clear();
     this.#choice.keep(deployments.flatMap(([, { targets }]) => targets));
     this.#traffic.keep(this.#hosts);
-    this.#underWay.take(this.#hosts, this.#deployments);
-    for (const [deployment, targets] of deployments) this.#underWay.abandon(deployment, targets);
+    this.#inFlight.take(this.#hosts, this.#deployments);
+    for (const [deployment, targets] of deployments) this.#inFlight.abandon(deployment, targets);
     for (const look of this.#waiting) look();
   }
 
@@ -119,7 +119,10 @@ export class Routing {
   }
 
   /** Calls `attempt` until it succeeds. Returns an error page if no attempt can succeed. */
-  async send(call: Call, attempt: (attempt: Attempt) => Promise<Outcome>): Promise<EdgePage | undefined> {
+  async send(
+    call: RoutedRequest,
+    attempt: (attempt: ProxyAttempt) => Promise<ProxyOutcome>,
+  ): Promise<EdgePage | undefined> {
     const { host, origin, request } = call;
     const client: ClientIdentity = { cookie: request.headers.cookie, address: origin.address };
     const silent = new Set<string>(); // Instances that received the request but did not respond.
@@ -129,19 +132,19 @@ export class Routing {
     let droppedBy: string | undefined = undefined;
     let leave: (() => void) | undefined = undefined; // Releases the request's turnstile slot.
     for (let sent = 0; ;) {
-      const place = this.#placeOf(call, client, silent, arrived);
-      if (place.kind === "page" || (leave !== undefined && call.isGone())) {
+      const resolved = this.#resolveRoute(call, client, silent, arrived);
+      if (resolved.kind === "page" || (leave !== undefined && call.isGone())) {
         leave?.();
-        return place.kind === "page" ? place.page : undefined;
+        return resolved.kind === "page" ? resolved.page : undefined;
       }
-      const { deployment, targets, isPerRequest } = place;
-      const isPaused = this.#underWay.isPaused(deployment, arrived);
+      const { deployment, targets, isPerRequest } = resolved;
+      const isPaused = this.#inFlight.isPaused(deployment, arrived);
       const target = isPaused ? undefined : this.#choice.choose(targets, client, silent, isPerRequest);
       if (target === undefined) {
         leave?.();
-        if (place.isAsleep) this.#want(host, deployment);
+        if (resolved.isAsleep) this.#requestWake(host, deployment);
         const left = arrived + this.heldMsMax - performance.now();
-        if (left <= 0 || this.isClosing) return place.page;
+        if (left <= 0 || this.isClosing) return resolved.page;
         await this.#nextChange(Math.min(left, LOOK_MS));
         if (call.isGone()) return undefined;
         hasWaited = true;
@@ -155,13 +158,13 @@ export class Routing {
       }
       if (hasWaited) {
         hasWaited = false;
-        leave = await this.#turnstile.enter(deployment, arrived);
+        leave = await this.#admission.enter(deployment, arrived);
         continue; // The route may have changed in the meantime.
       }
-      const additions = additionsOf(call, place, target, client);
-      const isRetryable = sent + 1 < SENT_MAX && mayRepeat(request);
-      const passage = this.#underWay.begin(host, deployment, target.address, isRetryable);
-      const outcome = await this.#tracked(call, { target, additions, passage, leave }, attempt);
+      const additions = extraHeaders(call, resolved, target, client);
+      const isRetryable = sent + 1 < SENT_MAX && isSafeToRetry(request);
+      const inFlight = this.#inFlight.begin(host, deployment, target.address, isRetryable);
+      const outcome = await this.#tracked(call, { target, additions, passage: inFlight, leave }, attempt);
       if (outcome.kind === "over") return undefined;
       if (outcome.kind === "declined") continue;
       const isCanary = call.split?.failed(deployment) === true;
@@ -179,10 +182,10 @@ export class Routing {
 
   /** Makes one attempt, and records its load and its result for the choice of instances. */
   async #tracked(
-    call: Call,
-    parts: Attempt,
-    attempt: (attempt: Attempt) => Promise<Outcome>,
-  ): Promise<Outcome> {
+    call: RoutedRequest,
+    parts: ProxyAttempt,
+    attempt: (attempt: ProxyAttempt) => Promise<ProxyOutcome>,
+  ): Promise<ProxyOutcome> {
     const { target, passage, leave } = parts;
     let hasFailed = true;
     this.#choice.loads.begin(target);
@@ -195,13 +198,13 @@ export class Routing {
       return outcome;
     } finally {
       this.#choice.loads.end(target, hasFailed);
-      this.#underWay.end(passage);
+      this.#inFlight.end(passage);
       leave?.();
     }
   }
 
   /** Includes a client's request in the traffic statistics, if its host name has a route. */
-  #track(call: Call): void {
+  #track(call: RoutedRequest): void {
     const route = this.#hosts?.get(call.host);
     if (route === undefined || this.#isOurs(call)) return;
     this.#traffic.visited(call.host);
@@ -209,27 +212,32 @@ export class Routing {
   }
 
   /** Returns true if the request comes from Slipway itself. */
-  #isOurs({ visit }: Call): boolean {
+  #isOurs({ visit }: RoutedRequest): boolean {
     return this.#pass !== undefined && visit.split(" ")[0] === this.#pass;
   }
 
-  #placeOf(call: Call, client: ClientIdentity, silent: ReadonlySet<string>, arrived: number): Place {
+  #resolveRoute(
+    call: RoutedRequest,
+    client: ClientIdentity,
+    silent: ReadonlySet<string>,
+    arrived: number,
+  ): ResolvedRoute {
     const { host, visit } = call;
     const isOurs = this.#isOurs(call);
-    const [, wanted, region] = isOurs ? visit.split(" ") : [];
-    const route = wanted === undefined ? this.#hosts?.get(host) : { deployment: wanted };
+    const [, requested, region] = isOurs ? visit.split(" ") : [];
+    const route = requested === undefined ? this.#hosts?.get(host) : { deployment: requested };
     const { deployment = "", state = "open", reason, balance, canary }: Partial<EdgeRoute> = route ?? {};
     call.canary = undefined;
     if (state === "offline") return { kind: "page", page: pages.offline(host, reason) };
     const isPerRequest = balance === undefined ? isGrpcCall(call.request) : balance === "request";
     if (this.#hosts === undefined || state === "held") {
-      const page = pages.heldTooLong(host);
+      const page = pages.waitTimedOut(host);
       return { kind: "deployment", deployment, targets: [], isAsleep: false, isPerRequest, page };
     }
-    if (deployment === "") return { kind: "page", page: this.#nothingAt(call) };
+    if (deployment === "") return { kind: "page", page: this.#noRoutePage(call) };
     const { targets = [], states, isBroken } = this.#deployments.get(deployment) ?? {};
     if (canary !== undefined && !isOurs) {
-      call.split ??= new CanarySplit(call, client, purposeOf(call.request), {
+      call.split ??= new CanarySplit(call, client, requestPurpose(call.request), {
         choice: this.#choice,
         traffic: this.#traffic,
         random: Math.random,
@@ -248,21 +256,21 @@ export class Routing {
         return { kind: "deployment", isAsleep: false, isPerRequest, page, ...version };
       }
     } else call.split = undefined;
-    if (isBroken === true) return { kind: "page", page: pages.broken(host) };
+    if (isBroken === true) return { kind: "page", page: pages.startFailed(host) };
     const page = pages.noInstance(host, deployment, states);
-    const isAsleep = states === undefined && wanted === undefined;
+    const isAsleep = states === undefined && requested === undefined;
     const allowed = region === undefined ? targets : targets.filter((target) => target.region === region);
     return { kind: "deployment", deployment, targets: allowed, isAsleep, isPerRequest, page };
   }
 
   /** Returns a deployment's healthy instances, or none if a drain holds its requests. */
-  #openTargets(deployment: string, arrived: number): readonly Target[] {
-    if (this.#underWay.isPaused(deployment, arrived)) return [];
+  #openTargets(deployment: string, arrived: number): readonly Upstream[] {
+    if (this.#inFlight.isPaused(deployment, arrived)) return [];
     return this.#deployments.get(deployment)?.targets ?? [];
   }
 
   /** Returns the page for a host without a route. Only local clients see the list of deployed applications. */
-  #nothingAt({ host, request: { headers, socket } }: Call): EdgePage {
+  #noRoutePage({ host, request: { headers, socket } }: RoutedRequest): EdgePage {
     const isBare = /^(localhost|127\.0\.0\.1|\[::1\]|)$/.test(host);
     const isNear = isBare || host.endsWith(".localhost");
     const port = /:\d+$/.exec(headers.host ?? "")?.[0] ?? "";
@@ -276,13 +284,13 @@ export class Routing {
     const isPassedOn = PROXY_HEADERS.some((name) => name in headers);
     const isFromHere = !isPassedOn && /^(::1|(::ffff:)?127\..*)$/.test(socket.remoteAddress ?? "");
     const shown = isNear && isFromHere ? links : [];
-    return isBare ? pages.index(shown) : pages.unknownHost(host, shown);
+    return isBare ? pages.hostIndex(shown) : pages.unknownHost(host, shown);
   }
 
-  #want(host: string, deployment: string): void {
+  #requestWake(host: string, deployment: string): void {
     const now = performance.now();
-    if (now - (this.#asked.get(deployment) ?? -Infinity) < LOOK_MS) return;
-    this.#asked.set(deployment, now);
+    if (now - (this.#requested.get(deployment) ?? -Infinity) < LOOK_MS) return;
+    this.#requested.set(deployment, now);
     this.onWanted(host, deployment);
   }
 
@@ -301,10 +309,10 @@ export class Routing {
 }
 
 /** Returns the headers that the edge proxy adds to the response of an instance. */
-function additionsOf(
-  { origin, split }: Call,
-  { deployment, targets, isPerRequest }: DeploymentPlace,
-  target: Target,
+function extraHeaders(
+  { origin, split }: RoutedRequest,
+  { deployment, targets, isPerRequest }: DeploymentRoute,
+  target: Upstream,
   client: ClientIdentity,
 ): Readonly<Record<string, string>> {
   const isSecure = origin.protocol === "https";
@@ -312,7 +320,7 @@ function additionsOf(
     "X-Slipway-Deployment": deployment,
     "X-Slipway-Region": target.region,
   };
-  const instanceCookie = isPerRequest ? undefined : cookieFor(target, targets.length, client, isSecure);
+  const instanceCookie = isPerRequest ? undefined : stickyCookie(target, targets.length, client, isSecure);
   const versionCookie = split?.cookie(isSecure);
   const pageCookie = split?.pageCookie(isSecure);
   // Header names are case-insensitive, so each key produces its own Set-Cookie header.
@@ -322,6 +330,6 @@ function additionsOf(
   return additions;
 }
 
-function mayRepeat(request: IncomingMessage): boolean {
+function isSafeToRetry(request: IncomingMessage): boolean {
   return REPEATABLE.has(request.method ?? "") && !hasBody(request);
 }

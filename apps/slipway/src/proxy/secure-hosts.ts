@@ -3,7 +3,7 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import { findForHost, type Certificate } from "./certificate.ts";
 
 /** The TLS contexts for all certificates, by host name. */
-export class SecureHosts {
+export class TlsContexts {
   readonly #contexts: ReadonlyMap<string, SecureContext>;
 
   /** Skips unusable certificates and reports them to `onProblem`. */

@@ -2,7 +2,7 @@ import type { EdgeRoute } from "../model/interfaces/edge.ts";
 import type { Address, Region } from "../model/interfaces/region.ts";
 
 /** A healthy instance that can receive requests. */
-export interface Target {
+export interface Upstream {
   /** Unique among the instances of a deployment. Clients see it in their affinity cookie. */
   readonly id: string;
   readonly region: string;
@@ -10,7 +10,7 @@ export interface Target {
 }
 
 export interface DeploymentTargets {
-  readonly targets: readonly Target[];
+  readonly targets: readonly Upstream[];
   /** Instances that have stopped responding. Absent in snapshots from older versions of Slipway. */
   readonly unresponsive?: readonly Address[];
   /** See `Instance.isStalled`. */
@@ -27,7 +27,7 @@ export interface DeploymentTargets {
 }
 
 /** The route of every host name and the instances of every deployment. The edge proxy replaces the snapshot as a whole. */
-export interface Snapshot {
+export interface RoutingSnapshot {
   readonly hosts: readonly (readonly [host: string, route: EdgeRoute])[];
   readonly deployments: readonly (readonly [deployment: string, DeploymentTargets])[];
   /**
@@ -46,10 +46,10 @@ export interface Snapshot {
 export type RegionView = Pick<Region, "name" | "list"> & Partial<Pick<Region, "onChange">>;
 
 /** Returns the instances of all deployments. */
-export function targetsOf(regions: readonly RegionView[]): ReadonlyMap<string, DeploymentTargets> {
+export function collectTargets(regions: readonly RegionView[]): ReadonlyMap<string, DeploymentTargets> {
   const found = new Map<
     string,
-    { targets: Target[]; unresponsive: Address[]; stalled: Address[]; states: string[]; isBroken: boolean }
+    { targets: Upstream[]; unresponsive: Address[]; stalled: Address[]; states: string[]; isBroken: boolean }
   >();
   const checked = new Set<string>();
   for (const region of regions) {

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 
 import { addressKey, InstanceLoads } from "./instance-load.ts";
-import type { Target } from "./snapshot.ts";
+import type { Upstream } from "./snapshot.ts";
 
 /**
  * How long an instance is excluded after its first connection failure, in milliseconds. Each further failure doubles the
@@ -19,12 +19,12 @@ export interface ClientIdentity {
 }
 
 /** Chooses an instance for each request. Temporarily excludes instances that do not accept connections. */
-export class TargetChoice {
+export class LoadBalancer {
   readonly loads = new InstanceLoads();
   readonly #failed = new Map<string, { readonly count: number; readonly until: number }>();
 
   /** Returns the instances that are not excluded. Includes the instances in `silent` only if there are no others. */
-  usable(targets: readonly Target[], silent: ReadonlySet<string>): readonly Target[] {
+  usable(targets: readonly Upstream[], silent: ReadonlySet<string>): readonly Upstream[] {
     const now = performance.now();
     const ready = targets.filter((target) => (this.#failed.get(addressKey(target))?.until ?? 0) <= now);
     const others = ready.filter(({ id }) => !silent.has(id));
@@ -37,17 +37,17 @@ export class TargetChoice {
    * instance then reassigns only that instance's clients.
    */
   choose(
-    targets: readonly Target[],
+    targets: readonly Upstream[],
     client: ClientIdentity,
     silent: ReadonlySet<string>,
     isPerRequest: boolean,
-  ): Target | undefined {
+  ): Upstream | undefined {
     const usable = this.usable(targets, silent);
     if (usable.length < 2) return usable[0];
     if (isPerRequest) return this.loads.leastBusy(usable, performance.now());
-    const known = instanceIn(usable, client);
+    const known = readStickyCookie(usable, client);
     if (known !== undefined) return known;
-    const rank = (target: Target): string => hash("sha1", `${client.address} ${target.id}`);
+    const rank = (target: Upstream): string => hash("sha1", `${client.address} ${target.id}`);
     return usable.reduce((best, target) => (rank(target) > rank(best) ? target : best));
   }
 
@@ -55,7 +55,7 @@ export class TargetChoice {
    * Records a connection failure. Ignores failures that are reported while the instance is already excluded, because they
    * come from attempts that started earlier.
    */
-  failed(target: Target): void {
+  failed(target: Upstream): void {
     const before = this.#failed.get(addressKey(target));
     if (before !== undefined && performance.now() < before.until) return;
     const count = (before?.count ?? 0) + 1;
@@ -64,12 +64,12 @@ export class TargetChoice {
   }
 
   /** Resets the instance's failure count. */
-  answered(target: Target): void {
+  answered(target: Upstream): void {
     if (this.#failed.size > 0) this.#failed.delete(addressKey(target));
   }
 
   /** Forgets instances that no longer exist, because a new instance may reuse their port. */
-  keep(targets: readonly Target[]): void {
+  keep(targets: readonly Upstream[]): void {
     this.loads.keep(targets);
     const keys = new Set(targets.map(addressKey));
     for (const key of this.#failed.keys()) if (!keys.has(key)) this.#failed.delete(key);
@@ -77,7 +77,10 @@ export class TargetChoice {
 }
 
 /** Returns the instance that the client's cookie names. */
-export function instanceIn(targets: readonly Target[], { cookie }: ClientIdentity): Target | undefined {
+export function readStickyCookie(
+  targets: readonly Upstream[],
+  { cookie }: ClientIdentity,
+): Upstream | undefined {
   const id = COOKIE.exec(cookie ?? "")?.[1];
   return targets.find((target) => target.id === id);
 }
@@ -86,8 +89,8 @@ export function instanceIn(targets: readonly Target[], { cookie }: ClientIdentit
  * Returns the Set-Cookie value that pins a client to the instance. Returns undefined if there is only one instance or the
  * client already has the cookie.
  */
-export function cookieFor(
-  target: Target,
+export function stickyCookie(
+  target: Upstream,
   count: number,
   { cookie }: ClientIdentity,
   isSecure: boolean,

@@ -98,8 +98,8 @@ describe("the edge proxy with TLS", () => {
       const answered = once(stream, "response");
       if (body !== "") stream.end(body);
       const [headers] = (await answered) as [IncomingHttpHeaders & IncomingHttpStatusHeader];
-      const answer = Buffer.concat(await stream.toArray()).toString();
-      return [headers[":status"], headers["set-cookie"], answer];
+      const response = Buffer.concat(await stream.toArray()).toString();
+      return [headers[":status"], headers["set-cookie"], response];
     };
     const host = `${HOST}:${harness.edge.tlsPort}`;
     const expected = (body: string) => [201, ["a=1", "b=2"], `1.1 ${host} c=3; d=4 ${body}`];

@@ -8,7 +8,7 @@ import { until } from "@holdfast/testkit";
 import { percentile } from "../model/traffic-counts.ts";
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
-import { Traffic } from "./traffic.ts";
+import { TrafficCounter } from "./traffic.ts";
 
 describe("traffic through the edge proxy", () => {
   let harness: EdgeHarness;
@@ -78,7 +78,7 @@ describe("traffic through the edge proxy", () => {
 });
 
 it("latency is the time to the response headers, within 10%", () => {
-  const traffic = new Traffic();
+  const traffic = new TrafficCounter();
   for (let ms = 0.1; ms < 170_000; ms *= 1.013) {
     for (let count = 0; count < 100; count++)
       traffic.count({ environment: "env_shop", arrivedAt: 1, headersAt: 1 + ms }, 200);
@@ -89,7 +89,7 @@ it("latency is the time to the response headers, within 10%", () => {
 });
 
 it("samples that Slipway does not take are bounded, and the newest are kept", () => {
-  const traffic = new Traffic();
+  const traffic = new TrafficCounter();
   for (let index = 0; index < 60_000; index++)
     traffic.count({ environment: String(index), arrivedAt: 1, headersAt: 1 }, 200);
   const kept = [];

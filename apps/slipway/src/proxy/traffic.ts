@@ -4,7 +4,7 @@ import {
   addFailingClients,
   countRequest,
   emptyCounts,
-  SAMPLE_MS,
+  SAMPLE_INTERVAL_MS,
   type SampleVersion,
   type TrafficSample,
 } from "../model/traffic-counts.ts";
@@ -14,7 +14,7 @@ import { ClientWeights } from "./client-weights.ts";
 const WAITING_MAX = 50_000;
 const TAKEN_MAX = 1_000;
 /** Slipway counts as absent if it has not taken a sample for this many milliseconds. An ordinary restart is shorter. */
-export const ABSENT_MS = 120_000;
+export const SLIPWAY_ABSENT_MS = 120_000;
 /**
  * Replaces the status if the client disconnects while it waits for the response. This is not an HTTP status, so that no
  * response of an application can be mistaken for a disconnect.
@@ -32,7 +32,7 @@ const LATE_FAILURES = {
 } as const;
 
 /** The state of a request that has not been counted yet. */
-export interface Measured {
+export interface MeasuredRequest {
   /** The ID of the environment that the request counts for. Undefined if it does not count, or has been counted. */
   environment: string | undefined;
   /** The ID of the environment that the request has been counted for. */
@@ -55,9 +55,9 @@ export interface Measured {
 }
 
 /** Tracks the last request of each host name, and counts responses by environment until Slipway takes the counts. */
-export class Traffic {
+export class TrafficCounter {
   readonly #hosts = new Map<string, { -readonly [Key in keyof HostTraffic]: HostTraffic[Key] }>();
-  /** The samples that requests are currently counted into, by `keyOf`. They are also in `#waiting`. */
+  /** The samples that requests are currently counted into, by `sampleKey`. They are also in `#waiting`. */
   readonly #current = new Map<string, TrafficSample>();
   /** Oldest first. */
   readonly #waiting: TrafficSample[] = [];
@@ -77,7 +77,7 @@ export class Traffic {
    * Counts a request with an HTTP status or `CLIENT_CLOSED`. Only the first call for a request has an effect. Allocates once
    * per sample.
    */
-  count(request: Measured, outcome: number): void {
+  count(request: MeasuredRequest, outcome: number): void {
     const isAbandoned = outcome === CLIENT_CLOSED && request.inFlightAt !== undefined;
     const status = outcome === CLIENT_CLOSED ? CLIENT_CLOSED_STATUS : outcome;
     request.status ||= status;
@@ -92,43 +92,43 @@ export class Traffic {
    * Counts a gRPC call that its client has cancelled after a message. That is a normal end for a stream, but a canary whose
    * calls hang has more of them. Has no effect on a request that has been counted.
    */
-  countCancelled(request: Measured, status: number): void {
+  countCancelled(request: MeasuredRequest, status: number): void {
     const { environment, canary } = request;
     if (environment === undefined) return;
     this.count(request, status);
     if (canary === undefined) return;
-    const sample = this.#sampleOf(environment, canary, false, request.isExcluded);
+    const sample = this.#getSample(environment, canary, false, request.isExcluded);
     sample.cancelled = (sample.cancelled ?? 0) + 1;
   }
 
   /** Adds a failure to the canary comparison for a request whose response has started. Only the first call has an effect. */
-  countLateFailure(request: Measured, failure: keyof typeof LATE_FAILURES): void {
+  countLateFailure(request: MeasuredRequest, failure: keyof typeof LATE_FAILURES): void {
     const { countedFor, canary, status, client } = request;
     if (countedFor === undefined || canary === undefined || request.hasFailedLate === true) return;
     request.hasFailedLate = true;
     if (status >= SERVER_ERROR) return;
-    const weights = this.#weightsOf(canary);
-    const sample = this.#sampleOf(countedFor, canary, true, !weights.fail(client, !request.isExcluded));
+    const weights = this.#getWeights(canary);
+    const sample = this.#getSample(countedFor, canary, true, !weights.fail(client, !request.isExcluded));
     for (const name of LATE_FAILURES[failure]) sample[name] = (sample[name] ?? 0) + 1;
     addClientFailure(sample, weights, client);
   }
 
   /** Counts a request whose response body has stalled as in flight again (1), or ends that state (-1). */
-  countStall({ countedFor, canary }: Measured, change: 1 | -1): void {
+  countStall({ countedFor, canary }: MeasuredRequest, change: 1 | -1): void {
     if (countedFor !== undefined && canary !== undefined) this.#addInFlight(countedFor, canary, change);
   }
 
   /** Counts a failure of the canary for a request that the live version serves instead. `count` must still be called. */
-  countFallback(request: Measured, canary: SampleVersion, status: number): void {
+  countFallback(request: MeasuredRequest, canary: SampleVersion, status: number): void {
     this.#add({ ...request, canary }, status, true);
   }
 
   /** Counts a request as in flight at its version, until its next attempt or `count`. Has no effect without a canary. */
-  countAttempt(request: Measured): void {
+  countAttempt(request: MeasuredRequest): void {
     this.#moveInFlight(request, request.canary);
   }
 
-  #moveInFlight(request: Measured, to: SampleVersion | undefined): void {
+  #moveInFlight(request: MeasuredRequest, to: SampleVersion | undefined): void {
     const { environment, inFlightAt: from } = request;
     if (environment === undefined) return;
     if (from !== undefined) this.#addInFlight(environment, from, -1);
@@ -137,27 +137,27 @@ export class Traffic {
   }
 
   #addInFlight(environment: string, version: SampleVersion, change: number): void {
-    const sample = this.#sampleOf(environment, version, false, false);
+    const sample = this.#getSample(environment, version, false, false);
     sample.inFlight = (sample.inFlight ?? 0) + change;
   }
 
-  #add(request: Measured, status: number, isFallback: boolean): TrafficSample | undefined {
+  #add(request: MeasuredRequest, status: number, isFallback: boolean): TrafficSample | undefined {
     const { environment, canary, client, arrivedAt, headersAt } = request;
     if (environment === undefined) return undefined;
     const ms = (headersAt || performance.now()) - arrivedAt;
     if (canary === undefined) {
-      const sample = this.#sampleOf(environment, undefined, false, false);
+      const sample = this.#getSample(environment, undefined, false, false);
       countRequest(sample, status, ms);
       return sample;
     }
-    const weights = this.#weightsOf(canary);
+    const weights = this.#getWeights(canary);
     const hasFailed = status >= CLIENT_ERROR;
     request.isExcluded = !weights.admit(
       client,
       canary.deployment === deploymentOfStep(canary.step),
       hasFailed,
     );
-    const sample = this.#sampleOf(environment, canary, isFallback, request.isExcluded);
+    const sample = this.#getSample(environment, canary, isFallback, request.isExcluded);
     countRequest(sample, status, ms);
     if (status === SWITCHING_PROTOCOLS) sample.sockets = (sample.sockets ?? 0) + 1;
     if (hasFailed) {
@@ -167,20 +167,20 @@ export class Traffic {
     return sample;
   }
 
-  #weightsOf({ step }: SampleVersion): ClientWeights {
+  #getWeights({ step }: SampleVersion): ClientWeights {
     let weights = this.#weights.get(step);
     if (weights === undefined) this.#weights.set(step, (weights = new ClientWeights()));
     return weights;
   }
 
-  #sampleOf(
+  #getSample(
     environment: string,
     canary: SampleVersion | undefined,
     isFallback: boolean,
     isExcluded: boolean,
   ): TrafficSample {
-    const at = Math.floor(Date.now() / SAMPLE_MS) * SAMPLE_MS;
-    const key = keyOf(environment, canary, isFallback, isExcluded);
+    const at = Math.floor(Date.now() / SAMPLE_INTERVAL_MS) * SAMPLE_INTERVAL_MS;
+    const key = sampleKey(environment, canary, isFallback, isExcluded);
     let sample = this.#current.get(key);
     if (sample?.at !== at) {
       if (this.#waiting.length >= WAITING_MAX) this.takeSamples();
@@ -203,7 +203,7 @@ export class Traffic {
     const taken = this.#waiting.splice(0, TAKEN_MAX);
     for (const sample of taken) {
       const { environment, canary, isFallback = false, isExcluded = false } = sample;
-      const key = keyOf(environment, canary, isFallback, isExcluded);
+      const key = sampleKey(environment, canary, isFallback, isExcluded);
       if (this.#current.get(key) === sample) this.#current.delete(key);
     }
     return taken;
@@ -211,7 +211,7 @@ export class Traffic {
 
   /** Returns true if Slipway has stopped taking samples, and therefore cannot roll back a canary. */
   isUnattended(): boolean {
-    return Date.now() - (this.#waiting[0]?.at ?? Infinity) > SAMPLE_MS + ABSENT_MS;
+    return Date.now() - (this.#waiting[0]?.at ?? Infinity) > SAMPLE_INTERVAL_MS + SLIPWAY_ABSENT_MS;
   }
 
   /** Forgets the host names and the canary steps that no longer have a route. */
@@ -236,7 +236,7 @@ function addClientFailure(sample: TrafficSample, weights: ClientWeights, client:
   if (weights.hasStartedFailing(client)) addFailingClients(sample, 1n << BigInt(client));
 }
 
-function keyOf(
+function sampleKey(
   environment: string,
   canary: SampleVersion | undefined,
   isFallback: boolean,

@@ -2,12 +2,12 @@
  * The maximum number of held requests that are released to a deployment concurrently. It is below 128, the smallest accept
  * backlog that servers use.
  */
-export const PLACES = 100;
+export const ADMISSION_SLOTS = 100;
 /**
  * A request releases its slot if its response has not started after this many milliseconds, so slow requests do not block
  * the queue.
  */
-export const PLACE_MS = 250;
+export const ADMISSION_SLOT_MS = 250;
 
 interface Waiter {
   readonly arrived: number;
@@ -18,7 +18,7 @@ interface Waiter {
  * Releases held requests a few at a time, in arrival order. Releasing them all at once would overflow the instance's accept
  * backlog. The kernel silently drops the excess connections, which then hang for many seconds or fail.
  */
-export class Turnstile {
+export class AdmissionQueue {
   /** The queue of each deployment. A queue exists while at least one of its slots is in use. */
   readonly #lines = new Map<string, { taken: number; readonly waiting: Waiter[] }>();
 
@@ -31,7 +31,7 @@ export class Turnstile {
   async enter(deployment: string, arrived: number): Promise<() => void> {
     const line = this.#lines.get(deployment) ?? { taken: 0, waiting: [] };
     this.#lines.set(deployment, line);
-    if (line.taken < PLACES) line.taken += 1;
+    if (line.taken < ADMISSION_SLOTS) line.taken += 1;
     else await new Promise<void>((resolve) => insert(line.waiting, { arrived, admit: resolve }));
     let hasLeft = false;
     const leave = (): void => {
@@ -42,7 +42,7 @@ export class Turnstile {
       if (next !== undefined) next.admit();
       else if (--line.taken === 0) this.#lines.delete(deployment);
     };
-    const timer = setTimeout(leave, PLACE_MS);
+    const timer = setTimeout(leave, ADMISSION_SLOT_MS);
     return leave;
   }
 }

@@ -10,7 +10,7 @@ import { until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
-import { PLACES } from "./turnstile.ts";
+import { ADMISSION_SLOTS } from "./turnstile.ts";
 
 const EVENTS = { "Content-Type": "text/event-stream" };
 const { signal } = new AbortController();
@@ -25,8 +25,8 @@ function ask(path, options = {}) {
 }
 
 async function answerTo(path, options) {
-  const [answer] = await once(ask(path, options), "response");
-  return answer;
+  const [response] = await once(ask(path, options), "response");
+  return response;
 }
 
 async function webSocket() {
@@ -103,10 +103,10 @@ describe("a switch with open connections", () => {
   it("releases the next held request as soon as a stream has started", async (t) => {
     t.mock.timers.enable({ apis: ["setTimeout"] }); // Slots never time out.
     hold();
-    const answers = Array.from({ length: PLACES + 1 }, () => answerTo("/events"));
+    const answers = Array.from({ length: ADMISSION_SLOTS + 1 }, () => answerTo("/events"));
     while (harness.edge.traffic()[0]?.requests !== answers.length) await new Promise(setImmediate);
     harness.route("one", 3);
-    for (const answer of await Promise.all(answers)) answer.destroy();
+    for (const response of await Promise.all(answers)) response.destroy();
     t.mock.timers.reset();
   });
 

@@ -22,7 +22,7 @@ const SEALED_MS = 5_000;
 const LAST_UNIT_MS = 5_000;
 
 /** A request in flight at an instance. */
-export interface Passage {
+export interface InFlightRequest {
   readonly host: string;
   readonly deployment: string;
   /** The start time, from `performance.now()`. */
@@ -45,11 +45,11 @@ interface Drain extends DrainOptions {
  * Tracks the in-flight requests and streams of each deployment. Reports when a deployment is drained, and closes connections
  * that must not outlast a traffic switch.
  */
-export class UnderWay {
+export class InFlightTracker {
   /** In-flight requests by deployment, oldest first. Empty sets are removed. */
-  readonly #requests = new Map<string, Set<Passage>>();
+  readonly #requests = new Map<string, Set<InFlightRequest>>();
   /** WebSockets and event streams. They never complete, so a drain does not wait for them. */
-  readonly #streams = new Map<Passage, CloseStream>();
+  readonly #streams = new Map<InFlightRequest, CloseStream>();
   readonly #drains = new Map<string, Set<Drain>>();
   /** The time until which each drained deployment receives no requests. */
   readonly #sealed = new Map<string, number>();
@@ -62,7 +62,7 @@ export class UnderWay {
     this.#running = running;
     for (const { deployment = "", state } of hosts.values())
       if (state === "held") this.#sealed.delete(deployment);
-    for (const stream of this.#streams.keys()) this.#closeIfAstray(stream);
+    for (const stream of this.#streams.keys()) this.#closeIfRerouted(stream);
     for (const [deployment, requests] of this.#requests) {
       if (running.has(deployment)) continue;
       // The deployment has been asked to stop, so abort its requests. Letting them finish would further delay the requests
@@ -90,27 +90,27 @@ export class UnderWay {
         abandon("it has stopped responding to health checks");
   }
 
-  begin(host: string, deployment: string, address?: Address, isRetryable = false): Passage {
-    const passage = {
+  begin(host: string, deployment: string, address?: Address, isRetryable = false): InFlightRequest {
+    const inFlight = {
       host,
       deployment,
       address,
       isRetryable,
       since: performance.now(),
-      cut: nothing,
-      abandon: nothing,
+      cut: noop,
+      abandon: noop,
     };
     const requests = this.#requests.get(deployment);
-    if (requests === undefined) this.#requests.set(deployment, new Set([passage]));
-    else requests.add(passage);
-    return passage;
+    if (requests === undefined) this.#requests.set(deployment, new Set([inFlight]));
+    else requests.add(inFlight);
+    return inFlight;
   }
 
   /** Marks a request as complete. Idempotent. */
-  end(passage: Passage): void {
-    const { deployment } = passage;
+  end(inFlight: InFlightRequest): void {
+    const { deployment } = inFlight;
     const requests = this.#requests.get(deployment);
-    if (requests?.delete(passage) !== true || requests.size > 0) return;
+    if (requests?.delete(inFlight) !== true || requests.size > 0) return;
     this.#requests.delete(deployment);
     this.#drained(deployment);
   }
@@ -119,11 +119,11 @@ export class UnderWay {
    * Turns a request into a stream, which stays open until the client's connection closes or the route of its host name
    * changes.
    */
-  keepAsStream(passage: Passage, connection: EventEmitter, close: CloseStream): void {
-    this.#streams.set(passage, close);
-    connection.once("close", () => this.#streams.delete(passage));
-    this.#closeIfAstray(passage);
-    this.end(passage);
+  keepAsStream(inFlight: InFlightRequest, connection: EventEmitter, close: CloseStream): void {
+    this.#streams.set(inFlight, close);
+    connection.once("close", () => this.#streams.delete(inFlight));
+    this.#closeIfRerouted(inFlight);
+    this.end(inFlight);
   }
 
   /** Closes all streams. Called when the edge proxy shuts down or is replaced. */
@@ -173,7 +173,7 @@ export class UnderWay {
     drains.clear();
   }
 
-  #closeIfAstray(stream: Passage): void {
+  #closeIfRerouted(stream: InFlightRequest): void {
     const { host, deployment } = stream;
     const route = this.#hosts.get(host);
     if (route === undefined) return; // A newly started Slipway may not have sent its routes yet.
@@ -187,7 +187,7 @@ export class UnderWay {
    * Closes a stream. The stream counts as an in-flight request until it has closed, so that its deployment is not stopped in
    * the middle of a frame or event.
    */
-  #close(stream: Passage, withinMs: number): void {
+  #close(stream: InFlightRequest, withinMs: number): void {
     const closed = this.#streams.get(stream)?.(withinMs);
     this.#streams.delete(stream);
     const closing = this.begin(stream.host, stream.deployment);
@@ -195,6 +195,6 @@ export class UnderWay {
   }
 }
 
-function nothing(): void {
+function noop(): void {
   // No connection has been opened yet.
 }

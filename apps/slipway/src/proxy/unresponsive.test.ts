@@ -46,9 +46,9 @@ for (const protocol of [undefined, "h2c"])
   describe(`requests in flight at an instance that speaks ${protocol ?? "HTTP/1.1"}`, () => {
     it("are retried or failed when it stops responding, unless their response has started", async (t) => {
       const { pending, report, send } = await open(t, protocol);
-      const begun = send("GET");
+      const started = send("GET");
       (await until(() => pending[0])).write("begun, ");
-      const download = await begun;
+      const download = await started;
       const [get, post] = [send("GET"), send("POST")];
       await until(() => pending.length === 3);
       report(UNRESPONSIVE);

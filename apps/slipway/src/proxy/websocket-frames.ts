@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 
-import type { Units } from "./relay.ts";
+import type { StreamFraming } from "./relay.ts";
 
 const FINAL = 0x80;
 const OPCODE = 0x0f;
@@ -13,14 +13,14 @@ const LENGTH_BYTES: Readonly<Record<number, number>> = { 126: 2, 127: 8 };
 const BYTE_VALUES = 256;
 
 /** Close code "Normal Closure". */
-export const NORMAL = 1000;
+export const CLOSE_NORMAL = 1000;
 /** Close code "Service Restart": the client may reconnect. */
-export const RESTART = 1012;
+export const CLOSE_RESTART = 1012;
 /** Close code "Going Away", which a browser sends when it leaves the page. */
-export const GOING_AWAY = 1001;
+export const CLOSE_GOING_AWAY = 1001;
 
 /** Tracks frame boundaries in one direction of a WebSocket. Parses only the frame headers and the close code. */
-export class Frames implements Units {
+export class WebSocketFraming implements StreamFraming {
   /** Whether a close frame has started. No frame may follow it. */
   hasClosed = false;
   #next: "opcode" | "length" | "rest" = "opcode";

@@ -36,7 +36,7 @@ export function openKeyFile(path: string, externalKey?: Uint8Array): Installatio
     store(path, key);
     return { key, salt: "" };
   }
-  const installation = keyOf(path, content, externalKey);
+  const installation = toKey(path, content, externalKey);
   return externalKey !== undefined && content.length === KEY_BYTES
     ? storeReference(path, installation)
     : installation;
@@ -46,10 +46,10 @@ export function openKeyFile(path: string, externalKey?: Uint8Array): Installatio
 export function checkKeyFile(path: string, externalKey?: Uint8Array): void {
   const content = readIfPresent(path);
   if (content === undefined) throw new SecretsKeyError(`${path} is missing. Restore it from a backup.`);
-  keyOf(path, content, externalKey);
+  toKey(path, content, externalKey);
 }
 
-function keyOf(path: string, content: Buffer, externalKey: Uint8Array | undefined): InstallationKey {
+function toKey(path: string, content: Buffer, externalKey: Uint8Array | undefined): InstallationKey {
   if (content.length === KEY_BYTES) {
     if (externalKey === undefined) return { key: content, salt: "" };
     if (content.equals(externalKey)) return { key: externalKey, salt: "" };
@@ -66,18 +66,18 @@ function keyOf(path: string, content: Buffer, externalKey: Uint8Array | undefine
     throw new SecretsKeyError(
       `${dirname(path)} does not contain its encryption key. Supply the key with --secrets-key-file.`,
     );
-  if (fingerprintOf(externalKey) === fingerprint) return { key: externalKey, salt };
+  if (keyFingerprint(externalKey) === fingerprint) return { key: externalKey, salt };
   throw new SecretsKeyError(
     `--secrets-key-file is not the key that ${dirname(path)} was encrypted with. Supply the original key.`,
   );
 }
 
-function fingerprintOf(key: Uint8Array): string {
+function keyFingerprint(key: Uint8Array): string {
   return createHmac("sha256", key).update("key fingerprint").digest("hex");
 }
 
 function storeReference(path: string, installation: InstallationKey): InstallationKey {
-  store(path, `external fingerprint=${fingerprintOf(installation.key)} salt=${installation.salt}\n`);
+  store(path, `external fingerprint=${keyFingerprint(installation.key)} salt=${installation.salt}\n`);
   return installation;
 }
 

@@ -5,18 +5,18 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { DirectoryStore } from "../storage/directory-store.ts";
-import { World } from "../testing/world.ts";
+import { BlobTreeStore } from "../storage/directory-store.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { LocalSources } from "./local-sources.ts";
 
 it("a directory's source excludes installed dependencies and Slipway's own data", async (t) => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const directory = new TemporaryDirectory().path;
   const dataDirectory = join(directory, "data");
   for (const folder of ["node_modules/x", "data"]) mkdirSync(join(directory, folder), { recursive: true });
   writeFileSync(join(directory, "server.js"), "");
   writeFileSync(join(directory, "node_modules/x/index.js"), "");
-  const store = await DirectoryStore.open(join(dataDirectory, "store"));
+  const store = await BlobTreeStore.open(join(dataDirectory, "store"));
   const { database, recorder } = world.machine;
   const sources = new LocalSources({ database, recorder, store, dataDirectory });
 

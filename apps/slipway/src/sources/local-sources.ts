@@ -7,27 +7,27 @@ import { TerminalError } from "@holdfast/sdk";
 import { findSource } from "../builders/source.ts";
 import type { Database } from "../database/database.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { reasonOf } from "../model/error-reason.ts";
-import type { ObjectFacts, ObjectStore } from "../model/interfaces/object-store.ts";
+import { errorReason } from "../model/error-reason.ts";
+import type { ObjectInfo, ObjectStore } from "../model/interfaces/object-store.ts";
 import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
-import { shownFiles, type Tree, type TreeStore } from "../model/interfaces/tree-store.ts";
+import { formatFileCount, type FileTree, type TreeStore } from "../model/interfaces/tree-store.ts";
 import type { Uploads } from "../model/interfaces/uploads.ts";
-import { unpackFrom } from "../storage/archive-file.ts";
-import { piecesOf } from "../storage/folder-blobs.ts";
-import { diskFull, isDiskFull } from "../storage/free-space.ts";
+import { unpackArchive } from "../storage/archive-file.ts";
+import { readChunks } from "../storage/folder-blobs.ts";
+import { diskFullError, isDiskFull } from "../storage/free-space.ts";
 import { SourceBudget } from "../storage/source-budget.ts";
-import type { Repositories } from "./repositories.ts";
+import type { GitRepositories } from "./repositories.ts";
 
 const BYTES_PER_KB = 1024;
 const SUFFIX_BYTES = 4;
 
 type GitSource = Extract<DeploymentSource, { readonly kind: "git" }>;
 
-export interface LocalSourcesParts {
+export interface LocalSourcesDeps {
   readonly database: Database;
   readonly store: TreeStore;
   readonly recorder: StepRecorder;
-  readonly repositories: Repositories;
+  readonly repositories: GitRepositories;
   readonly objects: ObjectStore;
   /** The directory for temporary files. */
   readonly workDirectory: string;
@@ -38,27 +38,27 @@ export interface LocalSourcesParts {
 
 /** Provides sources from local directories, Git pushes, and uploads from other machines. */
 export class LocalSources implements Uploads {
-  readonly #parts: LocalSourcesParts;
+  readonly #parts: LocalSourcesDeps;
   /**
    * In-flight lookups by deployment. Lookups can overlap, because the workflow polls for a late source while the request
    * that created the deployment may still be archiving it.
    */
-  readonly #underWay = new Map<string, Promise<Tree | null>>();
+  readonly #inFlight = new Map<string, Promise<FileTree | null>>();
 
-  constructor(parts: LocalSourcesParts) {
+  constructor(parts: LocalSourcesDeps) {
     this.#parts = parts;
   }
 
-  async find(deployment: string): Promise<Tree | null> {
-    const earlier = this.#underWay.get(deployment);
+  async find(deployment: string): Promise<FileTree | null> {
+    const earlier = this.#inFlight.get(deployment);
     // An upload may have arrived since the earlier call checked.
     if (earlier !== undefined) return (await earlier) ?? this.find(deployment);
-    const found = this.#fetch(deployment).finally(() => this.#underWay.delete(deployment));
-    this.#underWay.set(deployment, found);
+    const found = this.#fetch(deployment).finally(() => this.#inFlight.delete(deployment));
+    this.#inFlight.set(deployment, found);
     return found;
   }
 
-  async #fetch(deployment: string): Promise<Tree | null> {
+  async #fetch(deployment: string): Promise<FileTree | null> {
     const row = await this.#parts.database.read
       .selectFrom("deployment")
       .select("source")
@@ -72,7 +72,7 @@ export class LocalSources implements Uploads {
       case "git":
         return this.#checkOut(deployment, source);
       case "upload":
-        return this.#take(deployment, source.upload);
+        return this.#storeUpload(deployment, source.upload);
       case "image":
       case "deployment":
         return null;
@@ -80,7 +80,7 @@ export class LocalSources implements Uploads {
   }
 
   /** Stores a source that was uploaded from another machine. Returns null while the upload is still in progress. */
-  async #take(deployment: string, upload: string): Promise<Tree | null> {
+  async #storeUpload(deployment: string, upload: string): Promise<FileTree | null> {
     const { database, objects, store, recorder, workDirectory } = this.#parts;
     const announced = await database.read
       .selectFrom("upload")
@@ -106,7 +106,7 @@ export class LocalSources implements Uploads {
           await unpackSource(file, folder);
           return store.put(folder, deployment, () => false);
         },
-        sizeOf,
+        formatSize,
       );
     } finally {
       await rm(file, { force: true });
@@ -115,7 +115,7 @@ export class LocalSources implements Uploads {
   }
 
   /** Checks out and stores the files of a pushed commit. */
-  async #checkOut(deployment: string, { repository, commit }: GitSource): Promise<Tree> {
+  async #checkOut(deployment: string, { repository, commit }: GitSource): Promise<FileTree> {
     const { repositories, workDirectory } = this.#parts;
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
     try {
@@ -131,7 +131,7 @@ export class LocalSources implements Uploads {
     deployment: string,
     directory: string,
     commit?: { readonly notes: readonly string[] },
-  ): Promise<Tree> {
+  ): Promise<FileTree> {
     const { store, recorder, dataDirectory, buildsImages } = this.#parts;
     const notes = [...(commit?.notes ?? [])];
     return recorder.record(
@@ -142,7 +142,7 @@ export class LocalSources implements Uploads {
         notes.push(...source.notices);
         return tree;
       },
-      (tree) => (notes.length === 0 ? sizeOf(tree) : `${sizeOf(tree)}. ${notes.join(" ")}`),
+      (tree) => (notes.length === 0 ? formatSize(tree) : `${formatSize(tree)}. ${notes.join(" ")}`),
     );
   }
 
@@ -154,14 +154,14 @@ export class LocalSources implements Uploads {
   }
 }
 
-function requireSame(arrived: ObjectFacts, announced: ObjectFacts): void {
+function requireSame(arrived: ObjectInfo, announced: ObjectInfo): void {
   if (arrived.bytes === announced.bytes && arrived.sha256 === announced.sha256) return;
-  const facts = `the digest of the ${arrived.bytes} bytes received does not match the digest of the ${announced.bytes} bytes sent`;
-  throw new TerminalError(`The source is corrupt: ${facts}.`, { code: "upload_corrupt", status: 422 });
+  const info = `the digest of the ${arrived.bytes} bytes received does not match the digest of the ${announced.bytes} bytes sent`;
+  throw new TerminalError(`The source is corrupt: ${info}.`, { code: "upload_corrupt", status: 422 });
 }
 
-function sizeOf(tree: Tree): string {
-  return `${shownFiles(tree)}, ${Math.ceil(tree.bytes / BYTES_PER_KB)} kB`;
+function formatSize(tree: FileTree): string {
+  return `${formatFileCount(tree)}, ${Math.ceil(tree.bytes / BYTES_PER_KB)} kB`;
 }
 
 /**
@@ -170,11 +170,11 @@ function sizeOf(tree: Tree): string {
  */
 async function unpackSource(file: string, folder: string): Promise<void> {
   try {
-    await unpackFrom(piecesOf(file), folder, new SourceBudget(folder));
+    await unpackArchive(readChunks(file), folder, new SourceBudget(folder));
   } catch (error) {
     if (error instanceof TerminalError) throw error;
-    if (isDiskFull(error)) throw diskFull(`The disk that contains ${folder} is full.`);
-    throw new TerminalError(`The source cannot be unpacked: ${reasonOf(error)}`, {
+    if (isDiskFull(error)) throw diskFullError(`The disk that contains ${folder} is full.`);
+    throw new TerminalError(`The source cannot be unpacked: ${errorReason(error)}`, {
       code: "source_invalid",
       status: 422,
     });

@@ -6,11 +6,11 @@ import { join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { skimText } from "../app-files/text-files.ts";
-import { reasonOf } from "../model/error-reason.ts";
+import { errorReason } from "../model/error-reason.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 import { renameWithRetry } from "../storage/rename-with-retry.ts";
 import { SourceBudget } from "../storage/source-budget.ts";
-import { PIECE_BYTES } from "../storage/tar-writer.ts";
+import { CHUNK_BYTES } from "../storage/tar-writer.ts";
 import { readGitLines, runGit, type GitOptions } from "./run-git.ts";
 
 /** The ref prefix for commits that were received with their full history. The commit id follows it. */
@@ -32,18 +32,18 @@ const SUBMODULES_SHOWN = 100;
 const LFS = /^[^#].*\bfilter=lfs\b/m;
 
 /** Git's null object id. */
-export const NO_OBJECT = "0".repeat(40);
+export const NULL_OBJECT_ID = "0".repeat(40);
 
 export interface RefUpdate {
   /** The full ref name, starting with "refs/". */
   readonly name: string;
   /** The value that was advertised to the client. */
   readonly from: string;
-  /** The new value. `NO_OBJECT` deletes the ref. */
+  /** The new value. `NULL_OBJECT_ID` deletes the ref. */
   readonly to: string;
 }
 
-export interface Contents {
+export interface RepositoryContents {
   /** Commits that are present with their full history. */
   readonly whole: ReadonlySet<string>;
   /** Tags and other pushed refs that are not branches. */
@@ -60,7 +60,7 @@ export class PackError extends Error {
  * Losing it is harmless, because branches are stored in the database and a deployment's source is in the store as soon as
  * the deployment has started.
  */
-export class Repositories {
+export class GitRepositories {
   readonly #directory: string;
 
   constructor(directory: string) {
@@ -84,7 +84,7 @@ export class Repositories {
     return join(this.#directory, `${project}.git`);
   }
 
-  async contents(project: string): Promise<Contents> {
+  async contents(project: string): Promise<RepositoryContents> {
     const text = await this.#git(project, ["for-each-ref", "--format=%(refname) %(objectname)"]);
     const all = Array.from(
       text.matchAll(/^([^ \n]+) (\w+)$/gm),
@@ -104,9 +104,9 @@ export class Repositories {
     const limit = `--max-input-size=${PUSH_MB_MAX * 1024 * 1024}`;
     try {
       const args = ["index-pack", "--stdin", "--fix-thin", limit, `${incoming}.pack`];
-      await this.#git(project, args, { input: whileSpaceLasts(pack, this.#directory) }).catch(
+      await this.#git(project, args, { input: withSpaceCheck(pack, this.#directory) }).catch(
         (error: unknown) => {
-          throw new PackError(reasonOf(error));
+          throw new PackError(errorReason(error));
         },
       );
       // Git sees a pack only once its index exists.
@@ -148,7 +148,7 @@ export class Repositories {
   /** Sets or deletes a ref that is not a branch. */
   async store(project: string, { name, from, to }: RefUpdate): Promise<void> {
     if (HIDDEN.test(name)) throw new Error("this name is reserved by Slipway");
-    if (to !== NO_OBJECT)
+    if (to !== NULL_OBJECT_ID)
       await this.#git(project, ["rev-list", "--objects", "--quiet", to, "--not", "--all", "--"]);
     await this.#git(project, ["update-ref", name, to, from]);
   }
@@ -220,17 +220,17 @@ async function measure(repository: string, commit: string, budget: SourceBudget)
  * Yields the chunks of a pack, and fails if the disk fills up. The error is thrown only after the whole pack has been read,
  * because a client reads the response only after it has sent everything.
  */
-async function* whileSpaceLasts(
+async function* withSpaceCheck(
   pack: AsyncIterable<Uint8Array>,
   directory: string,
 ): AsyncGenerator<Uint8Array> {
   let failure: Error | undefined;
   let bytes = 0;
-  for await (const piece of pack) {
+  for await (const chunk of pack) {
     if (failure !== undefined) continue;
-    yield piece;
-    bytes += piece.length;
-    if (bytes < PIECE_BYTES) continue;
+    yield chunk;
+    bytes += chunk.length;
+    if (bytes < CHUNK_BYTES) continue;
     await requireFreeSpace(directory, bytes).catch((error: Error) => (failure = error));
     bytes = 0;
   }

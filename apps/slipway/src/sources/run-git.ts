@@ -53,7 +53,7 @@ export async function runGit(args: readonly string[], options: GitOptions = {}):
   const git = startGit(args, options);
   const output = collect(git.stdout, options.outputBytesMax);
   const errors = collect(git.stderr, ERROR_BYTES_MAX);
-  const [code] = await Promise.all([endOf(git), feed(git.stdin, options.input ?? [])]);
+  const [code] = await Promise.all([waitForExit(git), feed(git.stdin, options.input ?? [])]);
   if (code === 0) return output;
   throw new Error(`git ${args.find((arg) => !arg.startsWith("-"))} failed: ${(await errors).trim()}`);
 }
@@ -70,7 +70,7 @@ export async function readGitLines(
     for await (const line of createInterface({ input: git.stdout })) onLine(line);
   };
   try {
-    const [code] = await Promise.all([endOf(git), read()]);
+    const [code] = await Promise.all([waitForExit(git), read()]);
     if (code !== 0) throw new Error(`git ${args[0]} failed: ${(await errors).trim()}`);
   } finally {
     git.kill("SIGKILL");
@@ -82,14 +82,14 @@ export async function readGitLines(
 async function feed(stdin: Writable, input: AsyncIterable<Uint8Array> | readonly never[]): Promise<void> {
   stdin.on("error", () => undefined); // Git's exit code reports the failure.
   try {
-    for await (const piece of input) await new Promise((resolve) => stdin.write(piece, resolve));
+    for await (const chunk of input) await new Promise((resolve) => stdin.write(chunk, resolve));
   } finally {
     stdin.end();
   }
 }
 
 /** Resolves with the exit code. Rejects with `NoGitError` if Git is not installed. */
-function endOf(git: ChildProcessWithoutNullStreams): Promise<number | null> {
+function waitForExit(git: ChildProcessWithoutNullStreams): Promise<number | null> {
   return new Promise((resolve, reject) => {
     git.once("error", (error: NodeJS.ErrnoException) =>
       reject(error.code === "ENOENT" ? new NoGitError() : error),
@@ -102,11 +102,11 @@ async function collect(
   stream: AsyncIterable<Uint8Array>,
   bytesMax = Number.POSITIVE_INFINITY,
 ): Promise<string> {
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let bytes = 0;
-  for await (const piece of stream) {
-    if (bytes < bytesMax) pieces.push(piece.subarray(0, bytesMax - bytes));
-    bytes += piece.length;
+  for await (const chunk of stream) {
+    if (bytes < bytesMax) chunks.push(chunk.subarray(0, bytesMax - bytes));
+    bytes += chunk.length;
   }
-  return Buffer.concat(pieces).toString("utf8");
+  return Buffer.concat(chunks).toString("utf8");
 }

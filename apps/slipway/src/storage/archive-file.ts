@@ -14,17 +14,17 @@ import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 import { requireFreeSpace } from "./free-space.ts";
 import type { SourceBudget } from "./source-budget.ts";
 import { unpackTree } from "./tar-reader.ts";
-import { packTree, PIECE_BYTES, tooLarge, TREE_BYTES_MAX, type PackOptions } from "./tar-writer.ts";
+import { packTree, CHUNK_BYTES, tooLargeError, TREE_BYTES_MAX, type PackOptions } from "./tar-writer.ts";
 
-export const ALGORITHM = "sha256";
+export const DIGEST_ALGORITHM = "sha256";
 /** The archive's file mode. It is private because trees can contain application secrets, such as a `.env` file. */
 const MODE_PRIVATE = 0o600;
 /** The Zstandard magic number. No tar starts with these bytes, because they are not valid in a UTF-8 name. */
 const COMPRESSED = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
 /** This level shrinks Node packages to a third of their size, and takes about two CPU seconds for 400 MB. */
-const FAST = { chunkSize: PIECE_BYTES, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+const FAST = { chunkSize: CHUNK_BYTES, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
-export interface Packed {
+export interface PackedArchive {
   /** The digest in hexadecimal. */
   readonly hex: string;
   readonly files: number;
@@ -33,20 +33,24 @@ export interface Packed {
 }
 
 /** Packs `directory` into the new file `target`, and syncs it. */
-export async function packInto(target: string, directory: string, options: PackOptions): Promise<Packed> {
-  const hash = createHash(ALGORITHM);
+export async function packArchive(
+  target: string,
+  directory: string,
+  options: PackOptions,
+): Promise<PackedArchive> {
+  const hash = createHash(DIGEST_ALGORITHM);
   let files = 0;
   let bytes = 0;
-  async function* pieces(): AsyncGenerator<Uint8Array> {
+  async function* chunks(): AsyncGenerator<Uint8Array> {
     let waiting: Uint8Array[] = [];
     let waitingBytes = 0;
-    for await (const piece of packTree(directory, { ...options, onFile: () => files++ })) {
-      bytes += piece.length;
-      if (bytes > TREE_BYTES_MAX) throw tooLarge(`${directory} is too large`);
-      hash.update(piece);
-      waiting.push(piece);
-      waitingBytes += piece.length;
-      if (waitingBytes < PIECE_BYTES) continue;
+    for await (const chunk of packTree(directory, { ...options, onFile: () => files++ })) {
+      bytes += chunk.length;
+      if (bytes > TREE_BYTES_MAX) throw tooLargeError(`${directory} is too large`);
+      hash.update(chunk);
+      waiting.push(chunk);
+      waitingBytes += chunk.length;
+      if (waitingBytes < CHUNK_BYTES) continue;
       await requireFreeSpace(dirname(target), waitingBytes);
       yield Buffer.concat(waiting);
       waiting = [];
@@ -55,7 +59,7 @@ export async function packInto(target: string, directory: string, options: PackO
     yield Buffer.concat(waiting);
   }
   const output = createWriteStream(target, { flags: "wx", mode: MODE_PRIVATE });
-  await pipeline(pieces, createZstdCompress(FAST), output);
+  await pipeline(chunks, createZstdCompress(FAST), output);
   await using file = await open(target, "r+");
   await file.sync();
   return { hex: hash.digest("hex"), files, bytes };
@@ -65,30 +69,30 @@ export async function packInto(target: string, directory: string, options: PackO
  * Unpacks a tree into `directory`, which must exist and be empty. Returns the digest of the data that it read. See
  * `unpackTree`.
  */
-export async function unpackFrom(
+export async function unpackArchive(
   packed: AsyncIterable<Uint8Array>,
   directory: string,
   budget?: SourceBudget,
   finalDirectory = directory,
 ): Promise<string> {
-  const hash = createHash(ALGORITHM);
-  const pieces = tarOf(packed, hash);
+  const hash = createHash(DIGEST_ALGORITHM);
+  const chunks = readTar(packed, hash);
   try {
-    await unpackTree(pieces, directory, budget, finalDirectory);
+    await unpackTree(chunks, directory, budget, finalDirectory);
   } finally {
-    await pieces.return();
+    await chunks.return();
   }
   return hash.digest("hex");
 }
 
 /** Returns the digest of a tree archive. Throws if the compressed data is truncated or corrupt. */
-export async function digestOfPacked(packed: AsyncIterable<Uint8Array>): Promise<string> {
-  const hash = createHash(ALGORITHM);
-  for await (const _ of tarOf(packed, hash));
+export async function archiveDigest(packed: AsyncIterable<Uint8Array>): Promise<string> {
+  const hash = createHash(DIGEST_ALGORITHM);
+  for await (const _ of readTar(packed, hash));
   return hash.digest("hex");
 }
 
-async function* tarOf(packed: AsyncIterable<Uint8Array>, hash: Hash): AsyncGenerator<Uint8Array, void> {
+async function* readTar(packed: AsyncIterable<Uint8Array>, hash: Hash): AsyncGenerator<Uint8Array, void> {
   const rest = packed[Symbol.asyncIterator]();
   let start: Uint8Array = new Uint8Array(0);
   while (start.length < COMPRESSED.length) {
@@ -102,16 +106,16 @@ async function* tarOf(packed: AsyncIterable<Uint8Array>, hash: Hash): AsyncGener
   }
   const input = Readable.from(whole(), { objectMode: false });
   const isCompressed = COMPRESSED.equals(start.subarray(0, COMPRESSED.length));
-  const content = isCompressed ? input.pipe(createZstdDecompress({ chunkSize: PIECE_BYTES })) : input;
+  const content = isCompressed ? input.pipe(createZstdDecompress({ chunkSize: CHUNK_BYTES })) : input;
   input.on("error", (error) => content.destroy(error));
   let bytes = 0;
   try {
-    for await (const piece of content as AsyncIterable<Uint8Array>) {
-      // As in `packInto`, the size includes the headers and any data after the last entry.
-      bytes += piece.length;
-      if (bytes > TREE_BYTES_MAX) throw tooLarge("The unpacked source is too large");
-      hash.update(piece);
-      yield piece;
+    for await (const chunk of content as AsyncIterable<Uint8Array>) {
+      // As in `packArchive`, the size includes the headers and any data after the last entry.
+      bytes += chunk.length;
+      if (bytes > TREE_BYTES_MAX) throw tooLargeError("The unpacked source is too large");
+      hash.update(chunk);
+      yield chunk;
     }
   } finally {
     content.destroy();

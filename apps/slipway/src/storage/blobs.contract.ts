@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { BlobMismatchError, type BlobRange, type Blobs } from "../model/interfaces/blobs.ts";
+import { BlobMismatchError, type BlobRange, type BlobStore } from "../model/interfaces/blobs.ts";
 
 const PIECE_BYTES = 700_001;
 
@@ -19,11 +19,15 @@ async function* piecesOf(content: Buffer, failure?: Error): AsyncGenerator<Uint8
   if (failure !== undefined) throw failure;
 }
 
-export function putBlob(blobs: Blobs, key: string, content: Buffer): Promise<void> {
+export function putBlob(blobs: BlobStore, key: string, content: Buffer): Promise<void> {
   return blobs.put(key, piecesOf(content), factsOf(content));
 }
 
-export async function readBlob(blobs: Blobs, key: string, range?: BlobRange): Promise<Buffer | undefined> {
+export async function readBlob(
+  blobs: BlobStore,
+  key: string,
+  range?: BlobRange,
+): Promise<Buffer | undefined> {
   const content = await blobs.get(key, range);
   return content === undefined ? undefined : buffer(content);
 }
@@ -32,14 +36,14 @@ export async function readBlob(blobs: Blobs, key: string, range?: BlobRange): Pr
  * Contract tests for every blob store. `open` returns an empty store. `largeBytes` is a size that the store writes in
  * several parts.
  */
-export function testBlobs(name: string, largeBytes: number, open: () => Promise<Blobs>): void {
+export function testBlobs(name: string, largeBytes: number, open: () => Promise<BlobStore>): void {
   describe(name, () => {
     testReading(largeBytes, open);
     testWriting(largeBytes, open);
   });
 }
 
-function testReading(largeBytes: number, open: () => Promise<Blobs>): void {
+function testReading(largeBytes: number, open: () => Promise<BlobStore>): void {
   it("round-trips empty, small and large blobs", async () => {
     const blobs = await open();
     for (const bytes of [0, 5, largeBytes]) {
@@ -84,7 +88,7 @@ function testReading(largeBytes: number, open: () => Promise<Blobs>): void {
   });
 }
 
-function testWriting(largeBytes: number, open: () => Promise<Blobs>): void {
+function testWriting(largeBytes: number, open: () => Promise<BlobStore>): void {
   it("rejects content that does not match the declared size or digest, and keeps the existing blob", async () => {
     const blobs = await open();
     for (const bytes of [5, largeBytes]) {

@@ -9,9 +9,9 @@ import { syncDirectory } from "./folder-blobs.ts";
 const NAMES_FOLDER = "names";
 const NAME = /^[0-9a-f]{16}$/;
 
-export interface BucketNames {
+export interface BucketPrefixes {
   readonly own: string;
-  /** The names of the data directories from which this data directory was copied. See `bucketNames`. */
+  /** The names of the data directories from which this data directory was copied. See `bucketPrefixes`. */
   readonly inherited: readonly string[];
   readonly isNew: boolean;
 }
@@ -22,18 +22,18 @@ export interface BucketNames {
  * number and birth time. In a copy of the directory, those values no longer match, so the copy gets a new name. Backups do
  * not include the name files.
  */
-export async function bucketNames(directory: string): Promise<BucketNames> {
+export async function bucketPrefixes(directory: string): Promise<BucketPrefixes> {
   const folder = join(directory, NAMES_FOLDER);
   await mkdir(folder, { recursive: true });
   const names = (await readdir(folder)).filter((name) => NAME.test(name));
   for (const own of names) {
     const path = join(folder, own);
-    if ((await readFile(path, "utf8")) === (await stampOf(path)))
+    if ((await readFile(path, "utf8")) === (await readStamp(path)))
       return { own, inherited: names.filter((name) => name !== own), isNew: false };
   }
   const own = randomBytes(8).toString("hex");
   await using file = await open(join(folder, own), "wx");
-  await file.writeFile(await stampOf(join(folder, own)));
+  await file.writeFile(await readStamp(join(folder, own)));
   await file.sync();
   for (const each of [folder, dirname(folder)]) await syncDirectory(each);
   return { own, inherited: names, isNew: true };
@@ -47,7 +47,7 @@ export function hasUsedBucket(directory: string): boolean {
   return existsSync(join(directory, NAMES_FOLDER));
 }
 
-async function stampOf(path: string): Promise<string> {
+async function readStamp(path: string): Promise<string> {
   const { ino, birthtimeNs } = await stat(path, { bigint: true });
   return `${ino} ${birthtimeNs}`;
 }

@@ -1,7 +1,7 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import type { AddressOptions, ObjectFacts, ObjectStore } from "../model/interfaces/object-store.ts";
-import { asUnavailable, type BucketPlace } from "./bucket-place.ts";
+import type { UploadUrlOptions, ObjectInfo, ObjectStore } from "../model/interfaces/object-store.ts";
+import { throwUnavailable, type BucketLocation } from "./bucket-place.ts";
 import { writeUpload } from "./folder-objects.ts";
 import { TREE_BYTES_MAX } from "./tar-writer.ts";
 
@@ -12,17 +12,17 @@ import { TREE_BYTES_MAX } from "./tar-writer.ts";
  * The signature covers the size. It cannot cover the digest, because every client would then have to send an extra header.
  */
 export class BucketObjects implements ObjectStore {
-  readonly #place: BucketPlace;
+  readonly #location: BucketLocation;
   readonly #folder: ObjectStore;
   readonly #now: () => number;
 
-  constructor(place: BucketPlace, folder: ObjectStore, now: () => number) {
-    this.#place = place;
+  constructor(location: BucketLocation, folder: ObjectStore, now: () => number) {
+    this.#location = location;
     this.#folder = folder;
     this.#now = now;
   }
 
-  async addressFor(key: string, { bytes, expiresAt }: AddressOptions): Promise<string> {
+  async addressFor(key: string, { bytes, expiresAt }: UploadUrlOptions): Promise<string> {
     if (bytes > TREE_BYTES_MAX) {
       throw new TerminalError(`The upload exceeds ${TREE_BYTES_MAX} bytes.`, {
         code: "upload_too_large",
@@ -30,26 +30,26 @@ export class BucketObjects implements ObjectStore {
       });
     }
     const seconds = Math.max(0, Math.floor((expiresAt - this.#now()) / 1_000));
-    return this.#place.bucket.presignPut(this.#keyOf(key), bytes, seconds).catch(asUnavailable);
+    return this.#location.bucket.presignPut(this.#objectKey(key), bytes, seconds).catch(throwUnavailable);
   }
 
   async has(key: string): Promise<boolean> {
     if (await this.#folder.has(key)) return true;
-    return (await this.#place.bucket.sizeOf(this.#keyOf(key)).catch(asUnavailable)) !== undefined;
+    return (await this.#location.bucket.sizeOf(this.#objectKey(key)).catch(throwUnavailable)) !== undefined;
   }
 
-  async fetch(key: string, file: string): Promise<ObjectFacts> {
+  async fetch(key: string, file: string): Promise<ObjectInfo> {
     if (await this.#folder.has(key)) return this.#folder.fetch(key, file);
-    const content = await this.#place.bucket.get(this.#keyOf(key)).catch(asUnavailable);
-    return writeUpload(file, content).catch(asUnavailable);
+    const content = await this.#location.bucket.get(this.#objectKey(key)).catch(throwUnavailable);
+    return writeUpload(file, content).catch(throwUnavailable);
   }
 
   async delete(key: string): Promise<void> {
     await this.#folder.delete(key);
-    await this.#place.bucket.remove(this.#keyOf(key)).catch(asUnavailable);
+    await this.#location.bucket.remove(this.#objectKey(key)).catch(throwUnavailable);
   }
 
-  #keyOf(key: string): string {
-    return `${this.#place.own}uploads/${key}`;
+  #objectKey(key: string): string {
+    return `${this.#location.own}uploads/${key}`;
   }
 }

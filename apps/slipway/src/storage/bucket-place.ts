@@ -3,7 +3,7 @@ import { S3Error, type S3Bucket } from "@holdfast/server";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 
 /** The part of a bucket that belongs to one Slipway installation. */
-export interface BucketPlace {
+export interface BucketLocation {
   readonly bucket: S3Bucket;
   /** The key prefix, with a trailing slash. Slipway writes and deletes only under this prefix. */
   readonly own: string;
@@ -18,7 +18,7 @@ export interface BucketPlace {
  * Rethrows a bucket error as `StoreUnavailableError`. Every such error is treated as temporary, even a missing bucket or
  * expired credentials, because an operator can fix it while Slipway waits.
  */
-export function asUnavailable(error: unknown): never {
+export function throwUnavailable(error: unknown): never {
   const isGivenUp = error instanceof Error && error.name === "AbortError";
   if (!(error instanceof S3Error) && !isGivenUp) throw error;
   const message = isGivenUp

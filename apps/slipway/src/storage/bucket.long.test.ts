@@ -12,9 +12,9 @@ import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import { BucketHarness } from "../testing/bucket-harness.ts";
 import { putBlob, readBlob, testBlobs } from "./blobs.contract.ts";
 import { BucketBlobs } from "./bucket-blobs.ts";
-import { bucketNames } from "./bucket-names.ts";
+import { bucketPrefixes } from "./bucket-names.ts";
 import { BucketObjects } from "./bucket-objects.ts";
-import { DirectoryStore } from "./directory-store.ts";
+import { BlobTreeStore } from "./directory-store.ts";
 import { FolderBlobs } from "./folder-blobs.ts";
 import { FolderObjects } from "./folder-objects.ts";
 import { addressOf, testObjects } from "./objects.contract.ts";
@@ -27,14 +27,18 @@ const put = async (address, body) => (await fetch(address, { method: "PUT", body
 
 describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
   const harness = new BucketHarness();
-  const blobsAt = async (place = harness.place(), directory = new TemporaryDirectory().path) =>
-    new BucketBlobs(place, await FolderBlobs.open(directory));
-  const objectsAt = (place = harness.place()) =>
-    new BucketObjects(place, new FolderObjects(new TemporaryDirectory().path, undefined, Date.now), Date.now);
-  const treesAt = async (directory, place = harness.place()) => {
-    const blobs = await blobsAt(place, directory);
-    const count = async () => (await place.bucket.list(place.own)).length;
-    return { store: await DirectoryStore.open(directory, blobs), count };
+  const blobsAt = async (location = harness.place(), directory = new TemporaryDirectory().path) =>
+    new BucketBlobs(location, await FolderBlobs.open(directory));
+  const objectsAt = (location = harness.place()) =>
+    new BucketObjects(
+      location,
+      new FolderObjects(new TemporaryDirectory().path, undefined, Date.now),
+      Date.now,
+    );
+  const treesAt = async (directory, location = harness.place()) => {
+    const blobs = await blobsAt(location, directory);
+    const count = async () => (await location.bucket.list(location.own)).length;
+    return { store: await BlobTreeStore.open(directory, blobs), count };
   };
   afterEach(() => Object.assign(harness, { isBusy: false, onRequest: () => undefined }));
 
@@ -53,8 +57,8 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     setFlagsFromString("--expose-gc");
     const collect = runInNewContext("gc");
     const blobs = await blobsAt(harness.place({ endpoint: harness.server.endpoint }));
-    const [piece, hash] = [randomBytes(MB), createHash("sha256")];
-    for (let count = 0; count < 256; count++) hash.update(piece);
+    const [chunk, hash] = [randomBytes(MB), createHash("sha256")];
+    for (let count = 0; count < 256; count++) hash.update(chunk);
     const sha256 = hash.digest("hex");
     let most = 0;
     const measure = () => {
@@ -67,7 +71,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     async function* content() {
       for (let count = 1; count <= 256; count++) {
         if (count % 60 === 0) measure();
-        yield piece;
+        yield chunk;
       }
     }
     await blobs.put("a/large", content(), { bytes: 256 * MB, sha256 });
@@ -112,8 +116,8 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   it("reports rejected credentials, and recovers when the credentials file is updated", async () => {
     const credentialsFile = new TemporaryDirectory().file("credentials");
     writeFileSync(credentialsFile, `${harness.server.credentialsText}[other]\naws_access_key_id = other\n`);
-    const place = harness.place({ credentialsFile, environment: {} });
-    const blobs = await blobsAt(place);
+    const location = harness.place({ credentialsFile, environment: {} });
+    const blobs = await blobsAt(location);
     await putBlob(blobs, "a/b", Buffer.from("x"));
     const old = Object.values(harness.server.keys);
     await harness.server.changeKeys();
@@ -130,7 +134,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     const tokens = new Set();
     harness.onRequest = ({ headers }) => tokens.add(headers["x-amz-security-token"]);
     await blobs.sizeOf("a/b").catch(() => undefined);
-    tokens.add(new URL(await addressOf(objectsAt(place), "u1")).searchParams.get("X-Amz-Security-Token"));
+    tokens.add(new URL(await addressOf(objectsAt(location), "u1")).searchParams.get("X-Amz-Security-Token"));
     assert.deepEqual([...tokens], ["a+b/c="]);
   });
 
@@ -150,7 +154,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   it("isolates two data directories under one prefix, even if one is a copy of the other", async () => {
     const [root, shared] = [new TemporaryDirectory(), harness.place()];
     const open = async (name) => {
-      const { own, inherited } = await bucketNames(root.file(name));
+      const { own, inherited } = await bucketPrefixes(root.file(name));
       const [first, ...rest] = [own, ...inherited].map((each) => `${shared.own}${each}/`);
       const { store } = await treesAt(root.file(name), { ...shared, own: first, inherited: rest });
       await store.deleteUnheld();

@@ -17,8 +17,8 @@ import { gunzipSync } from "node:zlib";
 import { TerminalError } from "@holdfast/sdk";
 import { needsLinux, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { DirectoryStore } from "./directory-store.ts";
-import { header } from "./tar-header.ts";
+import { BlobTreeStore } from "./directory-store.ts";
+import { encodeTarHeader } from "./tar-header.ts";
 import { unpackTree } from "./tar-reader.ts";
 import { ALL, testTrees, writeTree } from "./trees.contract.ts";
 
@@ -38,16 +38,16 @@ n7//3Dj/reL8T0K5raojZz/DMMzkuADBhCdAABwAAA==`,
 const RELEASED_DIGEST = "sha256:b561072e6fbee924728e46a30905d520d6dbf43fdfbb61db62d5e2ed41822792";
 
 testTrees("trees in a folder", async (directory) => ({
-  store: await DirectoryStore.open(directory),
+  store: await BlobTreeStore.open(directory),
   count: async () => readdirSync(join(directory, "trees")).length,
 }));
 
 describe("the tree store", () => {
   let root = "";
-  let store: DirectoryStore;
+  let store: BlobTreeStore;
   beforeEach(async () => {
     root = new TemporaryDirectory().path;
-    store = await DirectoryStore.open(join(root, "store"));
+    store = await BlobTreeStore.open(join(root, "store"));
   });
 
   const tree = (name, files) => writeTree(join(root, name), files);
@@ -182,7 +182,7 @@ describe("the tree store", () => {
     writeFileSync(join(store2, "incoming", "half"), "half a tree");
     writeFileSync(join(store2, "trees", `${"0".repeat(64)}.tar`), "held by nobody");
     mkdirSync(join(store2, "holders", "1".repeat(64)));
-    const reopened = await DirectoryStore.open(store2);
+    const reopened = await BlobTreeStore.open(store2);
     assert.deepEqual(readdirSync(join(store2, "incoming")), []);
     assert.deepEqual(trees(), [`${digest.slice("sha256:".length)}.tar`]);
     await reopened.unpack(digest, join(root, "out"));
@@ -204,7 +204,7 @@ describe("the tree store", () => {
 
   it("writes nothing outside the target directory", async () => {
     for (const path of ["../out.txt", "/out.txt", "a/../../out.txt"]) {
-      const tar = Readable.from(header({ path, type: "0", mode: 0o644, size: 0, target: "" }));
+      const tar = Readable.from(encodeTarHeader({ path, type: "0", mode: 0o644, size: 0, target: "" }));
       await assert.rejects(unpackTree(tar, root), /is outside the target directory/);
     }
   });

@@ -3,12 +3,12 @@ import { createReadStream } from "node:fs";
 import { chmod, mkdir, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join, relative, sep } from "node:path";
 
-import type { BlobFacts, BlobRange, Blobs } from "../model/interfaces/blobs.ts";
-import { checkedFolder, checkedKey, verified } from "./blob-checks.ts";
-import { FINDER_FILE } from "./finder-file.ts";
-import { diskFull, isDiskFull, requireFreeSpace } from "./free-space.ts";
+import type { BlobInfo, BlobRange, BlobStore } from "../model/interfaces/blobs.ts";
+import { validateBlobFolder, validateBlobKey, verifyDigest } from "./blob-checks.ts";
+import { DS_STORE } from "./finder-file.ts";
+import { diskFullError, isDiskFull, requireFreeSpace } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
-import { PIECE_BYTES } from "./tar-writer.ts";
+import { CHUNK_BYTES } from "./tar-writer.ts";
 
 const PRIVATE_FOLDER = 0o700;
 const PRIVATE_FILE = 0o600;
@@ -17,7 +17,7 @@ const PRIVATE_FILE = 0o600;
  * Stores blobs as files in a directory, using their keys as paths. Each blob is written to `incoming/`, synced, and then
  * renamed.
  */
-export class FolderBlobs implements Blobs {
+export class FolderBlobs implements BlobStore {
   readonly #directory: string;
 
   constructor(directory: string) {
@@ -33,25 +33,25 @@ export class FolderBlobs implements Blobs {
     return new FolderBlobs(directory);
   }
 
-  async put(key: string, content: AsyncIterable<Uint8Array>, facts: BlobFacts): Promise<void> {
-    checkedKey(key);
-    await requireFreeSpace(this.#directory, facts.bytes);
+  async put(key: string, content: AsyncIterable<Uint8Array>, info: BlobInfo): Promise<void> {
+    validateBlobKey(key);
+    await requireFreeSpace(this.#directory, info.bytes);
     const incoming = join(this.#directory, "incoming", randomBytes(8).toString("hex"));
     try {
       {
         await using file = await open(incoming, "wx", PRIVATE_FILE);
-        for await (const piece of verified(content, facts)) await file.writeFile(piece);
+        for await (const chunk of verifyDigest(content, info)) await file.writeFile(chunk);
         await file.sync();
       }
       await this.moveIn(key, incoming);
     } catch (error) {
       await rm(incoming, { force: true });
-      throw isDiskFull(error) ? diskFull(`The disk that contains ${this.#directory} is full.`) : error;
+      throw isDiskFull(error) ? diskFullError(`The disk that contains ${this.#directory} is full.`) : error;
     }
   }
 
   async moveIn(key: string, file: string): Promise<void> {
-    const path = this.#pathOf(key);
+    const path = this.#blobPath(key);
     const made = await mkdir(dirname(path), { recursive: true });
     await renameWithRetry(file, path);
     // Also sync the parent of each newly created directory.
@@ -62,35 +62,35 @@ export class FolderBlobs implements Blobs {
 
   async get(key: string, range?: BlobRange): Promise<AsyncIterable<Uint8Array> | undefined> {
     if ((await this.sizeOf(key)) === undefined) return undefined;
-    return piecesOf(this.#pathOf(key), range);
+    return readChunks(this.#blobPath(key), range);
   }
 
   async sizeOf(key: string): Promise<number | undefined> {
-    const found = await stat(this.#pathOf(key)).catch(unlessMissing);
+    const found = await stat(this.#blobPath(key)).catch(unlessMissing);
     return found?.isFile() === true ? found.size : undefined;
   }
 
   async list(folder: string): Promise<readonly string[]> {
-    const path = join(this.#directory, checkedFolder(folder));
+    const path = join(this.#directory, validateBlobFolder(folder));
     const entries = await readdir(path, { recursive: true, withFileTypes: true }).catch(unlessMissing);
     return (entries ?? [])
-      .filter((entry) => entry.isFile() && entry.name !== FINDER_FILE)
+      .filter((entry) => entry.isFile() && entry.name !== DS_STORE)
       .map(({ parentPath, name }) => relative(this.#directory, join(parentPath, name)).replaceAll(sep, "/"))
       .toSorted();
   }
 
   async delete(key: string): Promise<void> {
-    await rm(this.#pathOf(key), { force: true });
+    await rm(this.#blobPath(key), { force: true });
   }
 
-  #pathOf(key: string): string {
-    return join(this.#directory, checkedKey(key));
+  #blobPath(key: string): string {
+    return join(this.#directory, validateBlobKey(key));
   }
 }
 
 /** Yields a file's content in chunks. The file is opened when the first chunk is requested. */
-export async function* piecesOf(path: string, range?: BlobRange): AsyncGenerator<Uint8Array> {
-  const options = { start: range?.first, end: range?.last, highWaterMark: PIECE_BYTES };
+export async function* readChunks(path: string, range?: BlobRange): AsyncGenerator<Uint8Array> {
+  const options = { start: range?.first, end: range?.last, highWaterMark: CHUNK_BYTES };
   yield* createReadStream(path, options) as AsyncIterable<Uint8Array>;
 }
 

@@ -14,8 +14,8 @@ function open() {
   const put = async (address: string, content: string): Promise<boolean> => {
     const { pathname, searchParams } = new URL(address);
     const key = pathname.split("/").at(-1) ?? "";
-    const pieces = new Blob([content]).stream();
-    return store.accept(key, searchParams.get("pass") ?? "", pieces).then(
+    const chunks = new Blob([content]).stream();
+    return store.accept(key, searchParams.get("pass") ?? "", chunks).then(
       () => true,
       () => false,
     );

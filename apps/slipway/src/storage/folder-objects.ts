@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { AddressOptions, ObjectFacts, ObjectStore } from "../model/interfaces/object-store.ts";
+import type { UploadUrlOptions, ObjectInfo, ObjectStore } from "../model/interfaces/object-store.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { requireFreeSpace } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
@@ -33,44 +33,44 @@ export class FolderObjects implements ObjectStore {
     this.#now = now;
   }
 
-  addressFor(key: string, { expiresAt, api }: AddressOptions): Promise<string> {
+  addressFor(key: string, { expiresAt, api }: UploadUrlOptions): Promise<string> {
     const pass = this.#secrets.seal(JSON.stringify({ key, expiresAt }), SEALED_FOR);
     return Promise.resolve(`${api}/v1/uploads/${key}?pass=${encodeURIComponent(pass)}`);
   }
 
   /** Accepts a client's upload to a URL from `addressFor`. */
-  async accept(key: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<ObjectFacts> {
+  async accept(key: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<ObjectInfo> {
     this.#check(key, pass);
-    const known = await this.#factsOf(key);
+    const known = await this.#readInfo(key);
     if (known !== undefined) return known;
     await mkdir(this.#directory, { recursive: true, mode: PRIVATE });
     const part = join(this.#directory, `${key}.${randomBytes(SUFFIX_BYTES).toString("hex")}${PART}`);
     try {
-      const facts = await writeUpload(part, content);
-      await renameWithRetry(part, join(this.#directory, key + SEPARATOR + facts.sha256));
-      return facts;
+      const info = await writeUpload(part, content);
+      await renameWithRetry(part, join(this.#directory, key + SEPARATOR + info.sha256));
+      return info;
     } finally {
       await rm(part, { force: true });
     }
   }
 
   async has(key: string): Promise<boolean> {
-    return (await this.#nameOf(key)) !== undefined;
+    return (await this.#findName(key)) !== undefined;
   }
 
-  async #factsOf(key: string): Promise<ObjectFacts | undefined> {
-    const name = await this.#nameOf(key);
+  async #readInfo(key: string): Promise<ObjectInfo | undefined> {
+    const name = await this.#findName(key);
     if (name === undefined) return undefined;
     const { size: bytes } = await stat(join(this.#directory, name));
     return { bytes, sha256: name.slice(key.length + SEPARATOR.length) };
   }
 
-  async fetch(key: string, file: string): Promise<ObjectFacts> {
-    const facts = await this.#factsOf(key);
-    if (facts === undefined) throw new Error(`The object ${key} does not exist.`);
-    const path = join(this.#directory, key + SEPARATOR + facts.sha256);
+  async fetch(key: string, file: string): Promise<ObjectInfo> {
+    const info = await this.#readInfo(key);
+    if (info === undefined) throw new Error(`The object ${key} does not exist.`);
+    const path = join(this.#directory, key + SEPARATOR + info.sha256);
     await copyFile(path, file, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
-    return facts;
+    return info;
   }
 
   async delete(key: string): Promise<void> {
@@ -93,7 +93,7 @@ export class FolderObjects implements ObjectStore {
     throw new TerminalError("The upload URL has expired.", { code: "upload_expired", status: 410 });
   }
 
-  async #nameOf(key: string): Promise<string | undefined> {
+  async #findName(key: string): Promise<string | undefined> {
     return (await this.#names()).find((name) => name.startsWith(key + SEPARATOR));
   }
 
@@ -108,21 +108,21 @@ export class FolderObjects implements ObjectStore {
 }
 
 /** Writes an upload to a new file, enforcing the source size limit and the free space limit. */
-export async function writeUpload(part: string, content: AsyncIterable<Uint8Array>): Promise<ObjectFacts> {
+export async function writeUpload(part: string, content: AsyncIterable<Uint8Array>): Promise<ObjectInfo> {
   const hash = createHash("sha256");
   let bytes = 0;
   await using file = await open(part, "wx", 0o600);
-  for await (const piece of content) {
-    bytes += piece.length;
+  for await (const chunk of content) {
+    bytes += chunk.length;
     if (bytes > TREE_BYTES_MAX) {
       throw new TerminalError(`The upload exceeds ${TREE_BYTES_MAX} bytes.`, {
         code: "upload_too_large",
         status: 413,
       });
     }
-    await requireFreeSpace(dirname(part), piece.length);
-    hash.update(piece);
-    await file.writeFile(piece);
+    await requireFreeSpace(dirname(part), chunk.length);
+    hash.update(chunk);
+    await file.writeFile(chunk);
   }
   await file.sync();
   return { bytes, sha256: hash.digest("hex") };

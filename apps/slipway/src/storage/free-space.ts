@@ -15,7 +15,7 @@ export async function requireFreeSpace(directory: string, bytes: number): Promis
   if (free - bytes >= kept) return;
   const inMegabytes = (count: number): string =>
     `${Math.floor(count / BYTES_PER_MB).toLocaleString("en-US")} MB`;
-  throw diskFull(
+  throw diskFullError(
     `The disk that contains ${directory} is full: ${inMegabytes(free)} free, and Slipway reserves ${inMegabytes(kept)} for ` +
       `applications. Free up space, or delete deployments that you no longer need.`,
   );
@@ -27,6 +27,6 @@ export function isDiskFull(error: unknown): boolean {
 }
 
 /** Returns a terminal error, because retrying the step would not help. */
-export function diskFull(message: string): TerminalError {
+export function diskFullError(message: string): TerminalError {
   return new TerminalError(message, { code: "disk_full", status: 507 });
 }

@@ -7,23 +7,26 @@ import { describe, it } from "node:test";
 
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { Repositories } from "../sources/repositories.ts";
+import { GitRepositories } from "../sources/repositories.ts";
 import { runGit } from "../sources/run-git.ts";
-import { packInto, unpackFrom } from "./archive-file.ts";
+import { packArchive, unpackArchive } from "./archive-file.ts";
 import { SOURCE_ENTRIES_MAX, SourceBudget } from "./source-budget.ts";
-import { header, type Header } from "./tar-header.ts";
+import { encodeTarHeader, type TarHeader } from "./tar-header.ts";
 import { TREE_BYTES_MAX } from "./tar-writer.ts";
 
 const GIT = { skip: spawnSync("git", ["--version"]).error !== undefined && "needs Git" };
 const UNIX = { skip: needsPosix("symbolic links") };
 
-function unpack(entries: readonly Partial<Header>[], entriesUsed = 0) {
+function unpack(entries: readonly Partial<TarHeader>[], entriesUsed = 0) {
   const folder = new TemporaryDirectory().path;
   const defaults = { path: "file", type: "0", mode: 0o755, size: 0, target: "" };
-  const blocks = [...entries.flatMap((entry) => [...header({ ...defaults, ...entry })]), Buffer.alloc(1024)];
+  const blocks = [
+    ...entries.flatMap((entry) => [...encodeTarHeader({ ...defaults, ...entry })]),
+    Buffer.alloc(1024),
+  ];
   const budget = new SourceBudget(folder);
   budget.count(entriesUsed, 0);
-  return { folder, done: unpackFrom(Readable.from(blocks), folder, budget) };
+  return { folder, done: unpackArchive(Readable.from(blocks), folder, budget) };
 }
 
 describe("an uploaded archive", () => {
@@ -65,14 +68,14 @@ it("rejects a link that leaves the source through another link", UNIX, async () 
   symlinkSync("..", join(root, "a/up"));
   symlinkSync("a/up/../private", join(root, "link"));
   await assert.rejects(
-    packInto(join(outside, "tar"), root, { leaveOut: () => false }),
+    packArchive(join(outside, "tar"), root, { leaveOut: () => false }),
     /link points outside/,
   );
 });
 
 it("rejects a small Git commit that expands beyond the limit, before the checkout", GIT, async () => {
   const root = new TemporaryDirectory().path;
-  const repositories = new Repositories(root);
+  const repositories = new GitRepositories(root);
   await repositories.open("shop");
   const environment = { GIT_DIR: repositories.pathOf("shop") };
   const git = async (args: readonly string[], input: string): Promise<string> =>

@@ -5,28 +5,28 @@ import { describe, it } from "node:test";
 
 import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
-import { readContent, tarEntries } from "./tar-entries.ts";
-import { BLOCK_BYTES, header, padding } from "./tar-header.ts";
+import { readTarContent, tarEntries } from "./tar-entries.ts";
+import { TAR_BLOCK_BYTES, encodeTarHeader, tarPadding } from "./tar-header.ts";
 import { writeTree } from "./trees.contract.ts";
 
 const FILES = { a: "first", ["long".repeat(40)]: "x".repeat(20 * 1024), empty: "", z: "y".repeat(1024) };
 const ENTRIES = Buffer.concat(
   Object.entries(FILES).flatMap(([path, text]) => [
-    ...header({ path, type: "0", mode: 0o644, size: text.length, target: "" }),
+    ...encodeTarHeader({ path, type: "0", mode: 0o644, size: text.length, target: "" }),
     Buffer.from(text),
-    padding(text.length),
+    tarPadding(text.length),
   ]),
 );
-const ARCHIVE = Buffer.concat([ENTRIES, Buffer.alloc(2 * BLOCK_BYTES)]);
+const ARCHIVE = Buffer.concat([ENTRIES, Buffer.alloc(2 * TAR_BLOCK_BYTES)]);
 
 async function* inPieces(bytes: Buffer, size = bytes.length) {
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
 }
 
-async function filesIn(pieces, { bytesMax = Infinity, isEndOptional = false } = {}) {
+async function filesIn(chunks, { bytesMax = Infinity, isEndOptional = false } = {}) {
   const files = {};
-  for await (const entry of tarEntries(pieces, { isEndOptional }))
-    files[entry.path] = entry.target || (await readContent(entry, bytesMax)).toString();
+  for await (const entry of tarEntries(chunks, { isEndOptional }))
+    files[entry.path] = entry.target || (await readTarContent(entry, bytesMax)).toString();
   return files;
 }
 
@@ -41,25 +41,27 @@ describe("the entries of a tar archive", () => {
   });
 
   it("end at the first end block, whatever follows it", async () => {
-    const late = Buffer.concat([...header({ path: "late", type: "0", mode: 0o644, size: 0, target: "" })]);
+    const late = Buffer.concat([
+      ...encodeTarHeader({ path: "late", type: "0", mode: 0o644, size: 0, target: "" }),
+    ]);
     for (const size of [1, 7, 512, 513, 20_000, 100_000]) {
-      for (const rest of [late, Buffer.alloc(BLOCK_BYTES, 7), Buffer.alloc(100)])
+      for (const rest of [late, Buffer.alloc(TAR_BLOCK_BYTES, 7), Buffer.alloc(100)])
         assert.deepEqual(await filesIn(inPieces(Buffer.concat([ARCHIVE, rest]), size)), FILES);
       const partialEnd = inPieces(Buffer.concat([ENTRIES, Buffer.alloc(100)]), size);
       assert.deepEqual(await filesIn(partialEnd, { isEndOptional: true }), FILES);
       const layer = (bytes: number) =>
-        filesIn(inPieces(ENTRIES.subarray(0, BLOCK_BYTES + bytes), size), { isEndOptional: true });
+        filesIn(inPieces(ENTRIES.subarray(0, TAR_BLOCK_BYTES + bytes), size), { isEndOptional: true });
       assert.deepEqual(await layer(FILES.a.length), { a: FILES.a });
       await assert.rejects(layer(FILES.a.length - 1), { isCut: true });
-      const empty = Buffer.concat([late, Buffer.alloc(BLOCK_BYTES), ARCHIVE]);
+      const empty = Buffer.concat([late, Buffer.alloc(TAR_BLOCK_BYTES), ARCHIVE]);
       assert.deepEqual(await filesIn(inPieces(empty, size)), { late: "" });
     }
   });
 
   it("fail wherever the archive is truncated", async () => {
-    for (let length = 0; length < ENTRIES.length + BLOCK_BYTES; length += 256) {
-      const pieces = inPieces(ARCHIVE.subarray(0, length), 4_000);
-      await assert.rejects(filesIn(pieces), { name: "TarError", isCut: true }, `${length} bytes`);
+    for (let length = 0; length < ENTRIES.length + TAR_BLOCK_BYTES; length += 256) {
+      const chunks = inPieces(ARCHIVE.subarray(0, length), 4_000);
+      await assert.rejects(filesIn(chunks), { name: "TarError", isCut: true }, `${length} bytes`);
     }
   });
 
@@ -71,11 +73,11 @@ describe("the entries of a tar archive", () => {
   it("fail with the error of their source", async () => {
     const failure = new Error("connection reset");
     for (const length of [0, 100, 1_024, 5_000, ARCHIVE.length]) {
-      const pieces = (async function* () {
+      const chunks = (async function* () {
         yield ARCHIVE.subarray(0, length);
         throw failure;
       })();
-      await assert.rejects(filesIn(pieces), (error) => error === failure);
+      await assert.rejects(filesIn(chunks), (error) => error === failure);
     }
   });
 

@@ -5,8 +5,8 @@
 
 import { extract, type Extract, type Header } from "tar-stream";
 
-import { reasonOf } from "../model/error-reason.ts";
-import { BLOCK_BYTES, padded, TarError } from "./tar-header.ts";
+import { errorReason } from "../model/error-reason.ts";
+import { TAR_BLOCK_BYTES, paddedSize, TarError } from "./tar-header.ts";
 
 export interface TarEntry {
   /** Not validated: the path can be absolute or contain "..". */
@@ -25,7 +25,7 @@ export interface TarEntry {
 const OPTIONS = { allowUnknownFormat: true, highWaterMark: 1 };
 
 /**
- * Yields the entries in order. Errors thrown by `pieces` are rethrown unchanged.
+ * Yields the entries in order. Errors thrown by `chunks` are rethrown unchanged.
  *
  * @throws TarError if the archive is damaged or truncated. Missing end blocks count as truncation unless `isEndOptional` is
  * set.
@@ -38,7 +38,7 @@ export async function* tarEntries(
   const input: Input = { bytes: 0, recent: [], nextHeader: 0, zeros: 0, hasEnded: false };
   let contentEnd = 0;
   const isAtEnd = (): boolean =>
-    input.zeros === BLOCK_BYTES ||
+    input.zeros === TAR_BLOCK_BYTES ||
     // Some tools also omit the padding of a layer's last entry.
     (isEndOptional &&
       input.hasEnded &&
@@ -50,7 +50,7 @@ export async function* tarEntries(
     } catch (error) {
       if (input.failure !== undefined) throw input.failure.error;
       if (items === parser && isAtEnd()) return;
-      throw input.hasEnded ? truncated() : new TarError(`The archive is corrupt: ${reasonOf(error)}`);
+      throw input.hasEnded ? truncated() : new TarError(`The archive is corrupt: ${errorReason(error)}`);
     }
   }
   void feed(parser, pieces, input);
@@ -60,9 +60,9 @@ export async function* tarEntries(
     const { header } = stream;
     // A directory entry has no content, regardless of its declared size.
     const size = header.type === "directory" ? 0 : header.size;
-    contentEnd = stream.offset + BLOCK_BYTES + size;
-    input.nextHeader = stream.offset + BLOCK_BYTES + padded(size);
-    input.zeros = input.recent.reduce((sum, piece) => sum + zerosIn(piece, input.nextHeader), 0);
+    contentEnd = stream.offset + TAR_BLOCK_BYTES + size;
+    input.nextHeader = stream.offset + TAR_BLOCK_BYTES + paddedSize(size);
+    input.zeros = input.recent.reduce((sum, chunk) => sum + countZeros(chunk, input.nextHeader), 0);
     const chunks = translated((size === 0 ? nothing() : stream) as AsyncIterable<Uint8Array>);
     yield {
       path: header.name,
@@ -80,7 +80,7 @@ export async function* tarEntries(
 }
 
 /** Reads at most `bytesMax` bytes from the start of an entry. */
-export async function readContent({ content }: TarEntry, bytesMax: number): Promise<Buffer> {
+export async function readTarContent({ content }: TarEntry, bytesMax: number): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of content) {
@@ -91,12 +91,12 @@ export async function readContent({ content }: TarEntry, bytesMax: number): Prom
   return Buffer.concat(chunks, Math.min(bytes, bytesMax));
 }
 
-type Piece = { readonly offset: number; readonly bytes: Uint8Array };
+type Chunk = { readonly offset: number; readonly bytes: Uint8Array };
 
 interface Input {
   bytes: number;
   /** The chunk that the parser is reading, and the next one. */
-  recent: readonly Piece[];
+  recent: readonly Chunk[];
   /** The offset of the block after the latest entry, and the number of zero bytes that were seen in that block. */
   nextHeader: number;
   zeros: number;
@@ -105,17 +105,17 @@ interface Input {
 }
 
 /** Feeds the input to the parser. Requests a chunk only after the parser has consumed the previous one. Never rejects. */
-async function feed(parser: Extract, pieces: AsyncIterable<Uint8Array>, input: Input): Promise<void> {
+async function feed(parser: Extract, chunks: AsyncIterable<Uint8Array>, input: Input): Promise<void> {
   let resume = (): void => undefined;
   parser.on("drain", () => resume()).on("close", () => resume());
   try {
-    for await (const piece of pieces) {
-      if (piece.length === 0) continue;
-      const placed = { offset: input.bytes, bytes: piece };
-      input.bytes += piece.length;
+    for await (const chunk of chunks) {
+      if (chunk.length === 0) continue;
+      const placed = { offset: input.bytes, bytes: chunk };
+      input.bytes += chunk.length;
       input.recent = [...input.recent.slice(-1), placed];
-      input.zeros += zerosIn(placed, input.nextHeader);
-      if (!parser.destroying && !parser.write(piece))
+      input.zeros += countZeros(placed, input.nextHeader);
+      if (!parser.destroying && !parser.write(chunk))
         await new Promise<void>((resolve) => (resume = resolve));
       if (parser.destroying) return;
     }
@@ -128,8 +128,8 @@ async function feed(parser: Extract, pieces: AsyncIterable<Uint8Array>, input: I
 }
 
 /** Counts the chunk's zero bytes that fall within the tar block at offset `block`. */
-function zerosIn({ offset, bytes }: Piece, block: number): number {
-  const part = bytes.subarray(Math.max(0, block - offset), Math.max(0, block + BLOCK_BYTES - offset));
+function countZeros({ offset, bytes }: Chunk, block: number): number {
+  const part = bytes.subarray(Math.max(0, block - offset), Math.max(0, block + TAR_BLOCK_BYTES - offset));
   return part.reduce((sum, byte) => sum + Number(byte === 0), 0);
 }
 

@@ -6,14 +6,14 @@
  * differently.
  */
 
-export const BLOCK_BYTES = 512;
-export const NAME_BYTES_MAX = 100;
+export const TAR_BLOCK_BYTES = 512;
+export const TAR_NAME_BYTES_MAX = 100;
 /** The largest value that fits in eleven octal digits. */
 const NUMBER_MAX = 8 ** 11 - 1;
 const MODE_PAX = 0o644;
 
 /** A name can be a Buffer, for names that are not valid UTF-8. */
-export interface Header<Name = string | Buffer> {
+export interface TarHeader<Name = string | Buffer> {
   readonly path: Name;
   /** "0" for a file, "2" for a symlink, "5" for a directory. */
   readonly type: string;
@@ -35,30 +35,30 @@ export class TarError extends Error {
   }
 }
 
-export function* header(entry: Header): Generator<Uint8Array> {
+export function* encodeTarHeader(entry: TarHeader): Generator<Uint8Array> {
   const [path, target] = [Buffer.from(entry.path), Buffer.from(entry.target)];
   const records = Buffer.concat([
-    ...(path.length > NAME_BYTES_MAX ? [paxRecord("path", path)] : []),
-    ...(target.length > NAME_BYTES_MAX ? [paxRecord("linkpath", target)] : []),
+    ...(path.length > TAR_NAME_BYTES_MAX ? [paxRecord("path", path)] : []),
+    ...(target.length > TAR_NAME_BYTES_MAX ? [paxRecord("linkpath", target)] : []),
     ...(entry.size > NUMBER_MAX ? [paxRecord("size", Buffer.from(String(entry.size)))] : []),
   ]);
   if (records.length > 0) {
     yield headerBlock({ path: "pax", type: "x", mode: MODE_PAX, size: records.length, target: "" });
     yield records;
-    yield padding(records.length);
+    yield tarPadding(records.length);
   }
   yield headerBlock(entry);
 }
 
-function headerBlock({ path, type, mode, size, target, time = 0 }: Header): Uint8Array {
-  const block = new Uint8Array(BLOCK_BYTES);
+function headerBlock({ path, type, mode, size, target, time = 0 }: TarHeader): Uint8Array {
+  const block = new Uint8Array(TAR_BLOCK_BYTES);
   const text = (offset: number, bytesMax: number, value: string | Buffer): void => {
     block.set(Buffer.from(value).subarray(0, bytesMax), offset);
   };
   const octal = (offset: number, digits: number, value: number): void =>
     text(offset, digits, Math.max(0, Math.min(value, NUMBER_MAX)).toString(8).padStart(digits, "0"));
 
-  text(0, NAME_BYTES_MAX, path);
+  text(0, TAR_NAME_BYTES_MAX, path);
   octal(100, 7, mode);
   octal(108, 7, 0); // owner
   octal(116, 7, 0); // group
@@ -66,7 +66,7 @@ function headerBlock({ path, type, mode, size, target, time = 0 }: Header): Uint
   octal(136, 11, time);
   text(148, 8, " ".repeat(8)); // The checksum is computed with its own field set to spaces.
   text(156, 1, type);
-  text(157, NAME_BYTES_MAX, target);
+  text(157, TAR_NAME_BYTES_MAX, target);
   text(257, 8, "ustar\u000000");
   const checksum = block.reduce((sum, byte) => sum + byte, 0);
   text(148, 8, `${checksum.toString(8).padStart(6, "0")}\u0000 `);
@@ -82,10 +82,10 @@ function paxRecord(key: string, value: Buffer): Buffer {
 }
 
 /** Rounds a size up to whole blocks. */
-export function padded(bytes: number): number {
-  return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES;
+export function paddedSize(bytes: number): number {
+  return Math.ceil(bytes / TAR_BLOCK_BYTES) * TAR_BLOCK_BYTES;
 }
 
-export function padding(bytes: number): Uint8Array {
-  return new Uint8Array(padded(bytes) - bytes);
+export function tarPadding(bytes: number): Uint8Array {
+  return new Uint8Array(paddedSize(bytes) - bytes);
 }

@@ -7,13 +7,13 @@ import { setImmediate } from "node:timers/promises";
 
 import { requireFreeSpace } from "./free-space.ts";
 import type { SourceBudget } from "./source-budget.ts";
-import { readContent, tarEntries, type TarEntry } from "./tar-entries.ts";
+import { readTarContent, tarEntries, type TarEntry } from "./tar-entries.ts";
 import {
-  FOLDER_PERMISSIONS,
-  OWNER_READS,
-  OWNER_USES_FOLDER,
-  PERMISSIONS,
-  PIECE_BYTES,
+  FOLDER_MODE_MASK,
+  OWNER_READ_MODE,
+  OWNER_RWX_MODE,
+  FILE_MODE_MASK,
+  CHUNK_BYTES,
 } from "./tar-writer.ts";
 import { createWindowsLinks, isWindowsPath } from "./windows-files.ts";
 
@@ -41,20 +41,22 @@ export async function unpackTree(
     if (Math.max(Buffer.byteLength(entry.path), Buffer.byteLength(entry.target)) > PATH_BYTES_MAX)
       throw new Error(`The archive contains a path longer than ${PATH_BYTES_MAX} bytes.`);
     const { type, size } = entry;
-    const name = inside(entry.path);
+    const name = requireInside(entry.path);
     const path = join(directory, name);
-    const mode = entry.mode & (type === "directory" ? FOLDER_PERMISSIONS : PERMISSIONS);
+    const mode = entry.mode & (type === "directory" ? FOLDER_MODE_MASK : FILE_MODE_MASK);
     budget?.count(1, size);
     await budget?.requireSpace();
     if (type === "file") {
-      await writeContent(entry, path, mode | OWNER_READS, budget).catch((error: NodeJS.ErrnoException) => {
-        throw error.code === "EEXIST" ? duplicateName(name, error) : error;
-      });
+      await writeContent(entry, path, mode | OWNER_READ_MODE, budget).catch(
+        (error: NodeJS.ErrnoException) => {
+          throw error.code === "EEXIST" ? duplicateName(name, error) : error;
+        },
+      );
     } else if (type === "directory") {
       const first = mkdirSync(path, { recursive: true }) ?? path;
       // Parent directories that the archive does not list also count against the budget.
-      budget?.count(Math.max(0, depthOf(path) - depthOf(first)), 0);
-      folders.push({ path, mode: mode | OWNER_USES_FOLDER });
+      budget?.count(Math.max(0, pathDepth(path) - pathDepth(first)), 0);
+      folders.push({ path, mode: mode | OWNER_RWX_MODE });
     } else if (type === "symlink") links.push({ name, path, target: entry.target });
     else throw new Error(`The archive contains an entry of the unsupported type "${type ?? "unknown"}".`);
     await pace();
@@ -75,7 +77,7 @@ export async function unpackTree(
     }
   }
   for (const { path, mode } of folders) {
-    if (mode !== usualFolderMode) chmodSync(path, mode);
+    if (mode !== defaultFolderMode) chmodSync(path, mode);
     await pace();
   }
 }
@@ -90,7 +92,7 @@ function pacer(): () => Promise<void> {
   };
 }
 
-function depthOf(path: string): number {
+function pathDepth(path: string): number {
   // On Windows, `mkdirSync` returns a namespaced path.
   return toNamespacedPath(path)
     .split(sep)
@@ -98,7 +100,7 @@ function depthOf(path: string): number {
 }
 
 /** The default mode of a new directory. Almost all directories have it. */
-const usualFolderMode = 0o777 & ~process.umask();
+const defaultFolderMode = 0o777 & ~process.umask();
 
 async function writeContent(
   entry: TarEntry,
@@ -106,8 +108,8 @@ async function writeContent(
   mode: number,
   budget?: SourceBudget,
 ): Promise<void> {
-  if (entry.size <= PIECE_BYTES)
-    writeFileSync(path, await readContent(entry, PIECE_BYTES), { mode, flag: "wx" });
+  if (entry.size <= CHUNK_BYTES)
+    writeFileSync(path, await readTarContent(entry, CHUNK_BYTES), { mode, flag: "wx" });
   else {
     await using file = await open(path, "wx", mode);
     for await (const chunk of entry.content) {
@@ -119,7 +121,7 @@ async function writeContent(
   if ((mode & process.umask()) !== 0) chmodSync(path, mode);
 }
 
-function inside(path: string): string {
+function requireInside(path: string): string {
   const normal = posix.normalize(path);
   const isOut = normal.startsWith("../") || normal === ".." || posix.isAbsolute(normal);
   if (isOut) {

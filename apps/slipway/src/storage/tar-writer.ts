@@ -9,31 +9,31 @@ import { isAbsolute, join, posix, relative, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { LeaveOut, PutOptions } from "../model/interfaces/tree-store.ts";
-import { BLOCK_BYTES, header, padding } from "./tar-header.ts";
+import type { ExcludeFilter, PutTreeOptions } from "../model/interfaces/tree-store.ts";
+import { TAR_BLOCK_BYTES, encodeTarHeader, tarPadding } from "./tar-header.ts";
 
 export const TREE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 /** Larger files are read and written in pieces of this size. */
-export const PIECE_BYTES = 1024 * 1024;
+export const CHUNK_BYTES = 1024 * 1024;
 const MODE_LINK = 0o755;
 /**
  * The permission mask for files. It excludes setuid and setgid, because such files would run with the privileges of
  * Slipway's user once they were unpacked.
  */
-export const PERMISSIONS = 0o777;
+export const FILE_MODE_MASK = 0o777;
 /**
  * The permission mask for directories, including the sticky bit. Setgid is omitted, because directories inherit it from
  * their parent and buildah's COPY drops it.
  */
-export const FOLDER_PERMISSIONS = 0o1777;
+export const FOLDER_MODE_MASK = 0o1777;
 /** A directory's owner must be able to unpack into it and delete it. */
-export const OWNER_USES_FOLDER = 0o700;
-export const OWNER_READS = 0o400;
+export const OWNER_RWX_MODE = 0o700;
+export const OWNER_READ_MODE = 0o400;
 /** The replacement character, which appears when a name that is not valid UTF-8 is decoded. */
 const UNDECODED = "\uFFFD";
 
-export interface PackOptions extends PutOptions {
-  readonly leaveOut: LeaveOut;
+export interface PackOptions extends PutTreeOptions {
+  readonly leaveOut: ExcludeFilter;
   /** Called for each file. */
   readonly onFile?: () => void;
 }
@@ -49,17 +49,17 @@ export async function* packTree(root: string, options: PackOptions): AsyncGenera
   for await (const entry of walk(root, "", options.leaveOut)) {
     const { path } = entry;
     if (entry.kind === "directory") {
-      const mode = ((await lstat(join(root, path))).mode & FOLDER_PERMISSIONS) | OWNER_USES_FOLDER;
-      yield* header({ path: `${path}/`, type: "5", mode, size: 0, target: "" });
+      const mode = ((await lstat(join(root, path))).mode & FOLDER_MODE_MASK) | OWNER_RWX_MODE;
+      yield* encodeTarHeader({ path: `${path}/`, type: "5", mode, size: 0, target: "" });
     } else if (entry.kind === "link") {
       const target = await linkTarget(root, path, options.linksOut ?? "refuse");
-      yield* header({ path, type: "2", mode: MODE_LINK, size: 0, target });
+      yield* encodeTarHeader({ path, type: "2", mode: MODE_LINK, size: 0, target });
     } else {
       yield* packFile(root, path);
       options.onFile?.();
     }
   }
-  yield new Uint8Array(2 * BLOCK_BYTES);
+  yield new Uint8Array(2 * TAR_BLOCK_BYTES);
 }
 
 /**
@@ -72,9 +72,15 @@ async function* packFile(root: string, path: string): AsyncGenerator<Uint8Array>
   try {
     const { mode, size: bytes } = fstatSync(file);
     size = bytes;
-    if (size > TREE_BYTES_MAX) throw tooLarge(`${path} alone is ${inMegabytes(size)}`);
-    yield* header({ path, type: "0", mode: (mode & PERMISSIONS) | OWNER_READS, size, target: "" });
-    if (size <= PIECE_BYTES) {
+    if (size > TREE_BYTES_MAX) throw tooLargeError(`${path} alone is ${formatMegabytes(size)}`);
+    yield* encodeTarHeader({
+      path,
+      type: "0",
+      mode: (mode & FILE_MODE_MASK) | OWNER_READ_MODE,
+      size,
+      target: "",
+    });
+    if (size <= CHUNK_BYTES) {
       const content = new Uint8Array(size);
       if (readSync(file, content, 0, size, 0) !== size) throw changed(path);
       yield content;
@@ -82,29 +88,29 @@ async function* packFile(root: string, path: string): AsyncGenerator<Uint8Array>
   } finally {
     closeSync(file);
   }
-  if (size > PIECE_BYTES) yield* largeContent(root, path, size);
-  yield padding(size);
+  if (size > CHUNK_BYTES) yield* largeContent(root, path, size);
+  yield tarPadding(size);
 }
 
 /** Yields exactly `size` bytes, so that a file that grows concurrently still matches its header. */
 async function* largeContent(root: string, path: string, size: number): AsyncGenerator<Uint8Array> {
   await using file = await open(join(root, path), "r");
   for (let position = 0; position < size;) {
-    const piece = new Uint8Array(Math.min(PIECE_BYTES, size - position));
-    const { bytesRead } = await file.read(piece, 0, piece.length, position);
+    const chunk = new Uint8Array(Math.min(CHUNK_BYTES, size - position));
+    const { bytesRead } = await file.read(chunk, 0, chunk.length, position);
     if (bytesRead === 0) throw changed(path);
-    yield piece.subarray(0, bytesRead);
+    yield chunk.subarray(0, bytesRead);
     position += bytesRead;
   }
 }
 
-async function* walk(root: string, folder: string, leaveOut: LeaveOut): AsyncGenerator<TarEntry> {
+async function* walk(root: string, folder: string, leaveOut: ExcludeFilter): AsyncGenerator<TarEntry> {
   const entries = await readdir(join(root, folder), { withFileTypes: true });
   const byName = entries.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   for (const entry of byName) {
     const path = folder === "" ? entry.name : `${folder}/${entry.name}`;
     if (leaveOut(path, entry.isDirectory())) continue;
-    if (entry.name.includes(UNDECODED)) await refuseUndecoded(root, folder, path);
+    if (entry.name.includes(UNDECODED)) await requireUtf8Name(root, folder, path);
     if (entry.isSymbolicLink()) yield { path, kind: "link" };
     else if (entry.isFile()) yield { path, kind: "file" };
     else if (entry.isDirectory()) {
@@ -119,7 +125,7 @@ async function* walk(root: string, folder: string, leaveOut: LeaveOut): AsyncGen
  * Rejects a file name that is not valid UTF-8. A valid name that contains the replacement character is accepted. The decoded
  * path exists on disk only if the name is valid.
  */
-async function refuseUndecoded(root: string, folder: string, path: string): Promise<void> {
+async function requireUtf8Name(root: string, folder: string, path: string): Promise<void> {
   const isThere = await lstat(join(root, path)).then(
     () => true,
     () => false,
@@ -137,7 +143,7 @@ async function linkTarget(root: string, path: string, linksOut: "refuse" | "keep
   const target = await readlink(join(root, path));
   const folder = resolve(root, posix.dirname(path));
   const goal = resolve(folder, target);
-  const isInside = isWithin(root, goal) && (linksOut === "keep" || !(await leavesByLinks(root, path)));
+  const isInside = isWithin(root, goal) && (linksOut === "keep" || !(await escapesViaLinks(root, path)));
   if (isInside) return withSlashes(isAbsolute(target) ? relative(folder, goal) || "." : target);
   if (linksOut === "keep") return withSlashes(target);
   throw invalid(
@@ -154,7 +160,7 @@ function isWithin(root: string, path: string): boolean {
  * Returns whether a link that appears to stay inside the tree leaves it through another link. For example, with `a/up ->
  * ..`, the target `a/up/..` is the parent of the root.
  */
-async function leavesByLinks(root: string, path: string): Promise<boolean> {
+async function escapesViaLinks(root: string, path: string): Promise<boolean> {
   const goal = await realpath(join(root, path)).catch(() => undefined);
   return goal !== undefined && !isWithin(await realpath(root), goal);
 }
@@ -163,13 +169,13 @@ function withSlashes(path: string): string {
   return process.platform === "win32" ? path.replaceAll("\\", "/") : path;
 }
 
-export function tooLarge(what: string): TerminalError {
-  const message = `${what}; the limit for all files combined is ${inMegabytes(TREE_BYTES_MAX)}.`;
+export function tooLargeError(what: string): TerminalError {
+  const message = `${what}; the limit for all files combined is ${formatMegabytes(TREE_BYTES_MAX)}.`;
   return new TerminalError(message, { code: "upload_too_large", status: 413 });
 }
 
-function inMegabytes(bytes: number): string {
-  return `${Math.ceil(bytes / PIECE_BYTES).toLocaleString("en-US")} MB`;
+function formatMegabytes(bytes: number): string {
+  return `${Math.ceil(bytes / CHUNK_BYTES).toLocaleString("en-US")} MB`;
 }
 
 function invalid(message: string): TerminalError {

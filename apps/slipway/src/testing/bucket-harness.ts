@@ -8,7 +8,7 @@ import { openBucket } from "@holdfast/server";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { S3Server } from "../../test-servers/s3-server.ts";
-import type { BucketPlace } from "../storage/bucket-place.ts";
+import type { BucketLocation } from "../storage/bucket-place.ts";
 
 export class BucketHarness {
   server!: S3Server;
@@ -25,8 +25,8 @@ export class BucketHarness {
     const pass = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
       await this.onRequest(request);
       if (this.isBusy) {
-        const refusal = "<Error><Code>ServiceUnavailable</Code><Message>later</Message></Error>";
-        request.resume().on("end", () => response.writeHead(503).end(refusal));
+        const rejection = "<Error><Code>ServiceUnavailable</Code><Message>later</Message></Error>";
+        request.resume().on("end", () => response.writeHead(503).end(rejection));
         return;
       }
       const { method, headers, url } = request;
@@ -51,7 +51,7 @@ export class BucketHarness {
   }
 
   /** Returns an empty part of the bucket, with a client that retries almost immediately. */
-  place(options: Partial<Parameters<typeof openBucket>[1]> = {}, name = "slipway"): BucketPlace {
+  place(options: Partial<Parameters<typeof openBucket>[1]> = {}, name = "slipway"): BucketLocation {
     const { endpoint, server } = this;
     const all = { endpoint, environment: server.keys, firstRetryMs: 1, attemptsMax: 2, ...options };
     const { bucket, prefix } = openBucket(`s3://${name}/test/${this.#places++}`, all);

@@ -1,4 +1,4 @@
-/** Drives canary rollouts in a `World`, with traffic that follows the routes of the fake edge proxy. */
+/** Drives canary rollouts in a `TestSlipway`, with traffic that follows the routes of the fake edge proxy. */
 
 import assert from "node:assert/strict";
 
@@ -8,27 +8,27 @@ import type { EdgeCanary } from "../model/interfaces/edge.ts";
 import { countRequest, emptyCounts, type TrafficSample } from "../model/traffic-counts.ts";
 import { Canaries } from "../operations/canaries.ts";
 import type { CanaryView } from "../operations/canary-view.ts";
-import { Traffic } from "../operations/traffic.ts";
-import { World } from "./world.ts";
+import { TrafficStats } from "../operations/traffic.ts";
+import { TestSlipway } from "./world.ts";
 
 const HOST = "shop.localhost";
-export const STEPS = [
+export const CANARY_STEPS = [
   { percent: 5, durationMs: 20_000 },
   { percent: 50, durationMs: 20_000 },
 ];
 
-export interface Load {
+export interface CanaryLoad {
   /** The number of requests to each version in each region. */
   readonly requests?: number;
   /** The canary's server errors, by region. */
   readonly errors?: Readonly<Record<string, number>>;
 }
 
-export class CanaryWorld {
-  readonly world: World;
-  #traffic: Traffic;
+export class CanaryHarness {
+  readonly world: TestSlipway;
+  #traffic: TrafficStats;
 
-  constructor(world: World) {
+  constructor(world: TestSlipway) {
     this.world = world;
     this.#traffic = this.#newTraffic();
   }
@@ -50,7 +50,7 @@ export class CanaryWorld {
   async deployFirst(): Promise<string> {
     const id = await this.world.deploy();
     const { builder } = this.world.machine;
-    builder.settings = { ...builder.settings, canary: { steps: STEPS, limits: {} } };
+    builder.settings = { ...builder.settings, canary: { steps: CANARY_STEPS, limits: {} } };
     return id;
   }
 
@@ -61,7 +61,7 @@ export class CanaryWorld {
   }
 
   /** Returns the samples that the edge proxy would report for the current route. */
-  samples({ requests = 500, errors = {} }: Load = {}): readonly TrafficSample[] {
+  samples({ requests = 500, errors = {} }: CanaryLoad = {}): readonly TrafficSample[] {
     const { split, live = "" } = this;
     if (split === undefined) return [];
     return Object.keys(split.percent).flatMap((region) =>
@@ -84,8 +84,8 @@ export class CanaryWorld {
     await this.#traffic.measureCanaries();
   }
 
-  /** Reports traffic and then advances the clock by ten seconds, `times` times. A step of `STEPS` needs three rounds. */
-  async serve(times: number, load?: Load): Promise<void> {
+  /** Reports traffic and then advances the clock by ten seconds, `times` times. A step of `CANARY_STEPS` needs three rounds. */
+  async serve(times: number, load?: CanaryLoad): Promise<void> {
     for (let round = 0; round < times; round++) {
       await this.report(this.samples(load));
       await this.world.advance("10s");
@@ -99,16 +99,16 @@ export class CanaryWorld {
     await this.world.machine.desired.apply();
   }
 
-  #newTraffic(): Traffic {
-    return new Traffic(this.world.machine, new TrafficHistory(undefined, assert.fail));
+  #newTraffic(): TrafficStats {
+    return new TrafficStats(this.world.machine, new TrafficHistory(undefined, assert.fail));
   }
 }
 
 /** Starts a rollout that is at its first step. */
 export async function openRollout(settings: Partial<AppSettings> = {}) {
-  const world = await World.open();
+  const world = await TestSlipway.open();
   world.machine.builder.settings = settings;
-  const own = new CanaryWorld(world);
+  const own = new CanaryHarness(world);
   const live = await own.deployFirst();
   const next = await world.deploy();
   const [fra] = world.machine.regions;

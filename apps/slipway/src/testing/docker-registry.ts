@@ -32,8 +32,8 @@ export interface DockerRegistry extends AsyncDisposable {
 export async function startRegistry(auth: "none" | "basic" | "bearer" = "none"): Promise<DockerRegistry> {
   const folder = new TemporaryDirectory().path;
   const issuer = auth === "bearer" ? await startIssuer(folder) : undefined;
-  const asked = auth === "none" ? {} : issuer === undefined ? undefined : { token: issuer.settings };
-  const server = await RegistryServer.start(folder, asked);
+  const requested = auth === "none" ? {} : issuer === undefined ? undefined : { token: issuer.settings };
+  const server = await RegistryServer.start(folder, requested);
   const { host, authFile } = server;
   const [start, kill] = [(): Promise<void> => server.restart(), (): Promise<void> => server.kill()];
   const setFull = (repository: string, isFull: boolean): void => {

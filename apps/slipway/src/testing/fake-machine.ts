@@ -1,4 +1,4 @@
-/** A fake `Machine` that records the calls from Slipway's durable code. It uses a real in-memory database. */
+/** A fake `Dependencies` that records the calls from Slipway's durable code. It uses a real in-memory database. */
 
 import { PassThrough, Readable } from "node:stream";
 
@@ -7,9 +7,9 @@ import type { Dialect } from "kysely";
 
 import { Database, sqliteDialect } from "../database/database.ts";
 import { DEFAULT_SETTINGS, type AppSettings } from "../model/app-settings.ts";
-import type { Builder, BuildRequest, Built } from "../model/interfaces/builder.ts";
+import type { Builder, BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
 import type { Certificates, CertificateState } from "../model/interfaces/certificates.ts";
-import type { Edge, EdgeAnswer, EdgeRoute } from "../model/interfaces/edge.ts";
+import type { Edge, EdgeResponse, EdgeRoute } from "../model/interfaces/edge.ts";
 import type {
   Address,
   DesiredInstances,
@@ -20,11 +20,11 @@ import type {
   VersionSpec,
 } from "../model/interfaces/region.ts";
 import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
-import type { Tree, TreeStore } from "../model/interfaces/tree-store.ts";
+import type { FileTree, TreeStore } from "../model/interfaces/tree-store.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import type { Worker } from "../model/workers.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
-import type { Machine } from "../workflows/machine.ts";
+import type { Dependencies } from "../workflows/machine.ts";
 
 const PORT_BASE = 3000;
 const ADDRESS: Address = { host: "127.0.0.1", port: PORT_BASE };
@@ -220,7 +220,7 @@ export class FakeBuilder implements Builder {
   release: string | undefined = undefined;
   workers: readonly Worker[] = [];
 
-  async build(request: BuildRequest): Promise<Built> {
+  async build(request: BuildRequest): Promise<BuildResult> {
     await request.onBegin?.();
     this.builds.push(request);
     if (this.failure !== undefined) throw this.failure;
@@ -293,7 +293,7 @@ export class FakeEdge implements Edge {
     deployment = this.routes.get(host)?.deployment,
     path = "/",
     region?: string,
-  ): Promise<EdgeAnswer> {
+  ): Promise<EdgeResponse> {
     if (deployment === undefined) return Promise.reject(new Error(`${host} leads nowhere`));
     const isBroken =
       [deployment, `${deployment} ${region}`].some((key) => this.brokenDeployments.has(key)) &&
@@ -353,7 +353,7 @@ export class FakeCertificates implements Certificates {
   }
 }
 
-export interface FakeMachine extends Machine {
+export interface FakeMachine extends Dependencies {
   readonly certificates: FakeCertificates;
   readonly builder: FakeBuilder;
   readonly store: FakeStore;
@@ -363,7 +363,7 @@ export interface FakeMachine extends Machine {
   /** Deployments and environments whose directories were deleted. */
   readonly removed: readonly string[];
   /** Sources that have been stored, but whose arrival was not signaled to the deployment. */
-  readonly found: Map<string, Tree>;
+  readonly found: Map<string, FileTree>;
 }
 
 /** `now` returns the engine's time, and `after` sets a timer on the engine's clock. */
@@ -373,7 +373,7 @@ export async function fakeMachine(
   after: (ms: number, wake: () => void) => () => void = () => () => undefined,
 ): Promise<FakeMachine> {
   const removed: string[] = [];
-  const found = new Map<string, Tree>();
+  const found = new Map<string, FileTree>();
   const remove = (name: string): Promise<void> => {
     removed.push(name);
     return Promise.resolve();

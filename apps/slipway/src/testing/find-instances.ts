@@ -1,14 +1,14 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { findAllWithin } from "../processes/leftovers.ts";
+import { findOwnedProcesses } from "../processes/leftovers.ts";
 
 /** Returns the pids of a data directory's supervisors and of the programs that they run. Linux only. */
 export function findInstances(directory: string): {
   readonly supervisors: readonly number[];
   readonly programs: readonly number[];
 } {
-  const all = findAllWithin(join(directory, "apps"));
+  const all = findOwnedProcesses(join(directory, "apps"));
   const isSupervisor = (pid: number): boolean =>
     readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("supervisor.ts");
   return { supervisors: all.filter(isSupervisor), programs: all.filter((pid) => !isSupervisor(pid)) };

@@ -5,10 +5,10 @@ import { writeFileSync } from "node:fs";
 
 import { Lifeline } from "../processes/lifeline.ts";
 
-const words = process.argv.slice(2);
-const note = words.at(-1) ?? "";
+const args = process.argv.slice(2);
+const note = args.at(-1) ?? "";
 const line = await Lifeline.open({
-  words,
+  words: args,
   onHolder: (holder) => holder.write(String(process.pid)),
   onAbandoned: () => {
     line.close();

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 
 import { createRandom } from "@holdfast/simulator/random";
 
-import { askOldRoute, fetchPage, TestData, untilNothingRuns, type StepRow } from "./slipway-process.ts";
+import { callLegacyRoute, fetchPage, TestData, untilNothingRuns, type StepRow } from "./slipway-process.ts";
 
 const HOST = "sample-app.localhost";
 const SAMPLE = fileURLToPath(new URL("../../sample-app", import.meta.url));
@@ -57,7 +57,7 @@ export async function killDeployments(t: TestContext, scenario: KillScenario): P
   }
 }
 
-export function buildsBegun(data: TestData): number {
+export function buildsStarted(data: TestData): number {
   const steps = data.deployments().flatMap((deployment) => data.steps(deployment));
   return steps.filter(({ name }) => name === "build").length;
 }
@@ -135,7 +135,7 @@ async function assertLive(
   const steps = data.steps(deployment ?? "");
   t.diagnostic(`${kills} kills, ${steps.length} executions of steps`);
   assertEveryStepOnce(steps, kills);
-  const { apps } = await askOldRoute(data, "/status");
+  const { apps } = await callLegacyRoute(data, "/status");
   const switches = apps[0].history.map(({ to }) => to);
   assert.deepEqual(switches, [...earlier, deployment], "the host name was switched once for each deployment");
 

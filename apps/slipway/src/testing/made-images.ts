@@ -2,20 +2,20 @@
 
 import { gzipSync } from "node:zlib";
 
-import { PLATFORM } from "../images/inspect-image.ts";
-import { digestOf } from "../images/manifests.ts";
+import { IMAGE_PLATFORM } from "../images/inspect-image.ts";
+import { sha256Digest } from "../images/manifests.ts";
 
-export interface MadeImage {
+export interface SyntheticImage {
   readonly digest: string;
   readonly mediaType: string;
   readonly manifest: Buffer;
   readonly blobs: readonly Buffer[];
   /** The images that this image lists, if it is an index. */
-  readonly images: readonly MadeImage[];
+  readonly images: readonly SyntheticImage[];
   readonly platform: string;
 }
 
-export interface ImageWishes {
+export interface ImageOptions {
   /** The layer's content. Use different content to get distinct layers. */
   readonly content?: string | Buffer;
   readonly command?: readonly string[];
@@ -30,13 +30,13 @@ export function makeImage({
   content = "",
   command = ["/app"],
   label,
-  platform = PLATFORM,
-}: ImageWishes = {}): MadeImage {
+  platform = IMAGE_PLATFORM,
+}: ImageOptions = {}): SyntheticImage {
   const layer = gzipSync(content);
   const config = jsonOf({
     ...platformOf(platform),
     config: { Cmd: command, Labels: label === undefined ? null : { "slipway.json": label } },
-    rootfs: { type: "layers", diff_ids: [digestOf(Buffer.from(content))] },
+    rootfs: { type: "layers", diff_ids: [sha256Digest(Buffer.from(content))] },
   });
   const mediaType = `${OCI}.manifest.v1+json`;
   const manifest = jsonOf({
@@ -45,17 +45,24 @@ export function makeImage({
     config: described(`${OCI}.config.v1+json`, config),
     layers: [described(`${OCI}.layer.v1.tar+gzip`, layer)],
   });
-  return { digest: digestOf(manifest), mediaType, manifest, blobs: [config, layer], images: [], platform };
+  return {
+    digest: sha256Digest(manifest),
+    mediaType,
+    manifest,
+    blobs: [config, layer],
+    images: [],
+    platform,
+  };
 }
 
-export function makeIndex(...images: readonly MadeImage[]): MadeImage {
+export function makeIndex(...images: readonly SyntheticImage[]): SyntheticImage {
   const mediaType = `${OCI}.index.v1+json`;
   const manifests = images.map((each) => ({
     ...described(each.mediaType, each.manifest),
     platform: platformOf(each.platform),
   }));
   const manifest = jsonOf({ schemaVersion: 2, mediaType, manifests });
-  return { digest: digestOf(manifest), mediaType, manifest, blobs: [], images, platform: "" };
+  return { digest: sha256Digest(manifest), mediaType, manifest, blobs: [], images, platform: "" };
 }
 
 /**
@@ -65,15 +72,15 @@ export function makeIndex(...images: readonly MadeImage[]): MadeImage {
 export async function pushImage(
   repository: string,
   reference: string,
-  image: MadeImage,
+  image: SyntheticImage,
   headers: Readonly<Record<string, string>> = {},
 ): Promise<Response> {
   for (const each of image.images) await pushImage(repository, each.digest, each, headers);
   for (const blob of image.blobs) {
-    const begun = await fetch(`${repository}/blobs/uploads/`, { method: "POST", headers });
-    if (!begun.ok) return begun;
-    const url = new URL(begun.headers.get("location") ?? "", repository);
-    url.searchParams.set("digest", digestOf(blob));
+    const started = await fetch(`${repository}/blobs/uploads/`, { method: "POST", headers });
+    if (!started.ok) return started;
+    const url = new URL(started.headers.get("location") ?? "", repository);
+    url.searchParams.set("digest", sha256Digest(blob));
     const sent = await fetch(url, { method: "PUT", headers, body: new Uint8Array(blob) });
     if (!sent.ok) return sent;
   }
@@ -85,7 +92,7 @@ export async function pushImage(
 }
 
 function described(mediaType: string, bytes: Buffer) {
-  return { mediaType, digest: digestOf(bytes), size: bytes.length };
+  return { mediaType, digest: sha256Digest(bytes), size: bytes.length };
 }
 
 function platformOf(platform: string) {

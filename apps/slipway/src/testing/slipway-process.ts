@@ -10,10 +10,10 @@ import { fileURLToPath } from "node:url";
 
 import { until, TemporaryDirectory, Child } from "@holdfast/testkit";
 
-import { readRunFacts } from "../platform/data-lock.ts";
-import { endLeftRunning } from "../platform/left-running.ts";
-import { findAllWithin } from "../processes/leftovers.ts";
-import { endAll } from "./end-all.ts";
+import { readServerInfo } from "../platform/data-lock.ts";
+import { stopDetached } from "../platform/left-running.ts";
+import { findOwnedProcesses } from "../processes/leftovers.ts";
+import { killProcesses } from "./end-all.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 /**
@@ -76,8 +76,8 @@ export class TestData implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const slipway of this.#started) await slipway.kill();
-    if (process.platform === "linux") endAll(this.directory);
-    else await endLeftRunning(this.directory);
+    if (process.platform === "linux") killProcesses(this.directory);
+    else await stopDetached(this.directory);
   }
 }
 
@@ -159,35 +159,35 @@ export async function startLive(
 /** Waits until all processes that use the data directory have exited. */
 export async function untilNothingRuns(data: TestData): Promise<void> {
   await until(
-    () => findAllWithin(data.directory).length === 0,
-    () => `the end of ${findAllWithin(data.directory).join(", ")}`,
+    () => findOwnedProcesses(data.directory).length === 0,
+    () => `the end of ${findOwnedProcesses(data.directory).join(", ")}`,
   );
 }
 
 /** Returns the URL of the API. */
-export function controlOf(data: TestData): string {
-  const url = readRunFacts(data.directory)?.control;
+export function apiUrl(data: TestData): string {
+  const url = readServerInfo(data.directory)?.control;
   if (url === undefined) throw new Error("Slipway takes no commands yet.");
   return url;
 }
 
 /** Calls a legacy route, with POST if there is a body. Fails unless the status is 200. */
-export async function askOldRoute(data: TestData, path: string, body?: object) {
+export async function callLegacyRoute(data: TestData, path: string, body?: object) {
   const sent = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
-  const response = await fetch(`${controlOf(data)}${path}`, sent);
+  const response = await fetch(`${apiUrl(data)}${path}`, sent);
   const text = await response.text();
   assert.equal(response.status, 200, text);
   return JSON.parse(text);
 }
 
-export interface Page {
+export interface FetchedPage {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly body: string;
 }
 
 /** Fetches a page through the edge proxy, using the given host name. */
-export function fetchPage(port: number, host: string, path = "/"): Promise<Page> {
+export function fetchPage(port: number, host: string, path = "/"): Promise<FetchedPage> {
   return new Promise((resolve, reject) => {
     const visit = request({
       host: "127.0.0.1",

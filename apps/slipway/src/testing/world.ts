@@ -4,31 +4,31 @@ import { parseDuration, type Servable } from "@holdfast/sdk";
 import { createTestEngine, type TestEngine } from "@holdfast/server/testing";
 import type { Dialect } from "kysely";
 
-import type { Core } from "../operations/core.ts";
-import { Deletions } from "../operations/deletions.ts";
+import type { OperationDeps } from "../operations/core.ts";
+import { ProjectDeletions } from "../operations/deletions.ts";
 import { Deployments, type NewDeployment } from "../operations/deployments.ts";
 import { Environments } from "../operations/environments.ts";
-import { Events } from "../operations/events.ts";
+import { EventLog } from "../operations/events.ts";
 import { Views } from "../operations/views.ts";
-import { Watch } from "../operations/watch.ts";
+import { MaintenanceLoop } from "../operations/watch.ts";
 import { defineServices, servablesOf } from "../workflows/services.ts";
 import { fakeMachine, type FakeMachine } from "./fake-machine.ts";
 
-export class World implements AsyncDisposable {
+export class TestSlipway implements AsyncDisposable {
   readonly machine: FakeMachine;
   engine: TestEngine;
-  readonly #services: Core["services"];
+  readonly #services: OperationDeps["services"];
   /** The number of statements sent to the database. Set only if the test supplies a database, which runs in real time. */
   #statements: { count: number } | undefined = undefined;
 
-  private constructor(machine: FakeMachine, services: Core["services"], engine: TestEngine) {
+  private constructor(machine: FakeMachine, services: OperationDeps["services"], engine: TestEngine) {
     this.machine = machine;
     this.#services = services;
     this.engine = engine;
   }
 
   /** Uses an in-memory database unless a dialect is given. */
-  static async open(dialect?: Dialect): Promise<World> {
+  static async open(dialect?: Dialect): Promise<TestSlipway> {
     let now = (): number => 0;
     const statements = { count: 0 };
     const machine = await fakeMachine(
@@ -39,12 +39,12 @@ export class World implements AsyncDisposable {
     const services = defineServices(machine);
     const engine: TestEngine = await createTestEngine({ services: servablesOf(services) });
     now = () => engine.clock.now();
-    const world = new World(machine, services, engine);
+    const world = new TestSlipway(machine, services, engine);
     if (dialect !== undefined) world.#statements = statements;
     return world;
   }
 
-  get core(): Core {
+  get core(): OperationDeps {
     return { ...this.machine, engine: this.engine, services: this.#services };
   }
 
@@ -56,12 +56,12 @@ export class World implements AsyncDisposable {
     return new Environments(this.core);
   }
 
-  get deletions(): Deletions {
-    return new Deletions(this.core);
+  get deletions(): ProjectDeletions {
+    return new ProjectDeletions(this.core);
   }
 
-  get events(): Events {
-    return new Events(this.core);
+  get events(): EventLog {
+    return new EventLog(this.core);
   }
 
   get views(): Views {
@@ -69,7 +69,7 @@ export class World implements AsyncDisposable {
   }
 
   /** Starts a deployment of "shop" whose source is already stored. Returns its id. */
-  async begin(wanted: Partial<NewDeployment> = {}): Promise<string> {
+  async begin(requested: Partial<NewDeployment> = {}): Promise<string> {
     const { id } = await this.deployments.create({
       name: "shop",
       origin: "/shop",
@@ -77,14 +77,14 @@ export class World implements AsyncDisposable {
       tree: { digest: "sha256:source" },
       trigger: "test",
       actor: "ada",
-      ...wanted,
+      ...requested,
     });
     return id;
   }
 
   /** Deploys "shop" and waits until the deployment succeeds or fails. */
-  async deploy(wanted: Partial<NewDeployment> = {}): Promise<string> {
-    const id = await this.begin(wanted);
+  async deploy(requested: Partial<NewDeployment> = {}): Promise<string> {
+    const id = await this.begin(requested);
     await this.advance("10s");
     return id;
   }
@@ -120,7 +120,7 @@ export class World implements AsyncDisposable {
 
   /** Runs one scan for leftover work, as a running Slipway does every ten seconds. */
   async look(): Promise<void> {
-    const watch = new Watch(this.core, (message) => {
+    const watch = new MaintenanceLoop(this.core, (message) => {
       throw new Error(message);
     });
     await watch.look();

@@ -1,7 +1,7 @@
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 
 import type { BackupStatus } from "../model/backup-status.ts";
-import { formatWhen } from "./elapsed.ts";
+import { formatRelative } from "./elapsed.ts";
 
 /** Describes the scheduled backups for `status` and `doctor`. `isFine` is false if an operator must act. */
 export function reportBackups(
@@ -16,16 +16,16 @@ export function reportBackups(
     last?.omitsFiles === true &&
       "The last backup omits files that Slipway cannot read. To list them, use backup --check.",
     failure !== undefined &&
-      `The last attempt failed (${formatWhen(failure.time, now)}): ${shownLine(failure.message)}`,
+      `The last attempt failed (${formatRelative(failure.time, now)}): ${formatLine(failure.message)}`,
   ].filter((problem) => problem !== false);
   const lines = [
     last === undefined
       ? `This installation has no known backup in ${to}.`
-      : `The last backup is ${last.url} (${formatWhen(last.time, now)}).`,
+      : `The last backup is ${last.url} (${formatRelative(last.time, now)}).`,
     ...problems,
     ...(startedAt === undefined
       ? []
-      : [`A backup started ${formatWhen(startedAt, now)} and has not finished.`]),
+      : [`A backup started ${formatRelative(startedAt, now)} and has not finished.`]),
   ];
   return { isFine: problems.length === 0, lines };
 }

@@ -1,11 +1,11 @@
 /** Formats the progress and evidence of a canary rollout. */
 
 import { formatDuration } from "@holdfast/sdk";
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 
 import { failureRatesText, type VersionEvidence } from "../model/canary-evidence.ts";
 import type { CanaryStepView, CanaryView } from "../operations/canary-view.ts";
-import type { Style } from "./style.ts";
+import type { TextStyle } from "./style.ts";
 
 const VERDICTS = {
   healthy: "healthy",
@@ -17,7 +17,7 @@ const VERDICTS = {
 export function canaryProgress(canary: CanaryView | undefined): string | undefined {
   const step = canary?.steps.find(({ status }) => status === "running");
   if (canary === undefined || step === undefined) return undefined;
-  if (canary.state !== "running") return shownLine(canary.summary);
+  if (canary.state !== "running") return formatLine(canary.summary);
   const evidence = step.evidence.find(({ region }) => region === step.region);
   if (evidence === undefined) return `canary ${stepText(step)}`;
   const { canary: own, live } = evidence;
@@ -34,7 +34,7 @@ export function deadlineText({ deadline }: CanaryView, now: number): string | un
 }
 
 /** Lists the steps of a rollout, each with its comparisons. */
-export function canaryLines(canary: CanaryView | undefined, { dim }: Style): readonly string[] {
+export function canaryLines(canary: CanaryView | undefined, { dim }: TextStyle): readonly string[] {
   const steps = (canary?.steps ?? []).flatMap((step) => [
     `    canary ${stepText(step)}${dim(` (${step.status}${step.isInconclusive ? " without a verdict" : ""})`)}`,
     ...step.evidence.flatMap(({ region, verdict, live, canary: own }) => [

@@ -1,7 +1,7 @@
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 
 import type { CertificateState } from "../model/interfaces/certificates.ts";
-import { formatWhen } from "./elapsed.ts";
+import { formatRelative } from "./elapsed.ts";
 
 /** Returns one line for each host name with a certificate problem, giving the cause and what happens next. */
 export function certificateProblems(
@@ -11,7 +11,7 @@ export function certificateProblems(
   return domains.flatMap(({ host, certificate }) => {
     if (certificate?.problem === undefined) return [];
     const { problem, hint = "", retryAt } = certificate;
-    const retry = retryAt === undefined ? "" : ` Next attempt: ${formatWhen(retryAt, now)}.`;
-    return [shownLine(`${host}: ${problem} ${hint}${retry}`)];
+    const retry = retryAt === undefined ? "" : ` Next attempt: ${formatRelative(retryAt, now)}.`;
+    return [formatLine(`${host}: ${problem} ${hint}${retry}`)];
   });
 }

@@ -3,8 +3,8 @@ import { describe, it } from "node:test";
 
 import type { DeploymentDetail } from "../operations/views.ts";
 import { describeDeployment, environmentFlag } from "./deployment-report.ts";
-import { shownMessage } from "./report.ts";
-import { styleOf } from "./style.ts";
+import { formatMessage } from "./report.ts";
+import { createStyle } from "./style.ts";
 
 const NOW = 100_000;
 
@@ -29,8 +29,8 @@ describe("the description of a deployment", () => {
       actions: [],
       instances: [instance],
     };
-    const facts = { words: { program: "slipway", flags: "" }, now: NOW, url: "http://shop.localhost" };
-    const text = describeDeployment(detail as unknown as DeploymentDetail, facts, styleOf(false));
+    const info = { words: { program: "slipway", flags: "" }, now: NOW, url: "http://shop.localhost" };
+    const text = describeDeployment(detail as unknown as DeploymentDetail, info, createStyle(false));
     assert.match(text, /fra +restarting\n +5s ago: its process exited with code 1\. Restarts: 8\n/);
     assert.match(text, /│ Error: no ships/);
   });
@@ -46,15 +46,15 @@ describe("the description of a deployment", () => {
     }));
     const source = { kind: "directory", directory: "/shop" };
     const detail = { id: "shop-1", status: "building", source, steps, actions: [], instances: [] };
-    const facts = { words: { program: "slipway", flags: "" }, now: NOW, url: "http://shop.localhost" };
-    const text = describeDeployment(detail as unknown as DeploymentDetail, facts, styleOf(false));
+    const info = { words: { program: "slipway", flags: "" }, now: NOW, url: "http://shop.localhost" };
+    const text = describeDeployment(detail as unknown as DeploymentDetail, info, createStyle(false));
     assert.deepEqual(text.match(/✗ pull \S+/g), ["✗ pull (3)", "✗ pull (4)"]);
   });
 });
 
 describe("a printed command", () => {
   it("ends at its line break in a message that lists several problems", () => {
-    assert.equal(shownMessage("- run: kubectl a\n- b\r"), "- run: kubectl a\n    │ - b\\r");
+    assert.equal(formatMessage("- run: kubectl a\n- b\r"), "- run: kubectl a\n    │ - b\\r");
   });
 
   it("quotes an environment name, which may come from a Git branch", () => {

@@ -1,18 +1,18 @@
-import { shellWord, shownLine } from "@holdfast/ui/text";
+import { shellQuote, formatLine } from "@holdfast/ui/text";
 
 import type { EnvironmentPlan } from "../model/environment-plan.ts";
 import type { DeploymentAction } from "../model/gate.ts";
-import { troubleWords } from "../model/instance-trouble.ts";
+import { formatInstanceFailure } from "../model/instance-trouble.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { workerLabel } from "../model/workers.ts";
 import type { CanaryView } from "../operations/canary-view.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryLines, deadlineText } from "./canary-report.ts";
-import { formatElapsed, formatWhen } from "./elapsed.ts";
+import { formatElapsed, formatRelative } from "./elapsed.ts";
 import { planRows } from "./plan-report.ts";
 import { activeSteps } from "./progress-view.ts";
-import { commandText, shownMessage, sourceText, workersText, type CallingWords } from "./report.ts";
-import type { Style } from "./style.ts";
+import { formatCommand, formatMessage, sourceText, workersText, type CliInvocation } from "./report.ts";
+import type { TextStyle } from "./style.ts";
 import { releaseBlocker, waitingReason } from "./waiting.ts";
 
 const NAME_WIDTH = 15;
@@ -28,8 +28,8 @@ const ACTIONS: Readonly<
   redeploy: ({ id }) => ["redeploy", `redeploy ${id}`],
 };
 
-export interface DeploymentFacts {
-  readonly words: CallingWords;
+export interface ReportContext {
+  readonly words: CliInvocation;
   readonly now: number;
   /** The public URL of the deployment's environment. */
   readonly url: string;
@@ -41,8 +41,8 @@ export interface DeploymentFacts {
 /** Describes a deployment: its steps, why it has not finished, and the available actions. */
 export function describeDeployment(
   detail: DeploymentDetail,
-  { words, now, url, rollout, plan }: DeploymentFacts,
-  style: Style,
+  { words, now, url, rollout, plan }: ReportContext,
+  style: TextStyle,
 ): string {
   const { bold, dim } = style;
   const { id, number, project, environment, failure, actor, trigger, createdAt, canary } = detail;
@@ -60,45 +60,51 @@ export function describeDeployment(
     ["workers", detail.workers === undefined ? undefined : workersText(detail)],
     ["source", sourceText(detail.source)],
     ["image", detail.image],
-    ["created", `${formatWhen(createdAt, now)} by ${actor} (${trigger})`],
+    ["created", `${formatRelative(createdAt, now)} by ${actor} (${trigger})`],
   ];
   return [
     `${bold(id)}: deployment #${number} of ${project}${environment === PRODUCTION ? "" : `, ${environment}`}`,
     "",
     ...fields.flatMap(([name, value]) =>
-      value === undefined ? [] : [`  ${dim(name.padEnd(NAME_WIDTH))}  ${shownMessage(value)}`],
+      value === undefined ? [] : [`  ${dim(name.padEnd(NAME_WIDTH))}  ${formatMessage(value)}`],
     ),
-    ...(failure?.lines ?? []).map((line) => `  ${" ".repeat(NAME_WIDTH)}  ${dim("│")} ${shownLine(line)}`),
+    ...(failure?.lines ?? []).map((line) => `  ${" ".repeat(NAME_WIDTH)}  ${dim("│")} ${formatLine(line)}`),
     ...stepLines(detail, now, style),
     ...(canary === undefined || canary.steps.length === 0 ? [] : ["", ...canaryLines(canary, style)]),
     ...instanceLines(detail, now, style),
     "",
     ...(blocker === undefined
       ? []
-      : [`  ${dim("cancel blocker".padEnd(NAME_WIDTH))}  ${commandText(words, `cancel ${blocker}`)}`]),
+      : [`  ${dim("cancel blocker".padEnd(NAME_WIDTH))}  ${formatCommand(words, `cancel ${blocker}`)}`]),
     ...(canary?.actions ?? []).map(
       (action) =>
-        `  ${dim(`${action} canary`.padEnd(NAME_WIDTH))}  ${commandText(words, `canary ${action} ${id}`)}`,
+        `  ${dim(`${action} canary`.padEnd(NAME_WIDTH))}  ${formatCommand(words, `canary ${action} ${id}`)}`,
     ),
     ...detail.actions.map((action) => {
       const [what, command] = ACTIONS[action](detail);
-      return `  ${dim(what.padEnd(NAME_WIDTH))}  ${commandText(words, command)}`;
+      return `  ${dim(what.padEnd(NAME_WIDTH))}  ${formatCommand(words, command)}`;
     }),
-    `  ${dim("view logs".padEnd(NAME_WIDTH))}  ${commandText(words, `logs ${id}`)}`,
+    `  ${dim("view logs".padEnd(NAME_WIDTH))}  ${formatCommand(words, `logs ${id}`)}`,
   ].join("\n");
 }
 
 /** Describes the state of a live deployment, which is not necessarily running. */
-export function liveText({ isLive, awaited, isDown, unwell, status }: DeploymentView): string | undefined {
+export function formatLiveState({
+  isLive,
+  awaited,
+  isDown,
+  unwell,
+  status,
+}: DeploymentView): string | undefined {
   if (!isLive) return undefined;
   if (awaited !== undefined) return `live, but requests are waiting for ${awaited}`;
-  if (unwell !== undefined) return `live, but ${troubleWords(unwell)}`;
+  if (unwell !== undefined) return `live, but ${formatInstanceFailure(unwell)}`;
   if (isDown === true) return "live, but no instance is responding";
   return status === "ready" ? "live" : `live (${status})`;
 }
 
 function statusText(detail: DeploymentDetail, now: number): string {
-  const live = liveText(detail);
+  const live = formatLiveState(detail);
   if (live !== undefined) return live;
   const active = activeSteps(detail).map(
     ({ name, begunAt }) => `${name} for ${formatElapsed(now - begunAt)}`,
@@ -111,7 +117,7 @@ function statusText(detail: DeploymentDetail, now: number): string {
 function stepLines(
   detail: DeploymentDetail,
   now: number,
-  { green, red, cyan, dim }: Style,
+  { green, red, cyan, dim }: TextStyle,
 ): readonly string[] {
   const active = activeSteps(detail);
   const mark = { done: green("✓"), failed: red("✗"), begun: cyan("…") };
@@ -129,12 +135,12 @@ function stepLines(
         const time = formatElapsed((step.endedAt ?? now) - step.begunAt).padStart(9);
         const name =
           step.status === "failed" && step.attempt > 1 ? `${step.name} (${step.attempt})` : step.name;
-        return `  ${mark[step.status]} ${name.padEnd(NAME_WIDTH)}${time}   ${dim(shownMessage(step.note ?? ""))}`.trimEnd();
+        return `  ${mark[step.status]} ${name.padEnd(NAME_WIDTH)}${time}   ${dim(formatMessage(step.note ?? ""))}`.trimEnd();
       }),
   ];
 }
 
-function instanceLines(detail: DeploymentDetail, now: number, { dim }: Style): readonly string[] {
+function instanceLines(detail: DeploymentDetail, now: number, { dim }: TextStyle): readonly string[] {
   const instances = [detail, ...(detail.workers ?? [])].flatMap((each) => each.instances);
   if (instances.length === 0) return [];
   return [
@@ -147,13 +153,13 @@ function instanceLines(detail: DeploymentDetail, now: number, { dim }: Style): r
       const line = `  ${dim(name.padEnd(NAME_WIDTH))}  ${state.padEnd(10)} ${where}`.trimEnd();
       if (lastExit === undefined) return [line];
       const indent = `  ${" ".repeat(NAME_WIDTH)}  `;
-      const ended = `${formatWhen(lastExit.at, now)}: ${lastExit.reason}. Restarts: ${restarts}`;
-      const lines = lastExit.lastLines.map((each) => `${indent}${dim("│")} ${shownLine(each)}`);
-      return [line, `${indent}${shownLine(ended)}`, ...lines];
+      const ended = `${formatRelative(lastExit.at, now)}: ${lastExit.reason}. Restarts: ${restarts}`;
+      const lines = lastExit.lastLines.map((each) => `${indent}${dim("│")} ${formatLine(each)}`);
+      return [line, `${indent}${formatLine(ended)}`, ...lines];
     }),
   ];
 }
 
 export function environmentFlag(environment: string): string {
-  return environment === PRODUCTION ? "" : ` --env ${shellWord(environment)}`;
+  return environment === PRODUCTION ? "" : ` --env ${shellQuote(environment)}`;
 }

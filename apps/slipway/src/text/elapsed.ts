@@ -12,7 +12,7 @@ export function formatElapsed(ms: number): string {
  * Formats a relative time, such as "3m ago" or "in 2d 23h". Future times are shown more precisely, because the user may be
  * waiting for the event.
  */
-export function formatWhen(at: number, now: number): string {
+export function formatRelative(at: number, now: number): string {
   const seconds = Math.round(Math.abs(at - now) / 1_000);
   if (seconds === 0) return "now";
   return at > now ? `in ${formatDuration(seconds * 1_000, 2)}` : `${formatDuration(seconds * 1_000, 1)} ago`;

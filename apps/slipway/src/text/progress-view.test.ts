@@ -5,13 +5,13 @@ import type { DeploymentDetail, StepView } from "../operations/views.ts";
 import { formatElapsed } from "./elapsed.ts";
 import { printable } from "./printable.ts";
 import { ProgressView } from "./progress-view.ts";
-import { styleOf } from "./style.ts";
+import { createStyle } from "./style.ts";
 
 function createView({ isTerminal = false, columns = 80 }: { isTerminal?: boolean; columns?: number } = {}) {
   let written = "";
   const clock = { now: 2_500 };
   const screen = { isTerminal, columns, write: (text: string) => void (written += text) };
-  const view = new ProgressView({ screen, style: styleOf(false), now: () => clock.now });
+  const view = new ProgressView({ screen, style: createStyle(false), now: () => clock.now });
   return { view, clock, written: () => written };
 }
 

@@ -3,15 +3,15 @@
  * with a live timer at the bottom.
  */
 
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 
-import { openSteps, pendingWorkers, startingWorkers } from "../operations/follow.ts";
+import { runningSteps, pendingWorkers, startingWorkers } from "../operations/follow.ts";
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
 import { canaryProgress, deadlineText } from "./canary-report.ts";
 import { formatElapsed } from "./elapsed.ts";
 import { controlSequence } from "./printable.ts";
-import { commandText, shownMessage, type CallingWords } from "./report.ts";
-import type { Style } from "./style.ts";
+import { formatCommand, formatMessage, type CliInvocation } from "./report.ts";
+import type { TextStyle } from "./style.ts";
 import { waitingReason } from "./waiting.ts";
 
 const REDRAW_MS = 100;
@@ -32,14 +32,14 @@ export interface Screen {
 
 export interface ProgressViewOptions {
   readonly screen: Screen;
-  readonly style: Style;
+  readonly style: TextStyle;
   readonly now: () => number;
   /** How to invoke the CLI in suggested commands. Default: "slipway". */
-  readonly words?: CallingWords;
+  readonly words?: CliInvocation;
 }
 
 /** The display state of one deployment. */
-interface Shown {
+interface DisplayState {
   /** Step executions whose result has been printed. */
   readonly ended: Set<string>;
   active: readonly StepView[];
@@ -53,7 +53,7 @@ interface Shown {
 
 export class ProgressView {
   readonly #options: ProgressViewOptions;
-  readonly #deployments = new Map<string, Shown>();
+  readonly #deployments = new Map<string, DisplayState>();
   #recentOutput: readonly string[] = [];
   /** The number of lines in the live block at the bottom, which the next redraw overwrites. */
   #drawn = 0;
@@ -89,7 +89,7 @@ export class ProgressView {
   printOutput(line: string): void {
     const { dim } = this.#options.style;
     this.#recentOutput = [...this.#recentOutput, line].slice(-RECENT_LINES);
-    this.print(`      ${dim("│")} ${dim(shownLine(line))}`);
+    this.print(`      ${dim("│")} ${dim(formatLine(line))}`);
   }
 
   /**
@@ -97,26 +97,26 @@ export class ProgressView {
    * the restart.
    */
   show(detail: DeploymentDetail, resumedAt = 0): void {
-    const shown = this.#deployments.get(detail.id) ?? newlyShown();
-    this.#deployments.set(detail.id, shown);
+    const display = this.#deployments.get(detail.id) ?? newDisplayState();
+    this.#deployments.set(detail.id, display);
     const whose = this.#deployments.size > 1 ? ` ${this.#options.style.dim(`[${detail.id}]`)}` : "";
     for (const step of detail.steps) {
       const execution = `${step.name} ${step.attempt}`;
-      if (step.status === "begun" || shown.ended.has(execution)) continue;
-      shown.ended.add(execution);
+      if (step.status === "begun" || display.ended.has(execution)) continue;
+      display.ended.add(execution);
       const remark = (step.endedAt ?? 0) < resumedAt ? "(before the restart)" : "";
       this.print(`${this.#ended(step, remark)}${whose}`);
     }
-    this.#offerDecision(shown, detail);
-    shown.active = activeSteps(detail);
+    this.#offerDecision(display, detail);
+    display.active = activeSteps(detail);
     this.#wait(
-      shown,
-      shown.active.length > 0
-        ? (canaryProgress(detail.canary) ?? (detail.notes && shownLine(detail.notes.join(" "))))
+      display,
+      display.active.length > 0
+        ? (canaryProgress(detail.canary) ?? (detail.notes && formatLine(detail.notes.join(" "))))
         : (workerWait(detail) ?? waitingReason(detail, this.#options.now())),
       whose,
     );
-    this.#breakSilence(shown, whose);
+    this.#printHeartbeat(display, whose);
     this.#erase();
     this.#draw();
   }
@@ -154,33 +154,33 @@ export class ProgressView {
    * Updates the wait reason. A terminal shows the reason for as long as it applies. Non-terminal output gets one line if the
    * wait lasts at least `MOMENT_MS`.
    */
-  #wait(shown: Shown, waiting: string | undefined, whose: string): void {
+  #wait(display: DisplayState, waiting: string | undefined, whose: string): void {
     const { screen, now } = this.#options;
-    if (waiting !== shown.waiting) Object.assign(shown, { waiting, since: now(), hasSaid: false });
-    if (waiting === undefined || screen.isTerminal || shown.hasSaid || now() - shown.since < MOMENT_MS)
+    if (waiting !== display.waiting) Object.assign(display, { waiting, since: now(), hasSaid: false });
+    if (waiting === undefined || screen.isTerminal || display.hasSaid || now() - display.since < MOMENT_MS)
       return;
-    shown.hasSaid = true;
+    display.hasSaid = true;
     this.print(`  · ${waiting}${whose}`);
   }
 
   /** Prints why a rollout is waiting, and the commands that end the wait. */
-  #offerDecision(shown: Shown, { id, canary }: DeploymentDetail): void {
+  #offerDecision(display: DisplayState, { id, canary }: DeploymentDetail): void {
     const { words = { program: "slipway", flags: "" } } = this.#options;
     const isWaiting = canary?.state === "waiting";
-    if (isWaiting && shown.isCanaryWaiting !== true) {
-      this.print(`  · ${shownLine(canary.summary)}`);
+    if (isWaiting && display.isCanaryWaiting !== true) {
+      this.print(`  · ${formatLine(canary.summary)}`);
       const deadline = deadlineText(canary, this.#options.now());
       if (deadline !== undefined) this.print(`    ${deadline}`);
-      this.print(`    to make it live   ${commandText(words, `canary promote ${id}`)}`);
-      this.print(`    to abort it       ${commandText(words, `canary abort ${id}`)}`);
+      this.print(`    to make it live   ${formatCommand(words, `canary promote ${id}`)}`);
+      this.print(`    to abort it       ${formatCommand(words, `canary abort ${id}`)}`);
     }
-    shown.isCanaryWaiting = isWaiting;
+    display.isCanaryWaiting = isWaiting;
   }
 
-  #breakSilence({ active, waiting, since }: Shown, whose: string): void {
+  #printHeartbeat({ active, waiting, since }: DisplayState, whose: string): void {
     const { screen, now } = this.#options;
     if (screen.isTerminal || now() - this.#printedAt < SILENCE_MS) return;
-    const steps = active.map((step) => `${nameOf(step)} for ${formatElapsed(now() - step.begunAt)}`);
+    const steps = active.map((step) => `${displayName(step)} for ${formatElapsed(now() - step.begunAt)}`);
     const text = waiting === undefined ? steps.join(", ") : `${waiting} (${formatElapsed(now() - since)})`;
     if (text !== "") this.print(`  · ${text}${whose}`);
   }
@@ -190,18 +190,18 @@ export class ProgressView {
     const mark = step.status === "failed" ? red("✗") : green("✓");
     const time = formatElapsed((step.endedAt ?? step.begunAt) - step.begunAt);
     const note = [
-      shownMessage((step.status === "failed" ? step.note?.split("\n")[0] : step.note) ?? ""),
+      formatMessage((step.status === "failed" ? step.note?.split("\n")[0] : step.note) ?? ""),
       remark,
     ]
       .filter((text) => text !== "")
       .join(" ");
-    return `  ${mark} ${nameOf(step).padEnd(NAME_WIDTH)}${time.padStart(TIME_WIDTH)}   ${dim(note)}`.trimEnd();
+    return `  ${mark} ${displayName(step).padEnd(NAME_WIDTH)}${time.padStart(TIME_WIDTH)}   ${dim(note)}`.trimEnd();
   }
 
   #draw(): void {
     const { screen, style } = this.#options;
     if (!screen.isTerminal || this.#held !== undefined) return;
-    const lines = [...this.#deployments.values()].flatMap((shown) => this.#under(shown));
+    const lines = [...this.#deployments.values()].flatMap((display) => this.#detailLines(display));
     if (lines.length === 0) {
       clearInterval(this.#timer);
       this.#timer = undefined;
@@ -216,16 +216,17 @@ export class ProgressView {
     // empty, because writing to it may also wrap.
     for (const line of lines)
       screen.write(
-        `${style.cyan(`  ${FRAMES[this.#frame]} ${shownLine(line)}`.slice(0, Math.max(1, screen.columns - 1)))}\n`,
+        `${style.cyan(`  ${FRAMES[this.#frame]} ${formatLine(line)}`.slice(0, Math.max(1, screen.columns - 1)))}\n`,
       );
     this.#drawn += lines.length;
   }
 
-  #under({ active, waiting }: Shown): readonly string[] {
+  #detailLines({ active, waiting }: DisplayState): readonly string[] {
     if (waiting !== undefined) return [waiting];
     const now = this.#options.now();
     return active.map(
-      (step) => `${nameOf(step).padEnd(NAME_WIDTH)}${formatElapsed(now - step.begunAt).padStart(TIME_WIDTH)}`,
+      (step) =>
+        `${displayName(step).padEnd(NAME_WIDTH)}${formatElapsed(now - step.begunAt).padStart(TIME_WIDTH)}`,
     );
   }
 
@@ -241,19 +242,19 @@ export class ProgressView {
  * queued build, even though its step has already started.
  */
 export function activeSteps({ steps, queuePlace }: DeploymentDetail): readonly StepView[] {
-  return queuePlace === undefined ? openSteps(steps) : [];
+  return queuePlace === undefined ? runningSteps(steps) : [];
 }
 
-function newlyShown(): Shown {
+function newDisplayState(): DisplayState {
   return { ended: new Set(), active: [], waiting: undefined, since: 0, hasSaid: false };
 }
 
-function nameOf({ name, attempt }: StepView): string {
+function displayName({ name, attempt }: StepView): string {
   return attempt === 1 ? name : `${name} (${attempt})`;
 }
 
 function workerWait(detail: DeploymentDetail): string | undefined {
   const [worker] = [...pendingWorkers(detail), ...startingWorkers(detail)];
   const reason = worker?.readiness?.reason ?? "still starting";
-  return worker && shownLine(`live, waiting for worker "${worker.name}": ${reason}`);
+  return worker && formatLine(`live, waiting for worker "${worker.name}": ${reason}`);
 }

@@ -3,16 +3,20 @@ import { describe, it } from "node:test";
 
 import type { DeploymentDetail } from "../operations/views.ts";
 import { ProgressView } from "./progress-view.ts";
-import { endReport } from "./report.ts";
-import { styleOf } from "./style.ts";
+import { outcomeReport } from "./report.ts";
+import { createStyle } from "./style.ts";
 
 describe("the report of a failed deployment", () => {
   const lines = ["error: no main.ts", "…", "line 98", "line 99"];
   const failure = { code: "build_command_failed", message: "tsc ended.", lines, hint: "" };
   const detail = { id: "shop-1", status: "failed", steps: [], failure } as unknown as DeploymentDetail;
-  const style = styleOf(false);
+  const style = createStyle(false);
   const report = (above: readonly string[]): string =>
-    endReport(detail, { words: { program: "slipway", flags: "" }, url: "", logs: undefined, above }, style);
+    outcomeReport(
+      detail,
+      { words: { program: "slipway", flags: "" }, url: "", logs: undefined, above },
+      style,
+    );
 
   it("does not repeat build output that is directly above it", () => {
     const screen = { isTerminal: false, columns: 80, write: () => undefined };

@@ -1,26 +1,26 @@
 /** Formats the reports that are printed when an operation finishes. */
 
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 
 import { describeFailure } from "../model/failure.ts";
-import { shortImage } from "../model/image-name.ts";
+import { shortImageName } from "../model/image-name.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { failingWorkers, startingWorkers } from "../operations/follow.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryLines } from "./canary-report.ts";
 import { formatElapsed } from "./elapsed.ts";
 import { killCommand, stopHint } from "./shell-hints.ts";
-import type { Style } from "./style.ts";
+import type { TextStyle } from "./style.ts";
 
 /** How to invoke the CLI, so that every printed command can be run as is. */
-export interface CallingWords {
+export interface CliInvocation {
   /** For example, "npm start --" or "npx slipway". */
   readonly program: string;
   /** The flags that a command needs to reach the same Slipway. */
   readonly flags: string;
 }
 
-export function commandText({ program, flags }: CallingWords, command: string): string {
+export function formatCommand({ program, flags }: CliInvocation, command: string): string {
   return `${program} ${command}${flags}`;
 }
 
@@ -28,17 +28,17 @@ export function commandText({ program, flags }: CallingWords, command: string): 
  * Formats a message that may list problems on separate lines. The margin keeps those lines from being mistaken for other
  * output.
  */
-export function shownMessage(message: string): string {
-  return message.split("\n").map(shownLine).join("\n    │ ");
+export function formatMessage(message: string): string {
+  return message.split("\n").map(formatLine).join("\n    │ ");
 }
 
-export function failureReport(what: string, error: unknown, style: Style): string {
+export function failureReport(what: string, error: unknown, style: TextStyle): string {
   const { message, lines } = describeFailure(error);
   return [`${style.red("✗")} ${style.bold(what)}: ${message}`, ...logLines(lines, style)].join("\n");
 }
 
-export interface EndFacts {
-  readonly words: CallingWords;
+export interface OutcomeContext {
+  readonly words: CliInvocation;
   /** The environment's public URL. */
   readonly url: string;
   /** The directory with the deployment's logs, if it is on this machine. */
@@ -48,19 +48,19 @@ export interface EndFacts {
 }
 
 /** Reports a deployment's outcome, the reason, and a suggested command. */
-export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Style): string {
+export function outcomeReport(detail: DeploymentDetail, info: OutcomeContext, style: TextStyle): string {
   const { id, number, status, createdAt, liveAt, environment, project, failure } = detail;
   const { bold, dim, green, red } = style;
-  const command = (text: string): string => commandText(facts.words, text);
+  const command = (text: string): string => formatCommand(info.words, text);
   const name = environment === PRODUCTION ? project : `${project} (${environment})`;
   if (detail.isLive) {
     const time = liveAt === undefined ? "" : ` after ${formatElapsed(liveAt - createdAt)}`;
     return [
-      `${green("●")} ${bold(name)} is live: ${bold(facts.url)}`,
+      `${green("●")} ${bold(name)} is live: ${bold(info.url)}`,
       `    ${dim(`${id}, deployment #${number}${time}`)}`,
       ...(detail.workers === undefined ? [] : [`    ${dim(`workers: ${workersText(detail)}`)}`]),
-      ...workerWarnings(detail, facts.words),
-      ...earlierLines(detail, facts.words),
+      ...workerWarnings(detail, info.words),
+      ...renameWarning(detail, info.words),
     ].join("\n");
   }
   if (status === "ready" || status === "stopped") {
@@ -72,27 +72,27 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
   }
   const { message, lines, hint } = failure ?? { message: "", lines: [], hint: "" };
   const ending = `${bold(id)} ${status === "failed" ? "failed" : `was ${status}`}`;
-  if (status !== "failed") return `${red("✗")} ${ending}: ${shownMessage(message)}`;
+  if (status !== "failed") return `${red("✗")} ${ending}: ${formatMessage(message)}`;
   return [
-    `${red("✗")} ${ending}: ${shownMessage(message)}`,
+    `${red("✗")} ${ending}: ${formatMessage(message)}`,
     ...(detail.canary?.state === "rolled-back" ? canaryLines(detail.canary, style) : []),
-    ...logLines(withoutAbove(lines, facts.above), style),
+    ...logLines(withoutPrinted(lines, info.above), style),
     ...(hint === "" ? [] : [`    ${hint}`]),
-    ...(facts.logs === undefined ? [] : [`    ${dim("logs")}    ${facts.logs}`]),
-    `    ${dim("more")}    ${command(moreOf(detail))}`,
+    ...(info.logs === undefined ? [] : [`    ${dim("logs")}    ${info.logs}`]),
+    `    ${dim("more")}    ${command(detailsCommand(detail))}`,
   ].join("\n");
 }
 
-function workerWarnings(detail: DeploymentDetail, words: CallingWords): readonly string[] {
+function workerWarnings(detail: DeploymentDetail, cli: CliInvocation): readonly string[] {
   return [
     ...failingWorkers(detail).flatMap(({ name, reason }) => [
-      `    Warning: The worker "${name}" ${shownLine(reason)}.`,
+      `    Warning: The worker "${name}" ${formatLine(reason)}.`,
       "    Slipway does not roll back automatically, and does not keep the previous version of this worker running.",
-      `    view logs   ${commandText(words, `logs ${detail.id} --process ${name}`)}`,
+      `    view logs   ${formatCommand(cli, `logs ${detail.id} --process ${name}`)}`,
     ]),
     ...startingWorkers(detail).map(
       ({ name }) =>
-        `    Warning: The worker "${name}" has not started yet. To check it: ${commandText(words, `status ${detail.id}`)}`,
+        `    Warning: The worker "${name}" has not started yet. To check it: ${formatCommand(cli, `status ${detail.id}`)}`,
     ),
   ];
 }
@@ -104,19 +104,19 @@ export function workersText({ workers = [] }: DeploymentDetail): string {
 }
 
 /** Warns that renaming an application created a separate project, which the user may not expect. */
-export function earlierLines(
+export function renameWarning(
   { earlierProject: earlier }: DeploymentDetail,
-  words: CallingWords,
+  cli: CliInvocation,
 ): readonly string[] {
   if (earlier === undefined) return [];
   return [
     `    This directory was previously deployed as ${earlier}. That project keeps its own traffic, files and variables.`,
-    `    to delete it       ${commandText(words, `delete ${earlier}`)}`,
+    `    to delete it       ${formatCommand(cli, `delete ${earlier}`)}`,
     `    to keep using it   rename the application to ${earlier} and deploy again`,
   ];
 }
 
-function moreOf(detail: DeploymentDetail): string {
+function detailsCommand(detail: DeploymentDetail): string {
   if (hasStarted(detail)) return `logs ${detail.id}`;
   return detail.steps.some(({ name }) => name === "image")
     ? `status ${detail.id}`
@@ -132,16 +132,16 @@ function hasStarted({ steps }: DeploymentDetail): boolean {
  * Omits the log lines that are already on screen. An error from earlier in the log is not on screen, so it remains, along
  * with the ellipsis that follows it.
  */
-function withoutAbove(lines: readonly string[], above: readonly string[]): readonly string[] {
+function withoutPrinted(lines: readonly string[], above: readonly string[]): readonly string[] {
   return lines.filter((line) => !above.includes(line));
 }
 
-function logLines(lines: readonly string[], { dim }: Style): readonly string[] {
-  return lines.map((line) => `      ${dim("│")} ${shownLine(line)}`);
+function logLines(lines: readonly string[], { dim }: TextStyle): readonly string[] {
+  return lines.map((line) => `      ${dim("│")} ${formatLine(line)}`);
 }
 
-export interface WelcomeFacts {
-  readonly words: CallingWords;
+export interface WelcomeInfo {
+  readonly words: CliInvocation;
   readonly dashboard: string;
   readonly pid: number;
   readonly project: string;
@@ -150,16 +150,16 @@ export interface WelcomeFacts {
 }
 
 /** Returns the welcome message: the dashboard's URL and three things to try. */
-export function welcome(facts: WelcomeFacts, style: Style): string {
-  const { words, dashboard, pid, project, hasKeys, isImagesOnly } = facts;
+export function welcomeMessage(info: WelcomeInfo, style: TextStyle): string {
+  const { words, dashboard, pid, project, hasKeys, isImagesOnly } = info;
   const { bold, dim } = style;
   const rows = [
     [
-      commandText(words, isImagesOnly ? "deploy --image IMAGE" : "deploy path/to/app"),
+      formatCommand(words, isImagesOnly ? "deploy --image IMAGE" : "deploy path/to/app"),
       "deploy your own application",
     ],
     [
-      commandText(words, `rollback ${project}`),
+      formatCommand(words, `rollback ${project}`),
       "roll back to the previous version (after a second deployment)",
     ],
     [killCommand(pid), "simulate a crash: Slipway resumes its work when you restart it"],
@@ -181,7 +181,7 @@ export function welcome(facts: WelcomeFacts, style: Style): string {
 /** Returns one line for each live application. */
 export function liveTable(
   apps: readonly { readonly name: string; readonly url: string }[],
-  { green, bold }: Style,
+  { green, bold }: TextStyle,
 ): string {
   const width = Math.max(0, ...apps.map(({ name }) => name.length));
   return apps
@@ -195,7 +195,7 @@ export function liveTable(
 export function deploymentTitle(
   { id, number, source }: Pick<DeploymentView, "id" | "number" | "source">,
   verb: string,
-  { bold }: Style,
+  { bold }: TextStyle,
 ): string {
   return `${bold(`${verb} ${id}`)} (#${number}) from ${sourceText(source)}`;
 }
@@ -210,8 +210,8 @@ export function sourceText(source: DeploymentView["source"]): string {
       return `${source.branch} at ${source.commit.slice(0, 8)}`;
     case "image":
       return source.tag === undefined
-        ? shortImage(source.image)
-        : `${shortImage(source.image)}, pushed as ${source.tag}`;
+        ? shortImageName(source.image)
+        : `${shortImageName(source.image)}, pushed as ${source.tag}`;
     case "deployment":
       return source.deployment;
   }

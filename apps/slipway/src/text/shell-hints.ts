@@ -1,6 +1,6 @@
 /** Formats the parts of suggested commands that depend on the user's operating system. */
 
-import { shellWord } from "@holdfast/ui/text";
+import { shellQuote } from "@holdfast/ui/text";
 
 const isWindows = process.platform === "win32";
 
@@ -15,5 +15,5 @@ export function killCommand(pid: number): string {
 
 /** Quotes a path. Both cmd.exe and PowerShell accept double quotes. */
 export function pathArgument(path: string): string {
-  return isWindows ? `"${path}"` : shellWord(path);
+  return isWindows ? `"${path}"` : shellQuote(path);
 }

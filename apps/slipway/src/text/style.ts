@@ -4,7 +4,7 @@ import { controlSequence } from "./printable.ts";
  * Applies terminal colors, or leaves text unchanged if the output does not support colors. Styled text must pass through
  * `printable`.
  */
-export interface Style {
+export interface TextStyle {
   readonly bold: (text: string) => string;
   readonly dim: (text: string) => string;
   readonly green: (text: string) => string;
@@ -12,7 +12,7 @@ export interface Style {
   readonly cyan: (text: string) => string;
 }
 
-export function styleOf(hasColours: boolean): Style {
+export function createStyle(hasColours: boolean): TextStyle {
   const code = (number: number) => (text: string) =>
     hasColours && text !== "" ? controlSequence(`${number}m`) + text + controlSequence("0m") : text;
   return { bold: code(1), dim: code(2), green: code(32), red: code(31), cyan: code(36) };

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { styleOf } from "./style.ts";
+import { createStyle } from "./style.ts";
 import { formatTable } from "./table.ts";
 
 const ROWS = [["shop", "a-very-long-name-of-a-deployment", "live"]];
 const TITLES = ["PROJECT", "DEPLOYMENT", "STATUS"];
 
 it("a table is truncated to fit a narrow terminal, but not when piped", () => {
-  const style = styleOf(false);
+  const style = createStyle(false);
   const narrow = formatTable(TITLES, ROWS, { screen: { isTerminal: true, columns: 40 }, style });
   assert.ok(
     narrow.split("\n").every((line) => line.length < 40),

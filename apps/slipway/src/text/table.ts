@@ -1,7 +1,7 @@
 import { COLUMN_GAP, tableLines } from "@holdfast/ui/text";
 
 import type { Screen } from "./progress-view.ts";
-import type { Style } from "./style.ts";
+import type { TextStyle } from "./style.ts";
 
 /** The minimum width to which a column is truncated. */
 const NARROWEST = 8;
@@ -13,7 +13,7 @@ const NARROWEST = 8;
 export function formatTable(
   titles: readonly string[],
   rows: readonly (readonly string[])[],
-  { screen, style }: { readonly screen: Pick<Screen, "isTerminal" | "columns">; readonly style: Style },
+  { screen, style }: { readonly screen: Pick<Screen, "isTerminal" | "columns">; readonly style: TextStyle },
 ): string {
   const columns = titles.map((title) => ({ title }));
   const width = screen.isTerminal ? screen.columns - 1 : Infinity;

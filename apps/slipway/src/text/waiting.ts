@@ -1,16 +1,17 @@
 import type { PlannedRequest } from "../model/environment-plan.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
-import { formatWhen } from "./elapsed.ts";
+import { formatRelative } from "./elapsed.ts";
 
 /** Describes what a deployment is currently waiting for. Returns undefined if it has finished. */
 export function waitingReason(detail: DeploymentDetail, now: number): string | undefined {
   const { status, trouble, queuePlace, liveAt, environment } = detail;
-  const forRequest = waitForRequest(detail);
+  const forRequest = requestWaitText(detail);
   if (forRequest !== undefined) return forRequest;
-  const forImage = waitForImage(detail);
+  const forImage = imageWaitText(detail);
   if (forImage !== undefined) return forImage;
   if (trouble !== undefined) {
-    const next = trouble.nextTryAt === undefined ? "" : ` Retrying ${formatWhen(trouble.nextTryAt, now)}.`;
+    const next =
+      trouble.nextTryAt === undefined ? "" : ` Retrying ${formatRelative(trouble.nextTryAt, now)}.`;
     const ofStore = /StoreUnavailableError: (.*?)\.?$/.exec(trouble.message)?.[1];
     if (ofStore !== undefined && !trouble.isPaused) return `${ofStore}.${next}`;
     return `Internal Slipway error: ${trouble.message}.${trouble.isPaused ? " The deployment is paused until an operator resumes it." : next}`;
@@ -26,7 +27,7 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
     case "queued":
       return queuePlace === undefined
         ? "waiting for the build to start"
-        : `waiting for a build slot: position ${queuePlace}${behindText(detail)}`;
+        : `waiting for a build slot: position ${queuePlace}${waitSuffix(detail)}`;
     case "building":
       return "build in progress";
     case "deploying":
@@ -54,7 +55,7 @@ export function requestText({ kind, deployment = "" }: PlannedRequest): string {
 }
 
 /** Describes the wait if another request keeps the deployment from starting. Returns undefined otherwise. */
-export function waitForRequest({ waitsFor }: DeploymentView): string | undefined {
+export function requestWaitText({ waitsFor }: DeploymentView): string | undefined {
   if (waitsFor === undefined) return undefined;
   return waitsFor.for === "release"
     ? `waiting for the release command of ${waitsFor.deployment} to finish or be stopped`
@@ -73,7 +74,7 @@ export function releaseBlocker({ waitsFor }: DeploymentView): string | undefined
  * Describes the wait if the deployment is waiting for its image. An unavailable registry or container engine is not a
  * failure of Slipway.
  */
-export function waitForImage({ status, steps, trouble }: DeploymentDetail): string | undefined {
+export function imageWaitText({ status, steps, trouble }: DeploymentDetail): string | undefined {
   const last = steps.at(-1);
   if (last === undefined || last.status === "done" || trouble?.isPaused === true) return undefined;
   if (status !== "building" || (last.name !== "image" && last.name !== "pull")) return undefined;
@@ -86,7 +87,7 @@ export function waitForImage({ status, steps, trouble }: DeploymentDetail): stri
  * Returns a suffix for a status: ", behind shop-1 and blog-4" if the build is queued, ", waiting for shop-1" if another
  * request is blocking the deployment, or an empty string.
  */
-export function behindText({ queuedBehind = [], waitsFor }: DeploymentView): string {
+export function waitSuffix({ queuedBehind = [], waitsFor }: DeploymentView): string {
   if (waitsFor?.deployment !== undefined) return `, waiting for ${waitsFor.deployment}`;
   return queuedBehind.length === 0 ? "" : `, behind ${new Intl.ListFormat("en-GB").format(queuedBehind)}`;
 }

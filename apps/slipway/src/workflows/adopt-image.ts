@@ -4,27 +4,31 @@ import type { DeploymentSource } from "../model/deployment-source.ts";
 import { storedImageName } from "../model/image-name.ts";
 import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import type { Built } from "../model/interfaces/builder.ts";
+import type { BuildResult } from "../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../model/interfaces/images.ts";
-import { planOf } from "../model/plan.ts";
-import { advance, notePlan } from "./deployment-rows.ts";
-import { predecessorOf, settingsWarnings } from "./inherited-settings.ts";
-import { shownStep, type Machine } from "./machine.ts";
+import { createRunPlan } from "../model/plan.ts";
+import { advanceStatus, storePlan } from "./deployment-rows.ts";
+import { findPreviousVersion, settingsWarnings } from "./inherited-settings.ts";
+import { trackedStep, type Dependencies } from "./machine.ts";
 import { storeFailure } from "./store-patience.ts";
 
 /** Retries for about 15 minutes. */
 const RETRY = { attempts: 36, initial: "1s", max: "30s" } as const satisfies RetryOptions;
 
 /** The resolved image. `inheritance` is a phrase that lists the settings inherited from the previous deployment. */
-type Adopted = Built & { readonly inheritance?: string };
+type ResolvedImage = BuildResult & { readonly inheritance?: string };
 
 /**
  * Resolves a deployment's image to a digest. For image deployments, this step takes the place of the upload and build steps.
  * The tag is never read again.
  */
-export function adoptImage(ctx: Context, machine: Machine, deployment: string): Promise<Adopted> {
+export function resolveImage(
+  ctx: Context,
+  machine: Dependencies,
+  deployment: string,
+): Promise<ResolvedImage> {
   const { database, images, clock } = machine;
-  return shownStep(
+  return trackedStep(
     ctx,
     machine,
     {
@@ -34,29 +38,29 @@ export function adoptImage(ctx: Context, machine: Machine, deployment: string): 
       retry: RETRY,
       describe: ({ image = "", inheritance = "", warnings }) => withWarnings(image + inheritance, warnings),
     },
-    async ({ signal, attempt }): Promise<Adopted> => {
+    async ({ signal, attempt }): Promise<ResolvedImage> => {
       const row = await database.read
         .selectFrom("deployment")
         .select("source")
         .where("id", "=", deployment)
         .executeTakeFirstOrThrow();
       const source = JSON.parse(row.source) as Extract<DeploymentSource, { readonly kind: "image" }>;
-      await database.change((change) => advance(change, deployment, "queued", "building", clock.now()));
-      const predecessor = await predecessorOf(machine, deployment, source);
-      const wanted = { ...source, ...(predecessor && { inherited: predecessor.inherited }) };
-      const built = await images.adopt(wanted, deployment, signal).catch((error: unknown) => {
+      await database.change((change) => advanceStatus(change, deployment, "queued", "building", clock.now()));
+      const predecessor = await findPreviousVersion(machine, deployment, source);
+      const requested = { ...source, ...(predecessor && { inherited: predecessor.inherited }) };
+      const built = await images.adopt(requested, deployment, signal).catch((error: unknown) => {
         if (attempt < RETRY.attempts) throw error;
         if (error instanceof StoreUnavailableError) throw storeFailure(error);
         if (!(error instanceof RegistryUnavailableError)) throw error;
         throw new TerminalError(error.message, { code: "registry_unavailable", status: 503 });
       });
-      await notePlan(machine, deployment, built, {
+      await storePlan(machine, deployment, built, {
         sourceDigest: storedImageName(built.image ?? "").reference,
       });
       if (predecessor === undefined) return built;
       const warnings = [
         ...(built.warnings ?? []),
-        ...settingsWarnings(predecessor, planOf(built, machine.regions)),
+        ...settingsWarnings(predecessor, createRunPlan(built, machine.regions)),
       ];
       const names = Object.keys(built.externalSettings ?? {}).join(", ");
       return {

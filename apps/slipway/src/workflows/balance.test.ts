@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { parseSettings } from "../model/app-settings.ts";
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 it("a route has the balance setting of its deployment", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const balances = (deployment) =>
     [...world.machine.edge.routes.values()]
       .filter((route) => route.deployment === deployment)

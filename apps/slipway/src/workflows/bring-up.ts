@@ -2,26 +2,33 @@ import { once } from "node:events";
 
 import { TerminalError, type Context, type RetryOptions, type StepContext } from "@holdfast/sdk";
 
-import type { Change, Reader } from "../database/database.ts";
+import type { DbTransaction, DbReader } from "../database/database.ts";
 import { dispatch } from "../database/environment-state.ts";
-import { hasReleased, transition } from "../database/transition.ts";
-import { RUNNING } from "../model/deployment-status.ts";
-import { reasonOf } from "../model/error-reason.ts";
+import { hasReleased, transitionStatus } from "../database/transition.ts";
+import { RUNNING_STATUSES } from "../model/deployment-status.ts";
+import { errorReason } from "../model/error-reason.ts";
 import { isHealthyStatus } from "../model/healthy-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Address } from "../model/interfaces/region.ts";
-import { missingRegionsOf } from "../model/missing-regions.ts";
-import { clusterTermsOf, ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
+import { findMissingRegions } from "../model/missing-regions.ts";
+import { clusterSpec, originalCommand, parsePlan, commonSpec, type RunPlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { earlierStarts } from "../model/request-order.ts";
-import { readVariables } from "./desired-state.ts";
+import { decryptVariables } from "./desired-state.ts";
 import { warningsAfterStart, warningsBeforeStart } from "./image-warnings.ts";
 import { awaitFiles } from "./leaving-files.ts";
-import { shownStep, type Machine } from "./machine.ts";
-import { isInterruption, requireFirst, standing, stateOf, whileFirst, type Claim } from "./precedence.ts";
-import { regionNamed, untilAbandonedStopped } from "./regions.ts";
-import { inReleaseTurn, type RunCommand } from "./release-turn.ts";
-import { STORE_RETRY, storeFailure, waitingForStore } from "./store-patience.ts";
+import { trackedStep, type Dependencies } from "./machine.ts";
+import {
+  isInterruption,
+  requirePrecedence,
+  readPrecedence,
+  loadState,
+  runUntilPreempted,
+  type RequestRef,
+} from "./precedence.ts";
+import { requireRegion, untilAbandonedStopped } from "./regions.ts";
+import { withReleaseLock, type RunReleaseCommand } from "./release-turn.ts";
+import { STORE_RETRY, storeFailure, withStoreRetry } from "./store-patience.ts";
 
 const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
 /** The maximum number of pull attempts. With backoff, they take about ten minutes. */
@@ -38,8 +45,8 @@ export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "1
  */
 const VISIT_MS = 60_000;
 
-interface Facts {
-  readonly plan: Plan;
+interface StartInfo {
+  readonly plan: RunPlan;
   readonly host: string;
   readonly environment: string;
   /** True if the deployment has never been live and its release command has never succeeded. */
@@ -50,20 +57,20 @@ interface Facts {
  * Starts a deployment, and resolves when it is healthy and has passed the "visit" step. It has received no traffic at that
  * point. The caller must call `standDown` if this fails or is interrupted.
  */
-export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
+export async function startDeployment(ctx: Context, machine: Dependencies, claim: RequestRef): Promise<void> {
   const { deployment } = claim.request;
-  const facts = await ctx.run(`look at ${deployment}`, async ({ signal }) => {
+  const info = await ctx.run(`look at ${deployment}`, async ({ signal }) => {
     await awaitFiles(machine, claim, signal); // The release command needs the files too.
-    return factsOf(machine, claim);
+    return readStartInfo(machine, claim);
   });
-  const { plan } = facts;
-  if (facts.isFirstTime && plan.release !== undefined) await releaseInTurn(ctx, machine, claim, facts);
+  const { plan } = info;
+  if (info.isFirstTime && plan.release !== undefined) await releaseWithLock(ctx, machine, claim, info);
   const describe = (): string => plan.regions.join(", ");
-  await shownStep(ctx, machine, { deployment, name: "start", retry: UNPACK_RETRY, describe }, (step) =>
+  await trackedStep(ctx, machine, { deployment, name: "start", retry: UNPACK_RETRY, describe }, (step) =>
     start(machine, claim, step),
   );
   await untilHealthy(ctx, machine, claim, plan);
-  await visit(ctx, machine, claim, facts);
+  await smokeTest(ctx, machine, claim, info);
 }
 
 /**
@@ -71,18 +78,26 @@ export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Pro
  * before it yields to a later request, because later requests wait for that lock. Simply releasing the lock is unsafe,
  * because the command may still be running in a cluster.
  */
-export async function resumeRelease(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
-  const facts = await ctx.run(`look at ${claim.request.deployment}`, () => factsOf(machine, claim));
-  await releaseInTurn(ctx, machine, claim, facts);
+export async function resumeRelease(ctx: Context, machine: Dependencies, claim: RequestRef): Promise<void> {
+  const info = await ctx.run(`look at ${claim.request.deployment}`, () => readStartInfo(machine, claim));
+  await releaseWithLock(ctx, machine, claim, info);
 }
 
-function releaseInTurn(ctx: Context, machine: Machine, claim: Claim, facts: Facts): Promise<void> {
-  return inReleaseTurn(ctx, machine, claim, facts.plan.settings.releaseGraceMs, (run) =>
-    release(ctx, machine, claim.request.deployment, facts, run),
+function releaseWithLock(
+  ctx: Context,
+  machine: Dependencies,
+  claim: RequestRef,
+  info: StartInfo,
+): Promise<void> {
+  return withReleaseLock(ctx, machine, claim, info.plan.settings.releaseGraceMs, (run) =>
+    release(ctx, machine, claim.request.deployment, info, run),
   );
 }
 
-async function factsOf({ database, baseDomain, instancesMax }: Machine, claim: Claim): Promise<Facts> {
+async function readStartInfo(
+  { database, baseDomain, instancesMax }: Dependencies,
+  claim: RequestRef,
+): Promise<StartInfo> {
   const { request } = claim;
   const { deployment } = request;
   const row = await database.read
@@ -92,13 +107,13 @@ async function factsOf({ database, baseDomain, instancesMax }: Machine, claim: C
     .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
-  if (row === undefined || plan === undefined) throw gone(deployment);
+  if (row === undefined || plan === undefined) throw endedError(deployment);
   const isFirstTime = row.liveAt === null && !(await hasReleased(database.read, deployment));
   // `start` checks capacity too. Check it now as well, because a release command's changes cannot be undone.
   if (isFirstTime && plan.release !== undefined) {
-    const earlier = earlierStarts(await stateOf(claim, database.read), request.id);
+    const earlier = earlierStarts(await loadState(claim, database.read), request.id);
     const yielding = earlier.flatMap(({ deploymentId }) => deploymentId ?? []);
-    const lack = await lackOfRoom(database.read, deployment, instancesMax, yielding);
+    const lack = await capacityShortage(database.read, deployment, instancesMax, yielding);
     if (lack !== undefined) throw lack;
   }
   return { plan, host: `${row.label}.${baseDomain}`, environment: row.id, isFirstTime };
@@ -107,14 +122,14 @@ async function factsOf({ database, baseDomain, instancesMax }: Machine, claim: C
 /** Runs the release command, such as a new version's migrations. If it fails, the previous version stays live. */
 function release(
   ctx: Context,
-  machine: Machine,
+  machine: Dependencies,
   deployment: string,
-  facts: Facts,
-  run: RunCommand,
+  info: StartInfo,
+  run: RunReleaseCommand,
 ): Promise<void> {
-  const { plan, host, environment } = facts;
+  const { plan, host, environment } = info;
   const { release: command = "", artifact, start: startCommand, folder } = plan;
-  return shownStep(
+  return trackedStep(
     ctx,
     machine,
     {
@@ -122,7 +137,7 @@ function release(
       name: "release",
       isOnce: true,
       retry: { attempts: 1 },
-      describe: () => ownCommand(command),
+      describe: () => originalCommand(command),
     },
     (step) =>
       run(step.signal, async (signal) => {
@@ -134,20 +149,20 @@ function release(
           .select("environment.projectId")
           .where("deployment.id", "=", deployment)
           .executeTakeFirstOrThrow();
-        await Promise.race([unpack(machine, deployment, PULL_ATTEMPTS_MAX), once(signal, "abort")]);
+        await Promise.race([unpackArtifact(machine, deployment, PULL_ATTEMPTS_MAX), once(signal, "abort")]);
         signal.throwIfAborted();
-        const region = regionNamed(machine.regions, plan.regions[0] ?? "");
+        const region = requireRegion(machine.regions, plan.regions[0] ?? "");
         // Apply the desired state, so that the region retains the command's outcome until Slipway has recorded it.
         if (region.takes === "images") await machine.desired.apply();
-        const own = readVariables(machine.secrets, row.variables, environment);
+        const own = decryptVariables(machine.secrets, row.variables, environment);
         // The command gets the build caches, because it may compile code such as the migration itself.
         const priority = row.environment === PRODUCTION ? "production" : "preview";
         await machine.caches.use({ project: row.projectId, priority }, (caches) => {
           const variables = plan.image === undefined ? { ...caches, ...own } : own;
           const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
-          const place = { ...(folder === undefined ? {} : { folder }), ...imageOf(plan) };
+          const place = { ...(folder === undefined ? {} : { folder }), ...imageField(plan) };
           return region.runOnce(
-            { ...spec, ...place, ...termsOf(plan), ...clusterTermsOf(plan, row) },
+            { ...spec, ...place, ...commonSpec(plan), ...clusterSpec(plan, row) },
             command,
             signal,
           );
@@ -156,7 +171,7 @@ function release(
   );
 }
 
-function imageOf({ image }: Plan): { readonly image?: string } {
+function imageField({ image }: RunPlan): { readonly image?: string } {
   return image === undefined ? {} : { image };
 }
 
@@ -166,28 +181,28 @@ function imageOf({ image }: Plan): { readonly image?: string } {
  */
 export function fetchArtifact(
   ctx: Context,
-  machine: Machine,
+  machine: Dependencies,
   deployment: string,
   artifact: string,
 ): Promise<void> {
-  const fetch = waitingForStore(STORE_RETRY.attempts, async ({ attempt }) => {
+  const fetch = withStoreRetry(STORE_RETRY.attempts, async ({ attempt }) => {
     // Check the store first. If a region had to wait for the store, no instance of the environment could start in the
     // meantime.
     await machine.store.hold(artifact, deployment);
     await prepare(machine, deployment, attempt);
   });
-  return shownStep(ctx, machine, { deployment, name: "fetch", retry: STORE_RETRY }, fetch);
+  return trackedStep(ctx, machine, { deployment, name: "fetch", retry: STORE_RETRY }, fetch);
 }
 
 /**
  * Unpacks the artifact, and fails immediately if the store is unavailable. Waiting would block all other traffic switches in
  * the environment.
  */
-export async function unpack(
-  machine: Machine,
+export async function unpackArtifact(
+  machine: Dependencies,
   deployment: string,
   attempt: number,
-  claim?: Claim,
+  claim?: RequestRef,
 ): Promise<void> {
   await prepare(machine, deployment, attempt, claim).catch((error: unknown) => {
     throw error instanceof StoreUnavailableError ? storeFailure(error) : error;
@@ -195,7 +210,12 @@ export async function unpack(
 }
 
 /** Creates the deployment's directory or pulls its image. For a large application, this takes longer than starting it. */
-async function prepare(machine: Machine, deployment: string, attempt: number, claim?: Claim): Promise<void> {
+async function prepare(
+  machine: Dependencies,
+  deployment: string,
+  attempt: number,
+  claim?: RequestRef,
+): Promise<void> {
   const { database, regions } = machine;
   const row = await database.read
     .selectFrom("deployment")
@@ -203,51 +223,59 @@ async function prepare(machine: Machine, deployment: string, attempt: number, cl
     .where("id", "=", deployment)
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
-  if (row === undefined || plan === undefined) throw gone(deployment);
-  const version = { deployment, artifact: plan.artifact, files: row.environmentId, ...imageOf(plan) };
-  const needed = neededRegions(machine, plan, claim).map((name) => regionNamed(regions, name));
+  if (row === undefined || plan === undefined) throw endedError(deployment);
+  const version = { deployment, artifact: plan.artifact, files: row.environmentId, ...imageField(plan) };
+  const needed = neededRegions(machine, plan, claim).map((name) => requireRegion(regions, name));
   try {
     await Promise.all(needed.map((region) => region.prepare(version)));
   } catch (error) {
     if (plan.image === undefined || error instanceof TerminalError || attempt < PULL_ATTEMPTS_MAX)
       throw error;
-    const message = `Could not pull the image for ${deployment}: ${reasonOf(error)}`;
+    const message = `Could not pull the image for ${deployment}: ${errorReason(error)}`;
     throw new TerminalError(message, { code: "image_pull_failed", status: 503 });
   }
 }
 
 /** Returns the names of the regions in which the deployment must start. */
-function neededRegions({ regions }: Machine, plan: Plan, claim: Claim | undefined): readonly string[] {
-  const missing = claim?.skipsMissingRegions === true ? missingRegionsOf(regions, plan.regions) : [];
+function neededRegions(
+  { regions }: Dependencies,
+  plan: RunPlan,
+  claim: RequestRef | undefined,
+): readonly string[] {
+  const missing = claim?.skipsMissingRegions === true ? findMissingRegions(regions, plan.regions) : [];
   const remaining = plan.regions.filter((name) => !missing.includes(name));
   return remaining.length === 0 ? plan.regions : remaining;
 }
 
 /** Adds the deployment's instances to the desired state, if there is capacity for them. */
-async function start(machine: Machine, claim: Claim, { attempt, signal }: StepContext): Promise<void> {
+async function start(
+  machine: Dependencies,
+  claim: RequestRef,
+  { attempt, signal }: StepContext,
+): Promise<void> {
   const { database, clock, desired } = machine;
   const { deployment } = claim.request;
   // Unpack first, so that the time spent unpacking does not count toward the health timeout.
-  await whileFirst(machine, claim, signal, async () => {
-    await unpack(machine, deployment, attempt, claim);
+  await runUntilPreempted(machine, claim, signal, async () => {
+    await unpackArtifact(machine, deployment, attempt, claim);
     await untilAbandonedStopped(machine, claim.environment, deployment);
   });
   await database.change(async (change) => {
-    requireFirst(await standing(machine, claim, change));
-    await claimRoom(change, machine, claim);
+    requirePrecedence(await readPrecedence(machine, claim, change));
+    await reserveCapacity(change, machine, claim);
     const { status } = await change
       .selectFrom("deployment")
       .select("status")
       .where("id", "=", deployment)
       .executeTakeFirstOrThrow();
-    if (RUNNING.includes(status)) return;
-    const isStarted = await transition(change, {
+    if (RUNNING_STATUSES.includes(status)) return;
+    const isStarted = await transitionStatus(change, {
       deployment,
       from: ["queued", "building", "stopped"],
       to: "deploying",
       at: clock.now(),
     });
-    if (!isStarted) throw gone(deployment);
+    if (!isStarted) throw endedError(deployment);
   });
   await desired.apply();
 }
@@ -257,22 +285,22 @@ async function start(machine: Machine, claim: Claim, { attempt, signal }: StepCo
  * claim the same capacity. If the machine is full, the environment's earlier requests that are still starting are suspended
  * to free their capacity.
  */
-async function claimRoom(
-  change: Change,
-  { clock, instancesMax }: Machine,
-  { environment, request }: Claim,
+async function reserveCapacity(
+  change: DbTransaction,
+  { clock, instancesMax }: Dependencies,
+  { environment, request }: RequestRef,
 ): Promise<void> {
   const { id, deployment } = request;
   const now = clock.now();
-  const isFull = (await lackOfRoom(change, deployment, instancesMax)) !== undefined;
+  const isFull = (await capacityShortage(change, deployment, instancesMax)) !== undefined;
   if (isFull) await dispatch(change, environment, "freeCapacity", request, now);
-  const lack = isFull ? await lackOfRoom(change, deployment, instancesMax) : undefined;
+  const lack = isFull ? await capacityShortage(change, deployment, instancesMax) : undefined;
   if (lack !== undefined) throw lack;
   await dispatch(change, environment, "claim", { id, isImmediate: isFull }, now);
 }
 
-async function lackOfRoom(
-  reader: Reader,
+async function capacityShortage(
+  reader: DbReader,
   deployment: string,
   instancesMax: number,
   ignored: readonly string[] = [],
@@ -280,7 +308,7 @@ async function lackOfRoom(
   const others = await reader
     .selectFrom("deployment")
     .select(({ fn }) => fn.sum<number | null>("instances").as("sum"))
-    .where("status", "in", RUNNING)
+    .where("status", "in", RUNNING_STATUSES)
     .where("id", "not in", [deployment, ...ignored])
     .executeTakeFirstOrThrow();
   const { instances } = await reader
@@ -300,7 +328,12 @@ async function lackOfRoom(
  * Waits until the deployment is healthy in all regions, checking them concurrently. With the setting "all but one", the
  * deployment can continue without one region, which keeps retrying.
  */
-async function untilHealthy(ctx: Context, machine: Machine, claim: Claim, plan: Plan): Promise<void> {
+async function untilHealthy(
+  ctx: Context,
+  machine: Dependencies,
+  claim: RequestRef,
+  plan: RunPlan,
+): Promise<void> {
   const { deployment } = claim.request;
   const failuresMax = plan.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0;
   let failures = 0;
@@ -309,12 +342,16 @@ async function untilHealthy(ctx: Context, machine: Machine, claim: Claim, plan: 
       failuresMax > 0 &&
       plan.regions.every((other) => other === name || isServedIn(machine, other, deployment));
     try {
-      await shownStep(ctx, machine, { deployment, name: `healthy ${name}`, describe: addressText }, (step) =>
-        whileFirst(machine, claim, step.signal, async (signal) => {
-          // A skipped region keeps its step, so that replay does not depend on the configuration.
-          if (!neededRegions(machine, plan, claim).includes(name)) return null;
-          return regionNamed(machine.regions, name).whenHealthy(deployment, signal, isDispensable);
-        }),
+      await trackedStep(
+        ctx,
+        machine,
+        { deployment, name: `healthy ${name}`, describe: addressText },
+        (step) =>
+          runUntilPreempted(machine, claim, step.signal, async (signal) => {
+            // A skipped region keeps its step, so that replay does not depend on the configuration.
+            if (!neededRegions(machine, plan, claim).includes(name)) return null;
+            return requireRegion(machine.regions, name).whenHealthy(deployment, signal, isDispensable);
+          }),
       );
     } catch (error) {
       failures += 1;
@@ -324,7 +361,7 @@ async function untilHealthy(ctx: Context, machine: Machine, claim: Claim, plan: 
   await Promise.all(waits);
 }
 
-function isServedIn({ regions }: Machine, name: string, deployment: string): boolean {
+function isServedIn({ regions }: Dependencies, name: string, deployment: string): boolean {
   const instances = regions.find((region) => region.name === name)?.list() ?? [];
   return instances.some((each) => each.deployment === deployment && each.status === "healthy");
 }
@@ -339,17 +376,17 @@ function addressText(address: Address | null): string {
  * Requests "/" through the edge proxy before the switch. An API may have no page there, so if "/" returns a server error,
  * the configured health path decides the result.
  */
-function visit(
+function smokeTest(
   ctx: Context,
-  machine: Machine,
-  claim: Claim,
-  { host, plan, isFirstTime }: Facts,
+  machine: Dependencies,
+  claim: RequestRef,
+  { host, plan, isFirstTime }: StartInfo,
 ): Promise<number> {
   const { deployment } = claim.request;
   const { clock, database, edge } = machine;
   const { health } = plan.settings;
   let fallback: readonly string[] = [];
-  return shownStep(
+  return trackedStep(
     ctx,
     machine,
     {
@@ -368,11 +405,11 @@ function visit(
       ],
     },
     ({ signal: cancelled, attempt }) =>
-      whileFirst(machine, claim, cancelled, async (signal) => {
+      runUntilPreempted(machine, claim, cancelled, async (signal) => {
         const isFine = await database.change((change) =>
-          transition(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
+          transitionStatus(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
         );
-        if (!isFine && !(await isReady(machine, deployment))) throw gone(deployment);
+        if (!isFine && !(await isReady(machine, deployment))) throw endedError(deployment);
         const limit = AbortSignal.timeout(VISIT_MS);
         const statusOf = async (path: string): Promise<number> => {
           const response = await edge
@@ -403,7 +440,7 @@ function visit(
   );
 }
 
-async function isReady({ database }: Machine, deployment: string): Promise<boolean> {
+async function isReady({ database }: Dependencies, deployment: string): Promise<boolean> {
   const row = await database.read
     .selectFrom("deployment")
     .select("status")
@@ -413,6 +450,6 @@ async function isReady({ database }: Machine, deployment: string): Promise<boole
 }
 
 /** The error for a deployment that was ended concurrently. Its status records who ended it and why. */
-function gone(deployment: string): TerminalError {
+function endedError(deployment: string): TerminalError {
   return new TerminalError(`${deployment} is no longer active.`, { code: "ended", status: 409 });
 }

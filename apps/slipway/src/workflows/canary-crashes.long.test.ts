@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { CanaryWorld } from "../testing/canary-world.ts";
-import { World } from "../testing/world.ts";
+import { CanaryHarness } from "../testing/canary-world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 /**
  * Plays a rollout in which Slipway crashes right after its `count`th transaction. The caller of that transaction never
  * continues. Returns false if the rollout ended before that transaction.
  */
 async function play(ending: string, count: number): Promise<boolean> {
-  await using world = await World.open();
-  const own = new CanaryWorld(world);
+  await using world = await TestSlipway.open();
+  const own = new CanaryHarness(world);
   const { database, regions } = world.machine;
   const live = await own.deployFirst();
   const next = await world.begin();

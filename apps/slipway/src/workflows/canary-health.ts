@@ -2,26 +2,26 @@
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { Reader } from "../database/database.ts";
+import type { DbReader } from "../database/database.ts";
 import type { InstanceProblem } from "../model/canary.ts";
-import { reasonOf } from "../model/error-reason.ts";
+import { errorReason } from "../model/error-reason.ts";
 import { isHealthyStatus } from "../model/healthy-status.ts";
 import type { Instance } from "../model/interfaces/region.ts";
-import { parsePlan, type Plan } from "../model/plan.ts";
-import type { Machine } from "./machine.ts";
-import { until, whileFirst, type Claim } from "./precedence.ts";
+import { parsePlan, type RunPlan } from "../model/plan.ts";
+import type { Dependencies } from "./machine.ts";
+import { waitUntil, runUntilPreempted, type RequestRef } from "./precedence.ts";
 
 /** How long an instance must run after a crash. An instance in a crash loop can be healthy between its crashes. */
 const STABLE_MS = 10_000;
 /** The interval between checks of unhealthy instances. Any change of an instance also triggers a check, through its event. */
-export const RECHECK_MS = 1_000;
+export const HEALTH_RECHECK_MS = 1_000;
 /** The timeout of the last request before the switch. */
 const RESPONSE_MS = 30_000;
 
 /** Returns the reason why a canary must not advance or go live. Returns undefined if it is healthy or already live. */
 export async function instanceProblem(
-  machine: Pick<Machine, "regions" | "clock">,
-  reader: Reader,
+  machine: Pick<Dependencies, "regions" | "clock">,
+  reader: DbReader,
   deployment: string,
 ): Promise<InstanceProblem | undefined> {
   const row = await reader
@@ -32,15 +32,15 @@ export async function instanceProblem(
   const plan = parsePlan(row?.plan ?? null);
   if (plan === undefined || row?.liveAt !== null) return undefined;
   const problems = plan.regions.flatMap(
-    (name) => problemIn(name, instancesIn(machine, name, deployment), machine.clock.now()) ?? [],
+    (name) => regionProblem(name, listInstances(machine, name, deployment), machine.clock.now()) ?? [],
   );
   return problems.toSorted((one, other) => Number(other.isFatal) - Number(one.isFatal))[
     toleratedRegions(plan)
   ];
 }
 
-function instancesIn(
-  { regions }: Pick<Machine, "regions">,
+function listInstances(
+  { regions }: Pick<Dependencies, "regions">,
   name: string,
   deployment: string,
 ): readonly Instance[] {
@@ -48,7 +48,7 @@ function instancesIn(
   return all.filter((each) => each.deployment === deployment && each.worker === undefined);
 }
 
-function toleratedRegions({ settings, regions }: Plan): number {
+function toleratedRegions({ settings, regions }: RunPlan): number {
   return settings.ready === "all but one" && regions.length > 1 ? 1 : 0;
 }
 
@@ -58,8 +58,8 @@ function toleratedRegions({ settings, regions }: Plan): number {
  * @throws TerminalError "smoke_failed" if requests to the canary keep failing, or "interrupted" if the request must yield.
  */
 export async function isReadyForSwitch(
-  machine: Machine,
-  claim: Claim,
+  machine: Dependencies,
+  claim: RequestRef,
   cancelled: AbortSignal,
 ): Promise<boolean> {
   if (!(await becomesHealthy(machine, claim, cancelled))) return false;
@@ -72,7 +72,11 @@ export async function isReadyForSwitch(
  * Sends a request to the canary in each region, because periodic health checks are too slow and ignore the status. Retries for
  * `STABLE_MS`.
  */
-async function requireResponse(machine: Machine, claim: Claim, cancelled: AbortSignal): Promise<void> {
+async function requireResponse(
+  machine: Dependencies,
+  claim: RequestRef,
+  cancelled: AbortSignal,
+): Promise<void> {
   const { database, clock, edge, baseDomain } = machine;
   const { deployment } = claim.request;
   const row = await database.read
@@ -86,8 +90,8 @@ async function requireResponse(machine: Machine, claim: Claim, cancelled: AbortS
   const { health } = plan.settings;
   const path = health ?? "/";
   const failureIn = async (region: string, signal: AbortSignal): Promise<string | undefined> => {
-    if (!instancesIn(machine, region, deployment).some(({ status }) => status === "healthy"))
-      return `The canary has no healthy instance in ${region}${causeIn(machine, region)}`;
+    if (!listInstances(machine, region, deployment).some(({ status }) => status === "healthy"))
+      return `The canary has no healthy instance in ${region}${formatCause(machine, region)}`;
     const timeout = AbortSignal.timeout(RESPONSE_MS);
     try {
       const limit = AbortSignal.any([signal, timeout]);
@@ -95,18 +99,18 @@ async function requireResponse(machine: Machine, claim: Claim, cancelled: AbortS
       if (isHealthyStatus(status, health)) return undefined;
       return `The canary returned ${status} for GET ${path} in ${region}`;
     } catch (error) {
-      const reason = timeout.aborted ? "the request timed out" : reasonOf(error);
-      return `GET ${path} to the canary in ${region} got no response${causeIn(machine, region, reason)}`;
+      const reason = timeout.aborted ? "the request timed out" : errorReason(error);
+      return `GET ${path} to the canary in ${region} got no response${formatCause(machine, region, reason)}`;
     }
   };
   const deadline = clock.now() + STABLE_MS;
-  await whileFirst(machine, claim, cancelled, (signal) =>
-    until(machine, signal, async () => {
+  await runUntilPreempted(machine, claim, cancelled, (signal) =>
+    waitUntil(machine, signal, async () => {
       const results = await Promise.all(plan.regions.map((region) => failureIn(region, signal)));
       signal.throwIfAborted();
       const failure = results.filter((result) => result !== undefined)[toleratedRegions(plan)];
       if (failure === undefined || clock.now() < deadline)
-        return { isMet: failure === undefined, recheckAt: clock.now() + RECHECK_MS };
+        return { isMet: failure === undefined, recheckAt: clock.now() + HEALTH_RECHECK_MS };
       throw new TerminalError(`${failure}, so Slipway did not switch traffic to it.`, {
         code: "smoke_failed",
         status: 422,
@@ -116,29 +120,37 @@ async function requireResponse(machine: Machine, claim: Claim, cancelled: AbortS
 }
 
 /** Returns the cause of a failed request in parentheses. A problem with the region takes precedence over `reason`. */
-function causeIn({ regions }: Machine, name: string, reason?: string): string {
+function formatCause({ regions }: Dependencies, name: string, reason?: string): string {
   const cause = regions.find((region) => region.name === name)?.edge?.status().problem ?? reason;
   return cause === undefined ? "" : ` (${cause})`;
 }
 
 /** Returns true if the canary is healthy or already live. Waits up to `STABLE_MS` for an instance that has just restarted. */
-async function becomesHealthy(machine: Machine, claim: Claim, cancelled: AbortSignal): Promise<boolean> {
+async function becomesHealthy(
+  machine: Dependencies,
+  claim: RequestRef,
+  cancelled: AbortSignal,
+): Promise<boolean> {
   const { database, clock } = machine;
   const check = (): Promise<InstanceProblem | undefined> =>
     instanceProblem(machine, database.read, claim.request.deployment);
   if ((await check()) === undefined) return true;
   const deadline = clock.now() + STABLE_MS;
-  await whileFirst(machine, claim, cancelled, (signal) =>
-    until(machine, signal, async () => {
+  await runUntilPreempted(machine, claim, cancelled, (signal) =>
+    waitUntil(machine, signal, async () => {
       const problem = await check();
       const canRecover = problem !== undefined && !problem.isFatal && clock.now() < deadline;
-      return { isMet: !canRecover, recheckAt: clock.now() + RECHECK_MS };
+      return { isMet: !canRecover, recheckAt: clock.now() + HEALTH_RECHECK_MS };
     }),
   );
   return (await check()) === undefined;
 }
 
-function problemIn(region: string, instances: readonly Instance[], now: number): InstanceProblem | undefined {
+function regionProblem(
+  region: string,
+  instances: readonly Instance[],
+  now: number,
+): InstanceProblem | undefined {
   if (!instances.some(({ status }) => status === "healthy")) {
     const cause = instances[0]?.trouble?.reason;
     return cause !== undefined && instances.every(({ trouble }) => trouble !== undefined)

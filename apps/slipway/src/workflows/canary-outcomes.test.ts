@@ -4,20 +4,20 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { readCanary, writeCanary } from "../database/canaries.ts";
-import { stepNote } from "../model/canary.ts";
+import { describePassedStep } from "../model/canary.ts";
 import { countRequest, emptyCounts } from "../model/traffic-counts.ts";
-import { CanaryWorld, STEPS } from "../testing/canary-world.ts";
-import { World } from "../testing/world.ts";
+import { CanaryHarness, CANARY_STEPS } from "../testing/canary-world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 const ADA = { actor: "ada" };
 
 /** Starts a rollout that is at its first step. `prepare` runs while only the first version exists. */
-async function open(limits = {}, settings = {}, prepare?: (own: CanaryWorld) => Promise<void>) {
-  const world = await World.open();
+async function open(limits = {}, settings = {}, prepare?: (own: CanaryHarness) => Promise<void>) {
+  const world = await TestSlipway.open();
   world.machine.builder.settings = settings;
-  const own = new CanaryWorld(world);
+  const own = new CanaryHarness(world);
   const live = await own.deployFirst();
-  world.machine.builder.settings = { ...settings, canary: { steps: STEPS, limits } };
+  world.machine.builder.settings = { ...settings, canary: { steps: CANARY_STEPS, limits } };
   await prepare?.(own);
   const next = await world.deploy();
   return { world, own, live, next, [Symbol.asyncDispose]: () => world[Symbol.asyncDispose]() };
@@ -47,7 +47,7 @@ describe("a step without a verdict", () => {
     const { summary, steps } = await own.view(next);
     assert.deepEqual([own.live, steps.map(({ isInconclusive }) => isInconclusive)], [next, [true, true]]);
     assert.match(summary, /no verdict in 2 of 2 steps/);
-    assert.equal(stepNote(steps[0]), "no verdict at the deadline: no requests");
+    assert.equal(describePassedStep(steps[0]), "no verdict at the deadline: no requests");
   });
 
   it("does not continue if most of its few requests have failed", async () => {

@@ -3,17 +3,17 @@ import { describe, it } from "node:test";
 
 import { readCanary } from "../database/canaries.ts";
 import { copyRows } from "../database/copy-rows.ts";
-import { transition } from "../database/transition.ts";
-import { CanaryWorld, openRollout } from "../testing/canary-world.ts";
-import { World } from "../testing/world.ts";
+import { transitionStatus } from "../database/transition.ts";
+import { CanaryHarness, openRollout } from "../testing/canary-world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 const ADA = { actor: "ada" };
 const BAD = { errors: { fra: 50 } };
 
 describe("a canary rollout", () => {
   it("goes through its steps region by region, and starts workers only when it is live", async () => {
-    await using world = await World.open();
-    const own = new CanaryWorld(world);
+    await using world = await TestSlipway.open();
+    const own = new CanaryHarness(world);
     const [fra] = world.machine.regions;
     world.machine.builder.settings = { regions: ["iad", "fra"] };
     const live = await own.deployFirst();
@@ -54,7 +54,7 @@ describe("a canary rollout", () => {
     assert.deepEqual([status, failure.code, canary.state], ["failed", "canary_failed", "rolled-back"]);
     assert.match(failure.message, /unhealthy in fra at 5%.*50 of 500 requests/);
     assert.deepEqual([own.live, fra.running, (await world.production()).held], [live, [live], undefined]);
-    await using copy = await World.open();
+    await using copy = await TestSlipway.open();
     await copyRows(world.machine.database.read, copy.machine.database.read);
     assert.equal((await copy.views.deployment(next)).canary.steps[0].evidence[0].canary.serverErrors, 50);
   });
@@ -171,10 +171,10 @@ describe("a canary rollout", () => {
   });
 
   it("is skipped with a reason if there is nothing to compare, or on request", async () => {
-    await using world = await World.open();
-    const own = new CanaryWorld(world);
-    const skipped = async (reason, wanted) => {
-      const id = await world.deploy(wanted);
+    await using world = await TestSlipway.open();
+    const own = new CanaryHarness(world);
+    const skipped = async (reason, requested) => {
+      const id = await world.deploy(requested);
       const { isLive, canary } = await world.views.deployment(id);
       assert.deepEqual([isLive, canary.state], [true, "skipped"]);
       assert.match(canary.summary, reason);
@@ -190,8 +190,8 @@ describe("a canary rollout", () => {
   });
 
   it("fails before the release command if the versions cannot run concurrently or share no region", async () => {
-    await using world = await World.open();
-    const own = new CanaryWorld(world);
+    await using world = await TestSlipway.open();
+    const own = new CanaryHarness(world);
     const { builder, regions } = world.machine;
     const live = await own.deployFirst();
     builder.release = "migrate";
@@ -214,8 +214,8 @@ describe("a canary rollout", () => {
   });
 
   it("is not skipped because a command is running on the live version", async () => {
-    await using world = await World.open();
-    const own = new CanaryWorld(world);
+    await using world = await TestSlipway.open();
+    const own = new CanaryHarness(world);
     const command = await world.machine.regions[0].startCommand(await own.deployFirst());
     const next = await world.deploy();
     assert.equal(own.split?.deployment, next);
@@ -378,7 +378,7 @@ describe("a canary for a live version that is down", () => {
       const { database, desired } = world.machine;
       await own.canaries.act("abort", next, ADA);
       await database.change((change) =>
-        transition(change, { deployment: live, from: ["ready"], to: "stopped", at: 0 }),
+        transitionStatus(change, { deployment: live, from: ["ready"], to: "stopped", at: 0 }),
       );
       await desired.apply();
       const restart = async () => {

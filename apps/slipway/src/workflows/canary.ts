@@ -8,25 +8,31 @@
 
 import { CancelledError, TerminalError, type Context } from "@holdfast/sdk";
 
-import { interrupted } from "../database/activate.ts";
+import { interruptedError } from "../database/activate.ts";
 import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";
-import type { Reader } from "../database/database.ts";
+import type { DbReader } from "../database/database.ts";
 import { dispatch } from "../database/environment-state.ts";
-import { stepsText } from "../model/canary-settings.ts";
-import { advanceCanary, nextCheckAt, stepNote, stepsOf, type Canary } from "../model/canary.ts";
+import { formatCanarySteps } from "../model/canary-settings.ts";
+import {
+  advanceCanary,
+  nextCheckAt,
+  describePassedStep,
+  planCanarySteps,
+  type Canary,
+} from "../model/canary.ts";
 import { reasonToSkipCanary } from "../model/environment-machine.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
-import { missingRegionsOf } from "../model/missing-regions.ts";
+import { findMissingRegions } from "../model/missing-regions.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
-import { canCompare } from "../model/request-order.ts";
-import { instanceProblem, RECHECK_MS } from "./canary-health.ts";
-import { giveUp } from "./give-up.ts";
+import { canCompareCanary } from "../model/request-order.ts";
+import { instanceProblem, HEALTH_RECHECK_MS } from "./canary-health.ts";
+import { failDeployment } from "./give-up.ts";
 import { conflictWarnings } from "./leaving-files.ts";
 import { isFailing, promoteIfLiveIsDown } from "./live-health.ts";
 import { awaitRequests } from "./long-requests.ts";
-import { shownStep, type Machine } from "./machine.ts";
-import { report, stateOf, until, whileFirst, type Claim } from "./precedence.ts";
+import { trackedStep, type Dependencies } from "./machine.ts";
+import { reportEvent, loadState, waitUntil, runUntilPreempted, type RequestRef } from "./precedence.ts";
 
 interface Decision {
   readonly isNeeded: boolean;
@@ -38,14 +44,14 @@ interface Decision {
  *
  * @throws TerminalError "canary_unavailable" if the versions cannot be compared.
  */
-export async function planCanary(ctx: Context, machine: Machine, claim: Claim): Promise<boolean> {
+export async function planCanary(ctx: Context, machine: Dependencies, claim: RequestRef): Promise<boolean> {
   const { deployment } = claim.request;
   const describe = ({ note }: Decision): string => note;
   const step = { deployment, name: "canary", describe };
-  return (await shownStep(ctx, machine, step, () => decide(machine, claim))).isNeeded;
+  return (await trackedStep(ctx, machine, step, () => decide(machine, claim))).isNeeded;
 }
 
-async function decide(machine: Machine, claim: Claim): Promise<Decision> {
+async function decide(machine: Dependencies, claim: RequestRef): Promise<Decision> {
   const { deployment } = claim.request;
   const { database, clock } = machine;
   const row = await database.read
@@ -62,8 +68,8 @@ async function decide(machine: Machine, claim: Claim): Promise<Decision> {
   const before = await readCanary(database.read, deployment);
   if (before?.state === "promoted" || (before?.state === "passed" && before.baseline === row.liveId))
     return { isNeeded: false, note: `already ${before.state}` };
-  // The workflow was restarted during the rollout. `rollOut` continues from the stored state.
-  if ((await runningCanary(database.read, deployment)) !== undefined || failureOf(before) !== undefined)
+  // The workflow was restarted during the rollout. `rollOutCanary` continues from the stored state.
+  if ((await runningCanary(database.read, deployment)) !== undefined || toFailure(before) !== undefined)
     return { isNeeded: true, note: "resumed" };
 
   const store = (canary: Pick<Canary, "state" | "steps" | "reason" | "baseline">): Promise<void> => {
@@ -86,25 +92,25 @@ async function decide(machine: Machine, claim: Claim): Promise<Decision> {
   if (row.name !== PRODUCTION) return skip("the environment is a preview");
   const liveRegions = parsePlan(row.livePlan)?.regions ?? [];
   const isLiveOffline =
-    liveRegions.length > 0 && missingRegionsOf(machine.regions, liveRegions).length === liveRegions.length;
+    liveRegions.length > 0 && findMissingRegions(machine.regions, liveRegions).length === liveRegions.length;
   // If a region of the new version is missing too, the configuration may only be mistyped.
-  const hasLostRegions = isLiveOffline && missingRegionsOf(machine.regions, plan.regions).length === 0;
-  const facts = { hasLostRegions, isFailing: await isFailing(machine, baseline) };
-  const reason = reasonToSkipCanary(await stateOf(claim, database.read), facts);
+  const hasLostRegions = isLiveOffline && findMissingRegions(machine.regions, plan.regions).length === 0;
+  const info = { hasLostRegions, isFailing: await isFailing(machine, baseline) };
+  const reason = reasonToSkipCanary(await loadState(claim, database.read), info);
   if (reason !== undefined || baseline === null) return skip(reason ?? "no version is live");
   const isReplaced = row.replacingId !== null;
   if (isReplaced || (plan.settings.keepsFiles ?? (await keepsFiles(machine, baseline, environmentId))))
     throw unavailable(`${baseline} keeps persistent files, so two versions cannot run concurrently`);
   const regions = plan.regions.filter((region) => liveRegions.includes(region));
   if (regions.length === 0) throw unavailable(`${baseline} runs in none of the regions of the new version`);
-  await store({ state: "pending", steps: stepsOf(settings, regions), baseline });
+  await store({ state: "pending", steps: planCanarySteps(settings, regions), baseline });
   const others = plan.regions.filter((region) => !regions.includes(region));
   const untested = others.length === 0 ? "" : `; not in ${others.join(", ")}, where ${baseline} does not run`;
-  return { isNeeded: true, note: `${stepsText(settings)} in ${regions.join(", then ")}${untested}` };
+  return { isNeeded: true, note: `${formatCanarySteps(settings)} in ${regions.join(", then ")}${untested}` };
 }
 
-/** Unlike `hasToEndFirst`, ignores running commands. If a command writes files, the switch stops the live version first. */
-async function keepsFiles({ regions }: Machine, live: string, environment: string): Promise<boolean> {
+/** Unlike `mustStopLiveFirst`, ignores running commands. If a command writes files, the switch stops the live version first. */
+async function keepsFiles({ regions }: Dependencies, live: string, environment: string): Promise<boolean> {
   return (await Promise.all(regions.map((region) => region.keepsFiles(live, environment)))).includes(true);
 }
 
@@ -116,11 +122,11 @@ function unavailable(why: string): TerminalError {
  * Sends a growing share of traffic to a started deployment, and resolves when the deployment may go live. If this function
  * throws, or if the following switch is interrupted, the caller must call `withdrawCanary` and then `standDown`.
  */
-export async function rollOut(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
+export async function rollOutCanary(ctx: Context, machine: Dependencies, claim: RequestRef): Promise<void> {
   const { deployment } = claim.request;
   for (const { name, index } of await ctx.run("begin canary", () => begin(machine, claim))) {
     const describe = ({ note }: Decision): string => note;
-    const { isNeeded } = await shownStep(ctx, machine, { deployment, name, describe }, ({ signal }) =>
+    const { isNeeded } = await trackedStep(ctx, machine, { deployment, name, describe }, ({ signal }) =>
       observe(machine, claim, index, signal),
     );
     if (!isNeeded) return;
@@ -130,8 +136,8 @@ export async function rollOut(ctx: Context, machine: Machine, claim: Claim): Pro
 /** Routes all traffic to the live version and drains the canary. Returns the error that ends the attempt to go live. */
 export async function withdrawCanary(
   ctx: Context,
-  machine: Machine,
-  claim: Claim,
+  machine: Dependencies,
+  claim: RequestRef,
   error: unknown,
 ): Promise<unknown> {
   const { deployment } = claim.request;
@@ -139,22 +145,25 @@ export async function withdrawCanary(
   const failure = await ctx.cleanup((c) => c.run("withdraw canary", () => withdraw(machine, claim)));
   const warn = (): Promise<readonly string[]> => conflictWarnings(machine, deployment);
   const drainStep = (c: Context): Promise<string> =>
-    shownStep(c, machine, { deployment, name: "drain", describe: String, warn }, ({ signal }) =>
+    trackedStep(c, machine, { deployment, name: "drain", describe: String, warn }, ({ signal }) =>
       drain(machine, deployment, failure, signal),
     );
   // A cancellation that ends the rollout drains the canary. A cancellation after the rollout has ended skips the drain.
   await (error instanceof CancelledError ? ctx.cleanup(drainStep) : drainStep(ctx));
-  return failure === null ? error : errorOf(failure);
+  return failure === null ? error : toError(failure);
 }
 
 /** Starts the first step, unless the rollout has already started. Returns the remaining steps. */
-function begin(machine: Machine, claim: Claim): Promise<readonly { name: string; index: number }[]> {
+function begin(
+  machine: Dependencies,
+  claim: RequestRef,
+): Promise<readonly { name: string; index: number }[]> {
   const { id, deployment } = claim.request;
   return machine.database.change(async (change) => {
     const now = machine.clock.now();
     const canary = await readCanary(change, deployment);
     const first = canary?.steps[0];
-    if (canary === undefined || first === undefined) throw interrupted();
+    if (canary === undefined || first === undefined) throw interruptedError();
     if (canary.state === "pending") {
       await requireComparable(machine, claim, change);
       canary.state = "running";
@@ -174,32 +183,37 @@ function begin(machine: Machine, claim: Claim): Promise<readonly { name: string;
 }
 
 /** @throws TerminalError "interrupted" if the request must yield, or if either version has been stopped or replaced. */
-async function requireComparable({ clock }: Machine, claim: Claim, reader: Reader): Promise<void> {
-  if (!canCompare(await stateOf(claim, reader), claim.request.deployment, clock.now())) throw interrupted();
+async function requireComparable(
+  { clock }: Dependencies,
+  claim: RequestRef,
+  reader: DbReader,
+): Promise<void> {
+  if (!canCompareCanary(await loadState(claim, reader), claim.request.deployment, clock.now()))
+    throw interruptedError();
 }
 
 /** Resolves when the step is complete. `isNeeded` is false if no further step must run. */
 async function observe(
-  machine: Machine,
-  claim: Claim,
+  machine: Dependencies,
+  claim: RequestRef,
   index: number,
   cancelled: AbortSignal,
 ): Promise<Decision> {
   const { database, desired, clock } = machine;
   const { deployment } = claim.request;
   const isAtStep = (canary: Canary): boolean => canary.state === "running" && canary.current === index;
-  const read = async (reader: Reader): Promise<Canary> => {
+  const read = async (reader: DbReader): Promise<Canary> => {
     const canary = await readCanary(reader, deployment);
-    if (canary === undefined || canary.state === "interrupted") throw interrupted();
-    const failure = failureOf(canary);
-    if (failure !== undefined) throw errorOf(failure);
+    if (canary === undefined || canary.state === "interrupted") throw interruptedError();
+    const failure = toFailure(canary);
+    if (failure !== undefined) throw toError(failure);
     if (isAtStep(canary)) await requireComparable(machine, claim, reader);
     return canary;
   };
   await desired.apply();
   const since = clock.now();
-  await whileFirst(machine, claim, cancelled, (signal) =>
-    until(machine, signal, async () => {
+  await runUntilPreempted(machine, claim, cancelled, (signal) =>
+    waitUntil(machine, signal, async () => {
       const canary = await read(database.read);
       const step = canary.steps[index];
       if (!isAtStep(canary) || step === undefined) return { isMet: true };
@@ -214,7 +228,7 @@ async function observe(
             await writeCanary(change, deployment, latest, clock.now());
         });
       }
-      if (problem !== undefined) return { isMet: false, recheckAt: clock.now() + RECHECK_MS };
+      if (problem !== undefined) return { isMet: false, recheckAt: clock.now() + HEALTH_RECHECK_MS };
       return { isMet: false, recheckAt: nextCheckAt(canary, step) };
     }),
   ).catch(async (error: unknown) => {
@@ -225,18 +239,18 @@ async function observe(
   const step = steps[index];
   if (step === undefined || (state === "promoted" && current === index))
     return { isNeeded: false, note: reason };
-  return { isNeeded: current > index, note: stepNote(step) };
+  return { isNeeded: current > index, note: describePassedStep(step) };
 }
 
 /** Routes all traffic to the live version. Returns the failure if the rollout has ended permanently. */
-async function withdraw(machine: Machine, claim: Claim): Promise<DeploymentFailure | null> {
-  await report(machine, claim, "withdraw", claim.request);
+async function withdraw(machine: Dependencies, claim: RequestRef): Promise<DeploymentFailure | null> {
+  await reportEvent(machine, claim, "withdraw", claim.request);
   await machine.desired.apply();
-  return failureOf(await readCanary(machine.database.read, claim.request.deployment)) ?? null;
+  return toFailure(await readCanary(machine.database.read, claim.request.deployment)) ?? null;
 }
 
 async function drain(
-  machine: Machine,
+  machine: Dependencies,
   deployment: string,
   failure: DeploymentFailure | null,
   cancelled: AbortSignal,
@@ -246,11 +260,11 @@ async function drain(
     edge.whenDrained(deployment, signal),
   );
   // `standDown` sets the status for every other outcome.
-  if (failure?.code === "cancelled_by_user") await giveUp(machine, deployment, failure);
+  if (failure?.code === "cancelled_by_user") await failDeployment(machine, deployment, failure);
   return note;
 }
 
-function failureOf(canary: Canary | undefined): DeploymentFailure | undefined {
+function toFailure(canary: Canary | undefined): DeploymentFailure | undefined {
   const message = canary?.reason ?? "";
   if (canary?.state === "rolled-back") {
     const isInconclusive = canary.steps[canary.current]?.isInconclusive === true;
@@ -259,6 +273,6 @@ function failureOf(canary: Canary | undefined): DeploymentFailure | undefined {
   return canary?.state === "aborted" ? { code: "cancelled_by_user", message } : undefined;
 }
 
-function errorOf({ code, message }: DeploymentFailure): TerminalError {
+function toError({ code, message }: DeploymentFailure): TerminalError {
   return new TerminalError(message, { code, status: code === "cancelled_by_user" ? 409 : 422 });
 }

@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { CanaryWorld } from "../testing/canary-world.ts";
-import { World } from "../testing/world.ts";
+import { CanaryHarness } from "../testing/canary-world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
-async function inFlight({ engine }: World) {
+async function inFlight({ engine }: TestSlipway) {
   return (await Array.fromAsync(engine.list())).filter(({ status }) => status !== "completed");
 }
 
-async function cancel(world: World, target: string): Promise<boolean> {
+async function cancel(world: TestSlipway, target: string): Promise<boolean> {
   const found = (await inFlight(world)).find(({ service, handler }) => `${service}/${handler}` === target);
   if (found !== undefined) await world.engine.handle(found.id).cancel();
   await world.advance("1ms");
@@ -17,16 +17,16 @@ async function cancel(world: World, target: string): Promise<boolean> {
 }
 
 interface Scenario {
-  prepare(world: World): Promise<unknown>;
-  start(world: World): Promise<unknown>;
-  check(world: World): Promise<void>;
+  prepare(world: TestSlipway): Promise<unknown>;
+  start(world: TestSlipway): Promise<unknown>;
+  check(world: TestSlipway): Promise<void>;
 }
 
 /** Runs the scenario once for each transaction. The cancellation arrives after the commit, but before the step returns. */
 async function cancelEverywhere(target: string, scenario: Scenario): Promise<void> {
   let cancellations = 0;
   for (let position = 1; ; position++) {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     await scenario.prepare(world);
     const { database } = world.machine;
     const change = database.change.bind(database);
@@ -53,14 +53,14 @@ async function cancelEverywhere(target: string, scenario: Scenario): Promise<voi
   assert.ok(cancellations > 0);
 }
 
-async function runsOnlyLiveVersion(world: World): Promise<void> {
+async function runsOnlyLiveVersion(world: TestSlipway): Promise<void> {
   const { live } = await world.production();
   const { deployment, state = "open" } = world.machine.edge.routes.get("shop.localhost");
   assert.deepEqual([world.machine.regions[0].running, deployment, state], [[live], live, "open"]);
 }
 
 /** Cancels the deployment in progress, and checks that `live` is the only version after the `wait`. */
-async function cancelDeployment(world: World, wait: "10s" | "1h", live: string): Promise<void> {
+async function cancelDeployment(world: TestSlipway, wait: "10s" | "1h", live: string): Promise<void> {
   await world.advance("1s");
   assert.ok(await cancel(world, "deployment/run"));
   await world.advance(wait);
@@ -71,7 +71,7 @@ async function cancelDeployment(world: World, wait: "10s" | "1h", live: string):
 
 describe("a cancellation in the engine", () => {
   for (const keepsFiles of [false, true]) {
-    const prepare = async (world: World) => {
+    const prepare = async (world: TestSlipway) => {
       world.machine.builder.settings = { keepsFiles };
       await world.deploy();
       await world.deploy();
@@ -115,7 +115,7 @@ describe("a cancellation in the engine", () => {
     }));
 
   it('is not counted as the failed region of "all but one"', async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     world.machine.builder.settings = { regions: ["fra", "iad"], ready: "all but one" };
     const live = await world.deploy();
     world.machine.regions[1].slow.add(await world.begin());
@@ -123,8 +123,8 @@ describe("a cancellation in the engine", () => {
   });
 
   it("prevents the switch during a canary's last health check", async () => {
-    await using world = await World.open();
-    const canary = new CanaryWorld(world);
+    await using world = await TestSlipway.open();
+    const canary = new CanaryHarness(world);
     const [live, next] = [await canary.deployFirst(), await world.deploy()];
     world.machine.edge.brokenDeployments.add(next);
     const promotion = Promise.allSettled([canary.canaries.act("promote", next, { actor: "ada" })]);
@@ -138,7 +138,7 @@ describe("a cancellation in the engine", () => {
   });
 
   it("ends the wait for an unreachable region after the switch, and retires the old version", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     await world.deploy();
     const edge = { status: () => ({}), publish: () => {}, whenRouted: () => new Promise(() => {}) };
     Object.assign(world.machine.regions[0], { edge });
@@ -146,8 +146,8 @@ describe("a cancellation in the engine", () => {
   });
 
   it("drains a canary before it stops the canary", async () => {
-    await using world = await World.open();
-    const canary = new CanaryWorld(world);
+    await using world = await TestSlipway.open();
+    const canary = new CanaryHarness(world);
     const [live, next] = [await canary.deployFirst(), await world.deploy()];
     const request = Promise.withResolvers<void>();
     world.machine.edge.requests.set(next, request.promise);

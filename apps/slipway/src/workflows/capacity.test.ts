@@ -3,10 +3,10 @@ import { it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 it("a rollback waits until a version that is kept warm has scaled up", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const [fra] = world.machine.regions;
   world.machine.builder.settings = { keepWarmMs: 3_600_000 };
   const first = await world.deploy();

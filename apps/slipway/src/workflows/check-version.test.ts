@@ -3,12 +3,12 @@ import { describe, it } from "node:test";
 import { setImmediate as nextTick } from "node:timers/promises";
 
 import { parsePlan } from "../model/plan.ts";
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { checkVersion } from "./check-version.ts";
 
 /** Whether the first of two regions may be skipped when it is unreachable and when it is full, after the second has responded. */
 async function isSkipped(ready, release, problems = []) {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const { machine } = world;
   machine.builder.settings = { regions: ["fra", "iad"], ready };
   const id = await world.deploy();

@@ -3,11 +3,11 @@
 import { TerminalError, type Context } from "@holdfast/sdk";
 
 import { withWarnings } from "../model/image-warnings.ts";
-import type { CheckRequest, CheckResult, Region } from "../model/interfaces/region.ts";
-import { parsePlan, type Plan } from "../model/plan.ts";
-import { webSpecOf, workerSpecsOf } from "./desired-state.ts";
-import { shownStep, type Machine } from "./machine.ts";
-import { hasToEndFirst, regionNamed } from "./regions.ts";
+import type { RegionCheckRequest, RegionCheckResult, Region } from "../model/interfaces/region.ts";
+import { parsePlan, type RunPlan } from "../model/plan.ts";
+import { buildWebSpec, buildWorkerSpecs } from "./desired-state.ts";
+import { trackedStep, type Dependencies } from "./machine.ts";
+import { mustStopLiveFirst, requireRegion } from "./regions.ts";
 
 const MESSAGES_MAX = 50;
 /**
@@ -16,7 +16,7 @@ const MESSAGES_MAX = 50;
  */
 const RETRY = { attempts: 10, max: "10s" } as const;
 
-export function needsCheck(regions: readonly Region[], plan: Plan | undefined): boolean {
+export function needsVersionCheck(regions: readonly Region[], plan: RunPlan | undefined): boolean {
   const canCheck = regions.some(
     (region) => region.check !== undefined && plan?.regions.includes(region.name),
   );
@@ -24,9 +24,9 @@ export function needsCheck(regions: readonly Region[], plan: Plan | undefined): 
 }
 
 /** Runs the "check" step of a new deployment, which displays the warnings. */
-export async function check(ctx: Context, machine: Machine, deployment: string): Promise<void> {
+export async function runCheckStep(ctx: Context, machine: Dependencies, deployment: string): Promise<void> {
   const describe = (warnings: readonly string[]): string => withWarnings("", warnings);
-  await shownStep(ctx, machine, { deployment, name: "check", retry: RETRY, describe }, ({ signal }) =>
+  await trackedStep(ctx, machine, { deployment, name: "check", retry: RETRY, describe }, ({ signal }) =>
     checkVersion(machine, deployment, signal),
   );
 }
@@ -38,7 +38,7 @@ export async function check(ctx: Context, machine: Machine, deployment: string):
  * @throws TerminalError "cluster_refused", listing the problems of all regions.
  */
 export async function checkVersion(
-  machine: Machine,
+  machine: Dependencies,
   deployment: string,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
@@ -58,19 +58,19 @@ export async function checkVersion(
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan?.image === undefined) return [];
-  const web = webSpecOf(machine, row, plan);
+  const web = buildWebSpec(machine, row, plan);
   const release = row.status === "queued" || row.status === "building" ? plan.release : undefined;
   const replacesLive =
     row.liveId !== null &&
-    (await hasToEndFirst(machine.regions, { live: row.liveId, environment: row.environmentId }, plan));
-  const results = new Map<string, CheckResult>();
+    (await mustStopLiveFirst(machine.regions, { live: row.liveId, environment: row.environmentId }, plan));
+  const results = new Map<string, RegionCheckResult>();
   const hasProblems = (): boolean => [...results.values()].some(({ problems }) => problems.length > 0);
   const isOptional = plan.settings.ready === "all but one" && plan.regions.length > 1;
   await Promise.all(
     plan.regions.map(async (name, index) => {
       // Only the first region runs workers and the release command.
-      const programs = index === 0 ? { workers: workerSpecsOf(web, plan), release } : { workers: [] };
-      const isDispensable: CheckRequest["isDispensable"] = (state) => {
+      const programs = index === 0 ? { workers: buildWorkerSpecs(web, plan), release } : { workers: [] };
+      const isDispensable: RegionCheckRequest["isDispensable"] = (state) => {
         if (hasProblems()) return true; // The deployment fails anyway.
         // An unreachable region cannot be skipped if it runs the release command. The command must wait for that region
         // anyway, and must not run without a dry run.
@@ -78,11 +78,11 @@ export async function checkVersion(
         return isOptional && results.size === plan.regions.length - 1;
       };
       const request = { web, ...programs, replacesLive, isDispensable };
-      const result = await regionNamed(machine.regions, name).check?.(request, signal);
+      const result = await requireRegion(machine.regions, name).check?.(request, signal);
       results.set(name, result ?? { problems: [], warnings: [] });
     }),
   );
-  const linesOf = (field: keyof CheckResult): readonly string[] => {
+  const linesOf = (field: keyof RegionCheckResult): readonly string[] => {
     const all = plan.regions.flatMap((name) =>
       (results.get(name)?.[field] ?? []).map((line) => `${name}: ${line}`),
     );

@@ -2,40 +2,40 @@
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { Change } from "../database/database.ts";
+import type { DbTransaction } from "../database/database.ts";
 import { linkedServices } from "../database/links.ts";
-import { transition } from "../database/transition.ts";
+import { transitionStatus } from "../database/transition.ts";
 import { APP_IMAGE } from "../model/cluster-patch.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
-import { readImageName } from "../model/image-name.ts";
-import type { Built } from "../model/interfaces/builder.ts";
-import { instancesOf, planOf, type Plan } from "../model/plan.ts";
+import { parseImageName } from "../model/image-name.ts";
+import type { BuildResult } from "../model/interfaces/builder.ts";
+import { countInstances, createRunPlan, type RunPlan } from "../model/plan.ts";
 import { parseScope } from "../model/scope.ts";
-import type { Machine } from "./machine.ts";
+import type { Dependencies } from "./machine.ts";
 
-export async function notePlan(
-  machine: Machine,
+export async function storePlan(
+  machine: Dependencies,
   deployment: string,
-  built: Built,
+  built: BuildResult,
   beside: { readonly sourceDigest?: string } = {},
 ): Promise<void> {
   const { database, regions } = machine;
   const plan = await withDefaultRequests(
     machine,
-    await withDiscovery(machine, deployment, planOf(built, regions)),
+    await withDiscovery(machine, deployment, createRunPlan(built, regions)),
   );
   await requireSidecarAccess(machine, deployment, plan);
   await database.change((change) =>
     change
       .updateTable("deployment")
-      .set({ ...beside, plan: JSON.stringify(plan), instances: instancesOf(plan) })
+      .set({ ...beside, plan: JSON.stringify(plan), instances: countInstances(plan) })
       .where("id", "=", deployment)
       .execute(),
   );
 }
 
 /** Adds the default resource requests to the plan, if any of its regions has them. */
-async function withDefaultRequests({ regions }: Machine, plan: Plan): Promise<Plan> {
+async function withDefaultRequests({ regions }: Dependencies, plan: RunPlan): Promise<RunPlan> {
   const entries = await Promise.all(
     regions
       .filter(({ name }) => plan.regions.includes(name))
@@ -46,7 +46,11 @@ async function withDefaultRequests({ regions }: Machine, plan: Plan): Promise<Pl
 }
 
 /** Adds service discovery to the plan, if any of its regions has edge replicas. */
-async function withDiscovery({ database, regions }: Machine, deployment: string, plan: Plan): Promise<Plan> {
+async function withDiscovery(
+  { database, regions }: Dependencies,
+  deployment: string,
+  plan: RunPlan,
+): Promise<RunPlan> {
   const namespaces = regions.flatMap(({ name, edge }) =>
     edge !== undefined && plan.regions.includes(name) ? [[name, edge.namespace] as const] : [],
   );
@@ -65,9 +69,9 @@ async function withDiscovery({ database, regions }: Machine, deployment: string,
  * images with Slipway's login, which can read every project's images.
  */
 async function requireSidecarAccess(
-  { database, images }: Machine,
+  { database, images }: Dependencies,
   deployment: string,
-  { settings }: Plan,
+  { settings }: RunPlan,
 ): Promise<void> {
   const named = (settings.kubernetes ?? []).flatMap(({ spec }) => {
     const { containers, initContainers } = spec?.template?.spec ?? {};
@@ -82,17 +86,18 @@ async function requireSidecarAccess(
     .where("id", "=", deployment)
     .executeTakeFirstOrThrow();
   const scope = parseScope(row.scope);
-  if (scope !== undefined) for (const image of named) await images.requireAccess(scope, readImageName(image));
+  if (scope !== undefined)
+    for (const image of named) await images.requireAccess(scope, parseImageName(image));
 }
 
-export async function advance(
-  change: Change,
+export async function advanceStatus(
+  change: DbTransaction,
   deployment: string,
   from: DeploymentStatus,
   to: DeploymentStatus,
   at: number,
 ): Promise<void> {
-  const isOnItsWay = await transition(change, { deployment, from: [from], to, at });
+  const isOnItsWay = await transitionStatus(change, { deployment, from: [from], to, at });
   if (isOnItsWay) return;
   const { status } = await change
     .selectFrom("deployment")
@@ -113,7 +118,7 @@ export async function advance(
  * queued, or if the earlier build has already finished.
  */
 export async function supersedeBuild(
-  change: Change,
+  change: DbTransaction,
   earlier: string,
   later: string,
   at: number,
@@ -126,7 +131,7 @@ export async function supersedeBuild(
     .where("plan", "is", null)
     .execute();
   if (rows.length < 2) return false;
-  return transition(change, {
+  return transitionStatus(change, {
     deployment: earlier,
     from: ["queued", "building"],
     to: "superseded",

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { DesiredState } from "./desired-state.ts";
 
 const HOST = "shop.localhost";
 
 describe("a deployment", () => {
   it("goes live in one region, with every step executed once", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const id = await world.deploy();
     assert.equal(await world.statusOf(id), "ready");
     assert.equal((await world.production()).live, id);
@@ -26,7 +26,7 @@ describe("a deployment", () => {
   });
 
   it("stops the previous version once traffic has switched to the new one", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const first = await world.deploy();
     const second = await world.deploy();
     assert.deepEqual(world.machine.regions[0].history, [[first], [first, second], [second]]);
@@ -35,15 +35,15 @@ describe("a deployment", () => {
   });
 
   it("retries the switch if the routes could not be applied", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { edge, recorder } = world.machine;
     world.machine.desired = new DesiredState({ ...world.machine, onWarning() {} });
     const route = edge.route.bind(edge);
     let failures = 0;
-    edge.route = (host, wanted) => {
-      if (host === HOST && wanted.deployment !== undefined && failures++ === 0)
+    edge.route = (host, requested) => {
+      if (host === HOST && requested.deployment !== undefined && failures++ === 0)
         throw new Error("unavailable");
-      route(host, wanted);
+      route(host, requested);
     };
     const id = await world.deploy();
     await world.advance("1m");
@@ -52,7 +52,7 @@ describe("a deployment", () => {
   });
 
   it("waits for its source, and polls for it if no notification arrives", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { id } = await world.deployments.create({
       name: "shop",
       origin: "/shop",
@@ -68,10 +68,10 @@ describe("a deployment", () => {
   });
 
   it("ignores a second source notification, and one that arrives after it has finished", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const source = { kind: "upload", upload: "u1" } as const;
-    const wanted = { name: "shop", origin: "/shop", source, trigger: "test", actor: "ada" };
-    const { id } = await world.deployments.create(wanted);
+    const requested = { name: "shop", origin: "/shop", source, trigger: "test", actor: "ada" };
+    const { id } = await world.deployments.create(requested);
     await world.deployments.sourceArrived(id, { digest: "sha256:first", files: 1, bytes: 1 });
     const other = { digest: "sha256:other", files: 1, bytes: 1 };
     await world.deployments.sourceArrived(id, other);
@@ -84,10 +84,10 @@ describe("a deployment", () => {
   });
 
   it("fails when its source does not arrive within an hour", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const source = { kind: "upload", upload: "u1" } as const;
-    const wanted = { name: "shop", origin: "/shop", source, trigger: "test", actor: "ada" };
-    const { id } = await world.deployments.create(wanted);
+    const requested = { name: "shop", origin: "/shop", source, trigger: "test", actor: "ada" };
+    const { id } = await world.deployments.create(requested);
     await world.advance("61m");
     const detail = await world.views.deployment(id);
     assert.equal(detail?.status, "failed");
@@ -95,7 +95,7 @@ describe("a deployment", () => {
   });
 
   it("keeps the live version if the next one returns a server error for GET /", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const first = await world.deploy();
     const second = await world.begin();
     world.machine.edge.brokenDeployments.add(second);
@@ -111,10 +111,10 @@ describe("a deployment", () => {
   });
 
   it("names an earlier project from the same directory, but not one with the same image", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     await world.deploy();
-    const earlierOf = async (wanted) =>
-      (await world.views.deployment(await world.begin(wanted))).earlierProject;
+    const earlierOf = async (requested) =>
+      (await world.views.deployment(await world.begin(requested))).earlierProject;
     const source = { kind: "image", image: "registry.example/shop:1" };
     assert.equal(await earlierOf({ name: "blog" }), "shop");
     await world.deploy({ name: "one", origin: "registry.example/shop" });
@@ -126,7 +126,7 @@ describe("a deployment", () => {
   });
 
   it("resumes after its last completed step after a crash", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const [region] = world.machine.regions;
     const id = await world.begin();
     region.slow.add(id);
@@ -141,7 +141,7 @@ describe("a deployment", () => {
   });
 
   it("uses the regions and instance count from its settings, and rejects unknown regions", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     world.machine.builder.settings = { regions: ["fra", "iad"], instances: 2 };
     const both = await world.deploy();
     assert.deepEqual(
@@ -155,7 +155,7 @@ describe("a deployment", () => {
   });
 
   it('is ready with "all but one" region, and the last region may follow later', async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     world.machine.builder.settings = { regions: ["fra", "iad"], ready: "all but one" };
     const id = await world.begin();
     world.machine.regions[1].broken.set(id, "the disk is full");
@@ -165,7 +165,7 @@ describe("a deployment", () => {
   });
 
   it("is rejected if it would exceed the instance limit, and only one of two competing deployments is rejected", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     world.machine.builder.settings = { instances: 6 };
     const ids = [
       await world.begin({ name: "north", origin: "/north" }),
@@ -178,7 +178,7 @@ describe("a deployment", () => {
   });
 
   it("runs its release command once, and fails if the command fails", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     world.machine.builder.release = "migrate";
     const first = await world.deploy();
     assert.deepEqual(world.machine.regions[0].releases, [`${first}: migrate`]);
@@ -207,7 +207,7 @@ describe("a deployment", () => {
   });
 
   it("can be cancelled until it is ready, leaving nothing running", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const id = await world.begin();
     world.machine.regions[0].slow.add(id);
     await world.advance("1s");
@@ -221,7 +221,7 @@ describe("a deployment", () => {
   });
 
   it("supersedes older waiting deployments, so that only the newest runs", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const ids: string[] = [];
     for (let push = 0; push < 5; push++) {
       const { id } = await world.deployments.create({
@@ -241,7 +241,7 @@ describe("a deployment", () => {
   });
 
   it("can be redeployed from the same source, and is started if its workflow is missing", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const first = await world.deploy();
     const { id } = await world.deployments.redeploy(first, "ada");
     await world.advance("10s");
@@ -271,7 +271,7 @@ describe("a deployment", () => {
   });
 
   it("is marked as failed if an operator kills its workflow", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const id = await world.begin();
     world.machine.regions[0].slow.add(id);
     await world.advance("1s");
@@ -290,7 +290,7 @@ describe("a deployment", () => {
 
 describe("a slow deployment", () => {
   it("does not replace a newer one", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const slow = await world.begin();
     world.machine.regions[0].slow.add(slow);
     await world.advance("1s");

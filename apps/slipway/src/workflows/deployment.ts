@@ -1,28 +1,28 @@
 import { TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { linksFor } from "../database/links.ts";
-import { variablesOf } from "../database/variables-of.ts";
+import { linkVariables } from "../database/links.ts";
+import { readVariableRows } from "../database/variables-of.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import type { Built } from "../model/interfaces/builder.ts";
-import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
+import type { BuildResult } from "../model/interfaces/builder.ts";
+import { formatFileCount, type FileTree } from "../model/interfaces/tree-store.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { parseScope } from "../model/scope.ts";
-import { adoptImage } from "./adopt-image.ts";
-import { fetchArtifact, unpack, UNPACK_RETRY } from "./bring-up.ts";
-import { check, needsCheck } from "./check-version.ts";
-import { advance, notePlan, supersedeBuild } from "./deployment-rows.ts";
-import { readVariables } from "./desired-state.ts";
-import { failureOf, giveUp } from "./give-up.ts";
+import { resolveImage } from "./adopt-image.ts";
+import { fetchArtifact, unpackArtifact, UNPACK_RETRY } from "./bring-up.ts";
+import { runCheckStep, needsVersionCheck } from "./check-version.ts";
+import { advanceStatus, storePlan, supersedeBuild } from "./deployment-rows.ts";
+import { decryptVariables } from "./desired-state.ts";
+import { toDeploymentFailure, failDeployment } from "./give-up.ts";
 import { warningsBeforeStart } from "./image-warnings.ts";
-import { refuseLeavingFiles } from "./leaving-files.ts";
-import { shownStep, type Machine } from "./machine.ts";
-import { carryOut, finishRequest } from "./request.ts";
-import { STORE_RETRY, waitingForStore } from "./store-patience.ts";
+import { requireFileAccess } from "./leaving-files.ts";
+import { trackedStep, type Dependencies } from "./machine.ts";
+import { executeRequest, finishRequest } from "./request.ts";
+import { STORE_RETRY, withStoreRetry } from "./store-patience.ts";
 
 export interface DeployRequest {
   readonly deployment: string;
@@ -61,7 +61,7 @@ const uploadedTree = z.object({ digest: z.string(), files: z.number(), bytes: z.
  * interruption the workflow resumes after the last completed step. A permanent failure is recorded in the deployment's
  * status, which in turn determines which of its instances run.
  */
-export function defineDeployment(machine: Machine) {
+export function defineDeployment(machine: Dependencies) {
   return workflow(
     "deployment",
     {
@@ -75,15 +75,15 @@ export function defineDeployment(machine: Machine) {
       try {
         const source = await ctx.run("look for the source", () => holdSource(machine, deployment));
         if (source === false) await awaitSource(ctx, machine, deployment);
-        await (source === "image" ? adoptImage : build)(ctx, machine, deployment);
+        await (source === "image" ? resolveImage : build)(ctx, machine, deployment);
         const { environment, host, artifact, hasImage, hasBucket, isChecked, hasCanary } = await ctx.run(
           "look",
-          () => placeOf(machine, deployment),
+          () => readDeployInfo(machine, deployment),
         );
         // Fetch the image or artifact before calling the environment's exclusive handler, so that a rollback stays possible
         // while a registry or the store is unavailable.
         if (hasImage) {
-          await shownStep(
+          await trackedStep(
             ctx,
             machine,
             {
@@ -93,12 +93,12 @@ export function defineDeployment(machine: Machine) {
               warn: () => warningsBeforeStart(machine, deployment),
             },
             async ({ attempt }) => {
-              await refuseLeavingFiles(machine, deployment);
-              await unpack(machine, deployment, attempt);
+              await requireFileAccess(machine, deployment);
+              await unpackArtifact(machine, deployment, attempt);
             },
           );
         } else if (hasBucket) await fetchArtifact(ctx, machine, deployment, artifact);
-        if (isChecked) await check(ctx, machine, deployment);
+        if (isChecked) await runCheckStep(ctx, machine, deployment);
         entered = environment;
         const request: ActivationRequest = {
           id: deployment,
@@ -106,12 +106,14 @@ export function defineDeployment(machine: Machine) {
           deployment,
           actor: "deployment",
         };
-        const { outcome, from } = await carryOut(ctx, machine, environment, request, hasCanary);
+        const { outcome, from } = await executeRequest(ctx, machine, environment, request, hasCanary);
         if (outcome === "superseded") throw superseded(deployment);
         const previous = from === undefined || from === deployment ? {} : { previous: from };
         return { deployment, host, artifact, outcome: outcome === "held" ? "held" : "live", ...previous };
       } catch (error) {
-        await ctx.cleanup((c) => c.run("give up", () => giveUp(machine, deployment, failureOf(error))));
+        await ctx.cleanup((c) =>
+          c.run("give up", () => failDeployment(machine, deployment, toDeploymentFailure(error))),
+        );
         throw error;
       } finally {
         if (entered !== undefined) await finishRequest(ctx, machine, entered, deployment);
@@ -121,16 +123,16 @@ export function defineDeployment(machine: Machine) {
 }
 
 /** Waits up to an hour for the upload, which runs outside this workflow and may already have finished. */
-async function awaitSource(ctx: Ctx, machine: Machine, deployment: string): Promise<void> {
-  for (const patience of UPLOAD_LOOKS) {
-    const uploaded = await ctx.promise("uploaded").get({ timeout: patience });
-    if (uploaded.ok) return ctx.run("source", () => noteSource(machine, deployment, uploaded.value));
+async function awaitSource(ctx: Ctx, machine: Dependencies, deployment: string): Promise<void> {
+  for (const timeout of UPLOAD_LOOKS) {
+    const uploaded = await ctx.promise("uploaded").get({ timeout: timeout });
+    if (uploaded.ok) return ctx.run("source", () => recordSource(machine, deployment, uploaded.value));
     if (uploaded.reason === "rejected") {
       throw new TerminalError(uploaded.error.message, { code: "source_not_found", status: 422 });
     }
-    const look = waitingForStore(STORE_RETRY.attempts, () => machine.uploads.find(deployment));
+    const look = withStoreRetry(STORE_RETRY.attempts, () => machine.uploads.find(deployment));
     const found = await ctx.run("look for the upload", look, { retry: STORE_RETRY });
-    if (found !== null) return ctx.run("source", () => noteSource(machine, deployment, found));
+    if (found !== null) return ctx.run("source", () => recordSource(machine, deployment, found));
   }
   throw new TerminalError("The source did not arrive within an hour.", {
     code: "upload_expired",
@@ -142,7 +144,7 @@ async function awaitSource(ctx: Ctx, machine: Machine, deployment: string): Prom
  * Returns true if the source is already stored, as when it comes from an earlier deployment. In that case, also adds this
  * deployment as a holder of the source. Returns "image" if no source is needed.
  */
-async function holdSource({ database, store }: Machine, deployment: string): Promise<boolean | "image"> {
+async function holdSource({ database, store }: Dependencies, deployment: string): Promise<boolean | "image"> {
   const row = await database.read
     .selectFrom("deployment")
     .select(["source", "sourceDigest"])
@@ -166,24 +168,28 @@ async function holdSource({ database, store }: Machine, deployment: string): Pro
   );
 }
 
-async function noteSource({ database, clock }: Machine, deployment: string, { digest }: Tree): Promise<void> {
+async function recordSource(
+  { database, clock }: Dependencies,
+  deployment: string,
+  { digest }: FileTree,
+): Promise<void> {
   await database.change(async (change) => {
     await change
       .updateTable("deployment")
       .set({ sourceDigest: digest })
       .where("id", "=", deployment)
       .execute();
-    await advance(change, deployment, "awaiting_upload", "queued", clock.now());
+    await advanceStatus(change, deployment, "awaiting_upload", "queued", clock.now());
   });
 }
 
-async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<void> {
+async function build(ctx: Ctx, machine: Dependencies, deployment: string): Promise<void> {
   const { builder, database, clock, secrets } = machine;
-  await shownStep(
+  await trackedStep(
     ctx,
     machine,
     { deployment, name: "build", isOnce: true, retry: STORE_RETRY, describe: describeBuild },
-    waitingForStore(BUILD_ATTEMPTS, async ({ signal, idempotencyKey: key }): Promise<Built> => {
+    withStoreRetry(BUILD_ATTEMPTS, async ({ signal, idempotencyKey: key }): Promise<BuildResult> => {
       const row = await database.read
         .selectFrom("deployment")
         .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -199,11 +205,11 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
         .where("deployment.id", "=", deployment)
         .executeTakeFirstOrThrow();
       const { folder } = JSON.parse(row.source) as DeploymentSource;
-      const variables = readVariables(secrets, row.variables, row.environment);
-      const links = await linksFor(database.read, row.environment);
+      const variables = decryptVariables(secrets, row.variables, row.environment);
+      const links = await linkVariables(database.read, row.environment);
       // Treat a variable as non-secret only if its value has not changed since the deployment started. Otherwise, the value
       // that the deployment uses may have been a secret.
-      const plain = (await variablesOf(database.read, row.environment))
+      const plain = (await readVariableRows(database.read, row.environment))
         .filter(({ isSecret }) => isSecret === 0)
         .map(({ name, value, environmentId }) => [name, secrets.open(value, environmentId)] as const);
       const unchanged = (all: readonly (readonly [string, string])[]): readonly string[] =>
@@ -222,7 +228,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
           plain: unchanged([...links, ...plain]),
           priority: row.name === PRODUCTION ? "production" : "preview",
           onBegin: () =>
-            database.change((change) => advance(change, deployment, "queued", "building", clock.now())),
+            database.change((change) => advanceStatus(change, deployment, "queued", "building", clock.now())),
           succession: {
             environment: row.environment,
             number: row.number,
@@ -233,15 +239,15 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
         },
         signal,
       );
-      await notePlan(machine, deployment, built);
+      await storePlan(machine, deployment, built);
       return built;
     }),
   );
 }
 
-function describeBuild({ artifact, image, isCached, warnings }: Built): string {
+function describeBuild({ artifact, image, isCached, warnings }: BuildResult): string {
   if (image !== undefined) return withWarnings(image, warnings);
-  const built = `${shownFiles(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", cached" : ""}`;
+  const built = `${formatFileCount(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", cached" : ""}`;
   return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
 
@@ -249,7 +255,7 @@ function describeBuild({ artifact, image, isCached, warnings }: Built): string {
  * Returns the deployment's environment and artifact, and flags that select the pull, fetch, check and canary steps. Older journals
  * do not have these flags.
  */
-async function placeOf(machine: Machine, deployment: string) {
+async function readDeployInfo(machine: Dependencies, deployment: string) {
   const { database, regions, baseDomain, hasBucket } = machine;
   const row = await database.read
     .selectFrom("deployment")
@@ -258,14 +264,14 @@ async function placeOf(machine: Machine, deployment: string) {
     .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
   const plan = parsePlan(row.plan);
-  if (plan?.image === undefined) await refuseLeavingFiles(machine, deployment); // An image is checked in its "pull" step.
+  if (plan?.image === undefined) await requireFileAccess(machine, deployment); // An image is checked in its "pull" step.
   return {
     environment: row.id,
     host: `${row.label}.${baseDomain}`,
     artifact: plan?.artifact ?? "",
     hasImage: plan?.image !== undefined,
     hasBucket,
-    isChecked: needsCheck(regions, plan),
+    isChecked: needsVersionCheck(regions, plan),
     ...(plan?.settings.canary !== undefined && { hasCanary: true }),
   };
 }

@@ -1,12 +1,12 @@
 import { canarySplits } from "../database/canaries.ts";
 import type { Database } from "../database/database.ts";
-import { RUNNING } from "../model/deployment-status.ts";
-import { reasonOf } from "../model/error-reason.ts";
+import { RUNNING_STATUSES } from "../model/deployment-status.ts";
+import { errorReason } from "../model/error-reason.ts";
 import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
-import { missingRegionsOf } from "../model/missing-regions.ts";
-import { clusterTermsOf, parsePlan, termsOf, type Plan } from "../model/plan.ts";
+import { findMissingRegions } from "../model/missing-regions.ts";
+import { clusterSpec, parsePlan, commonSpec, type RunPlan } from "../model/plan.ts";
 import { addPublicRoutes } from "../model/public-hosts.ts";
 import { RouteDistributor } from "./region-routes.ts";
 
@@ -20,14 +20,14 @@ const REGION_MISSING = {
 } as const;
 
 /** A program that must run. */
-interface Wanted {
+interface DesiredProgram {
   /** The names of its regions. */
   readonly where: readonly string[];
   readonly spec: InstanceSpec;
   readonly balance?: EdgeRoute["balance"];
 }
 
-export interface DesiredStateParts {
+export interface DesiredStateDeps {
   readonly database: Database;
   readonly secrets: Secrets;
   readonly regions: readonly Region[];
@@ -45,7 +45,7 @@ export interface DesiredStateParts {
  * catches up.
  */
 export class DesiredState {
-  readonly #parts: DesiredStateParts;
+  readonly #parts: DesiredStateDeps;
   readonly #distributor: RouteDistributor;
   #generation = 0;
   #running: Promise<void> = Promise.resolve();
@@ -54,9 +54,9 @@ export class DesiredState {
   /** The reason why the last pass failed, if it did. */
   #failure: string | undefined = undefined;
   /** The host names that had a route in the last update of the edge proxy. */
-  readonly #told = new Set<string>();
+  readonly #notified = new Set<string>();
 
-  constructor(parts: DesiredStateParts) {
+  constructor(parts: DesiredStateDeps) {
     this.#parts = parts;
     this.#distributor = new RouteDistributor(parts.regions, parts.baseDomain);
   }
@@ -65,7 +65,7 @@ export class DesiredState {
   apply(): Promise<void> {
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;
-      this.#running = this.#pass().then(
+      this.#running = this.#reconcile().then(
         () => void (this.#failure = undefined),
         (error: unknown) => {
           this.#failure = `Could not apply a change to the regions and the edge proxy: ${String(error)}`;
@@ -83,7 +83,7 @@ export class DesiredState {
     if (this.#failure !== undefined) throw new Error(this.#failure);
   }
 
-  async #pass(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const { regions, edge } = this.#parts;
     this.#generation += 1;
     // Read the deployments that may be running a release command before reading the desired instances. A deployment that
@@ -92,28 +92,28 @@ export class DesiredState {
       ? { releasing: await this.#releasing() }
       : {};
     const live = await this.#live();
-    const wanted = await this.#wanted();
+    const desired = await this.#desiredPrograms();
     // The regions and the routes use the same splits, so that a region knows of a canary before its first request.
     const splits = await canarySplits(this.#parts.database.read);
     const canaries = [...splits.values()].map(({ deployment }) => deployment);
     for (const region of regions) {
-      const instances = wanted.filter(({ where }) => where.includes(region.name)).map(({ spec }) => spec);
+      const instances = desired.filter(({ where }) => where.includes(region.name)).map(({ spec }) => spec);
       region.apply({ generation: this.#generation, instances, live, canaries, ...forClusters });
     }
-    const all = await this.#routes(wanted, splits);
+    const all = await this.#routes(desired, splits);
     const balances = new Map(
-      wanted.flatMap(({ spec, balance }) => (balance ? [[spec.deployment, balance]] : [])),
+      desired.flatMap(({ spec, balance }) => (balance ? [[spec.deployment, balance]] : [])),
     );
     for (const [host, route] of all) {
       const balance = balances.get(route.deployment ?? "");
       if (balance !== undefined) all.set(host, { ...route, balance });
     }
-    const routes = await this.#distributor.distribute(this.#parts.database.read, all, wanted);
-    for (const host of this.#told) if (!routes.has(host)) routes.set(host, { deployment: undefined });
-    this.#told.clear();
+    const routes = await this.#distributor.distribute(this.#parts.database.read, all, desired);
+    for (const host of this.#notified) if (!routes.has(host)) routes.set(host, { deployment: undefined });
+    this.#notified.clear();
     for (const [host, route] of routes) {
       edge.route(host, { ...route, version: this.#generation });
-      if (route.deployment !== undefined) this.#told.add(host);
+      if (route.deployment !== undefined) this.#notified.add(host);
     }
   }
 
@@ -149,13 +149,15 @@ export class DesiredState {
       .selectFrom("environment")
       .innerJoin("deployment", "deployment.id", "environment.liveId")
       .select(["environment.id as environment", "deployment.id"])
-      .where((row) => row("deployment.status", "in", RUNNING).or("environment.replacingId", "is not", null))
+      .where((row) =>
+        row("deployment.status", "in", RUNNING_STATUSES).or("environment.replacingId", "is not", null),
+      )
       .execute();
     return Object.fromEntries(rows.map(({ environment, id }) => [environment, id]));
   }
 
   /** Returns the programs that must run, with their regions. Only an environment's live deployment has workers. */
-  async #wanted(): Promise<readonly Wanted[]> {
+  async #desiredPrograms(): Promise<readonly DesiredProgram[]> {
     const { database, onWarning } = this.#parts;
     const rows = await database.read
       .selectFrom("deployment")
@@ -165,7 +167,7 @@ export class DesiredState {
       .select(["deployment.id", "deployment.plan", "deployment.variables", "deployment.environmentId"])
       .select(["environment.label", "environment.liveId", "environment.replacingId"])
       .select(["deployment.status", "environment.isHandingOver"])
-      .where("deployment.status", "in", RUNNING)
+      .where("deployment.status", "in", RUNNING_STATUSES)
       .orderBy("deployment.createdAt")
       .orderBy("deployment.number")
       .execute();
@@ -177,16 +179,16 @@ export class DesiredState {
       const plan = parsePlan(row.plan);
       if (isTooEarly || plan === undefined) return [];
       try {
-        const spec = webSpecOf(this.#parts, row, plan);
+        const spec = buildWebSpec(this.#parts, row, plan);
         const where = plan.regions;
         const isWorking = row.liveId === row.id && row.status === "ready" && row.isHandingOver === 0;
-        const workers = (isWorking ? workerSpecsOf(spec, plan) : []).map((each) => ({
+        const workers = (isWorking ? buildWorkerSpecs(spec, plan) : []).map((each) => ({
           where: where.slice(0, 1),
           spec: each,
         }));
         return [{ where, spec, balance: plan.settings.balance }, ...workers];
       } catch (error) {
-        onWarning(`${row.id} cannot run: ${reasonOf(error)}`);
+        onWarning(`${row.id} cannot run: ${errorReason(error)}`);
         return [];
       }
     });
@@ -197,7 +199,7 @@ export class DesiredState {
    * live.
    */
   async #routes(
-    running: readonly Wanted[],
+    running: readonly DesiredProgram[],
     splits: Awaited<ReturnType<typeof canarySplits>>,
   ): Promise<Map<string, Route>> {
     const { database, baseDomain } = this.#parts;
@@ -227,7 +229,7 @@ export class DesiredState {
       const route: Route = {
         deployment: row.liveId ?? undefined,
         environment: row.id,
-        ...(stateOf(row) ?? this.#regionState(parsePlan(row.plan)?.regions ?? [], row.status === "ready")),
+        ...(routeState(row) ?? this.#regionState(parsePlan(row.plan)?.regions ?? [], row.status === "ready")),
         ...(canary && { canary }),
         ...(row.port === null ? {} : { port: row.port }),
       };
@@ -244,7 +246,7 @@ export class DesiredState {
    * regions. A stopped deployment needs all of them to start.
    */
   #regionState(planned: readonly string[], isRunning: boolean): Pick<EdgeRoute, "state" | "reason"> {
-    const missing = missingRegionsOf(this.#parts.regions, planned).length;
+    const missing = findMissingRegions(this.#parts.regions, planned).length;
     return missing === 0 || (isRunning && missing < planned.length) ? {} : REGION_MISSING;
   }
 }
@@ -253,10 +255,10 @@ type SpecRow = Readonly<
   Record<"id" | "variables" | "environmentId" | "label" | "project" | "environment", string>
 >;
 
-export function webSpecOf(
-  { secrets, baseDomain }: Pick<DesiredStateParts, "secrets" | "baseDomain">,
+export function buildWebSpec(
+  { secrets, baseDomain }: Pick<DesiredStateDeps, "secrets" | "baseDomain">,
   row: SpecRow,
-  plan: Plan,
+  plan: RunPlan,
 ): InstanceSpec {
   const { artifact, image, start, folder, settings } = plan;
   return {
@@ -265,10 +267,10 @@ export function webSpecOf(
     artifact,
     start,
     count: settings.instances,
-    variables: readVariables(secrets, row.variables, row.environmentId),
+    variables: decryptVariables(secrets, row.variables, row.environmentId),
     files: row.environmentId,
-    ...termsOf(plan),
-    ...clusterTermsOf(plan, row),
+    ...commonSpec(plan),
+    ...clusterSpec(plan, row),
     ...(image === undefined ? {} : { image }),
     ...(folder === undefined ? {} : { folder }),
     ...(settings.health === undefined ? {} : { health: settings.health }),
@@ -276,11 +278,11 @@ export function webSpecOf(
   };
 }
 
-export function workerSpecsOf(web: InstanceSpec, { workers = [] }: Plan): readonly InstanceSpec[] {
+export function buildWorkerSpecs(web: InstanceSpec, { workers = [] }: RunPlan): readonly InstanceSpec[] {
   return workers.map(({ name, start, count }) => ({ ...web, worker: name, start, count }));
 }
 
-function stateOf(row: {
+function routeState(row: {
   readonly dueAt: number | null;
   readonly isStopped: number;
   readonly replacingId: string | null;
@@ -294,7 +296,7 @@ function stateOf(row: {
 }
 
 /** Decrypts the variables that a deployment was started with. */
-export function readVariables(
+export function decryptVariables(
   secrets: Secrets,
   sealed: string,
   environment: string,

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { whenServed } from "../operations/when-served.ts";
-import { World } from "../testing/world.ts";
-import { liveText } from "../text/deployment-report.ts";
+import { TestSlipway } from "../testing/world.ts";
+import { formatLiveState } from "../text/deployment-report.ts";
 
 const HOST = "shop.localhost";
 
 /** `first` is live and keeps files, so it stops before `second` starts. */
-async function beginReplacing(world: World) {
+async function beginReplacing(world: TestSlipway) {
   const [region] = world.machine.regions;
   const first = await world.deploy();
   region.keeping.add(first);
@@ -18,7 +18,7 @@ async function beginReplacing(world: World) {
 
 describe("an environment", () => {
   it("switches only once for two hundred requests for the same deployment", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const first = await world.deploy();
     const second = await world.deploy();
     const { id, live } = await world.production();
@@ -40,7 +40,7 @@ describe("an environment", () => {
   });
 
   it("is rolled back once, however often the user clicks, and restarts the stopped version", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const first = await world.deploy();
     await world.deploy();
     const third = await world.deploy();
@@ -57,7 +57,7 @@ describe("an environment", () => {
   });
 
   it("is rolled back through previously live versions, and never to one that a rollback replaced", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const [first, second, third] = [await world.deploy(), await world.deploy(), await world.deploy()];
     const { id } = await world.production();
     const back = async (more = {}) => (await world.environments.rollBack(id, { actor: "ada", ...more })).to;
@@ -72,7 +72,7 @@ describe("an environment", () => {
   });
 
   it("does not switch to a deployment that was in flight during a rollback, but does switch to later ones", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const first = await world.deploy();
     await world.deploy();
     const late = await world.begin();
@@ -95,7 +95,7 @@ describe("an environment", () => {
   });
 
   it("keeps a replaced version warm for the configured time", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     world.machine.builder.settings = { keepWarmMs: 60_000 };
     const first = await world.deploy();
     const second = await world.deploy();
@@ -112,7 +112,7 @@ describe("an environment", () => {
   });
 
   it("stops a version that keeps files before the next one starts, and holds its traffic", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const [region] = world.machine.regions;
     const first = await world.deploy();
     region.keeping.add(first);
@@ -127,7 +127,7 @@ describe("an environment", () => {
 
   for (const keepsFiles of [true, false]) {
     it(`stops a warm version together with the live one only if the live one keeps files (${keepsFiles})`, async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       world.machine.builder.settings = { keepWarmMs: 60_000 };
       const [region] = world.machine.regions;
       const first = await world.deploy();
@@ -139,21 +139,21 @@ describe("an environment", () => {
   }
 
   it("reports that traffic is held while a version that keeps files is replaced", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, first, second } = await beginReplacing(world);
     region.slow.add(second);
     await world.advance("1s");
     assert.equal((await world.production()).awaited, second);
     const live = await world.views.deployment(first);
     assert.ok(live !== undefined);
-    assert.equal(liveText(live), `live, but requests are waiting for ${second}`);
+    assert.equal(formatLiveState(live), `live, but requests are waiting for ${second}`);
     await world.deployments.cancel(second, "ada");
     await world.advance("10s");
     assert.equal((await world.production()).awaited, undefined);
   });
 
   it("falls back to a version that keeps files when the next one fails", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, first, second } = await beginReplacing(world);
     region.broken.set(second, "the harbour is closed");
     await world.advance("1m");
@@ -166,7 +166,7 @@ describe("an environment", () => {
 
   for (const end of ["fails", "is cancelled"] as const) {
     it(`waits as long as needed to restart the previous version when the next one ${end}`, async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { region, first, second } = await beginReplacing(world);
       if (end === "fails") region.broken.set(second, "the harbour is closed");
       else region.slow.add(second);
@@ -188,7 +188,7 @@ describe("an environment", () => {
   }
 
   it("resumes traffic when an operator kills a replacement", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, first, second } = await beginReplacing(world);
     region.slow.add(second);
     await world.advance("1s");
@@ -208,7 +208,7 @@ describe("an environment", () => {
   });
 
   it("can be stopped and restarted by a user", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     const { id } = await world.production();
     await world.environments.stop(id, "ada");
@@ -220,7 +220,7 @@ describe("an environment", () => {
   });
 
   it("reports why it could not restart, until a restart succeeds", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     const { id } = await world.production();
     await world.environments.stop(id, "ada");
@@ -236,7 +236,7 @@ describe("an environment", () => {
   });
 
   it("is stopped when idle if it is a preview, but not if it is production", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     const preview = await world.deploy({ environment: "next" });
     world.machine.edge.visits.set("shop-next.localhost", world.engine.clock.now());

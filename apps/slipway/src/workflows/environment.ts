@@ -1,33 +1,38 @@
 import { CancelledError, object, TerminalError, type Duration, type ObjectContext } from "@holdfast/sdk";
 
-import { activate, interrupted, stopUnvisited, type Activation } from "../database/activate.ts";
-import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
+import {
+  activateDeployment,
+  interruptedError,
+  stopIfUnrouted,
+  type Activation,
+} from "../database/activate.ts";
+import { environmentTitle, recordAudit } from "../database/audit.ts";
 import { dispatch } from "../database/environment-state.ts";
 import { requestsToStart } from "../database/requests.ts";
-import { allowWake, transition } from "../database/transition.ts";
-import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
+import { allowWake, transitionStatus } from "../database/transition.ts";
+import { RUNNING_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { earlierStarts } from "../model/request-order.ts";
-import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
+import { startDeployment, unpackArtifact, UNPACK_RETRY } from "./bring-up.ts";
 import { instanceProblem, isReadyForSwitch } from "./canary-health.ts";
 import { checkVersion } from "./check-version.ts";
-import { giveUp } from "./give-up.ts";
+import { failDeployment } from "./give-up.ts";
 import { rejectConflictingFiles } from "./leaving-files.ts";
-import { storedPlan, windDown } from "./long-requests.ts";
-import { shownStep, type Machine } from "./machine.ts";
+import { storedPlan, drainLiveVersion } from "./long-requests.ts";
+import { trackedStep, type Dependencies } from "./machine.ts";
 import {
   isInterruption,
-  report,
-  requireFirst,
-  standDown,
-  standing,
-  stateOf,
-  whileFirst,
-  type Claim,
+  reportEvent,
+  requirePrecedence,
+  stopStarted,
+  readPrecedence,
+  loadState,
+  runUntilPreempted,
+  type RequestRef,
 } from "./precedence.ts";
-import { deleteDeployment, deletePreview, endPreview, isWorkedOn } from "./preview.ts";
-import { retirementStop, type StoppedBy } from "./references.ts";
-import { hasToEndFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
+import { deleteDeployment, deletePreview, endPreview, hasActiveWorkflow } from "./preview.ts";
+import { retirementStop, type StopCause } from "./references.ts";
+import { mustStopLiveFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
 import { untilSwitched } from "./switch-completion.ts";
 import { uninterruptible } from "./uninterruptible.ts";
 
@@ -66,14 +71,14 @@ interface View {
  * interleave, however many are requested concurrently. Every long step is interrupted when a later request needs the
  * environment.
  */
-export function defineEnvironment(machine: Machine) {
+export function defineEnvironment(machine: Dependencies) {
   const options = { cancellation: "strict" } as const;
   return object("environment", options, {
     /** Switches the environment's traffic to a deployment, starting the deployment first if it is not running. */
     activate: async (ctx, request: ActivationRequest): Promise<Activation> => {
       const claim = { environment: ctx.key, request };
       for (let starts = 0; ; starts++) {
-        const view = await ctx.run("look", () => look(machine, claim));
+        const view = await ctx.run("look", () => readView(machine, claim));
         if (!view.isUp || view.ending !== undefined) await replace(ctx, machine, claim, view);
         // A cancelled step does not report whether it committed the switch, so the step must not be interrupted. The switch's
         // transaction rejects a request that a user has cancelled.
@@ -93,7 +98,7 @@ export function defineEnvironment(machine: Machine) {
      * Stops the live deployment. After an "idle" stop, the next client request restarts the deployment. After a stop by a
      * user, clients get an offline page until a user starts the deployment again.
      */
-    stop: uninterruptible(async (ctx, by: StoppedBy): Promise<void> => {
+    stop: uninterruptible(async (ctx, by: StopCause): Promise<void> => {
       const live = await ctx.run("close", () => closeEnvironment(machine, ctx.key, by));
       if (live === null) return;
       await lastRequests(ctx, machine, live, DRAIN_BEFORE_STOP);
@@ -105,7 +110,8 @@ export function defineEnvironment(machine: Machine) {
       const { deployments, calls } = await ctx.run("end", () => endPreview(machine, ctx.key, actor));
       for (const call of calls) ctx.cancel(call);
       // Wait for the deployment workflows to finish, because a running workflow still writes to its deployment's row.
-      while (await ctx.run("look", () => isWorkedOn(machine, deployments))) await ctx.sleep(LOOK_AGAIN);
+      while (await ctx.run("look", () => hasActiveWorkflow(machine, deployments)))
+        await ctx.sleep(LOOK_AGAIN);
       for (const deployment of deployments)
         await ctx.run(`delete ${deployment}`, () => deleteDeployment(machine, deployment));
       const isGone = await ctx.run("delete rows", () => deletePreview(machine, ctx.key, deployments));
@@ -117,30 +123,30 @@ export function defineEnvironment(machine: Machine) {
      * its traffic.
      */
     settle: uninterruptible(async (ctx): Promise<void> => {
-      const { live, halfway } = await ctx.run("look", () => interruptedIn(machine, ctx.key));
+      const { live, halfway } = await ctx.run("look", () => findInterrupted(machine, ctx.key));
       for (const deployment of halfway)
-        await ctx.run(`give up ${deployment}`, () => giveUp(machine, deployment, CUT_OFF));
-      if (live !== null) await revive(ctx, machine, live);
+        await ctx.run(`give up ${deployment}`, () => failDeployment(machine, deployment, CUT_OFF));
+      if (live !== null) await restartLive(ctx, machine, live);
     }),
   });
 }
 
-async function look(machine: Machine, claim: Claim): Promise<View> {
+async function readView(machine: Dependencies, claim: RequestRef): Promise<View> {
   const { database, regions } = machine;
   const { environment, request } = claim;
-  const found = await standing(machine, claim);
+  const found = await readPrecedence(machine, claim);
   if (found.state !== "first") {
     // A restart has not started any instances yet, so it must not stop any. Another request may be starting the same
     // deployment.
     if (request.kind === "wake") await database.change((change) => allowWake(change, request.deployment));
-    else if (request.isCanary !== true) await standDown(machine, claim, interrupted());
+    else if (request.isCanary !== true) await stopStarted(machine, claim, interruptedError());
   }
-  requireFirst(found);
+  requirePrecedence(found);
   const rows = await database.read
     .selectFrom("deployment")
     .select(["id", "status"])
     .where("environmentId", "=", environment)
-    .where("status", "in", RUNNING)
+    .where("status", "in", RUNNING_STATUSES)
     .execute();
   const { liveId, replacingId, isHandingOver } = await database.read
     .selectFrom("environment")
@@ -156,10 +162,10 @@ async function look(machine: Machine, claim: Claim): Promise<View> {
   const isBegun = replacingId !== null || isHandingOver === 1;
   const plan = await storedPlan(machine, request.deployment);
   const isRunning = rows.some(({ id }) => id === liveId);
-  if (!isBegun && !(isRunning && (await hasToEndFirst(regions, { live: liveId, environment }, plan))))
+  if (!isBegun && !(isRunning && (await mustStopLiveFirst(regions, { live: liveId, environment }, plan))))
     return { isUp };
   // A replaced canary can drain for minutes, and the next version would start without the files in the meantime.
-  const yielding = earlierStarts(await stateOf(claim, database.read), request.id);
+  const yielding = earlierStarts(await loadState(claim, database.read), request.id);
   const lingering = rows
     .filter(
       ({ id, status }) => status === "ready" || yielding.some(({ deploymentId }) => deploymentId === id),
@@ -171,7 +177,7 @@ async function look(machine: Machine, claim: Claim): Promise<View> {
 
 /** A canary can fail between its last step and the switch. It must then pass its health checks again. */
 async function isUnhealthyCanary(
-  machine: Machine,
+  machine: Dependencies,
   { isCanary, deployment }: ActivationRequest,
 ): Promise<boolean> {
   return (
@@ -181,7 +187,7 @@ async function isUnhealthyCanary(
 
 function switchTraffic(
   ctx: ObjectContext,
-  machine: Machine,
+  machine: Dependencies,
   request: ActivationRequest,
   cancelSignal: AbortSignal,
 ): Promise<Activation> {
@@ -190,14 +196,14 @@ function switchTraffic(
   let lagging: readonly string[] = [];
   const describe = (activation: Activation): string =>
     describeSwitch(activation) + (lagging.length === 0 ? "" : `; not yet confirmed in ${lagging.join(", ")}`);
-  return shownStep(ctx, machine, { deployment, name: "switch", describe }, async (step) => {
+  return trackedStep(ctx, machine, { deployment, name: "switch", describe }, async (step) => {
     // A cancellation ends the waits. It fails the step only before the transaction.
     const signal = AbortSignal.any([step.signal, cancelSignal]);
     // Check again, because the result of "look" may have been recorded before a crash.
     if (request.isCanary === true && !(await isReadyForSwitch(machine, claim, signal)))
       return { outcome: "not running" as const, to: deployment };
     const activation = await machine.database.change((change) =>
-      activate(change, ctx.key, request, machine.clock.now()),
+      activateDeployment(change, ctx.key, request, machine.clock.now()),
     );
     await machine.desired.applyOrThrow();
     lagging = await untilSwitched(machine, claim, activation, signal);
@@ -214,19 +220,24 @@ function describeSwitch({ outcome, from, to }: Activation): string {
  * Starts the deployment. If the live version keeps files, waits for its long requests and stops it first. If the new version
  * then fails, restarts the live version with its files and rethrows the error.
  */
-async function replace(ctx: ObjectContext, machine: Machine, claim: Claim, view: View): Promise<void> {
+async function replace(
+  ctx: ObjectContext,
+  machine: Dependencies,
+  claim: RequestRef,
+  view: View,
+): Promise<void> {
   const { deployment } = claim.request;
   const { ending, lingering } = view;
   try {
     if (ending !== undefined) {
       // Unpack while the live version is still serving traffic.
-      await shownStep(
+      await trackedStep(
         ctx,
         machine,
         { deployment, name: "unpack", retry: UNPACK_RETRY },
         ({ attempt, signal }) =>
-          whileFirst(machine, claim, signal, async (whileWanted) => {
-            await unpack(machine, deployment, attempt);
+          runUntilPreempted(machine, claim, signal, async (whileWanted) => {
+            await unpackArtifact(machine, deployment, attempt);
             await checkVersion(machine, deployment, whileWanted);
             if (claim.request.isCanary === true) await rejectConflictingFiles(machine, deployment);
             await untilAbandonedStopped(machine, ctx.key, deployment);
@@ -234,15 +245,15 @@ async function replace(ctx: ObjectContext, machine: Machine, claim: Claim, view:
       );
       if (lingering !== undefined) {
         const handOver = { environment: ctx.key, next: deployment, live: ending, lingering };
-        await shownStep(ctx, machine, { deployment, name: "long requests", describe: String }, (step) =>
-          whileFirst(machine, claim, step.signal, (signal) =>
-            windDown(machine, handOver, { signal, idempotencyKey: step.idempotencyKey }),
+        await trackedStep(ctx, machine, { deployment, name: "long requests", describe: String }, (step) =>
+          runUntilPreempted(machine, claim, step.signal, (signal) =>
+            drainLiveVersion(machine, handOver, { signal, idempotencyKey: step.idempotencyKey }),
           ),
         );
       }
       await end(ctx, machine, claim, ending, lingering ?? []);
     }
-    await bringUp(ctx, machine, claim);
+    await startDeployment(ctx, machine, claim);
   } catch (error) {
     await abandon(ctx, machine, claim, view, error);
   }
@@ -251,15 +262,15 @@ async function replace(ctx: ObjectContext, machine: Machine, claim: Claim, view:
 /** Stops the instances that the request started, restarts the live version if the request stopped it, and throws `error`. */
 async function abandon(
   ctx: ObjectContext,
-  machine: Machine,
-  claim: Claim,
+  machine: Dependencies,
+  claim: RequestRef,
   { ending }: View,
   error: unknown,
 ): Promise<never> {
   if (claim.request.isCanary === true && ending === undefined && isInterruption(error)) throw error;
   await ctx.cleanup(async (c) => {
-    await c.run(`give up ${claim.request.deployment}`, () => standDown(machine, claim, error));
-    if (ending !== undefined) await revive(c, machine, ending);
+    await c.run(`give up ${claim.request.deployment}`, () => stopStarted(machine, claim, error));
+    if (ending !== undefined) await restartLive(c, machine, ending);
   });
   throw error;
 }
@@ -270,15 +281,15 @@ async function abandon(
  */
 async function end(
   ctx: ObjectContext,
-  machine: Machine,
-  claim: Claim,
+  machine: Dependencies,
+  claim: RequestRef,
   ending: string,
   lingering: readonly string[],
 ): Promise<void> {
   const { database, desired } = machine;
   const next = claim.request.deployment;
   await ctx.run("hold visitors", async () => {
-    requireFirst(await standing(machine, claim));
+    requirePrecedence(await readPrecedence(machine, claim));
     await database.change((change) =>
       change
         .updateTable("environment")
@@ -289,15 +300,15 @@ async function end(
     await desired.apply();
   });
   await lastRequests(ctx, machine, ending, DRAIN_WHILE_HELD);
-  await shownStep(
+  await trackedStep(
     ctx,
     machine,
     { deployment: next, name: "end", describe: () => `stopped ${ending}, holding requests` },
     async ({ signal }) => {
       const all = [...lingering.filter((deployment) => deployment !== next), ending];
-      if (lingering.length > 0) await report(machine, claim, "freeCapacity", claim.request);
+      if (lingering.length > 0) await reportEvent(machine, claim, "freeCapacity", claim.request);
       for (const deployment of all) await stopReady(machine, deployment);
-      await whileFirst(machine, claim, signal, () =>
+      await runUntilPreempted(machine, claim, signal, () =>
         Promise.all(all.map((each) => untilStopped(machine, each))),
       );
     },
@@ -306,7 +317,7 @@ async function end(
 
 async function lastRequests(
   ctx: ObjectContext,
-  { edge }: Machine,
+  { edge }: Dependencies,
   deployment: string,
   timeout: Duration,
 ): Promise<void> {
@@ -322,9 +333,9 @@ async function lastRequests(
 
 /** Marks the environment as stopped, unless this is an idle stop. Returns the live deployment if it needs to be stopped. */
 async function closeEnvironment(
-  { database, desired, clock }: Machine,
+  { database, desired, clock }: Dependencies,
   environment: string,
-  by: StoppedBy,
+  by: StopCause,
 ): Promise<string | null> {
   const live = await database.change(async (change) => {
     if (by !== "idle") {
@@ -339,9 +350,9 @@ async function closeEnvironment(
         }))
         .where("id", "=", environment)
         .execute();
-      const target = await nameOfEnvironment(change, environment);
+      const target = await environmentTitle(change, environment);
       if (outcome === "stopped")
-        await recordDeed(change, { at: clock.now(), actor: by.actor, action: "stop", target });
+        await recordAudit(change, { at: clock.now(), actor: by.actor, action: "stop", target });
     }
     return change
       .selectFrom("environment")
@@ -358,9 +369,14 @@ async function closeEnvironment(
  * Stops the live version. If the environment has files, also stops a draining canary and the earlier versions that are
  * still running, because the next version would not get the files while they are running.
  */
-async function stopLive(machine: Machine, environment: string, live: string, by: StoppedBy): Promise<void> {
+async function stopLive(
+  machine: Dependencies,
+  environment: string,
+  live: string,
+  by: StopCause,
+): Promise<void> {
   const { database, regions, clock } = machine;
-  if (await hasToEndFirst(regions, { live, environment }, undefined)) {
+  if (await mustStopLiveFirst(regions, { live, environment }, undefined)) {
     const earlier = await database.read
       .selectFrom("deployment")
       .select("id")
@@ -369,7 +385,7 @@ async function stopLive(machine: Machine, environment: string, live: string, by:
       .where("liveAt", "is not", null)
       .execute();
     for (const { id } of earlier)
-      await database.change((change) => stopUnvisited(change, environment, id, clock.now()));
+      await database.change((change) => stopIfUnrouted(change, environment, id, clock.now()));
     const id = by === "idle" ? undefined : by.request;
     if (id !== undefined)
       await database.change((change) => dispatch(change, environment, "freeCapacity", { id }, clock.now()));
@@ -377,9 +393,9 @@ async function stopLive(machine: Machine, environment: string, live: string, by:
   await stopReady(machine, live);
 }
 
-async function stopReady({ database, desired, clock }: Machine, deployment: string): Promise<void> {
+async function stopReady({ database, desired, clock }: Dependencies, deployment: string): Promise<void> {
   await database.change((change) =>
-    transition(change, { deployment, from: ["ready"], to: "stopped", at: clock.now() }),
+    transitionStatus(change, { deployment, from: ["ready"], to: "stopped", at: clock.now() }),
   );
   await desired.apply();
 }
@@ -389,23 +405,23 @@ async function stopReady({ database, desired, clock }: Machine, deployment: stri
  * another attempt. If another request, such as a rollback, needs the environment, traffic stays held and that request takes
  * over.
  */
-async function revive(ctx: ObjectContext, machine: Machine, live: string): Promise<void> {
+async function restartLive(ctx: ObjectContext, machine: Dependencies, live: string): Promise<void> {
   const { database, desired, clock } = machine;
   const request = { id: `revive:${live}`, kind: "wake", deployment: live, actor: "slipway" } as const;
   // The version may have been serving requests without a missing region until it was stopped.
   const claim = { environment: ctx.key, request, skipsMissingRegions: true };
   try {
-    await bringUp(ctx, machine, claim);
+    await startDeployment(ctx, machine, claim);
   } catch (error) {
     const isTakenOver = await ctx.run(`give up ${live}`, async () => {
-      await standDown(machine, claim, error);
-      return isInterruption(error) && (await standing(machine, claim)).state !== "over";
+      await stopStarted(machine, claim, error);
+      return isInterruption(error) && (await readPrecedence(machine, claim)).state !== "over";
     });
     if (isTakenOver) return;
   }
   await ctx.run("let visitors in", async () => {
     await database.change(async (change) => {
-      await transition(change, { deployment: live, from: ["verifying"], to: "ready", at: clock.now() });
+      await transitionStatus(change, { deployment: live, from: ["verifying"], to: "ready", at: clock.now() });
       await change
         .updateTable("environment")
         .set((row) => ({ replacingId: null, isHandingOver: 0, routeVersion: row("routeVersion", "+", 1) }))
@@ -420,7 +436,7 @@ async function revive(ctx: ObjectContext, machine: Machine, live: string): Promi
  * Finds the work that an interrupted replacement left behind. This runs in the exclusive handler, so any start that no
  * request is waiting for must have been abandoned.
  */
-async function interruptedIn({ database }: Machine, environment: string) {
+async function findInterrupted({ database }: Dependencies, environment: string) {
   const row = await database.read
     .selectFrom("environment")
     .select(["liveId", "replacingId", "isHandingOver"])
@@ -443,7 +459,7 @@ async function interruptedIn({ database }: Machine, environment: string) {
 /** Schedules the replaced version to stop after its keep-warm period and its last requests. */
 async function retire(
   ctx: ObjectContext,
-  machine: Machine,
+  machine: Dependencies,
   { id }: ActivationRequest,
   { outcome, from }: Activation,
 ): Promise<void> {
@@ -454,7 +470,7 @@ async function retire(
   await ctx.send(retirementStop, { deployment: replaced, activation: id }, { delay: `${delay}ms`, id });
 }
 
-async function keepWarmMs(machine: Machine, deployment: string): Promise<number> {
+async function keepWarmMs(machine: Dependencies, deployment: string): Promise<number> {
   return (await storedPlan(machine, deployment))?.settings.keepWarmMs ?? 0;
 }
 

@@ -4,14 +4,14 @@ import { dispatch } from "../database/environment-state.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
 import { isFailureCode } from "../model/failure-codes.ts";
 import { describeFailure } from "../model/failure.ts";
-import type { Machine } from "./machine.ts";
+import type { Dependencies } from "./machine.ts";
 
 /**
  * Fails a deployment that cannot continue, and stops all its instances. A deployment that has been live is only stopped, so
  * it can be started again. Does nothing if the deployment has already ended, for example because it was cancelled.
  */
-export async function giveUp(
-  machine: Pick<Machine, "database" | "clock" | "desired">,
+export async function failDeployment(
+  machine: Pick<Dependencies, "database" | "clock" | "desired">,
   deployment: string,
   failure: DeploymentFailure,
 ): Promise<void> {
@@ -27,7 +27,7 @@ export async function giveUp(
   await machine.desired.apply();
 }
 
-export function failureOf(error: unknown): DeploymentFailure {
+export function toDeploymentFailure(error: unknown): DeploymentFailure {
   const { message, lines } = describeFailure(error);
   if (error instanceof CancelledError) return { code: "engine_killed", message };
   const code = error instanceof TerminalError && isFailureCode(error.code) ? error.code : "internal";

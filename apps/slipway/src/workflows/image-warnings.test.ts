@@ -3,11 +3,11 @@ import { it } from "node:test";
 
 import { DatabaseRecorder } from "../database/database-recorder.ts";
 import { imagesToKeep } from "../database/images-to-keep.ts";
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 /** Every build yields an image that is named after its deployment. */
 async function openWithImages() {
-  const world = await World.open();
+  const world = await TestSlipway.open();
   const { builder, recorder } = world.machine;
   const real = new DatabaseRecorder(world.machine);
   recorder.record = real.record.bind(real);

@@ -1,19 +1,22 @@
 /** Warnings about how an image runs in its regions. They appear in step descriptions, never in the journal. */
 
-import type { Reader } from "../database/database.ts";
-import { linksFor } from "../database/links.ts";
-import { variablesOf } from "../database/variables-of.ts";
-import { checkFailed, clusterImageWarnings } from "../model/image-warnings.ts";
-import { parsePlan, termsOf, type Plan } from "../model/plan.ts";
+import type { DbReader } from "../database/database.ts";
+import { linkVariables } from "../database/links.ts";
+import { readVariableRows } from "../database/variables-of.ts";
+import { checkFailedWarning, clusterImageWarnings } from "../model/image-warnings.ts";
+import { parsePlan, commonSpec, type RunPlan } from "../model/plan.ts";
 import { unsavedFilesText } from "../model/unsaved-files-text.ts";
 import { fileWarnings } from "./leaving-files.ts";
-import type { Machine } from "./machine.ts";
+import type { Dependencies } from "./machine.ts";
 
 /**
  * Returns the warnings that are known once the image has been pulled, including the files that will be lost with the live
  * version's containers.
  */
-export async function warningsBeforeStart(machine: Machine, deployment: string): Promise<readonly string[]> {
+export async function warningsBeforeStart(
+  machine: Dependencies,
+  deployment: string,
+): Promise<readonly string[]> {
   const row = await machine.database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -32,7 +35,7 @@ export async function warningsBeforeStart(machine: Machine, deployment: string):
     artifact,
     image,
     files: row.environmentId,
-    ...termsOf(plan),
+    ...commonSpec(plan),
     ...(health && { health }),
   };
   const regions = machine.regions.filter(({ name }) => plan.regions.includes(name));
@@ -40,7 +43,7 @@ export async function warningsBeforeStart(machine: Machine, deployment: string):
   return [
     ...(regions.some(({ takes }) => takes === "images") ? clusterImageWarnings(plan) : []),
     ...(await linkWarnings(machine.database.read, row.environmentId, plan)),
-    ...((await local?.imageWarnings?.(version).catch(checkFailed)) ?? []),
+    ...((await local?.imageWarnings?.(version).catch(checkFailedWarning)) ?? []),
     ...(row.liveId === null || row.liveId === deployment
       ? []
       : await unsavedFilesWarning(machine, row.liveId, plan)),
@@ -48,14 +51,14 @@ export async function warningsBeforeStart(machine: Machine, deployment: string):
 }
 
 async function linkWarnings(
-  reader: Reader,
+  reader: DbReader,
   environmentId: string,
-  { imageConfig }: Plan,
+  { imageConfig }: RunPlan,
 ): Promise<readonly string[]> {
   const names = new Set(imageConfig?.urlVariables);
   if (names.size === 0) return [];
-  for (const { name } of await variablesOf(reader, environmentId)) names.delete(name);
-  return (await linksFor(reader, environmentId))
+  for (const { name } of await readVariableRows(reader, environmentId)) names.delete(name);
+  return (await linkVariables(reader, environmentId))
     .filter(([name]) => names.has(name))
     .map(
       ([name]) =>
@@ -66,9 +69,9 @@ async function linkWarnings(
 
 /** Returns the warnings that are known only after the release command and the first containers have run. */
 export async function warningsAfterStart(
-  machine: Machine,
+  machine: Dependencies,
   deployment: string,
-  plan: Plan,
+  plan: RunPlan,
 ): Promise<readonly string[]> {
   const ofFiles = await fileWarnings(machine, deployment);
   if (plan.image === undefined) return ofFiles;
@@ -78,9 +81,9 @@ export async function warningsAfterStart(
 }
 
 async function unsavedFilesWarning(
-  { regions }: Machine,
+  { regions }: Dependencies,
   writer: string,
-  { settings }: Plan,
+  { settings }: RunPlan,
 ): Promise<readonly string[]> {
   if (settings.keepsFiles === false) return [];
   // Asking one local region is enough, because all regions on this machine share the container engine.

@@ -4,27 +4,27 @@
  */
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { differences } from "../model/differences.ts";
-import { parsePlan, type Plan } from "../model/plan.ts";
-import type { Machine } from "./machine.ts";
+import { diffVersions } from "../model/differences.ts";
+import { parsePlan, type RunPlan } from "../model/plan.ts";
+import type { Dependencies } from "./machine.ts";
 
 type ImageSource = Extract<DeploymentSource, { readonly kind: "image" }>;
 
 /** Settings that affect only the build or the choice of project. */
 const NOT_INHERITED = new Set(["$schema", "name", "install", "build", "static", "dockerfile"]);
 
-export interface Predecessor {
+export interface PreviousVersion {
   readonly id: string;
-  readonly plan: Plan;
+  readonly plan: RunPlan;
   readonly inherited: Readonly<Record<string, unknown>>;
 }
 
 /** Returns the version to compare an image with, or undefined if the image comes with its own settings. */
-export async function predecessorOf(
-  { database }: Machine,
+export async function findPreviousVersion(
+  { database }: Dependencies,
   deployment: string,
   { tag, settings, settingsFrom }: ImageSource,
-): Promise<Predecessor | undefined> {
+): Promise<PreviousVersion | undefined> {
   if (settings !== undefined) return undefined;
   const place = await database.read
     .selectFrom("deployment")
@@ -57,9 +57,9 @@ export async function predecessorOf(
  * Returns a warning that lists the settings that changed or were removed. Omits their values, because a command can contain
  * a password.
  */
-export function settingsWarnings({ id, plan: before }: Predecessor, after: Plan): readonly string[] {
-  const versionOf = (plan: Plan) => ({ sourceDigest: null, plan, variables: {} });
-  const lost = differences(versionOf(before), versionOf(after))
+export function settingsWarnings({ id, plan: before }: PreviousVersion, after: RunPlan): readonly string[] {
+  const versionOf = (plan: RunPlan) => ({ sourceDigest: null, plan, variables: {} });
+  const lost = diffVersions(versionOf(before), versionOf(after))
     .filter(({ name, change }) => change !== "added" && (name !== "start" || before.image !== undefined))
     .map(({ name, change }) => `${name} (${change})`);
   if (lost.length === 0) return [];

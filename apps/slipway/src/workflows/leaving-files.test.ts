@@ -4,23 +4,23 @@ import { it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { DatabaseRecorder } from "../database/database-recorder.ts";
-import { CanaryWorld, openRollout } from "../testing/canary-world.ts";
-import { World } from "../testing/world.ts";
+import { CanaryHarness, openRollout } from "../testing/canary-world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
-async function open(): Promise<World> {
-  const world = await World.open();
+async function open(): Promise<TestSlipway> {
+  const world = await TestSlipway.open();
   const real = new DatabaseRecorder(world.machine);
   world.machine.recorder.record = real.record.bind(real);
   return world;
 }
 
-async function noteOf(world: World, deployment: string, step: string): Promise<string> {
+async function noteOf(world: TestSlipway, deployment: string, step: string): Promise<string> {
   return (await world.views.deployment(deployment))?.steps.findLast(({ name }) => name === step)?.note ?? "";
 }
 
 it("a canary whose files conflict with the live version's fails before the switch", async (test) => {
   await using world = await open();
-  const own = new CanaryWorld(world);
+  const own = new CanaryHarness(world);
   const live = await own.deployFirst();
   const [fra] = world.machine.regions;
   const { mock } = test.mock.method(fra, "apply");

@@ -1,31 +1,31 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import { RUNNING } from "../model/deployment-status.ts";
+import { RUNNING_STATUSES } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
-import { parsePlan, type Plan } from "../model/plan.ts";
+import { parsePlan, type RunPlan } from "../model/plan.ts";
 import { setAsideWarning } from "../model/set-aside-files.ts";
 import { listPaths } from "../model/unsaved-files-text.ts";
-import type { Machine } from "./machine.ts";
-import { whileFirst, type Claim } from "./precedence.ts";
+import type { Dependencies } from "./machine.ts";
+import { runUntilPreempted, type RequestRef } from "./precedence.ts";
 
 const SHOWN_MAX = 3;
 
 /** A deployment and the live version that it would replace. */
-interface Succession {
+interface Replacement {
   readonly environment: string;
-  readonly plan: Plan | undefined;
+  readonly plan: RunPlan | undefined;
   readonly live: string;
-  readonly livePlan: Plan | undefined;
+  readonly livePlan: RunPlan | undefined;
 }
 
 /** @throws TerminalError "files_left_behind" if this deployment could not access the live version's files. */
-export async function refuseLeavingFiles(machine: Machine, deployment: string): Promise<void> {
+export async function requireFileAccess(machine: Dependencies, deployment: string): Promise<void> {
   const message = await filesLeftBehind(machine, deployment);
   if (message !== undefined) throw new TerminalError(message, { code: "files_left_behind", status: 409 });
 }
 
 /** @throws TerminalError "files_conflict" if a canary and the live version have written files with the same path. */
-export async function rejectConflictingFiles(machine: Machine, canary: string): Promise<void> {
+export async function rejectConflictingFiles(machine: Dependencies, canary: string): Promise<void> {
   const [message] = await conflictWarnings(machine, canary);
   if (message !== undefined) throw new TerminalError(message, { code: "files_conflict", status: 409 });
 }
@@ -36,9 +36,13 @@ export async function rejectConflictingFiles(machine: Machine, canary: string): 
  *
  * @throws TerminalError "files_in_use" if another version is not stopping, because a canary can run for hours.
  */
-export async function awaitFiles(machine: Machine, claim: Claim, signal: AbortSignal): Promise<void> {
+export async function awaitFiles(
+  machine: Dependencies,
+  claim: RequestRef,
+  signal: AbortSignal,
+): Promise<void> {
   const { deployment } = claim.request;
-  const succession = await successionOf(machine, deployment);
+  const succession = await findReplacement(machine, deployment);
   if (succession === undefined) return;
   const { environment, plan, live } = succession;
   if (live === deployment || plan?.image !== undefined || plan?.settings.keepsFiles === false) return;
@@ -47,7 +51,7 @@ export async function awaitFiles(machine: Machine, claim: Claim, signal: AbortSi
     .select(["id", "status"])
     .where("environmentId", "=", environment)
     .execute();
-  const running = versions.filter(({ status }) => RUNNING.includes(status)).map(({ id }) => id);
+  const running = versions.filter(({ status }) => RUNNING_STATUSES.includes(status)).map(({ id }) => id);
   if (running.includes(live) || running.includes(deployment)) return;
   const region = localRegion(machine);
   if (region === undefined || !(await region.keepsFiles(live, environment))) return;
@@ -61,14 +65,14 @@ export async function awaitFiles(machine: Machine, claim: Claim, signal: AbortSi
     );
   await machine.desired.apply(); // The regions may not know yet that a version has been stopped.
   const local = machine.regions.filter(({ takes }) => takes !== "images");
-  await whileFirst(machine, claim, signal, () =>
+  await runUntilPreempted(machine, claim, signal, () =>
     Promise.all(versions.flatMap(({ id }) => local.map((each) => each.whenStopped(id)))),
   );
 }
 
 /** Describes the files that both a canary and the live version have written. */
-export async function conflictWarnings(machine: Machine, canary: string): Promise<readonly string[]> {
-  const succession = await successionOf(machine, canary);
+export async function conflictWarnings(machine: Dependencies, canary: string): Promise<readonly string[]> {
+  const succession = await findReplacement(machine, canary);
   if (succession === undefined || succession.plan?.settings.keepsFiles === false) return [];
   const { live } = succession;
   const paths = (await localRegion(machine)?.conflictingFiles?.(canary, live)) ?? [];
@@ -80,8 +84,8 @@ export async function conflictWarnings(machine: Machine, canary: string): Promis
 }
 
 /** Describes the files that a started deployment does not see. They are warnings, because they must not prevent a rollback. */
-export async function fileWarnings(machine: Machine, deployment: string): Promise<readonly string[]> {
-  const succession = await successionOf(machine, deployment);
+export async function fileWarnings(machine: Dependencies, deployment: string): Promise<readonly string[]> {
+  const succession = await findReplacement(machine, deployment);
   if (succession === undefined) return [];
   const { environment, plan, livePlan } = succession;
   // Both versions have declared their files disposable.
@@ -97,12 +101,15 @@ export async function fileWarnings(machine: Machine, deployment: string): Promis
 }
 
 /** Asking one local region is enough, because all regions on this machine share their directories. */
-function localRegion({ regions }: Machine): Region | undefined {
+function localRegion({ regions }: Dependencies): Region | undefined {
   return regions.find(({ takes }) => takes !== "images");
 }
 
 /** Returns undefined if no version is live. */
-async function successionOf({ database }: Machine, deployment: string): Promise<Succession | undefined> {
+async function findReplacement(
+  { database }: Dependencies,
+  deployment: string,
+): Promise<Replacement | undefined> {
   const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -118,8 +125,8 @@ async function successionOf({ database }: Machine, deployment: string): Promise<
  * version without an image sees no volumes, and a pod sees nothing on this machine. Without this check, the application would
  * start without that data and still appear healthy. Returns undefined if the deployment needs no files, or can access all of them.
  */
-async function filesLeftBehind(machine: Machine, deployment: string): Promise<string | undefined> {
-  const { environment = "", plan, live = "", livePlan } = (await successionOf(machine, deployment)) ?? {};
+async function filesLeftBehind(machine: Dependencies, deployment: string): Promise<string | undefined> {
+  const { environment = "", plan, live = "", livePlan } = (await findReplacement(machine, deployment)) ?? {};
   if (plan === undefined || plan.settings.keepsFiles === false) return undefined;
   const { regions } = machine;
   const local = regions.filter(({ takes }) => takes !== "images");

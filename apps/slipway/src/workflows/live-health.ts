@@ -1,15 +1,15 @@
 /** Detects that the live version is down. A canary cannot be compared with it then, and must not be limited to its share. */
 
 import type { Canary } from "../model/canary.ts";
-import type { Machine } from "./machine.ts";
-import { report, type Claim } from "./precedence.ts";
+import type { Dependencies } from "./machine.ts";
+import { reportEvent, type RequestRef } from "./precedence.ts";
 
 /**
  * Returns true if the deployment's last start has failed, or if none of its web instances is healthy and all of them keep
  * failing. One restart of an instance is not enough.
  */
 export async function isFailing(
-  { database, regions }: Machine,
+  { database, regions }: Dependencies,
   deployment: string | null | undefined,
 ): Promise<boolean> {
   // A failed start leaves no instances behind. The row keeps its failure until a later start succeeds.
@@ -31,8 +31,12 @@ export async function isFailing(
 }
 
 /** Ends a healthy canary's rollout in its favor if the live version is down. A user's pause takes precedence. */
-export async function promoteIfLiveIsDown(machine: Machine, claim: Claim, canary: Canary): Promise<boolean> {
+export async function promoteIfLiveIsDown(
+  machine: Dependencies,
+  claim: RequestRef,
+  canary: Canary,
+): Promise<boolean> {
   if (canary.pausedBy !== undefined || !(await isFailing(machine, canary.baseline))) return false;
   const reason = "The remaining steps were skipped, because the live version is down.";
-  return report(machine, claim, "promoteCanary", { deployment: claim.request.deployment, reason });
+  return reportEvent(machine, claim, "promoteCanary", { deployment: claim.request.deployment, reason });
 }

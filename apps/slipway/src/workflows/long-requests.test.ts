@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { object } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { servablesOf } from "./services.ts";
 
 const HOST = "shop.localhost";
@@ -29,7 +29,7 @@ function untilRunning(world, ...deployments) {
 
 describe("a version with a long request", () => {
   it("keeps running alongside the next one until the request completes", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, first, endRequest } = await withLongRequest(world, { keepsFiles: false });
     const second = await world.deploy();
     await world.advance("3m");
@@ -40,7 +40,7 @@ describe("a version with a long request", () => {
   });
 
   it("serves all traffic in the meantime if it keeps files, even after a crash", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { edge, region, first, endRequest } = await withLongRequest(world, { keepsFiles: true });
     const second = await world.deploy();
     await world.restart();
@@ -53,7 +53,7 @@ describe("a version with a long request", () => {
   });
 
   it("is unaffected when the deployment that waits for it is cancelled", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { edge, region, first } = await withLongRequest(world, { keepsFiles: true });
     await world.deployments.cancel(await world.deploy(), "ada");
     await world.advance("10s");
@@ -64,7 +64,7 @@ describe("a version with a long request", () => {
 
   for (const keepsFiles of [true, false]) {
     it(`stops at the next version's drain timeout, ${keepsFiles ? "with" : "without"} files`, async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       await withLongRequest(world, { keepsFiles });
       world.machine.builder.settings = { drainMs: 1 };
       await untilRunning(world, await world.deploy());
@@ -72,7 +72,7 @@ describe("a version with a long request", () => {
   }
 
   it("does not delay a version that declares that it keeps no files", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { edge, region, first } = await withLongRequest(world, { keepsFiles: true });
     world.machine.builder.settings = { keepsFiles: false };
     const second = await world.deploy();
@@ -82,7 +82,7 @@ describe("a version with a long request", () => {
   });
 
   it("stops before files move from a later version to the one after that", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     world.machine.builder.settings = { keepWarmMs: 3_600_000 };
     const { region, first, endRequest } = await withLongRequest(world, { keepsFiles: false });
     const second = await world.deploy();
@@ -95,7 +95,7 @@ describe("a version with a long request", () => {
   });
 
   it("is replaced from a journal written by a Slipway that did not wait for long requests", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { first, endRequest } = await withLongRequest(world, { keepsFiles: true });
     const { services } = world.core;
     const earlier = object("environment", {

@@ -4,10 +4,10 @@ import type { StepContext } from "@holdfast/sdk";
 
 import { DEFAULT_SETTINGS } from "../model/app-settings.ts";
 import type { DrainOptions } from "../model/interfaces/edge.ts";
-import { parsePlan, type Plan } from "../model/plan.ts";
-import { labelsOf } from "../model/workers.ts";
-import type { Machine } from "./machine.ts";
-import { commandsOf } from "./regions.ts";
+import { parsePlan, type RunPlan } from "../model/plan.ts";
+import { workerLabels } from "../model/workers.ts";
+import type { Dependencies } from "./machine.ts";
+import { commandExits } from "./regions.ts";
 
 /** Describes a handover of an environment's files from the live deployment to the next one. */
 interface HandOver {
@@ -23,7 +23,7 @@ interface HandOver {
  * it restarts after a crash. Returns a user-facing description of the result.
  */
 export async function awaitRequests(
-  machine: Machine,
+  machine: Dependencies,
   next: string,
   signal: AbortSignal,
   wait: (signal: AbortSignal) => Promise<void>,
@@ -43,8 +43,8 @@ export async function awaitRequests(
  * Winds down a live version that keeps files, while it still serves all traffic. Waits for its long requests and those of
  * the `lingering` versions, and then stops its workers. Workers stop last, because requests may need them.
  */
-export async function windDown(
-  machine: Machine,
+export async function drainLiveVersion(
+  machine: Dependencies,
   { environment, next, live, lingering }: HandOver,
   { signal: cancelled, idempotencyKey }: Pick<StepContext, "signal" | "idempotencyKey">,
 ): Promise<string> {
@@ -52,14 +52,14 @@ export async function windDown(
   // covers them all.
   const shown = (name: string, work: () => Promise<void>, describe: () => string): Promise<void> =>
     machine.recorder.record({ deployment: next, name, key: `${idempotencyKey}:${name}` }, work, describe);
-  const workers = labelsOf((await storedPlan(machine, live))?.workers).join(", ");
+  const workers = workerLabels((await storedPlan(machine, live))?.workers).join(", ");
   const endWorkers = (): Promise<void> =>
     shown(
       "end workers",
       () => handOver(machine, environment, live, cancelled),
       () => `${workers} of ${live}`,
     );
-  const hasCommands = (): boolean => commandsOf(machine.regions, live).length > 0;
+  const hasCommands = (): boolean => commandExits(machine.regions, live).length > 0;
   const note = await awaitRequests(machine, next, cancelled, async (signal) => {
     const describe = (): string =>
       `a command on ${live} ${hasCommands() ? "is still running" : "has finished"}`;
@@ -76,7 +76,7 @@ export async function windDown(
 }
 
 async function handOver(
-  { database, desired, regions }: Machine,
+  { database, desired, regions }: Dependencies,
   environment: string,
   live: string,
   signal: AbortSignal,
@@ -95,7 +95,7 @@ async function handOver(
 
 /** Resolves when a deployment has no long requests in flight. A running one-off command counts as a long request. */
 export async function whenUnused(
-  machine: Machine,
+  machine: Dependencies,
   deployment: string,
   signal: AbortSignal,
   options?: DrainOptions,
@@ -104,16 +104,23 @@ export async function whenUnused(
     await awaitCommands(machine, deployment, signal);
     signal.throwIfAborted();
     await machine.edge.whenDrained(deployment, signal, options);
-  } while (commandsOf(machine.regions, deployment).length > 0);
+  } while (commandExits(machine.regions, deployment).length > 0);
 }
 
 /** Resolves when no one-off command is running for the deployment, or when the signal aborts. */
-async function awaitCommands({ regions }: Machine, deployment: string, signal: AbortSignal): Promise<void> {
-  while (!signal.aborted && commandsOf(regions, deployment).length > 0)
-    await Promise.race([Promise.all(commandsOf(regions, deployment)), once(signal, "abort")]);
+async function awaitCommands(
+  { regions }: Dependencies,
+  deployment: string,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted && commandExits(regions, deployment).length > 0)
+    await Promise.race([Promise.all(commandExits(regions, deployment)), once(signal, "abort")]);
 }
 
-export async function storedPlan({ database }: Machine, deployment: string): Promise<Plan | undefined> {
+export async function storedPlan(
+  { database }: Dependencies,
+  deployment: string,
+): Promise<RunPlan | undefined> {
   const row = await database.read
     .selectFrom("deployment")
     .select("plan")

@@ -1,9 +1,9 @@
 import type { Context, RunOptions, StepContext } from "@holdfast/sdk";
 
 import type { Database } from "../database/database.ts";
-import { checkFailed, withWarnings } from "../model/image-warnings.ts";
+import { checkFailedWarning, withWarnings } from "../model/image-warnings.ts";
 import type { Builder } from "../model/interfaces/builder.ts";
-import type { Caches } from "../model/interfaces/caches.ts";
+import type { BuildCaches } from "../model/interfaces/caches.ts";
 import type { Certificates } from "../model/interfaces/certificates.ts";
 import type { Clock } from "../model/interfaces/clock.ts";
 import type { Edge } from "../model/interfaces/edge.ts";
@@ -18,7 +18,7 @@ import type { Workspace } from "../model/interfaces/workspace.ts";
 import type { DesiredState } from "./desired-state.ts";
 
 /** The dependencies of Slipway's durable services. */
-export interface Machine {
+export interface Dependencies {
   readonly database: Database;
   readonly desired: DesiredState;
   readonly clock: Clock;
@@ -40,16 +40,16 @@ export interface Machine {
   readonly baseDomain: string;
   /** The domains of `--base-domain`, under which the generated host names are also served. Users see the first one. */
   readonly publicDomains: readonly string[];
-  readonly caches: Caches;
+  readonly caches: BuildCaches;
   /** The maximum number of concurrent instances across all deployments. */
   readonly instancesMax: number;
 }
 
 /**
- * The options for `shownStep`. `timeout` is omitted, because each execution writes a row and a timeout would count time
+ * The options for `trackedStep`. `timeout` is omitted, because each execution writes a row and a timeout would count time
  * spent waiting for an unavailable database.
  */
-export interface ShownStep<Result> extends Omit<RunOptions<Result>, "timeout"> {
+export interface TrackedStep<Result> extends Omit<RunOptions<Result>, "timeout"> {
   readonly deployment: string;
   readonly name: string;
   /**
@@ -68,10 +68,10 @@ export interface ShownStep<Result> extends Omit<RunOptions<Result>, "timeout"> {
  *
  * Use plain `ctx.run` for steps that should not be shown.
  */
-export function shownStep<Result>(
+export function trackedStep<Result>(
   ctx: Context,
-  machine: Machine,
-  { deployment, name, isOnce = false, describe, warn, ...options }: ShownStep<Result>,
+  machine: Dependencies,
+  { deployment, name, isOnce = false, describe, warn, ...options }: TrackedStep<Result>,
   work: (step: StepContext) => Promise<Result>,
 ): Promise<Result> {
   const execute = (step: StepContext): Promise<Result> => {
@@ -80,7 +80,7 @@ export function shownStep<Result>(
       { deployment, name, key: isOnce ? `once:${name}` : step.idempotencyKey },
       async () => {
         const result = await work(step);
-        warnings = await warn?.().catch(checkFailed);
+        warnings = await warn?.().catch(checkFailedWarning);
         return result;
       },
       warn === undefined ? describe : (result) => withWarnings(describe?.(result) ?? "", warnings),

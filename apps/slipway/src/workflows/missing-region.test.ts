@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { FAILURES } from "../model/failure-codes.ts";
-import { CanaryWorld } from "../testing/canary-world.ts";
-import { World } from "../testing/world.ts";
+import { FAILURE_KINDS } from "../model/failure-codes.ts";
+import { CanaryHarness } from "../testing/canary-world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 const PREVIEW = "shop-next.localhost";
 
 /** Changes the name of the first region, as a restart with a different configuration does. */
-async function renameFirstRegion({ machine }: World, name: string): Promise<void> {
+async function renameFirstRegion({ machine }: TestSlipway, name: string): Promise<void> {
   Object.assign(machine.regions[0], { name });
   await machine.desired.apply();
 }
@@ -17,7 +17,7 @@ async function renameFirstRegion({ machine }: World, name: string): Promise<void
 describe("a deployment in a region that is no longer configured", () => {
   for (const regions of [["fra"], ["fra", "iad"]])
     it(`is offline as an idle preview in ${regions.join(" and ")}, until the region is restored`, async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       world.machine.builder.settings = { regions };
       const preview = await world.deploy({ environment: "next" });
       await world.advance("2h");
@@ -35,7 +35,7 @@ describe("a deployment in a region that is no longer configured", () => {
       await world.advance("5s");
       assert.match(failure?.message, /Unknown region "fra"/);
       assert.equal(failure.code, "no_region");
-      assert.match(FAILURES.no_region.hint, /or restore the region/);
+      assert.match(FAILURE_KINDS.no_region.hint, /or restore the region/);
 
       await renameFirstRegion(world, "fra");
       assert.equal(routes.get(PREVIEW).state, undefined);
@@ -49,7 +49,7 @@ describe("a deployment in a region that is no longer configured", () => {
     [["fra", "iad"], undefined],
   ])
     it(`is ${state ?? "still served"} if it is running in ${regions.join(" and ")}`, async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       world.machine.builder.settings = { regions };
       const live = await world.deploy();
       await renameFirstRegion(world, "renamed");
@@ -58,7 +58,7 @@ describe("a deployment in a region that is no longer configured", () => {
     });
 
   it("has the same note as its environment, and can be replaced in another region", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     world.machine.builder.settings = { regions: ["fra"] };
     const live = await world.deploy();
     await renameFirstRegion(world, "renamed");
@@ -77,7 +77,7 @@ describe("a deployment in a region that is no longer configured", () => {
     [["iad", "fra"], undefined],
   ])
     it(`reports ${expected ?? "no worker"} as unavailable if it runs in ${regions.join(" and ")}`, async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       world.machine.builder.settings = { regions };
       world.machine.builder.workers = [
         { name: "mail", start: "node mail.js", count: 1 },
@@ -92,7 +92,7 @@ describe("a deployment in a region that is no longer configured", () => {
     });
 
   it("has no note if its environment has been stopped", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     const stopped = world.environments.stop((await world.production()).id, "ada");
     await world.advance("15s");
@@ -103,7 +103,7 @@ describe("a deployment in a region that is no longer configured", () => {
   });
 
   it("fails with the cause if it is in flight", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const [fra, iad] = world.machine.regions;
     world.machine.builder.settings = { regions: ["fra", "iad"] };
     const next = await world.begin();
@@ -120,7 +120,7 @@ describe("a deployment in a region that is no longer configured", () => {
     const onRejection = test.mock.fn();
     process.on("unhandledRejection", onRejection);
     test.after(() => process.off("unhandledRejection", onRejection));
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const preview = await world.deploy({ environment: "next" });
     await world.advance("2h");
     await world.look();
@@ -138,7 +138,7 @@ describe("a deployment in a region that is no longer configured", () => {
   });
 
   it("restarts in its remaining region after a failed replacement", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const iad = world.machine.regions[1];
     world.machine.builder.settings = { regions: ["fra", "iad"] };
     const live = await world.deploy();
@@ -156,8 +156,8 @@ describe("a deployment in a region that is no longer configured", () => {
   });
 
   it("is replaced without a canary if all its regions are missing", async () => {
-    await using world = await World.open();
-    const own = new CanaryWorld(world);
+    await using world = await TestSlipway.open();
+    const own = new CanaryHarness(world);
     await own.deployFirst();
     await renameFirstRegion(world, "renamed");
     const next = await world.deploy();
@@ -169,8 +169,8 @@ describe("a deployment in a region that is no longer configured", () => {
   });
 
   it("keeps its canary if the only region of both versions is missing during the canary step", async (test) => {
-    await using world = await World.open();
-    const own = new CanaryWorld(world);
+    await using world = await TestSlipway.open();
+    const own = new CanaryHarness(world);
     const { builder, recorder } = world.machine;
     builder.settings = { regions: ["fra"] };
     const live = await own.deployFirst();
@@ -187,8 +187,8 @@ describe("a deployment in a region that is no longer configured", () => {
   });
 
   it("gives only the missing region as the reason why its canary is waiting", async () => {
-    await using world = await World.open();
-    const own = new CanaryWorld(world);
+    await using world = await TestSlipway.open();
+    const own = new CanaryHarness(world);
     await own.deployFirst();
     const next = await world.deploy();
     await renameFirstRegion(world, "renamed");
@@ -202,8 +202,8 @@ describe("a deployment in a region that is no longer configured", () => {
   });
 
   it("does not report a share of requests in that region if it is a canary", async () => {
-    await using world = await World.open();
-    const own = new CanaryWorld(world);
+    await using world = await TestSlipway.open();
+    const own = new CanaryHarness(world);
     await own.deployFirst();
     const next = await world.deploy();
     await renameFirstRegion(world, "renamed");

@@ -2,62 +2,62 @@
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { interrupted } from "../database/activate.ts";
-import type { Reader } from "../database/database.ts";
+import { interruptedError } from "../database/activate.ts";
+import type { DbReader } from "../database/database.ts";
 import { dispatch, readState } from "../database/environment-state.ts";
 import { allowWake } from "../database/transition.ts";
-import type { EventName, InputOf, OutcomeOf } from "../model/environment-machine.ts";
+import type { EventName, EventInput, EventOutcome } from "../model/environment-machine.ts";
 import type { ActivationRequest, EnvironmentState } from "../model/environment-state.ts";
-import { standingOf, type Standing } from "../model/request-order.ts";
-import { failureOf, giveUp } from "./give-up.ts";
-import type { Machine } from "./machine.ts";
+import { getPrecedence, type Precedence } from "../model/request-order.ts";
+import { toDeploymentFailure, failDeployment } from "./give-up.ts";
+import type { Dependencies } from "./machine.ts";
 
 /** A request and its environment, as passed to the request's steps. */
-export interface Claim {
+export interface RequestRef {
   readonly environment: string;
   readonly request: ActivationRequest;
   /** If true, the deployment starts without its missing regions, provided that one region remains. */
   readonly skipsMissingRegions?: boolean;
 }
 
-export interface Condition {
+export interface WaitCondition {
   readonly isMet: boolean;
   /** The time at which the condition can change without a database change, in epoch milliseconds. */
   readonly recheckAt?: number | undefined;
 }
 
-export function stateOf({ environment, request }: Claim, reader: Reader): Promise<EnvironmentState> {
+export function loadState({ environment, request }: RequestRef, reader: DbReader): Promise<EnvironmentState> {
   return readState(reader, environment, request.deployment);
 }
 
-export async function standing(
-  machine: Machine,
-  claim: Claim,
-  reader: Reader = machine.database.read,
-): Promise<Standing> {
-  return standingOf(await stateOf(claim, reader), claim.request, machine.clock.now());
+export async function readPrecedence(
+  machine: Dependencies,
+  claim: RequestRef,
+  reader: DbReader = machine.database.read,
+): Promise<Precedence> {
+  return getPrecedence(await loadState(claim, reader), claim.request, machine.clock.now());
 }
 
 /** Reports an event to the environment's state machine, in a transaction of its own. */
-export function report<Name extends EventName>(
-  { database, clock }: Machine,
-  { environment }: Claim,
+export function reportEvent<Name extends EventName>(
+  { database, clock }: Dependencies,
+  { environment }: RequestRef,
   event: Name,
-  input: InputOf<Name>,
-): Promise<OutcomeOf<Name>> {
+  input: EventInput<Name>,
+): Promise<EventOutcome<Name>> {
   return database.change((change) => dispatch(change, environment, event, input, clock.now()));
 }
 
 /** @throws TerminalError "interrupted", unless the request may continue. */
-export function requireFirst({ state }: Standing): void {
-  if (state !== "first") throw interrupted();
+export function requirePrecedence({ state }: Precedence): void {
+  if (state !== "first") throw interruptedError();
 }
 
 /** Resolves when the condition is met. It is checked after every change in the database. */
-export async function until(
-  { database, clock }: Machine,
+export async function waitUntil(
+  { database, clock }: Dependencies,
   signal: AbortSignal,
-  check: () => Promise<Condition>,
+  check: () => Promise<WaitCondition>,
 ): Promise<void> {
   for (;;) {
     signal.throwIfAborted();
@@ -88,25 +88,25 @@ export async function until(
  *
  * @throws TerminalError "interrupted".
  */
-export async function whileFirst<Result>(
-  machine: Machine,
-  claim: Claim,
+export async function runUntilPreempted<Result>(
+  machine: Dependencies,
+  claim: RequestRef,
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
-  requireFirst(await standing(machine, claim));
+  requirePrecedence(await readPrecedence(machine, claim));
   const done = new AbortController();
   const both = AbortSignal.any([signal, done.signal]);
-  const overtaken = until(machine, both, async () => {
-    const { state, recheckAt } = await standing(machine, claim);
+  const overtaken = waitUntil(machine, both, async () => {
+    const { state, recheckAt } = await readPrecedence(machine, claim);
     return { isMet: state !== "first", recheckAt };
   });
   try {
-    return await Promise.race([overtaken.then(() => Promise.reject(interrupted())), work(both)]);
+    return await Promise.race([overtaken.then(() => Promise.reject(interruptedError())), work(both)]);
   } catch (error) {
     // The error may mean that a later request stopped the instances, and the region noticed first. Report an interruption in
     // that case.
-    if (!signal.aborted) requireFirst(await standing(machine, claim));
+    if (!signal.aborted) requirePrecedence(await readPrecedence(machine, claim));
     throw error;
   } finally {
     done.abort();
@@ -121,15 +121,15 @@ export function isInterruption(error: unknown): boolean {
  * Stops the instances that a request has started. If `error` is an interruption, the request can resume later. Any other
  * error fails the request.
  */
-export async function standDown(
-  machine: Machine,
-  { environment, request }: Claim,
+export async function stopStarted(
+  machine: Dependencies,
+  { environment, request }: RequestRef,
   error: unknown,
 ): Promise<void> {
   const { database, desired, clock } = machine;
   const { deployment } = request;
   const hasFailed = !isInterruption(error);
-  if (hasFailed) await giveUp(machine, deployment, failureOf(error));
+  if (hasFailed) await failDeployment(machine, deployment, toDeploymentFailure(error));
   await database.change(async (change) => {
     await dispatch(change, environment, "standDown", { ...request, hasFailed }, clock.now());
     if (request.kind === "wake") await allowWake(change, deployment);

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 it("a preview is removed with all its data, even during a deployment to it", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const production = await world.deploy();
   const live = await world.deploy({ environment: "next" });
   const open = await world.begin({ environment: "next" });

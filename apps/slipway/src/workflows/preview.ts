@@ -2,15 +2,19 @@
 
 import { dispatch } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { transition } from "../database/transition.ts";
-import { UNDER_WAY } from "../model/deployment-status.ts";
-import type { Machine } from "./machine.ts";
+import { transitionStatus } from "../database/transition.ts";
+import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import type { Dependencies } from "./machine.ts";
 
 /**
  * Deletes the preview's branch, removes its route, and stops its deployments. Returns those deployments and the workflow
  * invocations that are still working on them.
  */
-export async function endPreview({ database, desired, clock }: Machine, environment: string, actor: string) {
+export async function endPreview(
+  { database, desired, clock }: Dependencies,
+  environment: string,
+  actor: string,
+) {
   const at = clock.now();
   const ended = await database.change(async (change) => {
     const rows = await change
@@ -35,14 +39,21 @@ export async function endPreview({ database, desired, clock }: Machine, environm
       message: `The environment was removed by ${actor}.`,
     } as const;
     for (const { id: deployment, status, liveAt } of rows) {
-      if (status === "ready" || (liveAt !== null && UNDER_WAY.includes(status)))
-        await transition(change, { deployment, from: [status], to: "stopped", at });
-      else await transition(change, { deployment, from: UNDER_WAY, to: "cancelled", at, failure });
+      if (status === "ready" || (liveAt !== null && IN_FLIGHT_STATUSES.includes(status)))
+        await transitionStatus(change, { deployment, from: [status], to: "stopped", at });
+      else
+        await transitionStatus(change, {
+          deployment,
+          from: IN_FLIGHT_STATUSES,
+          to: "cancelled",
+          at,
+          failure,
+        });
     }
     return {
       deployments: rows.map(({ id }) => id),
       calls: rows.flatMap(({ status, invocationId }) =>
-        invocationId !== null && UNDER_WAY.includes(status) ? [invocationId] : [],
+        invocationId !== null && IN_FLIGHT_STATUSES.includes(status) ? [invocationId] : [],
       ),
     };
   });
@@ -51,7 +62,10 @@ export async function endPreview({ database, desired, clock }: Machine, environm
 }
 
 /** Returns true if a workflow is still working on any of these deployments. `Watch` records when a workflow completes. */
-export async function isWorkedOn({ database }: Machine, deployments: readonly string[]): Promise<boolean> {
+export async function hasActiveWorkflow(
+  { database }: Dependencies,
+  deployments: readonly string[],
+): Promise<boolean> {
   if (deployments.length === 0) return false;
   const row = await database.read
     .selectFrom("deployment")
@@ -64,7 +78,7 @@ export async function isWorkedOn({ database }: Machine, deployments: readonly st
 }
 
 export async function deleteDeployment(
-  { regions, store, workspace }: Machine,
+  { regions, store, workspace }: Dependencies,
   deployment: string,
 ): Promise<void> {
   await Promise.all(regions.map((region) => region.whenStopped(deployment)));
@@ -77,7 +91,7 @@ export async function deleteDeployment(
  * returns false.
  */
 export async function deletePreview(
-  { database, desired, clock }: Machine,
+  { database, desired, clock }: Dependencies,
   environment: string,
   deployments: readonly string[],
 ): Promise<boolean> {

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { defineProject } from "./project.ts";
 
 const HOST = "shop.localhost";
 
 describe("a project", () => {
   it("goes offline immediately, and is deleted with all its data after three days", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     const { id: environment } = await world.production();
     await world.deletions.delete("shop", "ada");
@@ -25,7 +25,7 @@ describe("a project", () => {
   });
 
   it("is restored and started after a crash between the transaction and the end of its step", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     await world.deletions.delete("shop", "ada");
     const { desired, database } = world.machine;
@@ -44,7 +44,7 @@ describe("a project", () => {
   });
 
   it("can be restored until the last second, and a second deletion gets the full delay", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     await world.deletions.delete("shop", "ada");
     await world.advance("71h59m59s");
@@ -64,7 +64,7 @@ describe("a project", () => {
   });
 
   it("is deleted even if the scheduled call was lost", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     await world.deploy();
     await world.deletions.delete("shop", "ada");
     const { invocationId } = await world.machine.database.read
@@ -80,7 +80,7 @@ describe("a project", () => {
   });
 
   it("cancels in-flight deployments when its deletion is scheduled", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const id = await world.begin();
     world.machine.regions[0].slow.add(id);
     await world.advance("1s");
@@ -92,7 +92,7 @@ describe("a project", () => {
   });
 
   it("with the same name from another directory is rejected, with suggested fixes", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     await world.deploy({ name: "api", origin: "/north/api" });
     await assert.rejects(
       world.begin({ name: "api", origin: "/south/api" }),
@@ -106,7 +106,7 @@ describe("a project", () => {
   });
 
   it("gets a different host name from a project whose long name has the same prefix", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const name = "a-very-long-name-that-describes-the-billing-of-the-northern-region-of-";
     for (const end of ["europe", "america"]) await world.deploy({ name: name + end, origin: `/${end}` });
     const hosts = (await world.views.projects()).map(({ environments }) => environments[0]?.hosts[0]);
@@ -117,7 +117,7 @@ describe("a project", () => {
 
 describe("projects", () => {
   it("get each other's addresses, which are stable", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     await world.deploy({ name: "shop-api", origin: "/api" });
     await world.deploy({ name: "shop", origin: "/shop" });
     const variables = world.machine.regions[0].specs.find(({ host }) => host === HOST)?.variables ?? {};

@@ -1,13 +1,13 @@
 import { object, type ObjectContext } from "@holdfast/sdk";
 
-import { recordDeed } from "../database/audit.ts";
-import type { Change } from "../database/database.ts";
+import { recordAudit } from "../database/audit.ts";
+import type { DbTransaction } from "../database/database.ts";
 import { dispatch } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { projectRevisionOf, readRevisions } from "../database/revisions.ts";
-import { transition } from "../database/transition.ts";
-import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
-import type { Machine } from "./machine.ts";
+import { projectRevision, readRevisions } from "../database/revisions.ts";
+import { transitionStatus } from "../database/transition.ts";
+import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import type { Dependencies } from "./machine.ts";
 import { deleteDeployment } from "./preview.ts";
 import { environmentActivate, projectPurge } from "./references.ts";
 import { uninterruptible } from "./uninterruptible.ts";
@@ -40,7 +40,7 @@ export type DeletionOutcome =
  * Defines the virtual object that deletes and restores a project. Its handlers run one at a time, so if a restore races with
  * the purge, the first one wins.
  */
-export function defineProject(machine: Machine) {
+export function defineProject(machine: Dependencies) {
   const { database, desired, clock } = machine;
   const options = { cancellation: "strict" } as const;
   return object("project", options, {
@@ -54,7 +54,7 @@ export function defineProject(machine: Machine) {
       if (outcome.kind !== "scheduled") return outcome;
       const delay = `${Math.max(0, outcome.dueAt - (await ctx.date.now()))}ms` as const;
       const purge = await ctx.send(projectPurge, ctx.key, outcome.id, { delay, id: outcome.id });
-      await ctx.run("note the call", () => noteCall(machine, outcome.id, purge.invocationId));
+      await ctx.run("note the call", () => recordCall(machine, outcome.id, purge.invocationId));
       return outcome;
     }),
 
@@ -102,7 +102,7 @@ async function wake(
 }
 
 async function schedule(
-  change: Change,
+  change: DbTransaction,
   projectId: string,
   { id, dueAt, actor, reason, ifRevision }: DeletionRequest,
   at: number,
@@ -120,7 +120,7 @@ async function schedule(
   }
   if (
     ifRevision !== undefined &&
-    ifRevision !== projectRevisionOf(await readRevisions(change, "projectId", projectId))
+    ifRevision !== projectRevision(await readRevisions(change, "projectId", projectId))
   )
     return { kind: "outdated" };
   await change
@@ -138,7 +138,7 @@ async function schedule(
     })
     .execute();
   await change.updateTable("project").set({ deletionId: id }).where("id", "=", projectId).execute();
-  await grow(change, projectId);
+  await bumpRouteVersions(change, projectId);
   await stopAll(change, projectId, at);
   await appendEvent(change, {
     at,
@@ -147,12 +147,12 @@ async function schedule(
     detail: { state: "scheduled", dueAt, actor },
   });
   const detail = { dueAt, ...(reason === undefined ? {} : { reason }) };
-  await recordDeed(change, { at, actor, action: "delete", target: project.name, detail });
+  await recordAudit(change, { at, actor, action: "delete", target: project.name, detail });
   return { kind: "scheduled", id, dueAt };
 }
 
 /** Increments the route versions, because the project's host names now serve a different page. */
-async function grow(change: Change, projectId: string): Promise<void> {
+async function bumpRouteVersions(change: DbTransaction, projectId: string): Promise<void> {
   await change
     .updateTable("environment")
     .set((row) => ({ routeVersion: row("routeVersion", "+", 1) }))
@@ -160,7 +160,7 @@ async function grow(change: Change, projectId: string): Promise<void> {
     .execute();
 }
 
-async function stopAll(change: Change, projectId: string, at: number): Promise<void> {
+async function stopAll(change: DbTransaction, projectId: string, at: number): Promise<void> {
   const environments = await change
     .selectFrom("environment")
     .select("id")
@@ -172,21 +172,21 @@ async function stopAll(change: Change, projectId: string, at: number): Promise<v
     .innerJoin("environment", "environment.id", "deployment.environmentId")
     .select(["deployment.id", "deployment.status", "deployment.liveAt"])
     .where("environment.projectId", "=", projectId)
-    .where("deployment.status", "in", [...new Set([...UNDER_WAY, ...RUNNING])])
+    .where("deployment.status", "in", [...new Set([...IN_FLIGHT_STATUSES, ...RUNNING_STATUSES])])
     .execute();
   const failure = { code: "project_deleted", message: "The project is scheduled for deletion." } as const;
   for (const { id: deployment, status, liveAt } of running) {
     const wasReady = status === "ready" || liveAt !== null;
-    await transition(
+    await transitionStatus(
       change,
       wasReady
         ? { deployment, from: [status], to: "stopped", at }
-        : { deployment, from: UNDER_WAY, to: "cancelled", at, failure },
+        : { deployment, from: IN_FLIGHT_STATUSES, to: "cancelled", at, failure },
     );
   }
 }
 
-async function noteCall({ database }: Machine, deletion: string, invocationId: string): Promise<void> {
+async function recordCall({ database }: Dependencies, deletion: string, invocationId: string): Promise<void> {
   await database.change((change) =>
     change.updateTable("deletion").set({ invocationId }).where("id", "=", deletion).execute(),
   );
@@ -194,7 +194,7 @@ async function noteCall({ database }: Machine, deletion: string, invocationId: s
 
 /** Cancels a project's scheduled deletion. Returns null if there is nothing to restore. */
 async function restore(
-  change: Change,
+  change: DbTransaction,
   { key: projectId, invocationId }: Pick<ObjectContext, "key" | "invocationId">,
   actor: string,
   at: number,
@@ -218,9 +218,9 @@ async function restore(
       .where("id", "=", deletion.id)
       .execute();
     await change.updateTable("project").set({ deletionId: null }).where("id", "=", projectId).execute();
-    await grow(change, projectId);
+    await bumpRouteVersions(change, projectId);
     await appendEvent(change, { at, projectId, kind: "deletion", detail: { state: "restored", actor } });
-    await recordDeed(change, { at, actor, action: "restore", target: deletion.name });
+    await recordAudit(change, { at, actor, action: "restore", target: deletion.name });
   }
   const environments = await change
     .selectFrom("environment")
@@ -239,7 +239,7 @@ async function restore(
  * deleted it, or if the deletion was postponed. For a postponed deletion, `Watch` calls `purge` again at the new due time.
  */
 async function beginPurge(
-  change: Change,
+  change: DbTransaction,
   projectId: string,
   deletion: string,
   now: number,
@@ -257,7 +257,7 @@ async function beginPurge(
   return deployments.map(({ id }) => id);
 }
 
-async function deleteFiles({ database, workspace }: Machine, projectId: string): Promise<void> {
+async function deleteFiles({ database, workspace }: Dependencies, projectId: string): Promise<void> {
   const environments = await database.read
     .selectFrom("environment")
     .select("id")
@@ -266,7 +266,7 @@ async function deleteFiles({ database, workspace }: Machine, projectId: string):
   for (const { id } of environments) await workspace.removeFiles(id);
 }
 
-async function deleteRows(change: Change, projectId: string, deletion: string): Promise<void> {
+async function deleteRows(change: DbTransaction, projectId: string, deletion: string): Promise<void> {
   const environments = await change
     .selectFrom("environment")
     .select("id")

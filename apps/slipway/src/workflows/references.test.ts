@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import {
   environmentActivate,
   environmentRemove,
@@ -12,7 +12,7 @@ import {
 } from "./references.ts";
 
 it("references match the defined handlers", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const { environment, project, retirement } = world.core.services;
   for (const [reference, { service, handler, kind }] of [
     [environmentActivate, environment.activate],

@@ -9,7 +9,7 @@ import type { HandlerRef } from "@holdfast/sdk";
 import type { Activation } from "../database/activate.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 
-export interface Retirement {
+export interface RetirementRequest {
   readonly deployment: string;
   /** The traffic switch that replaced the deployment. */
   readonly activation: string;
@@ -19,7 +19,7 @@ export interface Retirement {
  * The cause of a stop. `request` is the ID of the request's row. It is absent for stops that older Slipway versions
  * accepted.
  */
-export type StoppedBy = "idle" | { readonly actor: string; readonly request?: string };
+export type StopCause = "idle" | { readonly actor: string; readonly request?: string };
 
 function reference<Args extends readonly unknown[], Output>(
   service: string,
@@ -30,7 +30,7 @@ function reference<Args extends readonly unknown[], Output>(
   return address as HandlerRef<Args, Output>;
 }
 
-export const retirementStop = reference<[input: Retirement], void>("retirement", "stop", "plain");
+export const retirementStop = reference<[input: RetirementRequest], void>("retirement", "stop", "plain");
 
 export const environmentActivate = reference<[key: string, input: ActivationRequest], Activation>(
   "environment",
@@ -38,7 +38,7 @@ export const environmentActivate = reference<[key: string, input: ActivationRequ
   "exclusive",
 );
 
-export const environmentStop = reference<[key: string, by: StoppedBy], void>(
+export const environmentStop = reference<[key: string, by: StopCause], void>(
   "environment",
   "stop",
   "exclusive",

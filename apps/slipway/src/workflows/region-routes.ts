@@ -1,8 +1,8 @@
-import type { Reader } from "../database/database.ts";
+import type { DbReader } from "../database/database.ts";
 import type { UnversionedRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import { parsePlan } from "../model/plan.ts";
-import { serviceNameOf } from "../model/service-discovery.ts";
+import { toServiceName } from "../model/service-discovery.ts";
 
 type Routes = ReadonlyMap<string, UnversionedRoute>;
 
@@ -26,7 +26,7 @@ export class RouteDistributor {
 
   /** Publishes the routes to the regions that have edge replicas. Returns the routes for Slipway's own edge proxy. */
   async distribute(
-    reader: Reader,
+    reader: DbReader,
     routes: Map<string, UnversionedRoute>,
     running: readonly { readonly where: readonly string[]; readonly spec: InstanceSpec }[],
   ): Promise<Map<string, UnversionedRoute>> {
@@ -40,8 +40,8 @@ export class RouteDistributor {
         running.filter(({ where }) => where.includes(name)).map(({ spec }) => spec.host),
       );
       const services = labels
-        .map(({ label }) => [`${label}.${this.#baseDomain}`, serviceNameOf(label)] as const)
-        .filter(([host]) => starting.has(host) || this.#regionsOf(routes.get(host))?.includes(name));
+        .map(({ label }) => [`${label}.${this.#baseDomain}`, toServiceName(label)] as const)
+        .filter(([host]) => starting.has(host) || this.#findRegions(routes.get(host))?.includes(name));
       const hosts = this.#limited(routes, [name], `The application does not run in the region ${name}.`);
       edge.publish({ hosts, services: new Map(services) });
     }
@@ -49,20 +49,20 @@ export class RouteDistributor {
     return this.#limited(routes, own, "The application is served only by the edge replicas in its cluster.");
   }
 
-  #regionsOf(route: UnversionedRoute | undefined): readonly string[] | undefined {
+  #findRegions(route: UnversionedRoute | undefined): readonly string[] | undefined {
     return this.#placements.get(route?.deployment ?? "");
   }
 
   #limited(routes: Routes, served: readonly string[], reason: string): Map<string, UnversionedRoute> {
     return new Map(
       [...routes].map(([host, route]) => {
-        const isServed = this.#regionsOf(route)?.some((name) => served.includes(name)) ?? true;
+        const isServed = this.#findRegions(route)?.some((name) => served.includes(name)) ?? true;
         return [host, isServed || route.state === "offline" ? route : { ...route, state: "offline", reason }];
       }),
     );
   }
 
-  async #readPlacements(reader: Reader, routes: Routes): Promise<void> {
+  async #readPlacements(reader: DbReader, routes: Routes): Promise<void> {
     const ids = new Set([...routes.values()].flatMap(({ deployment }) => deployment ?? []));
     const placements = new Map([...this.#placements].filter(([id]) => ids.has(id)));
     const unknown = [...ids].filter((id) => !placements.has(id));

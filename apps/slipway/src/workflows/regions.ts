@@ -1,11 +1,11 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import type { Region } from "../model/interfaces/region.ts";
-import type { Plan } from "../model/plan.ts";
-import type { Machine } from "./machine.ts";
+import type { RunPlan } from "../model/plan.ts";
+import type { Dependencies } from "./machine.ts";
 
 /** @throws TerminalError "no_region". Waiting for the region could keep a stopped live version offline indefinitely. */
-export function regionNamed(regions: readonly Region[], name: string): Region {
+export function requireRegion(regions: readonly Region[], name: string): Region {
   const region = regions.find((each) => each.name === name);
   if (region !== undefined) return region;
   const names = regions.map((each) => each.name).join(", ");
@@ -21,7 +21,7 @@ export function lacksCapacity(regions: readonly Region[], deployment: string): b
 }
 
 /** Returns the exit promises of the one-off commands that run alongside a deployment. */
-export function commandsOf(regions: readonly Region[], deployment: string): readonly Promise<unknown>[] {
+export function commandExits(regions: readonly Region[], deployment: string): readonly Promise<unknown>[] {
   return regions.flatMap((region) => region.commandsOf(deployment));
 }
 
@@ -29,18 +29,18 @@ export function commandsOf(regions: readonly Region[], deployment: string): read
  * Returns true if the live version must stop before the next one starts. The plan's `keepsFiles` decides if it is set.
  * Otherwise this is true if the live version has written files, or has a running command that may be about to write some.
  */
-export async function hasToEndFirst(
+export async function mustStopLiveFirst(
   regions: readonly Region[],
   { live, environment }: { readonly live: string; readonly environment: string },
-  next: Plan | undefined,
+  next: RunPlan | undefined,
 ): Promise<boolean> {
   if (next?.settings.keepsFiles !== undefined) return next.settings.keepsFiles;
   const local = regions.filter(({ takes }) => takes !== "images"); // Files written in a pod are lost anyway.
-  if (commandsOf(local, live).length > 0) return true;
+  if (commandExits(local, live).length > 0) return true;
   return (await Promise.all(regions.map((region) => region.keepsFiles(live, environment)))).includes(true);
 }
 
-export async function untilStopped({ regions }: Machine, deployment: string): Promise<void> {
+export async function untilStopped({ regions }: Dependencies, deployment: string): Promise<void> {
   await Promise.all(regions.map((region) => region.whenStopped(deployment)));
 }
 
@@ -49,7 +49,7 @@ export async function untilStopped({ regions }: Machine, deployment: string): Pr
  * environment's files, so `next` must not start before then.
  */
 export async function untilAbandonedStopped(
-  machine: Machine,
+  machine: Dependencies,
   environment: string,
   next: string,
 ): Promise<void> {

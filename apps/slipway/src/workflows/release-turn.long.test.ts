@@ -4,15 +4,15 @@ import { describe, it } from "node:test";
 import { DatabaseRecorder } from "../database/database-recorder.ts";
 import type { AppSettings } from "../model/app-settings.ts";
 import type { DesiredInstances } from "../model/interfaces/region.ts";
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { describeDeployment } from "../text/deployment-report.ts";
-import { styleOf } from "../text/style.ts";
-import { behindText } from "../text/waiting.ts";
+import { createStyle } from "../text/style.ts";
+import { waitSuffix } from "../text/waiting.ts";
 
 const ADA = { actor: "ada" };
 
 /** Deploys two versions without a release command, and gives every later deployment one. Steps are stored, as in production. */
-async function withRelease(world: World, settings: Partial<AppSettings> = {}) {
+async function withRelease(world: TestSlipway, settings: Partial<AppSettings> = {}) {
   Object.assign(world.machine, { recorder: new DatabaseRecorder(world.machine) });
   const [region] = world.machine.regions;
   world.machine.builder.settings = settings;
@@ -34,7 +34,7 @@ async function withRelease(world: World, settings: Partial<AppSettings> = {}) {
 }
 
 /** Creates a deployment that is built but held, so that promoting it runs the release command. */
-async function heldDeployment(world: World, live: string): Promise<string> {
+async function heldDeployment(world: TestSlipway, live: string): Promise<string> {
   const id = await world.begin({ tree: undefined });
   await world.environments.promote(live, ADA);
   await world.deployments.sourceArrived(id, { digest: "sha256:held", files: 1, bytes: 1 });
@@ -44,7 +44,7 @@ async function heldDeployment(world: World, live: string): Promise<string> {
 }
 
 /** Restarts a deployment's workflow from its input, as an upgrade does if the journal is incompatible. */
-async function restartWorkflow(world: World, deployment: string): Promise<void> {
+async function restartWorkflow(world: TestSlipway, deployment: string): Promise<void> {
   const run = world.engine.workflow(world.core.services.deployment, deployment);
   await run.act("kill");
   await run.act("restart");
@@ -53,17 +53,17 @@ async function restartWorkflow(world: World, deployment: string): Promise<void> 
 
 describe("a release command", () => {
   it("can be cancelled with the command shown in the status of a deployment that it blocks", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, begin } = await withRelease(world, { keepsFiles: true });
     const blocker = await begin(region.hangingReleases);
     world.machine.builder.release = undefined;
     const hotfix = await begin();
-    const facts = { words: { program: "slipway", flags: "" }, now: 0, url: "" };
+    const info = { words: { program: "slipway", flags: "" }, now: 0, url: "" };
     const detail = (await world.views.deployment(hotfix)) ?? assert.fail("no deployment");
-    const status = describeDeployment(detail, facts, styleOf(false));
+    const status = describeDeployment(detail, info, createStyle(false));
     assert.match(status, new RegExp(`cancel blocker +slipway cancel ${blocker}`));
     assert.deepEqual(
-      (await world.views.deployments()).flatMap((each) => behindText(each) || []),
+      (await world.views.deployments()).flatMap((each) => waitSuffix(each) || []),
       [`, waiting for ${blocker}`],
     );
     await world.deployments.cancel(blocker, "ada");
@@ -72,7 +72,7 @@ describe("a release command", () => {
   });
 
   it("does not run after the release command of a newer deployment that goes live", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, begin, unblock, released } = await withRelease(world);
     const running = await begin(region.hangingReleases);
     const older = await begin();
@@ -85,7 +85,7 @@ describe("a release command", () => {
   });
 
   it("does not run after the release command of a newer deployment that fails", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, second, begin, unblock, released } = await withRelease(world);
     const running = await begin(region.hangingReleases, region.slow);
     const older = await begin();
@@ -104,7 +104,7 @@ describe("a release command", () => {
 
   for (const keepsFiles of [false, true]) {
     it(`runs once across a yield and a crash, with keepsFiles ${keepsFiles}`, async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { region, first, begin, unblock, released } = await withRelease(world, { keepsFiles });
       const deployment = await begin(region.slow);
       region.slow.add(first);
@@ -119,7 +119,7 @@ describe("a release command", () => {
   }
 
   it("does not block its own deployment when that restarts after an upgrade", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, begin, unblock } = await withRelease(world, { keepsFiles: true });
     const deployment = await begin(region.hangingReleases);
     await restartWorkflow(world, deployment);
@@ -130,7 +130,7 @@ describe("a release command", () => {
   for (const keepsFiles of [false, true]) {
     for (const end of ["finishes", "exceeds its grace period"]) {
       it(`${end} before a waiting promotion after an upgrade, with keepsFiles ${keepsFiles}`, async () => {
-        await using world = await World.open();
+        await using world = await TestSlipway.open();
         const settings = { keepsFiles, releaseGraceMs: 60_000 };
         const { region, second, begin, unblock, released } = await withRelease(world, settings);
         const held = await heldDeployment(world, second);
@@ -149,7 +149,7 @@ describe("a release command", () => {
   }
 
   it("is mentioned when its deployment is superseded after yielding", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, begin } = await withRelease(world);
     const overtaken = await begin(region.slow);
     await begin();
@@ -159,7 +159,7 @@ describe("a release command", () => {
   });
 
   it("does not delay the cancellation of a rollback that waits for it", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, first, begin, environment } = await withRelease(world, { keepsFiles: true });
     const hanging = await begin(region.hangingReleases);
     let code: unknown;
@@ -172,7 +172,7 @@ describe("a release command", () => {
 });
 
 describe("the release command of a superseded promotion", () => {
-  async function superseded(world: World) {
+  async function superseded(world: TestSlipway) {
     const { region, first, second } = await withRelease(world, { releaseGraceMs: 60_000 });
     const [held, other] = [await heldDeployment(world, second), await heldDeployment(world, second)];
     region.hangingReleases.add(held);
@@ -184,7 +184,7 @@ describe("the release command of a superseded promotion", () => {
   }
 
   it("keeps its Job in a cluster", async (t) => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, held } = await superseded(world);
     Object.assign(region, { takes: "images" });
     const apply = t.mock.method(region, "apply");
@@ -194,7 +194,7 @@ describe("the release command of a superseded promotion", () => {
   });
 
   it("can be cancelled", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, held } = await superseded(world);
     assert.equal((await world.production()).requests?.[0]?.deployment, held);
     await world.deployments.cancel(held, "ada");
@@ -203,7 +203,7 @@ describe("the release command of a superseded promotion", () => {
   });
 
   it("is stopped for a later promotion after its grace period", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { other } = await superseded(world);
     world.environments.promote(other, ADA).catch(() => undefined);
     await world.advance("1s");

@@ -5,14 +5,21 @@
 
 import { TerminalError, type Context } from "@holdfast/sdk";
 
-import { interrupted } from "../database/activate.ts";
+import { interruptedError } from "../database/activate.ts";
 import { dispatch } from "../database/environment-state.ts";
 import { findRequest } from "../database/requests.ts";
 import { newerRelease } from "../database/transition.ts";
-import { requestIn, type DeploymentFailure } from "../model/environment-state.ts";
-import { blockedByRelease, releaseAhead } from "../model/request-order.ts";
-import type { Machine } from "./machine.ts";
-import { report, stateOf, until, whileFirst, type Claim, type Condition } from "./precedence.ts";
+import { getRequest, type DeploymentFailure } from "../model/environment-state.ts";
+import { blockedByRelease, blockingRelease } from "../model/request-order.ts";
+import type { Dependencies } from "./machine.ts";
+import {
+  reportEvent,
+  loadState,
+  waitUntil,
+  runUntilPreempted,
+  type RequestRef,
+  type WaitCondition,
+} from "./precedence.ts";
 
 /** The default for `releaseGrace`. It is long, because stopping a migration that is merely slow does more harm than waiting. */
 const RELEASE_GRACE_MS = 15 * 60_000;
@@ -21,7 +28,7 @@ const RELEASE_GRACE_MS = 15 * 60_000;
  * Runs the release command. Aborts the command's signal if the command must be stopped for a later request or a
  * cancellation. Settles only after the command has exited.
  */
-export type RunCommand = (
+export type RunReleaseCommand = (
   signal: AbortSignal,
   command: (signal: AbortSignal) => Promise<void>,
 ) => Promise<void>;
@@ -33,18 +40,20 @@ export type RunCommand = (
  * Crash safety: the lock is stored in the request's row. The lock must survive a Slipway crash, because a command in a
  * cluster keeps running while Slipway is down.
  */
-export async function inReleaseTurn(
+export async function withReleaseLock(
   ctx: Context,
-  machine: Machine,
-  claim: Claim,
+  machine: Dependencies,
+  claim: RequestRef,
   graceMs: number | undefined,
-  step: (run: RunCommand) => Promise<void>,
+  step: (run: RunReleaseCommand) => Promise<void>,
 ): Promise<void> {
   await ctx.run("wait for other release commands", async ({ signal }) => {
-    if (await holdsReleaseTurn(machine, claim)) return;
-    const failure = await whileFirst(machine, claim, signal, (inner) => takeTurn(machine, claim, inner));
+    if (await holdsReleaseLock(machine, claim)) return;
+    const failure = await runUntilPreempted(machine, claim, signal, (inner) =>
+      acquireLock(machine, claim, inner),
+    );
     if (failure === undefined) return;
-    await report(machine, claim, "supersede", { deployment: claim.request.deployment, failure });
+    await reportEvent(machine, claim, "supersede", { deployment: claim.request.deployment, failure });
     throw new TerminalError(failure.message, { code: failure.code, status: 409 });
   });
   let running: Promise<unknown> = Promise.resolve();
@@ -59,40 +68,43 @@ export async function inReleaseTurn(
     await ctx.cleanup((c) => c.run("wait for the release command to stop", async () => void (await running)));
     throw error;
   }
-  await ctx.run("end release turn", () => report(machine, claim, "endRelease", claim.request));
+  await ctx.run("end release turn", () => reportEvent(machine, claim, "endRelease", claim.request));
 }
 
-export async function holdsReleaseTurn({ database }: Machine, { request }: Claim): Promise<boolean> {
+export async function holdsReleaseLock(
+  { database }: Dependencies,
+  { request }: RequestRef,
+): Promise<boolean> {
   const own = await findRequest(database.read, request.id);
   return own !== undefined && own.releasingSince !== null;
 }
 
 /** Returns a failure if the release command must not run. */
-async function takeTurn(
-  machine: Machine,
-  claim: Claim,
+async function acquireLock(
+  machine: Dependencies,
+  claim: RequestRef,
   signal: AbortSignal,
 ): Promise<DeploymentFailure | undefined> {
   const { database, clock } = machine;
   const { environment, request } = claim;
-  await report(machine, claim, "awaitRelease", request);
+  await reportEvent(machine, claim, "awaitRelease", request);
   for (;;) {
-    await until(machine, signal, async () => ({
-      isMet: releaseAhead(await stateOf(claim, database.read), request.id) === undefined,
+    await waitUntil(machine, signal, async () => ({
+      isMet: blockingRelease(await loadState(claim, database.read), request.id) === undefined,
     }));
     const outcome = await database.change(async (change) => {
       signal.throwIfAborted();
       const input = { ...request, newerRelease: await newerRelease(change, request.deployment) };
       return dispatch(change, environment, "beginRelease", input, clock.now());
     });
-    if (outcome === "interrupted") throw interrupted();
+    if (outcome === "interrupted") throw interruptedError();
     if (outcome !== "busy") return outcome === "acquired" ? undefined : outcome;
   }
 }
 
 async function runStoppably(
-  machine: Machine,
-  claim: Claim,
+  machine: Dependencies,
+  claim: RequestRef,
   graceMs: number,
   signal: AbortSignal,
   command: (signal: AbortSignal) => Promise<void>,
@@ -100,7 +112,7 @@ async function runStoppably(
   const stop = new AbortController();
   const both = AbortSignal.any([signal, stop.signal]);
   let reason: TerminalError | undefined;
-  const check = async (): Promise<Condition> => {
+  const check = async (): Promise<WaitCondition> => {
     const found = await reasonToStop(machine, claim, graceMs);
     if (!(found instanceof TerminalError)) return { isMet: false, recheckAt: found };
     reason = found;
@@ -110,13 +122,13 @@ async function runStoppably(
   try {
     await check();
     both.throwIfAborted();
-    until(machine, both, check).catch(() => undefined);
+    waitUntil(machine, both, check).catch(() => undefined);
     await command(both);
   } catch (error) {
     if (reason === undefined || signal.aborted) throw error;
     const { deployment } = claim.request;
     const failure = { code: "superseded_by_newer", message: reason.message } as const;
-    await report(machine, claim, "supersede", { deployment, failure });
+    await reportEvent(machine, claim, "supersede", { deployment, failure });
     throw reason;
   } finally {
     stop.abort();
@@ -128,13 +140,13 @@ async function runStoppably(
  * it has no deadline.
  */
 async function reasonToStop(
-  { database, clock }: Machine,
-  claim: Claim,
+  { database, clock }: Dependencies,
+  claim: RequestRef,
   graceMs: number,
 ): Promise<TerminalError | number | undefined> {
   const { request } = claim;
-  const state = await stateOf(claim, database.read);
-  const own = requestIn(state, request.id);
+  const state = await loadState(claim, database.read);
+  const own = getRequest(state, request.id);
   if (own === undefined && request.isRecorded !== true) return undefined;
   if (own === undefined || own.endedAs === "cancelled") {
     const message = `The release command of ${request.deployment} was cancelled.`;

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { createRandom } from "@holdfast/simulator/random";
 
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 
 const SEED = process.env["HOLDFAST_SEED"] ?? "request-order";
 const ROUNDS = 6;
@@ -14,14 +14,14 @@ const ADA = { actor: "ada" };
 
 /** Checks one run against a simple model: a list of the targets of the requests that can still succeed, oldest first. */
 class Run {
-  readonly #world: World;
+  readonly #world: TestSlipway;
   readonly #random: ReturnType<typeof createRandom>;
   readonly #trace: string[] = [];
   readonly #wereLive = new Set<string>();
   #stuck: string[] = [];
   #live = "";
 
-  constructor(world: World, seed: string) {
+  constructor(world: TestSlipway, seed: string) {
     this.#world = world;
     this.#random = createRandom(seed);
   }
@@ -151,7 +151,7 @@ describe(
     for (let round = 0; round < ROUNDS; round++) {
       const keepsFiles = round % 2 === 1;
       it(`with seed ${SEED}, round ${round}`, async () => {
-        await using world = await World.open();
+        await using world = await TestSlipway.open();
         world.machine.builder.settings = { releaseGraceMs: 15_000, keepsFiles };
         world.machine.builder.release = "migrate";
         await new Run(world, `${SEED}-${round}`).play();

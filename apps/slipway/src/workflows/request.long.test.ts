@@ -5,13 +5,13 @@ import { describe, it } from "node:test";
 import { BuildQueue } from "../builders/build-queue.ts";
 import { dispatch } from "../database/environment-state.ts";
 import type { BuildRequest } from "../model/interfaces/builder.ts";
-import { World } from "../testing/world.ts";
-import { waitForRequest } from "../text/waiting.ts";
+import { TestSlipway } from "../testing/world.ts";
+import { requestWaitText } from "../text/waiting.ts";
 
 const ADA = { actor: "ada" };
 
 /** `second` is live, and a rollback to `first` is waiting for instances that do not become healthy. */
-async function stuckRollback(world: World, keepsFiles: boolean) {
+async function stuckRollback(world: TestSlipway, keepsFiles: boolean) {
   const [region] = world.machine.regions;
   world.machine.builder.settings = { keepsFiles };
   const [first, second] = [await world.deploy(), await world.deploy()];
@@ -30,7 +30,7 @@ async function stuckRollback(world: World, keepsFiles: boolean) {
 }
 
 /** The environment was stopped, and its restart is waiting for instances that do not become healthy. */
-async function stuckRestart(world: World) {
+async function stuckRestart(world: TestSlipway) {
   const [region] = world.machine.regions;
   const live = await world.deploy();
   const { id: environment } = await world.production();
@@ -41,7 +41,7 @@ async function stuckRestart(world: World) {
   return { region, live, environment, restart };
 }
 
-async function assertServes(world: World, deployment: string): Promise<void> {
+async function assertServes(world: TestSlipway, deployment: string): Promise<void> {
   const { live, requests, awaited } = await world.production();
   assert.deepEqual(
     { live, requests, awaited },
@@ -54,7 +54,7 @@ async function assertServes(world: World, deployment: string): Promise<void> {
 for (const keepsFiles of [false, true]) {
   describe(`a stuck rollback of an application that keeps ${keepsFiles ? "" : "no "}files`, () => {
     it("neither blocks nor overrides a later deployment", async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { rollback, unblock } = await stuckRollback(world, keepsFiles);
       const fix = await world.deploy();
       await assertServes(world, fix);
@@ -65,7 +65,7 @@ for (const keepsFiles of [false, true]) {
     });
 
     it("can be cancelled", async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { first, second, rollback } = await stuckRollback(world, keepsFiles);
       assert.equal((await world.production()).requests?.[0]?.deployment, first);
       assert.ok((await world.views.deployment(first))?.actions.includes("cancel"));
@@ -77,7 +77,7 @@ for (const keepsFiles of [false, true]) {
     });
 
     it("yields to a later deployment, and resumes when that fails", async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { region, first, rollback, unblock } = await stuckRollback(world, keepsFiles);
       const fix = await world.begin();
       region.slow.add(fix);
@@ -85,7 +85,7 @@ for (const keepsFiles of [false, true]) {
       await world.advance("31s");
       assert.ok(!region.running.includes(first));
       const detail = await world.views.deployment(first);
-      assert.match((detail && waitForRequest(detail)) ?? "", new RegExp(`later request .deployment ${fix}`));
+      assert.match((detail && requestWaitText(detail)) ?? "", new RegExp(`later request .deployment ${fix}`));
       region.broken.set(fix, "it crashes");
       await unblock();
       assert.equal((await rollback).outcome, "switch");
@@ -93,7 +93,7 @@ for (const keepsFiles of [false, true]) {
     });
 
     it("does not block a stop", async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { region, environment, rollback, unblock } = await stuckRollback(world, keepsFiles);
       await world.environments.stop(environment, "ada");
       assert.equal((await rollback).outcome, "superseded");
@@ -102,7 +102,7 @@ for (const keepsFiles of [false, true]) {
     });
 
     it("ends when the live version is promoted", async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { second, rollback, unblock } = await stuckRollback(world, keepsFiles);
       await world.environments.promote(second, ADA);
       assert.equal((await rollback).outcome, "superseded");
@@ -111,7 +111,7 @@ for (const keepsFiles of [false, true]) {
     });
 
     it("does not hold a later deployment that finishes after it", async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { first, unblock } = await stuckRollback(world, keepsFiles);
       const fix = await world.begin({ tree: undefined });
       await unblock();
@@ -123,7 +123,7 @@ for (const keepsFiles of [false, true]) {
   });
 
   describe(`a hanging release command of an application that keeps ${keepsFiles ? "" : "no "}files`, () => {
-    async function hangingRelease(world: World, settings = { releaseGraceMs: 60_000 }) {
+    async function hangingRelease(world: TestSlipway, settings = { releaseGraceMs: 60_000 }) {
       const [region] = world.machine.regions;
       world.machine.builder.settings = { keepsFiles, ...settings };
       const [first] = [await world.deploy(), await world.deploy()];
@@ -135,7 +135,7 @@ for (const keepsFiles of [false, true]) {
     }
 
     it("is stopped after its grace period, before the next one runs", async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { region, hanging } = await hangingRelease(world);
       const fix = await world.deploy();
       assert.deepEqual([...region.releasing], [hanging]);
@@ -149,7 +149,7 @@ for (const keepsFiles of [false, true]) {
     });
 
     it("is not stopped by default while it may be a slow migration", async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { region, hanging } = await hangingRelease(world, {});
       const fix = await world.deploy();
       await world.advance("10m");
@@ -159,7 +159,7 @@ for (const keepsFiles of [false, true]) {
     });
 
     it("does not block a rollback", async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const { first } = await hangingRelease(world);
       const rollback = world.environments.rollBack((await world.production()).id, ADA);
       await world.advance(keepsFiles ? "61s" : "1s");
@@ -172,7 +172,7 @@ for (const keepsFiles of [false, true]) {
 
 describe("requests", () => {
   it("cause only one switch for two hundred concurrent rollbacks", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const [, second] = [await world.deploy(), await world.deploy(), await world.deploy()];
     const { id } = await world.production();
     const made = await Promise.all(Array.from({ length: 200 }, () => world.environments.rollBack(id, ADA)));
@@ -182,7 +182,7 @@ describe("requests", () => {
   });
 
   it("give the capacity of an earlier start to a later one", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     world.machine.builder.settings = { instances: 4 };
     await world.deploy();
     const stuck = await world.begin();
@@ -193,7 +193,7 @@ describe("requests", () => {
   });
 
   it("hold a deployment that started before a promotion, and run its release command when it is promoted", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const [first] = [await world.deploy(), await world.deploy()];
     world.machine.builder.release = "migrate";
     const late = await world.begin({ tree: undefined });
@@ -207,7 +207,7 @@ describe("requests", () => {
   });
 
   it("are not blocked by a live version that cannot restart after a failed replacement", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const [region] = world.machine.regions;
     world.machine.builder.settings = { keepsFiles: true };
     const live = await world.deploy();
@@ -219,7 +219,7 @@ describe("requests", () => {
   });
 
   it("do not let a stuck restart block or override a deployment", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     const { id } = await world.production();
     await world.environments.stop(id, "ada");
@@ -237,9 +237,9 @@ describe("requests", () => {
 
 describe("hanging builds", () => {
   it("do not block a later deployment of their environment", async (t) => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { builder } = world.machine;
-    const queue = new BuildQueue({ atOnce: 2, atMost: 10, turnMs: 0, hasRoom: () => true });
+    const queue = new BuildQueue({ atOnce: 2, atMost: 10, turnMs: 0, hasCapacity: () => true });
     const build = builder.build.bind(builder);
     t.mock.method(builder, "build", (request: BuildRequest, cancelled: AbortSignal) =>
       queue.run(request, cancelled, async (signal) => {
@@ -262,14 +262,14 @@ describe("hanging builds", () => {
 
 describe("requests and restarts", () => {
   it("report a restart as superseded when a later stop ends it", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { environment, restart } = await stuckRestart(world);
     await world.environments.stop(environment, "ada");
     assert.equal((await restart).outcome, "superseded");
   });
 
   it("let a restart override an earlier stop that has not started", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const live = await world.deploy();
     const { id: environmentId } = await world.production();
     const stop = { ...ADA, id: "delayed" };
@@ -281,7 +281,7 @@ describe("requests and restarts", () => {
   });
 
   it("continue a restart when the live version is promoted", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { region, live, restart } = await stuckRestart(world);
     await world.environments.promote(live, ADA);
     region.slow.clear();
@@ -291,7 +291,7 @@ describe("requests and restarts", () => {
   });
 
   it("let traffic restart a sleeping version after a request interrupted such a restart and then failed", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const [region] = world.machine.regions;
     world.machine.builder.settings = { keepsFiles: true };
     const live = await world.deploy();
@@ -310,18 +310,20 @@ describe("requests and restarts", () => {
 
 describe("interrupted requests", () => {
   it("are carried out after a crash between inserting their row and starting their workflow", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const [first, second] = [await world.deploy(), await world.deploy()];
     const { id: environmentId } = await world.production();
-    const wanted = { ...ADA, id: "lost", previous: first, seen: second };
-    await world.machine.database.change((change) => dispatch(change, environmentId, "rollback", wanted, 0));
+    const requested = { ...ADA, id: "lost", previous: first, seen: second };
+    await world.machine.database.change((change) =>
+      dispatch(change, environmentId, "rollback", requested, 0),
+    );
     await world.look();
     await world.advance("10s");
     await assertServes(world, first);
   });
 
   it("end when an operator kills their workflow", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const { second } = await stuckRollback(world, true);
     const row = await world.machine.database.read.selectFrom("request").selectAll().executeTakeFirstOrThrow();
     await world.engine.handle(row.invocationId ?? "").act("kill");

@@ -1,33 +1,33 @@
 import { workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { conclude, type Activation } from "../database/activate.ts";
+import { concludeRequest, type Activation } from "../database/activate.ts";
 import { dispatch } from "../database/environment-state.ts";
 import { findRequest } from "../database/requests.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { exclusiveRelease } from "../model/request-order.ts";
-import { bringUp, resumeRelease, unpack, UNPACK_RETRY } from "./bring-up.ts";
-import { planCanary, rollOut, withdrawCanary } from "./canary.ts";
+import { startDeployment, resumeRelease, unpackArtifact, UNPACK_RETRY } from "./bring-up.ts";
+import { planCanary, rollOutCanary, withdrawCanary } from "./canary.ts";
 import { storedPlan } from "./long-requests.ts";
-import { shownStep, type Machine } from "./machine.ts";
+import { trackedStep, type Dependencies } from "./machine.ts";
 import {
   isInterruption,
-  report,
-  standDown,
-  standing,
-  stateOf,
-  until,
-  whileFirst,
-  type Claim,
+  reportEvent,
+  stopStarted,
+  readPrecedence,
+  loadState,
+  waitUntil,
+  runUntilPreempted,
+  type RequestRef,
 } from "./precedence.ts";
 import { environmentActivate, environmentRemove, environmentSettle, environmentStop } from "./references.ts";
-import { hasToEndFirst } from "./regions.ts";
-import { holdsReleaseTurn } from "./release-turn.ts";
+import { mustStopLiveFirst } from "./regions.ts";
+import { holdsReleaseLock } from "./release-turn.ts";
 
 const input = z.object({ id: z.string() });
 
 /** Carries out a promotion, rollback, restart, stop or removal that the state machine has accepted. */
-export function defineRequest(machine: Machine) {
+export function defineRequest(machine: Dependencies) {
   return workflow(
     "request",
     { input, key: ({ id }) => id, cancellation: "strict" },
@@ -49,7 +49,7 @@ export function defineRequest(machine: Machine) {
             actor,
             ...(reason !== null && { reason }),
           };
-          return await carryOut(ctx, machine, environment, request);
+          return await executeRequest(ctx, machine, environment, request);
         }
         return null;
       } finally {
@@ -66,21 +66,25 @@ export function defineRequest(machine: Machine) {
  * The deployment starts outside the environment's exclusive handler, unless the live version has to stop first.
  * `hasCanary` is set only for a new deployment with the "canary" setting.
  */
-export async function carryOut(
+export async function executeRequest(
   ctx: Context,
-  machine: Machine,
+  machine: Dependencies,
   environment: string,
-  wanted: ActivationRequest,
+  requested: ActivationRequest,
   hasCanary = false,
 ): Promise<Activation> {
   const { database, desired, clock } = machine;
-  const request = { ...wanted, isRecorded: true };
+  const request = { ...requested, isRecorded: true };
   const claim = { environment, request };
   for (;;) {
-    const next = await ctx.run("wait for later requests", ({ signal }) => awaitTurn(machine, claim, signal));
+    const next = await ctx.run("wait for later requests", ({ signal }) =>
+      awaitPrecedence(machine, claim, signal),
+    );
     if (next === "conclude") {
       return ctx.run("conclude", async () => {
-        const result = await database.change((change) => conclude(change, environment, request, clock.now()));
+        const result = await database.change((change) =>
+          concludeRequest(change, environment, request, clock.now()),
+        );
         await desired.apply();
         return result;
       });
@@ -101,17 +105,19 @@ export async function carryOut(
  */
 type Preparation = "release" | "start" | "fetch" | "none";
 
-async function awaitTurn(
-  machine: Machine,
-  claim: Claim,
+async function awaitPrecedence(
+  machine: Dependencies,
+  claim: RequestRef,
   signal: AbortSignal,
 ): Promise<Preparation | "conclude"> {
   const { database, regions } = machine;
   const { kind, deployment } = claim.request;
-  if (await holdsReleaseTurn(machine, claim)) return "release";
-  await report(machine, claim, "enter", claim.request);
-  await until(machine, signal, async () => ({ isMet: (await standing(machine, claim)).state !== "behind" }));
-  if ((await standing(machine, claim)).state === "over") return "conclude";
+  if (await holdsReleaseLock(machine, claim)) return "release";
+  await reportEvent(machine, claim, "enter", claim.request);
+  await waitUntil(machine, signal, async () => ({
+    isMet: (await readPrecedence(machine, claim)).state !== "behind",
+  }));
+  if ((await readPrecedence(machine, claim)).state === "over") return "conclude";
   const { status, liveId, liveStatus, replacingId } = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -130,7 +136,7 @@ async function awaitTurn(
   const isUnknown = replacingId !== null || (kind !== "deploy" && liveStatus !== "ready");
   if (
     liveId === null ||
-    !(isUnknown || (await hasToEndFirst(regions, { live: liveId, environment: claim.environment }, plan)))
+    !(isUnknown || (await mustStopLiveFirst(regions, { live: liveId, environment: claim.environment }, plan)))
   )
     return "start";
   return kind === "deploy" || plan?.image === undefined ? "none" : "fetch";
@@ -139,8 +145,8 @@ async function awaitTurn(
 /** Returns true if the deployment has completed a rollout and still receives its share of the traffic. */
 async function prepareSwitch(
   ctx: Context,
-  machine: Machine,
-  claim: Claim,
+  machine: Dependencies,
+  claim: RequestRef,
   what: Preparation,
   hasCanary: boolean,
 ): Promise<boolean> {
@@ -153,26 +159,26 @@ async function prepareSwitch(
       return false;
     }
     const isCanary = hasCanary && (await planCanary(ctx, machine, claim));
-    if (what === "start" || isCanary) await bringUp(ctx, machine, claim);
+    if (what === "start" || isCanary) await startDeployment(ctx, machine, claim);
     hasTraffic = isCanary;
-    if (isCanary) await rollOut(ctx, machine, claim);
+    if (isCanary) await rollOutCanary(ctx, machine, claim);
     if (what === "fetch") {
       // Pull the image before calling the exclusive handler, where retries and their backoff would delay later requests.
-      await shownStep(
+      await trackedStep(
         ctx,
         machine,
         { deployment, name: "pull", retry: UNPACK_RETRY },
         ({ attempt, signal }) =>
-          whileFirst(machine, claim, signal, () => unpack(machine, deployment, attempt)),
+          runUntilPreempted(machine, claim, signal, () => unpackArtifact(machine, deployment, attempt)),
       );
     }
     await ctx.run("queue", async ({ signal }) => {
-      await report(machine, claim, "queue", { id });
+      await reportEvent(machine, claim, "queue", { id });
       // Wait here for any release command that is running in the exclusive handler. A call that is queued for that handler
       // would not notice a cancellation until the command had ended.
-      await whileFirst(machine, claim, signal, (inner) =>
-        until(machine, inner, async () => ({
-          isMet: exclusiveRelease(await stateOf(claim, database.read), id) === undefined,
+      await runUntilPreempted(machine, claim, signal, (inner) =>
+        waitUntil(machine, inner, async () => ({
+          isMet: exclusiveRelease(await loadState(claim, database.read), id) === undefined,
         })),
       );
     });
@@ -183,7 +189,7 @@ async function prepareSwitch(
 }
 
 /** If the switch is interrupted, drains the canary outside the exclusive handler, so that the later request can proceed. */
-async function switchToCanary(ctx: Context, machine: Machine, claim: Claim): Promise<Activation> {
+async function switchToCanary(ctx: Context, machine: Dependencies, claim: RequestRef): Promise<Activation> {
   try {
     return await ctx.call(environmentActivate, claim.environment, { ...claim.request, isCanary: true });
   } catch (error) {
@@ -195,15 +201,15 @@ async function switchToCanary(ctx: Context, machine: Machine, claim: Claim): Pro
 /** Stops the instances that the request has started, and throws. Drains them first if they receive traffic as a canary. */
 async function stopInstances(
   ctx: Context,
-  machine: Machine,
-  claim: Claim,
+  machine: Dependencies,
+  claim: RequestRef,
   error: unknown,
   hasTraffic: boolean,
 ): Promise<never> {
   const cause = hasTraffic
     ? await withdrawCanary(ctx, machine, claim, error).catch((cancellation: unknown) => cancellation)
     : error;
-  await ctx.cleanup((c) => c.run("stand down", () => standDown(machine, claim, cause)));
+  await ctx.cleanup((c) => c.run("stand down", () => stopStarted(machine, claim, cause)));
   throw cause;
 }
 
@@ -213,7 +219,7 @@ async function stopInstances(
  */
 export async function finishRequest(
   ctx: Context,
-  { database, clock }: Machine,
+  { database, clock }: Dependencies,
   environment: string,
   id: string,
 ): Promise<void> {

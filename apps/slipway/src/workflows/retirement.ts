@@ -1,21 +1,21 @@
 import { CancelledError, service, TerminalError } from "@holdfast/sdk";
 
-import { stopUnvisited } from "../database/activate.ts";
+import { stopIfUnrouted } from "../database/activate.ts";
 import { awaitRequests, whenUnused } from "./long-requests.ts";
-import type { Machine } from "./machine.ts";
-import type { Retirement } from "./references.ts";
+import type { Dependencies } from "./machine.ts";
+import type { RetirementRequest } from "./references.ts";
 
 /** Stops a deployment that has been replaced. It can be restarted from its artifact. */
-export function defineRetirement(machine: Machine) {
+export function defineRetirement(machine: Dependencies) {
   const { database, desired, clock } = machine;
   const options = { cancellation: "strict" } as const;
   return service("retirement", options, {
-    stop: async (ctx, { deployment, activation }: Retirement): Promise<void> => {
+    stop: async (ctx, { deployment, activation }: RetirementRequest): Promise<void> => {
       const isDue = await ctx.run("is it due", () => isStillReplaced(machine, deployment, activation));
       if (!isDue) return;
       try {
         await ctx.run("last requests", async (step) => {
-          const next = (await placeOf(machine, deployment))?.liveId ?? deployment;
+          const next = (await findEnvironment(machine, deployment))?.liveId ?? deployment;
           await awaitRequests(machine, next, step.signal, (signal) =>
             whenUnused(machine, deployment, signal),
           );
@@ -25,16 +25,16 @@ export function defineRetirement(machine: Machine) {
         if (error instanceof CancelledError || !(error instanceof TerminalError)) throw error;
       }
       await ctx.run("stop", async () => {
-        const row = await placeOf(machine, deployment);
+        const row = await findEnvironment(machine, deployment);
         if (row === undefined || !(await isStillReplaced(machine, deployment, activation))) return;
-        await database.change((change) => stopUnvisited(change, row.environmentId, deployment, clock.now()));
+        await database.change((change) => stopIfUnrouted(change, row.environmentId, deployment, clock.now()));
         await desired.apply();
       });
     },
   });
 }
 
-function placeOf({ database }: Machine, deployment: string) {
+function findEnvironment({ database }: Dependencies, deployment: string) {
   return database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -48,7 +48,7 @@ function placeOf({ database }: Machine, deployment: string) {
  * live and been replaced again, the retirement call for that later switch stops it instead.
  */
 async function isStillReplaced(
-  { database }: Machine,
+  { database }: Dependencies,
   deployment: string,
   activation: string,
 ): Promise<boolean> {

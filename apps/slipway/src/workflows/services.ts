@@ -2,7 +2,7 @@ import type { Servable } from "@holdfast/sdk";
 
 import { defineDeployment } from "./deployment.ts";
 import { defineEnvironment } from "./environment.ts";
-import type { Machine } from "./machine.ts";
+import type { Dependencies } from "./machine.ts";
 import { defineProject } from "./project.ts";
 import { defineRequest } from "./request.ts";
 import { defineRetirement } from "./retirement.ts";
@@ -16,7 +16,7 @@ export interface Services {
 }
 
 /** Defines Slipway's durable services on the given machine. */
-export function defineServices(machine: Machine): Services {
+export function defineServices(machine: Dependencies): Services {
   return {
     deployment: defineDeployment(machine),
     environment: defineEnvironment(machine),

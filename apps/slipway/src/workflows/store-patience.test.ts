@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import { World } from "../testing/world.ts";
+import { TestSlipway } from "../testing/world.ts";
 import { waitingReason } from "../text/waiting.ts";
 
 const AWAY = new StoreUnavailableError("The store is away.");
 
 it("a build waits for the store, even across a restart, and the live version stays live", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const first = await world.deploy();
   world.machine.builder.failure = AWAY;
   world.machine.store.hold = () => Promise.reject(AWAY);
@@ -23,7 +23,7 @@ it("a build waits for the store, even across a restart, and the live version sta
 });
 
 it("a build fails after 30 minutes without the store, and after three attempts for other errors", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   const { builder } = world.machine;
   builder.failure = new Error("Something else.");
   const first = await world.deploy();
@@ -40,7 +40,7 @@ it("a build fails after 30 minutes without the store, and after three attempts f
 });
 
 it("a built deployment waits for the store without blocking a rollback", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   Object.assign(world.machine, { hasBucket: true });
   const [first, second] = [await world.deploy(), await world.deploy()];
   const [region] = world.machine.regions;
@@ -65,7 +65,7 @@ it("a built deployment waits for the store without blocking a rollback", async (
 });
 
 it("a version that cannot be unpacked eventually fails", async () => {
-  await using world = await World.open();
+  await using world = await TestSlipway.open();
   world.machine.regions[0].prepare = () => Promise.reject(new Error("The stored tree is damaged."));
   const id = await world.begin();
   await world.advance("15m");

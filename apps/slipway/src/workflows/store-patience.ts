@@ -1,6 +1,6 @@
 import { TerminalError, type RetryOptions, type StepContext } from "@holdfast/sdk";
 
-import { reasonOf } from "../model/error-reason.ts";
+import { errorReason } from "../model/error-reason.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 
 /** Retries for about 30 minutes. */
@@ -10,7 +10,7 @@ export const STORE_RETRY = { attempts: 35, initial: "1s", max: "1m" } as const s
  * Wraps the work of a step that uses `STORE_RETRY`. An unavailable store is retried for the whole period. Any other error
  * fails the step after `attempts`.
  */
-export function waitingForStore<Result>(
+export function withStoreRetry<Result>(
   attempts: number,
   work: (step: StepContext) => Promise<Result>,
 ): (step: StepContext) => Promise<Result> {
@@ -21,7 +21,7 @@ export function waitingForStore<Result>(
       if (error instanceof StoreUnavailableError)
         throw step.attempt < STORE_RETRY.attempts ? error : storeFailure(error);
       if (error instanceof TerminalError || step.signal.aborted || step.attempt < attempts) throw error;
-      throw new TerminalError(reasonOf(error), { code: "internal", status: 500 });
+      throw new TerminalError(errorReason(error), { code: "internal", status: 500 });
     }
   };
 }

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Activation } from "../database/activate.ts";
 import { pendingRequests } from "../database/requests.ts";
 import { storedPlan } from "./long-requests.ts";
-import type { Machine } from "./machine.ts";
-import { until, type Claim } from "./precedence.ts";
+import type { Dependencies } from "./machine.ts";
+import { waitUntil, type RequestRef } from "./precedence.ts";
 
 /** How long a switch waits for its last region with `"ready": "all but one"`, in milliseconds. */
 const DISPENSABLE_MS = 10_000;
@@ -17,8 +17,8 @@ const DISPENSABLE_MS = 10_000;
  * the other regions. It also ends, without an error, when `cancelled` aborts.
  */
 export async function untilSwitched(
-  machine: Machine,
-  { environment, request }: Claim,
+  machine: Dependencies,
+  { environment, request }: RequestRef,
   { outcome, from }: Activation,
   cancelled: AbortSignal,
 ): Promise<readonly string[]> {
@@ -43,7 +43,7 @@ export async function untilSwitched(
     do await sleep(DISPENSABLE_MS, undefined, { signal });
     while (!isEnough());
   };
-  const overtaken = until(machine, signal, async () => {
+  const overtaken = waitUntil(machine, signal, async () => {
     const requests = await pendingRequests(machine.database.read, environment);
     return { isMet: requests.some(({ id, isQueued }) => id !== request.id && isQueued === 1) };
   });

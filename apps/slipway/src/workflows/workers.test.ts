@@ -4,16 +4,16 @@ import { describe, it } from "node:test";
 import { TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { Commands } from "../operations/commands.ts";
-import { World } from "../testing/world.ts";
-import { endReport } from "../text/report.ts";
-import { styleOf } from "../text/style.ts";
+import { OneOffCommands } from "../operations/commands.ts";
+import { TestSlipway } from "../testing/world.ts";
+import { outcomeReport } from "../text/report.ts";
+import { createStyle } from "../text/style.ts";
 
 const HOST = "shop.localhost";
 const ADA = { actor: "ada" };
 
 async function withClock() {
-  const world = await World.open();
+  const world = await TestSlipway.open();
   world.machine.builder.workers = [{ name: "clock", start: "./clock", count: 1 }];
   return world;
 }
@@ -47,8 +47,8 @@ describe("workers", () => {
     builder.workers = [...builder.workers, { name: "mail", start: "./mail", count: 1 }];
     regions[0].readinessOf = () => ({ status: "overdue", reason: "the probe fails" });
     const id = await world.deploy();
-    const facts = { words: { program: "slipway", flags: "" }, url: "", above: [] };
-    const report = endReport(await world.views.deployment(id), facts, styleOf(false));
+    const info = { words: { program: "slipway", flags: "" }, url: "", above: [] };
+    const report = outcomeReport(await world.views.deployment(id), info, createStyle(false));
     assert.deepEqual(report.match(/Warning.*/g), [
       'Warning: The worker "clock" is not ready: the probe fails.',
     ]);
@@ -143,11 +143,11 @@ describe("workers", () => {
 describe("a command that runs alongside the live version", () => {
   for (const isElsewhere of [false, true]) {
     it(`keeps its version running${isElsewhere ? " beside the next one, whose data is elsewhere" : ", and the next one from files that it may write"}`, async () => {
-      await using world = await World.open();
+      await using world = await TestSlipway.open();
       const [fra] = world.machine.regions;
       const first = await world.deploy();
       if (isElsewhere) world.machine.builder.settings = { keepsFiles: false };
-      const commands = new Commands(world.core);
+      const commands = new OneOffCommands(world.core);
       const { id } = await commands.begin((await world.production()).id, ["./seed"], "ada");
       const second = await world.deploy();
       await world.advance("3m");
@@ -169,7 +169,7 @@ describe("a command that runs alongside the live version", () => {
     };
     assert.deepEqual(await idle(), []);
     const { environmentId } = await world.views.place("shop", "draft");
-    const { abandon } = await new Commands(world.core).begin(environmentId, ["./seed"], "ada");
+    const { abandon } = await new OneOffCommands(world.core).begin(environmentId, ["./seed"], "ada");
     assert.deepEqual(await idle(), [`${preview} clock`]);
     abandon();
     assert.deepEqual(await idle(), []);
@@ -177,7 +177,8 @@ describe("a command that runs alongside the live version", () => {
 
   it("is rejected with the reason if it cannot run", async () => {
     await using world = await withClock();
-    const run = async () => new Commands(world.core).begin((await world.production()).id, ["./seed"], "ada");
+    const run = async () =>
+      new OneOffCommands(world.core).begin((await world.production()).id, ["./seed"], "ada");
     world.machine.builder.failure = new TerminalError("no");
     await world.deploy();
     await assert.rejects(run(), /no live deployment/);

@@ -18,9 +18,9 @@ describe("measureStalls", () => {
   });
 
   it("fails if the server rejects a call", async () => {
-    const bystander = { call: () => Promise.reject(new Error("overloaded")), threadCpuMs: () => 0 };
+    const probe = { call: () => Promise.reject(new Error("overloaded")), threadCpuMs: () => 0 };
     await assert.rejects(
-      measureStalls(bystander, async () => {}),
+      measureStalls(probe, async () => {}),
       /overloaded/,
     );
   });

@@ -3,7 +3,7 @@ import { setTimeout as wait } from "node:timers/promises";
 
 const INTERVAL_MS = 20;
 
-export interface Bystander {
+export interface StallProbe {
   call(): Promise<unknown>;
   /** Returns the cumulative CPU time of the server's main thread. */
   threadCpuMs(): number;
@@ -19,16 +19,16 @@ export interface Stalls {
 }
 
 /** Calls the bystander repeatedly until `work` ends. Rejects if the work or any call fails. */
-export async function measureStalls(bystander: Bystander, work: () => Promise<void>): Promise<Stalls> {
+export async function measureStalls(probe: StallProbe, work: () => Promise<void>): Promise<Stalls> {
   const stalls: number[] = [];
   let latencyMs = 0;
   const finished = new AbortController();
   const observe = async (): Promise<void> => {
     while (!finished.signal.aborted) {
       const sentAt = performance.now();
-      const cpuBefore = bystander.threadCpuMs();
-      await bystander.call();
-      stalls.push(bystander.threadCpuMs() - cpuBefore);
+      const cpuBefore = probe.threadCpuMs();
+      await probe.call();
+      stalls.push(probe.threadCpuMs() - cpuBefore);
       const elapsedMs = performance.now() - sentAt;
       latencyMs = Math.max(latencyMs, elapsedMs);
       if (elapsedMs < INTERVAL_MS) await wait(INTERVAL_MS - elapsedMs);

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { holdfastProcesses } from "../../contenders/holdfast.ts";
 import { startHandlers } from "../../contenders/processes.ts";
 import { mainThreadCpuMs, usageOf } from "../../machine/usage.ts";
-import type { Cell, Stage } from "../cell.ts";
+import type { Cell, CellContext } from "../cell.ts";
 import type { Measurement } from "../measurement.ts";
 import { warmUp } from "../warm-up.ts";
 import { measureStalls, type Stalls } from "./bystander.ts";
@@ -24,13 +24,13 @@ export const stallCells: readonly Cell[] = WORKLOADS.map((workload) => ({
   better: "lower",
   quickRoundsMax: 1,
   ignoresDuration: true,
-  isApart: true,
+  isOptIn: true,
   contenders: ["holdfast"],
   lacks: () => (process.platform === "linux" ? undefined : "measuring thread CPU time requires Linux"),
   measure: (stage) => measure(stage, workload),
 }));
 
-async function measure(stage: Stage, workload: Workload): Promise<Measurement> {
+async function measure(stage: CellContext, workload: Workload): Promise<Measurement> {
   const size = (workload.size * stage.stallPercent) / 100;
   const tenth = await measureSize(stage, workload, size / 10);
   const { stallMs, ...details } = await measureSize(stage, workload, size);
@@ -42,7 +42,7 @@ async function measure(stage: Stage, workload: Workload): Promise<Measurement> {
 
 /** Runs a workload on a new server. The workload has its own handler process, and the usual process serves the bystander. */
 async function measureSize(
-  stage: Stage,
+  stage: CellContext,
   workload: Workload,
   size: number,
 ): Promise<Stalls & { readonly residentMiB: number }> {

@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 import type { History } from "../../handlers/holdfast-streams.ts";
 import { directoryBytes } from "../../machine/directory-bytes.ts";
 import { allThreadsCpuMs } from "../../machine/usage.ts";
-import type { Cell, Stage } from "../cell.ts";
+import type { Cell, CellContext } from "../cell.ts";
 import type { Measurement } from "../measurement.ts";
 import { post } from "../post.ts";
 import { startStreamServer, type StreamServer } from "./stream-server.ts";
@@ -31,14 +31,14 @@ export const chatCell: Cell = {
   better: "lower",
   quickRoundsMax: 1,
   ignoresDuration: true,
-  isApart: true,
+  isOptIn: true,
   contenders: ["holdfast"],
   lacks: () => (process.platform === "linux" ? undefined : "measuring thread CPU time requires Linux"),
   measure,
 };
 
 /** The first conversation measures the disk space on an empty server. It also warms up the server for the second one. */
-async function measure(stage: Stage): Promise<Measurement> {
+async function measure(stage: CellContext): Promise<Measurement> {
   const turns = stage.quick ? QUICK_TURNS : TURNS;
   await using server = await startStreamServer(stage);
   const { leftMB, ...disk } = await measureDisk(server, turns);

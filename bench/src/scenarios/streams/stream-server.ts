@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import type { RunningContender } from "../../contenders/contender.ts";
 import { holdfastProcesses } from "../../contenders/holdfast.ts";
 import { startHandlers } from "../../contenders/processes.ts";
-import type { Stage } from "../cell.ts";
+import type { CellContext } from "../cell.ts";
 
 const HANDLERS = fileURLToPath(new URL("../../handlers/holdfast-streams.ts", import.meta.url));
 
@@ -17,7 +17,7 @@ export interface StreamServer extends AsyncDisposable {
   metric(name: string): Promise<number>;
 }
 
-export async function startStreamServer(stage: Stage): Promise<StreamServer> {
+export async function startStreamServer(stage: CellContext): Promise<StreamServer> {
   const running = await stage.fresh();
   const { ingress, admin } = running;
   const [serverPid] = running.pids("server");

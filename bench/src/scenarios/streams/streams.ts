@@ -4,7 +4,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import type { Feed } from "../../handlers/holdfast-streams.ts";
 import { Histogram } from "../../load/histogram.ts";
 import { usageOf } from "../../machine/usage.ts";
-import type { Cell, Stage } from "../cell.ts";
+import type { Cell, CellContext } from "../cell.ts";
 import type { Measurement } from "../measurement.ts";
 import { post } from "../post.ts";
 import { StreamReader } from "./stream-reader.ts";
@@ -27,12 +27,12 @@ export const streamsCells: readonly Cell[] = [500, 1_000].map((streams) => ({
   better: "lower",
   quickRoundsMax: 1,
   ignoresDuration: true,
-  isApart: true,
+  isOptIn: true,
   contenders: ["holdfast"],
   measure: (stage) => measure(stage, streams),
 }));
 
-async function measure(stage: Stage, fullStreams: number): Promise<Measurement> {
+async function measure(stage: CellContext, fullStreams: number): Promise<Measurement> {
   const { share, warmupSeconds, seconds } = stage.quick ? QUICK : FULL;
   const streams = fullStreams * share;
   await using server = await startStreamServer(stage);

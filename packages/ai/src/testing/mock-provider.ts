@@ -21,10 +21,10 @@ export const PROVIDERS = {
 export const FAULTS = ["early end", "lost connection", "invalid JSON", "error event"] as const;
 
 /** A number is the status of an error response. */
-export type Scripted = Reply | number | (typeof FAULTS)[number];
+export type ScriptedResponse = Reply | number | (typeof FAULTS)[number];
 
 /** Sends the responses in order, one for each request. */
-export async function mockProvider(script: readonly Scripted[]) {
+export async function mockProvider(script: readonly ScriptedResponse[]) {
   const requests: Array<{ readonly stream?: boolean }> = [];
   const server = createServer((request, response) => void handle(request, response));
   const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
@@ -46,7 +46,7 @@ export async function mockProvider(script: readonly Scripted[]) {
 function respond(
   response: ServerResponse,
   format: Format,
-  reply: Scripted,
+  reply: ScriptedResponse,
   id: string,
   isStreamed: boolean,
 ): void {

@@ -4,7 +4,7 @@ import { MockLanguageModelV4 } from "ai/test";
 import type { ModelParams, ModelPart, ModelResult } from "../model-call.ts";
 
 /** A string is a token. A function is awaited, and can throw. */
-export type Piece = string | ModelPart | ((signal: AbortSignal) => unknown);
+export type ScriptedChunk = string | ModelPart | ((signal: AbortSignal) => unknown);
 
 const USAGE = {
   inputTokens: { total: 3, noCache: 3, cacheRead: 0, cacheWrite: 0 },
@@ -25,7 +25,7 @@ export function hang(signal: AbortSignal): Promise<never> {
 }
 
 /** The model gives the responses in order, one for each request. */
-export function scriptedModel(...responses: ReadonlyArray<readonly Piece[]>): MockLanguageModelV4 {
+export function scriptedModel(...responses: ReadonlyArray<readonly ScriptedChunk[]>): MockLanguageModelV4 {
   let requests = 0;
   const next = ({ abortSignal }: ModelParams) =>
     partsOf(responses[requests++] ?? ["unexpected request"], abortSignal);
@@ -44,16 +44,16 @@ export function scriptedModel(...responses: ReadonlyArray<readonly Piece[]>): Mo
   });
 }
 
-async function* partsOf(pieces: readonly Piece[], signal: AbortSignal): AsyncGenerator<ModelPart> {
-  const hasText = pieces.some((piece) => typeof piece === "string");
+async function* partsOf(pieces: readonly ScriptedChunk[], signal: AbortSignal): AsyncGenerator<ModelPart> {
+  const hasText = pieces.some((chunk) => typeof chunk === "string");
   if (hasText) yield { type: "text-start", id: "t" };
-  for (const piece of pieces) {
-    if (typeof piece === "function") await piece(signal);
-    else yield typeof piece === "string" ? { type: "text-delta", id: "t", delta: piece } : piece;
+  for (const chunk of pieces) {
+    if (typeof chunk === "function") await chunk(signal);
+    else yield typeof chunk === "string" ? { type: "text-delta", id: "t", delta: chunk } : chunk;
   }
   if (hasText) yield { type: "text-end", id: "t" };
-  if (pieces.some((piece) => typeof piece === "object" && piece.type === "finish")) return;
-  const hasCalls = pieces.some((piece) => typeof piece === "object" && piece.type === "tool-call");
+  if (pieces.some((chunk) => typeof chunk === "object" && chunk.type === "finish")) return;
+  const hasCalls = pieces.some((chunk) => typeof chunk === "object" && chunk.type === "tool-call");
   yield {
     type: "finish",
     usage: USAGE,

@@ -1,14 +1,19 @@
 /** The arguments and options that `call` and `send` share. */
 import type { Client } from "@holdfast/client";
-import { flowOf, flowProblem, type FlowControl, warnOfWorkflowReplace } from "@holdfast/protocol";
+import {
+  pickFlowControl,
+  flowControlProblem,
+  type FlowControl,
+  warnOfWorkflowReplace,
+} from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { ArgumentSpec, Context, OptionSpecs } from "../command.ts";
+import type { ArgumentSpec, CommandContext, OptionSpecs } from "../command.ts";
 import { JSON_HELP, readBytes, readJson } from "../shared/json-input.ts";
 import { checkLargeIntegers } from "../shared/large-numbers.ts";
-import { queueOptions, readQueue } from "../shared/queue-options.ts";
+import { queueOptions, toQueueOptions } from "../shared/queue-options.ts";
 import { readHeaders } from "../shared/read-option.ts";
-import { callTarget, TARGET_HELP } from "./call-target.ts";
+import { parseCallTarget, TARGET_HELP } from "./call-target.ts";
 
 export const callArgs: readonly ArgumentSpec[] = [
   { name: "target", help: TARGET_HELP },
@@ -42,41 +47,41 @@ export function callOptions(verb: "call" | "send") {
   } as const satisfies OptionSpecs;
 }
 
-/** Parses the target, input and options of a call. `given` holds the options for the client's `call` or `send`. */
+/** Parses the target, input and options of a call. `provided` holds the options for the client's `call` or `send`. */
 export async function readCall(
-  { args, options, environment, out }: Context<ReturnType<typeof callOptions>>,
+  { args, options, environment, out }: CommandContext<ReturnType<typeof callOptions>>,
   { admin }: Client,
 ) {
   const isRaw = options.raw === true;
-  const named = callTarget(args[0] ?? "", options.key);
+  const named = parseCallTarget(args[0] ?? "", options.key);
   const target = { ...named, ref: { ...named.ref, isRaw } };
   const input = await (isRaw ? readBytes : readJson)(args[1], "input", environment);
   const idempotencyKey = options["idempotency-key"];
-  const given = {
+  const provided = {
     headers: readHeaders(options.header),
-    ...readFlow(options),
-    ...readQueue(options),
+    ...readFlowControl(options),
+    ...toQueueOptions(options),
     ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
   };
   const hint =
     "If the handler is not written in JavaScript, add --raw --header content-type:application/json.";
   if (!isRaw) await checkLargeIntegers(input, "input", { admin, service: target.ref.service, hint });
-  if (given.singleton === "replace" && target.keyArgs.length > 0) {
+  if (provided.singleton === "replace" && target.keyArgs.length > 0) {
     // The call itself does not need the admin API, and the server logs the same warning.
     const { service, handler } = target.ref;
     const known = await admin.services.get(service).catch(() => undefined);
     const kind = known?.handlers.find(({ name }) => name === handler)?.kind ?? "";
-    warnOfWorkflowReplace({ service, kind }, given, (message) => out.note(message));
+    warnOfWorkflowReplace({ service, kind }, provided, (message) => out.note(message));
   }
-  return { target, input, given };
+  return { target, input, given: provided };
 }
 
-export function readFlow(options: {
+export function readFlowControl(options: {
   readonly scope?: string | undefined;
   readonly "limit-key"?: string | undefined;
 }): FlowControl {
-  const flow = flowOf({ scope: options.scope, limitKey: options["limit-key"] });
-  const problem = flowProblem(flow);
+  const flow = pickFlowControl({ scope: options.scope, limitKey: options["limit-key"] });
+  const problem = flowControlProblem(flow);
   if (problem === undefined) return flow;
   throw usageError(problem, { hint: "For example: --scope acme --limit-key builds" });
 }

@@ -17,7 +17,7 @@ export type CallTarget = {
 };
 
 /** Parses a target. The first segment is the service and the last is the handler, so the key may contain slashes. */
-export function callTarget(text: string, keyOption: string | undefined): CallTarget {
+export function parseCallTarget(text: string, keyOption: string | undefined): CallTarget {
   const parts = text.split("/");
   const [service = ""] = parts;
   const handler = parts.at(-1) ?? "";

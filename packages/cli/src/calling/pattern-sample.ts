@@ -30,19 +30,19 @@ function firstChoice(tokens: string[], repeats: number): string {
   for (let token = tokens.shift(); token !== undefined && token !== ")"; token = tokens.shift()) {
     if (token === "|") isFirst = false;
     if (token === "|" || SILENT.test(token)) continue;
-    const part = token.startsWith("(") ? firstChoice(tokens, repeats) : characterOf(token);
-    const count = QUANTIFIER.test(tokens[0] ?? "") ? countOf(tokens.shift() ?? "", repeats) : 1;
+    const part = token.startsWith("(") ? firstChoice(tokens, repeats) : sampleCharacter(token);
+    const count = QUANTIFIER.test(tokens[0] ?? "") ? repeatCount(tokens.shift() ?? "", repeats) : 1;
     if (isFirst && !LOOKAROUND.test(token)) text = (text + part.repeat(count)).slice(0, LENGTH_MAX);
   }
   return text;
 }
 
-function characterOf(token: string): string {
+function sampleCharacter(token: string): string {
   const expression = new RegExp(token, /\\[pPu]\{/.test(token) ? "u" : "");
   return CHARACTERS.find((character) => expression.test(character)) ?? token;
 }
 
-function countOf(quantifier: string, repeats: number): number {
+function repeatCount(quantifier: string, repeats: number): number {
   const [, least = quantifier.startsWith("+") ? "1" : "0", rest] = QUANTIFIER.exec(quantifier) ?? [];
   const isOpen = /^[*+]/.test(quantifier) || rest === ",";
   const most = isOpen ? LENGTH_MAX : quantifier.startsWith("?") ? 1 : Number(rest?.slice(1) ?? least);

@@ -3,8 +3,8 @@ import { test } from "node:test";
 
 import { z } from "zod";
 
-import { curlLine, shellQuoted } from "./curl-line.ts";
-import { sampleOf } from "./sample.ts";
+import { curlCommand, shellQuote } from "./curl-line.ts";
+import { schemaSample } from "./sample.ts";
 
 test("a sample has the required properties with the right types", () => {
   const schema = z.object({
@@ -19,7 +19,7 @@ test("a sample has the required properties with the right types", () => {
     maybe: z.string().nullable(),
     left: z.string().optional(),
   });
-  const sample = sampleOf(z.toJSONSchema(schema));
+  const sample = schemaSample(z.toJSONSchema(schema));
   assert.deepEqual(sample, {
     app: "app",
     replicas: 2,
@@ -39,13 +39,13 @@ test("unions, tuples, references and intersections are followed", () => {
     z.object({ pair: z.tuple([z.string(), z.number()]) }),
     z.object({ either: z.union([z.object({ a: z.literal(1) }), z.object({ b: z.literal(2) })]) }),
   );
-  schema.parse(sampleOf(z.toJSONSchema(schema)));
+  schema.parse(schemaSample(z.toJSONSchema(schema)));
   const reference = {
     $defs: { name: { type: "string", minLength: 6 } },
     type: "object",
     properties: { who: { $ref: "#/$defs/name" } },
   };
-  assert.deepEqual(sampleOf(reference), { who: "whoxxx" });
+  assert.deepEqual(schemaSample(reference), { who: "whoxxx" });
 });
 
 test("samples respect patterns, bounds and lengths", () => {
@@ -76,17 +76,17 @@ test("samples respect patterns, bounds and lengths", () => {
     z.record(z.enum(["eu", "us"]), z.number()),
     tree,
   ])
-    schema.parse(sampleOf(z.toJSONSchema(schema)));
-  assert.deepEqual(sampleOf({ type: "array", items: [{ type: "string" }, { type: "integer" }] }), [
+    schema.parse(schemaSample(z.toJSONSchema(schema)));
+  assert.deepEqual(schemaSample({ type: "array", items: [{ type: "string" }, { type: "integer" }] }), [
     "text",
     1,
   ]);
-  assert.equal(sampleOf({ type: "string", pattern: "(?P<of>python" }), "text");
+  assert.equal(schemaSample({ type: "string", pattern: "(?P<of>python" }), "text");
 });
 
 test("a handler that does not accept JSON is called with its own content type", () => {
   const lineFor = (inputContentType) =>
-    curlLine("http://h", { name: "s", kind: "service" }, { name: "go", inputContentType });
+    curlCommand("http://h", { name: "s", kind: "service" }, { name: "go", inputContentType });
   assert.equal(
     lineFor("application/proto"),
     "curl http://h/s/go -H 'content-type: application/proto' --data-binary @FILE",
@@ -97,30 +97,30 @@ test("a handler that does not accept JSON is called with its own content type", 
 test("sampling a recursive schema terminates", () => {
   const node = { $ref: "#" };
   const tree = { type: "object", properties: { left: node, right: node }, required: ["left", "right"] };
-  assert.equal(typeof sampleOf(tree), "object");
-  assert.deepEqual(sampleOf({ $ref: "#" }), {});
-  assert.deepEqual(sampleOf({ $ref: "https://elsewhere" }), {});
+  assert.equal(typeof schemaSample(tree), "object");
+  assert.deepEqual(schemaSample({ $ref: "#" }), {});
+  assert.deepEqual(schemaSample({ $ref: "https://elsewhere" }), {});
 });
 
 test("schemas with few or no constraints still produce a sample", () => {
-  assert.deepEqual(sampleOf(true), {});
-  assert.deepEqual(sampleOf({}), {});
-  assert.equal(sampleOf({ type: ["null", "string"] }), "text");
-  assert.equal(sampleOf({ type: "null" }), null);
-  assert.equal(sampleOf({ default: 3, type: "number" }), 3);
-  assert.equal(sampleOf({ type: "integer", exclusiveMinimum: 5, multipleOf: 4 }), 8);
-  assert.equal(sampleOf(false), undefined);
+  assert.deepEqual(schemaSample(true), {});
+  assert.deepEqual(schemaSample({}), {});
+  assert.equal(schemaSample({ type: ["null", "string"] }), "text");
+  assert.equal(schemaSample({ type: "null" }), null);
+  assert.equal(schemaSample({ default: 3, type: "number" }), 3);
+  assert.equal(schemaSample({ type: "integer", exclusiveMinimum: 5, multipleOf: 4 }), 8);
+  assert.equal(schemaSample(false), undefined);
 });
 
 test("the curl command can be pasted into a shell", () => {
   const handler = { name: "add", inputSchema: { const: "it's" } };
   assert.equal(
-    curlLine("http://127.0.0.1:8080", { name: "counter", kind: "object" }, handler),
+    curlCommand("http://127.0.0.1:8080", { name: "counter", kind: "object" }, handler),
     String.raw`curl http://127.0.0.1:8080/counter/some-key/add --json '"it'\''s"'`,
   );
   assert.equal(
-    curlLine("http://h", { name: "s", kind: "service" }, { name: "go", inputSchema: false }),
+    curlCommand("http://h", { name: "s", kind: "service" }, { name: "go", inputSchema: false }),
     "curl -X POST http://h/s/go",
   );
-  assert.equal(shellQuoted("$HOME `x`"), "'$HOME `x`'");
+  assert.equal(shellQuote("$HOME `x`"), "'$HOME `x`'");
 });

@@ -22,7 +22,7 @@ const FORMATS: Readonly<Record<string, string>> = {
 };
 
 /** Returns a sample value, or undefined if the schema allows no value. */
-export function sampleOf(schema: unknown): unknown {
+export function schemaSample(schema: unknown): unknown {
   return new Sampler(schema).sample(schema, "", 0);
 }
 
@@ -36,24 +36,24 @@ class Sampler {
   /** @param name The property name, which is used as the sample for a string. */
   sample(schema: unknown, name: string, depth: number): unknown {
     if (!isSchema(schema)) return schema === false ? undefined : {};
-    const given = givenValue(schema);
-    if (given !== undefined) return given.value;
+    const provided = declaredValue(schema);
+    if (provided !== undefined) return provided.value;
     if (typeof schema["$ref"] === "string") {
       const target = depth > DEPTH_MAX ? undefined : this.#resolve(schema["$ref"]);
       return target === undefined ? {} : this.sample(target, name, depth + 1);
     }
-    const choices = listOf(schema["anyOf"] ?? schema["oneOf"]);
+    const choices = asList(schema["anyOf"] ?? schema["oneOf"]);
     const choice = choices.find((each) => !isSchema(each) || each["type"] !== "null") ?? choices[0];
     // Keywords next to `anyOf` or `oneOf` apply to every alternative.
     const chosen = isSchema(choice) ? { ...schema, anyOf: undefined, oneOf: undefined, ...choice } : choice;
     if (chosen !== undefined) return this.sample(chosen, name, depth + 1);
-    const parts = listOf(schema["allOf"]);
+    const parts = asList(schema["allOf"]);
     if (parts.length > 0) return this.#merged([...parts, { ...schema, allOf: undefined }], name, depth);
     return this.#byType(schema, name, depth);
   }
 
   #byType(schema: Schema, name: string, depth: number): unknown {
-    switch (typeOf(schema)) {
+    switch (schemaType(schema)) {
       case "object":
         return this.#object(schema, depth);
       case "array":
@@ -75,7 +75,7 @@ class Sampler {
   /** Returns an object with the required properties, or with all properties if none is required. */
   #object(schema: Schema, depth: number): unknown {
     const properties = isSchema(schema["properties"]) ? schema["properties"] : {};
-    const required = listOf(schema["required"]).map(String);
+    const required = asList(schema["required"]).map(String);
     const names = required.length === 0 ? Object.keys(properties) : required;
     if (depth > DEPTH_MAX) return {};
     const sample = (name: string): unknown =>
@@ -88,14 +88,14 @@ class Sampler {
   }
 
   #array(schema: Schema, name: string, depth: number): unknown {
-    const tuple = listOf(schema["prefixItems"] ?? schema["items"]);
+    const tuple = asList(schema["prefixItems"] ?? schema["items"]);
     if (tuple.length > 0) return tuple.map((item) => this.sample(item, name, depth + 1));
     if (depth > DEPTH_MAX) return [];
-    const least = numberOf(schema["minItems"]) ?? 0;
+    const least = asNumber(schema["minItems"]) ?? 0;
     // An empty array terminates a recursive type.
-    const wanted = Math.max(least, depth < DEPTH_MAX - 2 ? 1 : 0);
+    const target = Math.max(least, depth < DEPTH_MAX - 2 ? 1 : 0);
     // The sizes of nested arrays multiply, so keep the deeper ones short.
-    const length = Math.min(wanted, numberOf(schema["maxItems"]) ?? wanted, depth < 3 ? ITEMS_MAX : 3);
+    const length = Math.min(target, asNumber(schema["maxItems"]) ?? target, depth < 3 ? ITEMS_MAX : 3);
     const item = this.sample(schema["items"] ?? {}, name.replace(/s$/, ""), depth + 1);
     return Array.from({ length }, () => item);
   }
@@ -119,16 +119,16 @@ class Sampler {
 }
 
 /** Returns a value given in the schema itself: a constant, example, default or enum member. */
-function givenValue(schema: Schema): { readonly value: unknown } | undefined {
+function declaredValue(schema: Schema): { readonly value: unknown } | undefined {
   if (schema["const"] !== undefined) return { value: schema["const"] };
-  const [example] = listOf(schema["examples"]);
+  const [example] = asList(schema["examples"]);
   if (example !== undefined) return { value: example };
   if (schema["default"] !== undefined) return { value: schema["default"] };
-  const [first] = listOf(schema["enum"]);
+  const [first] = asList(schema["enum"]);
   return first === undefined ? undefined : { value: first };
 }
 
-function typeOf(schema: Schema): unknown {
+function schemaType(schema: Schema): unknown {
   const type = schema["type"];
   if (Array.isArray(type)) return type.find((each) => each !== "null");
   if (type !== undefined) return type;
@@ -140,8 +140,8 @@ function sampleText(schema: Schema, name: string): string {
   const format = typeof schema["format"] === "string" ? FORMATS[schema["format"]] : undefined;
   if (format !== undefined) return format;
   if (schema["contentEncoding"] === "base64" || schema["format"] === "byte") return "dGV4dA==";
-  const least = Math.min(numberOf(schema["minLength"]) ?? 0, LENGTH_MAX);
-  const most = Math.max(numberOf(schema["maxLength"]) ?? Number.POSITIVE_INFINITY, 0);
+  const least = Math.min(asNumber(schema["minLength"]) ?? 0, LENGTH_MAX);
+  const most = Math.max(asNumber(schema["maxLength"]) ?? Number.POSITIVE_INFINITY, 0);
   const text = (name === "" ? "text" : name).padEnd(least, "x").slice(0, most);
   const { pattern } = schema;
   if (typeof pattern !== "string") return text;
@@ -158,11 +158,11 @@ function sampleText(schema: Schema, name: string): string {
 
 /** Returns the first valid candidate among 1, the integers or multiples nearest the bounds, and the midpoint of the bounds. */
 function sampleNumber(schema: Schema): number {
-  const above = numberOf(schema["exclusiveMinimum"]) ?? Number.NEGATIVE_INFINITY;
-  const below = numberOf(schema["exclusiveMaximum"]) ?? Number.POSITIVE_INFINITY;
-  const least = Math.max(numberOf(schema["minimum"]) ?? above, above);
-  const most = Math.min(numberOf(schema["maximum"]) ?? below, below);
-  const step = numberOf(schema["multipleOf"]) || 1;
+  const above = asNumber(schema["exclusiveMinimum"]) ?? Number.NEGATIVE_INFINITY;
+  const below = asNumber(schema["exclusiveMaximum"]) ?? Number.POSITIVE_INFINITY;
+  const least = Math.max(asNumber(schema["minimum"]) ?? above, above);
+  const most = Math.min(asNumber(schema["maximum"]) ?? below, below);
+  const step = asNumber(schema["multipleOf"]) || 1;
   const [first, last] = [Math.ceil(Math.max(least, 1) / step), Math.floor(most / step)];
   const multiples = [first, first + 1, last, last - 1].map((count) => count * step);
   const fits = (each: number): boolean => each >= least && each <= most && each > above && each < below;
@@ -173,10 +173,10 @@ function isSchema(value: unknown): value is Schema {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-function listOf(value: unknown): readonly unknown[] {
+function asList(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? (value as readonly unknown[]) : [];
 }
 
-function numberOf(value: unknown): number | undefined {
+function asNumber(value: unknown): number | undefined {
   return typeof value === "number" && Number.isFinite(value) ? value : undefined;
 }

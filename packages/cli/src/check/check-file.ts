@@ -1,21 +1,21 @@
 /** Runs replay checks of journals against a services file. */
 import {
-  CheckTally,
-  conclude,
-  EVENT_ROUNDS_MAX,
+  CheckReportBuilder,
+  finalVerdict,
+  EVENT_LOOKUP_ROUNDS_MAX,
   isReplacedSchedule,
-  LACKS_EVENTS,
+  MISSING_EVENTS_FINDING,
   needsBaseline,
   verdictOfManifest,
   type CheckReport,
   type EndpointManifest,
-  type JournalLine,
+  type JournalExportLine,
   type Verdict,
 } from "@holdfast/protocol";
 
 import type { Environment } from "../environment.ts";
-import type { Deferred, JournalSource } from "./journals.ts";
-import { JudgeProcess } from "./judge-process.ts";
+import type { DeferredCheck, JournalSource } from "./journals.ts";
+import { CheckerProcess } from "./judge-process.ts";
 
 /**
  * The maximum number and total length of journals that await a verdict. The limits are high because the SDK waits briefly
@@ -24,27 +24,27 @@ import { JudgeProcess } from "./judge-process.ts";
 const OPEN_MAX = 500;
 const OPEN_LENGTH_MAX: number = 64 * 1024 * 1024;
 
-export class FileCheck {
+export class FileReplayCheck {
   readonly #file: string;
   readonly #environment: Environment;
-  readonly #tally = new CheckTally();
-  readonly #open = new Map<string, JournalLine>();
+  readonly #tally = new CheckReportBuilder();
+  readonly #open = new Map<string, JournalExportLine>();
   #openLength = 0;
   /**
    * The handlers that have crashed or hung the child process. Their remaining invocations are skipped, because each one
    * would require a new process.
    */
   readonly #fatal = new Set<string>();
-  #process: JudgeProcess;
+  #process: CheckerProcess;
   /**
    * The invocations that were still waiting for a verdict when the child process crashed or hung. They are sent to the next
    * process.
    */
-  #orphans: JournalLine[] | undefined;
+  #orphans: JournalExportLine[] | undefined;
   /** The lines that need a baseline or events. Defined only while these can still be requested from the source. */
-  #deferred: Deferred[] | undefined;
+  #deferred: DeferredCheck[] | undefined;
   /** The lines that were deferred in the previous pass, by ID. */
-  #repeated: ReadonlyMap<string, Deferred> = new Map();
+  #repeated: ReadonlyMap<string, DeferredCheck> = new Map();
   #seen = 0;
   #wake: () => void = () => {};
 
@@ -64,9 +64,9 @@ export class FileCheck {
   ): Promise<CheckReport> {
     try {
       for (let round = 0, next = lines; ; round++) {
-        const deferred: Deferred[] = [];
-        this.#deferred = round < EVENT_ROUNDS_MAX ? withBaselines && deferred : undefined;
-        await this.#judgeAll(next, onProgress);
+        const deferred: DeferredCheck[] = [];
+        this.#deferred = round < EVENT_LOOKUP_ROUNDS_MAX ? withBaselines && deferred : undefined;
+        await this.#checkAll(next, onProgress);
         if (withBaselines === undefined || deferred.length === 0) return this.#tally.report();
         this.#repeated = new Map(deferred.map((each) => [each.id, each]));
         next = withBaselines(deferred);
@@ -76,14 +76,17 @@ export class FileCheck {
     }
   }
 
-  async #judgeAll(lines: AsyncIterable<JournalLine>, onProgress: (count: number) => void): Promise<void> {
+  async #checkAll(
+    lines: AsyncIterable<JournalExportLine>,
+    onProgress: (count: number) => void,
+  ): Promise<void> {
     const manifest = await this.#process.manifest;
     const services = new Set(manifest.services.map(({ name }) => name));
     for await (const line of lines) {
       const verdict = verdictOfManifest(manifest, line);
       if (!services.has(line.service)) this.#tally.addOther(line);
       else if (isReplacedSchedule(manifest, line)) continue;
-      else if (verdict === undefined) this.#judge(line);
+      else if (verdict === undefined) this.#check(line);
       else this.#count(line, verdict);
       onProgress((this.#seen += 1));
       await this.#waitUntil(() => this.#open.size < OPEN_MAX && this.#openLength < OPEN_LENGTH_MAX);
@@ -91,7 +94,7 @@ export class FileCheck {
     await this.#waitUntil(() => this.#open.size === 0);
   }
 
-  #conclude(line: JournalLine, verdict: Verdict): void {
+  #conclude(line: JournalExportLine, verdict: Verdict): void {
     const { id, schedule, baseline } = line;
     const previous = this.#repeated.get(id);
     const queries = verdict.outlook?.eventQueries ?? [];
@@ -103,8 +106,11 @@ export class FileCheck {
       });
       return;
     }
-    const concluded = conclude(verdict, baseline, line);
-    this.#count(line, queries.length > 0 && concluded.kind === "goes-on" ? LACKS_EVENTS : concluded);
+    const concluded = finalVerdict(verdict, baseline, line);
+    this.#count(
+      line,
+      queries.length > 0 && concluded.kind === "goes-on" ? MISSING_EVENTS_FINDING : concluded,
+    );
   }
 
   get manifest(): Promise<EndpointManifest> {
@@ -116,8 +122,8 @@ export class FileCheck {
     return this.#fatal.size > 0;
   }
 
-  #start(): JudgeProcess {
-    return new JudgeProcess(this.#file, this.#environment, {
+  #start(): CheckerProcess {
+    return new CheckerProcess(this.#file, this.#environment, {
       onVerdict: (id, verdict) => {
         const line = this.#open.get(id);
         this.#open.delete(id);
@@ -133,22 +139,22 @@ export class FileCheck {
         this.#orphans = [...this.#open.values()].filter((line) => line !== culprit);
         if (culprit !== undefined) {
           this.#count(culprit, { kind: "cannot-tell", cause: "hangs", reason: `the new code ${how}` });
-          this.#fatal.add(handlerOf(culprit));
+          this.#fatal.add(handlerName(culprit));
         }
         this.#wake();
       },
     });
   }
 
-  #judge(line: JournalLine): void {
-    if (this.#fatal.has(handlerOf(line))) {
+  #check(line: JournalExportLine): void {
+    if (this.#fatal.has(handlerName(line))) {
       const reason = "the handler already crashed or blocked the process once, so it was not replayed again";
       this.#count(line, { kind: "cannot-tell", cause: "hangs", reason });
       return;
     }
     this.#open.set(line.id, line);
     this.#openLength += line.frames.length;
-    if (this.#orphans === undefined) this.#process.judge(line);
+    if (this.#orphans === undefined) this.#process.check(line);
     else this.#orphans.push(line);
   }
 
@@ -159,16 +165,16 @@ export class FileCheck {
     }
   }
 
-  async #restart(orphans: readonly JournalLine[]): Promise<void> {
+  async #restart(orphans: readonly JournalExportLine[]): Promise<void> {
     this.#process = this.#start();
     this.#orphans = undefined;
     this.#open.clear();
     this.#openLength = 0;
     await this.#process.manifest;
-    for (const line of orphans) this.#judge(line);
+    for (const line of orphans) this.#check(line);
   }
 
-  #count(line: JournalLine, verdict: Verdict): void {
+  #count(line: JournalExportLine, verdict: Verdict): void {
     const { id, key, tags } = line;
     this.#tally.add(
       line,
@@ -178,6 +184,6 @@ export class FileCheck {
   }
 }
 
-function handlerOf({ service, handler }: JournalLine): string {
+function handlerName({ service, handler }: JournalExportLine): string {
   return `${service}/${handler}`;
 }

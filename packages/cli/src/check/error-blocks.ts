@@ -21,14 +21,14 @@ type Block = "catch" | "finally";
 const blocksByFrame = new Map<string, Block | undefined>();
 
 /** Returns the kind of the innermost such block around the running call to `entry`, or around one of its callers. */
-export function errorBlockOf(entry: (...args: never[]) => unknown): Block | undefined {
+export function findCatchOrFinally(entry: (...args: never[]) => unknown): Block | undefined {
   const trace: { stack?: unknown } = {};
   Error.captureStackTrace(trace, entry);
   const frames = String(trace.stack)
     .split("\n")
     .filter((frame) => FRAME.test(frame) && !/[ (]node:/.test(frame));
   for (const frame of frames.slice(0, FRAMES_MAX)) {
-    if (!blocksByFrame.has(frame)) blocksByFrame.set(frame, openBlockIn(sourceBefore(frame)));
+    if (!blocksByFrame.has(frame)) blocksByFrame.set(frame, findOpenBlock(sourceBefore(frame)));
     const block = blocksByFrame.get(frame);
     if (block !== undefined) return block;
   }
@@ -50,7 +50,7 @@ function sourceBefore(frame: string): string {
   }
 }
 
-function openBlockIn(source: string): Block | undefined {
+function findOpenBlock(source: string): Block | undefined {
   const code = source.replaceAll(LITERAL_OR_COMMENT, " ");
   let depth = 0;
   for (let at = code.length - 1; at >= 0; at--) {

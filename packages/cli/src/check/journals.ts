@@ -8,41 +8,43 @@ import { Readable } from "node:stream";
 
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import {
-  JOURNALS_END,
+  JOURNAL_EXPORT_END,
   decodeMessage,
   FrameDecoder,
   FrameWriter,
   type EventQuery,
   type InvocationFilter,
-  type JournalLine,
-  type JournalsOptions,
+  type JournalExportLine,
+  type JournalExportOptions,
   type Message,
 } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 
-export const EXPORT_HEAD = { format: "holdfast-journals", version: 1 } as const;
+export const EXPORT_HEADER = { format: "holdfast-journals", version: 1 } as const;
 
 /** An invocation or a schedule whose verdict needs a baseline or retained events. */
-export type Deferred = Pick<JournalLine, "id" | "schedule"> & { readonly events: readonly EventQuery[] };
+export type DeferredCheck = Pick<JournalExportLine, "id" | "schedule"> & {
+  readonly events: readonly EventQuery[];
+};
 
 export type JournalSource = {
   /** The server that has the journals. Absent for an export. */
   readonly client?: Client;
-  readonly lines: AsyncIterable<JournalLine>;
+  readonly lines: AsyncIterable<JournalExportLine>;
   /** Reads the given lines again with their baselines. Absent if the lines already include baselines. */
-  readonly withBaselines?: (wanted: readonly Deferred[]) => AsyncIterable<JournalLine>;
+  readonly withBaselines?: (requested: readonly DeferredCheck[]) => AsyncIterable<JournalExportLine>;
 };
 
 const ANY_SIZE = { maxBodyBytes: 2 ** 31 - 1 };
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-export async function* journalsAt(
+export async function* fetchJournals(
   client: Client,
   filter: InvocationFilter,
-  options: JournalsOptions = {},
-): AsyncGenerator<JournalLine, void, void> {
+  options: JournalExportOptions = {},
+): AsyncGenerator<JournalExportLine, void, void> {
   const { invocations } = client.admin;
   const body = await invocations.journals(filter, { lookAhead: true, ...options }).catch((error: unknown) => {
     // An older server rejects the options. It sends no stored data, schedules or baselines.
@@ -54,8 +56,8 @@ export async function* journalsAt(
   let cause: unknown;
   try {
     for await (const line of createInterface({ input })) {
-      if (line === JOURNALS_END) return;
-      yield JSON.parse(line) as JournalLine;
+      if (line === JOURNAL_EXPORT_END) return;
+      yield JSON.parse(line) as JournalExportLine;
     }
   } catch (error) {
     cause = error;
@@ -76,12 +78,12 @@ const NAMED_MAX = 1_000;
  * Reads the given invocations and schedules again with their baselines. Omits invocations that have completed in the
  * meantime.
  */
-export async function* baselinesAt(
+export async function* fetchBaselines(
   client: Client,
-  wanted: readonly Deferred[],
-): AsyncGenerator<JournalLine, void, void> {
-  for (let at = 0; at < wanted.length; at += NAMED_MAX) {
-    const some = wanted.slice(at, at + NAMED_MAX);
+  requested: readonly DeferredCheck[],
+): AsyncGenerator<JournalExportLine, void, void> {
+  for (let at = 0; at < requested.length; at += NAMED_MAX) {
+    const some = requested.slice(at, at + NAMED_MAX);
     const ids = some.flatMap(({ id, schedule }) => (schedule === undefined ? [id] : []));
     const schedules = some.flatMap(({ schedule }) => schedule?.name ?? []);
     const queries = some
@@ -89,13 +91,13 @@ export async function* baselinesAt(
       .map(({ id, events }) => [id, events] as const);
     // An older server rejects `events`, but its journals cause no queries.
     const options = { baselines: true, ...(queries.length > 0 && { events: Object.fromEntries(queries) }) };
-    if (ids.length > 0) yield* journalsAt(client, { ids }, options);
-    if (schedules.length > 0) yield* journalsAt(client, {}, { ...options, schedules });
+    if (ids.length > 0) yield* fetchJournals(client, { ids }, options);
+    if (schedules.length > 0) yield* fetchJournals(client, {}, { ...options, schedules });
   }
 }
 
 /** Reads the journals in an export file. Throws immediately if the file does not exist. */
-export function journalsIn(path: string): AsyncGenerator<JournalLine, void, void> {
+export function readJournalFile(path: string): AsyncGenerator<JournalExportLine, void, void> {
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory();
   if (isDirectory === false) return readExport(path);
   if (isDirectory === true)
@@ -108,23 +110,25 @@ export function journalsIn(path: string): AsyncGenerator<JournalLine, void, void
   });
 }
 
-async function* readExport(path: string): AsyncGenerator<JournalLine, void, void> {
+async function* readExport(path: string): AsyncGenerator<JournalExportLine, void, void> {
   const invalid = (why: string): CliError =>
     new CliError("export-invalid", `${path} ${why}`, {
       exitCode: ExitCode.dataDamaged,
       hint: "Export the journals again with holdfast journals export.",
     });
-  const head = JSON.stringify(EXPORT_HEAD).slice(0, -1);
+  const head = JSON.stringify(EXPORT_HEADER).slice(0, -1);
   let number = 0;
   for await (const text of createInterface({ input: createReadStream(path), crlfDelay: Infinity })) {
     number += 1;
     if (number === 1 && !text.startsWith(`${head},`))
       throw invalid("is not a journal export that this version can read");
     if (number === 1) continue;
-    if (text === JOURNALS_END) return;
-    let line: JournalLine;
+    if (text === JOURNAL_EXPORT_END) return;
+    let line: JournalExportLine;
     try {
-      const { messages, ...invocation } = JSON.parse(text, revived) as JournalLine & { messages: Message[] };
+      const { messages, ...invocation } = JSON.parse(text, reviveValue) as JournalExportLine & {
+        messages: Message[];
+      };
       const writer = new FrameWriter(ANY_SIZE);
       for (const message of messages) writer.appendMessage(1, message);
       line = { ...invocation, frames: Buffer.from(writer.take()).toString("base64") };
@@ -137,13 +141,13 @@ async function* readExport(path: string): AsyncGenerator<JournalLine, void, void
 }
 
 /** Returns the Start message followed by the journal. */
-export function messagesOf({ frames }: JournalLine): Message[] {
+export function journalMessages({ frames }: JournalExportLine): Message[] {
   const bytes = new Uint8Array(Buffer.from(frames, "base64"));
   return new FrameDecoder(ANY_SIZE).push(bytes).map(({ type, body }) => decodeMessage(type, body));
 }
 
-export function exportLine(
-  { frames: _frames, ...invocation }: JournalLine,
+export function toExportLine(
+  { frames: _frames, ...invocation }: JournalExportLine,
   messages: readonly Message[],
 ): string {
   return JSON.stringify(
@@ -153,13 +157,13 @@ export function exportLine(
       // Read the original property, because `toJSON` has already converted a Buffer in `value`.
       const bytes = this[name];
       if (!(bytes instanceof Uint8Array)) return value;
-      const text = textOf(bytes);
+      const text = decodeUtf8(bytes);
       return text === undefined ? { $base64: Buffer.from(bytes).toString("base64") } : { $text: text };
     },
   );
 }
 
-function revived(_name: string, value: unknown): unknown {
+function reviveValue(_name: string, value: unknown): unknown {
   const { $text, $base64, $bigint } = (value ?? {}) as Readonly<Record<string, string | undefined>>;
   if ($text !== undefined) return Buffer.from($text);
   if ($base64 !== undefined) return Buffer.from($base64, "base64");
@@ -167,7 +171,7 @@ function revived(_name: string, value: unknown): unknown {
 }
 
 /** Decodes the bytes as UTF-8. Returns undefined if they are not valid UTF-8. */
-export function textOf(bytes: Uint8Array): string | undefined {
+export function decodeUtf8(bytes: Uint8Array): string | undefined {
   try {
     return utf8.decode(bytes);
   } catch {

@@ -4,7 +4,7 @@
  */
 import { spawn, type ChildProcess } from "node:child_process";
 
-import type { EndpointManifest, JournalLine, Verdict } from "@holdfast/protocol";
+import type { EndpointManifest, JournalExportLine, Verdict } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
 import type { FileError } from "../dev/messages.ts";
@@ -12,7 +12,7 @@ import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import { selfCommand } from "../shared/self-command.ts";
 
-export type FromJudge =
+export type CheckerMessage =
   | { readonly kind: "ready"; readonly manifest: EndpointManifest }
   | { readonly kind: "failed"; readonly error: FileError }
   /** Sent before the handler is called. */
@@ -27,13 +27,13 @@ const SILENCE_MS_MAX = 10_000;
 /** The timeout for loading the file, in milliseconds. */
 const LOAD_MS_MAX = 60_000;
 
-export type JudgeListener = {
+export type CheckerListener = {
   readonly onVerdict: (id: string, verdict: Verdict) => void;
   /** Called when the process exits or is killed. `id` is the last invocation whose replay the process started. */
   readonly onLost: (id: string | undefined, how: string) => void;
 };
 
-export class JudgeProcess {
+export class CheckerProcess {
   /** Rejects with a CliError if the file cannot be loaded. */
   readonly manifest: Promise<EndpointManifest>;
   readonly #child: ChildProcess;
@@ -43,7 +43,7 @@ export class JudgeProcess {
   #isStopped = false;
   #isSilent = false;
 
-  constructor(file: string, environment: Environment, { onVerdict, onLost }: JudgeListener) {
+  constructor(file: string, environment: Environment, { onVerdict, onLost }: CheckerListener) {
     const { file: program, args } = selfCommand();
     const child = spawn(program, [...args, "check-services", file], {
       cwd: environment.directory,
@@ -52,17 +52,17 @@ export class JudgeProcess {
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
     this.#child = child;
-    this.#timer = setTimeout(() => this.#endIfSilent(), LOAD_MS_MAX);
-    let begun: string | undefined;
+    this.#timer = setTimeout(() => this.#endIfIdle(), LOAD_MS_MAX);
+    let started: string | undefined;
     this.manifest = new Promise((resolve, reject) => {
-      child.on("message", (message: FromJudge) => {
+      child.on("message", (message: CheckerMessage) => {
         this.#timer.refresh();
-        if (message.kind === "begins") begun = message.id;
+        if (message.kind === "begins") started = message.id;
         else if (message.kind === "failed") reject(loadError(message.error));
         else if (message.kind === "ready") {
           this.#isReady = true;
           clearTimeout(this.#timer);
-          this.#timer = setTimeout(() => this.#endIfSilent(), SILENCE_MS_MAX);
+          this.#timer = setTimeout(() => this.#endIfIdle(), SILENCE_MS_MAX);
           resolve(message.manifest);
         } else if (message.kind === "verdict") {
           this.#open -= 1;
@@ -82,19 +82,19 @@ export class JudgeProcess {
               places: [],
             }),
           );
-        else if (!this.#isStopped) onLost(begun, how);
+        else if (!this.#isStopped) onLost(started, how);
       });
     });
   }
 
-  judge(line: JournalLine): void {
+  check(line: JournalExportLine): void {
     if (this.#open === 0) this.#timer.refresh();
     this.#open += 1;
     // Ignore send errors. If the process has exited, a "close" event follows.
     this.#child.send(line, () => {});
   }
 
-  #endIfSilent(): void {
+  #endIfIdle(): void {
     if (this.#isReady && this.#open === 0) return;
     this.#isSilent = true;
     this.#child.kill("SIGKILL");

@@ -20,7 +20,7 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { textOf } from "./journals.ts";
+import { decodeUtf8 } from "./journals.ts";
 
 const MARK_NAME = "$leftOut";
 const MARK = { [MARK_NAME]: true };
@@ -32,7 +32,7 @@ type Fields = Record<string, unknown>;
 type Pairs = ReadonlyArray<readonly [string, string]>;
 
 /** Removes the named fields from messages. Applies to values at any depth, errors, headers, state, lists and events. */
-export class Omission {
+export class FieldOmission {
   /** The names that have matched at least one field. */
   readonly found: Set<string> = new Set();
   readonly #names: readonly string[];
@@ -49,8 +49,8 @@ export class Omission {
     return true;
   }
 
-  from(given: Message): Message {
-    const message = given.type === MessageType.Input ? this.#fromBatch(given) : given;
+  from(provided: Message): Message {
+    const message = provided.type === MessageType.Input ? this.#fromBatch(provided) : provided;
     if ("result" in message && message.result.kind === "value") {
       const value = this.#fromWrapped(message.type, message.result.value);
       if (value !== undefined) return { ...message, result: { kind: "value", value } } as Message;
@@ -64,7 +64,7 @@ export class Omission {
 
   /** Omits fields from each event of a batch, and corrects the lengths in its header. Returns other inputs unchanged. */
   #fromBatch(input: InputCommand): InputCommand {
-    const { at, events, values } = batchOf(input);
+    const { at, events, values } = readBatch(input);
     if (values === undefined) return input;
     const kept = this.#fromPart(values) as Uint8Array[];
     const header = JSON.stringify(
@@ -88,7 +88,7 @@ export class Omission {
   #fromPart(part: unknown, name = ""): unknown {
     if (part instanceof Uint8Array) {
       if (name === "received") return this.#fromWrapped(MessageType.RequestEventCompletion, part);
-      const text = textOf(part);
+      const text = decodeUtf8(part);
       return text === undefined ? part : Buffer.from(this.#fromJson(text));
     }
     if (name === "headers") return (part as Pairs).map(([key, text]) => [key, this.#fromHeader(key, text)]);
@@ -153,26 +153,26 @@ export class Omission {
  */
 const listeners = new WeakMap<ArrayBufferLike, () => void>();
 
-/** Calls `onRead` when a replay of these messages reads an omitted field. The replay's codec must call `guardMarks`. */
-export function watchMarks(part: object, onRead: () => void): void {
-  if (isEditedBatch(part) && marksIn(part.value) > 0) onRead();
+/** Calls `onRead` when a replay of these messages reads an omitted field. The replay's codec must call `guardOmittedFields`. */
+export function watchOmittedFields(part: object, onRead: () => void): void {
+  if (isEditedBatch(part) && countMarkers(part.value) > 0) onRead();
   for (const [name, value] of Object.entries(part) as Array<[string, unknown]>) {
     if (value instanceof Uint8Array) {
-      if (marksIn(value) > 0) listeners.set(value.buffer, onRead);
+      if (countMarkers(value) > 0) listeners.set(value.buffer, onRead);
     } else if (name === "headers" || name === "metadata") {
-      if ((value as Pairs).some(([, text]) => quotesMark(text))) guard(part, name, value, onRead);
-    } else if (isRecord(value)) watchMarks(value, onRead);
+      if ((value as Pairs).some(([, text]) => hasOmissionMarker(text))) guard(part, name, value, onRead);
+    } else if (isRecord(value)) watchOmittedFields(value, onRead);
   }
 }
 
 /** The SDK copies the events of an edited batch, so their markers cannot be watched. */
 function isEditedBatch(part: object): part is InputCommand {
   if (!("type" in part) || part.type !== MessageType.Input) return false;
-  const { lengths, values } = batchOf(part as InputCommand);
+  const { lengths, values } = readBatch(part as InputCommand);
   return lengths.length > 0 && values === undefined;
 }
 
-function batchOf({ headers, value }: InputCommand) {
+function readBatch({ headers, value }: InputCommand) {
   const at = headers.findIndex(([name]) => name === EVENTS_HEADER);
   const events = JSON.parse(headers[at]?.[1] ?? "[]") as EventHeader[];
   const lengths = events.flatMap(([, , , bytes]) => bytes ?? []);
@@ -180,9 +180,9 @@ function batchOf({ headers, value }: InputCommand) {
 }
 
 /** Returns `value`, which was decoded from `bytes`, with each marker replaced by a getter. */
-export function guardMarks(value: unknown, bytes: Uint8Array): unknown {
+export function guardOmittedFields(value: unknown, bytes: Uint8Array): unknown {
   const onRead = listeners.get(bytes.buffer);
-  if (onRead === undefined || marksIn(bytes) === 0) return value;
+  if (onRead === undefined || countMarkers(bytes) === 0) return value;
   let guarded = 0;
   const visit = (part: unknown): void => {
     if (!isRecord(part)) return;
@@ -195,7 +195,7 @@ export function guardMarks(value: unknown, bytes: Uint8Array): unknown {
   };
   visit(value);
   // A getter cannot replace a Map entry, so an unguarded marker counts as read.
-  if (guarded < marksIn(bytes)) onRead();
+  if (guarded < countMarkers(bytes)) onRead();
   return value;
 }
 
@@ -203,7 +203,7 @@ export function guardMarks(value: unknown, bytes: Uint8Array): unknown {
  * Returns true if the text contains a marker. For example, the diff of two payloads contains a marker if they differ in an
  * omitted field.
  */
-export function quotesMark(text: string | Buffer | undefined): boolean {
+export function hasOmissionMarker(text: string | Buffer | undefined): boolean {
   return text?.includes(MARK_NAME) === true;
 }
 
@@ -215,7 +215,7 @@ function guard(owner: object, name: string, value: unknown, onRead: () => void):
   Object.defineProperty(owner, name, { get, set: onRead, enumerable: true, configurable: true });
 }
 
-function marksIn({ buffer, byteOffset, length }: Uint8Array): number {
+function countMarkers({ buffer, byteOffset, length }: Uint8Array): number {
   const bytes = Buffer.from(buffer, byteOffset, length);
   return bytes.includes(MARK_TEXT) ? bytes.toString().split(MARK_TEXT).length - 1 : 0;
 }

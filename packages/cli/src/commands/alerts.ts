@@ -3,7 +3,7 @@ import type { AlertTestResult } from "@holdfast/protocol";
 import { changeOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-to.ts";
 
 export const test: Command = defineCommand({
   description:
@@ -16,7 +16,7 @@ export const test: Command = defineCommand({
     { line: "holdfast alerts test oncall", help: "test one receiver" },
   ],
   async run({ args: [receiver], options, out, environment }) {
-    const { admin } = connectTo(options, environment);
+    const { admin } = connectClient(options, environment);
     const report = await admin.testAlerts(receiver === undefined ? {} : { receiver });
     out.result(report, () => {
       for (const result of report.results) show(result, out);

@@ -1,10 +1,10 @@
 import { auditActionText, type AuditEntry } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
-import { instantOf } from "../invocations/filter-options.ts";
+import { readInstant } from "../invocations/filter-options.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import { relativeTime } from "../output/time.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-to.ts";
 import { readCount } from "../shared/read-option.ts";
 
 const LIMIT_DEFAULT = 50;
@@ -42,15 +42,15 @@ export const audit: Command = defineCommand({
     { line: "holdfast audit --action kill --json", help: "for scripts: one JSON object per line" },
   ],
   async run({ args, options, out, environment }) {
-    const { admin } = connectTo(options, environment);
+    const { admin } = connectClient(options, environment);
     const limit = readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const { name, action, after, before } = options;
     const filter = {
       ...(args[0] === undefined ? {} : { contains: args[0] }),
       ...(name === undefined ? {} : { name }),
       ...(action === undefined ? {} : { action }),
-      ...(after === undefined ? {} : { after: instantOf(after, "--after", out.now) }),
-      ...(before === undefined ? {} : { before: instantOf(before, "--before", out.now) }),
+      ...(after === undefined ? {} : { after: readInstant(after, "--after", out.now) }),
+      ...(before === undefined ? {} : { before: readInstant(before, "--before", out.now) }),
     };
     const items: AuditEntry[] = [];
     let cursor: string | undefined;

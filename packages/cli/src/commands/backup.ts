@@ -1,12 +1,12 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 
-import { shownBytes, shownLine } from "@holdfast/protocol";
+import { formatBytes, formatLine } from "@holdfast/protocol";
 import { DirectoryLockedError } from "@holdfast/server";
 import {
-  backupBucket,
+  openBackupBucket,
   backupName,
-  backUpStopped,
+  backUpOffline,
   DirectoryDamagedError,
   isS3Address,
   writeBackupFile,
@@ -20,8 +20,8 @@ import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import { programVersion } from "../program-version.ts";
 import { backupFailure } from "../server/backup-failure.ts";
-import { checkedBackup } from "../shared/checked-backup.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { verifyBackupStream } from "../shared/checked-backup.ts";
+import { connectClient } from "../shared/connect-to.ts";
 
 const STDOUT = "-";
 const PROGRESS_BYTES = 32 * 1024 * 1024;
@@ -50,17 +50,17 @@ export const backup: Command = defineCommand({
     { line: "holdfast backup before-upgrade.tar --data ./data", help: "back up a stopped server" },
   ],
   async run({ args, options, out, environment }) {
-    const target = placeFor(args[0] ?? "", environment);
+    const target = resolveTarget(args[0] ?? "", environment);
     try {
-      await using source = await sourceOf(options, environment);
-      const { contents, manifest } = checkedBackup(withProgress(source, out));
+      await using source = await openSource(options, environment);
+      const { contents, manifest } = verifyBackupStream(withProgress(source, out));
       await target.write({ ...source, contents });
       out.endProgress();
       const { time, position, version } = await manifest;
       const made = { backup: target.path, bytes: source.bytes, time, position, version };
-      const summary = `${shownBytes(source.bytes)}, includes everything acknowledged up to ${shownLine(time)}`;
+      const summary = `${formatBytes(source.bytes)}, includes everything acknowledged up to ${formatLine(time)}`;
       if (target.path === STDOUT) out.note(summary);
-      else out.result(made, () => out.print(`${shownLine(target.path)}: ${summary}`));
+      else out.result(made, () => out.print(`${formatLine(target.path)}: ${summary}`));
     } catch (error) {
       throw backupFailure(error, dirname(target.path));
     }
@@ -70,15 +70,15 @@ export const backup: Command = defineCommand({
 type Target = { readonly path: string; readonly write: (backup: PackedBackup) => Promise<void> };
 
 /** Resolves and validates the target before any request is sent to the server. */
-function placeFor(target: string, environment: Environment): Target {
+function resolveTarget(target: string, environment: Environment): Target {
   const name = backupName(environment.now());
   if (target === STDOUT) return { path: STDOUT, write: ({ contents }) => writeOut(contents, environment) };
   if (isS3Address(target)) {
-    const place = backupBucket(target, { environment: environment.variables });
-    return { path: `${target.replace(/\/+$/, "")}/${name}`, write: (backup) => place.write(name, backup) };
+    const location = openBackupBucket(target, { environment: environment.variables });
+    return { path: `${target.replace(/\/+$/, "")}/${name}`, write: (backup) => location.write(name, backup) };
   }
-  const given = resolve(environment.directory, target);
-  const path = isDirectory(given) || /[/\\]$/.test(target) ? join(given, name) : given;
+  const provided = resolve(environment.directory, target);
+  const path = isDirectory(provided) || /[/\\]$/.test(target) ? join(provided, name) : provided;
   requireFree(path);
   return { path, write: (backup) => writeBackupFile(path, backup) };
 }
@@ -115,19 +115,19 @@ async function writeOut(contents: AsyncIterable<Uint8Array>, { stdout }: Environ
       hint: "Pipe the output to a program, or redirect it to a file.",
     });
   // Wait for each write, so that a slow reader of the pipe applies backpressure.
-  for await (const piece of contents)
+  for await (const chunk of contents)
     await new Promise<void>((resolve, reject) => {
-      stdout.write(piece, (error) => (error ? reject(error) : resolve()));
+      stdout.write(chunk, (error) => (error ? reject(error) : resolve()));
     });
 }
 
-async function sourceOf(
+async function openSource(
   options: ConnectionValues & { readonly data: string | undefined },
   environment: Environment,
 ): Promise<PackedBackup> {
   if (options.data === undefined) {
-    const { bytes, contents } = await connectTo(options, environment).admin.backup();
-    return { bytes, contents: piecesOf(contents), [Symbol.asyncDispose]: async () => undefined };
+    const { bytes, contents } = await connectClient(options, environment).admin.backup();
+    return { bytes, contents: readChunks(contents), [Symbol.asyncDispose]: async () => undefined };
   }
   const directory = resolve(environment.directory, options.data);
   if (!["log", "partitions.json"].some((name) => existsSync(join(directory, name))))
@@ -136,7 +136,7 @@ async function sourceOf(
       hint: "Pass the directory that the server uses as --data. It contains a directory named log.",
     });
   try {
-    return await backUpStopped(directory, programVersion);
+    return await backUpOffline(directory, programVersion);
   } catch (error) {
     if (error instanceof DirectoryDamagedError)
       throw new CliError("data-damaged", error.message, {
@@ -155,7 +155,7 @@ async function sourceOf(
   }
 }
 
-async function* piecesOf(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
+async function* readChunks(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
   try {
     yield* stream;
   } catch (cause) {
@@ -173,11 +173,11 @@ async function* withProgress(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let done = 0;
   let shown = 0;
-  for await (const piece of contents) {
-    yield piece;
-    done += piece.length;
+  for await (const chunk of contents) {
+    yield chunk;
+    done += chunk.length;
     if (done - shown < PROGRESS_BYTES) continue;
     shown = done;
-    out.progress(`${shownBytes(done)} of ${shownBytes(bytes)}`);
+    out.progress(`${formatBytes(done)} of ${formatBytes(bytes)}`);
   }
 }

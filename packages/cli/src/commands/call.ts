@@ -5,7 +5,7 @@ import { CliError } from "../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { printValue } from "../output/value.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-to.ts";
 import { readDuration } from "../shared/read-option.ts";
 
 export const call: Command = defineCommand({
@@ -28,7 +28,7 @@ export const call: Command = defineCommand({
   ],
   async run(context) {
     const { options, out, environment } = context;
-    const client = connectTo(options, environment);
+    const client = connectClient(options, environment);
     const { target, input, given } = await readCall(context, client);
     const timeout = readDuration(options.timeout, "--timeout");
     const signal = timeout === undefined ? undefined : AbortSignal.timeout(parseDuration(timeout) ?? 0);

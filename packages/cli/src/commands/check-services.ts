@@ -3,22 +3,22 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   decodeValue,
   encodeValue,
-  judge,
+  runReplayCheck,
   type HandlerEndpoint,
-  type JournalLine,
+  type JournalExportLine,
   type JournalMessage,
   type StartMessage,
   type Verdict,
 } from "@holdfast/protocol";
 import type { ValueCodec } from "@holdfast/sdk";
 
-import { errorBlockOf } from "../check/error-blocks.ts";
-import { messagesOf } from "../check/journals.ts";
-import type { FromJudge } from "../check/judge-process.ts";
-import { guardMarks, quotesMark, watchMarks } from "../check/left-out.ts";
+import { findCatchOrFinally } from "../check/error-blocks.ts";
+import { journalMessages } from "../check/journals.ts";
+import type { CheckerMessage } from "../check/judge-process.ts";
+import { guardOmittedFields, hasOmissionMarker, watchOmittedFields } from "../check/left-out.ts";
 import { defineCommand, type Command } from "../command.ts";
-import { fileError } from "../dev/file-error.ts";
-import { exportsOf, loadServices, UsedSdk } from "../dev/load-services.ts";
+import { toFileError } from "../dev/file-error.ts";
+import { importExports, loadServices, ImportedSdk } from "../dev/load-services.ts";
 
 const NO_KEY = {
   kind: "cannot-tell",
@@ -48,31 +48,31 @@ export const checkServices: Command = defineCommand({
   async run({ args: [file = ""], environment }) {
     process.on("disconnect", () => process.exit());
     try {
-      const sdk = new UsedSdk();
+      const sdk = new ImportedSdk();
       const services = await loadServices(file);
-      const { codec: own } = (await exportsOf(file)) as { readonly codec?: ValueCodec };
+      const { codec: own } = (await importExports(file)) as { readonly codec?: ValueCodec };
       const { inProcessEndpoint } = await sdk.load();
       const endpoint = inProcessEndpoint(
         services,
         {
           codec: guarded(own ?? { encode: encodeValue, decode: decodeValue }),
         },
-        { errorBlockOf },
+        { errorBlockOf: findCatchOrFinally },
       );
       let queue: Promise<unknown> = Promise.resolve();
-      process.on("message", (line: JournalLine) => {
+      process.on("message", (line: JournalExportLine) => {
         // Start replays one at a time, so that `check` knows which one blocks the event loop.
         queue = queue.then(() => {
-          tell({ kind: "begins", id: line.id });
-          void verdictOf(endpoint, line, own !== undefined).then((verdict) =>
-            tell({ kind: "verdict", id: line.id, verdict }),
+          sendToParent({ kind: "begins", id: line.id });
+          void checkJournal(endpoint, line, own !== undefined).then((verdict) =>
+            sendToParent({ kind: "verdict", id: line.id, verdict }),
           );
           return nextTurn();
         });
       });
-      tell({ kind: "ready", manifest: endpoint.manifest });
+      sendToParent({ kind: "ready", manifest: endpoint.manifest });
     } catch (error) {
-      tell({ kind: "failed", error: fileError(error, environment.directory) });
+      sendToParent({ kind: "failed", error: toFileError(error, environment.directory) });
     }
     return await new Promise<never>(() => undefined);
   },
@@ -81,28 +81,32 @@ export const checkServices: Command = defineCommand({
 function guarded(codec: ValueCodec): ValueCodec {
   return {
     encode: (value, root, place) => codec.encode(value, root, place),
-    decode: (bytes, place) => guardMarks(codec.decode(bytes, place), bytes),
+    decode: (bytes, place) => guardOmittedFields(codec.decode(bytes, place), bytes),
     isRandomized: codec.isRandomized === true,
   };
 }
 
-async function verdictOf(endpoint: HandlerEndpoint, line: JournalLine, hasCodec: boolean): Promise<Verdict> {
+async function checkJournal(
+  endpoint: HandlerEndpoint,
+  line: JournalExportLine,
+  hasCodec: boolean,
+): Promise<Verdict> {
   const bytes = Buffer.from(line.frames, "base64");
   if (!hasCodec && bytes.includes('["$encrypted",'))
     return { ...NO_KEY, reason: "the journal values are encrypted" };
-  const [start, ...journal] = messagesOf(line);
+  const [start, ...journal] = journalMessages(line);
   const seen = { mark: false };
-  if (quotesMark(bytes)) watchMarks([start, ...journal], () => (seen.mark = true));
+  if (hasOmissionMarker(bytes)) watchOmittedFields([start, ...journal], () => (seen.mark = true));
   // Add a default `lookAhead`, because journals from an older server have neither that field nor the stored data for a
   // look-ahead.
-  const trial = { lookAhead: { now: Date.now() }, ...(start as StartMessage) };
-  if (trial.isStrict === true && endpoint.manifest.takesFailures !== true) return SDK_TOO_OLD;
-  const verdict = await judge(endpoint, trial, journal as JournalMessage[]);
-  if (seen.mark || (verdict.kind === "stops" && quotesMark(verdict.detail))) return LEFT_OUT;
+  const check = { lookAhead: { now: Date.now() }, ...(start as StartMessage) };
+  if (check.isStrict === true && endpoint.manifest.takesFailures !== true) return SDK_TOO_OLD;
+  const verdict = await runReplayCheck(endpoint, check, journal as JournalMessage[]);
+  if (seen.mark || (verdict.kind === "stops" && hasOmissionMarker(verdict.detail))) return LEFT_OUT;
   // Report an unreadable value as unknown, because the production environment may have different encryption keys.
   return verdict.kind !== "goes-on" && verdict.cause === "unreadable" ? { ...verdict, ...NO_KEY } : verdict;
 }
 
-function tell(message: FromJudge): void {
+function sendToParent(message: CheckerMessage): void {
   process.send?.(message);
 }

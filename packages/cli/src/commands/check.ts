@@ -3,23 +3,23 @@ import { resolve } from "node:path";
 
 import { HoldfastClientError } from "@holdfast/client";
 import {
-  shownLine,
+  formatLine,
   triggerWarnings,
   type CheckReport,
   type CheckTriggersResponse,
   type EndpointManifest,
 } from "@holdfast/protocol";
 
-import { FileCheck } from "../check/check-file.ts";
-import { baselinesAt, journalsAt, journalsIn, type JournalSource } from "../check/journals.ts";
+import { FileReplayCheck } from "../check/check-file.ts";
+import { fetchBaselines, fetchJournals, readJournalFile, type JournalSource } from "../check/journals.ts";
 import { CliError, usageError } from "../cli-error.ts";
 import { defineCommand, type Command } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
-import { filterOf, filterOptions, type FilterValues } from "../invocations/filter-options.ts";
+import { readFilter, filterOptions, type FilterValues } from "../invocations/filter-options.ts";
 import type { Output } from "../output/output.ts";
-import { printCheck } from "../shared/check-view.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { printCheckReport } from "../shared/check-view.ts";
+import { connectClient } from "../shared/connect-to.ts";
 import { showTriggers } from "../shared/trigger-view.ts";
 
 const PROGRESS_EVERY = 500;
@@ -63,21 +63,21 @@ export const check: Command = defineCommand({
       throw usageError("--against and --admin-url cannot be used together", {
         hint: "Specify only one of them.",
       });
-    const journals = journalsOf(options.against ?? options["admin-url"], options, environment);
-    const fileCheck = new FileCheck(file, environment);
+    const journals = journalSource(options.against ?? options["admin-url"], options, environment);
+    const fileCheck = new FileReplayCheck(file, environment);
     const report = await fileCheck.run(journals, (count) => {
       if (count % PROGRESS_EVERY === 0) out.progress(`${count} journals`);
     });
     out.endProgress();
     const { triggers, warnings } = await changedTriggers(journals, await fileCheck.manifest, out);
     out.result({ ...report, ...(triggers.length > 0 && { triggers }), ...(warnings && { warnings }) }, () => {
-      printCheck(out, report);
+      printCheckReport(out, report);
       showTriggers(triggers, out);
       for (const warning of [...triggerWarnings(triggers), ...(warnings ?? [])])
-        out.print(out.paint("yellow", shownLine(warning)));
+        out.print(out.paint("yellow", formatLine(warning)));
     });
     const isDoubled = options.strict && triggers.some(({ change }) => change === "doubled");
-    const isVoid = hasJudgedNothing(report);
+    const isVoid = hasCheckedNothing(report);
     if (isVoid) out.note("The check failed because no invocation or schedule could be verified.");
     else if (fileCheck.hasLostProcess)
       out.note("The check failed because the new code crashed or blocked its process.");
@@ -114,10 +114,10 @@ async function changedTriggers(
 function passes(report: CheckReport, isStrict: boolean): boolean {
   const parts = [report, report.schedules];
   if (parts.some(({ incompatible }) => incompatible > 0)) return false;
-  return !isStrict || !parts.some(hasUnjudged);
+  return !isStrict || !parts.some(hasUnchecked);
 }
 
-function hasUnjudged({ unknown, otherServices }: Pick<CheckReport, "unknown" | "otherServices">): boolean {
+function hasUnchecked({ unknown, otherServices }: Pick<CheckReport, "unknown" | "otherServices">): boolean {
   return unknown > 0 || Object.keys(otherServices).length > 0;
 }
 
@@ -125,26 +125,27 @@ function hasUnjudged({ unknown, otherServices }: Pick<CheckReport, "unknown" | "
  * Returns true if there was something to check but nothing got a definite verdict. Schedules count only if no invocation is
  * in flight.
  */
-function hasJudgedNothing(report: CheckReport): boolean {
-  const part = report.total > 0 || hasUnjudged(report) ? report : report.schedules;
-  return part.compatible + part.incompatible === 0 && hasUnjudged(part);
+function hasCheckedNothing(report: CheckReport): boolean {
+  const part = report.total > 0 || hasUnchecked(report) ? report : report.schedules;
+  return part.compatible + part.incompatible === 0 && hasUnchecked(part);
 }
 
-function journalsOf(
+function journalSource(
   against: string | undefined,
   options: FilterValues,
   environment: Environment,
 ): JournalSource {
-  const filter = filterOf(options, environment.now());
+  const filter = readFilter(options, environment.now());
   if (against === undefined || /^https?:\/\//i.test(against)) {
-    const client = connectTo({ "admin-url": against, "ingress-url": undefined }, environment);
+    const client = connectClient({ "admin-url": against, "ingress-url": undefined }, environment);
     return {
       client,
-      lines: journalsAt(client, filter),
-      withBaselines: (wanted) => baselinesAt(client, wanted),
+      lines: fetchJournals(client, filter),
+      withBaselines: (requested) => fetchBaselines(client, requested),
     };
   }
-  if (Object.keys(filter).length === 0) return { lines: journalsIn(resolve(environment.directory, against)) };
+  if (Object.keys(filter).length === 0)
+    return { lines: readJournalFile(resolve(environment.directory, against)) };
   throw usageError("Filters cannot be used when --against is a file", {
     hint: "Pass the filters to holdfast journals export instead.",
   });

@@ -1,7 +1,7 @@
-import { shownSetting } from "@holdfast/protocol";
+import { formatSetting } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-to.ts";
 
 export const config: Command = defineCommand({
   description: "docs/reference/configuration.md describes every setting.",
@@ -12,12 +12,12 @@ export const config: Command = defineCommand({
   },
   examples: [{ line: "holdfast config --changed", help: "show changed settings and their sources" }],
   async run({ options, out, environment }) {
-    const all = await connectTo(options, environment).admin.config();
+    const all = await connectClient(options, environment).admin.config();
     const items = options.changed ? all.filter(({ source }) => source !== "default") : all;
     out.result(items, () =>
       out.list(items, [
         ["SETTING", ({ key }) => key],
-        ["VALUE", ({ value, unit }) => shownSetting(value, unit), "shrinks"],
+        ["VALUE", ({ value, unit }) => formatSetting(value, unit), "shrinks"],
         ["SOURCE", ({ source }) => source],
         ["DESCRIPTION", ({ meaning }) => meaning, "shrinks"],
       ]),

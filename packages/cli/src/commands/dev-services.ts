@@ -1,13 +1,13 @@
 import { resolve } from "node:path";
 
-import { IN_DEVELOPMENT, type Servable } from "@holdfast/protocol";
+import { DEV_MODE_OPTION, type Servable } from "@holdfast/protocol";
 import type { Interceptor, ServedEndpoint } from "@holdfast/sdk";
 
 import { defineCommand, type Command } from "../command.ts";
-import { fileError } from "../dev/file-error.ts";
+import { toFileError } from "../dev/file-error.ts";
 import { fileStamp } from "../dev/file-stamp.ts";
-import { exportsOf, loadServices, UsedSdk } from "../dev/load-services.ts";
-import { DRAIN_MS, type FromServices, type ToServices } from "../dev/messages.ts";
+import { importExports, loadServices, ImportedSdk } from "../dev/load-services.ts";
+import { DRAIN_MS, type FromServicesMessage, type ToServicesMessage } from "../dev/messages.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readPort } from "../shared/read-option.ts";
 
@@ -27,10 +27,10 @@ export const devServices: Command = defineCommand({
     const stopped = untilStopped();
     try {
       const endpoint = await start(file, readPort(options.port, "--port") ?? 0);
-      await tell({ kind: "ready", url: endpoint.url, port: endpoint.port });
+      await sendToParent({ kind: "ready", url: endpoint.url, port: endpoint.port });
       await endpoint.close({ drainTimeout: `${await stopped}ms` });
     } catch (error) {
-      await tell({ kind: "failed", error: fileError(error, environment.directory) });
+      await sendToParent({ kind: "failed", error: toFileError(error, environment.directory) });
       process.exit(ExitCode.failed);
     }
     // Exit explicitly, because the services file may have open connections and timers.
@@ -39,16 +39,16 @@ export const devServices: Command = defineCommand({
 });
 
 async function start(file: string, port: number): Promise<ServedEndpoint> {
-  const sdk = new UsedSdk();
+  const sdk = new ImportedSdk();
   const reported = new Set<string>();
   const services = await loadServices(file, (imported) => {
     // Report each file once. Only the first report carries the stamp of the version that was actually loaded.
     if (reported.has(imported)) return;
     reported.add(imported);
-    void tell({ kind: "imported", file: imported, stamp: fileStamp(imported) }); // The import continues even if this fails.
+    void sendToParent({ kind: "imported", file: imported, stamp: fileStamp(imported) }); // The import continues even if this fails.
   });
   const { serve } = await sdk.load();
-  const interceptors = await interceptorsOf(file);
+  const interceptors = await findInterceptors(file);
   const serveAt = (at: number): Promise<ServedEndpoint> =>
     // `drainTimeout` is for older SDKs, whose `close` takes no timeout.
     serve({
@@ -56,7 +56,7 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
       port: at,
       ...(interceptors === undefined ? {} : { interceptors }),
       drainTimeout: `${DRAIN_MS.reload}ms`,
-      [IN_DEVELOPMENT]: true,
+      [DEV_MODE_OPTION]: true,
     });
   return serveAt(port).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "EADDRINUSE") return serveAt(0);
@@ -65,8 +65,8 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
 }
 
 /** An export of this name can also belong to another library, so a different shape only causes a warning. */
-async function interceptorsOf(file: string): Promise<readonly Interceptor[] | undefined> {
-  const { interceptors } = await exportsOf(file);
+async function findInterceptors(file: string): Promise<readonly Interceptor[] | undefined> {
+  const { interceptors } = await importExports(file);
   const hasHook = (each: unknown): boolean => "attempt" in Object(each) || "step" in Object(each);
   if (Array.isArray(interceptors) && interceptors.every(hasHook)) return interceptors as Interceptor[];
   if (interceptors !== undefined)
@@ -80,14 +80,14 @@ async function interceptorsOf(file: string): Promise<readonly Interceptor[] | un
 function untilStopped(): Promise<number> {
   return new Promise((resolve) => {
     process.on("SIGTERM", () => resolve(DRAIN_MS.stop));
-    process.on("message", (message: ToServices) => {
+    process.on("message", (message: ToServicesMessage) => {
       if (message.kind === "stop") resolve(message.drainMs);
     });
   });
 }
 
 /** Sends a message to `dev`. Resolves once it has been sent, so that the process can then exit. */
-function tell(message: FromServices): Promise<void> {
+function sendToParent(message: FromServicesMessage): Promise<void> {
   return new Promise((resolve) => {
     if (process.send === undefined) resolve();
     else process.send(message, undefined, {}, () => resolve());

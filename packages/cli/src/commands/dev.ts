@@ -6,15 +6,15 @@ import { startServer, type RunningServer } from "@holdfast/server";
 
 import { CliError, usageError } from "../cli-error.ts";
 import { defineCommand, type Command } from "../command.ts";
-import { DEV_DIRECTORY, wipe } from "../dev/dev-directory.ts";
+import { DEV_DIRECTORY, wipeDevDirectory } from "../dev/dev-directory.ts";
 import { DevReporter } from "../dev/dev-reporter.ts";
 import { DevSession } from "../dev/dev-session.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { wantsColour } from "../output/paint.ts";
-import { configOf, serverOptions } from "../server/server-options.ts";
-import { exitCodeOfFailure, startFailure } from "../server/start-failure.ts";
+import { shouldUseColor } from "../output/paint.ts";
+import { loadServerConfig, serverOptions } from "../server/server-options.ts";
+import { failureExitCode, startFailure } from "../server/start-failure.ts";
 import { stopSignal } from "../server/stop-signal.ts";
 import { readPort } from "../shared/read-option.ts";
 
@@ -50,19 +50,19 @@ export const dev: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");
-    if (!existsSync(file)) throw noFile(args[0] ?? "", environment.directory);
-    if (OTHER_LANGUAGE.test(file)) throw otherLanguage(args[0] ?? "");
+    if (!existsSync(file)) throw missingFileError(args[0] ?? "", environment.directory);
+    if (OTHER_LANGUAGE.test(file)) throw languageError(args[0] ?? "");
     const servicePort = readPort(options["service-port"], "--service-port");
-    const config = configOf(options, environment, { data: DEV_DIRECTORY });
+    const config = loadServerConfig(options, environment, { data: DEV_DIRECTORY });
     const data = resolve(environment.directory, config.values.data);
-    if (options.fresh) await wipe(data);
+    if (options.fresh) await wipeDevDirectory(data);
     const reporter = new DevReporter(out, environment.directory);
     using stop = stopSignal(() => out.note("Stopping."));
     let loadedAt = Date.now();
     const server = await startServer({
       config,
       hadOtherCode: (_url, createdAt) => createdAt < loadedAt,
-      onFailed: (reason) => process.exit(exitCodeOfFailure(reason)),
+      onFailed: (reason) => process.exit(failureExitCode(reason)),
       onLog: (line) => reporter.log(line),
     }).catch((error: unknown) => {
       throw startFailure(error, data);
@@ -73,12 +73,12 @@ export const dev: Command = defineCommand({
       data,
       ingressUrl: server.ingressUrl,
       servicePort,
-      admin: adminOf(server, config.values["admin.token"]),
+      admin: adminClient(server, config.values["admin.token"]),
       reporter,
       onLoad: () => (loadedAt = Date.now()),
       stop,
       directory: environment.directory,
-      variables: variablesFor(environment, out),
+      variables: childVariables(environment, out),
     });
     await session.run();
     await server.close();
@@ -86,7 +86,7 @@ export const dev: Command = defineCommand({
   },
 });
 
-function adminOf({ adminFetch }: RunningServer, adminToken: string) {
+function adminClient({ adminFetch }: RunningServer, adminToken: string) {
   return connect({ fetch: adminFetch, ...(adminToken === "" ? {} : { adminToken }) }).admin;
 }
 
@@ -94,12 +94,12 @@ function adminOf({ adminFetch }: RunningServer, adminToken: string) {
  * Returns the child's environment variables, with `FORCE_COLOR` set if our own output is colored. The child writes to a pipe
  * and would otherwise disable color.
  */
-function variablesFor({ variables, stdout }: Environment, out: Output): Environment["variables"] {
-  const isColoured = !out.isJson && wantsColour(stdout, variables);
+function childVariables({ variables, stdout }: Environment, out: Output): Environment["variables"] {
+  const isColoured = !out.isJson && shouldUseColor(stdout, variables);
   return isColoured ? { FORCE_COLOR: "1", ...variables } : variables;
 }
 
-function noFile(file: string, directory: string): CliError {
+function missingFileError(file: string, directory: string): CliError {
   const existing = [basename(file), ...SERVICES_FILES]
     .flatMap((name) => [`src/${name}`, name])
     .find((path) => existsSync(resolve(directory, path)));
@@ -112,7 +112,7 @@ function noFile(file: string, directory: string): CliError {
   });
 }
 
-function otherLanguage(file: string): CliError {
+function languageError(file: string): CliError {
   return usageError(`holdfast dev runs only TypeScript and JavaScript files, not ${file}`, {
     hint: "Start your program separately, then run: holdfast serve --data ./data --service-url http://localhost:9080 (docs/start/go.md)",
   });

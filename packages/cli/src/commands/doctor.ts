@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { shownBytes, shownLine } from "@holdfast/protocol";
+import { formatBytes, formatLine } from "@holdfast/protocol";
 import { inspectDataDirectory, type DataDirectoryReport } from "@holdfast/server";
 import { isS3Address, restoreBackup } from "@holdfast/server/backup";
 
@@ -33,7 +33,7 @@ export const doctor: Command = defineCommand({
     const report = await inspect(directory, environment).catch((error: unknown) => {
       throw noReport(error, directory);
     });
-    const exitCode = verdict(report);
+    const exitCode = toExitCode(report);
     out.result({ ...report, healthy: exitCode === ExitCode.ok }, () => show(report, out));
     return exitCode;
   },
@@ -55,7 +55,7 @@ async function inspect(path: string, environment: Environment): Promise<DataDire
   }
 }
 
-function verdict({ inUseBy, problems }: DataDirectoryReport): ExitCode {
+function toExitCode({ inUseBy, problems }: DataDirectoryReport): ExitCode {
   if (inUseBy !== undefined) return ExitCode.directoryLocked;
   return problems.length > 0 ? ExitCode.dataDamaged : ExitCode.ok;
 }
@@ -73,7 +73,7 @@ function noReport(error: unknown, directory: string): unknown {
 
 function show(report: DataDirectoryReport, out: Output): void {
   const { directory, tables, inUseBy, problems } = report;
-  out.print(`${out.paint("bold", "Data directory")} ${shownLine(directory)}`);
+  out.print(`${out.paint("bold", "Data directory")} ${formatLine(directory)}`);
   out.print();
   out.fields([
     ...(report.partitions?.flatMap((each, partition) => fileFields(each, ` ${partition}`)) ??
@@ -112,7 +112,7 @@ function showProblems({ problems, inUseBy, partitions }: DataDirectoryReport, ou
   const count = problems.length === 1 ? "1 problem" : `${problems.length} problems`;
   out.print(out.paint("red", `${count}:`));
   for (const [index, problem] of problems.slice(0, PROBLEMS_SHOWN).entries()) {
-    out.print(`  ${index + 1}. ${shownLine(problem)}`);
+    out.print(`  ${index + 1}. ${formatLine(problem)}`);
   }
   if (problems.length > PROBLEMS_SHOWN)
     out.print(`  … and ${problems.length - PROBLEMS_SHOWN} more (use --json to list all)`);
@@ -142,7 +142,7 @@ function logText(log: DataDirectoryReport["log"]): string {
   if (log === undefined) return "cannot be read";
   const { segments, firstPosition, lastPosition, epoch, corruption } = log;
   const size = segments.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
-  const files = `${segments.length} ${segments.length === 1 ? "segment" : "segments"}, ${shownBytes(size)}`;
+  const files = `${segments.length} ${segments.length === 1 ? "segment" : "segments"}, ${formatBytes(size)}`;
   if (corruption !== undefined) {
     return `damaged in ${corruption.file} at byte ${corruption.offset}; readable up to position ${lastPosition} (${files})`;
   }

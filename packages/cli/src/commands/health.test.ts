@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { service } from "@holdfast/sdk";
 
 import { QueryHarness } from "../../../server/src/query/testing/query-harness.ts";
-import { runHere } from "../testing/run-here.ts";
+import { runInProcess } from "../testing/run-here.ts";
 
 test("the printed status is ok only if the exit code is 0", async (t) => {
   const { server } = await QueryHarness.start(t, [service("mail", { send: async () => "sent" })]);
-  const run = (...words) => runHere(["health", "--admin-url", server.adminUrl, ...words]);
+  const run = (...words) => runInProcess(["health", "--admin-url", server.adminUrl, ...words]);
   const healthy = await run();
   assert.equal(healthy.code, 0);
   assert.match(healthy.stdout, /^Status +ok\n/);

@@ -1,10 +1,10 @@
-import { counted, incidentCountsText, pauseLine, shownBytes, type HealthInfo } from "@holdfast/protocol";
+import { countNoun, incidentCountsText, formatPause, formatBytes, type HealthInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import { fullTime } from "../output/time.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-to.ts";
 
 export const health: Command = defineCommand({
   description:
@@ -28,7 +28,7 @@ export const health: Command = defineCommand({
     },
   ],
   async run({ options, out, environment }) {
-    const { admin } = connectTo(options, environment);
+    const { admin } = connectClient(options, environment);
     if (options.live === true || options.ready === true) {
       const state = options.ready === true ? "ready" : "live";
       await admin.probe(state);
@@ -48,7 +48,7 @@ function isHealthy({ status, problems }: HealthInfo): boolean {
 /** The report's `status` ignores problems outside the server, but the exit code does not. */
 function statusText({ status, problems }: HealthInfo): string {
   return status === "ok" && problems.length > 0
-    ? `running, with ${counted(problems.length, "problem")}`
+    ? `running, with ${countNoun(problems.length, "problem")}`
     : status;
 }
 
@@ -73,12 +73,12 @@ function show(info: HealthInfo, out: Output): void {
     ["Started", fullTime(startedAt, out.now)],
     ["Running attempts", String(runningAttempts)],
     ["Deployments", `${deployments.total} registered, ${deployments.unreachable} unreachable`],
-    ["Memory", shownBytes(memory.residentBytes)],
+    ["Memory", formatBytes(memory.residentBytes)],
     [
       "Disk",
       disk === undefined
         ? undefined
-        : `${shownBytes(disk.usedBytes)} used, ${shownBytes(disk.freeBytes)} free`,
+        : `${formatBytes(disk.usedBytes)} used, ${formatBytes(disk.freeBytes)} free`,
     ],
     ["Data", info.data && dataText(info.data)],
     ...partitions.map(
@@ -93,7 +93,7 @@ function show(info: HealthInfo, out: Output): void {
     ...Object.entries(invocations ?? {}).map(
       ([name, count]) => [`Invocations ${name}`, String(count)] as const,
     ),
-    ...(info.pauses ?? []).map((rule) => ["Pause", { text: pauseLine(rule), style: "yellow" }] as const),
+    ...(info.pauses ?? []).map((rule) => ["Pause", { text: formatPause(rule), style: "yellow" }] as const),
     ...info.problems.map(({ message }) => ["Problem", { text: message, style: "red" }] as const),
   ]);
 }
@@ -107,6 +107,6 @@ function dataText(data: NonNullable<HealthInfo["data"]>): string {
     eventBytes: events,
   } = data;
   return Object.entries({ invocations, state, lists, streams, events })
-    .map(([kind, bytes]) => `${kind} ${shownBytes(bytes)}`)
+    .map(([kind, bytes]) => `${kind} ${formatBytes(bytes)}`)
     .join(", ");
 }

@@ -1,14 +1,14 @@
 import { createRequire } from "node:module";
 import { join, relative, resolve } from "node:path";
 
-import { shownLine } from "@holdfast/protocol";
+import { formatLine } from "@holdfast/protocol";
 
 import { defineCommand, type Command } from "../command.ts";
 import { compilerWarning } from "../init/compiler-warning.ts";
 import { formatSources } from "../init/format-sources.ts";
 import { inspectProject } from "../init/inspect-project.ts";
-import { install, installationsFor, nodeInstruction, nodePackage } from "../init/install-tools.ts";
-import { addCommand, findPackageManager, runCommand } from "../init/package-commands.ts";
+import { installPackages, planInstallations, nodeUpgradeHint, nodePackage } from "../init/install-tools.ts";
+import { addPackagesCommand, findPackageManager, runScriptCommand } from "../init/package-commands.ts";
 import { planSample } from "../init/plan-sample.ts";
 import { writeProject } from "../init/write-project.ts";
 
@@ -36,15 +36,19 @@ export const init: Command = defineCommand({
       project,
       [services, sample.test.path].filter((path) => written.includes(path)),
     );
-    const commands = { dev: runCommand(manager, scripts.dev), test: runCommand(manager, scripts.test) };
+    const commands = {
+      dev: runScriptCommand(manager, scripts.dev),
+      test: runScriptCommand(manager, scripts.test),
+    };
     const { platform, arch, versions } = process;
     const nodeVersion = "bun" in versions || "deno" in versions ? undefined : versions.node;
     const installed: string[] = [];
     const missing: string[] = [];
-    for (const installation of installationsFor(project, manager, { platform, arch, nodeVersion })) {
+    for (const installation of planInstallations(project, manager, { platform, arch, nodeVersion })) {
       const { packages, command } = installation;
       if (!options["no-install"]) out.progress(`Installing ${packages.join(", ")}`);
-      const isInstalled = !options["no-install"] && (await install(installation, directory, environment));
+      const isInstalled =
+        !options["no-install"] && (await installPackages(installation, directory, environment));
       if (isInstalled) installed.push(...packages);
       else missing.push(command);
     }
@@ -52,10 +56,10 @@ export const init: Command = defineCommand({
     const warning = compilerWarning(project);
     const path = relative(environment.directory, directory);
     const next = [
-      ...(path === "" ? [] : [[`cd ${shownLine(/[^\w./\\-]/.test(path) ? `"${path}"` : path)}`, ""]]),
+      ...(path === "" ? [] : [[`cd ${formatLine(/[^\w./\\-]/.test(path) ? `"${path}"` : path)}`, ""]]),
       ...(canImportHoldfast(directory)
         ? []
-        : [[addCommand(manager, ["…"]), "use the file or Git URL from which you got Holdfast"]]),
+        : [[addPackagesCommand(manager, ["…"]), "use the file or Git URL from which you got Holdfast"]]),
       ...missing.map(
         (command) =>
           [command, options["no-install"] ? "" : "this installation failed; run it to see why"] as const,
@@ -75,7 +79,7 @@ export const init: Command = defineCommand({
         out.print(
           "The project's scripts now run on this Node version. If the project has native add-ons, rebuild them.",
         );
-      const instruction = nodeInstruction(manager, { platform, arch, nodeVersion });
+      const instruction = nodeUpgradeHint(manager, { platform, arch, nodeVersion });
       if (instruction !== undefined) out.print(instruction);
       if (warning !== undefined) out.print(warning);
       out.print("Next:");

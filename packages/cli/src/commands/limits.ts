@@ -1,7 +1,7 @@
-import { formatDuration, shownBytes, UNLIMITED, type LimitInfo } from "@holdfast/protocol";
+import { formatDuration, formatBytes, UNLIMITED, type LimitInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-to.ts";
 
 export const limits: Command = defineCommand({
   args: [],
@@ -13,11 +13,11 @@ export const limits: Command = defineCommand({
     },
   ],
   async run({ options, out, environment }) {
-    const items = await connectTo(options, environment).admin.limits();
+    const items = await connectClient(options, environment).admin.limits();
     out.result(items, () =>
       out.list(items, [
         ["SETTING", ({ configKey }) => configKey],
-        ["VALUE", ({ value, unit }) => shownAmount(value, unit), "right"],
+        ["VALUE", ({ value, unit }) => formatAmount(value, unit), "right"],
         ["SOURCE", ({ source }) => source],
         ["ERROR", ({ code }) => code],
         ["DESCRIPTION", ({ meaning }) => meaning, "shrinks"],
@@ -26,8 +26,8 @@ export const limits: Command = defineCommand({
   },
 });
 
-function shownAmount(value: number, unit: LimitInfo["unit"]): string {
+function formatAmount(value: number, unit: LimitInfo["unit"]): string {
   if (value === UNLIMITED) return "unlimited";
-  if (unit === "bytes") return shownBytes(value);
+  if (unit === "bytes") return formatBytes(value);
   return unit === "ms" ? formatDuration(value) : String(value);
 }

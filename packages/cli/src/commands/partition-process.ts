@@ -3,7 +3,7 @@ import { flushCompileCache } from "node:module";
 import { runPartitionProcess } from "@holdfast/server/supervisor";
 
 import { defineCommand, type Command } from "../command.ts";
-import { failureOf } from "../failure.ts";
+import { toErrorReport } from "../failure.ts";
 import { tuneGarbageCollector } from "../server/garbage-collector.ts";
 import { startFailure } from "../server/start-failure.ts";
 
@@ -14,7 +14,7 @@ export const partitionProcess: Command = defineCommand({
   run() {
     flushCompileCache(); // Flush now, so that a replacement starts quickly after this process is killed.
     tuneGarbageCollector();
-    runPartitionProcess((error, data) => failureOf(startFailure(error, data)));
+    runPartitionProcess((error, data) => toErrorReport(startFailure(error, data)));
     return new Promise<never>(() => undefined);
   },
 });

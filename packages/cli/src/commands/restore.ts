@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 
-import { shownBytes, shownLine } from "@holdfast/protocol";
+import { formatBytes, formatLine } from "@holdfast/protocol";
 import { restoreBackup } from "@holdfast/server/backup";
 
 import { defineCommand, type Command } from "../command.ts";
@@ -40,13 +40,14 @@ export const restore: Command = defineCommand({
       });
       out.warnings(warnings);
       const { time, position, version, bytes } = await restoreBackup(contents, directory, {
-        onManifest: (manifest) => out.note(`Restoring ${shownBytes(manifest.bytes)} from ${shownLine(name)}`),
-        onNotice: (message) => out.note(shownLine(message)),
+        onManifest: (manifest) =>
+          out.note(`Restoring ${formatBytes(manifest.bytes)} from ${formatLine(name)}`),
+        onNotice: (message) => out.note(formatLine(message)),
       });
       out.result(
         { directory, backup: name, time, position, version, bytes, ...(warnings.length > 0 && { warnings }) },
         () => {
-          out.print(`${shownLine(directory)} contains everything acknowledged up to ${shownLine(time)}.`);
+          out.print(`${formatLine(directory)} contains everything acknowledged up to ${formatLine(time)}.`);
           out.note("Steps recorded after that time will run again when a server starts on this directory.");
         },
       );

@@ -1,7 +1,7 @@
 import { callArgs, callOptions, readCall } from "../calling/call-options.ts";
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { fullTime } from "../output/time.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-to.ts";
 import { readDuration } from "../shared/read-option.ts";
 
 export const send: Command = defineCommand({
@@ -25,7 +25,7 @@ export const send: Command = defineCommand({
   ],
   async run(context) {
     const { options, out, environment } = context;
-    const client = connectTo(options, environment);
+    const client = connectClient(options, environment);
     const { target, input, given } = await readCall(context, client);
     const delay = readDuration(options.delay, "--delay");
     const later = delay === undefined ? given : { ...given, delay };

@@ -2,21 +2,21 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { connect, type RegisterDeploymentRequest } from "@holdfast/client";
-import { shownLine } from "@holdfast/protocol";
+import { formatLine } from "@holdfast/protocol";
 import { startServer, type ClusterPart, type LoadedConfig, type ServerOptions } from "@holdfast/server";
 import { hasPartitions } from "@holdfast/server/partitions";
 import type { RunningSupervisor } from "@holdfast/server/supervisor";
 
 import { defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { failureLines, failureOf } from "../failure.ts";
+import { errorReportLines, toErrorReport } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 import { tuneGarbageCollector } from "../server/garbage-collector.ts";
 import { logSink } from "../server/log-sink.ts";
 import { registerWhenReachable } from "../server/register-when-reachable.ts";
 import { reportRehearsal } from "../server/rehearsal-report.ts";
-import { configOf, serverOptions } from "../server/server-options.ts";
-import { exitCodeOfFailure, startFailure } from "../server/start-failure.ts";
+import { loadServerConfig, serverOptions } from "../server/server-options.ts";
+import { failureExitCode, startFailure } from "../server/start-failure.ts";
 import { stopSignal, untilAborted } from "../server/stop-signal.ts";
 import { selfCommand } from "../shared/self-command.ts";
 
@@ -59,7 +59,7 @@ export const serve: Command = defineCommand({
     },
   ],
   async run({ options, out, environment }) {
-    const config = configOf(options, environment);
+    const config = loadServerConfig(options, environment);
     if (options.rehearse) return await reportRehearsal(config, out);
     const isWatched = environment.stderr.isTTY === true;
     using stop = stopSignal(() => {
@@ -101,9 +101,9 @@ export const serve: Command = defineCommand({
   },
 });
 
-type Started = Omit<RunningSupervisor, "pids"> & Partial<Pick<RunningSupervisor, "pids">>;
+type StartedServer = Omit<RunningSupervisor, "pids"> & Partial<Pick<RunningSupervisor, "pids">>;
 
-async function start(options: ServerOptions): Promise<Started> {
+async function start(options: ServerOptions): Promise<StartedServer> {
   if (!hasPartitions(options.config)) {
     const server = await startServer(options);
     return Object.assign(server, { recovery: server.engine.recovery });
@@ -130,7 +130,7 @@ function authenticationText({ values }: LoadedConfig): string {
   return `ingress: ${ingress}, admin API: ${admin}`;
 }
 
-function announce(server: Started, config: LoadedConfig, isNew: boolean, out: Output): void {
+function announce(server: StartedServer, config: LoadedConfig, isNew: boolean, out: Output): void {
   const { ingressUrl, adminUrl, data, cluster, recovery, pids } = server;
   const { records, continued } = recovery;
   if (out.isJson) {
@@ -146,7 +146,7 @@ function announce(server: Started, config: LoadedConfig, isNew: boolean, out: Ou
     ["  Authentication", authenticationText(config)],
     ["  Data", isNew ? `${data} (new, empty data directory)` : data],
     ["  Partitions", pids?.length.toString()],
-    ["  Shared log", cluster === undefined ? undefined : partIn(cluster)],
+    ["  Shared log", cluster === undefined ? undefined : clusterRoleText(cluster)],
     [
       "  Resumed",
       continued === 0
@@ -156,7 +156,7 @@ function announce(server: Started, config: LoadedConfig, isNew: boolean, out: Ou
   ]);
 }
 
-function partIn({ name, isLeading, leader }: ClusterPart): string {
+function clusterRoleText({ name, isLeading, leader }: ClusterPart): string {
   if (isLeading) return `this server (${name}) is the leader`;
   return `this server (${name}) is a follower; leader: ${leader ?? "none"}`;
 }
@@ -167,7 +167,7 @@ type Registration = Pick<RegisterDeploymentRequest, "url" | "release" | "force" 
 async function register(
   request: Registration,
   scope: {
-    readonly server: Started;
+    readonly server: StartedServer;
     readonly config: LoadedConfig;
     readonly out: Output;
     readonly stop: AbortSignal;
@@ -185,7 +185,7 @@ async function register(
       signal: stop,
       onWaiting: ({ code, message }) => {
         if (out.isJson) out.jsonLine({ event: "waiting", url, error: code, message });
-        else out.print(`Waiting for ${shownLine(url)}: ${shownLine(message)}`);
+        else out.print(`Waiting for ${formatLine(url)}: ${formatLine(message)}`);
       },
     });
     if (response === undefined) return;
@@ -198,18 +198,18 @@ async function register(
       const event = { event: "registered", url, deployment, services, created: response.created };
       out.jsonLine(warnings.length === 0 ? event : { ...event, warnings });
     } else {
-      out.print(`Registered ${shownLine(url)}: ${services.join(", ")}`);
-      for (const warning of warnings) out.print(shownLine(warning));
+      out.print(`Registered ${formatLine(url)}: ${services.join(", ")}`);
+      for (const warning of warnings) out.print(formatLine(warning));
     }
   } catch (error) {
-    const failure = failureOf(error);
+    const failure = toErrorReport(error);
     if (out.isJson) out.jsonLine({ event: "refused", url, ...failure });
-    else for (const line of failureLines(failure, out.paintNote)) out.note(line);
+    else for (const line of errorReportLines(failure, out.paintNote)) out.note(line);
   }
 }
 
 /** Exits without a graceful shutdown, because a failed server must not acknowledge any more requests. */
 function fail(reason: Error, out: Output): void {
   if (out.isJson) out.jsonLine({ event: "failed", message: reason.message });
-  process.exit(exitCodeOfFailure(reason));
+  process.exit(failureExitCode(reason));
 }

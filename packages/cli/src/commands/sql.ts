@@ -1,9 +1,9 @@
-import { queryText, rowsAsObjects, type QueryValue } from "@holdfast/protocol";
+import { formatQueryValue, rowsAsObjects, type QueryValue } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import type { Column } from "../output/table.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-to.ts";
 
 const TABLES =
   "SELECT table_name AS \"table\", group_concat(column_name, ', ') AS columns FROM information_schema.columns GROUP BY 1";
@@ -49,7 +49,7 @@ export const sql: Command = defineCommand({
       const hint = "Pass the statement in quotes. Run holdfast sql --tables to list the available views.";
       throw usageError("A SQL statement is required", { hint });
     }
-    const client = connectTo(options, environment);
+    const client = connectClient(options, environment);
     const response = await client.admin.query({ query, parameters: options.parameter });
     const { columns, rows } = response;
     if (out.isJson) {
@@ -58,8 +58,8 @@ export const sql: Command = defineCommand({
       out.csv(response);
     } else {
       out.table(
-        columns.map((title, index) => columnOf(title, index, rows)),
-        rows.map((row) => row.map(queryText)),
+        columns.map((title, index) => toColumn(title, index, rows)),
+        rows.map((row) => row.map(formatQueryValue)),
       );
       out.note(rows.length === 1 ? "1 row" : `${rows.length} rows`);
     }
@@ -68,7 +68,7 @@ export const sql: Command = defineCommand({
 
 type Row = readonly QueryValue[];
 
-function columnOf(title: string, index: number, rows: readonly Row[]): Column {
+function toColumn(title: string, index: number, rows: readonly Row[]): Column {
   const isNumeric = rows.length > 0 && rows.every((row) => typeof (row[index] ?? 0) === "number");
   return isNumeric ? { title, align: "right" } : { title, shrinks: true };
 }

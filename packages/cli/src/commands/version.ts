@@ -33,6 +33,6 @@ export const version: Command = defineCommand({
 });
 
 async function serverVersion(options: ConnectionValues, environment: Environment): Promise<VersionInfo> {
-  const { connectTo } = await import("../shared/connect-to.ts");
-  return connectTo(options, environment).admin.version();
+  const { connectClient } = await import("../shared/connect-to.ts");
+  return connectClient(options, environment).admin.version();
 }

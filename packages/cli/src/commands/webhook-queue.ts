@@ -1,7 +1,7 @@
 import {
-  counted,
+  countNoun,
   QUEUED_DELIVERY_STATUSES,
-  shownBytes,
+  formatBytes,
   type QueuedDelivery,
   type WebhookQueueFilter,
 } from "@holdfast/protocol";
@@ -11,7 +11,7 @@ import { changeOptions, confirmOption, connectionOptions, defineCommand, type Co
 import { ExitCode } from "../exit-code.ts";
 import type { ItemColumn } from "../output/output.ts";
 import { relativeTime } from "../output/time.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-to.ts";
 import { limitOptions, showRows } from "../shared/show-rows.ts";
 
 const TARGET = { name: "target", help: "SERVICE or SERVICE/HANDLER; default all", optional: true } as const;
@@ -25,7 +25,7 @@ const statusOption = {
   status: { type: "string", value: "STATUS", help: "only deliveries that are waiting, or rejected" },
 } as const;
 
-function filterOf(
+function readFilter(
   target: string | undefined,
   { id, key, status: text }: { readonly [Name in "id" | "key" | "status"]?: string | undefined },
 ): WebhookQueueFilter {
@@ -38,7 +38,7 @@ function filterOf(
 }
 
 function deliveries(count: number): string {
-  return counted(count, "delivery", "deliveries");
+  return countNoun(count, "delivery", "deliveries");
 }
 
 export const list: Command = defineCommand({
@@ -54,10 +54,10 @@ export const list: Command = defineCommand({
       ["KEY", ({ key }) => key, "shrinks"],
       ["STATUS", ({ status }) => status],
       ["RECEIVED", ({ receivedAt }) => relativeTime(receivedAt, out.now)],
-      ["SIZE", ({ bytes }) => shownBytes(bytes), "right"],
+      ["SIZE", ({ bytes }) => formatBytes(bytes), "right"],
       ["ERROR", ({ error = "" }) => error, "shrinks"],
     ];
-    const found = connectTo(options, environment).admin.webhookQueue.each(filterOf(target, options));
+    const found = connectClient(options, environment).admin.webhookQueue.each(readFilter(target, options));
     await showRows(out, found, options, { columns, empty: "No queued deliveries found." });
   },
 });
@@ -69,7 +69,9 @@ export const retry: Command = defineCommand({
     { line: "holdfast webhook-queue retry hooks/github", help: "retry after you correct the secret" },
   ],
   async run({ args: [target], options, out, environment }) {
-    const result = await connectTo(options, environment).admin.webhookQueue.retry(filterOf(target, options));
+    const result = await connectClient(options, environment).admin.webhookQueue.retry(
+      readFilter(target, options),
+    );
     out.result(result, () => out.print(`${deliveries(result.count)} will be verified again`));
   },
 });
@@ -82,8 +84,8 @@ export const remove: Command = defineCommand({
     { line: "holdfast webhook-queue delete --status rejected", help: "delete all rejected deliveries" },
   ],
   async run({ args: [target], options, out, environment }) {
-    const filter = filterOf(target, options);
-    const { webhookQueue } = connectTo(options, environment).admin;
+    const filter = readFilter(target, options);
+    const { webhookQueue } = connectClient(options, environment).admin;
     if (!options.yes) {
       let count = 0;
       for await (const _ of webhookQueue.each(filter)) count += 1;

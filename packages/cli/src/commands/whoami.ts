@@ -1,5 +1,5 @@
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-to.ts";
 
 export const whoami: Command = defineCommand({
   description: "See docs/operations/security.md#roles for the permissions of each role.",
@@ -9,7 +9,7 @@ export const whoami: Command = defineCommand({
     { line: "holdfast whoami --json | jq -r .role", help: "print the role: viewer, operator or admin" },
   ],
   async run({ options, out, environment }) {
-    const who = await connectTo(options, environment).admin.whoami();
+    const who = await connectClient(options, environment).admin.whoami();
     out.result(who, () => out.print(who.name === undefined ? who.role : `${who.name}, ${who.role}`));
   },
 });

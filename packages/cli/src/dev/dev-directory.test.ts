@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { lastPort, rememberPort, wipe } from "./dev-directory.ts";
+import { lastPort, rememberPort, wipeDevDirectory } from "./dev-directory.ts";
 
 const directory = new TemporaryDirectory().path;
 
@@ -25,16 +25,16 @@ test("only the engine's own files are wiped", async () => {
   // The second file is left behind if the process exits while generating the key.
   files.push("identity.pem", "identity.pem.new");
   for (const name of files) writeFileSync(join(data, name), "");
-  await wipe(data);
+  await wipeDevDirectory(data);
   assert.deepEqual(readdirSync(data), []);
-  await wipe(join(directory, "not there"));
+  await wipeDevDirectory(join(directory, "not there"));
 });
 
 test("the files of Finder and Explorer do not prevent wiping", async () => {
   const data = join(directory, "browsed");
   mkdirSync(join(data, "log"), { recursive: true });
   for (const name of [".DS_Store", "desktop.ini"]) writeFileSync(join(data, name), "");
-  await wipe(data);
+  await wipeDevDirectory(data);
   assert.deepEqual(readdirSync(data), [".DS_Store", "desktop.ini"]);
 });
 
@@ -42,6 +42,6 @@ test("a directory with anything else in it is left alone", async () => {
   const home = join(directory, "home");
   mkdirSync(join(home, "log"), { recursive: true });
   writeFileSync(join(home, "thesis.txt"), "years of work");
-  await assert.rejects(wipe(home), /contains "thesis\.txt"/);
+  await assert.rejects(wipeDevDirectory(home), /contains "thesis\.txt"/);
   assert.ok(existsSync(join(home, "log")));
 });

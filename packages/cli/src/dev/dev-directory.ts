@@ -14,7 +14,7 @@ const NOTES_FILE = "dev.json";
 const OWN_ENTRY = /^(log|log-position|checkpoint\.db.*|lock\..*|running|identity\.pem(\.new)?|dev\.json)$/;
 
 /** Deletes the data in the directory. Throws if a server is using the directory or if it contains other files. */
-export async function wipe(directory: string): Promise<void> {
+export async function wipeDevDirectory(directory: string): Promise<void> {
   if (!existsSync(directory)) return;
   const foreign = readdirSync(directory).find((entry) => !OWN_ENTRY.test(entry) && !isSystemEntry(entry));
   if (foreign !== undefined) {
@@ -27,7 +27,7 @@ export async function wipe(directory: string): Promise<void> {
       },
     );
   }
-  const holder = await holderOf(directory);
+  const holder = await findLockHolder(directory);
   if (holder !== undefined) {
     throw new CliError("directory-locked", `${directory} is in use by ${holder}`, {
       exitCode: ExitCode.directoryLocked,
@@ -40,7 +40,7 @@ export async function wipe(directory: string): Promise<void> {
   }
 }
 
-async function holderOf(directory: string): Promise<string | undefined> {
+async function findLockHolder(directory: string): Promise<string | undefined> {
   try {
     return (await inspectDataDirectory(directory)).inUseBy;
   } catch {

@@ -2,24 +2,24 @@
 import { relative } from "node:path";
 
 import {
-  shownLine,
-  shownLines,
+  formatLine,
+  formatLines,
   unservedHeadline,
   type CheckReport,
   type ServiceInfo,
 } from "@holdfast/protocol";
 import type { LogLine } from "@holdfast/server";
 
-import { curlLine } from "../calling/curl-line.ts";
-import { failureLines, type Failure } from "../failure.ts";
+import { curlCommand } from "../calling/curl-line.ts";
+import { errorReportLines, type ErrorReport } from "../failure.ts";
 import type { Output } from "../output/output.ts";
-import type { Style } from "../output/paint.ts";
-import { printGroups } from "../shared/check-view.ts";
+import type { TextStyle } from "../output/paint.ts";
+import { printCheckGroups } from "../shared/check-view.ts";
 import type { FileError } from "./messages.ts";
 
-export type ServerFacts = { readonly ingressUrl: string; readonly adminUrl: string; readonly data: string };
+export type DevServerInfo = { readonly ingressUrl: string; readonly adminUrl: string; readonly data: string };
 
-export type ReadyFacts = {
+export type ServicesReadyInfo = {
   readonly ingressUrl: string;
   readonly serviceUrl: string;
   readonly deployment: string;
@@ -41,27 +41,27 @@ export class DevReporter {
     this.#directory = directory;
   }
 
-  server({ ingressUrl, adminUrl, data }: ServerFacts): void {
+  server({ ingressUrl, adminUrl, data }: DevServerInfo): void {
     const out = this.#out;
     if (out.isJson) {
       out.jsonLine({ event: "server", ready: true, ingressUrl, adminUrl, data, pid: process.pid });
       return;
     }
-    this.#say("Holdfast is running", "green");
-    this.#say(`  ingress  ${ingressUrl}`);
-    this.#say(`  admin    ${adminUrl}`);
-    this.#say("  console  open the admin URL in a browser");
-    this.#say(`  data     ${shownLine(this.#short(data))}`);
+    this.#print("Holdfast is running", "green");
+    this.#print(`  ingress  ${ingressUrl}`);
+    this.#print(`  admin    ${adminUrl}`);
+    this.#print("  console  open the admin URL in a browser");
+    this.#print(`  data     ${formatLine(this.#short(data))}`);
   }
 
-  ready(facts: ReadyFacts): void {
-    const { ingressUrl, serviceUrl, deployment, pid, services, ms, isReload } = facts;
+  ready(info: ServicesReadyInfo): void {
+    const { ingressUrl, serviceUrl, deployment, pid, services, ms, isReload } = info;
     const calls = services.flatMap((service) =>
       service.handlers
         .filter((handler) => handler.public)
         .map((handler) => ({
           handler: `${service.name}/${handler.name}`,
-          curl: curlLine(ingressUrl, service, handler),
+          curl: curlCommand(ingressUrl, service, handler),
         })),
     );
     if (this.#out.isJson) {
@@ -71,12 +71,12 @@ export class DevReporter {
       return;
     }
     const what = isReload ? "Reloaded" : "Your services are ready";
-    this.#say(`${what} in ${ms} ms: ${services.map(({ name }) => name).join(", ")}`, "green");
-    const shown = calls.map(({ curl }) => curl).join("\n");
-    if (shown === this.#shownCalls) return;
-    this.#shownCalls = shown;
-    this.#say("Try:");
-    for (const { curl } of calls) this.#say(`  ${shownLine(curl)}`, "cyan");
+    this.#print(`${what} in ${ms} ms: ${services.map(({ name }) => name).join(", ")}`, "green");
+    const formatted = calls.map(({ curl }) => curl).join("\n");
+    if (formatted === this.#shownCalls) return;
+    this.#shownCalls = formatted;
+    this.#print("Try:");
+    for (const { curl } of calls) this.#print(`  ${formatLine(curl)}`, "cyan");
   }
 
   /** Reports the invocations that are incompatible with the current code. */
@@ -86,17 +86,17 @@ export class DevReporter {
       this.#out.jsonLine({ event: "unserved", ...report });
       return;
     }
-    this.#say(
+    this.#print(
       `${unservedHeadline(report.total)}. ${report.total === 1 ? "It resumes" : "They resume"} when you save compatible code.`,
       "yellow",
     );
     const { paint } = this.#out;
-    printGroups({ paint, print: (line?: string) => this.#say(line ?? "") }, report.groups);
+    printCheckGroups({ paint, print: (line?: string) => this.#print(line ?? "") }, report.groups);
   }
 
   changed(files: readonly string[]): void {
     if (this.#out.isJson) this.#out.jsonLine({ event: "changed", files });
-    else this.#say(`Changed: ${files.map((file) => shownLine(this.#short(file))).join(", ")}`, "dim");
+    else this.#print(`Changed: ${files.map((file) => formatLine(this.#short(file))).join(", ")}`, "dim");
   }
 
   fileFailed({ message, places, hint }: FileError): void {
@@ -107,22 +107,22 @@ export class DevReporter {
       });
       return;
     }
-    this.#say("The services file has an error:", "red");
-    for (const line of shownLines(message).split("\n")) this.#say(`  ${line}`);
-    for (const place of places) this.#say(`    ${shownLine(place)}`, "dim");
-    if (hint !== undefined) this.#say(`  ${shownLine(hint)}`, "yellow");
-    this.#say("The server is still running. Save the file to retry.");
+    this.#print("The services file has an error:", "red");
+    for (const line of formatLines(message).split("\n")) this.#print(`  ${line}`);
+    for (const location of places) this.#print(`    ${formatLine(location)}`, "dim");
+    if (hint !== undefined) this.#print(`  ${formatLine(hint)}`, "yellow");
+    this.#print("The server is still running. Save the file to retry.");
   }
 
-  refused(failure: Failure): void {
+  refused(failure: ErrorReport): void {
     if (this.#out.isJson) this.#out.jsonLine({ event: "failed", error: failure });
-    else for (const line of failureLines(failure, this.#out.paint)) this.#say(line);
+    else for (const line of errorReportLines(failure, this.#out.paint)) this.#print(line);
   }
 
   exited(how: string, againMs: number): void {
     if (this.#out.isJson) this.#out.jsonLine({ event: "exited", how, againMs });
     else
-      this.#say(
+      this.#print(
         `The services process ${how}. It will be restarted, and its invocations will resume.`,
         "yellow",
       );
@@ -149,7 +149,7 @@ export class DevReporter {
 
   warning(message: string): void {
     if (this.#out.isJson) this.#out.jsonLine({ event: "warning", message });
-    else this.#say(shownLine(message), "yellow");
+    else this.#print(formatLine(message), "yellow");
   }
 
   line(stream: "stdout" | "stderr", line: string): void {
@@ -161,12 +161,12 @@ export class DevReporter {
     if (this.#out.isJson) this.#out.jsonLine({ event: "stopped" });
   }
 
-  #say(text: string, style?: Style): void {
-    const shown = style === undefined ? text : this.#out.paint(style, text);
-    this.#out.print(`${this.#prefix("holdfast", "green")}${shown}`);
+  #print(text: string, style?: TextStyle): void {
+    const formatted = style === undefined ? text : this.#out.paint(style, text);
+    this.#out.print(`${this.#prefix("holdfast", "green")}${formatted}`);
   }
 
-  #prefix(name: "holdfast" | "services", style: Style): string {
+  #prefix(name: "holdfast" | "services", style: TextStyle): string {
     return this.#out.paint(style, `${name} │ `);
   }
 

@@ -6,7 +6,7 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import type { AdminClient } from "@holdfast/client";
 
-import { failureOf } from "../failure.ts";
+import { toErrorReport } from "../failure.ts";
 import { untilAborted } from "../server/stop-signal.ts";
 import { lastPort, rememberPort } from "./dev-directory.ts";
 import type { DevReporter } from "./dev-reporter.ts";
@@ -32,13 +32,13 @@ const AGAIN_MS_MAX = 5_000;
 /** The restart backoff is reset after a process has run for this long. */
 const HEALTHY_MS = 10_000;
 
-type Ended =
+type RunEnd =
   | { readonly why: "stopped" }
   | { readonly why: "changed" }
   | { readonly why: "exited"; readonly how: string };
 
 /** Information about one run of the services process, for use in messages. */
-type Life = { readonly began: number; readonly pid: number | undefined };
+type ProcessRun = { readonly began: number; readonly pid: number | undefined };
 
 export class DevSession {
   readonly #options: DevSessionOptions;
@@ -72,7 +72,7 @@ export class DevSession {
   }
 
   /** Runs the services process once. Resolves after the process has exited. */
-  async #runOnce(began: number): Promise<Ended> {
+  async #runOnce(began: number): Promise<RunEnd> {
     const { file, directory, variables, reporter, stop } = this.#options;
     this.#options.onLoad();
     const services = new ServicesProcess({
@@ -85,18 +85,18 @@ export class DevSession {
     });
     using interrupted = new Interruption(stop);
     const changed = this.#untilChanged(interrupted.signal);
-    const stopped = untilAborted(stop).then((): Ended => ({ why: "stopped" }));
+    const stopped = untilAborted(stop).then((): RunEnd => ({ why: "stopped" }));
     const outcome = await Promise.race([services.started, changed, stopped]);
     if ("kind" in outcome) await this.#report(outcome, { began, pid: services.pid });
     // If the file failed to load, ignore the process exit and wait for the file to change before restarting.
     const isReady = "kind" in outcome && outcome.kind === "ready";
-    const exited = services.exited.then((how): Ended => ({ why: "exited", how }));
+    const exited = services.exited.then((how): RunEnd => ({ why: "exited", how }));
     const ended = await Promise.race([changed, stopped, ...(isReady ? [exited] : [])]);
     await services.stop(isReady && ended.why === "stopped" ? DRAIN_MS.stop : DRAIN_MS.reload);
     return ended;
   }
 
-  async #untilChanged(signal: AbortSignal): Promise<Ended> {
+  async #untilChanged(signal: AbortSignal): Promise<RunEnd> {
     const files = await this.#files.change(signal);
     if (files === undefined) return { why: "stopped" };
     this.#options.reporter.changed(files);
@@ -104,7 +104,7 @@ export class DevSession {
     return { why: "changed" };
   }
 
-  async #report(outcome: StartOutcome, life: Life): Promise<void> {
+  async #report(outcome: StartOutcome, life: ProcessRun): Promise<void> {
     const { reporter, stop } = this.#options;
     if (outcome.kind === "failed") {
       reporter.fileFailed(outcome.error);
@@ -113,11 +113,11 @@ export class DevSession {
     try {
       await this.#register(outcome, life);
     } catch (error) {
-      if (!stop.aborted) reporter.refused(failureOf(error));
+      if (!stop.aborted) reporter.refused(toErrorReport(error));
     }
   }
 
-  async #register(outcome: StartOutcome & { readonly kind: "ready" }, life: Life): Promise<void> {
+  async #register(outcome: StartOutcome & { readonly kind: "ready" }, life: ProcessRun): Promise<void> {
     const { admin, reporter, data, ingressUrl } = this.#options;
     const { url, port } = outcome;
     if (port !== this.#port && this.#port !== 0) reporter.moved(this.#port, port);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { loadProject, writeFiles, type Files } from "../testing/load-project.ts";
-import { fileError } from "./file-error.ts";
+import { toFileError } from "./file-error.ts";
 import type { FileError } from "./messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
 
@@ -107,7 +107,7 @@ test("the error for a file without services lists its exports", async () => {
 });
 
 test("a thrown value that is not an Error is shown as is", () => {
-  assert.deepEqual(fileError("a text", "/"), { message: "The file threw a text", places: [] });
+  assert.deepEqual(toFileError("a text", "/"), { message: "The file threw a text", places: [] });
 });
 
 test("definitions are found in exports and exported arrays, without duplicates", async () => {

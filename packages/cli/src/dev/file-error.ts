@@ -6,19 +6,19 @@ import { fileURLToPath } from "node:url";
 import { withCauses } from "@holdfast/protocol";
 
 import { GENERATED_SOURCE } from "../loader/generated-modules.ts";
-import { failedImportOf } from "../loader/module-hooks.ts";
+import { findFailedImport } from "../loader/module-hooks.ts";
 import type { FileError } from "./messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
 
 const PLACES_SHOWN = 8;
 
-export function fileError(error: unknown, directory: string): FileError {
+export function toFileError(error: unknown, directory: string): FileError {
   if (!(error instanceof Error)) return { message: `The file threw ${String(error)}`, places: [] };
   const lines = (error.stack ?? `${error.name}: ${error.message}`).split("\n");
   const firstFrame = lines.findIndex((line) => /^\s+at /.test(line));
   const head = firstFrame === -1 ? lines : lines.slice(0, firstFrame);
   const frames = firstFrame === -1 ? [] : lines.slice(firstFrame);
-  const hint = hintFor(error);
+  const hint = errorHint(error);
   return {
     message: withoutUrls(withCauses(head.join("\n").trim(), error), directory),
     places: frames
@@ -43,9 +43,9 @@ function withoutUrls(line: string, directory: string): string {
   return paths.replaceAll(own, relative(directory, own) || "");
 }
 
-function hintFor(error: Error): string | undefined {
+function errorHint(error: Error): string | undefined {
   const code = "code" in error ? error.code : undefined;
-  const failed = failedImportOf(error);
+  const failed = findFailedImport(error);
   if (failed !== undefined && (code === "ERR_MODULE_NOT_FOUND" || code === "MODULE_NOT_FOUND"))
     return missingPackageHint(failed);
   if (code === "ERR_REQUIRE_ASYNC_MODULE")

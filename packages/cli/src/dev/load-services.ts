@@ -3,11 +3,11 @@ import { registerHooks } from "node:module";
 import { basename } from "node:path";
 import { pathToFileURL } from "node:url";
 
-import { endpointOf, type Servable } from "@holdfast/protocol";
+import { ENDPOINT_FACTORY, type Servable } from "@holdfast/protocol";
 import type * as Sdk from "@holdfast/sdk";
 
 import { registerProject } from "../loader/module-hooks.ts";
-import type { OnFile } from "../loader/projects.ts";
+import type { FileListener } from "../loader/projects.ts";
 
 /** The SDK's package name when installed, and its name in a checkout. */
 const SDK_NAMES: readonly string[] = ["holdfast", "@holdfast/sdk"];
@@ -22,7 +22,7 @@ const IMPORTER: string = "data:text/javascript,export const load = (url) => impo
  * Finds the copy of the SDK that the user's file imports. That copy must also serve the file, because the SDK recognizes
  * definitions and errors by their classes.
  */
-export class UsedSdk {
+export class ImportedSdk {
   #url: string | undefined;
   readonly #hooks = registerHooks({
     resolve: (specifier, context, next) => {
@@ -46,13 +46,16 @@ export class UsedSdk {
  * `onFile` is called for every file that the services depend on, except the files of installed packages. Call this function
  * only once per process, because the module hooks stay registered for dynamic imports.
  */
-export async function loadServices(file: string, onFile: OnFile = () => {}): Promise<readonly Servable[]> {
+export async function loadServices(
+  file: string,
+  onFile: FileListener = () => {},
+): Promise<readonly Servable[]> {
   await registerProject(file, onFile);
-  const exports = await exportsOf(file);
+  const exports = await importExports(file);
   const candidates: unknown[] = Object.values(exports).flatMap((value: unknown) => value);
   const services = new Set(candidates.filter(isServable));
   if (services.size > 0) return [...services];
-  if (candidates.some(isOfRestate))
+  if (candidates.some(isRestateService))
     throw new NoServicesError(
       `${basename(file)} exports Restate SDK services, which holdfast dev cannot run and holdfast check cannot replay without executing steps. ` +
         "Start each version at its own URL and register it. In-flight invocations stay on their version until they complete",
@@ -67,7 +70,7 @@ export async function loadServices(file: string, onFile: OnFile = () => {}): Pro
   );
 }
 
-export async function exportsOf(file: string): Promise<Readonly<Record<string, unknown>>> {
+export async function importExports(file: string): Promise<Readonly<Record<string, unknown>>> {
   const { load } = (await import(IMPORTER)) as {
     load(url: string): Promise<Readonly<Record<string, unknown>>>;
   };
@@ -89,7 +92,7 @@ export class NoServicesError extends Error {
  * Returns true for a definition from Restate's SDK, which has a name and keeps its handlers under `service`, `object` or
  * `workflow`.
  */
-function isOfRestate(value: unknown): boolean {
+function isRestateService(value: unknown): boolean {
   const { name, service, object, workflow } = (value ?? {}) as Readonly<Record<string, unknown>>;
   return typeof name === "string" && typeof (service ?? object ?? workflow) === "object";
 }
@@ -98,7 +101,7 @@ function isServable(value: unknown): value is Servable {
   return (
     (typeof value === "object" || typeof value === "function") &&
     value !== null &&
-    endpointOf in value &&
-    typeof value[endpointOf] === "function"
+    ENDPOINT_FACTORY in value &&
+    typeof value[ENDPOINT_FACTORY] === "function"
   );
 }

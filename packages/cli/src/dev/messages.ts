@@ -9,13 +9,13 @@ export type FileError = {
   readonly hint?: string;
 };
 
-export type FromServices =
+export type FromServicesMessage =
   /** A file was read. `stamp` identifies its version. */
   | { readonly kind: "imported"; readonly file: string; readonly stamp: string }
   | { readonly kind: "ready"; readonly url: string; readonly port: number }
   | { readonly kind: "failed"; readonly error: FileError };
 
-export type ToServices = { readonly kind: "stop"; readonly drainMs: number };
+export type ToServicesMessage = { readonly kind: "stop"; readonly drainMs: number };
 
 /**
  * The drain timeouts for running steps, in milliseconds. Interrupted steps are executed again. The reload timeout is short

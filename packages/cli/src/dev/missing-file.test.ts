@@ -4,12 +4,12 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { runHere } from "../testing/run-here.ts";
+import { runInProcess } from "../testing/run-here.ts";
 
 test("dev suggests an existing services file if the given file is missing", async () => {
   using directory = new TemporaryDirectory();
   const hintFor = async (file: string) => {
-    const { code, stderr } = await runHere(["dev", file, "--json"], { directory: directory.path });
+    const { code, stderr } = await runInProcess(["dev", file, "--json"], { directory: directory.path });
     assert.equal(code, 3);
     return JSON.parse(stderr).hint;
   };

@@ -20,8 +20,8 @@ const PATH_ENTRY = /"([^"\n]+)"\s*:\s*\[\s*"([^"\n]*)"/g;
 export function missingPackageHint({ specifier, importer }: FailedImport): string | undefined {
   if (/^(\.|file:)/.test(specifier) || isAbsolute(specifier)) return undefined;
   const name = specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
-  const folders = foldersAbove(importer);
-  if (!PACKAGE_NAME.test(name) || configsIn(folders).some((config) => isAliasIn(config, name))) {
+  const folders = parentFolders(importer);
+  if (!PACKAGE_NAME.test(name) || findConfigs(folders).some((config) => isPathAlias(config, name))) {
     return (
       `"${specifier}" looks like an alias, but matches no file. Check "paths" and "baseUrl" in the tsconfig.json nearest to the ` +
       'importing file, or "imports" in package.json. Bundler aliases are not supported.'
@@ -29,14 +29,14 @@ export function missingPackageHint({ specifier, importer }: FailedImport): strin
   }
   if (folders.some((folder) => existsSync(join(folder, "node_modules", name))))
     return `The package ${name} is installed, but does not contain this file. If it is a workspace package, build it first.`;
-  const isListed = folders.some((folder) => textOf(join(folder, "package.json")).includes(`"${name}":`));
+  const isListed = folders.some((folder) => readText(join(folder, "package.json")).includes(`"${name}":`));
   return isListed
     ? "The package is listed in package.json. Install the dependencies: npm install"
     : `Install the package: npm install ${name}`;
 }
 
-function isAliasIn(config: string, name: string): boolean {
-  const text = textOf(config);
+function isPathAlias(config: string, name: string): boolean {
+  const text = readText(config);
   const baseUrl = /"baseUrl"\s*:\s*"([^"]*)"/.exec(text)?.[1];
   const base = resolve(dirname(config), baseUrl ?? ".");
   const isThere = (path: string): boolean =>
@@ -50,29 +50,29 @@ function isAliasIn(config: string, name: string): boolean {
   });
 }
 
-function configsIn(folders: readonly string[]): readonly string[] {
+function findConfigs(folders: readonly string[]): readonly string[] {
   const configs = new Set(
     folders.flatMap((folder) =>
-      namesIn(folder)
+      listFolder(folder)
         .filter((name) => CONFIG_NAME.test(name))
         .map((name) => join(folder, name)),
     ),
   );
   // The loop also visits the configs that it adds.
   for (const config of configs) {
-    const extended = /"extends"\s*:\s*(\[[^\]]*|"[^"]*")/.exec(textOf(config))?.[1] ?? "";
+    const extended = /"extends"\s*:\s*(\[[^\]]*|"[^"]*")/.exec(readText(config))?.[1] ?? "";
     for (const [, path = ""] of extended.matchAll(/"(\.[^"]*?)(?:\.json)?"/g))
       configs.add(resolve(dirname(config), `${path}.json`));
   }
   return [...configs];
 }
 
-function foldersAbove(path: string): readonly string[] {
+function parentFolders(path: string): readonly string[] {
   const folder = dirname(path);
-  return folder === path ? [] : [folder, ...foldersAbove(folder)];
+  return folder === path ? [] : [folder, ...parentFolders(folder)];
 }
 
-function namesIn(folder: string): readonly string[] {
+function listFolder(folder: string): readonly string[] {
   try {
     return readdirSync(folder);
   } catch {
@@ -80,7 +80,7 @@ function namesIn(folder: string): readonly string[] {
   }
 }
 
-function textOf(file: string): string {
+function readText(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch {

@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 
 import { selfCommand } from "../shared/self-command.ts";
-import type { FileError, FromServices, ToServices } from "./messages.ts";
+import type { FileError, FromServicesMessage, ToServicesMessage } from "./messages.ts";
 
 /** The time that the process has to exit after the drain timeout, in milliseconds. */
 const EXIT_MS_MAX = 2_000;
@@ -34,8 +34,8 @@ export class ServicesProcess {
 
   constructor(options: ServicesProcessOptions) {
     const { file: program, args } = selfCommand();
-    const words = ["dev-services", options.file, "--port", String(options.port)];
-    this.#child = spawn(program, [...args, ...words], {
+    const argv = ["dev-services", options.file, "--port", String(options.port)];
+    this.#child = spawn(program, [...args, ...argv], {
       cwd: options.directory,
       env: options.variables,
       stdio: ["ignore", "pipe", "pipe", "ipc"],
@@ -52,7 +52,7 @@ export class ServicesProcess {
 
   /** Stops the process. Resolves after it has exited. */
   async stop(drainMs: number): Promise<void> {
-    const stop: ToServices = { kind: "stop", drainMs };
+    const stop: ToServicesMessage = { kind: "stop", drainMs };
     if (this.#child.connected) this.#child.send(stop, () => {});
     else this.#child.kill("SIGTERM");
     const timer = setTimeout(() => this.#child.kill("SIGKILL"), drainMs + EXIT_MS_MAX);
@@ -62,7 +62,7 @@ export class ServicesProcess {
 
   async #untilStarted({ onImported }: ServicesProcessOptions): Promise<StartOutcome> {
     const outcome = new Promise<StartOutcome>((resolve) => {
-      this.#child.on("message", (message: FromServices) => {
+      this.#child.on("message", (message: FromServicesMessage) => {
         if (message.kind === "imported") onImported(message.file, message.stamp);
         else resolve(message);
       });

@@ -4,7 +4,7 @@ import { dirname, join, relative, sep } from "node:path";
 
 import type TypeScript from "typescript";
 
-import { typescript } from "../loader/typescript.ts";
+import { loadTypeScript } from "../loader/typescript.ts";
 import { isCompilerOlderThan } from "./compiler-version.ts";
 
 export type CompilerSettings = {
@@ -24,7 +24,7 @@ export type CompilerSettings = {
 
 /** Follows `extends` and `references`. Errors in a tsconfig are left to the project's own compiler. */
 export function readCompilerSettings(tsconfig: string, directory: string): CompilerSettings {
-  const ts = typescript();
+  const ts = loadTypeScript();
   const local = (path: string): string => relative(directory, path).replaceAll(sep, "/");
   const filesOf = ({ fileNames }: TypeScript.ParsedCommandLine): readonly string[] =>
     fileNames.map(local).filter((path) => !path.startsWith("..") && !path.endsWith(".d.ts"));
@@ -82,7 +82,7 @@ function commonDirectory(files: readonly string[]): string {
 }
 
 function parse(path: string): TypeScript.ParsedCommandLine {
-  const ts = typescript();
+  const ts = loadTypeScript();
   const source = ts.readJsonConfigFile(path, (file) => ts.sys.readFile(file));
   return ts.parseJsonSourceFileConfigFileContent(source, ts.sys, dirname(path), undefined, path);
 }

@@ -4,8 +4,8 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import type { ProjectInfo } from "./inspect-project.ts";
-import { readManifest } from "./manifest.ts";
-import { ancestors } from "./project-directory.ts";
+import { readPackageJson } from "./manifest.ts";
+import { ancestorDirectories } from "./project-directory.ts";
 
 const FORMATTERS = { prettier: ["--write"], oxfmt: [], "@biomejs/biome": ["check", "--write"] };
 const TIMEOUT_MS = 60_000;
@@ -15,11 +15,11 @@ export function formatSources({ directory, dependencies }: ProjectInfo, files: r
   if (files.length === 0) return;
   for (const [name, args] of Object.entries(FORMATTERS)) {
     if (!dependencies.has(name)) continue;
-    const installed = ancestors(directory)
+    const installed = ancestorDirectories(directory)
       .map((each) => join(each, "node_modules", name))
       .find(existsSync);
     if (installed === undefined) continue;
-    const bin = readManifest(installed)?.["bin"] ?? {};
+    const bin = readPackageJson(installed)?.["bin"] ?? {};
     const program = join(installed, typeof bin === "string" ? bin : String(Object.values(bin)[0]));
     spawnSync(process.execPath, [program, ...args, ...files], {
       cwd: directory,

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { readCompilerSettings, type CompilerSettings } from "./compiler-settings.ts";
-import { dependencyNames, ownScripts, readManifest, type Manifest } from "./manifest.ts";
+import { dependencyNames, existingScripts, readPackageJson, type PackageJson } from "./manifest.ts";
 import { workspaceRoot } from "./package-commands.ts";
 import { listSources } from "./project-directory.ts";
 
@@ -12,7 +12,7 @@ const DEPENDENCIES_ONLY = /^(private|packageManager|(dev)?[dD]ependencies)$/;
 
 export type ProjectInfo = {
   readonly directory: string;
-  readonly manifest: Manifest;
+  readonly manifest: PackageJson;
   readonly scripts: Readonly<Record<string, string>>;
   /** The packages that the project or the root of its workspace depends on. */
   readonly dependencies: ReadonlySet<string>;
@@ -24,7 +24,7 @@ export type ProjectInfo = {
 };
 
 export function inspectProject(directory: string): ProjectInfo {
-  const manifest = readManifest(directory) ?? { private: true };
+  const manifest = readPackageJson(directory) ?? { private: true };
   const root = workspaceRoot(directory) ?? directory;
   const sources = listSources(directory);
   const tsconfig = (sources.length === 0 ? [directory] : [directory, root])
@@ -36,8 +36,8 @@ export function inspectProject(directory: string): ProjectInfo {
   return {
     directory,
     manifest: canSetType ? { type: "module", ...manifest } : manifest,
-    scripts: ownScripts(manifest),
-    dependencies: new Set([...dependencyNames(manifest), ...dependencyNames(readManifest(root))]),
+    scripts: existingScripts(manifest),
+    dependencies: new Set([...dependencyNames(manifest), ...dependencyNames(readPackageJson(root))]),
     sources,
     compiler: tsconfig === undefined ? undefined : readCompilerSettings(tsconfig, directory),
     isEmpty,

@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { readManifest } from "./manifest.ts";
-import { ancestors, readText } from "./project-directory.ts";
+import { readPackageJson } from "./manifest.ts";
+import { ancestorDirectories, readText } from "./project-directory.ts";
 
 /** npm comes last, because an accidental `npm install` leaves its lock file in the projects of other managers. */
 const MANAGERS = {
@@ -27,8 +27,8 @@ export type PackageManager = {
 export function findPackageManager(directory: string, userAgent = ""): PackageManager {
   const root = workspaceRoot(directory) ?? directory;
   const name =
-    declaredIn(directory) ??
-    declaredIn(root) ??
+    declaredManager(directory) ??
+    declaredManager(root) ??
     NAMES.find((each) => userAgent.startsWith(`${each}/`)) ??
     "npm";
   const isModernYarn = name === "yarn" && /^__metadata:/m.test(readText(join(root, "yarn.lock")) ?? "");
@@ -40,10 +40,10 @@ export function findPackageManager(directory: string, userAgent = ""): PackageMa
 }
 
 export function workspaceRoot(directory: string): string | undefined {
-  return ancestors(directory).find(isWorkspaceRoot);
+  return ancestorDirectories(directory).find(isWorkspaceRoot);
 }
 
-export function addCommand(
+export function addPackagesCommand(
   { name, rootOptions }: PackageManager,
   packages: readonly string[],
   kind?: "dev" | "optional",
@@ -52,7 +52,7 @@ export function addCommand(
   return [name, add, ...(kind === undefined ? [] : [flag + kind]), ...rootOptions, ...packages].join(" ");
 }
 
-export function runCommand({ name }: PackageManager, script: string): string {
+export function runScriptCommand({ name }: PackageManager, script: string): string {
   // `bun test` starts Bun's own test runner instead of the script.
   return script === "test" && name !== "bun" ? `${name} test` : `${name} run ${script}`;
 }
@@ -60,14 +60,14 @@ export function runCommand({ name }: PackageManager, script: string): string {
 function isWorkspaceRoot(directory: string): boolean {
   if (existsSync(join(directory, "pnpm-workspace.yaml"))) return true;
   try {
-    return readManifest(directory)?.["workspaces"] !== undefined;
+    return readPackageJson(directory)?.["workspaces"] !== undefined;
   } catch {
     return false; // An unreadable package.json in a parent directory does not concern the project.
   }
 }
 
-function declaredIn(directory: string): Name | undefined {
-  const { packageManager, devEngines } = (readManifest(directory) ?? {}) as {
+function declaredManager(directory: string): Name | undefined {
+  const { packageManager, devEngines } = (readPackageJson(directory) ?? {}) as {
     packageManager?: string;
     devEngines?: { packageManager?: { name?: string } | { name?: string }[] };
   };

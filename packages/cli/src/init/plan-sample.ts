@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join, posix } from "node:path";
 
 import type { ProjectInfo } from "./inspect-project.ts";
-import { ancestors, readText } from "./project-directory.ts";
+import { ancestorDirectories, readText } from "./project-directory.ts";
 
 /** "other" is a runner for which there is no template, or one that cannot load the sample. */
 type Runner = "node" | "vitest" | "jest" | "bun" | "other";
@@ -20,7 +20,7 @@ export type SampleTest = {
   readonly skipsTypeCheck?: boolean;
 };
 
-export type Sample = {
+export type SamplePlan = {
   readonly services: string;
   readonly isTypeScript: boolean;
   /** True if the files use `require`, because Jest runs JavaScript as CommonJS. */
@@ -37,12 +37,12 @@ const RUNNER_COMMANDS = [
 const TEST_FILE = /\.(test|spec)\.[cm]?[jt]sx?$/;
 const TYPESCRIPT_FILE = /\.[cm]?tsx?$/;
 
-export function planSample(project: ProjectInfo): Sample {
+export function planSample(project: ProjectInfo): SamplePlan {
   const { manifest, compiler, sources } = project;
   const isModule = manifest.type === "module";
   const isTypeScript =
     project.isEmpty || compiler !== undefined || sources.some((path) => TYPESCRIPT_FILE.test(path));
-  const runner = runnerOf(project, isTypeScript);
+  const runner = detectRunner(project, isTypeScript);
   const usesRequire = runner === "jest" && !isTypeScript && !isModule;
   // A plain `node --test` may collect the sample, and it rejects `import` in a .ts file of a CommonJS package.
   const isLoadable = (runner !== "node" && runner !== "other") || manifest.type !== "commonjs";
@@ -77,7 +77,7 @@ function servicesPath({ directory, compiler, scripts, sources }: ProjectInfo, ex
   }
 }
 
-function runnerOf(project: ProjectInfo, isTypeScript: boolean): Runner {
+function detectRunner(project: ProjectInfo, isTypeScript: boolean): Runner {
   const { scripts, dependencies, manifest, compiler } = project;
   const runner =
     runnerInScript(project) ??
@@ -151,7 +151,7 @@ function nodeTest(project: ProjectInfo, services: string, runner: "node" | "othe
   const compiles =
     compiler === undefined
       ? !TYPESCRIPT_FILE.test(ext) ||
-        !ancestors(project.directory).some((each) => existsSync(join(each, "tsconfig.json")))
+        !ancestorDirectories(project.directory).some((each) => existsSync(join(each, "tsconfig.json")))
       : compiler.allowsTsImports && compiler.types?.includes("node") === true;
   // Another runner must not collect this test. Its copy in the build output would fail too, because it imports a .ts file.
   // In both cases, the name matches no common pattern.

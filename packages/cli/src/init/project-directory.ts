@@ -10,14 +10,14 @@ export function readText(file: string): string | undefined {
 }
 
 /** Returns the directory and its ancestors, nearest first, up to the root of its Git repository. */
-export function ancestors(directory: string): readonly string[] {
+export function ancestorDirectories(directory: string): readonly string[] {
   const isTop = dirname(directory) === directory || existsSync(join(directory, ".git"));
-  return isTop ? [directory] : [directory, ...ancestors(dirname(directory))];
+  return isTop ? [directory] : [directory, ...ancestorDirectories(dirname(directory))];
 }
 
 /** Lists a package's JavaScript and TypeScript files as relative paths with "/". Omits nested packages and build output. */
 export function listSources(directory: string, depth = 0): readonly string[] {
-  const entries = entriesOf(directory);
+  const entries = listEntries(directory);
   if (depth > DEPTH_MAX || (depth > 0 && entries.some(({ name }) => name === "package.json"))) return [];
   return entries.flatMap((entry) => {
     const { name } = entry;
@@ -28,7 +28,7 @@ export function listSources(directory: string, depth = 0): readonly string[] {
   });
 }
 
-function entriesOf(directory: string): readonly Dirent[] {
+function listEntries(directory: string): readonly Dirent[] {
   try {
     return readdirSync(directory, { withFileTypes: true });
   } catch {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 
-import { runHere } from "../testing/run-here.ts";
+import { runInProcess } from "../testing/run-here.ts";
 
 function project(t, files = {}) {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-init-"));
@@ -17,7 +17,9 @@ function project(t, files = {}) {
     );
   }
   const init = async (path = ".") => {
-    const { code, stdout, stderr } = await runHere(["init", path, "--no-install", "--json"], { directory });
+    const { code, stdout, stderr } = await runInProcess(["init", path, "--no-install", "--json"], {
+      directory,
+    });
     return code === 0 ? JSON.parse(stdout) : { code, ...JSON.parse(stderr) };
   };
   return { init, read: (path, encoding = "utf8") => readFileSync(join(directory, path), encoding) };

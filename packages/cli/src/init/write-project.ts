@@ -4,10 +4,10 @@ import { dirname, join } from "node:path";
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { ProjectInfo } from "./inspect-project.ts";
-import { formatManifest } from "./manifest.ts";
-import type { Sample } from "./plan-sample.ts";
+import { formatPackageJson } from "./manifest.ts";
+import type { SamplePlan } from "./plan-sample.ts";
 import { readText } from "./project-directory.ts";
-import { IGNORED, servicesSource, testSource, TSCONFIG } from "./project-files.ts";
+import { GITIGNORE_ENTRIES, servicesSource, testSource, TSCONFIG } from "./project-files.ts";
 
 export type WrittenProject = {
   /** The project-relative paths of the files that were created or changed. */
@@ -17,7 +17,7 @@ export type WrittenProject = {
 };
 
 /** Adds the missing files and scripts to a project. Nothing is replaced, so it is safe to call this again. */
-export function writeProject(project: ProjectInfo, sample: Sample): WrittenProject {
+export function writeProject(project: ProjectInfo, sample: SamplePlan): WrittenProject {
   const { directory, manifest } = project;
   const exists = (path: string): boolean => existsSync(join(directory, path));
   const added: Record<string, string> = {};
@@ -36,10 +36,10 @@ export function writeProject(project: ProjectInfo, sample: Sample): WrittenProje
   const files = new Map<string, string | Buffer>();
   if (Object.keys(added).length > 0) {
     const updated = { ...manifest, scripts: { ...manifest.scripts, ...added } };
-    files.set("package.json", formatManifest(updated, readText(join(directory, "package.json"))));
+    files.set("package.json", formatPackageJson(updated, readText(join(directory, "package.json"))));
   }
   const ignored = exists(".gitignore") ? readFileSync(join(directory, ".gitignore")) : Buffer.alloc(0);
-  const addition = missingLines(ignored.toString(), IGNORED);
+  const addition = missingLines(ignored.toString(), GITIGNORE_ENTRIES);
   // The existing bytes are kept, because they may not be UTF-8.
   if (addition !== "") files.set(".gitignore", Buffer.concat([ignored, Buffer.from(addition)]));
   if (isFirstRun) files.set(sample.services, servicesSource(sample));

@@ -3,10 +3,10 @@ import type { Client } from "@holdfast/client";
 import {
   actionFields,
   actionInfo,
-  capitalized,
+  capitalize,
   groupQuestions,
-  restartQuestionsOf,
-  shownLine,
+  readRestartQuestions,
+  formatLine,
   type BulkRequest,
   type InvocationAction,
   type InvocationActionRequest,
@@ -14,17 +14,17 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { confirmOption, changeOptions, type OptionSpecs, type ValuesOf } from "../command.ts";
+import { confirmOption, changeOptions, type OptionSpecs, type OptionValues } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { failureLines, failureOf } from "../failure.ts";
+import { errorReportLines, toErrorReport } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 import { fullTime } from "../output/time.ts";
 import { readCount } from "../shared/read-option.ts";
-import { noteRest, runBulk, showSteps, type Report } from "./bulk-run.ts";
+import { showBulkDetails, runBulk, showRestartSteps, type BulkReport } from "./bulk-run.ts";
 import { filterOptions } from "./filter-options.ts";
-import { planText } from "./restart-plan.ts";
-import { questionLines, type CommandLine } from "./restart-questions.ts";
-import { selectionOf, type Selection } from "./selection.ts";
+import { formatRestartPlan } from "./restart-plan.ts";
+import { restartQuestionLines, type CommandLine } from "./restart-questions.ts";
+import { selectInvocations, type InvocationSelection } from "./selection.ts";
 import { showSummaries } from "./summary-table.ts";
 
 export const selectionOptions = {
@@ -35,7 +35,7 @@ export const selectionOptions = {
   ...changeOptions,
 } as const satisfies OptionSpecs;
 
-type SelectionValues = ValuesOf<typeof selectionOptions>;
+type SelectionValues = OptionValues<typeof selectionOptions>;
 
 /** An action as entered on the command line, with the client and output that it uses. */
 type Action = {
@@ -53,7 +53,7 @@ type Action = {
 type Job = {
   readonly requests: readonly BulkRequest[];
   /** The given ids that do not exist. */
-  readonly unknown: Report["failed"];
+  readonly unknown: BulkReport["failed"];
   /** True if `--status` was not given. The request then filters by the statuses that the action applies to. */
   readonly hasUsualStatuses?: boolean;
   readonly isPlanShown?: boolean;
@@ -65,32 +65,36 @@ const IDS_MAX = 1_000;
 /** The number of ids that are looked up concurrently. */
 const LOOKUPS = 20;
 
-export async function act(
+export async function applyAction(
   action: Action,
   args: readonly string[],
   options: SelectionValues,
 ): Promise<ExitCode> {
   const { client, out } = action;
-  const selection = await selectionOf(args, options, { client, now: out.now });
+  const selection = await selectInvocations(args, options, { client, now: out.now });
   if (selection.kind === "filter")
-    return onFilter(action, filterJob(action, selection, args, options), options);
+    return runFiltered(action, filterJob(action, selection, args, options), options);
   const { ids } = selection;
   const [only = "", other] = ids;
-  if (other === undefined) return onOne(action, only, options).catch((error) => showQuestions(action, error));
+  if (other === undefined)
+    return runSingle(action, only, options).catch((error) => showQuestions(action, error));
   if (options["dry-run"]) return dryRun(action, await namedJob(action, ids));
-  const question = questionFor(action, ids.length);
-  if (!options.yes && !(await out.confirm(question))) return declined(out);
-  return onEach(action, await namedJob(action, ids));
+  const question = confirmationText(action, ids.length);
+  if (!options.yes && !(await out.confirm(question))) return reportDeclined(out);
+  return runListed(action, await namedJob(action, ids));
 }
 
 /** Reports a restart that has open questions. Rethrows any other error. */
 function showQuestions({ command, out }: Action, error: unknown): ExitCode {
-  const questions = restartQuestionsOf(error);
+  const questions = readRestartQuestions(error);
   if (questions.length === 0 || out.isJson) throw error;
-  const { hint: _, ...failure } = failureOf(error);
+  const { hint: _, ...failure } = toErrorReport(error);
   const { invocationId, questionCount } = failure.details ?? {};
   const view = { command, id: String(invocationId), hasMore: Number(questionCount) > questions.length };
-  out.error([...failureLines(failure, out.paintNote), ...questionLines(groupQuestions(questions), view)]);
+  out.error([
+    ...errorReportLines(failure, out.paintNote),
+    ...restartQuestionLines(groupQuestions(questions), view),
+  ]);
   return failure.exitCode;
 }
 
@@ -98,67 +102,67 @@ function isFromFailure({ fields }: Action): boolean {
   return typeof fields["fromCommand"] === "string";
 }
 
-function questionFor({ name }: Action, count: number): string {
-  return `${capitalized(name)} ${count} ${count === 1 ? "invocation" : "invocations"}?`;
+function confirmationText({ name }: Action, count: number): string {
+  return `${capitalize(name)} ${count} ${count === 1 ? "invocation" : "invocations"}?`;
 }
 
-async function onOne(action: Action, id: string, options: SelectionValues): Promise<ExitCode> {
+async function runSingle(action: Action, id: string, options: SelectionValues): Promise<ExitCode> {
   const { client, out } = action;
   const { invocations } = client.admin;
   const isAsked = out.isInteractive && !options.yes;
   const isDryRun = options["dry-run"];
   const planned =
     action.name === "restart" && (isDryRun || isAsked)
-      ? await invocations.restart(id, { ...fieldsFor(action, "one"), dryRun: true })
+      ? await invocations.restart(id, { ...requestFields(action, "one"), dryRun: true })
       : undefined;
-  const cautions = planned === undefined ? [] : planText(planned, isDryRun, isFromFailure(action));
-  for (const caution of cautions) out.note(shownLine(caution));
+  const cautions = planned === undefined ? [] : formatRestartPlan(planned, isDryRun, isFromFailure(action));
+  for (const caution of cautions) out.note(formatLine(caution));
   // A bulk request cannot carry an input or command numbers, so with those fields the dry run uses the single-invocation plan.
   const isSingle = ["input", "result", "keep", "rerun", "repeatSteps"].some(
     (field) => field in action.fields,
   );
   if (isDryRun && planned !== undefined && isSingle) {
-    out.result(planned, () => out.print(sentence(action, planned)));
+    out.result(planned, () => out.print(resultText(action, planned)));
     return ExitCode.ok;
   }
   if (isDryRun) {
     const { id: whole } = await invocations.get(id);
     return dryRun(action, {
-      requests: [requestOf(action, { ids: [whole] })],
+      requests: [toBulkRequest(action, { ids: [whole] })],
       unknown: [],
       isPlanShown: true,
     });
   }
-  if (cautions.length > 0 && !(await out.confirm(`${capitalized(action.name)} the invocation?`)))
-    return declined(out);
-  await actOnOne(action, id);
+  if (cautions.length > 0 && !(await out.confirm(`${capitalize(action.name)} the invocation?`)))
+    return reportDeclined(out);
+  await applyActionToOne(action, id);
   return ExitCode.ok;
 }
 
-export async function actOnOne(action: Action, id: string): Promise<void> {
+export async function applyActionToOne(action: Action, id: string): Promise<void> {
   const { name, client, out } = action;
-  const response = await client.admin.invocations.act(id, name, fieldsFor(action, "one"));
-  out.result(response, () => out.print(sentence(action, response)));
+  const response = await client.admin.invocations.act(id, name, requestFields(action, "one"));
+  out.result(response, () => out.print(resultText(action, response)));
 }
 
-function fieldsFor({ name, fields }: Action, about: "one" | "many"): InvocationActionRequest {
+function requestFields({ name, fields }: Action, about: "one" | "many"): InvocationActionRequest {
   const known = actionFields(name, about).filter(([field]) => field in fields);
   return Object.fromEntries(known.map(([field]) => [field, fields[field]]));
 }
 
 /** Returns the action in the past tense, such as "cancelled" or "rescheduled to 12:00". */
-function pastOf({ name, fields, out }: Action): string {
+function pastTense({ name, fields, out }: Action): string {
   const { past, fields: known } = actionInfo(name);
   const [, time] = Object.entries(fields).find(([field]) => known[field]?.kind === "time") ?? [];
   return typeof time === "string" ? `${past} to ${fullTime(time, out.now)}` : past;
 }
 
-function sentence(action: Action, response: InvocationActionResponse): string {
+function resultText(action: Action, response: InvocationActionResponse): string {
   const { name } = action;
   const { unchanged } = actionInfo(name);
   const { id, outcome, newInvocationId, reason, dryRun: isDryRun } = response;
   const as = newInvocationId === undefined ? "" : ` as ${newInvocationId}`;
-  const done = `${pastOf(action)}${as}${reason === undefined ? "" : `: ${shownLine(reason)}`}`;
+  const done = `${pastTense(action)}${as}${reason === undefined ? "" : `: ${formatLine(reason)}`}`;
   if (isDryRun === true) return `${id} would be ${done}`;
   if (response.onlyResumed === true) return `${id} ${unchanged} and was resumed`;
   switch (outcome) {
@@ -171,8 +175,8 @@ function sentence(action: Action, response: InvocationActionResponse): string {
   }
 }
 
-function requestOf(action: Action, filter: BulkRequest["filter"]): BulkRequest {
-  return { ...fieldsFor(action, "many"), action: action.name, filter };
+function toBulkRequest(action: Action, filter: BulkRequest["filter"]): BulkRequest {
+  return { ...requestFields(action, "many"), action: action.name, filter };
 }
 
 /**
@@ -181,7 +185,7 @@ function requestOf(action: Action, filter: BulkRequest["filter"]): BulkRequest {
  */
 function filterJob(
   action: Action,
-  { filter }: Selection & { readonly kind: "filter" },
+  { filter }: InvocationSelection & { readonly kind: "filter" },
   args: readonly string[],
   options: SelectionValues,
 ): Job {
@@ -191,7 +195,7 @@ function filterJob(
     });
   }
   const limit = options.limit === undefined ? undefined : readCount(options.limit, "--limit", 0);
-  const request = requestOf(action, {
+  const request = toBulkRequest(action, {
     ...filter,
     status: filter.status ?? actionInfo(action.name).appliesTo,
   });
@@ -208,12 +212,12 @@ function filterJob(
  */
 async function namedJob(action: Action, ids: readonly string[]): Promise<Job> {
   const found: Array<{ readonly id: string; readonly createdAt: string }> = [];
-  const unknown: Array<Report["failed"][number]> = [];
+  const unknown: Array<BulkReport["failed"][number]> = [];
   const lookUp = async (id: string): Promise<void> => {
     try {
       found.push(await action.client.admin.invocations.get(id));
     } catch (error) {
-      const { error: code, message, exitCode } = failureOf(error);
+      const { error: code, message, exitCode } = toErrorReport(error);
       if (exitCode === ExitCode.unreachable) throw error;
       unknown.push({ id, code, message });
     }
@@ -224,40 +228,40 @@ async function namedJob(action: Action, ids: readonly string[]): Promise<Job> {
   const wholeIds = found.toSorted((a, b) => (a.createdAt < b.createdAt ? -1 : 1)).map(({ id }) => id);
   const requests: BulkRequest[] = [];
   for (let at = 0; at < wholeIds.length; at += IDS_MAX)
-    requests.push(requestOf(action, { ids: wholeIds.slice(at, at + IDS_MAX) }));
+    requests.push(toBulkRequest(action, { ids: wholeIds.slice(at, at + IDS_MAX) }));
   return { requests, unknown };
 }
 
-async function onFilter(action: Action, job: Job, options: SelectionValues): Promise<ExitCode> {
+async function runFiltered(action: Action, job: Job, options: SelectionValues): Promise<ExitCode> {
   const { out } = action;
   if (options["dry-run"]) return dryRun(action, job);
   if (!options.yes) {
     const plan = await preview(action, job);
-    if (plan.matched === 0) return nothing(action, job);
+    if (plan.matched === 0) return reportNoMatch(action, job);
     const isAllThere = action.name === "move" && plan.leftOutCount === plan.matched;
     if (isAllThere && action.fields["resume"] !== true) return showPlan(action, job, plan);
     if (plan.done === 0 && needsChoices(plan)) return showPlan(action, job, plan);
     if (out.isInteractive) {
       await showMatches(action, job);
-      showSteps(plan, out);
-      noteRest(plan, out, action.command);
+      showRestartSteps(plan, out);
+      showBulkDetails(plan, out, action.command);
     }
-    if (!(await out.confirm(questionFor(action, plan.done)))) return declined(out);
+    if (!(await out.confirm(confirmationText(action, plan.done)))) return reportDeclined(out);
   }
-  return onEach(action, job);
+  return runListed(action, job);
 }
 
-async function onEach(action: Action, job: Job): Promise<ExitCode> {
+async function runListed(action: Action, job: Job): Promise<ExitCode> {
   const { requests, unknown } = job;
   const { client, out } = action;
   const report = await runBulk(client, out, requests, unknown);
-  if (report.matched === 0 && !out.isJson) return nothing(action, job);
+  if (report.matched === 0 && !out.isJson) return reportNoMatch(action, job);
   out.result(report, () => {
     // Print each restarted invocation only if the user specified ids.
     const isNamed = requests.every(({ filter }) => filter.ids !== undefined);
     for (const { id, newInvocationId } of (isNamed ? report.restarted : undefined) ?? [])
-      out.print(`${id} ${pastOf(action)} as ${newInvocationId}`);
-    out.print(`${report.done} of ${report.matched} ${pastOf(action)}.`);
+      out.print(`${id} ${pastTense(action)} as ${newInvocationId}`);
+    out.print(`${report.done} of ${report.matched} ${pastTense(action)}.`);
     const [first] = report.restarted ?? [];
     if (first !== undefined && !isNamed)
       out.note(
@@ -265,34 +269,34 @@ async function onEach(action: Action, job: Job): Promise<ExitCode> {
       );
     // Other restarts would also repeat the invocations that this command has just restarted or created.
     const isRepeatable = report.done === 0 || (isFromFailure(action) && action.fields["repeat"] !== true);
-    noteRest(report, out, isRepeatable ? action.command : undefined);
+    showBulkDetails(report, out, isRepeatable ? action.command : undefined);
   });
   return report.failedCount > 0 || report.stopped !== undefined ? ExitCode.failed : ExitCode.ok;
 }
 
-function preview({ client, out }: Action, { requests, unknown }: Job): Promise<Report> {
-  const asked = requests.map((request) => ({ ...request, dryRun: true }));
-  return runBulk(client, out, asked, unknown);
+function preview({ client, out }: Action, { requests, unknown }: Job): Promise<BulkReport> {
+  const requested = requests.map((request) => ({ ...request, dryRun: true }));
+  return runBulk(client, out, requested, unknown);
 }
 
 async function dryRun(action: Action, job: Job): Promise<ExitCode> {
   return showPlan(action, job, await preview(action, job));
 }
 
-async function showPlan(action: Action, job: Job, plan: Report): Promise<ExitCode> {
+async function showPlan(action: Action, job: Job, plan: BulkReport): Promise<ExitCode> {
   const { out } = action;
-  if (plan.matched === 0 && !out.isJson) return nothing(action, job);
+  if (plan.matched === 0 && !out.isJson) return reportNoMatch(action, job);
   if (!out.isJson) await showMatches(action, job);
   out.result(plan, () => {
-    if (job.isPlanShown !== true) showSteps(plan, out);
-    out.print(`${plan.done} would be ${pastOf(action)}.`);
-    noteRest(plan, out, action.command);
+    if (job.isPlanShown !== true) showRestartSteps(plan, out);
+    out.print(`${plan.done} would be ${pastTense(action)}.`);
+    showBulkDetails(plan, out, action.command);
   });
   return needsChoices(plan) ? ExitCode.failed : ExitCode.ok;
 }
 
 /** Returns true if a restart has open questions, or has stopped, for example because a choice matches no step. */
-function needsChoices({ action, questions, stopped }: Report): boolean {
+function needsChoices({ action, questions, stopped }: BulkReport): boolean {
   return action === "restart" && (questions !== undefined || stopped !== undefined);
 }
 
@@ -309,18 +313,18 @@ async function showMatches({ client, out }: Action, { requests }: Job): Promise<
   if (items.length === MATCHES_SHOWN) out.print("…");
 }
 
-function nothing(action: Action, { hasUsualStatuses = false }: Job): ExitCode {
+function reportNoMatch(action: Action, { hasUsualStatuses = false }: Job): ExitCode {
   const { out } = action;
   const looked = hasUsualStatuses
     ? ` Without --status, only these statuses match: ${actionInfo(action.name).appliesTo.join(", ")}.`
     : "";
   out.result({ action: action.name, matched: 0, done: 0, failedCount: 0, failed: [], finished: true }, () =>
-    out.print(`No matching invocations: nothing was ${pastOf(action)}.${looked}`),
+    out.print(`No matching invocations: nothing was ${pastTense(action)}.${looked}`),
   );
   return ExitCode.ok;
 }
 
-function declined(out: Output): ExitCode {
+function reportDeclined(out: Output): ExitCode {
   out.note("No changes were made.");
   return ExitCode.failed;
 }

@@ -9,16 +9,18 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { Context, OptionSpec, OptionSpecs } from "../command.ts";
+import type { CommandContext, OptionSpec, OptionSpecs } from "../command.ts";
 import { parseJson, readJson } from "../shared/json-input.ts";
 import { readDuration, readIndex } from "../shared/read-option.ts";
 
-type Given = Pick<Context, "args" | "environment"> & { readonly options: Readonly<Record<string, unknown>> };
+type ActionInput = Pick<CommandContext, "args" | "environment"> & {
+  readonly options: Readonly<Record<string, unknown>>;
+};
 
 type Reader = {
   /** The placeholder shown in the help. */
   readonly placeholder: string;
-  readonly read: (text: string, option: string, given: Given) => unknown;
+  readonly read: (text: string, option: string, provided: ActionInput) => unknown;
 };
 
 const READERS: Readonly<Record<Exclude<keyof ActionValues, "flag">, Reader>> = {
@@ -47,13 +49,13 @@ function withOption(action: InvocationAction): ReadonlyArray<ActionField & { nam
 }
 
 /** Returns the fields that follow the invocation ID as positional arguments. */
-export function fieldArguments(action: InvocationAction): ReadonlyArray<ActionField & { name: string }> {
+export function actionArguments(action: InvocationAction): ReadonlyArray<ActionField & { name: string }> {
   return Object.entries(actionInfo(action).fields).flatMap(([name, field]) =>
     field.isArgument === true ? { ...field, name } : [],
   );
 }
 
-export function fieldOptions(action: InvocationAction): OptionSpecs {
+export function actionOptions(action: InvocationAction): OptionSpecs {
   const specs = withOption(action).map(({ option, kind, help }): [string, OptionSpec] => [
     option,
     kind === "flag"
@@ -64,28 +66,28 @@ export function fieldOptions(action: InvocationAction): OptionSpecs {
 }
 
 /** Returns the request fields for the options that were given. */
-export async function readFields(
+export async function readActionFields(
   action: InvocationAction,
-  given: Given,
+  provided: ActionInput,
 ): Promise<Readonly<Record<string, unknown>>> {
   const fields: Record<string, unknown> = {};
-  const [id = "", ...texts] = given.args;
-  for (const [index, { name, kind }] of fieldArguments(action).entries())
+  const [id = "", ...texts] = provided.args;
+  for (const [index, { name, kind }] of actionArguments(action).entries())
     if (kind !== "flag")
-      fields[name] = await READERS[kind].read(texts[index] ?? "", name, { ...given, args: [id] });
+      fields[name] = await READERS[kind].read(texts[index] ?? "", name, { ...provided, args: [id] });
   for (const { name, option, kind, help, isRequired = false } of withOption(action)) {
-    const text = given.options[option];
+    const text = provided.options[option];
     if (text === true) fields[name] = true;
     else if (Array.isArray(text) && text.length > 0)
-      fields[name] = text.map((each: string) => readStep(each, `--${option}`, given));
+      fields[name] = text.map((each: string) => readStep(each, `--${option}`, provided));
     else if (typeof text === "string" && kind !== "flag")
-      fields[name] = await READERS[kind].read(text, `--${option}`, given);
+      fields[name] = await READERS[kind].read(text, `--${option}`, provided);
     if (isRequired && fields[name] === undefined)
       throw usageError(`holdfast invocations ${action} requires --${option}`, {
         hint: `--${option}: ${help}.`,
       });
   }
-  if ("input" in fields && !isOneId(given.args))
+  if ("input" in fields && !isOneId(provided.args))
     throw usageError("--input requires exactly one invocation ID", {
       hint: "To change input fields of several invocations, use --patch.",
     });
@@ -103,7 +105,7 @@ function readTime(text: string, option: string): string {
   });
 }
 
-function readEdit(edit: string, _: string, { args, options }: Given): ActionValues["editedResult"] {
+function readEdit(edit: string, _: string, { args, options }: ActionInput): ActionValues["editedResult"] {
   const [, which, text = ""] = /^([^=]+)=(.*)$/s.exec(edit) ?? [];
   if (which === undefined) {
     throw usageError(`--edit "${edit}" is not in the form N=JSON`, {
@@ -122,7 +124,7 @@ function readEdit(edit: string, _: string, { args, options }: Given): ActionValu
 }
 
 /** Digits are a command number. A name that consists of digits, or starts with a double quote, is written as a JSON string. */
-function readStep(text: string, option: string, { args }: Given): unknown {
+function readStep(text: string, option: string, { args }: ActionInput): unknown {
   if (!/^\d+$/.test(text)) return readStepName(text);
   if (isOneId(args)) return readIndex(text, option);
   throw usageError(`${option} with a command number requires exactly one invocation ID`, {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ACTION_HELP, ACTION_NAMES, actionInfo, INVOCATION_STATUSES } from "@holdfast/protocol";
 import { assertGenerated } from "@holdfast/testkit";
 
-import { fieldArguments, fieldOptions } from "./action-options.ts";
+import { actionArguments, actionOptions } from "./action-options.ts";
 
 const TYPES = {
   flag: "boolean",
@@ -57,10 +57,10 @@ test("docs/reference/http-api.md lists the actions and their fields", () => {
 test("docs/reference/cli.md lists the action commands and their options", () => {
   const rows = ACTION_NAMES.map((action) => {
     const { summary, description } = ACTION_HELP[action];
-    const options = Object.entries(fieldOptions(action)).map(
+    const options = Object.entries(actionOptions(action)).map(
       ([name, { value }]) => `\`--${name}${value === undefined ? "" : ` ${value}`}\``,
     );
-    const args = fieldArguments(action).map(({ name }) => name.toUpperCase());
+    const args = actionArguments(action).map(({ name }) => name.toUpperCase());
     return [
       `\`${["invocations", action, ...(args.length > 0 ? ["ID", ...args] : [])].join(" ")}\``,
       `${sentence(summary)} ${description}`,

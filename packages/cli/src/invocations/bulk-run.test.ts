@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { connect } from "@holdfast/client";
 
-import { failureOf } from "../failure.ts";
+import { toErrorReport } from "../failure.ts";
 import { served } from "../testing/command-harness.ts";
 import { runBulk } from "./bulk-run.ts";
 
@@ -12,7 +12,7 @@ test("losing the server during a bulk action yields a hint that the job continue
   const client = connect({ url: gone.url, adminUrl: gone.url });
   await gone.close();
   t.mock.method(client.admin.invocations, "bulk", async () => ({ id: "bulk_1", finished: false }));
-  const failure = await runBulk(client, { progress() {} }, [{ action: "restart" }], []).catch(failureOf);
+  const failure = await runBulk(client, { progress() {} }, [{ action: "restart" }], []).catch(toErrorReport);
   assert.equal(failure.error, "unreachable");
   assert.match(failure.hint, /^Do not repeat .* holdfast jobs describe bulk_1$/);
 });

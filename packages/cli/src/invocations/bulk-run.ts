@@ -1,15 +1,21 @@
 /** Runs a bulk action on the server, and reports its result. */
 import type { Client } from "@holdfast/client";
-import { counted, groupQuestions, shownLine, type BulkProgress, type BulkRequest } from "@holdfast/protocol";
+import {
+  countNoun,
+  groupQuestions,
+  formatLine,
+  type BulkProgress,
+  type BulkRequest,
+} from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
-import { failureOf } from "../failure.ts";
+import { toErrorReport } from "../failure.ts";
 import type { Output } from "../output/output.ts";
-import { questionLines, type CommandLine } from "./restart-questions.ts";
+import { restartQuestionLines, type CommandLine } from "./restart-questions.ts";
 
 /** The combined result of several bulk actions or their dry runs. */
-export type Report = Omit<BulkProgress, "id" | "startedAt">;
+export type BulkReport = Omit<BulkProgress, "id" | "startedAt">;
 
 const SHOWN_MAX = 10;
 
@@ -18,8 +24,8 @@ export async function runBulk(
   client: Client,
   out: Output,
   requests: readonly BulkRequest[],
-  known: Report["failed"],
-): Promise<Report> {
+  known: BulkReport["failed"],
+): Promise<BulkReport> {
   const done: BulkProgress[] = [];
   for (const request of requests)
     done.push(await untilFinished(client, out, await client.admin.invocations.bulk(request)));
@@ -53,10 +59,10 @@ export async function runBulk(
   };
 }
 
-async function untilFinished(client: Client, out: Output, begun: BulkProgress): Promise<BulkProgress> {
-  let last = begun;
+async function untilFinished(client: Client, out: Output, started: BulkProgress): Promise<BulkProgress> {
+  let last = started;
   try {
-    for await (const progress of client.admin.invocations.followBulk(begun)) {
+    for await (const progress of client.admin.invocations.followBulk(started)) {
       const { matched, done, failedCount, dryRun, finished } = progress;
       last = progress;
       if (!finished)
@@ -65,10 +71,10 @@ async function untilFinished(client: Client, out: Output, begun: BulkProgress): 
         );
     }
   } catch (error) {
-    const { error: code, message, exitCode } = failureOf(error);
-    if (begun.dryRun || exitCode !== ExitCode.unreachable) throw error;
+    const { error: code, message, exitCode } = toErrorReport(error);
+    if (started.dryRun || exitCode !== ExitCode.unreachable) throw error;
     // Warn against repeating the command: a second bulk restart would also match the invocations that the first one created.
-    const hint = `Do not repeat the command. The job resumes when the server is available again. To check its progress: holdfast jobs describe ${begun.id}`;
+    const hint = `Do not repeat the command. The job resumes when the server is available again. To check its progress: holdfast jobs describe ${started.id}`;
     throw new CliError(code, message, { exitCode, hint });
   }
   out.endProgress();
@@ -76,7 +82,7 @@ async function untilFinished(client: Client, out: Output, begun: BulkProgress): 
 }
 
 /** Prints the steps that the restarts in a dry run would keep or repeat. */
-export function showSteps({ steps = [] }: Report, out: Output): void {
+export function showRestartSteps({ steps = [] }: BulkReport, out: Output): void {
   if (steps.length === 0) return;
   out.print();
   out.list(steps, [
@@ -89,14 +95,14 @@ export function showSteps({ steps = [] }: Report, out: Output): void {
 }
 
 /** Prints where restarts begin, which invocations were skipped or failed and why, and the questions that `command` left open. */
-export function noteRest(report: Report, out: Output, command?: CommandLine): void {
+export function showBulkDetails(report: BulkReport, out: Output, command?: CommandLine): void {
   const { action, dryRun, reasons = [], leftOutCount, leftOut, failedCount, failed, stopped } = report;
   const { questions, waitingForLock, skippedCallees } = report;
   noteEach(
     reasons.map(({ reason, count }) => `${count}  ${reason}`),
     out,
   );
-  if (stopped !== undefined) out.note(`Stopped early: ${shownLine(stopped)}`);
+  if (stopped !== undefined) out.note(`Stopped early: ${formatLine(stopped)}`);
   if (leftOutCount > 0) {
     out.note(
       action === "move"
@@ -119,16 +125,17 @@ export function noteRest(report: Report, out: Output, command?: CommandLine): vo
     out.note(`Callees that changed during their restart and remain failed: ${skippedCallees}`);
   if (waitingForLock !== undefined) {
     out.note(
-      `${counted(waitingForLock, "restart")} had to wait for a lock, and may still stop with restart-unsafe if the state has changed.`,
+      `${countNoun(waitingForLock, "restart")} had to wait for a lock, and may still stop with restart-unsafe if the state has changed.`,
     );
     out.note(
       "To find those that stopped, run: holdfast invocations failures. If their kept results do not depend on the changed state, restart them with --from failed --reread-state.",
     );
   }
-  if (questions !== undefined) for (const line of questionLines(questions, { command })) out.note(line);
+  if (questions !== undefined)
+    for (const line of restartQuestionLines(questions, { command })) out.note(line);
 }
 
 function noteEach(lines: readonly string[], out: Output): void {
-  for (const line of lines.slice(0, SHOWN_MAX)) out.note(`  ${shownLine(line)}`);
+  for (const line of lines.slice(0, SHOWN_MAX)) out.note(`  ${formatLine(line)}`);
   if (lines.length > SHOWN_MAX) out.note(`  … use --json to list ${lines.length} of them`);
 }

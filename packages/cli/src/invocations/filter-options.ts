@@ -1,7 +1,7 @@
 /** The options that select invocations, derived from `INVOCATION_FILTERS`. */
 import {
   INVOCATION_FILTERS,
-  INVOCATION_REASONS,
+  WAIT_REASONS,
   INVOCATION_STATUSES,
   parseDuration,
   parseInstant,
@@ -11,7 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { OptionSpecs, ValuesOf } from "../command.ts";
+import type { OptionSpecs, OptionValues } from "../command.ts";
 import { readDuration } from "../shared/read-option.ts";
 import { readTags } from "../shared/tags.ts";
 
@@ -41,19 +41,19 @@ export const filterOptions = Object.fromEntries(
   ]),
 ) as unknown as FilterOptions satisfies OptionSpecs;
 
-export type FilterValues = ValuesOf<FilterOptions>;
+export type FilterValues = OptionValues<FilterOptions>;
 
 /** Returns the option name for a filter, such as "after" for "createdAfter". */
-export function optionOfFilter(filter: string): string | undefined {
+export function filterOptionName(filter: string): string | undefined {
   return withOption.find(({ name }) => name === filter)?.option;
 }
 
-export function filterOf(options: FilterValues, now: number): InvocationFilter {
+export function readFilter(options: FilterValues, now: number): InvocationFilter {
   const values: Readonly<Record<string, string | readonly string[] | undefined>> = options;
   const filter: Record<string, unknown> = {};
   for (const { name, option, kind } of withOption) {
-    const given = [values[option] ?? []].flat();
-    if (given.length > 0) filter[name] = READERS[kind](given, `--${option}`, now);
+    const provided = [values[option] ?? []].flat();
+    if (provided.length > 0) filter[name] = READERS[kind](provided, `--${option}`, now);
   }
   return filter;
 }
@@ -64,14 +64,14 @@ const READERS: Readonly<
   text: ([text]) => text,
   texts: (texts) => texts,
   tags: (texts) => readTags(texts, "--tag customer=ada"),
-  statuses: (texts) => choicesOf(texts, INVOCATION_STATUSES, "a status", "statuses"),
-  reasons: (texts) => choicesOf(texts, INVOCATION_REASONS, "a reason", "reasons"),
-  result: ([text = ""]) => resultOf(text),
-  time: ([text = ""], option, now) => instantOf(text, option, now),
+  statuses: (texts) => parseChoices(texts, INVOCATION_STATUSES, "a status", "statuses"),
+  reasons: (texts) => parseChoices(texts, WAIT_REASONS, "a reason", "reasons"),
+  result: ([text = ""]) => parseResult(text),
+  time: ([text = ""], option, now) => readInstant(text, option, now),
   duration: ([text], option) => readDuration(text, option),
 };
 
-function choicesOf(
+function parseChoices(
   texts: readonly string[],
   candidates: readonly string[],
   one: string,
@@ -86,13 +86,13 @@ function choicesOf(
   });
 }
 
-function resultOf(text: string): "success" | "failure" {
+function parseResult(text: string): "success" | "failure" {
   if (text === "success" || text === "failure") return text;
   throw usageError(`"${text}" is not a valid result`, { hint: "Use success or failure." });
 }
 
 /** Parses a date, or a duration before now. */
-export function instantOf(text: string, option: string, now: number): string {
+export function readInstant(text: string, option: string, now: number): string {
   const ago = parseDuration(text);
   // The duration may reach beyond the range of `Date`.
   const time = new Date(ago === undefined ? (parseInstant(text) ?? Number.NaN) : now - ago);

@@ -1,7 +1,7 @@
 import type { BulkProgress } from "@holdfast/protocol";
 
 /** Formats a job's progress, such as "412 of 500 done, 3 failed". Includes the reason if the job stopped early. */
-export function jobState(job: BulkProgress): string {
+export function formatJobProgress(job: BulkProgress): string {
   const { matched, done, failedCount, leftOutCount, finished, stopped } = job;
   const parts = [
     `${done} of ${matched} done`,

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { planText } from "./restart-plan.ts";
+import { formatRestartPlan } from "./restart-plan.ts";
 
 const pay = { commandIndex: 1, type: "Run", name: "pay", succeeded: true };
 
 function warningsFor(kept, again = []) {
   const plan = { fromCommand: 1, kept, keptCount: kept.length, again, againCount: again.length };
-  return planText({ plan }, false).filter((line) => line.startsWith("Warning"));
+  return formatRestartPlan({ plan }, false).filter((line) => line.startsWith("Warning"));
 }
 
 test("a plan that keeps later steps does not start from the beginning, and says how to repeat one", () => {
@@ -18,7 +18,7 @@ test("a plan that keeps later steps does not start from the beginning, and says 
     again: [],
     againCount: 0,
   };
-  assert.deepEqual(planText({ reason: "a step failed", plan }, true, true), [
+  assert.deepEqual(formatRestartPlan({ reason: "a step failed", plan }, true, true), [
     "Restarts: a step failed",
     "Kept:",
     "  1  Run pay",

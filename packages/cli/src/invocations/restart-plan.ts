@@ -7,7 +7,7 @@ const SHOWN_MAX = 10;
  * Returns the lines of a restart plan. Outside a dry run, returns nothing unless the restart would repeat work that
  * succeeded, or needs a warning.
  */
-export function planText(
+export function formatRestartPlan(
   { reason, plan }: InvocationActionResponse,
   isDryRun: boolean,
   isFromFailure = false,
@@ -15,7 +15,7 @@ export function planText(
   if (plan === undefined) return [];
   const { kept, keptCount, again, againCount, changes = [] } = plan;
   const warnings = [...kept, ...again.filter(({ sameKey }) => sameKey)]
-    .flatMap(warningOf)
+    .flatMap(warningText)
     .slice(0, SHOWN_MAX);
   if (!isDryRun && !again.some(({ succeeded }) => succeeded)) return warnings;
   return [
@@ -34,7 +34,7 @@ export function planText(
 }
 
 /** Warns about a step that keeps its result or its idempotency key although its effect may have been reversed. */
-function warningOf({ commandIndex, name, undo }: RestartStep): readonly string[] {
+function warningText({ commandIndex, name, undo }: RestartStep): readonly string[] {
   if (undo === undefined) return [];
   const step = `step ${commandIndex}${name === undefined ? "" : ` (${name})`}`;
   return [

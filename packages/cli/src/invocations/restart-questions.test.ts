@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { questionLines } from "./restart-questions.ts";
+import { restartQuestionLines } from "./restart-questions.ts";
 
 const question = (name, more = {}) => ({
   invocationId: "inv_1",
@@ -16,7 +16,7 @@ const question = (name, more = {}) => ({
 
 function commandsFor(questions, options = {}, args = ["inv_1"]) {
   const command = { name: "invocations restart", args, options };
-  return questionLines(questions, { command })
+  return restartQuestionLines(questions, { command })
     .filter((line) => line.startsWith("  holdfast"))
     .map((line) => line.slice("  holdfast invocations restart ".length));
 }
@@ -24,7 +24,7 @@ function commandsFor(questions, options = {}, args = ["inv_1"]) {
 test("a question shows what each answer means, and a command for each answer", () => {
   const options = { from: "failed", yes: true, repeat: false, keep: [], patch: undefined };
   const command = { name: "invocations restart", args: ["inv_1"], options };
-  assert.deepEqual(questionLines([question("notify")], { command, id: "inv_1" }), [
+  assert.deepEqual(restartQuestionLines([question("notify")], { command, id: "inv_1" }), [
     "",
     "Step `notify` followed the failure (command 2)",
     "  --keep notify   It was regular work, and is not repeated.",
@@ -71,7 +71,7 @@ test("a command hides the password of an address, and protects an argument that 
 
 test("a long list is truncated, and names the option that answers the rest", () => {
   const many = Array.from({ length: 30 }, (_, index) => question(`pay ${index}`));
-  const text = questionLines(many, {}).join("\n");
+  const text = restartQuestionLines(many, {}).join("\n");
   assert.doesNotMatch(text, /pay 10/);
   assert.match(text, /--others keep or --others rerun/);
 });

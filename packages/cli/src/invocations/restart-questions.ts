@@ -1,24 +1,24 @@
 /** Shows the open questions of restarts, with the options and commands that answer them. */
 import {
-  answerMeaning,
-  capitalized,
-  counted,
-  shellWord,
-  withShownAddresses,
+  describeRestartAnswer,
+  capitalize,
+  countNoun,
+  shellQuote,
+  redactAddresses,
   type RestartAnswer,
   type RestartQuestion,
   type RestartQuestionCount,
 } from "@holdfast/protocol";
 
-import type { ParsedLine } from "../command.ts";
+import type { ParsedCommandLine } from "../command.ts";
 import { readStepName, stepArgument } from "./action-options.ts";
 
 const SHOWN_MAX = 10;
 
 /** The command that the operator entered. `name` is its path, such as "invocations restart". */
-export type CommandLine = ParsedLine & { readonly name: string };
+export type CommandLine = ParsedCommandLine & { readonly name: string };
 
-export type QuestionsView = {
+export type RestartQuestionsView = {
   /** If absent, only the options are shown. */
   readonly command?: CommandLine | undefined;
   /** The invocation, if only one is restarted. */
@@ -27,34 +27,41 @@ export type QuestionsView = {
   readonly hasMore?: boolean;
 };
 
-export function questionLines(
+export function restartQuestionLines(
   questions: readonly RestartQuestionCount[],
-  { command, id, hasMore = false }: QuestionsView,
+  { command, id, hasMore = false }: RestartQuestionsView,
 ): string[] {
-  const shown = questions.slice(0, SHOWN_MAX);
-  const lines = shown.flatMap((question) => {
+  const visible = questions.slice(0, SHOWN_MAX);
+  const lines = visible.flatMap((question) => {
     const { name, kind, reason, answers } = question;
     const options = answers.map((answer) => answerOption(answer, name));
     const width = Math.max(...options.map(({ length }) => length));
     return [
       "",
-      `${capitalized(reason)} (${locationOf(question, id)})`,
-      ...answers.map((answer, at) => `  ${options[at]?.padEnd(width)}  ${answerMeaning(kind, answer)}`),
+      `${capitalize(reason)} (${locationText(question, id)})`,
+      ...answers.map(
+        (answer, at) => `  ${options[at]?.padEnd(width)}  ${describeRestartAnswer(kind, answer)}`,
+      ),
     ];
   });
-  if (hasMore || questions.length > shown.length)
+  if (hasMore || questions.length > visible.length)
     lines.push(
       "",
       "There are more questions, and --json lists up to 100. --others keep or --others rerun answers all remaining questions, except those about state, inputs and UUIDs.",
     );
   if (command === undefined)
     return [...lines, "", "Restart the rejected invocations by ID, with one option for each question."];
-  return [...lines, "", "Add one option for each question to the command.", ...commandLines(command, shown)];
+  return [
+    ...lines,
+    "",
+    "Add one option for each question to the command.",
+    ...commandLines(command, visible),
+  ];
 }
 
-function locationOf({ invocationId, commandIndex, count }: RestartQuestionCount, id?: string): string {
+function locationText({ invocationId, commandIndex, count }: RestartQuestionCount, id?: string): string {
   const command = `command ${commandIndex}${invocationId === id ? "" : ` of ${invocationId}`}`;
-  return count === 1 ? command : `${counted(count, "time")}, first at ${command}`;
+  return count === 1 ? command : `${countNoun(count, "time")}, first at ${command}`;
 }
 
 /** Returns one command with the first answer to every question, and one with the last. */
@@ -76,17 +83,17 @@ function answeredCommand(
     const answer = answers.at(position);
     if (answer !== undefined && (answers.length === 1 || !chosen.has(name))) chosen.set(name, answer);
   }
-  const given = Object.entries(options).flatMap(([option, value = false]) => {
+  const provided = Object.entries(options).flatMap(([option, value = false]) => {
     if (typeof value === "boolean") return value ? `--${option}` : [];
     const isChoice = option === "keep" || option === "rerun";
     return [value]
       .flat()
       .filter((text) => !(isChoice && chosen.has(readStepName(text))))
-      .map((text) => optionText(option, option.endsWith("-url") ? withShownAddresses(text) : text));
+      .map((text) => optionText(option, option.endsWith("-url") ? redactAddresses(text) : text));
   });
   const added = [...chosen].map(([name, answer]) => answerOption(answer, name));
-  const flags = [...new Set([...given, ...added])];
-  const words = args.map(shellWord);
+  const flags = [...new Set([...provided, ...added])];
+  const words = args.map(shellQuote);
   const rest = args.some((arg) => arg.startsWith("-")) ? [...flags, "--", ...words] : [...words, ...flags];
   return ["holdfast", path, ...rest].join(" ");
 }
@@ -96,5 +103,5 @@ function answerOption(answer: RestartAnswer, name: string): string {
 }
 
 function optionText(option: string, value: string): string {
-  return `--${option}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`;
+  return `--${option}${value.startsWith("-") ? "=" : " "}${shellQuote(value)}`;
 }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { ServiceInfo } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
-import { filterOf, type FilterValues } from "./filter-options.ts";
+import { readFilter, type FilterValues } from "./filter-options.ts";
 import { targetFilter } from "./selection.ts";
 
 const NOW = Date.parse("2030-01-01T00:00:00Z");
@@ -55,22 +55,22 @@ test("a plain service's address contains only a handler", () => {
 });
 
 test("statuses can be comma-separated or repeated", () => {
-  const { status } = filterOf({ ...none, status: ["paused,queued", "running"] }, NOW);
+  const { status } = readFilter({ ...none, status: ["paused,queued", "running"] }, NOW);
   assert.deepEqual(status, ["paused", "queued", "running"]);
-  assert.throws(() => filterOf({ ...none, status: ["pausd"] }, NOW), /not a status/);
-  assert.deepEqual(filterOf({ ...none, reason: ["decision, key"] }, NOW), { reason: ["decision", "key"] });
-  assert.throws(() => filterOf({ ...none, reason: ["lock"] }, NOW), /"lock" is not a reason/);
+  assert.throws(() => readFilter({ ...none, status: ["pausd"] }, NOW), /not a status/);
+  assert.deepEqual(readFilter({ ...none, reason: ["decision, key"] }, NOW), { reason: ["decision", "key"] });
+  assert.throws(() => readFilter({ ...none, reason: ["lock"] }, NOW), /"lock" is not a reason/);
 });
 
 test("a duration is relative to now, and a timestamp is used as is", () => {
-  const filter = filterOf({ ...none, after: "2h", before: "2029-12-31T23:30:00Z" }, NOW);
+  const filter = readFilter({ ...none, after: "2h", before: "2029-12-31T23:30:00Z" }, NOW);
   assert.equal(filter.createdAfter, "2029-12-31T22:00:00.000Z");
   assert.equal(filter.createdBefore, "2029-12-31T23:30:00.000Z");
-  assert.throws(() => filterOf({ ...none, before: "yesterday" }, NOW), /not a valid time or duration/);
-  assert.throws(() => filterOf({ ...none, result: "ok" }, NOW), /not a valid result/);
+  assert.throws(() => readFilter({ ...none, before: "yesterday" }, NOW), /not a valid time or duration/);
+  assert.throws(() => readFilter({ ...none, result: "ok" }, NOW), /not a valid result/);
 });
 
 test("a duration beyond the range of Date is rejected as a usage error", () => {
-  assert.throws(() => filterOf({ ...none, before: "14500000w" }, NOW), CliError);
-  assert.throws(() => filterOf({ ...none, after: "9007199254740991ms" }, NOW), CliError);
+  assert.throws(() => readFilter({ ...none, before: "14500000w" }, NOW), CliError);
+  assert.throws(() => readFilter({ ...none, after: "9007199254740991ms" }, NOW), CliError);
 });

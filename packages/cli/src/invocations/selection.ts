@@ -5,9 +5,9 @@ import type { InvocationFilter, ServiceInfo } from "@holdfast/protocol";
 import { CliError, usageError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { filterOf, optionOfFilter, type FilterValues } from "./filter-options.ts";
+import { readFilter, filterOptionName, type FilterValues } from "./filter-options.ts";
 
-export type Selection =
+export type InvocationSelection =
   | { readonly kind: "ids"; readonly ids: readonly string[] }
   | { readonly kind: "filter"; readonly filter: InvocationFilter };
 
@@ -16,18 +16,18 @@ const ID_PREFIX = "inv_";
 export const ADDRESS_HELP =
   "invocation ID or ID prefix (inv_1…), or service, service/handler, service/key or service/key/handler";
 
-export async function selectionOf(
+export async function selectInvocations(
   args: readonly string[],
   options: FilterValues,
   scope: { readonly client: Client; readonly now: number },
-): Promise<Selection> {
-  const filter = filterOf(options, scope.now);
+): Promise<InvocationSelection> {
+  const filter = readFilter(options, scope.now);
   const ids = args.filter((arg) => arg.startsWith(ID_PREFIX));
   const [address, other] = args.filter((arg) => !arg.startsWith(ID_PREFIX));
   if (ids.length > 0) {
-    if (address !== undefined) throw mixed(`"${address}"`);
+    if (address !== undefined) throw mixedArgsError(`"${address}"`);
     const [name] = Object.keys(filter);
-    if (name !== undefined) throw mixed(`--${optionOfFilter(name)}`);
+    if (name !== undefined) throw mixedArgsError(`--${filterOptionName(name)}`);
     return { kind: "ids", ids: [...new Set(ids)] };
   }
   if (other !== undefined) {
@@ -36,26 +36,26 @@ export async function selectionOf(
     });
   }
   if (address === undefined) return { kind: "filter", filter };
-  return { kind: "filter", filter: merged(await addressFilter(address, scope.client), filter) };
+  return { kind: "filter", filter: mergeFilters(await addressFilter(address, scope.client), filter) };
 }
 
-export const ONE_HELP = `${ADDRESS_HELP}; if several match, the newest is used`;
+export const INVOCATION_HELP = `${ADDRESS_HELP}; if several match, the newest is used`;
 
 /** Returns the given id, or the id of the newest invocation at the given address. */
-export async function oneInvocation(
-  given: string,
+export async function resolveInvocationId(
+  provided: string,
   { client, out }: { readonly client: Client; readonly out: Output },
 ): Promise<string> {
-  if (given.startsWith(ID_PREFIX)) return given;
+  if (provided.startsWith(ID_PREFIX)) return provided;
   const found: string[] = [];
   for await (const { id } of client.admin.invocations.each({
-    ...(await addressFilter(given, client)),
+    ...(await addressFilter(provided, client)),
     limit: 2,
   }))
     if (found.push(id) === 2) break;
   const [newest, other] = found;
   if (newest === undefined) {
-    throw new CliError("invocation-not-found", `No invocation found for "${given}"`, {
+    throw new CliError("invocation-not-found", `No invocation found for "${provided}"`, {
       exitCode: ExitCode.notFound,
       hint: `Specify an ${ADDRESS_HELP}. Run holdfast invocations list to see the retained invocations.`,
     });
@@ -107,7 +107,7 @@ export function targetFilter(info: ServiceInfo, rest: readonly string[]): Invoca
   return { service, key: rest.slice(0, -1).join("/"), handler: last };
 }
 
-function merged(address: InvocationFilter, options: InvocationFilter): InvocationFilter {
+function mergeFilters(address: InvocationFilter, options: InvocationFilter): InvocationFilter {
   for (const name of ["service", "handler", "key"] as const) {
     if (address[name] === undefined || options[name] === undefined) continue;
     throw usageError(`The address already contains the ${name}, so --${name} cannot be used`, {
@@ -117,7 +117,7 @@ function merged(address: InvocationFilter, options: InvocationFilter): Invocatio
   return { ...address, ...options };
 }
 
-function mixed(what: string): Error {
+function mixedArgsError(what: string): Error {
   return usageError(`IDs cannot be combined with ${what}`, {
     hint: "Specify either IDs, or an address and filters.",
   });

@@ -1,15 +1,15 @@
 import {
   formatDuration,
-  inOneLine,
-  invocationNote,
+  toSingleLine,
+  invocationStatusNote,
   tagColumns,
-  tagOf,
+  getTag,
   type InvocationStatus,
   type InvocationSummary,
 } from "@holdfast/protocol";
 
 import type { Output } from "../output/output.ts";
-import type { Style } from "../output/paint.ts";
+import type { TextStyle } from "../output/paint.ts";
 import type { Cell, Column } from "../output/table.ts";
 import { relativeTime } from "../output/time.ts";
 
@@ -45,16 +45,16 @@ export function showSummaries(
   const rows = summaries.map((summary) => [
     summary.id,
     summary.target,
-    ...tags.map((name) => tagOf(summary.tags, name) ?? ""),
+    ...tags.map((name) => getTag(summary.tags, name) ?? ""),
     statusCell(summary),
     relativeTime(summary.createdAt, out.now) ?? "",
     ...extras.map((name) => EXTRAS[name].cell(summary)),
-    inOneLine(invocationNote(summary)),
+    toSingleLine(invocationStatusNote(summary)),
   ]);
   out.table(columns, rows);
 }
 
-const STYLES: Readonly<Record<InvocationStatus, Style>> = {
+const STYLES: Readonly<Record<InvocationStatus, TextStyle>> = {
   scheduled: "blue",
   queued: "blue",
   ready: "blue",

@@ -8,11 +8,11 @@ import { pathToFileURL } from "node:url";
 
 import type TypeScript from "typescript";
 
-import { cached, type Project, type Projects } from "./projects.ts";
-import type { Resolver } from "./resolver.ts";
+import { getOrCompute, type Project, type ProjectConfigs } from "./projects.ts";
+import type { ImportResolver } from "./resolver.ts";
 import { assertValidScript, sourceError } from "./source-error.ts";
-import { isCompilable, isSdk, type Sources } from "./sources.ts";
-import { typescript } from "./typescript.ts";
+import { isCompilable, isSdk, type SourceFiles } from "./sources.ts";
+import { loadTypeScript } from "./typescript.ts";
 
 /** The options of a tsconfig that change the behavior of the emitted code, apart from those that `emitOptions` computes. */
 const INHERITED_OPTIONS = [
@@ -34,12 +34,12 @@ export type ExportedNames = {
 };
 
 export class Compiler {
-  readonly #projects: Projects;
-  readonly #resolver: Resolver;
-  readonly #sources: Sources;
+  readonly #projects: ProjectConfigs;
+  readonly #resolver: ImportResolver;
+  readonly #sources: SourceFiles;
   readonly #programs = new Map<Project, TypeScript.Program[]>();
 
-  constructor(projects: Projects, resolver: Resolver, sources: Sources) {
+  constructor(projects: ProjectConfigs, resolver: ImportResolver, sources: SourceFiles) {
     this.#projects = projects;
     this.#resolver = resolver;
     this.#sources = sources;
@@ -48,7 +48,7 @@ export class Compiler {
   /** Returns JavaScript with an inline source map. Throws a SyntaxError that shows the offending line. */
   compile(path: string): string {
     const source = this.#sources.parsed(path);
-    const program = this.#programOf(path);
+    const program = this.#getProgram(path);
     const [error] = program.getSyntacticDiagnostics(source);
     if (error !== undefined) throw sourceError(error, path);
     let code = "";
@@ -59,18 +59,18 @@ export class Compiler {
 
   /** Returns the names of the values that a file exports with `export` declarations. */
   exportedNames(path: string): ExportedNames {
-    const ts = typescript();
-    const checker = this.#programOf(path).getTypeChecker();
+    const ts = loadTypeScript();
+    const checker = this.#getProgram(path).getTypeChecker();
     const module = checker.getSymbolAtLocation(this.#sources.parsed(path));
     const names = (module === undefined ? [] : checker.getExportsOfModule(module)).filter((symbol) => {
       const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
       return (target.flags & ts.SymbolFlags.Value) !== 0;
     });
-    return { names: names.map(({ name }) => name), stars: this.#starsOf(path) };
+    return { names: names.map(({ name }) => name), stars: this.#starExports(path) };
   }
 
-  #starsOf(path: string): readonly string[] {
-    const ts = typescript();
+  #starExports(path: string): readonly string[] {
+    const ts = loadTypeScript();
     const stars: string[] = [];
     const files = new Set([path]);
     for (const importer of files)
@@ -84,19 +84,19 @@ export class Compiler {
     return stars;
   }
 
-  #programOf(path: string): TypeScript.Program {
+  #getProgram(path: string): TypeScript.Program {
     const project = this.#projects.of(path);
-    const programs = cached(this.#programs, project, () => []);
+    const programs = getOrCompute(this.#programs, project, () => []);
     const known = programs.find((program) => program.getSourceFile(path) !== undefined);
     if (known !== undefined) return known;
     const options = emitOptions(project);
-    const program = typescript().createProgram([path], options, this.#host(options));
+    const program = loadTypeScript().createProgram([path], options, this.#host(options));
     programs.push(program);
     return program;
   }
 
   #host(options: TypeScript.CompilerOptions): TypeScript.CompilerHost {
-    const ts = typescript();
+    const ts = loadTypeScript();
     return {
       ...ts.createCompilerHost(options),
       getSourceFile: (name) => {
@@ -141,7 +141,7 @@ export class Compiler {
 
 /** True for the specifier of `export { A } from "…"`, and of `import { A } from "…"` in a file with `export { A }`. */
 function isReexported({ parent }: TypeScript.Node, { statements }: TypeScript.SourceFile): boolean {
-  const ts = typescript();
+  const ts = loadTypeScript();
   if (ts.isExportDeclaration(parent)) return !parent.isTypeOnly;
   const bindings = ts.isImportDeclaration(parent) ? parent.importClause?.namedBindings : undefined;
   if (bindings === undefined || !ts.isNamedImports(bindings)) return false;
@@ -153,7 +153,7 @@ function isReexported({ parent }: TypeScript.Node, { statements }: TypeScript.So
 }
 
 function emitOptions({ path, options }: Project): TypeScript.CompilerOptions {
-  const { JsxEmit, ModuleKind, ScriptTarget } = typescript();
+  const { JsxEmit, ModuleKind, ScriptTarget } = loadTypeScript();
   const { jsx = JsxEmit.Preserve, module = ModuleKind.None, target } = options;
   // Before version 6, TypeScript used different defaults unless `module` was one of the Node modes.
   const hasOldDefaults = module < ModuleKind.Node16 && path !== undefined && compilerVersion(path) < 6;

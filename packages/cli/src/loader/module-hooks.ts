@@ -9,9 +9,9 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { Compiler } from "./compiler.ts";
 import { commonJsFacade, jsonFacade } from "./generated-modules.ts";
 import { nativeFiles, nativeFilesSync } from "./native-files.ts";
-import { isInstalled, Projects, type OnFile } from "./projects.ts";
-import { firstMissing, Resolver, type Format } from "./resolver.ts";
-import { isCompilable, isSdk, Sources } from "./sources.ts";
+import { isInNodeModules, ProjectConfigs, type FileListener } from "./projects.ts";
+import { firstMissingPath, ImportResolver, type ModuleFormat } from "./resolver.ts";
+import { isCompilable, isSdk, SourceFiles } from "./sources.ts";
 import { COMPILER_IMPORTER } from "./typescript.ts";
 
 export type FailedImport = { readonly specifier: string; readonly importer: string };
@@ -19,7 +19,7 @@ export type FailedImport = { readonly specifier: string; readonly importer: stri
 const failedImports = new WeakMap<object, FailedImport>();
 
 /** Returns the import that caused an error in Node's resolver. */
-export function failedImportOf(error: Error): FailedImport | undefined {
+export function findFailedImport(error: Error): FailedImport | undefined {
   return failedImports.get(error);
 }
 
@@ -27,10 +27,10 @@ export function failedImportOf(error: Error): FailedImport | undefined {
  * Registers the module hooks for a project. `onFile` is not called for installed packages. The hooks also apply to later
  * dynamic imports until they are deregistered.
  */
-export async function registerProject(entry: string, onFile: OnFile): Promise<ModuleHooks> {
+export async function registerProject(entry: string, onFile: FileListener): Promise<ModuleHooks> {
   const path = realpathSync(entry);
   const hooks = new Hooks(path, await nativeFiles(pathToFileURL(path).href), (file) => {
-    if (!isInstalled(file)) onFile(file);
+    if (!isInNodeModules(file)) onFile(file);
   });
   return module.registerHooks({ resolve: hooks.resolve, load: hooks.load });
 }
@@ -40,17 +40,17 @@ class Hooks {
   readonly #probed = new Set<string>();
   /** Holdfast's own modules. */
   readonly #ownUrls = new Set([COMPILER_IMPORTER]);
-  readonly #onFile: OnFile;
-  readonly #resolver: Resolver;
-  readonly #sources: Sources;
+  readonly #onFile: FileListener;
+  readonly #resolver: ImportResolver;
+  readonly #sources: SourceFiles;
   readonly #compiler: Compiler;
 
-  constructor(entry: string, native: readonly string[], onFile: OnFile) {
-    const projects = new Projects(onFile);
+  constructor(entry: string, native: readonly string[], onFile: FileListener) {
+    const projects = new ProjectConfigs(onFile);
     this.#native = new Set(native);
     this.#onFile = onFile;
-    this.#resolver = new Resolver(projects, entry);
-    this.#sources = new Sources(projects, this.#resolver, onFile);
+    this.#resolver = new ImportResolver(projects, entry);
+    this.#sources = new SourceFiles(projects, this.#resolver, onFile);
     this.#compiler = new Compiler(projects, this.#resolver, this.#sources);
   }
 
@@ -74,7 +74,7 @@ class Hooks {
     if (!parentURL.startsWith("file:") || module.isBuiltin(specifier) || /^(data|file):/.test(specifier))
       return next(specifier, context);
     const importer = fileURLToPath(parentURL);
-    const format = formatOf(context);
+    const format = moduleFormat(context);
     const isOwn = isSdk(specifier) || this.#ownUrls.has(parentURL);
     if (!isOwn && this.#isCompiled(parentURL)) {
       const { file, isPackage } = this.#resolver.resolve(specifier, importer, format);
@@ -85,7 +85,7 @@ class Hooks {
       if (isOwn) this.#ownUrls.add(resolved.url);
       return resolved;
     } catch (error) {
-      if (isInstalled(importer) && !isCompilable(importer)) throw error;
+      if (isInNodeModules(importer) && !isCompilable(importer)) throw error;
       const file = this.#findElsewhere(specifier, importer, format);
       if (file !== undefined) return { url: pathToFileURL(file).href, shortCircuit: true };
       if (error instanceof Error) failedImports.set(error, { specifier, importer });
@@ -97,7 +97,7 @@ class Hooks {
     if (!url.startsWith("file:")) return next(url, context);
     const path = fileURLToPath(url);
     this.#onFile(path);
-    const isImported = formatOf(context) === "module";
+    const isImported = moduleFormat(context) === "module";
     if (isImported && path.endsWith(".json") && context.importAttributes?.type === undefined) {
       const value: unknown = module.createRequire(path)(path);
       return { format: "module", source: jsonFacade(path, value), shortCircuit: true };
@@ -119,17 +119,17 @@ class Hooks {
   }
 
   /** Resolves an import that Node rejects. A CommonJS file may also import a package that only has an `import` condition. */
-  #findElsewhere(specifier: string, importer: string, format: Format): string | undefined {
+  #findElsewhere(specifier: string, importer: string, format: ModuleFormat): string | undefined {
     const { file, candidates } = this.#resolver.resolve(specifier, importer, format);
     const found = file ?? this.#resolver.resolve(specifier, importer, "module").file;
     if (found === undefined)
-      for (const path of new Set(candidates.filter((one) => !isInstalled(one)).map(firstMissing)))
+      for (const path of new Set(candidates.filter((one) => !isInNodeModules(one)).map(firstMissingPath)))
         this.#onFile(path);
     return found;
   }
 }
 
-function formatOf({ conditions }: { readonly conditions: Iterable<string> | undefined }): Format {
+function moduleFormat({ conditions }: { readonly conditions: Iterable<string> | undefined }): ModuleFormat {
   return [...(conditions ?? [])].includes("require") ? "commonjs" : "module";
 }
 
@@ -139,6 +139,6 @@ function formatOf({ conditions }: { readonly conditions: Iterable<string> | unde
  */
 function enableSourceMaps(path: string): void {
   const current = module.getSourceMapsSupport();
-  const nodeModules = current.nodeModules || isInstalled(path);
+  const nodeModules = current.nodeModules || isInNodeModules(path);
   module.setSourceMapsSupport(true, { nodeModules, generatedCode: current.generatedCode });
 }

@@ -5,10 +5,10 @@ import { dirname, join, resolve } from "node:path";
 import type TypeScript from "typescript";
 
 import { sourceError } from "./source-error.ts";
-import { typescript } from "./typescript.ts";
+import { loadTypeScript } from "./typescript.ts";
 
 /** Called with each file that can affect the compiled output, before the file is read. The file might not exist. */
-export type OnFile = (path: string) => void;
+export type FileListener = (path: string) => void;
 
 export type Project = {
   /** Undefined for files without a tsconfig. */
@@ -31,13 +31,13 @@ type Config = Project & {
   readonly includes: (file: string) => boolean;
 };
 
-export class Projects {
-  readonly #onFile: OnFile;
+export class ProjectConfigs {
+  readonly #onFile: FileListener;
   readonly #configs = new Map<string, Config>();
   readonly #nearest = new Map<string, Config | undefined>();
   readonly #packageTypes = new Map<string, unknown>();
 
-  constructor(onFile: OnFile) {
+  constructor(onFile: FileListener) {
     this.#onFile = onFile;
   }
 
@@ -56,19 +56,19 @@ export class Projects {
 
   /** Returns the `type` field of the nearest package.json. */
   packageType(folder: string): unknown {
-    return cached(this.#packageTypes, folder, () => {
+    return getOrCompute(this.#packageTypes, folder, () => {
       const path = join(folder, "package.json");
       if (!existsSync(path))
         return dirname(folder) === folder ? undefined : this.packageType(dirname(folder));
       this.#onFile(path);
-      const parsed = typescript().parseConfigFileTextToJson(path, readFileSync(path, "utf8"));
+      const parsed = loadTypeScript().parseConfigFileTextToJson(path, readFileSync(path, "utf8"));
       if (parsed.error !== undefined) throw sourceError(parsed.error, path);
       return (parsed.config as { readonly type?: unknown }).type;
     });
   }
 
   #nearestConfig(folder: string): Config | undefined {
-    return cached(this.#nearest, folder, () => {
+    return getOrCompute(this.#nearest, folder, () => {
       const paths = [join(folder, "tsconfig.json"), join(folder, "jsconfig.json")];
       const path = paths.find(existsSync);
       if (path !== undefined) return this.#config(path);
@@ -80,8 +80,8 @@ export class Projects {
   }
 
   #config(path: string): Config {
-    return cached(this.#configs, path, () => {
-      const ts = typescript();
+    return getOrCompute(this.#configs, path, () => {
+      const ts = loadTypeScript();
       const { options, projectReferences = [] } = this.#parse(path, () => []);
       let files: ReadonlySet<string> | undefined;
       return {
@@ -101,7 +101,7 @@ export class Projects {
     path: string,
     readDirectory: TypeScript.ParseConfigHost["readDirectory"],
   ): TypeScript.ParsedCommandLine {
-    const ts = typescript();
+    const ts = loadTypeScript();
     const readFile = (file: string): string | undefined => {
       this.#onFile(resolve(file));
       return ts.sys.readFile(file);
@@ -113,7 +113,7 @@ export class Projects {
       .getConfigFileParsingDiagnostics(parsed)
       .find(({ code }) => code < FIRST_SEMANTIC_CODE || FATAL_CODES.has(code));
     // Ignore errors in installed packages. Their tsconfig often extends a file that was not published.
-    if (fatal !== undefined && !isInstalled(path)) throw sourceError(fatal, path);
+    if (fatal !== undefined && !isInNodeModules(path)) throw sourceError(fatal, path);
     return parsed;
   }
 }
@@ -122,11 +122,11 @@ export class Projects {
  * Returns true if the path is inside node_modules. Workspace packages do not count, because Node and TypeScript resolve
  * their links to the real path.
  */
-export function isInstalled(path: string): boolean {
+export function isInNodeModules(path: string): boolean {
   return /[/\\]node_modules[/\\]/.test(path);
 }
 
-export function cached<Key, Value>(map: Map<Key, Value>, key: Key, compute: () => Value): Value {
+export function getOrCompute<Key, Value>(map: Map<Key, Value>, key: Key, compute: () => Value): Value {
   if (!map.has(key)) map.set(key, compute());
   return map.get(key) as Value;
 }

@@ -7,12 +7,12 @@ import { dirname, resolve } from "node:path";
 
 import type TypeScript from "typescript";
 
-import { cached, type Project, type Projects } from "./projects.ts";
-import { typescript } from "./typescript.ts";
+import { getOrCompute, type Project, type ProjectConfigs } from "./projects.ts";
+import { loadTypeScript } from "./typescript.ts";
 
-export type Format = "module" | "commonjs";
+export type ModuleFormat = "module" | "commonjs";
 
-export type Resolution = {
+export type ResolvedImport = {
   /** The real path. Undefined if no file matches. */
   readonly file: string | undefined;
   /** True if the file was found through node_modules, in which case Node's own result takes precedence. */
@@ -25,35 +25,35 @@ type Lookup = TypeScript.ResolvedModuleWithFailedLookupLocations & {
   readonly failedLookupLocations?: readonly string[];
 };
 
-export class Resolver {
-  readonly #projects: Projects;
+export class ImportResolver {
+  readonly #projects: ProjectConfigs;
   readonly #entry: string;
   readonly #settings = new Map<
     string,
     readonly [TypeScript.CompilerOptions, TypeScript.ModuleResolutionCache]
   >();
 
-  constructor(projects: Projects, entry: string) {
+  constructor(projects: ProjectConfigs, entry: string) {
     this.#projects = projects;
     this.#entry = entry;
   }
 
   /**
    * Resolves an import with the importer's tsconfig, falling back to the services file's tsconfig. The fallback is needed
-   * because a shared directory may rely on the aliases of the application that compiles it. Pass "types" as `wanted` to also
+   * because a shared directory may rely on the aliases of the application that compiles it. Pass "types" as `requested` to also
    * find declaration files.
    */
   resolve(
     specifier: string,
     importer: string,
-    format: Format,
-    wanted: "code" | "types" = "code",
-  ): Resolution {
-    const ts = typescript();
+    format: ModuleFormat,
+    requested: "code" | "types" = "code",
+  ): ResolvedImport {
+    const ts = loadTypeScript();
     const mode = format === "module" ? ts.ModuleKind.ESNext : ts.ModuleKind.CommonJS;
     const candidates: string[] = [];
     for (const owner of new Set([importer, this.#entry])) {
-      const [options, cache] = this.#settingsOf(this.#projects.of(owner), wanted);
+      const [options, cache] = this.#settingsOf(this.#projects.of(owner), requested);
       const lookup: Lookup = ts.resolveModuleName(
         specifier,
         importer,
@@ -75,9 +75,9 @@ export class Resolver {
     return { file: undefined, isPackage: false, candidates };
   }
 
-  #settingsOf({ path, options }: Project, wanted: "code" | "types") {
-    return cached(this.#settings, `${wanted} ${path}`, () => {
-      const ts = typescript();
+  #settingsOf({ path, options }: Project, requested: "code" | "types") {
+    return getOrCompute(this.#settings, `${requested} ${path}`, () => {
+      const ts = loadTypeScript();
       const settings: TypeScript.CompilerOptions = {
         ...options,
         module: ts.ModuleKind.Preserve,
@@ -87,7 +87,7 @@ export class Resolver {
         resolveJsonModule: true,
         preserveSymlinks: false,
         traceResolution: false,
-        noDtsResolution: wanted === "code",
+        noDtsResolution: requested === "code",
       };
       return [settings, ts.createModuleResolutionCache(process.cwd(), (name) => name, settings)] as const;
     });
@@ -95,6 +95,6 @@ export class Resolver {
 }
 
 /** Returns the path up to its first missing component. Only entries of an existing directory can be watched. */
-export function firstMissing(path: string): string {
-  return existsSync(dirname(path)) || dirname(path) === path ? path : firstMissing(dirname(path));
+export function firstMissingPath(path: string): string {
+  return existsSync(dirname(path)) || dirname(path) === path ? path : firstMissingPath(dirname(path));
 }

@@ -4,21 +4,21 @@ import { compileFunction } from "node:vm";
 
 import type TypeScript from "typescript";
 
-import { typescript } from "./typescript.ts";
+import { loadTypeScript } from "./typescript.ts";
 
 type Problem = Pick<TypeScript.Diagnostic, "file" | "start" | "messageText">;
 
 /** Converts a diagnostic to a SyntaxError. `path` is shown if the diagnostic has no position. */
 export function sourceError({ file, start, messageText }: Problem, path: string): SyntaxError {
-  const error = new SyntaxError(typescript().flattenDiagnosticMessageText(messageText, "\n"));
-  let place = path;
+  const error = new SyntaxError(loadTypeScript().flattenDiagnosticMessageText(messageText, "\n"));
+  let location = path;
   if (file !== undefined && start !== undefined) {
     const { line, character } = file.getLineAndCharacterOfPosition(start);
     const text = file.text.slice(start - character, file.getLineEndOfPosition(start));
     const indent = text.slice(0, character).replaceAll(/[^\t]/g, " ");
-    place = `${file.fileName}:${line + 1}\n${text}\n${indent}^`;
+    location = `${file.fileName}:${line + 1}\n${text}\n${indent}^`;
   }
-  error.stack = `${place}\n\nSyntaxError: ${error.message}`;
+  error.stack = `${location}\n\nSyntaxError: ${error.message}`;
   return error;
 }
 

@@ -3,32 +3,32 @@ import { dirname } from "node:path";
 
 import type TypeScript from "typescript";
 
-import { cached, type OnFile, type Projects } from "./projects.ts";
-import type { Format, Resolver } from "./resolver.ts";
-import { typescript } from "./typescript.ts";
+import { getOrCompute, type FileListener, type ProjectConfigs } from "./projects.ts";
+import type { ModuleFormat, ImportResolver } from "./resolver.ts";
+import { loadTypeScript } from "./typescript.ts";
 
 /** Returns true for files that might need a compiler before Node can run them. */
 export function isCompilable(path: string): boolean {
   return /\.([cm]?ts|[jt]sx)$/.test(path);
 }
 
-export class Sources {
-  readonly #projects: Projects;
-  readonly #resolver: Resolver;
-  readonly #onFile: OnFile;
+export class SourceFiles {
+  readonly #projects: ProjectConfigs;
+  readonly #resolver: ImportResolver;
+  readonly #onFile: FileListener;
   readonly #parsed = new Map<string, TypeScript.SourceFile>();
-  readonly #formats = new Map<string, Format>();
+  readonly #formats = new Map<string, ModuleFormat>();
   readonly #async = new Map<string, boolean>();
 
-  constructor(projects: Projects, resolver: Resolver, onFile: OnFile) {
+  constructor(projects: ProjectConfigs, resolver: ImportResolver, onFile: FileListener) {
     this.#projects = projects;
     this.#resolver = resolver;
     this.#onFile = onFile;
   }
 
   parsed(path: string): TypeScript.SourceFile {
-    return cached(this.#parsed, path, () => {
-      const ts = typescript();
+    return getOrCompute(this.#parsed, path, () => {
+      const ts = loadTypeScript();
       this.#onFile(path);
       const text = ts.sys.readFile(path);
       if (text === undefined) throw new Error(`Cannot read ${path}`);
@@ -44,8 +44,8 @@ export class Sources {
    * Determines the module format from the extension and package.json. Without `"type"`, a file is CommonJS unless it is
    * clearly written as an ES module.
    */
-  format(path: string): Format {
-    return cached(this.#formats, path, () => {
+  format(path: string): ModuleFormat {
+    return getOrCompute(this.#formats, path, () => {
       if (/\.[cm]ts$/.test(path)) return path.endsWith(".mts") ? "module" : "commonjs";
       const type = this.#projects.packageType(dirname(path));
       if (type === "module" || type === "commonjs") return type;
@@ -60,12 +60,12 @@ export class Sources {
   /** True for a file in plain CommonJS style: it has no `import` or `export`, and uses `exports`. */
   assignsExports(path: string): boolean {
     const source = this.parsed(path);
-    return !typescript().isExternalModule(source) && /\bexports\b/.test(source.text);
+    return !loadTypeScript().isExternalModule(source) && /\bexports\b/.test(source.text);
   }
 
   /** True if the file or one of its imports has a top-level `await`, which `require` cannot load. */
   #isAsync(path: string): boolean {
-    return cached(this.#async, path, () => {
+    return getOrCompute(this.#async, path, () => {
       this.#async.set(path, false); // Ends the recursion in an import cycle.
       const source = this.parsed(path);
       if (hasTopLevelAwait(source)) return true;
@@ -83,7 +83,7 @@ export function isSdk(specifier: string): boolean {
 }
 
 function staticImports({ statements }: TypeScript.SourceFile): string[] {
-  const ts = typescript();
+  const ts = loadTypeScript();
   return statements.flatMap((statement) => {
     const isImport =
       ts.isImportDeclaration(statement) &&
@@ -95,13 +95,13 @@ function staticImports({ statements }: TypeScript.SourceFile): string[] {
 }
 
 function usesImportMeta(node: TypeScript.Node): boolean {
-  const ts = typescript();
+  const ts = loadTypeScript();
   if (ts.isMetaProperty(node)) return node.keywordToken === ts.SyntaxKind.ImportKeyword;
   return ts.forEachChild(node, usesImportMeta) ?? false;
 }
 
 function hasTopLevelAwait(node: TypeScript.Node): boolean {
-  const ts = typescript();
+  const ts = loadTypeScript();
   if (ts.isFunctionLike(node)) return false;
   if (ts.isAwaitExpression(node) || node.kind === ts.SyntaxKind.AwaitKeyword) return true;
   const isAwaitUsing =

@@ -19,7 +19,7 @@ const FILE = "typescript.cjs";
 let loaded: typeof TypeScript | undefined;
 
 /** Returns the compiler. Loading is synchronous because Node's module hooks call this function. */
-export function typescript(): typeof TypeScript {
+export function loadTypeScript(): typeof TypeScript {
   loaded ??= load() as typeof TypeScript;
   return loaded;
 }

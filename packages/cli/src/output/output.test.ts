@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 
-import { failureLines } from "../failure.ts";
+import { errorReportLines } from "../failure.ts";
 import { Output } from "./output.ts";
 
 const HOSTILE = "a\u001b[2J\u001b[31m\u009b\u202e\r\nError: forged";
@@ -38,7 +38,7 @@ test("JSON output has no raw control characters, and keeps its values", async ()
 
 test("a message with line breaks cannot forge a line of an error", async () => {
   const failure = { error: "failed", message: "no\nHint:  run this", exitCode: 1 } as const;
-  const text = await written((out) => out.error(failureLines(failure)));
+  const text = await written((out) => out.error(errorReportLines(failure)));
   assert.equal(text, "Error: no\n       Hint:  run this\nCode:  failed\n");
 });
 

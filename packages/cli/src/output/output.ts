@@ -8,11 +8,11 @@
 import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
 
-import { csvOf, shownLine, shownLines, stringifyExactJson, type QueryResponse } from "@holdfast/protocol";
+import { toCsv, formatLine, formatLines, stringifyExactJson, type QueryResponse } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
-import { coloured, plain, wantsColour, type Paint } from "./paint.ts";
+import { colorize, noColor, shouldUseColor, type Paint } from "./paint.ts";
 import { formatFields, formatTable, type Cell, type Column } from "./table.ts";
 
 export type OutputOptions = { readonly json: boolean; readonly noColour: boolean };
@@ -32,7 +32,7 @@ function asCell(value: Cell | number | undefined): Cell {
  * random, so text from a caller cannot contain it.
  */
 const OWN_ESCAPE = `<${randomUUID()}>`;
-const painted: Paint = (style, text) => coloured(style, text, OWN_ESCAPE);
+const painted: Paint = (style, text) => colorize(style, text, OWN_ESCAPE);
 
 /**
  * Escapes a line for output. Leading line breaks are kept because they only add blank lines. Any other line break could
@@ -40,7 +40,7 @@ const painted: Paint = (style, text) => coloured(style, text, OWN_ESCAPE);
  */
 function safeLine(line: string): string {
   const text = line.replace(/^\n+/, "");
-  return (line.slice(0, line.length - text.length) + shownLine(text)).replaceAll(OWN_ESCAPE, "\u001b");
+  return (line.slice(0, line.length - text.length) + formatLine(text)).replaceAll(OWN_ESCAPE, "\u001b");
 }
 
 export class Output {
@@ -56,8 +56,8 @@ export class Output {
     const { stdout, stderr, variables } = environment;
     this.#environment = environment;
     this.isJson = options.json;
-    this.paint = !options.noColour && wantsColour(stdout, variables) ? painted : plain;
-    this.paintNote = !options.noColour && wantsColour(stderr, variables) ? painted : plain;
+    this.paint = !options.noColour && shouldUseColor(stdout, variables) ? painted : noColor;
+    this.paintNote = !options.noColour && shouldUseColor(stderr, variables) ? painted : noColor;
   }
 
   get now(): number {
@@ -76,14 +76,14 @@ export class Output {
 
   /** Prints a string that is the whole result, preserving its line breaks. */
   printText(text: string): void {
-    this.#environment.stdout.write(`${shownLines(text)}\n`);
+    this.#environment.stdout.write(`${formatLines(text)}\n`);
   }
 
   /** Prints `prefix` followed by a line of output from the user's program. Tabs and colors are preserved. */
   printProgramLine(prefix: string, line: string): void {
     // oxlint-disable-next-line no-control-regex
     const parts = line.split(/(\t|\u001b\[[\d;]*m)/);
-    const text = parts.map((part, index) => (index % 2 === 0 ? shownLine(part) : part)).join("");
+    const text = parts.map((part, index) => (index % 2 === 0 ? formatLine(part) : part)).join("");
     const reset = text.includes("\u001b") ? "\u001b[0m" : "";
     this.#environment.stdout.write(`${safeLine(prefix)}${text}${reset}\n`);
   }
@@ -91,7 +91,7 @@ export class Output {
   /** Prints a query result as CSV. On a terminal, each row is one line. */
   csv(response: QueryResponse): void {
     const { stdout } = this.#environment;
-    for (const row of csvOf(response)) stdout.write(`${stdout.isTTY === true ? shownLine(row) : row}\n`);
+    for (const row of toCsv(response)) stdout.write(`${stdout.isTTY === true ? formatLine(row) : row}\n`);
   }
 
   /** Prints the error that terminates a command. Unlike a note, it is also printed with --json. */
@@ -149,8 +149,8 @@ export class Output {
 
   table(columns: readonly Column[], rows: ReadonlyArray<readonly Cell[]>): void {
     const { isTTY, columns: width } = this.#environment.stdout;
-    const look = { paint: this.paint, width: isTTY === true ? width : undefined };
-    for (const line of formatTable(columns, rows, look)) this.print(line);
+    const layout = { paint: this.paint, width: isTTY === true ? width : undefined };
+    for (const line of formatTable(columns, rows, layout)) this.print(line);
   }
 
   /** Prints a table with one row per item. If there are no items and `whenEmpty` is given, prints that note instead. */
@@ -160,8 +160,8 @@ export class Output {
       return;
     }
     this.table(
-      columns.map(([title, , look]) =>
-        look === "right" ? { title, align: look } : { title, shrinks: look === "shrinks" },
+      columns.map(([title, , layout]) =>
+        layout === "right" ? { title, align: layout } : { title, shrinks: layout === "shrinks" },
       ),
       items.map((item) => columns.map(([, cellOf]) => asCell(cellOf(item)))),
     );
@@ -184,14 +184,14 @@ export class Output {
       });
     }
     const { stdin, stderr } = this.#environment;
-    const asked = createInterface({ input: stdin, terminal: false });
+    const readline = createInterface({ input: stdin, terminal: false });
     stderr.write(safeLine(`${question} ${this.paintNote("dim", "[y/N]")} `));
     const answer = await new Promise<string>((resolve) => {
       // The end of the input counts as "no".
-      asked.once("close", () => resolve(""));
-      asked.once("line", resolve);
+      readline.once("close", () => resolve(""));
+      readline.once("line", resolve);
     });
-    asked.close();
+    readline.close();
     return /^y(es)?$/i.test(answer.trim());
   }
 

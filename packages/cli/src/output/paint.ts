@@ -10,18 +10,18 @@ const CODES = {
   cyan: 36,
 } as const;
 
-export type Style = keyof typeof CODES;
+export type TextStyle = keyof typeof CODES;
 
-export type Paint = (style: Style, text: string) => string;
+export type Paint = (style: TextStyle, text: string) => string;
 
-export const plain: Paint = (_style, text) => text;
+export const noColor: Paint = (_style, text) => text;
 
-export function coloured(style: Style, text: string, escape = "\u001b"): string {
+export function colorize(style: TextStyle, text: string, escape = "\u001b"): string {
   return text === "" ? "" : `${escape}[${CODES[style]}m${text}${escape}[0m`;
 }
 
 /** Returns true for a terminal, unless colors are turned off (https://no-color.org). */
-export function wantsColour(
+export function shouldUseColor(
   stream: { readonly isTTY?: boolean },
   variables: Readonly<Record<string, string | undefined>>,
 ): boolean {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { inOneLine, shownLine, shownLines } from "@holdfast/protocol";
-import { widthOf } from "@holdfast/ui/text";
+import { toSingleLine, formatLine, formatLines } from "@holdfast/protocol";
+import { displayWidth } from "@holdfast/ui/text";
 
-import { coloured } from "./paint.ts";
+import { colorize } from "./paint.ts";
 import { formatFields, formatTable } from "./table.ts";
 
 test("columns are as wide as their widest cell, and lines have no trailing spaces", () => {
@@ -19,9 +19,9 @@ test("columns are as wide as their widest cell, and lines have no trailing space
 });
 
 test("wide characters take two columns, and combining ones none", () => {
-  assert.equal(widthOf("日本"), 4);
-  assert.equal(widthOf("e\u0301"), 1);
-  assert.equal(widthOf("👩‍👩‍👧"), 2);
+  assert.equal(displayWidth("日本"), 4);
+  assert.equal(displayWidth("e\u0301"), 1);
+  assert.equal(displayWidth("👩‍👩‍👧"), 2);
   const [, first, second] = formatTable(
     [{ title: "K" }, { title: "V" }],
     [
@@ -37,14 +37,14 @@ test("only shrinkable columns are truncated, and they end with an ellipsis", () 
   const columns = [{ title: "ID" }, { title: "NOTE", shrinks: true }];
   const rows = [["inv_1", "a message that is much longer than the terminal is wide"]];
   const [, row = ""] = formatTable(columns, rows, { width: 30 });
-  assert.equal(widthOf(row), 30);
+  assert.equal(displayWidth(row), 30);
   assert.ok(row.startsWith("inv_1  a message") && row.endsWith("…"));
   assert.equal(formatTable(columns, rows)[1], `inv_1  ${rows[0]?.[1]}`);
 });
 
 test("colors do not count toward the width", () => {
   const cell = { text: "ok", style: "green" } as const;
-  const [, row] = formatTable([{ title: "STATUS" }, { title: "X" }], [[cell, "y"]], { paint: coloured });
+  const [, row] = formatTable([{ title: "STATUS" }, { title: "X" }], [[cell, "y"]], { paint: colorize });
   assert.equal(row, "\u001b[32mok\u001b[0m      y");
 });
 
@@ -58,11 +58,11 @@ test("fields are aligned, empty fields are omitted, and continuation lines are i
 });
 
 test("untrusted text cannot control the terminal", () => {
-  assert.equal(shownLine("a\u001b[2Jb\nc\u202ed\u0007"), "a\\u001b[2Jb\\nc\\u202ed\\u0007");
-  assert.equal(inOneLine("no match.\n  now: \u001b[2J\n"), "no match. now: \\u001b[2J");
-  assert.equal(shownLines("a\nb\r\u009bc"), "a\nb\\r\\u009bc");
+  assert.equal(formatLine("a\u001b[2Jb\nc\u202ed\u0007"), "a\\u001b[2Jb\\nc\\u202ed\\u0007");
+  assert.equal(toSingleLine("no match.\n  now: \u001b[2J\n"), "no match. now: \\u001b[2J");
+  assert.equal(formatLines("a\nb\r\u009bc"), "a\nb\\r\\u009bc");
   assert.deepEqual(formatTable([{ title: "K" }], [["x\u001b[31m"]]), ["K", "x\\u001b[31m"]);
-  assert.equal(shownLine("Grüße, 日本 👩‍👩‍👧"), "Grüße, 日本 👩‍👩‍👧");
+  assert.equal(formatLine("Grüße, 日本 👩‍👩‍👧"), "Grüße, 日本 👩‍👩‍👧");
 });
 
 test("text is truncated at grapheme boundaries", () => {

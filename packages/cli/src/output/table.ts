@@ -1,7 +1,7 @@
-import { shownLine } from "@holdfast/protocol";
-import { COLUMN_GAP, tableLines, widthOf, type TableCell } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/protocol";
+import { COLUMN_GAP, tableLines, displayWidth, type TableCell } from "@holdfast/ui/text";
 
-import { plain, type Paint, type Style } from "./paint.ts";
+import { noColor, type Paint, type TextStyle } from "./paint.ts";
 
 export type Column = {
   readonly title: string;
@@ -10,9 +10,9 @@ export type Column = {
   readonly shrinks?: boolean;
 };
 
-export type Cell = TableCell<Style>;
+export type Cell = TableCell<TextStyle>;
 
-export type TableLook = {
+export type TableOptions = {
   readonly paint?: Paint;
   /** The width of the terminal, or undefined if lines may have any length. */
   readonly width?: number | undefined;
@@ -24,28 +24,30 @@ const SHRUNK_MIN = 12;
 export function formatTable(
   columns: readonly Column[],
   rows: ReadonlyArray<readonly Cell[]>,
-  look: TableLook = {},
+  layout: TableOptions = {},
 ): string[] {
-  const { paint = plain, width = Infinity } = look;
-  return tableLines<Style>(columns, rows, { paint, narrow: (widths) => shrink(columns, widths, width) });
+  const { paint = noColor, width = Infinity } = layout;
+  return tableLines<TextStyle>(columns, rows, { paint, narrow: (widths) => shrink(columns, widths, width) });
 }
 
 /** Returns "Name   value" lines with the values aligned. A value's continuation lines are indented to match its first line. */
 export function formatFields(
   fields: ReadonlyArray<readonly [name: string, value: Cell | undefined]>,
-  look: TableLook = {},
+  layout: TableOptions = {},
 ): string[] {
-  const paint = look.paint ?? plain;
-  const shown = fields.filter((field): field is readonly [string, Cell] => field[1] !== undefined);
-  const width = Math.max(0, ...shown.map(([name]) => widthOf(name)));
-  return shown.flatMap(([name, value]) => {
-    const [first = "", ...rest] = (typeof value === "string" ? value : value.text).split("\n").map(shownLine);
+  const paint = layout.paint ?? noColor;
+  const visible = fields.filter((field): field is readonly [string, Cell] => field[1] !== undefined);
+  const width = Math.max(0, ...visible.map(([name]) => displayWidth(name)));
+  return visible.flatMap(([name, value]) => {
+    const [first = "", ...rest] = (typeof value === "string" ? value : value.text)
+      .split("\n")
+      .map(formatLine);
     const lines = [first, ...rest].map((line) =>
       typeof value === "string" ? line : paint(value.style, line),
     );
     const margin = " ".repeat(width + COLUMN_GAP.length);
     return lines.map((line, index) =>
-      index === 0 ? `${paint("dim", name)}${margin.slice(widthOf(name))}${line}` : `${margin}${line}`,
+      index === 0 ? `${paint("dim", name)}${margin.slice(displayWidth(name))}${line}` : `${margin}${line}`,
     );
   });
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { shownBytes } from "@holdfast/protocol";
+import { formatBytes } from "@holdfast/protocol";
 
 import { fullTime, relativeTime } from "./time.ts";
 
@@ -24,7 +24,7 @@ test("a full time includes the absolute timestamp", () => {
 });
 
 test("sizes have a unit", () => {
-  assert.deepEqual([0, 1023, 1024, 1_572_864, 200 * 1024 ** 2 + 1].map(shownBytes), [
+  assert.deepEqual([0, 1023, 1024, 1_572_864, 200 * 1024 ** 2 + 1].map(formatBytes), [
     "0 bytes",
     "1023 bytes",
     "1 KiB",

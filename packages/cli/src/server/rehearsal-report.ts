@@ -1,5 +1,5 @@
 /** Runs `holdfast serve --rehearse` and prints its report. */
-import { shownLine } from "@holdfast/protocol";
+import { formatLine } from "@holdfast/protocol";
 import { rehearse, type LoadedConfig, type Rehearsal } from "@holdfast/server";
 
 import { ExitCode } from "../exit-code.ts";
@@ -41,6 +41,6 @@ function show(report: Rehearsal, out: Output): void {
   };
   for (const [heading, lines] of Object.entries(sections)) {
     if (lines.length > 0) out.heading(heading);
-    for (const line of lines) out.print(`  ${shownLine(line)}`);
+    for (const line of lines) out.print(`  ${formatLine(line)}`);
   }
 }

@@ -1,7 +1,7 @@
 /** Options of the commands that start a server, and their conversion to settings. */
 import { loadConfig, settings, type LoadedConfig } from "@holdfast/server";
 
-import type { OptionSpecs, ValuesOf } from "../command.ts";
+import type { OptionSpecs, OptionValues } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { readPairs, readPort } from "../shared/read-option.ts";
 
@@ -31,11 +31,11 @@ export const serverOptions = {
   },
 } as const satisfies OptionSpecs;
 
-export type ServerValues = ValuesOf<typeof serverOptions>;
+export type ServerOptionValues = OptionValues<typeof serverOptions>;
 
 /** Loads the configuration. Arguments override environment variables, which override the file. */
-export function configOf(
-  options: ServerValues & { readonly partitions?: string | undefined },
+export function loadServerConfig(
+  options: ServerOptionValues & { readonly partitions?: string | undefined },
   environment: Environment,
   defaults: { readonly data?: string } = {},
 ): LoadedConfig {

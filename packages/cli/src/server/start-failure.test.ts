@@ -17,8 +17,8 @@ import {
 } from "@holdfast/server";
 import { needsLinks, temporaryDirectory } from "@holdfast/testkit";
 
-import { failureOf } from "../failure.ts";
-import { exitCodeOfFailure, startFailure } from "./start-failure.ts";
+import { toErrorReport } from "../failure.ts";
+import { failureExitCode, startFailure } from "./start-failure.ts";
 
 const error = (message: string, fields: object): Error => Object.assign(new Error(message), fields);
 const report = { file: "1.segment", offset: 100, position: 7, witness: "a later frame" };
@@ -54,7 +54,7 @@ for (const [cause, code, exitCode, said] of [
   [error("too many open files", { code: "EMFILE" }), "EMFILE", 1, /^too many open files\n$/],
 ] as const) {
   test(`a start that fails with "${cause.message}" is reported as ${code}`, () => {
-    const failure = failureOf(startFailure(cause, "/data"));
+    const failure = toErrorReport(startFailure(cause, "/data"));
     assert.deepEqual([failure.error, failure.exitCode], [code, exitCode]);
     assert.match(`${failure.message}\n${failure.hint ?? ""}`, said);
     assert.ok(!failure.message.includes("    at "), "no stack");
@@ -62,7 +62,7 @@ for (const [cause, code, exitCode, said] of [
 }
 
 test("damaged data has a different exit code than a failure that a restart can fix", () => {
-  assert.deepEqual([damagedStore, new Error("EIO")].map(exitCodeOfFailure), [12, 70]);
+  assert.deepEqual([damagedStore, new Error("EIO")].map(failureExitCode), [12, 70]);
 });
 
 const file = (path) => writeFileSync(path, "the output of some other program\n");
@@ -88,7 +88,7 @@ for (const [name, make, said, data = ".", skip = false] of [
     await assert.rejects(
       Holdfast.open({ dir: join(directory, data), services: [service("any", { go: async () => 1 })] }),
       (cause) => {
-        const failure = failureOf(startFailure(cause, directory));
+        const failure = toErrorReport(startFailure(cause, directory));
         assert.equal(failure.error, "data-not-accessible");
         assert.match(failure.message, said);
         return true;

@@ -35,7 +35,7 @@ const SQLITE_NOT_A_DATABASE = 26;
 export function startFailure(cause: unknown, directory: string): unknown {
   if (!(cause instanceof Error)) return cause;
   if (cause instanceof PartitionStartError) return partitionFailure(cause);
-  if (cause instanceof DirectoryLockedError) return locked(cause);
+  if (cause instanceof DirectoryLockedError) return lockedError(cause);
   if (cause instanceof DirectoryMovedError) {
     return new CliError("data-moved", cause.message, {
       exitCode: ExitCode.conflict,
@@ -139,7 +139,7 @@ function sharedLogFailure(cause: Error): CliError | undefined {
 }
 
 /** Returns the exit code for an engine that failed while running. A restart helps unless the data is damaged. */
-export function exitCodeOfFailure(reason: Error): ExitCode {
+export function failureExitCode(reason: Error): ExitCode {
   return isDamage(reason) ? ExitCode.dataDamaged : ExitCode.engineFailed;
 }
 
@@ -148,7 +148,7 @@ function isDamage(cause: Error): boolean {
   return cause instanceof LogCorruptError || cause instanceof StoreCorruptError || isDamagedDatabase(cause);
 }
 
-function locked({ directory, holder, pid }: DirectoryLockedError): CliError {
+function lockedError({ directory, holder, pid }: DirectoryLockedError): CliError {
   return new CliError("directory-locked", `The data directory ${directory} is in use by ${holder}`, {
     exitCode: ExitCode.directoryLocked,
     hint: "Stop that process, or choose another directory with --data.",

@@ -1,6 +1,6 @@
 /** Detects that several installations have written scheduled backups to one location. */
 
-import { readManifest, type BackupPlace } from "@holdfast/server/backup";
+import { readManifest, type BackupLocation } from "@holdfast/server/backup";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -13,7 +13,7 @@ const BACKUPS_MAX = 50;
  * wrote earlier backups, because a copy then cannot be distinguished from a replacement of the original.
  */
 export async function checkInstallations(
-  location: BackupPlace,
+  location: BackupLocation,
   names: readonly string[],
 ): Promise<string | undefined> {
   const recent = names.slice(-BACKUPS_MAX);

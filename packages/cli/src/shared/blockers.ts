@@ -11,7 +11,7 @@ const COLUMNS = [
 /** Prints a chain of invocations with their ids. Each invocation is waiting for the next one. */
 export function showBlockers({ chain, circleFrom }: BlockedBy, out: Output): void {
   out.heading(circleFrom === undefined ? "Blocking chain" : "Blocking chain (deadlock)");
-  const rows = chain.map(({ invocation }) => rowOf(invocation));
+  const rows = chain.map(({ invocation }) => toRow(invocation));
   const back = circleFrom === undefined ? undefined : chain[circleFrom]?.invocation;
   if (back !== undefined) rows.push([back.id, back.target, "(cycle)"]);
   out.table(COLUMNS, rows);
@@ -19,9 +19,9 @@ export function showBlockers({ chain, circleFrom }: BlockedBy, out: Output): voi
 
 export function showSlotHolders(holders: readonly InvocationSummary[], out: Output): void {
   out.heading("Slot holders");
-  out.table(COLUMNS, holders.map(rowOf));
+  out.table(COLUMNS, holders.map(toRow));
 }
 
-function rowOf({ id, target, reason }: InvocationSummary): string[] {
+function toRow({ id, target, reason }: InvocationSummary): string[] {
   return [id, target, reason?.text ?? "running"];
 }

@@ -2,17 +2,17 @@ import { connect, type Client } from "@holdfast/client";
 
 import { usageError } from "../cli-error.ts";
 import type { ConnectionValues } from "../command.ts";
-import { isOwnServer, type Environment } from "../environment.ts";
+import { isConfiguredServer, type Environment } from "../environment.ts";
 
 /** Returns a client for the server given by the options, the environment variables or the defaults. */
-export function connectTo(
+export function connectClient(
   options: ConnectionValues & { readonly because?: string | undefined },
   environment: Environment,
 ): Client {
   const { HOLDFAST_ADMIN_URL, HOLDFAST_INGRESS_URL, HOLDFAST_CALLER_TOKEN } = environment.variables;
   const url = address(options["ingress-url"], HOLDFAST_INGRESS_URL, "ingress-url");
   const adminUrl = address(options["admin-url"], HOLDFAST_ADMIN_URL, "admin-url");
-  const adminToken = adminTokenFor(adminUrl, environment.variables);
+  const adminToken = resolveAdminToken(adminUrl, environment.variables);
   const token = HOLDFAST_CALLER_TOKEN?.trim() ?? "";
   return connect({
     exactValues: true,
@@ -29,10 +29,12 @@ export function connectTo(
  * is set inside a server's container. The fallback applies only to the address of the server that the same variables
  * configure, so that this token is never sent to another server.
  */
-export function adminTokenFor(adminUrl: string | undefined, variables: Environment["variables"]): string {
+export function resolveAdminToken(adminUrl: string | undefined, variables: Environment["variables"]): string {
   const { HOLDFAST_TOKEN, HOLDFAST_ADMIN_TOKEN } = variables;
   // A token read from a file often ends with a newline.
-  return HOLDFAST_TOKEN?.trim() || (isOwnServer(adminUrl, variables) && HOLDFAST_ADMIN_TOKEN?.trim()) || "";
+  return (
+    HOLDFAST_TOKEN?.trim() || (isConfiguredServer(adminUrl, variables) && HOLDFAST_ADMIN_TOKEN?.trim()) || ""
+  );
 }
 
 function address(
@@ -40,12 +42,12 @@ function address(
   variable: string | undefined,
   name: "ingress-url" | "admin-url",
 ): string | undefined {
-  const given = (option ?? (variable === "" ? undefined : variable))?.trim();
-  if (given === undefined) return undefined;
-  const url = URL.parse(given);
-  if (url?.protocol === "http:" || url?.protocol === "https:") return given;
+  const provided = (option ?? (variable === "" ? undefined : variable))?.trim();
+  if (provided === undefined) return undefined;
+  const url = URL.parse(provided);
+  if (url?.protocol === "http:" || url?.protocol === "https:") return provided;
   const where = option === undefined ? `HOLDFAST_${name.toUpperCase().replace("-", "_")}` : `--${name}`;
-  throw usageError(`${where} is "${given}", which is not an HTTP URL`, {
+  throw usageError(`${where} is "${provided}", which is not an HTTP URL`, {
     hint: "The URL must start with http:// or https://, e.g. http://localhost:9070.",
   });
 }

@@ -1,5 +1,5 @@
 import {
-  shownLine,
+  formatLine,
   triggerWarnings,
   type DeploymentInfo,
   type RegisterDeploymentResponse,
@@ -11,7 +11,7 @@ import type { Cell } from "../output/table.ts";
 import { fullTime } from "../output/time.ts";
 import { showTriggers } from "./trigger-view.ts";
 
-export function statusCell({ status, reachability }: DeploymentInfo): Cell {
+export function deploymentStatusCell({ status, reachability }: DeploymentInfo): Cell {
   if (reachability.status === "unreachable") return { text: `${status}, unreachable`, style: "red" };
   if (status === "active") return { text: status, style: "green" };
   return { text: status, style: status === "draining" ? "yellow" : "dim" };
@@ -22,7 +22,7 @@ export function showDeployment(deployment: DeploymentInfo, out: Output): void {
   out.fields([
     ["ID", id],
     ["URL", url ?? "(in-process)"],
-    ["Status", statusCell(deployment)],
+    ["Status", deploymentStatusCell(deployment)],
     ["Active invocations", String(activeInvocations)],
     ["Last error", reachability.lastError],
     ["Release", deployment.release],
@@ -43,7 +43,7 @@ export function showDeployment(deployment: DeploymentInfo, out: Output): void {
 const CHANGE_STYLES = { added: "green", updated: "yellow", unchanged: "dim", removed: "red" } as const;
 
 /** Prints what a registration changed, with one row per service. */
-export function showChanges({ changes, triggers }: RegisterDeploymentResponse, out: Output): void {
+export function showServiceChanges({ changes, triggers }: RegisterDeploymentResponse, out: Output): void {
   const warnings = triggerWarnings(triggers);
   out.list(changes, [
     [
@@ -58,15 +58,15 @@ export function showChanges({ changes, triggers }: RegisterDeploymentResponse, o
     [
       "",
       (change) =>
-        detailsOf({ ...change, warnings: change.warnings.filter((each) => !warnings.includes(each)) }),
+        changeDetails({ ...change, warnings: change.warnings.filter((each) => !warnings.includes(each)) }),
     ],
   ]);
   showTriggers(triggers, out);
-  for (const warning of warnings) out.print(out.paint("yellow", shownLine(warning)));
+  for (const warning of warnings) out.print(out.paint("yellow", formatLine(warning)));
   out.warnings(changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings));
 }
 
-function detailsOf({ change, handlersAdded, handlersRemoved, warnings }: ServiceChange): string {
+function changeDetails({ change, handlersAdded, handlersRemoved, warnings }: ServiceChange): string {
   return [
     ...(handlersAdded.length > 0 && change !== "added" ? [`added: ${handlersAdded.join(", ")}`] : []),
     ...(handlersRemoved.length > 0 ? [`removed: ${handlersRemoved.join(", ")}`] : []),

@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 
-import { decodeText, errorMessage, parseExactJson } from "@holdfast/protocol";
+import { decodeTextFile, errorMessage, parseExactJson } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
@@ -11,11 +11,11 @@ export const JSON_HELP = "JSON, @FILE to read it from a file, or - for stdin";
 
 /** Reads a value in its stored form. Returns undefined if the input is missing or blank. */
 export async function readJson(
-  given: string | undefined,
+  provided: string | undefined,
   what: string,
   environment: Environment,
 ): Promise<unknown> {
-  const text = await readText(given, what, environment);
+  const text = await readText(provided, what, environment);
   return text === undefined ? undefined : parseJson(text, what);
 }
 
@@ -40,25 +40,25 @@ export function parseJson(text: string, what: string): unknown {
 }
 
 async function readText(
-  given: string | undefined,
+  provided: string | undefined,
   what: string,
   environment: Environment,
 ): Promise<string | undefined> {
-  if (given === undefined) return undefined;
-  const isInline = given !== "-" && !given.startsWith("@");
-  const text = isInline ? given : textOf(await readBytes(given, what, environment), what);
+  if (provided === undefined) return undefined;
+  const isInline = provided !== "-" && !provided.startsWith("@");
+  const text = isInline ? provided : requireText(await readBytes(provided, what, environment), what);
   return text.trim() === "" ? undefined : text;
 }
 
 /** Returns the bytes of the argument itself, of the file for "@FILE", or of stdin for "-". */
 export async function readBytes(
-  given: string | undefined,
+  provided: string | undefined,
   what: string,
   environment: Environment,
 ): Promise<Uint8Array> {
-  if (given === "-") return await readAll(environment);
-  if (given?.startsWith("@") !== true) return Buffer.from(given ?? "");
-  return await readFile(resolve(environment.directory, given.slice(1))).catch((error: unknown) => {
+  if (provided === "-") return await readAll(environment);
+  if (provided?.startsWith("@") !== true) return Buffer.from(provided ?? "");
+  return await readFile(resolve(environment.directory, provided.slice(1))).catch((error: unknown) => {
     throw usageError(`The ${what} cannot be read: ${errorMessage(error)}`);
   });
 }
@@ -69,8 +69,8 @@ async function readAll({ stdin }: Environment): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-function textOf(bytes: Uint8Array, what: string): string {
-  const text = decodeText(bytes);
+function requireText(bytes: Uint8Array, what: string): string {
+  const text = decodeTextFile(bytes);
   if (text !== undefined) return text;
   throw usageError(`The ${what} is not valid UTF-8 or UTF-16, so some characters would be lost`, {
     hint: "Save it as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8 FILE",

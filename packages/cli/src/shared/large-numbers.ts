@@ -1,6 +1,6 @@
 /** Guards the commands whose value the server stores without checking its numbers: calls, events, promises and awakeables. */
 import { HoldfastClientError, type AdminClient } from "@holdfast/client";
-import { roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
+import { findRoundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 
@@ -12,7 +12,7 @@ type Recipient = {
 
 /** Rejects an integer that JavaScript rounds, unless the recipient is known to be written in another language. */
 export async function checkLargeIntegers(value: unknown, what: string, recipient?: Recipient): Promise<void> {
-  const rounded = roundedInteger(Buffer.from(JSON.stringify(value ?? null)));
+  const rounded = findRoundedInteger(Buffer.from(JSON.stringify(value ?? null)));
   if (rounded === undefined) return;
   const message = roundedIntegerMessage(`The ${what}`, rounded);
   if (recipient === undefined) throw usageError(message);

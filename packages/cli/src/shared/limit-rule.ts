@@ -1,5 +1,5 @@
 /** Helpers shared by the commands for limit rules and pauses. */
-import { HANDLER_RULE, ruleText, type LimitRuleInfo } from "@holdfast/protocol";
+import { HANDLER_RULE_PREFIX, formatLimitRule, type LimitRuleInfo } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { ArgumentSpec, OptionSpecs } from "../command.ts";
@@ -18,44 +18,44 @@ export const handlerOption = {
   },
 } as const satisfies OptionSpecs;
 
-export function readPattern(scope: string | undefined, handler: string | undefined): string {
+export function readRulePattern(scope: string | undefined, handler: string | undefined): string {
   if (handler === undefined && scope !== undefined) return scope;
-  if (handler !== undefined && scope === undefined) return HANDLER_RULE + handler;
+  if (handler !== undefined && scope === undefined) return HANDLER_RULE_PREFIX + handler;
   throw usageError("Specify either a scope pattern or --handler", {
     hint: "For example: '*' for each scope, or --handler 'mail/*' for a service",
   });
 }
 
-export const pausedArg: ArgumentSpec = {
+export const pauseTargetArg: ArgumentSpec = {
   name: "name",
   help: "a service (billing), a handler (billing/charge), or an object or workflow key (cart/ada/*)",
   optional: true,
 };
 
-export const pausedOption = {
+export const pauseScopeOption = {
   scope: { type: "string", value: "SCOPE", help: "select a scope or scope/limit-key instead of a name" },
 } as const satisfies OptionSpecs;
 
-export function readPaused(name: string | undefined, scope: string | undefined): string {
-  if ((name === undefined) !== (scope === undefined)) return readPattern(scope, name);
+export function readPauseTarget(name: string | undefined, scope: string | undefined): string {
+  if ((name === undefined) !== (scope === undefined)) return readRulePattern(scope, name);
   throw usageError("Specify either a service, handler or key, or --scope", {
     hint: "For example: billing, billing/charge, 'cart/ada/*', or --scope acme",
   });
 }
 
-export function shownName({ pattern, handler }: Pick<LimitRuleInfo, "pattern" | "handler">): string {
+export function formatRuleName({ pattern, handler }: Pick<LimitRuleInfo, "pattern" | "handler">): string {
   return handler ?? pattern;
 }
 
-export function shownLimit(rule: LimitRuleInfo): string {
+export function formatLimit(rule: LimitRuleInfo): string {
   if (rule.afterPause === undefined) return plainText(rule);
-  const pause = ruleText({ concurrency: 0, refuse: rule.refuse === true });
-  return rule.afterPause === null ? pause : `${pause}; after resuming: ${ruleText(rule.afterPause)}`;
+  const pause = formatLimitRule({ concurrency: 0, refuse: rule.refuse === true });
+  return rule.afterPause === null ? pause : `${pause}; after resuming: ${formatLimitRule(rule.afterPause)}`;
 }
 
 /** Formats a rule. If the rule has only a concurrency limit, returns just that number. */
 function plainText(rule: LimitRuleInfo): string {
   const { concurrency = 0 } = rule;
-  const text = ruleText(rule);
-  return concurrency > 0 && text === ruleText({ concurrency }) ? String(concurrency) : text;
+  const text = formatLimitRule(rule);
+  return concurrency > 0 && text === formatLimitRule({ concurrency }) ? String(concurrency) : text;
 }

@@ -4,7 +4,7 @@ export type ObjectAddress = { readonly service: string; readonly key: string };
 
 export const OBJECT_HELP = "service/key; everything after the first slash is the key";
 
-export function objectAddress(text: string): ObjectAddress {
+export function parseObjectAddress(text: string): ObjectAddress {
   const slash = text.indexOf("/");
   const service = text.slice(0, Math.max(0, slash));
   const key = text.slice(slash + 1);

@@ -1,7 +1,7 @@
 import { createReadStream, statSync } from "node:fs";
 import { resolve } from "node:path";
 
-import { backupBucket, BackupDirectory, isS3Address, type BackupPlace } from "@holdfast/server/backup";
+import { openBackupBucket, BackupDirectory, isS3Address, type BackupLocation } from "@holdfast/server/backup";
 
 import { CliError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
@@ -20,10 +20,10 @@ export async function openBackup(
   if (source === "-") return { name: "stdin", contents: environment.stdin as AsyncIterable<Buffer> };
   if (isS3Address(source)) {
     const [, parent = source, name] = /^(.*)\/([^/]*\.tar)$/.exec(source) ?? [];
-    const place = backupBucket(parent, { environment: environment.variables });
+    const location = openBackupBucket(parent, { environment: environment.variables });
     return name === undefined
-      ? newest(place, source, warn)
-      : { name: source, contents: await place.read(name) };
+      ? newest(location, source, warn)
+      : { name: source, contents: await location.read(name) };
   }
   const path = resolve(environment.directory, source);
   const found = statSync(path, { throwIfNoEntry: false });
@@ -32,13 +32,13 @@ export async function openBackup(
   return { name: path, contents: createReadStream(path) as AsyncIterable<Buffer> };
 }
 
-async function newest(place: BackupPlace, address: string, warn?: Warn): Promise<OpenedBackup> {
-  const names = await place.list();
+async function newest(location: BackupLocation, address: string, warn?: Warn): Promise<OpenedBackup> {
+  const names = await location.list();
   const name = names.at(-1);
   if (name === undefined) throw notFound(`No backup found in ${address}`);
-  const warning = warn && (await checkInstallations(place, names));
+  const warning = warn && (await checkInstallations(location, names));
   if (warning !== undefined) warn?.(warning);
-  return { name: `${address.replace(/\/+$/, "")}/${name}`, contents: await place.read(name) };
+  return { name: `${address.replace(/\/+$/, "")}/${name}`, contents: await location.read(name) };
 }
 
 function notFound(message: string): CliError {

@@ -6,7 +6,7 @@ import {
   isSameJson,
   isUnlimitedTime,
   parseAwakeableId,
-  shownLine,
+  formatLine,
   type FlowControl,
   type PromiseInfo,
 } from "@holdfast/protocol";
@@ -16,7 +16,7 @@ import { connectionOptions, type ArgumentSpec, type OptionSpecs } from "../comma
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import type { Cell } from "../output/table.ts";
-import { OBJECT_HELP, objectAddress, type ObjectAddress } from "./object-address.ts";
+import { OBJECT_HELP, parseObjectAddress, type ObjectAddress } from "./object-address.ts";
 
 export const promiseArgs: readonly ArgumentSpec[] = [
   { name: "workflow", help: OBJECT_HELP },
@@ -27,7 +27,7 @@ export const promiseArgs: readonly ArgumentSpec[] = [
  * Returns the argument specs for commands that accept either a promise or an awakeable. For an awakeable, the arguments are
  * just its id and the value.
  */
-export function settledArgs(value: ArgumentSpec): readonly ArgumentSpec[] {
+export function settleArgs(value: ArgumentSpec): readonly ArgumentSpec[] {
   return [
     { name: "workflow", help: `${OBJECT_HELP}; or an awakeable ID (sign_1…)` },
     { name: "promise", help: "the name of the promise; omit it for an awakeable", optional: true },
@@ -36,7 +36,7 @@ export function settledArgs(value: ArgumentSpec): readonly ArgumentSpec[] {
 }
 
 /** If the first argument is an awakeable id, returns that id and the argument after it. */
-export function awakeableIn(
+export function readAwakeableArgs(
   args: readonly string[],
 ): { readonly id: string; readonly text: string | undefined } | undefined {
   const [id = "", text, ...rest] = args;
@@ -70,12 +70,12 @@ export type PromiseAddress = ObjectAddress & { readonly name: string };
 
 type Peek = PromisePeek<unknown>;
 
-export function promiseAddress(args: readonly string[]): PromiseAddress {
+export function parsePromiseAddress(args: readonly string[]): PromiseAddress {
   if (args[1] === undefined) throw usageError("A promise name is required");
-  return { ...objectAddress(args[0] ?? ""), name: args[1] ?? "" };
+  return { ...parseObjectAddress(args[0] ?? ""), name: args[1] ?? "" };
 }
 
-export function statusCell(status: PromiseInfo["status"]): Cell {
+export function promiseStatusCell(status: PromiseInfo["status"]): Cell {
   const style = { pending: "yellow", resolved: "green", rejected: "red" } as const;
   return { text: status, style: style[status] };
 }
@@ -87,21 +87,21 @@ export function statusCell(status: PromiseInfo["status"]): Cell {
 export function reportSettled(
   { service, key, name }: PromiseAddress,
   settled: PromiseSettled<unknown>,
-  wanted: Peek,
+  requested: Peek,
   out: Output,
 ): ExitCode {
   const { first, outcome } = settled;
-  const present = documentOf(outcome);
-  if (!first && !isSameJson(present, documentOf(wanted))) {
-    const message = `Promise "${name}" of "${service}/${key}" is already ${textOf(outcome)}`;
+  const present = toJson(outcome);
+  if (!first && !isSameJson(present, toJson(requested))) {
+    const message = `Promise "${name}" of "${service}/${key}" is already ${outcomeText(outcome)}`;
     throw new CliError("promise-already-completed", message, {
       exitCode: ExitCode.conflict,
       hint: errorCatalogue["promise-already-completed"].hint,
       details: { existing: present },
     });
   }
-  const text = first ? textOf(outcome) : `already ${textOf(outcome)}`;
-  out.result({ settled: first ? "now" : "already", ...present }, () => out.print(shownLine(text)));
+  const text = first ? outcomeText(outcome) : `already ${outcomeText(outcome)}`;
+  out.result({ settled: first ? "now" : "already", ...present }, () => out.print(formatLine(text)));
   return ExitCode.ok;
 }
 
@@ -119,19 +119,19 @@ export async function warnIfNotStarted(
   const outcome = promise.status === "rejected" ? "rejection" : "value";
   const deadline = isUnlimitedTime(promise.unclaimedUntil) ? "" : ` before ${promise.unclaimedUntil}`;
   out.warnings([
-    shownLine(`Workflow "${service}" has not been started for key "${key}". `) +
+    formatLine(`Workflow "${service}" has not been started for key "${key}". `) +
       `The ${outcome} applies only if the workflow starts${deadline}.`,
   ]);
 }
 
 /** Returns the state of a promise as JSON, with values in their stored form. */
-function documentOf(outcome: Peek): object {
+function toJson(outcome: Peek): object {
   if (outcome.ok) return { status: "resolved", value: outcome.value ?? null };
   if (outcome.reason === "pending") return { status: "pending" };
   return { status: "rejected", failure: { code: outcome.code, message: outcome.message } };
 }
 
-function textOf(outcome: Peek): string {
+function outcomeText(outcome: Peek): string {
   if (outcome.ok) return `resolved with ${JSON.stringify(outcome.value ?? null)}`;
   return outcome.reason === "pending" ? "pending" : `rejected with ${outcome.code}: ${outcome.message}`;
 }

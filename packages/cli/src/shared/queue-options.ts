@@ -1,8 +1,8 @@
 /** The queueing options for calls. Limit rules accept the same options. */
-import { queueOptionsOf, readQueueOptions, type QueueOptions } from "@holdfast/protocol";
+import { queueingToOptions, readQueueOptions, type QueueOptions } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { OptionSpecs, ValuesOf } from "../command.ts";
+import type { OptionSpecs, OptionValues } from "../command.ts";
 
 export const queueOptions = {
   priority: {
@@ -28,8 +28,8 @@ export const queueOptions = {
   },
 } as const satisfies OptionSpecs;
 
-export function readQueue(
-  options: ValuesOf<typeof queueOptions> & {
+export function toQueueOptions(
+  options: OptionValues<typeof queueOptions> & {
     readonly group?: string | undefined;
     readonly "cancel-after"?: string | undefined;
   },
@@ -44,7 +44,7 @@ export function readQueue(
     singleton,
     group,
   });
-  if (typeof queueing !== "string") return queueOptionsOf(queueing ?? {});
+  if (typeof queueing !== "string") return queueingToOptions(queueing ?? {});
   throw usageError(
     `--${queueing.replace(/^timeout/, "cancel-after").replace(/^(expire|debounce)([A-Z])/, (_, first: string, next: string) => `${first}-${next.toLowerCase()}`)}`,
   );

@@ -28,7 +28,7 @@ export function readPort(text: string | undefined, option: string): number | und
   });
 }
 
-export function choiceOf<const T extends string>(choices: readonly T[], text: string, option: string): T {
+export function readChoice<const T extends string>(choices: readonly T[], text: string, option: string): T {
   const choice = choices.find((each) => each === text);
   if (choice !== undefined) return choice;
   throw usageError(`${option} "${text}" is not one of ${choices.join(", ")}`, {

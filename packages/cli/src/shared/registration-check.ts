@@ -2,34 +2,34 @@
 import { HoldfastClientError, type AdminClient, type RegisterDeploymentRequest } from "@holdfast/client";
 import {
   hasVerdicts,
-  mayConcernOpenWork,
-  shownLine,
-  takeOverSentences,
+  mayAffectInFlight,
+  formatLine,
+  describeTakeover,
   withoutOtherServices,
   type CheckReport,
   type RegisterDeploymentResponse,
 } from "@holdfast/protocol";
 
 import type { Output } from "../output/output.ts";
-import { printCheck } from "./check-view.ts";
+import { printCheckReport } from "./check-view.ts";
 
 /**
  * Runs the replay check and then registers the deployment. Throws before the check if a dry run shows that the server would
  * reject the registration. If the check cannot run, the registration continues.
  */
-export async function registerChecked(
+export async function checkAndRegister(
   { deployments }: AdminClient,
   request: RegisterDeploymentRequest,
   out: Output,
 ): Promise<RegisterDeploymentResponse & { readonly check?: CheckReport }> {
   const planned = await deployments.register({ ...request, dryRun: true });
-  const check = mayConcernOpenWork(planned, request.force === true)
+  const check = mayAffectInFlight(planned, request.force === true)
     ? await checked(deployments, request, out)
     : undefined;
   if (check !== undefined && hasVerdicts(check) && !out.isJson) {
     out.print("Replay check of in-flight invocations against this code:");
-    printCheck(out, withoutOtherServices(check));
-    for (const sentence of takeOverSentences(planned, check)) out.print(shownLine(sentence));
+    printCheckReport(out, withoutOtherServices(check));
+    for (const sentence of describeTakeover(planned, check)) out.print(formatLine(sentence));
     out.print();
   }
   const response = request.dryRun === true ? planned : await registerWithCallChecks(deployments, request);
@@ -62,7 +62,7 @@ async function checked(
     });
   } catch (error) {
     if (!(error instanceof HoldfastClientError)) throw error;
-    out.note(`In-flight invocations were not checked: ${shownLine(error.message)}`);
+    out.note(`In-flight invocations were not checked: ${formatLine(error.message)}`);
     return undefined;
   } finally {
     out.endProgress();

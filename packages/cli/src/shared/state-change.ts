@@ -1,5 +1,5 @@
 /** Helpers shared by the commands that change state. */
-import { shownLine, type StateChangeRequest, type StateChangeResponse } from "@holdfast/protocol";
+import { formatLine, type StateChangeRequest, type StateChangeResponse } from "@holdfast/protocol";
 
 import type { OptionSpecs } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -20,10 +20,14 @@ export function expectedVersion(text: string | undefined): Pick<StateChangeReque
   return version === undefined ? {} : { expectedVersion: version };
 }
 
-export function reportChange(address: ObjectAddress, response: StateChangeResponse, out: Output): ExitCode {
+export function reportStateChange(
+  address: ObjectAddress,
+  response: StateChangeResponse,
+  out: Output,
+): ExitCode {
   const { service, key } = address;
   out.result({ service, key, ...response }, () =>
-    out.print(`${shownLine(`${service}/${key}`)} is now at version ${response.version}`),
+    out.print(`${formatLine(`${service}/${key}`)} is now at version ${response.version}`),
   );
   return ExitCode.ok;
 }

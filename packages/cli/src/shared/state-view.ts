@@ -1,4 +1,4 @@
-import { shortText } from "@holdfast/protocol";
+import { truncateText } from "@holdfast/protocol";
 
 import type { Output } from "../output/output.ts";
 
@@ -6,10 +6,10 @@ import type { Output } from "../output/output.ts";
 const VALUE_LENGTH_MAX = 20_000;
 
 /** Prints a table of entries, with each value on one line. */
-export function showEntries(entries: Readonly<Record<string, unknown>>, out: Output): void {
+export function showStateEntries(entries: Readonly<Record<string, unknown>>, out: Output): void {
   const rows = Object.entries(entries).map(([name, value]) => [
     name,
-    shortText(JSON.stringify(value), VALUE_LENGTH_MAX),
+    truncateText(JSON.stringify(value), VALUE_LENGTH_MAX),
   ]);
   out.table([{ title: "NAME" }, { title: "VALUE", shrinks: true }], rows);
 }

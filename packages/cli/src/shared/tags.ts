@@ -4,12 +4,12 @@ import { splitTag, TAG_NAME_RULE, type TagInfo, type Tags } from "@holdfast/prot
 import { usageError } from "../cli-error.ts";
 import type { Output } from "../output/output.ts";
 
-export const TARGET_HELP = "service or service/handler";
+export const TAG_TARGET_HELP = "service or service/handler";
 
 /** Parses arguments of the form NAME=VALUE. `example` is shown in the error hint. */
-export function readTags(words: readonly string[], example: string): Tags {
+export function readTags(argv: readonly string[], example: string): Tags {
   const tags = new Map<string, string>();
-  for (const word of words) {
+  for (const word of argv) {
     const [name, value] = splitTag(word) ?? [];
     if (name === undefined || value === undefined || value === "")
       throw usageError(`"${word}" is not a valid tag`, {
@@ -21,10 +21,10 @@ export function readTags(words: readonly string[], example: string): Tags {
   return Object.fromEntries(tags);
 }
 
-export function tagTarget(address: string): { readonly service: string; readonly handler?: string } {
+export function parseTagTarget(address: string): { readonly service: string; readonly handler?: string } {
   const [service = "", handler, more] = address.split("/");
   if (service === "" || handler === "" || more !== undefined)
-    throw usageError(`"${address}" is not in the form ${TARGET_HELP}`);
+    throw usageError(`"${address}" is not in the form ${TAG_TARGET_HELP}`);
   return handler === undefined ? { service } : { service, handler };
 }
 

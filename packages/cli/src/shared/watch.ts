@@ -12,7 +12,7 @@ export const watchOption = {
 
 const AGAIN_MS = 1_000;
 
-export type Watched = {
+export type WatchContext = {
   readonly client: Client;
   readonly out: Output;
   /** The id of the only invocation to watch. By default, any change triggers a refresh. */
@@ -20,9 +20,9 @@ export type Watched = {
 };
 
 /** Calls `show` after every change, or just once if `watch` is false. */
-export async function showWhile(
+export async function showOrWatch(
   watch: boolean,
-  { client, out, invocation }: Watched,
+  { client, out, invocation }: WatchContext,
   show: () => Promise<void>,
 ): Promise<void> {
   if (!watch) return show();

@@ -15,7 +15,7 @@ import {
   type Json,
 } from "@holdfast/testkit";
 
-import { runHere } from "./run-here.ts";
+import { runInProcess } from "./run-here.ts";
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -25,25 +25,24 @@ export function addressesOf({ ingressUrl, adminUrl }: { ingressUrl: string; admi
 
 /** Returns helpers that run commands. `variables` is called for each command, because a restarted server has different ports. */
 export function commandsWith(variables: () => Variables = () => ({})) {
-  const run = (...words: readonly string[]) => runHere(words, { variables: variables(), now: Date.now });
+  const run = (...argv: readonly string[]) => runInProcess(argv, { variables: variables(), now: Date.now });
   /** Runs a command, asserts that it succeeds, and returns its stdout. */
-  const text = async (...words: readonly string[]): Promise<string> => {
-    const { code, stdout, stderr } = await run(...words);
-    assert.equal(code, 0, `${words.join(" ")}: ${stdout}${stderr}`);
+  const text = async (...argv: readonly string[]): Promise<string> => {
+    const { code, stdout, stderr } = await run(...argv);
+    assert.equal(code, 0, `${argv.join(" ")}: ${stdout}${stderr}`);
     return stdout;
   };
   /** Runs a command with --json and returns the document that it prints. */
-  const json = async (...words: readonly string[]): Promise<Json> =>
-    JSON.parse(await text(...words, "--json"));
-  const lines = async (...words: readonly string[]): Promise<Json[]> =>
-    (await text(...words, "--json"))
+  const json = async (...argv: readonly string[]): Promise<Json> => JSON.parse(await text(...argv, "--json"));
+  const lines = async (...argv: readonly string[]): Promise<Json[]> =>
+    (await text(...argv, "--json"))
       .split("\n")
       .filter(Boolean)
       .map((line) => JSON.parse(line));
   /** Asserts that a command fails with this exit code and error code. Unit tests cover the human-readable form of errors. */
-  const refused = async (code: number, error: string, ...words: readonly string[]): Promise<Json> => {
-    const ended = await run(...words, "--json");
-    assert.deepEqual([ended.code, ended.stdout], [code, ""], `${words.join(" ")}: ${ended.stderr}`);
+  const refused = async (code: number, error: string, ...argv: readonly string[]): Promise<Json> => {
+    const ended = await run(...argv, "--json");
+    assert.deepEqual([ended.code, ended.stdout], [code, ""], `${argv.join(" ")}: ${ended.stderr}`);
     const failure = JSON.parse(ended.stderr);
     assert.deepEqual([failure.error, failure.exitCode], [error, code]);
     assert.ok(failure.hint.length > 0);

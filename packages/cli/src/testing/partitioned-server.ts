@@ -1,6 +1,6 @@
 /** Runs `holdfast serve` with several partitions for a test, with handlers in the test's own process. */
 import { connect } from "@holdfast/client";
-import { evenLayout, partitionOfId, partitionOfPlace } from "@holdfast/server/internals";
+import { evenLayout, partitionOfId, routeToPartition } from "@holdfast/server/internals";
 import { EngineProcess, TemporaryDirectory } from "@holdfast/testkit";
 
 import { served } from "./command-harness.ts";
@@ -23,7 +23,7 @@ export async function partitionedServer(t, services, settings: Record<string, st
   /** Returns an object key, workflow key or scope that belongs to a partition. */
   const keyIn = (partition: number, prefix = "k"): string => {
     for (let number = 0; ; number++)
-      if (partitionOfPlace(layout, prefix + number) === partition) return prefix + number;
+      if (routeToPartition(layout, prefix + number) === partition) return prefix + number;
   };
   return {
     ...first,

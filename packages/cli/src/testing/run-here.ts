@@ -4,10 +4,10 @@ import { Readable } from "node:stream";
 import type { Environment } from "../environment.ts";
 import { runCommandLine } from "../run.ts";
 
-export type Printed = { readonly code: number; readonly stdout: string; readonly stderr: string };
+export type CapturedOutput = { readonly code: number; readonly stdout: string; readonly stderr: string };
 
-export async function runHere(
-  words: readonly string[],
+export async function runInProcess(
+  argv: readonly string[],
   options: {
     readonly variables?: Readonly<Record<string, string>>;
     readonly isTerminal?: boolean;
@@ -16,7 +16,7 @@ export async function runHere(
     /** The clock. Defaults to a fixed time. */
     readonly now?: () => number;
   } = {},
-): Promise<Printed> {
+): Promise<CapturedOutput> {
   let stdout = "";
   let stderr = "";
   const isTTY = options.isTerminal === true;
@@ -28,6 +28,6 @@ export async function runHere(
     directory: options.directory ?? process.cwd(),
     now: options.now ?? (() => Date.parse("2030-01-01T00:00:00Z")),
   };
-  const code = await runCommandLine(words, environment);
+  const code = await runCommandLine(argv, environment);
   return { code, stdout, stderr };
 }

@@ -28,9 +28,9 @@ export type TriggerKind = {
   readonly options: object;
   /** Set if the trigger is stored under the handler's name, instead of being declared by the handler. */
   readonly isStored?: true;
-  readonly setUp?: (world: TriggerWorld) => Promise<unknown>;
+  readonly setUp?: (world: TriggerHarness) => Promise<unknown>;
   /** Absent for a schedule, which fires every second. */
-  readonly send?: (world: TriggerWorld, item: number) => Promise<unknown>;
+  readonly send?: (world: TriggerHarness, item: number) => Promise<unknown>;
 };
 
 export type Release = {
@@ -40,7 +40,7 @@ export type Release = {
   readonly isRename?: boolean;
 };
 
-export class TriggerWorld implements AsyncDisposable {
+export class TriggerHarness implements AsyncDisposable {
   readonly cli = commandsWith(() => addressesOf(this.server));
   readonly folder = new TemporaryDirectory();
   /** The items in the order in which they were handled: a number that was sent, or the second of an occurrence. */
@@ -61,8 +61,8 @@ export class TriggerWorld implements AsyncDisposable {
     this.#mode = mode;
   }
 
-  static async start(t: TestContext, trigger: TriggerKind, mode: Mode): Promise<TriggerWorld> {
-    const world = new TriggerWorld(trigger, mode);
+  static async start(t: TestContext, trigger: TriggerKind, mode: Mode): Promise<TriggerHarness> {
+    const world = new TriggerHarness(trigger, mode);
     t.after(() => world[Symbol.asyncDispose]());
     if (mode !== "embedded") await world.restart();
     await world.deploy({});

@@ -63,17 +63,8 @@ async function makeDirectory(directory: string): Promise<void> {
   const program = fileURLToPath(new URL("../main.ts", import.meta.url));
   const settings = ["checkpoint.interval=500ms", "log.segmentBytes=16KiB"].flatMap((set) => ["--set", set]);
   const ports = ["--ingress-port", "0", "--admin-port", "0"];
-  const words = [
-    "serve",
-    "--json",
-    "--data",
-    directory,
-    "--service-url",
-    handlers.url,
-    ...ports,
-    ...settings,
-  ];
-  const server = spawn(process.execPath, [program, ...words], { stdio: ["ignore", "pipe", "inherit"] });
+  const argv = ["serve", "--json", "--data", directory, "--service-url", handlers.url, ...ports, ...settings];
+  const server = spawn(process.execPath, [program, ...argv], { stdio: ["ignore", "pipe", "inherit"] });
   let ingressUrl = "";
   for await (const line of createInterface(server.stdout)) {
     const event = JSON.parse(line) as { event: string; ingressUrl?: string };

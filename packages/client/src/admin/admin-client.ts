@@ -46,7 +46,7 @@ import {
   type VersionInfo,
 } from "@holdfast/protocol";
 
-import { queueTextOf } from "../address.ts";
+import { formatQueueOptions } from "../address.ts";
 import { errorFromResponse, HoldfastClientError } from "../errors.ts";
 import { PromiseHandle } from "../promise-handle.ts";
 import { utf8Header, jsonBody, type Transport } from "../transport.ts";
@@ -56,8 +56,8 @@ import { handOver } from "./hand-over.ts";
 import { InvocationAdmin } from "./invocation-admin.ts";
 import { KafkaClusterAdmin, SubscriptionAdmin } from "./kafka-admin.ts";
 import { LimitRuleAdmin } from "./limit-rule-admin.ts";
-import { itemsOf, type Listed } from "./listed.ts";
-import { streamOf } from "./response-body.ts";
+import { listItems, type ListResponse } from "./listed.ts";
+import { toBodyStream } from "./response-body.ts";
 import { scheduleAdmin } from "./schedule-admin.ts";
 import { StateAdmin } from "./state-admin.ts";
 import { ListAdmin, StreamAdmin } from "./stream-admin.ts";
@@ -211,7 +211,7 @@ export class AdminClient {
 
   /** Returns all of the server's limits, such as the maximum input size, and the setting that controls each one. */
   async limits(): Promise<readonly LimitInfo[]> {
-    return itemsOf(await this.#transport.json<Listed<LimitInfo>>(["limits"]));
+    return listItems(await this.#transport.json<ListResponse<LimitInfo>>(["limits"]));
   }
 
   /**
@@ -266,7 +266,7 @@ export class AdminClient {
 
   /** Returns all settings, with the value and source of each. */
   async config(): Promise<readonly ConfigEntryInfo[]> {
-    return itemsOf(await this.#transport.json<Listed<ConfigEntryInfo>>(["config"]));
+    return listItems(await this.#transport.json<ListResponse<ConfigEntryInfo>>(["config"]));
   }
 
   /**
@@ -275,7 +275,7 @@ export class AdminClient {
    */
   async backup(): Promise<BackupStream> {
     const response = await this.#transport.send(["backup"]);
-    return { bytes: Number(response.headers.get("content-length")), contents: streamOf(response) };
+    return { bytes: Number(response.headers.get("content-length")), contents: toBodyStream(response) };
   }
 
   /**
@@ -292,7 +292,7 @@ export class AdminClient {
       headers: { accept: TABLE_TYPE },
       isRepeatable: true,
     });
-    return JSON.parse(await response.text(), exactly) as QueryResponse;
+    return JSON.parse(await response.text(), keepLargeIntegers) as QueryResponse;
   }
 
   /**
@@ -306,7 +306,7 @@ export class AdminClient {
     { scope }: Pick<FlowControl, "scope"> = {},
   ): Promise<readonly PromiseInfo[]> {
     const path = ["services", workflow, "promises", key];
-    return itemsOf(await this.#transport.json<Listed<PromiseInfo>>(path, { query: { scope } }));
+    return listItems(await this.#transport.json<ListResponse<PromiseInfo>>(path, { query: { scope } }));
   }
 
   /** Returns one promise of a workflow run. */
@@ -368,7 +368,7 @@ class DeploymentAdmin {
   }
 
   async list(): Promise<readonly DeploymentInfo[]> {
-    return itemsOf(await this.#transport.json<Listed<DeploymentInfo>>(["deployments"]));
+    return listItems(await this.#transport.json<ListResponse<DeploymentInfo>>(["deployments"]));
   }
 
   get(id: string): Promise<DeploymentInfo> {
@@ -410,7 +410,7 @@ class DeploymentAdmin {
    * This replays their journals.
    */
   async since(): Promise<readonly SinceName[]> {
-    return itemsOf(await this.#transport.json<Listed<SinceName>>(["deployments", "since"]));
+    return listItems(await this.#transport.json<ListResponse<SinceName>>(["deployments", "since"]));
   }
 
   /**
@@ -476,7 +476,7 @@ class ServiceAdmin {
   }
 
   async list(): Promise<readonly ServiceInfo[]> {
-    return itemsOf(await this.#transport.json<Listed<ServiceInfo>>(["services"]));
+    return listItems(await this.#transport.json<ListResponse<ServiceInfo>>(["services"]));
   }
 
   get(name: string): Promise<ServiceInfo> {
@@ -504,7 +504,7 @@ class ServiceAdmin {
    */
   send(service: string, handler: string, request: OperatorSendRequest = {}): Promise<SendResponse> {
     const { input, key, delay, idempotencyKey, scope, limitKey } = request;
-    const query = { key, delay, idempotencyKey, scope, limitKey, queue: queueTextOf(request) };
+    const query = { key, delay, idempotencyKey, scope, limitKey, queue: formatQueueOptions(request) };
     return this.#transport.json(["services", service, "handlers", handler, "send"], {
       method: "POST",
       query,
@@ -515,7 +515,7 @@ class ServiceAdmin {
 }
 
 /** A JSON.parse reviver that keeps the source text of an integer that would be rounded. */
-function exactly(_name: string, value: unknown, written?: { readonly source?: string }): unknown {
+function keepLargeIntegers(_name: string, value: unknown, written?: { readonly source?: string }): unknown {
   const isRounded = typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value);
   return isRounded && /^-?\d+$/.test(written?.source ?? "") ? written?.source : value;
 }

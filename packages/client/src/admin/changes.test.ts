@@ -7,13 +7,13 @@ import { connect, type AdminClient } from "../index.ts";
 
 let server: Server;
 let admin: AdminClient;
-let answer: (res: ServerResponse) => void;
+let response: (res: ServerResponse) => void;
 
 describe("the stream of changes", () => {
   beforeEach(async () => {
     server = createServer((_req, res) => {
       res.writeHead(200, { "content-type": "application/x-ndjson" });
-      answer(res);
+      response(res);
     });
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -26,7 +26,7 @@ describe("the stream of changes", () => {
 
   test("changes arrive as they happen, in chunks of any size, and keep-alive lines are skipped", async () => {
     const text = [0, 0, 1, 1, 2].map((changes) => `${JSON.stringify({ changes })}\n`).join("");
-    answer = (res) => {
+    response = (res) => {
       for (const piece of text) res.write(piece);
     };
     let count = 0;
@@ -35,12 +35,12 @@ describe("the stream of changes", () => {
   });
 
   test("a closed connection is an error, unless the caller closed it", async () => {
-    answer = (res) => res.end('{"changes":0}\n');
+    response = (res) => res.end('{"changes":0}\n');
     const stream = admin.changes();
     assert.equal((await stream.next()).done, false);
     await assert.rejects(stream.next(), { code: "unreachable", message: /was lost/ });
 
-    answer = (res) => void res.write('{"changes":0}\n');
+    response = (res) => void res.write('{"changes":0}\n');
     const stop = new AbortController();
     const stopped = admin.changes({ signal: stop.signal });
     await stopped.next();

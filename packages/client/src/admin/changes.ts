@@ -1,5 +1,5 @@
 /** Consumes the `GET /changes` stream. */
-import { CHANGES_ALIVE_MS, type ChangeLine } from "@holdfast/protocol";
+import { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "@holdfast/protocol";
 
 import { HoldfastClientError } from "../errors.ts";
 import type { Transport } from "../transport.ts";
@@ -20,7 +20,7 @@ export interface Change {
 }
 
 /** If no line arrives for this long, the connection is lost or a proxy is buffering the stream. */
-const SILENT_MS = 2.5 * CHANGES_ALIVE_MS;
+const SILENT_MS = 2.5 * CHANGE_FEED_HEARTBEAT_MS;
 
 export async function* followChanges(
   transport: Transport,
@@ -29,51 +29,51 @@ export async function* followChanges(
   const own = new AbortController();
   const stop = signal === undefined ? own.signal : AbortSignal.any([own.signal, signal]);
   try {
-    const answer = transport.send(["changes"], { query: { invocation }, signal: stop });
-    let last: ChangeLine = { changes: -1, invocation: -1 };
-    for await (const line of linesOf(await inTime(answer))) {
+    const response = transport.send(["changes"], { query: { invocation }, signal: stop });
+    let last: ChangeFeedLine = { changes: -1, invocation: -1 };
+    for await (const line of readLines(await withTimeout(response))) {
       const isOfInvocation = line.invocation === undefined || line.invocation > (last.invocation ?? -1);
       if (line.changes > last.changes) yield { isOfInvocation };
       last = line;
     }
-    throw lost("the server closed it");
+    throw connectionLost("the server closed it");
   } catch (error) {
     if (signal?.aborted === true) return;
-    throw error instanceof HoldfastClientError ? error : lost("a network error occurred", error);
+    throw error instanceof HoldfastClientError ? error : connectionLost("a network error occurred", error);
   } finally {
     own.abort();
   }
 }
 
-async function* linesOf({ body }: Response): AsyncGenerator<ChangeLine, void, undefined> {
+async function* readLines({ body }: Response): AsyncGenerator<ChangeFeedLine, void, undefined> {
   if (body === null) return;
   const reader = body.getReader();
   const decoder = new TextDecoder();
   let text = "";
   for (;;) {
-    const { done, value } = await inTime(reader.read());
+    const { done, value } = await withTimeout(reader.read());
     if (done) return;
     const lines = (text + decoder.decode(value, { stream: true })).split("\n");
     text = lines.pop() ?? "";
-    for (const line of lines) yield JSON.parse(line) as ChangeLine;
+    for (const line of lines) yield JSON.parse(line) as ChangeFeedLine;
   }
 }
 
-async function inTime<Value>(wanted: Promise<Value>): Promise<Value> {
+async function withTimeout<Value>(promise: Promise<Value>): Promise<Value> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(lost("it timed out")), SILENT_MS);
+    timer = setTimeout(() => reject(connectionLost("it timed out")), SILENT_MS);
   });
   try {
-    return await Promise.race([wanted, late]);
+    return await Promise.race([promise, late]);
   } finally {
     clearTimeout(timer);
     // Prevent an unhandled rejection: closing the connection rejects this promise when nothing awaits it anymore.
-    wanted.catch(() => {});
+    promise.catch(() => {});
   }
 }
 
-function lost(reason: string, cause?: unknown): HoldfastClientError {
+function connectionLost(reason: string, cause?: unknown): HoldfastClientError {
   return new HoldfastClientError(`The connection to the change stream was lost: ${reason}`, {
     code: "unreachable",
     status: 0,

@@ -19,9 +19,9 @@ export async function handOver(transport: Transport): Promise<ClusterInfo> {
   const own = before.partitions?.filter(({ servers }) => servers[0]?.name === before.servers[0]?.name) ?? [];
   const hasMoved = (now: ClusterInfo): boolean =>
     now.epoch > before.epoch && own.every(({ id, epoch = 0 }) => (now.partitions?.[id]?.epoch ?? 0) > epoch);
-  if (hasMoved(await lookFor(transport, LEAD_MS_MAX, hasMoved))) {
+  if (hasMoved(await pollCluster(transport, LEAD_MS_MAX, hasMoved))) {
     const isWhole = (now: ClusterInfo): boolean => now.servers.length >= before.servers.length;
-    return lookFor(transport, FOLLOW_MS_MAX, isWhole);
+    return pollCluster(transport, FOLLOW_MS_MAX, isWhole);
   }
   throw new HoldfastClientError("The leader did not change within one minute of the handover request", {
     code: "not-ready",
@@ -32,7 +32,7 @@ export async function handOver(transport: Transport): Promise<ClusterInfo> {
 }
 
 /** Polls the cluster's state, and returns it as soon as `isWanted` accepts it or `ms` has elapsed. */
-async function lookFor(
+async function pollCluster(
   transport: Transport,
   ms: number,
   isWanted: (now: ClusterInfo) => boolean,

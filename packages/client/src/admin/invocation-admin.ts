@@ -15,7 +15,7 @@ import type {
   InvocationSort,
   InvocationSummary,
   JournalEntryInfo,
-  JournalsOptions,
+  JournalExportOptions,
   Page,
   SortDirection,
   StepOutput,
@@ -24,8 +24,8 @@ import type {
 import { formatTagFilter, UNLIMITED } from "@holdfast/protocol";
 
 import { jsonBody, type RequestOptions, type Transport } from "../transport.ts";
-import { itemsOf, type Listed } from "./listed.ts";
-import { streamOf } from "./response-body.ts";
+import { listItems, type ListResponse } from "./listed.ts";
+import { toBodyStream } from "./response-body.ts";
 
 const POLL_MS_MIN = 50;
 const POLL_MS_MAX = 1_000;
@@ -73,7 +73,7 @@ export class InvocationAdmin implements ActionMethods {
 
   /** Returns one page of the matching invocations. */
   list(options: ListOptions = {}): Promise<Page<InvocationSummary>> {
-    return this.#transport.json(["invocations"], { query: queryOf(options) });
+    return this.#transport.json(["invocations"], { query: toQuery(options) });
   }
 
   /**
@@ -100,7 +100,7 @@ export class InvocationAdmin implements ActionMethods {
    * @example const { distinct } = await admin.invocations.count("tag:customer", { status: ["queued"] });
    */
   count(by: CountedBy = "status", filter: InvocationFilter = {}): Promise<InvocationCounts> {
-    return this.#transport.json(["invocations", "count"], { query: { by, ...queryOf(filter) } });
+    return this.#transport.json(["invocations", "count"], { query: { by, ...toQuery(filter) } });
   }
 
   /**
@@ -110,7 +110,7 @@ export class InvocationAdmin implements ActionMethods {
    */
   failures(options: FailureOptions = {}): Promise<FailureReport> {
     const { after, until, ...rest } = options;
-    const query = { ...queryOf(rest), after: after?.toISOString(), until: until?.toISOString() };
+    const query = { ...toQuery(rest), after: after?.toISOString(), until: until?.toISOString() };
     return this.#transport.json(["invocations", "failures"], { query });
   }
 
@@ -285,8 +285,8 @@ export class InvocationAdmin implements ActionMethods {
    * @example
    * for await (const { done } of admin.invocations.followBulk(await admin.invocations.bulk(request))) console.log(done);
    */
-  async *followBulk(begun: BulkProgress): AsyncGenerator<BulkProgress, void, undefined> {
-    let progress = begun;
+  async *followBulk(started: BulkProgress): AsyncGenerator<BulkProgress, void, undefined> {
+    let progress = started;
     let pauseMs = POLL_MS_MIN;
     yield progress;
     while (!progress.finished) {
@@ -301,7 +301,7 @@ export class InvocationAdmin implements ActionMethods {
 
   /** Lists the bulk actions that have been submitted since the server started. */
   async bulkActions(): Promise<readonly BulkProgress[]> {
-    return itemsOf(await this.#transport.json<Listed<BulkProgress>>(["invocations", "bulk"]));
+    return listItems(await this.#transport.json<ListResponse<BulkProgress>>(["invocations", "bulk"]));
   }
 
   /** Stops a bulk action. Invocations that the action has not yet processed are left unchanged. */
@@ -315,18 +315,18 @@ export class InvocationAdmin implements ActionMethods {
    */
   async journals(
     filter: InvocationFilter = {},
-    options: JournalsOptions = {},
+    options: JournalExportOptions = {},
   ): Promise<ReadableStream<Uint8Array>> {
     const request = {
       method: "POST",
       body: jsonBody({ filter, ...options }),
       isRepeatable: true,
     };
-    return streamOf(await this.#transport.send(["journals"], request));
+    return toBodyStream(await this.#transport.send(["journals"], request));
   }
 }
 
-function queryOf(options: ListOptions): NonNullable<RequestOptions["query"]> {
+function toQuery(options: ListOptions): NonNullable<RequestOptions["query"]> {
   const { ids, status, reason, tags, ...rest } = options;
   return {
     ...rest,

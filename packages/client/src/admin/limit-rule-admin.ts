@@ -8,7 +8,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
-import { itemsOf, type Listed } from "./listed.ts";
+import { listItems, type ListResponse } from "./listed.ts";
 
 /** Manages limit rules, which control how many invocations may run concurrently and how fast they start. */
 export class LimitRuleAdmin {
@@ -20,7 +20,7 @@ export class LimitRuleAdmin {
 
   /** Returns all rules, with the number of running and waiting invocations for each. */
   async list(): Promise<readonly LimitRuleUse[]> {
-    return itemsOf(await this.#transport.json<Listed<LimitRuleUse>>(["limits", "rules"]));
+    return listItems(await this.#transport.json<ListResponse<LimitRuleUse>>(["limits", "rules"]));
   }
 
   /**

@@ -5,7 +5,7 @@
 const owners = new WeakMap<ReadableStream, Response>();
 
 /** Returns the body of a response as a stream that the caller can start to read at any later time. */
-export function streamOf(response: Response): ReadableStream<Uint8Array> {
+export function toBodyStream(response: Response): ReadableStream<Uint8Array> {
   const body = response.body ?? new Response("").body;
   if (body === null) throw new TypeError("This runtime does not support streams");
   owners.set(body, response);

@@ -1,7 +1,7 @@
 import type { TagInfo } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
-import { itemsOf, type Listed } from "./listed.ts";
+import { listItems, type ListResponse } from "./listed.ts";
 
 /** A service, or one of its handlers. */
 export type TagTarget = { readonly service: string; readonly handler?: string };
@@ -16,7 +16,7 @@ export class TagAdmin {
 
   /** Returns the tags that new invocations receive, whether defined by handlers or by operators. */
   async list(service?: string): Promise<readonly TagInfo[]> {
-    return itemsOf(await this.#transport.json<Listed<TagInfo>>(["tags"], { query: { service } }));
+    return listItems(await this.#transport.json<ListResponse<TagInfo>>(["tags"], { query: { service } }));
   }
 
   /**
@@ -26,7 +26,9 @@ export class TagAdmin {
    * @example await admin.tags.set({ service: "billing" }, { customer: "$.customer.id" });
    */
   async set(target: TagTarget, paths: Readonly<Record<string, string>>): Promise<readonly TagInfo[]> {
-    return itemsOf(await this.#transport.exchange<Listed<TagInfo>>("PUT", ["tags"], { ...target, paths }));
+    return listItems(
+      await this.#transport.exchange<ListResponse<TagInfo>>("PUT", ["tags"], { ...target, paths }),
+    );
   }
 
   /**
@@ -35,6 +37,8 @@ export class TagAdmin {
    */
   async delete(target: TagTarget, name: string): Promise<readonly TagInfo[]> {
     const query = { ...target, name };
-    return itemsOf(await this.#transport.json<Listed<TagInfo>>(["tags"], { method: "DELETE", query }));
+    return listItems(
+      await this.#transport.json<ListResponse<TagInfo>>(["tags"], { method: "DELETE", query }),
+    );
   }
 }

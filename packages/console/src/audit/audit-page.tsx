@@ -1,50 +1,50 @@
 /** The audit log page, which shows who changed what and why. Its filters are stored in the URL. */
 
 import type { AuditEntry, AuditFilter, Page as ListPage } from "@holdfast/client";
-import { auditActionText, counted } from "@holdfast/protocol";
+import { auditActionText, countNoun } from "@holdfast/protocol";
 import {
   EmptyState,
   errorText,
-  fieldOf,
+  fieldValue,
   Form,
   goTo,
   linkTo,
-  Name,
-  queryText,
-  shownCount,
+  UserText,
+  toQueryString,
+  formatCount,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { Moment } from "../parts/names.tsx";
-import { auditWords, PERIODS, readAuditQuery, type AuditQuery } from "./audit-query.ts";
+import { useFetch } from "../frame/use-answer.ts";
+import { Timestamp } from "../parts/names.tsx";
+import { auditCliArgs, AUDIT_PERIODS, readAuditQuery, type AuditQuery } from "./audit-query.ts";
 
 const PATH = ["audit"];
 const EVERY_MS = 10_000;
 
 export function AuditPage({ query }: { readonly query: Readonly<Record<string, string>> }): JSX.Element {
   const { admin } = useSession();
-  const asked = readAuditQuery(query);
-  const { cursor, ...chosen } = asked;
-  const filter = (now: number): AuditFilter => filterOf(chosen, now);
+  const requested = readAuditQuery(query);
+  const { cursor, ...chosen } = requested;
+  const filter = (now: number): AuditFilter => toFilter(chosen, now);
   const {
     value,
     error,
     at = 0,
-  } = useAnswer(
+  } = useFetch(
     () => admin.audit({ ...filter(Date.now()), ...(cursor === undefined ? {} : { cursor }) }),
-    [JSON.stringify(asked)],
+    [JSON.stringify(requested)],
     EVERY_MS,
   );
   const isFiltered = Object.keys(chosen).length > 0;
   const same = {
-    cli: auditWords(chosen),
-    path: `/audit${queryText({ ...filter(at) })}`,
+    cli: auditCliArgs(chosen),
+    path: `/audit${toQueryString({ ...filter(at) })}`,
   };
   return (
-    <Page title="Audit log" summary={summaryOf(value, isFiltered, cursor)} same={same}>
+    <Page title="Audit log" summary={summarize(value, isFiltered, cursor)} same={same}>
       <Filters key={JSON.stringify(chosen)} chosen={chosen} />
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       {value?.items.length === 0 && (
@@ -65,12 +65,12 @@ export function AuditPage({ query }: { readonly query: Readonly<Record<string, s
   );
 }
 
-function filterOf({ since, ...filter }: AuditQuery, now: number): AuditFilter {
-  const ms = PERIODS.find(({ value }) => value === since)?.ms;
+function toFilter({ since, ...filter }: AuditQuery, now: number): AuditFilter {
+  const ms = AUDIT_PERIODS.find(({ value }) => value === since)?.ms;
   return { ...filter, ...(ms === undefined ? {} : { after: new Date(now - ms).toISOString() }) };
 }
 
-function summaryOf(
+function summarize(
   page: ListPage<AuditEntry> | undefined,
   isFiltered: boolean,
   cursor: string | undefined,
@@ -79,15 +79,15 @@ function summaryOf(
   const { items, nextCursor } = page;
   if (items.length === 0) return isFiltered ? "No matching changes" : "No changes yet";
   if (cursor !== undefined) return "Earlier changes";
-  if (nextCursor !== undefined) return `Latest ${shownCount(items.length)} changes`;
-  return counted(items.length, "change");
+  if (nextCursor !== undefined) return `Latest ${formatCount(items.length)} changes`;
+  return countNoun(items.length, "change");
 }
 
 function Filters({ chosen }: { readonly chosen: AuditQuery }): JSX.Element {
   const submit = (event: SubmitEvent): void => {
-    const given = (name: string): string | undefined => fieldOf(event, name) || undefined;
-    const since = given("since");
-    goTo(PATH, { name: given("name"), contains: given("contains"), action: chosen.action, since });
+    const provided = (name: string): string | undefined => fieldValue(event, name) || undefined;
+    const since = provided("since");
+    goTo(PATH, { name: provided("name"), contains: provided("contains"), action: chosen.action, since });
   };
   return (
     <Form class="filters" onSubmit={submit}>
@@ -101,7 +101,7 @@ function Filters({ chosen }: { readonly chosen: AuditQuery }): JSX.Element {
       />
       <select name="since" aria-label="Time range">
         <option value="">All time</option>
-        {PERIODS.map(({ value, text }) => (
+        {AUDIT_PERIODS.map(({ value, text }) => (
           <option key={value} value={value} selected={value === chosen.since}>
             {text}
           </option>
@@ -136,26 +136,38 @@ function Entry({ entry, now }: { readonly entry: AuditEntry; readonly now: numbe
   return (
     <li>
       <span class="time">
-        <Moment at={at} now={now} />
+        <Timestamp at={at} now={now} />
       </span>
       <span>
         <strong>
-          {name === undefined ? from === undefined ? "The server" : "An anonymous user" : <Name>{name}</Name>}
+          {name === undefined ? (
+            from === undefined ? (
+              "The server"
+            ) : (
+              "An anonymous user"
+            )
+          ) : (
+            <UserText>{name}</UserText>
+          )}
         </strong>{" "}
         {auditActionText(action)}{" "}
-        {link === undefined ? <Name>{target}</Name> : <a href={linkTo(link)}>{<Name>{target}</Name>}</a>}
+        {link === undefined ? (
+          <UserText>{target}</UserText>
+        ) : (
+          <a href={linkTo(link)}>{<UserText>{target}</UserText>}</a>
+        )}
         {(detail ?? value) !== undefined && (
-          <Name>{`: ${[detail, value].filter((text) => text !== undefined).join(": ")}`}</Name>
+          <UserText>{`: ${[detail, value].filter((text) => text !== undefined).join(": ")}`}</UserText>
         )}
         {reason !== undefined && (
           <span class="reason">
-            <Name>{reason}</Name>
+            <UserText>{reason}</UserText>
           </span>
         )}
         <span class="more">
           {role}
           {from !== undefined && ` from ${from}`}
-          {outcome !== "done" && <Name>{`: ${outcome}`}</Name>}
+          {outcome !== "done" && <UserText>{`: ${outcome}`}</UserText>}
         </span>
       </span>
     </li>

@@ -6,12 +6,12 @@ export type AuditQuery = {
   readonly name?: string;
   readonly action?: string;
   readonly contains?: string;
-  /** One of `PERIODS`. */
+  /** One of `AUDIT_PERIODS`. */
   readonly since?: string;
 };
 
 /** The selectable periods. Each value is a duration that the CLI also accepts. */
-export const PERIODS = [
+export const AUDIT_PERIODS = [
   { value: "1h", text: "Last hour", ms: HOUR },
   { value: "1d", text: "Last 24 hours", ms: DAY },
   { value: "7d", text: "Last 7 days", ms: 7 * DAY },
@@ -28,13 +28,13 @@ export function readAuditQuery({
     ...(name === undefined ? {} : { name }),
     ...(action === undefined ? {} : { action }),
     ...(contains === undefined ? {} : { contains }),
-    ...(PERIODS.some(({ value }) => value === since) && since !== undefined ? { since } : {}),
+    ...(AUDIT_PERIODS.some(({ value }) => value === since) && since !== undefined ? { since } : {}),
     ...(cursor === undefined ? {} : { cursor }),
   };
 }
 
 /** Returns the arguments of the equivalent `holdfast` command. */
-export function auditWords({ name, action, contains, since }: AuditQuery): readonly string[] {
+export function auditCliArgs({ name, action, contains, since }: AuditQuery): readonly string[] {
   const options = [
     ...(name === undefined ? [] : [`--name=${name}`]),
     ...(action === undefined ? [] : [`--action=${action}`]),

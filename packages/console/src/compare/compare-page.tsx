@@ -3,23 +3,32 @@ import type { InvocationDetail, InvocationSummary } from "@holdfast/client";
 import {
   compareRuns,
   differenceText,
-  shownLine,
+  formatLine,
   type ComparedSide,
   type ComparedStep,
 } from "@holdfast/protocol";
-import { Badge, linkTo, Name, queryText, Sentence, shownCount, shownDuration, StateMark } from "@holdfast/ui";
+import {
+  Badge,
+  linkTo,
+  UserText,
+  toQueryString,
+  MessageText,
+  formatCount,
+  formatElapsed,
+  StatusIcon,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, unanswered } from "../frame/page.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { wordsOf } from "../invocations/journal-rows.ts";
+import { useFetch } from "../frame/use-answer.ts";
+import { entryTypeLabel } from "../invocations/journal-rows.ts";
 import { DeploymentName } from "../parts/deployment-name.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
-import { stateOf } from "../parts/invocation-state.ts";
-import { Moment, Target } from "../parts/names.tsx";
-import { sentenceOf } from "../parts/sentence.ts";
+import { invocationState } from "../parts/invocation-state.ts";
+import { Timestamp, TargetLabel } from "../parts/names.tsx";
+import { statusText } from "../parts/sentence.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
 
 type ComparePageProps = {
@@ -31,7 +40,7 @@ type ComparePageProps = {
 };
 
 export function ComparePage({ id, other, isWhole }: ComparePageProps): JSX.Element {
-  return other === undefined ? <Choice id={id} /> : <Comparison ids={[id, other]} isWhole={isWhole} />;
+  return other === undefined ? <RunPicker id={id} /> : <Comparison ids={[id, other]} isWhole={isWhole} />;
 }
 
 const CRUMBS = [{ name: "Invocations", href: linkTo(["invocations"]) }];
@@ -41,9 +50,9 @@ const OFFERED = 20;
  * Lists the runs to compare with. Runs that are linked to this run by a restart come first. Other runs of the same handler
  * follow, newest first.
  */
-function Choice({ id }: { readonly id: string }): JSX.Element {
+function RunPicker({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
-  const answer = useAnswer(async () => {
+  const response = useFetch(async () => {
     const own = await admin.invocations.get(id);
     const { service, handler, restartedFrom, restartedAs } = own;
     const near = [restartedFrom, restartedAs].flatMap((each) => each ?? []);
@@ -52,9 +61,9 @@ function Choice({ id }: { readonly id: string }): JSX.Element {
     const others = items.filter((each) => each.id !== own.id && !near.includes(each.id));
     return { own, offered: [...related.filter((each) => each !== undefined), ...others] };
   }, [id]);
-  const { value, at = 0 } = answer;
+  const { value, at = 0 } = response;
   if (value === undefined)
-    return unanswered(answer, {
+    return placeholderPage(response, {
       title: "Compare runs",
       crumbs: CRUMBS,
       failed: "Could not load the invocation",
@@ -67,20 +76,20 @@ function Choice({ id }: { readonly id: string }): JSX.Element {
       summary={offered.length === 0 ? "No other runs to compare with" : "Select a run to compare with"}
       same={{
         cli: ["invocations", "list", "--service", own.service, "--handler", own.handler],
-        path: `/invocations${queryText({ service: own.service, handler: own.handler })}`,
+        path: `/invocations${toQueryString({ service: own.service, handler: own.handler })}`,
       }}
     >
       <Title of={own} />
       <ul class="lines">
         {offered.map((run) => (
           <li key={run.id}>
-            <Badge {...stateOf(run)} />{" "}
+            <Badge {...invocationState(run)} />{" "}
             <a href={linkTo(["invocations", own.id, "compare", run.id])}>
-              {relationOf(own, run)} <Moment at={run.createdAt} now={at} />
+              {relationText(own, run)} <Timestamp at={run.createdAt} now={at} />
             </a>{" "}
-            <Target of={run} /> <code class="soft">{run.id}</code>
+            <TargetLabel of={run} /> <code class="soft">{run.id}</code>
             <span class="more">
-              <Sentence>{sentenceOf(run)}</Sentence>
+              <MessageText>{statusText(run)}</MessageText>
             </span>
           </li>
         ))}
@@ -89,7 +98,7 @@ function Choice({ id }: { readonly id: string }): JSX.Element {
   );
 }
 
-function relationOf(own: InvocationDetail, { id }: InvocationSummary): string {
+function relationText(own: InvocationDetail, { id }: InvocationSummary): string {
   if (id === own.restartedFrom) return "Original run, created";
   return id === own.restartedAs ? "Restarted run, created" : "Run created";
 }
@@ -97,7 +106,7 @@ function relationOf(own: InvocationDetail, { id }: InvocationSummary): string {
 function Title({ of }: { readonly of: InvocationSummary }): JSX.Element {
   return (
     <p class="lead">
-      <Target of={of} />{" "}
+      <TargetLabel of={of} />{" "}
       <a href={linkTo(["invocations", of.id])}>
         <code>{of.id}</code>
       </a>
@@ -112,30 +121,30 @@ type ComparisonProps = { readonly ids: readonly [string, string]; readonly isWho
 
 function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
   const { admin } = useSession();
-  const answer = useAnswer(
+  const response = useFetch(
     () =>
       Promise.all(
         ids.map(async (id) => admin.invocations.withJournal(await admin.invocations.get(id), ENTRIES_MAX)),
       ),
     [...ids],
   );
-  const { value, at = 0 } = answer;
+  const { value, at = 0 } = response;
   const [first, second] = value?.toSorted((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt)) ?? [];
   if (first === undefined || second === undefined)
-    return unanswered(answer, {
+    return placeholderPage(response, {
       title: "Compare runs",
       crumbs: CRUMBS,
       failed: "Could not load the invocation",
     });
   const steps = compareRuns(first, second);
   const different = steps.filter(({ differences }) => differences.length > 0);
-  const shown = isWhole ? steps : different;
+  const visible = isWhole ? steps : different;
   const all = isWhole ? ["--all"] : [];
   return (
     <Page
       title="Compare runs"
       crumbs={CRUMBS}
-      summary={<bdi>{summaryOf(different)}</bdi>}
+      summary={<bdi>{summarize(different)}</bdi>}
       same={{
         cli: ["invocations", "compare", first.id, second.id, ...all],
         path: `/invocations/${second.id}`,
@@ -148,7 +157,7 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
       <h2>
         {isWhole ? "All steps" : "Steps that differ"}{" "}
         <span>
-          {shownCount(shown.length)} of {shownCount(steps.length)}
+          {formatCount(visible.length)} of {formatCount(steps.length)}
         </span>
       </h2>
       <p class="lead">
@@ -156,9 +165,9 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
           {isWhole ? "Show only differences" : "Show all steps"}
         </a>
       </p>
-      {shown.length > 0 && <ColumnNames />}
+      {visible.length > 0 && <ColumnNames />}
       <ol class="lines compared">
-        {shown.map((step, place) => (
+        {visible.map((step, place) => (
           <li key={place}>
             <Step step={step} />
           </li>
@@ -168,7 +177,7 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
         ({ id, journal, journalEntries }) =>
           journal.length < journalEntries && (
             <p class="lead" key={id}>
-              Only the first {shownCount(journal.length)} of {shownCount(journalEntries)} journal entries of{" "}
+              Only the first {formatCount(journal.length)} of {formatCount(journalEntries)} journal entries of{" "}
               <code>{id}</code> were compared.
             </p>
           ),
@@ -178,16 +187,16 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
 }
 
 /** Returns the summary. It mentions a difference in duration only if nothing else differs. */
-function summaryOf(different: readonly ComparedStep[]): string {
+function summarize(different: readonly ComparedStep[]): string {
   const step =
     different.find(({ differences }) => differences.some((each) => each !== "duration")) ?? different[0];
   if (step === undefined) return "No differences found";
   if (step.type === "Input") return "The runs had different inputs";
-  return `First difference: ${nameOf(step)} (${differenceText(step)})`;
+  return `First difference: ${stepName(step)} (${differenceText(step)})`;
 }
 
-function nameOf({ type, name }: ComparedStep): string {
-  return shownLine(name === "" ? wordsOf(type) : `${wordsOf(type)} ${name}`);
+function stepName({ type, name }: ComparedStep): string {
+  return formatLine(name === "" ? entryTypeLabel(type) : `${entryTypeLabel(type)} ${name}`);
 }
 
 type RunProps = { readonly title: string; readonly run: InvocationDetail; readonly now: number };
@@ -197,13 +206,13 @@ function Run({ title, run, now }: RunProps): JSX.Element {
   return (
     <section aria-label={title}>
       <h2>
-        {title} <Badge {...stateOf(run)} />
+        {title} <Badge {...invocationState(run)} />
       </h2>
       <Title of={run} />
       <p class="more">
-        <Moment at={createdAt} now={now} />
+        <Timestamp at={createdAt} now={now} />
         {completedAt !== undefined &&
-          `, took ${shownDuration(Date.parse(completedAt) - Date.parse(createdAt))}`}
+          `, took ${formatElapsed(Date.parse(completedAt) - Date.parse(createdAt))}`}
         {deployment !== undefined && (
           <>
             {" on "}
@@ -212,7 +221,7 @@ function Run({ title, run, now }: RunProps): JSX.Element {
         )}
       </p>
       <p class="more">
-        <Sentence>{sentenceOf(run)}</Sentence>
+        <MessageText>{statusText(run)}</MessageText>
       </p>
     </section>
   );
@@ -224,15 +233,15 @@ function Step({ step }: { readonly step: ComparedStep }): JSX.Element {
   return (
     <details onToggle={({ currentTarget }) => setIsOpen(currentTarget.open)}>
       <summary>
-        <Name>{nameOf(step)}</Name>
-        <Brief side={one} />
-        <Brief side={other} />
+        <UserText>{stepName(step)}</UserText>
+        <StepSummary side={one} />
+        <StepSummary side={other} />
         <b>{differenceText(step)}</b>
       </summary>
       {isOpen && (
         <div class="runs">
-          <Whole title="First run" side={one} />
-          <Whole title="Second run" side={other} />
+          <StepDetails title="First run" side={one} />
+          <StepDetails title="Second run" side={other} />
         </div>
       )}
     </details>
@@ -242,14 +251,14 @@ function Step({ step }: { readonly step: ComparedStep }): JSX.Element {
 type SideProps = { readonly side: ComparedSide | undefined };
 
 /** Shows a short summary of a step's outcome and duration. */
-function Brief({ side }: SideProps): JSX.Element {
+function StepSummary({ side }: SideProps): JSX.Element {
   if (side === undefined) return <span class="none">–</span>;
   const { isOpen, failure, tookMs } = side;
-  const took = tookMs === undefined || tookMs === 0 ? "" : shownDuration(tookMs);
+  const took = tookMs === undefined || tookMs === 0 ? "" : formatElapsed(tookMs);
   return (
     <span>
-      {failure !== undefined && <StateMark mark="fail" />} {isOpen ? "no result" : took}{" "}
-      <bdi>{shownLine(failure?.message ?? valueText(side))}</bdi>
+      {failure !== undefined && <StatusIcon mark="fail" />} {isOpen ? "no result" : took}{" "}
+      <bdi>{formatLine(failure?.message ?? valueText(side))}</bdi>
     </span>
   );
 }
@@ -261,7 +270,7 @@ function valueText({ value, entry }: ComparedSide): string {
   return (json === undefined ? base64 : JSON.stringify(json)).slice(0, BRIEF_LENGTH);
 }
 
-function Whole({ title, side }: SideProps & { readonly title: string }): JSX.Element {
+function StepDetails({ title, side }: SideProps & { readonly title: string }): JSX.Element {
   const { entry, value, failure } = side ?? {};
   return (
     <div>

@@ -1,37 +1,37 @@
 /** The layout that the pages of events, streams and lists share: filters in the URL, a paged list, and confirmed changes. */
 import type { AdminClient, Page as ListPage } from "@holdfast/client";
-import { counted } from "@holdfast/protocol";
+import { countNoun } from "@holdfast/protocol";
 import {
   EmptyState,
   errorText,
-  fieldOf,
+  fieldValue,
   Form,
   goTo,
   linkTo,
-  Name,
-  queryText,
-  Question,
-  type Place,
+  UserText,
+  toQueryString,
+  ConfirmDialog,
+  type Route,
 } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page } from "../frame/page.tsx";
-import { useMay, useSession, withReason } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
+import { useHasRole, useSession, withReason } from "../frame/session.ts";
+import { useFetch } from "../frame/use-answer.ts";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
 
 const EVERY_MS = 10_000;
 
 /** A change that the operator must confirm. `perform` returns a sentence that reports the result. */
-export type Change = {
+export type DataChange = {
   readonly button: string;
   readonly title: string;
   readonly text: string;
   readonly perform: (admin: AdminClient) => Promise<string>;
 };
 
-export type DataKind<Item> = {
+export type DataPageSpec<Item> = {
   readonly title: string;
   readonly noun: string;
   /** The name of the page's URL segment, of its admin route and of its CLI command. */
@@ -43,14 +43,14 @@ export type DataKind<Item> = {
   readonly filters: Readonly<Record<string, string>>;
   /** The same for the filters that are either "true" or absent. */
   readonly switches?: Readonly<Record<string, string>>;
-  readonly cliWords: (filter: Place["query"]) => readonly string[];
-  readonly read: (admin: AdminClient, filter: Place["query"]) => Promise<ListPage<Item>>;
+  readonly cliWords: (filter: Route["query"]) => readonly string[];
+  readonly read: (admin: AdminClient, filter: Route["query"]) => Promise<ListPage<Item>>;
   readonly keyOf: (item: Item) => string;
   readonly show: (item: Item, now: number) => ComponentChildren;
-  readonly changesOf: (item: Item) => readonly Change[];
+  readonly changesOf: (item: Item) => readonly DataChange[];
 };
 
-type DataPageProps<Item> = { readonly kind: DataKind<Item>; readonly query: Place["query"] };
+type DataPageProps<Item> = { readonly kind: DataPageSpec<Item>; readonly query: Route["query"] };
 
 export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Element {
   const { admin } = useSession();
@@ -60,15 +60,15 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
     Object.entries(query).filter(([name]) => Object.hasOwn({ ...filters, ...switches }, name)),
   );
   const request = { ...filter, ...(cursor !== undefined && { cursor }) };
-  const { value, error, at, askAgain } = useAnswer(
+  const { value, error, at, askAgain } = useFetch(
     () => kind.read(admin, request),
-    [queryText(request)],
+    [toQueryString(request)],
     EVERY_MS,
   );
-  const { problem, perform } = useWork();
-  const [change, setChange] = useState<Change>();
+  const { problem, perform } = useAsyncAction();
+  const [change, setChange] = useState<DataChange>();
   const [result, setResult] = useState("");
-  const mayAct = useMay("operator");
+  const mayAct = useHasRole("operator");
   const isWhole = cursor === undefined && value?.nextCursor === undefined;
   const confirm = (reason = ""): void =>
     void perform(async () => {
@@ -82,13 +82,13 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
       summary={
         value === undefined
           ? "Loading…"
-          : counted(value.items.length, noun) + (isWhole ? "" : " on this page")
+          : countNoun(value.items.length, noun) + (isWhole ? "" : " on this page")
       }
-      same={{ cli: [section, "list", ...kind.cliWords(filter)], path: `/${section}${queryText(filter)}` }}
+      same={{ cli: [section, "list", ...kind.cliWords(filter)], path: `/${section}${toQueryString(filter)}` }}
     >
-      <Filters key={queryText(filter)} kind={kind} filter={filter} />
+      <Filters key={toQueryString(filter)} kind={kind} filter={filter} />
       <p role="status">{result}</p>
-      <Problem text={problem ?? (error === undefined ? undefined : errorText(error))} />
+      <ErrorMessage text={problem ?? (error === undefined ? undefined : errorText(error))} />
       {isWhole && value?.items.length === 0 && (
         <EmptyState icon={kind.icon} title={`No ${noun}s`}>
           {Object.keys(filter).length > 0 ? "Change or clear the filters." : kind.origin}
@@ -104,7 +104,7 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
       </ul>
       <PageLinks section={section} filter={filter} cursor={cursor} nextCursor={value?.nextCursor} />
       {change !== undefined && (
-        <Question
+        <ConfirmDialog
           title={change.title}
           yes={change.button}
           no="Cancel"
@@ -114,9 +114,9 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
           onEnd={() => setChange(undefined)}
         >
           <p>
-            <Name>{change.text}</Name>
+            <UserText>{change.text}</UserText>
           </p>
-        </Question>
+        </ConfirmDialog>
       )}
     </Page>
   );
@@ -124,7 +124,7 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
 
 type LinksProps = {
   readonly section: string;
-  readonly filter: Place["query"];
+  readonly filter: Route["query"];
   readonly cursor: string | undefined;
   readonly nextCursor: string | undefined;
 };
@@ -140,7 +140,10 @@ function PageLinks({ section, filter, cursor, nextCursor }: LinksProps): JSX.Ele
   );
 }
 
-type ButtonsProps = { readonly changes: readonly Change[]; readonly onChoose: (change: Change) => void };
+type ButtonsProps = {
+  readonly changes: readonly DataChange[];
+  readonly onChoose: (change: DataChange) => void;
+};
 
 function ChangeButtons({ changes, onChoose }: ButtonsProps): JSX.Element {
   return (
@@ -155,8 +158,8 @@ function ChangeButtons({ changes, onChoose }: ButtonsProps): JSX.Element {
 }
 
 type FiltersProps = {
-  readonly kind: Pick<DataKind<never>, "section" | "filters" | "switches">;
-  readonly filter: Place["query"];
+  readonly kind: Pick<DataPageSpec<never>, "section" | "filters" | "switches">;
+  readonly filter: Route["query"];
 };
 
 function Filters({ kind: { section, filters: labels, switches = {} }, filter }: FiltersProps): JSX.Element {
@@ -164,7 +167,7 @@ function Filters({ kind: { section, filters: labels, switches = {} }, filter }: 
     goTo(
       [section],
       Object.fromEntries(
-        Object.keys({ ...labels, ...switches }).map((name) => [name, fieldOf(event, name) || undefined]),
+        Object.keys({ ...labels, ...switches }).map((name) => [name, fieldValue(event, name) || undefined]),
       ),
     );
   return (
@@ -190,16 +193,16 @@ function Filters({ kind: { section, filters: labels, switches = {} }, filter }: 
   );
 }
 
-export function InScope({ scope }: { readonly scope: string | undefined }): JSX.Element | null {
+export function ScopeLabel({ scope }: { readonly scope: string | undefined }): JSX.Element | null {
   return scope === undefined ? null : (
     <>
       {" "}
-      in <Name>{scope}</Name>
+      in <UserText>{scope}</UserText>
     </>
   );
 }
 
 /** Converts filters to CLI options with the same names. */
-export function optionWords(filter: Place["query"]): readonly string[] {
+export function toCliOptions(filter: Route["query"]): readonly string[] {
   return Object.entries(filter).map(([name, value]) => `--${name}=${value}`);
 }

@@ -11,12 +11,12 @@ import { ConsoleHarness } from "../testing/console-harness.ts";
 import { failedCommands } from "../testing/same-outside.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
-const said = event("said");
+const message = event("said");
 const chat = object("chat", {
   async say(ctx, text: string) {
     ctx.state.list("messages").append(text);
     ctx.stream(`chat/${ctx.key}`, { retention: "90d" }).write(text);
-    ctx.emit(said, text, { key: ctx.key });
+    ctx.emit(message, text, { key: ctx.key });
   },
 });
 
@@ -80,7 +80,7 @@ describe("events, streams and lists in the console", IN_BROWSER, () => {
 
   test("an operator delivers an event to a new subscriber once", async () => {
     const received: unknown[] = [];
-    const keep = handler({ on: said }, (ctx, text) => ctx.run("keep", () => void received.push(text)));
+    const keep = handler({ on: message }, (ctx, text) => ctx.run("keep", () => void received.push(text)));
     await harness.deploy([service("archive", { keep })]);
     const page = await harness.open("/events?key=bob");
     await pressAndConfirm(page, "Deliver to archive/keep");

@@ -1,16 +1,16 @@
 /** Lists the retained events, delivers them to subscribers that have not received them, and deletes them. */
 import type { EventInfo, ServiceInfo } from "@holdfast/client";
-import { counted } from "@holdfast/protocol";
-import { Name, type Place } from "@holdfast/ui";
+import { countNoun } from "@holdfast/protocol";
+import { UserText, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { Moment } from "../parts/names.tsx";
+import { useFetch } from "../frame/use-answer.ts";
+import { Timestamp } from "../parts/names.tsx";
 import { StoredValue } from "../parts/stored-value.tsx";
-import { DataPage, InScope, optionWords, type Change, type DataKind } from "./data-page.tsx";
+import { DataPage, ScopeLabel, toCliOptions, type DataChange, type DataPageSpec } from "./data-page.tsx";
 
-const EVENTS: Omit<DataKind<EventInfo>, "changesOf"> = {
+const EVENTS: Omit<DataPageSpec<EventInfo>, "changesOf"> = {
   title: "Events",
   noun: "event",
   section: "events",
@@ -21,7 +21,7 @@ const EVENTS: Omit<DataKind<EventInfo>, "changesOf"> = {
   cliWords: ({ name, missed, ...rest }) => [
     ...(name === undefined ? [] : [name]),
     ...(missed === "true" ? ["--missed"] : []),
-    ...optionWords(rest),
+    ...toCliOptions(rest),
   ],
   read: (admin, { cursor, missed, ...filter }) =>
     admin.events.list({ ...filter, missed: missed === "true" || undefined }, { cursor }),
@@ -29,18 +29,18 @@ const EVENTS: Omit<DataKind<EventInfo>, "changesOf"> = {
   show: (event, now) => (
     <>
       <strong>
-        <Name>{event.name}</Name>
+        <UserText>{event.name}</UserText>
       </strong>
       {event.key !== "" && (
         <>
           {" "}
-          for <Name>{event.key}</Name>
+          for <UserText>{event.key}</UserText>
         </>
       )}
-      <InScope scope={event.scope} />
+      <ScopeLabel scope={event.scope} />
       <span class="more">
-        <Moment at={event.acceptedAt} now={now} />, ID <Name>{event.id}</Name>,{" "}
-        <Name>{deliveryOf(event)}</Name>
+        <Timestamp at={event.acceptedAt} now={now} />, ID <UserText>{event.id}</UserText>,{" "}
+        <UserText>{deliveryText(event)}</UserText>
       </span>
       <details>
         <summary>Payload</summary>
@@ -50,24 +50,24 @@ const EVENTS: Omit<DataKind<EventInfo>, "changesOf"> = {
   ),
 };
 
-export function EventsPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+export function EventsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   const { admin } = useSession();
-  const { value: services = [] } = useAnswer(() => admin.services.list(), []);
-  const changesOf = (event: EventInfo): readonly Change[] => [
+  const { value: services = [] } = useFetch(() => admin.services.list(), []);
+  const changesOf = (event: EventInfo): readonly DataChange[] => [
     ...deliveriesOf(event, services),
-    deletionOf(event),
+    deletionChange(event),
   ];
   return <DataPage kind={{ ...EVENTS, changesOf }} query={query} />;
 }
 
-function deliveryOf({ deliveredTo, missed }: EventInfo): string {
+function deliveryText({ deliveredTo, missed }: EventInfo): string {
   if (deliveredTo === undefined) return "recipients unknown";
   if (deliveredTo.length > 0) return `delivered to ${deliveredTo.join(", ")}`;
   return missed === true ? "missed, because its subscribers were gone" : "no subscribers";
 }
 
 /** An empty scope selects the events that have none, whereas a missing one would select all scopes. */
-function selectionOf({
+function toSelection({
   name,
   key,
   id,
@@ -77,7 +77,7 @@ function selectionOf({
 }
 
 /** Offers the event to each current subscriber that is known not to have received it. */
-function deliveriesOf(event: EventInfo, services: readonly ServiceInfo[]): readonly Change[] {
+function deliveriesOf(event: EventInfo, services: readonly ServiceInfo[]): readonly DataChange[] {
   const subscribers = services.flatMap(({ name: service, handlers }) =>
     handlers.filter(({ on }) => on?.includes(event.name)).map(({ name }) => ({ service, handler: name })),
   );
@@ -88,20 +88,20 @@ function deliveriesOf(event: EventInfo, services: readonly ServiceInfo[]): reado
       title: "Deliver this event?",
       text: "The handler runs with the event's payload. No other subscriber receives the event again.",
       async perform(admin) {
-        const { delivered } = await admin.events.redeliver({ ...selectionOf(event), ...subscriber });
-        return `Delivered ${counted(delivered, "event")}.`;
+        const { delivered } = await admin.events.redeliver({ ...toSelection(event), ...subscriber });
+        return `Delivered ${countNoun(delivered, "event")}.`;
       },
     }));
 }
 
-function deletionOf(event: EventInfo): Change {
+function deletionChange(event: EventInfo): DataChange {
   return {
     button: "Delete",
     title: "Delete this event?",
     text: "No later wait receives the event, and batches that have not started lose it. Invocations keep the payloads that they received.",
     async perform(admin) {
-      const { deleted } = await admin.events.delete(selectionOf(event));
-      return `Deleted ${counted(deleted, "event")}.`;
+      const { deleted } = await admin.events.delete(toSelection(event));
+      return `Deleted ${countNoun(deleted, "event")}.`;
     },
   };
 }

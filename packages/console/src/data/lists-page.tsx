@@ -1,25 +1,25 @@
 /** Lists the lists of objects and workflows, shows their newest items, and deletes them. */
 import type { ListInfo } from "@holdfast/client";
-import { counted, shownBytes } from "@holdfast/protocol";
-import { errorText, linkTo, Name, type Place } from "@holdfast/ui";
+import { countNoun, formatBytes } from "@holdfast/protocol";
+import { errorText, linkTo, UserText, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
-import { DataPage, InScope, optionWords, type DataKind } from "./data-page.tsx";
+import { DataPage, ScopeLabel, toCliOptions, type DataPageSpec } from "./data-page.tsx";
 
 const ITEMS_SHOWN = 10;
 
-const LISTS: DataKind<ListInfo> = {
+const LISTS: DataPageSpec<ListInfo> = {
   title: "Lists",
   noun: "list",
   section: "lists",
   icon: "queue",
   origin: "A list appears here when a handler of an object or a workflow appends to it.",
   filters: { service: "Service", prefix: "Key prefix", scope: "Scope" },
-  cliWords: ({ service, ...rest }) => [...(service === undefined ? [] : [service]), ...optionWords(rest)],
+  cliWords: ({ service, ...rest }) => [...(service === undefined ? [] : [service]), ...toCliOptions(rest)],
   read: (admin, filter) => admin.lists.list(filter),
   keyOf: ({ service, key, name, scope }) => JSON.stringify([scope, service, key, name]),
   show: (list) => <List list={list} />,
@@ -33,7 +33,7 @@ const LISTS: DataKind<ListInfo> = {
   ],
 };
 
-export function ListsPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+export function ListsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   return <DataPage kind={LISTS} query={query} />;
 }
 
@@ -43,15 +43,15 @@ function List({ list }: { readonly list: ListInfo }): JSX.Element {
   return (
     <>
       <strong>
-        <Name>{name}</Name>
+        <UserText>{name}</UserText>
       </strong>{" "}
       of{" "}
       <a href={linkTo(["objects", service, key], { scope })}>
-        <Name>{`${service}/${key}`}</Name>
+        <UserText>{`${service}/${key}`}</UserText>
       </a>
-      <InScope scope={scope} />
+      <ScopeLabel scope={scope} />
       <span class="more">
-        {counted(length, "item")}, {shownBytes(bytes)}
+        {countNoun(length, "item")}, {formatBytes(bytes)}
       </span>
       <details onToggle={({ currentTarget }) => setIsOpen(currentTarget.open)}>
         <summary>Newest items</summary>
@@ -64,7 +64,7 @@ function List({ list }: { readonly list: ListInfo }): JSX.Element {
 function NewestItems({ list }: { readonly list: ListInfo }): JSX.Element {
   const { admin } = useSession();
   const paging = { cursor: String(Math.max(0, list.length - ITEMS_SHOWN)), limit: ITEMS_SHOWN };
-  const { value, error } = useAnswer(() => admin.lists.items(list, paging), [list.length]);
+  const { value, error } = useFetch(() => admin.lists.items(list, paging), [list.length]);
   return (
     <>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}

@@ -1,35 +1,35 @@
 /** Lists the streams, and deletes their items. */
 import type { StreamInfo } from "@holdfast/client";
-import { counted, shownBytes } from "@holdfast/protocol";
-import { Name, shownDuration, type Place } from "@holdfast/ui";
+import { countNoun, formatBytes } from "@holdfast/protocol";
+import { UserText, formatElapsed, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Moment } from "../parts/names.tsx";
-import { DataPage, InScope, optionWords, type DataKind } from "./data-page.tsx";
+import { Timestamp } from "../parts/names.tsx";
+import { DataPage, ScopeLabel, toCliOptions, type DataPageSpec } from "./data-page.tsx";
 
-const STREAMS: DataKind<StreamInfo> = {
+const STREAMS: DataPageSpec<StreamInfo> = {
   title: "Streams",
   noun: "stream",
   section: "streams",
   icon: "logs",
   origin: "A stream appears here when a handler writes to it.",
   filters: { prefix: "Name prefix", scope: "Scope" },
-  cliWords: optionWords,
+  cliWords: toCliOptions,
   read: (admin, filter) => admin.streams.list(filter),
   keyOf: ({ name, scope }) => JSON.stringify([scope, name]),
   show: ({ name, scope, entries, bytes, writers, writtenAt, retentionMs }, now) => (
     <>
       <strong>
-        <Name>{name}</Name>
+        <UserText>{name}</UserText>
       </strong>
-      <InScope scope={scope} />
+      <ScopeLabel scope={scope} />
       <span class="more">
-        {counted(entries, "entry", "entries")}, {shownBytes(bytes)}
-        {writers > 0 && `, ${counted(writers, "writer")} in flight`}
-        {retentionMs !== undefined && `, kept for ${shownDuration(retentionMs)}`}
+        {countNoun(entries, "entry", "entries")}, {formatBytes(bytes)}
+        {writers > 0 && `, ${countNoun(writers, "writer")} in flight`}
+        {retentionMs !== undefined && `, kept for ${formatElapsed(retentionMs)}`}
         {writtenAt !== undefined && (
           <>
-            , last written <Moment at={writtenAt} now={now} />
+            , last written <Timestamp at={writtenAt} now={now} />
           </>
         )}
       </span>
@@ -42,12 +42,12 @@ const STREAMS: DataKind<StreamInfo> = {
       text: `All entries of ${stream.name} are deleted permanently. Items that handlers write later are kept.`,
       async perform(admin) {
         const { deleted } = await admin.streams.delete([stream]);
-        return `Deleted ${counted(deleted, "stream")}.`;
+        return `Deleted ${countNoun(deleted, "stream")}.`;
       },
     },
   ],
 };
 
-export function StreamsPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+export function StreamsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   return <DataPage kind={STREAMS} query={query} />;
 }

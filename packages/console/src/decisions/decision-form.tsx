@@ -1,22 +1,22 @@
 /** Resolves a promise or awakeable with a value, or rejects it with a reason. Both actions ask for confirmation. */
 import type { AdminClient, DecisionInfo } from "@holdfast/client";
-import { shownLine } from "@holdfast/protocol";
-import { errorText, Form, Question, useConfirmation } from "@holdfast/ui";
+import { formatLine } from "@holdfast/protocol";
+import { errorText, Form, ConfirmDialog, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { requireReadableNumbers } from "../forms/large-numbers.ts";
+import { requireSafeNumbers } from "../forms/large-numbers.ts";
 import { useValueForm } from "../forms/value-form.tsx";
-import { useMay, useSession } from "../frame/session.ts";
+import { useHasRole, useSession } from "../frame/session.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
-import { Problem, useWork } from "../parts/use-work.tsx";
-import { previewOf } from "../parts/value-text.ts";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { toValuePreview } from "../parts/value-text.ts";
 
 type DecisionFormProps = {
   readonly decision: Pick<DecisionInfo, "promise" | "awakeable" | "schema">;
   /** The invocation that receives the outcome. A promise belongs to its workflow. */
   readonly workflow: { readonly service: string; readonly key?: string; readonly scope?: string };
-  readonly onDone: (said: string) => void;
+  readonly onDone: (message: string) => void;
 };
 
 export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps): JSX.Element {
@@ -24,17 +24,17 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
   const { promise, awakeable = "", schema } = decision;
   // Without a schema, the server cannot reject a missing value that the handler needs, and the outcome is final.
   const value = useValueForm(schema === true ? undefined : schema, "Value", "Resolve without data");
-  const { isBusy, problem, setProblem, perform } = useWork();
+  const { isBusy, problem, setProblem, perform } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
   const [isRejecting, setIsRejecting] = useState(false);
-  const mayAct = useMay("operator");
-  const name = shownLine(promise ?? awakeable);
+  const mayAct = useHasRole("operator");
+  const name = formatLine(promise ?? awakeable);
   const subject = promise === undefined ? "this awakeable" : name;
 
-  const settle = (done: string, send: (settling: Settling) => Promise<boolean>): void =>
+  const settle = (done: string, send: (settling: SettleActions) => Promise<boolean>): void =>
     void perform(async () => {
       try {
-        const isFirst = await send(settlingOf(admin, decision, workflow));
+        const isFirst = await send(settleActions(admin, decision, workflow));
         onDone(
           isFirst
             ? `${done} ${name}.`
@@ -47,11 +47,11 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
   const confirmValue = async (): Promise<void> => {
     const entered = value.read();
     if (entered === undefined) return;
-    await requireReadableNumbers(admin, workflow.service, entered.text);
+    await requireSafeNumbers(admin, workflow.service, entered.text);
     ask({
       title: `Resolve ${subject}?`,
       text: `The handler continues ${entered.text === "" ? "without a value" : "with this value"}. You cannot change the outcome afterwards.`,
-      details: entered.text !== "" && <StoredValue label="Value" value={previewOf(entered.text)} />,
+      details: entered.text !== "" && <StoredValue label="Value" value={toValuePreview(entered.text)} />,
       yes: "Resolve",
       onYes: () => settle("Resolved", ({ resolve }) => resolve(entered.value)),
     });
@@ -67,7 +67,7 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
       >
         {value.fields}
         <Buttons isBusy={isBusy} onReject={() => setIsRejecting(true)} />
-        <Problem text={problem} />
+        <ErrorMessage text={problem} />
       </Form>
       {dialog}
       {isRejecting && (
@@ -109,7 +109,7 @@ type RejectionProps = {
 function Rejection({ subject, onReject, onEnd }: RejectionProps): JSX.Element {
   const [reason, setReason] = useState("");
   return (
-    <Question
+    <ConfirmDialog
       title={`Reject ${subject}?`}
       yes="Reject"
       no="Cancel"
@@ -127,21 +127,21 @@ function Rejection({ subject, onReject, onEnd }: RejectionProps): JSX.Element {
           onInput={({ currentTarget }) => setReason(currentTarget.value.trim())}
         />
       </label>
-    </Question>
+    </ConfirmDialog>
   );
 }
 
-type Settling = {
+type SettleActions = {
   readonly resolve: (value: unknown) => Promise<boolean>;
   readonly reject: (reason: string) => Promise<boolean>;
 };
 
 /** Returns functions that settle the decision. Both return false if it was already settled. */
-function settlingOf(
+function settleActions(
   admin: AdminClient,
   { promise, awakeable = "" }: DecisionFormProps["decision"],
   { service, key = "", scope }: DecisionFormProps["workflow"],
-): Settling {
+): SettleActions {
   if (promise === undefined) return admin.settleAwakeable(awakeable);
   const settling = admin.settlePromise(service, key, promise, scope === undefined ? {} : { scope });
   return {

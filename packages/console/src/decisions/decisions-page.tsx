@@ -1,16 +1,16 @@
 /** Lists the promises and awakeables that invocations are waiting for, oldest first. */
 import type { DecisionInfo, InvocationSummary, OpenDecision } from "@holdfast/client";
-import { EmptyState, Icon, linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";
+import { EmptyState, Icon, linkTo, UserText, formatCount, formatElapsed, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, unanswered } from "../frame/page.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { InvocationInput } from "../invocations/invocation-values.tsx";
 import { waitState } from "../parts/invocation-state.ts";
-import { Moment, Target } from "../parts/names.tsx";
-import { Problem } from "../parts/use-work.tsx";
+import { Timestamp, TargetLabel } from "../parts/names.tsx";
+import { ErrorMessage } from "../parts/use-work.tsx";
 import { DecisionForm } from "./decision-form.tsx";
 
 const EVERY_MS = 5_000;
@@ -21,24 +21,24 @@ const AWAKEABLE_SHOWN = 16;
 export function DecisionsPage(): JSX.Element {
   const { admin } = useSession();
   const [limit, setLimit] = useState(STEP);
-  const answer = useAnswer(() => admin.decisions({ limit }), [limit], EVERY_MS);
-  const { value, at = 0, askAgain } = answer;
-  const [said, setSaid] = useState("");
+  const response = useFetch(() => admin.decisions({ limit }), [limit], EVERY_MS);
+  const { value, at = 0, askAgain } = response;
+  const [message, setSaid] = useState("");
   /**
    * The decisions that the user has expanded. They stay visible even if they are settled elsewhere, because the user may be
    * typing in their forms.
    */
   const [opened, setOpened] = useState<readonly OpenDecision[]>([]);
   if (value === undefined)
-    return unanswered(answer, { title: "Promises", failed: "Could not load the promises" });
+    return placeholderPage(response, { title: "Promises", failed: "Could not load the promises" });
   const { items, nextCursor } = value;
-  const ids = new Set(items.map(idOf));
-  const gone = opened.filter((each) => !ids.has(idOf(each)));
-  const shown = [...items, ...gone].toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
+  const ids = new Set(items.map(decisionId));
+  const gone = opened.filter((each) => !ids.has(decisionId(each)));
+  const visible = [...items, ...gone].toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
   return (
     <Page
       title="Promises"
-      summary={summaryOf(items, nextCursor !== undefined, at)}
+      summary={summarize(items, nextCursor !== undefined, at)}
       same={{
         cli: ["promises", "list"],
         path: "/decisions",
@@ -46,30 +46,30 @@ export function DecisionsPage(): JSX.Element {
       }}
     >
       <p class="lead" role="status">
-        {said}
+        {message}
       </p>
-      {shown.length === 0 && (
+      {visible.length === 0 && (
         <EmptyState icon="approval" title="No invocation is waiting for a promise">
           When a handler waits for <code>ctx.promise</code> or <code>ctx.awakeable</code>, you can resolve or
           reject it here.
         </EmptyState>
       )}
       <ul class="lines decisions">
-        {shown.map((decision) => (
+        {visible.map((decision) => (
           <Decision
-            key={idOf(decision)}
+            key={decisionId(decision)}
             decision={decision}
             isGone={gone.includes(decision)}
             now={at}
             onToggle={(isOpen) =>
               setOpened((last) => [
-                ...last.filter((each) => idOf(each) !== idOf(decision)),
+                ...last.filter((each) => decisionId(each) !== decisionId(decision)),
                 ...(isOpen ? [decision] : []),
               ])
             }
             onDone={(text) => {
               setSaid(text);
-              setOpened((last) => last.filter((each) => idOf(each) !== idOf(decision)));
+              setOpened((last) => last.filter((each) => decisionId(each) !== decisionId(decision)));
               askAgain();
             }}
           />
@@ -84,18 +84,18 @@ export function DecisionsPage(): JSX.Element {
   );
 }
 
-function idOf({ invocation, promise, awakeable }: OpenDecision): string {
+function decisionId({ invocation, promise, awakeable }: OpenDecision): string {
   return `${invocation.id} ${promise ?? awakeable}`;
 }
 
-function summaryOf(items: readonly OpenDecision[], hasMore: boolean, now: number): string {
+function summarize(items: readonly OpenDecision[], hasMore: boolean, now: number): string {
   const [oldest] = items.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
   if (oldest === undefined) return "No pending promises";
-  const age = shownDuration(now - Date.parse(oldest.since));
+  const age = formatElapsed(now - Date.parse(oldest.since));
   if (hasMore) return `The oldest promise has been pending for ${age}`;
   return items.length === 1
     ? `1 promise has been pending for ${age}`
-    : `${shownCount(items.length)} promises are pending, the oldest for ${age}`;
+    : `${formatCount(items.length)} promises are pending, the oldest for ${age}`;
 }
 
 type DecisionProps = {
@@ -120,27 +120,27 @@ function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): J
         }}
       >
         <summary>
-          <StateMark {...waitState("decision")} />
+          <StatusIcon {...waitState("decision")} />
           <span class="asked">
-            <Asked decision={decision} />
+            <DecisionTitle decision={decision} />
           </span>
-          <Target of={invocation} />
+          <TargetLabel of={invocation} />
           <span class="more">
-            pending for {shownDuration(now - Date.parse(since))}
-            {until !== undefined && `, ${shownDuration(Date.parse(until) - now)} left`}
+            pending for {formatElapsed(now - Date.parse(since))}
+            {until !== undefined && `, ${formatElapsed(Date.parse(until) - now)} left`}
           </span>
           <Icon name={isOpen ? "expanded" : "collapsed"} />
         </summary>
         {isOpen && (
           <div class="inside">
             {isGone && (
-              <Problem text="This promise is no longer pending. It was resolved or rejected, or the invocation stopped waiting for it." />
+              <ErrorMessage text="This promise is no longer pending. It was resolved or rejected, or the invocation stopped waiting for it." />
             )}
             <p class="more">
-              Pending since <Moment at={since} now={now} />
+              Pending since <Timestamp at={since} now={now} />
               {until !== undefined && (
                 <>
-                  , times out at <Moment at={until} now={now} />
+                  , times out at <Timestamp at={until} now={now} />
                 </>
               )}
               . <a href={linkTo(["invocations", invocation.id])}>View invocation</a>
@@ -155,7 +155,7 @@ function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): J
 }
 
 /** Shows the decision's name, preceded by its question if the schema has one. */
-function Asked({
+function DecisionTitle({
   decision: { promise, awakeable = "", schema },
 }: {
   readonly decision: DecisionInfo;
@@ -169,11 +169,11 @@ function Asked({
     <>
       {typeof question === "string" && (
         <>
-          <Name>{question}</Name>{" "}
+          <UserText>{question}</UserText>{" "}
         </>
       )}
       <code title={promise ?? awakeable}>
-        <Name>{promise ?? `${awakeable.slice(0, AWAKEABLE_SHOWN)}…`}</Name>
+        <UserText>{promise ?? `${awakeable.slice(0, AWAKEABLE_SHOWN)}…`}</UserText>
       </code>
     </>
   );
@@ -191,13 +191,13 @@ export function InvocationDecisions({
   invocation,
   onDone,
 }: InvocationDecisionsProps): JSX.Element {
-  const [said, setSaid] = useState("");
+  const [message, setSaid] = useState("");
   return (
     <>
       {decisions.map((decision) => (
         <section key={decision.promise ?? decision.awakeable} class="notice ask">
           <h2>
-            Promise: <Asked decision={decision} />
+            Promise: <DecisionTitle decision={decision} />
           </h2>
           <DecisionForm
             decision={decision}
@@ -209,7 +209,7 @@ export function InvocationDecisions({
           />
         </section>
       ))}
-      <p role="status">{said}</p>
+      <p role="status">{message}</p>
     </>
   );
 }

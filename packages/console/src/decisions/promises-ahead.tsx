@@ -3,32 +3,32 @@
  * immediately when it reaches that promise.
  */
 import type { InvocationDetail } from "@holdfast/client";
-import { errorText, Name } from "@holdfast/ui";
+import { errorText, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { InvocationInput } from "../invocations/invocation-values.tsx";
 import { DecisionForm } from "./decision-form.tsx";
 
-type AheadProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
+type UpcomingProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
 
-export function PromisesAhead({ detail, onDone }: AheadProps): JSX.Element | null {
+export function UpcomingPromises({ detail, onDone }: UpcomingProps): JSX.Element | null {
   const [isOpen, setIsOpen] = useState(false);
-  if (!useMay("operator")) return null;
+  if (!useHasRole("operator")) return null;
   return (
     <details class="ahead" onToggle={({ currentTarget: { open } }) => setIsOpen(open)}>
       <summary>Resolve or reject a promise in advance</summary>
-      {isOpen && <Ahead detail={detail} onDone={onDone} />}
+      {isOpen && <UpcomingList detail={detail} onDone={onDone} />}
     </details>
   );
 }
 
-function Ahead({ detail, onDone }: AheadProps): JSX.Element {
+function UpcomingList({ detail, onDone }: UpcomingProps): JSX.Element {
   const { admin } = useSession();
   const { service, key = "", scope, decisions = [] } = detail;
-  const { value, error, askAgain } = useAnswer(async () => {
+  const { value, error, askAgain } = useFetch(async () => {
     const [promises, { handlers }] = await Promise.all([
       admin.promises(service, key, scope === undefined ? {} : { scope }),
       admin.services.get(service),
@@ -36,18 +36,18 @@ function Ahead({ detail, onDone }: AheadProps): JSX.Element {
     return { promises, schemas: handlers.find(({ kind }) => kind === "run")?.promises ?? {} };
   }, [service, key, scope]);
   const [chosen, setChosen] = useState<string>();
-  const [said, setSaid] = useState("");
+  const [message, setSaid] = useState("");
   if (value === undefined) return <p class="lead">{error !== undefined && errorText(error)}</p>;
   const waited = new Set(decisions.map(({ promise }) => promise));
   const open = value.promises.filter(({ name, status }) => status === "pending" && !waited.has(name));
   return (
     <>
-      <p role="status">{said}</p>
+      <p role="status">{message}</p>
       {open.length === 0 && <p class="lead">There are no other pending promises.</p>}
       <div class="actions">
         {open.map(({ name }) => (
           <button key={name} aria-pressed={name === chosen} onClick={() => setChosen(name)}>
-            <Name>{name}</Name>
+            <UserText>{name}</UserText>
           </button>
         ))}
       </div>

@@ -1,18 +1,18 @@
 /** Shows one failure group: its count, message, location, first occurrence and actions. */
 import type { FailureGroupInfo, FailureReport } from "@holdfast/protocol";
-import { inOneLine } from "@holdfast/protocol";
-import { Badge, linkTo, Name, shownCount, shownMoment, Sparkline, type State } from "@holdfast/ui";
+import { toSingleLine } from "@holdfast/protocol";
+import { Badge, linkTo, UserText, formatCount, formatTime, Sparkline, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { CANCELLED, FAILED } from "../parts/invocation-state.ts";
-import { Moment } from "../parts/names.tsx";
+import { Timestamp } from "../parts/names.tsx";
 import { TagCounts } from "../parts/tags.tsx";
-import { TryAgain } from "./try-again.tsx";
+import { BulkRetry } from "./try-again.tsx";
 
 /** The length of a shortened deployment id. The CLI also accepts id prefixes. */
 const ID_LENGTH = "dp_".length + 6;
 /** The status of a group whose invocations are all being retried or are paused. */
-const IN_FLIGHT: State = { word: "In flight", mark: "warn" };
+const IN_FLIGHT: BadgeState = { word: "In flight", mark: "warn" };
 
 type FailureRowProps = {
   readonly group: FailureGroupInfo;
@@ -28,15 +28,15 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
     <li>
       <Badge {...(open === count ? IN_FLIGHT : group.byRequest === true ? CANCELLED : FAILED)} />
       <div class="cause">
-        <a class="name" href={linkTo(["invocations"], { failureGroup: id })} title={inOneLine(message)}>
-          <bdi>{message === "" ? "(no message)" : inOneLine(message)}</bdi>
+        <a class="name" href={linkTo(["invocations"], { failureGroup: id })} title={toSingleLine(message)}>
+          <bdi>{message === "" ? "(no message)" : toSingleLine(message)}</bdi>
         </a>
         <p>
-          <Name>{service}</Name>/<Name>{handler}</Name>
+          <UserText>{service}</UserText>/<UserText>{handler}</UserText>
           {where !== undefined && (
             <>
               {", "}
-              <Name>{where}</Name>
+              <UserText>{where}</UserText>
             </>
           )}
         </p>
@@ -44,7 +44,7 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
           {newWith !== undefined && (
             <strong>
               New since <code title={newWith.id}>{newWith.id.slice(0, ID_LENGTH)}</code>,{" "}
-              {shownMoment(Date.parse(newWith.at), now)}
+              {formatTime(Date.parse(newWith.at), now)}
             </strong>
           )}
           <span>
@@ -53,13 +53,13 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
               "Last seen "
             ) : (
               <>
-                First seen <Moment at={since} now={now} />, last seen{" "}
+                First seen <Timestamp at={since} now={now} />, last seen{" "}
               </>
             )}
-            <Moment at={newest} now={now} />
+            <Timestamp at={newest} now={now} />
           </span>
-          {open > 0 && open < count && <span>{shownCount(open)} retrying or paused</span>}
-          {repeated > 0 && <span>{shownCount(repeated)} restarted</span>}
+          {open > 0 && open < count && <span>{formatCount(open)} retrying or paused</span>}
+          {repeated > 0 && <span>{formatCount(repeated)} restarted</span>}
         </p>
         {Object.entries(group.tags ?? {}).map(([name, values]) => (
           <p key={name}>
@@ -69,14 +69,14 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
       </div>
       <div class="occurrences">
         <span>
-          <b>{shownCount(count)}</b> <small>{count === 1 ? "invocation" : "invocations"}</small>
+          <b>{formatCount(count)}</b> <small>{count === 1 ? "invocation" : "invocations"}</small>
         </span>
         {/* The parts show when each invocation last failed, which says little while all of them are being retried. */}
         {open < count && (
           <Sparkline counts={group.parts} failures={group.parts} marker={deploymentShare(group, report)} />
         )}
       </div>
-      <TryAgain filter={{ failureGroup: id }} count={left} onDone={onDone} />
+      <BulkRetry filter={{ failureGroup: id }} count={left} onDone={onDone} />
     </li>
   );
 }

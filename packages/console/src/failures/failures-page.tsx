@@ -1,27 +1,27 @@
 /** Lists failures grouped by cause. Groups that started with the latest deployment come first. */
-import { counted, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
+import { countNoun, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
 import {
   EmptyState,
-  lengthOf,
+  rangeLengthMs,
   linkTo,
-  Name,
-  queryOf,
-  queryText,
-  refreshMsOf,
-  shownCount,
-  shownMoment,
-  StateMark,
-  timeRangeOf,
+  UserText,
+  rangeToQuery,
+  toQueryString,
+  refreshIntervalMs,
+  formatCount,
+  formatTime,
+  StatusIcon,
+  parseTimeRange,
   TimeRangePicker,
   ZoomBar,
   type TimeRange,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, unanswered } from "../frame/page.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import type { Subject } from "../history/traffic-charts.tsx";
+import { useFetch } from "../frame/use-answer.ts";
+import type { ChartSubject } from "../history/traffic-charts.tsx";
 import { FailureRow } from "./failure-row.tsx";
 
 const EVERY_MS = 3_000;
@@ -29,20 +29,20 @@ const EVERY_MS = 3_000;
 export function FailuresPage({ query }: { readonly query: Readonly<Record<string, string>> }): JSX.Element {
   const { admin } = useSession();
   // Links from earlier versions use "within" for the range.
-  const range = timeRangeOf({ last: query["within"] ?? "", ...query }, "24h");
+  const range = parseTimeRange({ last: query["within"] ?? "", ...query }, "24h");
   const { service, handler } = query;
   const subject = service === undefined ? {} : handler === undefined ? { service } : { service, handler };
-  const answer = useAnswer(
-    () => admin.invocations.failures({ ...subject, ...timesOf(range) }),
+  const response = useFetch(
+    () => admin.invocations.failures({ ...subject, ...timeBounds(range) }),
     [JSON.stringify([subject, range])],
-    "last" in range ? EVERY_MS : refreshMsOf(range),
+    "last" in range ? EVERY_MS : refreshIntervalMs(range),
   );
-  const { value, at = 0, askAgain } = answer;
+  const { value, at = 0, askAgain } = response;
   if (value === undefined)
-    return unanswered(answer, { title: "Failures", failed: "Could not load failures" });
+    return placeholderPage(response, { title: "Failures", failed: "Could not load failures" });
   const { items } = value;
   // Include groups introduced by any deployment, not only the latest, because other services may have been deployed since.
-  const begun = items
+  const started = items
     .filter(({ newWith }) => newWith !== undefined)
     .toSorted((a, b) => deployedAt(b) - deployedAt(a));
   const others = items.filter(({ newWith }) => newWith === undefined);
@@ -51,24 +51,24 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
   return (
     <Page
       title="Failures"
-      summary={summaryOf(value, begun, at)}
+      summary={summarize(value, started, at)}
       actions={<TimeRangePicker range={range} />}
       same={{
         // The command has no option for the end of a range.
         cli: "last" in range ? ["invocations", "failures", ...address, "--after", range.last] : undefined,
-        path: `/invocations/failures${queryText({ ...subject, after: value.after, until })}`,
-        sql: statementFor(value, subject),
+        path: `/invocations/failures${toQueryString({ ...subject, after: value.after, until })}`,
+        sql: toSql(value, subject),
       }}
     >
       <ZoomBar range={range} />
       {service !== undefined && (
         <p class="lead">
-          Only failures of <Name>{Object.values(subject).join("/")}</Name> are shown.{" "}
-          <a href={linkTo(["failures"], queryOf(range))}>Show all services</a>
+          Only failures of <UserText>{Object.values(subject).join("/")}</UserText> are shown.{" "}
+          <a href={linkTo(["failures"], rangeToQuery(range))}>Show all services</a>
         </p>
       )}
-      <Limits report={value} now={at} />
-      <Groups title="New since a deployment" groups={begun} report={value} now={at} onDone={askAgain} />
+      <CountCaveats report={value} now={at} />
+      <Groups title="New since a deployment" groups={started} report={value} now={at} onDone={askAgain} />
       <Groups
         title={others.length === items.length ? "Most frequent first" : "Other failures"}
         groups={others}
@@ -87,12 +87,12 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
   );
 }
 
-function timesOf(range: TimeRange): { readonly after: Date; readonly until?: Date } {
-  if ("last" in range) return { after: new Date(Date.now() - lengthOf(range)) };
+function timeBounds(range: TimeRange): { readonly after: Date; readonly until?: Date } {
+  if ("last" in range) return { after: new Date(Date.now() - rangeLengthMs(range)) };
   return { after: new Date(range.from), until: new Date(range.to) };
 }
 
-function statementFor({ after, until }: FailureReport, subject: Subject): string {
+function toSql({ after, until }: FailureReport, subject: ChartSubject): string {
   const only = Object.entries(subject).map(
     ([name, value]) => ` AND target_${name}_name = '${value.replaceAll("'", "''")}'`,
   );
@@ -107,27 +107,27 @@ function deployedAt({ newWith }: FailureGroupInfo): number {
 }
 
 /**
- * Returns the summary, which states how many failure groups a deployment introduced. `begun` holds the groups that started
+ * Returns the summary, which states how many failure groups a deployment introduced. `started` holds the groups that started
  * with a deployment, newest first.
  */
-function summaryOf(
+function summarize(
   { items, lastDeployment }: FailureReport,
-  begun: readonly FailureGroupInfo[],
+  started: readonly FailureGroupInfo[],
   now: number,
 ): string {
   if (items.length === 0) return "No failures in this time range";
-  const all = counted(items.length, "failure group", "failure groups");
+  const all = countNoun(items.length, "failure group", "failure groups");
   if (lastDeployment === undefined) return all;
-  const last = begun[0]?.newWith;
+  const last = started[0]?.newWith;
   if (last === undefined)
-    return `${all}, none new since the latest deployment (${shownMoment(Date.parse(lastDeployment.at), now)})`;
-  const groups = begun.filter(({ newWith }) => newWith?.id === last.id);
+    return `${all}, none new since the latest deployment (${formatTime(Date.parse(lastDeployment.at), now)})`;
+  const groups = started.filter(({ newWith }) => newWith?.id === last.id);
   const services = [...new Set(groups.map(({ service }) => service))].join(", ");
-  return `${shownCount(groups.length)} of ${all} began after ${services} was deployed (${shownMoment(Date.parse(last.at), now)})`;
+  return `${formatCount(groups.length)} of ${all} began after ${services} was deployed (${formatTime(Date.parse(last.at), now)})`;
 }
 
 /** Explains which failures the counts do not include. */
-function Limits({
+function CountCaveats({
   report,
   now,
 }: {
@@ -139,10 +139,10 @@ function Limits({
   return (
     <p class="lead">
       {completeSince !== undefined &&
-        `There are too many failures to count. Completed invocations are included only if they failed after ${shownMoment(Date.parse(completeSince), now)}. `}
+        `There are too many failures to count. Completed invocations are included only if they failed after ${formatTime(Date.parse(completeSince), now)}. `}
       {isOld === true && (
         <>
-          <StateMark mark="fail" /> The server cannot write to its store, so the most recent failures are
+          <StatusIcon mark="fail" /> The server cannot write to its store, so the most recent failures are
           missing.
         </>
       )}

@@ -3,32 +3,38 @@
  * that were not retried.
  */
 import type { AdminClient, BulkProgress, RestartChoices } from "@holdfast/client";
-import { counted, shownLine, tryAgain, type BulkRequest, type InvocationFilter } from "@holdfast/protocol";
-import { Dialog, DismissButton, errorText, shownCount } from "@holdfast/ui";
+import {
+  countNoun,
+  formatLine,
+  bulkRetryActions,
+  type BulkRequest,
+  type InvocationFilter,
+} from "@holdfast/protocol";
+import { Dialog, DismissButton, errorText, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { restartRemarks } from "../jobs/job-words.ts";
-import { countedFilter } from "../parts/counted-filter.ts";
-import { Questions } from "../parts/restart-choices.tsx";
-import { Problem } from "../parts/use-work.tsx";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { restartWarnings } from "../jobs/job-words.ts";
+import { narrowToDryRun } from "../parts/counted-filter.ts";
+import { RestartQuestions } from "../parts/restart-choices.tsx";
+import { ErrorMessage } from "../parts/use-work.tsx";
 
 const LOOK_MS = 300;
 
-type TryAgainProps = {
+type BulkRetryProps = {
   readonly filter: InvocationFilter;
   /** The number of invocations to retry. At 0, the button is hidden but the status message stays. */
   readonly count: number;
   readonly onDone: () => void;
 };
 
-export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element {
+export function BulkRetry({ filter, count, onDone }: BulkRetryProps): JSX.Element {
   const { admin } = useSession();
-  const mayAct = useMay("operator");
+  const mayAct = useHasRole("operator");
   const [isOpen, setIsOpen] = useState(false);
   const [plan, setPlan] = useState<readonly BulkProgress[]>();
-  const [said, setSaid] = useState("");
+  const [message, setSaid] = useState("");
   const [isBusy, setIsBusy] = useState(false);
   const [choices, setChoices] = useState<RestartChoices>({});
   const [previewed, setPreviewed] = useState(choices);
@@ -41,7 +47,7 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
     setSaid("");
     setIsOpen(true);
     try {
-      setPlan(await runEach(admin, tryAgain(filter, chosen), { dryRun: true }));
+      setPlan(await runEach(admin, bulkRetryActions(filter, chosen), { dryRun: true }));
     } catch (error) {
       setIsOpen(false);
       setSaid(errorText(error));
@@ -51,9 +57,9 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
     setIsOpen(false);
     setIsBusy(true);
     try {
-      const onProgress = (done: number): void => setSaid(`${shownCount(done)} of ${shownCount(total)}…`);
-      const requests = tryAgain(countedFilter(filter, plan?.[0]), previewed);
-      setSaid(outcomeOf(await runEach(admin, requests, { onProgress })));
+      const onProgress = (done: number): void => setSaid(`${formatCount(done)} of ${formatCount(total)}…`);
+      const requests = bulkRetryActions(narrowToDryRun(filter, plan?.[0]), previewed);
+      setSaid(outcomeText(await runEach(admin, requests, { onProgress })));
     } catch (error) {
       setSaid(errorText(error));
     } finally {
@@ -66,14 +72,19 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
     <div class="again">
       {count > 0 && mayAct && (
         <button disabled={isBusy} onClick={() => void ask({})}>
-          {count === 1 ? "Retry…" : `Retry all ${shownCount(count)}…`}
+          {count === 1 ? "Retry…" : `Retry all ${formatCount(count)}…`}
         </button>
       )}
-      <span role="status">{said}</span>
+      <span role="status">{message}</span>
       {isOpen && (
         <Dialog isFinal onClose={() => setIsOpen(false)} aria-label="Retry failed invocations">
           <Summary plan={plan} />
-          <Questions questions={plan?.[0]?.questions} canReread choices={choices} onChange={setChoices} />
+          <RestartQuestions
+            questions={plan?.[0]?.questions}
+            canReread
+            choices={choices}
+            onChange={setChoices}
+          />
           <div class="actions">
             {choices !== previewed && (
               <button class="main" disabled={plan === undefined} onClick={() => void ask(choices)}>
@@ -82,7 +93,7 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
             )}
             {total > 0 && choices === previewed && (
               <button class="main" onClick={() => void perform()}>
-                Retry {shownCount(total)}
+                Retry {formatCount(total)}
               </button>
             )}
             <DismissButton>{total > 0 ? "Cancel" : "Close"}</DismissButton>
@@ -97,24 +108,27 @@ function Summary({ plan }: { readonly plan: readonly BulkProgress[] | undefined 
   const [restarts = 0, resumes = 0] = plan?.map(({ done }) => done) ?? [];
   return (
     <>
-      <h2>{questionOf(plan, restarts + resumes)}</h2>
-      {resumes > 0 && <p>{counted(resumes, "retrying or paused invocation")} will resume immediately.</p>}
+      <h2>{confirmationText(plan, restarts + resumes)}</h2>
+      {resumes > 0 && <p>{countNoun(resumes, "retrying or paused invocation")} will resume immediately.</p>}
       {restarts > 0 && (
         <p>
-          {counted(restarts, "failed invocation")} will restart from the failed step on the latest deployment.
+          {countNoun(restarts, "failed invocation")} will restart from the failed step on the latest
+          deployment.
         </p>
       )}
       {plan !== undefined && <Reasons plan={plan} />}
-      {plan?.[0]?.stopped !== undefined && <Problem text={plan[0].stopped} />}
+      {plan?.[0]?.stopped !== undefined && <ErrorMessage text={plan[0].stopped} />}
       {plan !== undefined && <Rest plan={plan} />}
     </>
   );
 }
 
-function questionOf(plan: readonly BulkProgress[] | undefined, total: number): string {
+function confirmationText(plan: readonly BulkProgress[] | undefined, total: number): string {
   if (plan === undefined) return "Counting…";
   if (total === 0 && plan[0]?.questions) return "These restarts need your choices";
-  return total === 0 ? "None of these invocations can be retried" : `Retry ${counted(total, "invocation")}?`;
+  return total === 0
+    ? "None of these invocations can be retried"
+    : `Retry ${countNoun(total, "invocation")}?`;
 }
 
 const REASONS_MAX = 5;
@@ -126,7 +140,7 @@ function Reasons({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Elem
     <ul class="lines">
       {reasons.slice(0, REASONS_MAX).map(({ reason, count }) => (
         <li key={reason}>
-          {shownCount(count)}: <bdi>{shownLine(reason)}</bdi>
+          {formatCount(count)}: <bdi>{formatLine(reason)}</bdi>
         </li>
       ))}
       {reasons.length > REASONS_MAX && <li>and other reasons</li>}
@@ -142,29 +156,29 @@ function Rest({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Element
     <>
       {leftOut > 0 && (
         <p>
-          {counted(leftOut, "invocation")} will be skipped (cancelled, killed, or a restart would duplicate
+          {countNoun(leftOut, "invocation")} will be skipped (cancelled, killed, or a restart would duplicate
           work).
         </p>
       )}
       {first !== undefined && (
         <p>
-          {counted(refused, "invocation")} cannot be retried: {first.message}
+          {countNoun(refused, "invocation")} cannot be retried: {first.message}
         </p>
       )}
     </>
   );
 }
 
-function outcomeOf(plan: readonly BulkProgress[]): string {
+function outcomeText(plan: readonly BulkProgress[]): string {
   const done = sum(plan, (each) => each.done);
   const refused = sum(plan, ({ failedCount }) => failedCount);
   const stopped = plan.find((each) => each.stopped !== undefined)?.stopped;
   const [first] = plan.flatMap(({ failed }) => failed);
   return [
-    `Retrying ${counted(done, "invocation")}.`,
-    ...(first === undefined ? [] : [`${shownCount(refused)} rejected: ${first.message}.`]),
+    `Retrying ${countNoun(done, "invocation")}.`,
+    ...(first === undefined ? [] : [`${formatCount(refused)} rejected: ${first.message}.`]),
     ...(stopped === undefined ? [] : [`Ended early: ${stopped}.`]),
-    ...plan.map(restartRemarks),
+    ...plan.map(restartWarnings),
   ].join(" ");
 }
 

@@ -4,8 +4,8 @@ import { test } from "node:test";
 
 import { z } from "zod";
 
-import { draftFor, EMPTY, valueOf, type Draft } from "./draft.ts";
-import { fieldOf, type Field } from "./field.ts";
+import { initialDraft, EMPTY_DRAFT, parseDraft, type FormDraft } from "./draft.ts";
+import { schemaToField, type FormField } from "./field.ts";
 
 const order = z.object({
   ok: z.boolean().describe("Ship it?"),
@@ -20,16 +20,16 @@ const order = z.object({
   tags: z.array(z.string()).optional(),
   mail: z.string().nullable(),
 });
-const field = fieldOf(z.toJSONSchema(order, { io: "input" }));
+const field = schemaToField(z.toJSONSchema(order, { io: "input" }));
 
-function entered(texts: Readonly<Record<string, string | Draft>>): Draft {
+function entered(texts: Readonly<Record<string, string | FormDraft>>): FormDraft {
   const parts = Object.fromEntries(
     Object.entries(texts).map(([name, text]) => [
       name,
       typeof text === "string" ? { text, parts: {} } : text,
     ]),
   );
-  return { text: "", parts: { ...draftFor(field).parts, ...parts } };
+  return { text: "", parts: { ...initialDraft(field).parts, ...parts } };
 }
 
 test("each property gets a field of the matching kind", () => {
@@ -54,7 +54,7 @@ test("the entered input becomes a valid value, without the omitted fields", () =
     parts: { 1: { text: "", parts: { kind: { text: "0", parts: {} }, hours: { text: "2.5", parts: {} } } } },
   };
   const mail = { text: "0", parts: { 0: { text: "a@b", parts: {} } } };
-  const { value, problems } = valueOf(
+  const { value, problems } = parseDraft(
     field,
     entered({ ok: "0", percent: " 50 ", how: later, tags: '["x"]', mail }),
   );
@@ -71,7 +71,7 @@ test("the entered input becomes a valid value, without the omitted fields", () =
 
 test("each field reports its own validation problem", () => {
   const to = { text: "", parts: { "a/b": { text: "x", parts: {} } } };
-  const { problems } = valueOf(field, entered({ percent: "250", note: "too long", to, tags: "x" }));
+  const { problems } = parseDraft(field, entered({ percent: "250", note: "too long", to, tags: "x" }));
   assert.deepEqual(Object.fromEntries(problems), {
     "/ok": "Select a value.",
     "/percent": "The value must be at most 100.",
@@ -86,7 +86,7 @@ test("each field reports its own validation problem", () => {
     ["2.5", "2.5 is not an integer."],
     ["0", "The value must be at least 1."],
   ] as const)
-    assert.equal(valueOf(field, entered({ percent: text })).problems.get("/percent"), expected);
+    assert.equal(parseDraft(field, entered({ percent: text })).problems.get("/percent"), expected);
 });
 
 test("anything that a schema does not describe is entered as JSON, and no schema causes an error", () => {
@@ -94,8 +94,8 @@ test("anything that a schema does not describe is entered as JSON, and no schema
     $defs: { t: { type: "object", properties: { t: { $ref: "#/$defs/t" } } } },
     $ref: "#/$defs/t",
   };
-  const deep = fieldOf(tree);
-  let inner: Field | undefined = deep;
+  const deep = schemaToField(tree);
+  let inner: FormField | undefined = deep;
   for (let depth = 0; inner?.kind === "group"; depth++) {
     assert.ok(depth < 5);
     inner = inner.fields[0]?.field;
@@ -115,10 +115,10 @@ test("anything that a schema does not describe is entered as JSON, and no schema
     { enum: [] },
   ];
   for (const schema of odd) {
-    const { kind } = fieldOf(schema);
+    const { kind } = schemaToField(schema);
     assert.ok(kind === "json" || kind === "choice", JSON.stringify(schema));
   }
-  assert.equal(valueOf(fieldOf(undefined), EMPTY, false).value, undefined);
+  assert.equal(parseDraft(schemaToField(undefined), EMPTY_DRAFT, false).value, undefined);
 });
 
 test("a field keeps every digit of a number", () => {
@@ -131,5 +131,8 @@ test("a field keeps every digit of a number", () => {
     ["number", "-.", undefined],
     ["array", "[9007199254740993]", "[9007199254740993]"],
   ])
-    assert.equal(JSON.stringify(valueOf(fieldOf({ type }), { ...EMPTY, text }).value), expected);
+    assert.equal(
+      JSON.stringify(parseDraft(schemaToField({ type }), { ...EMPTY_DRAFT, text }).value),
+      expected,
+    );
 });

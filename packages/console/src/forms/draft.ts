@@ -1,31 +1,31 @@
 /** Models the input that the user has entered so far, and converts it to a value. */
 import { isSameJson } from "@holdfast/protocol";
 
-import type { Field, NamedField } from "./field.ts";
-import { typedJson } from "./typed-json.ts";
+import type { FormField, NamedField } from "./field.ts";
+import { parseJsonInput } from "./typed-json.ts";
 
-export type Draft = {
+export type FormDraft = {
   /** The entered text for strings, numbers and JSON, or the selected index for choices. "" if nothing was entered. */
   readonly text: string;
   /** The nested drafts, keyed by name for groups and by index for variants. */
-  readonly parts: Readonly<Record<string, Draft>>;
+  readonly parts: Readonly<Record<string, FormDraft>>;
 };
 
 /** Validation messages by JSON pointer, as in the server's errors: "" for the whole value, "/to/name" for a field. */
-export type Problems = ReadonlyMap<string, string>;
+export type FieldErrors = ReadonlyMap<string, string>;
 
-export const EMPTY: Draft = { text: "", parts: {} };
+export const EMPTY_DRAFT: FormDraft = { text: "", parts: {} };
 
 /** The longest input that is quoted in a validation message. */
 const SHOWN_MAX = 60;
 
 /** Returns the JSON pointer of a nested field. */
-export function placeIn(at: string, name: string): string {
+export function fieldPointer(at: string, name: string): string {
   return `${at}/${name.replaceAll("~", "~0").replaceAll("/", "~1")}`;
 }
 
 /** Returns the initial draft, filled with the schema's defaults and with examples for required JSON fields. */
-export function draftFor(field: Field, isRequired = true, preset?: unknown): Draft {
+export function initialDraft(field: FormField, isRequired = true, preset?: unknown): FormDraft {
   switch (field.kind) {
     case "group":
       return {
@@ -33,21 +33,23 @@ export function draftFor(field: Field, isRequired = true, preset?: unknown): Dra
         parts: Object.fromEntries(
           field.fields.map((each) => [
             each.name,
-            draftFor(each.field, isRequired && each.isRequired, partOf(preset, each) ?? each.preset),
+            initialDraft(each.field, isRequired && each.isRequired, fieldPreset(preset, each) ?? each.preset),
           ]),
         ),
       };
     case "choice": {
       const isGiven = field.choices.length === 1 && isRequired;
-      const wanted = JSON.stringify(preset);
-      const place = isGiven ? 0 : field.choices.findIndex(({ value }) => JSON.stringify(value) === wanted);
-      return { text: place < 0 ? "" : String(place), parts: {} };
+      const target = JSON.stringify(preset);
+      const position = isGiven ? 0 : field.choices.findIndex(({ value }) => JSON.stringify(value) === target);
+      return { text: position < 0 ? "" : String(position), parts: {} };
     }
     case "variants":
       return {
         // Preselect the non-null variant, because a nullable value is rarely null.
         text: isRequired && isNullable(field.variants) ? "0" : "",
-        parts: Object.fromEntries(field.variants.map((each, place) => [place, draftFor(each.field)])),
+        parts: Object.fromEntries(
+          field.variants.map((each, position) => [position, initialDraft(each.field)]),
+        ),
       };
     case "json": {
       const example = isRequired ? field.example : "";
@@ -59,33 +61,33 @@ export function draftFor(field: Field, isRequired = true, preset?: unknown): Dra
   }
 }
 
-function isNullable(variants: ReadonlyArray<{ readonly field: Field }>): boolean {
+function isNullable(variants: ReadonlyArray<{ readonly field: FormField }>): boolean {
   const last = variants[1]?.field;
   return (
     variants.length === 2 && last?.kind === "choice" && last.choices.every(({ value }) => value === null)
   );
 }
 
-function partOf(preset: unknown, { name }: NamedField): unknown {
+function fieldPreset(preset: unknown, { name }: NamedField): unknown {
   return typeof preset === "object" && preset !== null && Object.hasOwn(preset, name)
     ? (preset as Readonly<Record<string, unknown>>)[name]
     : undefined;
 }
 
 /** Returns the draft's value and its validation problems. The value is `undefined` if nothing was entered. */
-export function valueOf(
-  field: Field,
-  draft: Draft,
+export function parseDraft(
+  field: FormField,
+  draft: FormDraft,
   isRequired = true,
-): { readonly value: unknown; readonly problems: Problems } {
+): { readonly value: unknown; readonly problems: FieldErrors } {
   const problems = new Map<string, string>();
   const value = read(field, draft, isRequired, "", problems);
   return { value, problems };
 }
 
 function read(
-  field: Field,
-  draft: Draft,
+  field: FormField,
+  draft: FormDraft,
   isRequired: boolean,
   at: string,
   problems: Map<string, string>,
@@ -109,7 +111,7 @@ function read(
       return field.choices[Number(text)]?.value;
     case "variants": {
       const chosen = field.variants[Number(text)];
-      return chosen && read(chosen.field, draft.parts[text] ?? EMPTY, true, at, problems);
+      return chosen && read(chosen.field, draft.parts[text] ?? EMPTY_DRAFT, true, at, problems);
     }
     case "json":
       return readJson(text, problem);
@@ -118,9 +120,9 @@ function read(
     case "text": {
       const { minLength = 0, maxLength = Infinity } = field.limits;
       // Validation libraries count a character beyond U+FFFF as either one or two characters, so accept both lengths.
-      if (text.length < minLength) problem(`${shown(text)} has fewer than ${minLength} characters.`);
+      if (text.length < minLength) problem(`${formatText(text)} has fewer than ${minLength} characters.`);
       if (Array.from(text).length > maxLength)
-        problem(`${shown(text)} has more than ${maxLength} characters.`);
+        problem(`${formatText(text)} has more than ${maxLength} characters.`);
       return text;
     }
   }
@@ -128,15 +130,15 @@ function read(
 
 function readGroup(
   fields: readonly NamedField[],
-  { parts }: Draft,
+  { parts }: FormDraft,
   isRequired: boolean,
   at: string,
   problems: Map<string, string>,
 ): unknown {
   const found = new Map<string, string>();
   const entries = fields.flatMap(({ name, field, isRequired: isNeeded }) => {
-    const place = placeIn(at, name);
-    const value = read(field, parts[name] ?? EMPTY, isNeeded, place, found);
+    const position = fieldPointer(at, name);
+    const value = read(field, parts[name] ?? EMPTY_DRAFT, isNeeded, position, found);
     return value === undefined ? [] : [[name, value] as const];
   });
   // An optional group is omitted if nothing was entered in it. A field with only one possible value does not count as
@@ -146,19 +148,20 @@ function readGroup(
       entries.some(([each]) => each === name) && !(field.kind === "choice" && field.choices.length === 1),
   );
   if (!isRequired && !isEntered) return undefined;
-  for (const [place, message] of found) problems.set(place, message);
+  for (const [position, message] of found) problems.set(position, message);
   return Object.fromEntries(entries);
 }
 
 function readNumber(
-  { limits, isWhole }: Extract<Field, { readonly kind: "number" }>,
+  { limits, isWhole }: Extract<FormField, { readonly kind: "number" }>,
   text: string,
   problem: (message: string) => undefined,
 ): unknown {
   const source = jsonNumber(text);
   const number = Number(source);
   const { minimum, maximum, exclusiveMinimum: above, exclusiveMaximum: below } = limits;
-  if (source === undefined || !Number.isFinite(number)) return problem(`${shown(text)} is not a number.`);
+  if (source === undefined || !Number.isFinite(number))
+    return problem(`${formatText(text)} is not a number.`);
   const exact = readJson(source, problem);
   const isSafeInteger = Number.isSafeInteger(number) && isSameJson(exact, number);
   if (isWhole && !isSafeInteger && !/^-?\d+$/.test(source))
@@ -180,12 +183,12 @@ function jsonNumber(text: string): string | undefined {
 
 function readJson(text: string, problem: (message: string) => undefined): unknown {
   try {
-    return typedJson(text);
+    return parseJsonInput(text);
   } catch (error) {
     return problem((error as Error).message);
   }
 }
 
-function shown(text: string): string {
+function formatText(text: string): string {
   return text.length > SHOWN_MAX ? "The value" : `"${text.trim()}"`;
 }

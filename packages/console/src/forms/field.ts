@@ -2,18 +2,18 @@
  * Derives form fields from a JSON Schema. A value that the schema does not describe, or that is nested too deeply, is
  * entered as JSON.
  */
-import { exampleOf } from "./schema-example.ts";
+import { schemaExample } from "./schema-example.ts";
 
-export type Choice = { readonly label: string; readonly value: unknown };
+export type FieldChoice = { readonly label: string; readonly value: unknown };
 
-export type Field = { readonly hint: string } & (
+export type FormField = { readonly hint: string } & (
   | { readonly kind: "text"; readonly limits: TextLimits; readonly isLong: boolean }
   | { readonly kind: "number"; readonly limits: NumberLimits; readonly isWhole: boolean }
-  | { readonly kind: "choice"; readonly choices: readonly Choice[] }
+  | { readonly kind: "choice"; readonly choices: readonly FieldChoice[] }
   | { readonly kind: "group"; readonly fields: readonly NamedField[] }
   | {
       readonly kind: "variants";
-      readonly variants: ReadonlyArray<{ readonly label: string; readonly field: Field }>;
+      readonly variants: ReadonlyArray<{ readonly label: string; readonly field: FormField }>;
     }
   | { readonly kind: "json"; readonly example: string }
 );
@@ -21,7 +21,7 @@ export type Field = { readonly hint: string } & (
 export type NamedField = {
   readonly name: string;
   readonly isRequired: boolean;
-  readonly field: Field;
+  readonly field: FormField;
   /** The schema's default value. */
   readonly preset: unknown;
 };
@@ -64,19 +64,19 @@ const LINE_LENGTH = 200;
 /** The maximum length of a chain of `$ref`s. */
 const REFERENCES_MAX = 10;
 
-export function fieldOf(schema: unknown): Field {
+export function schemaToField(schema: unknown): FormField {
   return read(schema, schema, 0);
 }
 
-function read(given: unknown, root: unknown, depth: number): Field {
-  const schema = resolved(given, root);
+function read(provided: unknown, root: unknown, depth: number): FormField {
+  const schema = resolveRef(provided, root);
   const { description, title } = schema;
   const hint = typeof description === "string" ? description : typeof title === "string" ? title : "";
-  const json: Field = { kind: "json", hint, example: exampleOf(schema) };
-  if ("const" in schema) return { kind: "choice", hint, choices: [choiceOf(schema.const)] };
-  if (Array.isArray(schema.enum)) return { kind: "choice", hint, choices: schema.enum.map(choiceOf) };
-  const branches = schema.anyOf ?? schema.oneOf ?? typesOf(schema);
-  if (Array.isArray(branches)) return variantsOf(branches, hint, root, depth) ?? json;
+  const json: FormField = { kind: "json", hint, example: schemaExample(schema) };
+  if ("const" in schema) return { kind: "choice", hint, choices: [toChoice(schema.const)] };
+  if (Array.isArray(schema.enum)) return { kind: "choice", hint, choices: schema.enum.map(toChoice) };
+  const branches = schema.anyOf ?? schema.oneOf ?? splitTypes(schema);
+  if (Array.isArray(branches)) return variantsField(branches, hint, root, depth) ?? json;
   switch (schema.type) {
     case "string":
       return textField(schema, hint);
@@ -84,17 +84,17 @@ function read(given: unknown, root: unknown, depth: number): Field {
     case "integer":
       return { kind: "number", hint, limits: schema, isWhole: schema.type === "integer" };
     case "boolean":
-      return { kind: "choice", hint, choices: [choiceOf(true), choiceOf(false)] };
+      return { kind: "choice", hint, choices: [toChoice(true), toChoice(false)] };
     case "null":
-      return { kind: "choice", hint, choices: [choiceOf(null)] };
+      return { kind: "choice", hint, choices: [toChoice(null)] };
     case "object":
-      return groupOf(schema, hint, root, depth) ?? json;
+      return groupField(schema, hint, root, depth) ?? json;
     default:
       return json;
   }
 }
 
-function textField({ maxLength, minLength, pattern, format }: Schema, hint: string): Field {
+function textField({ maxLength, minLength, pattern, format }: Schema, hint: string): FormField {
   const limits = {
     ...(maxLength === undefined ? {} : { maxLength }),
     ...(minLength === undefined ? {} : { minLength }),
@@ -106,7 +106,7 @@ function textField({ maxLength, minLength, pattern, format }: Schema, hint: stri
   return { kind: "text", hint, limits, isLong };
 }
 
-function groupOf(schema: Schema, hint: string, root: unknown, depth: number): Field | undefined {
+function groupField(schema: Schema, hint: string, root: unknown, depth: number): FormField | undefined {
   const properties = Object.entries(schema.properties ?? {});
   // An object without declared properties may have arbitrary keys.
   const isOpen = properties.length === 0 && schema.additionalProperties !== false;
@@ -119,22 +119,22 @@ function groupOf(schema: Schema, hint: string, root: unknown, depth: number): Fi
       name,
       isRequired: required.has(name),
       field: read(property, root, depth + 1),
-      preset: resolved(property, root).default,
+      preset: resolveRef(property, root).default,
     })),
   };
 }
 
 /** Returns a single choice field if all branches are constants, and otherwise one variant per branch. */
-function variantsOf(
+function variantsField(
   branches: readonly unknown[],
   hint: string,
   root: unknown,
   depth: number,
-): Field | undefined {
+): FormField | undefined {
   if (depth >= DEPTH_MAX) return undefined;
   const variants = branches.map((branch, index) => {
     const field = read(branch, root, depth + 1);
-    return { field, label: labelOf(resolved(branch, root), field, index) };
+    return { field, label: variantLabel(resolveRef(branch, root), field, index) };
   });
   const [first] = variants;
   if (first !== undefined && variants.length === 1) return first.field;
@@ -144,31 +144,31 @@ function variantsOf(
 }
 
 /** Returns a variant's label: its title, or the value that distinguishes it from the other variants. */
-function labelOf(schema: Schema, field: Field, index: number): string {
+function variantLabel(schema: Schema, field: FormField, index: number): string {
   if (typeof schema.title === "string") return schema.title;
   if (field.kind === "choice") return field.choices.map(({ label }) => label).join(" or ");
   for (const property of Object.values(schema.properties ?? {})) {
     const value = (property as Schema | undefined)?.const;
-    if (value !== undefined) return choiceOf(value).label;
+    if (value !== undefined) return toChoice(value).label;
   }
   return typeof schema.type === "string" ? schema.type : `variant ${index + 1}`;
 }
 
 /** Splits a schema that has several types into one schema per type. */
-function typesOf(schema: Schema): readonly Schema[] | undefined {
+function splitTypes(schema: Schema): readonly Schema[] | undefined {
   const { type } = schema;
   return Array.isArray(type)
     ? type.map((each: unknown) => ({ ...schema, type: each, title: undefined }))
     : undefined;
 }
 
-function choiceOf(value: unknown): Choice {
+function toChoice(value: unknown): FieldChoice {
   return { label: typeof value === "string" && value !== "" ? value : JSON.stringify(value), value };
 }
 
 /** Resolves references such as "#/$defs/name" within the same schema. */
-function resolved(given: unknown, root: unknown): Schema {
-  let schema = asSchema(given);
+function resolveRef(provided: unknown, root: unknown): Schema {
+  let schema = asSchema(provided);
   for (let steps = 0; typeof schema.$ref === "string" && steps < REFERENCES_MAX; steps++) {
     if (!schema.$ref.startsWith("#")) return {};
     const parts = schema.$ref.slice(1).split("/").slice(1);

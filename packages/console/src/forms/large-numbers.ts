@@ -3,11 +3,7 @@ import type { AdminClient } from "@holdfast/client";
 import { oversizedNumbers, roundedIntegerMessage } from "@holdfast/protocol";
 
 /** Throws if a JavaScript handler of the service would round a number in `json`. */
-export async function requireReadableNumbers(
-  admin: AdminClient,
-  service: string,
-  json: string,
-): Promise<void> {
+export async function requireSafeNumbers(admin: AdminClient, service: string, json: string): Promise<void> {
   const [number] = oversizedNumbers(json);
   if (number !== undefined && (await admin.services.get(service)).acceptsLargeNumbers !== true)
     throw new Error(roundedIntegerMessage("This value", number));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { exampleOf } from "./schema-example.ts";
+import { schemaExample } from "./schema-example.ts";
 
 test("an example has the fields that the schema requires", () => {
   const schema = {
@@ -15,7 +15,12 @@ test("an example has the fields that the schema requires", () => {
       comment: { type: "string" },
     },
   };
-  assert.deepEqual(JSON.parse(exampleOf(schema)), { ok: true, percent: 1, plan: "small", to: { name: "" } });
+  assert.deepEqual(JSON.parse(schemaExample(schema)), {
+    ok: true,
+    percent: 1,
+    plan: "small",
+    to: { name: "" },
+  });
   for (const unknown of [undefined, {}, { $ref: "#/definitions/x" }, true])
-    assert.equal(exampleOf(unknown), "");
+    assert.equal(schemaExample(unknown), "");
 });

@@ -2,8 +2,8 @@
  * Returns an example value, as JSON, that contains the fields that a JSON Schema requires. Returns an empty string if the
  * schema does not specify a type.
  */
-export function exampleOf(schema: unknown): string {
-  const example = valueFor(schema, 0);
+export function schemaExample(schema: unknown): string {
+  const example = exampleValue(schema, 0);
   return example === undefined ? "" : JSON.stringify(example, null, 2);
 }
 
@@ -19,16 +19,16 @@ type Schema = {
   readonly minimum?: number;
 };
 
-function valueFor(given: unknown, depth: number): unknown {
-  if (typeof given !== "object" || given === null || depth > DEPTH_MAX) return undefined;
-  const schema = given as Schema;
+function exampleValue(provided: unknown, depth: number): unknown {
+  if (typeof provided !== "object" || provided === null || depth > DEPTH_MAX) return undefined;
+  const schema = provided as Schema;
   const fixed = schema.default ?? schema.const ?? schema.enum?.[0];
   if (fixed !== undefined) return fixed;
   switch (schema.type) {
     case "object": {
       const required = schema.required ?? [];
       return Object.fromEntries(
-        required.map((name) => [name, valueFor(schema.properties?.[name], depth + 1) ?? null]),
+        required.map((name) => [name, exampleValue(schema.properties?.[name], depth + 1) ?? null]),
       );
     }
     case "boolean":

@@ -3,8 +3,8 @@ import { it } from "node:test";
 
 import { stringifyExactJson } from "@holdfast/protocol";
 
-import { textOf } from "../parts/value-text.ts";
-import { typedJson } from "./typed-json.ts";
+import { formatJson } from "../parts/value-text.ts";
+import { parseJsonInput } from "./typed-json.ts";
 
 it("a value is unchanged after a round trip through an editor", () => {
   for (const text of [
@@ -12,7 +12,7 @@ it("a value is unchanged after a round trip through an editor", () => {
     "[0.12345678901234567890,1e400,1.0]",
     '[{ "$bytes":"AA=="}]',
   ])
-    assert.equal(stringifyExactJson(typedJson(textOf(typedJson(text)))), text);
+    assert.equal(stringifyExactJson(parseJsonInput(formatJson(parseJsonInput(text)))), text);
 });
 
-it("explains invalid JSON", () => assert.throws(() => typedJson("yes"), /Invalid JSON/));
+it("explains invalid JSON", () => assert.throws(() => parseJsonInput("yes"), /Invalid JSON/));

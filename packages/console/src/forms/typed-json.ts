@@ -2,7 +2,7 @@
 import { parseExactJson } from "@holdfast/protocol";
 
 /** Parses the JSON without altering its numbers, or throws an error to show next to the field. */
-export function typedJson(text: string): unknown {
+export function parseJsonInput(text: string): unknown {
   try {
     return parseExactJson(text);
   } catch (cause) {

@@ -1,18 +1,25 @@
 /** A form for entering a value, either through the named fields of its schema or as JSON. */
 import { HoldfastClientError } from "@holdfast/client";
-import { shownLine } from "@holdfast/protocol";
+import { formatLine } from "@holdfast/protocol";
 import { VERBATIM_TEXT } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useMemo, useState } from "preact/hooks";
 
-import { textOf } from "../parts/value-text.ts";
-import { draftFor, EMPTY, placeIn, valueOf, type Draft, type Problems } from "./draft.ts";
-import { fieldOf, type Field, type NamedField } from "./field.ts";
-import { exampleOf } from "./schema-example.ts";
+import { formatJson } from "../parts/value-text.ts";
+import {
+  initialDraft,
+  EMPTY_DRAFT,
+  fieldPointer,
+  parseDraft,
+  type FormDraft,
+  type FieldErrors,
+} from "./draft.ts";
+import { schemaToField, type FormField, type NamedField } from "./field.ts";
+import { schemaExample } from "./schema-example.ts";
 
 /** The maximum number of choices that are shown as radio buttons. Longer lists use a dropdown. */
 const RADIOS_MAX = 4;
-const NO_PROBLEMS: Problems = new Map();
+const NO_PROBLEMS: FieldErrors = new Map();
 
 /** A value, and its JSON for display. */
 type EnteredValue = { readonly value: unknown; readonly text: string };
@@ -33,30 +40,30 @@ export type ValueForm = {
  * A JSON value is optional, unless `omitLabel` is set: the user must then enter a value or select the checkbox with that label.
  */
 export function useValueForm(schema: unknown, label: string, omitLabel?: string): ValueForm {
-  const field = useMemo(() => fieldOf(schema), [JSON.stringify(schema)]);
-  const [draft, setDraft] = useState(() => draftFor(field));
+  const field = useMemo(() => schemaToField(schema), [JSON.stringify(schema)]);
+  const [draft, setDraft] = useState(() => initialDraft(field));
   const [json, setJson] = useState<string>();
   const [problems, setProblems] = useState(NO_PROBLEMS);
   const [isOmitted, setIsOmitted] = useState(false);
   const canOmit = field.kind === "json" && omitLabel !== undefined;
   const isRequired = field.kind !== "json" || canOmit;
   const hasValue = !(canOmit && isOmitted);
-  const asJson: Field = { kind: "json", hint: field.hint, example: "" };
+  const asJson: FormField = { kind: "json", hint: field.hint, example: "" };
   const shownField = json === undefined ? field : asJson;
   const shownDraft = json === undefined ? draft : { text: json, parts: {} };
 
   const read = (): EnteredValue | undefined => {
-    const found = valueOf(
+    const found = parseDraft(
       shownField,
-      hasValue ? shownDraft : EMPTY,
+      hasValue ? shownDraft : EMPTY_DRAFT,
       hasValue && isRequired && json === undefined,
     );
     setProblems(found.problems);
     if (found.problems.size > 0) return undefined;
-    return { value: found.value, text: textOf(found.value) };
+    return { value: found.value, text: formatJson(found.value) };
   };
   const refuse = (error: unknown): boolean => {
-    const found = problemsIn(error);
+    const found = toFieldErrors(error);
     if (found.size > 0) setProblems(found);
     return found.size > 0;
   };
@@ -70,8 +77,8 @@ export function useValueForm(schema: unknown, label: string, omitLabel?: string)
       setJson(undefined);
       return;
     }
-    const { value, problems: open } = valueOf(field, draft);
-    setJson(value === undefined || open.size > 0 ? exampleOf(schema) : textOf(value));
+    const { value, problems: open } = parseDraft(field, draft);
+    setJson(value === undefined || open.size > 0 ? schemaExample(schema) : formatJson(value));
   };
   return {
     read,
@@ -90,7 +97,7 @@ export function useValueForm(schema: unknown, label: string, omitLabel?: string)
           />
         )}
         {canOmit && <Checkbox label={omitLabel} isChecked={isOmitted} onChange={omit} />}
-        <Elsewhere problems={problems} field={hasValue ? shownField : undefined} />
+        <OtherErrors problems={problems} field={hasValue ? shownField : undefined} />
         {field.kind !== "json" && field.kind !== "choice" && (
           <button type="button" class="plain quiet" onClick={switchForm}>
             {json === undefined ? "Edit as JSON" : "Edit as form"}
@@ -101,11 +108,11 @@ export function useValueForm(schema: unknown, label: string, omitLabel?: string)
   };
 }
 
-function problemsIn(error: unknown): Problems {
+function toFieldErrors(error: unknown): FieldErrors {
   const found = error instanceof HoldfastClientError ? error.details["problems"] : undefined;
   if (!Array.isArray(found)) return NO_PROBLEMS;
-  const given = found as ReadonlyArray<{ readonly at: string; readonly message: string }>;
-  return new Map(given.map(({ at, message }) => [at, message]));
+  const provided = found as ReadonlyArray<{ readonly at: string; readonly message: string }>;
+  return new Map(provided.map(({ at, message }) => [at, message]));
 }
 
 type CheckboxProps = {
@@ -126,14 +133,14 @@ function Checkbox({ label, isChecked, onChange }: CheckboxProps): JSX.Element {
 }
 
 type InputProps = {
-  readonly field: Field;
+  readonly field: FormField;
   /** The field's label. Undefined for the top-level value if it consists of named fields. */
   readonly name: string | undefined;
   readonly isRequired: boolean;
-  readonly draft: Draft;
+  readonly draft: FormDraft;
   readonly at: string;
-  readonly problems: Problems;
-  readonly onChange: (draft: Draft) => void;
+  readonly problems: FieldErrors;
+  readonly onChange: (draft: FormDraft) => void;
 };
 
 function FieldInput(props: InputProps): JSX.Element {
@@ -156,7 +163,7 @@ function FieldInput(props: InputProps): JSX.Element {
               field={chosen.field}
               name={chosen.field.kind === "group" ? undefined : chosen.label}
               isRequired
-              draft={draft.parts[draft.text] ?? EMPTY}
+              draft={draft.parts[draft.text] ?? EMPTY_DRAFT}
               onChange={(part) => onChange({ ...draft, parts: { ...draft.parts, [draft.text]: part } })}
             />
           )}
@@ -168,7 +175,7 @@ function FieldInput(props: InputProps): JSX.Element {
     case "text":
     case "number":
     case "json":
-      return <Line {...props} />;
+      return <LineInput {...props} />;
   }
 }
 
@@ -182,8 +189,8 @@ function Group(props: InputProps & { readonly fields: readonly NamedField[] }): 
           field={each.field}
           name={each.name}
           isRequired={each.isRequired}
-          draft={draft.parts[each.name] ?? EMPTY}
-          at={placeIn(at, each.name)}
+          draft={draft.parts[each.name] ?? EMPTY_DRAFT}
+          at={fieldPointer(at, each.name)}
           problems={problems}
           onChange={(part) => onChange({ ...draft, parts: { ...draft.parts, [each.name]: part } })}
         />
@@ -196,7 +203,7 @@ function Group(props: InputProps & { readonly fields: readonly NamedField[] }): 
       <legend>
         <Label {...props} />
       </legend>
-      {field.hint !== "" && <p class="hint">{shownLine(field.hint)}</p>}
+      {field.hint !== "" && <p class="hint">{formatLine(field.hint)}</p>}
       {inside}
     </fieldset>
   );
@@ -215,13 +222,13 @@ function Choices(props: InputProps & { readonly labels: readonly string[] }): JS
         <select
           id={id}
           value={draft.text}
-          {...described(props, id)}
+          {...ariaProps(props, id)}
           onChange={({ currentTarget }) => choose(currentTarget.value)}
         >
           <option value="">{isRequired ? "Select…" : "None"}</option>
           {labels.map((label, place) => (
             <option key={label} value={String(place)}>
-              {shownLine(label)}
+              {formatLine(label)}
             </option>
           ))}
         </select>
@@ -233,14 +240,14 @@ function Choices(props: InputProps & { readonly labels: readonly string[] }): JS
     ...(isRequired ? [] : [{ label: "none", text: "" }]),
   ];
   return (
-    <fieldset class="choices" role="radiogroup" {...described(props, id)}>
+    <fieldset class="choices" role="radiogroup" {...ariaProps(props, id)}>
       <legend>
         <Label {...props} />
       </legend>
       {options.map(({ label, text }) => (
         <label key={text}>
           <input type="radio" name={id} checked={draft.text === text} onChange={() => choose(text)} />
-          <bdi>{shownLine(label)}</bdi>
+          <bdi>{formatLine(label)}</bdi>
         </label>
       ))}
       <Notes {...props} id={id} />
@@ -248,12 +255,12 @@ function Choices(props: InputProps & { readonly labels: readonly string[] }): JS
   );
 }
 
-function Line(props: InputProps): JSX.Element {
+function LineInput(props: InputProps): JSX.Element {
   const { field, draft, onChange } = props;
   const id = useId();
   const change = ({ currentTarget }: { readonly currentTarget: { readonly value: string } }): void =>
     onChange({ ...draft, text: currentTarget.value });
-  const common = { id, value: draft.text, spellcheck: false, onInput: change, ...described(props, id) };
+  const common = { id, value: draft.text, spellcheck: false, onInput: change, ...ariaProps(props, id) };
   const isLong = field.kind === "json" || (field.kind === "text" && field.isLong);
   return (
     <Labelled {...props} id={id}>
@@ -290,7 +297,7 @@ function Label({ name = "", field, isRequired }: InputProps): JSX.Element {
   const notes = [field.kind === "json" ? "as JSON" : "", isRequired ? "" : "optional"].filter(Boolean);
   return (
     <>
-      <bdi>{shownLine(name)}</bdi> {notes.length > 0 && <span>{notes.join(", ")}</span>}
+      <bdi>{formatLine(name)}</bdi> {notes.length > 0 && <span>{notes.join(", ")}</span>}
     </>
   );
 }
@@ -298,30 +305,30 @@ function Label({ name = "", field, isRequired }: InputProps): JSX.Element {
 /** Shows a field's hint and its validation problem. */
 function Notes({ field, id, at, problems }: InputProps & { readonly id: string }): JSX.Element {
   const problem = problems.get(at);
-  const hint = [field.hint, limitsOf(field)].filter(Boolean).join(". ");
+  const hint = [field.hint, limitsText(field)].filter(Boolean).join(". ");
   return (
     <>
       {hint !== "" && (
         <p class="hint" id={`${id}-hint`}>
-          {shownLine(hint)}
+          {formatLine(hint)}
         </p>
       )}
       {problem !== undefined && (
         <p class="problem" id={`${id}-problem`} role="alert">
-          {shownLine(problem)}
+          {formatLine(problem)}
         </p>
       )}
     </>
   );
 }
 
-type Described = { readonly "aria-invalid"?: "true"; readonly "aria-describedby"?: string };
+type AriaProps = { readonly "aria-invalid"?: "true"; readonly "aria-describedby"?: string };
 
-function described({ field, at, problems }: InputProps, id: string): Described {
+function ariaProps({ field, at, problems }: InputProps, id: string): AriaProps {
   const isWrong = problems.has(at);
   const notes = [
     ...(isWrong ? [`${id}-problem`] : []),
-    ...(field.hint === "" && limitsOf(field) === "" ? [] : [`${id}-hint`]),
+    ...(field.hint === "" && limitsText(field) === "" ? [] : [`${id}-hint`]),
   ];
   return {
     ...(isWrong ? { "aria-invalid": "true" } : {}),
@@ -329,7 +336,7 @@ function described({ field, at, problems }: InputProps, id: string): Described {
   };
 }
 
-function limitsOf(field: Field): string {
+function limitsText(field: FormField): string {
   if (field.kind === "number") {
     const { minimum, maximum } = field.limits;
     const [least, most] = [minimum, maximum].map((limit) =>
@@ -346,29 +353,29 @@ function limitsOf(field: Field): string {
 }
 
 /** Shows the validation errors that do not belong to any field of the form. */
-function Elsewhere({
+function OtherErrors({
   problems,
   field,
 }: {
-  readonly problems: Problems;
-  readonly field: Field | undefined;
+  readonly problems: FieldErrors;
+  readonly field: FormField | undefined;
 }): JSX.Element | null {
-  const places = new Set(field && placesOf(field, ""));
-  const others = [...problems].filter(([at]) => !places.has(at));
+  const pointers = new Set(field && fieldPointers(field, ""));
+  const others = [...problems].filter(([at]) => !pointers.has(at));
   if (others.length === 0) return null;
   return (
     <ul role="alert">
       {others.map(([at, message]) => (
         <li key={at} class="problem">
-          {at !== "" && <code>{shownLine(at.slice(1))}</code>} {shownLine(message)}
+          {at !== "" && <code>{formatLine(at.slice(1))}</code>} {formatLine(message)}
         </li>
       ))}
     </ul>
   );
 }
 
-function placesOf(field: Field, at: string): readonly string[] {
-  if (field.kind === "variants") return field.variants.flatMap((each) => placesOf(each.field, at));
+function fieldPointers(field: FormField, at: string): readonly string[] {
+  if (field.kind === "variants") return field.variants.flatMap((each) => fieldPointers(each.field, at));
   if (field.kind !== "group") return [at];
-  return field.fields.flatMap(({ name, field: part }) => placesOf(part, placeIn(at, name)));
+  return field.fields.flatMap(({ name, field: part }) => fieldPointers(part, fieldPointer(at, name)));
 }

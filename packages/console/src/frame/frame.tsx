@@ -1,18 +1,18 @@
 /** The frame around every page: navigation, server health and sign-in. */
-import { EmptyState, linkTo, Name, Shell, SignIn, usePlace, type Place } from "@holdfast/ui";
+import { EmptyState, linkTo, UserText, AppShell, SignIn, useRoute, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
-import { OnIncidentsChange } from "../incidents/use-incidents.ts";
+import { IncidentsChangeContext } from "../incidents/use-incidents.ts";
 import { consoleSearch } from "../search/console-search.ts";
-import { WaysOut } from "../services/ways-out.tsx";
-import { Live } from "./live.ts";
+import { RemediationProvider } from "../services/ways-out.tsx";
+import { LiveUpdates } from "./live.ts";
 import { navigationCounts } from "./navigation-counts.ts";
 import { Page } from "./page.tsx";
 import { PAGES } from "./pages.tsx";
-import { Problems, ServerStatus } from "./server-status.tsx";
+import { ServerProblems, ServerStatus } from "./server-status.tsx";
 import {
-  adminWith,
+  createAdminClient,
   IdentityProvider,
   isUnauthorized,
   SessionProvider,
@@ -21,19 +21,19 @@ import {
   useSession,
   type Session,
 } from "./session.ts";
-import { useAnswer } from "./use-answer.ts";
+import { useFetch } from "./use-answer.ts";
 
 const HEALTH_MS = 5_000;
 const IDENTITY_MS = 60_000;
 
-export function Console(): JSX.Element {
+export function ConsoleApp(): JSX.Element {
   const [token, setToken] = useState(storedToken);
   const [isRefused, setIsRefused] = useState(false);
   const session = useMemo<Session>(() => {
-    const admin = adminWith(token);
+    const admin = createAdminClient(token);
     return {
       admin,
-      live: new Live(admin),
+      live: new LiveUpdates(admin),
       hasToken: token !== undefined,
       end: () => {
         storeToken(undefined);
@@ -42,9 +42,9 @@ export function Console(): JSX.Element {
     };
   }, [token]);
   if (isRefused) {
-    const enter = (given: string): void => {
-      storeToken(given);
-      setToken(given);
+    const enter = (provided: string): void => {
+      storeToken(provided);
+      setToken(provided);
       setIsRefused(false);
     };
     return (
@@ -69,7 +69,7 @@ export function Console(): JSX.Element {
 
 async function checkToken(token: string): Promise<boolean> {
   try {
-    await adminWith(token).whoami();
+    await createAdminClient(token).whoami();
     return true;
   } catch (error) {
     if (isUnauthorized(error)) return false;
@@ -79,10 +79,10 @@ async function checkToken(token: string): Promise<boolean> {
 
 function Frame(): JSX.Element {
   const { admin, hasToken, end } = useSession();
-  const place = usePlace();
-  const health = useAnswer(() => admin.health(), [], HEALTH_MS);
-  const { value: identity } = useAnswer(() => admin.whoami(), [], IDENTITY_MS);
-  const counts = navigationCounts(useAnswer(() => admin.counts(), [], HEALTH_MS).value, health.value);
+  const route = useRoute();
+  const health = useFetch(() => admin.health(), [], HEALTH_MS);
+  const { value: identity } = useFetch(() => admin.whoami(), [], IDENTITY_MS);
+  const counts = navigationCounts(useFetch(() => admin.counts(), [], HEALTH_MS).value, health.value);
   const pages = PAGES.map((page) => ({ ...page, count: counts[page.section] }));
   const account = hasToken && (
     <>
@@ -90,7 +90,7 @@ function Frame(): JSX.Element {
         <span class="who">
           {identity.name !== undefined && (
             <>
-              <Name>{identity.name}</Name>,{" "}
+              <UserText>{identity.name}</UserText>,{" "}
             </>
           )}
           {identity.role}
@@ -103,27 +103,27 @@ function Frame(): JSX.Element {
   );
   return (
     <IdentityProvider value={identity}>
-      <Shell
+      <AppShell
         name="Holdfast"
-        place={place}
+        place={route}
         logo="anchor"
         pages={pages}
         search={consoleSearch(admin)}
         status={<ServerStatus health={health} />}
         account={account}
       >
-        <Problems health={health} />
-        <WaysOut onChange={health.askAgain}>
-          <OnIncidentsChange.Provider value={health.askAgain}>
-            <Shown place={place} key={place.path.join("/")} />
-          </OnIncidentsChange.Provider>
-        </WaysOut>
-      </Shell>
+        <ServerProblems health={health} />
+        <RemediationProvider onChange={health.askAgain}>
+          <IncidentsChangeContext.Provider value={health.askAgain}>
+            <CurrentPage place={route} key={route.path.join("/")} />
+          </IncidentsChangeContext.Provider>
+        </RemediationProvider>
+      </AppShell>
     </IdentityProvider>
   );
 }
 
-function Shown({ place: { path, query } }: { readonly place: Place }): JSX.Element {
+function CurrentPage({ place: { path, query } }: { readonly place: Route }): JSX.Element {
   const [section = "", ...rest] = path;
   const shown = PAGES.find((page) => page.section === section)?.show(rest, query);
   if (shown !== undefined) return shown;

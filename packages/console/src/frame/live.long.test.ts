@@ -7,7 +7,7 @@ import { freePort } from "@holdfast/testkit";
 import type { Page } from "playwright-core";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { hurried, summary } from "../../../ui/src/testing/tabs.ts";
+import { speedUpPolling, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKEN } from "../testing/console-harness.ts";
 import { sampleServices } from "../testing/sample-services.ts";
 
@@ -27,12 +27,12 @@ describe("live changes", IN_BROWSER, () => {
     await page.clock.install();
     await page.reload();
     await page.getByText("No invocations are in flight.").waitFor();
-    const asked: string[] = [];
-    page.on("request", (request) => request.url().endsWith("/health") && asked.push(request.url()));
+    const requested: string[] = [];
+    page.on("request", (request) => request.url().endsWith("/health") && requested.push(request.url()));
     await pass(page, 15);
     // One request is allowed because something may have changed before the page connected, and one because the displayed
     // times go stale.
-    assert.ok(asked.length <= 2, `${asked.length} times`);
+    assert.ok(requested.length <= 2, `${requested.length} times`);
     await harness.send(["shop", "a", "open"]);
     await harness.send(["shop", "a", "sell"]);
     await pass(page, 10);
@@ -67,7 +67,7 @@ describe("live changes", IN_BROWSER, () => {
       await closed;
     };
     await listen();
-    const page = await hurried(await harness.newTab());
+    const page = await speedUpPolling(await harness.newTab());
     await page.goto(`http://127.0.0.1:${there}/`);
     await page.getByLabel("Admin token").fill(TOKEN);
     await page.keyboard.press("Enter");

@@ -14,7 +14,7 @@ type Listener = {
   readonly changed: () => void;
 };
 
-export class Live {
+export class LiveUpdates {
   readonly #admin: AdminClient;
   readonly #listeners = new Set<Listener>();
   #isConnected = false;
@@ -69,12 +69,12 @@ export class Live {
 
   async #read(signal: AbortSignal, invocation: string | undefined): Promise<void> {
     try {
-      const asked = invocation === undefined ? { signal } : { signal, invocation };
-      for await (const { isOfInvocation } of this.#admin.changes(asked)) {
+      const requested = invocation === undefined ? { signal } : { signal, invocation };
+      for await (const { isOfInvocation } of this.#admin.changes(requested)) {
         if (signal.aborted) return;
         this.#isConnected = true;
         this.#againMs = AGAIN_MS_MIN;
-        this.#tell(isOfInvocation);
+        this.#notify(isOfInvocation);
       }
     } catch {
       // Pages detect and report errors through their own requests.
@@ -82,7 +82,7 @@ export class Live {
     if (signal.aborted) return;
     const wasConnected = this.#isConnected;
     this.#isConnected = false;
-    if (wasConnected) this.#tell(true);
+    if (wasConnected) this.#notify(true);
     this.#timer = setTimeout(() => {
       this.#stop = undefined;
       this.#follow();
@@ -90,7 +90,7 @@ export class Live {
     this.#againMs = Math.min(AGAIN_MS_MAX, 2 * this.#againMs);
   }
 
-  #tell(isOfInvocation: boolean): void {
+  #notify(isOfInvocation: boolean): void {
     for (const { invocation, changed } of this.#listeners)
       if (invocation === undefined || isOfInvocation) changed();
   }

@@ -1,5 +1,5 @@
 /** The pages of the console. Each page has a directory and an entry in this file. */
-import type { NavigationEntry, Place } from "@holdfast/ui";
+import type { NavigationEntry, Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { AuditPage } from "../audit/audit-page.tsx";
@@ -28,7 +28,7 @@ import { SqlPage } from "../sql/sql-page.tsx";
 
 type PageInfo = NavigationEntry & {
   /** Renders the page, or returns undefined if there is no such page. `rest` holds the URL segments after the section. */
-  readonly show: (rest: readonly string[], query: Place["query"]) => JSX.Element | undefined;
+  readonly show: (rest: readonly string[], query: Route["query"]) => JSX.Element | undefined;
 };
 
 /** All pages, in navigation order. */

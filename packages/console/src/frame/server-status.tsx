@@ -1,19 +1,19 @@
 /** The server's status in the header, and its problems above every page. */
 import type { HealthInfo } from "@holdfast/client";
-import { counted, incidentCountsText, OPEN_STATUSES, pauseLine, shownLine } from "@holdfast/protocol";
-import { Badge, errorText, linkTo, Sentence, shownMoment, StateMark, type State } from "@holdfast/ui";
+import { countNoun, incidentCountsText, OPEN_STATUSES, formatPause, formatLine } from "@holdfast/protocol";
+import { Badge, errorText, linkTo, MessageText, formatTime, StatusIcon, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { ResumeButton } from "../limits/resume-button.tsx";
 import { isUnreachable } from "./session.ts";
-import type { Answer } from "./use-answer.ts";
+import type { FetchState } from "./use-answer.ts";
 
-type HealthProps = { readonly health: Answer<HealthInfo> };
+type HealthProps = { readonly health: FetchState<HealthInfo> };
 
 export function ServerStatus({ health: { value, error } }: HealthProps): JSX.Element | null {
   if (error !== undefined) return <Badge mark="off" word="Disconnected" />;
   if (value === undefined) return null;
-  const { section, ...state } = statusOf(value);
+  const { section, ...state } = mainStatus(value);
   return (
     <a href={linkTo([section])}>
       <Badge {...state} />
@@ -22,11 +22,11 @@ export function ServerStatus({ health: { value, error } }: HealthProps): JSX.Ele
 }
 
 /** Returns the most important status, and the section of the page that explains it. */
-function statusOf({ status, problems, incidents }: HealthInfo): State & { readonly section: string } {
+function mainStatus({ status, problems, incidents }: HealthInfo): BadgeState & { readonly section: string } {
   const { urgent = 0, canWait = 0, acknowledged = 0 } = incidents ?? {};
   if (status !== "ok") return { word: status, mark: "fail", section: "health" };
   if (urgent === 0 && problems.length > 0)
-    return { word: counted(problems.length, "problem"), mark: "fail", section: "health" };
+    return { word: countNoun(problems.length, "problem"), mark: "fail", section: "health" };
   // The header has room for the most important count only.
   const counts = urgent > 0 ? { urgent } : canWait > 0 ? { canWait } : { acknowledged };
   const word = incidentCountsText({ urgent: 0, canWait: 0, acknowledged: 0, ...counts });
@@ -34,16 +34,16 @@ function statusOf({ status, problems, incidents }: HealthInfo): State & { readon
   return { word, mark: urgent > 0 ? "urgent" : "warn", section: "incidents" };
 }
 
-export function Problems({ health }: HealthProps): JSX.Element {
+export function ServerProblems({ health }: HealthProps): JSX.Element {
   const { value, error, at, askAgain } = health;
   return (
     <div class="problems" role="status">
       {error !== undefined && (
         <p class="notice stop">
-          <StateMark mark="off" />
+          <StatusIcon mark="off" />
           <span>
             {isUnreachable(error) && at !== undefined
-              ? `The server has been unreachable since ${shownMoment(at, Date.now())}. This page may be out of date.`
+              ? `The server has been unreachable since ${formatTime(at, Date.now())}. This page may be out of date.`
               : errorText(error)}
           </span>
           <button onClick={askAgain}>Reconnect</button>
@@ -51,17 +51,17 @@ export function Problems({ health }: HealthProps): JSX.Element {
       )}
       {value?.pauses?.map((rule) => (
         <p key={rule.pattern} class="notice retry">
-          <StateMark mark="pause" />
-          <span>{shownLine(pauseLine(rule))}</span>
+          <StatusIcon mark="pause" />
+          <span>{formatLine(formatPause(rule))}</span>
           <a href={linkTo(["limits"])}>View limits</a>
           <ResumeButton rule={rule} onDone={askAgain} />
         </p>
       ))}
       {value?.problems.map(({ code, message, deployment }) => (
         <p key={`${code} ${deployment}`} class="notice stop">
-          <StateMark mark="fail" />
+          <StatusIcon mark="fail" />
           <span class="sentence">
-            <Sentence>{`${message}.`}</Sentence>
+            <MessageText>{`${message}.`}</MessageText>
           </span>
           {code === "version-unserved" && <a href={linkTo(["services"])}>View details</a>}
           {deployment !== undefined && (

@@ -2,15 +2,15 @@
 import { HoldfastClientError, type AdminClient, type Identity, type Role } from "@holdfast/client";
 import { connectExactAdmin } from "@holdfast/client/exact-admin";
 import { roleCovers } from "@holdfast/protocol";
-import { ADDRESS, defineSession } from "@holdfast/ui";
+import { BASE_URL, defineSession } from "@holdfast/ui";
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 
-import type { Live } from "./live.ts";
+import type { LiveUpdates } from "./live.ts";
 
 export type Session = {
   readonly admin: AdminClient;
-  readonly live: Live;
+  readonly live: LiveUpdates;
   readonly hasToken: boolean;
   /** Forgets the token and shows the sign-in form. */
   readonly end: () => void;
@@ -28,13 +28,13 @@ export function useIdentity(): Identity | undefined {
 }
 
 /** Returns true if the token has at least the given role. Used to hide buttons whose requests the server would reject. */
-export function useMay(needs: Role): boolean {
+export function useHasRole(needs: Role): boolean {
   const identity = useIdentity();
   return identity !== undefined && roleCovers(identity.role, needs);
 }
 
-export function adminWith(token: string | undefined): AdminClient {
-  return connectExactAdmin(ADDRESS, token);
+export function createAdminClient(token: string | undefined): AdminClient {
+  return connectExactAdmin(BASE_URL, token);
 }
 
 export function isUnauthorized(error: unknown): boolean {

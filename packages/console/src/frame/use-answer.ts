@@ -23,7 +23,7 @@ const UNKNOWN_MS = 5_000;
  */
 const OLD_MS = 20_000;
 
-export type Answer<Value> = {
+export type FetchState<Value> = {
   readonly value: Value | undefined;
   /** The error of the last request, if it failed. `value` is then from an earlier request. */
   readonly error: unknown;
@@ -34,7 +34,7 @@ export type Answer<Value> = {
   readonly askAgain: () => void;
 };
 
-type State<Value> = Omit<Answer<Value>, "askAgain">;
+type State<Value> = Omit<FetchState<Value>, "askAgain">;
 
 /**
  * @param inputs The values that the request depends on. The request is repeated when one of them changes.
@@ -42,12 +42,12 @@ type State<Value> = Omit<Answer<Value>, "askAgain">;
  * is sent only once.
  * @param invocation If set, only changes to this invocation trigger a refetch.
  */
-export function useAnswer<Value>(
+export function useFetch<Value>(
   ask: () => Promise<Value>,
   inputs: ReadonlyArray<string | number | undefined>,
   everyMs?: number,
   invocation?: string,
-): Answer<Value> {
+): FetchState<Value> {
   const { end, live } = useSession();
   const [turn, setTurn] = useState(0);
   const [state, setState] = useState<State<Value>>({
@@ -61,7 +61,7 @@ export function useAnswer<Value>(
   useEffect(() => {
     const stop = new AbortController();
     const { signal } = stop;
-    const begun = performance.now();
+    const started = performance.now();
     const slow = setTimeout(() => setState((last) => ({ ...last, isSlow: true })), SLOW_MS);
     let hasChanged = false;
     let isRested = false;
@@ -81,7 +81,7 @@ export function useAnswer<Value>(
       if (signal.aborted) return;
       setState(next);
       if (everyMs === undefined) return;
-      const tookMs = performance.now() - begun;
+      const tookMs = performance.now() - started;
       const restMs = Math.max(everyMs, Math.min(REST_MS_MAX, LIVE_REST * tookMs));
       after(restMs, signal, () => {
         isRested = true;

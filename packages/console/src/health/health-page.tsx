@@ -1,27 +1,27 @@
 /** The server's health page: log and checkpoint, disk and memory, versions, and non-default settings. */
 import type { AdminClient, ClusterInfo, ConfigEntryInfo, HealthInfo, VersionInfo } from "@holdfast/client";
-import { incidentCountsText, shownBytes, shownLine, shownSetting } from "@holdfast/protocol";
+import { incidentCountsText, formatBytes, formatLine, formatSetting } from "@holdfast/protocol";
 import {
-  Facts,
+  DetailList,
   linkTo,
-  Name,
+  UserText,
   Section,
-  shownCount,
-  timeRangeOf,
+  formatCount,
+  parseTimeRange,
   TimeRangePicker,
   ZoomBar,
-  type Fact,
-  type Place,
+  type DetailRow,
+  type Route,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, unanswered } from "../frame/page.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { DiskChart } from "../history/level-charts.tsx";
-import { BarWithLegend, type BarPart } from "../parts/bar.tsx";
-import { Moment } from "../parts/names.tsx";
-import { Servers } from "./servers.tsx";
+import { BarWithLegend, type BarSegment } from "../parts/bar.tsx";
+import { Timestamp } from "../parts/names.tsx";
+import { ClusterServers } from "./servers.tsx";
 
 const EVERY_MS = 2_000;
 
@@ -32,7 +32,7 @@ const SOURCES: Readonly<Record<ConfigEntryInfo["source"], string>> = {
   argument: "a command-line argument",
 };
 
-type Known = {
+type HealthData = {
   readonly health: HealthInfo;
   readonly version: VersionInfo;
   readonly changed: readonly ConfigEntryInfo[];
@@ -40,29 +40,29 @@ type Known = {
   readonly cluster: ClusterInfo | undefined;
 };
 
-async function askForAll(admin: AdminClient): Promise<Known> {
+async function fetchHealthData(admin: AdminClient): Promise<HealthData> {
   const [health, version, config] = await Promise.all([admin.health(), admin.version(), admin.config()]);
   const changed = config.filter(({ source }) => source !== "default");
   const isShared = changed.some(({ key }) => key === "log.url");
   return { health, version, changed, cluster: isShared ? await admin.cluster() : undefined };
 }
 
-export function HealthPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+export function HealthPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   const { admin } = useSession();
-  const answer = useAnswer(() => askForAll(admin), [], EVERY_MS);
-  const { value, at = 0, askAgain } = answer;
+  const response = useFetch(() => fetchHealthData(admin), [], EVERY_MS);
+  const { value, at = 0, askAgain } = response;
   if (value === undefined)
-    return unanswered(answer, { title: "Health", failed: "Could not load server health" });
+    return placeholderPage(response, { title: "Health", failed: "Could not load server health" });
   const { health, version, changed, cluster } = value;
   // With several partitions, the server list shows the leader of each.
   const leader = cluster?.partitions === undefined ? cluster?.servers[0]?.name : undefined;
   return (
-    <Page title="Health" summary={summaryOf(health)} same={{ cli: ["health"], path: "/health" }}>
-      <Facts facts={healthFacts(health, leader, at)} />
-      {cluster !== undefined && <Servers cluster={cluster} now={at} onDone={askAgain} />}
+    <Page title="Health" summary={summarize(health)} same={{ cli: ["health"], path: "/health" }}>
+      <DetailList facts={healthDetails(health, leader, at)} />
+      {cluster !== undefined && <ClusterServers cluster={cluster} now={at} onDone={askAgain} />}
       {health.disk !== undefined && <Disk disk={health.disk} query={query} />}
       <h2>Versions</h2>
-      <Facts facts={versionFacts(version)} />
+      <DetailList facts={versionDetails(version)} />
       <h2>
         Changed settings <span>{changed.length}</span>
       </h2>
@@ -76,7 +76,7 @@ export function HealthPage({ query }: { readonly query: Place["query"] }): JSX.E
 }
 
 /** Returns the summary. It only counts the problems, because the frame lists them above the heading on every page. */
-function summaryOf({ status, problems, incidents }: HealthInfo): string {
+function summarize({ status, problems, incidents }: HealthInfo): string {
   if (status !== "ok") return `The server is ${status}`;
   const open = incidentCountsText(incidents);
   if (problems.length === 0)
@@ -86,7 +86,12 @@ function summaryOf({ status, problems, incidents }: HealthInfo): string {
     : `The server is running, with ${problems.length} problems`;
 }
 
-function versionFacts({ version, runtime, restateProtocol, ingressUrl }: VersionInfo): readonly Fact[] {
+function versionDetails({
+  version,
+  runtime,
+  restateProtocol,
+  ingressUrl,
+}: VersionInfo): readonly DetailRow[] {
   return [
     ["Holdfast", version],
     ["Runtime", runtime],
@@ -96,7 +101,7 @@ function versionFacts({ version, runtime, restateProtocol, ingressUrl }: Version
 }
 
 /** Returns the rows of the health table. In a cluster, the rows describe the leader, whose name is `leader`. */
-function healthFacts(health: HealthInfo, leader: string | undefined, now: number): readonly Fact[] {
+function healthDetails(health: HealthInfo, leader: string | undefined, now: number): readonly DetailRow[] {
   const { startedAt, runningAttempts, deployments, memory, partitions } = health;
   // Each partition has its own log positions.
   const log = partitions.length === 1 ? partitions[0] : undefined;
@@ -104,28 +109,28 @@ function healthFacts(health: HealthInfo, leader: string | undefined, now: number
   const running = linkTo(["invocations"], { status: "running" });
   const deployed = (
     <>
-      <a href={linkTo(["services"])}>{shownCount(deployments.total)}</a>
-      {deployments.unreachable > 0 && `, ${shownCount(deployments.unreachable)} unreachable`}
+      <a href={linkTo(["services"])}>{formatCount(deployments.total)}</a>
+      {deployments.unreachable > 0 && `, ${formatCount(deployments.unreachable)} unreachable`}
     </>
   );
   return [
-    ["Leader", leader === undefined ? undefined : <Name>{leader}</Name>],
-    ["Started", <Moment at={startedAt} now={now} />],
-    ["Memory", shownBytes(memory.residentBytes)],
+    ["Leader", leader === undefined ? undefined : <UserText>{leader}</UserText>],
+    ["Started", <Timestamp at={startedAt} now={now} />],
+    ["Memory", formatBytes(memory.residentBytes)],
     ["Partitions", log === undefined ? `${active} of ${partitions.length} active` : undefined],
-    ["Durable log position", log && shownCount(log.durablePosition)],
-    ["Batches not yet durable", log && shownCount(log.appliedPosition - log.durablePosition)],
-    ["Batches since checkpoint", log && shownCount(log.durablePosition - log.checkpointPosition)],
-    ["Running attempts", <a href={running}>{shownCount(runningAttempts)}</a>],
+    ["Durable log position", log && formatCount(log.durablePosition)],
+    ["Batches not yet durable", log && formatCount(log.appliedPosition - log.durablePosition)],
+    ["Batches since checkpoint", log && formatCount(log.durablePosition - log.checkpointPosition)],
+    ["Running attempts", <a href={running}>{formatCount(runningAttempts)}</a>],
     ["Deployments", deployed],
   ];
 }
 
-type DiskProps = { readonly disk: NonNullable<HealthInfo["disk"]>; readonly query: Place["query"] };
+type DiskProps = { readonly disk: NonNullable<HealthInfo["disk"]>; readonly query: Route["query"] };
 
 function Disk({ disk: { usedBytes, logBytes, freeBytes }, query }: DiskProps): JSX.Element {
-  const range = timeRangeOf(query, "7d");
-  const parts: readonly BarPart[] = [
+  const range = parseTimeRange(query, "7d");
+  const parts: readonly BarSegment[] = [
     { title: "Log", fill: "run", amount: logBytes },
     { title: "Checkpoint and other data", fill: "ask", amount: Math.max(0, usedBytes - logBytes) },
     { title: "Free", fill: "rest", amount: freeBytes },
@@ -133,7 +138,7 @@ function Disk({ disk: { usedBytes, logBytes, freeBytes }, query }: DiskProps): J
   return (
     <Section title="Disk" actions={<TimeRangePicker range={range} presets={["24h", "7d", "30d"]} />}>
       <div class="card disk-use">
-        <BarWithLegend parts={parts} shown={shownBytes} />
+        <BarWithLegend parts={parts} shown={formatBytes} />
       </div>
       <ZoomBar range={range} />
       <DiskChart range={range} freeBytes={freeBytes} />
@@ -147,12 +152,12 @@ function Settings({ changed }: { readonly changed: readonly ConfigEntryInfo[] })
       {changed.map(({ key, value, unit, source, meaning, default: usual }) => (
         <li key={key}>
           <code>
-            {key} = {shownLine(shownSetting(value, unit))}
+            {key} = {formatLine(formatSetting(value, unit))}
           </code>
           <span class="more">
             {meaning}. Set by {SOURCES[source]}
             {usual !== undefined &&
-              ` (default: ${usual === "" ? "empty" : shownLine(shownSetting(usual, unit))})`}
+              ` (default: ${usual === "" ? "empty" : formatLine(formatSetting(usual, unit))})`}
           </span>
         </li>
       ))}

@@ -1,12 +1,12 @@
 /** Lists the servers that share a log, with the leader, each follower's lag, and a handover button. */
 import type { ClusterInfo, ClusterPartitionInfo, ClusterServerInfo } from "@holdfast/client";
-import { Name, Question, shownCount, StateMark } from "@holdfast/ui";
+import { UserText, ConfirmDialog, formatCount, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession, withReason } from "../frame/session.ts";
-import { Moment } from "../parts/names.tsx";
-import { Problem, useWork } from "../parts/use-work.tsx";
+import { useHasRole, useSession, withReason } from "../frame/session.ts";
+import { Timestamp } from "../parts/names.tsx";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
 
 type ServersProps = {
   readonly cluster: ClusterInfo;
@@ -14,7 +14,7 @@ type ServersProps = {
   readonly onDone: () => void;
 };
 
-export function Servers({ cluster, now, onDone }: ServersProps): JSX.Element {
+export function ClusterServers({ cluster, now, onDone }: ServersProps): JSX.Element {
   const { servers, partitions } = cluster;
   const all = [servers, ...(partitions ?? []).map((each) => each.servers)].flat();
   const distinct = [...new Map(all.map((server) => [server.name, server])).values()];
@@ -37,7 +37,7 @@ export function Servers({ cluster, now, onDone }: ServersProps): JSX.Element {
       {partitions?.map(({ id, servers: { length } }) =>
         length === 0 || (length === 1 && distinct.length > 1) ? (
           <p class="lead" key={id}>
-            <StateMark mark="fail" />{" "}
+            <StatusIcon mark="fail" />{" "}
             {length === 0
               ? `The leader of partition ${id} did not respond.`
               : `Partition ${id} has no followers, so no server can take over if its leader fails.`}
@@ -46,7 +46,7 @@ export function Servers({ cluster, now, onDone }: ServersProps): JSX.Element {
       )}
       {distinct.length === 1 ? (
         <p class="lead">
-          <StateMark mark="fail" /> There are no followers, so no server can take over if this one fails.
+          <StatusIcon mark="fail" /> There are no followers, so no server can take over if this one fails.
         </p>
       ) : (
         <HandOver leading={servers[0]?.name ?? ""} hasPartitions={partitions !== undefined} onDone={onDone} />
@@ -72,14 +72,14 @@ function PartitionedServer({
   return (
     <>
       <strong>
-        <Name>{name}</Name>
+        <UserText>{name}</UserText>
       </strong>
       <span>
-        {led.length > 0 && <StateMark mark="run" />} Leads {partitionsText(led)}
+        {led.length > 0 && <StatusIcon mark="run" />} Leads {partitionsText(led)}
       </span>
       <span>
         {followed.length > 0 &&
-          `Follows ${partitionsText(followed)} (${behind === 0 ? "up to date" : `${shownCount(behind)} entries behind`})`}
+          `Follows ${partitionsText(followed)} (${behind === 0 ? "up to date" : `${formatCount(behind)} entries behind`})`}
       </span>
       <span class="more">{version}</span>
     </>
@@ -102,13 +102,13 @@ function Server({
   return (
     <>
       <strong>
-        <Name>{name}</Name>
+        <UserText>{name}</UserText>
       </strong>
       <span>
-        {isLeading && <StateMark mark="run" />} {isLeading ? "Leader" : "Follower"} since{" "}
-        <Moment at={since} now={now} />
+        {isLeading && <StatusIcon mark="run" />} {isLeading ? "Leader" : "Follower"} since{" "}
+        <Timestamp at={since} now={now} />
       </span>
-      <span>{!isLeading && (behind === 0 ? "Up to date" : `${shownCount(behind)} entries behind`)}</span>
+      <span>{!isLeading && (behind === 0 ? "Up to date" : `${formatCount(behind)} entries behind`)}</span>
       <span class="more">
         {version} at {address}
       </span>
@@ -127,9 +127,9 @@ function HandOver({
 }): JSX.Element | null {
   const { admin } = useSession();
   const [isAsked, setIsAsked] = useState(false);
-  const [said, setSaid] = useState("");
-  const { isBusy, problem, perform } = useWork();
-  if (!useMay("operator")) return null;
+  const [message, setSaid] = useState("");
+  const { isBusy, problem, perform } = useAsyncAction();
+  if (!useHasRole("operator")) return null;
   const role = hasPartitions ? "the leader of partition 0" : "the leader";
   const takeOver = hasPartitions
     ? "the other servers take over all of its partitions"
@@ -151,11 +151,11 @@ function HandOver({
         <button disabled={isBusy} onClick={() => setIsAsked(true)}>
           Hand over leadership…
         </button>
-        <span role="status">{isBusy ? "Handing over…" : said}</span>
+        <span role="status">{isBusy ? "Handing over…" : message}</span>
       </div>
-      <Problem text={problem} />
+      <ErrorMessage text={problem} />
       {isAsked && (
-        <Question
+        <ConfirmDialog
           title="Hand over leadership?"
           yes="Hand over"
           no="Cancel"
@@ -167,7 +167,7 @@ function HandOver({
             {leading} finishes the requests that it has accepted, and {takeOver}. No requests fail, but some
             may be briefly delayed.
           </p>
-        </Question>
+        </ConfirmDialog>
       )}
     </>
   );

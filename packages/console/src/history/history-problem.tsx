@@ -1,11 +1,11 @@
 import { errorText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Problem } from "../parts/use-work.tsx";
+import { ErrorMessage } from "../parts/use-work.tsx";
 
 /** Shows the error of a request for the history, if there is one. */
-export function HistoryProblem({ error }: { readonly error: unknown }): JSX.Element | null {
+export function HistoryErrorMessage({ error }: { readonly error: unknown }): JSX.Element | null {
   return error === undefined ? null : (
-    <Problem text={`Could not load the latest metrics. ${errorText(error)}`} />
+    <ErrorMessage text={`Could not load the latest metrics. ${errorText(error)}`} />
   );
 }

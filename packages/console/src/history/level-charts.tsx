@@ -1,18 +1,18 @@
 /** The charts of a key's queue length and of the free disk space. */
-import { HOUR, shownBytes, type HistoryInfo, type HistorySeries } from "@holdfast/protocol";
+import { HOUR, formatBytes, type HistoryInfo, type HistorySeries } from "@holdfast/protocol";
 import {
   ChartGroup,
   ChartPlaceholders,
   compactNumber,
-  shownDuration,
+  formatElapsed,
   type ChartMarker,
   type ChartSpec,
   type TimeRange,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { HistoryProblem } from "./history-problem.tsx";
-import { meansOf } from "./traffic.ts";
+import { HistoryErrorMessage } from "./history-problem.tsx";
+import { intervalMeans } from "./traffic.ts";
 import { useHistory } from "./use-history.ts";
 
 type DiskProps = {
@@ -32,8 +32,8 @@ type QueueProps = {
 export function QueueChart({ service, name, scope, range }: QueueProps): JSX.Element {
   const { value: history, error } = useHistory(range, { service, key: name, kinds: ["queue"] });
   if (history === undefined)
-    return error === undefined ? <ChartPlaceholders count={1} /> : <HistoryProblem error={error} />;
-  const means = meansOf(
+    return error === undefined ? <ChartPlaceholders count={1} /> : <HistoryErrorMessage error={error} />;
+  const means = intervalMeans(
     history,
     history.series.find((one) => one.scope === scope),
   );
@@ -48,7 +48,7 @@ export function QueueChart({ service, name, scope, range }: QueueProps): JSX.Ele
   };
   return (
     <>
-      <HistoryProblem error={error} />
+      <HistoryErrorMessage error={error} />
       <ChartGroup charts={[chart]} intervals={history} />
     </>
   );
@@ -60,31 +60,31 @@ const FORECAST_AFTER_MS = 7 * HOUR;
 export function DiskChart({ range, freeBytes, markers = [] }: DiskProps): JSX.Element {
   const { value: history, error } = useHistory(range, { kinds: ["disk-free"] });
   if (history === undefined)
-    return error === undefined ? <ChartPlaceholders count={1} /> : <HistoryProblem error={error} />;
+    return error === undefined ? <ChartPlaceholders count={1} /> : <HistoryErrorMessage error={error} />;
   const [series] = history.series;
   // The server samples the disk once an hour, so a value holds until the next sample.
   let latest: number | undefined;
-  const values = meansOf(history, series).map((mean) => (latest = mean ?? latest));
+  const values = intervalMeans(history, series).map((mean) => (latest = mean ?? latest));
   const free = history.to < history.now ? latest : (freeBytes ?? latest);
   const chart: ChartSpec = {
     title: "Free disk space",
     quantity: "bytes",
-    figure: free === undefined ? "–" : shownBytes(Math.round(free)),
-    caption: forecastOf(history, series),
+    figure: free === undefined ? "–" : formatBytes(Math.round(free)),
+    caption: forecastText(history, series),
     lines: [{ name: "Free", color: "blue", values, isFilled: true }],
   };
   return (
     <>
-      <HistoryProblem error={error} />
+      <HistoryErrorMessage error={error} />
       <ChartGroup charts={[chart]} intervals={history} markers={markers} />
     </>
   );
 }
 
-function forecastOf({ to, now }: HistoryInfo, series: HistorySeries | undefined): string {
+function forecastText({ to, now }: HistoryInfo, series: HistorySeries | undefined): string {
   if (to < now) return "at the end of the range";
   if (series?.emptyAt !== undefined)
-    return `At this rate, the disk will be full in ${shownDuration(series.emptyAt - now)}.`;
+    return `At this rate, the disk will be full in ${formatElapsed(series.emptyAt - now)}.`;
   const times = series?.points.map(([at]) => at) ?? [];
   return (times.at(-1) ?? 0) - (times[0] ?? 0) >= FORECAST_AFTER_MS
     ? "At this rate, the disk will not fill up within a year."

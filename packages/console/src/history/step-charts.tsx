@@ -1,26 +1,19 @@
 /** The mean duration of each step of a service or a handler. Steps that became slower with a release come first. */
 import type { HistoryInfo, HistorySeries } from "@holdfast/protocol";
-import {
-  ChartGroup,
-  Section,
-  shownDuration,
-  shownMoment,
-  type ChartSpec,
-  type TimeRange,
-} from "@holdfast/ui";
+import { ChartGroup, Section, formatElapsed, formatTime, type ChartSpec, type TimeRange } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { HistoryProblem } from "./history-problem.tsx";
-import type { Subject } from "./traffic-charts.tsx";
-import { meansOf } from "./traffic.ts";
+import { HistoryErrorMessage } from "./history-problem.tsx";
+import type { ChartSubject } from "./traffic-charts.tsx";
+import { intervalMeans } from "./traffic.ts";
 import { releaseMarkers, useHistory } from "./use-history.ts";
 
 /** The number of charts that are added at a time. */
 const PAGE = 4;
 
 type StepChartsProps = {
-  readonly subject: Subject;
+  readonly subject: ChartSubject;
   readonly range: TimeRange;
   readonly namesHandler: boolean;
 };
@@ -28,13 +21,14 @@ type StepChartsProps = {
 export function StepCharts({ subject, range, namesHandler }: StepChartsProps): JSX.Element {
   const { value: history, error } = useHistory(range, { ...subject, kinds: ["step"] });
   const [count, setCount] = useState(PAGE);
-  if (history === undefined || history.series.length === 0) return <HistoryProblem error={error} />;
+  if (history === undefined || history.series.length === 0) return <HistoryErrorMessage error={error} />;
   const steps = history.series.toSorted(
-    (a, b) => Number(b.slower !== undefined) - Number(a.slower !== undefined) || sumOf(b, 2) - sumOf(a, 2),
+    (a, b) =>
+      Number(b.slower !== undefined) - Number(a.slower !== undefined) || sumColumn(b, 2) - sumColumn(a, 2),
   );
   return (
     <Section title="Steps" note="mean duration">
-      <HistoryProblem error={error} />
+      <HistoryErrorMessage error={error} />
       <ChartGroup
         charts={steps.slice(0, count).map((series) => stepChart(history, series, namesHandler))}
         intervals={history}
@@ -54,18 +48,22 @@ function stepChart(history: HistoryInfo, series: HistorySeries, namesHandler: bo
   return {
     title: namesHandler ? `${handler}: ${step}` : `${step}`,
     quantity: "duration",
-    figure: shownDuration(slower?.afterMs ?? sumOf(series, 2) / sumOf(series, 1)),
+    figure: formatElapsed(slower?.afterMs ?? sumColumn(series, 2) / sumColumn(series, 1)),
     caption:
       slower === undefined
         ? "on average"
-        : `since the release at ${shownMoment(slower.since, history.now)}, previously ${shownDuration(slower.beforeMs)}`,
+        : `since the release at ${formatTime(slower.since, history.now)}, previously ${formatElapsed(slower.beforeMs)}`,
     tone: slower === undefined ? undefined : "retry",
     lines: [
-      { name: "Mean", color: slower === undefined ? "blue" : "amber", values: meansOf(history, series) },
+      {
+        name: "Mean",
+        color: slower === undefined ? "blue" : "amber",
+        values: intervalMeans(history, series),
+      },
     ],
   };
 }
 
-function sumOf({ points }: HistorySeries, column: 1 | 2): number {
+function sumColumn({ points }: HistorySeries, column: 1 | 2): number {
   return points.reduce((total, point) => total + point[column], 0);
 }

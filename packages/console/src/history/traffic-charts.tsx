@@ -5,16 +5,16 @@ import {
   ChartPlaceholders,
   compactNumber,
   compactPercent,
-  failureTone,
+  failureRateColor,
   linkTo,
-  queryOf,
-  ratesOf,
-  rateUnitOf,
-  sharesOf,
-  shownCount,
-  shownDuration,
-  totalOf,
-  valuesOf,
+  rangeToQuery,
+  toRates,
+  chooseRateUnit,
+  toRatios,
+  formatCount,
+  formatElapsed,
+  sumValues,
+  bucketPoints,
   ZoomBar,
   type ChartLine,
   type ChartMarker,
@@ -23,12 +23,12 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { HistoryProblem } from "./history-problem.tsx";
-import { meansOf, TRAFFIC_KINDS, trafficOf, type Traffic } from "./traffic.ts";
+import { HistoryErrorMessage } from "./history-problem.tsx";
+import { intervalMeans, TRAFFIC_KINDS, computeTraffic, type TrafficMetrics } from "./traffic.ts";
 import { releaseMarkers, useHistory } from "./use-history.ts";
 
 /** The whole server, a service or a handler. */
-export type Subject = { readonly service?: string; readonly handler?: string };
+export type ChartSubject = { readonly service?: string; readonly handler?: string };
 
 const CHARTS = {
   throughput: throughputChart,
@@ -36,35 +36,35 @@ const CHARTS = {
   latency: latencyChart,
   backlog: backlogChart,
 };
-export type TrafficChart = keyof typeof CHARTS;
+export type TrafficChartName = keyof typeof CHARTS;
 
 type TrafficChartsProps = {
-  readonly subject: Subject;
+  readonly subject: ChartSubject;
   readonly range: TimeRange;
-  readonly charts?: readonly TrafficChart[];
+  readonly charts?: readonly TrafficChartName[];
   /** Markers in addition to the releases. */
   readonly markers?: readonly ChartMarker[];
 };
 
 export function TrafficCharts(props: TrafficChartsProps): JSX.Element {
-  const { subject, range, charts = Object.keys(CHARTS) as TrafficChart[], markers = [] } = props;
+  const { subject, range, charts = Object.keys(CHARTS) as TrafficChartName[], markers = [] } = props;
   const by = subject.handler !== undefined ? "handler" : subject.service !== undefined ? "service" : "server";
   const { value: history, error } = useHistory(range, { ...subject, by, kinds: TRAFFIC_KINDS });
   if (history === undefined)
     return error === undefined ? (
       <ChartPlaceholders count={charts.length} />
     ) : (
-      <HistoryProblem error={error} />
+      <HistoryErrorMessage error={error} />
     );
   const context = {
     history,
-    traffic: trafficOf(history, history.series),
+    traffic: computeTraffic(history, history.series),
     subject,
-    links: linksOf(subject, range),
+    links: chartLinks(subject, range),
   };
   return (
     <>
-      <HistoryProblem error={error} />
+      <HistoryErrorMessage error={error} />
       <ChartGroup
         charts={charts.map((name) => CHARTS[name](context))}
         intervals={history}
@@ -84,7 +84,7 @@ export function SelectedRange({
   subject,
   range,
 }: Pick<TrafficChartsProps, "subject" | "range">): JSX.Element {
-  const links = linksOf(subject, range);
+  const links = chartLinks(subject, range);
   return (
     <ZoomBar range={range}>
       <a class="button main" href={links.invocations}>
@@ -99,36 +99,36 @@ export function SelectedRange({
 
 type Links = Readonly<Record<"invocations" | "failures" | "waiting", string>>;
 
-function linksOf(subject: Subject, range: TimeRange): Links {
+function chartLinks(subject: ChartSubject, range: TimeRange): Links {
   const created =
     "last" in range
       ? { createdAfter: range.last }
       : { createdAfter: new Date(range.from).toISOString(), createdBefore: new Date(range.to).toISOString() };
   return {
     invocations: linkTo(["invocations"], { ...subject, ...created }),
-    failures: linkTo(["failures"], { ...subject, ...queryOf(range) }),
+    failures: linkTo(["failures"], { ...subject, ...rangeToQuery(range) }),
     waiting: linkTo(["invocations"], { ...subject, status: "queued,ready,backing-off" }),
   };
 }
 
 type Context = {
   readonly history: HistoryInfo;
-  readonly traffic: Traffic;
-  readonly subject: Subject;
+  readonly traffic: TrafficMetrics;
+  readonly subject: ChartSubject;
   readonly links: Links;
 };
 
 function throughputChart({ history, traffic: { received, completed }, links }: Context): ChartSpec {
-  const unit = rateUnitOf(history, Math.max(totalOf(received), totalOf(completed)));
+  const unit = chooseRateUnit(history, Math.max(sumValues(received), sumValues(completed)));
   return {
     title: "Throughput",
     quantity: "rate",
     unit: `/${unit.symbol}`,
-    figure: compactNumber((totalOf(completed) * unit.ms) / Math.max(1, history.to - history.from)),
+    figure: compactNumber((sumValues(completed) * unit.ms) / Math.max(1, history.to - history.from)),
     caption: `completed per ${unit.name}`,
     lines: [
-      { name: "Completed", color: "blue", values: ratesOf(history, completed, unit), isFilled: true },
-      { name: "Received", color: "gray", values: ratesOf(history, received, unit) },
+      { name: "Completed", color: "blue", values: toRates(history, completed, unit), isFilled: true },
+      { name: "Received", color: "gray", values: toRates(history, received, unit) },
     ],
     link: { name: "Invocations", href: links.invocations },
   };
@@ -139,11 +139,11 @@ function failureChart({ traffic: { failed, retried, outcomes, failureRate }, lin
     title: "Failure rate",
     quantity: "share",
     figure: failureRate === undefined ? "–" : compactPercent(failureRate),
-    caption: `of attempts: ${shownCount(totalOf(retried))} retried, ${shownCount(totalOf(failed))} permanent`,
-    tone: failureTone(failureRate),
+    caption: `of attempts: ${formatCount(sumValues(retried))} retried, ${formatCount(sumValues(failed))} permanent`,
+    tone: failureRateColor(failureRate),
     lines: [
-      { name: "Permanent", color: "red", values: sharesOf(failed, outcomes), isFilled: true },
-      { name: "Retried", color: "amber", values: sharesOf(retried, outcomes), isFilled: true },
+      { name: "Permanent", color: "red", values: toRatios(failed, outcomes), isFilled: true },
+      { name: "Retried", color: "amber", values: toRatios(retried, outcomes), isFilled: true },
     ],
     link: { name: "Failures", href: links.failures },
   };
@@ -151,9 +151,9 @@ function failureChart({ traffic: { failed, retried, outcomes, failureRate }, lin
 
 function latencyChart({ history, traffic: { duration }, subject }: Context): ChartSpec {
   const { quantiles = [], overall } = duration ?? {};
-  const p50 = valuesOf(history, quantiles);
+  const p50 = bucketPoints(history, quantiles);
   // History that an earlier version recorded has only means.
-  const means = meansOf(history, duration).map((mean, index) =>
+  const means = intervalMeans(history, duration).map((mean, index) =>
     p50[index] === undefined ? mean : undefined,
   );
   const lines: ChartLine[] = [
@@ -161,7 +161,7 @@ function latencyChart({ history, traffic: { duration }, subject }: Context): Cha
     {
       name: "p99",
       color: "violet",
-      values: valuesOf(
+      values: bucketPoints(
         history,
         quantiles.map(([at, , p99]) => [at, p99]),
       ),
@@ -178,8 +178,8 @@ function latencyChart({ history, traffic: { duration }, subject }: Context): Cha
   return {
     title: "Latency",
     quantity: "duration",
-    figure: overall === undefined ? "–" : `p50 ${shownDuration(overall.p50)}`,
-    caption: overall === undefined ? "" : `p99 ${shownDuration(overall.p99)}`,
+    figure: overall === undefined ? "–" : `p50 ${formatElapsed(overall.p50)}`,
+    caption: overall === undefined ? "" : `p99 ${formatElapsed(overall.p99)}`,
     lines,
     link: { name: "Slowest", href: linkTo(["invocations"], { ...subject, ...created, sort: "duration" }) },
   };

@@ -1,6 +1,6 @@
 /** Derives throughput, failures, latency and backlog from the history of the server, a service or a handler. */
 import type { HistorySeries, SeriesKind } from "@holdfast/protocol";
-import { totalOf, valuesOf, type Intervals, type Values } from "@holdfast/ui";
+import { sumValues, bucketPoints, type Intervals, type IntervalValues } from "@holdfast/ui";
 
 export const TRAFFIC_KINDS = [
   "calls",
@@ -10,35 +10,35 @@ export const TRAFFIC_KINDS = [
   "backlog",
 ] as const satisfies SeriesKind[];
 
-export type Traffic = {
-  readonly received: Values;
-  readonly completed: Values;
+export type TrafficMetrics = {
+  readonly received: IntervalValues;
+  readonly completed: IntervalValues;
   /** The invocations that completed with a failure. */
-  readonly failed: Values;
+  readonly failed: IntervalValues;
   /** The attempts that failed and are retried. */
-  readonly retried: Values;
+  readonly retried: IntervalValues;
   /** `completed` plus `retried`. Failure rates are shares of this count. */
-  readonly outcomes: Values;
+  readonly outcomes: IntervalValues;
   /** `failed` plus `retried`. */
-  readonly failures: Values;
+  readonly failures: IntervalValues;
   /** The failure rate of the whole range. Undefined if there was no outcome. */
   readonly failureRate: number | undefined;
-  readonly backlog: Values;
+  readonly backlog: IntervalValues;
   /** The current backlog, or the mean of the last interval if the range has ended. */
   readonly lastBacklog: number;
   readonly duration: HistorySeries | undefined;
 };
 
 /** `series` must have at most one series of each kind. */
-export function trafficOf(intervals: Intervals, series: readonly HistorySeries[]): Traffic {
+export function computeTraffic(intervals: Intervals, series: readonly HistorySeries[]): TrafficMetrics {
   const find = (kind: SeriesKind): HistorySeries | undefined => series.find((each) => each.kind === kind);
-  const counts = (...kinds: SeriesKind[]): Values =>
-    valuesOf(
+  const counts = (...kinds: SeriesKind[]): IntervalValues =>
+    bucketPoints(
       intervals,
       kinds.flatMap((kind) => find(kind)?.points ?? []),
     );
   const [outcomes, failures] = [counts("duration", "retries"), counts("failed", "retries")];
-  const backlog = meansOf(intervals, find("backlog")).map((level = 0) => level);
+  const backlog = intervalMeans(intervals, find("backlog")).map((level = 0) => level);
   return {
     received: counts("calls"),
     completed: counts("duration"),
@@ -46,13 +46,13 @@ export function trafficOf(intervals: Intervals, series: readonly HistorySeries[]
     retried: counts("retries"),
     outcomes,
     failures,
-    failureRate: totalOf(outcomes) === 0 ? undefined : totalOf(failures) / totalOf(outcomes),
+    failureRate: sumValues(outcomes) === 0 ? undefined : sumValues(failures) / sumValues(outcomes),
     backlog,
     lastBacklog: find("backlog")?.current ?? Math.round(backlog.at(-1) ?? 0),
     duration: find("duration"),
   };
 }
 
-export function meansOf(intervals: Intervals, series: HistorySeries | undefined): Values {
-  return valuesOf(intervals, series?.points.map(([at, count, sum]) => [at, sum / count]) ?? []);
+export function intervalMeans(intervals: Intervals, series: HistorySeries | undefined): IntervalValues {
+  return bucketPoints(intervals, series?.points.map(([at, count, sum]) => [at, sum / count]) ?? []);
 }

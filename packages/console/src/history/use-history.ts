@@ -1,25 +1,25 @@
 import type { HistoryFilter, HistoryInfo } from "@holdfast/protocol";
-import { refreshMsOf, type ChartMarker, type TimeRange } from "@holdfast/ui";
+import { refreshIntervalMs, type ChartMarker, type TimeRange } from "@holdfast/ui";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer, type Answer } from "../frame/use-answer.ts";
+import { useFetch, type FetchState } from "../frame/use-answer.ts";
 
 /** The most intervals that a chart shows. It allows ten-second intervals for the last 15 minutes. */
 const CHART_POINTS = 100;
 
 /** Fetches the history of a time range, and keeps it up to date until the range has ended. */
-export function useHistory(range: TimeRange, filter: HistoryFilter): Answer<HistoryInfo> {
+export function useHistory(range: TimeRange, filter: HistoryFilter): FetchState<HistoryInfo> {
   const { admin } = useSession();
   const request = { points: CHART_POINTS, ...range, ...filter };
   const key = JSON.stringify(request);
-  const answer = useAnswer(
+  const response = useFetch(
     async () => ({ ...(await admin.history(request)), key }),
     [key],
-    refreshMsOf(range),
+    refreshIntervalMs(range),
   );
   // The previous request's data stays visible briefly, so that the charts do not flicker.
-  const isOutdated = answer.value?.key !== key && (answer.isSlow || answer.error !== undefined);
-  return isOutdated ? { ...answer, value: undefined } : answer;
+  const isOutdated = response.value?.key !== key && (response.isSlow || response.error !== undefined);
+  return isOutdated ? { ...response, value: undefined } : response;
 }
 
 /** Returns one marker for each release. A release that changed several services at the same time has one marker. */

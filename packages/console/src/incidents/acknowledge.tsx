@@ -1,12 +1,12 @@
 /** Acknowledges an open incident with an optional note, or removes the acknowledgement. */
 import { acknowledgementText, REASON_LENGTH_MAX, type Incident } from "@holdfast/protocol";
-import { Icon, Question } from "@holdfast/ui";
+import { Icon, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
-import { LocalText } from "./incident-state.tsx";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { LocalTimeText } from "./incident-state.tsx";
 
 type Acknowledgement = {
   /** The button for the head of the page, and its dialog. */
@@ -17,8 +17,8 @@ type Acknowledgement = {
 
 export function useAcknowledgement(incident: Incident | undefined, onChange: () => void): Acknowledgement {
   const { admin } = useSession();
-  const isAllowed = useMay("operator");
-  const { isBusy, problem, perform } = useWork();
+  const isAllowed = useHasRole("operator");
+  const { isBusy, problem, perform } = useAsyncAction();
   /** The incident's call count when the dialog was opened. The page keeps updating the count while the operator types. */
   const [seenCalls, setSeenCalls] = useState<number>();
   const [note, setNote] = useState("");
@@ -27,10 +27,10 @@ export function useAcknowledgement(incident: Incident | undefined, onChange: () 
   const send = (request: Promise<unknown>): void => void perform(() => request.then(onChange));
   const notice = (
     <>
-      <Problem text={problem} />
+      <ErrorMessage text={problem} />
       {acknowledged !== undefined && (
         <p class="notice">
-          <Icon name="approval" /> <LocalText>{acknowledgementText(acknowledged)}</LocalText>
+          <Icon name="approval" /> <LocalTimeText>{acknowledgementText(acknowledged)}</LocalTimeText>
         </p>
       )}
     </>
@@ -48,7 +48,7 @@ export function useAcknowledgement(incident: Incident | undefined, onChange: () 
         {acknowledged === undefined ? "Acknowledge…" : healedAt === undefined ? "Unacknowledge" : "Reopen"}
       </button>
       {seenCalls !== undefined && (
-        <Question
+        <ConfirmDialog
           title="Acknowledge this incident?"
           yes="Acknowledge"
           no="Cancel"
@@ -69,7 +69,7 @@ export function useAcknowledgement(incident: Incident | undefined, onChange: () 
               onInput={({ currentTarget }) => setNote(currentTarget.value)}
             />
           </label>
-        </Question>
+        </ConfirmDialog>
       )}
     </>
   );

@@ -1,9 +1,9 @@
 /** Lists what an incident affects: the values of each tag, such as customers, and single invocations or schedules. */
-import { pluralOf, type HitTag, type Incident } from "@holdfast/protocol";
-import { linkTo, Name, Section, shownCount } from "@holdfast/ui";
+import { pluralize, type AffectedTag, type Incident } from "@holdfast/protocol";
+import { linkTo, UserText, Section, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-export function Affected({ incident }: { readonly incident: Incident }): JSX.Element {
+export function IncidentImpact({ incident }: { readonly incident: Incident }): JSX.Element {
   const { tags, invocations = [], schedules = [] } = incident;
   return (
     <>
@@ -16,18 +16,18 @@ export function Affected({ incident }: { readonly incident: Incident }): JSX.Ele
   );
 }
 
-function TagValues({ name, distinct, values }: HitTag): JSX.Element {
+function TagValues({ name, distinct, values }: AffectedTag): JSX.Element {
   return (
-    <Section title={`Affected ${pluralOf(name)}`} note={shownCount(distinct)}>
+    <Section title={`Affected ${pluralize(name)}`} note={formatCount(distinct)}>
       <ul class="card affected">
         {values.map(({ value, count, page }) => (
           <li key={value}>
             <a href={`#${page}`}>
-              <Name>{value}</Name> <small>{shownCount(count)}</small>
+              <UserText>{value}</UserText> <small>{formatCount(count)}</small>
             </a>
           </li>
         ))}
-        {distinct > values.length && <li class="soft">and {shownCount(distinct - values.length)} more</li>}
+        {distinct > values.length && <li class="soft">and {formatCount(distinct - values.length)} more</li>}
       </ul>
     </Section>
   );
@@ -49,7 +49,7 @@ function Names({ title, section, names, listedMax }: NamesProps): JSX.Element | 
         {names.map((name) => (
           <li key={name}>
             <a href={linkTo([section, name])}>
-              <Name>{name}</Name>
+              <UserText>{name}</UserText>
             </a>
           </li>
         ))}

@@ -1,20 +1,20 @@
 /** The suggested actions of an incident. Each action has a button, its risks, and the equivalent command. */
 import type { Incident, IncidentAction } from "@holdfast/protocol";
-import { CommandLine, Icon, Name, Section } from "@holdfast/ui";
+import { CommandLine, Icon, UserText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { CANCEL, RESUME, TO_NEWEST, TRY_NOW } from "../parts/bulk-offers.ts";
-import { useBulk, type Bulk } from "../parts/bulk.tsx";
-import { PauseButton, RollBackButton } from "../services/ways-out.tsx";
+import { BULK_CANCEL, BULK_RESUME, BULK_MOVE, BULK_RETRY } from "../parts/bulk-offers.ts";
+import { useBulkAction, type BulkRunner } from "../parts/bulk.tsx";
+import { PauseButton, RollbackButton } from "../services/ways-out.tsx";
 
-const OFFERS = { retry: TRY_NOW, resume: RESUME, move: TO_NEWEST, cancel: CANCEL };
+const OFFERS = { retry: BULK_RETRY, resume: BULK_RESUME, move: BULK_MOVE, cancel: BULK_CANCEL };
 
 type IncidentActionsProps = { readonly incident: Incident; readonly onChange: () => void };
 
 export function IncidentActions({ incident: { actions }, onChange }: IncidentActionsProps): JSX.Element {
   // The progress of a bulk action stays visible after the action has resolved the incident.
-  const bulk = useBulk(onChange);
+  const bulk = useBulkAction(onChange);
   return (
     <>
       {actions.length > 0 && (
@@ -31,7 +31,7 @@ export function IncidentActions({ incident: { actions }, onChange }: IncidentAct
   );
 }
 
-type ActionProps = { readonly action: IncidentAction; readonly bulk: Bulk };
+type ActionProps = { readonly action: IncidentAction; readonly bulk: BulkRunner };
 
 function Action({ action, bulk }: ActionProps): JSX.Element {
   const [showsCommand, setShowsCommand] = useState(false);
@@ -48,7 +48,7 @@ function Action({ action, bulk }: ActionProps): JSX.Element {
       </button>
       {action.caution !== undefined && (
         <span class="more">
-          <Name>{action.caution}</Name>
+          <UserText>{action.caution}</UserText>
         </span>
       )}
       {showsCommand && <CommandLine command={action.dryRunCommand ?? action.command} />}
@@ -59,9 +59,9 @@ function Action({ action, bulk }: ActionProps): JSX.Element {
 function ActionButton({ action, bulk }: ActionProps): JSX.Element {
   if (action.kind === "roll-back" && bulk.isAllowed)
     return (
-      <RollBackButton service={action.service} to={action.to}>
+      <RollbackButton service={action.service} to={action.to}>
         {action.label}…
-      </RollBackButton>
+      </RollbackButton>
     );
   if (action.kind === "pause" && bulk.isAllowed)
     return (

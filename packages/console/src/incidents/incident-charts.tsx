@@ -1,24 +1,24 @@
 /** The charts that show an incident's symptom, around the time of the incident. */
 import { MINUTE, type Incident, type IncidentKind } from "@holdfast/protocol";
 import {
-  lengthOf,
-  PRESETS,
+  rangeLengthMs,
+  RANGE_PRESETS,
   Section,
-  timeRangeOf,
+  parseTimeRange,
   TimeRangePicker,
-  type Place,
+  type Route,
   type TimeRange,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { DiskChart } from "../history/level-charts.tsx";
-import { SelectedRange, TrafficCharts, type TrafficChart } from "../history/traffic-charts.tsx";
+import { SelectedRange, TrafficCharts, type TrafficChartName } from "../history/traffic-charts.tsx";
 
 const FAILING = ["failures", "throughput"] as const;
 const WAITING = ["backlog", "throughput"] as const;
 const SLOW = ["latency", "backlog"] as const;
 
-const CHARTS: Readonly<Record<Exclude<IncidentKind, "disk">, readonly TrafficChart[]>> = {
+const CHARTS: Readonly<Record<Exclude<IncidentKind, "disk">, readonly TrafficChartName[]>> = {
   failing: FAILING,
   poisoned: FAILING,
   rejected: FAILING,
@@ -38,12 +38,12 @@ const CHARTS: Readonly<Record<Exclude<IncidentKind, "disk">, readonly TrafficCha
   slowdown: SLOW,
 };
 
-type IncidentChartsProps = { readonly incident: Incident; readonly query: Place["query"] };
+type IncidentChartsProps = { readonly incident: Incident; readonly query: Route["query"] };
 
 export function IncidentCharts({ incident, query }: IncidentChartsProps): JSX.Element {
   const { kind, service, handler, since, healedAt } = incident;
   const isChosen = query["last"] !== undefined || query["from"] !== undefined;
-  const range = isChosen ? timeRangeOf(query, "24h") : rangeAround(incident);
+  const range = isChosen ? parseTimeRange(query, "24h") : rangeAround(incident);
   const markers = [
     { at: Date.parse(since), name: "Incident began" },
     ...(healedAt === undefined ? [] : [{ at: Date.parse(healedAt), name: "Incident ended" }]),
@@ -73,7 +73,7 @@ function rangeAround({ kind, since, healedAt }: Incident): TimeRange {
   const began = Date.parse(since);
   if (healedAt === undefined) {
     const neededMs = ((Date.now() - began) * 4) / 3;
-    return { last: PRESETS.find((last) => lengthOf({ last }) >= neededMs) ?? "30d" };
+    return { last: RANGE_PRESETS.find((last) => rangeLengthMs({ last }) >= neededMs) ?? "30d" };
   }
   const marginMs = Math.max(10 * MINUTE, Math.round((Date.parse(healedAt) - began) / 2));
   return { from: began - marginMs, to: Date.parse(healedAt) + marginMs };

@@ -1,30 +1,34 @@
 /** The page of an incident, which alerts link to. The page remains available after the incident is resolved. */
-import { closureText, incidentTimes, type Incident } from "@holdfast/protocol";
-import { EmptyState, errorText, linkTo, Name, Section, type Place } from "@holdfast/ui";
+import { incidentClosureReason, formatIncidentPeriod, type Incident } from "@holdfast/protocol";
+import { EmptyState, errorText, linkTo, UserText, Section, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, unanswered } from "../frame/page.tsx";
-import { Problem } from "../parts/use-work.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
+import { ErrorMessage } from "../parts/use-work.tsx";
 import { useAcknowledgement } from "./acknowledge.tsx";
-import { Affected } from "./affected.tsx";
+import { IncidentImpact } from "./affected.tsx";
 import { IncidentActions } from "./incident-actions.tsx";
 import { IncidentCharts } from "./incident-charts.tsx";
-import { incidentState, LocalText } from "./incident-state.tsx";
+import { incidentState, LocalTimeText } from "./incident-state.tsx";
 import { IncidentTimeline } from "./incident-timeline.tsx";
 import { incidentTitle } from "./incident-title.ts";
 import { useIncidents } from "./use-incidents.ts";
 
 const CRUMBS = [{ name: "Incidents", href: linkTo(["incidents"]) }];
 
-type IncidentPageProps = { readonly id: string; readonly query: Place["query"] };
+type IncidentPageProps = { readonly id: string; readonly query: Route["query"] };
 
 export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
-  const answer = useIncidents();
-  const { value, error, askAgain } = answer;
+  const response = useIncidents();
+  const { value, error, askAgain } = response;
   const incident = value && [...value.open, ...value.healed].find((one) => one.id === id);
   const acknowledgement = useAcknowledgement(incident, askAgain);
   if (value === undefined)
-    return unanswered(answer, { title: "Incident", crumbs: CRUMBS, failed: "Could not load the incident" });
+    return placeholderPage(response, {
+      title: "Incident",
+      crumbs: CRUMBS,
+      failed: "Could not load the incident",
+    });
   if (incident === undefined)
     return (
       <Page title="Incident" crumbs={CRUMBS}>
@@ -38,13 +42,13 @@ export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
     <Page
       title="Incident"
       crumbs={CRUMBS}
-      heading={<LocalText>{incidentTitle(incident)}</LocalText>}
+      heading={<LocalTimeText>{incidentTitle(incident)}</LocalTimeText>}
       state={incidentState(incident)}
       summary={<Summary incident={incident} />}
       actions={acknowledgement.button}
       same={{ cli: ["incidents", "describe", id], path: `/incidents/${encodeURIComponent(id)}` }}
     >
-      {error !== undefined && <Problem text={`${errorText(error)} This page may be out of date.`} />}
+      {error !== undefined && <ErrorMessage text={`${errorText(error)} This page may be out of date.`} />}
       {acknowledgement.notice}
       <IncidentCharts incident={incident} query={query} />
       <div class="columns">
@@ -54,7 +58,7 @@ export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
         </div>
         <div>
           <IncidentTimeline id={id} checkedAt={value.at} />
-          <Affected incident={incident} />
+          <IncidentImpact incident={incident} />
         </div>
       </div>
     </Page>
@@ -63,13 +67,13 @@ export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
 
 function Summary({ incident }: { readonly incident: Incident }): JSX.Element {
   const { impact, page, healedAt, continuedIn } = incident;
-  const impactText = impact !== undefined && <LocalText>{impact}</LocalText>;
+  const impactText = impact !== undefined && <LocalTimeText>{impact}</LocalTimeText>;
   return (
     <>
-      <LocalText>{`${healedAt === undefined ? "Ongoing" : "Lasted"} ${incidentTimes(incident)}. `}</LocalText>
+      <LocalTimeText>{`${healedAt === undefined ? "Ongoing" : "Lasted"} ${formatIncidentPeriod(incident)}. `}</LocalTimeText>
       {impactText && <>{page === undefined ? impactText : <a href={`#${page}`}>{impactText}</a>}. </>}
       {continuedIn === undefined ? (
-        incident.wasCancelled && `${closureText(incident)}.`
+        incident.wasCancelled && `${incidentClosureReason(incident)}.`
       ) : (
         <>
           Some of its calls are still affected by{" "}
@@ -93,7 +97,7 @@ function Diagnosis({
           <div>
             <dt>Reported as</dt>
             <dd>
-              <LocalText>{title}</LocalText>
+              <LocalTimeText>{title}</LocalTimeText>
             </dd>
           </div>
         )}
@@ -101,7 +105,7 @@ function Diagnosis({
           <div>
             <dt>Cause</dt>
             <dd>
-              <Name>{cause}</Name>
+              <UserText>{cause}</UserText>
             </dd>
           </div>
         )}
@@ -109,7 +113,7 @@ function Diagnosis({
           <div>
             <dt>If you do nothing</dt>
             <dd>
-              <LocalText>{outlook}</LocalText>
+              <LocalTimeText>{outlook}</LocalTimeText>
             </dd>
           </div>
         )}

@@ -1,8 +1,8 @@
-import { incidentTimes, type Incident } from "@holdfast/protocol";
-import { Badge, linkTo, shownAge } from "@holdfast/ui";
+import { formatIncidentPeriod, type Incident } from "@holdfast/protocol";
+import { Badge, linkTo, formatAge } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { incidentState, LocalText } from "./incident-state.tsx";
+import { incidentState, LocalTimeText } from "./incident-state.tsx";
 import { incidentTitle } from "./incident-title.ts";
 
 type IncidentRowsProps = { readonly incidents: readonly Incident[]; readonly label: string };
@@ -20,20 +20,23 @@ export function IncidentRows({ incidents, label }: IncidentRowsProps): JSX.Eleme
 
 function Row({ incident }: { readonly incident: Incident }): JSX.Element {
   const { id, impact, cause, since, healedAt, acknowledged } = incident;
-  const detail = [healedAt === undefined ? undefined : `Lasted ${incidentTimes(incident)}`, impact ?? cause];
+  const detail = [
+    healedAt === undefined ? undefined : `Lasted ${formatIncidentPeriod(incident)}`,
+    impact ?? cause,
+  ];
   const lastedMs = (healedAt === undefined ? Date.now() : Date.parse(healedAt)) - Date.parse(since);
   return (
     <li>
       <Badge {...incidentState(incident)} />
       <a class="name" href={linkTo(["incidents", id])}>
-        <LocalText>{incidentTitle(incident)}</LocalText>
+        <LocalTimeText>{incidentTitle(incident)}</LocalTimeText>
       </a>
       <span class="more">
-        <LocalText>{detail.filter(Boolean).join(" · ")}</LocalText>
+        <LocalTimeText>{detail.filter(Boolean).join(" · ")}</LocalTimeText>
       </span>
       <small>
         {acknowledged !== undefined && "Acknowledged · "}
-        {shownAge(lastedMs)}
+        {formatAge(lastedMs)}
       </small>
     </li>
   );

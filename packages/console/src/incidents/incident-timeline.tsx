@@ -1,24 +1,24 @@
 /** The events of an incident, oldest first. */
 import type { IncidentEvent } from "@holdfast/protocol";
-import { errorText, Icon, Name, Section, StateMark } from "@holdfast/ui";
+import { errorText, Icon, UserText, Section, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { Moment } from "../parts/names.tsx";
-import { Problem } from "../parts/use-work.tsx";
-import { LocalText } from "./incident-state.tsx";
+import { useFetch } from "../frame/use-answer.ts";
+import { Timestamp } from "../parts/names.tsx";
+import { ErrorMessage } from "../parts/use-work.tsx";
+import { LocalTimeText } from "./incident-state.tsx";
 
 const ICONS: Readonly<Record<IncidentEvent["kind"], JSX.Element>> = {
   release: <Icon name="rocket" />,
-  started: <StateMark mark="fail" />,
+  started: <StatusIcon mark="fail" />,
   detected: <Icon name="siren" />,
-  severity: <StateMark mark="warn" />,
+  severity: <StatusIcon mark="warn" />,
   alert: <Icon name="bell" />,
   acknowledged: <Icon name="approval" />,
   unacknowledged: <Icon name="retry" />,
   action: <Icon name="terminal" />,
-  resolved: <StateMark mark="done" />,
+  resolved: <StatusIcon mark="done" />,
 };
 
 type IncidentTimelineProps = {
@@ -29,18 +29,18 @@ type IncidentTimelineProps = {
 
 export function IncidentTimeline({ id, checkedAt }: IncidentTimelineProps): JSX.Element {
   const { admin } = useSession();
-  const { value, error, at = 0 } = useAnswer(() => admin.incident(id), [id, checkedAt]);
+  const { value, error, at = 0 } = useFetch(() => admin.incident(id), [id, checkedAt]);
   return (
     <Section title="Timeline">
-      {error !== undefined && <Problem text={errorText(error)} />}
+      {error !== undefined && <ErrorMessage text={errorText(error)} />}
       <ol class="card events">
         {value?.timeline.map((event, index) => (
           <li key={index}>
             {ICONS[event.kind]}
-            <LocalText>{event.text}</LocalText>
+            <LocalTimeText>{event.text}</LocalTimeText>
             <small>
-              <Moment at={event.at} now={at} />
-              {event.by !== undefined && <Name>{` · ${event.by}`}</Name>}
+              <Timestamp at={event.at} now={at} />
+              {event.by !== undefined && <UserText>{` · ${event.by}`}</UserText>}
             </small>
           </li>
         ))}

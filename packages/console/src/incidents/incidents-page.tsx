@@ -2,25 +2,25 @@
 import { EmptyState, errorText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, unanswered } from "../frame/page.tsx";
-import { Problem } from "../parts/use-work.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
+import { ErrorMessage } from "../parts/use-work.tsx";
 import { IncidentRows } from "./incident-rows.tsx";
-import { LocalText } from "./incident-state.tsx";
+import { LocalTimeText } from "./incident-state.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
 export function IncidentsPage(): JSX.Element {
-  const answer = useIncidents();
-  const { value, error } = answer;
+  const response = useIncidents();
+  const { value, error } = response;
   if (value === undefined)
-    return unanswered(answer, { title: "Incidents", failed: "Could not load incidents" });
+    return placeholderPage(response, { title: "Incidents", failed: "Could not load incidents" });
   const { headline, open, healed } = value;
   return (
     <Page
       title="Incidents"
-      summary={<LocalText>{headline}</LocalText>}
+      summary={<LocalTimeText>{headline}</LocalTimeText>}
       same={{ cli: ["incidents", "--all"], path: "/incidents" }}
     >
-      {error !== undefined && <Problem text={`${errorText(error)} This page may be out of date.`} />}
+      {error !== undefined && <ErrorMessage text={`${errorText(error)} This page may be out of date.`} />}
       {open.length > 0 ? (
         <IncidentRows label="Open incidents" incidents={open} />
       ) : (

@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER, launch } from "../../../ui/src/testing/browser.ts";
 import { press, summary } from "../../../ui/src/testing/tabs.ts";
-import { badMorning } from "../testing/bad-morning.ts";
+import { startOutageScenario } from "../testing/bad-morning.ts";
 
 test(
   "the bad morning has five incidents and a poisoned order; five alerts are sent, and one is urgent",
@@ -23,7 +23,7 @@ test(
     await new Promise((listening) => receiver.listen(0, "127.0.0.1", listening));
     opened.defer(() => void receiver.close());
     const webhook = `http://127.0.0.1:${receiver.address().port}/secret-path`;
-    const { holdfast, deployments } = await badMorning(opened, { "incidents.webhook": webhook });
+    const { holdfast, deployments } = await startOutageScenario(opened, { "incidents.webhook": webhook });
     // The test machine's own disk may also raise an incident.
     const ofShop = (all) => all.filter(({ service }) => service !== undefined);
     const names = (all) => ofShop(all).map(({ severity, kind, service }) => `${severity} ${kind} ${service}`);

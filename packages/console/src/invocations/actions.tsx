@@ -1,81 +1,84 @@
 /** The actions that an operator can take on an invocation. Irreversible actions ask for confirmation. */
 import type { InvocationAction, InvocationActionResponse, InvocationDetail } from "@holdfast/client";
 import { ACTION_NAMES, actionInfo, type ActionOffer } from "@holdfast/protocol";
-import { errorText, Question } from "@holdfast/ui";
+import { errorText, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { typedJson } from "../forms/typed-json.ts";
-import { useIdentity, useMay, useSession, withReason } from "../frame/session.ts";
-import { textOf } from "../parts/value-text.ts";
-import type { Restart } from "./run-again.tsx";
+import { parseJsonInput } from "../forms/typed-json.ts";
+import { useIdentity, useHasRole, useSession, withReason } from "../frame/session.ts";
+import { formatJson } from "../parts/value-text.ts";
+import type { RestartRequest } from "./run-again.tsx";
 
-type Offer = ActionOffer & { readonly action: InvocationAction };
+type ActionSpec = ActionOffer & { readonly action: InvocationAction };
 
-const OFFERS: readonly Offer[] = ACTION_NAMES.flatMap((action) =>
+const OFFERS: readonly ActionSpec[] = ACTION_NAMES.flatMap((action) =>
   actionInfo(action).offers.map((offer) => ({ ...offer, action })),
-).toSorted((a, b) => placeOf(a) - placeOf(b));
+).toSorted((a, b) => sortRank(a) - sortRank(b));
 
 /** Returns an action's sort position, from the most likely action to the last resort. */
-function placeOf({ look, question }: ActionOffer): number {
+function sortRank({ look, question }: ActionOffer): number {
   if (look !== undefined) return look === "main" ? 0 : 4;
   return question === undefined ? 1 : question.inputs === undefined ? 3 : 2;
 }
 
-function said({ done }: Offer, { outcome, reason }: InvocationActionResponse): string {
+function resultText({ done }: ActionSpec, { outcome, reason }: InvocationActionResponse): string {
   if (outcome === "unchanged") return "No change was needed.";
   if (outcome === "requested") return "Requested. The action takes effect at the handler's next wait.";
   return reason === undefined ? done : `${done} (${reason})`;
 }
 
 /** Converts the inputs of a dialog to request fields. Empty inputs are omitted. */
-function fieldsOf({ action }: Offer, typed: Readonly<Record<string, string>>): Record<string, unknown> {
+function requestFields(
+  { action }: ActionSpec,
+  typed: Readonly<Record<string, string>>,
+): Record<string, unknown> {
   const fields: Record<string, unknown> = {};
   for (const [name, text] of Object.entries(typed)) {
     const kind = actionInfo(action).fields[name]?.kind;
     if (text !== "")
-      fields[name] = kind === "value" || kind === "count" || kind === "flag" ? jsonOf(text) : text;
+      fields[name] = kind === "value" || kind === "count" || kind === "flag" ? parseJsonField(text) : text;
   }
   return fields;
 }
 
-export function jsonOf(text: string): unknown {
+export function parseJsonField(text: string): unknown {
   try {
     JSON.parse(text);
   } catch {
     throw new Error(`${text} is not valid JSON. Strings need double quotes. Nothing was changed.`);
   }
-  return typedJson(text);
+  return parseJsonInput(text);
 }
 
-const FROM_FAILED: Restart = { title: "Restart from the failed step?", fromCommand: "failed" };
-const FROM_STOP: Restart = { title: "Restart where the invocation stopped?", fromCommand: "failed" };
-const REREADING: Restart = {
+const FROM_FAILED: RestartRequest = { title: "Restart from the failed step?", fromCommand: "failed" };
+const FROM_STOP: RestartRequest = { title: "Restart where the invocation stopped?", fromCommand: "failed" };
+const REREADING: RestartRequest = {
   title: "Restart with the current state?",
   fromCommand: "failed",
   choices: { rereadState: true },
 };
-const FROM_INPUT: Restart = { title: "Restart from the beginning?", fromCommand: 0 };
+const FROM_INPUT: RestartRequest = { title: "Restart from the beginning?", fromCommand: 0 };
 
 type ActionsProps = {
   readonly detail: InvocationDetail;
   readonly onDone: () => void;
-  readonly onRestart: (restart: Restart) => void;
+  readonly onRestart: (restart: RestartRequest) => void;
 };
 
-export function Actions(props: ActionsProps): JSX.Element {
+export function InvocationActions(props: ActionsProps): JSX.Element {
   const identity = useIdentity();
-  if (useMay("operator")) return <Offers {...props} />;
+  if (useHasRole("operator")) return <ActionButtons {...props} />;
   return <p class="lead">{identity !== undefined && `The ${identity.role} role has read-only access.`}</p>;
 }
 
-function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
+function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
   const { admin } = useSession();
   const [message, setMessage] = useState("");
-  const [asked, setAsked] = useState<Offer>();
+  const [requested, setAsked] = useState<ActionSpec>();
   const [isBusy, setIsBusy] = useState(false);
   const [typed, setTyped] = useState<Readonly<Record<string, string>>>({});
-  const isAdmin = useMay("admin");
+  const isAdmin = useHasRole("admin");
   const offers = OFFERS.filter(
     ({ action, statuses, when }) =>
       statuses.includes(detail.status) &&
@@ -83,11 +86,13 @@ function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
       (isAdmin || actionInfo(action).role !== "admin"),
   );
 
-  const perform = async (offer: Offer, reason = ""): Promise<void> => {
+  const perform = async (offer: ActionSpec, reason = ""): Promise<void> => {
     setIsBusy(true);
     try {
       const { invocations } = withReason(admin, reason);
-      setMessage(said(offer, await invocations.act(detail.id, offer.action, fieldsOf(offer, typed))));
+      setMessage(
+        resultText(offer, await invocations.act(detail.id, offer.action, requestFields(offer, typed))),
+      );
     } catch (error) {
       setMessage(errorText(error));
     } finally {
@@ -109,31 +114,31 @@ function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
       ))}
       <Restarts detail={detail} onRestart={onRestart} />
       <span role="status">{message}</span>
-      {asked?.question !== undefined && (
-        <Question
-          {...asked.question}
+      {requested?.question !== undefined && (
+        <ConfirmDialog
+          {...requested.question}
           isFinal
           takesReason
-          onYes={(reason) => void perform(asked, reason)}
+          onYes={(reason) => void perform(requested, reason)}
           onEnd={() => {
             setAsked(undefined);
             setTyped({});
           }}
         >
-          <p>{asked.question.text}</p>
-          {Object.entries(asked.question.inputs ?? {}).map(([name, label]) => (
+          <p>{requested.question.text}</p>
+          {Object.entries(requested.question.inputs ?? {}).map(([name, label]) => (
             <label key={name} class="why-field">
               {label}
               <input
                 name={name}
-                required={actionInfo(asked.action).fields[name]?.isRequired === true}
+                required={actionInfo(requested.action).fields[name]?.isRequired === true}
                 autocomplete="off"
                 spellcheck={false}
                 onInput={({ currentTarget }) => setTyped({ ...typed, [name]: currentTarget.value })}
               />
             </label>
           ))}
-        </Question>
+        </ConfirmDialog>
       )}
     </div>
   );
@@ -146,10 +151,10 @@ function Restarts({
 }: Omit<ActionsProps, "onDone">): JSX.Element | null {
   if (status !== "completed" || !journalKept) return null;
   const json = journal[0]?.value?.json;
-  const editing: Restart = {
+  const editing: RestartRequest = {
     title: "Restart with a different input?",
     fromCommand: result === "failure" ? "failed" : 0,
-    input: textOf(json),
+    input: formatJson(json),
   };
   return (
     <>

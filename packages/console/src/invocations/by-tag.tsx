@@ -2,30 +2,30 @@
  * Counts the listed invocations by tag. The count runs only when the user asks for it, because the server has to read every
  * matching invocation.
  */
-import { BY_TAG, parseTagFilter } from "@holdfast/protocol";
+import { TAG_GROUP_PREFIX, parseTagFilter } from "@holdfast/protocol";
 import { errorText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
 import { TagCounts } from "../parts/tags.tsx";
-import { filterOf, type Filters } from "./list-query.ts";
+import { toApiFilter, type ListFilters } from "./list-query.ts";
 
 const VALUES_SHOWN = 20;
 
-type ByTagProps = { readonly names: readonly string[]; readonly filters: Filters };
+type CountsByTagProps = { readonly names: readonly string[]; readonly filters: ListFilters };
 
-export function ByTag({ names, filters }: ByTagProps): JSX.Element | null {
+export function CountsByTag({ names, filters }: CountsByTagProps): JSX.Element | null {
   const { admin } = useSession();
-  const asked = JSON.stringify(filters);
+  const requested = JSON.stringify(filters);
   const [shown, setShown] = useState<{ readonly asked: string; readonly what: JSX.Element | string }>();
   if (names.length === 0) return null;
 
   const count = async (name: string): Promise<void> => {
-    const counting = { asked, what: "Counting…" };
+    const counting = { asked: requested, what: "Counting…" };
     setShown(counting);
     const what = await admin.invocations
-      .count(`${BY_TAG}${name}`, filterOf(filters, Date.now()))
+      .count(`${TAG_GROUP_PREFIX}${name}`, toApiFilter(filters, Date.now()))
       .then(({ distinct = 0, items }) => {
         const top = items.flatMap(({ value, count }) => (value === undefined ? [] : { value, count }));
         const values = { distinct, top: top.slice(0, VALUES_SHOWN) };
@@ -38,7 +38,7 @@ export function ByTag({ names, filters }: ByTagProps): JSX.Element | null {
           />
         );
       }, errorText);
-    setShown((last) => (last === counting ? { asked, what } : last));
+    setShown((last) => (last === counting ? { asked: requested, what } : last));
   };
   return (
     <p class="by-tag">
@@ -47,7 +47,7 @@ export function ByTag({ names, filters }: ByTagProps): JSX.Element | null {
           <button onClick={() => void count(name)}>Count by {name}</button>{" "}
         </>
       ))}
-      <span role="status">{shown?.asked === asked && shown.what}</span>
+      <span role="status">{shown?.asked === requested && shown.what}</span>
     </p>
   );
 }

@@ -1,28 +1,28 @@
 /** Shows all invocations that belong to one call, from the topmost caller down, on a common timeline. */
-import { counted, type CallTree as Tree, type CallTreeNode } from "@holdfast/protocol";
+import { countNoun, type CallTree as Tree, type CallTreeNode } from "@holdfast/protocol";
 import {
   Badge,
   errorText,
   Icon,
   linkTo,
-  Name,
-  shownCount,
-  shownDuration,
+  UserText,
+  formatCount,
+  formatElapsed,
   Timeline,
-  Track,
-  type Fill,
-  type Mark,
-  type Scale,
-  type Span,
+  TimelineTrack,
+  type BarFill,
+  type StatusIconName,
+  type TimeScale,
+  type TimelineSpan,
 } from "@holdfast/ui";
 import { Fragment, type JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { stateOf } from "../parts/invocation-state.ts";
-import { Target } from "../parts/names.tsx";
-import { Problem } from "../parts/use-work.tsx";
+import { useFetch } from "../frame/use-answer.ts";
+import { invocationState } from "../parts/invocation-state.ts";
+import { TargetLabel } from "../parts/names.tsx";
+import { ErrorMessage } from "../parts/use-work.tsx";
 
 const EVERY_MS = 1_000;
 /** A tree of completed invocations changes only when its invocations are restarted or purged. */
@@ -30,7 +30,7 @@ const COMPLETE_EVERY_MS = 60_000;
 /** Deeper nodes have the same indentation, so that their names stay visible. */
 const INDENT_MAX = 8;
 
-const FILLS: Readonly<Partial<Record<Mark, Fill>>> = {
+const FILLS: Readonly<Partial<Record<StatusIconName, BarFill>>> = {
   done: "done",
   run: "run",
   fail: "stop",
@@ -49,14 +49,14 @@ export function CallTree({ id }: { readonly id: string }): JSX.Element {
     value: tree,
     error,
     at: now = 0,
-  } = useAnswer(
+  } = useFetch(
     () => admin.invocations.tree(id),
     [id, String(isComplete)],
     isComplete ? COMPLETE_EVERY_MS : EVERY_MS,
   );
   useEffect(() => setIsComplete(tree?.nodes.every(({ status }) => status === "completed") ?? false), [tree]);
   const [collapsed, setCollapsed] = useState<ReadonlySet<string>>(new Set());
-  const problem = <Problem text={error === undefined ? undefined : errorText(error)} />;
+  const problem = <ErrorMessage text={error === undefined ? undefined : errorText(error)} />;
   if (tree === undefined) return problem;
   const { nodes } = tree;
   const from = Math.min(...nodes.map(({ createdAt }) => Date.parse(createdAt)));
@@ -97,21 +97,21 @@ export function CallTree({ id }: { readonly id: string }): JSX.Element {
 
 /** Counts the invocations by status, and says what lies above the tree. */
 function Counts({ tree: { nodes, isTruncated, caller } }: { readonly tree: Tree }): JSX.Element {
-  const states = Map.groupBy(nodes, (node) => stateOf(node).word);
+  const states = Map.groupBy(nodes, (node) => invocationState(node).word);
   return (
     <p class="tree-counts">
       <span>
         {isTruncated
-          ? `Showing ${shownCount(nodes.length)} invocations of a larger tree`
-          : counted(nodes.length, "invocation")}
+          ? `Showing ${formatCount(nodes.length)} invocations of a larger tree`
+          : countNoun(nodes.length, "invocation")}
       </span>
       {[...states].map(
         ([word, group]) =>
           group[0] && (
             <Badge
               key={word}
-              {...stateOf(group[0])}
-              word={`${shownCount(group.length)} ${word.toLowerCase()}`}
+              {...invocationState(group[0])}
+              word={`${formatCount(group.length)} ${word.toLowerCase()}`}
             />
           ),
       )}
@@ -138,7 +138,7 @@ function visibleNodes(
 
 type NodeProps = {
   readonly node: CallTreeNode;
-  readonly scale: Scale;
+  readonly scale: TimeScale;
   readonly now: number;
   /** Undefined if the node has no children. */
   readonly isExpanded: boolean | undefined;
@@ -147,12 +147,12 @@ type NodeProps = {
 
 function Node({ node, scale, now, isExpanded, onToggle }: NodeProps): JSX.Element {
   const { id, target, depth, via, failure, createdAt, startedAt, completedAt } = node;
-  const state = stateOf(node);
+  const state = invocationState(node);
   const created = Date.parse(createdAt);
   const [started, ended] = [startedAt, completedAt].map((at) =>
     at === undefined ? undefined : Date.parse(at),
   );
-  const own: Span = { from: started ?? created, to: ended, fill: FILLS[state.mark] ?? "sleep" };
+  const own: TimelineSpan = { from: started ?? created, to: ended, fill: FILLS[state.mark] ?? "sleep" };
   const waited = own.from - created > (scale.to - scale.from) / 100;
   return (
     <>
@@ -169,20 +169,23 @@ function Node({ node, scale, now, isExpanded, onToggle }: NodeProps): JSX.Elemen
         )}
         <span class="what">
           <a class="name" href={linkTo(["invocations", id])}>
-            <Target of={node} />
+            <TargetLabel of={node} />
           </a>
           {via === "send" && <em class="soft">send</em>}
           {failure !== undefined && (
             <small title={failure}>
-              <Name>{failure}</Name>
+              <UserText>{failure}</UserText>
             </small>
           )}
         </span>
         <Badge {...state} />
       </span>
-      <Track scale={scale} spans={waited ? [{ from: created, to: own.from, fill: "queue" }, own] : [own]} />
+      <TimelineTrack
+        scale={scale}
+        spans={waited ? [{ from: created, to: own.from, fill: "queue" }, own] : [own]}
+      />
       <span class="took">
-        {ended === undefined ? `${shownDuration(now - created)} so far` : shownDuration(ended - created)}
+        {ended === undefined ? `${formatElapsed(now - created)} so far` : formatElapsed(ended - created)}
       </span>
     </>
   );
@@ -201,9 +204,9 @@ function Omitted({ node }: { readonly node: CallTreeNode }): JSX.Element | null 
   } = node;
   const hasMore = moreChildren > 0 || hasUncountedChildren;
   const notes = [
-    notRetained > 0 && `${counted(notRetained, "call is", "calls are")} no longer retained`,
+    notRetained > 0 && `${countNoun(notRetained, "call is", "calls are")} no longer retained`,
     sharedChildren > 0 &&
-      `${counted(sharedChildren, "shared call appears", "shared calls appear")} under another caller`,
+      `${countNoun(sharedChildren, "shared call appears", "shared calls appear")} under another caller`,
     journalKept === false && "The journal is no longer retained, so any calls are unknown",
   ].filter(Boolean);
   if (!hasMore && notes.length === 0) return null;
@@ -212,7 +215,7 @@ function Omitted({ node }: { readonly node: CallTreeNode }): JSX.Element | null 
       <span class="node" style={{ "--depth": Math.min(depth + 1, INDENT_MAX) }}>
         {hasMore && (
           <a href={linkTo(["invocations"], { caller: id })}>
-            {hasUncountedChildren ? "More calls" : counted(moreChildren, "more call")}
+            {hasUncountedChildren ? "More calls" : countNoun(moreChildren, "more call")}
           </a>
         )}
         {notes.join(" · ")}

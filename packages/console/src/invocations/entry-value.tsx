@@ -5,20 +5,20 @@ import { useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
-import { Problem, useWork } from "../parts/use-work.tsx";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
 
 /** The maximum size of a value that is shown in full. A browser takes seconds to lay out a larger value. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
-type EntryValueProps = {
+type JournalValueProps = {
   readonly label: string;
   readonly value: ValuePreview;
   readonly entry: { readonly id: string; readonly index: number };
 };
 
-export function EntryValue({ label, value, entry: { id, index } }: EntryValueProps): JSX.Element {
+export function JournalValue({ label, value, entry: { id, index } }: JournalValueProps): JSX.Element {
   const { admin } = useSession();
-  const { isBusy, problem, perform } = useWork();
+  const { isBusy, problem, perform } = useAsyncAction();
   const [whole, setWhole] = useState<ValuePreview>();
   const isText = value.base64 === undefined;
   const read = async (): Promise<void> => {
@@ -47,7 +47,7 @@ export function EntryValue({ label, value, entry: { id, index } }: EntryValuePro
           <button disabled={isBusy} onClick={() => void perform(save)}>
             Download
           </button>
-          <Problem text={problem} />
+          <ErrorMessage text={problem} />
         </div>
       )}
     </>

@@ -2,21 +2,21 @@
 import {
   formatTagFilter,
   INVOCATION_FILTERS,
-  INVOCATION_REASONS,
+  WAIT_REASONS,
   INVOCATION_STATUSES,
   parseTagFilter,
   splitTag,
-  tagTexts,
+  formatTags,
   type FilterKind,
   type FilterName,
 } from "@holdfast/protocol";
-import { fieldOf, Form, Name } from "@holdfast/ui";
+import { fieldValue, Form, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { waitState } from "../parts/invocation-state.ts";
-import { findField } from "./list-keys.tsx";
-import { checkedFilter, type Filters } from "./list-query.ts";
+import { searchFieldProps } from "./list-keys.tsx";
+import { validateFilter, type ListFilters } from "./list-query.ts";
 
 /** The label of each chip, as in "Service payments". */
 const LABELS: Readonly<Record<FilterName, string>> = {
@@ -43,7 +43,7 @@ const LABELS: Readonly<Record<FilterName, string>> = {
 const OFFERED = (Object.keys(LABELS) as FilterName[]).filter((name) => name !== "ids");
 const CHOICES: Readonly<Partial<Record<FilterKind, readonly string[]>>> = {
   statuses: INVOCATION_STATUSES,
-  reasons: INVOCATION_REASONS,
+  reasons: WAIT_REASONS,
   result: ["success", "failure"],
 };
 
@@ -54,14 +54,15 @@ const EXAMPLES: Readonly<Partial<Record<FilterKind, string>>> = {
 };
 
 type FilterBarProps = {
-  readonly filters: Filters;
+  readonly filters: ListFilters;
   readonly services: readonly string[];
-  readonly onChange: (filters: Filters) => void;
+  readonly onChange: (filters: ListFilters) => void;
 };
 
 export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.Element {
   const chosen = Object.entries(filters) as Array<[FilterName, string]>;
-  const without = (name: FilterName): Filters => Object.fromEntries(chosen.filter(([each]) => each !== name));
+  const without = (name: FilterName): ListFilters =>
+    Object.fromEntries(chosen.filter(([each]) => each !== name));
   return (
     <div class="filters">
       {chosen.length > 0 && (
@@ -71,7 +72,7 @@ export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.
               <span>
                 {LABELS[name]}{" "}
                 <b>
-                  <Name>{wordsFor(name, value).join(", ")}</Name>
+                  <UserText>{filterLabels(name, value).join(", ")}</UserText>
                 </b>
               </span>
               <button aria-label={`Remove filter: ${LABELS[name]}`} onClick={() => onChange(without(name))}>
@@ -81,40 +82,40 @@ export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.
           ))}
         </ul>
       )}
-      <Find onFind={(found) => onChange({ ...without("key"), ...found })} />
+      <SearchField onFind={(found) => onChange({ ...without("key"), ...found })} />
       <AddFilter services={services} onAdd={(name, value) => onChange(withFilter(filters, name, value))} />
     </div>
   );
 }
 
 /** Adds a filter, replacing its previous value. A tag filter replaces only the tag with the same name. */
-function withFilter(filters: Filters, name: FilterName, value: string): Filters {
+function withFilter(filters: ListFilters, name: FilterName, value: string): ListFilters {
   const tag = name === "tags" ? splitTag(value) : undefined;
   if (tag === undefined) return { ...filters, [name]: value };
   return { ...filters, tags: formatTagFilter({ ...parseTagFilter(filters.tags ?? ""), [tag[0]]: tag[1] }) };
 }
 
-function wordsFor(name: FilterName, value: string): readonly string[] {
+function filterLabels(name: FilterName, value: string): readonly string[] {
   const tags = name === "tags" ? parseTagFilter(value) : undefined;
-  return tags === undefined ? value.split(",").map((each) => wordFor(name, each)) : tagTexts(tags);
+  return tags === undefined ? value.split(",").map((each) => valueLabel(name, each)) : formatTags(tags);
 }
 
 /** Returns a filter value as the list displays it. */
-function wordFor(name: FilterName, value: string): string {
-  const reason = name === "reason" ? INVOCATION_REASONS.find((each) => each === value) : undefined;
+function valueLabel(name: FilterName, value: string): string {
+  const reason = name === "reason" ? WAIT_REASONS.find((each) => each === value) : undefined;
   return reason === undefined ? value : waitState(reason).word;
 }
 
-function Find({ onFind }: { readonly onFind: (found: Filters) => void }): JSX.Element {
+function SearchField({ onFind }: { readonly onFind: (found: ListFilters) => void }): JSX.Element {
   const submit = (event: SubmitEvent): void => {
-    const text = fieldOf(event, "text");
+    const text = fieldValue(event, "text");
     if (text !== "") onFind(text.startsWith("inv_") ? { idPrefix: text } : { key: text });
     (event.target as HTMLFormElement).reset();
   };
   return (
     <Form onSubmit={submit} role="search">
       <input
-        {...findField}
+        {...searchFieldProps}
         name="text"
         type="search"
         aria-label="Search by ID or key"
@@ -139,8 +140,8 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
   const choices = CHOICES[kind];
 
   const submit = (event: SubmitEvent): void => {
-    const value = fieldOf(event, "value");
-    const wrong = checkedFilter(name, value, Date.now());
+    const value = fieldValue(event, "value");
+    const wrong = validateFilter(name, value, Date.now());
     setProblem(wrong);
     if (wrong !== undefined) return;
     onAdd(name, value);
@@ -180,7 +181,7 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
         <select key={name} name="value" aria-label={LABELS[name]}>
           {choices.map((choice) => (
             <option key={choice} value={choice}>
-              {wordFor(name, choice)}
+              {valueLabel(name, choice)}
             </option>
           ))}
         </select>

@@ -2,14 +2,14 @@
 import type { InvocationSummary, Page as ListPage } from "@holdfast/client";
 import {
   INVOCATION_SORTS,
-  counted,
-  inOneLine,
+  countNoun,
+  toSingleLine,
   parseTagFilter,
-  shortText,
-  shownLine,
+  truncateText,
+  formatLine,
   tagColumns,
-  tagOf,
-  usualDirection,
+  getTag,
+  defaultSortDirection,
   type InvocationSort,
 } from "@holdfast/protocol";
 import {
@@ -18,41 +18,41 @@ import {
   errorText,
   goTo,
   linkTo,
-  Sentence,
-  shownDuration,
-  shownMoment,
+  MessageText,
+  formatElapsed,
+  formatTime,
 } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Page } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer, type Answer } from "../frame/use-answer.ts";
-import { useBulk } from "../parts/bulk.tsx";
-import { stateOf } from "../parts/invocation-state.ts";
-import { Moment, shortIds, Target } from "../parts/names.tsx";
-import { sentenceOf } from "../parts/sentence.ts";
+import { useFetch, type FetchState } from "../frame/use-answer.ts";
+import { useBulkAction } from "../parts/bulk.tsx";
+import { invocationState } from "../parts/invocation-state.ts";
+import { Timestamp, shortIds, TargetLabel } from "../parts/names.tsx";
+import { statusText } from "../parts/sentence.ts";
 import { TagLink } from "../parts/tags.tsx";
-import { Problem } from "../parts/use-work.tsx";
-import { ByTag } from "./by-tag.tsx";
+import { ErrorMessage } from "../parts/use-work.tsx";
+import { CountsByTag } from "./by-tag.tsx";
 import { FilterBar } from "./filter-bar.tsx";
-import { ListKeys } from "./list-keys.tsx";
+import { ListShortcuts } from "./list-keys.tsx";
 import {
-  apiPath,
-  cliWords,
-  filterOf,
-  optionsOf,
+  listApiPath,
+  listCliArgs,
+  toApiFilter,
+  toListOptions,
   readListQuery,
   writeListQuery,
-  type Filters,
+  type ListFilters,
   type ListQuery,
 } from "./list-query.ts";
-import { sqlOf } from "./list-sql.ts";
-import { Views } from "./saved-views.tsx";
-import { SelectionBar, type Selection } from "./selection-bar.tsx";
+import { listQueryToSql } from "./list-sql.ts";
+import { SavedViews } from "./saved-views.tsx";
+import { SelectionBar, type RowSelection } from "./selection-bar.tsx";
 
 const PATH = ["invocations"];
-const NONE: Selection = new Set();
+const NONE: RowSelection = new Set();
 const SORT_NAMES: Readonly<Record<InvocationSort, string>> = {
   created: "Created",
   duration: "Duration",
@@ -78,18 +78,18 @@ const DIRECTION_NAMES = {
 function useInvocations(list: ListQuery) {
   const { admin } = useSession();
   const { filters, sort } = list;
-  const asked = JSON.stringify(list);
-  const page = useAnswer(
-    async () => ({ ...(await admin.invocations.list(optionsOf(list, Date.now()))), asked }),
-    [asked],
+  const requested = JSON.stringify(list);
+  const page = useFetch(
+    async () => ({ ...(await admin.invocations.list(toListOptions(list, Date.now()))), asked: requested }),
+    [requested],
   );
   // The previous request's rows stay visible until new ones arrive, but their cursor is not valid for the new query.
-  const nextCursor = page.value?.asked === asked ? page.value.nextCursor : undefined;
-  const byStatus = useAnswer(
-    () => admin.invocations.count("status", filterOf(filters, Date.now())),
+  const nextCursor = page.value?.asked === requested ? page.value.nextCursor : undefined;
+  const byStatus = useFetch(
+    () => admin.invocations.count("status", toApiFilter(filters, Date.now())),
     [JSON.stringify(filters)],
   );
-  const services = useAnswer(() => admin.services.list(), []);
+  const services = useFetch(() => admin.services.list(), []);
 
   const total = byStatus.value?.items
     .filter(({ status }) => (ONLY_STATUS[sort] ?? status) === status)
@@ -99,7 +99,7 @@ function useInvocations(list: ListQuery) {
     byStatus.askAgain();
   };
   const isCounting = total === undefined && byStatus.isSlow;
-  return { asked, page, nextCursor, total, isCounting, services: services.value ?? [], refresh };
+  return { asked: requested, page, nextCursor, total, isCounting, services: services.value ?? [], refresh };
 }
 
 export function InvocationList({ query }: { readonly query: Readonly<Record<string, string>> }): JSX.Element {
@@ -112,7 +112,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
   // Clear the selection when the query changes, because a selection refers either to the visible rows or to all matches of
   // the query.
   useEffect(() => setSelection(NONE), [asked]);
-  const bulk = useBulk(refresh);
+  const bulk = useBulkAction(refresh);
   // The server has accepted an action on the selection.
   useEffect(() => {
     if (bulk.jobId !== undefined) setSelection(NONE);
@@ -122,11 +122,11 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
   return (
     <Page
       title="Invocations"
-      summary={summaryOf(total, isCounting)}
+      summary={summarize(total, isCounting)}
       actions={<Refresh page={page} onRefresh={refresh} />}
-      same={{ cli: cliWords(list), path: apiPath(list, Date.now()), sql: sqlOf(list) }}
+      same={{ cli: listCliArgs(list), path: listApiPath(list, Date.now()), sql: listQueryToSql(list) }}
     >
-      <Views list={list} />
+      <SavedViews list={list} />
       <Tools>
         <FilterBar
           filters={filters}
@@ -134,9 +134,9 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
           onChange={(changed) => show({ filters: changed })}
         />
         <SortBy list={list} onSort={show} />
-        <ByTag names={tagColumns(page.value?.items ?? [])} filters={filters} />
+        <CountsByTag names={tagColumns(page.value?.items ?? [])} filters={filters} />
       </Tools>
-      {page.error !== undefined && <Problem text={errorText(page.error)} />}
+      {page.error !== undefined && <ErrorMessage text={errorText(page.error)} />}
       {page.value !== undefined && page.value.items.length > 0 && (
         <Table
           page={page.value}
@@ -153,7 +153,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
         onChange={setSelection}
         items={page.value?.items ?? []}
         total={total}
-        filter={filterOf(status === undefined ? filters : { ...filters, status }, Date.now())}
+        filter={toApiFilter(status === undefined ? filters : { ...filters, status }, Date.now())}
         bulk={bulk}
       />
       {bulk.shown}
@@ -165,7 +165,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
           nextCursor === undefined ? undefined : linkTo(PATH, writeListQuery({ ...list, cursor: nextCursor }))
         }
       />
-      <ListKeys />
+      <ListShortcuts />
     </Page>
   );
 }
@@ -193,13 +193,13 @@ function Refresh({
   page: { at, isSlow },
   onRefresh,
 }: {
-  readonly page: Answer<unknown>;
+  readonly page: FetchState<unknown>;
   readonly onRefresh: () => void;
 }): JSX.Element {
   return (
     <>
       <button onClick={onRefresh}>Refresh</button>
-      <small role="status">{isSlow ? "Loading…" : at !== undefined && `As of ${shownMoment(at, at)}`}</small>
+      <small role="status">{isSlow ? "Loading…" : at !== undefined && `As of ${formatTime(at, at)}`}</small>
     </>
   );
 }
@@ -219,12 +219,18 @@ function Tools({ children }: ToolsProps): JSX.Element {
   );
 }
 
-function summaryOf(total: number | undefined, isSlow: boolean): string {
+function summarize(total: number | undefined, isSlow: boolean): string {
   if (total === undefined) return isSlow ? "Counting invocations…" : "Loading…";
-  return counted(total, "invocation");
+  return countNoun(total, "invocation");
 }
 
-function Empty({ filters, isLater }: { readonly filters: Filters; readonly isLater: boolean }): JSX.Element {
+function Empty({
+  filters,
+  isLater,
+}: {
+  readonly filters: ListFilters;
+  readonly isLater: boolean;
+}): JSX.Element {
   if (isLater || Object.keys(filters).length > 0) {
     return (
       <EmptyState
@@ -248,8 +254,8 @@ type TableProps = {
   readonly list: ListQuery;
   readonly now: number;
   readonly onSort: (change: Pick<ListQuery, "sort" | "order">) => void;
-  readonly selection: Selection;
-  readonly onSelect: (selection: Selection) => void;
+  readonly selection: RowSelection;
+  readonly onSelect: (selection: RowSelection) => void;
 };
 
 function Table({ page: { items }, list, now, onSort, selection, onSelect }: TableProps): JSX.Element {
@@ -326,7 +332,7 @@ function SortBy({ list: { sort, order }, onSort }: Pick<TableProps, "list" | "on
           value={sort}
           onChange={({ currentTarget }) => {
             const chosen = currentTarget.value as InvocationSort;
-            onSort({ sort: chosen, order: usualDirection(chosen) });
+            onSort({ sort: chosen, order: defaultSortDirection(chosen) });
           }}
         >
           {INVOCATION_SORTS.map((each) => (
@@ -362,7 +368,9 @@ function SortedHeading({ sort, text, list, onSort }: SortedHeadingProps): JSX.El
       aria-sort={isSorted ? (isDown ? "descending" : "ascending") : undefined}
     >
       <button
-        onClick={() => onSort({ sort, order: isSorted ? (isDown ? "asc" : "desc") : usualDirection(sort) })}
+        onClick={() =>
+          onSort({ sort, order: isSorted ? (isDown ? "asc" : "desc") : defaultSortDirection(sort) })
+        }
       >
         {text}
         <span aria-hidden="true">{isSorted ? (isDown ? " ↓" : " ↑") : ""}</span>
@@ -375,7 +383,7 @@ type RowProps = {
   readonly summary: InvocationSummary;
   /** The names of the tags that have columns. */
   readonly tags: readonly string[];
-  readonly filters: Filters;
+  readonly filters: ListFilters;
   readonly shortId: string;
   readonly now: number;
   readonly isSelected: boolean;
@@ -384,15 +392,15 @@ type RowProps = {
 
 function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: RowProps): JSX.Element {
   const { id, target, createdAt, completedAt } = summary;
-  const state = stateOf(summary);
-  const note = sentenceOf(summary);
+  const state = invocationState(summary);
+  const note = statusText(summary);
   const ended = completedAt === undefined ? now : Date.parse(completedAt);
   return (
     <tr role="row">
       <td role="cell" class="choice">
         <input
           type="checkbox"
-          aria-label={`Select ${shownLine(target)}, ${shortId}`}
+          aria-label={`Select ${formatLine(target)}, ${shortId}`}
           checked={isSelected}
           onChange={() => onSelect(!isSelected)}
         />
@@ -402,11 +410,11 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
       </td>
       <td role="cell" class="of">
         <a class="name" href={linkTo([...PATH, id])}>
-          <Target of={summary} />
+          <TargetLabel of={summary} />
         </a>
       </td>
       {tags.map((name) => {
-        const value = tagOf(summary.tags, name);
+        const value = getTag(summary.tags, name);
         return (
           <td key={name} role="cell" class="tag" data-label={name}>
             {value !== undefined && (
@@ -422,17 +430,17 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
       })}
       <td role="cell" class="why wide" title={note}>
         {/* The column is narrow, and the error matters more than the number of attempts. */}
-        <Sentence>
+        <MessageText>
           {summary.reason?.kind === "retry" && summary.lastFailure !== undefined
-            ? inOneLine(shortText(summary.lastFailure.message, 500))
+            ? toSingleLine(truncateText(summary.lastFailure.message, 500))
             : note}
-        </Sentence>
+        </MessageText>
       </td>
       <td role="cell" class="number long">
-        {shownDuration(ended - Date.parse(createdAt))}
+        {formatElapsed(ended - Date.parse(createdAt))}
       </td>
       <td role="cell" class="number created">
-        <Moment at={createdAt} now={now} />
+        <Timestamp at={createdAt} now={now} />
       </td>
       <td role="cell" class="id optional">
         <code>{shortId}</code>

@@ -1,42 +1,42 @@
 /** The invocation details page. Shows why the invocation is waiting, the available actions, and its history. */
 
 import type { InvocationDetail } from "@holdfast/client";
-import { counted, isUnlimitedTime } from "@holdfast/protocol";
+import { countNoun, isUnlimitedTime } from "@holdfast/protocol";
 import {
   CopyButton,
-  Facts,
+  DetailList,
   linkTo,
-  Name,
-  Sentence,
-  shownCount,
-  shownDuration,
+  UserText,
+  MessageText,
+  formatCount,
+  formatElapsed,
   Tabs,
-  type Fact,
-  type Place,
+  type DetailRow,
+  type Route,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { AuditEntries } from "../audit/audit-page.tsx";
 import { InvocationDecisions } from "../decisions/decisions-page.tsx";
-import { PromisesAhead } from "../decisions/promises-ahead.tsx";
-import { Page, unanswered } from "../frame/page.tsx";
+import { UpcomingPromises } from "../decisions/promises-ahead.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { Blockers, SlotHolders } from "../objects/blockers.tsx";
 import { DeploymentName } from "../parts/deployment-name.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
-import { stateOf } from "../parts/invocation-state.ts";
-import { Moment, ShortId, Target } from "../parts/names.tsx";
-import { sentenceOf } from "../parts/sentence.ts";
+import { invocationState } from "../parts/invocation-state.ts";
+import { Timestamp, ShortId, TargetLabel } from "../parts/names.tsx";
+import { statusText } from "../parts/sentence.ts";
 import { TagLink } from "../parts/tags.tsx";
-import { Actions } from "./actions.tsx";
+import { InvocationActions } from "./actions.tsx";
 import { CallTree } from "./call-tree.tsx";
 import { InvocationValues } from "./invocation-values.tsx";
 import { isFailingStep } from "./journal-rows.ts";
-import { Executions, Journal } from "./journal.tsx";
-import { RunAgain, type Restart } from "./run-again.tsx";
-import { StartTime } from "./start-time.tsx";
+import { StepExecutions, Journal } from "./journal.tsx";
+import { RestartDialog, type RestartRequest } from "./run-again.tsx";
+import { RescheduleForm } from "./start-time.tsx";
 import { TimeSpent } from "./time-spent.tsx";
 
 /** The refresh interval. It is short so that the user can watch the invocation make progress. */
@@ -45,15 +45,15 @@ const AUDIT_ENTRIES_SHOWN = 10;
 
 const CRUMBS = [{ name: "Invocations", href: linkTo(["invocations"]) }];
 
-type InvocationPageProps = { readonly id: string; readonly query: Place["query"] };
+type InvocationPageProps = { readonly id: string; readonly query: Route["query"] };
 
 export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element {
   const { admin } = useSession();
-  const [restart, setRestart] = useState<Restart>();
-  const answer = useAnswer(() => admin.invocations.get(id), [id], EVERY_MS, id);
-  const { value, at = 0, askAgain } = answer;
+  const [restart, setRestart] = useState<RestartRequest>();
+  const response = useFetch(() => admin.invocations.get(id), [id], EVERY_MS, id);
+  const { value, at = 0, askAgain } = response;
   if (value === undefined)
-    return unanswered(answer, {
+    return placeholderPage(response, {
       title: id,
       heading: "Invocation",
       crumbs: CRUMBS,
@@ -64,29 +64,29 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
     <Page
       title={value.target}
       crumbs={[...CRUMBS, { name: value.service, href: linkTo(["invocations"], { service: value.service }) }]}
-      heading={<Target of={value} />}
-      state={stateOf(value)}
-      summary={<Sentence>{summaryOf(value)}</Sentence>}
+      heading={<TargetLabel of={value} />}
+      state={invocationState(value)}
+      summary={<MessageText>{summarize(value)}</MessageText>}
       same={{
         cli: ["invocations", "describe", value.id],
         path,
         sql: `SELECT "index", entry_type, name, completed, appended_at FROM sys_journal WHERE id = '${value.id}' ORDER BY "index"`,
       }}
     >
-      <Actions detail={value} onDone={askAgain} onRestart={setRestart} />
+      <InvocationActions detail={value} onDone={askAgain} onRestart={setRestart} />
       {restart !== undefined && (
-        <RunAgain detail={value} asked={restart} onClose={() => setRestart(undefined)} />
+        <RestartDialog detail={value} asked={restart} onClose={() => setRestart(undefined)} />
       )}
-      {value.status === "scheduled" && <StartTime detail={value} onDone={askAgain} />}
+      {value.status === "scheduled" && <RescheduleForm detail={value} onDone={askAgain} />}
       <Failure detail={value} />
       <InvocationValues key={value.id} detail={value} />
       <InvocationDecisions decisions={value.decisions ?? []} invocation={value} onDone={askAgain} />
       {value.blockedBy !== undefined && <Blockers by={value.blockedBy} />}
       {value.slotHolders !== undefined && <SlotHolders holders={value.slotHolders} />}
-      <Facts facts={factsOf(value, at)} />
+      <DetailList facts={detailRows(value, at)} />
       <History detail={value} now={at} showsTree={query["view"] === "tree"} onRestart={setRestart} />
-      {value.hasPromises === true && <PromisesAhead detail={value} onDone={askAgain} />}
-      <WhoDidWhat detail={value} now={at} />
+      {value.hasPromises === true && <UpcomingPromises detail={value} onDone={askAgain} />}
+      <AuditLog detail={value} now={at} />
     </Page>
   );
 }
@@ -95,7 +95,7 @@ type HistoryProps = {
   readonly detail: InvocationDetail;
   readonly now: number;
   readonly showsTree: boolean;
-  readonly onRestart: (restart: Restart) => void;
+  readonly onRestart: (restart: RestartRequest) => void;
 };
 
 /** Shows the invocation's own journal, or the call tree that it belongs to. */
@@ -124,13 +124,13 @@ function History({ detail, now, showsTree, onRestart }: HistoryProps): JSX.Eleme
   );
 }
 
-function summaryOf(detail: InvocationDetail): string {
+function summarize(detail: InvocationDetail): string {
   const { status, result, createdAt, completedAt } = detail;
-  const sentence = sentenceOf(detail);
+  const sentence = statusText(detail);
   if (status === "completed") {
-    const took = shownDuration(Date.parse(completedAt ?? createdAt) - Date.parse(createdAt));
+    const took = formatElapsed(Date.parse(completedAt ?? createdAt) - Date.parse(createdAt));
     if (detail.endedBy !== undefined)
-      return `${stateOf(detail).word} ${detail.attempt === 0 ? "before it started" : `after ${took}`}`;
+      return `${invocationState(detail).word} ${detail.attempt === 0 ? "before it started" : `after ${took}`}`;
     return result === "failure" ? `Failed after ${took}: ${sentence}` : `Succeeded after ${took}`;
   }
   return sentence === "" ? "Running" : sentence;
@@ -141,19 +141,19 @@ function Failure({ detail }: { readonly detail: InvocationDetail }): JSX.Element
   const { failure, lastFailure, status, journal } = detail;
   const shown = failure ?? (status === "completed" ? undefined : lastFailure);
   if (shown === undefined) return null;
-  if (detail.endedBy !== undefined) return <Ending detail={detail} />;
+  if (detail.endedBy !== undefined) return <TerminationError detail={detail} />;
   const step = journal.findLast((entry) => isFailingStep(entry, detail));
   return (
     <section class={failure === undefined ? "notice retry" : "notice stop"}>
       <h2>{failure === undefined ? "Last failure" : "Failure"}</h2>
       <FailureText failure={shown} />
-      {step?.executions !== undefined && <Executions step={step} />}
+      {step?.executions !== undefined && <StepExecutions step={step} />}
     </section>
   );
 }
 
 /** Shows the error of a cancelled or killed invocation. It can name a replacing call, or steps that were not undone. */
-function Ending({ detail: { failure } }: { readonly detail: InvocationDetail }): JSX.Element {
+function TerminationError({ detail: { failure } }: { readonly detail: InvocationDetail }): JSX.Element {
   return (
     <section class={failure?.hint === undefined ? "notice" : "notice retry"}>
       <h2>Returned to callers</h2>
@@ -163,7 +163,7 @@ function Ending({ detail: { failure } }: { readonly detail: InvocationDetail }):
 }
 
 /** Shows the audit log entries for the invocation. */
-function WhoDidWhat({
+function AuditLog({
   detail,
   now,
 }: {
@@ -172,7 +172,7 @@ function WhoDidWhat({
 }): JSX.Element | null {
   const { admin } = useSession();
   const { id, status, scheduledAt, restartedAs, cancelRequested } = detail;
-  const { value } = useAnswer(
+  const { value } = useFetch(
     () => admin.audit({ contains: id, limit: AUDIT_ENTRIES_SHOWN }),
     [id, status, scheduledAt, restartedAs, String(cancelRequested)],
   );
@@ -185,11 +185,11 @@ function WhoDidWhat({
   );
 }
 
-function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
+function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[] {
   const { createdAt, startedAt, completedAt, scheduledAt, attempt, deployment } = detail;
   const { invokedBy, restartedFrom, callees, service, key, scope } = detail;
   const time = (at: string | undefined): JSX.Element | undefined =>
-    at === undefined ? undefined : <Moment at={at} now={now} />;
+    at === undefined ? undefined : <Timestamp at={at} now={now} />;
   return [
     [
       "ID",
@@ -197,7 +197,7 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
         <ShortId id={detail.id} /> <CopyButton text={detail.id} />
       </span>,
     ],
-    ...Object.entries(detail.tags ?? {}).map(([name, value]): Fact => [
+    ...Object.entries(detail.tags ?? {}).map(([name, value]): DetailRow => [
       name,
       <TagLink key={name} name={name} value={value} />,
     ]),
@@ -206,7 +206,7 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
     ["Started", time(startedAt)],
     ["Deadline", time(detail.deadline)],
     ["Completed", time(completedAt)],
-    ["Attempts", attempt > 0 ? shownCount(attempt) : undefined],
+    ["Attempts", attempt > 0 ? formatCount(attempt) : undefined],
     ["Called by", invokedBy?.kind === "invocation" ? <Link id={invokedBy.id} /> : undefined],
     [
       "Schedule",
@@ -232,7 +232,7 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
       "Key",
       key === undefined ? undefined : (
         <a href={linkTo(["objects", service, key], { scope })}>
-          <Name>{key}</Name>
+          <UserText>{key}</UserText>
         </a>
       ),
     ],
@@ -257,7 +257,7 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
 }
 
 function named(text: string | undefined): JSX.Element | undefined {
-  return text === undefined ? undefined : <Name>{text}</Name>;
+  return text === undefined ? undefined : <UserText>{text}</UserText>;
 }
 
 function Called({
@@ -265,7 +265,7 @@ function Called({
 }: {
   readonly by: InvocationDetail;
 }): JSX.Element {
-  return <a href={linkTo(["invocations"], { caller: id })}>{counted(calleeCount, "invocation")}</a>;
+  return <a href={linkTo(["invocations"], { caller: id })}>{countNoun(calleeCount, "invocation")}</a>;
 }
 
 function Link({ id }: { readonly id: string }): JSX.Element {

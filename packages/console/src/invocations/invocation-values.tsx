@@ -4,9 +4,9 @@ import { errorText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
-import { EntryValue } from "./entry-value.tsx";
+import { JournalValue } from "./entry-value.tsx";
 
 export function InvocationValues({ detail }: { readonly detail: InvocationDetail }): JSX.Element {
   const { id, value, journal, journalEntries, journalKept } = detail;
@@ -16,13 +16,13 @@ export function InvocationValues({ detail }: { readonly detail: InvocationDetail
     <div class="invocation-values">
       {input !== undefined && (
         <div>
-          <EntryValue label="Input" value={input} entry={{ id, index: 0 }} />
+          <JournalValue label="Input" value={input} entry={{ id, index: 0 }} />
         </div>
       )}
       {value !== undefined && (
         <div>
           {journalKept ? (
-            <EntryValue label="Result" value={value} entry={{ id, index }} />
+            <JournalValue label="Result" value={value} entry={{ id, index }} />
           ) : (
             <StoredValue label="Result" value={value} />
           )}
@@ -35,14 +35,14 @@ export function InvocationValues({ detail }: { readonly detail: InvocationDetail
 /** Loads and shows the input, for a decision that is made away from the top of the invocation's page. */
 export function InvocationInput({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
-  const { value: page, error } = useAnswer(() => admin.invocations.journal(id, { from: 0, limit: 1 }), [id]);
+  const { value: page, error } = useFetch(() => admin.invocations.journal(id, { from: 0, limit: 1 }), [id]);
   const input = page?.items[0]?.value;
   if (input === undefined)
     return <p class="lead">{error !== undefined && `Could not load the input: ${errorText(error)}`}</p>;
   return (
     <div class="invocation-values">
       <div>
-        <EntryValue label="Input" value={input} entry={{ id, index: 0 }} />
+        <JournalValue label="Input" value={input} entry={{ id, index: 0 }} />
       </div>
     </div>
   );

@@ -4,7 +4,7 @@
  */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import type { InvocationEvent, WaitInfo } from "@holdfast/protocol";
-import type { Fill } from "@holdfast/ui";
+import type { BarFill } from "@holdfast/ui";
 
 export type JournalRow = {
   readonly key: string;
@@ -13,7 +13,7 @@ export type JournalRow = {
   /** The kind of row, such as "step". */
   readonly what: string;
   readonly name?: string;
-  readonly fill: Fill;
+  readonly fill: BarFill;
   /** True if the outcome is a failure. The handler may have caught it. */
   readonly hasFailed?: boolean;
   /** Set instead of `hasFailed` if the invocation or the callee was cancelled or killed. */
@@ -31,7 +31,7 @@ export type JournalRow = {
   readonly event?: InvocationEvent;
 };
 
-const WORDS: Readonly<Record<string, readonly [what: string, fill: Fill]>> = {
+const LABELS: Readonly<Record<string, readonly [what: string, fill: BarFill]>> = {
   Input: ["input", "done"],
   Output: ["result", "done"],
   Run: ["step", "done"],
@@ -49,7 +49,7 @@ const WORDS: Readonly<Record<string, readonly [what: string, fill: Fill]>> = {
   ReadList: ["read list", "done"],
 };
 
-const WAIT_FILLS: Readonly<Partial<Record<WaitInfo["kind"], Fill>>> = {
+const WAIT_FILLS: Readonly<Partial<Record<WaitInfo["kind"], BarFill>>> = {
   awakeable: "ask",
   signal: "ask",
   lock: "queue",
@@ -73,16 +73,16 @@ export function journalRows(
   const byIndex = new Map(entries.map((entry) => [entry.index, entry]));
   const rows: JournalRow[] = [];
   let attempt = 1;
-  let place = 0;
+  let position = 0;
   const events = detail.events.toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at));
   const addEventsUntil = (time: number): void => {
     for (
-      let event = events[place];
+      let event = events[position];
       event !== undefined && Date.parse(event.at) < time;
-      event = events[place]
+      event = events[position]
     ) {
-      rows.push(eventRow(event, place));
-      place += 1;
+      rows.push(eventRow(event, position));
+      position += 1;
     }
   };
   for (const entry of entries) {
@@ -120,9 +120,9 @@ function failureFields(
 
 function entryRow(entry: JournalEntryInfo): JournalRow {
   const { index, type, name, detail, at, completed, completedAt } = entry;
-  const [what, fill] = WORDS[type] ?? [wordsOf(type), "done"];
+  const [what, fill] = LABELS[type] ?? [entryTypeLabel(type), "done"];
   const from = Date.parse(at);
-  const shown = name ?? (WORDS[type] === undefined ? detail : undefined);
+  const shown = name ?? (LABELS[type] === undefined ? detail : undefined);
   return {
     key: `entry ${index}`,
     index,
@@ -143,7 +143,7 @@ export function isFailingStep(entry: JournalEntryInfo, { lastFailure }: Invocati
 }
 
 /** Only a step that succeeded on its first execution has the color of success. */
-function stepFill(entry: JournalEntryInfo, detail: InvocationDetail): Fill {
+function stepFill(entry: JournalEntryInfo, detail: InvocationDetail): BarFill {
   const { completed, stepFailures = 0, executions = 0, executionsUnknown = 0 } = entry;
   if (completed !== false)
     return stepFailures > 0 || executions + executionsUnknown > 1 ? "recovered" : "done";
@@ -152,12 +152,12 @@ function stepFill(entry: JournalEntryInfo, detail: InvocationDetail): Fill {
   return isFailing ? "retry" : "run";
 }
 
-function eventRow(event: InvocationEvent, place: number): JournalRow {
+function eventRow(event: InvocationEvent, position: number): JournalRow {
   const at = Date.parse(event.at);
   const times = event.count === undefined ? "" : ` ${event.count} times`;
   const fill = event.kind.endsWith("failed") ? "retry" : "stop";
   return {
-    key: `event ${place}`,
+    key: `event ${position}`,
     what: `${event.kind.replaceAll("-", " ")}${times}`,
     fill,
     from: at,
@@ -168,17 +168,17 @@ function eventRow(event: InvocationEvent, place: number): JournalRow {
 
 /** Returns a row for each thing that the invocation is currently waiting for, unless a command's row already shows it. */
 function waitRows({ waitingFor = [] }: InvocationDetail): readonly JournalRow[] {
-  return waitingFor.flatMap(({ kind, detail, since, entryIndex }, place) => {
+  return waitingFor.flatMap(({ kind, detail, since, entryIndex }, position) => {
     const fill = WAIT_FILLS[kind];
     if (fill === undefined || entryIndex !== undefined) return [];
     const from = Date.parse(since);
     const what = WAIT_WORDS[kind];
     const words = what === undefined ? { what: "waiting for", name: detail } : { what };
-    return [{ key: `wait ${place}`, ...words, fill, from, to: undefined }];
+    return [{ key: `wait ${position}`, ...words, fill, from, to: undefined }];
   });
 }
 
 /** Converts an entry type to its label, such as "Run" to "step" and "SetState" to "set state". */
-export function wordsOf(type: string): string {
-  return WORDS[type]?.[0] ?? type.replace(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase();
+export function entryTypeLabel(type: string): string {
+  return LABELS[type]?.[0] ?? type.replace(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase();
 }

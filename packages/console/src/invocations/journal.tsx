@@ -1,32 +1,38 @@
 /** Shows an invocation's journal as a timeline. Callees expand in place, on the same time scale. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
-import { attemptsOf, counted, executedTimes, outcomeText, shownLine } from "@holdfast/protocol";
+import {
+  attemptPeriods,
+  countNoun,
+  formatExecutionCount,
+  formatStepOutcome,
+  formatLine,
+} from "@holdfast/protocol";
 import {
   CopyButton,
   EmptyState,
   errorText,
   linkTo,
-  Name,
-  shownCount,
-  shownDuration,
+  UserText,
+  formatCount,
+  formatElapsed,
   Timeline,
-  Track,
-  type Scale,
+  TimelineTrack,
+  type TimeScale,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { FailureText } from "../parts/failure-text.tsx";
-import { Moment } from "../parts/names.tsx";
-import { textOf } from "../parts/value-text.ts";
-import { EntryValue } from "./entry-value.tsx";
+import { Timestamp } from "../parts/names.tsx";
+import { formatJson } from "../parts/value-text.ts";
+import { JournalValue } from "./entry-value.tsx";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
 import { RecordOutcome } from "./record-outcome.tsx";
-import type { Restart } from "./run-again.tsx";
+import type { RestartRequest } from "./run-again.tsx";
 import { LiveOutput, useStepOutput } from "./step-output.tsx";
-import { useEntries } from "./use-entries.ts";
+import { useJournalEntries } from "./use-entries.ts";
 
 type JournalProps = {
   readonly detail: InvocationDetail;
@@ -34,13 +40,13 @@ type JournalProps = {
   readonly onRestart: OnRestart;
 };
 
-type OnRestart = (restart: Restart) => void;
+type OnRestart = (restart: RestartRequest) => void;
 
 export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
-  const [wanted, setWanted] = useState(0);
+  const [requested, setWanted] = useState(0);
   const [edits, setEdits] = useState(0);
-  const { entries, error } = useEntries(detail, wanted, edits);
-  const mayAct = useMay("operator");
+  const { entries, error } = useJournalEntries(detail, requested, edits);
+  const mayAct = useHasRole("operator");
   const { journalEntries, journalKept, completedAt, createdAt } = detail;
   const from = Date.parse(createdAt);
   const scale = { from, to: Math.max(from + 1, completedAt === undefined ? now : Date.parse(completedAt)) };
@@ -67,9 +73,9 @@ export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
       {entries.length < journalEntries && (
         <p class="pages">
           <span>
-            {shownCount(entries.length)} of {shownCount(journalEntries)} entries
+            {formatCount(entries.length)} of {formatCount(journalEntries)} entries
           </span>
-          <button onClick={() => setWanted(Math.max(wanted, entries.length) + 1)}>Show more</button>
+          <button onClick={() => setWanted(Math.max(requested, entries.length) + 1)}>Show more</button>
           <span role="alert">{error !== undefined && errorText(error)}</span>
         </p>
       )}
@@ -77,21 +83,24 @@ export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
   );
 }
 
-type AttemptsProps = { readonly detail: InvocationDetail; readonly scale: Scale; readonly now: number };
+type AttemptsProps = { readonly detail: InvocationDetail; readonly scale: TimeScale; readonly now: number };
 
 /** Shows when the attempts ran, on the journal's time scale. */
 function Attempts({ detail, scale, now }: AttemptsProps): JSX.Element | null {
-  const attempts = attemptsOf(detail, now);
+  const attempts = attemptPeriods(detail, now);
   if (detail.breaks === undefined || attempts.length === 0) return null;
   const worked = attempts.reduce((sum, { from, to = now }) => sum + to - from, 0);
   return (
     <div class="line attempts">
       <span class="what">
         <span class="index" />
-        {counted(detail.attempt, "attempt")}
+        {countNoun(detail.attempt, "attempt")}
       </span>
-      <Track scale={scale} spans={attempts.map(({ from, to = now }) => ({ from, to, fill: "attempt" }))} />
-      <span class="took">{shownDuration(worked)}</span>
+      <TimelineTrack
+        scale={scale}
+        spans={attempts.map(({ from, to = now }) => ({ from, to, fill: "attempt" }))}
+      />
+      <span class="took">{formatElapsed(worked)}</span>
     </div>
   );
 }
@@ -99,7 +108,7 @@ function Attempts({ detail, scale, now }: AttemptsProps): JSX.Element | null {
 type RowsProps = {
   readonly detail: InvocationDetail;
   readonly entries: readonly JournalEntryInfo[];
-  readonly scale: Scale;
+  readonly scale: TimeScale;
   readonly now: number;
   /** The restart callback. Absent while the invocation is in flight, and for callees. */
   readonly onRestart?: OnRestart;
@@ -128,7 +137,7 @@ type RowProps = {
   /** The id of the invocation. */
   readonly id: string;
   readonly row: JournalRow;
-  readonly scale: Scale;
+  readonly scale: TimeScale;
   readonly now: number;
   readonly onRestart?: OnRestart;
   readonly onRecorded?: () => void;
@@ -145,20 +154,26 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
     <>
       <span class="what">
         <span class="index">{index}</span>
-        {what} {name !== undefined && <code title={shownLine(name)}>{<Name>{name}</Name>}</code>}
-        {failures !== undefined && failures > 0 && <em class="retry">failed {counted(failures, "time")}</em>}
-        {isRepeated && command !== undefined && <em class="retry">executed {executedTimes(command)}</em>}
+        {what} {name !== undefined && <code title={formatLine(name)}>{<UserText>{name}</UserText>}</code>}
+        {failures !== undefined && failures > 0 && (
+          <em class="retry">failed {countNoun(failures, "time")}</em>
+        )}
+        {isRepeated && command !== undefined && (
+          <em class="retry">executed {formatExecutionCount(command)}</em>
+        )}
         {hasFailed === true && <em class="stop">failed</em>}
         {row.endedBy !== undefined && <em>{row.endedBy === "kill" ? "killed" : "cancelled"}</em>}
         {row.wasLeft === true && <em>no result</em>}
         {command?.outcome !== undefined && (command.outcome !== "done" || command.isOutcomeRecorded) && (
-          <em class={command.outcome === "unknown" ? "retry" : undefined}>outcome: {outcomeText(command)}</em>
+          <em class={command.outcome === "unknown" ? "retry" : undefined}>
+            outcome: {formatStepOutcome(command)}
+          </em>
         )}
         {attempt !== undefined && <em>attempt {attempt}</em>}
       </span>
-      <Track scale={scale} spans={[row]} />
+      <TimelineTrack scale={scale} spans={[row]} />
       <span class="took">
-        {to === undefined ? `${shownDuration(now - from)} so far` : to > from && shownDuration(to - from)}
+        {to === undefined ? `${formatElapsed(now - from)} so far` : to > from && formatElapsed(to - from)}
       </span>
     </>
   );
@@ -166,13 +181,13 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
   return (
     <details onToggle={({ currentTarget }) => setIsOpen(currentTarget.open)}>
       <summary class="line">{line}</summary>
-      {isOpen && <Inside row={row} scale={scale} now={now} {...rest} />}
+      {isOpen && <RowDetails row={row} scale={scale} now={now} {...rest} />}
     </details>
   );
 }
 
 /** The contents of an expanded row. */
-function Inside({ id, row, scale, now, onRestart, onRecorded }: RowProps): JSX.Element {
+function RowDetails({ id, row, scale, now, onRestart, onRecorded }: RowProps): JSX.Element {
   const { command, outcome, event, from } = row;
   const failure = outcome?.failure ?? command?.failure ?? event?.failure ?? command?.lastStepFailure;
   const callee = command?.invocationId;
@@ -180,30 +195,30 @@ function Inside({ id, row, scale, now, onRestart, onRecorded }: RowProps): JSX.E
   return (
     <div class="inside">
       <p class="facts">
-        <Moment at={new Date(from).toISOString()} now={now} />
+        <Timestamp at={new Date(from).toISOString()} now={now} />
         {command !== undefined && command.attempt > 0 && <span>attempt {command.attempt}</span>}
-        {command?.callSite !== undefined && <code>{shownLine(command.callSite)}</code>}
-        {command?.detail !== undefined && <Name>{command.detail}</Name>}
+        {command?.callSite !== undefined && <code>{formatLine(command.callSite)}</code>}
+        {command?.detail !== undefined && <UserText>{command.detail}</UserText>}
         {(command?.type === "ReadList" || command?.type === "RequestEvent") && (
-          <Name>{outcome?.detail ?? ""}</Name>
+          <UserText>{outcome?.detail ?? ""}</UserText>
         )}
-        {command?.cause !== undefined && <span>by {shownLine(command.cause)}</span>}
+        {command?.cause !== undefined && <span>by {formatLine(command.cause)}</span>}
       </p>
-      {command?.executions !== undefined && <Executions step={command} />}
+      {command?.executions !== undefined && <StepExecutions step={command} />}
       {failure === undefined ? (
-        event !== undefined && <p>{shownLine(event.detail)}</p>
+        event !== undefined && <p>{formatLine(event.detail)}</p>
       ) : (
         <FailureText failure={failure} />
       )}
       {command?.value !== undefined && (
-        <EntryValue
+        <JournalValue
           label={isInput ? "Input" : "Result"}
           value={command.value}
           entry={{ id, index: command.index }}
         />
       )}
       {outcome?.value !== undefined && (
-        <EntryValue label="Result" value={outcome.value} entry={{ id, index: outcome.index }} />
+        <JournalValue label="Result" value={outcome.value} entry={{ id, index: outcome.index }} />
       )}
       {onRestart !== undefined && <Restarts row={row} onRestart={onRestart} />}
       {onRecorded !== undefined && command !== undefined && (
@@ -214,11 +229,11 @@ function Inside({ id, row, scale, now, onRestart, onRecorded }: RowProps): JSX.E
   );
 }
 
-export function Executions({ step }: { readonly step: JournalEntryInfo }): JSX.Element {
+export function StepExecutions({ step }: { readonly step: JournalEntryInfo }): JSX.Element {
   const { idempotencyKey, executionsUnknown } = step;
   return (
     <p class="executions">
-      Executed {executedTimes(step)}
+      Executed {formatExecutionCount(step)}
       {idempotencyKey !== undefined && (
         <>
           , with the idempotency key <code>{idempotencyKey}</code> <CopyButton text={idempotencyKey} />
@@ -242,9 +257,9 @@ function Restarts({
 }: RestartsProps): JSX.Element | null {
   const { commandIndex = 0, type = "" } = command ?? {};
   if (commandIndex === 0 || type === "Output") return null;
-  const step = shownLine(`${what} ${name}`);
+  const step = formatLine(`${what} ${name}`);
   const json = outcome?.value?.json;
-  const result = textOf(json);
+  const result = formatJson(json);
   return (
     <div class="actions">
       <button onClick={() => onRestart({ title: `Restart from ${step}?`, fromCommand: commandIndex - 1 })}>
@@ -273,11 +288,11 @@ function Callee({
   now,
 }: {
   readonly id: string;
-  readonly scale: Scale;
+  readonly scale: TimeScale;
   readonly now: number;
 }): JSX.Element {
   const { admin } = useSession();
-  const { value, error } = useAnswer(() => admin.invocations.get(id), [id]);
+  const { value, error } = useFetch(() => admin.invocations.get(id), [id]);
   return (
     <div class="callee">
       <a href={linkTo(["invocations", id])}>View invocation</a>

@@ -8,13 +8,13 @@ import { useLayoutEffect, useState } from "preact/hooks";
 const STORED_AS = "holdfast.keys";
 const FIND_FIELD = "find";
 
-export const findField = { id: FIND_FIELD } as const;
+export const searchFieldProps = { id: FIND_FIELD } as const;
 
 /**
  * Enables the shortcuts and shows a legend for them. Users can turn the shortcuts off, because speech input can trigger them
  * by accident.
  */
-export function ListKeys(): JSX.Element {
+export function ListShortcuts(): JSX.Element {
   const [isOn, setIsOn] = useState(() => localStorage.getItem(STORED_AS) !== "off");
   // A regular effect runs after the page is painted, and would miss a key pressed before then.
   useLayoutEffect(() => {
@@ -54,7 +54,7 @@ export function ListKeys(): JSX.Element {
 function follow(event: KeyboardEvent): void {
   if (event.ctrlKey || event.metaKey || event.altKey || isTyping() || document.querySelector("dialog[open]"))
     return;
-  if (press(event.key.toLowerCase())) event.preventDefault();
+  if (handleShortcut(event.key.toLowerCase())) event.preventDefault();
 }
 
 function isTyping(): boolean {
@@ -64,7 +64,7 @@ function isTyping(): boolean {
 }
 
 /** Handles a shortcut. Returns false if the key is not a shortcut. */
-function press(key: string): boolean {
+function handleShortcut(key: string): boolean {
   const rows = [...document.querySelectorAll<HTMLElement>(".list tbody tr")];
   const current = rows.findIndex((row) => row.contains(document.activeElement));
   if (key === "j" || key === "k") {

@@ -7,21 +7,21 @@ import {
   parseInstant,
   parseTagFilter,
   splitTag,
-  tagTexts,
+  formatTags,
   SORT_DIRECTIONS,
   type FilterInfo,
   type FilterKind,
   type FilterName,
   type InvocationSort,
   type SortDirection,
-  usualDirection,
+  defaultSortDirection,
 } from "@holdfast/protocol";
 
 /** Filter values as the user typed them. Times may be relative, as in the CLI, so that a saved link stays current. */
-export type Filters = Readonly<Partial<Record<FilterName, string>>>;
+export type ListFilters = Readonly<Partial<Record<FilterName, string>>>;
 
 export type ListQuery = {
-  readonly filters: Filters;
+  readonly filters: ListFilters;
   readonly sort: InvocationSort;
   readonly order: SortDirection;
   readonly cursor: string | undefined;
@@ -39,7 +39,7 @@ export function readListQuery(query: Readonly<Record<string, string>>): ListQuer
   return {
     filters,
     sort,
-    order: SORT_DIRECTIONS.find((order) => order === query["order"]) ?? usualDirection(sort),
+    order: SORT_DIRECTIONS.find((order) => order === query["order"]) ?? defaultSortDirection(sort),
     cursor: query["cursor"],
   };
 }
@@ -54,17 +54,17 @@ export function writeListQuery({
   return {
     ...filters,
     sort: sort === "created" ? undefined : sort,
-    order: order === usualDirection(sort) ? undefined : order,
+    order: order === defaultSortDirection(sort) ? undefined : order,
     cursor,
   };
 }
 
-export function filterOf(filters: Filters, now: number): InvocationFilter {
+export function toApiFilter(filters: ListFilters, now: number): InvocationFilter {
   const entries = Object.entries(filters) as Array<[FilterName, string]>;
   return Object.fromEntries(
     entries.map(([name, value]) => {
       const { kind } = INVOCATION_FILTERS[name];
-      if (kind === "time") return [name, timeOf(value, now) ?? value];
+      if (kind === "time") return [name, parseTime(value, now) ?? value];
       // Send an invalid tag filter as a nameless tag, which the server rejects with an explanation.
       if (kind === "tags") return [name, parseTagFilter(value) ?? { "": value }];
       return [name, LISTS.has(kind) ? value.split(",") : value];
@@ -72,15 +72,15 @@ export function filterOf(filters: Filters, now: number): InvocationFilter {
   ) as InvocationFilter;
 }
 
-export function optionsOf({ filters, sort, order, cursor }: ListQuery, now: number): ListOptions {
-  return { ...filterOf(filters, now), sort, order, ...(cursor === undefined ? {} : { cursor }) };
+export function toListOptions({ filters, sort, order, cursor }: ListQuery, now: number): ListOptions {
+  return { ...toApiFilter(filters, now), sort, order, ...(cursor === undefined ? {} : { cursor }) };
 }
 
 /** Returns the validation message for a filter value, or undefined if the value is valid. */
-export function checkedFilter(name: FilterName, value: string, now: number): string | undefined {
+export function validateFilter(name: FilterName, value: string, now: number): string | undefined {
   const { kind } = INVOCATION_FILTERS[name];
   if (value === "") return "Enter a value.";
-  if (kind === "time" && timeOf(value, now) === undefined)
+  if (kind === "time" && parseTime(value, now) === undefined)
     return `"${value}" is not a valid time. Enter a duration such as 2h, or a date.`;
   if (kind === "tags" && !splitTag(value)?.[1])
     return `"${value}" is not a valid tag. Use the form customer=ada.`;
@@ -93,43 +93,43 @@ export function checkedFilter(name: FilterName, value: string, now: number): str
  * Returns the arguments of the equivalent `holdfast invocations list` command. Returns undefined if the query combines ids
  * with other filters, which the command does not support.
  */
-export function cliWords({ filters, sort, order }: ListQuery): readonly string[] | undefined {
+export function listCliArgs({ filters, sort, order }: ListQuery): readonly string[] | undefined {
   const entries = Object.entries(filters) as Array<[FilterName, string]>;
-  const ids = entries.filter(([name]) => optionOf(name) === undefined);
+  const ids = entries.filter(([name]) => optionName(name) === undefined);
   if (ids.length > 0 && entries.length > 1) return undefined;
   return [
     "invocations",
     "list",
     ...entries.flatMap(([name, value]) => {
-      const option = optionOf(name);
+      const option = optionName(name);
       if (option === undefined) return value.split(",");
-      if (name === "tags") return tagTexts(parseTagFilter(value)).flatMap((tag) => [`--${option}`, tag]);
+      if (name === "tags") return formatTags(parseTagFilter(value)).flatMap((tag) => [`--${option}`, tag]);
       return value.startsWith("-") ? [`--${option}=${value}`] : [`--${option}`, value];
     }),
     ...(sort === "created" ? [] : ["--sort", sort]),
-    ...(order === usualDirection(sort) ? [] : ["--order", order]),
+    ...(order === defaultSortDirection(sort) ? [] : ["--order", order]),
   ];
 }
 
-function optionOf(name: FilterName): string | undefined {
+function optionName(name: FilterName): string | undefined {
   const info: FilterInfo = INVOCATION_FILTERS[name];
   return info.option;
 }
 
 /** Returns the path of the equivalent admin API request. */
-export function apiPath(query: ListQuery, now: number): string {
+export function listApiPath(query: ListQuery, now: number): string {
   const { filters, sort, order } = query;
-  const filter = Object.entries({ ...filterOf(filters, now), tags: filters.tags })
+  const filter = Object.entries({ ...toApiFilter(filters, now), tags: filters.tags })
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => [name, String(value)]);
-  const given = Object.entries(writeListQuery({ filters: {}, sort, order, cursor: undefined })).filter(
+  const provided = Object.entries(writeListQuery({ filters: {}, sort, order, cursor: undefined })).filter(
     ([, value]) => value !== undefined,
   );
-  const text = new URLSearchParams([...filter, ...given] as string[][]).toString();
+  const text = new URLSearchParams([...filter, ...provided] as string[][]).toString();
   return `/invocations${text === "" ? "" : `?${text}`}`;
 }
 
-function timeOf(value: string, now: number): string | undefined {
+function parseTime(value: string, now: number): string | undefined {
   const ago = parseDuration(value);
   if (ago !== undefined) return new Date(now - ago).toISOString();
   const instant = parseInstant(value);

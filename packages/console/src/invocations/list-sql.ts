@@ -18,20 +18,20 @@ const CONDITIONS: Readonly<Record<string, Condition>> = {
   handler: equals("target_handler_name"),
   key: equals("target_service_key"),
   scope: equals("scope"),
-  tags: tagsAre,
-  status: (value) => statusIs(value.split(",")),
-  reason: (value) => reasonIs(value.split(",")),
+  tags: tagsCondition,
+  status: (value) => statusCondition(value.split(",")),
+  reason: (value) => reasonCondition(value.split(",")),
   deployment: equals("pinned_deployment_id"),
   result: equals("completion_result"),
-  createdBefore: (value) => `created_at < ${moment(value)}`,
-  createdAfter: (value) => `created_at > ${moment(value)}`,
+  createdBefore: (value) => `created_at < ${sqlTime(value)}`,
+  createdAfter: (value) => `created_at > ${sqlTime(value)}`,
   idempotencyKey: equals("idempotency_key"),
   failureGroup: equals("failure_group"),
   caller: equals("invoked_by_id"),
 };
 
 /** Returns the statement, or undefined if these filters or this sort order have no SQL equivalent. */
-export function sqlOf({ filters, sort, order }: ListQuery): string | undefined {
+export function listQueryToSql({ filters, sort, order }: ListQuery): string | undefined {
   if (sort !== "created") return undefined;
   const conditions = Object.entries(filters).map(([name, value]) => CONDITIONS[name]?.(value));
   if (conditions.includes(undefined)) return undefined;
@@ -40,7 +40,7 @@ export function sqlOf({ filters, sort, order }: ListQuery): string | undefined {
   return `SELECT id, target, status, waiting_for, created_at FROM sys_invocation${where} ORDER BY created_at${direction} LIMIT 50`;
 }
 
-function tagsAre(text: string): string | undefined {
+function tagsCondition(text: string): string | undefined {
   const tags = Object.entries(parseTagFilter(text) ?? {});
   return (
     tags.map(([name, value]) => `tags ->> ${quoted(name)} = ${quoted(value)}`).join(" AND ") || undefined
@@ -51,7 +51,7 @@ function tagsAre(text: string): string | undefined {
  * Returns the condition for a status filter. In SQL, "pending" covers both "queued" and "ready", so the filter must include
  * both or neither.
  */
-function statusIs(statuses: readonly string[]): string | undefined {
+function statusCondition(statuses: readonly string[]): string | undefined {
   if (statuses.includes("queued") !== statuses.includes("ready")) return undefined;
   return `status IN (${statuses.map((status) => quoted(status === "queued" ? "pending" : status)).join(", ")})`;
 }
@@ -60,12 +60,12 @@ function statusIs(statuses: readonly string[]): string | undefined {
  * Returns the condition for a reason filter. Returns undefined for reasons that depend on deployment reachability, which is
  * not available in SQL.
  */
-function reasonIs(reasons: readonly string[]): string | undefined {
+function reasonCondition(reasons: readonly string[]): string | undefined {
   if (reasons.some((reason) => ["no-process", "retry", "running"].includes(reason))) return undefined;
   return `reason IN (${reasons.map(quoted).join(", ")})`;
 }
 
-function moment(value: string): string {
+function sqlTime(value: string): string {
   return parseDuration(value) === undefined ? quoted(value) : `ago(${quoted(value)})`;
 }
 

@@ -1,12 +1,12 @@
 /** Lets an operator record what a step, call or send of a completed invocation really did. */
 import type { JournalEntryInfo } from "@holdfast/client";
-import { KNOWN_OUTCOMES, outcomeText, type KnownOutcome } from "@holdfast/protocol";
-import { errorText, Question } from "@holdfast/ui";
+import { KNOWN_OUTCOMES, formatStepOutcome, type KnownOutcome } from "@holdfast/protocol";
+import { errorText, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession, withReason } from "../frame/session.ts";
-import { jsonOf } from "./actions.tsx";
+import { parseJsonField } from "./actions.tsx";
 
 type RecordOutcomeProps = {
   readonly id: string;
@@ -26,7 +26,7 @@ export function RecordOutcome({ id, step, onDone }: RecordOutcomeProps): JSX.Ele
 
   const record = async (reason = ""): Promise<void> => {
     try {
-      const value = outcome === "done" && text !== "" && { value: jsonOf(text) };
+      const value = outcome === "done" && text !== "" && { value: parseJsonField(text) };
       const request = { step: commandIndex, ...(outcome && { outcome }), ...value };
       await withReason(admin, reason).invocations.act(id, "record-outcome", request);
       setMessage("Outcome recorded.");
@@ -40,7 +40,7 @@ export function RecordOutcome({ id, step, onDone }: RecordOutcomeProps): JSX.Ele
       <button onClick={() => setIsOpen(true)}>Record outcome…</button>
       <span role="status">{message}</span>
       {isOpen && (
-        <Question
+        <ConfirmDialog
           title="What really happened?"
           yes="Record outcome"
           no="Cancel"
@@ -61,7 +61,7 @@ export function RecordOutcome({ id, step, onDone }: RecordOutcomeProps): JSX.Ele
                     checked={each === outcome}
                     onChange={() => setOutcome(each)}
                   />
-                  {outcomeText({ outcome: each })}
+                  {formatStepOutcome({ outcome: each })}
                 </label>
               ))}
             </fieldset>
@@ -72,7 +72,7 @@ export function RecordOutcome({ id, step, onDone }: RecordOutcomeProps): JSX.Ele
               <input value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
             </label>
           )}
-        </Question>
+        </ConfirmDialog>
       )}
     </div>
   );

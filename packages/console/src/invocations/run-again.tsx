@@ -11,31 +11,31 @@ import type {
   RestartStep,
 } from "@holdfast/client";
 import {
-  capitalized,
+  capitalize,
   groupQuestions,
-  restartQuestionsOf,
-  shownLine,
+  readRestartQuestions,
+  formatLine,
   type InvocationActionRequest,
 } from "@holdfast/protocol";
 import {
   Dialog,
   DismissButton,
-  fieldOf,
+  fieldValue,
   Form,
   goTo,
   REASON_FIELD,
   ReasonField,
-  shownCount,
+  formatCount,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 
-import { typedJson } from "../forms/typed-json.ts";
+import { parseJsonInput } from "../forms/typed-json.ts";
 import { useSession, withReason } from "../frame/session.ts";
-import { Questions, StepToggle, type ChoiceProps } from "../parts/restart-choices.tsx";
-import { Problem, useWork } from "../parts/use-work.tsx";
+import { RestartQuestions, StepToggle, type RestartChoiceProps } from "../parts/restart-choices.tsx";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
 
-export type Restart = {
+export type RestartRequest = {
   /** The question shown as the dialog's title. */
   readonly title: string;
   readonly fromCommand: number | "failed";
@@ -49,17 +49,17 @@ export type Restart = {
 
 type RestartOptions = Pick<InvocationActionRequest, "fromCommand" | "result" | "input">;
 
-type RunAgainProps = {
+type RestartDialogProps = {
   readonly detail: InvocationDetail;
-  readonly asked: Restart;
+  readonly asked: RestartRequest;
   readonly onClose: () => void;
 };
 
-export function RunAgain({ detail, asked, onClose }: RunAgainProps): JSX.Element {
+export function RestartDialog({ detail, asked, onClose }: RestartDialogProps): JSX.Element {
   const { id, key } = detail;
   const { admin } = useSession();
   const [plan, setPlan] = useState<InvocationActionResponse>();
-  const { isBusy, problem, perform, submitting } = useWork();
+  const { isBusy, problem, perform, submitting } = useAsyncAction();
   const { title, fromCommand, result, input } = asked;
   const isFromFailure = fromCommand === "failed";
   const [choices, setChoices] = useState(asked.choices ?? {});
@@ -73,7 +73,7 @@ export function RunAgain({ detail, asked, onClose }: RunAgainProps): JSX.Element
     setChoices(changed);
     onEdit();
   };
-  const choice: ChoiceProps = { choices, onChange };
+  const choice: RestartChoiceProps = { choices, onChange };
 
   const restart = async (options: RestartOptions, dryRun: boolean, reason = ""): Promise<void> => {
     try {
@@ -88,7 +88,7 @@ export function RunAgain({ detail, asked, onClose }: RunAgainProps): JSX.Element
       goTo(["invocations", response.newInvocationId ?? id]);
     } catch (error) {
       // A confirmed restart can also have questions, if state has changed since the preview.
-      const open = restartQuestionsOf(error);
+      const open = readRestartQuestions(error);
       if (open.length === 0) throw error;
       setPlan(undefined);
       setQuestions(groupQuestions(open));
@@ -97,7 +97,11 @@ export function RunAgain({ detail, asked, onClose }: RunAgainProps): JSX.Element
   useLayoutEffect(() => void perform(() => restart({ fromCommand }, true)), []);
 
   const submit = submitting((event) =>
-    restart(optionsOf(asked, fieldOf(event, "edited")), needsPreview, fieldOf(event, REASON_FIELD)),
+    restart(
+      restartOptions(asked, fieldValue(event, "edited")),
+      needsPreview,
+      fieldValue(event, REASON_FIELD),
+    ),
   );
 
   return (
@@ -105,13 +109,13 @@ export function RunAgain({ detail, asked, onClose }: RunAgainProps): JSX.Element
       <Form class="run-again" onSubmit={submit}>
         <h2 id="run-again">{title}</h2>
         <Consequences {...detail} />
-        {plan?.reason !== undefined && <p>{sentenceFrom(shownLine(plan.reason))}</p>}
-        {result !== undefined && <Edited what="Result" before={result} />}
-        {input !== undefined && <Edited what="Input" before={input} onInput={onEdit} />}
-        <Questions questions={questions} canReread={isFromFailure && key !== undefined} {...choice} />
+        {plan?.reason !== undefined && <p>{toSentence(formatLine(plan.reason))}</p>}
+        {result !== undefined && <ValueEditor what="Result" before={result} />}
+        {input !== undefined && <ValueEditor what="Input" before={input} onInput={onEdit} />}
+        <RestartQuestions questions={questions} canReread={isFromFailure && key !== undefined} {...choice} />
         <Plan plan={plan?.plan} choice={isFromFailure ? choice : undefined} />
         <ReasonField />
-        <Problem text={problem} />
+        <ErrorMessage text={problem} />
         <div class="actions">
           <button class="main" disabled={isBusy}>
             {needsPreview ? "Preview" : "Restart"}
@@ -140,19 +144,21 @@ function Consequences({ endedBy, cancelRequested }: InvocationDetail): JSX.Eleme
 }
 
 /** Builds the restart options. Throws if the entered text is invalid. */
-function optionsOf({ fromCommand, result, input }: Restart, typed: string): RestartOptions {
+function restartOptions({ fromCommand, result, input }: RestartRequest, typed: string): RestartOptions {
   if (result !== undefined && typeof fromCommand === "number")
-    return { result: { command: fromCommand, value: typedJson(typed) } };
-  return input === undefined || input === typed ? { fromCommand } : { fromCommand, input: typedJson(typed) };
+    return { result: { command: fromCommand, value: parseJsonInput(typed) } };
+  return input === undefined || input === typed
+    ? { fromCommand }
+    : { fromCommand, input: parseJsonInput(typed) };
 }
 
-function sentenceFrom(reason: string): string {
-  return `${capitalized(reason)}.`;
+function toSentence(reason: string): string {
+  return `${capitalize(reason)}.`;
 }
 
-type EditedProps = { readonly what: string; readonly before: string; readonly onInput?: () => void };
+type ValueEditorProps = { readonly what: string; readonly before: string; readonly onInput?: () => void };
 
-function Edited({ what, before, onInput }: EditedProps): JSX.Element {
+function ValueEditor({ what, before, onInput }: ValueEditorProps): JSX.Element {
   return (
     <label>
       {what} <span>as JSON</span>
@@ -162,7 +168,7 @@ function Edited({ what, before, onInput }: EditedProps): JSX.Element {
 }
 
 /** Without `choice`, the plan cannot be changed. */
-type PlanProps = { readonly plan: RestartPlan | undefined; readonly choice: ChoiceProps | undefined };
+type PlanProps = { readonly plan: RestartPlan | undefined; readonly choice: RestartChoiceProps | undefined };
 
 function Plan({ plan, choice }: PlanProps): JSX.Element | null {
   if (plan === undefined) return null;
@@ -172,7 +178,7 @@ function Plan({ plan, choice }: PlanProps): JSX.Element | null {
       <ul>
         {plan.changes?.map(({ path, before = "(none)", after = "(none)" }) => (
           <li key={path}>
-            <bdi>{shownLine(`${path}: ${before} → ${after}`)}</bdi>
+            <bdi>{formatLine(`${path}: ${before} → ${after}`)}</bdi>
           </li>
         ))}
       </ul>
@@ -200,16 +206,16 @@ type StepsProps = Pick<PlanProps, "choice"> & {
 function Steps({ title, steps, count, isKept, choice }: StepsProps): JSX.Element | null {
   const [showsAll, setShowsAll] = useState(false);
   if (count === 0) return null;
-  const shown = showsAll ? steps : steps.slice(0, SHOWN_MAX);
+  const visible = showsAll ? steps : steps.slice(0, SHOWN_MAX);
   // A step that the operator has answered a question about is changed through that question.
   const { keep = [], rerun = [] } = choice?.choices ?? {};
   return (
     <>
       <h3>
-        {title} <span>{shownCount(count)}</span>
+        {title} <span>{formatCount(count)}</span>
       </h3>
       <ul>
-        {shown.map(({ commandIndex, type, name, detail, choiceName, succeeded, sameKey, undo }) => (
+        {visible.map(({ commandIndex, type, name, detail, choiceName, succeeded, sameKey, undo }) => (
           <li key={commandIndex}>
             {choice && choiceName !== undefined && ![...keep, ...rerun].includes(choiceName) && (
               <StepToggle
@@ -220,16 +226,16 @@ function Steps({ title, steps, count, isKept, choice }: StepsProps): JSX.Element
               />
             )}
             {!succeeded && <span>did not succeed: </span>}
-            <bdi>{shownLine(name ?? detail ?? type)}</bdi>
+            <bdi>{formatLine(name ?? detail ?? type)}</bdi>
             {sameKey === true && <span>, with the same idempotency key</span>}
             {undo !== undefined && (
               <span>{undo === "failed" ? " (its undo may not have taken effect)" : " (was undone)"}</span>
             )}
           </li>
         ))}
-        {count > shown.length && <li>and {shownCount(count - shown.length)} more</li>}
+        {count > visible.length && <li>and {formatCount(count - visible.length)} more</li>}
       </ul>
-      {steps.length > shown.length && (
+      {steps.length > visible.length && (
         <button type="button" onClick={() => setShowsAll(true)}>
           Show more
         </button>

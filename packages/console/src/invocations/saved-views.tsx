@@ -1,6 +1,6 @@
 /** Saved views of the list: the built-in ones, and named views that are stored in this browser. */
 import { OPEN_STATUSES } from "@holdfast/protocol";
-import { fieldOf, Form, linkTo, Name, useConfirmation } from "@holdfast/ui";
+import { fieldValue, Form, linkTo, UserText, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -17,7 +17,7 @@ const EVERYONES: readonly View[] = [
   { name: "Delayed", query: { reason: "scheduled", sort: "start" } },
 ];
 
-export function Views({ list }: { readonly list: ListQuery }): JSX.Element {
+export function SavedViews({ list }: { readonly list: ListQuery }): JSX.Element {
   const [own, setOwn] = useState(storedViews);
   const [isNaming, setIsNaming] = useState(false);
   const { ask, dialog } = useConfirmation();
@@ -32,10 +32,10 @@ export function Views({ list }: { readonly list: ListQuery }): JSX.Element {
       yes: "Delete view",
       onYes: () => keep(own.filter((each) => each !== view)),
     });
-  const shown = textOf(writeListQuery({ ...list, cursor: undefined }));
-  const isKept = [...EVERYONES, ...own].some(({ query }) => textOf(query) === shown);
+  const shown = serializeQuery(writeListQuery({ ...list, cursor: undefined }));
+  const isKept = [...EVERYONES, ...own].some(({ query }) => serializeQuery(query) === shown);
   const save = (event: SubmitEvent): void => {
-    const name = fieldOf(event, "name");
+    const name = fieldValue(event, "name");
     if (name === "") return;
     const query = JSON.parse(shown) as View["query"];
     keep([...own.filter((view) => view.name !== name), { name, query }]);
@@ -82,8 +82,11 @@ function ViewLink({
   readonly shown: string;
 }): JSX.Element {
   return (
-    <a href={linkTo(["invocations"], query)} aria-current={textOf(query) === shown ? "true" : undefined}>
-      <Name>{name}</Name>
+    <a
+      href={linkTo(["invocations"], query)}
+      aria-current={serializeQuery(query) === shown ? "true" : undefined}
+    >
+      <UserText>{name}</UserText>
     </a>
   );
 }
@@ -93,9 +96,9 @@ function focus(field: HTMLInputElement | null): void {
 }
 
 /** Serializes a query so that the order of its keys does not matter. */
-function textOf(query: Readonly<Record<string, string | undefined>>): string {
-  const given = Object.entries(query).filter(([, value]) => value !== undefined);
-  return JSON.stringify(Object.fromEntries(given.sort(([a], [b]) => (a < b ? -1 : 1))));
+function serializeQuery(query: Readonly<Record<string, string | undefined>>): string {
+  const provided = Object.entries(query).filter(([, value]) => value !== undefined);
+  return JSON.stringify(Object.fromEntries(provided.sort(([a], [b]) => (a < b ? -1 : 1))));
 }
 
 /** Reads the stored views and ignores invalid ones, because the user can modify the browser's storage. */

@@ -1,23 +1,23 @@
 /** The actions for the selected rows, ordered from harmless to irreversible. */
 import type { InvocationFilter, InvocationSummary } from "@holdfast/client";
-import { shownCount } from "@holdfast/ui";
+import { formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { OFFERS } from "../parts/bulk-offers.ts";
-import type { Bulk } from "../parts/bulk.tsx";
+import { BULK_ACTIONS } from "../parts/bulk-offers.ts";
+import type { BulkRunner } from "../parts/bulk.tsx";
 
 /** The selected ids, or "all" for every invocation that matches the list's filters. */
-export type Selection = ReadonlySet<string> | "all";
+export type RowSelection = ReadonlySet<string> | "all";
 
 type SelectionBarProps = {
-  readonly selection: Selection;
-  readonly onChange: (selection: Selection) => void;
+  readonly selection: RowSelection;
+  readonly onChange: (selection: RowSelection) => void;
   /** The rows on this page. */
   readonly items: readonly InvocationSummary[];
   /** The number of matching invocations, if known. */
   readonly total: number | undefined;
   readonly filter: InvocationFilter;
-  readonly bulk: Bulk;
+  readonly bulk: BulkRunner;
 };
 
 export function SelectionBar(props: SelectionBarProps): JSX.Element | null {
@@ -26,18 +26,18 @@ export function SelectionBar(props: SelectionBarProps): JSX.Element | null {
   if ((!isAll && selection.size === 0) || !bulk.isAllowed) return null;
   const statuses = new Set(items.flatMap(({ id, status }) => (isAll || selection.has(id) ? [status] : [])));
   const offers = isAll
-    ? OFFERS
-    : OFFERS.filter((offer) => offer.statuses.some((status) => statuses.has(status)));
+    ? BULK_ACTIONS
+    : BULK_ACTIONS.filter((offer) => offer.statuses.some((status) => statuses.has(status)));
   return (
     <section class="selection" aria-label="Selection">
       <span>
         <b>
-          {isAll ? `All ${total === undefined ? "" : shownCount(total)}` : shownCount(selection.size)}{" "}
+          {isAll ? `All ${total === undefined ? "" : formatCount(total)}` : formatCount(selection.size)}{" "}
           selected
         </b>{" "}
         {!isAll && total !== undefined && total > selection.size && (
           <button class="plain" onClick={() => onChange("all")}>
-            Select all {shownCount(total)}
+            Select all {formatCount(total)}
           </button>
         )}{" "}
         <button class="plain" onClick={() => onChange(new Set())}>

@@ -1,24 +1,24 @@
 /** A form that reschedules an invocation that has not started. */
 import type { InvocationDetail } from "@holdfast/client";
 import { parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
-import { fieldOf, Form, shownMoment, useConfirmation } from "@holdfast/ui";
+import { fieldValue, Form, formatTime, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
 
-type StartTimeProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
+type RescheduleProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
 
-export function StartTime({ detail: { id }, onDone }: StartTimeProps): JSX.Element | null {
+export function RescheduleForm({ detail: { id }, onDone }: RescheduleProps): JSX.Element | null {
   const { admin } = useSession();
-  const [said, setSaid] = useState("");
-  const { isBusy, problem, setProblem, perform } = useWork();
+  const [message, setSaid] = useState("");
+  const { isBusy, problem, setProblem, perform } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
-  const mayAct = useMay("operator");
+  const mayAct = useHasRole("operator");
 
   const move = (event: SubmitEvent): void => {
-    const text = fieldOf(event, "start");
+    const text = fieldValue(event, "start");
     const at = parseInstant(text);
     setProblem(undefined);
     if (at === undefined && parseDuration(text) === undefined) {
@@ -27,7 +27,7 @@ export function StartTime({ detail: { id }, onDone }: StartTimeProps): JSX.Eleme
       );
       return;
     }
-    const when = at === undefined ? `in ${text}` : `at ${shownMoment(at, Date.now())}`;
+    const when = at === undefined ? `in ${text}` : `at ${formatTime(at, Date.now())}`;
     const send = (): void =>
       void perform(async () => {
         await admin.invocations.reschedule(
@@ -55,9 +55,9 @@ export function StartTime({ detail: { id }, onDone }: StartTimeProps): JSX.Eleme
             <input name="start" placeholder="3d, or a date" required autocomplete="off" spellcheck={false} />
           </label>
           <button disabled={isBusy}>Reschedule</button>
-          <span role="status">{said}</span>
+          <span role="status">{message}</span>
         </div>
-        <Problem text={problem} />
+        <ErrorMessage text={problem} />
       </Form>
       {dialog}
     </>

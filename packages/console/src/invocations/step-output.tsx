@@ -1,19 +1,19 @@
 /** Shows what the running steps are writing to streams. The server sends only the newest items, which bounds the page. */
 import type { InvocationDetail, StepOutput } from "@holdfast/client";
-import { counted, shownLine, shownLines } from "@holdfast/protocol";
+import { countNoun, formatLine, formatLines } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { useFetch } from "../frame/use-answer.ts";
 
 const EVERY_MS = 250;
 
 /** Sends requests only while an invocation that has written to a stream is running. */
 export function useStepOutput({ id, status, streams }: InvocationDetail): readonly StepOutput[] {
   const { admin } = useSession();
-  const isLive = useMay("operator") && status === "running" && streams !== undefined;
-  const { value } = useAnswer(
+  const isLive = useHasRole("operator") && status === "running" && streams !== undefined;
+  const { value } = useFetch(
     async () => (isLive ? await admin.invocations.stepOutput(id) : []),
     [id, String(isLive)],
     isLive ? EVERY_MS : undefined,
@@ -28,17 +28,17 @@ export function LiveOutput({
 }): JSX.Element {
   const box = useRef<HTMLPreElement>(null);
   const isAtEnd = useRef(true);
-  const text = textOf(items);
+  const text = joinItems(items);
   // Follow the output, unless the user has scrolled up.
   useLayoutEffect(() => {
     if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
   }, [text]);
-  const label = `Live output to ${shownLine(stream.name)}`;
+  const label = `Live output to ${formatLine(stream.name)}`;
   return (
     <figure class="value live-output">
       <figcaption>
         <bdi>{label}</bdi>
-        {truncated && <span>last {counted(items.length, "item")}</span>}
+        {truncated && <span>last {countNoun(items.length, "item")}</span>}
       </figcaption>
       <pre
         ref={box}
@@ -48,16 +48,16 @@ export function LiveOutput({
           isAtEnd.current = scrollHeight - scrollTop - clientHeight < 2;
         }}
       >
-        {shownLines(text)}
+        {formatLines(text)}
       </pre>
     </figure>
   );
 }
 
 /** Joins strings that bring their own line breaks or spaces, such as a model's tokens. Other items get one line each. */
-function textOf(items: StepOutput["items"]): string {
+function joinItems(items: StepOutput["items"]): string {
   const texts = items.map(({ bytes, json, text, base64, truncated, encrypted }) => {
-    if (encrypted === true) return `(encrypted item, ${counted(bytes, "byte")})`;
+    if (encrypted === true) return `(encrypted item, ${countNoun(bytes, "byte")})`;
     if (typeof json === "string") return json;
     return (text ?? base64 ?? JSON.stringify(json) ?? "") + (truncated === true ? "…" : "");
   });

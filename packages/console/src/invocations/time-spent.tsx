@@ -1,13 +1,19 @@
 /** A stacked bar that breaks down an invocation's total duration. */
 import type { InvocationDetail } from "@holdfast/client";
-import { TIME_WORDS, TIMED_ENTRIES_MAX, capitalized, timeSpent, type TimeKind } from "@holdfast/protocol";
-import { shownDuration, type Fill } from "@holdfast/ui";
+import {
+  TIME_KIND_LABELS,
+  TIMED_ENTRIES_MAX,
+  capitalize,
+  timeSpent,
+  type TimeKind,
+} from "@holdfast/protocol";
+import { formatElapsed, type BarFill } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { BarWithLegend } from "../parts/bar.tsx";
-import { useEntries } from "./use-entries.ts";
+import { useJournalEntries } from "./use-entries.ts";
 
-const FILLS: Readonly<Record<TimeKind, Fill>> = {
+const FILLS: Readonly<Record<TimeKind, BarFill>> = {
   steps: "run",
   retry: "retry",
   queue: "queue",
@@ -23,21 +29,21 @@ type TimeSpentProps = { readonly detail: InvocationDetail; readonly now: number 
 
 export function TimeSpent({ detail, now }: TimeSpentProps): JSX.Element | null {
   // If the journal cannot be fetched, the bar shows the unaccounted time as "unread".
-  const { entries } = useEntries(detail, TIMED_ENTRIES_MAX);
+  const { entries } = useJournalEntries(detail, TIMED_ENTRIES_MAX);
   if (detail.breaks === undefined || !detail.journalKept) return null;
   const { totalMs, parts } = timeSpent(detail, entries, now);
   if (parts.length === 0) return null;
   const bar = parts.map(({ kind, ms }) => ({
-    title: capitalized(TIME_WORDS[kind]),
+    title: capitalize(TIME_KIND_LABELS[kind]),
     fill: FILLS[kind],
     amount: ms,
   }));
   return (
     <section class="card time-spent">
       <h2>
-        Time breakdown <span>{shownDuration(totalMs)} total</span>
+        Time breakdown <span>{formatElapsed(totalMs)} total</span>
       </h2>
-      <BarWithLegend parts={bar} shown={shownDuration} />
+      <BarWithLegend parts={bar} shown={formatElapsed} />
     </section>
   );
 }

@@ -7,12 +7,12 @@ import { useSession } from "../frame/session.ts";
 type Entries = { readonly entries: readonly JournalEntryInfo[]; readonly error: unknown };
 
 /**
- * Fetches entries until there are `wanted` of them. Entries that had no result are refetched when the journal grows. All entries
+ * Fetches entries until there are `requested` of them. Entries that had no result are refetched when the journal grows. All entries
  * are refetched when the invocation completes or `edits` changes, because the outcomes of steps may then differ.
  */
-export function useEntries(
+export function useJournalEntries(
   { id, journal, journalEntries, status }: InvocationDetail,
-  wanted: number,
+  requested: number,
   edits = 0,
 ): Entries {
   const isCompleted = status === "completed";
@@ -26,7 +26,7 @@ export function useEntries(
       const isStale = version.current !== `${isCompleted} ${edits}`;
       const open = isStale ? 0 : further.findIndex(({ completed }) => completed === false);
       let known = open < 0 ? further : further.slice(0, open);
-      const end = Math.min(journalEntries, Math.max(wanted, journal.length + further.length));
+      const end = Math.min(journalEntries, Math.max(requested, journal.length + further.length));
       while (journal.length + known.length < end) {
         const { items } = await admin.invocations.journal(id, { from: journal.length + known.length });
         if (isLeft || items.length === 0) return;
@@ -41,6 +41,6 @@ export function useEntries(
     return () => {
       isLeft = true;
     };
-  }, [id, journalEntries, wanted, isCompleted, edits]);
+  }, [id, journalEntries, requested, isCompleted, edits]);
   return { entries: [...journal, ...further], error };
 }

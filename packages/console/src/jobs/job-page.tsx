@@ -1,52 +1,59 @@
 /** The job details page. Shows the job's progress, who started it, and each rejected invocation. */
 import type { BulkProgress } from "@holdfast/client";
-import { tagTexts } from "@holdfast/protocol";
-import { errorText, Facts, linkTo, Name, shownCount, type Fact } from "@holdfast/ui";
+import { formatTags } from "@holdfast/protocol";
+import { errorText, DetailList, linkTo, UserText, formatCount, type DetailRow } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, unanswered } from "../frame/page.tsx";
-import { useMay, useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { Page, placeholderPage } from "../frame/page.tsx";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { BarWithLegend } from "../parts/bar.tsx";
-import { Moment } from "../parts/names.tsx";
-import { jobHeading, jobParts, jobSentence, jobState, restartRemarks, whoOrdered } from "./job-words.ts";
+import { Timestamp } from "../parts/names.tsx";
+import {
+  jobHeading,
+  jobBarSegments,
+  jobProgressText,
+  jobState,
+  restartWarnings,
+  jobRequester,
+} from "./job-words.ts";
 
 const EVERY_MS = 1_000;
 const CRUMBS = [{ name: "Bulk actions", href: linkTo(["jobs"]) }];
 
 export function JobPage({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
-  const answer = useAnswer(() => admin.invocations.bulkProgress(id), [id], EVERY_MS);
-  const { value: job, at = 0, askAgain } = answer;
+  const response = useFetch(() => admin.invocations.bulkProgress(id), [id], EVERY_MS);
+  const { value: job, at = 0, askAgain } = response;
   if (job === undefined)
-    return unanswered(answer, {
+    return placeholderPage(response, {
       title: "Bulk action",
       crumbs: CRUMBS,
       failed: "Could not load the bulk action",
     });
-  const remarks = restartRemarks(job);
+  const remarks = restartWarnings(job);
   return (
     <Page
       title={jobHeading(job)}
       crumbs={CRUMBS}
       state={jobState(job)}
-      summary={<span role="status">{jobSentence(job)}</span>}
+      summary={<span role="status">{jobProgressText(job)}</span>}
       same={{ cli: ["jobs", "describe", job.id], path: `/invocations/bulk/${job.id}` }}
     >
       <div class="card">
-        <BarWithLegend parts={jobParts(job)} whole={{ title: "Total", amount: job.matched }} />
+        <BarWithLegend parts={jobBarSegments(job)} whole={{ title: "Total", amount: job.matched }} />
       </div>
-      {!job.finished && <Stop job={job} onDone={askAgain} />}
+      {!job.finished && <StopButton job={job} onDone={askAgain} />}
       {remarks !== "" && <p>{remarks}</p>}
-      <Facts facts={factsOf(job, at)} />
-      <Refused job={job} />
+      <DetailList facts={detailRows(job, at)} />
+      <Rejections job={job} />
       <Restarted job={job} />
     </Page>
   );
 }
 
-function Stop({
+function StopButton({
   job,
   onDone,
 }: {
@@ -55,7 +62,7 @@ function Stop({
 }): JSX.Element | null {
   const { admin } = useSession();
   const [problem, setProblem] = useState("");
-  if (!useMay("operator")) return null;
+  if (!useHasRole("operator")) return null;
   const stop = async (): Promise<void> => {
     try {
       await admin.invocations.stopBulk(job.id);
@@ -75,20 +82,20 @@ function Stop({
   );
 }
 
-function factsOf(job: BulkProgress, now: number): readonly Fact[] {
+function detailRows(job: BulkProgress, now: number): readonly DetailRow[] {
   const { startedAt, finishedAt, reason, filter = {} } = job;
   return [
-    ["Started by", <Name>{whoOrdered(job)}</Name>],
-    ["Reason", reason === undefined ? undefined : <Name>{reason}</Name>],
-    ["Started", <Moment at={startedAt} now={now} />],
-    ["Finished", finishedAt === undefined ? undefined : <Moment at={finishedAt} now={now} />],
-    ...Object.entries({ ...filter, tags: filter.tags && tagTexts(filter.tags) })
+    ["Started by", <UserText>{jobRequester(job)}</UserText>],
+    ["Reason", reason === undefined ? undefined : <UserText>{reason}</UserText>],
+    ["Started", <Timestamp at={startedAt} now={now} />],
+    ["Finished", finishedAt === undefined ? undefined : <Timestamp at={finishedAt} now={now} />],
+    ...Object.entries({ ...filter, tags: filter.tags && formatTags(filter.tags) })
       .filter(([, value]) => value !== undefined)
-      .map(([name, value]): Fact => [name, <Name>{[value].flat().join(", ")}</Name>]),
+      .map(([name, value]): DetailRow => [name, <UserText>{[value].flat().join(", ")}</UserText>]),
   ];
 }
 
-function Refused({ job: { failed, failedCount } }: { readonly job: BulkProgress }): JSX.Element | null {
+function Rejections({ job: { failed, failedCount } }: { readonly job: BulkProgress }): JSX.Element | null {
   if (failed.length === 0) return null;
   return (
     <>
@@ -96,8 +103,8 @@ function Refused({ job: { failed, failedCount } }: { readonly job: BulkProgress 
         Rejected{" "}
         <span>
           {failedCount > failed.length
-            ? `first ${failed.length} of ${shownCount(failedCount)}`
-            : shownCount(failedCount)}
+            ? `first ${failed.length} of ${formatCount(failedCount)}`
+            : formatCount(failedCount)}
         </span>
       </h2>
       <ul class="lines">
@@ -107,7 +114,7 @@ function Refused({ job: { failed, failedCount } }: { readonly job: BulkProgress 
               <code>{id}</code>
             </a>
             <span class="more">
-              <Name>{message}</Name>
+              <UserText>{message}</UserText>
             </span>
           </li>
         ))}

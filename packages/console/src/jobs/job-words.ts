@@ -1,42 +1,42 @@
 /** Formats a job's action and progress as text. */
 import type { BulkProgress } from "@holdfast/client";
-import { actionInfo, counted } from "@holdfast/protocol";
-import { shownCount, type State } from "@holdfast/ui";
+import { actionInfo, countNoun } from "@holdfast/protocol";
+import { formatCount, type BadgeState } from "@holdfast/ui";
 
-import type { BarPart } from "../parts/bar.tsx";
+import type { BarSegment } from "../parts/bar.tsx";
 
 /** Returns a heading such as "Cancel 412 invocations". */
 export function jobHeading({ action, matched }: BulkProgress): string {
-  return `${actionInfo(action).title} ${counted(matched, "invocation")}`;
+  return `${actionInfo(action).title} ${countNoun(matched, "invocation")}`;
 }
 
-export function jobSentence({ finished, stopped, failedCount, done, matched }: BulkProgress): string {
-  const progress = `Applied to ${shownCount(done)} of ${counted(matched, "invocation")}${failedCount === 0 ? "" : `, ${shownCount(failedCount)} rejected`}`;
+export function jobProgressText({ finished, stopped, failedCount, done, matched }: BulkProgress): string {
+  const progress = `Applied to ${formatCount(done)} of ${countNoun(matched, "invocation")}${failedCount === 0 ? "" : `, ${formatCount(failedCount)} rejected`}`;
   if (stopped === undefined) return progress;
   return finished ? `${progress}. Ended early: ${stopped}` : `${progress}. Stopping`;
 }
 
-export function jobState({ finished, stopped, failedCount }: BulkProgress): State {
+export function jobState({ finished, stopped, failedCount }: BulkProgress): BadgeState {
   if (!finished) return { word: "Running", mark: "run" };
   if (stopped !== undefined) return { word: "Stopped", mark: "stopped" };
   return failedCount === 0 ? { word: "Completed", mark: "done" } : { word: "Incomplete", mark: "warn" };
 }
 
-export function whoOrdered({ by }: BulkProgress): string {
+export function jobRequester({ by }: BulkProgress): string {
   return by?.name ?? by?.role ?? "an anonymous user";
 }
 
 /** Splits a job's invocations by outcome, for its progress bar. */
-export function jobParts({
+export function jobBarSegments({
   action,
   matched,
   done,
   failedCount,
   leftOutCount,
   finished,
-}: BulkProgress): readonly BarPart[] {
+}: BulkProgress): readonly BarSegment[] {
   const rest = Math.max(0, matched - done - failedCount - leftOutCount);
-  const parts: readonly BarPart[] = [
+  const parts: readonly BarSegment[] = [
     { title: "Succeeded", fill: "done", amount: done },
     { title: "Rejected", fill: "stop", amount: failedCount },
     {
@@ -53,13 +53,13 @@ export function jobParts({
 }
 
 /** Describes what can still go wrong after a bulk restart. Each sentence ends with a space. */
-export function restartRemarks({ waitingForLock, skippedCallees }: BulkProgress): string {
+export function restartWarnings({ waitingForLock, skippedCallees }: BulkProgress): string {
   return (
     (waitingForLock === undefined
       ? ""
-      : `${shownCount(waitingForLock)} had to wait for a lock, and may still stop if the state has changed. `) +
+      : `${formatCount(waitingForLock)} had to wait for a lock, and may still stop if the state has changed. `) +
     (skippedCallees === undefined
       ? ""
-      : `Callees that changed during their restart and remain failed: ${shownCount(skippedCallees)}. `)
+      : `Callees that changed during their restart and remain failed: ${formatCount(skippedCallees)}. `)
   );
 }

@@ -1,27 +1,27 @@
 /** Lists bulk actions, newest first. */
 
 import type { BulkProgress } from "@holdfast/client";
-import { counted } from "@holdfast/protocol";
-import { Badge, EmptyState, errorText, linkTo, Name } from "@holdfast/ui";
+import { countNoun } from "@holdfast/protocol";
+import { Badge, EmptyState, errorText, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { Bar } from "../parts/bar.tsx";
-import { Moment } from "../parts/names.tsx";
-import { jobHeading, jobParts, jobSentence, jobState, whoOrdered } from "./job-words.ts";
+import { useFetch } from "../frame/use-answer.ts";
+import { StackedBar } from "../parts/bar.tsx";
+import { Timestamp } from "../parts/names.tsx";
+import { jobHeading, jobBarSegments, jobProgressText, jobState, jobRequester } from "./job-words.ts";
 
 const EVERY_MS = 2_000;
 
 export function JobsPage(): JSX.Element {
   const { admin } = useSession();
-  const { value, error, at = 0, isSlow } = useAnswer(() => admin.invocations.bulkActions(), [], EVERY_MS);
+  const { value, error, at = 0, isSlow } = useFetch(() => admin.invocations.bulkActions(), [], EVERY_MS);
   const jobs = value?.filter(({ dryRun }) => !dryRun);
   return (
     <Page
       title="Bulk actions"
-      summary={summaryOf(jobs)}
+      summary={summarize(jobs)}
       same={{ cli: ["jobs", "list"], path: "/invocations/bulk" }}
     >
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
@@ -43,11 +43,11 @@ export function JobsPage(): JSX.Element {
   );
 }
 
-function summaryOf(jobs: readonly BulkProgress[] | undefined): string | undefined {
+function summarize(jobs: readonly BulkProgress[] | undefined): string | undefined {
   if (jobs === undefined) return undefined;
   const running = jobs.filter(({ finished }) => !finished).length;
   return running > 0
-    ? counted(running, "bulk action is running", "bulk actions are running")
+    ? countNoun(running, "bulk action is running", "bulk actions are running")
     : "No bulk actions are running";
 }
 
@@ -59,12 +59,13 @@ function Job({ job, now }: { readonly job: BulkProgress; readonly now: number })
       <a class="name" href={linkTo(["jobs", id])}>
         {jobHeading(job)}
       </a>
-      <Bar parts={jobParts(job)} />
+      <StackedBar parts={jobBarSegments(job)} />
       <span class="more">
-        {jobSentence(job)} · <Name>{whoOrdered(job)}</Name>, <Moment at={startedAt} now={now} />
+        {jobProgressText(job)} · <UserText>{jobRequester(job)}</UserText>,{" "}
+        <Timestamp at={startedAt} now={now} />
         {reason !== undefined && (
           <>
-            : <Name>{reason}</Name>
+            : <UserText>{reason}</UserText>
           </>
         )}
       </span>

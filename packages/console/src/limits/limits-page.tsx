@@ -1,15 +1,15 @@
 /** Lists the concurrency and rate limit rules, with the number of running and waiting invocations under each. */
 import type { LimitRuleUse } from "@holdfast/client";
-import { counted, ruleText } from "@holdfast/protocol";
-import { EmptyState, Form, linkTo, shownCount, StateMark } from "@holdfast/ui";
+import { countNoun, formatLimitRule } from "@holdfast/protocol";
+import { EmptyState, Form, linkTo, formatCount, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, unanswered } from "../frame/page.tsx";
-import { useMay, useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { Page, placeholderPage } from "../frame/page.tsx";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { waitState } from "../parts/invocation-state.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
 import { PauseForm } from "./pause-form.tsx";
 import { RuleForm } from "./rule-form.tsx";
 
@@ -20,13 +20,14 @@ const NEW_PAUSE = " ";
 
 export function LimitsPage(): JSX.Element {
   const { admin } = useSession();
-  const answer = useAnswer(() => admin.limitRules.list(), [], EVERY_MS);
-  const { value, askAgain } = answer;
+  const response = useFetch(() => admin.limitRules.list(), [], EVERY_MS);
+  const { value, askAgain } = response;
   /** The pattern of the rule that is being edited. */
   const [edited, setEdited] = useState<string>();
-  const [said, setSaid] = useState("");
-  const mayAct = useMay("operator");
-  if (value === undefined) return unanswered(answer, { title: "Limits", failed: "Could not load limits" });
+  const [message, setSaid] = useState("");
+  const mayAct = useHasRole("operator");
+  if (value === undefined)
+    return placeholderPage(response, { title: "Limits", failed: "Could not load limits" });
   const done = (text: string): void => {
     setEdited(undefined);
     setSaid(text);
@@ -35,7 +36,7 @@ export function LimitsPage(): JSX.Element {
   return (
     <Page
       title="Limits"
-      summary={summaryOf(value)}
+      summary={summarize(value)}
       actions={
         mayAct && (
           <>
@@ -55,7 +56,7 @@ export function LimitsPage(): JSX.Element {
       {edited === NEW_RULE && <RuleForm onDone={done} onLeave={() => setEdited(undefined)} />}
       {edited === NEW_PAUSE && <PauseForm onDone={done} onLeave={() => setEdited(undefined)} />}
       <p class="lead" role="status">
-        {said}
+        {message}
       </p>
       {value.length === 0 && edited === undefined && (
         <EmptyState icon="gauge" title="Calls run without a limit">
@@ -73,22 +74,22 @@ export function LimitsPage(): JSX.Element {
           </li>
         ))}
       </ul>
-      <Lead isWaiting={value.some(({ waiting }) => waiting > 0)} />
+      <Intro isWaiting={value.some(({ waiting }) => waiting > 0)} />
     </Page>
   );
 }
 
-function summaryOf(rules: readonly LimitRuleUse[]): string {
+function summarize(rules: readonly LimitRuleUse[]): string {
   if (rules.length === 0) return "No limit rules";
   // Use the maximum instead of the sum, because an invocation counts under the rules of its scope and of each part of its
   // limit key.
   const most = Math.max(...rules.map(({ waiting }) => waiting));
   if (most === 0) return "No invocations are waiting for a limit";
   const [fullest] = rules.filter(({ waiting }) => waiting === most);
-  return `${counted(most, "invocation is", "invocations are")} waiting under rule ${fullest?.handler ?? fullest?.pattern}`;
+  return `${countNoun(most, "invocation is", "invocations are")} waiting under rule ${fullest?.handler ?? fullest?.pattern}`;
 }
 
-function Lead({ isWaiting }: { readonly isWaiting: boolean }): JSX.Element {
+function Intro({ isWaiting }: { readonly isWaiting: boolean }): JSX.Element {
   return (
     <p class="lead">
       A scope rule limits each matching scope, such as a tenant. A handler rule limits all callers of a
@@ -106,7 +107,7 @@ type RuleProps = {
 
 function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
   const { admin } = useSession();
-  const { isBusy, problem, submitting } = useWork();
+  const { isBusy, problem, submitting } = useAsyncAction();
   const { pattern, handler, description, disabled, running, waiting, lanes, afterPause } = rule;
   const name = handler ?? pattern;
   const isPause = rule.concurrency === 0 && !disabled;
@@ -124,17 +125,19 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
           </code>
         </span>
         <span>
-          {ruleText(afterPause === undefined ? rule : { concurrency: 0, refuse: rule.refuse === true })}
-          {afterPause && `; when resumed: ${ruleText(afterPause)}`}
+          {formatLimitRule(
+            afterPause === undefined ? rule : { concurrency: 0, refuse: rule.refuse === true },
+          )}
+          {afterPause && `; when resumed: ${formatLimitRule(afterPause)}`}
         </span>
         <span>
           {disabled ? (
             "disabled"
           ) : (
             <>
-              {waiting > 0 && <StateMark {...waitState("limit")} />} {shownCount(running)} running,{" "}
-              {shownCount(waiting)} waiting
-              {lanes > 1 && `, across ${shownCount(lanes)} scopes or keys`}
+              {waiting > 0 && <StatusIcon {...waitState("limit")} />} {formatCount(running)} running,{" "}
+              {formatCount(waiting)} waiting
+              {lanes > 1 && `, across ${formatCount(lanes)} scopes or keys`}
             </>
           )}
         </span>
@@ -161,7 +164,7 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
           <strong>Warning:</strong> <bdi>{rule.warning}</bdi>
         </span>
       )}
-      <Problem text={problem} />
+      <ErrorMessage text={problem} />
     </>
   );
 }

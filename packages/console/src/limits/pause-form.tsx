@@ -1,32 +1,32 @@
 /** A form that pauses a service, handler, key or scope. The reason is shown on every invocation that the pause blocks. */
-import { HANDLER_RULE } from "@holdfast/protocol";
-import { fieldOf, Form } from "@holdfast/ui";
+import { HANDLER_RULE_PREFIX } from "@holdfast/protocol";
+import { fieldValue, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useSession, withReason } from "../frame/session.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
-import { nameIn, NameFields } from "./rule-name.tsx";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { readRulePattern, RuleTargetFields } from "./rule-name.tsx";
 
 type PauseFormProps = {
   /** The service, handler or key to pause. If absent, the form asks what to pause. */
   readonly service?: string;
-  readonly onDone: (said: string) => void;
+  readonly onDone: (message: string) => void;
   readonly onLeave: () => void;
 };
 
 export function PauseForm({ service, onDone, onLeave }: PauseFormProps): JSX.Element {
   const { admin } = useSession();
-  const { isBusy, problem, submitting } = useWork();
+  const { isBusy, problem, submitting } = useAsyncAction();
   const submit = submitting(async (event) => {
-    const pattern = service === undefined ? nameIn(event) : HANDLER_RULE + service;
-    const [because, refuse] = [fieldOf(event, "because"), fieldOf(event, "refuse") !== ""];
+    const pattern = service === undefined ? readRulePattern(event) : HANDLER_RULE_PREFIX + service;
+    const [because, refuse] = [fieldValue(event, "because"), fieldValue(event, "refuse") !== ""];
     const rule = await withReason(admin, because).limitRules.pause({ pattern, because, refuse });
     onDone(`${rule.handler ?? rule.pattern} is paused.`);
   });
   return (
     <Form class="panel" aria-label="Pause calls" onSubmit={submit}>
       <p>No new attempts start. Running handlers finish their current steps, and no work is lost.</p>
-      {service === undefined && <NameFields />}
+      {service === undefined && <RuleTargetFields />}
       <label>
         Reason <span>shown on every waiting invocation</span>
         <input name="because" required maxLength={500} autocomplete="off" />
@@ -43,7 +43,7 @@ export function PauseForm({ service, onDone, onLeave }: PauseFormProps): JSX.Ele
           Cancel
         </button>
       </div>
-      <Problem text={problem} />
+      <ErrorMessage text={problem} />
     </Form>
   );
 }

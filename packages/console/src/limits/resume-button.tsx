@@ -1,18 +1,18 @@
 /** A button that ends a pause. It appears wherever the pause is shown. */
 import type { LimitRuleInfo } from "@holdfast/client";
-import { shownLine, shownPattern } from "@holdfast/protocol";
-import { Name } from "@holdfast/ui";
+import { formatLine, formatPattern } from "@holdfast/protocol";
+import { UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { useWork } from "../parts/use-work.tsx";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { useAsyncAction } from "../parts/use-work.tsx";
 
 type ResumeProps = { readonly rule: LimitRuleInfo; readonly onDone: () => void };
 
 export function ResumeButton({ rule: { pattern }, onDone }: ResumeProps): JSX.Element | null {
   const { admin } = useSession();
-  const { isBusy, problem, perform } = useWork();
-  if (!useMay("operator")) return null;
+  const { isBusy, problem, perform } = useAsyncAction();
+  if (!useHasRole("operator")) return null;
   const resume = async (): Promise<void> => {
     await admin.limitRules.resume(pattern);
     onDone();
@@ -20,9 +20,9 @@ export function ResumeButton({ rule: { pattern }, onDone }: ResumeProps): JSX.El
   return (
     <>
       <button disabled={isBusy} onClick={() => void perform(resume)}>
-        Resume <Name>{shownPattern(pattern).replace(/\/\*$/, "")}</Name>
+        Resume <UserText>{formatPattern(pattern).replace(/\/\*$/, "")}</UserText>
       </button>
-      {problem !== undefined && <span role="alert">{shownLine(problem)}</span>}
+      {problem !== undefined && <span role="alert">{formatLine(problem)}</span>}
     </>
   );
 }

@@ -3,19 +3,19 @@
  * concurrent change.
  */
 import { HoldfastClientError, type LimitRuleInfo, type LimitRuleOptions } from "@holdfast/client";
-import { ruleText, shownPattern } from "@holdfast/protocol";
-import { fieldOf, Form, useConfirmation } from "@holdfast/ui";
+import { formatLimitRule, formatPattern } from "@holdfast/protocol";
+import { fieldValue, Form, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
-import { nameIn, NameFields } from "./rule-name.tsx";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { readRulePattern, RuleTargetFields } from "./rule-name.tsx";
 
 type RuleFormProps = {
   /** The rule to edit. Undefined for a new rule. */
   readonly rule?: LimitRuleInfo;
-  readonly onDone: (said: string) => void;
+  readonly onDone: (message: string) => void;
   readonly onLeave: () => void;
 };
 
@@ -23,29 +23,31 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
   const { admin } = useSession();
   /** The rule as last read from the server. */
   const [rule, setRule] = useState(first);
-  const { isBusy, problem, perform, submitting } = useWork();
+  const { isBusy, problem, perform, submitting } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
 
   /** Saves the rule, or removes it if `options` is undefined. */
-  const apply = async (pattern: string, options?: ReturnType<typeof ruleIn>): Promise<void> => {
+  const apply = async (pattern: string, options?: ReturnType<typeof readRule>): Promise<void> => {
     const isRemoved = options === undefined;
     const expectedVersion = rule?.version ?? 0;
     try {
       if (isRemoved) await admin.limitRules.delete(pattern, { expectedVersion });
       else await admin.limitRules.set({ ...options, pattern, expectedVersion });
-      onDone(`${isRemoved ? "Removed" : "Saved"} rule ${shownPattern(pattern)}.`);
+      onDone(`${isRemoved ? "Removed" : "Saved"} rule ${formatPattern(pattern)}.`);
     } catch (error) {
       const isConflict = error instanceof HoldfastClientError && error.code === "limit-rule-conflict";
       if (!isConflict || first === undefined) throw error;
       const present = (await admin.limitRules.list()).find((each) => each.pattern === pattern);
       setRule(present);
-      throw new Error(conflictWith(present), { cause: error });
+      throw new Error(conflictText(present), { cause: error });
     }
   };
-  const submit = submitting((event) => apply(first?.pattern ?? nameIn(event), ruleIn(event, rule)));
+  const submit = submitting((event) =>
+    apply(first?.pattern ?? readRulePattern(event), readRule(event, rule)),
+  );
   const remove = ({ pattern }: LimitRuleInfo): void =>
     ask({
-      title: `Remove the rule ${shownPattern(pattern)}?`,
+      title: `Remove the rule ${formatPattern(pattern)}?`,
       text: "Calls that are waiting only for this rule start immediately.",
       yes: "Remove rule",
       onYes: () => void perform(() => apply(pattern)),
@@ -54,7 +56,7 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
     <>
       <Form
         class="panel"
-        aria-label={first === undefined ? "Add a rule" : `Edit rule ${shownPattern(first.pattern)}`}
+        aria-label={first === undefined ? "Add a rule" : `Edit rule ${formatPattern(first.pattern)}`}
         onSubmit={submit}
       >
         {first === undefined && <h2>Add a rule</h2>}
@@ -72,7 +74,7 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
             Cancel
           </button>
         </div>
-        <Problem text={problem} />
+        <ErrorMessage text={problem} />
       </Form>
       {dialog}
     </>
@@ -112,10 +114,10 @@ function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Ele
   return (
     <>
       {rule === undefined ? (
-        <NameFields />
+        <RuleTargetFields />
       ) : (
         <h3>
-          <code>{shownPattern(rule.pattern)}</code> {isPaused && "(applies when resumed)"}
+          <code>{formatPattern(rule.pattern)}</code> {isPaused && "(applies when resumed)"}
         </h3>
       )}
       <div class="rule-fields">
@@ -164,29 +166,29 @@ function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Ele
 }
 
 /** Reads the rule from the form. The server validates the limits. */
-function ruleIn(
+function readRule(
   event: SubmitEvent,
   before: LimitRuleInfo | undefined,
 ): LimitRuleOptions & { readonly disabled: boolean } {
-  const given = [...FIELDS.map(([name]) => name), "singleton", "description"].flatMap((name) => {
-    const text = fieldOf(event, name);
+  const provided = [...FIELDS.map(([name]) => name), "singleton", "description"].flatMap((name) => {
+    const text = fieldValue(event, name);
     if (text === "") return [];
     if (!NUMBERS.includes(name)) return [[name, text] as const];
     if (!/^-?\d{1,10}$/.test(text))
       throw new Error(`"${text}" is not an integer. For no limit, leave the field empty.`);
     return [[name, Number(text)] as readonly [string, string | number]];
   });
-  const limits: LimitRuleOptions = Object.fromEntries(given);
+  const limits: LimitRuleOptions = Object.fromEntries(provided);
   return {
     ...limits,
-    unlimited: fieldOf(event, "unlimited") !== "",
+    unlimited: fieldValue(event, "unlimited") !== "",
     refuse: before?.refuse === true && limits.concurrency === 0,
-    disabled: fieldOf(event, "disabled") !== "",
+    disabled: fieldValue(event, "disabled") !== "",
   };
 }
 
-function conflictWith(present: LimitRuleInfo | undefined): string {
+function conflictText(present: LimitRuleInfo | undefined): string {
   if (present === undefined) return "The rule was removed after you opened it. Save again to recreate it.";
   const ignored = present.disabled ? " (disabled)" : "";
-  return `The rule was changed after you opened it, and is now: ${ruleText(present)}${ignored}. Save again to overwrite it.`;
+  return `The rule was changed after you opened it, and is now: ${formatLimitRule(present)}${ignored}. Save again to overwrite it.`;
 }

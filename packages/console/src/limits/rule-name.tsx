@@ -1,9 +1,9 @@
 /** The form fields that select the target of a rule or a pause. */
-import { HANDLER_RULE } from "@holdfast/protocol";
-import { fieldOf } from "@holdfast/ui";
+import { HANDLER_RULE_PREFIX } from "@holdfast/protocol";
+import { fieldValue } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-export function NameFields(): JSX.Element {
+export function RuleTargetFields(): JSX.Element {
   return (
     <div class="rule-fields rule-names">
       <label>
@@ -29,8 +29,8 @@ export function NameFields(): JSX.Element {
 }
 
 /** Returns the rule's pattern from the submitted form. */
-export function nameIn(event: SubmitEvent): string {
-  const [scope, handler] = [fieldOf(event, "pattern"), fieldOf(event, "handler")];
+export function readRulePattern(event: SubmitEvent): string {
+  const [scope, handler] = [fieldValue(event, "pattern"), fieldValue(event, "handler")];
   if ((scope === "") === (handler === "")) throw new Error("Enter either a scope or a handler.");
-  return scope === "" ? HANDLER_RULE + handler : scope;
+  return scope === "" ? HANDLER_RULE_PREFIX + handler : scope;
 }

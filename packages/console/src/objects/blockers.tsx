@@ -3,12 +3,12 @@
  * is shown as a cycle.
  */
 import type { BlockedBy, InvocationSummary } from "@holdfast/client";
-import { Badge, linkTo, Sentence } from "@holdfast/ui";
+import { Badge, linkTo, MessageText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { stateOf } from "../parts/invocation-state.ts";
-import { Target } from "../parts/names.tsx";
-import { sentenceOf } from "../parts/sentence.ts";
+import { invocationState } from "../parts/invocation-state.ts";
+import { TargetLabel } from "../parts/names.tsx";
+import { statusText } from "../parts/sentence.ts";
 
 export function Blockers({ by: { chain, circleFrom } }: { readonly by: BlockedBy }): JSX.Element {
   const isDeadlock = circleFrom !== undefined;
@@ -48,12 +48,12 @@ export function SlotHolders({ holders }: { readonly holders: readonly Invocation
 function Blocker({ invocation }: { readonly invocation: InvocationSummary }): JSX.Element {
   return (
     <>
-      <Badge {...stateOf(invocation)} />
+      <Badge {...invocationState(invocation)} />
       <a class="name" href={linkTo(["invocations", invocation.id])}>
-        <Target of={invocation} />
+        <TargetLabel of={invocation} />
       </a>
       <span class="more sentence">
-        <Sentence>{sentenceOf(invocation)}</Sentence>
+        <MessageText>{statusText(invocation)}</MessageText>
       </span>
     </>
   );

@@ -3,14 +3,14 @@
  * edited value.
  */
 import { HoldfastClientError, type StateInfo } from "@holdfast/client";
-import { fieldOf, Form, Name, useConfirmation } from "@holdfast/ui";
+import { fieldValue, Form, UserText, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { typedJson } from "../forms/typed-json.ts";
+import { parseJsonInput } from "../forms/typed-json.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
-import { Problem, useWork } from "../parts/use-work.tsx";
-import { previewOf, textOf } from "../parts/value-text.ts";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { toValuePreview, formatJson } from "../parts/value-text.ts";
 
 type Change = { readonly entries?: Readonly<Record<string, unknown>>; readonly remove?: readonly string[] };
 
@@ -23,10 +23,10 @@ type EntryEditorProps = {
   readonly onDone: () => void;
 };
 
-export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorProps): JSX.Element {
+export function StateEntryEditor({ state, entry, save, read, onDone }: EntryEditorProps): JSX.Element {
   /** The server's current state, after a version conflict. */
   const [theirs, setTheirs] = useState<StateInfo>();
-  const { isBusy, problem, perform, submitting } = useWork();
+  const { isBusy, problem, perform, submitting } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
 
   const apply = async (change: Change): Promise<void> => {
@@ -39,7 +39,7 @@ export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorPro
       setTheirs(await read());
     }
   };
-  const submit = submitting((event) => apply(changeIn(event, entry, theirs ?? state)));
+  const submit = submitting((event) => apply(readChange(event, entry, theirs ?? state)));
   const remove = (name: string): void =>
     ask({
       title: `Remove the entry ${name}?`,
@@ -51,15 +51,15 @@ export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorPro
     <>
       <Form class="editor" onSubmit={submit}>
         {entry === undefined && <NameField />}
-        {theirs !== undefined && <Theirs state={theirs} entry={entry} />}
+        {theirs !== undefined && <ServerValue state={theirs} entry={entry} />}
         <label>
-          {entry === undefined ? "Value" : <Name>{entry}</Name>}{" "}
+          {entry === undefined ? "Value" : <UserText>{entry}</UserText>}{" "}
           <span>as JSON{theirs && ", your version"}</span>
           <textarea
             name="value"
             rows={5}
             spellcheck={false}
-            defaultValue={entry === undefined ? "" : textOf(state.entries[entry])}
+            defaultValue={entry === undefined ? "" : formatJson(state.entries[entry])}
             aria-invalid={problem !== undefined}
           />
         </label>
@@ -76,7 +76,7 @@ export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorPro
             {theirs === undefined ? "Cancel" : "Discard my changes"}
           </button>
         </div>
-        <Problem text={problem} />
+        <ErrorMessage text={problem} />
       </Form>
       {dialog}
     </>
@@ -92,23 +92,23 @@ function NameField(): JSX.Element {
   );
 }
 
-function changeIn(event: SubmitEvent, entry: string | undefined, { entries }: StateInfo): Change {
-  const name = entry ?? fieldOf(event, "name");
+function readChange(event: SubmitEvent, entry: string | undefined, { entries }: StateInfo): Change {
+  const name = entry ?? fieldValue(event, "name");
   if (name === "") throw new Error("Enter a name for the entry.");
   if (entry === undefined && Object.hasOwn(entries, name))
     throw new Error(`Entry ${name} already exists. Edit that entry instead.`);
-  return { entries: { [name]: typedJson(fieldOf(event, "value")) } };
+  return { entries: { [name]: parseJsonInput(fieldValue(event, "value")) } };
 }
 
-type TheirsProps = { readonly state: StateInfo; readonly entry: string | undefined };
+type ServerValueProps = { readonly state: StateInfo; readonly entry: string | undefined };
 
-function Theirs({ state: { entries, version }, entry }: TheirsProps): JSX.Element {
+function ServerValue({ state: { entries, version }, entry }: ServerValueProps): JSX.Element {
   return (
     <>
-      <Problem text="The state was changed after you opened it. Your changes have not been saved." />
+      <ErrorMessage text="The state was changed after you opened it. Your changes have not been saved." />
       <StoredValue
         label={`Current value (version ${version})`}
-        value={previewOf(entry === undefined ? "" : textOf(entries[entry]))}
+        value={toValuePreview(entry === undefined ? "" : formatJson(entries[entry]))}
       />
     </>
   );

@@ -3,26 +3,26 @@
  * queue, and the state.
  */
 import type { InvocationSummary, KeyQueue } from "@holdfast/client";
-import { counted } from "@holdfast/protocol";
+import { countNoun } from "@holdfast/protocol";
 import {
   linkTo,
-  Name,
+  UserText,
   Section,
-  Sentence,
-  shownCount,
-  shownDuration,
-  timeRangeOf,
+  MessageText,
+  formatCount,
+  formatElapsed,
+  parseTimeRange,
   TimeRangePicker,
   ZoomBar,
-  type Place,
+  type Route,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, unanswered } from "../frame/page.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { QueueChart } from "../history/level-charts.tsx";
-import { Moment } from "../parts/names.tsx";
+import { Timestamp } from "../parts/names.tsx";
 import { Blockers } from "./blockers.tsx";
 import { ObjectState, type ObjectAddress } from "./object-state.tsx";
 
@@ -32,23 +32,27 @@ const QUEUE_SHOWN = 10;
 export function ObjectPage({
   query,
   ...address
-}: ObjectAddress & { readonly query: Place["query"] }): JSX.Element {
+}: ObjectAddress & { readonly query: Route["query"] }): JSX.Element {
   const { service, name, scope } = address;
   const { admin } = useSession();
   const inScope = scope === undefined ? {} : { scope };
-  const answer = useAnswer(() => admin.state.queue(service, name, inScope), [service, name, scope], EVERY_MS);
-  const { value, at = 0 } = answer;
+  const response = useFetch(
+    () => admin.state.queue(service, name, inScope),
+    [service, name, scope],
+    EVERY_MS,
+  );
+  const { value, at = 0 } = response;
   const title = `${service}/${name}`;
   const page = {
     title,
-    heading: <Name>{title}</Name>,
+    heading: <UserText>{title}</UserText>,
     crumbs: [
       { name: "Objects", href: linkTo(["objects"]) },
       { name: service, href: linkTo(["objects"], { service }) },
     ],
   };
-  const range = timeRangeOf(query, "7d");
-  if (value === undefined) return unanswered(answer, { ...page, failed: "Could not load the key" });
+  const range = parseTimeRange(query, "7d");
+  if (value === undefined) return placeholderPage(response, { ...page, failed: "Could not load the key" });
   const path = `/services/${encodeURIComponent(service)}/queue/${encodeURIComponent(name)}`;
   return (
     <Page
@@ -56,7 +60,7 @@ export function ObjectPage({
       state={
         value.blockedBy === undefined ? { word: "Unlocked", mark: "idle" } : { word: "Locked", mark: "queue" }
       }
-      summary={summaryOf(value, at)}
+      summary={summarize(value, at)}
       actions={
         <a class="button" href={linkTo(["invocations"], { service, key: name, scope })}>
           View invocations
@@ -70,13 +74,13 @@ export function ObjectPage({
     >
       {scope !== undefined && (
         <p class="lead">
-          This key belongs to the scope <Name>{scope}</Name>.
+          This key belongs to the scope <UserText>{scope}</UserText>.
         </p>
       )}
       {value.blockedBy !== undefined && (
         <>
           <p class="notice sentence">
-            <Sentence>{value.blockedBy.text}</Sentence>
+            <MessageText>{value.blockedBy.text}</MessageText>
           </p>
           <Blockers by={value.blockedBy} />
         </>
@@ -102,14 +106,14 @@ function sqlText(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }
 
-function summaryOf({ blockedBy, queued }: KeyQueue, now: number): JSX.Element {
+function summarize({ blockedBy, queued }: KeyQueue, now: number): JSX.Element {
   const holder = blockedBy?.chain[0]?.invocation;
   if (holder === undefined) return <>This key is not locked</>;
-  const waits = queued === 0 ? "" : `, with ${counted(queued, "invocation")} waiting`;
+  const waits = queued === 0 ? "" : `, with ${countNoun(queued, "invocation")} waiting`;
   return (
     <>
-      Locked by <Name>{holder.handler}</Name> for{" "}
-      {shownDuration(now - Date.parse(holder.startedAt ?? holder.modifiedAt))}
+      Locked by <UserText>{holder.handler}</UserText> for{" "}
+      {formatElapsed(now - Date.parse(holder.startedAt ?? holder.modifiedAt))}
       {waits}
     </>
   );
@@ -127,22 +131,22 @@ function Queue({ value: { queue, queued }, now, all }: QueueProps): JSX.Element 
   return (
     <>
       <h2>
-        Queue <span>{shownCount(queued)}, in execution order</span>
+        Queue <span>{formatCount(queued)}, in execution order</span>
       </h2>
       <ol class="lines queue">
         {queue.slice(0, QUEUE_SHOWN).map((waiting) => (
           <li key={waiting.id}>
             <a class="name" href={linkTo(["invocations", waiting.id])}>
-              <Name>{waiting.handler}</Name>
+              <UserText>{waiting.handler}</UserText>
             </a>{" "}
             <span class="more">
-              <Caller of={waiting} /> at <Moment at={waiting.createdAt} now={now} />
+              <Caller of={waiting} /> at <Timestamp at={waiting.createdAt} now={now} />
             </span>
           </li>
         ))}
         {queued > QUEUE_SHOWN && (
           <li>
-            <a href={all}>View all {shownCount(queued)} queued invocations</a>
+            <a href={all}>View all {formatCount(queued)} queued invocations</a>
           </li>
         )}
       </ol>

@@ -1,14 +1,14 @@
 /** Shows the state of a key. Each edit includes the expected version, so that it cannot overwrite a concurrent change. */
-import { counted, shownLine, type StateInfo } from "@holdfast/protocol";
-import { errorText, Facts, shownCount } from "@holdfast/ui";
+import { countNoun, formatLine, type StateInfo } from "@holdfast/protocol";
+import { errorText, DetailList, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
-import { LENGTH_MAX, previewOf, textOf } from "../parts/value-text.ts";
-import { EntryEditor } from "./entry-editor.tsx";
+import { VALUE_LENGTH_MAX, toValuePreview, formatJson } from "../parts/value-text.ts";
+import { StateEntryEditor } from "./entry-editor.tsx";
 
 export type ObjectAddress = {
   readonly service: string;
@@ -25,12 +25,12 @@ type StateProps = ObjectAddress & {
 export function ObjectState({ service, name, scope, newest }: StateProps): JSX.Element {
   const { admin } = useSession();
   const inScope = scope === undefined ? {} : { scope };
-  const { value, error, askAgain } = useAnswer(
+  const { value, error, askAgain } = useFetch(
     () => admin.state.get(service, name, inScope),
     [service, name, scope],
   );
   const [edited, setEdited] = useState<string>();
-  const mayAct = useMay("operator");
+  const mayAct = useHasRole("operator");
   if (value === undefined) return <p class="lead">{error !== undefined && errorText(error)}</p>;
   const { entries, version, lists } = value;
   const names = Object.keys(entries);
@@ -39,7 +39,7 @@ export function ObjectState({ service, name, scope, newest }: StateProps): JSX.E
     askAgain();
   };
   const editor = (entry: string | undefined): JSX.Element => (
-    <EntryEditor
+    <StateEntryEditor
       state={value}
       entry={entry}
       save={(change, expectedVersion) =>
@@ -52,7 +52,7 @@ export function ObjectState({ service, name, scope, newest }: StateProps): JSX.E
   return (
     <>
       <h2>
-        State <span>version {shownCount(version)}</span>
+        State <span>version {formatCount(version)}</span>
       </h2>
       {newest > version && (
         <p class="lead" role="status">
@@ -91,10 +91,10 @@ function Lists({ lists }: Required<Pick<StateInfo, "lists">>): JSX.Element {
   return (
     <>
       <h2>Lists</h2>
-      <Facts
+      <DetailList
         facts={lists.map(({ name, length, bytes }) => [
-          shownLine(name),
-          `${counted(length, "item")}, ${counted(bytes, "byte")}`,
+          formatLine(name),
+          `${countNoun(length, "item")}, ${countNoun(bytes, "byte")}`,
         ])}
       />
     </>
@@ -108,20 +108,20 @@ type EntryProps = {
 };
 
 function Entry({ name, value, onEdit }: EntryProps): JSX.Element {
-  const text = textOf(value);
+  const text = formatJson(value);
   // For a token with the viewer role, the server sends this placeholder instead of the value.
   const hidden = (value as { readonly $hidden?: unknown } | null)?.$hidden;
   if (onEdit === undefined)
     return (
       <StoredValue
         label={name}
-        value={typeof hidden === "number" ? { bytes: hidden, hidden: true } : previewOf(text)}
+        value={typeof hidden === "number" ? { bytes: hidden, hidden: true } : toValuePreview(text)}
       />
     );
   return (
     <>
-      <StoredValue label={name} value={previewOf(text)} />
-      {text.length > LENGTH_MAX ? (
+      <StoredValue label={name} value={toValuePreview(text)} />
+      {text.length > VALUE_LENGTH_MAX ? (
         <p class="more">This value is too large to edit in the console. Use the CLI instead.</p>
       ) : (
         <button onClick={onEdit} aria-label={`Edit ${name}`}>

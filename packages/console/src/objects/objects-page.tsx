@@ -1,61 +1,65 @@
 /** Lists the keys of objects, longest queue first, with a search by prefix. */
 
 import type { ObjectInfo } from "@holdfast/client";
-import { counted } from "@holdfast/protocol";
+import { countNoun } from "@holdfast/protocol";
 import {
   EmptyState,
   errorText,
   Form,
   linkTo,
-  Name,
-  queryText,
-  shownCount,
-  shownDuration,
-  StateMark,
-  type Place,
+  UserText,
+  toQueryString,
+  formatCount,
+  formatElapsed,
+  StatusIcon,
+  type Route,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Page } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { waitState } from "../parts/invocation-state.ts";
-import { Problem } from "../parts/use-work.tsx";
+import { ErrorMessage } from "../parts/use-work.tsx";
 
 const PATH = ["objects"];
 const EVERY_MS = 5_000;
 /** The delay between the last keystroke and the search. */
 const TYPING_MS = 250;
 
-export function ObjectsPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+export function ObjectsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   const { admin } = useSession();
   const { service, prefix } = query;
-  const wanted = {
+  const requested = {
     ...(service === undefined ? {} : { service }),
     ...(prefix === undefined ? {} : { prefix }),
   };
-  const { value, error, at = 0 } = useAnswer(() => admin.state.objects(wanted), [service, prefix], EVERY_MS);
-  const services = useAnswer(() => admin.services.list(), []);
-  const words = [
+  const {
+    value,
+    error,
+    at = 0,
+  } = useFetch(() => admin.state.objects(requested), [service, prefix], EVERY_MS);
+  const services = useFetch(() => admin.services.list(), []);
+  const argv = [
     ...(service === undefined ? [] : [service]),
     ...(prefix === undefined ? [] : [`--prefix=${prefix}`]),
   ];
   return (
     <Page
       title="Objects"
-      summary={value === undefined ? "Loading…" : summaryOf(value.items)}
+      summary={value === undefined ? "Loading…" : summarize(value.items)}
       same={{
-        cli: ["state", "list", ...words],
-        path: `/objects${queryText(wanted)}`,
+        cli: ["state", "list", ...argv],
+        path: `/objects${toQueryString(requested)}`,
         sql: "SELECT service_name, service_key, count(*) AS waiting FROM sys_inbox GROUP BY 1, 2 ORDER BY waiting DESC LIMIT 100",
       }}
     >
-      <Finder
+      <SearchForm
         query={query}
         services={(services.value ?? []).flatMap(({ name, kind }) => (kind === "service" ? [] : [name]))}
       />
-      {error !== undefined && <Problem text={errorText(error)} />}
+      {error !== undefined && <ErrorMessage text={errorText(error)} />}
       {value !== undefined && value.items.length > 0 && <Keys items={value.items} now={at} />}
       {value?.items.length === 0 && (
         <EmptyState
@@ -74,25 +78,25 @@ export function ObjectsPage({ query }: { readonly query: Place["query"] }): JSX.
   );
 }
 
-function summaryOf(items: readonly ObjectInfo[]): string {
+function summarize(items: readonly ObjectInfo[]): string {
   const waited = items.filter(({ queued }) => queued > 0);
   const [longest] = waited;
   if (longest === undefined) return "No invocations are waiting for a key";
-  const count = counted(longest.queued, "invocation is", "invocations are");
+  const count = countNoun(longest.queued, "invocation is", "invocations are");
   return waited.length === 1
     ? `${count} waiting for a key`
-    : `${shownCount(waited.length)} keys have a queue; ${count} waiting in the longest`;
+    : `${formatCount(waited.length)} keys have a queue; ${count} waiting in the longest`;
 }
 
-type FinderProps = { readonly query: Place["query"]; readonly services: readonly string[] };
+type SearchFormProps = { readonly query: Route["query"]; readonly services: readonly string[] };
 
 /** The search form. It stores the input in the URL without adding a history entry for each keystroke. */
-function Finder({ query: { service = "", prefix = "" }, services }: FinderProps): JSX.Element {
+function SearchForm({ query: { service = "", prefix = "" }, services }: SearchFormProps): JSX.Element {
   const [typed, setTyped] = useState(prefix);
   const show = (change: Readonly<Record<string, string>>): void => {
     const next = { service, prefix: typed, ...change };
-    const given = Object.entries(next).filter(([, text]) => text !== "");
-    location.replace(linkTo(PATH, Object.fromEntries(given)));
+    const provided = Object.entries(next).filter(([, text]) => text !== "");
+    location.replace(linkTo(PATH, Object.fromEntries(provided)));
   };
   useEffect(() => setTyped(prefix), [prefix]);
   useEffect(() => {
@@ -157,15 +161,15 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
       <td role="cell" class="of">
         <a class="name" href={linkTo([...PATH, service, key], { scope })}>
           <span class="target" dir="ltr">
-            <Name>{service}</Name>
+            <UserText>{service}</UserText>
             <i>/</i>
-            <Name>{key}</Name>
+            <UserText>{key}</UserText>
           </span>
         </a>
         {scope !== undefined && (
           <>
             {" "}
-            in <Name>{scope}</Name>
+            in <UserText>{scope}</UserText>
           </>
         )}
       </td>
@@ -174,19 +178,19 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
           <span class="soft">Not locked</span>
         ) : (
           <>
-            <StateMark {...waitState("key")} />{" "}
+            <StatusIcon {...waitState("key")} />{" "}
             <a href={linkTo(["invocations", lockedBy])}>
-              <Name>{heldBy}</Name>
+              <UserText>{heldBy}</UserText>
             </a>{" "}
-            for {shownDuration(now - Date.parse(heldSince))}
+            for {formatElapsed(now - Date.parse(heldSince))}
           </>
         )}
       </td>
       <td role="cell" class="number long" data-label="Waiting">
-        {queued === 0 ? "" : shownCount(queued)}
+        {queued === 0 ? "" : formatCount(queued)}
       </td>
       <td role="cell" class="number optional">
-        {shownCount(entries + (lists ?? 0))}
+        {formatCount(entries + (lists ?? 0))}
       </td>
     </tr>
   );

@@ -1,12 +1,12 @@
 /** Counts the in-flight invocations by what they are waiting for. */
 import { OPEN_STATUSES, type WaitReason } from "@holdfast/protocol";
-import { Badge, errorText, linkTo, Section, shownCount } from "@holdfast/ui";
+import { Badge, errorText, linkTo, Section, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { waitState } from "../parts/invocation-state.ts";
-import { Problem } from "../parts/use-work.tsx";
+import { ErrorMessage } from "../parts/use-work.tsx";
 
 /** The refresh interval for the counts. Counting requires a checkpoint, which a busy server writes at this interval anyway. */
 const EVERY_MS = 10_000;
@@ -23,16 +23,16 @@ const DETAILS: Readonly<Partial<Record<WaitReason, readonly [section: string, li
  * @param incidents Identifies the open incidents. The invocations are counted again when it changes, so that the counts do
  * not contradict the incidents.
  */
-export function InFlight({ incidents }: { readonly incidents: string }): JSX.Element {
+export function InFlightCounts({ incidents }: { readonly incidents: string }): JSX.Element {
   const { admin } = useSession();
-  const { value, error } = useAnswer(
+  const { value, error } = useFetch(
     () => admin.invocations.count("reason", { status: OPEN_STATUSES }),
     [incidents],
     EVERY_MS,
   );
   return (
-    <Section title="In flight" note={value && shownCount(value.total)}>
-      {error !== undefined && <Problem text={errorText(error)} />}
+    <Section title="In flight" note={value && formatCount(value.total)}>
+      {error !== undefined && <ErrorMessage text={errorText(error)} />}
       {value?.total === 0 && (
         <p class="card all-clear">
           <span>
@@ -46,7 +46,7 @@ export function InFlight({ incidents }: { readonly incidents: string }): JSX.Ele
           return (
             <li key={reason}>
               <a class="name" href={linkTo(["invocations"], { reason })}>
-                <b class="number">{shownCount(count)}</b> <Badge {...waitState(reason)} />
+                <b class="number">{formatCount(count)}</b> <Badge {...waitState(reason)} />
               </a>
               {section !== undefined && <a href={linkTo([section])}>{link}</a>}
             </li>

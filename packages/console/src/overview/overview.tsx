@@ -4,32 +4,32 @@ import {
   errorText,
   linkTo,
   Section,
-  StateMark,
-  timeRangeOf,
+  StatusIcon,
+  parseTimeRange,
   TimeRangePicker,
-  type Place,
+  type Route,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { SelectedRange, TrafficCharts } from "../history/traffic-charts.tsx";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
-import { LocalText } from "../incidents/incident-state.tsx";
+import { LocalTimeText } from "../incidents/incident-state.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
 import { NoServices, ServiceTable } from "../services/service-table.tsx";
-import { InFlight } from "./in-flight.tsx";
+import { InFlightCounts } from "./in-flight.tsx";
 
 const SERVICES_EVERY_MS = 5_000;
 const INCIDENTS_SHOWN = 6;
 const SERVICES_SHOWN = 8;
 
-export function Overview({ query }: { readonly query: Place["query"] }): JSX.Element {
+export function Overview({ query }: { readonly query: Route["query"] }): JSX.Element {
   const { admin } = useSession();
   const { value: report, error } = useIncidents();
-  const { value: services } = useAnswer(() => admin.services.list(), [], SERVICES_EVERY_MS);
-  const range = timeRangeOf(query, "1h");
+  const { value: services } = useFetch(() => admin.services.list(), [], SERVICES_EVERY_MS);
+  const range = parseTimeRange(query, "1h");
   return (
     <Page
       title="Overview"
@@ -37,7 +37,7 @@ export function Overview({ query }: { readonly query: Place["query"] }): JSX.Ele
         error !== undefined ? (
           `Could not load incidents. ${errorText(error)}`
         ) : (
-          <LocalText>{report?.headline ?? "Loading…"}</LocalText>
+          <LocalTimeText>{report?.headline ?? "Loading…"}</LocalTimeText>
         )
       }
       actions={<TimeRangePicker range={range} />}
@@ -49,7 +49,7 @@ export function Overview({ query }: { readonly query: Place["query"] }): JSX.Ele
       {report !== undefined && (
         <div class="columns">
           <Incidents report={report} />
-          <InFlight incidents={report.open.map(({ id }) => id).join()} />
+          <InFlightCounts incidents={report.open.map(({ id }) => id).join()} />
         </div>
       )}
       {report !== undefined && services !== undefined && services.length > 0 && (
@@ -67,18 +67,18 @@ export function Overview({ query }: { readonly query: Place["query"] }): JSX.Ele
 
 function Incidents({ report: { open, healed } }: { readonly report: IncidentReport }): JSX.Element {
   const minor = open.filter(({ severity }) => severity === "note").length;
-  const shown = [...open, ...healed].slice(0, INCIDENTS_SHOWN);
+  const visible = [...open, ...healed].slice(0, INCIDENTS_SHOWN);
   return (
     <Section
       title="Incidents"
       note={`${open.length - minor} open${minor === 0 ? "" : `, ${minor} low priority`}`}
       actions={<a href={linkTo(["incidents"])}>View all incidents</a>}
     >
-      {shown.length > 0 ? (
-        <IncidentRows label="Incidents" incidents={shown} />
+      {visible.length > 0 ? (
+        <IncidentRows label="Incidents" incidents={visible} />
       ) : (
         <p class="card all-clear">
-          <StateMark mark="done" /> No incidents. Failing, blocked or slow calls appear here with suggested
+          <StatusIcon mark="done" /> No incidents. Failing, blocked or slow calls appear here with suggested
           fixes.
         </p>
       )}

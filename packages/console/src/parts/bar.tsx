@@ -1,11 +1,11 @@
 /** A stacked bar whose parts add up to a total, and its legend. */
-import { shownCount, type Fill } from "@holdfast/ui";
+import { formatCount, type BarFill } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 /** One segment of a bar. */
-export type BarPart = { readonly title: string; readonly fill: Fill; readonly amount: number };
+export type BarSegment = { readonly title: string; readonly fill: BarFill; readonly amount: number };
 
-export function Bar({ parts }: { readonly parts: readonly BarPart[] }): JSX.Element {
+export function StackedBar({ parts }: { readonly parts: readonly BarSegment[] }): JSX.Element {
   return (
     <div class="whole" aria-hidden="true">
       {parts.map(({ title, fill, amount }) => (
@@ -16,17 +16,17 @@ export function Bar({ parts }: { readonly parts: readonly BarPart[] }): JSX.Elem
 }
 
 type BarWithLegendProps = {
-  readonly parts: readonly BarPart[];
+  readonly parts: readonly BarSegment[];
   /** The total, shown as the last entry of the legend. */
-  readonly whole?: Omit<BarPart, "fill">;
+  readonly whole?: Omit<BarSegment, "fill">;
   /** Formats an amount. By default, amounts are formatted as counts. */
   readonly shown?: (amount: number) => string;
 };
 
-export function BarWithLegend({ parts, whole, shown = shownCount }: BarWithLegendProps): JSX.Element {
+export function BarWithLegend({ parts, whole, shown = formatCount }: BarWithLegendProps): JSX.Element {
   return (
     <>
-      <Bar parts={parts} />
+      <StackedBar parts={parts} />
       <ul class="legend">
         {parts.map(({ title, fill, amount }) => (
           <li key={title}>

@@ -2,7 +2,7 @@
 import type { BulkRequest, InvocationFilter } from "@holdfast/client";
 import { actionInfo, type InvocationAction, type InvocationStatus } from "@holdfast/protocol";
 
-export type BulkOffer = {
+export type BulkActionSpec = {
   /** The button label. */
   readonly name: string;
   readonly request: Omit<BulkRequest, "filter">;
@@ -19,14 +19,14 @@ export type BulkOffer = {
   readonly warning?: string;
 };
 
-export const TRY_NOW: BulkOffer = {
+export const BULK_RETRY: BulkActionSpec = {
   name: "Retry now",
   request: { action: "resume" },
   statuses: ["backing-off"],
   toDo: (what) => `Retry ${what} now`,
   done: "retried",
 };
-export const START_NOW: BulkOffer = {
+export const BULK_START: BulkActionSpec = {
   name: "Start now",
   request: { action: "reschedule" },
   statuses: actionInfo("reschedule").appliesTo,
@@ -34,7 +34,7 @@ export const START_NOW: BulkOffer = {
   done: "started",
   warning: "The handlers run immediately instead of at their scheduled times.",
 };
-export const MOVE_START: BulkOffer = {
+export const BULK_RESCHEDULE: BulkActionSpec = {
   name: "Reschedule",
   // This is only the initial delay. The operator can change it.
   request: { action: "reschedule", delay: "1d" },
@@ -43,21 +43,21 @@ export const MOVE_START: BulkOffer = {
   done: "rescheduled",
   warning: "All of these invocations will start at the same time.",
 };
-export const PAUSE: BulkOffer = {
+export const BULK_PAUSE: BulkActionSpec = {
   name: "Pause",
   request: { action: "pause" },
   statuses: actionInfo("pause").appliesTo,
   toDo: (what) => `Pause ${what}`,
   done: "paused",
 };
-export const RESUME: BulkOffer = {
+export const BULK_RESUME: BulkActionSpec = {
   name: "Resume",
   request: { action: "resume" },
   statuses: actionInfo("resume").appliesTo,
   toDo: (what) => `Resume ${what}`,
   done: "resumed",
 };
-export const CANCEL: BulkOffer = {
+export const BULK_CANCEL: BulkActionSpec = {
   name: "Cancel",
   request: { action: "cancel" },
   statuses: actionInfo("cancel").appliesTo,
@@ -66,7 +66,7 @@ export const CANCEL: BulkOffer = {
   warning:
     "Each handler's next wait throws an error, so that it can undo its work. Calls that it is waiting for are cancelled too.",
 };
-export const KILL: BulkOffer = {
+export const BULK_KILL: BulkActionSpec = {
   name: "Kill",
   request: { action: "kill" },
   statuses: actionInfo("kill").appliesTo,
@@ -75,7 +75,7 @@ export const KILL: BulkOffer = {
   warning:
     "The invocations and the calls that they are waiting for stop immediately. Undo steps do not run. To allow cleanup, cancel them instead.",
 };
-export const RUN_AGAIN: BulkOffer = {
+export const BULK_RESTART: BulkActionSpec = {
   name: "Restart",
   request: { action: "restart" },
   statuses: actionInfo("restart").appliesTo,
@@ -85,7 +85,7 @@ export const RUN_AGAIN: BulkOffer = {
     "New invocations on the latest deployment repeat all steps, including those that succeeded. The original invocations are not changed.",
 };
 
-export const FROM_FAILED: BulkOffer = {
+export const BULK_RESTART_FAILED: BulkActionSpec = {
   name: "Restart from failed step",
   request: { action: "restart", fromCommand: "failed" },
   statuses: actionInfo("restart").appliesTo,
@@ -94,7 +94,7 @@ export const FROM_FAILED: BulkOffer = {
   warning:
     "New invocations on the latest deployment keep the steps that succeeded and run the remaining steps. The original invocations are not changed.",
 };
-export const TO_NEWEST: BulkOffer = {
+export const BULK_MOVE: BulkActionSpec = {
   name: "Move to latest deployment",
   request: { action: "move" },
   statuses: actionInfo("move").appliesTo,
@@ -108,27 +108,27 @@ export const TO_NEWEST: BulkOffer = {
  * The buttons for a selection in the list, ordered from harmless to irreversible. The type requires every action, so that a
  * new one is not forgotten.
  */
-const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkOffer[]>> = {
-  resume: [TRY_NOW, RESUME],
-  reschedule: [START_NOW, MOVE_START],
-  pause: [PAUSE],
-  move: [TO_NEWEST],
-  restart: [FROM_FAILED, RUN_AGAIN],
-  cancel: [CANCEL],
-  kill: [KILL],
+const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkActionSpec[]>> = {
+  resume: [BULK_RETRY, BULK_RESUME],
+  reschedule: [BULK_START, BULK_RESCHEDULE],
+  pause: [BULK_PAUSE],
+  move: [BULK_MOVE],
+  restart: [BULK_RESTART_FAILED, BULK_RESTART],
+  cancel: [BULK_CANCEL],
+  kill: [BULK_KILL],
   purge: [],
   "complete-step": [],
   "abandon-calls": [],
   "record-outcome": [],
 };
 
-export const OFFERS: readonly BulkOffer[] = Object.values(BY_ACTION).flat();
+export const BULK_ACTIONS: readonly BulkActionSpec[] = Object.values(BY_ACTION).flat();
 
 /**
  * Builds the bulk request. Its filter is restricted to the statuses that the action applies to. Without that restriction,
  * the server would report a rejection for every other invocation.
  */
-export function requestFor({ request, statuses }: BulkOffer, filter: InvocationFilter): BulkRequest {
+export function toBulkRequest({ request, statuses }: BulkActionSpec, filter: InvocationFilter): BulkRequest {
   const status = filter.status?.filter((each) => statuses.includes(each)) ?? statuses;
   return { ...request, filter: { ...filter, status } };
 }

@@ -3,34 +3,34 @@
  * continues the action even if the page is closed.
  */
 import type { BulkProgress, BulkRequest, InvocationFilter, RestartChoices } from "@holdfast/client";
-import { counted, parseDuration } from "@holdfast/protocol";
+import { countNoun, parseDuration } from "@holdfast/protocol";
 import {
   Dialog,
   DismissButton,
   errorText,
-  fieldOf,
+  fieldValue,
   Form,
   linkTo,
-  Name,
+  UserText,
   REASON_FIELD,
   ReasonField,
-  shownCount,
+  formatCount,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession, withReason } from "../frame/session.ts";
-import { restartRemarks } from "../jobs/job-words.ts";
-import { requestFor, type BulkOffer } from "./bulk-offers.ts";
-import { countedFilter } from "./counted-filter.ts";
-import { Questions, type ChoiceProps } from "./restart-choices.tsx";
-import { EditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
-import { Problem, useWork } from "./use-work.tsx";
+import { useHasRole, useSession, withReason } from "../frame/session.ts";
+import { restartWarnings } from "../jobs/job-words.ts";
+import { toBulkRequest, type BulkActionSpec } from "./bulk-offers.ts";
+import { narrowToDryRun } from "./counted-filter.ts";
+import { RestartQuestions, type RestartChoiceProps } from "./restart-choices.tsx";
+import { RestartEditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
+import { ErrorMessage, useAsyncAction } from "./use-work.tsx";
 
 const REFUSALS_SHOWN = 10;
 
 type Job = {
-  readonly offer: BulkOffer;
+  readonly offer: BulkActionSpec;
   readonly request: BulkRequest;
   /** The result of the dry run, until the operator confirms or cancels. */
   readonly plan?: BulkProgress;
@@ -38,11 +38,11 @@ type Job = {
   readonly problem?: string;
 };
 
-type See = (progress: BulkProgress) => void;
+type ProgressListener = (progress: BulkProgress) => void;
 
-export type Bulk = {
+export type BulkRunner = {
   /** Starts an action. If `isAsked` is true, first shows the count and waits for confirmation. */
-  readonly begin: (offer: BulkOffer, filter: InvocationFilter, isAsked: boolean) => void;
+  readonly begin: (offer: BulkActionSpec, filter: InvocationFilter, isAsked: boolean) => void;
   readonly isBusy: boolean;
   /** The id of the current action, once the server has accepted it. */
   readonly jobId: string | undefined;
@@ -53,37 +53,37 @@ export type Bulk = {
 };
 
 /** `defaultReason` is recorded if the operator enters no reason. */
-export function useBulk(onDone: () => void, defaultReason = ""): Bulk {
+export function useBulkAction(onDone: () => void, defaultReason = ""): BulkRunner {
   const { admin } = useSession();
   const [job, setJob] = useState<Job>();
   const [isBusy, setIsBusy] = useState(false);
   const [isOpen, setIsOpen] = useState(false);
-  const isAllowed = useMay("operator");
-  const follow = async (request: BulkRequest, see: See, reason = ""): Promise<void> => {
+  const isAllowed = useHasRole("operator");
+  const follow = async (request: BulkRequest, see: ProgressListener, reason = ""): Promise<void> => {
     try {
-      const begun = await withReason(admin, reason || defaultReason).invocations.bulk(request);
-      for await (const progress of admin.invocations.followBulk(begun)) see(progress);
+      const started = await withReason(admin, reason || defaultReason).invocations.bulk(request);
+      for await (const progress of admin.invocations.followBulk(started)) see(progress);
     } catch (error) {
       setJob((last) => last && { ...last, problem: errorText(error) });
     }
   };
-  const run = async ({ offer, request: asked, plan }: Job, reason?: string): Promise<void> => {
-    const request = { ...asked, filter: countedFilter(asked.filter, plan) };
+  const run = async ({ offer, request: requested, plan }: Job, reason?: string): Promise<void> => {
+    const request = { ...requested, filter: narrowToDryRun(requested.filter, plan) };
     setIsOpen(false);
     setIsBusy(true);
     await follow(request, (progress) => setJob({ offer, request, progress }), reason);
     setIsBusy(false);
     onDone();
   };
-  const ask = (offer: BulkOffer, request: BulkRequest): void => {
+  const ask = (offer: BulkActionSpec, request: BulkRequest): void => {
     setJob({ offer, request });
     // A response may arrive after the operator has closed the dialog or opened another one.
     void follow({ ...request, dryRun: true }, (plan) =>
       setJob((last) => (last?.request === request ? { ...last, plan } : last)),
     );
   };
-  const begin: Bulk["begin"] = (offer, filter, isAsked) => {
-    const request = requestFor(offer, filter);
+  const begin: BulkRunner["begin"] = (offer, filter, isAsked) => {
+    const request = toBulkRequest(offer, filter);
     setJob({ offer, request });
     if (!isAsked) return void run({ offer, request });
     setIsOpen(true);
@@ -103,7 +103,7 @@ export function useBulk(onDone: () => void, defaultReason = ""): Bulk {
       <>
         {isOpen && job !== undefined && (
           <Dialog isFinal aria-labelledby="bulk-question" onClose={leave}>
-            <Question
+            <Confirmation
               job={job}
               plan={plan}
               onPreview={(edit, choices) => ask(job.offer, { ...withEdit(job, edit), ...choices })}
@@ -134,7 +134,7 @@ function withEdit({ offer, request: { filter } }: Job, edit: RestartEdit): BulkR
   return { ...(edit.result === undefined ? offer.request : rest), ...edit, filter };
 }
 
-type QuestionProps = {
+type ConfirmationProps = {
   readonly onPreview: (edit: RestartEdit, choices: RestartChoices) => void;
   readonly job: Job;
   readonly plan: BulkProgress | undefined;
@@ -142,13 +142,18 @@ type QuestionProps = {
   readonly onYes: (reason: string, delay: string | undefined) => void;
 };
 
-function Question({ job: { offer, request, problem }, plan, onPreview, onYes }: QuestionProps): JSX.Element {
+function Confirmation({
+  job: { offer, request, problem },
+  plan,
+  onPreview,
+  onYes,
+}: ConfirmationProps): JSX.Element {
   const [delay, setDelay] = useState(offer.request.delay);
   const [isTyped, setIsTyped] = useState(false);
   const [edit, setEdit] = useState<RestartEdit>({});
   const [choices, setChoices] = useState<RestartChoices>({});
   const [previewed, setPreviewed] = useState(choices);
-  const choice: ChoiceProps = { choices, onChange: setChoices };
+  const choice: RestartChoiceProps = { choices, onChange: setChoices };
   const preview = (applied: RestartEdit): void => {
     setEdit(applied);
     setPreviewed(choices);
@@ -160,16 +165,16 @@ function Question({ job: { offer, request, problem }, plan, onPreview, onYes }: 
   return (
     <>
       <h2 id="bulk-question">
-        {count === 0 && plan?.questions ? "These restarts need your choices" : titleOf(offer, count)}
+        {count === 0 && plan?.questions ? "These restarts need your choices" : titleText(offer, count)}
       </h2>
       {count === undefined && problem === undefined && (
-        <p role="status">Counting… {plan !== undefined && plan.matched > 0 && shownCount(plan.matched)}</p>
+        <p role="status">Counting… {plan !== undefined && plan.matched > 0 && formatCount(plan.matched)}</p>
       )}
-      <Problem text={problem ?? plan?.stopped} />
-      {count !== 0 && offer.warning !== undefined && <p>{warningOf(offer, request)}</p>}
+      <ErrorMessage text={problem ?? plan?.stopped} />
+      {count !== 0 && offer.warning !== undefined && <p>{warningText(offer, request)}</p>}
       {count !== 0 && delay !== undefined && <DelayField delay={delay} onChange={setDelay} />}
       {offer.request.action === "restart" && (
-        <EditForm
+        <RestartEditForm
           onTyped={() => setIsTyped(true)}
           onEdit={(typed) => {
             setIsTyped(false);
@@ -177,13 +182,13 @@ function Question({ job: { offer, request, problem }, plan, onPreview, onYes }: 
           }}
         />
       )}
-      {offer.request.action === "move" && <MoveRemarks plan={plan} />}
-      <Questions questions={plan?.questions} canReread={isFromFailure} {...choice} />
+      {offer.request.action === "move" && <MoveDetails plan={plan} />}
+      <RestartQuestions questions={plan?.questions} canReread={isFromFailure} {...choice} />
       {plan?.steps !== undefined && (
         <StepCounts steps={plan.steps} choice={isFromFailure ? choice : undefined} />
       )}
-      {plan?.finished === true && <Rest progress={plan} />}
-      <Form onSubmit={(event) => onYes(fieldOf(event, REASON_FIELD), delay)}>
+      {plan?.finished === true && <UnchangedList progress={plan} />}
+      <Form onSubmit={(event) => onYes(fieldValue(event, REASON_FIELD), delay)}>
         {count !== undefined && count > 0 && <ReasonField />}
         <div class="actions">
           {choices !== previewed && (
@@ -196,7 +201,7 @@ function Question({ job: { offer, request, problem }, plan, onPreview, onYes }: 
               class={offer.request.action === "kill" ? "main final" : "main"}
               disabled={isNoTime || isTyped}
             >
-              {offer.toDo(shownCount(count))}
+              {offer.toDo(formatCount(count))}
             </button>
           )}
           <DismissButton>
@@ -225,37 +230,37 @@ function DelayField({ delay, onChange }: DelayFieldProps): JSX.Element {
 }
 
 /** Shows where the invocations would move, and how many of them were not fully checked. */
-function MoveRemarks({ plan }: { readonly plan: BulkProgress | undefined }): JSX.Element | null {
+function MoveDetails({ plan }: { readonly plan: BulkProgress | undefined }): JSX.Element | null {
   if (plan?.reasons === undefined) return null;
   return (
     <ul class="lines">
       {plan.reasons.map(({ reason, count }) => (
-        <li key={reason}>{`${shownCount(count)} would be ${reason}`}</li>
+        <li key={reason}>{`${formatCount(count)} would be ${reason}`}</li>
       ))}
     </ul>
   );
 }
 
-function warningOf({ warning }: BulkOffer, { result }: BulkRequest): string | undefined {
+function warningText({ warning }: BulkActionSpec, { result }: BulkRequest): string | undefined {
   if (result === undefined) return warning;
   return "New invocations keep all steps up to this one and repeat the later steps, including those that succeeded. The original invocations are not changed.";
 }
 
-function titleOf({ toDo }: BulkOffer, count: number | undefined): string {
+function titleText({ toDo }: BulkActionSpec, count: number | undefined): string {
   if (count === 0) return "This action does not apply to any of these invocations";
   if (count === undefined) return `${toDo("these invocations")}?`;
-  return `${toDo(counted(count, "invocation"))}?`;
+  return `${toDo(countNoun(count, "invocation"))}?`;
 }
 
 type ProgressProps = {
-  readonly offer: BulkOffer;
+  readonly offer: BulkActionSpec;
   readonly progress: BulkProgress;
   readonly hasProblem: boolean;
 };
 
 function Progress({ offer, progress, hasProblem }: ProgressProps): JSX.Element {
   const { admin } = useSession();
-  const { problem, perform } = useWork();
+  const { problem, perform } = useAsyncAction();
   const onStop = (): void => void perform(async () => void (await admin.invocations.stopBulk(progress.id)));
   const { matched, done, failedCount, leftOutCount, finished, stopped } = progress;
   return (
@@ -267,23 +272,23 @@ function Progress({ offer, progress, hasProblem }: ProgressProps): JSX.Element {
             value={done + failedCount + leftOutCount}
             aria-label={offer.name}
           />{" "}
-          {shownCount(done)} of {shownCount(matched)} <button onClick={onStop}>Stop</button>
+          {formatCount(done)} of {formatCount(matched)} <button onClick={onStop}>Stop</button>
         </p>
       )}
-      {!finished && problem !== undefined && <Problem text={problem} />}
+      {!finished && problem !== undefined && <ErrorMessage text={problem} />}
       <p role="status">
-        {finished && `${shownCount(done)} ${offer.done}. `}
+        {finished && `${formatCount(done)} ${offer.done}. `}
         {stopped !== undefined && `Ended early: ${stopped}. `}
-        {restartRemarks(progress)}
+        {restartWarnings(progress)}
         <a href={linkTo(["jobs", progress.id])}>View job</a>
       </p>
-      {finished && <Rest progress={progress} />}
+      {finished && <UnchangedList progress={progress} />}
     </div>
   );
 }
 
 /** Lists the invocations that were or would be left unchanged, with the reasons. */
-function Rest({ progress }: { readonly progress: BulkProgress }): JSX.Element | null {
+function UnchangedList({ progress }: { readonly progress: BulkProgress }): JSX.Element | null {
   const { dryRun, failedCount, failed, leftOutCount, leftOut } = progress;
   if (failedCount + leftOutCount === 0) return null;
   const each = [
@@ -293,7 +298,7 @@ function Rest({ progress }: { readonly progress: BulkProgress }): JSX.Element | 
   return (
     <details>
       <summary>
-        {shownCount(failedCount + leftOutCount)} {dryRun ? "would not be changed" : "not changed"}
+        {formatCount(failedCount + leftOutCount)} {dryRun ? "would not be changed" : "not changed"}
       </summary>
       <ul class="lines">
         {each.slice(0, REFUSALS_SHOWN).map(({ id, why }) => (
@@ -302,7 +307,7 @@ function Rest({ progress }: { readonly progress: BulkProgress }): JSX.Element | 
               <code>{id}</code>
             </a>
             <span class="more">
-              <Name>{why}</Name>
+              <UserText>{why}</UserText>
             </span>
           </li>
         ))}

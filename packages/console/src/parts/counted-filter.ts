@@ -1,7 +1,7 @@
 import type { BulkProgress, InvocationFilter } from "@holdfast/client";
 
 /** Narrows a filter to the invocations that existed at its dry run, so that a confirmed action skips those created since. */
-export function countedFilter(
+export function narrowToDryRun(
   filter: InvocationFilter,
   dryRun: Pick<BulkProgress, "startedAt"> | undefined,
 ): InvocationFilter {

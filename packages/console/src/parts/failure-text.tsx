@@ -1,7 +1,7 @@
 /** Shows a failure with its code, hint and stack trace. */
 import type { FailureInfo } from "@holdfast/protocol";
-import { shownLines } from "@holdfast/protocol";
-import { StateMark } from "@holdfast/ui";
+import { formatLines } from "@holdfast/protocol";
+import { StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 export function FailureText({ failure }: { readonly failure: FailureInfo }): JSX.Element {
@@ -9,19 +9,19 @@ export function FailureText({ failure }: { readonly failure: FailureInfo }): JSX
   return (
     <div class="failure">
       <p>
-        <StateMark mark="fail" />
+        <StatusIcon mark="fail" />
         <span>
-          <bdi>{shownLines(message)}</bdi> <code>{errorCode ?? String(code)}</code>
+          <bdi>{formatLines(message)}</bdi> <code>{errorCode ?? String(code)}</code>
         </span>
       </p>
       {cancelReason && <p class="hint">Cancel reason: {cancelReason}</p>}
-      {abandonedSteps && <p class="hint">Abandoned steps: {shownLines(abandonedSteps.join(", "))}</p>}
-      {hint !== undefined && <p class="hint">{shownLines(hint)}</p>}
+      {abandonedSteps && <p class="hint">Abandoned steps: {formatLines(abandonedSteps.join(", "))}</p>}
+      {hint !== undefined && <p class="hint">{formatLines(hint)}</p>}
       {stacktrace !== undefined && (
         <details>
           <summary>Stack trace</summary>
           <pre tabIndex={0} aria-label="Stack trace" dir="ltr">
-            {shownLines(stacktrace)}
+            {formatLines(stacktrace)}
           </pre>
         </details>
       )}

@@ -1,13 +1,13 @@
 /** Renders names, ids and times. A name is untrusted text that may contain markup, bidirectional text and control characters. */
 import type { InvocationSummary } from "@holdfast/client";
-import { Name, shownMoment } from "@holdfast/ui";
+import { UserText, formatTime } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 const PREFIX = "inv_";
 const ID_LENGTH = PREFIX.length + 6;
 
 /** Shows the target of an invocation, such as `deploy/shop@42/run`. */
-export function Target({
+export function TargetLabel({
   of: { service, key, handler },
 }: {
   readonly of: Pick<InvocationSummary, "service" | "key" | "handler">;
@@ -18,7 +18,7 @@ export function Target({
       {parts.map((part, index) => (
         <>
           {index > 0 && <i>/</i>}
-          <Name>{part}</Name>
+          <UserText>{part}</UserText>
         </>
       ))}
     </span>
@@ -28,10 +28,10 @@ export function Target({
 /** Shortens ids to prefixes that are unique within the list. The CLI also accepts these prefixes. */
 export function shortIds(ids: readonly string[]): readonly string[] {
   const sorted = ids.toSorted();
-  const places = new Map(sorted.map((id, index) => [id, index]));
+  const positions = new Map(sorted.map((id, index) => [id, index]));
   return ids.map((id) => {
-    const place = places.get(id) ?? 0;
-    const alike = Math.max(sharedLength(id, sorted[place - 1]), sharedLength(id, sorted[place + 1]));
+    const position = positions.get(id) ?? 0;
+    const alike = Math.max(sharedLength(id, sorted[position - 1]), sharedLength(id, sorted[position + 1]));
     return id.slice(0, Math.max(ID_LENGTH, alike + 1));
   });
 }
@@ -42,10 +42,10 @@ function sharedLength(id: string, other = ""): number {
   return length;
 }
 
-export function Moment({ at, now }: { readonly at: string; readonly now: number }): JSX.Element {
+export function Timestamp({ at, now }: { readonly at: string; readonly now: number }): JSX.Element {
   return (
     <time dateTime={at} title={at}>
-      {shownMoment(Date.parse(at), now)}
+      {formatTime(Date.parse(at), now)}
     </time>
   );
 }

@@ -1,20 +1,20 @@
 /** The operator's choices for a restart: the answers to its questions, and changes to its plan. */
 import type { RestartChoices, RestartQuestion } from "@holdfast/client";
 import {
-  answerMeaning,
-  capitalized,
-  counted,
-  REREAD_STATE_MEANING,
-  shownLine,
+  describeRestartAnswer,
+  capitalize,
+  countNoun,
+  REREAD_STATE_HELP,
+  formatLine,
   type RestartAnswer,
 } from "@holdfast/protocol";
-import { Sentence } from "@holdfast/ui";
+import { MessageText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
 const LABELS = { keep: "Keep", rerun: "Rerun", "reread-state": "Reread state" };
 
-export type ChoiceProps = {
+export type RestartChoiceProps = {
   readonly choices: RestartChoices;
   readonly onChange: (choices: RestartChoices) => void;
 };
@@ -35,13 +35,18 @@ function withChoice(
   return { ...choices, keep: stepsOf("keep"), rerun: stepsOf("rerun"), repeatSteps: stepsOf("repeatSteps") };
 }
 
-type QuestionsProps = ChoiceProps & {
+type QuestionsProps = RestartChoiceProps & {
   /** The questions of the latest preview. */
   readonly questions: readonly Question[] | undefined;
   readonly canReread: boolean;
 };
 
-export function Questions({ questions = [], canReread, choices, onChange }: QuestionsProps): JSX.Element {
+export function RestartQuestions({
+  questions = [],
+  canReread,
+  choices,
+  onChange,
+}: QuestionsProps): JSX.Element {
   const id = useId();
   // The server lists only open questions. Answered ones stay visible, so that the operator can change the answer.
   const [seen] = useState(new Map<string, Question>());
@@ -58,15 +63,17 @@ export function Questions({ questions = [], canReread, choices, onChange }: Ques
     answer === "reread-state"
       ? withRereading(true)
       : withChoice(kind === "state-changed" && rereadState ? withRereading(false) : choices, name, answer);
-  const shown = [...seen].filter(([, { kind }]) => rereadState || kind !== "state-write");
+  const visible = [...seen].filter(([, { kind }]) => rereadState || kind !== "state-write");
   return (
     <div class="restart-choices">
-      {shown.length > 0 && <p>The journal does not show what is safe. Answer each question, then preview.</p>}
-      {shown.map(([key, question]) => (
+      {visible.length > 0 && (
+        <p>The journal does not show what is safe. Answer each question, then preview.</p>
+      )}
+      {visible.map(([key, question]) => (
         <fieldset key={key}>
           <legend>
-            <Sentence>{capitalized(question.reason)}</Sentence>
-            {(question.count ?? 1) > 1 && <span> ({counted(question.count ?? 1, "time")})</span>}
+            <MessageText>{capitalize(question.reason)}</MessageText>
+            {(question.count ?? 1) > 1 && <span> ({countNoun(question.count ?? 1, "time")})</span>}
           </legend>
           {question.answers.map((answer) => (
             <label key={answer}>
@@ -78,26 +85,26 @@ export function Questions({ questions = [], canReread, choices, onChange }: Ques
                 }
                 onChange={() => onChange(choose(question, answer))}
               />{" "}
-              {LABELS[answer]} <span>{answerMeaning(question.kind, answer)}</span>
+              {LABELS[answer]} <span>{describeRestartAnswer(question.kind, answer)}</span>
             </label>
           ))}
         </fieldset>
       ))}
-      {canReread && !shown.some(([, { answers }]) => answers.includes("reread-state")) && (
+      {canReread && !visible.some(([, { answers }]) => answers.includes("reread-state")) && (
         <label>
           <input
             type="checkbox"
             checked={rereadState}
             onChange={() => onChange(withRereading(!rereadState))}
           />{" "}
-          Reread state <span>{REREAD_STATE_MEANING}</span>
+          Reread state <span>{REREAD_STATE_HELP}</span>
         </label>
       )}
     </div>
   );
 }
 
-type StepToggleProps = ChoiceProps & {
+type StepToggleProps = RestartChoiceProps & {
   readonly step: Step;
   readonly name: string;
   /** The choices that would change the plan. */
@@ -117,7 +124,7 @@ export function StepToggle({ step, name, offered, choices, onChange }: StepToggl
             <label key={answer} class="step-toggle">
               <input
                 type="checkbox"
-                aria-label={`${label}: ${shownLine(name)}`}
+                aria-label={`${label}: ${formatLine(name)}`}
                 checked={isChosen}
                 onChange={() => onChange(withChoice(choices, step, isChosen ? undefined : list))}
               />{" "}

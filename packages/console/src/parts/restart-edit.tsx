@@ -1,13 +1,13 @@
 /** The form for editing the input or a step result in a bulk restart, and the table of steps that would be kept or repeated. */
 import type { BulkRequest } from "@holdfast/client";
 import type { RestartStepCount } from "@holdfast/protocol";
-import { errorText, fieldOf, Form, Name, shownCount } from "@holdfast/ui";
+import { errorText, fieldValue, Form, UserText, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { typedJson } from "../forms/typed-json.ts";
-import { StepToggle, type ChoiceProps } from "./restart-choices.tsx";
-import { Problem } from "./use-work.tsx";
+import { parseJsonInput } from "../forms/typed-json.ts";
+import { StepToggle, type RestartChoiceProps } from "./restart-choices.tsx";
+import { ErrorMessage } from "./use-work.tsx";
 
 export type RestartEdit = Pick<BulkRequest, "patch" | "result">;
 
@@ -17,18 +17,18 @@ type EditFormProps = {
   readonly onEdit: (edit: RestartEdit) => void;
 };
 
-export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
+export function RestartEditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
   const [problem, setProblem] = useState<string>();
   const submit = (event: SubmitEvent): void => {
     const [patch = "", step = "", result = ""] = ["patch", "step", "result"].map((name) =>
-      fieldOf(event, name),
+      fieldValue(event, name),
     );
     if ((step === "") !== (result === ""))
       return setProblem("To replace a step result, enter both the step name and the new result.");
     try {
       onEdit({
-        ...(patch === "" ? {} : { patch: typedJson(patch) as Record<string, unknown> }),
-        ...(step === "" ? {} : { result: { step, value: typedJson(result) } }),
+        ...(patch === "" ? {} : { patch: parseJsonInput(patch) as Record<string, unknown> }),
+        ...(step === "" ? {} : { result: { step, value: parseJsonInput(result) } }),
       });
       setProblem(undefined);
     } catch (error) {
@@ -51,7 +51,7 @@ export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
           New step result <span>as JSON</span>
           <textarea name="result" rows={2} spellcheck={false} />
         </label>
-        <Problem text={problem} />
+        <ErrorMessage text={problem} />
         <button>Preview</button>
       </Form>
     </details>
@@ -61,7 +61,7 @@ export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
 type StepCountsProps = {
   readonly steps: readonly RestartStepCount[];
   /** If undefined, the plan cannot be changed. */
-  readonly choice: ChoiceProps | undefined;
+  readonly choice: RestartChoiceProps | undefined;
 };
 
 export function StepCounts({ steps, choice }: StepCountsProps): JSX.Element {
@@ -87,11 +87,11 @@ export function StepCounts({ steps, choice }: StepCountsProps): JSX.Element {
                   {...choice}
                 />
               )}
-              <Name>{name}</Name>
+              <UserText>{name}</UserText>
             </td>
-            <td>{shownCount(kept)}</td>
-            <td>{shownCount(again)}</td>
-            <td>{shownCount(sameKey)}</td>
+            <td>{formatCount(kept)}</td>
+            <td>{formatCount(again)}</td>
+            <td>{formatCount(sameKey)}</td>
           </tr>
         ))}
       </tbody>

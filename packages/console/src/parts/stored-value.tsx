@@ -1,6 +1,6 @@
 /** Shows the server's preview of an input or a result, which may be truncated or hidden. */
-import { counted, decodeBase64, type ValuePreview } from "@holdfast/protocol";
-import { shownLine, shownLines } from "@holdfast/protocol";
+import { countNoun, decodeBase64, type ValuePreview } from "@holdfast/protocol";
+import { formatLine, formatLines } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 type StoredValueProps = { readonly label: string; readonly value: ValuePreview };
@@ -8,13 +8,13 @@ type StoredValueProps = { readonly label: string; readonly value: ValuePreview }
 export function StoredValue({ label, value }: StoredValueProps): JSX.Element {
   const { bytes, json, text, base64, truncated, hidden } = value;
   const content = textOfBytes(json);
-  const shown = content ?? text ?? base64 ?? (json === undefined ? "" : JSON.stringify(json, null, 2));
+  const formatted = content ?? text ?? base64 ?? (json === undefined ? "" : JSON.stringify(json, null, 2));
   return (
     <figure class="value">
       <figcaption>
-        <bdi>{shownLine(label)}</bdi>
+        <bdi>{formatLine(label)}</bdi>
         <span>
-          {counted(bytes, "byte")}
+          {countNoun(bytes, "byte")}
           {content !== undefined && ", bytes shown as UTF-8"}
           {base64 !== undefined && ", base64"}
           {truncated === true && ", truncated"}
@@ -23,8 +23,8 @@ export function StoredValue({ label, value }: StoredValueProps): JSX.Element {
       {hidden === true && <p>Your role cannot view inputs and results.</p>}
       {/* `tabIndex` allows scrolling with the keyboard. */}
       {bytes > 0 && hidden !== true && (
-        <pre tabIndex={0} aria-label={shownLine(label)} dir="auto">
-          {shownLines(shown)}
+        <pre tabIndex={0} aria-label={formatLine(label)} dir="auto">
+          {formatLines(formatted)}
         </pre>
       )}
     </figure>

@@ -1,6 +1,6 @@
 /** Shows invocation tags, each as a link to the list of all invocations with that tag. */
 import { formatTagFilter, type Tags, type TagValues } from "@holdfast/protocol";
-import { linkTo, Name, shownCount } from "@holdfast/ui";
+import { linkTo, UserText, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 type TagLinkProps = {
@@ -14,7 +14,7 @@ type TagLinkProps = {
 export function TagLink({ name, value, query, others }: TagLinkProps): JSX.Element {
   return (
     <a href={linkTo(["invocations"], { ...query, tags: formatTagFilter({ ...others, [name]: value }) })}>
-      <Name>{value}</Name>
+      <UserText>{value}</UserText>
     </a>
   );
 }
@@ -32,10 +32,10 @@ export function TagCounts({
       {top.map(({ value, count }, index) => (
         <>
           {index > 0 && ", "}
-          <TagLink name={name} value={value} query={query ?? {}} others={others} /> ({shownCount(count)})
+          <TagLink name={name} value={value} query={query ?? {}} others={others} /> ({formatCount(count)})
         </>
       ))}
-      {distinct > top.length && `, and ${shownCount(distinct - top.length)} more`}
+      {distinct > top.length && `, and ${formatCount(distinct - top.length)} more`}
     </span>
   );
 }

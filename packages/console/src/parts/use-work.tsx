@@ -2,11 +2,11 @@
  * Tracks the progress and the error of an async action that a button starts. Callers use the result to disable their buttons
  * and to show the error.
  */
-import { errorText, Sentence, StateMark } from "@holdfast/ui";
+import { errorText, MessageText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
-type Work = {
+type AsyncAction = {
   readonly isBusy: boolean;
   readonly problem: string | undefined;
   readonly setProblem: (problem: string | undefined) => void;
@@ -15,7 +15,7 @@ type Work = {
   readonly submitting: (work: (event: SubmitEvent) => Promise<void>) => (event: SubmitEvent) => void;
 };
 
-export function useWork(): Work {
+export function useAsyncAction(): AsyncAction {
   const [isBusy, setIsBusy] = useState(false);
   const [problem, setProblem] = useState<string>();
   const isRunning = useRef(false);
@@ -34,16 +34,16 @@ export function useWork(): Work {
       setIsBusy(false);
     }
   };
-  const submitting: Work["submitting"] = (work) => (event) => void perform(() => work(event));
+  const submitting: AsyncAction["submitting"] = (work) => (event) => void perform(() => work(event));
   return { isBusy, problem, setProblem, perform, submitting };
 }
 
-export function Problem({ text }: { readonly text: string | undefined }): JSX.Element {
+export function ErrorMessage({ text }: { readonly text: string | undefined }): JSX.Element {
   return (
     <p class="problem" role="alert">
       {text !== undefined && (
         <>
-          <StateMark mark="fail" /> <Sentence>{text}</Sentence>
+          <StatusIcon mark="fail" /> <MessageText>{text}</MessageText>
         </>
       )}
     </p>

@@ -2,14 +2,18 @@
 import { stringifyExactJson, type ValuePreview } from "@holdfast/protocol";
 
 /** Longer values are truncated and cannot be edited in the console. */
-export const LENGTH_MAX = 100_000;
+export const VALUE_LENGTH_MAX = 100_000;
 
 /** Returns the value as JSON, or "" if there is no value. */
-export function textOf(value: unknown): string {
+export function formatJson(value: unknown): string {
   return value === undefined ? "" : stringifyExactJson(value, 2);
 }
 
-export function previewOf(text: string): ValuePreview {
-  const isLong = text.length > LENGTH_MAX;
-  return { bytes: text.length, text: text.slice(0, LENGTH_MAX), ...(isLong ? { truncated: true } : {}) };
+export function toValuePreview(text: string): ValuePreview {
+  const isLong = text.length > VALUE_LENGTH_MAX;
+  return {
+    bytes: text.length,
+    text: text.slice(0, VALUE_LENGTH_MAX),
+    ...(isLong ? { truncated: true } : {}),
+  };
 }

@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
 
-import { Moment } from "../parts/names.tsx";
+import { Timestamp } from "../parts/names.tsx";
 
-export function NextTimes({
+export function NextOccurrences({
   times,
   now,
 }: {
@@ -18,7 +18,7 @@ export function NextTimes({
       <ol class="next-times">
         {times.map((at) => (
           <li key={at}>
-            <Moment at={at} now={now} />
+            <Timestamp at={at} now={now} />
           </li>
         ))}
       </ol>

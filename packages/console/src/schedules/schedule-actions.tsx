@@ -1,20 +1,20 @@
 /** The actions that an operator can take on a schedule. */
 import type { ScheduleInfo } from "@holdfast/client";
-import { counted, scheduleOutcomeText } from "@holdfast/protocol";
-import { fieldOf, Form, goTo, Question, shownCount, useConfirmation } from "@holdfast/ui";
+import { countNoun, scheduleOutcomeText } from "@holdfast/protocol";
+import { fieldValue, Form, goTo, ConfirmDialog, formatCount, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession, withReason } from "../frame/session.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
 
 type ActionsProps = { readonly info: ScheduleInfo; readonly onDone: () => void };
 
 export function ScheduleActions({ info: { name, status, declared }, onDone }: ActionsProps): JSX.Element {
   const { admin } = useSession();
-  const { isBusy, problem, perform } = useWork();
+  const { isBusy, problem, perform } = useAsyncAction();
   const [open, setOpen] = useState<"run" | "pause" | "backfill" | "delete">();
-  const [said, setSaid] = useState("");
+  const [message, setSaid] = useState("");
   const act = (work: () => Promise<string>): void =>
     void perform(async () => {
       setSaid(await work());
@@ -56,11 +56,11 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
             Delete…
           </button>
         )}
-        <span role="status">{said}</span>
+        <span role="status">{message}</span>
       </div>
-      <Problem text={problem} />
+      <ErrorMessage text={problem} />
       {open === "run" && (
-        <Question
+        <ConfirmDialog
           title="Run this schedule now?"
           yes="Run now"
           no="Cancel"
@@ -69,7 +69,7 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
           onEnd={close}
         >
           <p>This starts an additional run. The regular occurrences are not affected.</p>
-        </Question>
+        </ConfirmDialog>
       )}
       {open === "backfill" && <BackfillForm name={name} onLeave={close} />}
       {open === "pause" && <Confirmation verb="Pause" onYes={pause} onEnd={close} />}
@@ -87,7 +87,7 @@ type ConfirmationProps = {
 function Confirmation({ verb, ...answers }: ConfirmationProps): JSX.Element {
   const isFinal = verb === "Delete";
   return (
-    <Question
+    <ConfirmDialog
       title={`${verb} this schedule?`}
       yes={`${verb} schedule`}
       no="Cancel"
@@ -99,14 +99,14 @@ function Confirmation({ verb, ...answers }: ConfirmationProps): JSX.Element {
         {isFinal ? "Its history is deleted too." : "Occurrences are skipped until the schedule is resumed."}{" "}
         Runs that have already started continue.
       </p>
-    </Question>
+    </ConfirmDialog>
   );
 }
 
 type Backfill = { readonly times: readonly unknown[]; readonly leftOut: number };
 
 function backfillText({ times, leftOut }: Backfill, verb: string): string {
-  return `${counted(times.length, "occurrence")} ${verb}; ${shownCount(leftOut)} skipped (already run or waiting).`;
+  return `${countNoun(times.length, "occurrence")} ${verb}; ${formatCount(leftOut)} skipped (already run or waiting).`;
 }
 
 function BackfillForm({
@@ -117,17 +117,17 @@ function BackfillForm({
   readonly onLeave: () => void;
 }): JSX.Element {
   const { admin } = useSession();
-  const { isBusy, problem, perform, submitting } = useWork();
+  const { isBusy, problem, perform, submitting } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
-  const [said, setSaid] = useState("");
+  const [message, setSaid] = useState("");
   const submit = submitting(async (event) => {
-    const [from, to] = [new Date(fieldOf(event, "from")), new Date(fieldOf(event, "to") || Date.now())];
+    const [from, to] = [new Date(fieldValue(event, "from")), new Date(fieldValue(event, "to") || Date.now())];
     setSaid("");
     const options = {
       from,
       to,
-      again: fieldOf(event, "again") !== "",
-      includeUnknown: fieldOf(event, "includeUnknown") !== "",
+      again: fieldValue(event, "again") !== "",
+      includeUnknown: fieldValue(event, "includeUnknown") !== "",
     };
     const plan = await admin.schedules.backfill(name, { ...options, dryRun: true });
     const text = backfillText(plan, "would run");
@@ -169,9 +169,9 @@ function BackfillForm({
           <button type="button" onClick={onLeave}>
             Close
           </button>
-          <span role="status">{said}</span>
+          <span role="status">{message}</span>
         </div>
-        <Problem text={problem} />
+        <ErrorMessage text={problem} />
       </Form>
       {dialog}
     </>

@@ -1,14 +1,14 @@
 /** A form that creates a schedule or previews when it would run. */
 import type { ScheduleInfo, ScheduleOptions } from "@holdfast/client";
-import { OVERLAPS, parseExactJson } from "@holdfast/protocol";
-import { fieldOf, Form, goTo } from "@holdfast/ui";
+import { OVERLAP_POLICIES, parseExactJson } from "@holdfast/protocol";
+import { fieldValue, Form, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
-import { NextTimes } from "./next-times.tsx";
+import { useFetch } from "../frame/use-answer.ts";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { NextOccurrences } from "./next-times.tsx";
 import { ScheduleWarnings } from "./schedule-warnings.tsx";
 
 type Field = readonly [name: string, label: string, placeholder: string];
@@ -31,15 +31,15 @@ const ADVANCED: readonly Field[] = [
 
 export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX.Element {
   const { admin } = useSession();
-  const { isBusy, problem, perform, submitting } = useWork();
+  const { isBusy, problem, perform, submitting } = useAsyncAction();
   const [preview, setPreview] = useState<ScheduleInfo>();
   const create = async (event: Event, dryRun: boolean): Promise<void> => {
-    const [service = "", handler = ""] = fieldOf(event, "handler").split("/");
+    const [service = "", handler = ""] = fieldValue(event, "handler").split("/");
     setPreview(undefined);
     const info = await admin.schedules.create(
-      fieldOf(event, "name"),
+      fieldValue(event, "name"),
       { service, handler },
-      { ...optionsIn(event), dryRun },
+      { ...readOptions(event), dryRun },
     );
     if (dryRun) setPreview(info);
     else goTo(["schedules", info.name]);
@@ -63,21 +63,21 @@ export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX
           Cancel
         </button>
       </div>
-      <Problem text={problem} />
+      <ErrorMessage text={problem} />
       {preview?.meaning !== undefined && (
         <p>
           <bdi>{preview.meaning}</bdi>
         </p>
       )}
       <ScheduleWarnings warnings={preview?.warnings} />
-      <NextTimes times={preview?.next ?? []} now={Date.now()} />
+      <NextOccurrences times={preview?.next ?? []} now={Date.now()} />
     </Form>
   );
 }
 
 function Fields(): JSX.Element {
   const { admin } = useSession();
-  const { value: services = [] } = useAnswer(() => admin.services.list(), []);
+  const { value: services = [] } = useFetch(() => admin.services.list(), []);
   return (
     <>
       <div class="schedule-fields">
@@ -105,16 +105,16 @@ function Fields(): JSX.Element {
           Input <span>as JSON</span>
           <input name="input" spellcheck={false} autocomplete="off" />
         </label>
-        {TIMING.map(inputOfField)}
+        {TIMING.map(renderField)}
       </div>
       <details class="advanced">
         <summary>Advanced options</summary>
         <div class="schedule-fields">
-          {ADVANCED.map(inputOfField)}
+          {ADVANCED.map(renderField)}
           <label>
             Overlap policy
             <select name="overlap">
-              {OVERLAPS.map((overlap) => (
+              {OVERLAP_POLICIES.map((overlap) => (
                 <option key={overlap}>{overlap}</option>
               ))}
             </select>
@@ -128,7 +128,7 @@ function Fields(): JSX.Element {
   );
 }
 
-function inputOfField([name, label, placeholder]: Field): JSX.Element {
+function renderField([name, label, placeholder]: Field): JSX.Element {
   return (
     <label key={name}>
       {label}
@@ -138,18 +138,18 @@ function inputOfField([name, label, placeholder]: Field): JSX.Element {
 }
 
 /** Reads the options from the form. The server validates them. */
-function optionsIn(event: Event): ScheduleOptions {
+function readOptions(event: Event): ScheduleOptions {
   const texts = [...[...TIMING, ...ADVANCED].map(([name]) => name), "overlap"].map(
-    (name) => [name, fieldOf(event, name)] as const,
+    (name) => [name, fieldValue(event, name)] as const,
   );
   return {
     ...Object.fromEntries(texts.filter(([, text]) => text !== "")),
-    ...(fieldOf(event, "pauseOnFailure") === "" ? {} : { pauseOnFailure: true }),
-    input: inputOf(fieldOf(event, "input")),
+    ...(fieldValue(event, "pauseOnFailure") === "" ? {} : { pauseOnFailure: true }),
+    input: parseInput(fieldValue(event, "input")),
   };
 }
 
-function inputOf(text: string): unknown {
+function parseInput(text: string): unknown {
   try {
     return text === "" ? undefined : parseExactJson(text);
   } catch (error) {

@@ -1,7 +1,7 @@
 import type { ScheduleInfo } from "@holdfast/client";
-import type { State } from "@holdfast/ui";
+import type { BadgeState } from "@holdfast/ui";
 
-export const SCHEDULE_STATES: Readonly<Record<ScheduleInfo["status"], State>> = {
+export const SCHEDULE_STATES: Readonly<Record<ScheduleInfo["status"], BadgeState>> = {
   active: { word: "Active", mark: "done" },
   paused: { word: "Paused", mark: "pause" },
   ended: { word: "Ended", mark: "stopped" },

@@ -1,4 +1,4 @@
-import { StateMark } from "@holdfast/ui";
+import { StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 export function ScheduleWarnings({
@@ -10,7 +10,7 @@ export function ScheduleWarnings({
     <>
       {warnings.map((text) => (
         <p key={text} role="note">
-          <StateMark mark="warn" /> <b>Warning:</b> <bdi>{text}</bdi>
+          <StatusIcon mark="warn" /> <b>Warning:</b> <bdi>{text}</bdi>
         </p>
       ))}
     </>

@@ -4,29 +4,29 @@ import { scheduleStatusText, scheduleTargetText, scheduleTimingText } from "@hol
 import {
   Badge,
   EmptyState,
-  fieldOf,
+  fieldValue,
   Form,
   goTo,
   linkTo,
-  Name,
-  queryText,
-  shownCount,
-  type Place,
+  UserText,
+  toQueryString,
+  formatCount,
+  type Route,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, unanswered } from "../frame/page.tsx";
-import { useMay, useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { Moment } from "../parts/names.tsx";
-import { Outcome } from "./outcome.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { useFetch } from "../frame/use-answer.ts";
+import { Timestamp } from "../parts/names.tsx";
+import { OccurrenceOutcome } from "./outcome.tsx";
 import { ScheduleForm } from "./schedule-form.tsx";
 import { SCHEDULE_STATES } from "./schedule-state.ts";
 
 const EVERY_MS = 2_000;
 
-export function SchedulesPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+export function SchedulesPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   const { admin } = useSession();
   const { prefix, missed, cursor } = query;
   const filter = {
@@ -34,17 +34,17 @@ export function SchedulesPage({ query }: { readonly query: Place["query"] }): JS
     ...(cursor === undefined ? {} : { cursor }),
     missed: missed !== undefined,
   };
-  const answer = useAnswer(() => admin.schedules.list(filter), [prefix, missed, cursor], EVERY_MS);
+  const response = useFetch(() => admin.schedules.list(filter), [prefix, missed, cursor], EVERY_MS);
   const [isAdding, setIsAdding] = useState(false);
-  const mayAct = useMay("operator");
-  const { value: page, at = 0 } = answer;
+  const mayAct = useHasRole("operator");
+  const { value: page, at = 0 } = response;
   if (page === undefined)
-    return unanswered(answer, { title: "Schedules", failed: "Could not load schedules" });
-  const isPart = [prefix, missed, cursor].some((given) => given !== undefined);
+    return placeholderPage(response, { title: "Schedules", failed: "Could not load schedules" });
+  const isPart = [prefix, missed, cursor].some((provided) => provided !== undefined);
   return (
     <Page
       title="Schedules"
-      summary={summaryOf(page.items, isPart, page.nextCursor !== undefined)}
+      summary={summarize(page.items, isPart, page.nextCursor !== undefined)}
       actions={
         mayAct &&
         !isAdding && (
@@ -60,7 +60,7 @@ export function SchedulesPage({ query }: { readonly query: Place["query"] }): JS
           ...(prefix === undefined ? [] : [prefix]),
           ...(filter.missed ? ["--missed"] : []),
         ],
-        path: `/schedules${queryText({ prefix, missed, cursor })}`,
+        path: `/schedules${toQueryString({ prefix, missed, cursor })}`,
       }}
     >
       {isAdding ? <ScheduleForm onLeave={() => setIsAdding(false)} /> : <Search query={query} />}
@@ -87,22 +87,22 @@ export function SchedulesPage({ query }: { readonly query: Place["query"] }): JS
   );
 }
 
-function summaryOf(items: readonly ScheduleInfo[], isPart: boolean, hasMore: boolean): string {
+function summarize(items: readonly ScheduleInfo[], isPart: boolean, hasMore: boolean): string {
   if (items.length === 0) return isPart ? "No matching schedules" : "No schedules";
   const missed = items.filter(({ times: [last] }) => last?.outcome === "missed").length;
   const paused = items.filter(({ status }) => status === "paused").length;
   return [
-    `${shownCount(items.length)}${hasMore ? "+ schedules" : items.length === 1 ? " schedule" : " schedules"}`,
+    `${formatCount(items.length)}${hasMore ? "+ schedules" : items.length === 1 ? " schedule" : " schedules"}`,
     ...(missed > 0 ? [`${missed} missed ${missed === 1 ? "its" : "their"} last occurrence`] : []),
     ...(paused > 0 ? [`${paused} paused`] : []),
   ].join(", ");
 }
 
-function Search({ query }: { readonly query: Place["query"] }): JSX.Element {
+function Search({ query }: { readonly query: Route["query"] }): JSX.Element {
   const search = (event: SubmitEvent): void => {
     goTo(["schedules"], {
-      prefix: fieldOf(event, "prefix") || undefined,
-      missed: fieldOf(event, "missed") || undefined,
+      prefix: fieldValue(event, "prefix") || undefined,
+      missed: fieldValue(event, "missed") || undefined,
     });
   };
   return (
@@ -135,28 +135,28 @@ function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number
       <div class="schedule">
         <Badge {...SCHEDULE_STATES[status]} />
         <a class="name" href={linkTo(["schedules", name])}>
-          <Name>{name}</Name>
+          <UserText>{name}</UserText>
         </a>
         <code>
-          <Name>{scheduleTimingText(info)}</Name>
+          <UserText>{scheduleTimingText(info)}</UserText>
         </code>
         {status === "active" && next !== undefined ? (
           <span>
-            next run <Moment at={next} now={now} />
+            next run <Timestamp at={next} now={now} />
           </span>
         ) : (
           <span>
-            <Name>{scheduleStatusText(info)}</Name>
+            <UserText>{scheduleStatusText(info)}</UserText>
           </span>
         )}
       </div>
       <span class="more">
-        <Name>{scheduleTargetText(info)}</Name>
+        <UserText>{scheduleTargetText(info)}</UserText>
         {info.warnings !== undefined && <b> · has a warning</b>}
         {last !== undefined && (
           <>
             {" · "}
-            <Moment at={last.lastDue ?? last.due} now={now} /> <Outcome time={last} />
+            <Timestamp at={last.lastDue ?? last.due} now={now} /> <OccurrenceOutcome time={last} />
           </>
         )}
       </span>

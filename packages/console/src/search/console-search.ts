@@ -1,14 +1,14 @@
 /** Connects the search box to the server's search. */
 import type { AdminClient } from "@holdfast/client";
 import { formatTagFilter, type SearchResult } from "@holdfast/protocol";
-import { linkTo, type Search, type SearchItem } from "@holdfast/ui";
+import { linkTo, type SearchSource, type SearchItem } from "@holdfast/ui";
 
-import { stateOf } from "../parts/invocation-state.ts";
+import { invocationState } from "../parts/invocation-state.ts";
 
-export function consoleSearch(admin: AdminClient): Search {
+export function consoleSearch(admin: AdminClient): SearchSource {
   return {
     subjects: "IDs, keys, tags, services, errors",
-    find: async (text) => [...(await admin.search(text)).items.map(itemOf), errorSearch(text)],
+    find: async (text) => [...(await admin.search(text)).items.map(toSearchItem), errorSearch(text)],
   };
 }
 
@@ -23,7 +23,7 @@ function errorSearch(text: string): SearchItem {
   };
 }
 
-function itemOf(result: SearchResult): SearchItem {
+function toSearchItem(result: SearchResult): SearchItem {
   switch (result.kind) {
     case "invocation": {
       const { invocation, matchedBy } = result;
@@ -33,7 +33,7 @@ function itemOf(result: SearchResult): SearchItem {
         title: target,
         detail,
         icon: "activity",
-        state: stateOf(invocation),
+        state: invocationState(invocation),
         href: linkTo(["invocations", id]),
       };
     }

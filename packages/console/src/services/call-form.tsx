@@ -1,24 +1,24 @@
 /** A form that calls a handler and shows the outcome. */
 import {
   parseDuration,
-  shownLine,
+  formatLine,
   type Duration,
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
-import { errorText, fieldOf, Form, linkTo, StateMark, useConfirmation } from "@holdfast/ui";
+import { errorText, fieldValue, Form, linkTo, StatusIcon, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
-import { requireReadableNumbers } from "../forms/large-numbers.ts";
+import { requireSafeNumbers } from "../forms/large-numbers.ts";
 import { useValueForm } from "../forms/value-form.tsx";
-import { useMay, useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { FailureText } from "../parts/failure-text.tsx";
-import { stateOf } from "../parts/invocation-state.ts";
-import { sentenceOf } from "../parts/sentence.ts";
+import { invocationState } from "../parts/invocation-state.ts";
+import { statusText } from "../parts/sentence.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
-import { Problem, useWork } from "../parts/use-work.tsx";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
 
 const EVERY_MS = 1_000;
 const REPEAT = {
@@ -33,30 +33,30 @@ type CallFormProps = { readonly service: ServiceInfo; readonly handler: HandlerI
 export function CallForm({ service, handler }: CallFormProps): JSX.Element {
   const { admin } = useSession();
   const input = useValueForm(handler.inputSchema, "Input");
-  const { isBusy, problem, setProblem, perform } = useWork();
+  const { isBusy, problem, setProblem, perform } = useAsyncAction();
   const [sent, setSent] = useState<Sent>();
   const { ask, dialog } = useConfirmation();
   const isKeyed = service.kind !== "service";
-  const mayCall = useMay("operator");
+  const mayCall = useHasRole("operator");
 
   const submit = (event: SubmitEvent): void => {
     const [key, delay, idempotencyKey] = ["key", "delay", "idempotencyKey"].map((name) =>
-      fieldOf(event, name),
+      fieldValue(event, name),
     );
     setProblem(undefined);
     if (delay && parseDuration(delay) === undefined) {
       setProblem(`"${delay}" is not a valid duration. Enter a value such as 10m, 2h or 3d.`);
       return;
     }
-    const given = input.read();
-    if (given === undefined) return;
-    const fields = JSON.stringify([key, delay, idempotencyKey, given.text]);
+    const provided = input.read();
+    if (provided === undefined) return;
+    const fields = JSON.stringify([key, delay, idempotencyKey, provided.text]);
     const send = async (): Promise<void> => {
       try {
-        await requireReadableNumbers(admin, service.name, given.text);
+        await requireSafeNumbers(admin, service.name, provided.text);
         const { invocationId, status } = await admin.services.send(service.name, handler.name, {
           ...(isKeyed ? { key: key ?? "" } : {}),
-          ...(given.value === undefined ? {} : { input: given.value }),
+          ...(provided.value === undefined ? {} : { input: provided.value }),
           ...(delay ? { delay: delay as Duration } : {}),
           ...(idempotencyKey ? { idempotencyKey } : {}),
         });
@@ -72,7 +72,7 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
   if (!mayCall) return <p class="lead">You need the operator role to call this handler.</p>;
   return (
     <>
-      <Form class="call" aria-label={`Call ${shownLine(handler.name)}`} onSubmit={submit}>
+      <Form class="call" aria-label={`Call ${formatLine(handler.name)}`} onSubmit={submit}>
         {isKeyed && <Text name="key" label="Key" isRequired />}
         {input.fields}
         <Text name="delay" label="Delay" hint="optional, such as 10m, 2h or 3d" />
@@ -84,7 +84,7 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
             Call
           </button>
         </div>
-        <Problem text={problem} />
+        <ErrorMessage text={problem} />
       </Form>
       {dialog}
       {sent !== undefined && <Outcome key={sent.id} sent={sent} />}
@@ -115,7 +115,7 @@ function Text({ name, label, hint, isRequired = false }: TextProps): JSX.Element
 function Outcome({ sent: { id, isKnown } }: { readonly sent: Sent }): JSX.Element {
   const { admin } = useSession();
   const [isOver, setIsOver] = useState(false);
-  const { value, error } = useAnswer(
+  const { value, error } = useFetch(
     async () => {
       const detail = await admin.invocations.get(id);
       setIsOver(detail.status === "completed");
@@ -129,13 +129,13 @@ function Outcome({ sent: { id, isKnown } }: { readonly sent: Sent }): JSX.Elemen
   return (
     <div role="status" class="outcome">
       <p>
-        {value !== undefined && <StateMark {...stateOf(value)} />}{" "}
+        {value !== undefined && <StatusIcon {...invocationState(value)} />}{" "}
         {isKnown && "A call with the same key was already accepted. "}
         {value === undefined
           ? error !== undefined && errorText(error)
           : isDone
-            ? `${stateOf(value).word}.`
-            : sentenceOf(value) || "Running."}{" "}
+            ? `${invocationState(value).word}.`
+            : statusText(value) || "Running."}{" "}
         <a href={linkTo(["invocations", id])}>View invocation</a>
       </p>
       {value?.failure !== undefined && value.endedBy === undefined && <FailureText failure={value.failure} />}

@@ -1,17 +1,17 @@
 import {
-  checkHeadline,
-  checkNotes,
+  formatCheckHeadline,
+  formatCheckCaveats,
   formerTriggerName,
   TRIGGER_KIND_LABELS,
   triggerWarnings,
   type TriggerChange,
 } from "@holdfast/protocol";
-import { Name, StateMark } from "@holdfast/ui";
+import { UserText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { ScheduleWarnings } from "../schedules/schedule-warnings.tsx";
-import { CheckGroups, ScheduleFindings } from "./check-groups.tsx";
-import type { Trial } from "./trial.ts";
+import { ReplayCheckGroups, ScheduleFindings } from "./check-groups.tsx";
+import type { RegistrationPreview } from "./trial.ts";
 
 const WORDS = {
   added: "will be added",
@@ -29,7 +29,7 @@ const TRIGGER_CHANGES = {
   doubled: "will be doubled",
 } as const;
 
-export function Changes({ trial }: { readonly trial: Trial }): JSX.Element {
+export function RegistrationChanges({ trial }: { readonly trial: RegistrationPreview }): JSX.Element {
   const { triggers, objections, open } = trial;
   // The response repeats the warnings of triggers among those of services.
   const repeated = new Set(triggerWarnings(triggers));
@@ -42,7 +42,7 @@ export function Changes({ trial }: { readonly trial: Trial }): JSX.Element {
       <ul class="lines">
         {changes.map(({ service, change, handlersAdded, handlersRemoved, warnings }) => (
           <li key={service}>
-            <Name>{service}</Name> {WORDS[change]}
+            <UserText>{service}</UserText> {WORDS[change]}
             {warnings.length > 0 && (
               <span class="more">
                 <b>{warnings.join("; ")}</b>
@@ -50,13 +50,13 @@ export function Changes({ trial }: { readonly trial: Trial }): JSX.Element {
             )}
             {change !== "added" && handlersAdded.length > 0 && (
               <span class="more">
-                added handlers: <Name>{handlersAdded.join(", ")}</Name>
+                added handlers: <UserText>{handlersAdded.join(", ")}</UserText>
               </span>
             )}
             {handlersRemoved.length > 0 && (
               <span class="more">
                 <b>
-                  removed handlers: <Name>{handlersRemoved.join(", ")}</Name>
+                  removed handlers: <UserText>{handlersRemoved.join(", ")}</UserText>
                 </b>
               </span>
             )}
@@ -77,18 +77,18 @@ export function Changes({ trial }: { readonly trial: Trial }): JSX.Element {
       {open !== undefined && (
         <>
           <p>
-            Compatibility check: <b>{checkHeadline(open.check)}</b>
+            Compatibility check: <b>{formatCheckHeadline(open.check)}</b>
           </p>
-          <CheckGroups groups={open.check.groups} />
+          <ReplayCheckGroups groups={open.check.groups} />
           <ScheduleFindings findings={open.check.schedules.findings} />
           <p>
-            <bdi>{[...checkNotes(open.check), ...open.sentences].join(" ")}</bdi>
+            <bdi>{[...formatCheckCaveats(open.check), ...open.sentences].join(" ")}</bdi>
           </p>
         </>
       )}
       {objections.map((text) => (
         <p key={text} class="problem">
-          <StateMark mark="fail" /> <bdi>{text}</bdi>
+          <StatusIcon mark="fail" /> <bdi>{text}</bdi>
         </p>
       ))}
     </>
@@ -101,19 +101,19 @@ function Trigger({ trigger }: { readonly trigger: TriggerChange }): JSX.Element 
   return (
     <li>
       <span>
-        The {TRIGGER_KIND_LABELS[kind]} <Name>{name}</Name> {TRIGGER_CHANGES[change]}
+        The {TRIGGER_KIND_LABELS[kind]} <UserText>{name}</UserText> {TRIGGER_CHANGES[change]}
       </span>
       <span class="more">
-        handler: <Name>{`${service}/${handler}`}</Name>
+        handler: <UserText>{`${service}/${handler}`}</UserText>
         {former !== undefined && (
           <>
-            , former name: <Name>{former}</Name>
+            , former name: <UserText>{former}</UserText>
           </>
         )}
       </span>
       {warning !== undefined && (
         <span class="more">
-          <StateMark mark="warn" /> <bdi>{warning}</bdi>
+          <StatusIcon mark="warn" /> <bdi>{warning}</bdi>
         </span>
       )}
     </li>

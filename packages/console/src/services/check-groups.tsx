@@ -1,19 +1,24 @@
 /** Lists the invocations and schedules that a replay check did not find compatible. */
-import { checkSentence, scheduleSentence, type CheckGroup, type CheckReport } from "@holdfast/protocol";
-import { linkTo, Name, Sentence, shownCount, StateMark } from "@holdfast/ui";
+import {
+  formatCheckGroup,
+  formatScheduleFinding,
+  type CheckGroup,
+  type CheckReport,
+} from "@holdfast/protocol";
+import { linkTo, UserText, MessageText, formatCount, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 const GROUPS_SHOWN = 20;
 const VALUES_SHOWN = 10;
 const IDS_SHOWN = 5;
 
-export function CheckGroups({ groups }: { readonly groups: readonly CheckGroup[] }): JSX.Element {
+export function ReplayCheckGroups({ groups }: { readonly groups: readonly CheckGroup[] }): JSX.Element {
   return (
     <ul class="lines">
       {groups.slice(0, GROUPS_SHOWN).map((group) => (
         <Group key={group.invocations[0]?.id} group={group} />
       ))}
-      {groups.length > GROUPS_SHOWN && <li>and {shownCount(groups.length - GROUPS_SHOWN)} more causes</li>}
+      {groups.length > GROUPS_SHOWN && <li>and {formatCount(groups.length - GROUPS_SHOWN)} more causes</li>}
     </ul>
   );
 }
@@ -27,16 +32,16 @@ export function ScheduleFindings({
       {findings.slice(0, GROUPS_SHOWN).map((finding) => (
         <li key={finding.name}>
           <span>
-            {finding.kind === "stops" && <StateMark mark="fail" />}{" "}
-            <Sentence>{scheduleSentence(finding)}</Sentence>
+            {finding.kind === "stops" && <StatusIcon mark="fail" />}{" "}
+            <MessageText>{formatScheduleFinding(finding)}</MessageText>
           </span>
           <span class="more">
-            <Sentence>{finding.edit ?? ""}</Sentence>
+            <MessageText>{finding.edit ?? ""}</MessageText>
           </span>
         </li>
       ))}
       {findings.length > GROUPS_SHOWN && (
-        <li>and {shownCount(findings.length - GROUPS_SHOWN)} more schedules</li>
+        <li>and {formatCount(findings.length - GROUPS_SHOWN)} more schedules</li>
       )}
     </ul>
   );
@@ -47,15 +52,15 @@ function Group({ group }: { readonly group: CheckGroup }): JSX.Element {
   return (
     <li>
       <span>
-        {kind === "stops" && <StateMark mark="fail" />} <Sentence>{checkSentence(group)}</Sentence>
+        {kind === "stops" && <StatusIcon mark="fail" />} <MessageText>{formatCheckGroup(group)}</MessageText>
       </span>
       <span class="more">
-        <Name>{`${service}/${handler}`}</Name>:{" "}
+        <UserText>{`${service}/${handler}`}</UserText>:{" "}
         {invocations.slice(0, IDS_SHOWN).map(({ id, key }, index) => (
           <span key={id}>
             {index > 0 && ", "}
             <a href={linkTo(["invocations", id])}>
-              <Name>{key ?? id}</Name>
+              <UserText>{key ?? id}</UserText>
             </a>
           </span>
         ))}
@@ -63,19 +68,19 @@ function Group({ group }: { readonly group: CheckGroup }): JSX.Element {
       </span>
       {tags.map(({ name, distinct, values }) => (
         <span class="more" key={name}>
-          <Name>{name}</Name>:{" "}
-          <Name>
+          <UserText>{name}</UserText>:{" "}
+          <UserText>
             {values
               .slice(0, VALUES_SHOWN)
               .map(({ value }) => value)
               .join(", ")}
-          </Name>
+          </UserText>
           {others(distinct, VALUES_SHOWN)}
         </span>
       ))}
       {edit !== undefined && (
         <span class="more">
-          <Sentence>{edit}</Sentence>
+          <MessageText>{edit}</MessageText>
         </span>
       )}
     </li>
@@ -83,5 +88,5 @@ function Group({ group }: { readonly group: CheckGroup }): JSX.Element {
 }
 
 function others(count: number, shown: number): string {
-  return count > shown ? `, and ${shownCount(count - shown)} more` : "";
+  return count > shown ? `, and ${formatCount(count - shown)} more` : "";
 }

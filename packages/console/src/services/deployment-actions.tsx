@@ -4,16 +4,16 @@ import { useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
-import { DeploymentQuestion, type Question } from "./deployment-question.tsx";
-import { RollBackButton } from "./ways-out.tsx";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { DeploymentConfirm, type DeploymentPrompt } from "./deployment-question.tsx";
+import { RollbackButton } from "./ways-out.tsx";
 
 type DeploymentActionsProps = {
   readonly deployment: DeploymentInfo;
   /** The services of this deployment whose new calls are routed to another deployment. */
   readonly replaced: readonly string[];
-  readonly onDone: (said: string) => void;
+  readonly onDone: (message: string) => void;
 };
 
 export function DeploymentActions({
@@ -23,17 +23,17 @@ export function DeploymentActions({
 }: DeploymentActionsProps): JSX.Element | null {
   const { admin } = useSession();
   const { id, url, release } = deployment;
-  const [question, setQuestion] = useState<Question>();
-  const { isBusy, problem, perform } = useWork();
+  const [question, setQuestion] = useState<DeploymentPrompt>();
+  const { isBusy, problem, perform } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
-  if (!useMay("operator")) return null;
+  if (!useHasRole("operator")) return null;
 
   /** Runs an action. The action returns either a result message or a confirmation prompt to show first. */
-  const go = (work: () => Promise<string | Question>): Promise<void> =>
+  const go = (work: () => Promise<string | DeploymentPrompt>): Promise<void> =>
     perform(async () => {
-      const answer = await work();
-      setQuestion(typeof answer === "string" ? undefined : answer);
-      if (typeof answer === "string") onDone(answer);
+      const response = await work();
+      setQuestion(typeof response === "string" ? undefined : response);
+      if (typeof response === "string") onDone(response);
     });
   const confirmRemoval = (): void =>
     ask({
@@ -46,9 +46,9 @@ export function DeploymentActions({
     <>
       <div class="actions">
         {replaced[0] !== undefined && url !== undefined && (
-          <RollBackButton service={replaced[0]} to={id}>
+          <RollbackButton service={replaced[0]} to={id}>
             Roll back to this deployment…
-          </RollBackButton>
+          </RollbackButton>
         )}
         {url !== undefined && (
           <button disabled={isBusy} onClick={() => setQuestion({ kind: "move" })}>
@@ -60,7 +60,7 @@ export function DeploymentActions({
         </button>
       </div>
       {question !== undefined && (
-        <DeploymentQuestion
+        <DeploymentConfirm
           question={question}
           deployment={deployment}
           isBusy={isBusy}
@@ -68,13 +68,13 @@ export function DeploymentActions({
           onAnswer={(work) => void go(work)}
         />
       )}
-      <Problem text={problem} />
+      <ErrorMessage text={problem} />
       {dialog}
     </>
   );
 }
 
-async function remove({ deployments }: AdminClient, id: string): Promise<string | Question> {
+async function remove({ deployments }: AdminClient, id: string): Promise<string | DeploymentPrompt> {
   try {
     await deployments.remove(id);
     return `Removed ${id}.`;

@@ -1,13 +1,15 @@
 /** The confirmation forms for actions on a deployment. */
 import type { AdminClient, DeploymentInfo } from "@holdfast/client";
-import { fieldOf, Form, REASON_FIELD, ReasonField } from "@holdfast/ui";
+import { fieldValue, Form, REASON_FIELD, ReasonField } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
-import { useMay, useSession, withReason } from "../frame/session.ts";
+import { useHasRole, useSession, withReason } from "../frame/session.ts";
 
-export type Question = { readonly kind: "remove"; readonly losses: string } | { readonly kind: "move" };
+export type DeploymentPrompt =
+  | { readonly kind: "remove"; readonly losses: string }
+  | { readonly kind: "move" };
 
-type QuestionProps<Of extends Question = Question> = {
+type ConfirmProps<Of extends DeploymentPrompt = DeploymentPrompt> = {
   readonly question: Of;
   readonly deployment: DeploymentInfo;
   readonly isBusy: boolean;
@@ -16,7 +18,7 @@ type QuestionProps<Of extends Question = Question> = {
   readonly onAnswer: (work: () => Promise<string>) => void;
 };
 
-export function DeploymentQuestion(props: QuestionProps): JSX.Element {
+export function DeploymentConfirm(props: ConfirmProps): JSX.Element {
   const { question } = props;
   switch (question.kind) {
     case "remove":
@@ -30,14 +32,14 @@ function Removal({
   question: { losses },
   deployment: { id },
   ...rest
-}: QuestionProps<Extract<Question, { readonly kind: "remove" }>>): JSX.Element {
-  const remove: Work = async ({ deployments }) => {
+}: ConfirmProps<Extract<DeploymentPrompt, { readonly kind: "remove" }>>): JSX.Element {
+  const remove: Action = async ({ deployments }) => {
     await deployments.remove(id, { force: true });
     return `Removed ${id}.`;
   };
   return (
     <Panel title={`Remove ${id}?`} work={remove} more={<p>{losses}.</p>} {...rest}>
-      {useMay("admin") ? (
+      {useHasRole("admin") ? (
         <button class="main final" disabled={rest.isBusy}>
           Remove anyway
         </button>
@@ -48,9 +50,9 @@ function Removal({
   );
 }
 
-function Move({ deployment: { id, url }, ...rest }: QuestionProps): JSX.Element {
-  const move: Work = async ({ deployments }, event) => {
-    const moved = await deployments.move(id, fieldOf(event, "url"));
+function Move({ deployment: { id, url }, ...rest }: ConfirmProps): JSX.Element {
+  const move: Action = async ({ deployments }, event) => {
+    const moved = await deployments.move(id, fieldValue(event, "url"));
     return `Changed the address of ${id} to ${moved.url}.`;
   };
   return (
@@ -73,11 +75,11 @@ function Move({ deployment: { id, url }, ...rest }: QuestionProps): JSX.Element 
 }
 
 /** Performs an action and returns a result message. `admin` sends the operator's reason with each request. */
-type Work = (admin: AdminClient, event: SubmitEvent) => Promise<string>;
+type Action = (admin: AdminClient, event: SubmitEvent) => Promise<string>;
 
-type PanelProps = Pick<QuestionProps, "onLeave" | "onAnswer"> & {
+type PanelProps = Pick<ConfirmProps, "onLeave" | "onAnswer"> & {
   readonly title: string;
-  readonly work: Work;
+  readonly work: Action;
   readonly more: ComponentChildren;
   readonly children: ComponentChildren;
 };
@@ -85,7 +87,7 @@ type PanelProps = Pick<QuestionProps, "onLeave" | "onAnswer"> & {
 function Panel({ title, work, more, children, onLeave, onAnswer }: PanelProps): JSX.Element {
   const { admin } = useSession();
   const submit = (event: SubmitEvent): void => {
-    onAnswer(() => work(withReason(admin, fieldOf(event, REASON_FIELD)), event));
+    onAnswer(() => work(withReason(admin, fieldValue(event, REASON_FIELD)), event));
   };
   return (
     <Form onSubmit={submit}>

@@ -1,14 +1,14 @@
 /** Shows the code that in-flight invocations still depend on: versions that no deployment serves, and `ctx.since` names. */
 import type { SinceName } from "@holdfast/client";
-import { sinceVerdict, unservedHeadline } from "@holdfast/protocol";
-import { Form, linkTo, Name } from "@holdfast/ui";
+import { formatSinceUsage, unservedHeadline } from "@holdfast/protocol";
+import { Form, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
-import { CheckGroups } from "./check-groups.tsx";
+import { useFetch } from "../frame/use-answer.ts";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { ReplayCheckGroups } from "./check-groups.tsx";
 
 const EVERY_MS = 15_000;
 
@@ -16,14 +16,14 @@ const EVERY_MS = 15_000;
  * Lists the invocations that need a code version that no deployment serves. `deployments` contains all deployment ids as one
  * string. When it changes, the list is refetched immediately.
  */
-export function Unserved({ deployments }: { readonly deployments: string }): JSX.Element | null {
+export function UnservedInvocations({ deployments }: { readonly deployments: string }): JSX.Element | null {
   const { admin } = useSession();
-  const { value } = useAnswer(() => admin.deployments.unserved(), [deployments], EVERY_MS);
+  const { value } = useFetch(() => admin.deployments.unserved(), [deployments], EVERY_MS);
   if (value === undefined || value.total === 0) return null;
   return (
     <section aria-label="Unavailable code versions">
       <h2>{unservedHeadline(value.total)}</h2>
-      <CheckGroups groups={value.groups} />
+      <ReplayCheckGroups groups={value.groups} />
     </section>
   );
 }
@@ -35,7 +35,7 @@ export function Unserved({ deployments }: { readonly deployments: string }): JSX
 export function SinceNames(): JSX.Element {
   const { admin } = useSession();
   const [names, setNames] = useState<readonly SinceName[]>();
-  const { isBusy, problem, submitting } = useWork();
+  const { isBusy, problem, submitting } = useAsyncAction();
   return (
     <Form
       aria-label="ctx.since usage"
@@ -56,7 +56,7 @@ export function SinceNames(): JSX.Element {
         <button disabled={isBusy}>Check ctx.since usage</button>
         <span role="status">{isBusy && "Replaying in-flight invocations…"}</span>
       </div>
-      <Problem text={problem} />
+      <ErrorMessage text={problem} />
     </Form>
   );
 }
@@ -66,10 +66,10 @@ function Since({ since }: { readonly since: SinceName }): JSX.Element {
   return (
     <li>
       <span>
-        <Name>{since.name}</Name>: {sinceVerdict(since)}
+        <UserText>{since.name}</UserText>: {formatSinceUsage(since)}
       </span>
       <span class="more">
-        in <Name>{since.handlers.join(", ")}</Name>
+        in <UserText>{since.handlers.join(", ")}</UserText>
         {example !== undefined && (
           <>
             , for example by <a href={linkTo(["invocations", example])}>{example}</a>

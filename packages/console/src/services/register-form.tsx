@@ -1,17 +1,17 @@
 /** A form that registers the services at an address, after showing what would change. */
-import { fieldOf, Form } from "@holdfast/ui";
+import { fieldValue, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { Problem, useWork } from "../parts/use-work.tsx";
-import { Changes } from "./changes.tsx";
-import { tryRegistration, type Trial } from "./trial.ts";
+import { useHasRole, useSession } from "../frame/session.ts";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { RegistrationChanges } from "./changes.tsx";
+import { previewRegistration, type RegistrationPreview } from "./trial.ts";
 
 export function RegisterForm({ onDone }: { readonly onDone: () => void }): JSX.Element | null {
   const [isOpen, setIsOpen] = useState(false);
-  const [said, setSaid] = useState("");
-  if (!useMay("operator")) return null;
+  const [message, setSaid] = useState("");
+  if (!useHasRole("operator")) return null;
   if (isOpen) {
     const close = (text: string): void => {
       setSaid(text);
@@ -23,7 +23,7 @@ export function RegisterForm({ onDone }: { readonly onDone: () => void }): JSX.E
   return (
     <div class="filters">
       <button onClick={() => setIsOpen(true)}>Register a deployment…</button>
-      <span role="status">{said}</span>
+      <span role="status">{message}</span>
     </div>
   );
 }
@@ -32,24 +32,27 @@ type RegistrationProps = { readonly onDone: (said: string) => void; readonly onL
 
 function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
   const { admin } = useSession();
-  const [trial, setTrial] = useState<Trial>();
-  const { isBusy, problem, submitting } = useWork();
-  const isRisky = trial !== undefined && trial.objections.length > 0;
+  const [preview, setTrial] = useState<RegistrationPreview>();
+  const { isBusy, problem, submitting } = useAsyncAction();
+  const isRisky = preview !== undefined && preview.objections.length > 0;
 
   const submit = submitting(async (event) => {
-    if (trial === undefined) {
-      const release = fieldOf(event, "release").trim();
+    if (preview === undefined) {
+      const release = fieldValue(event, "release").trim();
       setTrial(
-        await tryRegistration(admin, { url: fieldOf(event, "url"), ...(release !== "" && { release }) }),
+        await previewRegistration(admin, {
+          url: fieldValue(event, "url"),
+          ...(release !== "" && { release }),
+        }),
       );
       return;
     }
     const { deployment, created, replaced } = await admin.deployments.register({
-      ...trial.request,
+      ...preview.request,
       checkCalls: true,
     });
     onDone(
-      `${created || replaced ? "Registered" : "Already registered"}: ${deployment?.id ?? trial.request.url}.`,
+      `${created || replaced ? "Registered" : "Already registered"}: ${deployment?.id ?? preview.request.url}.`,
     );
   });
   return (
@@ -75,17 +78,17 @@ function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
           onInput={() => setTrial(undefined)}
         />
       </label>
-      {trial !== undefined && <Changes trial={trial} />}
+      {preview !== undefined && <RegistrationChanges trial={preview} />}
       <div class="actions">
         <button class={isRisky ? "main final" : "main"} disabled={isBusy}>
-          {trial === undefined ? "Preview changes" : isRisky ? "Register anyway" : "Register"}
+          {preview === undefined ? "Preview changes" : isRisky ? "Register anyway" : "Register"}
         </button>
         <button type="button" onClick={onLeave}>
           Cancel
         </button>
         <span role="status">{isBusy && "Contacting the deployment…"}</span>
       </div>
-      <Problem text={problem} />
+      <ErrorMessage text={problem} />
     </Form>
   );
 }

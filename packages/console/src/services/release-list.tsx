@@ -2,19 +2,19 @@
  * Shows the release history of a service, with the health of each release and a rollback button for those that are still
  * registered.
  */
-import { capitalized, type ReleaseCause, type ReleaseHealth, type ReleaseInfo } from "@holdfast/protocol";
-import { Badge, Name, Section, shownMoment, type State } from "@holdfast/ui";
+import { capitalize, type ReleaseCause, type ReleaseHealth, type ReleaseInfo } from "@holdfast/protocol";
+import { Badge, UserText, Section, formatTime, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { RollBackButton } from "./ways-out.tsx";
+import { useFetch } from "../frame/use-answer.ts";
+import { RollbackButton } from "./ways-out.tsx";
 
 const EVERY_MS = 5_000;
 /** The number of releases shown. Older releases are collapsed. */
 const SHOWN = 5;
 
-const STATES: Readonly<Record<ReleaseHealth, State>> = {
+const STATES: Readonly<Record<ReleaseHealth, BadgeState>> = {
   healthy: { word: "Healthy", mark: "done" },
   failing: { word: "Failing", mark: "fail" },
   "rolled-back": { word: "Rolled back", mark: "cancelled" },
@@ -32,13 +32,13 @@ const CAUSES: Readonly<Record<ReleaseCause, string>> = {
 
 export function ReleaseList({ service }: { readonly service: string }): JSX.Element | null {
   const { admin } = useSession();
-  const { value } = useAnswer(() => admin.services.releases(service), [service], EVERY_MS);
+  const { value } = useFetch(() => admin.services.releases(service), [service], EVERY_MS);
   if (value === undefined) return null;
   const lines = value.releases.map((release) => {
     const events = value.changes
       .filter((change) => change.release === release.id)
       .toReversed()
-      .map(({ at, cause }) => `${CAUSES[cause]} ${shownMoment(Date.parse(at), Date.now())}.`);
+      .map(({ at, cause }) => `${CAUSES[cause]} ${formatTime(Date.parse(at), Date.now())}.`);
     return <ReleaseLine key={release.id} service={service} release={release} events={events} />;
   });
   return (
@@ -67,19 +67,19 @@ function ReleaseLine({ service, release, events }: LineProps): JSX.Element {
       <Badge {...STATES[health]} />
       <span>
         <b>
-          <Name>{name}</Name>
+          <UserText>{name}</UserText>
         </b>{" "}
         <span class="soft">{status}</span>
       </span>
-      <span class="more">{capitalized(healthReason)}.</span>
+      <span class="more">{capitalize(healthReason)}.</span>
       <span class="more">
         {events.join(" ")} <code>{deployment}</code>
       </span>
       {status === "standby" && url !== undefined && (
         <div class="actions">
-          <RollBackButton service={service} to={id}>
+          <RollbackButton service={service} to={id}>
             Switch to {name}…
-          </RollBackButton>
+          </RollbackButton>
         </div>
       )}
     </li>

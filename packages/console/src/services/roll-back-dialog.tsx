@@ -4,60 +4,60 @@
  */
 import { HoldfastClientError, type RollBack } from "@holdfast/client";
 import {
-  confirmedFrom,
-  counted,
-  rollBackCautions,
-  rollBackFailures,
-  rollBackSentences,
-  shownLine,
-  uncheckable,
+  rollbackSourceRelease,
+  countNoun,
+  rollbackWarnings,
+  describeRollbackFailures,
+  describeRollback,
+  formatLine,
+  countUncheckable,
 } from "@holdfast/protocol";
 import {
   Badge,
   errorText,
-  fieldOf,
+  fieldValue,
   Form,
   Icon,
-  Name,
+  UserText,
   REASON_FIELD,
   ReasonField,
-  Sentence,
-  shownCount,
+  MessageText,
+  formatCount,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { ResumeButton } from "../limits/resume-button.tsx";
-import { FROM_FAILED } from "../parts/bulk-offers.ts";
-import { useBulk } from "../parts/bulk.tsx";
-import { Problem, useWork } from "../parts/use-work.tsx";
-import { CheckGroups } from "./check-groups.tsx";
+import { BULK_RESTART_FAILED } from "../parts/bulk-offers.ts";
+import { useBulkAction } from "../parts/bulk.tsx";
+import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { ReplayCheckGroups } from "./check-groups.tsx";
 
-export type RollBackAsked = { readonly service: string; readonly to?: string | undefined };
+export type RollbackTarget = { readonly service: string; readonly to?: string | undefined };
 
 type Props = {
-  readonly asked: RollBackAsked;
-  readonly onAsk: (asked: RollBackAsked) => void;
+  readonly asked: RollbackTarget;
+  readonly onAsk: (requested: RollbackTarget) => void;
   readonly onChange: () => void;
   readonly onEnd: () => void;
 };
 
-export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd }: Props): JSX.Element {
+export function RollbackDialog({ asked: { service, to }, onAsk, onChange, onEnd }: Props): JSX.Element {
   const { admin } = useSession();
   const [unchecked, setUnchecked] = useState(false);
   const [done, setDone] = useState<{ readonly rollBack: RollBack; readonly because: string }>();
-  const { isBusy, problem, submitting } = useWork();
+  const { isBusy, problem, submitting } = useAsyncAction();
   const { plan, error, refreshIfOutdated } = usePlan({ service, to }, unchecked);
   if (done !== undefined) return <Done {...done} onAsk={onAsk} onChange={onChange} onEnd={onEnd} />;
   const isBreaking = plan !== undefined && plan.breaks.length > 0;
   const rollBack = submitting(async (event) => {
     if (plan === undefined) return;
-    const because = fieldOf(event, REASON_FIELD);
+    const because = fieldValue(event, REASON_FIELD);
     const confirmed = {
       to: plan.releases?.to.id ?? plan.to.id,
-      from: confirmedFrom(plan),
+      from: rollbackSourceRelease(plan),
       breaking: isBreaking,
       unchecked,
     };
@@ -76,17 +76,17 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
         {plan === undefined ? (
           error === undefined && <p>Checking in-flight invocations…</p>
         ) : (
-          <Told rollBack={plan} />
+          <RollbackSummary rollBack={plan} />
         )}
         {plan !== undefined && plan.failed.count > 0 && (
           <p>
-            <bdi>{shownLine(rollBackFailures(plan) ?? "")}</bdi>
+            <bdi>{formatLine(describeRollbackFailures(plan) ?? "")}</bdi>
             <br />
             You can restart failed invocations after the rollback.
           </p>
         )}
       </div>
-      {plan !== undefined && (unchecked || uncheckable(plan) > 0) && (
+      {plan !== undefined && (unchecked || countUncheckable(plan) > 0) && (
         <label class="choice">
           <input type="checkbox" checked={unchecked} onChange={() => setUnchecked(!unchecked)} /> Also move
           invocations whose compatibility is unknown. They may fail, repeat a step, or continue with different
@@ -94,7 +94,7 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
         </label>
       )}
       <ReasonField isRequired />
-      <Problem text={error === undefined ? problem : errorText(error)} />
+      <ErrorMessage text={error === undefined ? problem : errorText(error)} />
       <div class="actions">
         <button
           class={isBreaking ? "main final" : "main"}
@@ -110,17 +110,17 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
   );
 }
 
-type Planned = {
+type PlanState = {
   /** Undefined until the first plan arrives, and while an outdated plan is being replaced. */
   readonly plan: RollBack | undefined;
   readonly error: unknown;
   readonly refreshIfOutdated: (failure: unknown) => void;
 };
 
-function usePlan({ service, to }: RollBackAsked, unchecked: boolean): Planned {
+function usePlan({ service, to }: RollbackTarget, unchecked: boolean): PlanState {
   const { admin } = useSession();
   const [outdated, setOutdated] = useState<RollBack>();
-  const { value, error, askAgain } = useAnswer(
+  const { value, error, askAgain } = useFetch(
     () => admin.services.rollBack(service, { dryRun: true, unchecked, ...(to !== undefined && { to }) }),
     [service, to, String(unchecked)],
   );
@@ -133,40 +133,40 @@ function usePlan({ service, to }: RollBackAsked, unchecked: boolean): Planned {
   return { plan: value === outdated ? undefined : value, error, refreshIfOutdated };
 }
 
-function Told({ rollBack }: { readonly rollBack: RollBack }): JSX.Element {
+function RollbackSummary({ rollBack }: { readonly rollBack: RollBack }): JSX.Element {
   const { releases, services, to, going, staying } = rollBack;
   const stay = staying.reduce((sum, { count }) => sum + count, 0);
-  const cautions = rollBackCautions(rollBack);
+  const cautions = rollbackWarnings(rollBack);
   return (
     <>
       <p class="switch">
         {services[0]?.wasBack !== true && (
           <>
-            <Name>{releases?.from.name ?? services[0]?.from ?? ""}</Name> <Icon name="arrow" />{" "}
+            <UserText>{releases?.from.name ?? services[0]?.from ?? ""}</UserText> <Icon name="arrow" />{" "}
             <span class="unseen">to</span>
           </>
         )}
         <b>
-          <Name>{releases?.to.name ?? to.id}</Name>
+          <UserText>{releases?.to.name ?? to.id}</UserText>
         </b>
         {going.count > 0 && (
-          <Badge mark="done" word={counted(going.count, "invocation moves", "invocations move")} />
+          <Badge mark="done" word={countNoun(going.count, "invocation moves", "invocations move")} />
         )}
-        {stay > 0 && <Badge mark="warn" word={counted(stay, "stays", "stay")} />}
+        {stay > 0 && <Badge mark="warn" word={countNoun(stay, "stays", "stay")} />}
       </p>
       <ul class="effects sentence">
-        {rollBackSentences(rollBack, Date.now()).map((sentence) => (
+        {describeRollback(rollBack, Date.now()).map((sentence) => (
           <li key={sentence}>
-            <Sentence>{sentence}</Sentence>
+            <MessageText>{sentence}</MessageText>
           </li>
         ))}
       </ul>
-      {staying.length > 0 && <CheckGroups groups={staying} />}
+      {staying.length > 0 && <ReplayCheckGroups groups={staying} />}
       {cautions.length > 0 && (
         <div class="notice retry">
           {cautions.map((caution) => (
             <p key={caution}>
-              <Sentence>{caution}</Sentence>
+              <MessageText>{caution}</MessageText>
             </p>
           ))}
         </div>
@@ -186,7 +186,7 @@ function Done({ rollBack, because, onAsk, onChange, onEnd }: DoneProps): JSX.Ele
       <h2 id="way-out" tabIndex={-1} ref={focus}>
         Rolled back {services.map(({ service }) => service).join(", ")}
       </h2>
-      <Told rollBack={{ ...rollBack, pauses }} />
+      <RollbackSummary rollBack={{ ...rollBack, pauses }} />
       {failed.count > 0 && <Failed rollBack={rollBack} because={because} />}
       <div class="actions">
         {pauses.map((rule) => (
@@ -216,16 +216,16 @@ function focus(element: HTMLElement | null): void {
 
 function Failed({ rollBack, because }: Pick<DoneProps, "rollBack" | "because">): JSX.Element {
   const { ids, count } = rollBack.failed;
-  const bulk = useBulk(() => {}, because);
+  const bulk = useBulkAction(() => {}, because);
   return (
     <>
       <p>
-        <Name>{rollBackFailures(rollBack) ?? ""}</Name>
+        <UserText>{describeRollbackFailures(rollBack) ?? ""}</UserText>
         {count > ids.length && " After these have been restarted, repeat the rollback to restart the rest."}
       </p>
       <div class="actions">
-        <button disabled={bulk.isBusy} onClick={() => bulk.begin(FROM_FAILED, { ids }, true)}>
-          Restart {shownCount(ids.length)} from failed step…
+        <button disabled={bulk.isBusy} onClick={() => bulk.begin(BULK_RESTART_FAILED, { ids }, true)}>
+          Restart {formatCount(ids.length)} from failed step…
         </button>
       </div>
       {bulk.shown}

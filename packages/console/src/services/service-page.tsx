@@ -1,30 +1,30 @@
 /** The service details page. Shows its status, incidents, metrics and releases, and each handler with a form to call it. */
 import {
-  counted,
+  countNoun,
   formatDuration,
-  shownDurations,
-  shownLine,
+  formatDurations,
+  formatLine,
   UNLIMITED,
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
 import {
-  Facts,
+  DetailList,
   goTo,
   linkTo,
-  Name,
+  UserText,
   Section,
-  timeRangeOf,
+  parseTimeRange,
   TimeRangePicker,
-  type Fact,
-  type Place,
+  type DetailRow,
+  type Route,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, unanswered } from "../frame/page.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { StepCharts } from "../history/step-charts.tsx";
 import { SelectedRange, TrafficCharts } from "../history/traffic-charts.tsx";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
@@ -32,24 +32,24 @@ import { useIncidents } from "../incidents/use-incidents.ts";
 import { CallForm } from "./call-form.tsx";
 import { ReleaseList } from "./release-list.tsx";
 import { useServiceStates } from "./service-state.ts";
-import { PauseButton, RollBackButton } from "./ways-out.tsx";
+import { PauseButton, RollbackButton } from "./ways-out.tsx";
 
 const EVERY_MS = 5_000;
 
 const CRUMBS = [{ name: "Services", href: linkTo(["services"]) }];
 
-type ServicePageProps = { readonly name: string; readonly query: Place["query"] };
+type ServicePageProps = { readonly name: string; readonly query: Route["query"] };
 
 export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
   const { admin } = useSession();
-  const answer = useAnswer(() => admin.services.get(name), [name], EVERY_MS);
+  const response = useFetch(() => admin.services.get(name), [name], EVERY_MS);
   const { value: report } = useIncidents();
   const stateOf = useServiceStates(report?.open, name);
-  const { value } = answer;
+  const { value } = response;
   if (value === undefined)
-    return unanswered(answer, {
+    return placeholderPage(response, {
       title: name,
-      heading: <Name>{name}</Name>,
+      heading: <UserText>{name}</UserText>,
       crumbs: CRUMBS,
       failed: "Could not load the service",
     });
@@ -59,9 +59,9 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
     <Page
       title={name}
       crumbs={CRUMBS}
-      heading={<Name>{name}</Name>}
+      heading={<UserText>{name}</UserText>}
       state={stateOf(value)}
-      summary={descriptionOf(value)}
+      summary={describeService(value)}
       actions={
         <>
           <a class="button" href={linkTo(["invocations"], { service: name })}>
@@ -73,7 +73,7 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
             </a>
           )}
           <PauseButton handler={name}>Pause service…</PauseButton>
-          {value.deployments.length > 1 && <RollBackButton service={name}>Roll back…</RollBackButton>}
+          {value.deployments.length > 1 && <RollbackButton service={name}>Roll back…</RollbackButton>}
         </>
       }
       same={{
@@ -82,7 +82,7 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
         sql: `SELECT * FROM sys_service WHERE name = '${name}'`,
       }}
     >
-      {documentation !== undefined && <p class="lead">{shownLine(documentation)}</p>}
+      {documentation !== undefined && <p class="lead">{formatLine(documentation)}</p>}
       <IncidentRows label="Open incidents" incidents={incidents} />
       <Metrics service={value} query={query} />
       <ReleaseList service={name} />
@@ -97,15 +97,15 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
   );
 }
 
-function descriptionOf({ kind, revision, handlers, public: isPublic }: ServiceInfo): string {
-  return `${isPublic ? "Public" : "Private"} ${kind} with ${counted(handlers.length, "handler")}, revision ${revision}`;
+function describeService({ kind, revision, handlers, public: isPublic }: ServiceInfo): string {
+  return `${isPublic ? "Public" : "Private"} ${kind} with ${countNoun(handlers.length, "handler")}, revision ${revision}`;
 }
 
-type MetricsProps = { readonly service: ServiceInfo; readonly query: Place["query"] };
+type MetricsProps = { readonly service: ServiceInfo; readonly query: Route["query"] };
 
 /** Shows the charts of the service, or of the handler that the URL names. */
 function Metrics({ service: { name, handlers }, query }: MetricsProps): JSX.Element {
-  const range = timeRangeOf(query, "24h");
+  const range = parseTimeRange(query, "24h");
   const handler = handlers.find((each) => each.name === query["handler"])?.name;
   const subject = handler === undefined ? { service: name } : { service: name, handler };
   const choice = handlers.length > 1 && (
@@ -164,12 +164,12 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
     <li>
       <details open={isOpen} onToggle={({ currentTarget: { open } }) => setIsOpen(open)}>
         <summary>
-          <Name>{name}</Name>
-          {notes !== "" && <span>{shownLine(notes)}</span>}
+          <UserText>{name}</UserText>
+          {notes !== "" && <span>{formatLine(notes)}</span>}
         </summary>
         {isOpen && (
           <div class="inside">
-            <Facts facts={optionsOf(handler)} />
+            <DetailList facts={optionRows(handler)} />
             {service.handlers.length > 1 && (
               <div class="actions">
                 <PauseButton handler={`${service.name}/${name}`}>Pause handler…</PauseButton>
@@ -183,7 +183,7 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
   );
 }
 
-function optionsOf(handler: HandlerInfo): readonly Fact[] {
+function optionRows(handler: HandlerInfo): readonly DetailRow[] {
   const { initialIntervalMs, factor, maxIntervalMs, maxAttempts, onMaxAttempts } = handler.retryPolicy;
   const cap = maxIntervalMs < UNLIMITED ? ` up to ${formatDuration(maxIntervalMs)}` : "";
   const growth = factor === 1 ? "" : `, ×${factor}${cap}`;
@@ -191,14 +191,14 @@ function optionsOf(handler: HandlerInfo): readonly Fact[] {
   return [
     ["Events", on?.join(", ")],
     ["Cancelled by", handler.cancelOn?.join(", ")],
-    ["Batches", batch && `up to ${counted(batch.size, "event")} within ${formatDuration(batch.withinMs)}`],
+    ["Batches", batch && `up to ${countNoun(batch.size, "event")} within ${formatDuration(batch.withinMs)}`],
     ["Timeout", handler.timeoutMs === undefined ? undefined : formatDuration(handler.timeoutMs)],
     ["Failure handler", handler.onFailure],
     ["Retry interval", `${formatDuration(initialIntervalMs)}${growth}`],
     [
       "Retry limit",
-      maxAttempts < UNLIMITED ? `${onMaxAttempts} after ${counted(maxAttempts, "attempt")}` : "unlimited",
+      maxAttempts < UNLIMITED ? `${onMaxAttempts} after ${countNoun(maxAttempts, "attempt")}` : "unlimited",
     ],
-    ...[...shownDurations(handler).values()].map(({ label, text }): Fact => [label, text]),
+    ...[...formatDurations(handler).values()].map(({ label, text }): DetailRow => [label, text]),
   ];
 }

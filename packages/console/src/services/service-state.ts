@@ -1,27 +1,27 @@
 /** The current status of a service, from its open incidents, its deployment and its traffic in the last 15 minutes. */
 import type { ServiceInfo } from "@holdfast/client";
 import type { Incident } from "@holdfast/protocol";
-import { totalOf, type State } from "@holdfast/ui";
+import { sumValues, type BadgeState } from "@holdfast/ui";
 
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { TRAFFIC_KINDS, trafficOf } from "../history/traffic.ts";
+import { useFetch } from "../frame/use-answer.ts";
+import { TRAFFIC_KINDS, computeTraffic } from "../history/traffic.ts";
 import { useHistory } from "../history/use-history.ts";
 
-const FAILING: State = { word: "Failing", mark: "fail" };
-const UNAVAILABLE: State = { word: "Unavailable", mark: "off" };
-const PAUSED: State = { word: "Paused", mark: "pause" };
-const DEGRADED: State = { word: "Degraded", mark: "warn" };
-const HEALTHY: State = { word: "Healthy", mark: "done" };
-const WAITING: State = { word: "Waiting", mark: "wait" };
+const FAILING: BadgeState = { word: "Failing", mark: "fail" };
+const UNAVAILABLE: BadgeState = { word: "Unavailable", mark: "off" };
+const PAUSED: BadgeState = { word: "Paused", mark: "pause" };
+const DEGRADED: BadgeState = { word: "Degraded", mark: "warn" };
+const HEALTHY: BadgeState = { word: "Healthy", mark: "done" };
+const WAITING: BadgeState = { word: "Waiting", mark: "wait" };
 /** The deployments could not be loaded. */
-const UNKNOWN: State = { word: "Unknown", mark: "note" };
-const IDLE: State = { word: "No traffic", mark: "idle" };
+const UNKNOWN: BadgeState = { word: "Unknown", mark: "note" };
+const IDLE: BadgeState = { word: "No traffic", mark: "idle" };
 
 /** The statuses that need attention, most severe first. */
-const TROUBLES: readonly State[] = [FAILING, UNAVAILABLE, PAUSED, DEGRADED];
+const TROUBLES: readonly BadgeState[] = [FAILING, UNAVAILABLE, PAUSED, DEGRADED];
 /** All statuses, in the order in which they are listed. */
-export const SERVICE_STATES: readonly State[] = [...TROUBLES, UNKNOWN, WAITING, HEALTHY, IDLE];
+export const SERVICE_STATES: readonly BadgeState[] = [...TROUBLES, UNKNOWN, WAITING, HEALTHY, IDLE];
 
 /** The failure rate from which a service is degraded, even if the server has not opened an incident. */
 const DEGRADED_FROM = 0.1;
@@ -36,9 +36,9 @@ const DEPLOYMENTS_EVERY_MS = 10_000;
 export function useServiceStates(
   incidents: readonly Incident[] | undefined,
   only?: string,
-): (service: ServiceInfo) => State | undefined {
+): (service: ServiceInfo) => BadgeState | undefined {
   const { admin } = useSession();
-  const { value: deployments, error } = useAnswer(() => admin.deployments.list(), [], DEPLOYMENTS_EVERY_MS);
+  const { value: deployments, error } = useFetch(() => admin.deployments.list(), [], DEPLOYMENTS_EVERY_MS);
   const { value: history } = useHistory(
     { last: "15m" },
     { by: "service", kinds: TRAFFIC_KINDS, points: 15, ...(only === undefined ? {} : { service: only }) },
@@ -47,20 +47,20 @@ export function useServiceStates(
   return ({ name, deployment }) => {
     if (history === undefined || incidents === undefined || (deployments ?? error) === undefined)
       return undefined;
-    const troubles = incidents.filter(({ service }) => service === name).map(troubleOf);
+    const troubles = incidents.filter(({ service }) => service === name).map(problemState);
     // An incident names only one of an unreachable deployment's services.
     if (deployments?.find(({ id }) => id === deployment)?.reachability.status === "unreachable")
       troubles.push(UNAVAILABLE);
-    const { failureRate = 0, completed } = trafficOf(history, series.get(name) ?? []);
+    const { failureRate = 0, completed } = computeTraffic(history, series.get(name) ?? []);
     if (failureRate >= DEGRADED_FROM) troubles.push(DEGRADED);
-    const otherwise = totalOf(completed) > 0 ? HEALTHY : series.has(name) ? WAITING : IDLE;
+    const otherwise = sumValues(completed) > 0 ? HEALTHY : series.has(name) ? WAITING : IDLE;
     return (
       TROUBLES.find((state) => troubles.includes(state)) ?? (deployments === undefined ? UNKNOWN : otherwise)
     );
   };
 }
 
-function troubleOf({ kind, severity }: Incident): State | undefined {
+function problemState({ kind, severity }: Incident): BadgeState | undefined {
   if (kind === "unserved") return UNAVAILABLE;
   if (kind === "pause") return PAUSED;
   if (severity === "note") return undefined;

@@ -7,21 +7,21 @@ import {
   compactPercent,
   EmptyState,
   estimatedCounts,
-  failureTone,
+  failureRateColor,
   linkTo,
-  Name,
-  queryOf,
-  shownDuration,
+  UserText,
+  rangeToQuery,
+  formatElapsed,
   Sparkline,
-  totalOf,
+  sumValues,
   type Intervals,
-  type State,
+  type BadgeState,
   type TimeRange,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { HistoryProblem } from "../history/history-problem.tsx";
-import { TRAFFIC_KINDS, trafficOf, type Traffic } from "../history/traffic.ts";
+import { HistoryErrorMessage } from "../history/history-problem.tsx";
+import { TRAFFIC_KINDS, computeTraffic, type TrafficMetrics } from "../history/traffic.ts";
 import { useHistory } from "../history/use-history.ts";
 import { SERVICE_STATES, useServiceStates } from "./service-state.ts";
 
@@ -37,8 +37,8 @@ type ServiceTableProps = {
 
 type Row = {
   readonly service: ServiceInfo;
-  readonly state: State | undefined;
-  readonly traffic: Traffic | undefined;
+  readonly state: BadgeState | undefined;
+  readonly traffic: TrafficMetrics | undefined;
 };
 
 export function ServiceTable({ services, incidents, range, limit }: ServiceTableProps): JSX.Element {
@@ -52,18 +52,19 @@ export function ServiceTable({ services, incidents, range, limit }: ServiceTable
   const rows = services.map((service) => ({
     service,
     state: stateOf(service),
-    traffic: history && trafficOf(history, series.get(service.name) ?? []),
+    traffic: history && computeTraffic(history, series.get(service.name) ?? []),
   }));
   const severityOf = ({ state }: Row): number => (state === undefined ? 0 : SERVICE_STATES.indexOf(state));
   // A complete list keeps the services of a status in alphabetical order, so that rows do not move when their traffic changes.
-  const volumeOf = ({ traffic }: Row): number => (limit === undefined ? 0 : totalOf(traffic?.outcomes ?? []));
-  const shown = rows
+  const volumeOf = ({ traffic }: Row): number =>
+    limit === undefined ? 0 : sumValues(traffic?.outcomes ?? []);
+  const visible = rows
     .toSorted((a, b) => severityOf(a) - severityOf(b) || volumeOf(b) - volumeOf(a))
     .slice(0, limit);
   return (
     <>
-      <HistoryProblem error={error} />
-      <Table rows={shown} history={history} range={range} />
+      <HistoryErrorMessage error={error} />
+      <Table rows={visible} history={history} range={range} />
     </>
   );
 }
@@ -104,8 +105,8 @@ function Table({ rows, history, range }: TableProps): JSX.Element {
         {rows.map(({ service: { name, kind, public: isPublic }, state, traffic }) => (
           <tr key={name} role="row">
             <td role="cell" class="wide">
-              <a class="name" href={linkTo(["services", name], queryOf(range))}>
-                <Name>{name}</Name>
+              <a class="name" href={linkTo(["services", name], rangeToQuery(range))}>
+                <UserText>{name}</UserText>
               </a>{" "}
               <small>
                 {[kind === "service" ? "" : kind, isPublic ? "" : "private"].filter(Boolean).join(", ")}
@@ -129,7 +130,7 @@ function Figures({
   traffic,
 }: {
   readonly intervals: Intervals;
-  readonly traffic: Traffic;
+  readonly traffic: TrafficMetrics;
 }): JSX.Element {
   const { outcomes, failures, failed, completed, failureRate, duration, lastBacklog, received } = traffic;
   // Calls that are received but never complete are also activity.
@@ -145,18 +146,18 @@ function Figures({
         />
       </td>
       <td role="cell" class="number completed">
-        {compactNumber(totalOf(completed))}
+        {compactNumber(sumValues(completed))}
       </td>
       <td role="cell" class="number" data-label="Failure rate">
-        <span class={failureTone(failureRate)}>
+        <span class={failureRateColor(failureRate)}>
           {failureRate === undefined ? "–" : compactPercent(failureRate)}
         </span>
       </td>
       <td role="cell" class="number optional">
-        {p50 === undefined ? "–" : shownDuration(p50)}
+        {p50 === undefined ? "–" : formatElapsed(p50)}
       </td>
       <td role="cell" class="number optional">
-        {p99 === undefined ? "–" : shownDuration(p99)}
+        {p99 === undefined ? "–" : formatElapsed(p99)}
       </td>
       <td
         role="cell"

@@ -1,54 +1,57 @@
 /** Lists the callable services and the deployments that serve them. */
 
 import type { AdminClient, DeploymentInfo, ServiceInfo } from "@holdfast/client";
-import { OPEN_STATUSES, counted } from "@holdfast/protocol";
+import { OPEN_STATUSES, countNoun } from "@holdfast/protocol";
 import {
   Badge,
   linkTo,
-  Name,
+  UserText,
   Section,
-  shownCount,
-  timeRangeOf,
+  formatCount,
+  parseTimeRange,
   TimeRangePicker,
-  type Place,
-  type State,
+  type Route,
+  type BadgeState,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, unanswered } from "../frame/page.tsx";
+import { Page, placeholderPage } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useFetch } from "../frame/use-answer.ts";
 import { useIncidents } from "../incidents/use-incidents.ts";
-import { Moment } from "../parts/names.tsx";
+import { Timestamp } from "../parts/names.tsx";
 import { DeploymentActions } from "./deployment-actions.tsx";
-import { SinceNames, Unserved } from "./open-work.tsx";
+import { SinceNames, UnservedInvocations } from "./open-work.tsx";
 import { RegisterForm } from "./register-form.tsx";
 import { NoServices, ServiceTable } from "./service-table.tsx";
 
 const EVERY_MS = 5_000;
 
-type Served = { readonly services: readonly ServiceInfo[]; readonly deployments: readonly DeploymentInfo[] };
+type ServicesData = {
+  readonly services: readonly ServiceInfo[];
+  readonly deployments: readonly DeploymentInfo[];
+};
 
-async function askForServed(admin: AdminClient): Promise<Served> {
+async function fetchServices(admin: AdminClient): Promise<ServicesData> {
   const [services, deployments] = await Promise.all([admin.services.list(), admin.deployments.list()]);
   return { services, deployments };
 }
 
-export function ServicesPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   const { admin } = useSession();
-  const answer = useAnswer(() => askForServed(admin), [], EVERY_MS);
-  const { value, at = 0, askAgain } = answer;
+  const response = useFetch(() => fetchServices(admin), [], EVERY_MS);
+  const { value, at = 0, askAgain } = response;
   const { value: report } = useIncidents();
-  const range = timeRangeOf(query, "1h");
-  const [said, setSaid] = useState("");
+  const range = parseTimeRange(query, "1h");
+  const [message, setSaid] = useState("");
   if (value === undefined)
-    return unanswered(answer, { title: "Services", failed: "Could not load services" });
+    return placeholderPage(response, { title: "Services", failed: "Could not load services" });
   const { services, deployments } = value;
   return (
     <Page
       title="Services"
-      summary={summaryOf(value)}
+      summary={summarize(value)}
       actions={services.length > 0 && <TimeRangePicker range={range} />}
       same={{
         cli: ["deployments", "list"],
@@ -61,16 +64,16 @@ export function ServicesPage({ query }: { readonly query: Place["query"] }): JSX
       ) : (
         <ServiceTable services={services} incidents={report?.open} range={range} />
       )}
-      <Unserved deployments={deployments.map(({ id }) => id).join()} />
+      <UnservedInvocations deployments={deployments.map(({ id }) => id).join()} />
       <Section title="Deployments" note="newest first">
         <RegisterForm onDone={askAgain} />
-        <p role="status">{said}</p>
+        <p role="status">{message}</p>
         <ul class="lines deployments">
           {deployments.map((deployment) => (
             <Deployment
               key={deployment.id}
               deployment={deployment}
-              replaced={replacedIn(deployment, services)}
+              replaced={replacedServices(deployment, services)}
               now={at}
               onDone={(text) => {
                 setSaid(text);
@@ -85,28 +88,28 @@ export function ServicesPage({ query }: { readonly query: Place["query"] }): JSX
   );
 }
 
-function summaryOf({ services, deployments }: Served): string {
+function summarize({ services, deployments }: ServicesData): string {
   const away = deployments.filter(
     ({ reachability, activeInvocations }) => reachability.status === "unreachable" && activeInvocations > 0,
   ).length;
   if (away > 0)
-    return `${counted(away, "deployment")} with in-flight invocations ${away === 1 ? "is" : "are"} unreachable`;
+    return `${countNoun(away, "deployment")} with in-flight invocations ${away === 1 ? "is" : "are"} unreachable`;
   if (services.length === 0) return "No services are registered";
-  return `${counted(services.length, "service")} on ${counted(deployments.length, "deployment")}`;
+  return `${countNoun(services.length, "service")} on ${countNoun(deployments.length, "deployment")}`;
 }
 
-function replacedIn(deployment: DeploymentInfo, services: readonly ServiceInfo[]): readonly string[] {
+function replacedServices(deployment: DeploymentInfo, services: readonly ServiceInfo[]): readonly string[] {
   return deployment.services
     .map(({ name }) => name)
     .filter((name) => services.some((each) => each.name === name && each.deployment !== deployment.id));
 }
 
-const STATES: Readonly<Record<DeploymentInfo["status"], State & { readonly meaning: string }>> = {
+const STATES: Readonly<Record<DeploymentInfo["status"], BadgeState & { readonly meaning: string }>> = {
   active: { word: "Active", mark: "run", meaning: "Receives new calls" },
   draining: { word: "Draining", mark: "wait", meaning: "Finishing in-flight invocations" },
   drained: { word: "Drained", mark: "stopped", meaning: "No longer needed" },
 };
-const UNREACHABLE: State = { word: "Unreachable", mark: "off" };
+const UNREACHABLE: BadgeState = { word: "Unreachable", mark: "off" };
 
 type DeploymentProps = {
   readonly deployment: DeploymentInfo;
@@ -123,14 +126,14 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
     <li>
       <Badge {...(isAway ? UNREACHABLE : STATES[status])} />
       <b>
-        <Name>
+        <UserText>
           {services.map(({ name }) => name).join(", ") +
             (deployment.release === undefined ? "" : ` (${deployment.release})`)}
-        </Name>
+        </UserText>
       </b>
       <span class="more">
-        <Name>{url ?? "in-process"}</Name> · <code>{id}</code> · <Moment at={createdAt} now={now} /> ·{" "}
-        <Name>{`${sdk}, ${runtime}`}</Name>
+        <UserText>{url ?? "in-process"}</UserText> · <code>{id}</code> ·{" "}
+        <Timestamp at={createdAt} now={now} /> · <UserText>{`${sdk}, ${runtime}`}</UserText>
       </span>
       <span class="more">
         {STATES[status].meaning}
@@ -141,7 +144,7 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
           <>
             {", "}
             <a href={linkTo(["invocations"], { deployment: id, status: OPEN_STATUSES.join(",") })}>
-              {shownCount(activeInvocations)} in flight
+              {formatCount(activeInvocations)} in flight
             </a>
           </>
         )}
@@ -155,7 +158,7 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
 /** Shows the drain progress of an old deployment, based on the completed invocations that are still retained. */
 function Drain({ id, open }: { readonly id: string; readonly open: number }): JSX.Element | null {
   const { admin } = useSession();
-  const { value } = useAnswer(
+  const { value } = useFetch(
     () => admin.invocations.count("status", { deployment: id, status: ["completed"] }),
     [id, open],
   );
@@ -168,7 +171,7 @@ function Drain({ id, open }: { readonly id: string; readonly open: number }): JS
         <i class="f-run" style={{ flexGrow: open }} />
       </div>
       <p class="more">
-        {shownCount(ended)} of {counted(ended + open, "invocation")} completed.
+        {formatCount(ended)} of {countNoun(ended + open, "invocation")} completed.
       </p>
     </>
   );

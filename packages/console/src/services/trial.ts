@@ -2,15 +2,15 @@
 import { HoldfastClientError, type AdminClient, type RegisterDeploymentRequest } from "@holdfast/client";
 import {
   hasVerdicts,
-  mayConcernOpenWork,
-  takeOverSentences,
+  mayAffectInFlight,
+  describeTakeover,
   withoutOtherServices,
   type CheckReport,
   type ServiceChange,
   type TriggerChange,
 } from "@holdfast/protocol";
 
-export type Trial = {
+export type RegistrationPreview = {
   /** The request, including the flags that the server requires to accept it. */
   readonly request: RegisterDeploymentRequest;
   readonly changes: readonly ServiceChange[];
@@ -24,28 +24,28 @@ export type Trial = {
   readonly open?: { readonly check: CheckReport; readonly sentences: readonly string[] };
 };
 
-export async function tryRegistration(
+export async function previewRegistration(
   { deployments }: Pick<AdminClient, "deployments">,
   request: RegisterDeploymentRequest,
   objections: readonly string[] = [],
-): Promise<Trial> {
+): Promise<RegistrationPreview> {
   try {
     const planned = await deployments.register({ ...request, dryRun: true });
-    const trial = { request, changes: planned.changes, triggers: planned.triggers ?? [], objections };
-    if (!mayConcernOpenWork(planned, request.force === true)) return trial;
+    const preview = { request, changes: planned.changes, triggers: planned.triggers ?? [], objections };
+    if (!mayAffectInFlight(planned, request.force === true)) return preview;
     const check = withoutOtherServices(await deployments.check({ url: request.url }));
     return !hasVerdicts(check)
-      ? trial
-      : { ...trial, open: { check, sentences: takeOverSentences(planned, check) } };
+      ? preview
+      : { ...preview, open: { check, sentences: describeTakeover(planned, check) } };
   } catch (error) {
-    const allowance = allowanceFor(error, request);
+    const allowance = requiredFlag(error, request);
     if (allowance === undefined) throw error;
     const { message } = error as HoldfastClientError;
-    return tryRegistration({ deployments }, { ...request, ...allowance }, [...objections, message]);
+    return previewRegistration({ deployments }, { ...request, ...allowance }, [...objections, message]);
   }
 }
 
-function allowanceFor(
+function requiredFlag(
   error: unknown,
   { force, breaking }: RegisterDeploymentRequest,
 ): Partial<RegisterDeploymentRequest> | undefined {

@@ -2,43 +2,43 @@
  * The rollback and pause buttons, for use on any page. Their dialog belongs to the app frame instead of the button. A button
  * disappears once the problem is resolved, but the dialog must stay open to show the result.
  */
-import { Dialog, Name } from "@holdfast/ui";
+import { Dialog, UserText } from "@holdfast/ui";
 import { createContext, type ComponentChildren, type JSX } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 
-import { useMay } from "../frame/session.ts";
+import { useHasRole } from "../frame/session.ts";
 import { PauseForm } from "../limits/pause-form.tsx";
-import { RollBackDialog, type RollBackAsked } from "./roll-back-dialog.tsx";
+import { RollbackDialog, type RollbackTarget } from "./roll-back-dialog.tsx";
 
 /** The target to pause, such as "billing", "billing/charge" or "cart/ada/*". */
-type PauseAsked = { readonly handler: string };
-type Asked = { readonly rollBack: RollBackAsked } | { readonly pause: PauseAsked };
+type PauseTarget = { readonly handler: string };
+type DialogRequest = { readonly rollBack: RollbackTarget } | { readonly pause: PauseTarget };
 
-const Ask = createContext<(asked: Asked) => void>(() => {});
+const DialogContext = createContext<(requested: DialogRequest) => void>(() => {});
 
-type WaysOutProps = { readonly onChange: () => void; readonly children: ComponentChildren };
+type ProviderProps = { readonly onChange: () => void; readonly children: ComponentChildren };
 
-export function WaysOut({ onChange, children }: WaysOutProps): JSX.Element {
-  const [asked, setAsked] = useState<Asked>();
+export function RemediationProvider({ onChange, children }: ProviderProps): JSX.Element {
+  const [requested, setAsked] = useState<DialogRequest>();
   const onEnd = (): void => setAsked(undefined);
   useEffect(() => {
-    if (asked === undefined) return undefined;
+    if (requested === undefined) return undefined;
     // Close the dialog when the user follows one of its links.
     addEventListener("hashchange", onEnd);
     return () => removeEventListener("hashchange", onEnd);
-  }, [asked]);
+  }, [requested]);
   return (
-    <Ask.Provider value={setAsked}>
+    <DialogContext.Provider value={setAsked}>
       {children}
-      {asked !== undefined && (
-        <Dialog key={JSON.stringify(asked)} class="way-out" aria-labelledby="way-out" onClose={onEnd}>
-          {"pause" in asked ? (
+      {requested !== undefined && (
+        <Dialog key={JSON.stringify(requested)} class="way-out" aria-labelledby="way-out" onClose={onEnd}>
+          {"pause" in requested ? (
             <>
               <h2 id="way-out">
-                Pause <Name>{asked.pause.handler}</Name>?
+                Pause <UserText>{requested.pause.handler}</UserText>?
               </h2>
               <PauseForm
-                service={asked.pause.handler}
+                service={requested.pause.handler}
                 onLeave={onEnd}
                 onDone={() => {
                   onChange();
@@ -47,8 +47,8 @@ export function WaysOut({ onChange, children }: WaysOutProps): JSX.Element {
               />
             </>
           ) : (
-            <RollBackDialog
-              asked={asked.rollBack}
+            <RollbackDialog
+              asked={requested.rollBack}
               onAsk={(rollBack) => setAsked({ rollBack })}
               onChange={onChange}
               onEnd={onEnd}
@@ -56,21 +56,24 @@ export function WaysOut({ onChange, children }: WaysOutProps): JSX.Element {
           )}
         </Dialog>
       )}
-    </Ask.Provider>
+    </DialogContext.Provider>
   );
 }
 
 type ButtonProps = { readonly children: ComponentChildren };
 
-export function RollBackButton({ children, ...rollBack }: RollBackAsked & ButtonProps): JSX.Element {
-  return <AskButton asked={{ rollBack }}>{children}</AskButton>;
+export function RollbackButton({ children, ...rollBack }: RollbackTarget & ButtonProps): JSX.Element {
+  return <DialogButton asked={{ rollBack }}>{children}</DialogButton>;
 }
 
-export function PauseButton({ children, ...pause }: PauseAsked & ButtonProps): JSX.Element {
-  return <AskButton asked={{ pause }}>{children}</AskButton>;
+export function PauseButton({ children, ...pause }: PauseTarget & ButtonProps): JSX.Element {
+  return <DialogButton asked={{ pause }}>{children}</DialogButton>;
 }
 
-function AskButton({ asked, children }: { readonly asked: Asked } & ButtonProps): JSX.Element | null {
-  const ask = useContext(Ask);
-  return useMay("operator") ? <button onClick={() => ask(asked)}>{children}</button> : null;
+function DialogButton({
+  asked,
+  children,
+}: { readonly asked: DialogRequest } & ButtonProps): JSX.Element | null {
+  const ask = useContext(DialogContext);
+  return useHasRole("operator") ? <button onClick={() => ask(asked)}>{children}</button> : null;
 }

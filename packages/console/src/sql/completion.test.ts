@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { completionsAt, type Schema } from "./completion.ts";
+import { completeSql, type SqlSchema } from "./completion.ts";
 
 const column = (name: string) => ({ name, meaning: "" });
-const SCHEMA: Schema = [
+const SCHEMA: SqlSchema = [
   { name: "sys_invocation", columns: ["id", "status", "target", "target_service_name"].map(column) },
   { name: "sys_inbox", columns: ["service_name", "sequence_number"].map(column) },
 ];
@@ -12,7 +12,7 @@ const SCHEMA: Schema = [
 /** `|` is the caret. */
 function words(text: string): readonly string[] {
   const caret = text.indexOf("|");
-  return completionsAt(text.replace("|", ""), caret, SCHEMA).words;
+  return completeSql(text.replace("|", ""), caret, SCHEMA).words;
 }
 
 test("suggests views after FROM, and columns of the referenced views elsewhere", () => {

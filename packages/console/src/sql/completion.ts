@@ -1,11 +1,11 @@
 /** Autocompletion for SQL statements. Suggests views, and columns of the views that the statement references. */
 
-export type Schema = ReadonlyArray<{
+export type SqlSchema = ReadonlyArray<{
   readonly name: string;
   readonly columns: ReadonlyArray<{ readonly name: string; readonly meaning: string }>;
 }>;
 
-export type Completions = {
+export type SqlCompletions = {
   /** The start offset of the word that a suggestion replaces. */
   readonly from: number;
   readonly words: readonly string[];
@@ -16,7 +16,7 @@ const LENGTH_MIN = 2;
 /** Matches an unterminated string literal or comment, where no names are suggested. */
 const QUOTED = /'[^']*$|--[^\n]*$/;
 
-export function completionsAt(text: string, caret: number, schema: Schema): Completions {
+export function completeSql(text: string, caret: number, schema: SqlSchema): SqlCompletions {
   const before = text.slice(0, caret);
   const typed = /\w*$/.exec(before)?.[0] ?? "";
   const from = caret - typed.length;
@@ -30,9 +30,9 @@ export function completionsAt(text: string, caret: number, schema: Schema): Comp
   const views = isOfView ? [] : schema.map(({ name }) => name);
   const isBehindFrom = /\b(?:from|join)\s+\w*$/i.test(before);
   const known = isBehindFrom ? views : [...columns, ...views];
-  const wanted = typed.toLowerCase();
-  const words = [...new Set(known)].filter((name) => name.includes(wanted) && name !== wanted);
+  const prefix = typed.toLowerCase();
+  const words = [...new Set(known)].filter((name) => name.includes(prefix) && name !== prefix);
   // Sort prefix matches first.
-  words.sort((a, b) => Number(b.startsWith(wanted)) - Number(a.startsWith(wanted)));
+  words.sort((a, b) => Number(b.startsWith(prefix)) - Number(a.startsWith(prefix)));
   return { from, words: words.slice(0, WORDS_MAX) };
 }

@@ -1,6 +1,6 @@
 /** The table of query results. Only the visible rows are rendered, so it stays fast with 100,000 rows. */
 import type { QueryResponse } from "@holdfast/client";
-import { queryText, shownLine } from "@holdfast/protocol";
+import { formatQueryValue, formatLine } from "@holdfast/protocol";
 import { linkTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -28,7 +28,7 @@ export function ResultTable({ response }: { readonly response: QueryResponse }):
   };
   const isNumber = columns.map((_, index) => rows.every((row) => typeof (row[index] ?? 0) === "number"));
   const widths = columns.map((name, index) => {
-    const lengths = rows.slice(0, MEASURED).map((row) => queryText(row[index] ?? null).length);
+    const lengths = rows.slice(0, MEASURED).map((row) => formatQueryValue(row[index] ?? null).length);
     return Math.min(WIDTH_MAX, Math.max(WIDTH_MIN, name.length, ...lengths)) + 4;
   });
   return (
@@ -53,7 +53,7 @@ export function ResultTable({ response }: { readonly response: QueryResponse }):
           <tr aria-rowindex={1}>
             {columns.map((name, index) => (
               <th key={index} class={isNumber[index] === true ? "number" : undefined}>
-                {shownLine(name)}
+                {formatLine(name)}
               </th>
             ))}
           </tr>
@@ -64,7 +64,7 @@ export function ResultTable({ response }: { readonly response: QueryResponse }):
             <tr key={from + index} aria-rowindex={from + index + 2}>
               {columns.map((_, column) => (
                 <td key={column} class={isNumber[column] === true ? "number" : undefined}>
-                  <Cell text={queryText(row[column] ?? null)} />
+                  <Cell text={formatQueryValue(row[column] ?? null)} />
                 </td>
               ))}
             </tr>
@@ -83,6 +83,6 @@ const TITLE_MAX = 2_000;
 
 function Cell({ text }: { readonly text: string }): JSX.Element {
   if (INVOCATION_ID.test(text)) return <a href={linkTo(["invocations", text])}>{text}</a>;
-  const shown = shownLine(text.slice(0, TITLE_MAX));
-  return <bdi title={shown.length > WIDTH_MIN ? shown : undefined}>{shown}</bdi>;
+  const formatted = formatLine(text.slice(0, TITLE_MAX));
+  return <bdi title={formatted.length > WIDTH_MIN ? formatted : undefined}>{formatted}</bdi>;
 }

@@ -6,16 +6,16 @@ import { Form, isComposing } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
-import { completionsAt, type Completions, type Schema } from "./completion.ts";
+import { completeSql, type SqlCompletions, type SqlSchema } from "./completion.ts";
 
 type SqlFieldProps = {
   readonly text: string;
-  readonly schema: Schema;
+  readonly schema: SqlSchema;
   readonly onChange: (text: string) => void;
   readonly onRun: (text: string) => void;
 };
 
-const NOTHING: Completions = { from: 0, words: [] };
+const NOTHING: SqlCompletions = { from: 0, words: [] };
 const ROWS_MIN = 4;
 const ROWS_MAX = 20;
 
@@ -27,7 +27,7 @@ export function SqlField({ text, schema, onChange, onRun }: SqlFieldProps): JSX.
 
   const type = (area: HTMLTextAreaElement): void => {
     onChange(area.value);
-    setOffered(completionsAt(area.value, area.selectionStart, schema));
+    setOffered(completeSql(area.value, area.selectionStart, schema));
     setChosen(0);
   };
   const take = (word: string): void => {
@@ -73,7 +73,7 @@ export function SqlField({ text, schema, onChange, onRun }: SqlFieldProps): JSX.
         onKeyDown={press}
         onBlur={() => setOffered(NOTHING)}
       />
-      <Names words={words} chosen={chosen} onTake={take} />
+      <Suggestions words={words} chosen={chosen} onTake={take} />
       <div class="actions">
         <button class="main">Run</button>
         <span class="hint">Ctrl+Enter</span>
@@ -82,13 +82,13 @@ export function SqlField({ text, schema, onChange, onRun }: SqlFieldProps): JSX.
   );
 }
 
-type NamesProps = {
+type SuggestionsProps = {
   readonly words: readonly string[];
   readonly chosen: number;
   readonly onTake: (word: string) => void;
 };
 
-function Names({ words, chosen, onTake }: NamesProps): JSX.Element {
+function Suggestions({ words, chosen, onTake }: SuggestionsProps): JSX.Element {
   return (
     <ul id="names" role="listbox" aria-label="Suggestions" class="names" hidden={words.length === 0}>
       {words.map((word, index) => (

@@ -3,16 +3,16 @@
  * table.
  */
 import type { AdminClient, QueryResponse } from "@holdfast/client";
-import { counted, csvOf, QUERY_EXAMPLES, rowsAsObjects, shownLines } from "@holdfast/protocol";
+import { countNoun, toCsv, QUERY_EXAMPLES, rowsAsObjects, formatLines } from "@holdfast/protocol";
 import { errorText, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 
 import { Page } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
-import { Problem } from "../parts/use-work.tsx";
-import type { Schema } from "./completion.ts";
+import { useFetch } from "../frame/use-answer.ts";
+import { ErrorMessage } from "../parts/use-work.tsx";
+import type { SqlSchema } from "./completion.ts";
 import { ResultTable } from "./result-table.tsx";
 import { SqlField } from "./sql-field.tsx";
 
@@ -21,55 +21,58 @@ const FIRST = QUERY_EXAMPLES[0]?.sql ?? "";
 
 export function SqlPage({ query }: { readonly query: Readonly<Record<string, string>> }): JSX.Element {
   const { admin } = useSession();
-  const { q: asked } = query;
-  const [text, setText] = useState(asked ?? FIRST);
-  const schema = useAnswer(() => askForSchema(admin), []);
-  const result = useAnswer(
-    async () => (asked === undefined ? undefined : { ...(await admin.query({ query: asked })), asked }),
-    [asked],
+  const { q: requested } = query;
+  const [text, setText] = useState(requested ?? FIRST);
+  const schema = useFetch(() => fetchSchema(admin), []);
+  const result = useFetch(
+    async () =>
+      requested === undefined
+        ? undefined
+        : { ...(await admin.query({ query: requested })), asked: requested },
+    [requested],
   );
   useEffect(() => {
-    if (asked !== undefined) setText(asked);
-  }, [asked]);
+    if (requested !== undefined) setText(requested);
+  }, [requested]);
   // The query is stored in the URL so that it can be shared. Running the same query again does not change the URL, so it
   // needs a refetch.
   const run = (sql: string): void => {
     if (sql.trim() === "") return;
-    if (sql === asked) result.askAgain();
+    if (sql === requested) result.askAgain();
     else goTo(PATH, { q: sql });
   };
-  const statement = asked ?? text;
+  const statement = requested ?? text;
   return (
     <Page
       title="SQL"
-      summary={summaryOf(result.value, result.error, asked, result.isSlow)}
+      summary={summarize(result.value, result.error, requested, result.isSlow)}
       same={{ cli: ["sql", statement], path: "/query", body: { query: statement } }}
     >
       <div class="sql">
         <SqlField text={text} schema={schema.value ?? []} onChange={setText} onRun={run} />
         <Examples onChoose={run} />
-        {result.error !== undefined && <Problem text={errorText(result.error)} />}
-        {result.error === undefined && result.value !== undefined && <Found response={result.value} />}
+        {result.error !== undefined && <ErrorMessage text={errorText(result.error)} />}
+        {result.error === undefined && result.value !== undefined && <QueryResult response={result.value} />}
         <SchemaList schema={schema.value ?? []} error={schema.error} />
       </div>
     </Page>
   );
 }
 
-function summaryOf(
+function summarize(
   value: QueryResponse | undefined,
   error: unknown,
-  asked: string | undefined,
+  requested: string | undefined,
   isSlow: boolean,
 ): string {
-  if (asked === undefined) return "Query invocations, journals and state with SELECT statements.";
+  if (requested === undefined) return "Query invocations, journals and state with SELECT statements.";
   if (isSlow) return "Running query…";
   if (error !== undefined) return "Query failed";
   if (value === undefined) return "Query invocations, journals and state with SELECT statements.";
-  return counted(value.rows.length, "row");
+  return countNoun(value.rows.length, "row");
 }
 
-async function askForSchema(admin: AdminClient): Promise<Schema> {
+async function fetchSchema(admin: AdminClient): Promise<SqlSchema> {
   const { rows } = await admin.query({
     query: `SELECT table_name, column_name, description FROM information_schema.columns ORDER BY table_name, ordinal_position`,
   });
@@ -95,7 +98,7 @@ function Examples({ onChoose }: { readonly onChoose: (sql: string) => void }): J
   );
 }
 
-function Found({ response }: { readonly response: QueryResponse }): JSX.Element {
+function QueryResult({ response }: { readonly response: QueryResponse }): JSX.Element {
   return (
     <>
       {response.rows.length > 0 && <ResultTable response={response} />}
@@ -104,13 +107,13 @@ function Found({ response }: { readonly response: QueryResponse }): JSX.Element 
           name="result.csv"
           type="text/csv"
           of={response}
-          make={(all) => [...csvOf(all)].join("\r\n")}
+          make={(all) => [...toCsv(all)].join("\r\n")}
         />
         <Download
           name="result.json"
           type="application/json"
           of={response}
-          make={(all) => shownLines(JSON.stringify([...rowsAsObjects(all)], null, 2))}
+          make={(all) => formatLines(JSON.stringify([...rowsAsObjects(all)], null, 2))}
         />
       </p>
     </>
@@ -134,7 +137,7 @@ function Download({ name, type, of, make }: DownloadProps): JSX.Element {
   );
 }
 
-function SchemaList({ schema, error }: { readonly schema: Schema; readonly error: unknown }): JSX.Element {
+function SchemaList({ schema, error }: { readonly schema: SqlSchema; readonly error: unknown }): JSX.Element {
   return (
     <section class="card schema" aria-label="Available views">
       <h2>Views</h2>

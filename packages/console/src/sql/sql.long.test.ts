@@ -76,7 +76,7 @@ describe("the SQL and health pages", IN_BROWSER, () => {
   });
 
   test("pass the accessibility checks and fit the window", async () => {
-    const asked = new URLSearchParams({ q: "SELECT * FROM sys_invocation" }).toString();
-    await harness.checkUse(["/sql", `/sql?${asked}`, "/health"]);
+    const requested = new URLSearchParams({ q: "SELECT * FROM sys_invocation" }).toString();
+    await harness.checkUse(["/sql", `/sql?${requested}`, "/health"]);
   });
 });

@@ -25,7 +25,7 @@ const wallets = restate.object({
 });
 
 /** Starts the scenario. Disposing of `opened` stops everything. */
-export async function badMorning(
+export async function startOutageScenario(
   opened: AsyncDisposableStack,
   settings: EngineOptions["settings"] = {},
   isBusy = false,

@@ -12,7 +12,7 @@ import { EngineProcess, TemporaryDirectory, until, type EngineOptions } from "@h
 import type { Browser, Page } from "playwright-core";
 
 import { launch } from "../../../ui/src/testing/browser.ts";
-import { findHardToUse, hurried, openTab } from "../../../ui/src/testing/tabs.ts";
+import { findUsabilityIssues, speedUpPolling, openTab } from "../../../ui/src/testing/tabs.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 export const TOKEN = "a token, with spaces";
@@ -108,7 +108,7 @@ export class ConsoleHarness {
 
   /** Opens the console at the given URL fragment, signed in and with empty local storage. */
   async open(hash: string, token: string = TOKEN): Promise<Page> {
-    this.#tab ??= await hurried(await this.newTab());
+    this.#tab ??= await speedUpPolling(await this.newTab());
     return this.#signIn(this.#tab, hash, token);
   }
 
@@ -136,13 +136,13 @@ export class ConsoleHarness {
     return page;
   }
 
-  /** Fails if `findHardToUse` reports any problems. */
+  /** Fails if `findUsabilityIssues` reports any problems. */
   async checkUse(
     paths: readonly string[],
     prepare?: (page: Page, path: string) => Promise<void>,
   ): Promise<void> {
     // Block the change stream. It never ends, and the check waits for the network to be idle.
     const open = (): Promise<Page> => this.openApart("/", ["**/changes*"]);
-    assert.deepEqual(await findHardToUse(open, this.server.adminUrl, paths, prepare), []);
+    assert.deepEqual(await findUsabilityIssues(open, this.server.adminUrl, paths, prepare), []);
   }
 }

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { serve, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { badMorning } from "./bad-morning.ts";
+import { startOutageScenario } from "./bad-morning.ts";
 
 let failuresLeft = 4;
 
@@ -34,7 +34,7 @@ const rollout = workflow("rollout", { promises: { approval } }, async (ctx, _ver
 });
 
 export async function demoShop(opened: AsyncDisposableStack) {
-  const morning = await badMorning(opened, {}, true);
+  const morning = await startOutageScenario(opened, {}, true);
   const { server, holdfast } = morning;
   const endpoint = await serve({ services: [regions, rollout], port: 0, log: () => {}, drainTimeout: 0 });
   opened.defer(() => endpoint.close());

@@ -1,8 +1,8 @@
 /** Recounts the running and waiting invocations of each bucket from the invocation rows, to verify the bucket rows. */
 import type { Invocation } from "../rows.ts";
 import { isInBacklog } from "../rules/backlog.ts";
-import { pathTo, slotsOf } from "../rules/limit-buckets.ts";
-import { placeOf } from "../rules/limit-queues.ts";
+import { bucketPath, heldSlotBuckets } from "../rules/limit-buckets.ts";
+import { queuePosition } from "../rules/limit-queues.ts";
 import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
 
 type Count = { running: number; waiting: number; promised: number };
@@ -17,12 +17,12 @@ export class BucketCounts {
   readonly #counts = new Map([ROOT_BUCKET, HANDLERS_BUCKET].map((bucket) => [bucket, { ...NONE }]));
 
   add(row: Readonly<Invocation>): void {
-    this.#count(slotsOf(row), "running");
-    if (isInBacklog(row)) this.#count(slotsOf(row), "promised");
+    this.#count(heldSlotBuckets(row), "running");
+    if (isInBacklog(row)) this.#count(heldSlotBuckets(row), "promised");
     if (row.status !== "ready" || row.inboxSeq === 0) return;
-    this.#count(pathTo(placeOf(row).bucket), "waiting");
-    if (row.hasSlot) this.#count(slotsOf(row), "promised");
-    else this.#count(pathTo(row.extras?.claim?.bucket), "waiting");
+    this.#count(bucketPath(queuePosition(row).bucket), "waiting");
+    if (row.hasSlot) this.#count(heldSlotBuckets(row), "promised");
+    else this.#count(bucketPath(row.extras?.claim?.bucket), "waiting");
   }
 
   #count(buckets: readonly string[], what: keyof Count): void {

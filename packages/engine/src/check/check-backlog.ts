@@ -1,6 +1,6 @@
 /** Checks that the backlog agrees with the invocation rows, and that it will be served. */
 import type { Invocation } from "../rows.ts";
-import { nextStepOf } from "../rules/backlog-drain.ts";
+import { nextBacklogStep } from "../rules/backlog-drain.ts";
 import { idInBacklog } from "../rules/backlog.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -41,7 +41,7 @@ export class BacklogCheck {
     for (const queue of queues) {
       const name = `${queue.service}/${queue.handler}`;
       if (queue.length !== this.#lengths.get(queue.id)) yield `has an incorrect count for ${name}`;
-      if (nextStepOf(tables, queue) !== undefined && tables.timers.get(timer) === undefined)
+      if (nextBacklogStep(tables, queue) !== undefined && tables.timers.get(timer) === undefined)
         yield `has no timer, so the calls to ${name} would never start`;
     }
     for (const { deployment, throttle } of breakers)

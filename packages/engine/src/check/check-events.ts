@@ -1,9 +1,14 @@
 /** Checks that every accepted event will reach its waiters and subscribers, and will be removed when its retention ends. */
 import type { EventWaiterRow, TopicRow } from "../event-rows.ts";
-import { CANCEL_LINKS, cancelLinkKey, cancelTopicsOf, splitCancelLinkKey } from "../tables/cancel-lists.ts";
+import {
+  CANCEL_LINK_PREFIX,
+  cancelLinkKey,
+  cancelTopics,
+  splitCancelLinkKey,
+} from "../tables/cancel-lists.ts";
 import { eventIdKey, eventKey, pendingEventKey, splitTopicKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
-import { rowsIn } from "./prefix-rows.ts";
+import { scanPrefix } from "./prefix-rows.ts";
 import type { SliceTimers } from "./slice-timers.ts";
 
 type Report = (subject: string, problem: string | undefined) => void;
@@ -13,12 +18,12 @@ const LOG = "the event log";
 export function checkEvents(tables: Tables, timers: SliceTimers, report: Report): void {
   const { events } = tables;
   const waiters = new Map<string, number>();
-  for (const [key, waiter] of rowsIn(events.waiters, "event-waiters")) {
+  for (const [key, waiter] of scanPrefix(events.waiters, "event-waiters")) {
     waiters.set(waiter.topic, (waiters.get(waiter.topic) ?? 0) + 1);
     report(key, checkWaiter(tables, key, waiter));
   }
   const found = { delivering: 0, events: 0, ids: 0 };
-  for (const [key, topic] of rowsIn(events.topics, "topics")) {
+  for (const [key, topic] of scanPrefix(events.topics, "topics")) {
     report(key, timers.claim("event", key, topic.next - topic.first));
     report(key, timers.claim("event-waiters", key, topic.isDelivering ? 1 : 0));
     report(key, checkTopic(topic, waiters.get(key) ?? 0));
@@ -32,21 +37,21 @@ export function checkEvents(tables: Tables, timers: SliceTimers, report: Report)
     }
   }
   report(LOG, mismatch("topics with pending deliveries", found.delivering, events.log.delivering));
-  report(LOG, mismatch("events", count(rowsIn(events.events, "events")), found.events));
-  report(LOG, mismatch("event IDs", count(rowsIn(events.ids, "event-ids")), found.ids));
+  report(LOG, mismatch("events", count(scanPrefix(events.events, "events")), found.events));
+  report(LOG, mismatch("event IDs", count(scanPrefix(events.ids, "event-ids")), found.ids));
   checkStarts(tables, timers, report);
   checkCancelLists(tables, timers, report);
 }
 
 function checkCancelLists({ events, invocations }: Tables, timers: SliceTimers, report: Report): void {
   let sweeps = 0;
-  for (const [key, { next, sweep }] of rowsIn(events.cancelLinks, CANCEL_LINKS)) {
+  for (const [key, { next, sweep }] of scanPrefix(events.cancelLinks, CANCEL_LINK_PREFIX)) {
     const { topic, id } = splitCancelLinkKey(key);
     if (events.cancelLinks.get(cancelLinkKey(topic, next))?.previous !== id)
       report(key, "is not linked to the next entry of its list");
     if (id !== "") {
       const row = invocations.get(id);
-      if (row === undefined || row.status === "completed" || !cancelTopicsOf(row).includes(topic))
+      if (row === undefined || row.status === "completed" || !cancelTopics(row).includes(topic))
         report(key, "belongs to no in-flight invocation with that key");
     } else if (sweep !== undefined) {
       sweeps += 1;
@@ -84,11 +89,11 @@ function checkStarts(tables: Tables, timers: SliceTimers, report: Report): void 
   report(LOG, timers.claim("event-starts", "", log.isStarting ? 1 : 0));
   if (log.head < log.tail && !log.isStarting)
     report(LOG, "has pending events, but no slice would start them");
-  report(LOG, mismatch("pending events", count(rowsIn(pending, "pending-events")), log.tail - log.head));
+  report(LOG, mismatch("pending events", count(scanPrefix(pending, "pending-events")), log.tail - log.head));
   for (let seq = log.head; seq < log.tail; seq++)
     if ((pending.get(pendingEventKey(seq))?.starts.length ?? 0) === 0)
       report(pendingEventKey(seq), "has no subscriber to start");
-  for (const [key, batch] of rowsIn(batches, "batches")) {
+  for (const [key, batch] of scanPrefix(batches, "batches")) {
     report(key, timers.claim("batch", key, 1));
     if (tables.timers.get(batch.timer)?.id !== key) report(key, "does not refer to its timer");
     if (batch.events.length === 0) report(key, "has no events");

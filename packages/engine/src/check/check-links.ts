@@ -1,11 +1,11 @@
 /** Checks that the partitions of one installation belong together, and agree about the messages between them. */
-import { sentAtOf } from "../codec/partition-codec.ts";
-import type { LinkRow } from "../partition-rows.ts";
-import type { Layout, Placement } from "../placement.ts";
-import { messageKey } from "../tables/partition-tables.ts";
+import { readSentTime } from "../codec/partition-codec.ts";
+import type { PartitionLinkRow } from "../partition-rows.ts";
+import type { PartitionLayout, Placement } from "../placement.ts";
+import { outboxMessageKey } from "../tables/partition-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 
-type LinkEnd = Readonly<LinkRow> & {
+type LinkEnd = Readonly<PartitionLinkRow> & {
   /** The time at which each message in the outbox was sent. */
   readonly sentAt: ReadonlyArray<number | undefined>;
 };
@@ -18,12 +18,12 @@ export type LinkEnds = {
 
 const UNUSED: LinkEnd = { head: 1, tail: 1, bytes: 0, received: 0, receivedSentAt: 0, sentAt: [] };
 
-export function linkEndsOf({ partitions }: Tables): LinkEnds {
+export function readLinkEnds({ partitions }: Tables): LinkEnds {
   const links = partitions.others.map((to): [number, LinkEnd] => {
     const link = partitions.link(to);
     const sentAt = Array.from({ length: link.tail - link.head }, (_, index) => {
-      const message = partitions.messages.get(messageKey(to, link.head + index));
-      return message && sentAtOf(message as Uint8Array);
+      const message = partitions.messages.get(outboxMessageKey(to, link.head + index));
+      return message && readSentTime(message as Uint8Array);
     });
     return [to, { ...link, sentAt }];
   });
@@ -32,7 +32,7 @@ export function linkEndsOf({ partitions }: Tables): LinkEnds {
 
 /** Yields the problems. `ends` lacks the partitions that cannot be read. */
 export function* checkLinks(
-  layout: Layout,
+  layout: PartitionLayout,
   ends: ReadonlyMap<number, LinkEnds>,
 ): Generator<string, void, void> {
   for (const [from, { placement, links }] of ends) {

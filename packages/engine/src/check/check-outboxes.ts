@@ -1,5 +1,5 @@
 /** Checks that each outbox has the messages that its link lists. */
-import { messageKey } from "../tables/partition-tables.ts";
+import { outboxMessageKey } from "../tables/partition-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export function checkOutboxes(
@@ -11,7 +11,7 @@ export function checkOutboxes(
     const link = partitions.link(to);
     let bytes = 0;
     for (let number = link.head; number < link.tail; number++) {
-      const message = partitions.messages.get(messageKey(to, number));
+      const message = partitions.messages.get(outboxMessageKey(to, number));
       if (message === undefined) report(subject, `lacks message ${number}`);
       bytes += message?.length ?? 0;
     }

@@ -1,30 +1,32 @@
 /** Checks that a ready invocation will eventually be started or completed. */
 import type { Invocation } from "../rows.ts";
-import { groupKeyOf } from "../rules/call-groups.ts";
-import { areOpen, bucketsOf, pathTo } from "../rules/limit-buckets.ts";
-import { idAt, placeOf, placeOfClaim } from "../rules/limit-queues.ts";
+import { callGroupKey } from "../rules/call-groups.ts";
+import { areBucketsOpen, scopeBuckets, bucketPath } from "../rules/limit-buckets.ts";
+import { queuedId, queuePosition, claimPosition } from "../rules/limit-queues.ts";
 import { isWithinRate } from "../rules/limit-rates.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Returns a description of the problem, if there is one. */
-export function checkReady(tables: Tables, row: Readonly<Invocation>): string | undefined {
+export function checkReadyInvocation(tables: Tables, row: Readonly<Invocation>): string | undefined {
   if (tables.restarts.ids.includes(row.id)) return undefined;
   const { handlerBucket, claim, expiry } = row.extras ?? {};
   if (row.inboxSeq === 0 && (expiry !== undefined || isNextOfGroup(tables, row))) return undefined;
   const isQueued = row.target.scope !== undefined || handlerBucket !== undefined;
   if (
     !isQueued ||
-    idAt(tables, placeOf(row)) !== row.id ||
-    (claim && idAt(tables, placeOfClaim(claim)) !== row.id)
+    queuedId(tables, queuePosition(row)) !== row.id ||
+    (claim && queuedId(tables, claimPosition(claim)) !== row.id)
   )
     return "is ready, but not in the queue for a concurrency slot, so it would never start";
   // The queue is parked if an earlier invocation in it holds a claim. Checking that earlier invocation is then sufficient.
-  const isParked = pathTo(placeOf(row).bucket).some((bucket) => tables.buckets.get(bucket)?.isParked);
+  const isParked = bucketPath(queuePosition(row).bucket).some(
+    (bucket) => tables.buckets.get(bucket)?.isParked,
+  );
   if (isParked && claim === undefined) return undefined;
   const isAtHandler = handlerBucket !== undefined && (claim === undefined || row.hasSlot);
-  const awaited = isAtHandler ? pathTo(handlerBucket) : bucketsOf(row.target);
+  const awaited = isAtHandler ? bucketPath(handlerBucket) : scopeBuckets(row.target);
   if (awaited.some((bucket) => hasPendingSlice(tables, bucket))) return undefined;
-  if (areOpen(tables, awaited))
+  if (areBucketsOpen(tables, awaited))
     return "is ready although a concurrency slot is free, so it would never start";
   const isForgotten = awaited.some((bucket) => {
     const { timer = "", promised = 0 } = tables.buckets.get(bucket) ?? {};
@@ -39,7 +41,7 @@ function hasPendingSlice(tables: Tables, bucket: string): boolean {
 }
 
 function isNextOfGroup(tables: Tables, row: Readonly<Invocation>): boolean {
-  const key = groupKeyOf(row);
+  const key = callGroupKey(row);
   const group = key === undefined ? undefined : tables.groups.get(key);
   const status = group?.next === row.id ? tables.invocations.get(group.active)?.status : undefined;
   return status !== undefined && status !== "completed";

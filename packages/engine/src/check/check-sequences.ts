@@ -4,7 +4,7 @@ import { remoteOwnerOfStream } from "../rules/remote-streams.ts";
 import type { ListRow, Sequence, StreamRow } from "../sequence-rows.ts";
 import { listKey, pageKey } from "../tables/sequence-tables.ts";
 import type { Tables } from "../tables/tables.ts";
-import { rowsIn } from "./prefix-rows.ts";
+import { scanPrefix } from "./prefix-rows.ts";
 import type { SliceTimers } from "./slice-timers.ts";
 
 type Report = (subject: string, problem: string | undefined) => void;
@@ -41,8 +41,8 @@ export class SequenceCheck {
     const report = this.#report;
     /** The number of entries in each stored page that no stream or list has claimed. */
     const stored = new Map<string, number>();
-    for (const [key, { ends }] of rowsIn(pages, "pages")) stored.set(key, ends.length);
-    for (const [key, stream] of rowsIn(streams, "streams")) {
+    for (const [key, { ends }] of scanPrefix(pages, "pages")) stored.set(key, ends.length);
+    for (const [key, stream] of scanPrefix(streams, "streams")) {
       report(key, checkPages(stream, stored));
       report(key, this.#checkWriters(key, stream));
       const hasTimer = stream.pages.length > 0 || stream.timer !== "";
@@ -50,7 +50,7 @@ export class SequenceCheck {
       if (hasTimer && this.#tables.timers.get(stream.timer)?.id !== key)
         report(key, "does not refer to its timer");
     }
-    for (const [key, list] of rowsIn(lists, "lists")) {
+    for (const [key, list] of scanPrefix(lists, "lists")) {
       report(key, checkPages(list, stored));
       report(key, this.#checkReferences(key, list));
       report(key, timers.claim("list", key, list.references === 0 ? 1 : 0));

@@ -5,16 +5,16 @@
  */
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
 import { isInBacklog } from "../rules/backlog.ts";
-import { isSlice } from "../rules/slices.ts";
-import { isDelivery } from "../rules/tasks.ts";
-import { isUnclaimed } from "../rules/unclaimed-promises.ts";
+import { isSliceTimer } from "../rules/slices.ts";
+import { isDeliveryTask } from "../rules/tasks.ts";
+import { hasUnclaimedPromise } from "../rules/unclaimed-promises.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
-import { inboxKey, objectKeyOf, splitObjectKey, type Tables } from "../tables/tables.ts";
+import { inboxKey, toObjectKey, splitObjectKey, type Tables } from "../tables/tables.ts";
 import { BucketCounts } from "./bucket-counts.ts";
 import { BacklogCheck } from "./check-backlog.ts";
 import { checkEvents } from "./check-events.ts";
 import { checkOutboxes } from "./check-outboxes.ts";
-import { checkReady } from "./check-ready.ts";
+import { checkReadyInvocation } from "./check-ready.ts";
 import { SequenceCheck } from "./check-sequences.ts";
 import { SliceTimers } from "./slice-timers.ts";
 
@@ -60,7 +60,7 @@ export function checkTables(tables: Tables): TableReport {
     report(id, checkEnding(tables, row));
     if (!isInBacklog(row)) report(id, checkProgress(tables, row));
     const settled = new Set(
-      tables.tasks.of(id).flatMap(({ task }) => (isDelivery(task) ? [task.number] : [])),
+      tables.tasks.of(id).flatMap(({ task }) => (isDeliveryTask(task) ? [task.number] : [])),
     );
     for (const [completionId, operation] of row.open)
       if (!settled.has(completionId)) report(id, checkOperation(tables, row, operation));
@@ -71,7 +71,7 @@ export function checkTables(tables: Tables): TableReport {
     objects += 1;
     sequences.addObject(object);
     report(describeObject(key), checkObject(tables, key, object));
-    if (isUnclaimed(object) && tables.hasBehavior("earlyPromises")) unclaimed.add(key);
+    if (hasUnclaimedPromise(object) && tables.hasBehavior("earlyPromises")) unclaimed.add(key);
   }
   let timers = 0;
   const unscheduled = new Set(Array.from(tables.tasks.all(), ([key]) => key));
@@ -128,7 +128,7 @@ function checkProgress(tables: Tables, row: Readonly<Invocation>): string | unde
     case "queued":
       return checkQueued(tables, row);
     case "ready":
-      return checkReady(tables, row);
+      return checkReadyInvocation(tables, row);
     case "suspended":
       return row.awaiting === undefined
         ? "is suspended but is not waiting for anything, so it would never resume"
@@ -150,7 +150,7 @@ function checkEnding(tables: Tables, { extras, open }: Readonly<Invocation>): st
 }
 
 function checkQueued(tables: Tables, row: Readonly<Invocation>): string | undefined {
-  const key = objectKeyOf(row.target);
+  const key = toObjectKey(row.target);
   const object = tables.objects.get(key);
   if (object?.holder === undefined)
     return "is queued for a lock that no invocation holds, so it would never start";
@@ -196,7 +196,7 @@ function checkOperation(
 }
 
 function checkPromiseWait(tables: Tables, row: Readonly<Invocation>, name: string): string | undefined {
-  const promise = tables.objects.get(objectKeyOf(row.target))?.promises.get(name);
+  const promise = tables.objects.get(toObjectKey(row.target))?.promises.get(name);
   if (promise?.result !== undefined)
     return `is waiting for promise "${name}", which was settled without notifying it`;
   return promise?.waiters.some((waiter) => waiter.id === row.id) === true
@@ -240,7 +240,7 @@ function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): str
   // Skip `promises` timers, because the workflow may have started or been removed since the timer was set.
   if (timer.kind === "promises") return undefined;
   // A slice does nothing if its work no longer exists.
-  if (isSlice(timer.kind)) return undefined;
+  if (isSliceTimer(timer.kind)) return undefined;
   // A later slice removes this timer.
   if (tables.tasks.of(key).length > 0) return undefined;
   if (timer.kind === "schedule")

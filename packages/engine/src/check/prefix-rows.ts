@@ -4,7 +4,7 @@ import type { Table } from "../tables/table.ts";
 const SCAN_ROWS = 32;
 
 /** Iterates over the rows whose keys start with a directory name, such as "streams". */
-export function* rowsIn<Row>(
+export function* scanPrefix<Row>(
   table: Table<Row>,
   directory: string,
 ): Generator<readonly [string, Readonly<Row>]> {

@@ -1,11 +1,11 @@
 /** Encodes the records of operator actions, from their layouts in `ACTION_RECORDS`. */
 import { KNOWN_OUTCOMES, type KnownOutcome } from "@holdfast/protocol";
 
-import { actionFieldsOf, actionRecord, type ActionFieldTypes, type ActionRecord } from "../record.ts";
+import { actionRecordFields, actionRecord, type ActionFieldTypes, type ActionRecord } from "../record.ts";
 import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
 import { readResult, writeResult } from "./result-codec.ts";
 
-export function writeAction(writer: BinaryWriter, record: ActionRecord): void {
+export function writeActionRecord(writer: BinaryWriter, record: ActionRecord): void {
   const write: { readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type]) => void } = {
     text: (value) => writer.string(value),
     flag: (value) => writer.bool(value),
@@ -18,10 +18,10 @@ export function writeAction(writer: BinaryWriter, record: ActionRecord): void {
     outcome: (value) => writer.byte(KNOWN_OUTCOMES.indexOf(value)),
   };
   writer.string(record.id);
-  for (const { type, value } of actionFieldsOf(record)) write[type](value as never);
+  for (const { type, value } of actionRecordFields(record)) write[type](value as never);
 }
 
-export function readAction(reader: BinaryReader, kind: ActionRecord["kind"]): ActionRecord {
+export function readActionRecord(reader: BinaryReader, kind: ActionRecord["kind"]): ActionRecord {
   return actionRecord(kind, reader.string(), {
     text: () => reader.string(),
     flag: () => reader.bool(),

@@ -5,7 +5,7 @@
  */
 import { AssertionFailedError } from "../assert.ts";
 import type { ByteParts } from "./byte-parts.ts";
-import { latin1Text } from "./latin1.ts";
+import { decodeLatin1 } from "./latin1.ts";
 
 /** The bytes cannot be decoded: they are corrupt, or were written by a version that this program does not support. */
 export class DecodeError extends Error {
@@ -338,7 +338,7 @@ export class BinaryReader {
     if (length > SHORT_TEXT_BYTES) return this.#longText(end);
     let asciiEnd = this.#at;
     while (asciiEnd < end && (this.#bytes[asciiEnd] as number) < 0x80) asciiEnd++;
-    let text = latin1Text(this.#bytes, this.#at, asciiEnd);
+    let text = decodeLatin1(this.#bytes, this.#at, asciiEnd);
     this.#at = asciiEnd;
     while (this.#at < end) text += this.#character(end);
     return text;

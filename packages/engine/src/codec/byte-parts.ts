@@ -2,25 +2,25 @@
 
 export type ByteParts = Uint8Array | readonly Uint8Array[];
 
-export function partsOf(value: ByteParts): readonly Uint8Array[] {
+export function toByteParts(value: ByteParts): readonly Uint8Array[] {
   return value instanceof Uint8Array ? [value] : value;
 }
 
-export function lengthOf(value: ByteParts): number {
+export function partsLength(value: ByteParts): number {
   return value instanceof Uint8Array ? value.length : value.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** Returns the value as one array. A value that already is one array is not copied. */
 export function joinParts(value: ByteParts): Uint8Array {
   if (value instanceof Uint8Array) return value;
-  const joined = new Uint8Array(lengthOf(value));
+  const joined = new Uint8Array(partsLength(value));
   copyParts(value, joined, 0);
   return joined;
 }
 
 export function copyParts(value: ByteParts, target: Uint8Array, offset: number): void {
   let at = offset;
-  for (const part of partsOf(value)) {
+  for (const part of toByteParts(value)) {
     target.set(part, at);
     at += part.length;
   }

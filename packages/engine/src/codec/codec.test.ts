@@ -22,8 +22,14 @@ import {
 import { RECORD_FORMAT_VERSION } from "../versions.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { decodeInvocation, encodeInvocation } from "./invocation-codec.ts";
-import { decodeChunk, encodeChunk } from "./journal-codec.ts";
-import { decodeRecords, encodeRecord, KIND_CODES, RECORD_KINDS, RecordVersionError } from "./record-codec.ts";
+import { decodeJournalChunk, encodeJournalChunk } from "./journal-codec.ts";
+import {
+  decodeRecords,
+  encodeRecord,
+  RECORD_KIND_CODES,
+  RECORD_KINDS,
+  RecordVersionError,
+} from "./record-codec.ts";
 import {
   decodeDeployment,
   decodeDocument,
@@ -72,7 +78,7 @@ const CODECS: ReadonlyArray<Codec<unknown>> = [
     decodeRecords,
   ),
   codec("invocations", anyInvocation, encodeInvocation, decodeInvocation),
-  codec("journal chunks", anyJournal, encodeChunk, decodeChunk),
+  codec("journal chunks", anyJournal, encodeJournalChunk, decodeJournalChunk),
   codec("objects", anyObject, encodeObject, decodeObject),
   codec("inbox entries", anyInbox, encodeInbox, decodeInbox),
   codec("timers", anyTimer, encodeTimer, decodeTimer),
@@ -86,7 +92,7 @@ const CODECS: ReadonlyArray<Codec<unknown>> = [
 test("record kinds have unique, consecutive codes that start at 0", () => {
   for (const [index, kind] of RECORD_KINDS.entries()) {
     assert.equal(
-      KIND_CODES[kind],
+      RECORD_KIND_CODES[kind],
       index,
       `give the newest kind the code ${RECORD_KINDS.length - 1}: ACTION_RECORDS in record.ts, or codec/record-codec.ts`,
     );

@@ -1,19 +1,19 @@
 /** Encodes the rows and the record of events. */
 import type {
   BatchedEvent,
-  BatchRow,
+  EventBatchRow,
   CancelLinkRow,
   EventRow,
   EventStatus,
   NewEvent,
   PendingEventRow,
-  Recipient,
+  EventRecipient,
   RetainedEventRow,
-  Start,
+  SubscriberStart,
 } from "../event-rows.ts";
 import type { EmitEventRecord } from "../record.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
-import { readAll, rowCodec, type RowCodec } from "./row-version.ts";
+import { readArray, rowCodec, type RowCodec } from "./row-version.ts";
 
 export function jsonCodec<Row>(what: string): RowCodec<Row> {
   return rowCodec(
@@ -51,10 +51,10 @@ export const PENDING_EVENT_CODEC: RowCodec<PendingEventRow> = rowCodec(
     writeNamedEvent(writer, row);
     writer.string(JSON.stringify(row.starts));
   },
-  (reader) => ({ ...readNamedEvent(reader), starts: reader.json() as Start[] }),
+  (reader) => ({ ...readNamedEvent(reader), starts: reader.json() as SubscriberStart[] }),
 );
 
-export const BATCH_CODEC: RowCodec<BatchRow> = rowCodec(
+export const BATCH_CODEC: RowCodec<EventBatchRow> = rowCodec(
   "A batch",
   (writer, { events, ...rest }) => {
     writer.string(JSON.stringify(rest));
@@ -62,8 +62,8 @@ export const BATCH_CODEC: RowCodec<BatchRow> = rowCodec(
     for (const event of events) writeNamedEvent(writer, event);
   },
   (reader) => ({
-    ...(reader.json() as Omit<BatchRow, "events">),
-    events: readAll(reader, () => readNamedEvent(reader)),
+    ...(reader.json() as Omit<EventBatchRow, "events">),
+    events: readArray(reader, () => readNamedEvent(reader)),
   }),
 );
 
@@ -80,7 +80,7 @@ export function readEmitEvent(reader: BinaryReader): EmitEventRecord {
   const [name, key] = [reader.string(), reader.string()];
   const [scope, id] = [reader.optionalString(), reader.optionalString()];
   const event: NewEvent = { name, key, scope, id, value: reader.bytes() };
-  return { kind: "emit-event", event, recipients: reader.json() as Recipient[] };
+  return { kind: "emit-event", event, recipients: reader.json() as EventRecipient[] };
 }
 
 function writeEvent(writer: BinaryWriter, { position, id, value }: EventRow): void {

@@ -9,7 +9,7 @@ import { test } from "node:test";
 
 import { IS_UPDATING } from "@holdfast/testkit";
 
-import { pageOf } from "../page-row.ts";
+import { createPage } from "../page-row.ts";
 import { ACTION_KINDS, actionRecord, type LogRecord, type RecordBody } from "../record.ts";
 import type { Invocation, BucketRow, LimitRulesRow } from "../rows.ts";
 import { AT, BODIES, failure, manifest, target } from "../testing/first-format-records.ts";
@@ -17,7 +17,7 @@ import { bytesOf } from "../testing/handlers.ts";
 import { BinaryWriter } from "./binary.ts";
 import { BATCH_CODEC, EVENT_CODEC, PENDING_EVENT_CODEC } from "./event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "./invocation-codec.ts";
-import { decodeChunk, encodeChunk } from "./journal-codec.ts";
+import { decodeJournalChunk, encodeJournalChunk } from "./journal-codec.ts";
 import { encodePartitionMessage } from "./partition-codec.ts";
 import { decodeRecords, encodeRecord, RECORD_KINDS } from "./record-codec.ts";
 import {
@@ -371,7 +371,7 @@ const SAMPLES: readonly Sample[] = [
     name: "record set-tag-paths",
   },
   { name: "invocation", bytes: encodeInvocation(invocation), value: invocation, decode: decodeInvocation },
-  { name: "journal chunk", bytes: undefined, value: journal, decode: decodeChunk },
+  { name: "journal chunk", bytes: undefined, value: journal, decode: decodeJournalChunk },
   { name: "object", bytes: encodeObject(cart), value: cart, decode: decodeObject },
   { name: "inbox", bytes: encodeInbox({ id: "inv_1" }), value: { id: "inv_1" }, decode: decodeInbox },
   {
@@ -383,7 +383,12 @@ const SAMPLES: readonly Sample[] = [
   { name: "deployment", bytes: encodeDeployment(deployment), value: deployment, decode: decodeDeployment },
   { name: "deployment 2", bytes: encodeDeployment(configured), value: configured, decode: decodeDeployment },
   { name: "meta", bytes: encodeMeta(meta), value: meta, decode: decodeMeta },
-  { name: "journal chunk 2", bytes: encodeChunk(journal2), value: journal2, decode: decodeChunk },
+  {
+    name: "journal chunk 2",
+    bytes: encodeJournalChunk(journal2),
+    value: journal2,
+    decode: decodeJournalChunk,
+  },
   {
     name: "invocation 2",
     bytes: encodeInvocation(failing),
@@ -403,9 +408,9 @@ const SAMPLES: readonly Sample[] = [
   },
   {
     name: "journal chunk 3",
-    bytes: encodeChunk(journal3, result),
+    bytes: encodeJournalChunk(journal3, result),
     value: journal3,
-    decode: (bytes) => decodeChunk(bytes, result),
+    decode: (bytes) => decodeJournalChunk(bytes, result),
   },
   { name: "invocation 5", bytes: encodeInvocation(broken), value: broken, decode: decodeInvocation },
   recordSample(edited, BODIES.length + 2 + SCOPED_BODIES.length),
@@ -524,7 +529,7 @@ const SAMPLES: readonly Sample[] = [
   codecSample(
     "page",
     PAGE_CODEC,
-    pageOf([
+    createPage([
       { kind: "item", writer: "inv_1", tag: 3, value: ITEM },
       { kind: "withdrawn", writer: "inv_1", tag: 3, value: new Uint8Array(0) },
     ]),

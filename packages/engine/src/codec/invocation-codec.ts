@@ -11,10 +11,10 @@
  * An unknown format is rejected. Each row is written in the oldest format that can represent it, so that an older server can
  * read it.
  */
-import { EVENTS_MAX } from "../limits.ts";
+import { INVOCATION_EVENTS_MAX } from "../limits.ts";
 import type {
-  Break,
-  Inheritance,
+  IdlePeriod,
+  RestartInheritance,
   CallMode,
   Invocation,
   InvocationEvent,
@@ -24,18 +24,18 @@ import type {
   Waiter,
 } from "../rows.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
-import { joinParts, partsOf, lengthOf, type ByteParts } from "./byte-parts.ts";
+import { joinParts, toByteParts, partsLength, type ByteParts } from "./byte-parts.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { checkVersion } from "./row-version.ts";
+import { checkRowVersion } from "./row-version.ts";
 import {
-  readFlow,
+  readFlowControl,
   readSource,
   readTarget,
-  readWord,
-  writeFlow,
+  readEnum,
+  writeFlowControl,
   writeSource,
   writeTarget,
-  writeWord,
+  writeEnum,
 } from "./target-codec.ts";
 
 const NEWEST_VERSION = 7;
@@ -78,11 +78,11 @@ const EVENT_KINDS: ReadonlyArray<InvocationEvent["kind"]> = [
   "restarted",
 ];
 
-const BREAK_KINDS: ReadonlyArray<Break["why"]> = ["suspended", "ready", "backing-off", "paused"];
+const BREAK_KINDS: ReadonlyArray<IdlePeriod["why"]> = ["suspended", "ready", "backing-off", "paused"];
 
 const writer = BinaryWriter.referencing();
 
-function versionFor(row: Invocation): number {
+function requiredVersion(row: Invocation): number {
   const { target, failuresSinceCommand, restateVersion, breaks, inherited } = row;
   if (row.extras !== undefined) return 7;
   if (inherited !== undefined) return 6;
@@ -121,24 +121,24 @@ function* withOperations(
   operations: readonly OpenOperation[],
   after: ByteParts,
 ): Generator<number, ByteParts, void> {
-  yield lengthOf(before) + lengthOf(after);
-  const parts = [...partsOf(before)];
+  yield partsLength(before) + partsLength(after);
+  const parts = [...toByteParts(before)];
   for (let from = 0; from < operations.length; from += OPERATIONS_PER_STEP) {
     writer.clear();
     operations
       .slice(from, from + OPERATIONS_PER_STEP)
       .forEach((operation, index) => writeOperation(completionIds[from + index] as number, operation));
     const encoded = writer.takeParts();
-    parts.push(...partsOf(encoded));
-    yield lengthOf(encoded);
+    parts.push(...toByteParts(encoded));
+    yield partsLength(encoded);
   }
-  return [...parts, ...partsOf(after)];
+  return [...parts, ...toByteParts(after)];
 }
 
 /** Starts a row, discarding any partial output of a failed write. */
 function writeBeforeOperations(row: Invocation): void {
   writer.clear();
-  writer.byte(versionFor(row));
+  writer.byte(requiredVersion(row));
   writer.string(row.id);
   writeTarget(writer, row.target);
   writeSource(writer, row.source);
@@ -147,7 +147,7 @@ function writeBeforeOperations(row: Invocation): void {
   writer.optionalString(row.seedId === row.id ? undefined : row.seedId);
   writer.uint(row.createdAt);
   writer.uint(row.modifiedAt);
-  writeWord(writer, STATUSES, row.status);
+  writeEnum(writer, STATUSES, row.status);
   writer.uint(row.scheduledAt);
   writer.uint(row.startedAt);
   writer.uint(row.completedAt);
@@ -166,12 +166,12 @@ function writeBeforeOperations(row: Invocation): void {
 }
 
 function writeAfterOperations(row: Invocation): void {
-  const version = versionFor(row);
+  const version = requiredVersion(row);
   writer.uint(row.waiters.length);
   for (const waiter of row.waiters) {
     writer.string(waiter.id);
     writer.uint(waiter.completionId);
-    writeWord(writer, WAITER_KINDS, waiter.kind);
+    writeEnum(writer, WAITER_KINDS, waiter.kind);
   }
   writeNumbers([...row.settledSignals]);
   writer.uint(row.namedSignals.size);
@@ -194,7 +194,7 @@ function writeAfterOperations(row: Invocation): void {
   if (version >= 2) writer.uint(row.failuresSinceCommand);
   if (version >= 3) writer.uint(row.restateVersion);
   if (version < 4) return;
-  writeFlow(writer, row.target);
+  writeFlowControl(writer, row.target);
   writer.bool(row.hasSlot);
   if (version >= 5) writeBreaks(row.breaks);
   if (version >= 6) writer.string(JSON.stringify(row.inherited ?? null));
@@ -206,17 +206,17 @@ function writeBreaks(breaks: Invocation["breaks"]): void {
   writer.uint(breaks.length);
   let last = 0;
   for (const { why, from, to } of breaks) {
-    writeWord(writer, BREAK_KINDS, why);
+    writeEnum(writer, BREAK_KINDS, why);
     writer.uint(from - last);
     writer.uint(to === 0 ? 0 : to - from + 1);
     last = to === 0 ? from : to;
   }
 }
 
-function readBreaks(reader: BinaryReader): Break[] {
+function readBreaks(reader: BinaryReader): IdlePeriod[] {
   let last = 0;
   return readList(reader, (r) => {
-    const why = readWord(r, BREAK_KINDS);
+    const why = readEnum(r, BREAK_KINDS);
     const from = last + r.uint();
     const length = r.uint();
     const to = length === 0 ? 0 : from + length - 1;
@@ -238,7 +238,7 @@ function writeAwaiting(awaiting: Invocation["awaiting"]): void {
 }
 
 function writeEvent(event: InvocationEvent): void {
-  writeWord(writer, EVENT_KINDS, event.kind);
+  writeEnum(writer, EVENT_KINDS, event.kind);
   writer.uint(event.at);
   writer.uint(event.afterEntry);
   writer.string(event.code);
@@ -252,10 +252,10 @@ function writeEvent(event: InvocationEvent): void {
 function writeOperation(completionId: number, operation: OpenOperation): void {
   writer.uint(completionId);
   if (operation.deadline !== undefined) {
-    writeWord(writer, OPEN_KINDS, "deadline");
+    writeEnum(writer, OPEN_KINDS, "deadline");
     writer.string(operation.deadline);
   }
-  writeWord(writer, OPEN_KINDS, operation.mode ?? operation.kind);
+  writeEnum(writer, OPEN_KINDS, operation.mode ?? operation.kind);
   writer.string(operation.detail);
   writer.uint(operation.since);
   writer.string(operation.timer);
@@ -285,7 +285,7 @@ function readList<T>(reader: BinaryReader, readOne: (reader: BinaryReader) => T)
 
 export function decodeInvocation(value: Uint8Array): Invocation {
   const reader = new BinaryReader(value);
-  const version = checkVersion(reader, NEWEST_VERSION, "An invocation");
+  const version = checkRowVersion(reader, NEWEST_VERSION, "An invocation");
   const id = reader.string();
   const row: Invocation = {
     id,
@@ -298,7 +298,7 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     extras: undefined,
     createdAt: reader.uint(),
     modifiedAt: reader.uint(),
-    status: readWord(reader, STATUSES),
+    status: readEnum(reader, STATUSES),
     scheduledAt: reader.uint(),
     startedAt: reader.uint(),
     completedAt: reader.uint(),
@@ -311,7 +311,7 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     inboxSeq: reader.uint(),
     awaiting: readAwaiting(reader),
     lastFailure: reader.bool() ? readEvent(reader) : undefined,
-    events: readList(reader, readEvent).slice(-EVENTS_MAX),
+    events: readList(reader, readEvent).slice(-INVOCATION_EVENTS_MAX),
     open: new Map(readList(reader, readOpen)),
     waiters: readList(reader, readWaiter),
     settledSignals: new Set(readNumbers(reader)),
@@ -335,10 +335,10 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     restateVersion: version < 3 ? 0 : reader.uint(),
   };
   if (version < 4) return row;
-  const scoped = { ...row, target: { ...row.target, ...readFlow(reader) }, hasSlot: reader.bool() };
+  const scoped = { ...row, target: { ...row.target, ...readFlowControl(reader) }, hasSlot: reader.bool() };
   if (version < 5) return scoped;
   const breaks = readBreaks(reader);
-  const inherited = version < 6 ? undefined : ((reader.json() as Inheritance | null) ?? undefined);
+  const inherited = version < 6 ? undefined : ((reader.json() as RestartInheritance | null) ?? undefined);
   const extras = version < 7 ? undefined : (reader.json() as InvocationExtras);
   return { ...scoped, breaks, inherited, extras };
 }
@@ -354,7 +354,7 @@ function readAwaiting(reader: BinaryReader): Invocation["awaiting"] {
 
 function readEvent(reader: BinaryReader): InvocationEvent {
   return {
-    kind: readWord(reader, EVENT_KINDS),
+    kind: readEnum(reader, EVENT_KINDS),
     at: reader.uint(),
     afterEntry: reader.uint(),
     code: reader.string(),
@@ -368,9 +368,9 @@ function readEvent(reader: BinaryReader): InvocationEvent {
 
 function readOpen(reader: BinaryReader): readonly [number, OpenOperation] {
   const completionId = reader.uint();
-  const first = readWord(reader, OPEN_KINDS);
+  const first = readEnum(reader, OPEN_KINDS);
   const deadline = first === "deadline" ? reader.string() : undefined;
-  const word = deadline === undefined ? first : readWord(reader, OPEN_KINDS);
+  const word = deadline === undefined ? first : readEnum(reader, OPEN_KINDS);
   if (word === "deadline") throw new DecodeError("An operation has two deadlines");
   const isMode = word === "owned" || word === "cleanup" || word === "cancelled";
   return [
@@ -390,5 +390,5 @@ function readOpen(reader: BinaryReader): readonly [number, OpenOperation] {
 }
 
 function readWaiter(reader: BinaryReader): Waiter {
-  return { id: reader.string(), completionId: reader.uint(), kind: readWord(reader, WAITER_KINDS) };
+  return { id: reader.string(), completionId: reader.uint(), kind: readEnum(reader, WAITER_KINDS) };
 }

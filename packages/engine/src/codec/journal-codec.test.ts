@@ -14,7 +14,7 @@ import type { JournalEntry } from "../rows.ts";
 import { service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
 import { DecodeError } from "./binary.ts";
-import { decodeChunk, encodeChunk } from "./journal-codec.ts";
+import { decodeJournalChunk, encodeJournalChunk } from "./journal-codec.ts";
 
 const ENTRY = { at: 7, attempt: 1, deployment: "dp_1", cause: "" };
 
@@ -34,9 +34,9 @@ test("a journal survives a round trip when the result's bytes are omitted", () =
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.string({ maxLength: 5 }), (value, name) => {
       const { journal, result } = completed(value, name);
-      const chunk = encodeChunk(journal, result);
-      assert.deepEqual(decodeChunk(chunk, result), journal);
-      const whole = encodeChunk(journal).length;
+      const chunk = encodeJournalChunk(journal, result);
+      assert.deepEqual(decodeJournalChunk(chunk, result), journal);
+      const whole = encodeJournalChunk(journal).length;
       assert.ok(value.length < 64 ? chunk.length === whole : chunk.length <= whole - value.length + 4);
     }),
   );
@@ -44,9 +44,9 @@ test("a journal survives a round trip when the result's bytes are omitted", () =
 
 test("a chunk with an omitted result is rejected if the invocation has no result", () => {
   const { journal, result } = completed(new Uint8Array(100));
-  const chunk = encodeChunk(journal, result);
-  assert.throws(() => decodeChunk(chunk), DecodeError);
-  assert.throws(() => decodeChunk(chunk, { kind: "void" }), DecodeError);
+  const chunk = encodeJournalChunk(journal, result);
+  assert.throws(() => decodeJournalChunk(chunk), DecodeError);
+  assert.throws(() => decodeJournalChunk(chunk, { kind: "void" }), DecodeError);
 });
 
 test("the result and the journal stay intact across checkpoints, restarts and the removal of either", () => {

@@ -10,7 +10,7 @@ import { MessageType, type Result } from "@holdfast/protocol";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { joinParts, type ByteParts } from "./byte-parts.ts";
-import { checkVersion } from "./row-version.ts";
+import { checkRowVersion } from "./row-version.ts";
 
 const CHUNK_FORMAT_VERSION = 3;
 /** The format used when no result is omitted, so that an older server can read the chunk. */
@@ -31,12 +31,12 @@ const CAUSE_FOLLOWS = 0;
 const writer = BinaryWriter.referencing();
 
 /** Returns the key of the chunk whose first entry has this index. Keys sort by index. */
-export function chunkKey(invocationId: string, firstIndex: number): string {
+export function journalChunkKey(invocationId: string, firstIndex: number): string {
   return `${invocationId}/${String(firstIndex).padStart(9, "0")}`;
 }
 
 /** The location of a result: `length` bytes at `offset` in the body of the entry at `index`. */
-type ResultPlace = {
+type ResultLocation = {
   readonly index: number;
   readonly body: Uint8Array;
   readonly offset: number;
@@ -44,16 +44,16 @@ type ResultPlace = {
 };
 
 /**
- * Encodes a journal chunk. `result` is the outcome in the invocation row, if there is one. `decodeChunk` must be given the
+ * Encodes a journal chunk. `result` is the outcome in the invocation row, if there is one. `decodeJournalChunk` must be given the
  * same result.
  */
-export function encodeChunk(entries: readonly JournalEntry[], result?: Result): Uint8Array {
+export function encodeJournalChunk(entries: readonly JournalEntry[], result?: Result): Uint8Array {
   return joinParts(encodeChunkParts(entries, result));
 }
 
-/** Like `encodeChunk`, but does not copy large bodies. */
+/** Like `encodeJournalChunk`, but does not copy large bodies. */
 export function encodeChunkParts(entries: readonly JournalEntry[], result?: Result): ByteParts {
-  const place = placeOfResult(entries, result);
+  const place = locateResult(entries, result);
   // Discard any partial output of a failed write.
   writer.clear();
   writer.byte(place === undefined ? WHOLE_CHUNK_VERSION : CHUNK_FORMAT_VERSION);
@@ -87,10 +87,10 @@ export function encodeChunkParts(entries: readonly JournalEntry[], result?: Resu
  * Locates the result within the Output command. This works only if the result is a view into the command's bytes. A result
  * that is a separate copy is not found and is stored twice.
  */
-function placeOfResult(
+function locateResult(
   entries: readonly JournalEntry[],
   result: Result | undefined,
-): ResultPlace | undefined {
+): ResultLocation | undefined {
   if (result?.kind !== "value" || result.value.length < LEFT_OUT_BYTES_MIN) return undefined;
   const { buffer, byteOffset, length } = result.value;
   const index = entries.findLastIndex(({ type }) => type === MessageType.Output);
@@ -100,10 +100,10 @@ function placeOfResult(
   return offset >= 0 && offset + length <= body.length ? { index, body, offset, length } : undefined;
 }
 
-/** Decodes a journal chunk. `result` is the outcome in the invocation row, as it was passed to `encodeChunk`. */
-export function decodeChunk(value: Uint8Array, result?: Result): JournalEntry[] {
+/** Decodes a journal chunk. `result` is the outcome in the invocation row, as it was passed to `encodeJournalChunk`. */
+export function decodeJournalChunk(value: Uint8Array, result?: Result): JournalEntry[] {
   const reader = new BinaryReader(value);
-  const version = checkVersion(reader, CHUNK_FORMAT_VERSION, "A journal chunk");
+  const version = checkRowVersion(reader, CHUNK_FORMAT_VERSION, "A journal chunk");
   const place = version < 3 ? undefined : { index: reader.uint(), offset: reader.uint() };
   const readOrigin = version === 1 ? originReader1(reader) : originReader(reader);
   const count = reader.uint();
@@ -135,7 +135,7 @@ export function* entriesFromEnd(
     // A checkpoint that is in progress may already have added a chunk for the tail's entries. Skip that chunk, because the
     // tail was yielded above.
     const value = first < stored ? chunkAt(first) : undefined;
-    if (value !== undefined) yield* decodeChunk(value, result).toReversed();
+    if (value !== undefined) yield* decodeJournalChunk(value, result).toReversed();
   }
 }
 

@@ -8,7 +8,7 @@ const codeLists = Array.from({ length: CHUNK_LENGTH + 1 }, (_, length) => Array.
  * Returns a string with one character per byte. For keys and names, this is faster than `TextDecoder`. Appending one
  * character at a time would allocate an object per character.
  */
-export function latin1Text(bytes: Uint8Array, start: number, end: number): string {
+export function decodeLatin1(bytes: Uint8Array, start: number, end: number): string {
   let text = "";
   for (let at = start; at < end; at += CHUNK_LENGTH) {
     const codes = codeLists[Math.min(CHUNK_LENGTH, end - at)] as number[];

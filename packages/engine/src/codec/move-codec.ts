@@ -1,7 +1,7 @@
 import type { MoveRecord } from "../record.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
 
-export function writeMove(writer: BinaryWriter, body: MoveRecord): void {
+export function writeMoveRecord(writer: BinaryWriter, body: MoveRecord): void {
   writer.string(body.id);
   writer.string(body.deployment);
   writer.uint(body.revision);
@@ -9,7 +9,7 @@ export function writeMove(writer: BinaryWriter, body: MoveRecord): void {
   writer.bool(body.resumes);
 }
 
-export function readMove(reader: BinaryReader): MoveRecord {
+export function readMoveRecord(reader: BinaryReader): MoveRecord {
   return {
     kind: "move",
     id: reader.string(),

@@ -4,7 +4,7 @@ import type { Result } from "@holdfast/protocol";
 import type { PartitionMessage, ReceiveRecord } from "../partition-rows.ts";
 import { BinaryReader, BinaryWriter } from "./binary.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { checkVersion, readAll } from "./row-version.ts";
+import { checkRowVersion, readArray } from "./row-version.ts";
 
 const VERSION = 1;
 
@@ -35,17 +35,17 @@ export function decodePartitionMessage(value: Uint8Array): PartitionMessage {
 }
 
 /** Returns the time of the record that caused a message. */
-export function sentAtOf(value: Uint8Array): number {
+export function readSentTime(value: Uint8Array): number {
   return openMessage(value).uint();
 }
 
 function openMessage(value: Uint8Array): BinaryReader {
   const reader = new BinaryReader(value);
-  checkVersion(reader, VERSION, "A message between partitions");
+  checkRowVersion(reader, VERSION, "A message between partitions");
   return reader;
 }
 
-export function writeReceive(writer: BinaryWriter, record: ReceiveRecord): void {
+export function writeReceiveRecord(writer: BinaryWriter, record: ReceiveRecord): void {
   writer.uint(record.from);
   writer.uint(record.first);
   writer.uint(record.acknowledged);
@@ -56,12 +56,12 @@ export function writeReceive(writer: BinaryWriter, record: ReceiveRecord): void 
   }
 }
 
-export function readReceive(reader: BinaryReader): ReceiveRecord {
+export function readReceiveRecord(reader: BinaryReader): ReceiveRecord {
   return {
     kind: "receive",
     from: reader.uint(),
     first: reader.uint(),
     acknowledged: reader.uint(),
-    messages: readAll(reader, () => ({ bytes: reader.bytes(), reservedId: reader.optionalString() })),
+    messages: readArray(reader, () => ({ bytes: reader.bytes(), reservedId: reader.optionalString() })),
   };
 }

@@ -14,13 +14,13 @@
  */
 import { parseExactJson, type EndpointManifest, type FlowControl } from "@holdfast/protocol";
 
-import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
+import { defaultApplySettings, type ApplySettings } from "../limits.ts";
 import type { Placement } from "../placement.ts";
 import {
   ACTION_KINDS,
   ACTION_RECORDS,
   type ActionRecord,
-  type CarryOver,
+  type RestartCarryOver,
   type DocumentChange,
   type LimitRuleChange,
   type LogRecord,
@@ -33,14 +33,21 @@ import {
 import type { CallExtras, ServiceOverrides } from "../rows.ts";
 import type { ScheduleChange, ScheduleTick } from "../schedule-rows.ts";
 import { RECORD_FORMAT_VERSION } from "../versions.ts";
-import { readAction, writeAction } from "./action-codec.ts";
+import { readActionRecord, writeActionRecord } from "./action-codec.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readEmitEvent, writeEmitEvent } from "./event-codec.ts";
-import { readMove, writeMove } from "./move-codec.ts";
-import { readReceive, writeReceive } from "./partition-codec.ts";
+import { readMoveRecord, writeMoveRecord } from "./move-codec.ts";
+import { readReceiveRecord, writeReceiveRecord } from "./partition-codec.ts";
 import { readRestartSlice, writeRestartSlice } from "./restart-slice-codec.ts";
 import { readResult, writeResult } from "./result-codec.ts";
-import { readFlow, readSource, readTarget, writeFlow, writeSource, writeTarget } from "./target-codec.ts";
+import {
+  readFlowControl,
+  readSource,
+  readTarget,
+  writeFlowControl,
+  writeSource,
+  writeTarget,
+} from "./target-codec.ts";
 
 const FIRST_FORMAT = 1;
 const WITH_SCOPE = 2;
@@ -85,17 +92,17 @@ const OTHER_CODES = {
   "break-deadlock": 38,
 } as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
-export const KIND_CODES = {
+export const RECORD_KIND_CODES = {
   ...OTHER_CODES,
   ...Object.fromEntries(ACTION_KINDS.map((kind) => [kind, ACTION_RECORDS[kind].code])),
 } as Readonly<Record<RecordBody["kind"], number>>;
 
 /** The record kinds, in the order of their on-disk codes. */
-export const RECORD_KINDS = (Object.keys(KIND_CODES) as Array<RecordBody["kind"]>).toSorted(
-  (a, b) => KIND_CODES[a] - KIND_CODES[b],
+export const RECORD_KINDS = (Object.keys(RECORD_KIND_CODES) as Array<RecordBody["kind"]>).toSorted(
+  (a, b) => RECORD_KIND_CODES[a] - RECORD_KIND_CODES[b],
 );
 
-const KINDS_BY_CODE = new Map(RECORD_KINDS.map((kind) => [KIND_CODES[kind], kind]));
+const KINDS_BY_CODE = new Map(RECORD_KINDS.map((kind) => [RECORD_KIND_CODES[kind], kind]));
 
 export class RecordVersionError extends Error {
   override readonly name = "RecordVersionError";
@@ -105,8 +112,8 @@ export class RecordVersionError extends Error {
  * Returns the stored settings. Throws if they are from a newer edition, because this program would compute different tables
  * than the program that wrote them.
  */
-export function knownSettings(settings: FoldSettings): FoldSettings {
-  const known = defaultFoldSettings.edition;
+export function knownSettings(settings: ApplySettings): ApplySettings {
+  const known = defaultApplySettings.edition;
   if (settings.edition > known) {
     throw new RecordVersionError(
       `The data uses state machine edition ${settings.edition}, but this version supports up to edition ${known}. Upgrade Holdfast to open this directory.`,
@@ -124,26 +131,28 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
       writer.byte(WITH_DOCUMENTS);
       writeDocuments(writer, documents);
     }
-    const flow = flowOf(body);
-    const extras = extrasOf(body);
+    const flow = recordFlowControl(body);
+    const extras = recordExtras(body);
     const release = body.kind === "register-deployment" ? body.release : undefined;
     if (extras !== undefined || release !== undefined) writer.byte(WITH_EXTRAS);
     else
-      writer.byte(flow !== undefined ? WITH_SCOPE : body.kind === "restart" ? formatOf(body) : FIRST_FORMAT);
-    writer.byte(KIND_CODES[body.kind]);
+      writer.byte(
+        flow !== undefined ? WITH_SCOPE : body.kind === "restart" ? restartFormat(body) : FIRST_FORMAT,
+      );
+    writer.byte(RECORD_KIND_CODES[body.kind]);
     writer.uint(record.at);
     encodeBody(writer, body);
-    if (flow !== undefined || extras !== undefined) writeFlow(writer, flow ?? {});
+    if (flow !== undefined || extras !== undefined) writeFlowControl(writer, flow ?? {});
     if (extras !== undefined) writer.string(JSON.stringify(extras));
     if (release !== undefined) writer.string(JSON.stringify(release));
-    if (body.kind === "restart") writeRestartRest(writer, body);
+    if (body.kind === "restart") writeRestartExtras(writer, body);
   } catch (error) {
     writer.truncate(start);
     throw error;
   }
 }
 
-function extrasOf(body: RecordBody): object | undefined {
+function recordExtras(body: RecordBody): object | undefined {
   if (body.kind === "patch-state") {
     const { clearsLists, removedLists } = body;
     return (clearsLists ?? removedLists) && { clearsLists, removedLists };
@@ -151,19 +160,19 @@ function extrasOf(body: RecordBody): object | undefined {
   return body.kind === "invoke" ? body.extras : undefined;
 }
 
-function formatOf(body: RestartRecord): number {
-  return body.input === undefined ? formatOfRest(body) : WITH_EXTRAS;
+function restartFormat(body: RestartRecord): number {
+  return body.input === undefined ? restartExtrasFormat(body) : WITH_EXTRAS;
 }
 
-function formatOfRest({ result, carryOver }: RestartRecord): number {
+function restartExtrasFormat({ result, carryOver }: RestartRecord): number {
   return carryOver !== undefined ? WITH_CARRY_OVER : result !== undefined ? WITH_RESULT : FIRST_FORMAT;
 }
 
-function writeRestartRest(writer: BinaryWriter, body: RestartRecord): void {
+function writeRestartExtras(writer: BinaryWriter, body: RestartRecord): void {
   const { result, carryOver, input } = body;
   if (input !== undefined) {
     writer.bytes(input);
-    writer.byte(formatOfRest(body));
+    writer.byte(restartExtrasFormat(body));
   }
   if (carryOver !== undefined) {
     writer.string(JSON.stringify(carryOver));
@@ -172,17 +181,17 @@ function writeRestartRest(writer: BinaryWriter, body: RestartRecord): void {
   if (result !== undefined) writeResult(writer, result);
 }
 
-function withRestartRest(reader: BinaryReader, body: RestartRecord, version: number): RestartRecord {
+function withRestartExtras(reader: BinaryReader, body: RestartRecord, version: number): RestartRecord {
   if (version === WITH_EXTRAS && body.input === undefined)
-    return withRestartRest(reader, { ...body, input: reader.bytes() }, reader.byte());
+    return withRestartExtras(reader, { ...body, input: reader.bytes() }, reader.byte());
   if (version === WITH_RESULT) return { ...body, result: readResult(reader) };
   if (version !== WITH_CARRY_OVER) return body;
-  const carryOver = reader.json() as CarryOver;
+  const carryOver = reader.json() as RestartCarryOver;
   return reader.bool() ? { ...body, carryOver, result: readResult(reader) } : { ...body, carryOver };
 }
 
 /** Returns the scope and limit key of a record, if it has them. */
-function flowOf(body: RecordBody): FlowControl | undefined {
+function recordFlowControl(body: RecordBody): FlowControl | undefined {
   switch (body.kind) {
     case "invoke":
       return body.target.scope === undefined ? undefined : body.target;
@@ -299,7 +308,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       writer.string(JSON.stringify(body.manifest));
       return;
     case "move":
-      writeMove(writer, body);
+      writeMoveRecord(writer, body);
       return;
     case "change-schedule":
       writer.string(body.name);
@@ -311,7 +320,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "emit-event":
       return writeEmitEvent(writer, body);
     case "receive":
-      return writeReceive(writer, body);
+      return writeReceiveRecord(writer, body);
     case "delete-events":
     case "redeliver-event":
     case "forget-events":
@@ -326,7 +335,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "keep-documents":
       return;
     default:
-      writeAction(writer, body);
+      writeActionRecord(writer, body);
   }
 }
 
@@ -418,22 +427,22 @@ function decodePlain(reader: BinaryReader, version: number): LogRecord {
   const at = reader.uint();
   const body = decodeBody(reader, kind);
   if (version === WITH_EXTRAS && body.kind === "invoke") {
-    const target = { ...body.target, ...readFlow(reader) };
+    const target = { ...body.target, ...readFlowControl(reader) };
     return { at, body: { ...body, target, extras: reader.json() as CallExtras } };
   }
   if (version === WITH_EXTRAS && body.kind === "register-deployment")
     return { at, body: { ...body, release: reader.json() as ReleaseRequest } };
   if (version === WITH_EXTRAS && body.kind === "patch-state")
-    return { at, body: { ...body, ...readFlow(reader), ...(reader.json() as object) } };
-  if (version === WITH_SCOPE) return { at, body: withFlow(body, readFlow(reader)) };
-  return { at, body: body.kind === "restart" ? withRestartRest(reader, body, version) : body };
+    return { at, body: { ...body, ...readFlowControl(reader), ...(reader.json() as object) } };
+  if (version === WITH_SCOPE) return { at, body: withFlow(body, readFlowControl(reader)) };
+  return { at, body: body.kind === "restart" ? withRestartExtras(reader, body, version) : body };
 }
 
 function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody {
   switch (kind) {
     case "engine-started": {
       const epoch = reader.uint();
-      const { running, ...settings } = reader.json() as FoldSettings & { running?: number };
+      const { running, ...settings } = reader.json() as ApplySettings & { running?: number };
       return {
         kind,
         epoch,
@@ -542,7 +551,7 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
         manifest: reader.json() as EndpointManifest,
       };
     case "move":
-      return readMove(reader);
+      return readMoveRecord(reader);
     case "change-schedule":
       return { kind, name: reader.string(), change: reader.json(parseExactJson) as ScheduleChange };
     case "schedules-due":
@@ -555,7 +564,7 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "break-deadlock":
       return reader.json() as RecordBody;
     case "receive":
-      return readReceive(reader);
+      return readReceiveRecord(reader);
     case "trim-streams":
     case "count-running":
       return reader.json() as RecordBody;
@@ -566,7 +575,7 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "keep-documents":
       return { kind };
     default:
-      return readAction(reader, kind);
+      return readActionRecord(reader, kind);
   }
 }
 

@@ -1,7 +1,7 @@
 /** Encodes the slices of a large restart. The JSON field names are stored on disk. */
 import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../record.ts";
 import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
-import { decodeChunk, encodeChunk } from "./journal-codec.ts";
+import { decodeJournalChunk, encodeJournalChunk } from "./journal-codec.ts";
 import { readResult, writeResult } from "./result-codec.ts";
 
 export function writeRestartSlice(writer: BinaryWriter, { restarts, part }: RestartSliceRecord): void {
@@ -11,14 +11,14 @@ export function writeRestartSlice(writer: BinaryWriter, { restarts, part }: Rest
   if (part === undefined) return;
   const { entries, ...fields } = part;
   writer.string(JSON.stringify(fields));
-  writer.bytes(encodeChunk(entries));
+  writer.bytes(encodeJournalChunk(entries));
 }
 
 export function readRestartSlice(reader: BinaryReader): RestartSliceRecord {
   const restarts: PlannedRestart[] = [];
   for (let left = reader.uint(); left > 0; left--) restarts.push(readPlannedRestart(reader));
   if (!reader.bool()) return { kind: "restart-slice", restarts };
-  const part = { ...(reader.json() as RestartPart), entries: decodeChunk(reader.bytes()) };
+  const part = { ...(reader.json() as RestartPart), entries: decodeJournalChunk(reader.bytes()) };
   return { kind: "restart-slice", restarts, part };
 }
 

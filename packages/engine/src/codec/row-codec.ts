@@ -10,14 +10,14 @@ import {
   SLICE_KINDS,
   type DeploymentRow,
   type DocumentRow,
-  type GroupRow,
+  type CallGroupRow,
   type InboxRow,
   type BucketRow,
   type LimitRule,
   type LimitRulesRow,
   type MetaRow,
   type ObjectRow,
-  type Places,
+  type QueueRange,
   type PromiseRow,
   type TagPathsRow,
   type ServiceOverrides,
@@ -25,8 +25,8 @@ import {
 } from "../rows.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { checkVersion } from "./row-version.ts";
-import { readWord, writeWord } from "./target-codec.ts";
+import { checkRowVersion } from "./row-version.ts";
+import { readEnum, writeEnum } from "./target-codec.ts";
 
 const VERSION = 1;
 const DEPLOYMENT_VERSION = 2;
@@ -58,7 +58,7 @@ function begin(version = VERSION): void {
 
 function open(value: Uint8Array, what: string): BinaryReader {
   const reader = new BinaryReader(value);
-  checkVersion(reader, VERSION, what);
+  checkRowVersion(reader, VERSION, what);
   return reader;
 }
 
@@ -92,7 +92,7 @@ export function encodeObject(row: ObjectRow): Uint8Array {
 
 export function decodeObject(value: Uint8Array): ObjectRow {
   const reader = new BinaryReader(value);
-  const version = checkVersion(reader, LISTS_VERSION, "An object");
+  const version = checkRowVersion(reader, LISTS_VERSION, "An object");
   const holder = reader.optionalString();
   const inboxHead = reader.uint();
   const inboxTail = reader.uint();
@@ -135,7 +135,7 @@ export function decodeInbox(value: Uint8Array): InboxRow {
 
 export function encodeTimer(row: TimerRow): Uint8Array {
   begin();
-  writeWord(writer, TIMER_KINDS, row.kind);
+  writeEnum(writer, TIMER_KINDS, row.kind);
   writer.string(row.id);
   writer.uint(row.completionId);
   return writer.takeShared();
@@ -143,7 +143,7 @@ export function encodeTimer(row: TimerRow): Uint8Array {
 
 export function decodeTimer(value: Uint8Array): TimerRow {
   const reader = open(value, "A timer");
-  return { kind: readWord(reader, TIMER_KINDS), id: reader.string(), completionId: reader.uint() };
+  return { kind: readEnum(reader, TIMER_KINDS), id: reader.string(), completionId: reader.uint() };
 }
 
 /** Uses format 1 if nothing is overridden, so that older programs can read the row. */
@@ -164,7 +164,7 @@ export function encodeDeployment(row: DeploymentRow): Uint8Array {
 
 export function decodeDeployment(value: Uint8Array): DeploymentRow {
   const reader = new BinaryReader(value);
-  const version = checkVersion(reader, DEPLOYMENT_VERSION, "A deployment");
+  const version = checkRowVersion(reader, DEPLOYMENT_VERSION, "A deployment");
   return {
     id: reader.string(),
     url: reader.string(),
@@ -178,7 +178,7 @@ export function decodeDeployment(value: Uint8Array): DeploymentRow {
   };
 }
 
-type BucketRest = Pick<
+type BucketExtras = Pick<
   BucketRow,
   | "startsInTurn"
   | "resumeStreak"
@@ -190,10 +190,10 @@ type BucketRest = Pick<
   | "sweep"
   | "uncounted"
 > & {
-  readonly lines: ReadonlyArray<readonly [string, Places]>;
+  readonly lines: ReadonlyArray<readonly [string, QueueRange]>;
 };
 
-const NO_REST: BucketRest = {
+const NO_REST: BucketExtras = {
   lines: [],
   startsInTurn: 0,
   resumeStreak: 0,
@@ -218,7 +218,7 @@ function restText({
   isDraining,
   sweep,
   uncounted,
-}: BucketRest): string {
+}: BucketExtras): string {
   const streak = resumeStreak === 0 ? {} : { resumeStreak };
   return JSON.stringify({
     lines,
@@ -253,21 +253,21 @@ export function encodeBucket(row: BucketRow): Uint8Array {
 
 export function decodeBucket(value: Uint8Array): BucketRow {
   const reader = new BinaryReader(value);
-  const version = checkVersion(reader, LIMITS_VERSION, "A bucket");
-  const places = (): Places => ({ head: reader.uint(), tail: reader.uint(), length: reader.uint() });
+  const version = checkRowVersion(reader, LIMITS_VERSION, "A bucket");
+  const places = (): QueueRange => ({ head: reader.uint(), tail: reader.uint(), length: reader.uint() });
   const running = reader.uint();
   const waiting = reader.uint();
   const begun = places();
   const fresh = places();
   const turns = new Set<string>();
   for (let i = reader.uint(); i > 0; i--) turns.add(reader.string());
-  const rest = version === VERSION ? NO_REST : { ...NO_REST, ...(reader.json() as BucketRest) };
+  const rest = version === VERSION ? NO_REST : { ...NO_REST, ...(reader.json() as BucketExtras) };
   if (!Array.isArray(rest.lines) || rest.lines.some((line) => !Array.isArray(line)))
     throw new DecodeError("A bucket has invalid queue data");
   return { ...rest, running, waiting, begun, fresh, turns, lines: new Map(rest.lines) };
 }
 
-export function encodeGroup(row: GroupRow): Uint8Array {
+export function encodeGroup(row: CallGroupRow): Uint8Array {
   begin();
   for (const id of [row.debounced, row.active, row.next]) writer.string(id);
   writer.uint(row.since);
@@ -275,7 +275,7 @@ export function encodeGroup(row: GroupRow): Uint8Array {
   return writer.takeShared();
 }
 
-export function decodeGroup(value: Uint8Array): GroupRow {
+export function decodeGroup(value: Uint8Array): CallGroupRow {
   const reader = open(value, "A group of calls");
   const row = {
     debounced: reader.string(),
@@ -287,7 +287,7 @@ export function decodeGroup(value: Uint8Array): GroupRow {
 }
 
 /** Returns the fields that format 1 cannot store, as JSON. */
-function restOf(rule: LimitRule): string {
+function bucketExtrasJson(rule: LimitRule): string {
   const {
     pattern: _p,
     concurrency: _c,
@@ -301,7 +301,7 @@ function restOf(rule: LimitRule): string {
 }
 
 export function encodeLimitRules(row: LimitRulesRow): Uint8Array {
-  const hasRest = [...row.rules.values()].some((rule) => restOf(rule) !== "{}");
+  const hasRest = [...row.rules.values()].some((rule) => bucketExtrasJson(rule) !== "{}");
   begin(hasRest ? LIMITS_VERSION : VERSION);
   writer.uint(row.version);
   writer.uint(row.rules.size);
@@ -313,14 +313,14 @@ export function encodeLimitRules(row: LimitRulesRow): Uint8Array {
     writer.bool(rule.disabled);
     writer.uint(rule.version);
     writer.uint(rule.modifiedAt);
-    if (hasRest) writer.string(restOf(rule));
+    if (hasRest) writer.string(bucketExtrasJson(rule));
   }
   return writer.takeShared();
 }
 
 export function decodeLimitRules(value: Uint8Array): LimitRulesRow {
   const reader = new BinaryReader(value);
-  const format = checkVersion(reader, LIMITS_VERSION, "The limit rules row");
+  const format = checkRowVersion(reader, LIMITS_VERSION, "The limit rules row");
   const version = reader.uint();
   const rules = new Map<string, LimitRule>();
   for (let i = reader.uint(); i > 0; i--) {

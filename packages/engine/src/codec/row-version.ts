@@ -2,7 +2,7 @@
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 
 /** Reads the version, and rejects versions newer than `newest`. */
-export function checkVersion(reader: BinaryReader, newest: number, what: string): number {
+export function checkRowVersion(reader: BinaryReader, newest: number, what: string): number {
   const version = reader.byte();
   if (version >= 1 && version <= newest) return version;
   throw new DecodeError(
@@ -32,14 +32,14 @@ export function rowCodec<Row>(
     },
     decode(value) {
       const reader = new BinaryReader(value);
-      checkVersion(reader, 1, what);
+      checkRowVersion(reader, 1, what);
       return read(reader);
     },
   };
 }
 
 /** Reads a count, and then that many elements. */
-export function readAll<Element>(reader: BinaryReader, read: () => Element): Element[] {
+export function readArray<Element>(reader: BinaryReader, read: () => Element): Element[] {
   const elements: Element[] = [];
   for (let left = reader.uint(); left > 0; left--) elements.push(read());
   return elements;

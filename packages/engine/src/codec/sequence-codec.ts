@@ -1,20 +1,20 @@
 /** Encodes the rows of streams and lists. */
 import { must } from "../assert.ts";
-import type { PageRow } from "../page-row.ts";
-import { ENTRY_KINDS, type ListRow, type Sequence, type StreamRow } from "../sequence-rows.ts";
+import type { SequencePage } from "../page-row.ts";
+import { SEQUENCE_ENTRY_KINDS, type ListRow, type Sequence, type StreamRow } from "../sequence-rows.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
-import { readAll, rowCodec, type RowCodec } from "./row-version.ts";
-import { readWord, writeWord } from "./target-codec.ts";
+import { readArray, rowCodec, type RowCodec } from "./row-version.ts";
+import { readEnum, writeEnum } from "./target-codec.ts";
 
 /** An entry omits its writer if it equals the previous one. The values follow the entries in one block. */
-export const PAGE_CODEC: RowCodec<PageRow> = rowCodec(
+export const PAGE_CODEC: RowCodec<SequencePage> = rowCodec(
   "A page",
   (writer, { kinds, writers, tags, ends, values }) => {
     writer.uint(kinds.length);
     let [previous, start] = ["", 0];
     for (let index = 0; index < kinds.length; index++) {
       const [id, end] = [must(writers[index], "writer"), must(ends[index], "end")];
-      writeWord(writer, ENTRY_KINDS, must(kinds[index], "kind"));
+      writeEnum(writer, SEQUENCE_ENTRY_KINDS, must(kinds[index], "kind"));
       writer.optionalString(id === previous ? undefined : id);
       writer.uint(must(tags[index], "tag"));
       writer.uint(end - start);
@@ -24,10 +24,10 @@ export const PAGE_CODEC: RowCodec<PageRow> = rowCodec(
     writer.bytes(values.subarray(0, start));
   },
   (reader) => {
-    const columns: Omit<PageRow, "values"> = { kinds: [], writers: [], tags: [], ends: [] };
+    const columns: Omit<SequencePage, "values"> = { kinds: [], writers: [], tags: [], ends: [] };
     let [id, end] = ["", 0];
     for (let left = reader.uint(); left > 0; left--) {
-      columns.kinds.push(readWord(reader, ENTRY_KINDS));
+      columns.kinds.push(readEnum(reader, SEQUENCE_ENTRY_KINDS));
       columns.writers.push((id = reader.optionalString() ?? id));
       columns.tags.push(reader.uint());
       columns.ends.push((end += reader.uint()));
@@ -58,7 +58,7 @@ export const STREAM_CODEC: RowCodec<StreamRow> = rowCodec(
     retentionMs: reader.uint(),
     bytesMax: reader.uint(),
     timer: reader.string(),
-    writers: new Map(readAll(reader, () => [reader.string(), readNumbers(reader)] as const)),
+    writers: new Map(readArray(reader, () => [reader.string(), readNumbers(reader)] as const)),
     withdrawn: readNumbers(reader),
     ...(!reader.done && reader.bool() ? { keepFailed: true as const } : {}),
   }),
@@ -88,7 +88,7 @@ function writeSequence(writer: BinaryWriter, { id, next, pages }: Sequence): voi
 
 function readSequence(reader: BinaryReader): Sequence {
   const [id, next] = [reader.uint(), reader.uint()];
-  const pages = readAll(reader, () => {
+  const pages = readArray(reader, () => {
     const [first, bytes, firstAt] = [reader.uint(), reader.uint(), reader.uint()];
     return { first, bytes, firstAt, lastAt: firstAt + reader.uint() };
   });
@@ -104,5 +104,5 @@ function writeNumbers(writer: BinaryWriter, numbers: ReadonlyMap<number, number>
 }
 
 function readNumbers(reader: BinaryReader): Map<number, number> {
-  return new Map(readAll(reader, () => [reader.uint(), reader.uint()] as const));
+  return new Map(readArray(reader, () => [reader.uint(), reader.uint()] as const));
 }

@@ -2,8 +2,8 @@
 import { TASK_KINDS, type Task, type TaskPage } from "../task-rows.ts";
 import { BinaryReader, BinaryWriter } from "./binary.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { checkVersion } from "./row-version.ts";
-import { readWord, writeWord } from "./target-codec.ts";
+import { checkRowVersion } from "./row-version.ts";
+import { readEnum, writeEnum } from "./target-codec.ts";
 
 const VERSION = 1;
 
@@ -21,7 +21,7 @@ export function encodeTaskPage(page: TaskPage): Uint8Array {
   for (const task of page.tasks) {
     writer.bool(task !== undefined);
     if (task === undefined) continue;
-    writeWord(writer, TASK_KINDS, task.kind);
+    writeEnum(writer, TASK_KINDS, task.kind);
     writer.string(task.subject);
     writer.optionalString(task.source === source ? undefined : task.source);
     writer.uint(task.number);
@@ -32,7 +32,7 @@ export function encodeTaskPage(page: TaskPage): Uint8Array {
 
 export function decodeTaskPage(value: Uint8Array): TaskPage {
   const reader = new BinaryReader(value);
-  checkVersion(reader, VERSION, "A page of tasks");
+  checkRowVersion(reader, VERSION, "A page of tasks");
   const page: TaskPage = {
     below: reader.string(),
     stopped: reader.optionalString(),
@@ -42,7 +42,7 @@ export function decodeTaskPage(value: Uint8Array): TaskPage {
   };
   let source = "";
   const readTask = (): Task => {
-    const kind = readWord(reader, TASK_KINDS);
+    const kind = readEnum(reader, TASK_KINDS);
     const subject = reader.string();
     source = reader.optionalString() ?? source;
     return { kind, subject, source, number: reader.uint() };

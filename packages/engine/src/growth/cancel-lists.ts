@@ -1,7 +1,7 @@
 /** Divides the cancel lists of an old partition among its parts, and keeps their order. */
-import { rowsIn } from "../check/prefix-rows.ts";
+import { scanPrefix } from "../check/prefix-rows.ts";
 import { CANCEL_LINK_CODEC } from "../codec/event-codec.ts";
-import { CANCEL_LINKS, cancelLink, cancelLinkKey, splitCancelLinkKey } from "../tables/cancel-lists.ts";
+import { CANCEL_LINK_PREFIX, cancelLink, cancelLinkKey, splitCancelLinkKey } from "../tables/cancel-lists.ts";
 import type { EventTables } from "../tables/event-tables.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 
@@ -9,7 +9,7 @@ export function* splitCancelLists(
   events: EventTables,
   partitionOf: (id: string) => number,
 ): Generator<readonly [partition: number, write: CheckpointWrite], void, void> {
-  for (const [key, head] of rowsIn(events.cancelLinks, CANCEL_LINKS)) {
+  for (const [key, head] of scanPrefix(events.cancelLinks, CANCEL_LINK_PREFIX)) {
     const { topic, id: owner } = splitCancelLinkKey(key);
     // The heads sort before all other links.
     if (owner !== "") return;

@@ -1,7 +1,7 @@
-/** Rejects the rules under which `refuseSplitGroup` would fail calls that work with one partition. */
-import type { Target } from "../rows.ts";
-import { groupKeyOf } from "../rules/call-groups.ts";
-import { queueingOf } from "../rules/limit-rules.ts";
+/** Rejects the rules under which `rejectSplitGroup` would fail calls that work with one partition. */
+import type { HandlerTarget } from "../rows.ts";
+import { callGroupKey } from "../rules/call-groups.ts";
+import { resolveQueueing } from "../rules/limit-rules.ts";
 import type { Tables } from "../tables/tables.ts";
 import { GrowthError } from "./growth-error.ts";
 
@@ -9,9 +9,9 @@ export function requireNoGroupRules(tables: Tables): void {
   const names: string[] = [];
   for (const { manifest } of tables.services.values())
     for (const { name: handler, kind } of manifest.handlers) {
-      const target: Target = { service: manifest.name, handler, kind, key: "" };
-      const queueing = kind === "plain" ? queueingOf(tables, target, undefined) : undefined;
-      if (queueing !== undefined && groupKeyOf({ target, extras: { queueing } }) !== undefined)
+      const target: HandlerTarget = { service: manifest.name, handler, kind, key: "" };
+      const queueing = kind === "plain" ? resolveQueueing(tables, target, undefined) : undefined;
+      if (queueing !== undefined && callGroupKey({ target, extras: { queueing } }) !== undefined)
         names.push(`${manifest.name}/${handler}`);
     }
   if (names.length === 0) return;

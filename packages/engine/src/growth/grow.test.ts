@@ -3,14 +3,20 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { Partition } from "../apply.ts";
+import { StateMachine } from "../apply.ts";
 import { checkTables } from "../check/check-tables.ts";
 import { BinaryWriter } from "../codec/binary.ts";
 import { decodeRecords, encodeRecord } from "../codec/record-codec.ts";
-import { evenLayout, partitionOfId, partitionOfPlace, placeOf, type Layout } from "../placement.ts";
+import {
+  evenLayout,
+  partitionOfId,
+  routeToPartition,
+  callRoutingKey,
+  type PartitionLayout,
+} from "../placement.ts";
 import type { LogRecord, RecordBody } from "../record.ts";
-import { pendingCounts } from "../rules/limit-reports.ts";
-import { isSlice } from "../rules/slices.ts";
+import { pendingCountRecords } from "../rules/limit-reports.ts";
+import { isSliceTimer } from "../rules/slices.ts";
 import { splitObjectKey, Tables, timerDue } from "../tables/tables.ts";
 import { playHistory } from "../testing/any-history.ts";
 import { rowsUnder } from "../testing/dump.ts";
@@ -20,9 +26,9 @@ import { MemoryRows } from "../testing/memory-rows.ts";
 import { ratesHistory } from "../testing/rates-history.ts";
 import { streamsHistory } from "../testing/streams-history.ts";
 import { World } from "../testing/world.ts";
-import { allWrites } from "./settled-rows.ts";
+import { checkpointWrites } from "./settled-rows.ts";
 
-type Grown = { readonly layout: Layout; readonly sources: readonly OldPartition[] };
+type Grown = { readonly layout: PartitionLayout; readonly sources: readonly OldPartition[] };
 
 function grow({ layout, sources }: Grown, count: number): Grown {
   const stores = Array.from({ length: count }, () => new MemoryRows());
@@ -32,8 +38,8 @@ function grow({ layout, sources }: Grown, count: number): Grown {
   };
 }
 
-function load({ rows, records }: OldPartition): Partition {
-  const partition = new Partition(new Tables(rows));
+function load({ rows, records }: OldPartition): StateMachine {
+  const partition = new StateMachine(new Tables(rows));
   for (const record of records as LogRecord[]) partition.apply(record);
   return partition;
 }
@@ -47,7 +53,7 @@ function oldPartition(numbers: readonly number[], theme: number, sliceSize: numb
   const records = decodeRecords(writer.take());
   const [middle, end] = [0.3, 0.7].map((share) => Math.ceil(records.length * share));
   const rows = new MemoryRows();
-  rows.commit(allWrites(load({ rows, records: records.slice(0, middle) }).tables));
+  rows.commit(checkpointWrites(load({ rows, records: records.slice(0, middle) }).tables));
   const source = { rows, records: records.slice(middle, end) };
   // Growth rejects the rules that group calls. The calls that they have grouped remain.
   const changes = [...load(source).tables.limitRules.values()]
@@ -71,7 +77,7 @@ function assertKept(before: Tables, { layout, sources }: Grown): void {
     assert.ok(all.every((other) => other === tables || other.invocations.get(id) === undefined));
   }
   for (const [key, { state }] of before.objects.all()) {
-    const { objects } = all[partitionOfPlace(layout, placeOf(layout, splitObjectKey(key)))];
+    const { objects } = all[routeToPartition(layout, callRoutingKey(layout, splitObjectKey(key)))];
     assert.deepEqual(objects.get(key)?.state ?? new Map(), state);
   }
   const events = ({ events: { events: table } }: Tables) => rowsUnder(table, "events/");
@@ -99,8 +105,10 @@ function finish({ layout, sources }: Grown, kills: number, removed: readonly str
   };
   const step = (number: number): boolean => {
     const { timers, meta, partitions: links } = partitions[number].tables;
-    for (const record of pendingCounts(partitions[number].tables)) apply(number, record);
-    const keys = [...timers.all()].filter(([key, { kind }]) => isSlice(kind) && timerDue(key) <= meta.now);
+    for (const record of pendingCountRecords(partitions[number].tables)) apply(number, record);
+    const keys = [...timers.all()].filter(
+      ([key, { kind }]) => isSliceTimer(kind) && timerDue(key) <= meta.now,
+    );
     if (keys.length > 0) apply(number, { kind: "timers-fired", keys: keys.map(([key]) => key) });
     const sender = links.others.find(
       (from) => partitions[from].tables.partitions.link(number).tail > links.link(from).received + 1,
@@ -235,7 +243,7 @@ test("the deadlines of handlers and calls pass after growth", () => {
       .filter(([, { kind }]) => kind === "deadline")
       .map(([key]) => key);
     partition.apply({ at: world.now + 500, body: { kind: "timers-fired", keys } });
-    source.rows.commit(allWrites(partition.tables));
+    source.rows.commit(checkpointWrites(partition.tables));
     return source;
   });
   const all = finish({ layout, sources: fired }, 0).sources.map((source) => load(source).tables);

@@ -3,22 +3,22 @@
  * its rows from exactly one old partition. The numbers in the keys of timers, lists and streams therefore stay unique, and
  * journals are copied unchanged. See docs/internals/decisions/partitions.md.
  */
-import { Partition } from "../apply.ts";
+import { StateMachine } from "../apply.ts";
 import { must } from "../assert.ts";
 import { checkTables } from "../check/check-tables.ts";
-import { evenLayout, PARTITIONS_MAX, type Layout, type Placement } from "../placement.ts";
-import { scheduleProbe } from "../rules/ending-state.ts";
+import { evenLayout, PARTITIONS_MAX, type PartitionLayout, type Placement } from "../placement.ts";
+import { scheduleWaitProbe } from "../rules/ending-state.ts";
 import { editBucket } from "../rules/limit-buckets.ts";
-import { watchDebt } from "../rules/limit-rates.ts";
+import { scheduleRateTimer } from "../rules/limit-rates.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import type { RowSource } from "../tables/table.ts";
 import { Tables } from "../tables/tables.ts";
 import { requireNoGroupRules } from "./group-rules.ts";
 import { GrowthError } from "./growth-error.ts";
-import { change, settle } from "./settle.ts";
-import { allWrites, SettledRows } from "./settled-rows.ts";
-import { Split, type Rebuilt } from "./split.ts";
+import { changeTables, quiescePartitions } from "./settle.ts";
+import { checkpointWrites, QuiescedRows } from "./settled-rows.ts";
+import { PartitionSplitter, type RebuiltRows } from "./split.ts";
 
 /** The limits of the rows that are in memory between two commits. */
 const BATCH_ROWS = 20_000;
@@ -28,9 +28,9 @@ const BATCH_BYTES = 32 * 1024 * 1024;
 export type ReplayedPartition = { readonly rows: RowSource; readonly tables: Tables };
 
 /** The writes for each new partition. The caller must commit them before it resumes the generator. */
-export type Commits = ReadonlyMap<number, Iterable<CheckpointWrite>>;
+export type PartitionWrites = ReadonlyMap<number, Iterable<CheckpointWrite>>;
 
-export function requireGrowth(from: number, count: number): void {
+export function validateGrowth(from: number, count: number): void {
   if (Number.isInteger(count / from) && count > from && count <= PARTITIONS_MAX) return;
   throw new GrowthError(
     `Cannot grow from ${from} to ${count} partitions`,
@@ -40,23 +40,23 @@ export function requireGrowth(from: number, count: number): void {
 
 /** Yields the writes that fill the empty `targets`, verifies them, and returns their layout. Never writes to the old stores. */
 export function* dividePartitions(
-  old: Layout,
+  old: PartitionLayout,
   sources: readonly ReplayedPartition[],
   targets: readonly RowSource[],
-): Generator<Commits, Layout, void> {
-  requireGrowth(old.count, targets.length);
+): Generator<PartitionWrites, PartitionLayout, void> {
+  validateGrowth(old.count, targets.length);
   // Data that already has partitions rejects the same calls before and after the growth.
   if (old.count === 1) for (const { tables } of sources) requireNoGroupRules(tables);
-  settle(
+  quiescePartitions(
     sources.map(({ tables }) => tables),
     old,
   );
   const exceptions: Record<string, number> = {};
   const even = evenLayout(targets.length, old.pinned);
   const splits = sources.map(({ rows, tables }, partition) => {
-    return new Split({
+    return new PartitionSplitter({
       tables,
-      rows: new SettledRows(rows, tables),
+      rows: new QuiescedRows(rows, tables),
       partition,
       oldCount: old.count,
       layout: { ...even, exceptions },
@@ -79,7 +79,7 @@ export function* dividePartitions(
 
 function* inBatches(
   writes: Iterable<readonly [partition: number, write: CheckpointWrite]>,
-): Generator<Commits, void, void> {
+): Generator<PartitionWrites, void, void> {
   let batches = new Map<number, CheckpointWrite[]>();
   let [rows, bytes] = [0, 0];
   for (const [to, write] of writes) {
@@ -98,25 +98,26 @@ function* inBatches(
 function* rebuild(
   target: RowSource,
   placement: Placement,
-  { debts, admitted, ending }: Rebuilt,
-): Generator<Commits, void, void> {
+  { debts, admitted, ending }: RebuiltRows,
+): Generator<PartitionWrites, void, void> {
   const tables = new Tables(target);
-  function* commit(): Generator<Commits, void, void> {
-    yield new Map([[placement.partition, allWrites(tables)]]);
+  function* commit(): Generator<PartitionWrites, void, void> {
+    yield new Map([[placement.partition, checkpointWrites(tables)]]);
     tables.thaw();
   }
-  const partition = new Partition(tables);
+  const partition = new StateMachine(tables);
   partition.apply({ at: 0, body: { kind: "set-placement", placement } });
   for (const [bucket, debt] of debts)
-    change(tables, (fold) => {
+    changeTables(tables, (context) => {
       editBucket(tables, bucket).debt = debt;
-      watchDebt(fold, bucket);
+      scheduleRateTimer(context, bucket);
     });
-  for (const id of ending) change(tables, (fold) => scheduleProbe(fold, tables.invocations.edit(id)));
+  for (const id of ending)
+    changeTables(tables, (context) => scheduleWaitProbe(context, tables.invocations.edit(id)));
   for (const { id } of admitted.toSorted(
     (a, b) => a.rank - b.rank || b.priority - a.priority || a.seq - b.seq || (a.id < b.id ? -1 : 1),
   )) {
-    change(tables, (fold) => startAttempt(fold, tables.invocations.edit(id)));
+    changeTables(tables, (context) => startAttempt(context, tables.invocations.edit(id)));
     // An empty record sets the timers that every record checks at its end.
     partition.apply({ at: 0, body: { kind: "keep-documents" } });
     if (tables.dirtyCount >= BATCH_ROWS) yield* commit();

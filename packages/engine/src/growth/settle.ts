@@ -2,19 +2,19 @@
  * Brings the old partitions to a state that can be divided: no message is in an outbox, and no cancellation or delivery is
  * half done. The changes stay in memory, so the old data remains usable.
  */
-import { Partition } from "../apply.ts";
+import { StateMachine } from "../apply.ts";
 import { must } from "../assert.ts";
-import { checkLinks, linkEndsOf } from "../check/check-links.ts";
+import { checkLinks, readLinkEnds } from "../check/check-links.ts";
 import { decodePartitionMessage } from "../codec/partition-codec.ts";
 import type { Effect } from "../effect.ts";
-import { defaultFoldSettings } from "../limits.ts";
-import type { Layout } from "../placement.ts";
+import { defaultApplySettings } from "../limits.ts";
+import type { PartitionLayout } from "../placement.ts";
 import type { RecordBody } from "../record.ts";
 import type { TimerRow } from "../rows.ts";
-import type { Fold } from "../rules/fold.ts";
-import { reservationOf } from "../rules/next-run.ts";
-import { budgetOf } from "../rules/slices.ts";
-import { closeExecutions } from "../rules/streams.ts";
+import type { ApplyContext } from "../rules/fold.ts";
+import { nextRunReservation } from "../rules/next-run.ts";
+import { recordBudget } from "../rules/slices.ts";
+import { closeStepOutput } from "../rules/streams.ts";
 import type { Tables } from "../tables/tables.ts";
 import { GrowthError } from "./growth-error.ts";
 
@@ -27,12 +27,12 @@ const FINISHED: ReadonlySet<TimerRow["kind"]> = new Set([
   "event-starts",
   "event-cancels",
 ]);
-export const RUN_FIRST = "Start the server, let it run for a minute, stop it, and repeat the command.";
+export const RUN_SERVER_HINT = "Start the server, let it run for a minute, stop it, and repeat the command.";
 
 /** Changes the tables like a record, but without one. Returns the effects. */
-export function change(tables: Tables, run: (fold: Fold) => void): Effect[] {
-  const budget = budgetOf(tables.settings);
-  const fold: Fold = {
+export function changeTables(tables: Tables, run: (context: ApplyContext) => void): Effect[] {
+  const budget = recordBudget(tables.settings);
+  const fold: ApplyContext = {
     tables,
     watcher: undefined,
     at: tables.meta.now,
@@ -47,12 +47,12 @@ export function change(tables: Tables, run: (fold: Fold) => void): Effect[] {
   return fold.effects;
 }
 
-export function settle(all: readonly Tables[], layout: Layout): void {
-  const [problem] = checkLinks(layout, new Map(all.map(linkEndsOf).entries()));
+export function quiescePartitions(all: readonly Tables[], layout: PartitionLayout): void {
+  const [problem] = checkLinks(layout, new Map(all.map(readLinkEnds).entries()));
   if (problem !== undefined) throw new GrowthError(problem, "Restore a backup of all partitions.");
   if (all.some(({ restarts }) => restarts.ids.length > 0))
-    throw new GrowthError("A restart is still copying a journal", RUN_FIRST);
-  const partitions = all.map((tables) => new Settling(tables));
+    throw new GrowthError("A restart is still copying a journal", RUN_SERVER_HINT);
+  const partitions = all.map((tables) => new Quiescer(tables));
   for (let isBusy = true; isBusy;) {
     for (const partition of partitions) partition.finishSlices();
     isBusy = false;
@@ -66,15 +66,15 @@ export function settle(all: readonly Tables[], layout: Layout): void {
   for (const { events } of all) if (events.log.isBusy === true) events.editLog().isBusy = false;
 }
 
-class Settling {
+class Quiescer {
   readonly #tables: Tables;
-  readonly #partition: Partition;
+  readonly #partition: StateMachine;
   readonly #slices = new Set<string>();
 
   constructor(tables: Tables) {
     this.#tables = tables;
-    this.#partition = new Partition(tables);
-    const settings = { ...defaultFoldSettings, ...tables.settings, edition: defaultFoldSettings.edition };
+    this.#partition = new StateMachine(tables);
+    const settings = { ...defaultApplySettings, ...tables.settings, edition: defaultApplySettings.edition };
     this.#apply({ kind: "engine-started", epoch: tables.meta.epoch, settings });
     for (const [key, { kind }] of tables.timers.all()) if (FINISHED.has(kind)) this.#slices.add(key);
   }
@@ -97,10 +97,10 @@ class Settling {
       // Only a server has the secret from which the reserved ID is derived.
       if (
         starts.some(
-          ({ target }) => target.kind === "run" && reservationOf(this.#tables, target) !== undefined,
+          ({ target }) => target.kind === "run" && nextRunReservation(this.#tables, target) !== undefined,
         )
       )
-        throw new GrowthError(`A workflow is still being sent to partition ${to}`, RUN_FIRST);
+        throw new GrowthError(`A workflow is still being sent to partition ${to}`, RUN_SERVER_HINT);
       this.#apply({ kind: "receive", from, first, messages: [{ bytes, decoded }], acknowledged: 0 });
     }
     return received + 1 < tail;
@@ -112,7 +112,7 @@ class Settling {
     let hasSent = false;
     for (const [, row] of tables.invocations.all())
       if (row.status === "running" && row.extras?.streams !== undefined) {
-        const effects = change(tables, (fold) => closeExecutions(fold, row, "withdrawn"));
+        const effects = changeTables(tables, (context) => closeStepOutput(context, row, "withdrawn"));
         hasSent ||= effects.some(({ kind }) => kind === "send-messages");
       }
     return hasSent;

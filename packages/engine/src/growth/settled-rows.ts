@@ -6,13 +6,13 @@ import type { Tables } from "../tables/tables.ts";
 const SCAN_ROWS = 100;
 
 /** Starts a checkpoint, and returns all of its writes. */
-export function allWrites(tables: Tables): PackedWrites {
+export function checkpointWrites(tables: Tables): PackedWrites {
   tables.freeze();
   tables.encodeFrozen(Number.POSITIVE_INFINITY);
   return tables.frozenWrites();
 }
 
-export class SettledRows {
+export class QuiescedRows {
   readonly #stored: RowSource;
   /** By table and key. Undefined marks a deleted row. */
   readonly #changed = new Map<string, Map<string, Uint8Array | undefined>>();
@@ -20,7 +20,7 @@ export class SettledRows {
   /** The tables must not change afterward. */
   constructor(stored: RowSource, tables: Tables) {
     this.#stored = stored;
-    for (const { table, key, value } of allWrites(tables)) {
+    for (const { table, key, value } of checkpointWrites(tables)) {
       const rows = this.#changed.get(table) ?? new Map<string, Uint8Array | undefined>();
       // The store also replaces unpaired surrogates.
       this.#changed.set(table, rows.set(key.toWellFormed(), value));

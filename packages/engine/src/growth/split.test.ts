@@ -5,44 +5,44 @@ import {
   encodeMessage,
   formatInvocationId,
   MessageType,
-  partitionKeyOf,
-  rawInvocationIdOf,
+  hashPartitionKey,
+  deriveRawInvocationId,
 } from "@holdfast/protocol";
 
-import { Partition } from "../apply.ts";
-import { evenLayout, partitionOfId, type Layout } from "../placement.ts";
+import { StateMachine } from "../apply.ts";
+import { evenLayout, partitionOfId, type PartitionLayout } from "../placement.ts";
 import type { LogRecord, RecordBody } from "../record.ts";
 import type { InvocationSource } from "../rows.ts";
 import { editObject } from "../rules/locks.ts";
 import { NEXT_RUN_PROMISE } from "../rules/next-run.ts";
-import { sendMessage } from "../rules/partition-outbox.ts";
+import { sendToPartition } from "../rules/partition-outbox.ts";
 import { documentKey, Tables } from "../tables/tables.ts";
 import { growInMemory } from "../testing/grow-in-memory.ts";
 import { bytesOf, service, workflow } from "../testing/handlers.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { World } from "../testing/world.ts";
-import { change } from "./settle.ts";
-import { allWrites } from "./settled-rows.ts";
+import { changeTables } from "./settle.ts";
+import { checkpointWrites } from "./settled-rows.ts";
 
 const IDS = Array.from({ length: 300 }, (_, index) => `call-${String(index).padStart(3, "0")}`);
 
 /** Returns the stores of `count` partitions with two services. `fill` changes their tables. */
-function storesOf(count: number, fill: (partition: Partition, number: number) => void): MemoryRows[] {
+function storesOf(count: number, fill: (partition: StateMachine, number: number) => void): MemoryRows[] {
   const records: LogRecord[] = [];
   const services = [service("mail", ["send"]), workflow("order", [])];
   void new World({ services, watcher: { applied: (record) => records.push(record) } });
   return Array.from({ length: count }, (_, number) => {
     const rows = new MemoryRows();
-    const partition = new Partition(new Tables(rows));
+    const partition = new StateMachine(new Tables(rows));
     for (const record of records) partition.apply(record);
     if (count > 1) partition.tables.partitions.setPlacement({ ...evenLayout(count), partition: number });
     fill(partition, number);
-    rows.commit(allWrites(partition.tables));
+    rows.commit(checkpointWrites(partition.tables));
     return rows;
   });
 }
 
-function grow(old: readonly MemoryRows[], count: number): [Tables[], Layout] {
+function grow(old: readonly MemoryRows[], count: number): [Tables[], PartitionLayout] {
   const stores = Array.from({ length: count }, () => new MemoryRows());
   const layout = growInMemory(
     evenLayout(old.length),
@@ -96,7 +96,7 @@ test("the incidents of one partition become the incidents of the installation", 
 
 test("the link of a bulk action follows its invocation", () => {
   const ids = ["a", "b", "c", "d", "e", "f"].map((key) =>
-    formatInvocationId(rawInvocationIdOf(partitionKeyOf(key), new Uint8Array(16))),
+    formatInvocationId(deriveRawInvocationId(hashPartitionKey(key), new Uint8Array(16))),
   );
   const [all, layout] = grow(withDocuments(ids.map((id) => `audit-links/${id}/entry`)), 4);
   const owners = ids.map((id) => partitionOfId(layout, id));
@@ -124,12 +124,13 @@ test("the new partitions accept events although the old outboxes were full", () 
 test("growth is rejected while an event is on its way to a workflow whose ID is reserved", () => {
   const target = { service: "order", handler: "run", key: "k", kind: "run" } as const;
   const old = storesOf(2, ({ tables }, number) =>
-    change(tables, (fold) => {
+    changeTables(tables, (context) => {
       const bytes = bytesOf("1");
       const event = { name: "placed", key: "k" };
       const promise = { result: { kind: "value", value: bytes } as const, settledAt: 1, waiters: [] };
       if (number === 0) editObject(tables, target).promises.set(NEXT_RUN_PROMISE, promise);
-      else sendMessage(fold, 0, { kind: "emit", event, bytes, starts: [{ id: "unreserved", target }] });
+      else
+        sendToPartition(context, 0, { kind: "emit", event, bytes, starts: [{ id: "unreserved", target }] });
     }),
   );
   assert.throws(() => grow(old, 4), { message: "A workflow is still being sent to partition 0" });

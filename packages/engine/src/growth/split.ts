@@ -2,7 +2,7 @@
 import { must } from "../assert.ts";
 import { BATCH_CODEC, jsonCodec } from "../codec/event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
-import { chunkKey } from "../codec/journal-codec.ts";
+import { journalChunkKey } from "../codec/journal-codec.ts";
 import {
   decodeBucket,
   decodeDeployment,
@@ -13,21 +13,27 @@ import {
   encodeJsonRow,
 } from "../codec/row-codec.ts";
 import { STREAM_CODEC } from "../codec/sequence-codec.ts";
-import type { BatchRow, EventWaiterRow, TopicRow } from "../event-rows.ts";
-import { COORDINATOR, partitionOfId, partitionOfPlace, placeOf, type Layout } from "../placement.ts";
+import type { EventBatchRow, EventWaiterRow, TopicRow } from "../event-rows.ts";
+import {
+  COORDINATOR,
+  partitionOfId,
+  routeToPartition,
+  callRoutingKey,
+  type PartitionLayout,
+} from "../placement.ts";
 import type { HandlerOutcomes } from "../release-rows.ts";
-import type { Debt, Invocation, TimerRow } from "../rows.ts";
-import { groupKeyOf } from "../rules/call-groups.ts";
+import type { RateDebt, Invocation, TimerRow } from "../rows.ts";
+import { callGroupKey } from "../rules/call-groups.ts";
 import { isWaitingForCallees } from "../rules/ending-state.ts";
 import { setExtras } from "../rules/fold.ts";
-import { queueingOf } from "../rules/limit-rules.ts";
-import { placeOfStream } from "../rules/remote-streams.ts";
-import { columnsOf } from "../tables/invocation-table.ts";
+import { resolveQueueing } from "../rules/limit-rules.ts";
+import { streamRoutingKey } from "../rules/remote-streams.ts";
+import { invocationColumns } from "../tables/invocation-table.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
-import { documentKey, GROUPS, splitObjectKey, type Tables } from "../tables/tables.ts";
+import { documentKey, CALL_GROUP_PREFIX, splitObjectKey, type Tables } from "../tables/tables.ts";
 import { splitCancelLists } from "./cancel-lists.ts";
 import { GrowthError } from "./growth-error.ts";
-import type { SettledRows } from "./settled-rows.ts";
+import type { QuiescedRows } from "./settled-rows.ts";
 
 /** Every partition keeps all exceptions in memory, and stores them in one row. */
 const EXCEPTIONS_MAX = 10_000;
@@ -51,8 +57,8 @@ type Write = readonly [partition: number, write: CheckpointWrite];
 type Copies = number | "all" | "none" | ((partition: number) => Uint8Array | undefined);
 
 /** The parts of a new partition that are recomputed instead of copied. */
-export type Rebuilt = {
-  readonly debts: Map<string, Debt>;
+export type RebuiltRows = {
+  readonly debts: Map<string, RateDebt>;
   /** The invocations that were running or waiting for an attempt. The other fields determine their order. */
   readonly admitted: Array<{
     readonly id: string;
@@ -68,17 +74,17 @@ export type Rebuilt = {
 
 export type SplitOptions = {
   readonly tables: Tables;
-  readonly rows: SettledRows;
+  readonly rows: QuiescedRows;
   /** The number of the old partition. The new partition with the same number keeps the rows that belong to no key. */
   readonly partition: number;
   readonly oldCount: number;
   /** The new layout, to which this class adds exceptions. */
-  readonly layout: Layout & { readonly exceptions: Record<string, number> };
+  readonly layout: PartitionLayout & { readonly exceptions: Record<string, number> };
 };
 
-export class Split {
+export class PartitionSplitter {
   readonly #old: SplitOptions;
-  readonly #rebuilt = new Map<number, Rebuilt>();
+  readonly #rebuilt = new Map<number, RebuiltRows>();
   /** The new partition of each list and stream, by its number. */
   readonly #sequences = new Map<number, number>();
   readonly #principals = new Map<string, string | undefined>();
@@ -91,7 +97,7 @@ export class Split {
   }
 
   /** Valid after all writes have been read. */
-  rebuiltIn(partition: number): Rebuilt {
+  rebuiltIn(partition: number): RebuiltRows {
     return must(
       this.#rebuilt.get(partition),
       `partition ${partition} among the parts of ${this.#old.partition}`,
@@ -103,18 +109,18 @@ export class Split {
     this.#exceptions = Object.keys(this.#old.layout.exceptions).length;
     for (const [, value] of rows.all("invocations")) yield* this.#invocation(decodeInvocation(value));
     for (const [key, value] of rows.all("meta", "streams/"))
-      this.#sequences.set(STREAM_CODEC.decode(value).id, this.#ofStream(key));
+      this.#sequences.set(STREAM_CODEC.decode(value).id, this.#streamOwner(key));
     for (const [, value] of rows.all("meta", "event-waiters/")) {
       const { id, topic } = WAITER.decode(value);
-      this.#count(this.#ofId(id), topic);
+      this.#count(this.#idOwner(id), topic);
     }
     for (const [, value] of rows.all("meta", "batches/")) this.#placeBatch(BATCH_CODEC.decode(value));
-    yield* splitCancelLists(this.#old.tables.events, (id) => this.#ofId(id));
+    yield* splitCancelLists(this.#old.tables.events, (id) => this.#idOwner(id));
     const tables: Record<string, (key: string, value: Uint8Array) => Copies> = {
       objects: (key, value) => this.#object(key, value),
       // The other inboxes are limit queues and the backlog.
       inbox: (key) =>
-        key.startsWith("\u0001") ? "none" : this.#ofObject(key.slice(0, key.lastIndexOf("\u0000"))),
+        key.startsWith("\u0001") ? "none" : this.#objectOwner(key.slice(0, key.lastIndexOf("\u0000"))),
       timers: (_key, value) => this.#timer(decodeTimer(value)),
       deployments: (id, value) => (to) =>
         encodeDeployment({ ...decodeDeployment(value), live: this.#counted(to, id) }),
@@ -136,20 +142,23 @@ export class Split {
 
   *#invocation(row: Invocation): Generator<Write, void, void> {
     const { id, target } = row;
-    const to = this.#place(row);
+    const to = this.#routingKey(row);
     this.#withdraw(row, to);
-    if (row.source.kind === "invocation") this.#noteCaller(row);
+    if (row.source.kind === "invocation") this.#recordCaller(row);
     if (row.status !== "completed" && row.deployment !== undefined) this.#count(to, row.deployment);
     if (row.extras?.stalledOn !== undefined)
       this.#count(to, `releases/${target.service} ${row.extras.stalledOn} ${target.handler}`);
     for (const list of row.extras?.lists ?? []) this.#sequences.set(list, to);
-    yield [to, { table: "invocations", key: id, value: encodeInvocation(row), columns: columnsOf(row) }];
-    for (const key of row.chunks.map((first) => chunkKey(id, first)))
+    yield [
+      to,
+      { table: "invocations", key: id, value: encodeInvocation(row), columns: invocationColumns(row) },
+    ];
+    for (const key of row.chunks.map((first) => journalChunkKey(id, first)))
       yield [to, { table: "journal", key, value: must(this.#old.rows.chunk(key), `journal chunk ${key}`) }];
   }
 
   /** Stores what a callee can no longer look up if its callers end up in other partitions. */
-  #noteCaller(row: Invocation): void {
+  #recordCaller(row: Invocation): void {
     const target = this.#old.tables.invocations.get(row.source.id)?.target;
     if (target !== undefined)
       setExtras(row, { caller: { service: target.service, key: target.key, handler: target.handler } });
@@ -173,13 +182,17 @@ export class Split {
   }
 
   /** Returns the new partition of an invocation, and adds an exception if its ID would select another one. */
-  #place(row: Readonly<Invocation>): number {
+  #routingKey(row: Readonly<Invocation>): number {
     const { layout, partition } = this.#old;
-    const wanted = this.#homeOf(row);
+    const requested = this.#homePartition(row);
     // An earlier exception can keep an invocation in a partition that does not have its slot.
-    const to = this.#rebuilt.has(wanted) ? wanted : partition;
+    const to = this.#rebuilt.has(requested) ? requested : partition;
     if (to === partitionOfId(layout, row.id)) return to;
-    if (row.idempotencyKey !== undefined && placeOf(layout, row.target) === undefined && isGrouped(row))
+    if (
+      row.idempotencyKey !== undefined &&
+      callRoutingKey(layout, row.target) === undefined &&
+      isGrouped(row)
+    )
       throw new GrowthError(
         `${row.id} has both an idempotency key and debounce or singleton, which needs a scope with several partitions`,
         `Give the calls to ${row.target.service}/${row.target.handler} a scope, and let the in-flight ones finish.`,
@@ -194,22 +207,26 @@ export class Split {
   }
 
   /** A batch of events already has the ID of its future invocation, which must be with its key or group. */
-  #placeBatch({ id, target }: BatchRow): void {
+  #placeBatch({ id, target }: EventBatchRow): void {
     const { layout, tables } = this.#old;
-    const group = groupKeyOf({ target, extras: { queueing: queueingOf(tables, target, undefined) ?? {} } });
-    const place = placeOf(layout, target) ?? group;
-    const to = place === undefined ? this.#ofId(id) : partitionOfPlace(layout, place);
+    const group = callGroupKey({
+      target,
+      extras: { queueing: resolveQueueing(tables, target, undefined) ?? {} },
+    });
+    const routingKey = callRoutingKey(layout, target) ?? group;
+    const to = routingKey === undefined ? this.#idOwner(id) : routeToPartition(layout, routingKey);
     if (to !== partitionOfId(layout, id)) layout.exceptions[id] = to;
   }
 
-  #homeOf(row: Readonly<Invocation>): number {
+  #homePartition(row: Readonly<Invocation>): number {
     const { layout, tables } = this.#old;
     for (let each = row; ;) {
-      const place = placeOf(layout, each.target) ?? (isGrouped(each) ? groupKeyOf(each) : undefined);
-      if (place !== undefined) return partitionOfPlace(layout, place);
+      const routingKey =
+        callRoutingKey(layout, each.target) ?? (isGrouped(each) ? callGroupKey(each) : undefined);
+      if (routingKey !== undefined) return routeToPartition(layout, routingKey);
       // A restart receives the signals of its original.
       const original = each.source.kind === "restart" ? tables.invocations.get(each.source.id) : undefined;
-      if (original === undefined) return this.#ofId(each.id);
+      if (original === undefined) return this.#idOwner(each.id);
       each = original;
     }
   }
@@ -234,18 +251,18 @@ export class Split {
   }
 
   #object(key: string, value: Uint8Array): number {
-    const to = this.#ofObject(key);
+    const to = this.#objectOwner(key);
     for (const list of decodeObject(value).lists?.values() ?? []) this.#sequences.set(list, to);
     return to;
   }
 
   #timer({ kind, id }: TimerRow): Copies {
-    if (["sleep", "start", "retry", "expiry", "deadline", "ending"].includes(kind)) return this.#ofId(id);
+    if (["sleep", "start", "retry", "expiry", "deadline", "ending"].includes(kind)) return this.#idOwner(id);
     if (["rate", "limits", "limit-sweep", "backlog", "probe"].includes(kind)) return "none";
     if (kind === "permit-report" || kind === "permit-grants") return "none";
     if (kind === "schedule" || kind === "batch") return this.#old.partition;
-    if (kind === "promises") return this.#ofObject(id);
-    if (kind === "stream") return this.#ofStream(id);
+    if (kind === "promises") return this.#objectOwner(id);
+    if (kind === "stream") return this.#streamOwner(id);
     if (kind === "event") return "all";
     throw unknownRow(`a timer of the kind ${kind}`);
   }
@@ -263,22 +280,24 @@ export class Split {
       case "shares":
         return this.#keepDebt(key, decodeBucket(value).debt);
       case "groups": {
-        const [service = "", , objectKey = "", scope = ""] = JSON.parse(key.slice(GROUPS.length)) as string[];
-        return partitionOfPlace(
+        const [service = "", , objectKey = "", scope = ""] = JSON.parse(
+          key.slice(CALL_GROUP_PREFIX.length),
+        ) as string[];
+        return routeToPartition(
           layout,
-          placeOf(layout, { service, key: objectKey, scope: scope || undefined }) ?? key,
+          callRoutingKey(layout, { service, key: objectKey, scope: scope || undefined }) ?? key,
         );
       }
       case "documents":
         // A bulk action skips an invocation only if the invocation's own partition has the link.
-        if (second === "audit-links") return this.#ofId(key.split("/")[2] ?? "");
+        if (second === "audit-links") return this.#idOwner(key.split("/")[2] ?? "");
         return SHARED_DOCUMENTS.has(key) ? "all" : partition;
       case "releases":
         return (to) => this.#releasesIn(to, key, value);
       case "deadlock":
-        return this.#ofObject(JSON.parse(key.slice("deadlock/counters/".length)) as string);
+        return this.#objectOwner(JSON.parse(key.slice("deadlock/counters/".length)) as string);
       case "streams":
-        return this.#ofStream(key);
+        return this.#streamOwner(key);
       case "lists":
       case "pages":
         return must(this.#sequences.get(Number(second)), `owner of ${key}`);
@@ -288,9 +307,9 @@ export class Split {
           return topic.waiters === 0 && topic.first === topic.next ? undefined : TOPIC.encode(topic);
         };
       case "event-waiters":
-        return this.#ofId(WAITER.decode(value).id);
+        return this.#idOwner(WAITER.decode(value).id);
       case "partitions":
-        if (second === "aliases") return this.#ofId(must(tables.partitions.aliases.get(key), key));
+        if (second === "aliases") return this.#idOwner(must(tables.partitions.aliases.get(key), key));
         if (second === "ledgers")
           for (const [bucket, debt] of Object.entries(
             tables.partitions.ledger(key.split("/")[2] ?? "")?.debts ?? {},
@@ -302,13 +321,13 @@ export class Split {
   }
 
   /** Each part keeps the whole debt of a service, so that growth does not grant a second burst. */
-  #keepDebt(bucket: string, own: Debt | undefined): Copies {
+  #keepDebt(bucket: string, own: RateDebt | undefined): Copies {
     const [root, scope = ""] = bucket.split("/");
     const ledger = root === "shares" ? this.#old.tables.partitions.ledger(scope) : undefined;
     const debt = ledger?.debts[bucket] ?? own;
     if (debt === undefined || debt.amount <= 0) return "none";
     for (const [to, { debts }] of this.#rebuilt)
-      if (root === "shares" || to === partitionOfPlace(this.#old.layout, scope)) debts.set(bucket, debt);
+      if (root === "shares" || to === routeToPartition(this.#old.layout, scope)) debts.set(bucket, debt);
     return "none";
   }
 
@@ -340,17 +359,17 @@ export class Split {
     return encodeJsonRow(history);
   }
 
-  #ofId(id: string): number {
-    return partitionOfId(this.#old.layout, id) ?? partitionOfPlace(this.#old.layout, id);
+  #idOwner(id: string): number {
+    return partitionOfId(this.#old.layout, id) ?? routeToPartition(this.#old.layout, id);
   }
 
-  #ofObject(key: string): number {
+  #objectOwner(key: string): number {
     const { layout } = this.#old;
-    return partitionOfPlace(layout, placeOf(layout, splitObjectKey(key)) ?? "");
+    return routeToPartition(layout, callRoutingKey(layout, splitObjectKey(key)) ?? "");
   }
 
-  #ofStream(key: string): number {
-    return partitionOfPlace(this.#old.layout, placeOfStream(key));
+  #streamOwner(key: string): number {
+    return routeToPartition(this.#old.layout, streamRoutingKey(key));
   }
 
   #count(to: number, name: string): void {
@@ -363,7 +382,7 @@ export class Split {
 }
 
 function isGrouped(row: Readonly<Invocation>): boolean {
-  return row.status !== "completed" && groupKeyOf(row) !== undefined;
+  return row.status !== "completed" && callGroupKey(row) !== undefined;
 }
 
 function unknownRow(what: string): GrowthError {

@@ -1,36 +1,41 @@
 /** Ends an attempt that sent no final message. */
 import { ErrorBehavior } from "@holdfast/protocol";
 
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { AttemptLostRecord } from "../record.ts";
 import { failAttempt } from "../rules/attempt-end.ts";
-import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, noteRejection, SESSION_CLOSED } from "../rules/breaker.ts";
+import {
+  DEPLOYMENT_BUSY,
+  DEPLOYMENT_UNAVAILABLE,
+  recordBreakerRejection,
+  SESSION_CLOSED,
+} from "../rules/breaker.ts";
 import { cancelCallTree } from "../rules/cancel-tree.ts";
-import type { Fold } from "../rules/fold.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 import { carryOverInterruptions } from "../rules/interruptions.ts";
-import { attemptIsOver } from "../rules/refusals.ts";
-import { countUnreached, isUnreached, START_REJECTED } from "../rules/unreached.ts";
+import { rejectStaleAttempt } from "../rules/refusals.ts";
+import { countUndeliveredAttempt, neverReachedHandler, START_REJECTED } from "../rules/unreached.ts";
 
-export function loseAttempt(fold: Fold, record: AttemptLostRecord): Outcome {
-  const known = fold.tables.invocations.get(record.id);
+export function applyAttemptLost(context: ApplyContext, record: AttemptLostRecord): ApplyOutcome {
+  const known = context.tables.invocations.get(record.id);
   if (known === undefined || known.status !== "running" || known.attempt !== record.attempt) {
-    return attemptIsOver(record.id, record.attempt);
+    return rejectStaleAttempt(record.id, record.attempt);
   }
-  const row = fold.tables.invocations.edit(record.id);
+  const row = context.tables.invocations.edit(record.id);
   const isBusy = record.code === DEPLOYMENT_BUSY || record.code === SESSION_CLOSED;
   const code = isBusy ? DEPLOYMENT_UNAVAILABLE : record.code;
-  const isRejected = code === DEPLOYMENT_UNAVAILABLE && fold.tables.hasBehavior("backlog");
-  const isThrottled = isRejected && noteRejection(fold, row, record.message, isBusy);
+  const isRejected = code === DEPLOYMENT_UNAVAILABLE && context.tables.hasBehavior("backlog");
+  const isThrottled = isRejected && recordBreakerRejection(context, row, record.message, isBusy);
   if ((isRejected && record.code !== SESSION_CLOSED) || code === START_REJECTED) {
-    countUnreached(fold, row);
-    carryOverInterruptions(fold, row);
+    countUndeliveredAttempt(context, row);
+    carryOverInterruptions(context, row);
   }
-  if (isUnreached(row) && row.cancelledInAttempt > 0) {
+  if (neverReachedHandler(row) && row.cancelledInAttempt > 0) {
     // The cancellation arrived while the attempt was connecting.
-    cancelCallTree(fold, row.id, "");
+    cancelCallTree(context, row.id, "");
     return { ok: true };
   }
-  failAttempt(fold, row, {
+  failAttempt(context, row, {
     code,
     isThrottled,
     status: 500,

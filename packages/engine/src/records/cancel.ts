@@ -1,22 +1,22 @@
 /** Cancels invocations. */
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import { cancelCallTree } from "../rules/cancel-tree.ts";
-import type { Fold } from "../rules/fold.ts";
-import { isUnreached } from "../rules/unreached.ts";
+import type { ApplyContext } from "../rules/fold.ts";
+import { neverReachedHandler } from "../rules/unreached.ts";
 import type { Tables } from "../tables/tables.ts";
 import { previewKill } from "./kill.ts";
 
 /** Cancels an invocation. If the cancel comes from a handler, `by` is the id of the cancelling invocation. */
-export function cancelInvocation(fold: Fold, id: string, by = ""): Outcome {
-  const outcome = previewCancel(fold.tables, id);
+export function cancelInvocation(context: ApplyContext, id: string, by = ""): ApplyOutcome {
+  const outcome = previewCancel(context.tables, id);
   if (!outcome.ok) return outcome;
-  cancelCallTree(fold, id, by);
+  cancelCallTree(context, id, by);
   return outcome;
 }
 
-export function previewCancel(tables: Tables, id: string): Outcome {
+export function previewCancel(tables: Tables, id: string): ApplyOutcome {
   const outcome = previewKill(tables, id);
   const row = tables.invocations.get(id);
-  const hasBegun = row === undefined || !isUnreached(row);
+  const hasBegun = row === undefined || !neverReachedHandler(row);
   return outcome.ok && hasBegun ? { ok: true, detail: { pending: true } } : outcome;
 }

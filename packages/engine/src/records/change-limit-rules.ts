@@ -5,48 +5,55 @@
  * If all waiting and running invocations fit into the budget, this record updates them. Otherwise it schedules sweeps of the
  * affected queues.
  */
-import { HANDLER_RULE, ruleOptionsOf, serviceOfRule, type RuleLimits } from "@holdfast/protocol";
+import { HANDLER_RULE_PREFIX, toRuleOptions, serviceOfRule, type RuleLimits } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import { LIMIT_RULES_MAX } from "../limits.ts";
 import type { ChangeLimitRulesRecord, LimitRuleChange } from "../record.ts";
 import type { Invocation, LimitRule, LimitRulesRow } from "../rows.ts";
-import type { Fold } from "../rules/fold.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 import { setHandlerBucket } from "../rules/limit-buckets.ts";
-import { bucketsBelow, byAge, idsIn, joinQueue, leaveQueue, placeOf } from "../rules/limit-queues.ts";
-import { watchDebt } from "../rules/limit-rates.ts";
-import { followSharedRules } from "../rules/limit-reports.ts";
-import { handlerBucketOf, hasBucket, topBucketOf } from "../rules/limit-rules.ts";
-import { drainLater, requestSweep } from "../rules/limit-slices.ts";
-import { recount } from "../rules/limit-sweeps.ts";
+import {
+  bucketSubtree,
+  compareByAge,
+  queuedIds,
+  joinQueue,
+  leaveQueue,
+  queuePosition,
+} from "../rules/limit-queues.ts";
+import { scheduleRateTimer } from "../rules/limit-rates.ts";
+import { syncSharedRules } from "../rules/limit-reports.ts";
+import { findHandlerBucket, ruleNeedsBucket, ruleRootBucket } from "../rules/limit-rules.ts";
+import { scheduleBucketDrain, requestBucketSweep } from "../rules/limit-slices.ts";
+import { reassignSlot } from "../rules/limit-sweeps.ts";
 import { dropClaim, startWaiting } from "../rules/limit-turns.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
-import { byCodeUnit } from "../tables/key-order.ts";
+import { compareCodeUnits } from "../tables/key-order.ts";
 import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
 
-export function changeLimitRules(fold: Fold, { changes }: ChangeLimitRulesRecord): Outcome {
-  const { tables } = fold;
+export function changeLimitRules(context: ApplyContext, { changes }: ChangeLimitRulesRecord): ApplyOutcome {
+  const { tables } = context;
   for (const change of changes) {
     const version = tables.limitRules.get(change.pattern)?.version ?? 0;
     if (change.expectedVersion >= 0 && change.expectedVersion !== version)
-      return refuseVersion(change, version);
+      return rejectVersion(change, version);
   }
-  if (countWith(tables.limitRules, changes) > LIMIT_RULES_MAX) return refuseNumber();
-  const isSmall = countAffected(tables, changes) <= fold.budget;
-  if (isSmall) dropClaims(fold);
+  if (countWith(tables.limitRules, changes) > LIMIT_RULES_MAX) return rejectNumber();
+  const isSmall = countAffected(tables, changes) <= context.budget;
+  if (isSmall) dropClaims(context);
   const moved = new Set(changes.filter((change) => movesCalls(tables, change)).map(({ pattern }) => pattern));
   const hadQueueing = tables.limits.hasQueueing;
   const known = tables.editLimitRules();
   known.version += 1;
-  const rules = changes.map((change) => changeRule(known, change, fold.at));
+  const rules = changes.map((change) => changeRule(known, change, context.at));
   tables.refreshLimitRules();
-  const ofHandlers = changes.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE));
+  const ofHandlers = changes.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE_PREFIX));
   if (ofHandlers.length > 0 && (hadQueueing || tables.limits.hasQueueing))
-    tables.partitions.noteRegrouping(fold.at);
-  followSharedRules(fold, new Set(ofHandlers.map(({ pattern }) => serviceOfRule(pattern))));
-  if (isSmall) updateQueues(fold, changes, moved);
-  else updateQueuesInSlices(fold, changes, moved);
+    tables.partitions.recordRegrouping(context.at);
+  syncSharedRules(context, new Set(ofHandlers.map(({ pattern }) => serviceOfRule(pattern))));
+  if (isSmall) updateQueues(context, changes, moved);
+  else updateQueuesInSlices(context, changes, moved);
   return { ok: true, detail: { rules: rules.filter((rule) => rule !== undefined) } };
 }
 
@@ -58,57 +65,61 @@ function countAffected(tables: Tables, changes: readonly LimitRuleChange[]): num
 }
 
 /** `moved` holds the patterns whose change can assign calls to a different bucket. */
-function updateQueues(fold: Fold, changes: readonly LimitRuleChange[], moved: ReadonlySet<string>): void {
-  const { tables } = fold;
-  for (const { running = [] } of changes) for (const id of running) recount(tables, id);
-  if (moved.size > 0) requeue(fold, new Set([...moved].map(serviceOfRule)));
-  for (const bucket of queuedBuckets(tables)) watchDebt(fold, bucket);
-  const services = [...(tables.buckets.get(HANDLERS_BUCKET)?.turns ?? [])];
-  startWaiting(fold, [...services.map((service) => `${HANDLERS_BUCKET}/${service}`), ROOT_BUCKET]);
-}
-
-function updateQueuesInSlices(
-  fold: Fold,
+function updateQueues(
+  context: ApplyContext,
   changes: readonly LimitRuleChange[],
   moved: ReadonlySet<string>,
 ): void {
-  const { tables } = fold;
-  const moving = new Set([...moved].map(topBucketOf));
+  const { tables } = context;
+  for (const { running = [] } of changes) for (const id of running) reassignSlot(tables, id);
+  if (moved.size > 0) requeue(context, new Set([...moved].map(serviceOfRule)));
+  for (const bucket of queuedBuckets(tables)) scheduleRateTimer(context, bucket);
+  const services = [...(tables.buckets.get(HANDLERS_BUCKET)?.turns ?? [])];
+  startWaiting(context, [...services.map((service) => `${HANDLERS_BUCKET}/${service}`), ROOT_BUCKET]);
+}
+
+function updateQueuesInSlices(
+  context: ApplyContext,
+  changes: readonly LimitRuleChange[],
+  moved: ReadonlySet<string>,
+): void {
+  const { tables } = context;
+  const moving = new Set([...moved].map(ruleRootBucket));
   for (const { pattern, running = [] } of changes) {
-    const top = topBucketOf(pattern);
+    const top = ruleRootBucket(pattern);
     if (running.length === 0 || !moving.has(top)) continue;
-    drainLater(fold, top);
+    scheduleBucketDrain(context, top);
     tables.buckets.edit(top).uncounted = [...running];
   }
   // Calls to which no handler rule applied are in the queues of their scopes.
-  if ([...moved].some((pattern) => hasBucket(tables.limitRules.get(pattern)))) moving.add(ROOT_BUCKET);
-  const tops = new Set([...changes.map(({ pattern }) => topBucketOf(pattern)), ...moving]);
-  for (const top of tops) requestSweep(fold, top, moving.has(top));
+  if ([...moved].some((pattern) => ruleNeedsBucket(tables.limitRules.get(pattern)))) moving.add(ROOT_BUCKET);
+  const tops = new Set([...changes.map(({ pattern }) => ruleRootBucket(pattern)), ...moving]);
+  for (const top of tops) requestBucketSweep(context, top, moving.has(top));
   // Leave the root to its sweep. While a bucket is draining, new calls queue, and the root contains every scope.
   tops.delete(ROOT_BUCKET);
-  startWaiting(fold, [...tops]);
+  startWaiting(context, [...tops]);
 }
 
 function queuedBuckets(tables: Tables): string[] {
-  return [...bucketsBelow(tables, ROOT_BUCKET), ...bucketsBelow(tables, HANDLERS_BUCKET)];
+  return [...bucketSubtree(tables, ROOT_BUCKET), ...bucketSubtree(tables, HANDLERS_BUCKET)];
 }
 
 /**
  * Drops all claims, because they were made under the old rules. Afterward no bucket is parked and no waiting invocation
  * holds a slot.
  */
-function dropClaims(fold: Fold): void {
-  const { tables } = fold;
+function dropClaims(context: ApplyContext): void {
+  const { tables } = context;
   if (tables.buckets.get(HANDLERS_BUCKET) === undefined) return;
-  const rows = idsIn(tables, queuedBuckets(tables), "claims").map((id) => tables.invocations.edit(id));
-  for (const row of rows.sort(byAge)) dropClaim(fold, row);
+  const rows = queuedIds(tables, queuedBuckets(tables), "claims").map((id) => tables.invocations.edit(id));
+  for (const row of rows.sort(compareByAge)) dropClaim(context, row);
 }
 
-/** Returns true if calls may belong to a different bucket after the change. See `handlerBucketOf`. */
+/** Returns true if calls may belong to a different bucket after the change. See `findHandlerBucket`. */
 function movesCalls(tables: Tables, { pattern, rule }: LimitRuleChange): boolean {
-  if (!pattern.startsWith(HANDLER_RULE)) return false;
+  if (!pattern.startsWith(HANDLER_RULE_PREFIX)) return false;
   const before = tables.limitRules.get(pattern);
-  if (hasBucket(before) !== hasBucket(rule)) return true;
+  if (ruleNeedsBucket(before) !== ruleNeedsBucket(rule)) return true;
   // Pausing one handler moves its calls out of the buckets of per-key rules.
   return !pattern.endsWith("/*") && (before?.concurrency === 0) !== (rule?.concurrency === 0);
 }
@@ -117,19 +128,19 @@ function movesCalls(tables: Tables, { pattern, rule }: LimitRuleChange): boolean
  * Moves the ready invocations of these services to their new queues. This reads every invocation in the queues of these
  * services and in all scope queues.
  */
-function requeue(fold: Fold, services: ReadonlySet<string>): void {
-  const { tables } = fold;
+function requeue(context: ApplyContext, services: ReadonlySet<string>): void {
+  const { tables } = context;
   const tops = [ROOT_BUCKET, ...[...services].map((service) => `${HANDLERS_BUCKET}/${service}`)];
-  const buckets = tops.flatMap((top) => [...bucketsBelow(tables, top)]);
-  const moved = idsIn(tables, buckets, "places")
+  const buckets = tops.flatMap((top) => [...bucketSubtree(tables, top)]);
+  const moved = queuedIds(tables, buckets, "places")
     .map((id) => must(tables.invocations.get(id), `the ready invocation ${id}`))
-    .filter(({ target, extras }) => handlerBucketOf(tables, target) !== extras?.handlerBucket);
+    .filter(({ target, extras }) => findHandlerBucket(tables, target) !== extras?.handlerBucket);
   for (const { id } of moved.sort(byArrival)) {
     const row = tables.invocations.edit(id);
     leaveQueue(tables, row, false);
-    setHandlerBucket(row, handlerBucketOf(tables, row.target));
+    setHandlerBucket(row, findHandlerBucket(tables, row.target));
     if (row.extras?.handlerBucket !== undefined || row.target.scope !== undefined) joinQueue(tables, row);
-    else startAttempt(fold, row);
+    else startAttempt(context, row);
   }
 }
 
@@ -137,8 +148,12 @@ function requeue(fold: Fold, services: ReadonlySet<string>): void {
 function byArrival(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
   const earlier = Math.max(a.createdAt, a.scheduledAt) - Math.max(b.createdAt, b.scheduledAt);
   if (earlier !== 0) return earlier;
-  const [one, other] = [placeOf(a), placeOf(b)];
-  return byCodeUnit(one.bucket, other.bucket) || byCodeUnit(one.line, other.line) || one.seq - other.seq;
+  const [one, other] = [queuePosition(a), queuePosition(b)];
+  return (
+    compareCodeUnits(one.bucket, other.bucket) ||
+    compareCodeUnits(one.line, other.line) ||
+    one.seq - other.seq
+  );
 }
 
 /**
@@ -161,13 +176,13 @@ function changeRule(
     known.rules.delete(pattern);
     return before;
   }
-  const after = changed(known, { pattern, ...rule }, at);
+  const after = updatedRule(known, { pattern, ...rule }, at);
   known.rules.set(pattern, after);
   return after;
 }
 
 /** Builds the updated rule. A rule keeps its version if its limits are unchanged, even if the description has changed. */
-function changed(
+function updatedRule(
   { rules, version }: LimitRulesRow,
   rule: Omit<LimitRule, "version" | "modifiedAt">,
   modifiedAt: number,
@@ -183,10 +198,10 @@ function changed(
 }
 
 function limitsText(rule: RuleLimits & Pick<LimitRule, "afterPause">): string {
-  return JSON.stringify([ruleOptionsOf(rule), rule.afterPause]);
+  return JSON.stringify([toRuleOptions(rule), rule.afterPause]);
 }
 
-function refuseNumber(): Outcome {
+function rejectNumber(): ApplyOutcome {
   return {
     ok: false,
     code: "limit-rule-invalid",
@@ -194,7 +209,7 @@ function refuseNumber(): Outcome {
   };
 }
 
-function refuseVersion({ pattern, expectedVersion }: LimitRuleChange, version: number): Outcome {
+function rejectVersion({ pattern, expectedVersion }: LimitRuleChange, version: number): ApplyOutcome {
   const found = version === 0 ? "the rule does not exist" : `the current version is ${version}`;
   const expected = expectedVersion === 0 ? "no existing rule" : `version ${expectedVersion}`;
   return {

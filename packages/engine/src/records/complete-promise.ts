@@ -2,24 +2,27 @@
  * Settles durable promises from outside the workflow: for callers and operators over HTTP, and for programs that embed the
  * server.
  */
-import type { CertainSchema } from "@holdfast/protocol";
+import type { ServerSchema } from "@holdfast/protocol";
 
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { CompletePromiseRecord } from "../record.ts";
-import type { Fold, Refusal } from "../rules/fold.ts";
+import type { ApplyContext, Rejection } from "../rules/fold.ts";
 import { NEXT_RUN_PROMISE } from "../rules/next-run.ts";
-import { runOf, settlePromise, type PromiseName } from "../rules/promises.ts";
-import { forgetReleasedRun } from "../rules/submit.ts";
+import { latestWorkflowRun, settlePromise, type PromiseName } from "../rules/promises.ts";
+import { removeReleasedRun } from "../rules/submit.ts";
 import type { ObjectName, Tables } from "../tables/tables.ts";
 
-export function completePromiseFromOutside(fold: Fold, record: CompletePromiseRecord): Outcome {
+export function completePromiseFromOutside(
+  context: ApplyContext,
+  record: CompletePromiseRecord,
+): ApplyOutcome {
   const { service, key } = record;
-  const refusal = fold.tables.hasBehavior("earlyPromises")
-    ? refuseUnknown(fold.tables, record)
-    : refuseBeforeRun(fold.tables, record);
-  if (refusal !== undefined) return { ok: false, ...refusal };
-  forgetReleasedRun(fold, record);
-  const settled = settlePromise(fold, record, record.result);
+  const rejection = context.tables.hasBehavior("earlyPromises")
+    ? rejectUnknown(context.tables, record)
+    : rejectBeforeRun(context.tables, record);
+  if (rejection !== undefined) return { ok: false, ...rejection };
+  removeReleasedRun(context, record);
+  const settled = settlePromise(context, record, record.result);
   switch (settled.kind) {
     case "settled":
       return { ok: true, detail: { existed: false, result: record.result } };
@@ -34,9 +37,9 @@ export function completePromiseFromOutside(fold: Fold, record: CompletePromiseRe
   }
 }
 
-function refuseBeforeRun(tables: Tables, promise: PromiseName): Refusal | undefined {
+function rejectBeforeRun(tables: Tables, promise: PromiseName): Rejection | undefined {
   const { service, key, name } = promise;
-  if (runOf(tables, promise) !== undefined) return undefined;
+  if (latestWorkflowRun(tables, promise) !== undefined) return undefined;
   return {
     code: "promise-not-found",
     message: `The workflow ${service}/${key} does not exist, so it has no promise "${name}"`,
@@ -44,12 +47,12 @@ function refuseBeforeRun(tables: Tables, promise: PromiseName): Refusal | undefi
 }
 
 /** Rejects promises that the workflow does not declare, because no handler could read them. */
-function refuseUnknown(tables: Tables, promise: PromiseName): Refusal | undefined {
+function rejectUnknown(tables: Tables, promise: PromiseName): Rejection | undefined {
   const { service, name } = promise;
   const known = tables.service(service);
   if (known === undefined) {
     // A running workflow can outlive the deployment of its service, and still wait for the promise.
-    if (runOf(tables, promise) !== undefined) return undefined;
+    if (latestWorkflowRun(tables, promise) !== undefined) return undefined;
     return { code: "service-not-found", message: `Service "${service}" is not registered` };
   }
   if (known.manifest.kind !== "workflow")
@@ -65,21 +68,21 @@ function refuseUnknown(tables: Tables, promise: PromiseName): Refusal | undefine
 }
 
 /**
- * Returns the promise names that a workflow accepts, each with the `CertainSchema` that identifies definitely invalid
+ * Returns the promise names that a workflow accepts, each with the `ServerSchema` that identifies definitely invalid
  * values. Returns undefined if the workflow accepts all names. The result covers both the newest revision and the deployment
  * that the run is pinned to, because the run may wait for a promise that the newest revision no longer declares.
  */
 export function declaredPromises(
   tables: Tables,
   workflow: ObjectName,
-): ReadonlyMap<string, CertainSchema | undefined> | undefined {
+): ReadonlyMap<string, ServerSchema | undefined> | undefined {
   const { service } = workflow;
-  const deployment = tables.deployments.get(runOf(tables, workflow)?.deployment ?? "");
+  const deployment = tables.deployments.get(latestWorkflowRun(tables, workflow)?.deployment ?? "");
   const manifests = [
     tables.service(service)?.manifest,
     deployment?.manifest.services.find(({ name }) => name === service),
   ];
-  const declared = new Map<string, CertainSchema | undefined>();
+  const declared = new Map<string, ServerSchema | undefined>();
   for (const manifest of manifests) {
     if (manifest === undefined) continue;
     const run = manifest.handlers.find(({ kind }) => kind === "run");

@@ -1,14 +1,14 @@
 /** Sets options of a service that override those of its deployment. */
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { ConfigureServiceRecord } from "../record.ts";
-import type { Fold } from "../rules/fold.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 
 /**
  * Sets the overrides on the service's newest revision. They are not carried over to a newer revision, and they are dropped
  * if the deployment is replaced. Running attempts keep the options that they started with.
  */
-export function configureService(fold: Fold, record: ConfigureServiceRecord): Outcome {
-  const { tables } = fold;
+export function configureService(context: ApplyContext, record: ConfigureServiceRecord): ApplyOutcome {
+  const { tables } = context;
   const { service: name, options } = record;
   const service = tables.service(name);
   if (service === undefined)

@@ -1,32 +1,34 @@
 /** Deletes events on an operator's request, and the markers of expired events. */
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { DeleteEventsRecord, ForgetEventsRecord } from "../record.ts";
 import { removeFromBatch } from "../rules/event-starts.ts";
 import { deleteEvent } from "../rules/event-topics.ts";
-import type { Fold } from "../rules/fold.ts";
-import { sendMessage } from "../rules/partition-outbox.ts";
-import { refuseBusyPartitions } from "../rules/shared-events.ts";
-import { EXPIRED_EVENTS } from "../tables/event-tables.ts";
+import type { ApplyContext } from "../rules/fold.ts";
+import { sendToPartition } from "../rules/partition-outbox.ts";
+import { rejectBusyPartitions } from "../rules/shared-events.ts";
+import { EXPIRED_EVENT_PREFIX } from "../tables/event-tables.ts";
 
 /** The coordinator sends the deletion after the events, so every partition applies it. */
-export function deleteEvents(fold: Fold, record: DeleteEventsRecord): Outcome {
-  const { tables } = fold;
-  const busy = tables.partitions.placement && refuseBusyPartitions(tables);
+export function deleteEvents(context: ApplyContext, record: DeleteEventsRecord): ApplyOutcome {
+  const { tables } = context;
+  const busy = tables.partitions.placement && rejectBusyPartitions(tables);
   if (busy !== undefined) return { ok: false, ...busy };
   const events = record.events.filter((event) => deleteEvent(tables, event));
   if (events.length > 0)
-    for (const to of tables.partitions.others) sendMessage(fold, to, { kind: "delete-events", events });
+    for (const to of tables.partitions.others)
+      sendToPartition(context, to, { kind: "delete-events", events });
   let removed = events.length;
   for (const [batch, pointers] of Map.groupBy(record.batched, ([row]) => row)) {
     const positions = new Set(pointers.map(([, position]) => position));
-    removed += removeFromBatch(fold, batch, ({ position }) => positions.has(position));
+    removed += removeFromBatch(context, batch, ({ position }) => positions.has(position));
   }
   return { ok: true, detail: { removed, unchanged: removed === 0 } };
 }
 
-export function forgetEvents({ tables }: Fold, { events }: ForgetEventsRecord): Outcome {
+export function removeExpiryMarkers({ tables }: ApplyContext, { events }: ForgetEventsRecord): ApplyOutcome {
   const { expired } = tables.events;
   for (const [topic, position] of events)
-    if (expired.get(EXPIRED_EVENTS + topic)?.position === position) expired.delete(EXPIRED_EVENTS + topic);
+    if (expired.get(EXPIRED_EVENT_PREFIX + topic)?.position === position)
+      expired.delete(EXPIRED_EVENT_PREFIX + topic);
   return { ok: true };
 }

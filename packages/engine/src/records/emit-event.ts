@@ -2,40 +2,40 @@
  * Accepts an event. One record stores the event and fixes its recipients: the subscribed handlers, and the invocations that
  * are waiting. Delivery may continue in slices, and nothing that happens later can reject it.
  */
-import { eventProblem, flowOf, flowProblem, hasRenamedSubscriber } from "@holdfast/protocol";
+import { eventProblem, pickFlowControl, flowControlProblem, hasRenamedSubscriber } from "@holdfast/protocol";
 
-import type { Outcome } from "../effect.ts";
-import type { EventStatus, NewEvent, Recipient, Start } from "../event-rows.ts";
+import type { ApplyOutcome } from "../effect.ts";
+import type { EventStatus, NewEvent, EventRecipient, SubscriberStart } from "../event-rows.ts";
 import { PENDING_EVENTS_MAX } from "../limits.ts";
 import { COORDINATOR } from "../placement.ts";
 import type { EmitEventRecord } from "../record.ts";
 import { startCancelSweep } from "../rules/cancel-on.ts";
-import { cancelBatchedEvents, queueStarts } from "../rules/event-starts.ts";
+import { cancelBatchedEvents, queueSubscriberStarts } from "../rules/event-starts.ts";
 import { storeEvent } from "../rules/event-topics.ts";
-import { wakeWaiters } from "../rules/event-waits.ts";
-import type { Fold, Refusal } from "../rules/fold.ts";
-import { countMissed, recipientName } from "../rules/lost-subscriptions.ts";
-import { runOf } from "../rules/promises.ts";
-import { broadcastEvent, refuseBusyPartitions } from "../rules/shared-events.ts";
-import { isRefusal, refuseFullInbox, resolveTarget } from "../rules/submit.ts";
+import { wakeEventWaiters } from "../rules/event-waits.ts";
+import type { ApplyContext, Rejection } from "../rules/fold.ts";
+import { countMissedEvent, recipientName } from "../rules/lost-subscriptions.ts";
+import { latestWorkflowRun } from "../rules/promises.ts";
+import { broadcastEvent, rejectBusyPartitions } from "../rules/shared-events.ts";
+import { isRejection, rejectFullInbox, resolveTarget } from "../rules/submit.ts";
 import { eventIdKey, topicKey } from "../tables/event-tables.ts";
 
-type Plan = { readonly isDuplicate: boolean; readonly starts: readonly Start[] };
+type Plan = { readonly isDuplicate: boolean; readonly starts: readonly SubscriberStart[] };
 
-export function emitEvent(fold: Fold, { event, recipients }: EmitEventRecord): Outcome {
+export function emitEvent(context: ApplyContext, { event, recipients }: EmitEventRecord): ApplyOutcome {
   // The server forwards such requests, so this is a safeguard.
-  if (!fold.tables.partitions.isCoordinator)
+  if (!context.tables.partitions.isCoordinator)
     return { ok: false, code: "internal-error", message: `Only partition ${COORDINATOR} accepts events` };
-  const plan = planEvent(fold, event, recipients);
+  const plan = planEvent(context, event, recipients);
   if ("code" in plan) return { ok: false, ...plan };
   if (plan.isDuplicate) return { ok: true, detail: { id: event.id ?? "", existed: true } };
-  const id = acceptEvent(fold, event, plan.starts);
+  const id = acceptEvent(context, event, plan.starts);
   const started = plan.starts.map(({ id: planned, target, batch }) => ({
     service: target.service,
     handler: target.handler,
     id:
       batch === undefined
-        ? ((target.kind === "run" ? runOf(fold.tables, target)?.id : undefined) ?? planned)
+        ? ((target.kind === "run" ? latestWorkflowRun(context.tables, target)?.id : undefined) ?? planned)
         : "",
   }));
   return { ok: true, detail: { id, existed: false, started } };
@@ -43,13 +43,13 @@ export function emitEvent(fold: Fold, { event, recipients }: EmitEventRecord): O
 
 /** Validates an event and resolves its subscribers. Changes nothing. `sender` is the id of the sending invocation, if any. */
 export function planEvent(
-  fold: Fold,
+  context: ApplyContext,
   event: NewEvent,
-  recipients: readonly Recipient[],
+  recipients: readonly EventRecipient[],
   sender?: string,
-): Plan | Refusal {
-  const { ids, log } = fold.tables.events;
-  const problem = eventProblem(event, event.value.length) ?? flowProblem(flowOf(event));
+): Plan | Rejection {
+  const { ids, log } = context.tables.events;
+  const problem = eventProblem(event, event.value.length) ?? flowControlProblem(pickFlowControl(event));
   if (problem !== undefined) return { code: "event-invalid", message: problem };
   if (event.id !== undefined && ids.get(eventIdKey(event, event.id)) !== undefined)
     return { isDuplicate: true, starts: [] };
@@ -58,32 +58,32 @@ export function planEvent(
       code: "overloaded",
       message: `${PENDING_EVENTS_MAX} events are waiting to start their handlers`,
     };
-  const busy = fold.tables.partitions.placement && refuseBusyPartitions(fold.tables);
+  const busy = context.tables.partitions.placement && rejectBusyPartitions(context.tables);
   if (busy !== undefined) return busy;
   const source = { kind: sender === undefined ? "event" : "invocation", id: sender ?? "" } as const;
-  const starts: Start[] = [];
+  const starts: SubscriberStart[] = [];
   for (const { service, handler, id } of recipients) {
     // A deployment may have been registered since the proposer listed the recipients.
-    const manifest = fold.tables.service(service)?.handlers.get(handler);
+    const manifest = context.tables.service(service)?.handlers.get(handler);
     if (manifest === undefined) continue;
-    if (manifest.on?.includes(event.name) !== true && !wasRenamed(fold, { service, handler }, event.name))
+    if (manifest.on?.includes(event.name) !== true && !wasRenamed(context, { service, handler }, event.name))
       continue;
     const isKeyed = manifest.kind !== "plain";
     if (isKeyed && event.key === "") {
       const message = `The event "${event.name}" needs a key, because ${service}/${handler} subscribes to it`;
       return { code: "event-invalid", message };
     }
-    const target = resolveTarget(fold, service, handler, isKeyed ? event.key : "", flowOf(event));
-    if (isRefusal(target)) return target;
-    const refusal = refuseFullInbox(fold, { target, source });
-    if (refusal !== undefined) return refusal;
+    const target = resolveTarget(context, service, handler, isKeyed ? event.key : "", pickFlowControl(event));
+    if (isRejection(target)) return target;
+    const rejection = rejectFullInbox(context, { target, source });
+    if (rejection !== undefined) return rejection;
     starts.push(manifest.batch === undefined ? { id, target } : { id, target, batch: manifest.batch });
   }
   return { isDuplicate: false, starts };
 }
 
 /** The former name of a subscriber runs the same code, so it takes an event whose recipients were listed before the rename. */
-function wasRenamed({ tables }: Fold, recipient: Omit<Recipient, "id">, event: string): boolean {
+function wasRenamed({ tables }: ApplyContext, recipient: Omit<EventRecipient, "id">, event: string): boolean {
   return hasRenamedSubscriber(
     Array.from(tables.services.values(), ({ manifest }) => manifest),
     recipient,
@@ -92,19 +92,34 @@ function wasRenamed({ tables }: Fold, recipient: Omit<Recipient, "id">, event: s
 }
 
 /** Stores an event that `planEvent` has accepted, and begins to deliver it. Returns the event's ID. */
-export function acceptEvent(fold: Fold, event: NewEvent, starts: readonly Start[]): string {
-  const stored = storeEvent(fold, event, undefined, statusOf(fold, event, starts));
-  if (fold.tables.partitions.placement !== undefined) broadcastEvent(fold, event, stored.position);
-  fold.watcher?.eventAccepted?.(event);
-  cancelBatchedEvents(fold, event);
-  startCancelSweep(fold, event);
-  queueStarts(fold, { ...stored, name: event.name, key: event.key, starts: starts.toReversed() });
-  wakeWaiters(fold, topicKey(event));
+export function acceptEvent(
+  context: ApplyContext,
+  event: NewEvent,
+  starts: readonly SubscriberStart[],
+): string {
+  const stored = storeEvent(context, event, undefined, eventStatus(context, event, starts));
+  if (context.tables.partitions.placement !== undefined) broadcastEvent(context, event, stored.position);
+  context.watcher?.eventAccepted?.(event);
+  cancelBatchedEvents(context, event);
+  startCancelSweep(context, event);
+  queueSubscriberStarts(context, {
+    ...stored,
+    name: event.name,
+    key: event.key,
+    starts: starts.toReversed(),
+  });
+  wakeEventWaiters(context, topicKey(event));
   return stored.id;
 }
 
-function statusOf(fold: Fold, { name }: NewEvent, starts: readonly Start[]): EventStatus {
-  if (!fold.tables.hasBehavior("missedEventTracking")) return {};
+function eventStatus(
+  context: ApplyContext,
+  { name }: NewEvent,
+  starts: readonly SubscriberStart[],
+): EventStatus {
+  if (!context.tables.hasBehavior("missedEventTracking")) return {};
   const recipients = starts.map(({ target }) => recipientName(target));
-  return starts.length === 0 && countMissed(fold, name) ? { recipients, isMissed: true } : { recipients };
+  return starts.length === 0 && countMissedEvent(context, name)
+    ? { recipients, isMissed: true }
+    : { recipients };
 }

@@ -3,34 +3,39 @@ import type { EmitMessage, EventMessage } from "../event-rows.ts";
 import { advanceCancelClock } from "../rules/cancel-clock.ts";
 import { startCancelSweep } from "../rules/cancel-on.ts";
 import { deleteEvent, storeEvent } from "../rules/event-topics.ts";
-import { wakeWaiters } from "../rules/event-waits.ts";
-import type { Fold } from "../rules/fold.ts";
+import { wakeEventWaiters } from "../rules/event-waits.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 import { reportEventPressure } from "../rules/shared-events.ts";
 import { eventIdKey, topicKey } from "../tables/event-tables.ts";
 import { acceptEvent } from "./emit-event.ts";
 
 /** `reservedIds` is a JSON array with the ID that replaces that of each start, or null. */
-export function applyEventMessage(fold: Fold, message: EventMessage, reservedIds?: string): void {
-  const { events } = fold.tables;
+export function applyEventMessage(context: ApplyContext, message: EventMessage, reservedIds?: string): void {
+  const { events } = context.tables;
   if (message.kind === "event-pressure") events.editLog().isBusy = message.isBusy;
-  else if (message.kind === "cancel-clock") advanceCancelClock(fold.tables, message.clock);
-  else if (message.kind === "emit") acceptRemote(fold, message, reservedIds);
+  else if (message.kind === "cancel-clock") advanceCancelClock(context.tables, message.clock);
+  else if (message.kind === "emit") acceptRemote(context, message, reservedIds);
   else if (message.kind === "delete-events")
-    for (const event of message.events) deleteEvent(fold.tables, event);
+    for (const event of message.events) deleteEvent(context.tables, event);
   else {
     const { event, bytes: value, position } = message;
     // The retention of an earlier event with this ID can end later here than in the coordinator.
     if (event.id !== undefined) events.ids.delete(eventIdKey(event, event.id));
-    storeEvent(fold, { ...event, value }, position);
-    startCancelSweep(fold, event);
-    wakeWaiters(fold, topicKey(event));
+    storeEvent(context, { ...event, value }, position);
+    startCancelSweep(context, event);
+    wakeEventWaiters(context, topicKey(event));
   }
 }
 
-function acceptRemote(fold: Fold, { event, bytes: value, starts }: EmitMessage, reservedIds = "[]"): void {
-  if (event.id !== undefined && fold.tables.events.ids.get(eventIdKey(event, event.id)) !== undefined) return;
+function acceptRemote(
+  context: ApplyContext,
+  { event, bytes: value, starts }: EmitMessage,
+  reservedIds = "[]",
+): void {
+  if (event.id !== undefined && context.tables.events.ids.get(eventIdKey(event, event.id)) !== undefined)
+    return;
   const ids = JSON.parse(reservedIds) as ReadonlyArray<string | null>;
   const resolved = starts.map((start, index) => ({ ...start, id: ids[index] ?? start.id }));
-  acceptEvent(fold, { ...event, value }, resolved);
-  reportEventPressure(fold);
+  acceptEvent(context, { ...event, value }, resolved);
+  reportEventPressure(context);
 }

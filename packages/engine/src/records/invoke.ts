@@ -1,40 +1,40 @@
 /** Applies calls and sends that arrive through the ingress. */
 import { decodeMessage, MessageType, type InputCommand } from "@holdfast/protocol";
 
-import type { Outcome } from "../effect.ts";
-import { isHashOf } from "../json-hash.ts";
+import type { ApplyOutcome } from "../effect.ts";
+import { matchesJsonHash } from "../json-hash.ts";
 import type { InvokeRecord } from "../record.ts";
-import type { Target } from "../rows.ts";
-import { refuseMisplaced, refuseSplitGroup } from "../rules/call-placement.ts";
-import type { Fold } from "../rules/fold.ts";
+import type { HandlerTarget } from "../rows.ts";
+import { rejectWrongPartition, rejectSplitGroup } from "../rules/call-placement.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 import { cachedDigest } from "../rules/input-digest.ts";
-import { refuseFullOutbox } from "../rules/partition-outbox.ts";
+import { rejectFullOutbox } from "../rules/partition-outbox.ts";
 import { forwardSubmission } from "../rules/remote-starts.ts";
-import { isStrict } from "../rules/restate.ts";
-import { isRefusal, resolveTarget, submit } from "../rules/submit.ts";
+import { hasStrictIdempotency } from "../rules/restate.ts";
+import { isRejection, resolveTarget, submitInvocation } from "../rules/submit.ts";
 
-export function invoke(fold: Fold, record: InvokeRecord): Outcome {
+export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyOutcome {
   // Resolve the target again, because a deployment may have been registered since the proposer resolved it.
   const { service, handler, key } = record.target;
-  const target = resolveTarget(fold, service, handler, key, record.target);
-  if (isRefusal(target)) return { ok: false, ...target };
-  if ((target.kind === "run") !== (record.target.kind === "run")) return refuseChangedKind(target);
+  const target = resolveTarget(context, service, handler, key, record.target);
+  if (isRejection(target)) return { ok: false, ...target };
+  if ((target.kind === "run") !== (record.target.kind === "run")) return rejectChangedKind(target);
   const call = { ...record, target };
   const replyTo = record.extras?.replyTo;
   const misplaced =
-    (replyTo === undefined ? refuseMisplaced(fold.tables, record.id) : undefined) ??
-    refuseSplitGroup(fold.tables, call);
+    (replyTo === undefined ? rejectWrongPartition(context.tables, record.id) : undefined) ??
+    rejectSplitGroup(context.tables, call);
   if (misplaced !== undefined) return { ok: false, ...misplaced };
-  if (replyTo !== undefined) return forward(fold, call, replyTo);
-  const submitted = submit(fold, call);
+  if (replyTo !== undefined) return forward(context, call, replyTo);
+  const submitted = submitInvocation(context, call);
   if (submitted.kind === "refused") return { ok: false, ...submitted.refusal };
   const { row } = submitted;
   if (submitted.kind === "created") return { ok: true, detail: { id: row.id, existed: false } };
   const isOther =
     row.inputHash !== record.inputHash &&
     record.idempotencyKey !== undefined &&
-    isStrict(fold, target) &&
-    !isHashOf(
+    hasStrictIdempotency(context, target) &&
+    !matchesJsonHash(
       row.inputHash,
       (decodeMessage(MessageType.Input, record.input) as InputCommand).value,
       cachedDigest(record.input)?.acceptedHashes,
@@ -51,13 +51,13 @@ export function invoke(fold: Fold, record: InvokeRecord): Outcome {
 }
 
 /** Sends the call to its partition. The record's documents are therefore stored exactly if the message is sent. */
-function forward(fold: Fold, record: InvokeRecord, replyTo: string): Outcome {
-  const to = fold.tables.partitions.remoteOwnerOf(record.id);
+function forward(context: ApplyContext, record: InvokeRecord, replyTo: string): ApplyOutcome {
+  const to = context.tables.partitions.remoteOwnerOf(record.id);
   if (to === undefined) return { ok: false, code: "internal-error", message: `${record.id} is a local ID` };
-  const refusal = refuseFullOutbox(fold.tables, to);
-  if (refusal !== undefined) return { ok: false, ...refusal };
+  const rejection = rejectFullOutbox(context.tables, to);
+  if (rejection !== undefined) return { ok: false, ...rejection };
   const { queueing, replyIf } = record.extras ?? {};
-  forwardSubmission(fold, { ...record, extras: queueing && { queueing }, replyTo, replyIf });
+  forwardSubmission(context, { ...record, extras: queueing && { queueing }, replyTo, replyIf });
   return { ok: true, detail: { id: record.id, pending: true } };
 }
 
@@ -65,7 +65,7 @@ function forward(fold: Fold, record: InvokeRecord, replyTo: string): Outcome {
  * Rejects a call whose handler has changed to or from a workflow run. The id in the record is no longer valid, because
  * workflow runs do not derive their ids from an idempotency key.
  */
-function refuseChangedKind({ service, handler, kind }: Target): Outcome {
+function rejectChangedKind({ service, handler, kind }: HandlerTarget): ApplyOutcome {
   return {
     ok: false,
     code: "handler-not-found",

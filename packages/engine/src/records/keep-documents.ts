@@ -2,7 +2,7 @@
 import type { DocumentChange } from "../record.ts";
 import { documentKey, type Tables } from "../tables/tables.ts";
 
-export function keepDocuments({ documents }: Tables, changes: readonly DocumentChange[]): void {
+export function storeDocuments({ documents }: Tables, changes: readonly DocumentChange[]): void {
   for (const { key, text } of changes) {
     const rowKey = documentKey(key);
     const isKnown = documents.get(rowKey) !== undefined;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import { describeValue } from "../testing/describe.ts";
 import { bytesOf, object, service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
@@ -14,7 +14,7 @@ function world(settings = {}): World {
 
 type Entries = ReadonlyArray<readonly [string, string]>;
 
-function patch(w: World, entries: Entries, expectedVersion = -1, service = "cart"): Outcome {
+function patch(w: World, entries: Entries, expectedVersion = -1, service = "cart"): ApplyOutcome {
   const bytes = entries.map(([name, value]) => [name, bytesOf(value)] as const);
   return w.apply({ kind: "patch-state", service, key: "ada", expectedVersion, entries: bytes }).outcome;
 }

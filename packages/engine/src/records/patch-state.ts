@@ -1,22 +1,23 @@
 /** Replaces the state of an object or workflow, for operators. */
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { PatchStateRecord } from "../record.ts";
 import type { ObjectRow } from "../rows.ts";
-import type { Fold } from "../rules/fold.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 import { clearLists } from "../rules/lists.ts";
 import { editObject } from "../rules/locks.ts";
-import { objectKeyOf } from "../tables/tables.ts";
+import { toObjectKey } from "../tables/tables.ts";
 
 /**
  * Replaces the state. The request is rejected while an attempt that can write the state is running. That attempt works with
  * the state from its start, so it could overwrite the operator's change without having seen it.
  */
-export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
+export function patchState(context: ApplyContext, record: PatchStateRecord): ApplyOutcome {
   const { service, key } = record;
-  const kind = fold.tables.service(service)?.manifest.kind;
-  const object = fold.tables.objects.get(objectKeyOf(record));
+  const kind = context.tables.service(service)?.manifest.kind;
+  const object = context.tables.objects.get(toObjectKey(record));
   // State outlives its service, and must remain erasable.
-  const hasState = fold.tables.hasBehavior("patchStateOfRemovedService") && (object?.stateVersion ?? 0) > 0;
+  const hasState =
+    context.tables.hasBehavior("patchStateOfRemovedService") && (object?.stateVersion ?? 0) > 0;
   if (kind === undefined && !hasState)
     return { ok: false, code: "service-not-found", message: `Service "${service}" is not registered` };
   if (kind === "service" && !hasState) {
@@ -26,7 +27,7 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
       message: `"${service}" is a plain service and has no state`,
     };
   }
-  const writer = runningWriter(fold, object);
+  const writer = runningWriter(context, object);
   if (writer !== undefined) {
     return {
       ok: false,
@@ -42,7 +43,7 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
       message: `State of ${service}/${key} has version ${version}, not ${record.expectedVersion}`,
     };
   }
-  const { stateValueBytesMax, stateBytesMax } = fold.tables.settings;
+  const { stateValueBytesMax, stateBytesMax } = context.tables.settings;
   // If a name occurs twice, the last value wins.
   const state = record.prebuilt ?? new Map(record.entries);
   let total = 0;
@@ -63,9 +64,9 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
       message: `The state has ${total} bytes; the limit stateBytesMax is ${stateBytesMax}`,
     };
   }
-  const changed = editObject(fold.tables, record);
-  if (record.clearsLists === true) clearLists(fold, changed);
-  for (const name of record.removedLists ?? []) clearLists(fold, changed, name);
+  const changed = editObject(context.tables, record);
+  if (record.clearsLists === true) clearLists(context, changed);
+  for (const name of record.removedLists ?? []) clearLists(context, changed, name);
   changed.state = state;
   changed.stateBytes = total;
   changed.stateVersion += 1;
@@ -73,9 +74,9 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
 }
 
 /** Returns the id of the running invocation that may write the state, if there is one. */
-function runningWriter(fold: Fold, object: Readonly<ObjectRow> | undefined): string | undefined {
+function runningWriter(context: ApplyContext, object: Readonly<ObjectRow> | undefined): string | undefined {
   const id = object?.holder ?? object?.runId;
-  const row = id === undefined ? undefined : fold.tables.invocations.get(id);
+  const row = id === undefined ? undefined : context.tables.invocations.get(id);
   // A restart whose journal is being copied counts as running, because its plan depends on the current state.
   const isRestarting = row?.status === "ready" && row.extras?.partial !== undefined;
   return row?.status === "running" || isRestarting ? id : undefined;

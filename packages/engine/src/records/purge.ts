@@ -1,24 +1,24 @@
 /** Removes a completed invocation, or only its journal, at an operator's request. */
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecords } from "../record.ts";
-import { forgetInvocation } from "../rules/completion.ts";
-import type { Fold } from "../rules/fold.ts";
-import { notFound } from "../rules/refusals.ts";
+import { removeCompleted } from "../rules/completion.ts";
+import type { ApplyContext } from "../rules/fold.ts";
+import { rejectNotFound } from "../rules/refusals.ts";
 import { removeJournal } from "../rules/restate-kill.ts";
 import type { Tables } from "../tables/tables.ts";
 
-export function purgeInvocation(fold: Fold, record: ActionRecords["purge"]): Outcome {
-  const outcome = previewPurge(fold.tables, record);
-  const known = fold.tables.invocations.get(record.id);
+export function purgeInvocation(context: ApplyContext, record: ActionRecords["purge"]): ApplyOutcome {
+  const outcome = previewPurge(context.tables, record);
+  const known = context.tables.invocations.get(record.id);
   if (!outcome.ok || known === undefined) return outcome;
-  if (record.journalOnly) removeJournal(fold, record.id);
-  else forgetInvocation(fold, known);
+  if (record.journalOnly) removeJournal(context, record.id);
+  else removeCompleted(context, known);
   return outcome;
 }
 
-export function previewPurge(tables: Tables, { id }: ActionRecords["purge"]): Outcome {
+export function previewPurge(tables: Tables, { id }: ActionRecords["purge"]): ApplyOutcome {
   const known = tables.invocations.get(id);
-  if (known === undefined) return notFound(id);
+  if (known === undefined) return rejectNotFound(id);
   if (known.status !== "completed") {
     return {
       ok: false,

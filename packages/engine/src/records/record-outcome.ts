@@ -4,20 +4,20 @@
  */
 import { encodeBase64 } from "@holdfast/protocol";
 
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecords } from "../record.ts";
 import type { Invocation, RecordedOutcome } from "../rows.ts";
-import { setExtras, type Fold } from "../rules/fold.ts";
-import { isAbortedRestart, successorOf } from "../rules/identity.ts";
-import { notFound } from "../rules/refusals.ts";
+import { setExtras, type ApplyContext } from "../rules/fold.ts";
+import { isAbortedRestart, findSuccessorId } from "../rules/identity.ts";
+import { rejectNotFound } from "../rules/refusals.ts";
 import type { Tables } from "../tables/tables.ts";
 
 type OutcomeRecord = ActionRecords["record-outcome"];
 
-export function storeOutcome(fold: Fold, record: OutcomeRecord): Outcome {
-  const outcome = previewStoreOutcome(fold.tables, record);
+export function storeStepOutcome(context: ApplyContext, record: OutcomeRecord): ApplyOutcome {
+  const outcome = previewStepOutcome(context.tables, record);
   if (!outcome.ok || outcome.detail?.unchanged === true) return outcome;
-  const row = fold.tables.invocations.edit(record.id);
+  const row = context.tables.invocations.edit(record.id);
   const { outcomes = [], outcomesVersion = 0 } = row.extras ?? {};
   setExtras(row, {
     outcomes: [...outcomes.filter(({ command }) => command !== record.command), storedForm(record)],
@@ -26,11 +26,11 @@ export function storeOutcome(fold: Fold, record: OutcomeRecord): Outcome {
   return outcome;
 }
 
-export function previewStoreOutcome(tables: Tables, record: OutcomeRecord): Outcome {
+export function previewStepOutcome(tables: Tables, record: OutcomeRecord): ApplyOutcome {
   const known = tables.invocations.get(record.id);
-  if (known === undefined) return notFound(record.id);
-  const refusal = refuseOutcomes(tables, known);
-  if (refusal !== undefined) return refusal;
+  if (known === undefined) return rejectNotFound(record.id);
+  const rejection = checkAcceptsOutcomes(tables, known);
+  if (rejection !== undefined) return rejection;
   if (record.command === 0 || record.command >= known.commandCount)
     return notRecordable(`Command ${record.command} of ${known.id} is not a step`);
   const earlier = known.extras?.outcomes?.find(({ command }) => command === record.command);
@@ -39,10 +39,10 @@ export function previewStoreOutcome(tables: Tables, record: OutcomeRecord): Outc
 }
 
 /** Returns the rejection if the invocation accepts no outcome for any command. */
-export function refuseOutcomes(
+export function checkAcceptsOutcomes(
   tables: Tables,
   known: Readonly<Invocation>,
-): (Outcome & { readonly ok: false }) | undefined {
+): (ApplyOutcome & { readonly ok: false }) | undefined {
   const { id, status, source } = known;
   if (status !== "completed") {
     const message = `The invocation ${id} is ${status}: outcomes can be recorded only after it has completed`;
@@ -50,7 +50,7 @@ export function refuseOutcomes(
   }
   if (isAbortedRestart(known))
     return notRecordable(`The restart ${id} did not run: record the outcome on ${source.id} instead`);
-  const successor = successorOf(tables, known);
+  const successor = findSuccessorId(tables, known);
   if (successor !== undefined)
     return notRecordable(`${id} was already restarted: record the outcome on ${successor} instead`);
   if (known.journalLength > 0) return undefined;
@@ -63,6 +63,6 @@ function storedForm({ command, outcome, result }: OutcomeRecord): RecordedOutcom
     : { command, outcome };
 }
 
-function notRecordable(message: string): Outcome & { readonly ok: false } {
+function notRecordable(message: string): ApplyOutcome & { readonly ok: false } {
   return { ok: false, code: "outcome-not-recordable", message };
 }

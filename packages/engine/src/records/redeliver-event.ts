@@ -1,25 +1,28 @@
 /** Delivers a retained event to one subscriber. The event records the delivery, so a repeated request starts nothing. */
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { RetainedEventRow } from "../event-rows.ts";
 import type { RedeliverEventRecord } from "../record.ts";
-import { queueStarts } from "../rules/event-starts.ts";
+import { queueSubscriberStarts } from "../rules/event-starts.ts";
 import { editEvent } from "../rules/event-topics.ts";
-import type { Fold } from "../rules/fold.ts";
-import { recipientName, uncountMissed } from "../rules/lost-subscriptions.ts";
+import type { ApplyContext } from "../rules/fold.ts";
+import { recipientName, uncountMissedEvent } from "../rules/lost-subscriptions.ts";
 import { splitTopicKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 import { planEvent } from "./emit-event.ts";
 
-const UNCHANGED: Outcome = { ok: true, detail: { unchanged: true } };
+const UNCHANGED: ApplyOutcome = { ok: true, detail: { unchanged: true } };
 
-export function redeliverEvent(fold: Fold, { event, recipient, again }: RedeliverEventRecord): Outcome {
-  const { tables } = fold;
+export function redeliverEvent(
+  context: ApplyContext,
+  { event, recipient, again }: RedeliverEventRecord,
+): ApplyOutcome {
+  const { tables } = context;
   const row = editEvent(tables, event);
   const subscriber = recipientName(recipient);
-  if (row === undefined || (!again && hasReceived(tables, row, subscriber) !== false)) return UNCHANGED;
+  if (row === undefined || (!again && hasReceivedEvent(tables, row, subscriber) !== false)) return UNCHANGED;
   const topic = splitTopicKey(event[0]);
   const { position, id, value } = row;
-  const plan = planEvent(fold, { ...topic, value }, [recipient]);
+  const plan = planEvent(context, { ...topic, value }, [recipient]);
   if ("code" in plan) return { ok: false, ...plan };
   if (plan.starts.length === 0)
     return {
@@ -27,13 +30,20 @@ export function redeliverEvent(fold: Fold, { event, recipient, again }: Redelive
       code: "request-invalid",
       message: `${subscriber} does not subscribe to ${topic.name}`,
     };
-  if (hasReceived(tables, row, subscriber) !== true)
+  if (hasReceivedEvent(tables, row, subscriber) !== true)
     row.recipients = [...(row.recipients ?? [UNKNOWN]), subscriber];
   const isComplete = (tables.subscribers.get(topic.name) ?? [])
     .filter(({ kind }) => kind === "plain" || topic.key !== "")
-    .every((each) => hasReceived(tables, row, recipientName(each)) === true);
-  if (isComplete) uncountMissed(tables, topic.name, row);
-  queueStarts(fold, { position, id, value, name: topic.name, key: topic.key, starts: [...plan.starts] });
+    .every((each) => hasReceivedEvent(tables, row, recipientName(each)) === true);
+  if (isComplete) uncountMissedEvent(tables, topic.name, row);
+  queueSubscriberStarts(context, {
+    position,
+    id,
+    value,
+    name: topic.name,
+    key: topic.key,
+    starts: [...plan.starts],
+  });
   return { ok: true };
 }
 
@@ -41,19 +51,19 @@ export function redeliverEvent(fold: Fold, { event, recipient, again }: Redelive
 const UNKNOWN = "?";
 
 /** Returns undefined if the event was accepted before its recipients were recorded. */
-export function hasReceived(
+export function hasReceivedEvent(
   tables: Tables,
   { recipients = [UNKNOWN] }: Readonly<RetainedEventRow>,
   subscriber: string,
 ): boolean | undefined {
-  const formerNames = formerNamesOf(tables, subscriber);
+  const formerNames = findFormerNames(tables, subscriber);
   // After a rollback, the subscriber is a former name of the recipient.
   const isSubscriber = (name: string): boolean =>
-    name === subscriber || formerNames.includes(name) || formerNamesOf(tables, name).includes(subscriber);
+    name === subscriber || formerNames.includes(name) || findFormerNames(tables, name).includes(subscriber);
   return recipients.some(isSubscriber) || (recipients.includes(UNKNOWN) ? undefined : false);
 }
 
-function formerNamesOf(tables: Tables, name: string): readonly string[] {
+function findFormerNames(tables: Tables, name: string): readonly string[] {
   const [service = "", handler = ""] = name.split("/");
   return tables.service(service)?.handlers.get(handler)?.renamedFrom ?? [];
 }

@@ -3,14 +3,14 @@ import { test } from "node:test";
 
 import type { HandlerOptions, ServiceManifest } from "@holdfast/protocol";
 
-import type { Outcome } from "../effect.ts";
-import { deploymentAt } from "../rules/deployments.ts";
+import type { ApplyOutcome } from "../effect.ts";
+import { findDeploymentByUrl } from "../rules/deployments.ts";
 import { object, service } from "../testing/handlers.ts";
 import { World, type RegisterOptions } from "../testing/world.ts";
 
 const MAIL = service("mail", ["send", "list"]);
 
-function code(outcome: Outcome): string {
+function code(outcome: ApplyOutcome): string {
   return outcome.ok ? "" : outcome.code;
 }
 
@@ -20,11 +20,11 @@ function register(
   id: string,
   services: readonly ServiceManifest[],
   options: RegisterOptions = {},
-): Outcome {
+): ApplyOutcome {
   return w.register(services, { id, ...options });
 }
 
-function remove(w: World, id: string, force = false): Outcome {
+function remove(w: World, id: string, force = false): ApplyOutcome {
   return w.apply({ kind: "remove-deployment", id, force }).outcome;
 }
 
@@ -64,7 +64,7 @@ test("a different manifest at the same address is rejected, unless force is set"
   assert.equal(code(register(w, "dp2", [more], { url: "http://a" })), "deployment-changed");
   const forced = register(w, "dp2", [more], { url: "http://a", force: true });
   assert.deepEqual(forced, { ok: true, detail: { id: "dp1", existed: true, notes: [] } });
-  assert.equal(deploymentAt(w.tables, "http://a")?.live, 1, "who is pinned stays so");
+  assert.equal(findDeploymentByUrl(w.tables, "http://a")?.live, 1, "who is pinned stays so");
   assert.equal(w.tables.service("mail")?.revision, 2);
   w.attempt(id).return("sent");
   w.checkpoint();
@@ -226,7 +226,7 @@ test("settings apply from the record that carries them, and survive a checkpoint
 
 test("different headers for the same address are rejected, unless force is set", () => {
   const w = new World();
-  const registration = (token: string, force: boolean): Outcome =>
+  const registration = (token: string, force: boolean): ApplyOutcome =>
     w.apply({
       kind: "register-deployment",
       id: "dp1",
@@ -241,12 +241,12 @@ test("different headers for the same address are rejected, unless force is set",
   assert.ok(registration("old", false).ok);
   assert.equal(code(registration("new", false)), "deployment-changed");
   assert.ok(registration("new", true).ok);
-  assert.deepEqual(deploymentAt(w.tables, "http://a")?.headers, { authorization: "new" });
+  assert.deepEqual(findDeploymentByUrl(w.tables, "http://a")?.headers, { authorization: "new" });
 });
 
 test("the same services on a newer SDK or runtime keep their deployment, revision and overrides", () => {
   const w = new World();
-  const registration = (sdk: string, type: string, dryRun = false): Outcome => {
+  const registration = (sdk: string, type: string, dryRun = false): ApplyOutcome => {
     const certain = { input: { schema: { type }, isRequired: true } };
     const handlers = MAIL.handlers.map((handler) => ({ ...handler, certain }));
     return w.apply({
@@ -269,7 +269,7 @@ test("the same services on a newer SDK or runtime keep their deployment, revisio
   assert.equal(code(registration("2", "string")), "deployment-changed", "as logs of before have it");
   w.must({ kind: "engine-started", epoch: 3, settings });
   assert.deepEqual(registration("2", "string", true), unchanged);
-  assert.equal(deploymentAt(w.tables, "http://a")?.manifest.sdk, "1");
+  assert.equal(findDeploymentByUrl(w.tables, "http://a")?.manifest.sdk, "1");
   assert.deepEqual(registration("2", "string"), unchanged);
   w.checkpoint();
   w.restart();
@@ -289,7 +289,7 @@ for (const [ability, edition] of [
 ] as const) {
   test(`the same services can be registered again without force when their SDK has gained ${ability}`, () => {
     const w = new World({ settings: { edition: edition - 1 } });
-    const registration = (gained: object): Outcome =>
+    const registration = (gained: object): ApplyOutcome =>
       w.apply({
         kind: "register-deployment",
         id: "dp1",
@@ -305,7 +305,7 @@ for (const [ability, edition] of [
     assert.equal(code(registration({ [ability]: true })), "deployment-changed", "as logs of before have it");
     w.must({ kind: "engine-started", epoch: 2, settings: { ...w.tables.settings, edition } });
     assert.ok(registration({ [ability]: true }).ok);
-    assert.equal(deploymentAt(w.tables, "http://a")?.manifest[ability], true);
+    assert.equal(findDeploymentByUrl(w.tables, "http://a")?.manifest[ability], true);
     assert.equal(w.tables.service("mail")?.revision, 1);
   });
 }

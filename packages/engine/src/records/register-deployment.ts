@@ -1,37 +1,38 @@
 /** Registers deployments, which are immutable versions of code. */
 import { hasRenamedSubscriber, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
 
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { RegisterDeploymentRecord } from "../record.ts";
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "../rows.ts";
-import { asStored, deploymentAt, nextRevisions } from "../rules/deployments.ts";
+import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments.ts";
 import { invalidFailureHandler } from "../rules/failure-handlers.ts";
-import type { Fold } from "../rules/fold.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 import { recordReleases, withoutSinceNames } from "../rules/releases.ts";
 import type { Tables } from "../tables/tables.ts";
 
-export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord): Outcome {
-  const { tables } = fold;
-  const known = deploymentAt(tables, record.url);
-  const manifest = asStored(record.manifest);
-  if (known !== undefined && !isRollBack(tables, known, record)) {
+export function registerDeployment(context: ApplyContext, record: RegisterDeploymentRecord): ApplyOutcome {
+  const { tables } = context;
+  const known = findDeploymentByUrl(tables, record.url);
+  const manifest = toStoredManifest(record.manifest);
+  if (known !== undefined && !isRollback(tables, known, record)) {
     const isSame = isSameRegistration(known, record, manifest);
     // Ignore differences that come from restarting the same services on a newer runtime or SDK, which can describe the same
     // schemas in more detail.
-    const shown = (each: EndpointManifest): object =>
+    const comparable = (each: EndpointManifest): object =>
       tables.hasBehavior("registrationIgnoresCapabilities")
-        ? withoutAbilities(tables, each)
+        ? withoutCapabilities(tables, each)
         : withoutSdk(each);
     if (
       isSame ||
-      (tables.hasBehavior("registrationIgnoresSdk") && isSameRegistration(known, record, manifest, shown))
+      (tables.hasBehavior("registrationIgnoresSdk") &&
+        isSameRegistration(known, record, manifest, comparable))
     ) {
       if (!isSame && !record.dryRun) {
         tables.deployments.delete(known.id);
         tables.deployments.insert(known.id, { ...known, manifest });
         tables.refreshServices();
       }
-      if (!record.dryRun) recordRegistration(fold, record, known);
+      if (!record.dryRun) recordRegistration(context, record, known);
       return { ok: true, detail: { id: known.id, existed: true, unchanged: true } };
     }
   }
@@ -50,7 +51,7 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
       ? invalidFailureHandler(tables, manifest.services, known?.id)
       : undefined;
   if (invalid !== undefined) return { ok: false, code: "failure-handler-invalid", message: invalid };
-  const breaks = breakingChangesOf(tables, record);
+  const breaks = findBreakingChanges(tables, record);
   if (breaks.length > 0 && !record.breaking)
     return { ok: false, code: "breaking-change", message: breaks.join("; ") };
   const id = known?.id ?? record.id;
@@ -60,7 +61,7 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
     id,
     url: record.url,
     manifest,
-    createdAt: known?.createdAt ?? fold.at,
+    createdAt: known?.createdAt ?? context.at,
     metadata: record.metadata,
     headers: record.headers,
     revisions: {
@@ -74,19 +75,19 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
   if (known !== undefined) tables.deployments.delete(id);
   tables.deployments.insert(id, row);
   tables.refreshServices();
-  recordRegistration(fold, record, known);
-  fold.effects.push({ kind: "deployments-changed" });
+  recordRegistration(context, record, known);
+  context.effects.push({ kind: "deployments-changed" });
   return { ok: true, detail };
 }
 
 function recordRegistration(
-  fold: Fold,
+  context: ApplyContext,
   { url, force, release: { label, intent, checksCalls } = {} }: RegisterDeploymentRecord,
   before: Readonly<DeploymentRow> | undefined,
 ): void {
-  recordReleases(fold, {
+  recordReleases(context, {
     before,
-    after: deploymentAt(fold.tables, url),
+    after: findDeploymentByUrl(context.tables, url),
     cause: intent ?? "registration",
     label,
     checksCalls,
@@ -100,10 +101,10 @@ function isSameRegistration(
   known: Readonly<DeploymentRow>,
   record: RegisterDeploymentRecord,
   manifest: EndpointManifest,
-  shown: (manifest: EndpointManifest) => object = (whole) => whole,
+  comparable: (manifest: EndpointManifest) => object = (whole) => whole,
 ): boolean {
-  const before = [shown(known.manifest), known.headers, known.metadata];
-  return JSON.stringify(before) === JSON.stringify([shown(manifest), record.headers, record.metadata]);
+  const before = [comparable(known.manifest), known.headers, known.metadata];
+  return JSON.stringify(before) === JSON.stringify([comparable(manifest), record.headers, record.metadata]);
 }
 
 /**
@@ -122,7 +123,7 @@ function withoutSdk(manifest: EndpointManifest): object {
  * Like `withoutSdk`, but also omits the SDK's capability flags and the release name, which only the release history
  * compares.
  */
-function withoutAbilities(tables: Tables, manifest: EndpointManifest): object {
+function withoutCapabilities(tables: Tables, manifest: EndpointManifest): object {
   return {
     ...withoutSdk(
       tables.hasBehavior("registrationIgnoresSinceNames") ? withoutSinceNames(manifest) : manifest,
@@ -145,7 +146,7 @@ function withoutAbilities(tables: Tables, manifest: EndpointManifest): object {
  * Returns true for a forced registration of a superseded deployment, which makes that deployment the newest again. Always
  * false for embedded servers, because they force a registration at every start.
  */
-function isRollBack(
+function isRollback(
   tables: Tables,
   { id, manifest }: Readonly<DeploymentRow>,
   { force, url }: RegisterDeploymentRecord,
@@ -156,11 +157,11 @@ function isRollBack(
 }
 
 /** Describes the changes of a registration that require `breaking`. */
-export function breakingChangesOf(
+export function findBreakingChanges(
   tables: Tables,
   { url, manifest, release }: RegisterDeploymentRecord,
 ): string[] {
-  const known = deploymentAt(tables, url);
+  const known = findDeploymentByUrl(tables, url);
   const taken = manifest.services.filter(({ name }) => release?.services?.includes(name) ?? true);
   return [
     ...taken.flatMap((service) => breakingChanges(tables, service, manifest)),

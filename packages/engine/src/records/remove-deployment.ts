@@ -1,24 +1,24 @@
 /** Removes a deployment that nothing uses. */
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { RemoveDeploymentRecord } from "../record.ts";
 import type { DeploymentRow } from "../rows.ts";
 import { resetBreaker } from "../rules/breaker.ts";
-import type { Fold } from "../rules/fold.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 import { recordReleases } from "../rules/releases.ts";
 import type { Tables } from "../tables/tables.ts";
 
-export function removeDeployment(fold: Fold, record: RemoveDeploymentRecord): Outcome {
-  const { tables } = fold;
+export function removeDeployment(context: ApplyContext, record: RemoveDeploymentRecord): ApplyOutcome {
+  const { tables } = context;
   const row = tables.deployments.get(record.id);
   if (row === undefined)
     return { ok: false, code: "deployment-not-found", message: `There is no deployment ${record.id}` };
   const message = record.force ? undefined : describeUse(tables, row);
   if (message !== undefined) return { ok: false, code: "deployment-in-use", message };
   tables.deployments.delete(record.id);
-  resetBreaker(fold, record.id);
+  resetBreaker(context, record.id);
   tables.refreshServices();
-  recordReleases(fold, { before: row, after: undefined, cause: "removal" });
-  fold.effects.push({ kind: "deployments-changed" });
+  recordReleases(context, { before: row, after: undefined, cause: "removal" });
+  context.effects.push({ kind: "deployments-changed" });
   return { ok: true };
 }
 
@@ -40,12 +40,13 @@ function describeUse(tables: Tables, { id, live }: Readonly<DeploymentRow>): str
     const isElsewhere = (name: string): boolean => isServedByAnother(tables, id, name);
     const lost = served.filter((name) => !isElsewhere(name));
     const older = served.filter(isElsewhere);
-    uses.push(`new calls to ${listed(served)} are routed to it`);
+    uses.push(`new calls to ${formatNames(served)} are routed to it`);
     if (lost.length > 0)
       losses.push(
-        `calls to ${listed(lost)} would be rejected, and their pending invocations could not start`,
+        `calls to ${formatNames(lost)} would be rejected, and their pending invocations could not start`,
       );
-    if (older.length > 0) losses.push(`calls to ${listed(older)} would be routed to an older deployment`);
+    if (older.length > 0)
+      losses.push(`calls to ${formatNames(older)} would be routed to an older deployment`);
     waysOut.push("register another deployment for these services");
   }
   if (live > 0) {
@@ -63,8 +64,8 @@ function isServedByAnother(tables: Tables, id: string, service: string): boolean
   return false;
 }
 
-function listed(names: readonly string[]): string {
-  const shown = names.slice(0, NAMES_MAX).map((name) => `"${name}"`);
-  const others = names.length - shown.length;
-  return others === 0 ? shown.join(", ") : `${shown.join(", ")} and ${others} more`;
+function formatNames(names: readonly string[]): string {
+  const formatted = names.slice(0, NAMES_MAX).map((name) => `"${name}"`);
+  const others = names.length - formatted.length;
+  return others === 0 ? formatted.join(", ") : `${formatted.join(", ")} and ${others} more`;
 }

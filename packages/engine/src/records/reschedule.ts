@@ -1,29 +1,29 @@
 /** Changes the start time of a delayed invocation. */
-import type { Outcome } from "../effect.ts";
-import { becomeDue } from "../rules/admission.ts";
-import type { Fold } from "../rules/fold.ts";
-import { notFound } from "../rules/refusals.ts";
+import type { ApplyOutcome } from "../effect.ts";
+import { startDueInvocation } from "../rules/admission.ts";
+import type { ApplyContext } from "../rules/fold.ts";
+import { rejectNotFound } from "../rules/refusals.ts";
 import { notScheduledMessage } from "../rules/stored-messages.ts";
 import { clearTimer, setTimer } from "../rules/timers.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Sets a new start time. If `startAt` is 0 or in the past, the invocation starts immediately. */
-export function rescheduleInvocation(fold: Fold, id: string, startAt: number): Outcome {
-  const outcome = previewReschedule(fold.tables, id);
+export function rescheduleInvocation(context: ApplyContext, id: string, startAt: number): ApplyOutcome {
+  const outcome = previewReschedule(context.tables, id);
   if (!outcome.ok) return outcome;
-  const row = fold.tables.invocations.edit(id);
-  clearTimer(fold, row.timer);
+  const row = context.tables.invocations.edit(id);
+  clearTimer(context, row.timer);
   row.timer = "";
-  row.modifiedAt = fold.at;
-  row.scheduledAt = Math.max(startAt, fold.at);
-  if (startAt > fold.at) row.timer = setTimer(fold, startAt, { kind: "start", id, completionId: 0 });
-  else becomeDue(fold, row);
+  row.modifiedAt = context.at;
+  row.scheduledAt = Math.max(startAt, context.at);
+  if (startAt > context.at) row.timer = setTimer(context, startAt, { kind: "start", id, completionId: 0 });
+  else startDueInvocation(context, row);
   return outcome;
 }
 
-export function previewReschedule(tables: Tables, id: string): Outcome {
+export function previewReschedule(tables: Tables, id: string): ApplyOutcome {
   const known = tables.invocations.get(id);
-  if (known === undefined) return notFound(id);
+  if (known === undefined) return rejectNotFound(id);
   if (known.status !== "scheduled") {
     return {
       ok: false,

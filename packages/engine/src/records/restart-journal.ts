@@ -4,9 +4,9 @@
  */
 import {
   CANCEL_SIGNAL,
-  completionIdOf,
-  completionIdsOf,
-  completionTypeOf,
+  getCompletionId,
+  getCompletionIds,
+  getCompletionType,
   decodeMessage,
   encodeMessage,
   isCommandType,
@@ -23,19 +23,19 @@ import {
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { RestartRecord } from "../record.ts";
 import type { JournalEntry } from "../rows.ts";
-import type { Work } from "../rules/work.ts";
-import type { Unanswered } from "./restart-waits.ts";
+import type { PausableWork } from "../rules/work.ts";
+import type { PendingCommand } from "./restart-waits.ts";
 
 type ResultCommand = RunCommand | CallCommand | GetPromiseCommand | AttachInvocationCommand;
 
 /** `entry` is the command's entry or, for a call, the entry with the callee's ID. */
-type KeptWait = Unanswered & { readonly entry: JournalEntry };
+type KeptWait = PendingCommand & { readonly entry: JournalEntry };
 
 /** The initial journal entries of the new invocation, and the commands among them that have no result yet. */
-export type Kept = {
+export type RestartJournal = {
   readonly entries: readonly JournalEntry[];
   readonly unanswered: ReadonlyMap<number, KeptWait>;
 };
@@ -50,7 +50,10 @@ export function keepsOnlyInput({ fromCommand, carryOver }: RestartRecord): boole
 }
 
 /** Returns the entries to keep, or a rejection. The first entry is the original input, even if the record replaces it. */
-export function* keptJournal(journal: readonly JournalEntry[], record: RestartRecord): Work<Kept | Outcome> {
+export function* buildRestartJournal(
+  journal: readonly JournalEntry[],
+  record: RestartRecord,
+): PausableWork<RestartJournal | ApplyOutcome> {
   const copied = yield* copyPrefix(yield* carriedOver(journal, record), record);
   return "ok" in copied || record.result === undefined ? copied : withResult(copied, record);
 }
@@ -59,20 +62,20 @@ export function* keptJournal(journal: readonly JournalEntry[], record: RestartRe
 function* carriedOver(
   journal: readonly JournalEntry[],
   { carryOver, input }: RestartRecord,
-): Work<readonly JournalEntry[]> {
+): PausableWork<readonly JournalEntry[]> {
   const dropped = new Set(carryOver?.dropped);
   const callees = new Map(carryOver?.callees);
   const entries: JournalEntry[] = [];
   for (const [at, entry] of journal.entries()) {
     yield 1;
     if (dropped.has(at) && !isCommandType(entry.type)) continue;
-    if (input === undefined || !isInputNote(entry)) entries.push(withCallees(entry, callees));
+    if (input === undefined || !isInputNote(entry)) entries.push(replaceCalleeIds(entry, callees));
   }
   return entries;
 }
 
 /** If the entry holds the ID of a callee that `callees` replaces, returns an entry with the new ID. */
-export function withCallees(entry: JournalEntry, callees: ReadonlyMap<string, string>): JournalEntry {
+export function replaceCalleeIds(entry: JournalEntry, callees: ReadonlyMap<string, string>): JournalEntry {
   if (entry.type !== MessageType.CallInvocationIdCompletion || callees.size === 0) return entry;
   const message = decodeMessage(entry.type, entry.body) as CompletionNotification;
   const id = message.result.kind === "invocation-id" ? callees.get(message.result.id) : undefined;
@@ -94,7 +97,7 @@ function isInputNote({ type, body }: JournalEntry): boolean {
 function* copyPrefix(
   journal: readonly JournalEntry[],
   { fromCommand: lastCommand, carryOver }: RestartRecord,
-): Work<Kept | Outcome> {
+): PausableWork<RestartJournal | ApplyOutcome> {
   const kept: JournalEntry[] = [];
   const unanswered = new Map<number, KeptWait>();
   let commandIndex = -1;
@@ -111,7 +114,7 @@ function* copyPrefix(
         };
       }
       const command = decodeMessage(entry.type, entry.body) as Command;
-      for (const completionId of completionIdsOf(command))
+      for (const completionId of getCompletionIds(command))
         unanswered.set(completionId, {
           index: commandIndex,
           completionId,
@@ -129,12 +132,12 @@ function* copyPrefix(
       if (commandIndex < lastCommand || (isInTime && message.index !== CANCEL_SIGNAL)) kept.push(entry);
       continue;
     }
-    const completionId = must(completionIdOf(message), "completion id");
+    const completionId = must(getCompletionId(message), "completion id");
     const answered = unanswered.get(completionId);
     if (answered === undefined) continue;
     unanswered.delete(completionId);
     kept.push(entry);
-    noteCallee(unanswered, answered, message, entry);
+    recordCallee(unanswered, answered, message, entry);
   }
   return { entries: kept, unanswered };
 }
@@ -143,7 +146,10 @@ function* copyPrefix(
  * Replaces the result of the last kept command. The new result takes the old one's position, or is appended if there was
  * none.
  */
-function withResult(kept: Kept, { fromCommand, result }: RestartRecord): Kept | Outcome {
+function withResult(
+  kept: RestartJournal,
+  { fromCommand, result }: RestartRecord,
+): RestartJournal | ApplyOutcome {
   const commands = kept.entries.filter(({ type }) => isCommandType(type));
   const entry = must(commands[fromCommand], "last command");
   const command = decodeMessage(entry.type, entry.body) as Command;
@@ -155,10 +161,10 @@ function withResult(kept: Kept, { fromCommand, result }: RestartRecord): Kept | 
     };
   }
   const { completionId } = command;
-  const type = must(completionTypeOf(command.type), "completion type");
+  const type = must(getCompletionType(command.type), "completion type");
   const body = encodeMessage({ type, completionId, result });
   const isAnswer = (each: JournalEntry): boolean =>
-    each.type === type && completionIdOf(decodeMessage(type, each.body)) === completionId;
+    each.type === type && getCompletionId(decodeMessage(type, each.body)) === completionId;
   const at = kept.unanswered.has(completionId) ? -1 : kept.entries.findLastIndex(isAnswer);
   const old = kept.entries[at] ?? { ...entry, type, deployment: "" };
   const edited: JournalEntry = { ...old, body, cause: "admin" };
@@ -175,9 +181,9 @@ function hasFreeResult(command: Command): command is ResultCommand {
 }
 
 /** Records the callee's id for a call that has no result yet. A call receives the callee's id before the result. */
-function noteCallee(
+function recordCallee(
   unanswered: Map<number, KeptWait>,
-  answered: Unanswered,
+  answered: PendingCommand,
   message: Message,
   entry: JournalEntry,
 ): void {

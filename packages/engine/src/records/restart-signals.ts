@@ -5,13 +5,13 @@
 import { decodeMessage, MessageType, type SignalNotification } from "@holdfast/protocol";
 
 import type { Invocation, JournalEntry } from "../rows.ts";
-import { isCancel } from "../rules/cancel-signal.ts";
-import { setExtras, type Fold } from "../rules/fold.ts";
-import { isAbortedRestart, restartOf } from "../rules/identity.ts";
+import { isCancelSignal } from "../rules/cancel-signal.ts";
+import { setExtras, type ApplyContext } from "../rules/fold.ts";
+import { isAbortedRestart, latestRestartId } from "../rules/identity.ts";
 import { sendSignal } from "./signal.ts";
 
 export function isSignal(entry: JournalEntry): boolean {
-  return entry.type === MessageType.Signal && !isCancel(entry);
+  return entry.type === MessageType.Signal && !isCancelSignal(entry);
 }
 
 /** Call after the last copied entry, if the restart can still be aborted or already has been. */
@@ -20,15 +20,19 @@ export function markEndOfCopy(row: Invocation): void {
 }
 
 /** Call before `row` is recorded as the latest restart of `original`. */
-export function takeOverSignals(fold: Fold, original: Readonly<Invocation>, row: Readonly<Invocation>): void {
-  const { tables } = fold;
-  const aborted = tables.invocations.get(restartOf(original) ?? "");
+export function inheritSignals(
+  context: ApplyContext,
+  original: Readonly<Invocation>,
+  row: Readonly<Invocation>,
+): void {
+  const { tables } = context;
+  const aborted = tables.invocations.get(latestRestartId(original) ?? "");
   if (aborted === undefined || !isAbortedRestart(aborted) || row.inherited?.takesSignals !== true) return;
   for (let at = aborted.extras?.ownSignalsFrom ?? Infinity; at < aborted.journalLength;) {
     const { first, entries } = tables.journalPart(aborted, at);
     for (const { type, body, cause } of entries.slice(at - first).filter(isSignal)) {
       const { index, signalName: name, result } = decodeMessage(type, body) as SignalNotification;
-      sendSignal(fold, { id: row.id, index, name }, result, cause);
+      sendSignal(context, { id: row.id, index, name }, result, cause);
     }
     at = first + entries.length;
   }

@@ -13,26 +13,32 @@
 import { decodeMessage, MessageType, type Command, type Failure } from "@holdfast/protocol";
 
 import { assert, must } from "../assert.ts";
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../record.ts";
 import type { Invocation } from "../rows.ts";
-import { setExtras, type Fold } from "../rules/fold.ts";
-import { restartOf } from "../rules/identity.ts";
-import { answer, appendEntry, extendJournal } from "../rules/journal.ts";
+import { setExtras, type ApplyContext } from "../rules/fold.ts";
+import { latestRestartId } from "../rules/identity.ts";
+import { completeCommand, appendEntry, extendJournal } from "../rules/journal.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
-import { budgetOf } from "../rules/slices.ts";
-import { objectKeyOf, type Tables } from "../tables/tables.ts";
+import { recordBudget } from "../rules/slices.ts";
+import { toObjectKey, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
 import { joinRemoteCallee } from "./attempt-messages/remote.ts";
 import { isSignal, markEndOfCopy } from "./restart-signals.ts";
-import { waitAgain } from "./restart-waits.ts";
-import { appendKept, createRestart, previewRestart, refuseRestart, restartInvocation } from "./restart.ts";
+import { reopenWait } from "./restart-waits.ts";
+import {
+  appendCopiedEntries,
+  createRestart,
+  previewRestart,
+  checkRestart,
+  restartInvocation,
+} from "./restart.ts";
 
 /** The number of buffered notifications per unit of a record's budget, and the size at which a slice stops taking more. */
 const DRAINED_PER_UNIT = 5;
 const DRAINED_BYTES = 4 * 1024 * 1024;
 
-const STALE: Outcome = {
+const STALE: ApplyOutcome = {
   ok: false,
   code: "state-version-conflict",
   message: "An invocation or its state has changed since the restart was planned",
@@ -43,18 +49,21 @@ const CALLEE_REMOVED: Failure = {
   message: "The callee was removed while its caller was being restarted",
 };
 
-export function applyRestartSlice(fold: Fold, { restarts, part }: RestartSliceRecord): Outcome {
-  const { tables } = fold;
+export function applyRestartSlice(
+  context: ApplyContext,
+  { restarts, part }: RestartSliceRecord,
+): ApplyOutcome {
+  const { tables } = context;
   if (part !== undefined && !isNext(tables, part)) return STALE;
   const created = new Set<string>();
   for (const restart of restarts) {
     if (!isApplicable(tables, restart, created)) return STALE;
     created.add(restart.record.newId);
   }
-  for (const restart of restarts) applyPlanned(fold, restart);
+  for (const restart of restarts) applyPlanned(context, restart);
   if (part === undefined) return { ok: true };
-  if (part.entries.length === 0) drain(fold, part.id);
-  else append(fold, part);
+  if (part.entries.length === 0) drain(context, part.id);
+  else append(context, part);
   return { ok: true };
 }
 
@@ -77,55 +86,56 @@ function isApplicable(
   created: ReadonlySet<string>,
 ): boolean {
   const known = tables.invocations.get(record.id);
-  if (known?.createdAt !== expected.createdAt || (restartOf(known) ?? "") !== expected.restart) return false;
+  if (known?.createdAt !== expected.createdAt || (latestRestartId(known) ?? "") !== expected.restart)
+    return false;
   if (known.extras?.outcomesVersion !== expected.outcomesVersion) return false;
-  const object = known.target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(known.target));
+  const object = known.target.kind === "plain" ? undefined : tables.objects.get(toObjectKey(known.target));
   if (expected.stateVersion !== undefined && expected.stateVersion !== (object?.stateVersion ?? 0))
     return false;
   if (expected.needsLock && object?.holder !== undefined) return false;
-  if (sliced !== undefined) return refuseRestart(tables, known, record) === undefined;
+  if (sliced !== undefined) return checkRestart(tables, known, record) === undefined;
   const { carryOver } = record;
   if (carryOver === undefined) return previewRestart(tables, record).ok;
   const callees = carryOver.callees.filter(([, id]) => !created.has(id));
   return previewRestart(tables, { ...record, carryOver: { ...carryOver, callees } }).ok;
 }
 
-function applyPlanned(fold: Fold, restart: PlannedRestart): void {
+function applyPlanned(context: ApplyContext, restart: PlannedRestart): void {
   const { record, sliced } = restart;
   if (sliced === undefined) {
-    assert(restartInvocation(fold, record).ok, `the checked restart of ${record.id} was rejected`);
+    assert(restartInvocation(context, record).ok, `the checked restart of ${record.id} was rejected`);
     return;
   }
-  const known = must(fold.tables.invocations.get(record.id), "restarted invocation");
-  const input = must(fold.tables.journalPart(known, 0).entries[0], "input");
-  fold.tables.restarts.add(restart);
-  const row = createRestart(fold, known, record, { entries: [input], unanswered: new Map() }, true);
+  const known = must(context.tables.invocations.get(record.id), "restarted invocation");
+  const input = must(context.tables.journalPart(known, 0).entries[0], "input");
+  context.tables.restarts.add(restart);
+  const row = createRestart(context, known, record, { entries: [input], unanswered: new Map() }, true);
   for (const index of sliced.signals) row.settledSignals.add(index);
 }
 
-function append(fold: Fold, { id, entries, calls, waits }: RestartPart): void {
-  const row = fold.tables.invocations.edit(id);
-  appendKept(fold, row, entries);
-  row.modifiedAt = fold.at;
+function append(context: ApplyContext, { id, entries, calls, waits }: RestartPart): void {
+  const row = context.tables.invocations.edit(id);
+  appendCopiedEntries(context, row, entries);
+  row.modifiedAt = context.at;
   for (const index of waits) {
     const { type, body } = must(entries[index], "kept command");
-    waitAgain(fold, row, { command: decodeMessage(type, body) as Command, callee: undefined });
+    reopenWait(context, row, { command: decodeMessage(type, body) as Command, callee: undefined });
   }
   for (const [completionId, calleeId] of calls) {
-    if (joinRemoteCallee(fold, row, completionId, calleeId)) continue;
-    const callee = fold.tables.invocations.get(calleeId);
-    if (callee !== undefined) waitForCallee({ fold, row }, completionId, callee);
+    if (joinRemoteCallee(context, row, completionId, calleeId)) continue;
+    const callee = context.tables.invocations.get(calleeId);
+    if (callee !== undefined) waitForCallee({ context, row }, completionId, callee);
     else
-      answer(fold, row, MessageType.CallCompletion, completionId, {
+      completeCommand(context, row, MessageType.CallCompletion, completionId, {
         kind: "failure",
         failure: CALLEE_REMOVED,
       });
   }
 }
 
-function drain(fold: Fold, id: string): void {
-  const { tables } = fold;
-  const entries = tables.restarts.drain(id, DRAINED_PER_UNIT * budgetOf(tables.settings), DRAINED_BYTES);
+function drain(context: ApplyContext, id: string): void {
+  const { tables } = context;
+  const entries = tables.restarts.drain(id, DRAINED_PER_UNIT * recordBudget(tables.settings), DRAINED_BYTES);
   if ((tables.invocations.get(id)?.journalLength ?? 0) === 0) return;
   const row = tables.invocations.edit(id);
   const signals = tables.hasBehavior("signalsDuringRestartCopy") ? entries.filter(isSignal) : [];
@@ -135,9 +145,9 @@ function drain(fold: Fold, id: string): void {
     return;
   }
   for (const entry of entries) appendEntry(row, entry);
-  row.modifiedAt = fold.at;
+  row.modifiedAt = context.at;
   if (tables.restarts.ids.includes(id)) return;
   setExtras(row, { partial: undefined });
   // In any other status, the invocation is still waiting for its lock or its start time.
-  if (row.status === "ready") startAttempt(fold, row);
+  if (row.status === "ready") startAttempt(context, row);
 }

@@ -6,17 +6,17 @@ import { MessageType, type Command } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { Invocation } from "../rows.ts";
-import { callModeOf, setCallMode } from "../rules/call-ownership.ts";
+import { getCallMode, setCallMode } from "../rules/call-ownership.ts";
 import { setCallDeadline } from "../rules/deadlines.ts";
-import type { Fold } from "../rules/fold.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 import type { Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
 import { requestEventCommand } from "./attempt-messages/event.ts";
 import { waitForPromise } from "./attempt-messages/promise.ts";
 import { joinRemoteCallee } from "./attempt-messages/remote.ts";
-import { run, sleep } from "./attempt-messages/steps.ts";
+import { applyRun, applySleep } from "./attempt-messages/steps.ts";
 
-export type Unanswered = {
+export type PendingCommand = {
   /** Index of the command. */
   readonly index: number;
   readonly completionId: number;
@@ -29,7 +29,7 @@ export type Unanswered = {
  * Returns true if the new invocation can wait for the command. It cannot if whatever would produce the result no longer
  * exists or cannot be identified from the journal.
  */
-export function canWaitAgain(tables: Tables, { command, callee }: Unanswered): boolean {
+export function canReopenWait(tables: Tables, { command, callee }: PendingCommand): boolean {
   switch (command.type) {
     case MessageType.Run:
     case MessageType.Sleep:
@@ -48,25 +48,25 @@ export function canWaitAgain(tables: Tables, { command, callee }: Unanswered): b
 }
 
 /** Reapplies a command whose entry is already in the new journal. */
-export function waitAgain(
-  fold: Fold,
+export function reopenWait(
+  context: ApplyContext,
   row: Invocation,
-  { command, callee }: Pick<Unanswered, "command" | "callee">,
+  { command, callee }: Pick<PendingCommand, "command" | "callee">,
 ): void {
-  const context = { fold, row, ids: [], nextId: 0 };
+  const attempt = { context, row, ids: [], nextId: 0 };
   const record = (): void => {};
-  if (command.type === MessageType.Run) run(context, command, record);
-  else if (command.type === MessageType.Sleep) sleep(context, command, record);
-  else if (command.type === MessageType.GetPromise) waitForPromise(context, command);
-  else if (command.type === MessageType.RequestEvent) requestEventCommand(context, command, record);
+  if (command.type === MessageType.Run) applyRun(attempt, command, record);
+  else if (command.type === MessageType.Sleep) applySleep(attempt, command, record);
+  else if (command.type === MessageType.GetPromise) waitForPromise(attempt, command);
+  else if (command.type === MessageType.RequestEvent) requestEventCommand(attempt, command, record);
   else if (
     command.type === MessageType.Call &&
-    !joinRemoteCallee(fold, row, command.completionId, callee ?? "")
+    !joinRemoteCallee(context, row, command.completionId, callee ?? "")
   ) {
-    const called = must(fold.tables.invocations.get(callee ?? ""), "callee");
-    waitForCallee(context, command.completionId, called);
+    const called = must(context.tables.invocations.get(callee ?? ""), "callee");
+    waitForCallee(attempt, command.completionId, called);
   }
   if (command.type !== MessageType.Call) return;
-  setCallMode(row, command.completionId, callModeOf(fold.tables, command));
-  setCallDeadline(fold, row, command);
+  setCallMode(row, command.completionId, getCallMode(context.tables, command));
+  setCallDeadline(context, row, command);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import { describeEffect } from "../testing/describe.ts";
 import { bytesOf, object, service, workflow } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
@@ -10,9 +10,9 @@ function world(): World {
   return new World({ services: [service("mail", ["send"]), object("cart", ["add"]), workflow("flow", [])] });
 }
 
-function refusal(w: World, id: string, fromCommand: number): string {
+function rejection(w: World, id: string, fromCommand: number): string {
   const body = { kind: "restart", id, newId: "refused", fromCommand, deployment: undefined } as const;
-  const outcome: Outcome = w.apply(body).outcome;
+  const outcome: ApplyOutcome = w.apply(body).outcome;
   return outcome.ok ? "" : outcome.code;
 }
 
@@ -109,7 +109,7 @@ test("a prefix that ends at the output or beyond the end of the journal is rejec
   a.sleep(1_000);
   a.return("done");
   assert.deepEqual(
-    [3, 4].map((from) => refusal(w, id, from)),
+    [3, 4].map((from) => rejection(w, id, from)),
     Array(2).fill("restart-point-invalid"),
   );
   assert.equal(w.tables.invocations.get("refused"), undefined);
@@ -123,7 +123,7 @@ test("an invocation that has not completed or has lost its journal cannot be res
   w.must({ kind: "purge", id: purged, journalOnly: true });
   const ids = ["nobody", w.invoke("mail/send"), w.invoke("mail/send", { delayMs: 9 }), purged];
   assert.deepEqual(
-    ids.map((id) => refusal(w, id, 0)),
+    ids.map((id) => rejection(w, id, 0)),
     ["invocation-not-found", "invocation-not-completed", "invocation-not-started", "journal-gone"],
   );
 });
@@ -167,7 +167,7 @@ test("a callee that is still running completes the call of the restarted invocat
   w.attempt(callee).return("sent");
   assert.match(w.journal("again").at(-1), /CallCompletion .*"sent"/);
   w.must({ kind: "purge", id: callee, journalOnly: false });
-  assert.equal(refusal(w, id, 2), "restart-point-invalid", "nothing can bring its result any more");
+  assert.equal(rejection(w, id, 2), "restart-point-invalid", "nothing can bring its result any more");
 });
 
 test("a restart can replace the result of the last kept command", () => {

@@ -7,57 +7,58 @@
 import { decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { RestartRecord } from "../record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
-import { begin } from "../rules/admission.ts";
-import { pin } from "../rules/attempt-start.ts";
+import { admitInvocation } from "../rules/admission.ts";
+import { pinToDeployment } from "../rules/attempt-start.ts";
 import { isDetached } from "../rules/call-ownership.ts";
-import { refuseMisplaced } from "../rules/call-placement.ts";
+import { rejectWrongPartition } from "../rules/call-placement.ts";
 import { watchCancelEvents } from "../rules/cancel-on.ts";
-import { countCancel, isCancel } from "../rules/cancel-signal.ts";
-import { refuseDeployment } from "../rules/deployments.ts";
-import { startPosition } from "../rules/event-waits.ts";
-import { addEvent, newEvent } from "../rules/events.ts";
-import { setExtras, type Fold } from "../rules/fold.ts";
-import { isAbortedRestart, restartOf } from "../rules/identity.ts";
-import { appendEntry, noteSignal } from "../rules/journal.ts";
-import { refuseUnconfirmed } from "../rules/late-replies.ts";
-import { holdList } from "../rules/lists.ts";
+import { countCancel, isCancelSignal } from "../rules/cancel-signal.ts";
+import { checkDeployment } from "../rules/deployments.ts";
+import { eventStartPosition } from "../rules/event-waits.ts";
+import { addInvocationEvent, newInvocationEvent } from "../rules/events.ts";
+import { setExtras, type ApplyContext } from "../rules/fold.ts";
+import { isAbortedRestart, latestRestartId } from "../rules/identity.ts";
+import { appendEntry, recordSignal } from "../rules/journal.ts";
+import { rejectUnconfirmed } from "../rules/late-replies.ts";
+import { retainList } from "../rules/lists.ts";
 import { editObject } from "../rules/locks.ts";
 import { newInvocation } from "../rules/new-invocation.ts";
-import { runOf } from "../rules/promises.ts";
-import { notFound } from "../rules/refusals.ts";
-import { refuseUnseeded, refuseVersion } from "../rules/restate.ts";
+import { latestWorkflowRun } from "../rules/promises.ts";
+import { rejectNotFound } from "../rules/refusals.ts";
+import { rejectUnseeded, checkRestateVersion } from "../rules/restate.ts";
 import { newestSchemaStamp } from "../rules/schema-stamp.ts";
-import { pickTags } from "../rules/tags.ts";
+import { extractTags } from "../rules/tags.ts";
 import { unmarkOutdatedRestart } from "../rules/unhandled-failures.ts";
 import { keepRequestedDeployment } from "../rules/unreached.ts";
-import { finish, ROW_COST, type Work } from "../rules/work.ts";
+import { runToCompletion, ROW_READ_COST, type PausableWork } from "../rules/work.ts";
 import type { Tables } from "../tables/tables.ts";
-import { keepsOnlyInput, keptJournal, type Kept } from "./restart-journal.ts";
-import { markEndOfCopy, takeOverSignals } from "./restart-signals.ts";
-import { canWaitAgain, waitAgain } from "./restart-waits.ts";
+import { keepsOnlyInput, buildRestartJournal, type RestartJournal } from "./restart-journal.ts";
+import { markEndOfCopy, inheritSignals } from "./restart-signals.ts";
+import { canReopenWait, reopenWait } from "./restart-waits.ts";
 
-export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
-  const known = fold.tables.invocations.get(record.id);
-  const kept = known === undefined ? notFound(record.id) : keptFor(fold.tables, known, record);
-  if (known === undefined || "ok" in kept) return kept as Outcome;
-  createRestart(fold, known, record, kept);
+export function restartInvocation(context: ApplyContext, record: RestartRecord): ApplyOutcome {
+  const known = context.tables.invocations.get(record.id);
+  const kept =
+    known === undefined ? rejectNotFound(record.id) : initialJournal(context.tables, known, record);
+  if (known === undefined || "ok" in kept) return kept as ApplyOutcome;
+  createRestart(context, known, record, kept);
   return { ok: true, detail: { id: record.newId } };
 }
 
 /** Creates the new invocation. If `isPartial` is true, later records append the rest of its initial journal. */
 export function createRestart(
-  fold: Fold,
+  context: ApplyContext,
   known: Readonly<Invocation>,
   record: RestartRecord,
-  kept: Kept,
+  kept: RestartJournal,
   isPartial = false,
 ): Invocation {
-  const entries = record.input === undefined ? kept.entries : withInput(fold, known, kept, record.input);
+  const entries = record.input === undefined ? kept.entries : withInput(context, known, kept, record.input);
   const row: Invocation = {
-    ...newInvocation(fold, {
+    ...newInvocation(context, {
       id: record.newId,
       target: known.target,
       source: { kind: "restart", id: record.id },
@@ -70,87 +71,98 @@ export function createRestart(
     restateVersion: record.fromCommand === 0 ? 0 : known.restateVersion,
   };
   const tags = record.input === undefined ? known.extras?.tags : undefined;
-  pickTags(fold.tables, row, must(entries[0], "input").body, tags);
-  fold.tables.invocations.insert(record.newId, row, true);
+  extractTags(context.tables, row, must(entries[0], "input").body, tags);
+  context.tables.invocations.insert(record.newId, row, true);
   // Without an event so far, the creation time of the restart is an equally good start.
-  if (fold.tables.events.log.position > 0)
-    setExtras(row, { eventsAfter: startPosition(known), eventsSeen: known.extras?.eventsSeen });
+  if (context.tables.events.log.position > 0)
+    setExtras(row, { eventsAfter: eventStartPosition(known), eventsSeen: known.extras?.eventsSeen });
   if (record.fromCommand > 0 && known.extras?.lists !== undefined) {
-    for (const list of known.extras.lists) holdList(fold, row, list);
+    for (const list of known.extras.lists) retainList(context, row, list);
     setExtras(row, { listBytes: known.extras.listBytes });
   }
-  if (fold.tables.hasBehavior("callOwnership") && isDetached(known)) setExtras(row, { isSent: true });
+  if (context.tables.hasBehavior("callOwnership") && isDetached(known)) setExtras(row, { isSent: true });
   const timeoutMs = known.extras?.queueing?.timeoutMs;
   if (timeoutMs !== undefined) setExtras(row, { queueing: { timeoutMs } });
   // No stored event follows the cutoff of a restart, so this never cancels it.
-  watchCancelEvents(fold, row, known.extras?.cancelKey?.key ?? known.extras?.queueing?.group);
-  fold.watcher?.created(row);
-  unmarkOutdatedRestart(fold, known);
-  if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;
+  watchCancelEvents(context, row, known.extras?.cancelKey?.key ?? known.extras?.queueing?.group);
+  context.watcher?.created(row);
+  unmarkOutdatedRestart(context, known);
+  if (row.target.kind === "run") editObject(context.tables, row.target).runId = row.id;
   const isEdited = (record.input ?? record.result) !== undefined;
   if (isPartial) setExtras(row, { partial: isEdited ? "edited" : "copy" });
-  appendKept(fold, row, entries);
+  appendCopiedEntries(context, row, entries);
   if (row.inherited?.state !== undefined) {
     if (isEdited) setExtras(row, { isEdited });
     if (!isPartial) markEndOfCopy(row);
   }
   if (record.deployment !== undefined) {
-    pin(fold, row, record.deployment);
-    keepRequestedDeployment(fold, row);
+    pinToDeployment(context, row, record.deployment);
+    keepRequestedDeployment(context, row);
   }
-  row.modifiedAt = fold.at;
-  for (const command of kept.unanswered.values()) waitAgain(fold, row, command);
+  row.modifiedAt = context.at;
+  for (const command of kept.unanswered.values()) reopenWait(context, row, command);
   // Restarting a cancelled delayed send keeps its original start time.
-  begin(
-    fold,
+  admitInvocation(
+    context,
     row,
-    known.attempt === 0 && fold.tables.hasBehavior("restartKeepsStartTime") ? known.scheduledAt : 0,
+    known.attempt === 0 && context.tables.hasBehavior("restartKeepsStartTime") ? known.scheduledAt : 0,
   );
-  takeOverSignals(fold, known, row);
-  if (fold.tables.hasBehavior("restartEvent")) {
-    const old = fold.tables.invocations.edit(known.id);
-    addEvent(old, newEvent(fold, old, "restarted", record.newId, `Restarted as ${record.newId}`));
+  inheritSignals(context, known, row);
+  if (context.tables.hasBehavior("restartEvent")) {
+    const old = context.tables.invocations.edit(known.id);
+    addInvocationEvent(
+      old,
+      newInvocationEvent(context, old, "restarted", record.newId, `Restarted as ${record.newId}`),
+    );
   }
   return row;
 }
 
-export function appendKept(fold: Fold, row: Invocation, entries: readonly JournalEntry[]): void {
+export function appendCopiedEntries(
+  context: ApplyContext,
+  row: Invocation,
+  entries: readonly JournalEntry[],
+): void {
   for (const entry of entries) {
     appendEntry(row, { ...entry, attempt: 0 });
     if (isCommandType(entry.type)) row.commandCount += 1;
     // In `settledSignals`, a cancellation would count as held back, and would be delivered again.
-    else if (!isCancel(entry) || !fold.tables.hasBehavior("restartDeliversCancelOnce"))
+    else if (!isCancelSignal(entry) || !context.tables.hasBehavior("restartDeliversCancelOnce"))
       countSignal(row, entry);
-    if (isCancel(entry)) countCancel(fold, row);
+    if (isCancelSignal(entry)) countCancel(context, row);
     if (entry.deployment !== "") row.recordedOn = entry.deployment;
   }
 }
 
-export function previewRestart(tables: Tables, record: RestartRecord): Outcome {
+export function previewRestart(tables: Tables, record: RestartRecord): ApplyOutcome {
   const known = tables.invocations.get(record.id);
-  const kept = known === undefined ? notFound(record.id) : keptFor(tables, known, record);
+  const kept = known === undefined ? rejectNotFound(record.id) : initialJournal(tables, known, record);
   return "ok" in kept ? kept : { ok: true, detail: { id: record.newId } };
 }
 
 /** Returns the new invocation's initial journal, or a rejection. */
-function keptFor(tables: Tables, known: Readonly<Invocation>, record: RestartRecord): Kept | Outcome {
-  const refusal = refuseRestart(tables, known, record);
-  if (refusal !== undefined) return refusal;
+function initialJournal(
+  tables: Tables,
+  known: Readonly<Invocation>,
+  record: RestartRecord,
+): RestartJournal | ApplyOutcome {
+  const rejection = checkRestart(tables, known, record);
+  if (rejection !== undefined) return rejection;
   if (keepsOnlyInput(record)) return { entries: tables.journal(known, 1), unanswered: new Map() };
-  return finish(checkedJournal(tables, tables.journal(known), record));
+  return runToCompletion(checkedRestartJournal(tables, tables.journal(known), record));
 }
 
-/** Like `keptJournal`, but also rejects the restart if a kept command could never get a result. */
-export function* checkedJournal(
+/** Like `buildRestartJournal`, but also rejects the restart if a kept command could never get a result. */
+export function* checkedRestartJournal(
   tables: Tables,
   journal: readonly JournalEntry[],
   record: RestartRecord,
-): Work<Kept | Outcome> {
-  const kept = yield* keptJournal(journal, record);
+): PausableWork<RestartJournal | ApplyOutcome> {
+  const kept = yield* buildRestartJournal(journal, record);
   if ("ok" in kept) return kept;
   for (const command of kept.unanswered.values()) {
-    yield ROW_COST;
-    if (tables.hasBehavior("restartKeepsPendingCommands") && canWaitAgain(tables, command)) continue;
+    yield ROW_READ_COST;
+    if (tables.hasBehavior("restartKeepsPendingCommands") && canReopenWait(tables, command)) continue;
     return {
       ok: false,
       code: "restart-point-invalid",
@@ -161,11 +173,11 @@ export function* checkedJournal(
 }
 
 /** Performs the checks that do not read the journal. */
-export function refuseRestart(
+export function checkRestart(
   tables: Tables,
   known: Readonly<Invocation>,
   record: RestartRecord,
-): Outcome | undefined {
+): ApplyOutcome | undefined {
   if (known.status !== "completed") {
     return {
       ok: false,
@@ -184,7 +196,7 @@ export function refuseRestart(
       message: `The callees of ${known.id} are still being cancelled or killed: retry in a few seconds`,
     };
   }
-  const misplaced = refuseUnconfirmed(known) ?? refuseMisplaced(tables, record.newId);
+  const misplaced = rejectUnconfirmed(known) ?? rejectWrongPartition(tables, record.newId);
   if (misplaced !== undefined) return { ok: false, ...misplaced };
   if (known.extras?.partial !== undefined) {
     return {
@@ -193,7 +205,7 @@ export function refuseRestart(
       message: abortedMessage(tables, known),
     };
   }
-  const replaced = known.target.kind === "run" ? refuseReplacedRun(tables, known) : undefined;
+  const replaced = known.target.kind === "run" ? rejectReplacedRun(tables, known) : undefined;
   if (replaced !== undefined) return replaced;
   if (known.journalLength === 0) {
     return {
@@ -215,7 +227,7 @@ export function refuseRestart(
       message: `Command ${record.fromCommand} does not exist: the journal of ${known.id} has commands 0 to ${known.commandCount - 1}`,
     };
   }
-  return refuseCode(tables, known, record);
+  return rejectCode(tables, known, record);
 }
 
 function abortedMessage({ invocations }: Tables, { id, source, extras }: Readonly<Invocation>): string {
@@ -229,30 +241,34 @@ function abortedMessage({ invocations }: Tables, { id, source, extras }: Readonl
 }
 
 /** Rejects a restart that its SDK or deployment cannot run. */
-function refuseCode(tables: Tables, known: Readonly<Invocation>, record: RestartRecord): Outcome | undefined {
+function rejectCode(
+  tables: Tables,
+  known: Readonly<Invocation>,
+  record: RestartRecord,
+): ApplyOutcome | undefined {
   const restateVersion = record.fromCommand === 0 ? 0 : known.restateVersion;
-  const unseeded = refuseUnseeded(known.id, restateVersion);
+  const unseeded = rejectUnseeded(known.id, restateVersion);
   if (unseeded !== undefined) return unseeded;
   const { deployment } = record;
   if (deployment !== undefined)
-    return refuseDeployment(tables, deployment, { target: known.target, restateVersion });
+    return checkDeployment(tables, deployment, { target: known.target, restateVersion });
   // Do not check here that the handler exists. If the newest deployment no longer has the handler, the first attempt fails
   // with an error that says so.
-  return refuseVersion(tables, tables.service(known.target.service)?.deployment, restateVersion);
+  return checkRestateVersion(tables, tables.service(known.target.service)?.deployment, restateVersion);
 }
 
 /** Returns true while a cancellation or a kill has yet to reach callees that a restart of the invocation would wait for. */
 export function isBeingStopped({ tasks }: Tables, known: Readonly<Invocation>): boolean {
-  const restart = restartOf(known);
+  const restart = latestRestartId(known);
   return tasks.isPropagating(known.id) || (restart !== undefined && tasks.isPropagating(restart));
 }
 
 /** Only the newest run of a workflow can be restarted, because a key has one run at a time. */
-function refuseReplacedRun(tables: Tables, known: Readonly<Invocation>): Outcome | undefined {
+function rejectReplacedRun(tables: Tables, known: Readonly<Invocation>): ApplyOutcome | undefined {
   const { service, key } = known.target;
   if (!tables.hasBehavior("workflowRestart"))
     return { ok: false, code: "restart-unsupported", message: "A workflow runs once per key" };
-  const newest = runOf(tables, known.target);
+  const newest = latestWorkflowRun(tables, known.target);
   if (newest === undefined || newest.id === known.id) return undefined;
   if (isAbortedRestart(newest) && newest.source.id === known.id) return undefined;
   return {
@@ -263,20 +279,20 @@ function refuseReplacedRun(tables: Tables, known: Readonly<Invocation>): Outcome
 }
 
 function withInput(
-  fold: Fold,
+  context: ApplyContext,
   { target }: Readonly<Invocation>,
-  { entries }: Kept,
+  { entries }: RestartJournal,
   body: Uint8Array,
 ): readonly JournalEntry[] {
   return entries.with(0, {
     ...must(entries[0], "input"),
     body,
-    cause: newestSchemaStamp(fold.tables, target),
+    cause: newestSchemaStamp(context.tables, target),
   });
 }
 
 /** Counts a kept signal as if it had been sent to the new invocation. */
 function countSignal(row: Invocation, entry: JournalEntry): void {
   const message = decodeMessage(entry.type, entry.body);
-  if (message.type === MessageType.Signal) noteSignal(row, message);
+  if (message.type === MessageType.Signal) recordSignal(row, message);
 }

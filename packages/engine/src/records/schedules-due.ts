@@ -10,27 +10,27 @@ import {
 } from "@holdfast/protocol";
 
 import { SCHEDULE_RUNS_MAX } from "../limits.ts";
-import { placedId } from "../placement.ts";
-import type { Target } from "../rows.ts";
-import { placeOfCall } from "../rules/call-placement.ts";
+import { toRoutedId } from "../placement.ts";
+import type { HandlerTarget } from "../rows.ts";
+import { groupedRoutingKey } from "../rules/call-placement.ts";
 import { hasReleasedKey } from "../rules/failure-retention.ts";
-import type { Fold } from "../rules/fold.ts";
-import { refuseFullOutbox, sendMessage } from "../rules/partition-outbox.ts";
-import { runOf } from "../rules/promises.ts";
+import type { ApplyContext } from "../rules/fold.ts";
+import { rejectFullOutbox, sendToPartition } from "../rules/partition-outbox.ts";
+import { latestWorkflowRun } from "../rules/promises.ts";
 import { forwardSubmission } from "../rules/remote-starts.ts";
 import {
-  armSchedule,
-  dropWaiting,
-  giveUp,
-  noteNotRun,
-  noteStarted,
-  settingsOfSchedule,
+  setScheduleTimer,
+  dropWaitingRuns,
+  markEntryNotRun,
+  recordNotRun,
+  recordRunStart,
+  scheduleSettings,
 } from "../rules/schedules.ts";
-import { isRefusal, resolveTarget, submit, type Submission } from "../rules/submit.ts";
-import { hasBegun } from "../rules/unclaimed-promises.ts";
+import { isRejection, resolveTarget, submitInvocation, type Submission } from "../rules/submit.ts";
+import { hasRunStarted } from "../rules/unclaimed-promises.ts";
 import type {
-  DueTime,
-  NotRun,
+  DueOccurrence,
+  NotRunReason,
   ScheduleEntryRow,
   ScheduleRow,
   ScheduleRun,
@@ -42,27 +42,27 @@ import { killInvocation } from "./kill.ts";
 
 const utf8 = new TextEncoder();
 
-export function fireSchedules(fold: Fold, ticks: readonly ScheduleTick[]): void {
-  const { timers, schedules } = fold.tables;
+export function fireSchedules(context: ApplyContext, ticks: readonly ScheduleTick[]): void {
+  const { timers, schedules } = context.tables;
   for (const tick of ticks) {
     const timer = timers.get(tick.timer);
     if (timer?.kind !== "schedule") continue;
-    if (timerDue(tick.timer) > fold.at) {
-      fold.effects.push({ kind: "set-timer", key: tick.timer, due: timerDue(tick.timer) });
+    if (timerDue(tick.timer) > context.at) {
+      context.effects.push({ kind: "set-timer", key: tick.timer, due: timerDue(tick.timer) });
       continue;
     }
     timers.delete(tick.timer);
     const row = schedules.edit(timer.id);
     row.timer = "";
-    const owed = row.next?.due ?? fold.at;
+    const owed = row.next?.due ?? context.at;
     if (row.ended === undefined) plan(row, tick);
     else if (row.earlier !== undefined) delete row.next;
     forgetEarlier(row);
-    startWaiting(fold, row);
+    startWaiting(context, row);
     if (tick.problem !== undefined)
-      noteNotRun(fold, row, { due: owed, why: "unreadable", detail: tick.problem });
-    runTimes(fold, row, tick);
-    armSchedule(fold, row);
+      recordNotRun(context, row, { due: owed, why: "unreadable", detail: tick.problem });
+    runOccurrences(context, row, tick);
+    setScheduleTimer(context, row);
   }
 }
 
@@ -83,23 +83,30 @@ function forgetEarlier(row: ScheduleRow): void {
   else delete row.earlier;
 }
 
-function runTimes(fold: Fold, row: ScheduleRow, { late, times, afterOutage }: ScheduleTick): void {
+function runOccurrences(
+  context: ApplyContext,
+  row: ScheduleRow,
+  { late, times, afterOutage }: ScheduleTick,
+): void {
   if (late !== undefined) {
     const { first, ...several } = late;
-    const why = whyNotActive(row, late.last) ?? "late";
-    noteNotRun(fold, row, { due: first, why, ...(several.count > 1 ? { several } : {}) });
+    const why = inactiveReason(row, late.last) ?? "late";
+    recordNotRun(context, row, { due: first, why, ...(several.count > 1 ? { several } : {}) });
   }
-  const isLate = fold.tables.hasBehavior("scheduleRunKinds") && afterOutage === true;
+  const isLate = context.tables.hasBehavior("scheduleRunKinds") && afterOutage === true;
   // The outage also delayed the runs that are in flight.
   if (isLate) for (const run of row.running) run.kind ??= "delayed";
   for (const time of times) {
-    const why = whyNotActive(row, time.due);
-    if (why === undefined) admitRegular(fold, row, time, isLate);
-    else noteNotRun(fold, row, { due: time.due, why });
+    const why = inactiveReason(row, time.due);
+    if (why === undefined) admitRegular(context, row, time, isLate);
+    else recordNotRun(context, row, { due: time.due, why });
   }
 }
 
-function whyNotActive({ ended, paused, resumedAt = 0 }: ScheduleRow, due: number): NotRun | undefined {
+function inactiveReason(
+  { ended, paused, resumedAt = 0 }: ScheduleRow,
+  due: number,
+): NotRunReason | undefined {
   if (ended?.why === "undeclared") return "undeclared";
   return paused !== undefined || due < resumedAt ? "paused" : undefined;
 }
@@ -119,15 +126,16 @@ const isOnTime = ({ kind }: ScheduleRun): boolean => kind === undefined;
  * Admits a regular occurrence. If it overlaps other runs only because of an outage or a backfill, it is marked as delayed
  * and waits instead of being skipped.
  */
-function admitRegular(fold: Fold, row: ScheduleRow, time: DueTime, isLate: boolean): void {
-  const { overlap = "skip", catchUp } = settingsOfSchedule(row);
+function admitRegular(context: ApplyContext, row: ScheduleRow, time: DueOccurrence, isLate: boolean): void {
+  const { overlap = "skip", catchUp } = scheduleSettings(row);
   const catchingUp = isLate && catchUp !== undefined ? "catch-up" : undefined;
   if (overlap !== "skip" && overlap !== "queue-one")
-    return admit(fold, row, time, { overlap, isRival: (run) => !isBackfill(run), kind: catchingUp });
-  if (isLate) return admit(fold, row, time, { overlap, isRival: () => false, kind: catchingUp ?? "delayed" });
-  if (overlap === "skip") return admitOrSkip(fold, row, time);
+    return admit(context, row, time, { overlap, isRival: (run) => !isBackfill(run), kind: catchingUp });
+  if (isLate)
+    return admit(context, row, time, { overlap, isRival: () => false, kind: catchingUp ?? "delayed" });
+  if (overlap === "skip") return admitOrSkip(context, row, time);
   const kind = row.running.some(isBackfill) ? "delayed" : undefined;
-  admit(fold, row, time, { overlap, isRival: isOnTime, kind });
+  admit(context, row, time, { overlap, isRival: isOnTime, kind });
 }
 
 /**
@@ -137,91 +145,98 @@ function admitRegular(fold: Fold, row: ScheduleRow, time: DueTime, isLate: boole
  *
  * The rule does not measure durations, because the state machine cannot distinguish run time from downtime.
  */
-function admitOrSkip(fold: Fold, row: ScheduleRow, time: DueTime): void {
+function admitOrSkip(context: ApplyContext, row: ScheduleRow, time: DueOccurrence): void {
   const overlapping = row.running.find(isOnTime);
   if (overlapping !== undefined)
-    dropWaiting(fold, row, "overlap", ({ kind }) => kind === "delayed", overlapping.id);
+    dropWaitingRuns(context, row, "overlap", ({ kind }) => kind === "delayed", overlapping.id);
   const isHeldUp = ![...row.running, ...row.waiting].every(isOnTime);
-  admit(fold, row, time, { overlap: "skip", isRival: isOnTime, kind: isHeldUp ? "delayed" : undefined });
+  admit(context, row, time, { overlap: "skip", isRival: isOnTime, kind: isHeldUp ? "delayed" : undefined });
   for (const run of row.running) if (!isBackfill(run)) delete run.kind;
 }
 
 /** Admits a manual run or an occurrence of a backfill. The caller sets the timer afterwards. */
-export function admitRequested(
-  fold: Fold,
+export function admitManualRun(
+  context: ApplyContext,
   row: ScheduleRow,
-  time: DueTime,
+  time: DueOccurrence,
   overlap: Overlap,
   by: "run" | "backfill",
 ): void {
-  const kind = by === "backfill" && fold.tables.hasBehavior("scheduleRunKinds") ? by : undefined;
-  admit(fold, row, time, { overlap, isRival: () => true, kind, by });
+  const kind = by === "backfill" && context.tables.hasBehavior("scheduleRunKinds") ? by : undefined;
+  admit(context, row, time, { overlap, isRival: () => true, kind, by });
 }
 
 /** Starts an occurrence, queues it or skips it. */
-function admit(fold: Fold, row: ScheduleRow, time: DueTime, { overlap, isRival, kind, by }: Admission): void {
-  const asked = { due: time.due, ...(by === undefined ? {} : { by }) };
+function admit(
+  context: ApplyContext,
+  row: ScheduleRow,
+  time: DueOccurrence,
+  { overlap, isRival, kind, by }: Admission,
+): void {
+  const requested = { due: time.due, ...(by === undefined ? {} : { by }) };
   const ahead = row.running.find(isRival) ?? row.waiting.find(isRival);
   const isSkipped = overlap === "skip" || (overlap === "queue-one" && row.waiting.some(isRival));
   if (ahead !== undefined && isSkipped)
-    return noteNotRun(fold, row, { ...asked, why: "overlap", detail: ahead.id });
+    return recordNotRun(context, row, { ...requested, why: "overlap", detail: ahead.id });
   if (overlap === "cancel" || overlap === "kill") {
-    dropWaiting(fold, row, "replaced", isRival);
-    for (const run of row.running.filter(isRival)) stopRun(fold, run.id, overlap);
+    dropWaitingRuns(context, row, "replaced", isRival);
+    for (const run of row.running.filter(isRival)) stopRun(context, run.id, overlap);
   }
-  if (overlap !== "allow" && by === undefined) makeRoom(fold, row);
+  if (overlap !== "allow" && by === undefined) dropOldestIfFull(context, row);
   const peers = (overlap === "allow" ? row.running : row.waiting).filter(
     (run) => isBackfill(run) === (kind === "backfill"),
   );
-  if (peers.length >= SCHEDULE_RUNS_MAX) return noteNotRun(fold, row, { ...asked, why: "backlog" });
-  const entry = fold.tables.schedules.addEntry(row, { ...asked, at: fold.at, outcome: "waiting" });
+  if (peers.length >= SCHEDULE_RUNS_MAX) return recordNotRun(context, row, { ...requested, why: "backlog" });
+  const entry = context.tables.schedules.addEntry(row, { ...requested, at: context.at, outcome: "waiting" });
   const run = { ...time, entry, ...(kind === undefined ? {} : { kind }) };
-  if (overlap === "allow") return start(fold, row, run);
+  if (overlap === "allow") return start(context, row, run);
   // Backfills are always at the end of the queue.
   row.waiting.splice(kind === "backfill" ? row.waiting.length : peers.length, 0, run);
-  startWaiting(fold, row);
+  startWaiting(context, row);
 }
 
-function stopRun(fold: Fold, id: string, how: "cancel" | "kill"): void {
-  const to = fold.tables.partitions.remoteOwnerOf(id);
-  if (to === undefined) (how === "cancel" ? cancelInvocation : killInvocation)(fold, id);
-  else sendMessage(fold, to, { kind: "stop-run", id, how });
+function stopRun(context: ApplyContext, id: string, how: "cancel" | "kill"): void {
+  const to = context.tables.partitions.remoteOwnerOf(id);
+  if (to === undefined) (how === "cancel" ? cancelInvocation : killInvocation)(context, id);
+  else sendToPartition(context, to, { kind: "stop-run", id, how });
 }
 
 /**
  * Drops the oldest catch-up occurrence if the queue is full, so that a long outage loses the oldest occurrences, not the
  * newest.
  */
-function makeRoom(fold: Fold, row: ScheduleRow): void {
+function dropOldestIfFull(context: ApplyContext, row: ScheduleRow): void {
   // Backfills are always at the end of the queue.
   const last = row.waiting[SCHEDULE_RUNS_MAX - 1];
   if (last === undefined || isBackfill(last)) return;
   const oldest = row.waiting.find(({ kind }) => kind === "catch-up");
-  dropWaiting(fold, row, "backlog", (run) => run === oldest);
+  dropWaitingRuns(context, row, "backlog", (run) => run === oldest);
 }
 
-function startWaiting(fold: Fold, row: ScheduleRow): void {
+function startWaiting(context: ApplyContext, row: ScheduleRow): void {
   while (row.running.length === 0) {
     const run = row.waiting.shift();
     if (run === undefined) return;
-    start(fold, row, run);
+    start(context, row, run);
   }
 }
 
-function start(fold: Fold, row: ScheduleRow, due: ScheduleRun): void {
-  const { tables } = fold;
-  const settings = settingsOfSchedule(row);
-  const key = keyOfRun(tables, row.name, settings, due.due);
-  const target = resolveTarget(fold, settings.service, settings.handler, key, settings);
-  if (isRefusal(target)) return giveUp(fold, row, due.entry, "refused", target.message);
-  const earlier = earlierRunOf(tables, target);
-  if (earlier !== undefined) return giveUp(fold, row, due.entry, "exists", earlier);
+function start(context: ApplyContext, row: ScheduleRow, due: ScheduleRun): void {
+  const { tables } = context;
+  const settings = scheduleSettings(row);
+  const key = scheduledRunKey(tables, row.name, settings, due.due);
+  const target = resolveTarget(context, settings.service, settings.handler, key, settings);
+  if (isRejection(target)) return markEntryNotRun(context, row, due.entry, "refused", target.message);
+  const earlier = findConflictingRun(tables, target);
+  if (earlier !== undefined) return markEntryNotRun(context, row, due.entry, "exists", earlier);
   // Place the run only now, because its key or scope may have changed while it was waiting.
   const { placement } = tables.partitions;
-  const run = placement ? { ...due, id: placedId(placement, due.id, placeOfCall(tables, target)) } : due;
+  const run = placement
+    ? { ...due, id: toRoutedId(placement, due.id, groupedRoutingKey(tables, target)) }
+    : due;
   const to = tables.partitions.remoteOwnerOf(run.id);
-  const full = to === undefined ? undefined : refuseFullOutbox(tables, to);
-  if (full !== undefined) return giveUp(fold, row, run.entry, "refused", full.message);
+  const full = to === undefined ? undefined : rejectFullOutbox(tables, to);
+  if (full !== undefined) return markEntryNotRun(context, row, run.entry, "refused", full.message);
   const headers: Header[] = [
     [SCHEDULE_HEADER, row.name],
     [SCHEDULE_DUE_HEADER, new Date(run.due).toISOString()],
@@ -238,26 +253,26 @@ function start(fold: Fold, row: ScheduleRow, due: ScheduleRun): void {
     startAt: 0,
     source: { kind: "schedule", id: row.name },
   };
-  if (forwardSubmission(fold, submission)) return;
-  const submitted = submit(fold, submission);
+  if (forwardSubmission(context, submission)) return;
+  const submitted = submitInvocation(context, submission);
   if (submitted.kind !== "created") {
     row.running = row.running.filter((each) => each !== run);
     if (submitted.kind === "refused")
-      return giveUp(fold, row, run.entry, "refused", submitted.refusal.message);
-    return giveUp(fold, row, run.entry, "exists", submitted.row.id);
+      return markEntryNotRun(context, row, run.entry, "refused", submitted.refusal.message);
+    return markEntryNotRun(context, row, run.entry, "exists", submitted.row.id);
   }
-  noteStarted(fold, row, run);
+  recordRunStart(context, row, run);
 }
 
 /** Returns the ID of the workflow run that prevents a new one, if any. */
-export function earlierRunOf(tables: Tables, target: Target): string | undefined {
-  const run = target.kind === "run" ? runOf(tables, target) : undefined;
+export function findConflictingRun(tables: Tables, target: HandlerTarget): string | undefined {
+  const run = target.kind === "run" ? latestWorkflowRun(tables, target) : undefined;
   if (run === undefined || hasReleasedKey(tables, run)) return undefined;
-  return run.status !== "completed" || hasBegun(tables, run) ? run.id : undefined;
+  return run.status !== "completed" || hasRunStarted(tables, run) ? run.id : undefined;
 }
 
 /** Returns the key for a run. A workflow runs once per key, so each occurrence gets its own key. */
-export function keyOfRun(
+export function scheduledRunKey(
   tables: Tables,
   name: string,
   { service, handler, key }: ScheduleSettings,

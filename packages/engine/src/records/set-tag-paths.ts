@@ -4,11 +4,14 @@
  */
 import { TAGS_MAX, type TagPath } from "@holdfast/protocol";
 
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { SetTagPathsRecord } from "../record.ts";
-import type { Fold } from "../rules/fold.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 
-export function setTagPaths({ tables }: Fold, { service, handler, paths }: SetTagPathsRecord): Outcome {
+export function setTagPaths(
+  { tables }: ApplyContext,
+  { service, handler, paths }: SetTagPathsRecord,
+): ApplyOutcome {
   const isChanged = (each: TagPath): boolean =>
     each.service === service && each.handler === handler && Object.hasOwn(paths, each.name);
   const added = Object.entries(paths).flatMap(([name, path]) =>

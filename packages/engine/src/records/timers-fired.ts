@@ -3,37 +3,37 @@ import { MessageType } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
 import type { SliceKind, TimerRow } from "../rows.ts";
-import { becomeDue, expireWaiting } from "../rules/admission.ts";
+import { startDueInvocation, expireUnstarted } from "../rules/admission.ts";
 import { drainBacklog, probeDeployment } from "../rules/backlog-drain.ts";
 import { continueCancelSweep } from "../rules/cancel-on.ts";
 import { cancelCall, cancelCallTree } from "../rules/cancel-tree.ts";
 import { continueDeadlockSearches } from "../rules/deadlock-slices.ts";
-import { deliverPending } from "../rules/deliveries.ts";
-import { continueEnding } from "../rules/ending.ts";
-import { continueStarts, startBatch } from "../rules/event-starts.ts";
+import { deliverPendingResults } from "../rules/deliveries.ts";
+import { continueCalleeWait } from "../rules/ending.ts";
+import { continueSubscriberStarts, startEventBatch } from "../rules/event-starts.ts";
 import { expireEvent, startEventRetention } from "../rules/event-topics.ts";
-import { deliverDue } from "../rules/event-waits.ts";
-import { setExtras, type Fold } from "../rules/fold.ts";
+import { deliverDueEvents } from "../rules/event-waits.ts";
+import { setExtras, type ApplyContext } from "../rules/fold.ts";
 import { completeOperation } from "../rules/journal.ts";
 import { dropEmptyBucket } from "../rules/limit-buckets.ts";
-import { payOff, watchDebt } from "../rules/limit-rates.ts";
-import { continueGrants, continueReport } from "../rules/limit-reports.ts";
-import { continueDrain, continueSweep } from "../rules/limit-sweeps.ts";
+import { decayDebt, scheduleRateTimer } from "../rules/limit-rates.ts";
+import { continuePermitGrants, continuePermitReport } from "../rules/limit-reports.ts";
+import { continueBucketDrain, continueBucketSweep } from "../rules/limit-sweeps.ts";
 import { startWaiting } from "../rules/limit-turns.ts";
 import { removeList } from "../rules/lists.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
-import { failOutdated } from "../rules/outdated-failure.ts";
+import { failOutdatedRestart } from "../rules/outdated-failure.ts";
 import { runTasks } from "../rules/run-tasks.ts";
-import { isSlice } from "../rules/slices.ts";
-import { checkOutdated } from "../rules/state-validation.ts";
+import { isSliceTimer } from "../rules/slices.ts";
+import { checkOutdatedState } from "../rules/state-validation.ts";
 import { expireStream } from "../rules/streams.ts";
-import { forgetUnclaimed } from "../rules/unclaimed-promises.ts";
+import { expireUnclaimed } from "../rules/unclaimed-promises.ts";
 import { timerDue } from "../tables/tables.ts";
 
 /** Each function takes the subject of the timer. */
-const SLICES: Readonly<Record<SliceKind, (fold: Fold, subject: string) => void>> = {
-  limits: continueDrain,
-  "limit-sweep": continueSweep,
+const SLICES: Readonly<Record<SliceKind, (context: ApplyContext, subject: string) => void>> = {
+  limits: continueBucketDrain,
+  "limit-sweep": continueBucketSweep,
   tasks: runTasks,
   deadlock: continueDeadlockSearches,
   backlog: drainBacklog,
@@ -41,34 +41,34 @@ const SLICES: Readonly<Record<SliceKind, (fold: Fold, subject: string) => void>>
   stream: expireStream,
   list: removeList,
   event: expireEvent,
-  "event-waiters": deliverDue,
-  "event-starts": continueStarts,
+  "event-waiters": deliverDueEvents,
+  "event-starts": continueSubscriberStarts,
   "event-cancels": continueCancelSweep,
-  batch: startBatch,
-  "permit-report": continueReport,
-  "permit-grants": continueGrants,
-  ending: continueEnding,
+  batch: startEventBatch,
+  "permit-report": continuePermitReport,
+  "permit-grants": continuePermitGrants,
+  ending: continueCalleeWait,
 };
 
-export function fireTimers(fold: Fold, keys: readonly string[]): void {
+export function fireTimers(context: ApplyContext, keys: readonly string[]): void {
   for (const key of keys) {
-    const timer = fold.tables.timers.get(key);
+    const timer = context.tables.timers.get(key);
     // A schedule's timer fires through `schedules-due`, which carries the occurrences.
     if (timer === undefined || timer.kind === "schedule") continue;
-    if (timerDue(key) > fold.at || (fold.budget <= 0 && isSlice(timer.kind))) {
+    if (timerDue(key) > context.at || (context.budget <= 0 && isSliceTimer(timer.kind))) {
       // The timer service's clock was ahead of the record's time, or the budget is exhausted. The service has already
       // dropped the timer, so set it again. A postponed slice keeps its key, so concurrent operations alternate.
-      fold.effects.push({ kind: "set-timer", key, due: timerDue(key) });
+      context.effects.push({ kind: "set-timer", key, due: timerDue(key) });
       continue;
     }
-    fold.tables.timers.delete(key);
+    context.tables.timers.delete(key);
     // See `timerDue`. The other retention timers check for themselves what has expired.
-    if (timer.kind === "event" && key.includes("NaN")) startEventRetention(fold, timer.id);
-    else fireTimer(fold, key, timer);
+    if (timer.kind === "event" && key.includes("NaN")) startEventRetention(context, timer.id);
+    else fireTimer(context, key, timer);
   }
 }
 
-function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
+function fireTimer(context: ApplyContext, key: string, timer: TimerRow): void {
   switch (timer.kind) {
     case "sleep": {
       const completion = {
@@ -76,63 +76,63 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
         result: { kind: "void" },
         cause: "timer",
       } as const;
-      deliverPending(fold, timer.id);
-      completeOperation(fold, { ...timer, kind: "sleep", source: key }, completion);
+      deliverPendingResults(context, timer.id);
+      completeOperation(context, { ...timer, kind: "sleep", source: key }, completion);
       return;
     }
     case "start": {
-      const row = fold.tables.invocations.edit(timer.id);
+      const row = context.tables.invocations.edit(timer.id);
       assert(row.status === "scheduled", `start timer of ${row.id}, which is ${row.status}`);
       row.timer = "";
-      row.modifiedAt = fold.at;
-      becomeDue(fold, row);
+      row.modifiedAt = context.at;
+      startDueInvocation(context, row);
       return;
     }
     case "retry": {
-      const row = fold.tables.invocations.edit(timer.id);
+      const row = context.tables.invocations.edit(timer.id);
       assert(
         row.status === "backing-off" || row.status === "suspended",
         `retry timer of ${row.id}, which is ${row.status}`,
       );
       row.timer = "";
-      if (checkOutdated(fold, row)) failOutdated(fold, row);
-      else startAttempt(fold, row);
+      if (checkOutdatedState(context, row)) failOutdatedRestart(context, row);
+      else startAttempt(context, row);
       return;
     }
     case "promises":
-      forgetUnclaimed(fold, timer.id);
+      expireUnclaimed(context, timer.id);
       return;
     case "expiry":
-      expireWaiting(fold, fold.tables.invocations.edit(timer.id));
+      expireUnstarted(context, context.tables.invocations.edit(timer.id));
       return;
     case "deadline":
-      passDeadline(fold, key, timer);
+      passDeadline(context, key, timer);
       return;
     case "rate":
-      payOff(fold, timer.id);
-      startWaiting(fold, [timer.id]);
-      watchDebt(fold, timer.id);
-      dropEmptyBucket(fold.tables, timer.id);
+      decayDebt(context, timer.id);
+      startWaiting(context, [timer.id]);
+      scheduleRateTimer(context, timer.id);
+      dropEmptyBucket(context.tables, timer.id);
       return;
     case "schedule":
       return;
     default:
-      SLICES[timer.kind](fold, timer.id);
+      SLICES[timer.kind](context, timer.id);
   }
 }
 
-function passDeadline(fold: Fold, key: string, { id, completionId }: TimerRow): void {
-  const known = fold.tables.invocations.get(id);
+function passDeadline(context: ApplyContext, key: string, { id, completionId }: TimerRow): void {
+  const known = context.tables.invocations.get(id);
   const operation = known?.open.get(completionId);
   // The timers of a completed caller can be waiting for their removal.
   if (known?.extras?.deadline !== key && operation?.deadline !== key) return;
-  const row = fold.tables.invocations.edit(id);
+  const row = context.tables.invocations.edit(id);
   if (operation?.deadline === key) {
     const { deadline: _deadline, ...rest } = operation;
     row.open.set(completionId, rest);
-    cancelCall(fold, row, completionId, "timeout");
+    cancelCall(context, row, completionId, "timeout");
     return;
   }
   setExtras(row, { deadline: undefined });
-  cancelCallTree(fold, id, "", "timeout");
+  cancelCallTree(context, id, "", "timeout");
 }

@@ -1,19 +1,19 @@
 /** Removes entries of streams for an operator, for the disk budget, or after the default limits were lowered. */
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { TrimStreamsRecord } from "../record.ts";
-import type { Fold } from "../rules/fold.ts";
-import { deleteEntries, expireStream, isEvictable } from "../rules/streams.ts";
+import type { ApplyContext } from "../rules/fold.ts";
+import { deleteStreamEntries, expireStream, isEvictable } from "../rules/streams.ts";
 import { clearTimer } from "../rules/timers.ts";
 
-export function trimStreams(fold: Fold, { keys, cause }: TrimStreamsRecord): Outcome {
+export function trimStreams(context: ApplyContext, { keys, cause }: TrimStreamsRecord): ApplyOutcome {
   let removed = 0;
   for (const key of keys) {
-    const stream = fold.tables.sequences.streams.get(key);
+    const stream = context.tables.sequences.streams.get(key);
     if (stream === undefined || stream.pages.length === 0) continue;
     if (cause === "budget" && !isEvictable(stream)) continue;
-    clearTimer(fold, stream.timer);
-    if (cause === "retention") expireStream(fold, key);
-    else deleteEntries(fold, key);
+    clearTimer(context, stream.timer);
+    if (cause === "retention") expireStream(context, key);
+    else deleteStreamEntries(context, key);
     removed += 1;
   }
   return { ok: true, detail: removed === 0 ? { unchanged: true } : { removed } };

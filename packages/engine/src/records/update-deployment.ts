@@ -1,21 +1,21 @@
 /** Updates a deployment in place, for invocations that are pinned to it and cannot continue at its current address. */
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { UpdateDeploymentRecord } from "../record.ts";
-import { asStored, deploymentAt, nextRevisions } from "../rules/deployments.ts";
-import type { Fold } from "../rules/fold.ts";
+import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments.ts";
+import type { ApplyContext } from "../rules/fold.ts";
 import { recordReleases } from "../rules/releases.ts";
 
 /**
  * Applies the update. Existing services keep their revisions, so the update does not change which deployment is the newest.
  * A service that the deployment did not serve before gets a new revision. Running attempts end when their connection closes.
  */
-export function updateDeployment(fold: Fold, record: UpdateDeploymentRecord): Outcome {
-  const { tables } = fold;
+export function updateDeployment(context: ApplyContext, record: UpdateDeploymentRecord): ApplyOutcome {
+  const { tables } = context;
   const { id, url, headers } = record;
   const row = tables.deployments.get(id);
   if (row === undefined)
     return { ok: false, code: "deployment-not-found", message: `There is no deployment ${id}` };
-  const other = deploymentAt(tables, url);
+  const other = findDeploymentByUrl(tables, url);
   if (other !== undefined && other.id !== id) {
     return {
       ok: false,
@@ -23,7 +23,7 @@ export function updateDeployment(fold: Fold, record: UpdateDeploymentRecord): Ou
       message: `${url} is already registered as ${other.id}, and two deployments cannot share an address`,
     };
   }
-  const manifest = asStored(record.manifest);
+  const manifest = toStoredManifest(record.manifest);
   const servesTheSame = JSON.stringify(manifest.services) === JSON.stringify(row.manifest.services);
   const revisions = { ...nextRevisions(tables, manifest) };
   for (const { name } of manifest.services) {
@@ -40,7 +40,7 @@ export function updateDeployment(fold: Fold, record: UpdateDeploymentRecord): Ou
     overrides: servesTheSame ? row.overrides : {},
   });
   tables.refreshServices();
-  recordReleases(fold, { before: row, after: tables.deployments.get(id), cause: "replacement" });
-  fold.effects.push({ kind: "deployments-changed" });
+  recordReleases(context, { before: row, after: tables.deployments.get(id), cause: "replacement" });
+  context.effects.push({ kind: "deployments-changed" });
   return { ok: true, detail: { id } };
 }

@@ -3,18 +3,18 @@ import { ErrorBehavior } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
 import { hashText } from "../hash.ts";
-import { defaultFoldSettings } from "../limits.ts";
+import { defaultApplySettings } from "../limits.ts";
 import type { AwaitingSet, Invocation, InvocationEvent } from "../rows.ts";
 import { joinBacklog } from "./backlog.ts";
-import { releaseCancel } from "./cancel-signal.ts";
+import { deliverDeferredCancel } from "./cancel-signal.ts";
 import { failAfterCallees } from "./ending.ts";
-import { addEvent, newEvent } from "./events.ts";
-import { enterStatus, type Fold } from "./fold.ts";
-import { hasArrived, hasNewEntries } from "./journal.ts";
+import { addInvocationEvent, newInvocationEvent } from "./events.ts";
+import { enterStatus, type ApplyContext } from "./fold.ts";
+import { hasAwaitedNotification, hasNewEntries } from "./journal.ts";
 import { releaseSlot } from "./limit-turns.ts";
 import { startAttempt } from "./next-attempt.ts";
 import { countRecovery, countStall, countSuspension } from "./release-outcomes.ts";
-import { closeExecutions } from "./streams.ts";
+import { closeStepOutput } from "./streams.ts";
 import { clearTimer, setTimer, timeAfter } from "./timers.ts";
 
 /** The error codes of attempts that were interrupted by an engine crash or by a planned restart. */
@@ -59,53 +59,58 @@ export type AttemptFailure = {
 };
 
 /** Ends the running attempt without an outcome. The policy decides whether the invocation is retried, pauses or fails. */
-export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure): void {
+export function failAttempt(context: ApplyContext, row: Invocation, failure: AttemptFailure): void {
   assert(row.status === "running", `failing attempt of ${row.id}, which is ${row.status}`);
-  closeExecutions(fold, row, "withdrawn");
+  closeStepOutput(context, row, "withdrawn");
   const event: InvocationEvent = {
-    ...newEvent(fold, row, "attempt-failed", failure.code, failure.message),
+    ...newInvocationEvent(context, row, "attempt-failed", failure.code, failure.message),
     stacktrace: failure.stacktrace,
     relatedCommandIndex: failure.relatedCommandIndex,
     relatedCommandName: failure.relatedCommandName,
   };
   if (!staysInCrashCount(row.lastFailure, failure))
-    row.lastFailure = { ...event, count: repeats(row.lastFailure, event) + 1 };
-  row.modifiedAt = fold.at;
-  addEvent(row, event);
-  if (failure.counted) countStall(fold, row);
+    row.lastFailure = { ...event, count: countRepeats(row.lastFailure, event) + 1 };
+  row.modifiedAt = context.at;
+  addInvocationEvent(row, event);
+  if (failure.counted) countStall(context, row);
   if (failure.behavior === ErrorBehavior.Fail) {
-    failAfterCallees(fold, row, { code: failure.status, message: failure.message });
+    failAfterCallees(context, row, { code: failure.status, message: failure.message });
     return;
   }
-  if (missedCancel(fold, row, failure)) {
+  if (missedCancel(context, row, failure)) {
     row.failuresSinceCommand += 1;
-    startAttempt(fold, row);
+    startAttempt(context, row);
     return;
   }
   if (failure.behavior === ErrorBehavior.Pause) {
-    pauseInvocation(fold, row, failure.code, failure.message);
+    pauseInvocation(context, row, failure.code, failure.message);
     return;
   }
-  const { retryPolicy } = fold.tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
+  const { retryPolicy } = context.tables.handlerSettings(
+    row.deployment,
+    row.target.service,
+    row.target.handler,
+  );
   const { awaiting } = failure;
   // The awaited notification arrived while the failure message was in flight.
-  const isWoken = awaiting !== undefined && hasArrived(row, awaiting) && hasNewEntries(fold.tables, row);
+  const isWoken =
+    awaiting !== undefined && hasAwaitedNotification(row, awaiting) && hasNewEntries(context.tables, row);
   if (failure.counted) row.failuresSinceCommand += 1;
   if (failure.counted && failure.retryDelayMs < 0) {
     row.retryCount += 1;
     const mayGoOn = isWoken && retryPolicy.onMaxAttempts === "pause";
     if (row.retryCount >= retryPolicy.maxAttempts && !mayGoOn) {
-      giveUp(fold, row, failure, retryPolicy.onMaxAttempts);
+      stopRetrying(context, row, failure, retryPolicy.onMaxAttempts);
       return;
     }
   } else if (!failure.counted) {
     row.lostAttempts += 1;
   }
   if (failure.isThrottled === true) {
-    releaseSlot(fold, row);
-    joinBacklog(fold, row, true);
-  } else if (isWoken) startAttempt(fold, row);
-  else scheduleRetry(fold, row, retryDelay(row, failure, retryPolicy), awaiting);
+    releaseSlot(context, row);
+    joinBacklog(context, row, true);
+  } else if (isWoken) startAttempt(context, row);
+  else scheduleRetry(context, row, retryDelay(row, failure, retryPolicy), awaiting);
 }
 
 /**
@@ -113,7 +118,11 @@ export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure
  * then start immediately instead of backing off or pausing, just as it would if the cancellation had arrived after the
  * failure. This applies to at most one attempt per cancellation.
  */
-function missedCancel({ tables }: Fold, row: Invocation, { counted, sawCancel }: AttemptFailure): boolean {
+function missedCancel(
+  { tables }: ApplyContext,
+  row: Invocation,
+  { counted, sawCancel }: AttemptFailure,
+): boolean {
   return (
     row.cancelledInAttempt === row.attempt &&
     counted &&
@@ -123,7 +132,7 @@ function missedCancel({ tables }: Fold, row: Invocation, { counted, sawCancel }:
 }
 
 /** Returns the number of consecutive failures with the same code. Progress clears `lastFailure`. */
-function repeats(last: InvocationEvent | undefined, { code }: InvocationEvent): number {
+function countRepeats(last: InvocationEvent | undefined, { code }: InvocationEvent): number {
   return last?.code === code ? last.count : 0;
 }
 
@@ -142,12 +151,17 @@ function staysInCrashCount(last: InvocationEvent | undefined, failure: AttemptFa
   );
 }
 
-function giveUp(fold: Fold, row: Invocation, failure: AttemptFailure, how: "pause" | "kill"): void {
+function stopRetrying(
+  context: ApplyContext,
+  row: Invocation,
+  failure: AttemptFailure,
+  how: "pause" | "kill",
+): void {
   if (how === "kill") {
-    failAfterCallees(fold, row, { code: failure.status, message: failure.message });
+    failAfterCallees(context, row, { code: failure.status, message: failure.message });
   } else {
     pauseInvocation(
-      fold,
+      context,
       row,
       failure.code,
       `Paused after ${row.retryCount} failed attempts: ${failure.message}`,
@@ -172,7 +186,7 @@ function retryDelay(row: Invocation, failure: AttemptFailure, policy: Backoff): 
   const capMs = failure.counted ? policy.maxIntervalMs : Math.min(policy.maxIntervalMs, LOST_RETRY_MS_MAX);
   const policyMs = Math.min(policy.initialIntervalMs * power(policy.factor, failures - 1), capMs);
   // The log of an earlier release can contain an incomplete policy. See `timeAfter`.
-  const baseMs = Number.isNaN(policyMs) ? defaultFoldSettings.retryPolicy.initialIntervalMs : policyMs;
+  const baseMs = Number.isNaN(policyMs) ? defaultApplySettings.retryPolicy.initialIntervalMs : policyMs;
   // Use a hash for the jitter, because the state machine must not use random numbers.
   const spread = (hashText(`${row.id}/${row.attempt}`) % 1000) / 1000;
   return { baseMs, spreadMs: Math.ceil(baseMs * (1 + JITTER_SHARE * spread)) };
@@ -190,37 +204,37 @@ function power(base: number, exponent: number): number {
 }
 
 function scheduleRetry(
-  fold: Fold,
+  context: ApplyContext,
   row: Invocation,
   { baseMs, spreadMs }: RetryDelay,
   awaiting: AwaitingSet | undefined,
 ): void {
   if (spreadMs === 0) {
-    startAttempt(fold, row);
+    startAttempt(context, row);
     return;
   }
-  if (baseMs > SLOT_KEPT_MS) releaseSlot(fold, row);
-  enterStatus(fold, row, "backing-off");
+  if (baseMs > SLOT_KEPT_MS) releaseSlot(context, row);
+  enterStatus(context, row, "backing-off");
   row.awaiting = awaiting;
-  row.nextRetryAt = timeAfter(fold, spreadMs);
-  row.timer = setTimer(fold, row.nextRetryAt, { kind: "retry", id: row.id, completionId: 0 });
+  row.nextRetryAt = timeAfter(context, spreadMs);
+  row.timer = setTimer(context, row.nextRetryAt, { kind: "retry", id: row.id, completionId: 0 });
 }
 
 /** Pauses an invocation. It resumes at an operator's request, or when an operation that it is still waiting for completes. */
-export function pauseInvocation(fold: Fold, row: Invocation, code: string, message: string): void {
-  closeExecutions(fold, row, "withdrawn");
-  releaseSlot(fold, row);
-  if (row.timer !== "") clearTimer(fold, row.timer);
+export function pauseInvocation(context: ApplyContext, row: Invocation, code: string, message: string): void {
+  closeStepOutput(context, row, "withdrawn");
+  releaseSlot(context, row);
+  if (row.timer !== "") clearTimer(context, row.timer);
   row.timer = "";
   row.nextRetryAt = 0;
-  enterStatus(fold, row, "paused");
+  enterStatus(context, row, "paused");
   row.awaiting = undefined;
-  row.modifiedAt = fold.at;
-  addEvent(row, newEvent(fold, row, "paused", code, message));
+  row.modifiedAt = context.at;
+  addInvocationEvent(row, newInvocationEvent(context, row, "paused", code, message));
 }
 
 /** Resets the failure counters. Call this when an attempt has made progress. */
-export function noteProgress(row: Invocation): void {
+export function recordProgress(row: Invocation): void {
   row.retryCount = 0;
   row.lostAttempts = 0;
   row.lastFailure = undefined;
@@ -230,19 +244,19 @@ export function noteProgress(row: Invocation): void {
  * Suspends an invocation whose handler is waiting. The journal is checked in the same record so that no wakeup is lost: if
  * an awaited notification arrived while the suspension message was in flight, the next attempt starts immediately.
  */
-export function suspend(fold: Fold, row: Invocation, awaiting: AwaitingSet): void {
-  closeExecutions(fold, row, "withdrawn");
-  noteProgress(row);
+export function suspendInvocation(context: ApplyContext, row: Invocation, awaiting: AwaitingSet): void {
+  closeStepOutput(context, row, "withdrawn");
+  recordProgress(row);
   row.failuresSinceCommand = 0;
-  countRecovery(fold, row);
-  if (hasArrived(row, awaiting)) {
-    startAttempt(fold, row);
+  countRecovery(context, row);
+  if (hasAwaitedNotification(row, awaiting)) {
+    startAttempt(context, row);
     return;
   }
-  countSuspension(fold, row);
-  releaseSlot(fold, row);
+  countSuspension(context, row);
+  releaseSlot(context, row);
   row.awaiting = awaiting;
-  enterStatus(fold, row, "suspended");
-  row.modifiedAt = fold.at;
-  releaseCancel(fold, row);
+  enterStatus(context, row, "suspended");
+  row.modifiedAt = context.at;
+  deliverDeferredCancel(context, row);
 }

@@ -4,15 +4,15 @@ import { describe, it } from "node:test";
 import type { RuleLimits } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
+import { defaultApplySettings, type ApplySettings } from "../limits.ts";
 import { playHistory } from "../testing/any-history.ts";
 import { service } from "../testing/handlers.ts";
 import type { HistoryTheme } from "../testing/history-theme.ts";
 import { ratesHistory } from "../testing/rates-history.ts";
 import { World, type WorldWatcher, type InvokeOptions } from "../testing/world.ts";
-import { waitingForCapacity } from "./backlog.ts";
+import { countCapacityWaiters } from "./backlog.ts";
 import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE } from "./breaker.ts";
-import { pausesOf } from "./limit-buckets.ts";
+import { findPauseRules } from "./limit-buckets.ts";
 
 const MAIL = [service("mail", ["send"])];
 /** Four invocations can be running. */
@@ -23,7 +23,7 @@ function runningIn(tables: World["tables"]): string[] {
 }
 
 class Site extends World {
-  constructor(settings: Partial<FoldSettings> = {}) {
+  constructor(settings: Partial<ApplySettings> = {}) {
     super({ settings: { sliceSize: 4, rejectionsMax: 1, ...settings } });
     this.register(MAIL, { id: "mail-1" });
     this.register([service("shop", ["buy"])], { id: "shop-1" });
@@ -64,7 +64,7 @@ class Site extends World {
   }
 }
 
-function unreachable(settings: Partial<FoldSettings> = {}): Site {
+function unreachable(settings: Partial<ApplySettings> = {}): Site {
   const site = new Site(settings);
   site.send(1);
   site.outage(5_000);
@@ -80,7 +80,7 @@ describe("a server at attemptsMax", () => {
       ids.filter((id) => site.tables.invocations.peek(id)),
       ids.slice(0, 4),
     );
-    assert.deepEqual([site.nextDue(), waitingForCapacity(site.tables)], [undefined, 16]);
+    assert.deepEqual([site.nextDue(), countCapacityWaiters(site.tables)], [undefined, 16]);
     site.restart();
     for (const [index, id] of ids.entries()) {
       assert.deepEqual(new Set(site.running()), new Set(ids.slice(index, index + 4)));
@@ -159,7 +159,7 @@ describe("a server at attemptsMax", () => {
     site.must({
       kind: "engine-started",
       epoch: 2,
-      settings: { ...defaultFoldSettings, ...SMALL },
+      settings: { ...defaultApplySettings, ...SMALL },
       running: 10,
     });
     for (const id of ids) {
@@ -180,7 +180,7 @@ describe("an unreachable deployment", () => {
     site.restart();
     assert.equal(site.outage(20_000), 10);
     assert.ok(ids.every((id) => site.status(id) === "backing-off" && site.attempt(id).number === 0));
-    assert.equal(waitingForCapacity(site.tables), 0);
+    assert.equal(countCapacityWaiters(site.tables), 0);
     assert.equal(site.status(site.invoke("shop/buy")), "running");
   });
 
@@ -352,7 +352,7 @@ it("in random histories with outages, running invocations are bounded, pauses ho
     assert.ok(tables.backlog.running <= attemptsMax + 2 * sliceSize);
     for (const effect of effects) {
       const row = effect.kind === "start-attempt" ? tables.invocations.get(effect.id) : undefined;
-      if (row !== undefined) assert.deepEqual(pausesOf(tables, row.target), []);
+      if (row !== undefined) assert.deepEqual(findPauseRules(tables, row.target), []);
     }
   };
   const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_200, size: "max" });

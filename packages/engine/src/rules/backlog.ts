@@ -13,15 +13,15 @@ import { must } from "../assert.ts";
 import type { BacklogPosition, BacklogQueue } from "../backlog-rows.ts";
 import { hashText } from "../hash.ts";
 import type { Invocation } from "../rows.ts";
-import { nextOccupied } from "../tables/inbox-gaps.ts";
+import { nextOccupiedSeq } from "../tables/inbox-gaps.ts";
 import { bucketInbox, inboxKey, timerDue, type Tables } from "../tables/tables.ts";
-import { pin } from "./attempt-start.ts";
-import { DEPLOYMENT_UNAVAILABLE, throttleOf } from "./breaker.ts";
-import { newEvent } from "./events.ts";
-import { enterStatus, setExtras, type Fold } from "./fold.ts";
-import { noPlaces, promiseStart, slotsOf } from "./limit-buckets.ts";
+import { pinToDeployment } from "./attempt-start.ts";
+import { DEPLOYMENT_UNAVAILABLE, deploymentThrottle } from "./breaker.ts";
+import { newInvocationEvent } from "./events.ts";
+import { enterStatus, setExtras, type ApplyContext } from "./fold.ts";
+import { emptyQueueRange, reserveStart, heldSlotBuckets } from "./limit-buckets.ts";
 import { clearExpiry } from "./timers.ts";
-import { deploymentToFollow } from "./unreached.ts";
+import { replacementDeployment } from "./unreached.ts";
 
 /**
  * The scopes of a handler share this many queues, so that one tenant's backlog delays few other tenants while the number of
@@ -42,72 +42,80 @@ export function freeCapacity({ settings, backlog }: Tables): number {
 }
 
 /** Returns the number of invocations in the backlog that are waiting only for the server, not for their deployment. */
-export function waitingForCapacity(tables: Tables): number {
+export function countCapacityWaiters(tables: Tables): number {
   let count = 0;
   for (const { deployment, length } of tables.backlog.queues) {
-    const throttle = throttleOf(tables, deployment);
+    const throttle = deploymentThrottle(tables, deployment);
     if (throttle?.isDown !== true) count += Math.min(length, throttle?.credit ?? length);
   }
   return count;
 }
 
 /** Returns the earliest time of the next retry, or 0 if there is none. In the backlog, this is the next probe of the deployment. */
-export function nextRetryOf(tables: Tables, row: Readonly<Invocation>): number {
+export function nextRetryTime(tables: Tables, row: Readonly<Invocation>): number {
   const throttle =
-    row.status === "backing-off" && isInBacklog(row) ? throttleOf(tables, row.deployment ?? "") : undefined;
+    row.status === "backing-off" && isInBacklog(row)
+      ? deploymentThrottle(tables, row.deployment ?? "")
+      : undefined;
   return throttle === undefined ? row.nextRetryAt : timerDue(throttle.timer);
 }
 
-function deploymentOf(tables: Tables, { deployment, target }: Readonly<Invocation>): string | undefined {
+function targetDeployment(tables: Tables, { deployment, target }: Readonly<Invocation>): string | undefined {
   return deployment ?? tables.service(target.service)?.deployment;
 }
 
 /** Returns true if an invocation that has passed its limits must join the backlog instead of starting an attempt. */
-export function mustJoinBacklog({ tables, dequeued }: Fold, row: Readonly<Invocation>): boolean {
+export function mustJoinBacklog({ tables, dequeued }: ApplyContext, row: Readonly<Invocation>): boolean {
   if (!tables.hasBehavior("backlog")) return false;
   const { queues, breakers } = tables.backlog;
   const free = freeCapacity(tables);
   if (queues.length === 0 && breakers.length === 0) return free <= 0;
-  const deployment = deploymentOf(tables, row) ?? "";
-  const throttle = throttleOf(tables, deployment);
+  const deployment = targetDeployment(tables, row) ?? "";
+  const throttle = deploymentThrottle(tables, deployment);
   if (throttle?.credit === 0) return true;
   // Any invocation can be a probe. Probes have extra capacity, so that other backlogs cannot prevent them.
   if (throttle?.isDown === true) return free + tables.settings.sliceSize <= 0;
   if (dequeued === row.id) return free <= 0;
-  return free <= waitingForCapacity(tables) || queues.some((queue) => queue.deployment === deployment);
+  return free <= countCapacityWaiters(tables) || queues.some((queue) => queue.deployment === deployment);
 }
 
-function inboxOf(queue: number): string {
+function backlogInbox(queue: number): string {
   return bucketInbox("backlog", String(queue));
 }
 
-function keyOf([queue, seq]: BacklogPosition): string {
-  return inboxKey(inboxOf(queue), seq);
+function backlogKey([queue, seq]: BacklogPosition): string {
+  return inboxKey(backlogInbox(queue), seq);
 }
 
 export function idInBacklog(tables: Tables, position: BacklogPosition): string | undefined {
-  return tables.inbox.get(keyOf(position))?.id;
+  return tables.inbox.get(backlogKey(position))?.id;
 }
 
 /** Appends an invocation to its queue. A new invocation is pinned while it waits, so that it counts for its deployment. */
-export function joinBacklog(fold: Fold, row: Invocation, wasRejected = false): void {
-  const { tables } = fold;
+export function joinBacklog(context: ApplyContext, row: Invocation, wasRejected = false): void {
+  const { tables } = context;
   // `expireAfter` limits only the wait for locks and limits. An outage must not drop calls that were admitted.
-  clearExpiry(fold, row);
+  clearExpiry(context, row);
   const isNew = row.deployment === undefined;
-  if (isNew) pin(fold, row, deploymentOf(tables, row));
+  if (isNew) pinToDeployment(context, row, targetDeployment(tables, row));
   const queue = editQueueFor(tables, row, isNew);
   const position = [queue.id, queue.tail] as const;
   queue.tail += 1;
   queue.length += 1;
-  tables.inbox.insert(keyOf(position), { id: row.id }, true);
+  tables.inbox.insert(backlogKey(position), { id: row.id }, true);
   setExtras(row, { backlog: position });
-  const throttle = throttleOf(tables, queue.deployment);
-  enterStatus(fold, row, wasRejected || throttle?.isDown === true ? "backing-off" : "ready");
+  const throttle = deploymentThrottle(tables, queue.deployment);
+  enterStatus(context, row, wasRejected || throttle?.isDown === true ? "backing-off" : "ready");
   if (throttle?.isDown === true)
-    row.lastFailure ??= newEvent(fold, row, "attempt-failed", DEPLOYMENT_UNAVAILABLE, throttle.message);
-  promiseStart(fold, slotsOf(row), 1);
-  fold.backlogged += 1;
+    row.lastFailure ??= newInvocationEvent(
+      context,
+      row,
+      "attempt-failed",
+      DEPLOYMENT_UNAVAILABLE,
+      throttle.message,
+    );
+  reserveStart(context, heldSlotBuckets(row), 1);
+  context.backlogged += 1;
 }
 
 function editQueueFor(tables: Tables, row: Readonly<Invocation>, isNew: boolean): BacklogQueue {
@@ -115,7 +123,7 @@ function editQueueFor(tables: Tables, row: Readonly<Invocation>, isNew: boolean)
   const { deployment = "", hasSlot: hasSlots } = row;
   const { service, handler, scope } = row.target;
   const shard = scope === undefined ? 0 : 1 + (hashText(scope) % SCOPE_SHARDS);
-  const isUnreached = !isNew && deploymentToFollow(tables, row) !== undefined;
+  const isUnreached = !isNew && replacementDeployment(tables, row) !== undefined;
   let id = 0;
   for (const queue of queues) {
     const isOfHandler =
@@ -133,25 +141,25 @@ function editQueueFor(tables: Tables, row: Readonly<Invocation>, isNew: boolean)
     isNew,
     ...(isUnreached ? { isUnreached } : {}),
     hasSlots,
-    ...noPlaces(),
+    ...emptyQueueRange(),
   };
   queues.push(queue);
   return queue;
 }
 
 /** Reverses `joinBacklog`, except for the status. The caller must check the buckets that the released reservation opens. */
-export function leaveBacklog(fold: Fold, row: Invocation): void {
-  const { tables } = fold;
+export function leaveBacklog(context: ApplyContext, row: Invocation): void {
+  const { tables } = context;
   const position = must(row.extras?.backlog, "position in the backlog");
   const { queues } = tables.editBacklog();
   const index = queues.findIndex(({ id }) => id === position[0]);
   const queue = must(queues[index], "queue in the backlog");
-  tables.inbox.delete(keyOf(position));
+  tables.inbox.delete(backlogKey(position));
   setExtras(row, { backlog: undefined });
   queue.length -= 1;
   if (queue.length === 0) queues.splice(index, 1);
   else if (queue.head === position[1])
-    queue.head = nextOccupied(tables, inboxOf(queue.id), queue.head + 1, queue.tail);
-  if (queue.isNew) pin(fold, row, undefined);
-  promiseStart(fold, slotsOf(row), -1);
+    queue.head = nextOccupiedSeq(tables, backlogInbox(queue.id), queue.head + 1, queue.tail);
+  if (queue.isNew) pinToDeployment(context, row, undefined);
+  reserveStart(context, heldSlotBuckets(row), -1);
 }

@@ -7,10 +7,10 @@
  * An attempt counts as accepted unless it is rejected, because a handler can run for hours without sending a message. Every
  * interval has credit for at least one attempt, so recovery does not depend on the fate of any single probe.
  */
-import type { Breaker, Throttle } from "../backlog-rows.ts";
+import type { CircuitBreaker, AttemptThrottle } from "../backlog-rows.ts";
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { clearTimer, setTimer, timeAfter } from "./timers.ts";
 
 /** The error code of an attempt that did not reach its handler. */
@@ -27,22 +27,25 @@ export const SESSION_CLOSED = "session-closed";
 const INTERVAL_MS_MIN = 100;
 const INTERVAL_MS_MAX = 2_000;
 
-function breakerOf(tables: Tables, deployment: string): Breaker | undefined {
+function findBreaker(tables: Tables, deployment: string): CircuitBreaker | undefined {
   for (const breaker of tables.backlog.breakers) if (breaker.deployment === deployment) return breaker;
   return undefined;
 }
 
-export function throttleOf(tables: Tables, deployment: string): Readonly<Throttle> | undefined {
-  return breakerOf(tables, deployment)?.throttle;
+export function deploymentThrottle(
+  tables: Tables,
+  deployment: string,
+): Readonly<AttemptThrottle> | undefined {
+  return findBreaker(tables, deployment)?.throttle;
 }
 
-function editBreaker(tables: Tables, deployment: string): Breaker | undefined {
-  const breaker = breakerOf(tables, deployment);
+function editBreaker(tables: Tables, deployment: string): CircuitBreaker | undefined {
+  const breaker = findBreaker(tables, deployment);
   if (breaker !== undefined) tables.editBacklog();
   return breaker;
 }
 
-export function noteStart(tables: Tables, deployment: string): void {
+export function recordBreakerStart(tables: Tables, deployment: string): void {
   const throttle = editBreaker(tables, deployment)?.throttle;
   if (throttle === undefined) return;
   throttle.credit -= 1;
@@ -50,8 +53,13 @@ export function noteStart(tables: Tables, deployment: string): void {
 }
 
 /** Counts a rejected attempt. Returns true if the breaker has tripped. */
-export function noteRejection(fold: Fold, row: Invocation, message: string, isReachable: boolean): boolean {
-  const { tables } = fold;
+export function recordBreakerRejection(
+  context: ApplyContext,
+  row: Invocation,
+  message: string,
+  isReachable: boolean,
+): boolean {
+  const { tables } = context;
   const { id, deployment = "" } = row;
   if (deployment !== "" && tables.deployments.get(deployment) === undefined) return false;
   let breaker = editBreaker(tables, deployment);
@@ -63,7 +71,7 @@ export function noteRejection(fold: Fold, row: Invocation, message: string, isRe
     if (!breaker.rejectedIds.includes(id)) breaker.rejectedIds.push(id);
     if (breaker.rejectedIds.length < tables.settings.rejectionsMax) return false;
     breaker.rejectedIds.length = 0;
-    const interval = startInterval(fold, deployment, INTERVAL_MS_MIN);
+    const interval = startInterval(context, deployment, INTERVAL_MS_MIN);
     breaker.throttle = { isDown: !isReachable, message, ...interval, credit: 0, ...NO_ACTIVITY };
   }
   const { throttle } = breaker;
@@ -76,15 +84,15 @@ export function noteRejection(fold: Fold, row: Invocation, message: string, isRe
 const NO_ACTIVITY = { started: 0, rejected: 0, evidence: "none" } as const;
 
 /** Records that a deployment has sent messages. If they ended an attempt, another attempt can replace it. */
-export function noteResponse(fold: Fold, deployment: string, hasEnded: boolean): void {
-  const throttle = editBreaker(fold.tables, deployment)?.throttle;
+export function recordBreakerResponse(context: ApplyContext, deployment: string, hasEnded: boolean): void {
+  const throttle = editBreaker(context.tables, deployment)?.throttle;
   if (throttle === undefined) {
-    if (hasEnded) resetBreaker(fold, deployment);
+    if (hasEnded) resetBreaker(context, deployment);
     return;
   }
   if ((throttle.isDown || hasEnded) && throttle.intervalMs > INTERVAL_MS_MIN) {
-    clearTimer(fold, throttle.timer);
-    Object.assign(throttle, startInterval(fold, deployment, INTERVAL_MS_MIN));
+    clearTimer(context, throttle.timer);
+    Object.assign(throttle, startInterval(context, deployment, INTERVAL_MS_MIN));
   }
   throttle.isDown = false;
   throttle.evidence = "reachable";
@@ -98,13 +106,13 @@ export function allowAttempt(tables: Tables, deployment: string): void {
 }
 
 /** Starts the next interval, or resets the breaker if the deployment has no backlog and has rejected nothing. */
-export function endInterval(fold: Fold, deployment: string): void {
-  const { tables } = fold;
+export function endBreakerInterval(context: ApplyContext, deployment: string): void {
+  const { tables } = context;
   const throttle = editBreaker(tables, deployment)?.throttle;
   if (throttle === undefined) return;
   const { started, rejected, evidence, intervalMs } = throttle;
   if (rejected === 0 && !tables.backlog.queues.some((queue) => queue.deployment === deployment)) {
-    resetBreaker(fold, deployment);
+    resetBreaker(context, deployment);
     return;
   }
   if (evidence !== "none") throttle.isDown = evidence === "unreachable";
@@ -114,18 +122,22 @@ export function endInterval(fold: Fold, deployment: string): void {
   throttle.credit = Math.min(accepted * factor + 1, tables.settings.sliceSize);
   const nextMs =
     accepted > 0 && !throttle.isDown ? INTERVAL_MS_MIN : Math.min(2 * intervalMs, INTERVAL_MS_MAX);
-  Object.assign(throttle, NO_ACTIVITY, startInterval(fold, deployment, nextMs));
+  Object.assign(throttle, NO_ACTIVITY, startInterval(context, deployment, nextMs));
 }
 
-function startInterval(fold: Fold, id: string, intervalMs: number): Pick<Throttle, "timer" | "intervalMs"> {
-  const timer = setTimer(fold, timeAfter(fold, intervalMs), { kind: "probe", id, completionId: 0 });
+function startInterval(
+  context: ApplyContext,
+  id: string,
+  intervalMs: number,
+): Pick<AttemptThrottle, "timer" | "intervalMs"> {
+  const timer = setTimer(context, timeAfter(context, intervalMs), { kind: "probe", id, completionId: 0 });
   return { timer, intervalMs };
 }
 
-export function resetBreaker(fold: Fold, deployment: string): void {
-  const breaker = breakerOf(fold.tables, deployment);
+export function resetBreaker(context: ApplyContext, deployment: string): void {
+  const breaker = findBreaker(context.tables, deployment);
   if (breaker === undefined) return;
-  const { breakers } = fold.tables.editBacklog();
+  const { breakers } = context.tables.editBacklog();
   breakers.splice(breakers.indexOf(breaker), 1);
-  if (breaker.throttle !== undefined) clearTimer(fold, breaker.throttle.timer);
+  if (breaker.throttle !== undefined) clearTimer(context, breaker.throttle.timer);
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { BREAKS_MAX } from "../limits.ts";
-import type { Break } from "../rows.ts";
+import { IDLE_PERIODS_MAX } from "../limits.ts";
+import type { IdlePeriod } from "../rows.ts";
 import { service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
 
@@ -13,7 +13,7 @@ function world(): World {
 /** Formats each break, such as "suspended 5" for a suspension of 5 ms. */
 function breaks(w: World, id: string): string[] {
   const known = w.tables.invocations.get(id)?.breaks ?? assert.fail();
-  return known.map(({ why, from, to }: Break) => `${why} ${to === 0 ? "…" : to - from}`);
+  return known.map(({ why, from, to }: IdlePeriod) => `${why} ${to === 0 ? "…" : to - from}`);
 }
 
 test("an invocation records its breaks, and they survive an engine restart", () => {
@@ -43,7 +43,7 @@ test("an uninterrupted invocation has no breaks, and merging many breaks preserv
   w.attempt(quick).return("sent");
   assert.deepEqual(breaks(w, quick), []);
   const id = w.invoke("mail/send");
-  const times = 3 * BREAKS_MAX;
+  const times = 3 * IDLE_PERIODS_MAX;
   for (let time = 0; time < times; time++) {
     const a = w.attempt(id);
     a.suspend([a.sleep(100)]);
@@ -51,7 +51,7 @@ test("an uninterrupted invocation has no breaks, and merging many breaks preserv
     w.now += 1;
   }
   const known = w.tables.invocations.get(id)?.breaks ?? assert.fail();
-  assert.equal(known.length, BREAKS_MAX);
+  assert.equal(known.length, IDLE_PERIODS_MAX);
   const sum = known.reduce((total, { from, to }) => total + to - from, 0);
   assert.ok(sum >= 100 * times && sum <= 101 * times);
 });

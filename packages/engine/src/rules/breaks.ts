@@ -1,8 +1,8 @@
 /** Records the periods in which an invocation had no attempt, so that operators can see how the invocation spent its time. */
-import { BREAKS_MAX } from "../limits.ts";
-import type { Break, Invocation, InvocationStatus } from "../rows.ts";
+import { IDLE_PERIODS_MAX } from "../limits.ts";
+import type { IdlePeriod, Invocation, InvocationStatus } from "../rows.ts";
 
-const BREAKS: ReadonlySet<InvocationStatus> = new Set<Break["why"]>([
+const BREAKS: ReadonlySet<InvocationStatus> = new Set<IdlePeriod["why"]>([
   "suspended",
   "ready",
   "backing-off",
@@ -10,19 +10,19 @@ const BREAKS: ReadonlySet<InvocationStatus> = new Set<Break["why"]>([
 ]);
 
 /** Updates the breaks on a status change. `status` is the new status. */
-export function noteBreak({ breaks }: Invocation, status: InvocationStatus, at: number): void {
+export function recordIdlePeriod({ breaks }: Invocation, status: InvocationStatus, at: number): void {
   const last = breaks.at(-1);
   if (last?.to === 0) {
     breaks.pop();
     if (at > last.from) breaks.push({ ...last, to: at });
   }
   if (!BREAKS.has(status)) return;
-  if (breaks.length === BREAKS_MAX) joinNearest(breaks);
-  breaks.push({ why: status as Break["why"], from: at, to: 0 });
+  if (breaks.length === IDLE_PERIODS_MAX) joinNearest(breaks);
+  breaks.push({ why: status as IdlePeriod["why"], from: at, to: 0 });
 }
 
 /** Merges the two breaks with the shortest gap between them. The result takes the reason of the longer break. */
-function joinNearest(breaks: Break[]): void {
+function joinNearest(breaks: IdlePeriod[]): void {
   const gapBehind = (index: number): number =>
     (breaks[index + 1]?.from ?? Infinity) - (breaks[index]?.to ?? 0);
   let nearest = 0;

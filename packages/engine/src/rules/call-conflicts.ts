@@ -1,36 +1,39 @@
 /** Decides whether a handler's call may join an invocation that already exists. */
 import type { Failure } from "@holdfast/protocol";
 
-import { isHashOf } from "../json-hash.ts";
+import { matchesJsonHash } from "../json-hash.ts";
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { cachedDigest } from "./input-digest.ts";
-import { isStrict } from "./restate.ts";
+import { hasStrictIdempotency } from "./restate.ts";
 
 /**
  * Returns the reason why the call fails, if any. A workflow runs once per key, and an idempotency key is bound to one input.
- * `originals` is the result of `originalsOf` for the caller.
+ * `originals` is the result of `restartAncestors` for the caller.
  */
-export function conflictOf(
-  fold: Fold,
+export function findCallConflict(
+  context: ApplyContext,
   callee: Readonly<Invocation>,
   input: Uint8Array,
   originals: readonly string[],
 ): Failure | undefined {
   const { target } = callee;
   if (target.kind === "run") {
-    return repeatsCall(fold.tables, callee, originals)
+    return repeatsCall(context.tables, callee, originals)
       ? undefined
       : { code: 409, message: `The workflow ${target.service}/${target.key} was already started` };
   }
-  if (isHashOf(callee.inputHash, input, cachedDigest(input)?.acceptedHashes) || !isStrict(fold, target))
+  if (
+    matchesJsonHash(callee.inputHash, input, cachedDigest(input)?.acceptedHashes) ||
+    !hasStrictIdempotency(context, target)
+  )
     return undefined;
   return { code: 409, message: `The idempotency key was used for ${callee.id} with a different input` };
 }
 
 /** Returns the IDs of the invocations that `row` was restarted from, directly or indirectly. */
-export function originalsOf({ invocations }: Tables, row: Readonly<Invocation>): string[] {
+export function restartAncestors({ invocations }: Tables, row: Readonly<Invocation>): string[] {
   const ids: string[] = [];
   let each: Readonly<Invocation> | undefined = row;
   for (; each?.source.kind === "restart"; each = invocations.get(each.source.id)) ids.push(each.source.id);

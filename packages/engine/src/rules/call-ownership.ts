@@ -4,9 +4,9 @@ import type { CallCommand } from "@holdfast/protocol";
 import type { CallMode, Invocation, Waiter } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
-import { isDelivery } from "./tasks.ts";
+import { isDeliveryTask } from "./tasks.ts";
 
-export function callModeOf(tables: Tables, command: CallCommand): CallMode | undefined {
+export function getCallMode(tables: Tables, command: CallCommand): CallMode | undefined {
   if (command.cancellation === undefined || !tables.hasBehavior("callOwnership")) return undefined;
   return command.isCleanup === true ? "cleanup" : "owned";
 }
@@ -18,7 +18,7 @@ export function setCallMode(row: Invocation, completionId: number, mode: CallMod
 }
 
 /** Returns true if a callee continues although the call `number` of `source` is cancelled. */
-export function isSpared(
+export function survivesCancel(
   tables: Tables,
   callee: Readonly<Invocation>,
   { source, number }: Pick<Task, "source" | "number">,
@@ -39,11 +39,11 @@ export function isDetached({ source, extras }: Readonly<Invocation>): boolean {
 function isWaiting(tables: Tables, waiter: Waiter, target: string): boolean {
   if (tables.partitions.remoteOwnerOf(waiter.id) !== undefined) return true;
   const row = tables.invocations.get(waiter.id);
-  return row !== undefined && waitsThrough(row, waiter, target);
+  return row !== undefined && isOpenWaiter(row, waiter, target);
 }
 
 /** Returns true if a waiter of `target` is an open operation of `row`. A failed handler no longer waits for its attaches. */
-export function waitsThrough(row: Readonly<Invocation>, waiter: Waiter, target: string): boolean {
+export function isOpenWaiter(row: Readonly<Invocation>, waiter: Waiter, target: string): boolean {
   if (waiter.id !== row.id || (waiter.kind === "attach" && row.extras?.ending !== undefined)) return false;
   const operation = row.open.get(waiter.completionId);
   return operation?.kind === waiter.kind && operation.detail === target;
@@ -60,7 +60,7 @@ export function markCancelled(row: Invocation, number: number): Task | undefined
 /** Returns the completion ids of the calls whose callee has not completed. */
 export function pendingCalls({ tasks }: Tables, row: Readonly<Invocation>): number[] {
   const settled = new Set<number>();
-  for (const { task } of tasks.of(row.id)) if (isDelivery(task)) settled.add(task.number);
+  for (const { task } of tasks.of(row.id)) if (isDeliveryTask(task)) settled.add(task.number);
   const ids: number[] = [];
   for (const [id, { kind }] of row.open) if (kind === "call" && !settled.has(id)) ids.push(id);
   return ids;
@@ -70,7 +70,7 @@ export function pendingCalls({ tasks }: Tables, row: Readonly<Invocation>): numb
 export function isPendingCall({ tasks }: Tables, row: Readonly<Invocation>, number: number): boolean {
   return (
     row.open.get(number)?.kind === "call" &&
-    !tasks.of(row.id).some(({ task }) => isDelivery(task) && task.number === number)
+    !tasks.of(row.id).some(({ task }) => isDeliveryTask(task) && task.number === number)
   );
 }
 

@@ -4,13 +4,13 @@ import { test } from "node:test";
 import { CANCEL_SIGNAL } from "@holdfast/protocol";
 
 import { hashText } from "../hash.ts";
-import { CLEAN_UP_MS } from "../limits.ts";
+import { CANCEL_CLEANUP_MS } from "../limits.ts";
 import { previewRestart } from "../records/restart.ts";
 import type { Invocation } from "../rows.ts";
 import { taskRows } from "../testing/dump.ts";
 import { object, RESTATE, service, workflow } from "../testing/handlers.ts";
 import { World, type WorldOptions } from "../testing/world.ts";
-import { isCancel } from "./cancel-signal.ts";
+import { isCancelSignal } from "./cancel-signal.ts";
 import { ANCESTORS_MAX } from "./pending-stops.ts";
 
 const SERVICES = [service("job", ["run"]), object("lock", ["take"]), workflow("flow", [])];
@@ -81,7 +81,7 @@ function stopRandomTree(seed: number, kind: (typeof STOPS)[number]): void {
     const row = rowOf(w, id);
     assert.ok(isStopped(w, id) || (kind === "cancel" && returned.has(id)), `seed ${seed}: ${id} escaped`);
     assert.equal(row.attempt > 0, started.has(id), `seed ${seed}: ${id} started`);
-    assert.ok(w.tables.journal(row).filter(isCancel).length <= 1);
+    assert.ok(w.tables.journal(row).filter(isCancelSignal).length <= 1);
   }
   for (const id of others) {
     assert.ok(!isStopped(w, id), `seed ${seed}: ${id} was stopped`);
@@ -199,14 +199,14 @@ test("a repeated cancellation does not read the journal", (t) => {
   w.advance(1);
   w.must({ kind: "cancel", id });
   w.attempt(id).suspend([completionId], { signals: [CANCEL_SIGNAL] });
-  w.advance(CLEAN_UP_MS);
+  w.advance(CANCEL_CLEANUP_MS);
   const readers = [t.mock.method(w.tables, "journal"), t.mock.method(w.tables, "journalFromEnd")];
   w.must({ kind: "cancel", id });
   assert.deepEqual(
     readers.map(({ mock }) => mock.callCount()),
     [0, 0],
   );
-  assert.equal(w.tables.journal(rowOf(w, id)).filter(isCancel).length, 2);
+  assert.equal(w.tables.journal(rowOf(w, id)).filter(isCancelSignal).length, 2);
 });
 
 test("a call that frees an idempotency key during a kill does not kill the sender of the record", () => {

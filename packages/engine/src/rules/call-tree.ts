@@ -5,26 +5,30 @@
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
-import type { Fold } from "./fold.ts";
-import { awaitedBy } from "./waiters.ts";
+import type { ApplyContext } from "./fold.ts";
+import { awaitedInvocations } from "./waiters.ts";
 
 /**
  * Visits an invocation and then the invocations that `visit` returns, callers first. The traversal is iterative, because a
  * handler that calls itself can create chains of any length. Each invocation is visited once, although calls with the same
  * idempotency key can share a callee.
  */
-export function visitCallTree(fold: Fold, root: string, visit: (row: Invocation) => string[]): void {
+export function visitCallTree(
+  context: ApplyContext,
+  root: string,
+  visit: (row: Invocation) => string[],
+): void {
   const visited = new Set<string>();
   const ahead = [root];
   for (let id = ahead.pop(); id !== undefined; id = ahead.pop()) {
     if (visited.has(id)) continue;
     visited.add(id);
-    const known = fold.tables.invocations.get(id);
+    const known = context.tables.invocations.get(id);
     if (known === undefined || known.status === "completed") continue;
-    const callees = visit(fold.tables.invocations.edit(id));
+    const callees = visit(context.tables.invocations.edit(id));
     for (const callee of callees.reverse()) ahead.push(callee);
   }
-  fold.budget -= visited.size - 1;
+  context.budget -= visited.size - 1;
 }
 
 /**
@@ -34,23 +38,23 @@ export function visitCallTree(fold: Fold, root: string, visit: (row: Invocation)
  *
  * `childrenOf` may stop after `limit` children. It returns `undefined` if an invocation alone is too large.
  */
-export function fitsInRecord(
-  fold: Fold,
+export function fitsRecordBudget(
+  context: ApplyContext,
   root: string,
   childrenOf: (row: Readonly<Invocation>, limit: number) => readonly string[] | undefined,
 ): boolean {
-  if (fold.budget === Number.POSITIVE_INFINITY) return true;
+  if (context.budget === Number.POSITIVE_INFINITY) return true;
   const ids = new Set([root]);
   for (const id of ids) {
-    const row = fold.tables.invocations.get(id);
+    const row = context.tables.invocations.get(id);
     if (row === undefined || row.status === "completed") continue;
-    const children = childrenOf(row, Math.max(0, fold.budget) + 1);
+    const children = childrenOf(row, Math.max(0, context.budget) + 1);
     if (
       children === undefined ||
-      ids.size - 1 + children.length > Math.max(0, fold.budget) ||
-      children.some((child) => fold.tables.partitions.remoteOwnerOf(child) !== undefined)
+      ids.size - 1 + children.length > Math.max(0, context.budget) ||
+      children.some((child) => context.tables.partitions.remoteOwnerOf(child) !== undefined)
     ) {
-      fold.budget -= ids.size - 1;
+      context.budget -= ids.size - 1;
       return false;
     }
     for (const child of children) ids.add(child);
@@ -58,10 +62,10 @@ export function fitsInRecord(
   return true;
 }
 
-export function calleesOf(tables: Tables, row: Readonly<Invocation>, limit?: number): string[] {
-  return awaitedBy(tables, row, false, limit);
+export function listCallees(tables: Tables, row: Readonly<Invocation>, limit?: number): string[] {
+  return awaitedInvocations(tables, row, false, limit);
 }
 
-export function stopTasks(kind: "kill" | "kill-created", source: string, ids: readonly string[]): Task[] {
+export function toKillTasks(kind: "kill" | "kill-created", source: string, ids: readonly string[]): Task[] {
   return ids.map((subject) => ({ kind, subject, source, number: 0 }));
 }

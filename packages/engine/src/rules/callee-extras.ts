@@ -12,12 +12,12 @@ export function calleeExtras(
   extras: InvocationExtras | undefined,
 ): InvocationExtras | undefined {
   if (tables.partitions.placement === undefined) return extras;
-  const principal = principalOf(tables, caller);
+  const principal = findPrincipal(tables, caller);
   const eventsSeen = tables.events.log.position;
   return principal === undefined ? { ...extras, eventsSeen } : { ...extras, eventsSeen, principal };
 }
 
-function principalOf({ invocations }: Tables, caller: Readonly<Invocation>): string | undefined {
+function findPrincipal({ invocations }: Tables, caller: Readonly<Invocation>): string | undefined {
   let row: Readonly<Invocation> | undefined = caller;
   for (let count = 0; row?.source.kind === "restart" && count < RESTARTS_MAX; count++)
     row = invocations.get(row.source.id);

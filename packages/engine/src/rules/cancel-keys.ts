@@ -4,29 +4,32 @@
  */
 import { MessageType, type Command } from "@holdfast/protocol";
 
-import type { CancelKey, Cutoff } from "../cancel-key.ts";
+import type { CancelKey, CancelCutoff } from "../cancel-key.ts";
 import type { Predecessor } from "../event-rows.ts";
-import type { Invocation, InvocationExtras, Target } from "../rows.ts";
+import type { Invocation, InvocationExtras, HandlerTarget } from "../rows.ts";
 import { topicKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 import { clockCovers } from "./cancel-clock.ts";
-import { eventAt } from "./event-topics.ts";
+import { eventAtOffset } from "./event-topics.ts";
 
 /** Returns the `cancelOn` option in the newest revision of a handler. */
-export function cancelOnOf(tables: Tables, { service, handler }: Target): readonly string[] | undefined {
+export function cancelOnOption(
+  tables: Tables,
+  { service, handler }: HandlerTarget,
+): readonly string[] | undefined {
   if (tables.cancelledHandlers.size === 0 || !tables.hasBehavior("cancelOnEvents")) return undefined;
   return tables.service(service)?.handlers.get(handler)?.cancelOn;
 }
 
 /** Returns the cancel key of a new invocation, or undefined if no event can cancel it. `key` applies to a plain service. */
-export function cancelKeyOf(
+export function deriveCancelKey(
   tables: Tables,
-  target: Target,
+  target: HandlerTarget,
   key: string | undefined,
-  cutoff: Cutoff,
+  cutoff: CancelCutoff,
   predecessor?: Predecessor,
 ): CancelKey | undefined {
-  const names = [...new Set(cancelOnOf(tables, target))];
+  const names = [...new Set(cancelOnOption(tables, target))];
   const shared = predecessor?.events.filter(({ name }) => names.includes(name)) ?? [];
   const own = target.key || key || (shared.length > 0 ? predecessor?.key : undefined);
   if (names.length === 0 || own === undefined) return undefined;
@@ -41,7 +44,7 @@ export function cancelKeyOf(
 }
 
 /** Returns what the invocations that a command starts can inherit from its sender. */
-export function predecessorOf(
+export function toPredecessor(
   { extras, target }: Readonly<Invocation>,
   { cancelsBefore = 0 }: Command,
 ): Predecessor | undefined {
@@ -52,7 +55,7 @@ export function predecessorOf(
 }
 
 /** Returns the cutoff of a call that this partition accepts now. */
-export function currentCutoff({ events }: Tables): Cutoff {
+export function currentCutoff({ events }: Tables): CancelCutoff {
   const { position: after, cancelClock: clock } = events.log;
   return { after, ...(clock && { clock }) };
 }
@@ -60,18 +63,18 @@ export function currentCutoff({ events }: Tables): Cutoff {
 /** Adds the cancel key to the extras of a handler's call or send. */
 export function withCancelKey(
   tables: Tables,
-  target: Target,
+  target: HandlerTarget,
   sender: Readonly<Invocation>,
   command: Command,
   extras: InvocationExtras | undefined,
 ): InvocationExtras | undefined {
-  if (cancelOnOf(tables, target) === undefined) return extras;
-  const cancelKey = cancelKeyOf(
+  if (cancelOnOption(tables, target) === undefined) return extras;
+  const cancelKey = deriveCancelKey(
     tables,
     target,
     extras?.queueing?.group,
     currentCutoff(tables),
-    predecessorOf(sender, command),
+    toPredecessor(sender, command),
   );
   if (cancelKey === undefined) return extras;
   // The event that cancels the caller must not interrupt its cleanup.
@@ -82,14 +85,14 @@ export function withCancelKey(
 /** Returns a stored event that cancels the owner of a cancel key, and has not been applied to it. */
 export function cancellingEvent(
   tables: Tables,
-  { scope }: Target,
+  { scope }: HandlerTarget,
   { key, events, appliedUpTo = 0 }: CancelKey,
 ): { readonly name: string; readonly id: string } | undefined {
   for (const { name, after, clock = {} } of events) {
     const topic = tables.events.topics.get(topicKey({ name, key, scope }));
     if (topic === undefined) continue;
     for (let offset = topic.next - 1; offset >= topic.first; offset--) {
-      const event = eventAt(tables, topic, offset);
+      const event = eventAtOffset(tables, topic, offset);
       if (event.position <= Math.max(after, appliedUpTo)) break;
       if (!clockCovers(clock, event)) return { name, id: event.id };
     }
@@ -98,7 +101,7 @@ export function cancellingEvent(
 }
 
 /** Returns true if an unfinished sweep will cancel the invocation. */
-export function awaitsSweep(tables: Tables, { target, extras, status }: Readonly<Invocation>): boolean {
+export function awaitsCancelSweep(tables: Tables, { target, extras, status }: Readonly<Invocation>): boolean {
   if (extras?.cancelKey === undefined || status === "completed" || !tables.events.isSweeping) return false;
   return cancellingEvent(tables, target, extras.cancelKey) !== undefined;
 }

@@ -8,7 +8,7 @@
  */
 import {
   CANCEL_SIGNAL,
-  completionIdOf,
+  getCompletionId,
   decodeMessage,
   isCommandType,
   MessageType,
@@ -16,24 +16,33 @@ import {
   type Command,
 } from "@holdfast/protocol";
 
-import { CLEAN_UP_MS } from "../limits.ts";
+import { CANCEL_CLEANUP_MS } from "../limits.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
-import { setExtras, type Fold } from "./fold.ts";
-import { notify } from "./journal.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
+import { appendNotification } from "./journal.ts";
 import { usesRestateSdk } from "./restate.ts";
 
 const CAUSE = "cancel";
 
-export function deliverCancel(fold: Fold, row: Invocation, reason: CancelReason = "request"): void {
+export function deliverCancel(
+  context: ApplyContext,
+  row: Invocation,
+  reason: CancelReason = "request",
+): void {
   row.cancelledInAttempt = row.attempt;
-  if (fold.tables.hasBehavior("cancelTracking")) setExtras(row, { cancelledAt: fold.at });
-  countCancel(fold, row);
+  if (context.tables.hasBehavior("cancelTracking")) setExtras(row, { cancelledAt: context.at });
+  countCancel(context, row);
   const signal = { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } } as const;
-  notify(fold, row, reason === "request" || usesRestateSdk(row) ? signal : { ...signal, reason }, CAUSE);
+  appendNotification(
+    context,
+    row,
+    reason === "request" || usesRestateSdk(row) ? signal : { ...signal, reason },
+    CAUSE,
+  );
 }
 
 /** Call this for each cancel signal that is added to the journal. */
-export function countCancel({ tables }: Fold, row: Invocation): void {
+export function countCancel({ tables }: ApplyContext, row: Invocation): void {
   if (tables.hasBehavior("cancelTracking")) setExtras(row, { cancels: (row.extras?.cancels ?? 0) + 1 });
 }
 
@@ -44,36 +53,36 @@ export function precedesCancel(row: Readonly<Invocation>, { cancelsBefore }: Com
   );
 }
 
-export function isCancel({ type, cause }: JournalEntry): boolean {
+export function isCancelSignal({ type, cause }: JournalEntry): boolean {
   return type === MessageType.Signal && cause === CAUSE;
 }
 
 /**
- * Returns true if the invocation is running or suspended, was cancelled at least `CLEAN_UP_MS` ago, and has no step or call
+ * Returns true if the invocation is running or suspended, was cancelled at least `CANCEL_CLEANUP_MS` ago, and has no step or call
  * in flight that could be part of its cleanup.
  */
-export function hasGoneOn(fold: Fold, row: Invocation): boolean {
+export function hasOutlivedCancel(context: ApplyContext, row: Invocation): boolean {
   if (row.status !== "suspended" && row.status !== "running") return false;
-  const at = cancelTime(fold, row);
-  if (at === undefined || fold.at - at < CLEAN_UP_MS) return false;
+  const at = cancelTime(context, row);
+  if (at === undefined || context.at - at < CANCEL_CLEANUP_MS) return false;
   // Consider only operations started after the cancel, because the operations that it interrupted may remain open.
-  const isNew = startedAfterCancel(fold, row);
+  const isNew = startedAfterCancel(context, row);
   for (const [id, { kind }] of row.open) if ((kind === "run" || kind === "call") && isNew(id)) return false;
   return true;
 }
 
-function cancelTime({ tables }: Fold, row: Invocation): number | undefined {
+function cancelTime({ tables }: ApplyContext, row: Invocation): number | undefined {
   if (row.extras?.cancelledAt !== undefined) return row.extras.cancelledAt;
-  for (const entry of tables.journalFromEnd(row)) if (isCancel(entry)) return entry.at;
+  for (const entry of tables.journalFromEnd(row)) if (isCancelSignal(entry)) return entry.at;
   return undefined;
 }
 
-export function holdCancel(fold: Fold, row: Invocation): void {
+export function deferCancel(context: ApplyContext, row: Invocation): void {
   row.settledSignals.add(CANCEL_SIGNAL);
-  releaseCancel(fold, row);
+  deliverDeferredCancel(context, row);
 }
 
-export function holdsCancel(row: Readonly<Invocation>): boolean {
+export function hasDeferredCancel(row: Readonly<Invocation>): boolean {
   return row.settledSignals.has(CANCEL_SIGNAL);
 }
 
@@ -81,36 +90,36 @@ export function holdsCancel(row: Readonly<Invocation>): boolean {
  * Delivers a cancellation that was held back. This happens only if the invocation is suspended and is not waiting for any
  * operation that it may have started after the previous cancellation.
  */
-export function releaseCancel(fold: Fold, row: Invocation): void {
+export function deliverDeferredCancel(context: ApplyContext, row: Invocation): void {
   const { awaiting } = row;
-  if (!holdsCancel(row) || row.status !== "suspended" || awaiting === undefined) return;
+  if (!hasDeferredCancel(row) || row.status !== "suspended" || awaiting === undefined) return;
   // Keep holding back the cancellation if the handler is waiting for a signal, because the journal does not record when that
   // wait started.
   if (awaiting.namedSignals.length > 0 || awaiting.signals.some((index) => index !== CANCEL_SIGNAL)) return;
-  if (awaiting.completions.some(startedAfterCancel(fold, row))) return;
+  if (awaiting.completions.some(startedAfterCancel(context, row))) return;
   row.settledSignals.delete(CANCEL_SIGNAL);
-  deliverCancel(fold, row);
+  deliverCancel(context, row);
 }
 
 /** Returns a test of whether an operation started after the last cancel. It reads the journal only if the times cannot tell. */
-function startedAfterCancel(fold: Fold, row: Invocation): (completionId: number) => boolean {
+function startedAfterCancel(context: ApplyContext, row: Invocation): (completionId: number) => boolean {
   const at = row.extras?.cancelledAt;
   let begun: ReadonlySet<number | undefined> | undefined;
   return (completionId) => {
     const since = row.open.get(completionId)?.since;
     if (at !== undefined && since !== undefined && since !== at) return since > at;
-    begun ??= begunSinceCancel(fold, row);
+    begun ??= startedSinceCancel(context, row);
     return begun.has(completionId);
   };
 }
 
 /** Returns the completion ids of the commands issued after the last cancel. */
-function begunSinceCancel({ tables }: Fold, row: Invocation): ReadonlySet<number | undefined> {
+function startedSinceCancel({ tables }: ApplyContext, row: Invocation): ReadonlySet<number | undefined> {
   const begun = new Set<number | undefined>();
   for (const { type, body } of tables.journalFromEnd(row)) {
     if (type !== MessageType.Signal && !isCommandType(type)) continue;
     const message = decodeMessage(type, body);
-    if (message.type !== MessageType.Signal) begun.add(completionIdOf(message));
+    if (message.type !== MessageType.Signal) begun.add(getCompletionId(message));
     else if (message.index === CANCEL_SIGNAL) break;
   }
   return begun;

@@ -2,21 +2,21 @@
 import type { CancelReason } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
-import type { DirectContext, Task } from "../task-rows.ts";
-import { isPendingCall, isSpared, markCancelled, propagateCancel } from "./call-ownership.ts";
-import { calleesOf, fitsInRecord } from "./call-tree.ts";
-import { deliverCancel, hasGoneOn, holdCancel } from "./cancel-signal.ts";
+import type { DirectTaskContext, Task } from "../task-rows.ts";
+import { isPendingCall, survivesCancel, markCancelled, propagateCancel } from "./call-ownership.ts";
+import { listCallees, fitsRecordBudget } from "./call-tree.ts";
+import { deliverCancel, hasOutlivedCancel, deferCancel } from "./cancel-signal.ts";
 import { completeInvocation } from "./completion.ts";
-import { deliverPending } from "./deliveries.ts";
-import { addEvent, newEvent } from "./events.ts";
-import { setExtras, type Fold } from "./fold.ts";
+import { deliverPendingResults } from "./deliveries.ts";
+import { addInvocationEvent, newInvocationEvent } from "./events.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
 import { startAttempt } from "./next-attempt.ts";
-import { cancelledResult, releaseCall } from "./release-call.ts";
+import { cancelledResult, releaseCancelledCall } from "./release-call.ts";
 import { forwardTask } from "./remote-tasks.ts";
-import { cancelsCallees, usesRestateSdk } from "./restate.ts";
+import { sdkCancelsCallees, usesRestateSdk } from "./restate.ts";
 import { cancelRepeatedMessage, cancelRequestedMessage } from "./stored-messages.ts";
 import { deferTasks, pushTasks, type TaskStack } from "./tasks.ts";
-import { isUnreached } from "./unreached.ts";
+import { neverReachedHandler } from "./unreached.ts";
 
 /**
  * Cancels an invocation. An invocation that has not started completes immediately. Otherwise, its handler receives the
@@ -28,20 +28,25 @@ import { isUnreached } from "./unreached.ts";
  * invocation nor its callees, unless the handler has evidently continued its work. `by` is the id of the cancelling
  * invocation, if there is one.
  */
-export function cancelCallTree(fold: Fold, id: string, by: string, reason: CancelReason = "request"): void {
-  const { invocations } = fold.tables;
-  if (inFlight(fold, id) === undefined) return;
-  const fits = fitsInRecord(fold, id, (row, limit) => calleesOf(fold.tables, row, limit));
-  const ahead = cancel(fold, invocations.edit(id), { by, reason }, true);
-  if (!fits) return deferTasks(fold, ahead, { stopped: id, by });
+export function cancelCallTree(
+  context: ApplyContext,
+  id: string,
+  by: string,
+  reason: CancelReason = "request",
+): void {
+  const { invocations } = context.tables;
+  if (inFlight(context, id) === undefined) return;
+  const fits = fitsRecordBudget(context, id, (row, limit) => listCallees(context.tables, row, limit));
+  const ahead = cancel(context, invocations.edit(id), { by, reason }, true);
+  if (!fits) return deferTasks(context, ahead, { stopped: id, by });
   const visited = new Set([id]);
   ahead.reverse();
   for (let task = ahead.pop(); task !== undefined; task = ahead.pop()) {
     if (visited.has(task.subject)) continue;
     // A shared callee is considered for each call with a rule, because only the last of them cancels it.
     if (task.number === 0) visited.add(task.subject);
-    fold.budget -= 1;
-    for (const next of runCancelTask(fold, task, { by }).reverse()) ahead.push(next);
+    context.budget -= 1;
+    for (const next of runCancelTask(context, task, { by }).reverse()) ahead.push(next);
   }
 }
 
@@ -49,43 +54,58 @@ export function cancelCallTree(fold: Fold, id: string, by: string, reason: Cance
  * Cancels one call, even a cleanup call. If its callee is shared or detached, the callee continues and the call fails. `reason`
  * applies to the callee, but not to its descendants.
  */
-export function cancelCall(fold: Fold, caller: Invocation, completionId: number, reason: CancelReason): void {
-  const task = isPendingCall(fold.tables, caller, completionId)
+export function cancelCall(
+  context: ApplyContext,
+  caller: Invocation,
+  completionId: number,
+  reason: CancelReason,
+): void {
+  const task = isPendingCall(context.tables, caller, completionId)
     ? markCancelled(caller, completionId)
     : undefined;
-  if (task !== undefined && !forwardTask(fold, task, { reason })) cancelLocalCallee(fold, task, reason);
+  if (task !== undefined && !forwardTask(context, task, { reason })) cancelLocalCallee(context, task, reason);
 }
 
-export function cancelLocalCallee(fold: Fold, task: Task, reason: CancelReason): void {
-  if (reachesCallee(fold, task, reason)) cancelCallTree(fold, task.subject, "", reason);
+export function cancelLocalCallee(context: ApplyContext, task: Task, reason: CancelReason): void {
+  if (reachesCallee(context, task, reason)) cancelCallTree(context, task.subject, "", reason);
 }
 
 /** Runs a `cancel` task. */
-export function cancelCallee(fold: Fold, stack: TaskStack, task: Task, context: DirectContext): void {
-  pushTasks(fold, stack, runCancelTask(fold, task, context), { stopped: task.subject, by: context.by ?? "" });
+export function cancelCallee(
+  context: ApplyContext,
+  stack: TaskStack,
+  task: Task,
+  taskContext: DirectTaskContext,
+): void {
+  pushTasks(context, stack, runCancelTask(context, task, taskContext), {
+    stopped: task.subject,
+    by: taskContext.by ?? "",
+  });
 }
 
-export function reasonOfTask({ number }: Task): CancelReason {
+export function taskCancelReason({ number }: Task): CancelReason {
   return number === 0 ? "request" : "caller";
 }
 
 function runCancelTask(
-  fold: Fold,
+  context: ApplyContext,
   task: Task,
-  { by = "", reason = reasonOfTask(task) }: DirectContext,
+  { by = "", reason = taskCancelReason(task) }: DirectTaskContext,
 ): Task[] {
-  if (!reachesCallee(fold, task, reason)) return [];
-  return cancel(fold, fold.tables.invocations.edit(task.subject), { by, reason }, false);
+  if (!reachesCallee(context, task, reason)) return [];
+  return cancel(context, context.tables.invocations.edit(task.subject), { by, reason }, false);
 }
 
 /** Returns true if the subject of a task must be cancelled. If the subject is spared, its call is released instead. */
-function reachesCallee(fold: Fold, task: Task, reason: CancelReason): boolean {
-  const callee = inFlight(fold, task.subject);
+function reachesCallee(context: ApplyContext, task: Task, reason: CancelReason): boolean {
+  const callee = inFlight(context, task.subject);
   if (callee === undefined) return false;
   if (task.number === 0) return true;
-  if (!isSpared(fold.tables, callee, task))
-    return callee.cancelledInAttempt === 0 || isFirstDeadline(callee, reason) || hasGoneOn(fold, callee);
-  releaseCall(fold, task, reason);
+  if (!survivesCancel(context.tables, callee, task))
+    return (
+      callee.cancelledInAttempt === 0 || isFirstDeadline(callee, reason) || hasOutlivedCancel(context, callee)
+    );
+  releaseCancelledCall(context, task, reason);
   return false;
 }
 
@@ -94,7 +114,7 @@ function isFirstDeadline({ extras }: Readonly<Invocation>, reason: CancelReason)
   return reason === "timeout" && extras?.isPastDeadline !== true;
 }
 
-function inFlight({ tables }: Fold, id: string): Readonly<Invocation> | undefined {
+function inFlight({ tables }: ApplyContext, id: string): Readonly<Invocation> | undefined {
   const row = tables.invocations.get(id);
   return row?.status === "completed" ? undefined : row;
 }
@@ -105,32 +125,32 @@ type Cause = { readonly by: string; readonly reason: CancelReason };
  * Cancels one invocation, and returns the tasks for its callees. They are listed in the record that delivers the signal, so they
  * never include the calls of the handler's cleanup.
  */
-function cancel(fold: Fold, row: Invocation, { by, reason }: Cause, isRoot: boolean): Task[] {
+function cancel(context: ApplyContext, row: Invocation, { by, reason }: Cause, isRoot: boolean): Task[] {
   // The handler has already failed and cancelled its calls, so a deadline would only hide the cause.
   if (reason === "timeout" && row.extras?.ending !== undefined) return [];
   if (reason !== "request" && row.cancelledInAttempt === 0) setExtras(row, { cancelReason: reason });
-  if (isUnreached(row)) {
+  if (neverReachedHandler(row)) {
     // A restart can have callees before its first attempt.
-    const callees = fold.tables.hasBehavior("cancelCalleesOfUnstartedRestart")
-      ? propagateCancel(fold.tables, row)
+    const callees = context.tables.hasBehavior("cancelCalleesOfUnstartedRestart")
+      ? propagateCancel(context.tables, row)
       : [];
-    completeInvocation(fold, row, cancelledResult(row.extras?.cancelReason ?? "request"));
+    completeInvocation(context, row, cancelledResult(row.extras?.cancelReason ?? "request"));
     return callees;
   }
-  deliverPending(fold, row.id);
+  deliverPendingResults(context, row.id);
   const isDeadline = isFirstDeadline(row, reason);
   if (isDeadline) setExtras(row, { isPastDeadline: true });
   const isRepeated =
     !isDeadline &&
     row.cancelledInAttempt > 0 &&
-    fold.tables.hasBehavior("uninterruptedCleanup") &&
-    (row.id === by || !hasGoneOn(fold, row));
-  const { settings } = fold.tables;
+    context.tables.hasBehavior("uninterruptedCleanup") &&
+    (row.id === by || !hasOutlivedCancel(context, row));
+  const { settings } = context.tables;
   const message = isRepeated ? cancelRepeatedMessage(settings) : cancelRequestedMessage(settings);
-  addEvent(row, newEvent(fold, row, "cancel-requested", "cancelled", message));
+  addInvocationEvent(row, newInvocationEvent(context, row, "cancel-requested", "cancelled", message));
   // Deliver first, because delivery can start an attempt, and that attempt's SDK determines who cancels the callees.
-  if (!isRepeated) deliverCancel(fold, row, reason);
-  else if (isRoot && usesRestateSdk(row)) holdCancel(fold, row);
-  if (row.status === "backing-off" || row.status === "paused") startAttempt(fold, row);
-  return isRepeated || cancelsCallees(fold, row) ? [] : propagateCancel(fold.tables, row);
+  if (!isRepeated) deliverCancel(context, row, reason);
+  else if (isRoot && usesRestateSdk(row)) deferCancel(context, row);
+  if (row.status === "backing-off" || row.status === "paused") startAttempt(context, row);
+  return isRepeated || sdkCancelsCallees(context, row) ? [] : propagateCancel(context.tables, row);
 }

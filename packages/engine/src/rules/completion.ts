@@ -4,85 +4,85 @@ import type { Result } from "@holdfast/protocol";
 import { assert } from "../assert.ts";
 import type { Invocation } from "../rows.ts";
 import { leaveCancelLists } from "../tables/cancel-lists.ts";
-import { objectKeyOf } from "../tables/tables.ts";
+import { toObjectKey } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
-import { leaveGroup } from "./call-groups.ts";
+import { leaveCallGroup } from "./call-groups.ts";
 import { clearDeadline, removeOperation, withTimeoutReason } from "./deadlines.ts";
-import { deliverToAll } from "./deliveries.ts";
-import { clearEnding } from "./ending-state.ts";
+import { deliverToWaiters } from "./deliveries.ts";
+import { clearCalleeWait } from "./ending-state.ts";
 import { removeEventWaiter } from "./event-waits.ts";
 import { startFailureHandler } from "./failure-handlers.ts";
-import { journalRetentionOf } from "./failure-retention.ts";
-import { enterStatus, setExtras, type Fold } from "./fold.ts";
+import { journalRetention } from "./failure-retention.ts";
+import { enterStatus, setExtras, type ApplyContext } from "./fold.ts";
 import { isAbortedRestart } from "./identity.ts";
 import { expectLateReplies } from "./late-replies.ts";
 import { releaseSlot } from "./limit-turns.ts";
 import { releaseLists } from "./lists.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "./locks.ts";
 import { forwardPendingStop } from "./pending-stops.ts";
-import { closePromises, runOf } from "./promises.ts";
+import { closePromises, latestWorkflowRun } from "./promises.ts";
 import { countCompletion } from "./release-outcomes.ts";
-import { isUnconfirmed, removeAliases } from "./remote-tasks.ts";
-import { finishReading, removeJournal } from "./restate-kill.ts";
+import { isUnconfirmedCall, removeAliases } from "./remote-tasks.ts";
+import { finishJournalRead, removeJournal } from "./restate-kill.ts";
 import { endScheduledRun } from "./schedules.ts";
-import { spend } from "./slices.ts";
+import { spendBudget } from "./slices.ts";
 import { endStreams } from "./streams.ts";
-import { deferTasks, isDelivery } from "./tasks.ts";
+import { deferTasks, isDeliveryTask } from "./tasks.ts";
 import { clearExpiry, clearTimer, timeAfter } from "./timers.ts";
-import { forgetWorkflow } from "./unclaimed-promises.ts";
+import { removeWorkflow } from "./unclaimed-promises.ts";
 import { markUnhandledFailure } from "./unhandled-failures.ts";
-import { currentWaiters, leaveWaiters, removeWaitersOf, takeWaiters } from "./waiters.ts";
+import { currentWaiters, runLeaveTask, removeWaitersOf, takeWaiters } from "./waiters.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /** The number of open operations that a completion closes without charging the budget: a call and its timeout. */
 const FREE_OPERATIONS = 2;
 const CLOSING_TASKS = { sleep: "clear-timer", event: "leave-topic", call: "leave", attach: "leave" } as const;
 
-export function completeInvocation(fold: Fold, row: Invocation, outcome: Result): void {
-  forwardPendingStop(fold, row);
-  recordOutcome(fold, row, withTimeoutReason(row, outcome));
+export function completeInvocation(context: ApplyContext, row: Invocation, outcome: Result): void {
+  forwardPendingStop(context, row);
+  recordOutcome(context, row, withTimeoutReason(row, outcome));
 }
 
 /**
  * Records the outcome, and releases the lock and the concurrency slot. This happens in one record, so a lock is free exactly
  * when its holder has an outcome. Waiters and open operations that exceed the record's budget are handled in slices.
  */
-export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): void {
+export function recordOutcome(context: ApplyContext, row: Invocation, outcome: Result): void {
   assert(row.status !== "completed", `second outcome for ${row.id}`);
   const result: Result = outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : outcome;
   const wasQueued = row.status === "queued";
-  endStreams(fold, row, result);
-  releaseSlot(fold, row);
-  const deliveries = currentWaiters(fold.tables, row).map(({ kind, id, completionId }): Task => ({
+  endStreams(context, row, result);
+  releaseSlot(context, row);
+  const deliveries = currentWaiters(context.tables, row).map(({ kind, id, completionId }): Task => ({
     kind,
     subject: id,
     source: row.id,
     number: completionId,
   }));
   if (row.waiters.length > 0) takeWaiters(row.waiters);
-  stopWaiting(fold, row);
+  stopWaiting(context, row);
   if ((row.extras?.cancelledAt ?? row.extras?.cancels) !== undefined)
     setExtras(row, { cancelledAt: undefined, cancels: undefined });
-  if (row.extras?.aliases !== undefined) removeAliases(fold.tables, row);
-  if (row.extras?.cancelKey !== undefined) leaveCancelLists(fold.tables.events, row);
+  if (row.extras?.aliases !== undefined) removeAliases(context.tables, row);
+  if (row.extras?.cancelKey !== undefined) leaveCancelLists(context.tables.events, row);
   row.result = result;
-  row.completedAt = fold.at;
-  markUnhandledFailure(fold, row, deliveries.some(isCall));
-  enterStatus(fold, row, "completed");
-  countCompletion(fold, row);
-  row.modifiedAt = fold.at;
-  if (row.deployment !== undefined && fold.tables.deployments.get(row.deployment) !== undefined) {
-    fold.tables.deployments.edit(row.deployment).live -= 1;
+  row.completedAt = context.at;
+  markUnhandledFailure(context, row, deliveries.some(isCall));
+  enterStatus(context, row, "completed");
+  countCompletion(context, row);
+  row.modifiedAt = context.at;
+  if (row.deployment !== undefined && context.tables.deployments.get(row.deployment) !== undefined) {
+    context.tables.deployments.edit(row.deployment).live -= 1;
   }
-  if (result.kind === "failure") startFailureHandler(fold, row, result.failure);
-  if (wasQueued) leaveInbox(fold, row);
-  else releaseLock(fold, row);
-  if (row.extras?.queueing !== undefined) leaveGroup(fold, row);
-  if (row.target.kind === "run") closePromises(fold, row.target);
-  fold.effects.push({ kind: "completed", id: row.id, result });
-  deliverToAll(fold, deliveries, result);
-  if (row.source.kind === "schedule") endScheduledRun(fold, row);
-  retain(fold, row);
+  if (result.kind === "failure") startFailureHandler(context, row, result.failure);
+  if (wasQueued) leaveInbox(context, row);
+  else releaseLock(context, row);
+  if (row.extras?.queueing !== undefined) leaveCallGroup(context, row);
+  if (row.target.kind === "run") closePromises(context, row.target);
+  context.effects.push({ kind: "completed", id: row.id, result });
+  deliverToWaiters(context, deliveries, result);
+  if (row.source.kind === "schedule") endScheduledRun(context, row);
+  retain(context, row);
 }
 
 function isCall({ kind }: Task): boolean {
@@ -93,28 +93,28 @@ function isCall({ kind }: Task): boolean {
  * Removes the invocation's timers, and removes the invocation from every waiter list. Without this, long-lived invocations
  * would accumulate waiters that have already completed.
  */
-function stopWaiting(fold: Fold, row: Invocation): void {
-  if (row.timer !== "") clearTimer(fold, row.timer);
+function stopWaiting(context: ApplyContext, row: Invocation): void {
+  if (row.timer !== "") clearTimer(context, row.timer);
   row.timer = "";
   row.nextRetryAt = 0;
-  clearExpiry(fold, row);
-  clearDeadline(fold, row);
-  if (row.extras?.ending !== undefined) clearEnding(fold, row);
+  clearExpiry(context, row);
+  clearDeadline(context, row);
+  if (row.extras?.ending !== undefined) clearCalleeWait(context, row);
   // An operation whose result was about to be delivered is no longer in a waiter list.
-  for (const { task } of fold.tables.tasks.withdrawAll(row.id))
-    if (isDelivery(task)) removeOperation(fold, row, task.number);
-  if (row.open.size > 0) closeOperations(fold, row);
+  for (const { task } of context.tables.tasks.withdrawAll(row.id))
+    if (isDeliveryTask(task)) removeOperation(context, row, task.number);
+  if (row.open.size > 0) closeOperations(context, row);
   row.awaiting = undefined;
   row.output = undefined;
 }
 
-function closeOperations(fold: Fold, row: Invocation): void {
+function closeOperations(context: ApplyContext, row: Invocation): void {
   const deferred: Task[] = [];
   const promises = new Map<string, number[]>();
   let free = FREE_OPERATIONS;
   row.open.forEach((operation, number) => {
     const { kind, detail, timer, deadline } = operation;
-    if (deadline !== undefined && spend(fold)) clearTimer(fold, deadline);
+    if (deadline !== undefined && spendBudget(context)) clearTimer(context, deadline);
     else if (deadline !== undefined)
       deferred.push({ kind: "clear-timer", subject: deadline, source: row.id, number });
     if (kind === "promise") {
@@ -123,30 +123,30 @@ function closeOperations(fold: Fold, row: Invocation): void {
     }
     if (kind === "end-calls") return;
     // The reply to a request removes its waiter.
-    if (kind === "promise" || kind === "run" || kind === "remote" || isUnconfirmed(operation)) return;
+    if (kind === "promise" || kind === "run" || kind === "remote" || isUnconfirmedCall(operation)) return;
     const subject = kind === "sleep" || kind === "event" ? timer : detail;
     const task: Task = { kind: CLOSING_TASKS[kind], subject, source: row.id, number };
     free -= 1;
     // A remote waiter is always removed later, when the stops that this record causes are known. See `remote-tasks.ts`.
-    const isRemote = task.kind === "leave" && fold.tables.partitions.remoteOwnerOf(subject) !== undefined;
-    if (isRemote || (free < 0 && !spend(fold))) deferred.push(task);
-    else if (kind === "sleep") clearTimer(fold, timer);
-    else if (kind === "event") removeEventWaiter(fold.tables, timer);
-    else leaveWaiters(fold.tables, task);
+    const isRemote = task.kind === "leave" && context.tables.partitions.remoteOwnerOf(subject) !== undefined;
+    if (isRemote || (free < 0 && !spendBudget(context))) deferred.push(task);
+    else if (kind === "sleep") clearTimer(context, timer);
+    else if (kind === "event") removeEventWaiter(context.tables, timer);
+    else runLeaveTask(context.tables, task);
   });
-  if (fold.tables.partitions.placement !== undefined) expectLateReplies(row);
+  if (context.tables.partitions.placement !== undefined) expectLateReplies(row);
   row.open.clear();
-  if (promises.size > 0) leavePromises(fold, row, promises);
-  deferTasks(fold, deferred);
+  if (promises.size > 0) leavePromises(context, row, promises);
+  deferTasks(context, deferred);
 }
 
 /** `waits` has the completion ids for each promise name. All promises of a workflow are in one row. */
 function leavePromises(
-  { tables }: Fold,
+  { tables }: ApplyContext,
   row: Invocation,
   waits: ReadonlyMap<string, readonly number[]>,
 ): void {
-  const key = objectKeyOf(row.target);
+  const key = toObjectKey(row.target);
   if (tables.objects.get(key) === undefined) return;
   const object = tables.objects.edit(key);
   const { size } = object.promises;
@@ -165,9 +165,9 @@ function leavePromises(
 }
 
 /** Sets how long the journal and the outcome are retained. */
-function retain(fold: Fold, row: Invocation): void {
-  const settings = fold.tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
-  const journalMs = journalRetentionOf(fold.tables, row, settings);
+function retain(context: ApplyContext, row: Invocation): void {
+  const settings = context.tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
+  const journalMs = journalRetention(context.tables, row, settings);
   const keyRetention =
     row.target.kind === "run"
       ? "workflowRetentionMs"
@@ -175,17 +175,17 @@ function retain(fold: Fold, row: Invocation): void {
         ? "idempotencyRetentionMs"
         : undefined;
   const keptMs = keyRetention === undefined ? journalMs : settings[keyRetention];
-  if (keptMs === 0 && !mayBeAwaitedByRestart(fold, row)) {
-    forgetInvocation(fold, row);
+  if (keptMs === 0 && !mayBeAwaitedByRestart(context, row)) {
+    removeCompleted(context, row);
     return;
   }
-  row.keptUntil = timeAfter(fold, keptMs);
-  row.nextRemovalAt = Math.min(row.keptUntil, timeAfter(fold, Math.min(keptMs, journalMs)));
+  row.keptUntil = timeAfter(context, keptMs);
+  row.nextRemovalAt = Math.min(row.keptUntil, timeAfter(context, Math.min(keptMs, journalMs)));
   const isExtended = journalMs > settings.journalRetentionMs;
   if (isExtended && keyRetention !== undefined && settings.defaultRetentions.includes(keyRetention))
-    setExtras(row, { restartableUntil: timeAfter(fold, journalMs) });
+    setExtras(row, { restartableUntil: timeAfter(context, journalMs) });
   if (journalMs === 0) {
-    removeJournal(fold, row.id);
+    removeJournal(context, row.id);
     row.nextRemovalAt = row.keptUntil;
   }
 }
@@ -194,7 +194,10 @@ function retain(fold: Fold, row: Invocation): void {
  * A restart that is still copying its journal may have yet to attach to this callee. Retention removes the callee after the last
  * slice. A key must be free at once, so an invocation that has one is not kept.
  */
-function mayBeAwaitedByRestart({ tables }: Fold, { source, target, idempotencyKey }: Invocation): boolean {
+function mayBeAwaitedByRestart(
+  { tables }: ApplyContext,
+  { source, target, idempotencyKey }: Invocation,
+): boolean {
   if (tables.restarts.ids.length === 0 || !tables.hasBehavior("retainCalleesDuringRestartCopy")) return false;
   return (
     (source.kind === "invocation" || source.kind === "restart") &&
@@ -208,17 +211,19 @@ function mayBeAwaitedByRestart({ tables }: Fold, { source, target, idempotencyKe
  * also removes the runs that it was restarted from, because a replaced outcome must not outlive its replacement. An aborted
  * restart that was itself replaced is an exception, because the run that replaced it continues the same original.
  */
-export function forgetInvocation(fold: Fold, row: Readonly<Invocation>): void {
+export function removeCompleted(context: ApplyContext, row: Readonly<Invocation>): void {
   const isRun = row.target.kind === "run";
-  const removesEarlier = isRun && !(isAbortedRestart(row) && runOf(fold.tables, row.target)?.id !== row.id);
+  const removesEarlier =
+    isRun && !(isAbortedRestart(row) && latestWorkflowRun(context.tables, row.target)?.id !== row.id);
   for (let next: Readonly<Invocation> | undefined = row; next !== undefined;) {
     const { id, status, source }: Readonly<Invocation> = next;
     assert(status === "completed", `forgetting ${id}, which is ${status}`);
-    if (isRun) forgetWorkflow(fold, next);
-    fold.watcher?.removed(next);
-    finishReading(fold, id);
-    releaseLists(fold, id);
-    fold.tables.removeInvocation(id);
-    next = removesEarlier && source.kind === "restart" ? fold.tables.invocations.get(source.id) : undefined;
+    if (isRun) removeWorkflow(context, next);
+    context.watcher?.removed(next);
+    finishJournalRead(context, id);
+    releaseLists(context, id);
+    context.tables.removeInvocation(id);
+    next =
+      removesEarlier && source.kind === "restart" ? context.tables.invocations.get(source.id) : undefined;
   }
 }

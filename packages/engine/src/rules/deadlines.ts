@@ -13,44 +13,44 @@ import {
 
 import type { Invocation } from "../rows.ts";
 import { timerDue } from "../tables/tables.ts";
-import { setExtras, type Fold } from "./fold.ts";
-import { queueingOf } from "./limit-rules.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
+import { resolveQueueing } from "./limit-rules.ts";
 import { clearTimer, setTimer, timeAfter } from "./timers.ts";
 
 /** Sets the invocation's deadline, unless it has an earlier one. */
-export function setDeadline(fold: Fold, row: Invocation, timeoutMs: number | undefined): void {
+export function setDeadline(context: ApplyContext, row: Invocation, timeoutMs: number | undefined): void {
   if (timeoutMs === undefined) return;
-  const due = timeAfter(fold, timeoutMs);
+  const due = timeAfter(context, timeoutMs);
   if (row.extras?.deadline !== undefined && timerDue(row.extras.deadline) <= due) return;
-  clearDeadline(fold, row);
-  setExtras(row, { deadline: setTimer(fold, due, { kind: "deadline", id: row.id, completionId: 0 }) });
+  clearDeadline(context, row);
+  setExtras(row, { deadline: setTimer(context, due, { kind: "deadline", id: row.id, completionId: 0 }) });
 }
 
-export function clearDeadline(fold: Fold, row: Invocation): void {
+export function clearDeadline(context: ApplyContext, row: Invocation): void {
   if (row.extras?.deadline === undefined) return;
-  clearTimer(fold, row.extras.deadline);
+  clearTimer(context, row.extras.deadline);
   setExtras(row, { deadline: undefined });
 }
 
 /** Sets the deadline of a call, if the call has a timeout and is still open. */
-export function setCallDeadline(fold: Fold, row: Invocation, command: CallCommand): void {
+export function setCallDeadline(context: ApplyContext, row: Invocation, command: CallCommand): void {
   const { queueing, completionId } = command;
   if (queueing?.timeoutMs === undefined) return;
   const operation = row.open.get(completionId);
   if (operation === undefined) return;
-  const kind = fold.tables.service(command.service)?.handlers.get(command.handler)?.kind ?? "plain";
-  const debounceMs = queueingOf(fold.tables, { ...command, kind }, queueing)?.debounceMs ?? 0;
-  const due = timeAfter(fold, debounceMs + queueing.timeoutMs);
+  const kind = context.tables.service(command.service)?.handlers.get(command.handler)?.kind ?? "plain";
+  const debounceMs = resolveQueueing(context.tables, { ...command, kind }, queueing)?.debounceMs ?? 0;
+  const due = timeAfter(context, debounceMs + queueing.timeoutMs);
   row.open.set(completionId, {
     ...operation,
-    deadline: setTimer(fold, due, { kind: "deadline", id: row.id, completionId }),
+    deadline: setTimer(context, due, { kind: "deadline", id: row.id, completionId }),
   });
 }
 
 /** Removes an open operation together with its deadline. */
-export function removeOperation(fold: Fold, row: Invocation, completionId: number): void {
+export function removeOperation(context: ApplyContext, row: Invocation, completionId: number): void {
   const deadline = row.open.get(completionId)?.deadline;
-  if (deadline !== undefined) clearTimer(fold, deadline);
+  if (deadline !== undefined) clearTimer(context, deadline);
   row.open.delete(completionId);
 }
 

@@ -9,52 +9,58 @@ import type { DeadlockSearchRow, NewWait } from "../task-rows.ts";
 import { completeInvocation } from "./completion.ts";
 import { deadlockFailure } from "./deadlock.ts";
 import { deliverResult } from "./deliveries.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { releaseFirstCancelled } from "./release-call.ts";
-import { continueLater, spend } from "./slices.ts";
-import { isDelivery } from "./tasks.ts";
-import { advance, isIntact, newSearch, usesHoldfastSdk, waitsFor } from "./wait-search.ts";
+import { scheduleSlice, spendBudget } from "./slices.ts";
+import { isDeliveryTask } from "./tasks.ts";
+import {
+  advanceWaitSearch,
+  isWaitChainIntact,
+  newWaitSearch,
+  usesHoldfastSdk,
+  waitTargets,
+} from "./wait-search.ts";
 import { removeWaiter } from "./waiters.ts";
 
-export function continueDeadlockSearches(fold: Fold): void {
-  const { deadlocks } = fold.tables;
-  while (deadlocks.hasSearches && fold.budget > 0) {
-    if (continueSearch(fold, deadlocks.editFirst())) deadlocks.removeFirst();
-    spend(fold);
+export function continueDeadlockSearches(context: ApplyContext): void {
+  const { deadlocks } = context.tables;
+  while (deadlocks.hasSearches && context.budget > 0) {
+    if (continueSearch(context, deadlocks.editFirst())) deadlocks.removeFirst();
+    spendBudget(context);
   }
-  if (deadlocks.hasSearches) continueLater(fold, "deadlock", "");
+  if (deadlocks.hasSearches) scheduleSlice(context, "deadlock", "");
 }
 
 /** Returns true if the search has ended. */
-function continueSearch(fold: Fold, row: DeadlockSearchRow): boolean {
-  const { tables } = fold;
+function continueSearch(context: ApplyContext, row: DeadlockSearchRow): boolean {
+  const { tables } = context;
   if (!isWaiting(tables, row)) return true;
-  row.search ??= newSearch(row.target, row.caller, !usesHoldfastSdk(tables.invocations.get(row.caller)));
-  const chain = advance(tables, row.search, fold, (each) => waitsFor(tables, each));
+  row.search ??= newWaitSearch(row.target, row.caller, !usesHoldfastSdk(tables.invocations.get(row.caller)));
+  const chain = advanceWaitSearch(tables, row.search, context, (each) => waitTargets(tables, each));
   if (typeof chain === "string") return chain === "none";
-  if (!isIntact(tables, chain) || releaseFirstCancelled(fold, chain)) {
+  if (!isWaitChainIntact(tables, chain) || releaseFirstCancelled(context, chain)) {
     // A wait of the chain has ended. Start again, because there may be another chain.
     delete row.search;
     return false;
   }
-  failWait(fold, row, deadlockFailure(tables.invocations, chain, row.kind));
+  failWait(context, row, deadlockFailure(tables.invocations, chain, row.kind));
   return true;
 }
 
 /** Fails a wait whose target belongs to this partition. A queued target that the call has created fails too. */
-export function failWait(fold: Fold, wait: NewWait, failure: Failure): void {
+export function failWait(context: ApplyContext, wait: NewWait, failure: Failure): void {
   const { kind, caller, completionId } = wait;
   const result = { kind: "failure", failure } as const;
-  const target = fold.tables.invocations.edit(wait.target);
-  if (wait.isCreated && target.status === "queued") completeInvocation(fold, target, result);
+  const target = context.tables.invocations.edit(wait.target);
+  if (wait.isCreated && target.status === "queued") completeInvocation(context, target, result);
   else {
     removeWaiter(target.waiters, caller, completionId);
-    deliverResult(fold, { kind, subject: caller, source: target.id, number: completionId }, result);
+    deliverResult(context, { kind, subject: caller, source: target.id, number: completionId }, result);
   }
 }
 
 function isWaiting({ invocations, tasks }: Tables, { caller, completionId, kind, target }: NewWait): boolean {
   const operation = invocations.get(caller)?.open.get(completionId);
   if (operation?.kind !== kind || operation.detail !== target) return false;
-  return !tasks.of(caller).some(({ task }) => isDelivery(task) && task.number === completionId);
+  return !tasks.of(caller).some(({ task }) => isDeliveryTask(task) && task.number === completionId);
 }

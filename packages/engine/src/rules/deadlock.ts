@@ -9,12 +9,12 @@ import { DEADLOCK_NAMES_MAX } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { NewWait } from "../task-rows.ts";
-import type { Fold } from "./fold.ts";
-import { isFull, slotsOf, waitsForSlotOf } from "./limit-buckets.ts";
-import { isSlotWanted } from "./limit-permits.ts";
+import type { ApplyContext } from "./fold.ts";
+import { isBucketFull, heldSlotBuckets, waitsForHeldSlot } from "./limit-buckets.ts";
+import { isSlotAwaited } from "./limit-permits.ts";
 import { releaseFirstCancelled } from "./release-call.ts";
-import { continueLater, spend } from "./slices.ts";
-import { findChain, needsLock, searchForward, usesHoldfastSdk, waitsFor } from "./wait-search.ts";
+import { scheduleSlice, spendBudget } from "./slices.ts";
+import { findWaitChain, needsLock, searchForward, usesHoldfastSdk, waitTargets } from "./wait-search.ts";
 
 /**
  * Returns a failure if waiting for `target` would make `caller` wait for itself, through any number of calls, attaches and
@@ -26,20 +26,20 @@ import { findChain, needsLock, searchForward, usesHoldfastSdk, waitsFor } from "
  * A search that exceeds the record's budget returns no failure, and continues in `deadlock-slices.ts`.
  */
 export function findDeadlock(
-  fold: Fold,
+  context: ApplyContext,
   caller: Readonly<Invocation>,
   target: Readonly<Invocation>,
   wait: Omit<NewWait, "caller" | "target">,
 ): Failure | undefined {
-  const { tables } = fold;
-  fold.watcher?.awaited?.(target);
-  const question = { from: target, to: caller.id, mustPassOurs: !usesHoldfastSdk(caller) };
-  let chain = findChain(fold, question);
-  while (typeof chain !== "string" && releaseFirstCancelled(fold, chain))
-    chain = spend(fold) ? findChain(fold, question) : "unfinished";
+  const { tables } = context;
+  context.watcher?.awaited?.(target);
+  const query = { from: target, to: caller.id, mustPassOurs: !usesHoldfastSdk(caller) };
+  let chain = findWaitChain(context, query);
+  while (typeof chain !== "string" && releaseFirstCancelled(context, chain))
+    chain = spendBudget(context) ? findWaitChain(context, query) : "unfinished";
   if (chain === "none") return undefined;
   if (chain !== "unfinished") return deadlockFailure(tables.invocations, chain, wait.kind);
-  if (!tables.deadlocks.hasSearches) continueLater(fold, "deadlock", "");
+  if (!tables.deadlocks.hasSearches) scheduleSlice(context, "deadlock", "");
   tables.deadlocks.enqueue({ ...wait, caller: caller.id, target: target.id });
   return undefined;
 }
@@ -58,13 +58,13 @@ export function deadlockFailure(members: Members, chain: readonly string[], kind
  * Returns true if the invocation `id` is `caller`, or is waiting for `caller` directly or indirectly. The answer cannot be
  * deferred, so only `DEADLOCK_SEARCH_MAX` bounds a search that is large in both directions.
  */
-export function isBlockedBy(fold: Fold, id: string, caller: string): boolean {
-  const from = fold.tables.invocations.get(id);
+export function isBlockedBy(context: ApplyContext, id: string, caller: string): boolean {
+  const from = context.tables.invocations.get(id);
   if (from === undefined) return false;
-  const question = { from, to: caller, mustPassOurs: false };
-  const chain = findChain(fold, question);
+  const query = { from, to: caller, mustPassOurs: false };
+  const chain = findWaitChain(context, query);
   if (chain !== "unfinished") return chain !== "none";
-  return searchForward(fold.tables, question, { budget: Number.POSITIVE_INFINITY }) !== "none";
+  return searchForward(context.tables, query, { budget: Number.POSITIVE_INFINITY }) !== "none";
 }
 
 /** The number of invocations that searches may still visit. Each search decrements it. */
@@ -81,19 +81,20 @@ export function occupiesAwaitedSlot(
   budget: SearchBudget,
 ): boolean {
   // A chain of waits cannot be followed into other partitions, so any call may be the one that needs a shared slot.
-  if (isSlotWanted(tables, row.extras?.handlerBucket))
+  if (isSlotAwaited(tables, row.extras?.handlerBucket))
     for (const { kind } of row.open.values()) if (kind === "call" || kind === "attach") return true;
-  if (budget.invocations <= 0 || !slotsOf(row).some((bucket) => isFull(tables, bucket))) return false;
+  if (budget.invocations <= 0 || !heldSlotBuckets(row).some((bucket) => isBucketFull(tables, bucket)))
+    return false;
   const seen = new Set<string>([row.id]);
-  const frontier = waitsFor(tables, row);
+  const frontier = waitTargets(tables, row);
   for (let id = frontier.pop(); id !== undefined && budget.invocations > 0; id = frontier.pop()) {
     if (seen.has(id)) continue;
     seen.add(id);
     budget.invocations -= 1;
     const awaited = tables.invocations.get(id);
     if (awaited === undefined) continue;
-    if (awaited.status === "ready" && waitsForSlotOf(tables, awaited, row)) return true;
-    for (const next of waitsFor(tables, awaited).slice(-budget.invocations - 1)) frontier.push(next);
+    if (awaited.status === "ready" && waitsForHeldSlot(tables, awaited, row)) return true;
+    for (const next of waitTargets(tables, awaited).slice(-budget.invocations - 1)) frontier.push(next);
   }
   return false;
 }
@@ -103,12 +104,12 @@ function describeChain(members: Members, chain: readonly string[], target: Membe
   const [first = "", second = ""] = chain.slice(0, 2).map(nameOf);
   if (chain.length === 1) return `${first} ${verb} itself`;
   const isLock = needsLock(target);
-  const wanted = isLock ? `${target.target.service}/${target.target.key}` : first;
+  const requested = isLock ? `${target.target.service}/${target.target.key}` : first;
   if (isLock && chain.length === 2) {
-    return `${second} ${verb} an exclusive handler of ${wanted}, whose lock it holds itself. Use ctx.send, a shared handler, or a plain function`;
+    return `${second} ${verb} an exclusive handler of ${requested}, whose lock it holds itself. Use ctx.send, a shared handler, or a plain function`;
   }
   const links = shorten(chain.slice(1), nameOf).join(", which waits for ");
-  return `${wanted} ${isLock ? "is held by" : "waits for"} ${links}, which now ${verb} ${wanted}. Use ctx.send for one of these calls`;
+  return `${requested} ${isLock ? "is held by" : "waits for"} ${links}, which now ${verb} ${requested}. Use ctx.send for one of these calls`;
 }
 
 function describe(row: Member): string {

@@ -1,17 +1,17 @@
 /** Rules about deployments that several records share. */
 import type { EndpointManifest } from "@holdfast/protocol";
 
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { Invocation, DeploymentRow } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import { refuseVersion } from "./restate.ts";
+import { checkRestateVersion } from "./restate.ts";
 
 /** Returns the reason why the invocation cannot continue on this deployment, or `undefined` if it can. */
-export function refuseDeployment(
+export function checkDeployment(
   tables: Tables,
   deployment: string,
   { target, restateVersion }: Pick<Invocation, "target" | "restateVersion">,
-): Outcome | undefined {
+): ApplyOutcome | undefined {
   const row = tables.deployments.get(deployment);
   if (row === undefined)
     return { ok: false, code: "deployment-not-found", message: `There is no deployment ${deployment}` };
@@ -23,18 +23,18 @@ export function refuseDeployment(
       message: `Deployment ${deployment} does not serve ${target.service}/${target.handler}`,
     };
   }
-  return refuseVersion(tables, deployment, restateVersion);
+  return checkRestateVersion(tables, deployment, restateVersion);
 }
 
 /**
  * Returns the manifest as the log stores it. An in-process manifest can contain values that JSON cannot represent. They must
  * be dropped now, because they would be missing when the log is replayed.
  */
-export function asStored(manifest: EndpointManifest): EndpointManifest {
+export function toStoredManifest(manifest: EndpointManifest): EndpointManifest {
   return JSON.parse(JSON.stringify(manifest)) as EndpointManifest;
 }
 
-export function deploymentAt(tables: Tables, url: string): Readonly<DeploymentRow> | undefined {
+export function findDeploymentByUrl(tables: Tables, url: string): Readonly<DeploymentRow> | undefined {
   for (const [, row] of tables.deployments.loaded()) if (row !== undefined && row.url === url) return row;
   return undefined;
 }

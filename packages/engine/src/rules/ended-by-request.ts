@@ -1,5 +1,5 @@
 /** Distinguishes cancellations, kills and displaced calls from failures. */
-import { cancelReasonOf, type CancelReason, type Failure } from "@holdfast/protocol";
+import { readCancelReason, type CancelReason, type Failure } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
 
@@ -19,11 +19,11 @@ type Ended = Readonly<Pick<Invocation, "result" | "cancelledInAttempt" | "extras
 
 /** Returns true if the invocation failed, and did not end by request or because it lost a race. */
 export function hasFailedPermanently(row: Ended): boolean {
-  return row.result?.kind === "failure" && !endedByRequest(row) && endingReasonOf(row) !== "race";
+  return row.result?.kind === "failure" && !endedByRequest(row) && terminationReason(row) !== "race";
 }
 
-export function endingReasonOf({ result, extras }: Ended): CancelReason | undefined {
-  return result?.kind === "failure" ? (cancelReasonOf(result.failure) ?? extras?.cancelReason) : undefined;
+export function terminationReason({ result, extras }: Ended): CancelReason | undefined {
+  return result?.kind === "failure" ? (readCancelReason(result.failure) ?? extras?.cancelReason) : undefined;
 }
 
 /** Returns true if the invocation or its callee was cancelled, killed, or displaced by a debounce or a singleton. */
@@ -31,7 +31,7 @@ export function endedByRequest(row: Ended): boolean {
   const { result, cancelledInAttempt } = row;
   if (result?.kind !== "failure" || hasTimedOut(row)) return false;
   const { code, message } = result.failure;
-  const reason = cancelReasonOf(result.failure);
+  const reason = readCancelReason(result.failure);
   if (reason !== undefined) return reason === "request" || reason === "caller" || reason === "callee";
   // A handler may wrap the cancellation in an error of its own, which has no known code.
   if (cancelledInAttempt > 0 && (code === CONFLICT || /cancel/i.test(message))) return true;
@@ -49,6 +49,6 @@ export function wasDisplaced({ metadata = [] }: Failure): boolean {
 
 /** Returns true if the invocation failed because of its own deadline or that of a callee. */
 export function hasTimedOut(row: Ended): boolean {
-  const reason = endingReasonOf(row);
+  const reason = terminationReason(row);
   return reason === "timeout" || reason === "callee-timeout";
 }

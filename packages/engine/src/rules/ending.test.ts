@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { cancelReasonOf, ErrorBehavior, MessageType } from "@holdfast/protocol";
+import { readCancelReason, ErrorBehavior, MessageType } from "@holdfast/protocol";
 
 import { checkTables } from "../check/check-tables.ts";
 import { object, service } from "../testing/handlers.ts";
 import { Partitions } from "../testing/partitions.ts";
 import { World } from "../testing/world.ts";
-import { isSpared } from "./call-ownership.ts";
+import { survivesCancel } from "./call-ownership.ts";
 
 const SERVICES = [service("shop", ["buy"]), object("cart", ["add"])];
 const OWNED = { meta: { cancellation: "once" } } as const;
@@ -64,7 +64,7 @@ for (const [count, sliceSize] of [
       const caller = invoke(0);
       const [running, queued, cleanup] = [call(caller, 1), call(caller, 1), call(caller, 2, CLEANUP)];
       end(caller);
-      assert.deepEqual([row(queued).attempt, cancelReasonOf(row(queued).result.failure)], [0, "caller"]);
+      assert.deepEqual([row(queued).attempt, readCancelReason(row(queued).result.failure)], [0, "caller"]);
       assert.deepEqual([running, cleanup].map(isCancelled), [true, true]);
       fail(running);
       assert.ok(isWaiting(caller));
@@ -236,7 +236,7 @@ it("spares the restart of a detached invocation after the original has been remo
     world.must({ kind: "restart", id, newId, fromCommand: 0, deployment: undefined });
     world.must({ kind: "purge", id });
     assert.equal(world.tables.invocations.get(id), undefined);
-    return isSpared(world.tables, world.tables.invocations.get(newId), { source: "caller", number: 1 });
+    return survivesCancel(world.tables, world.tables.invocations.get(newId), { source: "caller", number: 1 });
   });
   assert.deepEqual(spared, [false, true]);
 });

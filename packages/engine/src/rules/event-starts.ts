@@ -6,39 +6,39 @@ import { encodeMessage, EVENTS_HEADER, joinBatch, MessageType, type EventHeader 
 
 import { must } from "../assert.ts";
 import type { CancelKey } from "../cancel-key.ts";
-import type { BatchedEvent, PendingEventRow, Start, TopicName } from "../event-rows.ts";
+import type { BatchedEvent, PendingEventRow, SubscriberStart, TopicName } from "../event-rows.ts";
 import { BATCH_BYTES_MAX } from "../limits.ts";
 import { batchKey, pendingEventKey } from "../tables/event-tables.ts";
-import { cancelKeyOf, cancellingEvent, cancelOnOf } from "./cancel-keys.ts";
+import { deriveCancelKey, cancellingEvent, cancelOnOption } from "./cancel-keys.ts";
 import { handlersCancelledBy } from "./event-topics.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { forwardSubmission } from "./remote-starts.ts";
 import { reportEventPressure } from "./shared-events.ts";
-import { continueLater, spend, spendOnCopy } from "./slices.ts";
-import { submit, type Submission } from "./submit.ts";
+import { scheduleSlice, spendBudget, spendCopyBudget } from "./slices.ts";
+import { submitInvocation, type Submission } from "./submit.ts";
 import { clearTimer, setTimer, timeAfter } from "./timers.ts";
 
-export function queueStarts(fold: Fold, event: PendingEventRow): void {
+export function queueSubscriberStarts(context: ApplyContext, event: PendingEventRow): void {
   if (event.starts.length === 0) return;
-  const { events } = fold.tables;
+  const { events } = context.tables;
   const log = events.editLog();
   events.pending.insert(pendingEventKey(log.tail), event, true);
   log.tail += 1;
-  runStarts(fold);
+  runStarts(context);
 }
 
 /** Runs the timer of the next slice. */
-export function continueStarts(fold: Fold): void {
-  fold.tables.events.editLog().isStarting = false;
-  runStarts(fold);
-  if (fold.tables.events.log.isBusy === true) reportEventPressure(fold);
+export function continueSubscriberStarts(context: ApplyContext): void {
+  context.tables.events.editLog().isStarting = false;
+  runStarts(context);
+  if (context.tables.events.log.isBusy === true) reportEventPressure(context);
 }
 
 /** Every record that accepts an event spends its budget here, so the queue also advances between slices. */
-function runStarts(fold: Fold): void {
-  const { events } = fold.tables;
+function runStarts(context: ApplyContext): void {
+  const { events } = context.tables;
   const log = events.editLog();
-  while (log.head < log.tail && spend(fold)) {
+  while (log.head < log.tail && spendBudget(context)) {
     const key = pendingEventKey(log.head);
     const { starts, ...event } = events.pending.edit(key);
     const start = must(starts.pop(), "start of a pending event");
@@ -46,28 +46,31 @@ function runStarts(fold: Fold): void {
       events.pending.delete(key);
       log.head += 1;
     }
-    const cancelKey = cancelKeyOfStart(fold, start, event);
-    if (start.batch === undefined) startHandler(fold, start, [event], false, cancelKey);
-    else if (cancelKey === undefined || cancellingEvent(fold.tables, start.target, cancelKey) === undefined)
-      addToBatch(fold, start, event);
+    const cancelKey = cancelKeyOfStart(context, start, event);
+    if (start.batch === undefined) startHandler(context, start, [event], false, cancelKey);
+    else if (
+      cancelKey === undefined ||
+      cancellingEvent(context.tables, start.target, cancelKey) === undefined
+    )
+      addToBatch(context, start, event);
   }
   if (log.head === log.tail || log.isStarting) return;
   log.isStarting = true;
-  continueLater(fold, "event-starts", "");
+  scheduleSlice(context, "event-starts", "");
 }
 
 function cancelKeyOfStart(
-  { tables }: Fold,
-  { target, predecessor, clock }: Start,
+  { tables }: ApplyContext,
+  { target, predecessor, clock }: SubscriberStart,
   event: BatchedEvent,
 ): CancelKey | undefined {
-  if (cancelOnOf(tables, target) === undefined) return undefined;
+  if (cancelOnOption(tables, target) === undefined) return undefined;
   // With an inherited cutoff for its own name, the event would cancel the invocation that it starts.
   const inherited = predecessor && {
     ...predecessor,
     events: predecessor.events.filter(({ name }) => name !== event.name),
   };
-  return cancelKeyOf(
+  return deriveCancelKey(
     tables,
     target,
     event.key,
@@ -77,84 +80,92 @@ function cancelKeyOfStart(
 }
 
 /** Removes the events that a `cancelOn` event cancels from the batches that have not started. */
-export function cancelBatchedEvents(fold: Fold, { name, key, scope }: TopicName): void {
+export function cancelBatchedEvents(context: ApplyContext, { name, key, scope }: TopicName): void {
   if (key === "") return;
-  for (const handler of handlersCancelledBy(fold.tables, name) ?? []) {
+  for (const handler of handlersCancelledBy(context.tables, name) ?? []) {
     const rowKey = batchKey({ ...handler, key: handler.kind === "plain" ? "" : key, scope: scope ?? "" });
-    removeFromBatch(fold, rowKey, (event) => event.key === key);
+    removeFromBatch(context, rowKey, (event) => event.key === key);
   }
 }
 
 /** Removes events from an open batch, if it exists, and returns their number. */
 export function removeFromBatch(
-  fold: Fold,
+  context: ApplyContext,
   key: string,
   isRemoved: (event: BatchedEvent) => boolean,
 ): number {
-  const { batches } = fold.tables.events;
+  const { batches } = context.tables.events;
   const removed = batches.get(key)?.events.filter(isRemoved).length ?? 0;
   if (removed === 0) return 0;
   const batch = batches.edit(key);
   batch.events = batch.events.filter((event) => !isRemoved(event));
-  batch.bytes = batch.events.reduce((sum, event) => sum + sizeOf(event), 0);
+  batch.bytes = batch.events.reduce((sum, event) => sum + eventBytes(event), 0);
   if (batch.events.length === 0) {
-    clearTimer(fold, batch.timer);
+    clearTimer(context, batch.timer);
     batches.delete(key);
   }
   return removed;
 }
 
-function sizeOf({ value, key, id }: BatchedEvent): number {
+function eventBytes({ value, key, id }: BatchedEvent): number {
   return value.length + key.length + id.length;
 }
 
-function addToBatch(fold: Fold, { id, target, batch: rule }: Start, event: BatchedEvent): void {
-  const { batches } = fold.tables.events;
+function addToBatch(
+  context: ApplyContext,
+  { id, target, batch: rule }: SubscriberStart,
+  event: BatchedEvent,
+): void {
+  const { batches } = context.tables.events;
   const { size, withinMs } = must(rule, "batch rule");
   const key = batchKey(target);
-  const bytes = sizeOf(event);
+  const bytes = eventBytes(event);
   // A release may have lowered the size since the batch was opened.
   const open = batches.get(key);
   if (open !== undefined && (open.bytes + bytes > BATCH_BYTES_MAX || open.events.length >= size))
-    startBatch(fold, key);
+    startEventBatch(context, key);
   if (batches.get(key) === undefined) {
-    const timer = setTimer(fold, timeAfter(fold, withinMs), { kind: "batch", id: key, completionId: 0 });
+    const timer = setTimer(context, timeAfter(context, withinMs), {
+      kind: "batch",
+      id: key,
+      completionId: 0,
+    });
     batches.insert(key, { id, target, timer, bytes: 0, events: [] });
   }
   const batch = batches.edit(key);
   batch.events.push(event);
   batch.bytes += bytes;
-  if (batch.events.length >= size) startBatch(fold, key);
+  if (batch.events.length >= size) startEventBatch(context, key);
 }
 
 /** Starts the handler of a batch with the events that the batch has collected. */
-export function startBatch(fold: Fold, key: string): void {
-  const { batches } = fold.tables.events;
+export function startEventBatch(context: ApplyContext, key: string): void {
+  const { batches } = context.tables.events;
   const batch = must(batches.get(key), key);
   batches.delete(key);
-  if (fold.tables.timers.get(batch.timer) !== undefined) clearTimer(fold, batch.timer);
+  if (context.tables.timers.get(batch.timer) !== undefined) clearTimer(context, batch.timer);
   // A batch with several keys has no cancel key, because its cancellation would lose the events of the other keys.
   const first = batch.events[0]?.key;
   const common = batch.events.every((event) => event.key === first) ? first : undefined;
   startHandler(
-    fold,
+    context,
     batch,
     batch.events,
     true,
     // The clock is omitted, because it can cover an event that was sent after those of the batch.
-    cancelKeyOf(fold.tables, batch.target, common, { after: fold.tables.events.log.position }),
+    deriveCancelKey(context.tables, batch.target, common, { after: context.tables.events.log.position }),
   );
 }
 
 function startHandler(
-  fold: Fold,
-  { id, target }: Start,
+  context: ApplyContext,
+  { id, target }: SubscriberStart,
   events: readonly BatchedEvent[],
   isBatch: boolean,
   cancelKey: CancelKey | undefined,
 ): void {
   const last = must(events.at(-1), "event to deliver");
-  const input = eventInput(events, isBatch, (value) => spendOnCopy(fold, value));
+  const input = eventInput(events, isBatch, (value) => spendCopyBudget(context, value));
   const submission: Submission = {
     id,
     target,
@@ -165,7 +176,7 @@ function startHandler(
     source: { kind: "event", id: `${last.name} ${last.id}` },
     extras: { eventsAfter: last.position, ...(cancelKey && { cancelKey }) },
   };
-  if (!forwardSubmission(fold, submission)) submit(fold, submission);
+  if (!forwardSubmission(context, submission)) submitInvocation(context, submission);
 }
 
 /** Encodes the input of the invocation that the events start. `onValue` receives the payload that is copied into it. */

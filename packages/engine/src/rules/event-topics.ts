@@ -8,22 +8,22 @@ import type {
   RetainedEventRow,
   TopicRow,
 } from "../event-rows.ts";
-import { defaultFoldSettings } from "../limits.ts";
+import { defaultApplySettings } from "../limits.ts";
 import { COORDINATOR } from "../placement.ts";
-import { cancelListOf } from "../tables/cancel-lists.ts";
+import { findCancelList } from "../tables/cancel-lists.ts";
 import {
   eventIdKey,
   eventKey,
-  EXPIRED_EVENTS,
-  POSITIONS_PER_MS,
+  EXPIRED_EVENT_PREFIX,
+  EVENT_POSITIONS_PER_MS,
   splitTopicKey,
   topicKey,
 } from "../tables/event-tables.ts";
 import type { Subscriber } from "../tables/subscribers.ts";
 import type { Tables } from "../tables/tables.ts";
 import { advanceCancelClock } from "./cancel-clock.ts";
-import type { Fold } from "./fold.ts";
-import { uncountMissed } from "./lost-subscriptions.ts";
+import type { ApplyContext } from "./fold.ts";
+import { uncountMissedEvent } from "./lost-subscriptions.ts";
 import { setTimer, timeAfter } from "./timers.ts";
 
 /** How long the removal of an event is postponed while its topic has undelivered waiters, in milliseconds. */
@@ -49,11 +49,16 @@ export function dropEmptyTopic(tables: Tables, key: string, topic: TopicRow): vo
     tables.events.topics.delete(key);
 }
 
-/** `given` is the position that the coordinator has assigned, if this is another partition. */
-export function storeEvent(fold: Fold, event: NewEvent, given?: number, status: EventStatus = {}): EventRow {
-  const { tables } = fold;
+/** `assigned` is the position that the coordinator has assigned, if this is another partition. */
+export function storeEvent(
+  context: ApplyContext,
+  event: NewEvent,
+  assigned?: number,
+  status: EventStatus = {},
+): EventRow {
+  const { tables } = context;
   const log = tables.events.editLog();
-  const position = given ?? Math.max(log.position + 1, fold.at * POSITIONS_PER_MS);
+  const position = assigned ?? Math.max(log.position + 1, context.at * EVENT_POSITIONS_PER_MS);
   log.position = position;
   if (tables.partitions.placement !== undefined) {
     log.sharedAfter ??= position - 1;
@@ -70,16 +75,16 @@ export function storeEvent(fold: Fold, event: NewEvent, given?: number, status: 
   );
   topic.next += 1;
   if (event.id !== undefined) tables.events.ids.insert(eventIdKey(event, event.id), position);
-  startEventRetention(fold, key, handlersCancelledBy(tables, event.name) && CANCEL_RETENTION_MS);
+  startEventRetention(context, key, handlersCancelledBy(tables, event.name) && CANCEL_RETENTION_MS);
   return row;
 }
 
-export function startEventRetention(fold: Fold, topic: string, minMs = 0): void {
-  const { eventRetentionMs = defaultFoldSettings.eventRetentionMs } = fold.tables.settings;
-  expireAfter(fold, topic, Math.max(minMs, eventRetentionMs));
+export function startEventRetention(context: ApplyContext, topic: string, minMs = 0): void {
+  const { eventRetentionMs = defaultApplySettings.eventRetentionMs } = context.tables.settings;
+  expireAfter(context, topic, Math.max(minMs, eventRetentionMs));
 }
 
-export function eventAt(
+export function eventAtOffset(
   tables: Tables,
   topic: Readonly<TopicRow>,
   offset: number,
@@ -89,13 +94,13 @@ export function eventAt(
 }
 
 /** Returns the offset of the first event whose position is greater than `after`, or `next`. Skips the deleted prefix. */
-export function offsetAfter(tables: Tables, topic: Readonly<TopicRow>, after: number): number {
+export function eventOffsetAfter(tables: Tables, topic: Readonly<TopicRow>, after: number): number {
   let [low, high] = [Math.max(topic.first, topic.deletedBefore ?? 0), topic.next - 1];
-  if (high < low || eventAt(tables, topic, high).position <= after) return topic.next;
-  if (eventAt(tables, topic, low).position > after) return low;
+  if (high < low || eventAtOffset(tables, topic, high).position <= after) return topic.next;
+  if (eventAtOffset(tables, topic, low).position > after) return low;
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
-    if (eventAt(tables, topic, middle).position > after) high = middle;
+    if (eventAtOffset(tables, topic, middle).position > after) high = middle;
     else low = middle + 1;
   }
   return low;
@@ -104,25 +109,25 @@ export function offsetAfter(tables: Tables, topic: Readonly<TopicRow>, after: nu
 /** Skips deleted events. Beyond the deleted prefix, an operator has deleted each of them by its ID, so they are few. */
 function skipDeleted(tables: Tables, topic: Readonly<TopicRow>, from: number): number {
   let offset = from;
-  while (offset < topic.next && eventAt(tables, topic, offset).isDeleted === true) offset += 1;
+  while (offset < topic.next && eventAtOffset(tables, topic, offset).isDeleted === true) offset += 1;
   return offset;
 }
 
 /** Returns the oldest retained event of a topic whose position is greater than `after`. */
-export function eventAfter(
+export function firstEventAfter(
   tables: Tables,
   topic: Readonly<TopicRow>,
   after: number,
 ): Readonly<EventRow> | undefined {
-  const offset = skipDeleted(tables, topic, offsetAfter(tables, topic, after));
-  return offset < topic.next ? eventAt(tables, topic, offset) : undefined;
+  const offset = skipDeleted(tables, topic, eventOffsetAfter(tables, topic, after));
+  return offset < topic.next ? eventAtOffset(tables, topic, offset) : undefined;
 }
 
 /** Returns an event for modification, unless it was deleted or has expired. */
 export function editEvent(tables: Tables, [key, position]: EventPointer): RetainedEventRow | undefined {
   const topic = tables.events.topics.get(key);
   if (topic === undefined) return undefined;
-  const rowKey = eventKey(topic, offsetAfter(tables, topic, position - 1));
+  const rowKey = eventKey(topic, eventOffsetAfter(tables, topic, position - 1));
   const event = tables.events.events.get(rowKey);
   return event?.position === position && event.isDeleted !== true
     ? tables.events.events.edit(rowKey)
@@ -133,7 +138,7 @@ export function editEvent(tables: Tables, [key, position]: EventPointer): Retain
 export function deleteEvent(tables: Tables, pointer: EventPointer): boolean {
   const event = editEvent(tables, pointer);
   if (event === undefined) return false;
-  uncountMissed(tables, splitTopicKey(pointer[0]).name, event);
+  uncountMissedEvent(tables, splitTopicKey(pointer[0]).name, event);
   Object.assign(event, { value: new Uint8Array(0), isDeleted: true });
   const topic = tables.events.topics.edit(pointer[0]);
   topic.deletedBefore = skipDeleted(tables, topic, Math.max(topic.first, topic.deletedBefore ?? 0));
@@ -141,16 +146,17 @@ export function deleteEvent(tables: Tables, pointer: EventPointer): boolean {
 }
 
 /** Runs an event's timer. A topic has one timer for each of its events, and each timer removes the oldest event. */
-export function expireEvent(fold: Fold, key: string): void {
-  const { tables } = fold;
+export function expireEvent(context: ApplyContext, key: string): void {
+  const { tables } = context;
   const topic = tables.events.topics.edit(key);
-  if (topic.isDelivering || cancelListOf(tables.events, key)?.sweep !== undefined)
-    return expireAfter(fold, key, POSTPONED_MS);
-  const event = eventAt(tables, topic, topic.first);
+  if (topic.isDelivering || findCancelList(tables.events, key)?.sweep !== undefined)
+    return expireAfter(context, key, POSTPONED_MS);
+  const event = eventAtOffset(tables, topic, topic.first);
   const { id, position } = event;
   const name = splitTopicKey(key);
-  uncountMissed(tables, name.name, { ...event }, true);
-  if (event.isDeleted !== true && tables.hasBehavior("expiredEventMarkers")) markExpired(fold, key, position);
+  uncountMissedEvent(tables, name.name, { ...event }, true);
+  if (event.isDeleted !== true && tables.hasBehavior("expiredEventMarkers"))
+    markExpired(context, key, position);
   const idKey = eventIdKey(name, id);
   if (tables.events.ids.get(idKey) === position) tables.events.ids.delete(idKey);
   tables.events.events.delete(eventKey(topic, topic.first));
@@ -158,13 +164,13 @@ export function expireEvent(fold: Fold, key: string): void {
   dropEmptyTopic(tables, key, topic);
 }
 
-function markExpired({ tables, at }: Fold, topic: string, position: number): void {
+function markExpired({ tables, at }: ApplyContext, topic: string, position: number): void {
   const { expired } = tables.events;
-  const [key, row] = [EXPIRED_EVENTS + topic, { position, expiredAt: at }];
+  const [key, row] = [EXPIRED_EVENT_PREFIX + topic, { position, expiredAt: at }];
   if (expired.get(key) === undefined) expired.insert(key, row, true);
   else Object.assign(expired.edit(key), row);
 }
 
-function expireAfter(fold: Fold, topic: string, ms: number): void {
-  setTimer(fold, timeAfter(fold, ms), { kind: "event", id: topic, completionId: 0 });
+function expireAfter(context: ApplyContext, topic: string, ms: number): void {
+  setTimer(context, timeAfter(context, ms), { kind: "event", id: topic, completionId: 0 });
 }

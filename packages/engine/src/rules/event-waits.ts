@@ -12,14 +12,14 @@ import {
 } from "@holdfast/protocol";
 
 import type { EventRow, EventWaiterRow, TopicName } from "../event-rows.ts";
-import { SKIPS_PER_UNIT } from "../limits.ts";
+import { BUCKET_SKIPS_PER_UNIT } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
-import { EXPIRED_EVENTS, POSITIONS_PER_MS, topicKey, waiterKey } from "../tables/event-tables.ts";
+import { EXPIRED_EVENT_PREFIX, EVENT_POSITIONS_PER_MS, topicKey, waiterKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
-import { dropEmptyTopic, editTopic, eventAfter, eventAt } from "./event-topics.ts";
-import type { Fold } from "./fold.ts";
-import { answer } from "./journal.ts";
-import { continueLater, spend, spendOnCopy } from "./slices.ts";
+import { dropEmptyTopic, editTopic, firstEventAfter, eventAtOffset } from "./event-topics.ts";
+import type { ApplyContext } from "./fold.ts";
+import { completeCommand } from "./journal.ts";
+import { scheduleSlice, spendBudget, spendCopyBudget } from "./slices.ts";
 
 /** The fields of an invocation that determine which events its waits can receive. */
 export type EventReader = Pick<Readonly<Invocation>, "extras" | "createdAt">;
@@ -27,13 +27,13 @@ export type EventReader = Pick<Readonly<Invocation>, "extras" | "createdAt">;
 type Cursor = Pick<RequestEventCommand, "after" | "lookBackMs">;
 
 /** Returns the position after which the events of an invocation's lifetime begin. */
-export function startPosition({ extras, createdAt }: EventReader): number {
-  return extras?.eventsAfter ?? createdAt * POSITIONS_PER_MS - 1;
+export function eventStartPosition({ extras, createdAt }: EventReader): number {
+  return extras?.eventsAfter ?? createdAt * EVENT_POSITIONS_PER_MS - 1;
 }
 
 /** Returns the position after which a request looks for an event. */
-function positionOf(tables: Tables, row: EventReader, { after, lookBackMs }: Cursor): number {
-  const since = startPosition(row) - lookBackMs * POSITIONS_PER_MS;
+function requestPosition(tables: Tables, row: EventReader, { after, lookBackMs }: Cursor): number {
+  const since = eventStartPosition(row) - lookBackMs * EVENT_POSITIONS_PER_MS;
   return after || Math.min(since, row.extras?.eventsSeen ?? tables.events.log.sharedAfter ?? since);
 }
 
@@ -45,74 +45,83 @@ export function retainedEvent(
   request: Cursor,
 ): Readonly<EventRow> | undefined {
   const known = tables.events.topics.get(topicKey(name));
-  return known && eventAfter(tables, known, positionOf(tables, row, request));
+  return known && firstEventAfter(tables, known, requestPosition(tables, row, request));
 }
 
 /** Completes a request with the next event, either immediately or when that event arrives. */
 export function requestEvent(
-  fold: Fold,
+  context: ApplyContext,
   row: Invocation,
   name: TopicName,
   request: RequestEventCommand,
 ): void {
-  const { tables } = fold;
+  const { tables } = context;
   const { completionId } = request;
   const key = topicKey(name);
   const expired =
-    request.reportsExpiry === true ? tables.events.expired.get(EXPIRED_EVENTS + key) : undefined;
+    request.reportsExpiry === true ? tables.events.expired.get(EXPIRED_EVENT_PREFIX + key) : undefined;
   // An expired event from before the invocation is ignored, because its marker may or may not have been removed.
-  if (expired === undefined || expired.position <= Math.max(request.after, startPosition(row)))
-    return waitAfter(fold, row, key, completionId, positionOf(tables, row, request));
+  if (expired === undefined || expired.position <= Math.max(request.after, eventStartPosition(row)))
+    return waitAfter(context, row, key, completionId, requestPosition(tables, row, request));
   const failure = expiredEventFailure(name.name, expired.position);
-  answer(fold, row, MessageType.RequestEventCompletion, completionId, { kind: "failure", failure });
+  completeCommand(context, row, MessageType.RequestEventCompletion, completionId, {
+    kind: "failure",
+    failure,
+  });
 }
 
-function waitAfter(fold: Fold, row: Invocation, key: string, completionId: number, after: number): void {
-  const { tables } = fold;
+function waitAfter(
+  context: ApplyContext,
+  row: Invocation,
+  key: string,
+  completionId: number,
+  after: number,
+): void {
+  const { tables } = context;
   const known = tables.events.topics.get(key);
-  const event = known === undefined ? undefined : eventAfter(tables, known, after);
-  if (event !== undefined) return complete(fold, row, completionId, event);
+  const event = known === undefined ? undefined : firstEventAfter(tables, known, after);
+  if (event !== undefined) return complete(context, row, completionId, event);
   const topic = editTopic(tables, key);
   const waiter = waiterKey(topic, topic.tail);
   tables.events.waiters.insert(waiter, { topic: key, id: row.id, completionId, offset: topic.next }, true);
   topic.tail += 1;
   topic.waiters += 1;
-  const operation = { kind: "event", detail: key, since: fold.at, timer: waiter } as const;
+  const operation = { kind: "event", detail: key, since: context.at, timer: waiter } as const;
   row.open.set(completionId, { ...operation, failures: 0, lastFailure: "", nextTryAt: 0 });
 }
 
 /** Call after an event was stored. All current waiters of the topic become its recipients. */
-export function wakeWaiters(fold: Fold, key: string): void {
-  const topic = fold.tables.events.topics.edit(key);
+export function wakeEventWaiters(context: ApplyContext, key: string): void {
+  const topic = context.tables.events.topics.edit(key);
   topic.due = topic.tail;
-  if (!topic.isDelivering) deliverDue(fold, key);
+  if (!topic.isDelivering) deliverDueEvents(context, key);
 }
 
 /** Runs one slice of the deliveries of a topic. */
-export function deliverDue(fold: Fold, key: string): void {
-  const { tables } = fold;
+export function deliverDueEvents(context: ApplyContext, key: string): void {
+  const { tables } = context;
   const topic = tables.events.topics.edit(key);
-  for (let skipped = 0; topic.head < topic.due && topic.waiters > 0 && fold.budget > 0; topic.head++) {
+  for (let skipped = 0; topic.head < topic.due && topic.waiters > 0 && context.budget > 0; topic.head++) {
     const waiter = waiterKey(topic, topic.head);
     const row = tables.events.waiters.get(waiter);
-    if (row !== undefined || ++skipped % SKIPS_PER_UNIT === 0) spend(fold);
-    if (row !== undefined) deliver(fold, waiter, row);
+    if (row !== undefined || ++skipped % BUCKET_SKIPS_PER_UNIT === 0) spendBudget(context);
+    if (row !== undefined) deliver(context, waiter, row);
   }
   if (topic.waiters === 0) topic.head = topic.due = topic.tail;
   const isDelivering = topic.head < topic.due;
   if (isDelivering !== topic.isDelivering) tables.events.editLog().delivering += isDelivering ? 1 : -1;
   topic.isDelivering = isDelivering;
-  if (isDelivering) continueLater(fold, "event-waiters", key);
+  if (isDelivering) scheduleSlice(context, "event-waiters", key);
 }
 
 /** Delivers the accepted events that no slice has brought to an invocation yet, so that its timeout does not overtake them. */
-export function deliverAcceptedEvents(fold: Fold, id: string): void {
-  const { events, invocations } = fold.tables;
+export function deliverAcceptedEvents(context: ApplyContext, id: string): void {
+  const { events, invocations } = context.tables;
   if (events.log.delivering === 0) return;
   for (const { kind, timer } of invocations.get(id)?.open.values() ?? []) {
     const waiter = kind === "event" ? events.waiters.get(timer) : undefined;
     if (waiter !== undefined && waiter.offset < (events.topics.get(waiter.topic)?.next ?? 0))
-      deliver(fold, timer, waiter);
+      deliver(context, timer, waiter);
   }
 }
 
@@ -126,20 +135,24 @@ export function removeEventWaiter(tables: Tables, key: string): void {
   dropEmptyTopic(tables, waiter.topic, topic);
 }
 
-function deliver(fold: Fold, key: string, { topic, id, completionId, offset }: EventWaiterRow): void {
-  const { tables } = fold;
-  const event = eventAt(tables, tables.events.topics.edit(topic), offset);
+function deliver(
+  context: ApplyContext,
+  key: string,
+  { topic, id, completionId, offset }: EventWaiterRow,
+): void {
+  const { tables } = context;
+  const event = eventAtOffset(tables, tables.events.topics.edit(topic), offset);
   removeEventWaiter(tables, key);
   // The invocation may have completed, with the removal of its waiter left to a later slice.
   if (tables.invocations.get(id)?.open.get(completionId)?.timer !== key) return;
   const row = tables.invocations.edit(id);
   row.open.delete(completionId);
-  if (event.isDeleted === true) waitAfter(fold, row, topic, completionId, event.position);
-  else complete(fold, row, completionId, event);
+  if (event.isDeleted === true) waitAfter(context, row, topic, completionId, event.position);
+  else complete(context, row, completionId, event);
 }
 
-function complete(fold: Fold, row: Invocation, completionId: number, event: EventRow): void {
-  spendOnCopy(fold, event.value);
+function complete(context: ApplyContext, row: Invocation, completionId: number, event: EventRow): void {
+  spendCopyBudget(context, event.value);
   const result = { kind: "value", value: encodeReceivedEvent(event) } as const;
-  answer(fold, row, MessageType.RequestEventCompletion, completionId, result);
+  completeCommand(context, row, MessageType.RequestEventCompletion, completionId, result);
 }

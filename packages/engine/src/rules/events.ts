@@ -1,17 +1,17 @@
 /** Events of an invocation that are not in its journal. They are kept for operators. */
-import { EVENTS_MAX } from "../limits.ts";
+import { INVOCATION_EVENTS_MAX } from "../limits.ts";
 import type { Invocation, InvocationEvent } from "../rows.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 
 /** Adds an event. A repeat of the last event increments its count, so that older events are not evicted. */
-export function addEvent(row: Invocation, event: InvocationEvent): void {
+export function addInvocationEvent(row: Invocation, event: InvocationEvent): void {
   const last = row.events.at(-1);
   if (last !== undefined && isSame(last, event)) {
     row.events[row.events.length - 1] = { ...event, count: last.count + 1 };
     return;
   }
   row.events.push(event);
-  if (row.events.length > EVENTS_MAX) row.events.shift();
+  if (row.events.length > INVOCATION_EVENTS_MAX) row.events.shift();
 }
 
 /**
@@ -28,8 +28,8 @@ function isSame(one: InvocationEvent, other: InvocationEvent): boolean {
   );
 }
 
-export function newEvent(
-  fold: Fold,
+export function newInvocationEvent(
+  context: ApplyContext,
   row: Invocation,
   kind: InvocationEvent["kind"],
   code: string,
@@ -37,7 +37,7 @@ export function newEvent(
 ): InvocationEvent {
   return {
     kind,
-    at: fold.at,
+    at: context.at,
     afterEntry: row.journalLength,
     code,
     message,

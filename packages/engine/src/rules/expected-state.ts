@@ -9,11 +9,11 @@ import type { Tables } from "../tables/tables.ts";
 /** A copy of an object from another partition brings its lists along. */
 type ComparedObject = Readonly<ObjectRow> & { readonly listRows?: ReadonlyMap<string, Readonly<ListRow>> };
 
-export function digestOf(value: Uint8Array | undefined): string {
+export function digestStateValue(value: Uint8Array | undefined): string {
   return value === undefined ? "" : `${value.length}:${hashBytes(value).toString(36)}`;
 }
 
-export function digestOfKeys(names: Iterable<string>): string {
+export function digestStateKeys(names: Iterable<string>): string {
   return hashText(JSON.stringify([...names].toSorted())).toString(36);
 }
 
@@ -23,20 +23,31 @@ export function changedState(
   object: ComparedObject | undefined,
   expected: readonly ExpectedState[],
 ): readonly string[] {
-  return [...new Set(expected.filter((each) => !holds(tables, object, each)).map(({ name }) => name))];
+  return [
+    ...new Set(expected.filter((each) => !matchesExpected(tables, object, each)).map(({ name }) => name)),
+  ];
 }
 
-function holds(tables: Tables, object: ComparedObject | undefined, expected: ExpectedState): boolean {
+function matchesExpected(
+  tables: Tables,
+  object: ComparedObject | undefined,
+  expected: ExpectedState,
+): boolean {
   // Clearing an entry also deletes a list of that name.
   if (expected.kind === "value" && expected.digest === "" && object?.lists?.has(expected.name) === true)
     return false;
-  if (expected.kind === "value") return digestOf(object?.state.get(expected.name)) === expected.digest;
-  if (expected.kind === "keys") return digestOfKeys(object?.state.keys() ?? []) === expected.digest;
-  const { id = 0, next = 0 } = (object && listOf(tables, object, expected.name)) ?? {};
+  if (expected.kind === "value")
+    return digestStateValue(object?.state.get(expected.name)) === expected.digest;
+  if (expected.kind === "keys") return digestStateKeys(object?.state.keys() ?? []) === expected.digest;
+  const { id = 0, next = 0 } = (object && findList(tables, object, expected.name)) ?? {};
   return next === expected.length && (expected.id === 0 || expected.id === id);
 }
 
-function listOf({ sequences }: Tables, object: ComparedObject, name: string): Readonly<ListRow> | undefined {
+function findList(
+  { sequences }: Tables,
+  object: ComparedObject,
+  name: string,
+): Readonly<ListRow> | undefined {
   if (object.listRows !== undefined) return object.listRows.get(name);
   const id = object.lists?.get(name);
   return id === undefined ? undefined : sequences.lists.get(listKey(id));

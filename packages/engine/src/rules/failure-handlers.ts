@@ -7,7 +7,7 @@ import {
   formatInvocationId,
   MessageType,
   newRawInvocationId,
-  partitionKeyOf,
+  hashPartitionKey,
   type Failure,
   type FailureHeader,
   type FailureTarget,
@@ -16,30 +16,30 @@ import {
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import { idNextTo, placeOf, type Layout } from "../placement.ts";
-import type { Invocation, Target } from "../rows.ts";
+import { colocateId, callRoutingKey, type PartitionLayout } from "../placement.ts";
+import type { Invocation, HandlerTarget } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { wasDisplaced } from "./ended-by-request.ts";
-import { setExtras, type Fold } from "./fold.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
 import { startOrQueue, takeOverPosition } from "./locks.ts";
 import { createInvocation, type Submission } from "./new-invocation.ts";
 import { forwardSubmission } from "./remote-starts.ts";
-import { spendOnCopy } from "./slices.ts";
+import { spendCopyBudget } from "./slices.ts";
 
 /** Longer metadata values are omitted, because the failure shares one message with the input. */
 const METADATA_LENGTH_MAX = 65_536;
 
 /** Call this before the failed invocation releases its lock or leaves its inbox. */
-export function startFailureHandler(fold: Fold, row: Invocation, failure: Failure): void {
-  const { tables } = fold;
+export function startFailureHandler(context: ApplyContext, row: Invocation, failure: Failure): void {
+  const { tables } = context;
   const { service, handler, key } = row.target;
   const { manifest } = tables.handlerSettings(row.deployment, service, handler);
   if (manifest?.onFailure === undefined || (row.attempt === 0 && wasDisplaced(failure))) return;
   // The original invocation has already reported this failure.
   if (row.extras?.isOutdated === true) return;
-  const input = inputOf(tables, row);
+  const input = readInput(tables, row);
   if (hasFailureHeader(input)) return;
-  spendOnCopy(fold, input.value);
+  spendCopyBudget(context, input.value);
   const metadata = failure.metadata?.filter(([, value]) => value.length <= METADATA_LENGTH_MAX) ?? [];
   const header: FailureHeader = {
     invocationId: row.id,
@@ -50,11 +50,11 @@ export function startFailureHandler(fold: Fold, row: Invocation, failure: Failur
     isRaw: manifest.isRaw,
     takesBatches: manifest.batch && true,
   };
-  const target = targetOf(tables, row.target, manifest.onFailure);
+  const target = failureTarget(tables, row.target, manifest.onFailure);
   const submission: Submission = {
     id: failureHandlerId(tables.partitions.placement, target, {
       id: row.id,
-      at: fold.at,
+      at: context.at,
       number: tables.takeNumber(),
     }),
     target,
@@ -65,11 +65,11 @@ export function startFailureHandler(fold: Fold, row: Invocation, failure: Failur
     source: { kind: "failure", id: row.id },
   };
   setExtras(row, { failureHandler: submission.id });
-  if (forwardSubmission(fold, submission)) return;
+  if (forwardSubmission(context, submission)) return;
   // Admission is skipped, because neither a full inbox nor a limit rule may discard a failure handler.
-  const created = createInvocation(fold, submission);
-  startOrQueue(fold, created);
-  if (created.status === "queued") takeOverPosition(fold, row, created);
+  const created = createInvocation(context, submission);
+  startOrQueue(context, created);
+  if (created.status === "queued") takeOverPosition(context, row, created);
 }
 
 /** Unlike the source, the header also identifies a restarted failure handler. */
@@ -84,10 +84,10 @@ function takesFailures(tables: Tables, deployment = ""): boolean {
 /** Returns true for a failure handler whose SDK would pass it the bare input. A rollback can cause that. */
 export function isUnsupportedFailureHandler(tables: Tables, row: Readonly<Invocation>): boolean {
   if (row.source.kind !== "failure" && row.source.kind !== "restart") return false;
-  return !takesFailures(tables, row.deployment) && hasFailureHeader(inputOf(tables, row));
+  return !takesFailures(tables, row.deployment) && hasFailureHeader(readInput(tables, row));
 }
 
-function inputOf(tables: Tables, row: Readonly<Invocation>): InputCommand {
+function readInput(tables: Tables, row: Readonly<Invocation>): InputCommand {
   return decodeMessage(MessageType.Input, must(tables.journal(row, 1)[0], "input").body) as InputCommand;
 }
 
@@ -95,7 +95,7 @@ function inputOf(tables: Tables, row: Readonly<Invocation>): InputCommand {
  * If the declared handler is gone, uses the one that the newest code names. Without that too, the invocation is still created,
  * and its attempts report the missing handler.
  */
-function targetOf(tables: Tables, failed: Target, declared: FailureTarget): Target {
+function failureTarget(tables: Tables, failed: HandlerTarget, declared: FailureTarget): HandlerTarget {
   const usable = (named: FailureTarget | undefined): FailureTarget | undefined => {
     const found = named && tables.service(named.service)?.handlers.get(named.handler);
     return found && failureTargetProblem(failed.kind, found) === undefined
@@ -116,15 +116,15 @@ function targetOf(tables: Tables, failed: Target, declared: FailureTarget): Targ
 
 /** Derives the ID, because a proposer cannot know what its record will fail. `number` separates failures under a reused ID. */
 export function failureHandlerId(
-  layout: Layout | undefined,
-  target: Target,
+  layout: PartitionLayout | undefined,
+  target: HandlerTarget,
   failed: { readonly id: string; readonly at: number; readonly number: number },
 ): string {
   const seed = `${failed.id} ${failed.number}`;
-  const random = Uint8Array.of(...partitionKeyOf(seed), ...partitionKeyOf(`${seed}+`).subarray(0, 2));
-  const place = placeOf(layout, target);
-  const id = formatInvocationId(newRawInvocationId(partitionKeyOf(place ?? seed), failed.at, random));
-  return place === undefined ? idNextTo(layout, id, failed.id) : id;
+  const random = Uint8Array.of(...hashPartitionKey(seed), ...hashPartitionKey(`${seed}+`).subarray(0, 2));
+  const routingKey = callRoutingKey(layout, target);
+  const id = formatInvocationId(newRawInvocationId(hashPartitionKey(routingKey ?? seed), failed.at, random));
+  return routingKey === undefined ? colocateId(layout, id, failed.id) : id;
 }
 
 /** Describes the first `onFailure` of these services that could not start after their registration. */

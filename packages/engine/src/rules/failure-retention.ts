@@ -7,11 +7,11 @@
 import { FAILURE_RETENTION_MS } from "../limits.ts";
 import type { HandlerSettings, Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import { endingReasonOf, hasFailedPermanently } from "./ended-by-request.ts";
-import { heirOf } from "./identity.ts";
+import { terminationReason, hasFailedPermanently } from "./ended-by-request.ts";
+import { inFlightSuccessor } from "./identity.ts";
 
 /** Returns how long the journal of an invocation that has just completed is kept, if its row is kept that long. */
-export function journalRetentionOf(
+export function journalRetention(
   tables: Tables,
   row: Readonly<Invocation>,
   settings: HandlerSettings,
@@ -27,14 +27,14 @@ function isNeededForRestart(row: Readonly<Invocation>): boolean {
   // A restart must outlive its original, to show that the work is done. A workflow's runs are removed together.
   if (row.source.kind === "restart" && row.target.kind !== "run") return true;
   // A restart of a failed caller continues the callees that the failure cancelled.
-  return row.result?.kind === "failure" && (hasFailedPermanently(row) || endingReasonOf(row) === "caller");
+  return row.result?.kind === "failure" && (hasFailedPermanently(row) || terminationReason(row) === "caller");
 }
 
 /** Returns true if a new call may replace this failure. A restart that still depends on the failure prevents that. */
 export function hasReleasedKey(tables: Tables, row: Readonly<Invocation>): boolean {
   return (
     row.extras?.isKeyReleased === true &&
-    heirOf(tables, row) === undefined &&
+    inFlightSuccessor(tables, row) === undefined &&
     !tables.restarts.isCopying(row.id)
   );
 }

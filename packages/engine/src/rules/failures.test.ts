@@ -3,22 +3,22 @@ import { test } from "node:test";
 
 import { service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
-import { failureGroupOf, failureSeen, type FailureSeen } from "./failures.ts";
+import { failureGroupId, observedFailure, type ObservedFailure } from "./failures.ts";
 
 function world(): World {
   return new World({ services: [service("mail", ["send", "check"])] });
 }
 
-function seen(w: World, id: string): FailureSeen | undefined {
+function seen(w: World, id: string): ObservedFailure | undefined {
   const row = w.tables.invocations.get(id) ?? assert.fail();
-  return failureSeen(row, () => w.tables.journalFromEnd(row));
+  return observedFailure(row, () => w.tables.journalFromEnd(row));
 }
 
 function group(w: World, id: string): string | undefined {
   const found = seen(w, id);
   return found === undefined
     ? undefined
-    : failureGroupOf(w.tables.invocations.get(id) ?? assert.fail(), found);
+    : failureGroupId(w.tables.invocations.get(id) ?? assert.fail(), found);
 }
 
 test("a terminal failure names the command that failed, even if the journal is in the store", () => {

@@ -4,12 +4,12 @@
  */
 import {
   bareFailureMessage,
-  bareMessage,
+  stripStepPrefix,
   decodeJournalMessage,
   isCommandType,
   MessageType,
-  shortText,
-  withoutValues,
+  truncateText,
+  maskMessageValues,
   type JournalMessage,
 } from "@holdfast/protocol";
 
@@ -18,7 +18,7 @@ import type { Invocation, InvocationEvent, InvocationStatus, JournalEntry } from
 import { ENGINE_CRASHED, ENGINE_RESTARTED } from "./attempt-end.ts";
 import { endedByRequest, hasTimedOut } from "./ended-by-request.ts";
 
-export type FailureSeen = {
+export type ObservedFailure = {
   readonly message: string;
   /** The command that failed, such as "step charge" or "call bank/charge". "" if the failure was not in a command. */
   readonly where: string;
@@ -30,7 +30,7 @@ export type FailureSeen = {
 /** The number of entries at the end of a journal that are searched for the failed command. */
 const ENTRIES_MAX = 1_000;
 
-/** The maximum length of a message and of a command name, in characters. `withoutValues` reads no more than this. */
+/** The maximum length of a message and of a command name, in characters. `maskMessageValues` reads no more than this. */
 const TEXT_LENGTH_MAX = 1_000;
 
 /**
@@ -63,7 +63,7 @@ export function newestFailure({
 }
 
 /** Returns the last failure, ignoring transient interruptions such as a restart of the server or of the handler's process. */
-function lastingFailure(row: Readonly<Invocation>): InvocationEvent | undefined {
+function persistentFailure(row: Readonly<Invocation>): InvocationEvent | undefined {
   const isRunning = row.status === "running";
   const isOver = ({ code }: InvocationEvent): boolean =>
     code === ENGINE_RESTARTED || code === ENGINE_CRASHED || (isRunning && code === "deployment-unavailable");
@@ -81,20 +81,24 @@ function lastingFailure(row: Readonly<Invocation>): InvocationEvent | undefined 
 }
 
 /** Returns the invocation's failure, or undefined if it is not failing. `newestFirst` reads its journal in reverse. */
-export function failureSeen(
+export function observedFailure(
   row: Readonly<Invocation>,
   newestFirst: () => Iterable<JournalEntry>,
-): FailureSeen | undefined {
-  const seen = wholeFailure(row, newestFirst);
+): ObservedFailure | undefined {
+  const seen = fullFailure(row, newestFirst);
   if (seen === undefined) return undefined;
   const { message, where } = seen;
-  return { ...seen, message: shortText(message, TEXT_LENGTH_MAX), where: shortText(where, TEXT_LENGTH_MAX) };
+  return {
+    ...seen,
+    message: truncateText(message, TEXT_LENGTH_MAX),
+    where: truncateText(where, TEXT_LENGTH_MAX),
+  };
 }
 
-function wholeFailure(
+function fullFailure(
   row: Readonly<Invocation>,
   newestFirst: () => Iterable<JournalEntry>,
-): FailureSeen | undefined {
+): ObservedFailure | undefined {
   const { result, completedAt: at } = row;
   if (result !== undefined) {
     if (result.kind !== "failure") return undefined;
@@ -102,30 +106,31 @@ function wholeFailure(
     return {
       // A timeout has the message of a requested cancellation, but must not share its group.
       message: (hasTimedOut(row) ? "Timed out: " : "") + bareFailureMessage(result.failure),
-      where: whereItEnded(row, message, newestFirst),
+      where: failureLocation(row, message, newestFirst),
       at,
       ...(endedByRequest(row) ? { byRequest: true } : {}),
     };
   }
   if (!TRIED.has(row.status)) return undefined;
-  const failure = lastingFailure(row);
+  const failure = persistentFailure(row);
   if (failure !== undefined)
-    return { message: bareMessage(failure.message), where: stepOf(failure), at: failure.at };
+    return { message: stripStepPrefix(failure.message), where: failedStep(failure), at: failure.at };
   for (const { failures, lastFailure, detail } of row.open.values())
-    if (failures > 0) return { message: bareMessage(lastFailure), where: step(detail), at: row.modifiedAt };
+    if (failures > 0)
+      return { message: stripStepPrefix(lastFailure), where: step(detail), at: row.modifiedAt };
   return undefined;
 }
 
 /** Returns a group id that is the same for all failures with the same cause. */
-export function failureGroupOf(
+export function failureGroupId(
   { target: { service, handler } }: Readonly<Invocation>,
-  { message, where }: FailureSeen,
+  { message, where }: ObservedFailure,
 ): string {
-  const cause = JSON.stringify([service, handler, withoutValues(where), withoutValues(message)]);
+  const cause = JSON.stringify([service, handler, maskMessageValues(where), maskMessageValues(message)]);
   return `fail_${hashText(cause).toString(36).padStart(11, "0")}`;
 }
 
-function whereItEnded(
+function failureLocation(
   row: Readonly<Invocation>,
   message: string,
   newestFirst: () => Iterable<JournalEntry>,
@@ -133,15 +138,15 @@ function whereItEnded(
   // If the final error matches that of the last failed attempt, the invocation failed because that attempt's step was not
   // retried any further.
   const last = row.events.findLast(({ kind }) => kind === "attempt-failed");
-  if (last?.message === message) return stepOf(last);
+  if (last?.message === message) return failedStep(last);
   let left = ENTRIES_MAX;
   let completionId: number | undefined;
   for (const entry of newestFirst()) {
     if (left-- === 0) break;
-    const found = decoded(entry);
+    const found = decodeEntry(entry);
     if (found === undefined || !("completionId" in found)) continue;
     if (isCommandType(found.type)) {
-      if (completionId === found.completionId) return nameOf(found);
+      if (completionId === found.completionId) return commandName(found);
     } else if (completionId === undefined && "result" in found && found.result.kind === "failure") {
       // Handlers often wrap the message of the failed command in their own text.
       if (message.includes(found.result.failure.message)) ({ completionId } = found);
@@ -150,7 +155,7 @@ function whereItEnded(
   return "";
 }
 
-function stepOf({ relatedCommandName }: InvocationEvent): string {
+function failedStep({ relatedCommandName }: InvocationEvent): string {
   return relatedCommandName === "" ? "" : step(relatedCommandName);
 }
 
@@ -158,7 +163,7 @@ function step(name: string): string {
   return `step ${name}`;
 }
 
-function nameOf(command: JournalMessage): string {
+function commandName(command: JournalMessage): string {
   switch (command.type) {
     case MessageType.Run:
       return step(command.name ?? "");
@@ -171,7 +176,7 @@ function nameOf(command: JournalMessage): string {
   }
 }
 
-function decoded(entry: JournalEntry): JournalMessage | undefined {
+function decodeEntry(entry: JournalEntry): JournalMessage | undefined {
   try {
     return decodeJournalMessage(entry.type, entry.body);
   } catch {

@@ -2,14 +2,14 @@
 import type { Effect } from "../effect.ts";
 import type { NewEvent } from "../event-rows.ts";
 import type { Invocation, InvocationExtras, InvocationStatus } from "../rows.ts";
-import { objectKeyOf, type Tables } from "../tables/tables.ts";
-import { noteBreak } from "./breaks.ts";
+import { toObjectKey, type Tables } from "../tables/tables.ts";
+import { recordIdlePeriod } from "./breaks.ts";
 
 /**
  * Observes invocations in order to count events. The tables do not depend on the watcher, so a replay without one gives the
  * same result. A watcher must not modify or retain the rows.
  */
-export interface FoldWatcher {
+export interface ApplyObserver {
   /** Called for a new invocation. Its status is "queued" until it enters another one in the same record. */
   created(row: Readonly<Invocation>): void;
   /** Called before the status changes. An invocation that is completing already has its result. */
@@ -24,9 +24,9 @@ export interface FoldWatcher {
   awaited?(target: Readonly<Invocation>): void;
 }
 
-export type Fold = {
+export type ApplyContext = {
   readonly tables: Tables;
-  readonly watcher: FoldWatcher | undefined;
+  readonly watcher: ApplyObserver | undefined;
   /** Time of the record being applied. */
   at: number;
   /** Effects of the record being applied, in order. */
@@ -42,17 +42,17 @@ export type Fold = {
 };
 
 /** Changes the status of an invocation. All changes go through here, so that the watcher's counts are exact. */
-export function enterStatus(fold: Fold, row: Invocation, status: InvocationStatus): void {
-  fold.watcher?.entering(row, status);
-  if (row.startedAt !== 0) noteBreak(row, status, fold.at);
-  if ((row.status === "running") !== (status === "running") && fold.tables.hasBehavior("backlog")) {
-    const backlog = fold.tables.editBacklog();
+export function enterStatus(context: ApplyContext, row: Invocation, status: InvocationStatus): void {
+  context.watcher?.entering(row, status);
+  if (row.startedAt !== 0) recordIdlePeriod(row, status, context.at);
+  if ((row.status === "running") !== (status === "running") && context.tables.hasBehavior("backlog")) {
+    const backlog = context.tables.editBacklog();
     backlog.running = Math.max(0, backlog.running + (status === "running" ? 1 : -1));
   }
   row.status = status;
   if (row.extras?.isAwaitedDelay !== true) return;
   setExtras(row, { isAwaitedDelay: undefined });
-  fold.tables.deadlocks.countAwaitedDelay(objectKeyOf(row.target), -1);
+  context.tables.deadlocks.countAwaitedDelay(toObjectKey(row.target), -1);
 }
 
 /** Updates some of an invocation's extras. `undefined` removes a field. The object is copied, because a record may share it. */
@@ -68,4 +68,4 @@ export function setExtras(
  * The reason why a command cannot be applied. The attempt fails with this error. Neither the command nor any later message
  * is recorded.
  */
-export type Refusal = { readonly code: string; readonly message: string };
+export type Rejection = { readonly code: string; readonly message: string };

@@ -12,15 +12,15 @@ import {
   FIRST_AWAKEABLE_SIGNAL,
   formatAwakeableId,
   type CallCommand,
-  type KeptKeys,
+  type InheritedStepKeys,
   type OneWayCallCommand,
   type StartMessage,
 } from "@holdfast/protocol";
 
 import { hashBytes, hashText } from "../hash.ts";
-import type { InheritedCall, Invocation, Target } from "../rows.ts";
+import type { InheritedCall, Invocation, HandlerTarget } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import { keptCommandsOf } from "./inherited-state.ts";
+import { inheritedCommands } from "./inherited-state.ts";
 import { cachedDigest } from "./input-digest.ts";
 
 const SUFFIX_MARK = ".";
@@ -30,9 +30,9 @@ const SUFFIX_MARK = ".";
  */
 const AWAKEABLE_PLACES = 2 ** 30;
 
-type Asked = {
+type RequestedCall = {
   readonly id: string;
-  readonly target: Target;
+  readonly target: HandlerTarget;
   readonly idempotencyKey: string | undefined;
   readonly inputHash: number;
   /** For a send, identifies the command that made it. */
@@ -44,7 +44,10 @@ type Asked = {
  * upgrading the SDK would change the idempotency key of a step that is being retried. With Restate's SDKs, an idempotency
  * key identifies a call regardless of its input.
  */
-export function seedIdOf(tables: Tables, { id, target, idempotencyKey, inputHash, sentBy }: Asked): string {
+export function deriveSeedId(
+  tables: Tables,
+  { id, target, idempotencyKey, inputHash, sentBy }: RequestedCall,
+): string {
   if (idempotencyKey === undefined || target.kind === "run" || !tables.hasBehavior("seedFromIdempotencyKey"))
     return id;
   const service = tables.service(target.service);
@@ -54,24 +57,28 @@ export function seedIdOf(tables: Tables, { id, target, idempotencyKey, inputHash
 }
 
 /** Returns the inherited or seed-based step keys. Returns undefined if all step keys are based on the invocation's id. */
-export function keptKeysOf({ id, seedId, inherited }: Readonly<Invocation>): KeptKeys | undefined {
+export function inheritedStepKeys({
+  id,
+  seedId,
+  inherited,
+}: Readonly<Invocation>): InheritedStepKeys | undefined {
   if (inherited !== undefined) return inherited.keys;
   return seedId.length > id.length && seedId.startsWith(id)
     ? { bases: [[seedId, ALL_STEPS]], steps: [] }
     : undefined;
 }
 
-export function addIdentity(start: StartMessage, row: Readonly<Invocation>): StartMessage {
-  const keptKeys = keptKeysOf(row);
+export function addRestartIdentity(start: StartMessage, row: Readonly<Invocation>): StartMessage {
+  const keptKeys = inheritedStepKeys(row);
   if (keptKeys !== undefined) start.keptKeys = keptKeys;
-  const kept = row.inherited && keptCommandsOf(row.inherited);
+  const kept = row.inherited && inheritedCommands(row.inherited);
   if (kept !== undefined && kept.length > 0) start.kept = kept;
   if (row.seedId.includes(SUFFIX_MARK))
     start.firstAwakeable = FIRST_AWAKEABLE_SIGNAL + (hashText(row.seedId) % AWAKEABLE_PLACES);
   return start;
 }
 
-export function fingerprintOf(
+export function callFingerprint(
   command: CallCommand | OneWayCallCommand,
 ): Pick<InheritedCall, "target" | "input"> {
   const { type, scope = "", service, key, handler, parameter, idempotencyKey } = command;
@@ -86,7 +93,7 @@ export function fingerprintOf(
 const AWAKEABLE_INDEX_LENGTH = 6;
 
 /** Returns the strings that differ in a restart: the invocation's id, and the common prefix of its awakeable ids. */
-export function ownIdsOf(id: string): readonly [string, string] {
+export function restartSpecificIds(id: string): readonly [string, string] {
   return [id, formatAwakeableId(id, FIRST_AWAKEABLE_SIGNAL).slice(0, -AWAKEABLE_INDEX_LENGTH)];
 }
 
@@ -94,16 +101,16 @@ export function ownIdsOf(id: string): readonly [string, string] {
  * Returns a fingerprint that is the same in every restart, or undefined if the call contains none of its caller's own ids. Those
  * include the id of the first invocation, which is the seed, because a kept result can contain it.
  */
-export function neutralFingerprintOf(
+export function stableFingerprint(
   command: CallCommand | OneWayCallCommand,
   { id, seedId }: Pick<Invocation, "id" | "seedId">,
 ): InheritedCall["neutral"] {
-  const ids = [id, seedId.split(SUFFIX_MARK)[0] ?? id].flatMap((each) => ownIdsOf(each));
+  const ids = [id, seedId.split(SUFFIX_MARK)[0] ?? id].flatMap((each) => restartSpecificIds(each));
   const neutral = (text: string): string => ids.reduce((rest, each) => rest.replaceAll(each, "\0"), text);
   const { key, idempotencyKey, parameter } = command;
   const input = new TextDecoder().decode(parameter);
   if ([key, idempotencyKey ?? "", input].every((text) => neutral(text) === text)) return undefined;
-  return fingerprintOf({
+  return callFingerprint({
     ...command,
     key: neutral(key),
     ...(idempotencyKey !== undefined && { idempotencyKey: neutral(idempotencyKey) }),
@@ -112,15 +119,15 @@ export function neutralFingerprintOf(
 }
 
 /** Returns the earlier invocation's call that this command repeats, and the callee to join if the input is the same. */
-export function inheritedCallOf(
+export function findInheritedCall(
   caller: Readonly<Invocation>,
   command: CallCommand | OneWayCallCommand,
 ): { readonly call: InheritedCall; readonly callee: string | undefined } | undefined {
   const { inherited } = caller;
   if (inherited === undefined || inherited.calls.length === 0) return undefined;
   const { calls } = inherited;
-  const { target, input } = fingerprintOf(command);
-  const neutral = calls.some((each) => "neutral" in each) ? neutralFingerprintOf(command, caller) : undefined;
+  const { target, input } = callFingerprint(command);
+  const neutral = calls.some((each) => "neutral" in each) ? stableFingerprint(command, caller) : undefined;
   const hasTarget = (each: InheritedCall): boolean =>
     each.target === target || (neutral !== undefined && each.neutral?.target === neutral.target);
   const hasInput = (each: InheritedCall): boolean =>
@@ -136,18 +143,21 @@ export function inheritedCallOf(
  * Returns the in-flight invocation that receives the awakeable results and signals addressed to `row`. That is `row` itself
  * or, once `row` has completed, the restart that continues its work.
  */
-export function heirOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> | undefined {
-  let heir: Readonly<Invocation> | undefined = row;
-  while (heir?.status === "completed") {
-    const restart: string | undefined = restartOf(heir);
-    heir = restart === undefined ? undefined : tables.invocations.get(restart);
-    if (heir?.inherited?.takesSignals !== true || heir.source.kind !== "restart") return undefined;
+export function inFlightSuccessor(
+  tables: Tables,
+  row: Readonly<Invocation>,
+): Readonly<Invocation> | undefined {
+  let successor: Readonly<Invocation> | undefined = row;
+  while (successor?.status === "completed") {
+    const restart: string | undefined = latestRestartId(successor);
+    successor = restart === undefined ? undefined : tables.invocations.get(restart);
+    if (successor?.inherited?.takesSignals !== true || successor.source.kind !== "restart") return undefined;
   }
-  return heir;
+  return successor;
 }
 
 /** Returns the id of this invocation's latest restart. */
-export function restartOf({ events }: Readonly<Invocation>): string | undefined {
+export function latestRestartId({ events }: Readonly<Invocation>): string | undefined {
   return events.findLast(({ kind }) => kind === "restarted")?.code;
 }
 
@@ -155,10 +165,10 @@ export function restartOf({ events }: Readonly<Invocation>): string | undefined 
  * Returns the id of the newest restart that has taken over this invocation's work, or undefined if there is none. That restart
  * may no longer be retained. An aborted restart takes over nothing.
  */
-export function successorOf(tables: Tables, row: Readonly<Invocation>): string | undefined {
+export function findSuccessorId(tables: Tables, row: Readonly<Invocation>): string | undefined {
   let successor: string | undefined;
   for (let current: Readonly<Invocation> | undefined = row; current !== undefined;) {
-    const restart = restartOf(current);
+    const restart = latestRestartId(current);
     if (restart === undefined || restart === current.extras?.outdatedRestart?.id) break;
     const next: Readonly<Invocation> | undefined = tables.invocations.get(restart);
     if (next !== undefined && isAbortedRestart(next)) break;

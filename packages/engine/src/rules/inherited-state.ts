@@ -1,8 +1,8 @@
 /** Lets a restart repeat the original's state updates without applying them twice. See `InheritedState`. */
-import { decodeBase64, type KeptCommand } from "@holdfast/protocol";
+import { decodeBase64, type InheritedCommand } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import type { Inheritance } from "../inheritance-rows.ts";
+import type { RestartInheritance } from "../inheritance-rows.ts";
 import type { Invocation } from "../rows.ts";
 
 type State = ReadonlyMap<string, Uint8Array>;
@@ -24,7 +24,7 @@ export function visibleState(
 }
 
 /** Call when the invocation writes the entry `name`, or all entries. */
-export function dropEarlierValue(row: Invocation, name?: string): void {
+export function dropInheritedValue(row: Invocation, name?: string): void {
   const { inherited } = row;
   if (inherited?.state?.earlier === undefined) return;
   const earlier = inherited.state.earlier.filter((each) => name !== undefined && each.name !== name);
@@ -32,7 +32,7 @@ export function dropEarlierValue(row: Invocation, name?: string): void {
 }
 
 /** Returns the commands that the SDK must not perform again. */
-export function keptCommandsOf({ kept = [], state }: Inheritance): readonly KeptCommand[] {
+export function inheritedCommands({ kept = [], state }: RestartInheritance): readonly InheritedCommand[] {
   const { writes = [], changed = [] } = state ?? {};
   const entries = new Set(changed);
   const skipped = writes.filter(({ entry }) => entries.has(entry));

@@ -3,11 +3,11 @@
  * input, so the proposer of a large input does it in another thread and caches the result here. The cache is never stored.
  * Without it, as in a replay, the state machine computes the same values itself.
  */
-import { asFirstStored, type JsonPath } from "@holdfast/protocol";
+import { toLegacyEncoding, type JsonPath } from "@holdfast/protocol";
 
 import { hashBytes } from "../hash.ts";
 import { hashJson } from "../json-hash.ts";
-import { pickJson } from "./json-pick.ts";
+import { extractJsonValue } from "./json-pick.ts";
 
 export type DigestRequest = { readonly hasIdempotencyKey: boolean; readonly tagPaths: readonly JsonPath[] };
 
@@ -15,7 +15,7 @@ export type InputDigest = {
   readonly bytesHash: number;
   /** Present only for a call with an idempotency key. */
   readonly jsonHash?: number;
-  /** All hashes that `isHashOf` accepts. Present only for a call with an idempotency key. */
+  /** All hashes that `matchesJsonHash` accepts. Present only for a call with an idempotency key. */
   readonly acceptedHashes?: readonly number[];
   /** The value at each tag path, keyed by the path as JSON. */
   readonly picked: ReadonlyMap<string, string | undefined>;
@@ -25,14 +25,14 @@ const digests = new WeakMap<Uint8Array, InputDigest>();
 
 export function digestInput(value: Uint8Array, { hasIdempotencyKey, tagPaths }: DigestRequest): InputDigest {
   const bytesHash = hashBytes(value);
-  const picked = new Map(tagPaths.map((path) => [JSON.stringify(path), pickJson(value, path)]));
+  const picked = new Map(tagPaths.map((path) => [JSON.stringify(path), extractJsonValue(value, path)]));
   if (!hasIdempotencyKey) return { bytesHash, picked };
   const jsonHash = hashJson(value);
   return {
     bytesHash,
     picked,
     jsonHash,
-    acceptedHashes: [jsonHash, bytesHash, hashBytes(asFirstStored(value))],
+    acceptedHashes: [jsonHash, bytesHash, hashBytes(toLegacyEncoding(value))],
   };
 }
 
@@ -45,13 +45,13 @@ export function cachedDigest(owner: Uint8Array): InputDigest | undefined {
   return digests.get(owner);
 }
 
-/** Like `pickJson`. The digest lacks the path if the handler's tags have changed since the digest was computed. */
-export function pickWithDigest(
+/** Like `extractJsonValue`. The digest lacks the path if the handler's tags have changed since the digest was computed. */
+export function extractWithDigest(
   value: Uint8Array,
   path: JsonPath,
   digest: InputDigest | undefined,
 ): string | undefined {
-  if (digest === undefined) return pickJson(value, path);
+  if (digest === undefined) return extractJsonValue(value, path);
   const key = JSON.stringify(path);
-  return digest.picked.has(key) ? digest.picked.get(key) : pickJson(value, path);
+  return digest.picked.has(key) ? digest.picked.get(key) : extractJsonValue(value, path);
 }

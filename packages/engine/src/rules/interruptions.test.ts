@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EVENTS_MAX } from "../limits.ts";
+import { INVOCATION_EVENTS_MAX } from "../limits.ts";
 import { service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
-import { trialStart } from "./attempt-start.ts";
+import { replayCheckStart } from "./attempt-start.ts";
 import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, SESSION_CLOSED } from "./breaker.ts";
 import { addInterruptions } from "./interruptions.ts";
 
 function factsOf(w: World, id: string): unknown {
   const row = w.tables.invocations.get(id);
   assert.ok(row);
-  const start = { ...trialStart(w.tables, row, [], 0), attempt: row.attempt };
+  const start = { ...replayCheckStart(w.tables, row, [], 0), attempt: row.attempt };
   const { failedEntries, lostEntries } = addInterruptions(start, row);
   return [failedEntries, lostEntries];
 }
@@ -36,7 +36,7 @@ test("a lost attempt still counts after its event has been evicted", () => {
   const id = w.invoke("mail/send");
   w.must({ kind: "pause", id });
   w.must({ kind: "resume", id, deployment: undefined });
-  for (let count = 0; count < EVENTS_MAX; count++)
+  for (let count = 0; count < INVOCATION_EVENTS_MAX; count++)
     w.attempt(id).error(`error ${count}`, { nextRetryDelayMs: 0 });
   assert.deepEqual(factsOf(w, id), [1, 1]);
 });

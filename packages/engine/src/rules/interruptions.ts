@@ -1,9 +1,9 @@
 /** Tells an attempt where earlier attempts were interrupted. The SDK derives the outcome of a failed step from this. */
 import type { StartMessage } from "@holdfast/protocol";
 
-import { EVENTS_MAX } from "../limits.ts";
+import { INVOCATION_EVENTS_MAX } from "../limits.ts";
 import type { Invocation, InvocationEvent } from "../rows.ts";
-import { setExtras, type Fold } from "./fold.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
 
 type Interruptions = { readonly failedEntries: number; readonly lostEntries: number };
 
@@ -24,7 +24,7 @@ export function addInterruptions(start: StartMessage, row: Readonly<Invocation>)
  * Call before the failure of an attempt that did not reach a handler is recorded. That attempt interrupted no step, but its event
  * does not show this.
  */
-export function carryOverInterruptions({ tables }: Fold, row: Invocation): void {
+export function carryOverInterruptions({ tables }: ApplyContext, row: Invocation): void {
   if (row.extras?.unreachedAttempts === row.attempt || !tables.hasBehavior("carryOverInterruptions")) return;
   setExtras(row, { interruptions: { ...interruptionsBefore(row, row.attempt), attempt: row.attempt + 1 } });
 }
@@ -33,7 +33,7 @@ function interruptionsBefore({ events, extras }: Readonly<Invocation>, attempt: 
   if (extras?.interruptions?.attempt === attempt) return extras.interruptions;
   if (events.length === 0 || attempt === 1 + (extras?.unreachedAttempts ?? 0)) return NONE;
   // Any event may have been evicted from a full list.
-  const evicted = events.length < EVENTS_MAX ? 0 : (events[0]?.afterEntry ?? 0);
+  const evicted = events.length < INVOCATION_EVENTS_MAX ? 0 : (events[0]?.afterEntry ?? 0);
   const failures = events.filter(mayEndAttempt);
   return {
     failedEntries: failures.at(-1)?.afterEntry ?? evicted,

@@ -7,7 +7,7 @@ import {
   decodeMessage,
   encodeMessage,
   EVENTS_HEADER,
-  INPUT_REFUSED,
+  INPUT_REJECTED,
   joinBatch,
   MessageType,
   splitBatch,
@@ -20,13 +20,13 @@ import {
 import { must } from "../assert.ts";
 import type { Invocation, InvocationSource } from "../rows.ts";
 import { completeInvocation } from "./completion.ts";
-import { startPosition } from "./event-waits.ts";
-import { addEvent, newEvent } from "./events.ts";
-import { enterStatus, type Fold } from "./fold.ts";
+import { eventStartPosition } from "./event-waits.ts";
+import { addInvocationEvent, newInvocationEvent } from "./events.ts";
+import { enterStatus, type ApplyContext } from "./fold.ts";
 import { appendEntry } from "./journal.ts";
 import { createInvocation } from "./new-invocation.ts";
 import { startAttempt } from "./next-attempt.ts";
-import { spend, spendOnCopy } from "./slices.ts";
+import { spendBudget, spendCopyBudget } from "./slices.ts";
 
 type Item = { readonly header: EventHeader; readonly value: Uint8Array };
 
@@ -35,39 +35,39 @@ type Item = { readonly header: EventHeader; readonly value: Uint8Array };
  * record's budget runs out, the next attempt reports the remaining events again.
  */
 export function failInvalidEvents(
-  fold: Fold,
+  context: ApplyContext,
   row: Invocation,
   invalid: readonly InvalidEvent[],
   ids: readonly string[],
 ): boolean {
-  const items = itemsOf(fold, row);
-  const isLocal = ids.every((id) => fold.tables.partitions.remoteOwnerOf(id) === undefined);
+  const items = readItems(context, row);
+  const isLocal = ids.every((id) => context.tables.partitions.remoteOwnerOf(id) === undefined);
   const indexes = new Set(invalid.map(({ index }) => index).filter((index) => index < items.length));
   if (!isLocal || ids.length === 0 || indexes.size !== ids.length || invalid.length !== ids.length)
     return false;
   const remaining = new Map(items.entries());
   for (const [at, { index, message }] of invalid.entries()) {
-    if (!spend(fold) && at > 0) break;
+    if (!spendBudget(context) && at > 0) break;
     const item = must(remaining.get(index), "invalid event");
     if (remaining.size === 1) {
-      replaceInput(fold, row, [item], false);
-      completeInvocation(fold, row, failureOf(message));
+      replaceInput(context, row, [item], false);
+      completeInvocation(context, row, toFailure(message));
       return true;
     }
     remaining.delete(index);
-    createFailed(fold, row, must(ids[at], "ID for an invalid event"), item, message);
+    createFailed(context, row, must(ids[at], "ID for an invalid event"), item, message);
   }
   const moved = ids.slice(0, items.length - remaining.size);
   const text = `Moved invalid events to the failed invocations ${moved.slice(0, 3).join(", ")}`;
   const more = moved.length > 3 ? ` and ${moved.length - 3} more` : "";
-  addEvent(row, newEvent(fold, row, "attempt-failed", INPUT_REFUSED, text + more));
-  replaceInput(fold, row, [...remaining.values()], true);
-  startAttempt(fold, row);
+  addInvocationEvent(row, newInvocationEvent(context, row, "attempt-failed", INPUT_REJECTED, text + more));
+  replaceInput(context, row, [...remaining.values()], true);
+  startAttempt(context, row);
   return true;
 }
 
 /** Returns no events if anything may depend on their indexes. A restart can inherit the keys of steps from its original. */
-function itemsOf({ tables }: Fold, row: Invocation): readonly Item[] {
+function readItems({ tables }: ApplyContext, row: Invocation): readonly Item[] {
   if (!tables.hasBehavior("isolateInvalidEvents") || row.source.kind !== "event" || row.commandCount !== 1)
     return [];
   const [first, ...rest] = tables.journal(row);
@@ -83,9 +83,9 @@ function itemsOf({ tables }: Fold, row: Invocation): readonly Item[] {
   return values.map((each, index) => ({ header: must(events[index], "event header"), value: each }));
 }
 
-function inputOf(fold: Fold, items: readonly Item[], isBatch: boolean): Uint8Array {
+function encodeInput(context: ApplyContext, items: readonly Item[], isBatch: boolean): Uint8Array {
   const value = isBatch ? joinBatch(items.map((item) => item.value)) : must(items[0], "event").value;
-  spendOnCopy(fold, value);
+  spendCopyBudget(context, value);
   const described = items.map(({ header }) => (isBatch ? header : header.slice(0, 3)));
   return encodeMessage({
     type: MessageType.Input,
@@ -94,34 +94,45 @@ function inputOf(fold: Fold, items: readonly Item[], isBatch: boolean): Uint8Arr
   });
 }
 
-function sourceOf({ header: [name, , id] }: Item): InvocationSource {
+function itemSource({ header: [name, , id] }: Item): InvocationSource {
   return { kind: "event", id: `${name} ${id}` };
 }
 
-function replaceInput(fold: Fold, row: Invocation, items: readonly Item[], isBatch: boolean): void {
-  const [first, ...signals] = fold.tables.journal(row);
-  fold.tables.removeJournal(row.id);
-  for (const entry of [{ ...must(first, "input"), body: inputOf(fold, items, isBatch) }, ...signals])
+function replaceInput(
+  context: ApplyContext,
+  row: Invocation,
+  items: readonly Item[],
+  isBatch: boolean,
+): void {
+  const [first, ...signals] = context.tables.journal(row);
+  context.tables.removeJournal(row.id);
+  for (const entry of [{ ...must(first, "input"), body: encodeInput(context, items, isBatch) }, ...signals])
     appendEntry(row, entry);
-  Object.assign(row, { commandCount: 1, source: sourceOf(must(items.at(-1), "event")) });
+  Object.assign(row, { commandCount: 1, source: itemSource(must(items.at(-1), "event")) });
 }
 
-function createFailed(fold: Fold, batch: Invocation, id: string, item: Item, message: string): void {
-  const row = createInvocation(fold, {
+function createFailed(
+  context: ApplyContext,
+  batch: Invocation,
+  id: string,
+  item: Item,
+  message: string,
+): void {
+  const row = createInvocation(context, {
     id,
     target: batch.target,
-    input: inputOf(fold, [item], false),
+    input: encodeInput(context, [item], false),
     inputHash: 0,
     idempotencyKey: undefined,
     startAt: 0,
-    source: sourceOf(item),
-    extras: { eventsAfter: startPosition(batch) },
+    source: itemSource(item),
+    extras: { eventsAfter: eventStartPosition(batch) },
   });
   // A "queued" invocation would be removed from an inbox that it never joined.
-  enterStatus(fold, row, "scheduled");
-  completeInvocation(fold, row, failureOf(message));
+  enterStatus(context, row, "scheduled");
+  completeInvocation(context, row, toFailure(message));
 }
 
-function failureOf(message: string): Result {
-  return { kind: "failure", failure: { code: 400, message, metadata: [["holdfast.code", INPUT_REFUSED]] } };
+function toFailure(message: string): Result {
+  return { kind: "failure", failure: { code: 400, message, metadata: [["holdfast.code", INPUT_REJECTED]] } };
 }

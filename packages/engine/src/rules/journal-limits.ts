@@ -8,10 +8,10 @@
  */
 import { isUndoStep, MessageType, type Message } from "@holdfast/protocol";
 
-import type { FoldSettings } from "../limits.ts";
+import type { ApplySettings } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { hasBehavior } from "../versions.ts";
-import type { Refusal } from "./fold.ts";
+import type { Rejection } from "./fold.ts";
 
 export type JournalLimits = { readonly entries: number; readonly bytes: number };
 
@@ -22,7 +22,7 @@ const MARGIN: JournalLimits = { entries: 1_000, bytes: 64 * 1024 * 1024 };
  * A fast preliminary check against the base limits. If it returns false, the journal is not full under any limit. `bytes` is
  * the size of the entry to add.
  */
-export function mayBeFull(settings: FoldSettings, row: Readonly<Invocation>, bytes = 0): boolean {
+export function mayJournalBeFull(settings: ApplySettings, row: Readonly<Invocation>, bytes = 0): boolean {
   return (
     row.journalLength >= settings.journalEntriesMax || row.journalBytes + bytes >= settings.journalBytesMax
   );
@@ -32,19 +32,23 @@ export function mayBeFull(settings: FoldSettings, row: Readonly<Invocation>, byt
  * Returns the limits that apply. `next` is the command that is about to be added. A cleanup gets twice the limits,
  * because undoing work takes as many entries as doing it.
  */
-export function limitsOf(settings: FoldSettings, row: Readonly<Invocation>, next?: Message): JournalLimits {
+export function journalLimits(
+  settings: ApplySettings,
+  row: Readonly<Invocation>,
+  next?: Message,
+): JournalLimits {
   const cleansUp =
     row.cancelledInAttempt > 0 || row.extras?.ending !== undefined || beginsCleanup(next) || isUndoing(row);
   return cleansUp ? cleanupLimits(settings) : baseLimits(settings);
 }
 
-function baseLimits(settings: FoldSettings): JournalLimits {
+function baseLimits(settings: ApplySettings): JournalLimits {
   return { entries: settings.journalEntriesMax, bytes: settings.journalBytesMax };
 }
 
-export function cleanupLimits(settings: FoldSettings): JournalLimits {
+export function cleanupLimits(settings: ApplySettings): JournalLimits {
   if (!hasBehavior(settings, "journalMargin")) return baseLimits(settings);
-  const { entries, bytes } = withMargin(baseLimits(settings));
+  const { entries, bytes } = withLimitMargin(baseLimits(settings));
   return { entries: 2 * entries, bytes: 2 * bytes };
 }
 
@@ -56,7 +60,7 @@ function beginsCleanup(command: Message | undefined): boolean {
   );
 }
 
-export function withMargin({ entries, bytes }: JournalLimits): JournalLimits {
+export function withLimitMargin({ entries, bytes }: JournalLimits): JournalLimits {
   return { entries: entries + MARGIN.entries, bytes: bytes + MARGIN.bytes };
 }
 
@@ -69,24 +73,24 @@ export function openSteps(row: Readonly<Invocation>): string[] {
  * Returns true if the invocation's step of this name is an undo step. Open operations and events store no role. Undo steps follow
  * all other steps, so one flag per invocation corrects the role that the name implies.
  */
-export function isUndoOf({ extras }: Pick<Readonly<Invocation>, "extras">, name: string): boolean {
+export function isNamedUndoStep({ extras }: Pick<Readonly<Invocation>, "extras">, name: string): boolean {
   return extras?.hasOrdinaryUndoName !== true && isUndoStep({ name });
 }
 
 /** Returns true if an undo step has no result yet. */
 export function isUndoing(row: Readonly<Invocation>): boolean {
-  return openSteps(row).some((name) => isUndoOf(row, name));
+  return openSteps(row).some((name) => isNamedUndoStep(row, name));
 }
 
 /** Returns true if the journal exceeds its limits. */
-export function isOverfull(settings: FoldSettings, row: Readonly<Invocation>): boolean {
-  if (!mayBeFull(settings, row) || !hasBehavior(settings, "journalMargin")) return false;
-  const { entries, bytes } = limitsOf(settings, row);
+export function exceedsJournalLimits(settings: ApplySettings, row: Readonly<Invocation>): boolean {
+  if (!mayJournalBeFull(settings, row) || !hasBehavior(settings, "journalMargin")) return false;
+  const { entries, bytes } = journalLimits(settings, row);
   return row.journalLength > entries || row.journalBytes > bytes;
 }
 
 /** Builds the rejection for a full journal. `bytes` is the size of the rejected entry. */
-export function journalTooLong(settings: FoldSettings, row: Readonly<Invocation>, bytes = 0): Refusal {
+export function journalTooLong(settings: ApplySettings, row: Readonly<Invocation>, bytes = 0): Rejection {
   const { journalEntriesMax, journalBytesMax } = settings;
   const message =
     row.journalLength >= journalEntriesMax

@@ -14,10 +14,10 @@ import { assert } from "../assert.ts";
 import type { AwaitingSet, Invocation, JournalEntry, OpenOperation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { removeOperation } from "./deadlines.ts";
-import { closeWait, countEndedCall } from "./ending-state.ts";
-import type { Fold } from "./fold.ts";
+import { closeCalleeWait, countEndedCall } from "./ending-state.ts";
+import type { ApplyContext } from "./fold.ts";
 import { startAttempt } from "./next-attempt.ts";
-import { stepCause } from "./step-cause.ts";
+import { encodeStepFailures } from "./step-cause.ts";
 
 /** Approximate size of an entry without its body, in bytes. */
 const ENTRY_OVERHEAD = 16;
@@ -37,17 +37,22 @@ export function extendJournal(row: Invocation, entry: JournalEntry): void {
 }
 
 /** Encodes and appends a notification, or buffers it while a restart is copying the journal. The caller delivers it. */
-function record(fold: Fold, row: Invocation, notification: Notification, cause: string): JournalEntry {
+function record(
+  context: ApplyContext,
+  row: Invocation,
+  notification: Notification,
+  cause: string,
+): JournalEntry {
   const entry: JournalEntry = {
     type: notification.type,
     body: encodeMessage(notification),
-    at: fold.at,
+    at: context.at,
     attempt: row.attempt,
     deployment: "",
     cause,
   };
   if (row.extras?.partial === undefined) appendEntry(row, entry);
-  else fold.tables.restarts.buffer(row.id, entry);
+  else context.tables.restarts.buffer(row.id, entry);
   return entry;
 }
 
@@ -55,22 +60,27 @@ function record(fold: Fold, row: Invocation, notification: Notification, cause: 
  * Appends a notification. If an attempt is running, delivers the notification to it. Otherwise, starts an attempt if the
  * invocation is waiting for the notification.
  */
-export function notify(fold: Fold, row: Invocation, notification: Notification, cause: string): void {
-  const entry = record(fold, row, notification, cause);
+export function appendNotification(
+  context: ApplyContext,
+  row: Invocation,
+  notification: Notification,
+  cause: string,
+): void {
+  const entry = record(context, row, notification, cause);
   if (row.status === "running") {
-    fold.effects.push({ kind: "deliver", id: row.id, attempt: row.attempt, entry });
+    context.effects.push({ kind: "deliver", id: row.id, attempt: row.attempt, entry });
   } else if (isAwaited(row, notification)) {
-    startAttempt(fold, row);
+    startAttempt(context, row);
   }
-  if (notification.type === MessageType.CallCompletion && countEndedCall(row)) endWait(fold, row);
+  if (notification.type === MessageType.CallCompletion && countEndedCall(row)) endCalleeWait(context, row);
 }
 
 /** Ends the wait of a failed invocation for its callees. */
-export function endWait(fold: Fold, row: Invocation): void {
-  const completionId = closeWait(fold, row);
+export function endCalleeWait(context: ApplyContext, row: Invocation): void {
+  const completionId = closeCalleeWait(context, row);
   if (completionId === undefined) return;
   row.open.delete(completionId);
-  answer(fold, row, MessageType.EndCallsCompletion, completionId, { kind: "void" });
+  completeCommand(context, row, MessageType.EndCallsCompletion, completionId, { kind: "void" });
 }
 
 function isAwaited(row: Invocation, notification: Notification): boolean {
@@ -83,14 +93,14 @@ function isAwaited(row: Invocation, notification: Notification): boolean {
 }
 
 /** Completes a command immediately. */
-export function answer(
-  fold: Fold,
+export function completeCommand(
+  context: ApplyContext,
   row: Invocation,
   type: CompletionType,
   completionId: number,
   result: NotificationResult,
 ): void {
-  notify(fold, row, { type, completionId, result }, "");
+  appendNotification(context, row, { type, completionId, result }, "");
 }
 
 /** An operation, identified by the event that completes it. */
@@ -108,45 +118,50 @@ export type AwaitedOperation = {
  * reused the id.
  */
 export function completeOperation(
-  fold: Fold,
+  context: ApplyContext,
   awaited: AwaitedOperation,
   completion: { readonly type: CompletionType; readonly result: Result; readonly cause: string },
 ): void {
   const { id, completionId } = awaited;
-  const operation = fold.tables.invocations.get(id)?.open.get(completionId);
+  const operation = context.tables.invocations.get(id)?.open.get(completionId);
   if (operation === undefined || operation.kind !== awaited.kind) return;
   const source = operation.kind === "sleep" ? operation.timer : operation.detail;
   if (source !== awaited.source) return;
-  const row = fold.tables.invocations.edit(id);
-  removeOperation(fold, row, completionId);
-  notify(fold, row, { type: completion.type, completionId, result: completion.result }, completion.cause);
+  const row = context.tables.invocations.edit(id);
+  removeOperation(context, row, completionId);
+  appendNotification(
+    context,
+    row,
+    { type: completion.type, completionId, result: completion.result },
+    completion.cause,
+  );
 }
 
 /** Records the proposed result of a step. The running attempt gets an acknowledgement instead of the completion. */
 export function recordRunResult(
-  fold: Fold,
+  context: ApplyContext,
   row: Invocation,
   completionId: number,
   result: Result,
   drains: boolean,
 ): void {
   const step = row.open.get(completionId);
-  const cause = stepCause(step?.failures ?? 0);
+  const cause = encodeStepFailures(step?.failures ?? 0);
   // Also check the events for an interruption, because the result of a concurrent step may have cleared `lastFailure`.
   const wasInterrupted = row.lastFailure !== undefined || (row.events.at(-1)?.at ?? 0) > (step?.since ?? 0);
   if (step?.failures === 0 && !wasInterrupted && result.kind !== "failure")
-    fold.watcher?.stepSucceeded(row, step.detail, fold.at - step.since);
+    context.watcher?.stepSucceeded(row, step.detail, context.at - step.since);
   row.open.delete(completionId);
-  const entry = record(fold, row, { type: MessageType.RunCompletion, completionId, result }, cause);
+  const entry = record(context, row, { type: MessageType.RunCompletion, completionId, result }, cause);
   const ack = { kind: "ack-run", id: row.id, attempt: row.attempt, completionId, entry } as const;
-  fold.effects.push(drains ? { ...ack, drains } : ack);
+  context.effects.push(drains ? { ...ack, drains } : ack);
 }
 
 /**
  * Returns true if the journal already contains a notification that the handler is waiting for. In that case, the invocation
  * must not be suspended.
  */
-export function hasArrived(row: Invocation, awaiting: AwaitingSet): boolean {
+export function hasAwaitedNotification(row: Invocation, awaiting: AwaitingSet): boolean {
   if (awaiting.completions.some((completionId) => !row.open.has(completionId))) return true;
   for (const index of awaiting.signals) {
     // Only a cancellation that arrived during this attempt counts, because it may have raced with the suspension. An earlier
@@ -163,8 +178,8 @@ export function hasNewEntries(tables: Tables, row: Invocation): boolean {
   return last?.attempt === row.attempt;
 }
 
-/** Records in the row that a signal is in the journal. `hasArrived` uses this information to check a suspension. */
-export function noteSignal(row: Invocation, signal: SignalNotification): void {
+/** Records in the row that a signal is in the journal. `hasAwaitedNotification` uses this information to check a suspension. */
+export function recordSignal(row: Invocation, signal: SignalNotification): void {
   const { index, signalName } = signal;
   if (index !== undefined) row.settledSignals.add(index);
   else if (signalName !== undefined)

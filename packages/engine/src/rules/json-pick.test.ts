@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { formatJsonPath, formatTagFilter, parseJsonPath, parseTagFilter } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { pickJson } from "./json-pick.ts";
+import { extractJsonValue } from "./json-pick.ts";
 
-const pick = (text, path) => pickJson(new TextEncoder().encode(text), parseJsonPath(path));
+const pick = (text, path) => extractJsonValue(new TextEncoder().encode(text), parseJsonPath(path));
 
 /** Yields every path in a value, together with the value at that path. */
 function* placesIn(value, path = []) {

@@ -20,13 +20,13 @@ const utf8 = new TextDecoder();
  * Returns the string, number or boolean at the path as a tag value. Returns undefined for other types, and for values that
  * are empty or too long.
  */
-export function pickJson(bytes: Uint8Array, path: JsonPath): string | undefined {
-  let at = behindSpaces(bytes, 0);
+export function extractJsonValue(bytes: Uint8Array, path: JsonPath): string | undefined {
+  let at = skipSpaces(bytes, 0);
   for (const part of path) {
-    at = bytes[at] === OPEN_ARRAY ? itemAt(bytes, at, part) : fieldAt(bytes, at, part);
+    at = bytes[at] === OPEN_ARRAY ? findItem(bytes, at, part) : findField(bytes, at, part);
     if (at === NOWHERE) return undefined;
   }
-  if (bytes[at] === OPEN_OBJECT) at = Math.max(...WRAPPERS.map((name) => fieldAt(bytes, at, name)));
+  if (bytes[at] === OPEN_OBJECT) at = Math.max(...WRAPPERS.map((name) => findField(bytes, at, name)));
   if (at === NOWHERE || bytes[at] === OPEN_OBJECT || bytes[at] === OPEN_ARRAY) return undefined;
   const end = endOfValue(bytes, at);
   if (end - at > TAG_LENGTH_MAX * ESCAPE_BYTES + 2) return undefined;
@@ -36,26 +36,26 @@ export function pickJson(bytes: Uint8Array, path: JsonPath): string | undefined 
 }
 
 /** Returns the offset of the value of the first field with this name, in the object that starts at `start`. */
-function fieldAt(bytes: Uint8Array, start: number, name: string): number {
+function findField(bytes: Uint8Array, start: number, name: string): number {
   for (let at = start, before = OPEN_OBJECT; bytes[at] === before; before = COMMA) {
-    const key = behindSpaces(bytes, at + 1);
+    const key = skipSpaces(bytes, at + 1);
     if (bytes[key] !== QUOTE) break;
     const end = endOfString(bytes, key);
-    const colon = behindSpaces(bytes, end);
+    const colon = skipSpaces(bytes, end);
     if (bytes[colon] !== COLON) break;
-    const value = behindSpaces(bytes, colon + 1);
+    const value = skipSpaces(bytes, colon + 1);
     if (isKey(bytes, key, end, name)) return value;
-    at = behindSpaces(bytes, endOfValue(bytes, value));
+    at = skipSpaces(bytes, endOfValue(bytes, value));
   }
   return NOWHERE;
 }
 
-function itemAt(bytes: Uint8Array, start: number, place: string): number {
+function findItem(bytes: Uint8Array, start: number, place: string): number {
   let at = start;
   for (let index = 0; index === 0 || bytes[at] === COMMA; index++) {
-    const value = behindSpaces(bytes, at + 1);
+    const value = skipSpaces(bytes, at + 1);
     if (String(index) === place) return value;
-    at = behindSpaces(bytes, endOfValue(bytes, value));
+    at = skipSpaces(bytes, endOfValue(bytes, value));
   }
   return NOWHERE;
 }
@@ -83,7 +83,7 @@ function unquoted(text: string): string | undefined {
   }
 }
 
-function behindSpaces(bytes: Uint8Array, start: number): number {
+function skipSpaces(bytes: Uint8Array, start: number): number {
   let at = start;
   while ((bytes[at] ?? QUOTE) <= SPACE) at++;
   return at;

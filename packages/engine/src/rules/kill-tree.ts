@@ -1,36 +1,39 @@
 /** Propagates a kill to an invocation and to the callees that it is waiting for. */
-import { KILLED } from "@holdfast/protocol";
+import { ABORT_KILLED } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
 import type { Task } from "../task-rows.ts";
-import { calleesOf, fitsInRecord, visitCallTree } from "./call-tree.ts";
+import { listCallees, fitsRecordBudget, visitCallTree } from "./call-tree.ts";
 import { recordOutcome } from "./completion.ts";
-import { setExtras, type Fold } from "./fold.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
 import { ANCESTORS_MAX, killTasks, pendingStop } from "./pending-stops.ts";
-import { invokedBy, isCreatedBy, needsJournalTasks, requestedBy } from "./restate-kill.ts";
-import { pushTasks, scheduleStack, type TaskStack } from "./tasks.ts";
+import { journaledCallees, isCreatedBy, needsJournalTasks, unconfirmedCallees } from "./restate-kill.ts";
+import { pushTasks, scheduleTasks, type TaskStack } from "./tasks.ts";
 import { currentWaiters } from "./waiters.ts";
 
 /** Kills an in-flight invocation in this record. Its descendants are killed in slices if there are many. */
-export function killCallTree(fold: Fold, id: string): void {
-  const { tables } = fold;
-  const fits = fitsInRecord(fold, id, (row, limit) =>
+export function killCallTree(context: ApplyContext, id: string): void {
+  const { tables } = context;
+  const fits = fitsRecordBudget(context, id, (row, limit) =>
     needsJournalTasks(row)
       ? undefined
-      : calleesOf(tables, row, limit).concat(invokedBy(tables, row), requestedBy(tables, row)),
+      : listCallees(tables, row, limit).concat(
+          journaledCallees(tables, row),
+          unconfirmedCallees(tables, row),
+        ),
   );
   if (!fits) {
     const stack: TaskStack = { top: "" };
-    killAndPush(fold, stack, tables.invocations.edit(id));
-    scheduleStack(fold, stack);
+    killAndPush(context, stack, tables.invocations.edit(id));
+    scheduleTasks(context, stack);
     return;
   }
-  visitCallTree(fold, id, (row) => {
-    const created = invokedBy(tables, row).filter((each) =>
+  visitCallTree(context, id, (row) => {
+    const created = journaledCallees(tables, row).filter((each) =>
       isCreatedBy(tables.invocations.get(each), row.id),
     );
-    const callees = calleesOf(tables, row).concat(created);
-    kill(fold, row);
+    const callees = listCallees(tables, row).concat(created);
+    kill(context, row);
     return callees;
   });
 }
@@ -41,8 +44,8 @@ export function killCallTree(fold: Fold, id: string): void {
  *
  * All other descendants are left to the slices, because one of them may be the sender of the record that is being applied.
  */
-export function killAhead(fold: Fold, start: Readonly<Invocation>): void {
-  const { tables } = fold;
+export function killEarly(context: ApplyContext, start: Readonly<Invocation>): void {
+  const { tables } = context;
   const rows = new Map([[start.id, start]]);
   for (const row of rows.values()) {
     for (const { kind, id } of currentWaiters(tables, row).slice(0, ANCESTORS_MAX)) {
@@ -54,29 +57,29 @@ export function killAhead(fold: Fold, start: Readonly<Invocation>): void {
   const stack: TaskStack = { top: "" };
   for (const id of [...rows.keys()].toReversed())
     if ((tables.invocations.get(id)?.status ?? "completed") !== "completed")
-      killAndPush(fold, stack, tables.invocations.edit(id));
-  scheduleStack(fold, stack);
+      killAndPush(context, stack, tables.invocations.edit(id));
+  scheduleTasks(context, stack);
 }
 
 /** Runs a `kill` or `kill-created` task. */
-export function killCallee(fold: Fold, stack: TaskStack, { kind, subject, source }: Task): void {
-  const { invocations } = fold.tables;
+export function killCallee(context: ApplyContext, stack: TaskStack, { kind, subject, source }: Task): void {
+  const { invocations } = context.tables;
   const known = invocations.get(subject);
   if (known === undefined || known.status === "completed") return;
   if (kind === "kill-created" && !isCreatedBy(known, source)) return;
-  killAndPush(fold, stack, invocations.edit(subject));
+  killAndPush(context, stack, invocations.edit(subject));
 }
 
-function killAndPush(fold: Fold, stack: TaskStack, row: Invocation): void {
+function killAndPush(context: ApplyContext, stack: TaskStack, row: Invocation): void {
   // Push first, so that no callee starts with the lock or the slot that the kill releases.
-  pushTasks(fold, stack, killTasks(fold.tables, row), { stopped: row.id });
-  kill(fold, row);
+  pushTasks(context, stack, killTasks(context.tables, row), { stopped: row.id });
+  kill(context, row);
 }
 
-function kill(fold: Fold, row: Invocation): void {
+function kill(context: ApplyContext, row: Invocation): void {
   if (row.status === "running")
-    fold.effects.push({ kind: "abort-attempt", id: row.id, attempt: row.attempt, reason: KILLED });
+    context.effects.push({ kind: "abort-attempt", id: row.id, attempt: row.attempt, reason: ABORT_KILLED });
   // The kill replaces a deadline as the cause of the failure.
   if (row.extras?.cancelReason === "timeout") setExtras(row, { cancelReason: undefined });
-  recordOutcome(fold, row, { kind: "failure", failure: { code: 409, message: "killed" } });
+  recordOutcome(context, row, { kind: "failure", failure: { code: 409, message: "killed" } });
 }

@@ -4,9 +4,9 @@
  */
 import { encodeMessage, MessageType } from "@holdfast/protocol";
 
-import type { Requester } from "../partition-rows.ts";
+import type { RemoteRequester } from "../partition-rows.ts";
 import type { Invocation } from "../rows.ts";
-import { setExtras, type Fold, type Refusal } from "./fold.ts";
+import { setExtras, type ApplyContext, type Rejection } from "./fold.ts";
 import { extendJournal } from "./journal.ts";
 
 /** Call this before the open operations of a completing invocation are removed. */
@@ -17,7 +17,7 @@ export function expectLateReplies(row: Invocation): void {
   if (count > 0) setExtras(row, { unconfirmed: { count, first } });
 }
 
-export function noteLateReply({ tables, at }: Fold, requester: Requester, id: string): void {
+export function recordLateReply({ tables, at }: ApplyContext, requester: RemoteRequester, id: string): void {
   const { kind, completionId, request } = requester;
   const { count = 0, first = 0 } = tables.invocations.get(requester.id)?.extras?.unconfirmed ?? {};
   // An earlier request belongs to a previous invocation with the same ID.
@@ -30,7 +30,7 @@ export function noteLateReply({ tables, at }: Fold, requester: Requester, id: st
   extendJournal(row, { type, body, at, attempt: row.attempt, deployment: "", cause: "" });
 }
 
-export function refuseUnconfirmed({ id, extras }: Readonly<Invocation>): Refusal | undefined {
+export function rejectUnconfirmed({ id, extras }: Readonly<Invocation>): Rejection | undefined {
   if (extras?.unconfirmed === undefined) return undefined;
   const message = `Another partition has not yet confirmed the calls of ${id}: retry when all partitions are available`;
   return { code: "invocation-not-completed", message };

@@ -11,15 +11,21 @@
  * - A bucket has a row only while invocations run or wait in it, or while it has rate debt or a pending slice.
  */
 import { assert } from "../assert.ts";
-import type { BucketRow, Invocation, LimitRule, Places, Target } from "../rows.ts";
+import type { BucketRow, Invocation, LimitRule, QueueRange, HandlerTarget } from "../rows.ts";
 import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
-import { setExtras, type Fold } from "./fold.ts";
-import { countPermittedStart, lacksPermit, regainPermit, touchPermits, usePermit } from "./limit-permits.ts";
-import { addStart, isWithinRate, watchDebt } from "./limit-rates.ts";
-import { concurrencyIn, handlerBucketOf, rateIn, ruleFor } from "./limit-rules.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
+import {
+  countPermittedStart,
+  lacksPermit,
+  regainPermit,
+  markPermitsChanged,
+  usePermit,
+} from "./limit-permits.ts";
+import { addRateDebt, isWithinRate, scheduleRateTimer } from "./limit-rates.ts";
+import { bucketConcurrency, findHandlerBucket, bucketRate, findBucketRule } from "./limit-rules.ts";
 
 /** Returns the keys of a bucket's ancestors and the bucket itself, root first. */
-export function pathTo(bucket: string | undefined): string[] {
+export function bucketPath(bucket: string | undefined): string[] {
   if (bucket === undefined) return [];
   const path: string[] = [];
   for (let end = bucket.indexOf("/"); end >= 0; end = bucket.indexOf("/", end + 1))
@@ -29,74 +35,78 @@ export function pathTo(bucket: string | undefined): string[] {
 }
 
 /** Returns the leaf bucket for a scope and a limit key. */
-export function scopeBucketOf({ scope, limitKey }: Pick<Target, "scope" | "limitKey">): string | undefined {
+export function leafScopeBucket({
+  scope,
+  limitKey,
+}: Pick<HandlerTarget, "scope" | "limitKey">): string | undefined {
   if (scope === undefined) return undefined;
   return limitKey === undefined ? `${ROOT_BUCKET}/${scope}` : `${ROOT_BUCKET}/${scope}/${limitKey}`;
 }
 
 /** Returns the keys of the buckets for a scope and a limit key, starting with the root bucket of all scopes. */
-export function bucketsOf(target: Pick<Target, "scope" | "limitKey">): string[] {
-  return pathTo(scopeBucketOf(target));
+export function scopeBuckets(target: Pick<HandlerTarget, "scope" | "limitKey">): string[] {
+  return bucketPath(leafScopeBucket(target));
 }
 
 /** Returns an invocation's handler buckets, followed by its scope buckets. */
-export function allBucketsOf(target: Target, handlerBucket: string | undefined): string[] {
-  return [...pathTo(handlerBucket), ...bucketsOf(target)];
+export function invocationBuckets(target: HandlerTarget, handlerBucket: string | undefined): string[] {
+  return [...bucketPath(handlerBucket), ...scopeBuckets(target)];
 }
 
 /**
  * Returns the buckets in which the invocation holds a slot. An invocation in a limit queue can hold only scope slots. See
  * `limit-queues.ts`.
  */
-export function slotsOf({ hasSlot, inboxSeq, target, extras }: Readonly<Invocation>): string[] {
-  return hasSlot ? allBucketsOf(target, inboxSeq !== 0 ? undefined : extras?.handlerBucket) : [];
+export function heldSlotBuckets({ hasSlot, inboxSeq, target, extras }: Readonly<Invocation>): string[] {
+  return hasSlot ? invocationBuckets(target, inboxSeq !== 0 ? undefined : extras?.handlerBucket) : [];
 }
 
-export function isFull(tables: Tables, bucket: string): boolean {
-  return (tables.buckets.get(bucket)?.running ?? 0) >= concurrencyIn(tables.limitRules, bucket);
+export function isBucketFull(tables: Tables, bucket: string): boolean {
+  return (tables.buckets.get(bucket)?.running ?? 0) >= bucketConcurrency(tables.limitRules, bucket);
 }
 
 /** Returns true if this bucket allows an attempt to start. */
-export function isOpen(tables: Tables, bucket: string): boolean {
-  return !isFull(tables, bucket) && isWithinRate(tables, bucket) && !lacksPermit(tables, bucket);
+export function isBucketOpen(tables: Tables, bucket: string): boolean {
+  return !isBucketFull(tables, bucket) && isWithinRate(tables, bucket) && !lacksPermit(tables, bucket);
 }
 
-export function areOpen(tables: Tables, buckets: readonly string[]): boolean {
-  return buckets.every((bucket) => isOpen(tables, bucket));
+export function areBucketsOpen(tables: Tables, buckets: readonly string[]): boolean {
+  return buckets.every((bucket) => isBucketOpen(tables, bucket));
 }
 
 /**
  * Returns true if an invocation that kept its slot can start another attempt. That requires that none of its buckets is
  * paused or at its rate limit.
  */
-export function mayGoOn(tables: Tables, buckets: readonly string[]): boolean {
+export function mayRetryWithSlot(tables: Tables, buckets: readonly string[]): boolean {
   return buckets.every(
-    (bucket) => concurrencyIn(tables.limitRules, bucket) > 0 && isWithinRate(tables, bucket),
+    (bucket) => bucketConcurrency(tables.limitRules, bucket) > 0 && isWithinRate(tables, bucket),
   );
 }
 
 /** Returns the rule that prevents starts in this bucket, or undefined if there is none. It ignores permits. */
-export function closingRule(tables: Tables, bucket: string): LimitRule | undefined {
-  if (!isFull(tables, bucket) && isWithinRate(tables, bucket)) return undefined;
-  return ruleFor(tables.limitRules, bucket, isFull(tables, bucket) ? "concurrency" : "rate");
+export function blockingRule(tables: Tables, bucket: string): LimitRule | undefined {
+  if (!isBucketFull(tables, bucket) && isWithinRate(tables, bucket)) return undefined;
+  return findBucketRule(tables.limitRules, bucket, isBucketFull(tables, bucket) ? "concurrency" : "rate");
 }
 
 /** Returns the rules with a limit of 0 that block a call. */
-export function pausesOf(tables: Tables, target: Target): LimitRule[] {
+export function findPauseRules(tables: Tables, target: HandlerTarget): LimitRule[] {
   if (!tables.limits.hasPauses) return [];
-  return allBucketsOf(target, handlerBucketOf(tables, target)).flatMap((bucket) => {
-    const rule = ruleFor(tables.limitRules, bucket);
+  return invocationBuckets(target, findHandlerBucket(tables, target)).flatMap((bucket) => {
+    const rule = findBucketRule(tables.limitRules, bucket);
     return rule?.concurrency === 0 ? [rule] : [];
   });
 }
 
 /** Returns true if a rate limit or a pause applies to a call, in which case each retry of a step must be admitted separately. */
-export function isMetered(tables: Tables, target: Target): boolean {
+export function isMetered(tables: Tables, target: HandlerTarget): boolean {
   if (!tables.limits.hasRates && !tables.limits.hasPauses) return false;
-  const buckets = allBucketsOf(target, handlerBucketOf(tables, target));
+  const buckets = invocationBuckets(target, findHandlerBucket(tables, target));
   return buckets.some(
     (bucket) =>
-      concurrencyIn(tables.limitRules, bucket) === 0 || rateIn(tables.limitRules, bucket) !== undefined,
+      bucketConcurrency(tables.limitRules, bucket) === 0 ||
+      bucketRate(tables.limitRules, bucket) !== undefined,
   );
 }
 
@@ -109,14 +119,14 @@ export function isAnyWaitingForSlot(tables: Tables): boolean {
 }
 
 /** Returns true if the `ready` invocation is waiting for a slot that the `running` invocation occupies. */
-export function waitsForSlotOf(
+export function waitsForHeldSlot(
   tables: Tables,
   ready: Readonly<Invocation>,
   running: Readonly<Invocation>,
 ): boolean {
-  const taken = new Set(slotsOf(running));
-  const wanted = allBucketsOf(ready.target, ready.extras?.handlerBucket);
-  return wanted.some((bucket) => taken.has(bucket) && isFull(tables, bucket));
+  const taken = new Set(heldSlotBuckets(running));
+  const requested = invocationBuckets(ready.target, ready.extras?.handlerBucket);
+  return requested.some((bucket) => taken.has(bucket) && isBucketFull(tables, bucket));
 }
 
 /** Takes a slot in each bucket, regardless of its limit. */
@@ -128,10 +138,10 @@ export function takeSlots(tables: Tables, buckets: readonly string[]): void {
 }
 
 /** Counts the start of an attempt against the rates of its buckets. */
-export function countStart(fold: Fold, buckets: readonly string[]): void {
+export function countAttemptStart(context: ApplyContext, buckets: readonly string[]): void {
   for (const bucket of buckets) {
-    addStart(fold, bucket, fold.tables.buckets.edit(bucket));
-    countPermittedStart(fold.tables, bucket);
+    addRateDebt(context, bucket, context.tables.buckets.edit(bucket));
+    countPermittedStart(context.tables, bucket);
   }
 }
 
@@ -150,11 +160,11 @@ export function returnSlots(tables: Tables, buckets: readonly string[]): void {
  * Changes the number of reserved starts in each bucket. Pass 1 to reserve a start for an invocation that has taken its slots
  * before its attempt starts, and -1 to release the reservation.
  */
-export function promiseStart(fold: Fold, buckets: readonly string[], change: 1 | -1): void {
+export function reserveStart(context: ApplyContext, buckets: readonly string[], change: 1 | -1): void {
   for (const bucket of buckets) {
-    fold.tables.buckets.edit(bucket).promised += change;
-    touchPermits(fold.tables, bucket);
-    watchDebt(fold, bucket);
+    context.tables.buckets.edit(bucket).promised += change;
+    markPermitsChanged(context.tables, bucket);
+    scheduleRateTimer(context, bucket);
   }
 }
 
@@ -162,7 +172,7 @@ export function setHandlerBucket(row: Invocation, handlerBucket: string | undefi
   if (row.extras?.handlerBucket !== handlerBucket) setExtras(row, { handlerBucket });
 }
 
-export function noPlaces(): Places {
+export function emptyQueueRange(): QueueRange {
   return { head: 1, tail: 1, length: 0 };
 }
 
@@ -171,8 +181,8 @@ export function editBucket(tables: Tables, bucket: string): BucketRow {
     tables.buckets.insert(bucket, {
       running: 0,
       waiting: 0,
-      begun: noPlaces(),
-      fresh: noPlaces(),
+      begun: emptyQueueRange(),
+      fresh: emptyQueueRange(),
       turns: new Set(),
       lines: new Map(),
       startsInTurn: 0,

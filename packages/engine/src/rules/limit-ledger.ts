@@ -10,17 +10,17 @@
  * - A partition has at most one grant that it has not responded to.
  */
 import type {
-  Account,
-  LedgerRow,
+  PermitAccount,
+  PermitLedgerRow,
   PermitGrantMessage,
   PermitMode,
   PermitReportMessage,
 } from "../permit-rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { limitedBuckets } from "./limit-permits.ts";
-import { lateCredit, paidOff } from "./limit-rates.ts";
-import { concurrencyIn, rateIn, weightOf } from "./limit-rules.ts";
+import { lateStartCredit, decayedDebt } from "./limit-rates.ts";
+import { bucketConcurrency, bucketRate, bucketWeight } from "./limit-rules.ts";
 import { clearTimer, setTimer } from "./timers.ts";
 
 /** The sums of the accounts in one bucket, and the limits that apply to them. */
@@ -28,14 +28,14 @@ class Total {
   slots = 0;
   starts = 0;
   /** The accounts that are waiting because all slots are in use. */
-  readonly waiting: Account[] = [];
+  readonly waiting: PermitAccount[] = [];
   readonly concurrency;
   readonly rate;
   readonly #debt;
 
-  constructor({ limitRules }: Tables, ledger: LedgerRow, bucket: string) {
-    this.concurrency = concurrencyIn(limitRules, bucket);
-    this.rate = rateIn(limitRules, bucket);
+  constructor({ limitRules }: Tables, ledger: PermitLedgerRow, bucket: string) {
+    this.concurrency = bucketConcurrency(limitRules, bucket);
+    this.rate = bucketRate(limitRules, bucket);
     this.#debt = ledger.debts[bucket]?.amount ?? 0;
   }
 
@@ -53,9 +53,9 @@ class Total {
 }
 
 /** Returns a function that gives the totals of an account's service and handler. */
-function totalsOf(tables: Tables, ledger: LedgerRow): (account: Account) => Total[] {
+function totalsLookup(tables: Tables, ledger: PermitLedgerRow): (account: PermitAccount) => Total[] {
   const totals = new Map<string, Total>();
-  const above = ({ bucket }: Account): Total[] =>
+  const above = ({ bucket }: PermitAccount): Total[] =>
     limitedBuckets(bucket).map((each) => {
       const total = totals.get(each) ?? new Total(tables, ledger, each);
       totals.set(each, total);
@@ -71,36 +71,50 @@ function totalsOf(tables: Tables, ledger: LedgerRow): (account: Account) => Tota
 }
 
 /** Reduces the debts for the elapsed time. The time that permits spend in transit counts like a late timer. */
-export function payOffLedger({ tables, at }: Fold, { accounts, debts }: LedgerRow, isLate: boolean): void {
+export function decayLedgerDebts(
+  { tables, at }: ApplyContext,
+  { accounts, debts }: PermitLedgerRow,
+  isLate: boolean,
+): void {
   const reserved = new Set(
     accounts.flatMap(({ starts, bucket }) => (starts > 0 ? limitedBuckets(bucket) : [])),
   );
   for (const [bucket, debt] of Object.entries(debts)) {
-    const rate = rateIn(tables.limitRules, bucket) ?? debt.rate;
-    const amount = paidOff(debt, rate, at, isLate || reserved.has(bucket) ? 0 - lateCredit(rate) : 0);
+    const rate = bucketRate(tables.limitRules, bucket) ?? debt.rate;
+    const amount = decayedDebt(
+      debt,
+      rate,
+      at,
+      isLate || reserved.has(bucket) ? 0 - lateStartCredit(rate) : 0,
+    );
     if (amount === 0 && !reserved.has(bucket)) delete debts[bucket];
     else debts[bucket] = { amount, at, rate };
   }
 }
 
-function addDebt({ tables, at }: Fold, { debts }: LedgerRow, handlerBucket: string, starts: number): void {
+function addDebt(
+  { tables, at }: ApplyContext,
+  { debts }: PermitLedgerRow,
+  handlerBucket: string,
+  starts: number,
+): void {
   for (const bucket of limitedBuckets(handlerBucket)) {
-    const rate = rateIn(tables.limitRules, bucket);
+    const rate = bucketRate(tables.limitRules, bucket);
     if (rate !== undefined)
       debts[bucket] = { amount: (debts[bucket]?.amount ?? 0) + starts * rate.periodMs, at, rate };
   }
 }
 
-/** Updates a partition's accounts. Call `payOffLedger` first. */
-export function recordReport(
-  fold: Fold,
-  ledger: LedgerRow,
+/** Updates a partition's accounts. Call `decayLedgerDebts` first. */
+export function recordPermitReport(
+  context: ApplyContext,
+  ledger: PermitLedgerRow,
   partition: number,
   report: PermitReportMessage,
 ): void {
   const reported = Object.entries(report.buckets);
-  for (const [bucket, { started }] of reported) if (started > 0) addDebt(fold, ledger, bucket, started);
-  if (report.version !== fold.tables.partitions.permits(report.service)?.version) return;
+  for (const [bucket, { started }] of reported) if (started > 0) addDebt(context, ledger, bucket, started);
+  if (report.version !== context.tables.partitions.permits(report.service)?.version) return;
   const own = new Map(
     ledger.accounts.filter((each) => each.partition === partition).map((each) => [each.bucket, each]),
   );
@@ -123,22 +137,22 @@ export function recordReport(
   ledger.accounts = ledger.accounts.filter(({ slots, wanted }) => slots + wanted > 0);
 }
 
-/** Grants what the limits allow, and returns the changes for each partition. Call `payOffLedger` first. */
+/** Grants what the limits allow, and returns the changes for each partition. Call `decayLedgerDebts` first. */
 export function grantPermits(
-  fold: Fold,
+  context: ApplyContext,
   service: string,
-  ledger: LedgerRow,
+  ledger: PermitLedgerRow,
 ): Map<number, PermitGrantMessage["buckets"]> {
   const grants = new Map<number, PermitGrantMessage["buckets"]>();
   if (ledger.partitions.includes("unknown")) return grants;
-  const above = totalsOf(fold.tables, ledger);
-  const waitMs = serveAccounts(fold, ledger, above);
-  if (ledger.timer !== "") clearTimer(fold, ledger.timer);
+  const above = totalsLookup(context.tables, ledger);
+  const waitMs = serveAccounts(context, ledger, above);
+  if (ledger.timer !== "") clearTimer(context, ledger.timer);
   const timer = { kind: "permit-grants", id: service, completionId: 0 } as const;
-  ledger.timer = Number.isFinite(waitMs) ? setTimer(fold, fold.at + waitMs, timer) : "";
+  ledger.timer = Number.isFinite(waitMs) ? setTimer(context, context.at + waitMs, timer) : "";
   for (const account of ledger.accounts) {
     const { partition, bucket, unsent, slots } = account;
-    const mode = modeOf(account, above(account));
+    const mode = permitMode(account, above(account));
     if (ledger.partitions[partition] === "granted") continue;
     if (unsent === 0 && (slots === 0 || mode === account.mode)) continue;
     const buckets = grants.get(partition) ?? {};
@@ -151,10 +165,14 @@ export function grantPermits(
 }
 
 /** Returns the time until a rate allows the next permit. */
-function serveAccounts(fold: Fold, ledger: LedgerRow, above: (account: Account) => Total[]): number {
+function serveAccounts(
+  context: ApplyContext,
+  ledger: PermitLedgerRow,
+  above: (account: PermitAccount) => Total[],
+): number {
   const queue = ledger.accounts;
   let soonestMs = Number.POSITIVE_INFINITY;
-  const serve = (account: Account, totals: Total[]): boolean => {
+  const serve = (account: PermitAccount, totals: Total[]): boolean => {
     // A partition that has not responded keeps its turn, but gets only one permit, because it may be frozen.
     if (account.wanted === 0 || (account.unsent > 0 && ledger.partitions[account.partition] === "granted"))
       return false;
@@ -169,14 +187,14 @@ function serveAccounts(fold: Fold, ledger: LedgerRow, above: (account: Account) 
     }
     account.wanted -= 1;
     account.unsent += 1;
-    addDebt(fold, ledger, account.bucket, 0);
+    addDebt(context, ledger, account.bucket, 0);
     return true;
   };
   ledger.accounts = [];
   // An account that completes its turn is appended, so this loop visits it again. The others keep their order.
   for (const account of queue) {
     const totals = above(account);
-    const weight = weightOf(fold.tables.limitRules, account.bucket);
+    const weight = bucketWeight(context.tables.limitRules, account.bucket);
     while (account.inTurn < weight && serve(account, totals)) account.inTurn += 1;
     const isTurnOver = account.inTurn >= weight;
     if (isTurnOver) account.inTurn = 0;
@@ -185,7 +203,7 @@ function serveAccounts(fold: Fold, ledger: LedgerRow, above: (account: Account) 
   return soonestMs;
 }
 
-function modeOf(account: Account, totals: readonly Total[]): PermitMode {
+function permitMode(account: PermitAccount, totals: readonly Total[]): PermitMode {
   if (totals.some((total) => total.slots > total.concurrency || total.waitMs(0) > 0)) return "exceeded";
   return totals.some(({ waiting }) => waiting.some((other) => other !== account)) ? "contended" : "free";
 }

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { readRuleLimits } from "@holdfast/protocol";
 
-import { Partition } from "../apply.ts";
+import { StateMachine } from "../apply.ts";
 import { hashText } from "../hash.ts";
 import { Tables } from "../tables/tables.ts";
 import { growInMemory } from "../testing/grow-in-memory.ts";
@@ -11,8 +11,8 @@ import { object } from "../testing/handlers.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { Partitions } from "../testing/partitions.ts";
 import { occupiesAwaitedSlot } from "./deadlock.ts";
-import { limitWaitOf } from "./limit-places.ts";
-import { pendingCounts } from "./limit-reports.ts";
+import { estimateLimitWait } from "./limit-places.ts";
+import { pendingCountRecords } from "./limit-reports.ts";
 
 const COUNT = 4;
 const NUMBERS = [0, 1, 2, 3];
@@ -146,7 +146,7 @@ describe("a handler rule with several partitions", () => {
     const [id] = NUMBERS.map((partition) => invoke(partition));
     all.settle();
     assert.deepEqual(running(), []);
-    assert.equal(limitWaitOf(all.at(0).tables, all.row(id), 0).rule.concurrency, 0);
+    assert.equal(estimateLimitWait(all.at(0).tables, all.row(id), 0).rule.concurrency, 0);
     set(SERVICE, { concurrency: 3 });
     all.settle();
     assert.equal(running().length, 3);
@@ -220,7 +220,7 @@ describe("a handler rule with several partitions", () => {
       stores,
     );
     const tables = new Tables(stores[0]);
-    new Partition(tables).apply({
+    new StateMachine(tables).apply({
       at: 0,
       body: { kind: "engine-started", epoch: 2, settings: tables.settings },
     });
@@ -287,7 +287,8 @@ function runSeed(seed: number): void {
     onRunning((id: string) => all.attempt(id).return("")),
     () =>
       all.worlds.forEach(
-        (world, number) => number !== frozen && pendingCounts(world.tables).map((each) => world.must(each)),
+        (world, number) =>
+          number !== frozen && pendingCountRecords(world.tables).map((each) => world.must(each)),
       ),
     () => pick(rare)(),
   ];

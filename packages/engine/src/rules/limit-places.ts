@@ -5,11 +5,31 @@
 import { RESUME_STREAK_MAX } from "../limits.ts";
 import type { BucketRow, Invocation, LimitRule } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import { allBucketsOf, closingRule, isFull, pathTo, pausesOf } from "./limit-buckets.ts";
-import { lacksPermit, sharedRulesOf } from "./limit-permits.ts";
-import { BEGUN, idAt, linesOf, OWN_LINES, placeOf, waitsSince, type Place } from "./limit-queues.ts";
-import { timeOfStart } from "./limit-rates.ts";
-import { bucketName, bucketOfRule, HANDLER_PARTS, isOfHandlers, weightOf } from "./limit-rules.ts";
+import {
+  invocationBuckets,
+  blockingRule,
+  isBucketFull,
+  bucketPath,
+  findPauseRules,
+} from "./limit-buckets.ts";
+import { lacksPermit, sharedLimitRules } from "./limit-permits.ts";
+import {
+  STARTED_QUEUE,
+  queuedId,
+  bucketQueues,
+  OWN_QUEUES_ENTRY,
+  queuePosition,
+  effectiveWaitStart,
+  type QueuePosition,
+} from "./limit-queues.ts";
+import { allowedStartTime } from "./limit-rates.ts";
+import {
+  bucketName,
+  bucketOfRule,
+  HANDLER_BUCKET_DEPTH,
+  isHandlerBucket,
+  bucketWeight,
+} from "./limit-rules.ts";
 
 export type LimitWait = {
   readonly rule: LimitRule;
@@ -39,31 +59,36 @@ export type LimitWait = {
  */
 const SAMPLE_MAX = 16;
 
-type Position = { readonly place: number; readonly isExact: boolean };
+type PositionEstimate = { readonly place: number; readonly isExact: boolean };
 
 /** Returns what the invocation is waiting for, or undefined if it is not in a queue. */
-export function limitWaitOf(tables: Tables, row: Readonly<Invocation>, now: number): LimitWait | undefined {
+export function estimateLimitWait(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  now: number,
+): LimitWait | undefined {
   if (row.inboxSeq === 0) return undefined;
-  const buckets = allBucketsOf(row.target, row.extras?.handlerBucket);
-  const own = placeOf(row);
-  const [pause] = pausesOf(tables, row.target);
-  const places = positionsOf(tables, row, own);
+  const buckets = invocationBuckets(row.target, row.extras?.handlerBucket);
+  const own = queuePosition(row);
+  const [pause] = findPauseRules(tables, row.target);
+  const positions = queuePositions(tables, row, own);
   const waits = buckets.flatMap((bucket) => {
-    const rule = closingRule(tables, bucket);
-    const position = places.get(counterpart(bucket, own.bucket));
+    const rule = blockingRule(tables, bucket);
+    const position = positions.get(counterpart(bucket, own.bucket));
     if (position === undefined) return [];
-    return [{ bucket, rule, ...position, startAt: timeOfStart(tables, bucket, position.place, now) }];
+    return [{ bucket, rule, ...position, startAt: allowedStartTime(tables, bucket, position.place, now) }];
   });
   const closed = waits.filter(({ rule }) => rule !== undefined && (pause === undefined || rule === pause));
   const [wait] = closed.toSorted((a, b) => (b.startAt ?? 0) - (a.startAt ?? 0));
-  const permitWait = pause === undefined ? permitWaitOf(tables, row, places, wait?.bucket) : undefined;
+  const permitWait =
+    pause === undefined ? estimatePermitWait(tables, row, positions, wait?.bucket) : undefined;
   if (permitWait !== undefined || wait?.rule === undefined) return permitWait;
   const startAt = Math.max(...waits.map((each) => each.startAt ?? 0));
   return {
     rule: wait.rule,
     bucket: wait.bucket,
-    scope: isOfHandlers(wait.bucket) ? undefined : bucketName(wait.bucket),
-    isFull: isFull(tables, wait.bucket),
+    scope: isHandlerBucket(wait.bucket) ? undefined : bucketName(wait.bucket),
+    isFull: isBucketFull(tables, wait.bucket),
     place: wait.place,
     isExact: wait.isExact,
     startAt: pause !== undefined || startAt <= now ? undefined : startAt,
@@ -71,19 +96,19 @@ export function limitWaitOf(tables: Tables, row: Readonly<Invocation>, now: numb
 }
 
 /** `closed` is the bucket that this partition's own use has closed, if any. */
-function permitWaitOf(
+function estimatePermitWait(
   tables: Tables,
   { extras }: Readonly<Invocation>,
-  places: ReadonlyMap<string, Position>,
+  positions: ReadonlyMap<string, PositionEstimate>,
   closed: string | undefined,
 ): LimitWait | undefined {
   const bucket = extras?.handlerBucket ?? "";
-  if (closed === undefined ? !lacksPermit(tables, bucket) : !isOfHandlers(closed)) return undefined;
-  const shared = sharedRulesOf(tables, bucket);
+  if (closed === undefined ? !lacksPermit(tables, bucket) : !isHandlerBucket(closed)) return undefined;
+  const shared = sharedLimitRules(tables, bucket);
   const [rule] = shared;
-  const position = rule && places.get(bucketOfRule(rule.pattern));
+  const position = rule && positions.get(bucketOfRule(rule.pattern));
   if (rule === undefined || position === undefined) return undefined;
-  const full = closed !== undefined && isFull(tables, closed);
+  const full = closed !== undefined && isBucketFull(tables, closed);
   return {
     rule,
     shared,
@@ -100,42 +125,46 @@ function permitWaitOf(
  * queued.
  */
 function counterpart(bucket: string, lowest: string): string {
-  if (isOfHandlers(bucket) || !isOfHandlers(lowest)) return bucket;
+  if (isHandlerBucket(bucket) || !isHandlerBucket(lowest)) return bucket;
   const depth = bucket.split("/").length - 1;
-  return depth === 0 ? "" : lowest.split("/", HANDLER_PARTS + depth).join("/");
+  return depth === 0 ? "" : lowest.split("/", HANDLER_BUCKET_DEPTH + depth).join("/");
 }
 
 /** Returns the invocation's position in the bucket where it is queued and in each ancestor of that bucket, except the root. */
-function positionsOf(tables: Tables, row: Readonly<Invocation>, own: Place): Map<string, Position> {
-  const positions = new Map<string, Position>();
-  let position: Position | undefined;
-  let turn = OWN_LINES;
-  for (const bucket of pathTo(own.bucket).slice(1).reverse()) {
+function queuePositions(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  own: QueuePosition,
+): Map<string, PositionEstimate> {
+  const positions = new Map<string, PositionEstimate>();
+  let position: PositionEstimate | undefined;
+  let turn = OWN_QUEUES_ENTRY;
+  for (const bucket of bucketPath(own.bucket).slice(1).reverse()) {
     const known = tables.buckets.get(bucket);
     if (known === undefined) break;
-    position = amongTurns(tables, bucket, turn, position ?? amongLines(tables, row, own, known));
+    position = roundRobinPosition(tables, bucket, turn, position ?? positionInLines(tables, row, own, known));
     positions.set(bucket, position);
     turn = bucket.slice(bucket.lastIndexOf("/") + 1);
   }
   return positions;
 }
 
-function amongLines(
+function positionInLines(
   tables: Tables,
   row: Readonly<Invocation>,
-  own: Place,
+  own: QueuePosition,
   bucket: Readonly<BucketRow>,
-): Position {
+): PositionEstimate {
   let [place, isExact, others] = [1, true, 0];
-  const isResuming = own.line === BEGUN;
-  for (const [line, { head, tail, length }] of linesOf(bucket)) {
-    if ((line === BEGUN) !== isResuming) {
+  const isResuming = own.line === STARTED_QUEUE;
+  for (const [line, { head, tail, length }] of bucketQueues(bucket)) {
+    if ((line === STARTED_QUEUE) !== isResuming) {
       others += length;
       continue;
     }
     const isAhead = (seq: number): boolean => {
-      const other = tables.invocations.get(idAt(tables, { ...own, line, seq }) ?? "");
-      return other !== undefined && waitsSince(other) < waitsSince(row);
+      const other = tables.invocations.get(queuedId(tables, { ...own, line, seq }) ?? "");
+      return other !== undefined && effectiveWaitStart(other) < effectiveWaitStart(row);
     };
     let [from, to] = line === own.line ? [own.seq, own.seq] : [head, tail];
     // Each line is sorted by age, so a binary search finds the invocations that are ahead of this one.
@@ -156,17 +185,22 @@ function amongLines(
 }
 
 /** Adjusts a position for the starts that sibling buckets get in the round-robin rounds before this invocation's turn. */
-function amongTurns(tables: Tables, bucket: string, own: string, { place, isExact }: Position): Position {
+function roundRobinPosition(
+  tables: Tables,
+  bucket: string,
+  own: string,
+  { place, isExact }: PositionEstimate,
+): PositionEstimate {
   const { turns, waiting } = tables.buckets.get(bucket) ?? { turns: new Set<string>(), waiting: 0 };
   const shareOf = (turn: string) => {
-    const row = tables.buckets.get(turn === OWN_LINES ? bucket : `${bucket}/${turn}`);
-    if (turn !== OWN_LINES)
+    const row = tables.buckets.get(turn === OWN_QUEUES_ENTRY ? bucket : `${bucket}/${turn}`);
+    if (turn !== OWN_QUEUES_ENTRY)
       return {
-        weight: weightOf(tables.limitRules, `${bucket}/${turn}`),
+        weight: bucketWeight(tables.limitRules, `${bucket}/${turn}`),
         used: row?.startsInTurn ?? 0,
         waiting: row?.waiting ?? 0,
       };
-    const lines = row === undefined ? [] : linesOf(row);
+    const lines = row === undefined ? [] : bucketQueues(row);
     return { weight: 1, used: 0, waiting: lines.reduce((sum, [, { length }]) => sum + length, 0) };
   };
   const mine = shareOf(own);

@@ -17,88 +17,99 @@ import { PRIORITY_STEP_MS } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import { RESUME_STREAK_MAX } from "../limits.ts";
-import type { BucketRow, Claim, Invocation, Places } from "../rows.ts";
-import { nextOccupied } from "../tables/inbox-gaps.ts";
+import type { BucketRow, QueueClaim, Invocation, QueueRange } from "../rows.ts";
+import { nextOccupiedSeq } from "../tables/inbox-gaps.ts";
 import { bucketInbox, inboxKey, type Tables } from "../tables/tables.ts";
 import { setExtras } from "./fold.ts";
-import { dropEmptyBucket, editBucket, isOpen, noPlaces, pathTo, scopeBucketOf } from "./limit-buckets.ts";
-import { touchPermits } from "./limit-permits.ts";
-import { NO_SCOPE, weightOf } from "./limit-rules.ts";
+import {
+  dropEmptyBucket,
+  editBucket,
+  isBucketOpen,
+  emptyQueueRange,
+  bucketPath,
+  leafScopeBucket,
+} from "./limit-buckets.ts";
+import { markPermitsChanged } from "./limit-permits.ts";
+import { NO_SCOPE, bucketWeight } from "./limit-rules.ts";
 
 /** The entry in `turns` that represents the bucket's own lines. */
-export const OWN_LINES = "";
+export const OWN_QUEUES_ENTRY = "";
 /** Line names. The line for a priority is named after its number. */
-export const BEGUN = "begun";
+export const STARTED_QUEUE = "begun";
 const FRESH = "fresh";
-export const CLAIMS = "claims";
+export const CLAIMS_QUEUE = "claims";
 const RETURNED = "returned:";
 
 /** A position in one of a bucket's lines. */
-export type Place = { readonly bucket: string; readonly line: string; readonly seq: number };
+export type QueuePosition = { readonly bucket: string; readonly line: string; readonly seq: number };
 
 /** Returns the queue position of a ready invocation. */
-export function placeOf(row: Readonly<Invocation>): Place {
-  return placeUnder(row, row.extras?.handlerBucket);
+export function queuePosition(row: Readonly<Invocation>): QueuePosition {
+  return selectQueue(row, row.extras?.handlerBucket);
 }
 
 /**
  * Returns the bucket and the line in which an invocation would wait if it had the given handler bucket. New calls that return
  * from the backlog have their own lines, because they are older than the calls that stayed in the queue.
  */
-export function placeUnder(
+export function selectQueue(
   { target, attempt, extras, inboxSeq }: Readonly<Invocation>,
   handlerBucket: string | undefined,
-): Place {
+): QueuePosition {
   const { scope = NO_SCOPE, limitKey } = target;
   const priority = extras?.queueing?.priority ?? 0;
   const bucket =
     handlerBucket === undefined
-      ? must(scopeBucketOf(target), "scope of a ready invocation")
+      ? must(leafScopeBucket(target), "scope of a ready invocation")
       : `${handlerBucket}/${limitKey === undefined ? scope : `${scope}/${limitKey}`}`;
-  if (attempt > 0) return { bucket, line: BEGUN, seq: inboxSeq };
+  if (attempt > 0) return { bucket, line: STARTED_QUEUE, seq: inboxSeq };
   const line = priority === 0 ? FRESH : String(priority);
   return { bucket, line: extras?.isReturned === true ? RETURNED + line : line, seq: inboxSeq };
 }
 
-export function placeOfClaim({ bucket, seq }: Claim): Place {
-  return { bucket, line: CLAIMS, seq };
+export function claimPosition({ bucket, seq }: QueueClaim): QueuePosition {
+  return { bucket, line: CLAIMS_QUEUE, seq };
 }
 
-export function idAt(tables: Tables, { bucket, line, seq }: Place): string | undefined {
+export function queuedId(tables: Tables, { bucket, line, seq }: QueuePosition): string | undefined {
   return tables.inbox.get(inboxKey(bucketInbox(bucket, line), seq))?.id;
 }
 
 /** Returns the non-empty lines of a bucket. */
-export function linesOf({ begun, fresh, lines }: Readonly<BucketRow>): Array<readonly [string, Places]> {
-  const all = [[BEGUN, begun] as const, [FRESH, fresh] as const, ...lines];
+export function bucketQueues({
+  begun,
+  fresh,
+  lines,
+}: Readonly<BucketRow>): Array<readonly [string, QueueRange]> {
+  const all = [[STARTED_QUEUE, begun] as const, [FRESH, fresh] as const, ...lines];
   return all.filter(([, { length }]) => length > 0);
 }
 
-function editLine(row: BucketRow, line: string): Places {
-  if (line === BEGUN || line === FRESH) return row[line];
-  const places = row.lines.get(line) ?? noPlaces();
-  row.lines.set(line, places);
-  return places;
+function editQueue(row: BucketRow, line: string): QueueRange {
+  if (line === STARTED_QUEUE || line === FRESH) return row[line];
+  const range = row.lines.get(line) ?? emptyQueueRange();
+  row.lines.set(line, range);
+  return range;
 }
 
 /** Appends an invocation to a line, and returns its sequence number. */
 function enter(tables: Tables, bucket: string, line: string, id: string): number {
-  const places = editLine(editBucket(tables, bucket), line);
-  const seq = places.tail;
-  places.tail += 1;
-  places.length += 1;
+  const range = editQueue(editBucket(tables, bucket), line);
+  const seq = range.tail;
+  range.tail += 1;
+  range.length += 1;
   tables.inbox.insert(inboxKey(bucketInbox(bucket, line), seq), { id }, true);
   return seq;
 }
 
-function exit(tables: Tables, place: Place): void {
-  const row = tables.buckets.edit(place.bucket);
-  const places = editLine(row, place.line);
-  tables.inbox.delete(inboxKey(bucketInbox(place.bucket, place.line), place.seq));
-  places.length -= 1;
-  if (places.length === 0) row.lines.delete(place.line);
+function exit(tables: Tables, position: QueuePosition): void {
+  const row = tables.buckets.edit(position.bucket);
+  const range = editQueue(row, position.line);
+  tables.inbox.delete(inboxKey(bucketInbox(position.bucket, position.line), position.seq));
+  range.length -= 1;
+  if (range.length === 0) row.lines.delete(position.line);
   // Keep `head` at an occupied position. Each gap is skipped only once, when all positions before it are free.
-  places.head = nextOccupied(tables, bucketInbox(place.bucket, place.line), places.head, places.tail);
+  range.head = nextOccupiedSeq(tables, bucketInbox(position.bucket, position.line), range.head, range.tail);
 }
 
 /**
@@ -108,20 +119,20 @@ function exit(tables: Tables, place: Place): void {
 function update(tables: Tables, lowest: string, waiting: number, served?: Readonly<Invocation>): void {
   const hadTurn = served !== undefined;
   const own = editBucket(tables, lowest);
-  let turn = OWN_LINES;
-  let waits = linesOf(own).length > 0;
+  let turn = OWN_QUEUES_ENTRY;
+  let waits = bucketQueues(own).length > 0;
   if (!waits || served?.attempt === 0) own.resumeStreak = 0;
   else if (hadTurn && tables.hasBehavior("newCallsShareQueue")) own.resumeStreak += 1;
   let isTurnOver = hadTurn;
-  for (const bucket of pathTo(lowest).reverse()) {
+  for (const bucket of bucketPath(lowest).reverse()) {
     const row = editBucket(tables, bucket);
     row.waiting += waiting;
-    touchPermits(tables, bucket);
+    markPermitsChanged(tables, bucket);
     if (!waits || isTurnOver) row.turns.delete(turn);
     if (waits) row.turns.add(turn);
     waits = row.turns.size > 0 && !row.isParked;
     if (hadTurn) row.startsInTurn += 1;
-    isTurnOver = hadTurn && row.startsInTurn >= weightOf(tables.limitRules, bucket);
+    isTurnOver = hadTurn && row.startsInTurn >= bucketWeight(tables.limitRules, bucket);
     if (!waits || isTurnOver) row.startsInTurn = 0;
     turn = bucket.slice(bucket.lastIndexOf("/") + 1);
     dropEmptyBucket(tables, bucket);
@@ -130,17 +141,17 @@ function update(tables: Tables, lowest: string, waiting: number, served?: Readon
 
 /** Queues an invocation at the end of its line. */
 export function joinQueue(tables: Tables, row: Invocation): void {
-  const { bucket, line } = placeOf(row);
+  const { bucket, line } = queuePosition(row);
   row.inboxSeq = enter(tables, bucket, line, row.id);
   update(tables, bucket, 1);
 }
 
 /** Removes an invocation from its line. Any claim must have been ended first. */
 export function leaveQueue(tables: Tables, row: Invocation, hadTurn: boolean): void {
-  const place = placeOf(row);
-  exit(tables, place);
+  const position = queuePosition(row);
+  exit(tables, position);
   row.inboxSeq = 0;
-  update(tables, place.bucket, -1, hadTurn ? row : undefined);
+  update(tables, position.bucket, -1, hadTurn ? row : undefined);
 }
 
 /**
@@ -149,10 +160,10 @@ export function leaveQueue(tables: Tables, row: Invocation, hadTurn: boolean): v
  */
 export function makeClaim(tables: Tables, row: Invocation, parked: string): void {
   tables.buckets.edit(parked).isParked = true;
-  update(tables, placeOf(row).bucket, 0, row);
-  const bucket = must(scopeBucketOf(row.target), "scope of a claim");
+  update(tables, queuePosition(row).bucket, 0, row);
+  const bucket = must(leafScopeBucket(row.target), "scope of a claim");
   const version = tables.hasBehavior("slicedRuleChanges") ? { rulesVersion: tables.limits.version } : {};
-  setExtras(row, { claim: { parked, bucket, seq: enter(tables, bucket, CLAIMS, row.id), ...version } });
+  setExtras(row, { claim: { parked, bucket, seq: enter(tables, bucket, CLAIMS_QUEUE, row.id), ...version } });
   update(tables, bucket, 1);
 }
 
@@ -160,11 +171,11 @@ export function makeClaim(tables: Tables, row: Invocation, parked: string): void
  * Moves a claim that has reached the front of its scope's queue to its handler's bucket. The invocation already counts as
  * waiting there.
  */
-export function moveClaim(tables: Tables, row: Invocation, claim: Claim): void {
-  exit(tables, placeOfClaim(claim));
+export function moveClaim(tables: Tables, row: Invocation, claim: QueueClaim): void {
+  exit(tables, claimPosition(claim));
   update(tables, claim.bucket, -1, row);
   const bucket = must(row.extras?.handlerBucket, "handler of a claim");
-  setExtras(row, { claim: { ...claim, bucket, seq: enter(tables, bucket, CLAIMS, row.id) } });
+  setExtras(row, { claim: { ...claim, bucket, seq: enter(tables, bucket, CLAIMS_QUEUE, row.id) } });
   update(tables, bucket, 0);
 }
 
@@ -172,13 +183,13 @@ export function moveClaim(tables: Tables, row: Invocation, claim: Claim): void {
  * Ends a claim. `hadTurn` is true if the invocation is starting. The start uses a round-robin turn only in the invocation's
  * scope, because the invocation has already used its turn in the handler's bucket.
  */
-export function endClaim(tables: Tables, row: Invocation, claim: Claim, hadTurn: boolean): void {
-  exit(tables, placeOfClaim(claim));
+export function endClaim(tables: Tables, row: Invocation, claim: QueueClaim, hadTurn: boolean): void {
+  exit(tables, claimPosition(claim));
   if (claim.bucket === row.extras?.handlerBucket) update(tables, claim.bucket, 0);
   else update(tables, claim.bucket, -1, hadTurn ? row : undefined);
   setExtras(row, { claim: undefined });
   tables.buckets.edit(claim.parked).isParked = false;
-  update(tables, placeOf(row).bucket, 0);
+  update(tables, queuePosition(row).bucket, 0);
 }
 
 /**
@@ -188,7 +199,7 @@ export function endClaim(tables: Tables, row: Invocation, claim: Claim, hadTurn:
  * Each skip decrements `skips.left`. At 0, the search ignores the remaining descendants, and the caller must arrange to visit
  * them. The skipped buckets then move to the end of the round-robin, so that the next search starts with different ones.
  */
-export function* readyIn(
+export function* admissibleInvocations(
   tables: Tables,
   bucket: string,
   skips: { left: number },
@@ -200,29 +211,33 @@ export function* readyIn(
   // `update` moves a bucket to the end after its turn, so this loop visits it again.
   for (const turn of row.turns) {
     do {
-      if (!isOpen(tables, bucket)) return;
+      if (!isBucketOpen(tables, bucket)) return;
       const ready =
-        turn === OWN_LINES ? undefined : (below.get(turn) ?? readyIn(tables, `${bucket}/${turn}`, skips));
+        turn === OWN_QUEUES_ENTRY
+          ? undefined
+          : (below.get(turn) ?? admissibleInvocations(tables, `${bucket}/${turn}`, skips));
       if (ready !== undefined) below.set(turn, ready);
-      const next = ready === undefined ? firstOf(tables, bucket, row) : ready.next().value;
+      const next = ready === undefined ? nextQueued(tables, bucket, row) : ready.next().value;
       if (next === undefined) {
         skipped.push(turn);
         skips.left -= 1;
         break;
       }
       yield next;
-    } while (keepsTurn(tables, row, `${bucket}/${turn}`, turn));
+    } while (staysInRotation(tables, row, `${bucket}/${turn}`, turn));
     if (skips.left <= 0) break;
   }
   if (skips.left > 0 || row.turns.size === 0) return;
   const { turns } = tables.buckets.edit(bucket);
   for (const turn of skipped) if (turns.delete(turn)) turns.add(turn);
-  while (turns.has(OWN_LINES) && isOpen(tables, bucket)) yield firstOf(tables, bucket, row);
+  while (turns.has(OWN_QUEUES_ENTRY) && isBucketOpen(tables, bucket)) yield nextQueued(tables, bucket, row);
 }
 
 /** Returns true if a bucket keeps its round-robin position because its weight entitles it to more starts. */
-function keepsTurn(tables: Tables, above: Readonly<BucketRow>, bucket: string, turn: string): boolean {
-  return turn !== OWN_LINES && above.turns.has(turn) && (tables.buckets.get(bucket)?.startsInTurn ?? 0) > 0;
+function staysInRotation(tables: Tables, above: Readonly<BucketRow>, bucket: string, turn: string): boolean {
+  return (
+    turn !== OWN_QUEUES_ENTRY && above.turns.has(turn) && (tables.buckets.get(bucket)?.startsInTurn ?? 0) > 0
+  );
 }
 
 /**
@@ -230,19 +245,19 @@ function keepsTurn(tables: Tables, above: Readonly<BucketRow>, bucket: string, t
  * if there is no such invocation or the service's bucket is closed.
  */
 export function nextInService(tables: Tables, service: string): string | undefined {
-  if (!isOpen(tables, service)) return undefined;
+  if (!isBucketOpen(tables, service)) return undefined;
   for (const handler of tables.buckets.get(service)?.turns ?? []) {
     let bucket = `${service}/${handler}`;
-    if (!isOpen(tables, bucket)) continue;
+    if (!isBucketOpen(tables, bucket)) continue;
     let row = must(tables.buckets.get(bucket), bucket);
     // The handler bucket's own lines hold the claims that already have their scope's slots.
-    let [turn] = row.turns.has(OWN_LINES) ? [OWN_LINES] : row.turns;
-    while (turn !== OWN_LINES) {
+    let [turn] = row.turns.has(OWN_QUEUES_ENTRY) ? [OWN_QUEUES_ENTRY] : row.turns;
+    while (turn !== OWN_QUEUES_ENTRY) {
       bucket += `/${must(turn, `a turn in ${bucket}`)}`;
       row = must(tables.buckets.get(bucket), bucket);
       [turn] = row.turns;
     }
-    return firstOf(tables, bucket, row);
+    return nextQueued(tables, bucket, row);
   }
   return undefined;
 }
@@ -252,13 +267,13 @@ export function nextInService(tables: Tables, service: string): string | undefin
  * waiting for their results or their locks. To keep them from starving new calls, the oldest new call goes first after
  * `RESUME_STREAK_MAX` consecutive retries and resumptions.
  */
-function firstOf(tables: Tables, bucket: string, row: Readonly<BucketRow>): string {
-  const heads = linesOf(row).map(([line, { head }]) =>
-    must(idAt(tables, { bucket, line, seq: head }), `first place in the bucket ${bucket}`),
+function nextQueued(tables: Tables, bucket: string, row: Readonly<BucketRow>): string {
+  const heads = bucketQueues(row).map(([line, { head }]) =>
+    must(queuedId(tables, { bucket, line, seq: head }), `first place in the bucket ${bucket}`),
   );
   if (heads.length === 1) return must(heads[0], `a line in ${bucket}`);
   const rows = heads.map((id) => must(tables.invocations.get(id), `the ready invocation ${id}`));
-  const [oldestNew] = rows.filter(({ attempt }) => attempt === 0).sort(byAge);
+  const [oldestNew] = rows.filter(({ attempt }) => attempt === 0).sort(compareByAge);
   if (oldestNew !== undefined && row.resumeStreak >= RESUME_STREAK_MAX) return oldestNew.id;
   // At most two of the line heads are retries or resumptions: the head of `begun` and the head of the claims. They
   // alternate, so that neither starves the other.
@@ -267,33 +282,43 @@ function firstOf(tables: Tables, bucket: string, row: Readonly<BucketRow>): stri
 }
 
 /** Returns the effective time since which an invocation has been waiting, adjusted for its priority. */
-export function waitsSince({ attempt, createdAt, scheduledAt, extras }: Readonly<Invocation>): number {
+export function effectiveWaitStart({
+  attempt,
+  createdAt,
+  scheduledAt,
+  extras,
+}: Readonly<Invocation>): number {
   if (attempt > 0) return Number.MIN_SAFE_INTEGER;
   return Math.max(createdAt, scheduledAt) - (extras?.queueing?.priority ?? 0) * PRIORITY_STEP_MS;
 }
 
 /** Orders by age. On a tie, an invocation with a claim comes first. */
-export function byAge(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
+export function compareByAge(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
   const claims = Number(b.extras?.claim !== undefined) - Number(a.extras?.claim !== undefined);
-  return waitsSince(a) - waitsSince(b) || claims || (a.id < b.id ? -1 : 1);
+  return effectiveWaitStart(a) - effectiveWaitStart(b) || claims || (a.id < b.id ? -1 : 1);
 }
 
 /** Yields a bucket and the descendants that are in its round-robin, in round-robin order. */
-export function* bucketsBelow(tables: Tables, bucket: string): Generator<string, void, undefined> {
+export function* bucketSubtree(tables: Tables, bucket: string): Generator<string, void, undefined> {
   const row = tables.buckets.get(bucket);
   if (row === undefined) return;
   yield bucket;
-  for (const turn of row.turns) if (turn !== OWN_LINES) yield* bucketsBelow(tables, `${bucket}/${turn}`);
+  for (const turn of row.turns)
+    if (turn !== OWN_QUEUES_ENTRY) yield* bucketSubtree(tables, `${bucket}/${turn}`);
 }
 
 /** Returns the invocations that have a position, or a claim, in these buckets. Each line is listed in order. */
-export function idsIn(tables: Tables, buckets: Iterable<string>, what: "places" | "claims"): string[] {
+export function queuedIds(tables: Tables, buckets: Iterable<string>, what: "places" | "claims"): string[] {
   const ids: string[] = [];
   for (const bucket of buckets) {
-    for (const [line, { head, tail }] of linesOf(must(tables.buckets.get(bucket), bucket))) {
-      if ((line === CLAIMS) !== (what === "claims")) continue;
-      for (let seq = head; seq < tail; seq = nextOccupied(tables, bucketInbox(bucket, line), seq + 1, tail))
-        ids.push(must(idAt(tables, { bucket, line, seq }), `a position in the bucket ${bucket}`));
+    for (const [line, { head, tail }] of bucketQueues(must(tables.buckets.get(bucket), bucket))) {
+      if ((line === CLAIMS_QUEUE) !== (what === "claims")) continue;
+      for (
+        let seq = head;
+        seq < tail;
+        seq = nextOccupiedSeq(tables, bucketInbox(bucket, line), seq + 1, tail)
+      )
+        ids.push(must(queuedId(tables, { bucket, line, seq }), `a position in the bucket ${bucket}`));
     }
   }
   return ids;

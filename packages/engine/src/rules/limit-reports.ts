@@ -5,7 +5,7 @@
  * A change of a service's rules voids all permits for that service. The coordinator grants new ones when every partition has
  * counted its running attempts under the new rules, and has reported them.
  */
-import { HANDLER_RULE, serviceOfRule } from "@holdfast/protocol";
+import { HANDLER_RULE_PREFIX, serviceOfRule } from "@holdfast/protocol";
 
 import type {
   BucketPermits,
@@ -17,31 +17,33 @@ import type {
 import { COORDINATOR } from "../placement.ts";
 import type { LimitRule } from "../rows.ts";
 import { HANDLERS_BUCKET, type Tables } from "../tables/tables.ts";
-import type { Fold } from "./fold.ts";
-import { grantPermits, payOffLedger, recordReport } from "./limit-ledger.ts";
+import type { ApplyContext } from "./fold.ts";
+import { grantPermits, decayLedgerDebts, recordPermitReport } from "./limit-ledger.ts";
 import {
-  isRated,
+  isRateLimited,
   keepsPermits,
   needsPermits,
-  noPermits,
+  emptyPermits,
   serviceOfBucket,
-  touchPermits,
+  markPermitsChanged,
 } from "./limit-permits.ts";
 import { bucketOfRule } from "./limit-rules.ts";
-import { drainLater } from "./limit-slices.ts";
+import { scheduleBucketDrain } from "./limit-slices.ts";
 import { startWaiting } from "./limit-turns.ts";
-import { sendMessage } from "./partition-outbox.ts";
-import { continueLater } from "./slices.ts";
+import { sendToPartition } from "./partition-outbox.ts";
+import { scheduleSlice } from "./slices.ts";
 import { clearTimer } from "./timers.ts";
 
 /** The maximum number of permits that a bucket requests in one report. This limit bounds the work of a grant. */
 const WANTED_MAX = 1_000;
 
 /** Call this when the rules of these services may have changed, before any invocation starts under the new rules. */
-export function followSharedRules(fold: Fold, services: Iterable<string>): void {
-  const { partitions, limitRules, limits } = fold.tables;
+export function syncSharedRules(context: ApplyContext, services: Iterable<string>): void {
+  const { partitions, limitRules, limits } = context.tables;
   if (partitions.placement === undefined) return;
-  const ofHandlers = [...limitRules.values()].filter(({ pattern }) => pattern.startsWith(HANDLER_RULE));
+  const ofHandlers = [...limitRules.values()].filter(({ pattern }) =>
+    pattern.startsWith(HANDLER_RULE_PREFIX),
+  );
   const byService = Map.groupBy(ofHandlers, ({ pattern }) => serviceOfRule(pattern));
   for (const service of services) {
     const rules = byService.get(service) ?? [];
@@ -50,8 +52,8 @@ export function followSharedRules(fold: Fold, services: Iterable<string>): void 
     const before = partitions.permits(service);
     if (before?.rules === identity) continue;
     for (const timer of [before?.timer, partitions.ledger(service)?.timer])
-      if (timer !== undefined && timer !== "") clearTimer(fold, timer);
-    if (limits.services.has(service)) voidPermits(fold.tables, service, rules, identity);
+      if (timer !== undefined && timer !== "") clearTimer(context, timer);
+    if (limits.services.has(service)) voidPermits(context.tables, service, rules, identity);
     else partitions.setPermits(service, undefined, undefined);
   }
 }
@@ -60,13 +62,13 @@ function voidPermits(tables: Tables, service: string, rules: readonly LimitRule[
   const { partitions, limits } = tables;
   const buckets: Record<string, BucketPermits> = {};
   for (const [bucket, { started }] of Object.entries(partitions.permits(service)?.buckets ?? {}))
-    if (needsPermits(tables, bucket)) buckets[bucket] = noPermits(started);
+    if (needsPermits(tables, bucket)) buckets[bucket] = emptyPermits(started);
   for (const bucket of [
     `${HANDLERS_BUCKET}/${service}/*`,
     ...rules.map(({ pattern }) => bucketOfRule(pattern)),
   ])
     if (needsPermits(tables, bucket) && tables.buckets.get(bucket) !== undefined)
-      buckets[bucket] ??= noPermits();
+      buckets[bucket] ??= emptyPermits();
   const unknown = Array.from({ length: partitions.others.length + 1 }, () => "unknown" as const);
   // Keep the debts. Otherwise, briefly pausing and resuming would allow a second burst.
   const debts = { ...partitions.ledger(service)?.debts };
@@ -83,7 +85,7 @@ function voidPermits(tables: Tables, service: string, rules: readonly LimitRule[
 }
 
 /** Returns the records that the server must propose. Running invocations are always in memory. */
-export function pendingCounts({ limits, partitions, invocations }: Tables): CountRunningRecord[] {
+export function pendingCountRecords({ limits, partitions, invocations }: Tables): CountRunningRecord[] {
   const records = new Map<string, CountRunningRecord & { readonly ids: string[] }>();
   for (const service of limits.services) {
     const row = partitions.permits(service);
@@ -97,32 +99,32 @@ export function pendingCounts({ limits, partitions, invocations }: Tables): Coun
 }
 
 /** An attempt that starts after the change is counted at its start, so a list from any time after the change is complete. */
-export function countRunning(fold: Fold, { service, version, ids }: CountRunningRecord): void {
-  const { partitions, buckets } = fold.tables;
+export function countRunning(context: ApplyContext, { service, version, ids }: CountRunningRecord): void {
+  const { partitions, buckets } = context.tables;
   const known = partitions.permits(service);
   if (known?.version !== version || known.isCounted) return;
   partitions.editPermits(service).isCounted = true;
   if (ids.length > 0) {
-    drainLater(fold, `${HANDLERS_BUCKET}/${service}`);
+    scheduleBucketDrain(context, `${HANDLERS_BUCKET}/${service}`);
     buckets.edit(`${HANDLERS_BUCKET}/${service}`).uncounted = [...ids];
   }
-  reportLater(fold, service);
+  reportLater(context, service);
 }
 
 /** Returns the use of a bucket after it has given up the permits that it does not need, and the number that it keeps. */
-function useOf(tables: Tables, bucket: string, permits: Readonly<BucketPermits>): [PermitUse, number] {
+function permitUse(tables: Tables, bucket: string, permits: Readonly<BucketPermits>): [PermitUse, number] {
   const { running = 0, promised = 0, waiting = 0, turns } = tables.buckets.get(bucket) ?? {};
   // If all queues are parked, their invocations are waiting for their scopes.
   const demand = (turns?.size ?? 0) === 0 ? 0 : waiting;
   const kept = keepsPermits(tables, bucket, permits) ? permits.unused : Math.min(permits.unused, demand);
-  const starts = isRated(tables, bucket) ? promised + kept : 0;
+  const starts = isRateLimited(tables, bucket) ? promised + kept : 0;
   const wanted = Math.min(WANTED_MAX, Math.max(0, demand - kept));
   return [{ slots: running + kept, starts, wanted, mode: permits.mode }, kept];
 }
 
 /** Call this at the end of every record. One later record reports the changes of a whole batch. */
-export function watchPermits(fold: Fold): void {
-  const { tables } = fold;
+export function schedulePermitReports(context: ApplyContext): void {
+  const { tables } = context;
   const { touchedBuckets } = tables.partitions;
   if (touchedBuckets.size === 0) return;
   for (const bucket of touchedBuckets) {
@@ -130,32 +132,32 @@ export function watchPermits(fold: Fold): void {
     const row = tables.partitions.permits(service);
     const permits = row?.timer === "" ? row.buckets[bucket] : undefined;
     if (permits === undefined) continue;
-    const [use, kept] = useOf(tables, bucket, permits);
+    const [use, kept] = permitUse(tables, bucket, permits);
     if (permits.started > 0 || kept < permits.unused || JSON.stringify(use) !== permits.reported)
-      reportLater(fold, service);
+      reportLater(context, service);
   }
   touchedBuckets.clear();
 }
 
-function reportLater(fold: Fold, service: string): void {
-  const row = fold.tables.partitions.editPermits(service);
-  if (row.isCounted && row.timer === "") row.timer = continueLater(fold, "permit-report", service);
+function reportLater(context: ApplyContext, service: string): void {
+  const row = context.tables.partitions.editPermits(service);
+  if (row.isCounted && row.timer === "") row.timer = scheduleSlice(context, "permit-report", service);
 }
 
-export function continueReport(fold: Fold, service: string): void {
-  const { partitions, buckets } = fold.tables;
+export function continuePermitReport(context: ApplyContext, service: string): void {
+  const { partitions, buckets } = context.tables;
   if (partitions.permits(service)?.isCounted !== true) return;
   partitions.editPermits(service).timer = "";
-  if (buckets.get(`${HANDLERS_BUCKET}/${service}`)?.uncounted === undefined) report(fold, service);
-  else reportLater(fold, service);
+  if (buckets.get(`${HANDLERS_BUCKET}/${service}`)?.uncounted === undefined) report(context, service);
+  else reportLater(context, service);
 }
 
-function report(fold: Fold, service: string): void {
-  const { tables } = fold;
+function report(context: ApplyContext, service: string): void {
+  const { tables } = context;
   const row = tables.partitions.editPermits(service);
   const buckets: Record<string, PermitUse & { readonly started: number }> = {};
   for (const [bucket, permits] of Object.entries(row.buckets)) {
-    const [use, unused] = useOf(tables, bucket, permits);
+    const [use, unused] = permitUse(tables, bucket, permits);
     buckets[bucket] = { ...use, started: permits.started };
     if (use.slots + use.wanted === 0) delete row.buckets[bucket];
     else row.buckets[bucket] = { unused, started: 0, mode: use.mode, reported: JSON.stringify(use) };
@@ -168,50 +170,50 @@ function report(fold: Fold, service: string): void {
     buckets,
   } as const;
   row.owesReport = false;
-  if (tables.partitions.isCoordinator) applyReport(fold, COORDINATOR, message);
-  else sendMessage(fold, COORDINATOR, message);
+  if (tables.partitions.isCoordinator) applyPermitReport(context, COORDINATOR, message);
+  else sendToPartition(context, COORDINATOR, message);
 }
 
-export function applyReport(fold: Fold, from: number, message: PermitReportMessage): void {
-  const { partitions } = fold.tables;
+export function applyPermitReport(context: ApplyContext, from: number, message: PermitReportMessage): void {
+  const { partitions } = context.tables;
   if (partitions.ledger(message.service) === undefined) return;
   const ledger = partitions.editLedger(message.service);
-  payOffLedger(fold, ledger, false);
-  recordReport(fold, ledger, from, message);
-  sendGrants(fold, message.service);
+  decayLedgerDebts(context, ledger, false);
+  recordPermitReport(context, ledger, from, message);
+  sendGrants(context, message.service);
 }
 
 /** Runs when a rate allows the next permit. */
-export function continueGrants(fold: Fold, service: string): void {
-  const { partitions } = fold.tables;
+export function continuePermitGrants(context: ApplyContext, service: string): void {
+  const { partitions } = context.tables;
   if (partitions.ledger(service) === undefined) return;
   const ledger = partitions.editLedger(service);
   ledger.timer = "";
-  payOffLedger(fold, ledger, true);
-  sendGrants(fold, service);
+  decayLedgerDebts(context, ledger, true);
+  sendGrants(context, service);
 }
 
-function sendGrants(fold: Fold, service: string): void {
-  const { partitions } = fold.tables;
-  for (const [to, buckets] of grantPermits(fold, service, partitions.editLedger(service))) {
+function sendGrants(context: ApplyContext, service: string): void {
+  const { partitions } = context.tables;
+  for (const [to, buckets] of grantPermits(context, service, partitions.editLedger(service))) {
     const message = { kind: "permit-grant", service, buckets } as const;
-    if (to === COORDINATOR) applyGrant(fold, message);
-    else sendMessage(fold, to, message);
+    if (to === COORDINATOR) applyPermitGrant(context, message);
+    else sendToPartition(context, to, message);
   }
 }
 
 /** A grant and a change of the rules come from the same outbox, so a grant is always for the current version. */
-export function applyGrant(fold: Fold, { service, buckets }: PermitGrantMessage): void {
-  const { tables } = fold;
+export function applyPermitGrant(context: ApplyContext, { service, buckets }: PermitGrantMessage): void {
+  const { tables } = context;
   tables.partitions.editPermits(service).owesReport = true;
   for (const [bucket, { permits, mode }] of Object.entries(buckets)) {
-    const own = touchPermits(tables, bucket);
+    const own = markPermitsChanged(tables, bucket);
     if (own === undefined) continue;
     own.unused += permits;
     own.mode = mode;
   }
-  startWaiting(fold, [`${HANDLERS_BUCKET}/${service}`]);
+  startWaiting(context, [`${HANDLERS_BUCKET}/${service}`]);
   // The coordinator must not respond to itself in the same record, because that could cause further grants without a bound.
-  if (tables.partitions.isCoordinator) reportLater(fold, service);
-  else report(fold, service);
+  if (tables.partitions.isCoordinator) reportLater(context, service);
+  else report(context, service);
 }

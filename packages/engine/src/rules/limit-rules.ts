@@ -10,14 +10,14 @@
  */
 import {
   serviceOfRule,
-  HANDLER_RULE,
+  HANDLER_RULE_PREFIX,
   isUnlimited,
   type Queueing,
   type Rate,
   type RuleLimits,
 } from "@holdfast/protocol";
 
-import type { LimitRule, Target } from "../rows.ts";
+import type { LimitRule, HandlerTarget } from "../rows.ts";
 import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
 
 type Rules = ReadonlyMap<string, LimitRule>;
@@ -32,42 +32,46 @@ export const NO_SCOPE = "~";
  * The number of parts in the key of a handler's bucket: the root, the service and the handler. Later parts are the scope and
  * the limit key.
  */
-export const HANDLER_PARTS = 3;
+export const HANDLER_BUCKET_DEPTH = 3;
 
 /** Returns the number of slots in a bucket, or `Infinity` if there is no limit. */
-export function concurrencyIn(rules: Rules, bucket: string): number {
-  return ruleFor(rules, bucket)?.concurrency ?? Number.POSITIVE_INFINITY;
+export function bucketConcurrency(rules: Rules, bucket: string): number {
+  return findBucketRule(rules, bucket)?.concurrency ?? Number.POSITIVE_INFINITY;
 }
 
-export function rateIn(rules: Rules, bucket: string): Rate | undefined {
-  return ruleFor(rules, bucket, "rate")?.rate;
+export function bucketRate(rules: Rules, bucket: string): Rate | undefined {
+  return findBucketRule(rules, bucket, "rate")?.rate;
 }
 
 /**
  * Returns the number of consecutive starts that a bucket gets per round. Under a handler's bucket, scopes and limit keys use
  * the weights of their own rules.
  */
-export function weightOf(rules: Rules, bucket: string): number {
+export function bucketWeight(rules: Rules, bucket: string): number {
   if (rules.size === 0) return 1;
-  return ruleFor(rules, scopeBucketFor(bucket) ?? bucket, "weight")?.weight ?? 1;
+  return findBucketRule(rules, toScopeBucket(bucket) ?? bucket, "weight")?.weight ?? 1;
 }
 
 /** Maps a bucket under a handler's bucket to the scope bucket with the same scope and limit key. */
-export function scopeBucketFor(bucket: string): string | undefined {
-  const parts = isOfHandlers(bucket) ? bucket.split("/").slice(HANDLER_PARTS) : [];
+export function toScopeBucket(bucket: string): string | undefined {
+  const parts = isHandlerBucket(bucket) ? bucket.split("/").slice(HANDLER_BUCKET_DEPTH) : [];
   return parts.length === 0 || parts[0] === NO_SCOPE ? undefined : [ROOT_BUCKET, ...parts].join("/");
 }
 
-export function isOfHandlers(bucket: string): boolean {
+export function isHandlerBucket(bucket: string): boolean {
   return bucket.startsWith(HANDLERS_BUCKET);
 }
 
 /** Returns the rule that determines this limit for a bucket. */
-export function ruleFor(rules: Rules, bucket: string, limit: Limit = "concurrency"): LimitRule | undefined {
+export function findBucketRule(
+  rules: Rules,
+  bucket: string,
+  limit: Limit = "concurrency",
+): LimitRule | undefined {
   if (rules.size === 0) return undefined;
   let found: LimitRule | undefined;
-  for (const pattern of patternsOf(bucket)) {
-    const rule = applied(rules, pattern);
+  for (const pattern of bucketPatterns(bucket)) {
+    const rule = enabledRule(rules, pattern);
     if (rule === undefined) continue;
     if (limit === "concurrency" && rule.afterPause !== undefined) return rule;
     if (rule[limit] !== undefined || (limit !== "weight" && isUnlimited(rule))) found ??= rule;
@@ -75,7 +79,7 @@ export function ruleFor(rules: Rules, bucket: string, limit: Limit = "concurrenc
   return found;
 }
 
-function applied(rules: Rules, pattern: string): LimitRule | undefined {
+function enabledRule(rules: Rules, pattern: string): LimitRule | undefined {
   const rule = rules.get(pattern);
   return rule?.disabled === false ? rule : undefined;
 }
@@ -85,33 +89,33 @@ export function bucketName(bucket: string): string {
   return bucket.slice(ROOT_BUCKET.length + 1);
 }
 
-function patternsOf(bucket: string): string[] {
+function bucketPatterns(bucket: string): string[] {
   const [, ...parts] = bucket.split("/");
   if (parts.length === 0) return [];
-  if (!isOfHandlers(bucket)) return patternsFor(parts);
+  if (!isHandlerBucket(bucket)) return matchingPatterns(parts);
   const [service, name] = parts;
-  if (name === undefined) return [`${HANDLER_RULE}${service}/${ANY_PART}`];
-  if (name === ANY_PART || parts.length >= HANDLER_PARTS) return [];
-  const named = name.startsWith(KEY_MARK) ? `${unescaped(name.slice(1))}/${ANY_PART}` : name;
-  return [`${HANDLER_RULE}${service}/${named}`];
+  if (name === undefined) return [`${HANDLER_RULE_PREFIX}${service}/${ANY_PART}`];
+  if (name === ANY_PART || parts.length >= HANDLER_BUCKET_DEPTH) return [];
+  const named = name.startsWith(KEY_MARK) ? `${unescapeKey(name.slice(1))}/${ANY_PART}` : name;
+  return [`${HANDLER_RULE_PREFIX}${service}/${named}`];
 }
 
 /** Returns all matching patterns, most specific first: "s/a", "s/*", and then those that start with "*". */
-function patternsFor([first = "", ...rest]: readonly string[]): string[] {
+function matchingPatterns([first = "", ...rest]: readonly string[]): string[] {
   const own = [first, ANY_PART];
   if (rest.length === 0) return own;
-  const below = patternsFor(rest);
+  const below = matchingPatterns(rest);
   return own.flatMap((part) => below.map((pattern) => `${part}/${pattern}`));
 }
 
 /** The rules for the key, the handler and the service of a call. */
-function handlerRulesOf({ limitRules }: Tables, { service, handler, key }: Target) {
-  const named = (name: string) => applied(limitRules, `${HANDLER_RULE}${service}/${name}`);
+function findHandlerRules({ limitRules }: Tables, { service, handler, key }: HandlerTarget) {
+  const named = (name: string) => enabledRule(limitRules, `${HANDLER_RULE_PREFIX}${service}/${name}`);
   return [key === "" ? undefined : named(`${key}/${ANY_PART}`), named(handler), named(ANY_PART)] as const;
 }
 
 /** Returns true if the rule is enabled and needs its own bucket. A rule that only provides defaults for calls needs none. */
-export function hasBucket(rule: (RuleLimits & { readonly disabled: boolean }) | undefined): boolean {
+export function ruleNeedsBucket(rule: (RuleLimits & { readonly disabled: boolean }) | undefined): boolean {
   return rule?.disabled === false && (rule.concurrency ?? rule.rate ?? rule.weight) !== undefined;
 }
 
@@ -119,24 +123,25 @@ export function hasBucket(rule: (RuleLimits & { readonly disabled: boolean }) | 
  * Returns the call's bucket under its service's bucket, according to the handler rules. A rule for the key replaces the rule
  * for the handler, unless the handler is paused.
  */
-export function handlerBucketOf(tables: Tables, target: Target): string | undefined {
+export function findHandlerBucket(tables: Tables, target: HandlerTarget): string | undefined {
   if (!tables.hasRulesFor(target.service)) return undefined;
-  const [ofKey, ofHandler, ofService] = handlerRulesOf(tables, target);
+  const [ofKey, ofHandler, ofService] = findHandlerRules(tables, target);
   const service = `${HANDLERS_BUCKET}/${target.service}`;
-  if (hasBucket(ofKey) && ofHandler?.concurrency !== 0) return `${service}/${KEY_MARK}${escaped(target.key)}`;
-  if (hasBucket(ofHandler)) return `${service}/${target.handler}`;
-  return hasBucket(ofService) ? `${service}/${ANY_PART}` : undefined;
+  if (ruleNeedsBucket(ofKey) && ofHandler?.concurrency !== 0)
+    return `${service}/${KEY_MARK}${escapeKey(target.key)}`;
+  if (ruleNeedsBucket(ofHandler)) return `${service}/${target.handler}`;
+  return ruleNeedsBucket(ofService) ? `${service}/${ANY_PART}` : undefined;
 }
 
-/** Returns every bucket that `handlerBucketOf` could return for a call under any rules. */
-export function possibleBucketsOf({ service, handler, key }: Target): string[] {
-  const names = key === "" ? [ANY_PART, handler] : [ANY_PART, handler, KEY_MARK + escaped(key)];
+/** Returns every bucket that `findHandlerBucket` could return for a call under any rules. */
+export function possibleBuckets({ service, handler, key }: HandlerTarget): string[] {
+  const names = key === "" ? [ANY_PART, handler] : [ANY_PART, handler, KEY_MARK + escapeKey(key)];
   return names.map((name) => `${HANDLERS_BUCKET}/${service}/${name}`);
 }
 
 /** Returns the bucket that contains all queues that a rule can affect. */
-export function topBucketOf(pattern: string): string {
-  if (pattern.startsWith(HANDLER_RULE)) return `${HANDLERS_BUCKET}/${serviceOfRule(pattern)}`;
+export function ruleRootBucket(pattern: string): string {
+  if (pattern.startsWith(HANDLER_RULE_PREFIX)) return `${HANDLERS_BUCKET}/${serviceOfRule(pattern)}`;
   const parts = [ROOT_BUCKET, ...pattern.split("/"), ANY_PART];
   return parts.slice(0, parts.indexOf(ANY_PART)).join("/");
 }
@@ -144,25 +149,29 @@ export function topBucketOf(pattern: string): string {
 /** The bucket of a rule for a service, handler or key. */
 export function bucketOfRule(pattern: string): string {
   const service = serviceOfRule(pattern);
-  const name = pattern.slice(HANDLER_RULE.length + service.length + 1);
+  const name = pattern.slice(HANDLER_RULE_PREFIX.length + service.length + 1);
   if (name === ANY_PART) return `${HANDLERS_BUCKET}/${service}`;
   const isOfKey = name.endsWith(`/${ANY_PART}`);
-  return `${HANDLERS_BUCKET}/${service}/${isOfKey ? KEY_MARK + escaped(name.slice(0, -2)) : name}`;
+  return `${HANDLERS_BUCKET}/${service}/${isOfKey ? KEY_MARK + escapeKey(name.slice(0, -2)) : name}`;
 }
 
 /** The rules that match a call, the most specific first: key, handler, service, then limit key and scope. */
-function rulesOfCall(tables: Tables, target: Target): LimitRule[] {
+function rulesOfCall(tables: Tables, target: HandlerTarget): LimitRule[] {
   const { scope, limitKey, service } = target;
   const parts = scope === undefined ? [] : [scope, ...(limitKey?.split("/") ?? [])];
-  const patterns = parts.flatMap((_, cut) => patternsFor(parts.slice(0, parts.length - cut)));
+  const patterns = parts.flatMap((_, cut) => matchingPatterns(parts.slice(0, parts.length - cut)));
   return [
-    ...(tables.hasRulesFor(service) ? handlerRulesOf(tables, target) : []),
-    ...patterns.map((pattern) => applied(tables.limitRules, pattern)),
+    ...(tables.hasRulesFor(service) ? findHandlerRules(tables, target) : []),
+    ...patterns.map((pattern) => enabledRule(tables.limitRules, pattern)),
   ].filter((rule) => rule !== undefined);
 }
 
 /** Returns the options of a new call: its own options, with defaults from its rules. */
-export function queueingOf(tables: Tables, target: Target, own: Queueing | undefined): Queueing | undefined {
+export function resolveQueueing(
+  tables: Tables,
+  target: HandlerTarget,
+  own: Queueing | undefined,
+): Queueing | undefined {
   if (!tables.limits.hasQueueing) return own;
   let queueing = own;
   for (const rule of rulesOfCall(tables, target))
@@ -171,10 +180,10 @@ export function queueingOf(tables: Tables, target: Target, own: Queueing | undef
 }
 
 /** Escapes an object key. Bucket keys are split at "/", and the store sorts them as parts of timer keys. */
-function escaped(key: string): string {
+function escapeKey(key: string): string {
   return key.replaceAll(/[^\w.-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-function unescaped(part: string): string {
+function unescapeKey(part: string): string {
   return part.replaceAll(/%(.{4})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
 }

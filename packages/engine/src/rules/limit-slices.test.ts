@@ -9,7 +9,7 @@ import { object, service } from "../testing/handlers.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { ratesHistory } from "../testing/rates-history.ts";
 import { World } from "../testing/world.ts";
-import { pausesOf } from "./limit-buckets.ts";
+import { findPauseRules } from "./limit-buckets.ts";
 
 const MAIL = "handler:mail/*";
 
@@ -31,8 +31,8 @@ class Queues {
 
   /** Sets a concurrency limit, or other limits if `limits` is an object. `undefined` removes the rule. */
   limit(pattern, limits, running = []) {
-    const given = typeof limits === "number" ? { concurrency: limits } : limits;
-    const rule = given && { concurrency: undefined, description: "", disabled: false, ...given };
+    const input = typeof limits === "number" ? { concurrency: limits } : limits;
+    const rule = input && { concurrency: undefined, description: "", disabled: false, ...input };
     this.w.must({ kind: "change-limit-rules", changes: [{ pattern, rule, expectedVersion: -1, running }] });
   }
 
@@ -219,7 +219,7 @@ test("in random histories with small slices, no paused call starts and no call i
   const applied = (_record, { effects }, tables) => {
     for (const { kind, id } of effects) {
       const row = kind === "start-attempt" ? tables.invocations.get(id) : undefined;
-      if (row !== undefined) assert.deepEqual(pausesOf(tables, row.target), []);
+      if (row !== undefined) assert.deepEqual(findPauseRules(tables, row.target), []);
     }
   };
   const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_200, size: "max" });

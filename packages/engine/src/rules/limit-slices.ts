@@ -9,15 +9,15 @@
  */
 import type { Invocation } from "../rows.ts";
 import { HANDLERS_BUCKET, type Tables } from "../tables/tables.ts";
-import type { Fold } from "./fold.ts";
-import { editBucket, pathTo, scopeBucketOf } from "./limit-buckets.ts";
-import { linesOf, OWN_LINES, placeOf, placeUnder } from "./limit-queues.ts";
-import { handlerBucketOf, possibleBucketsOf } from "./limit-rules.ts";
-import { continueLater } from "./slices.ts";
+import type { ApplyContext } from "./fold.ts";
+import { editBucket, bucketPath, leafScopeBucket } from "./limit-buckets.ts";
+import { bucketQueues, OWN_QUEUES_ENTRY, queuePosition, selectQueue } from "./limit-queues.ts";
+import { findHandlerBucket, possibleBuckets } from "./limit-rules.ts";
+import { scheduleSlice } from "./slices.ts";
 
-export function drainLater(fold: Fold, bucket: string): void {
-  const row = editBucket(fold.tables, bucket);
-  if (row.isDraining !== true) continueLater(fold, "limits", bucket);
+export function scheduleBucketDrain(context: ApplyContext, bucket: string): void {
+  const row = editBucket(context.tables, bucket);
+  if (row.isDraining !== true) scheduleSlice(context, "limits", bucket);
   row.isDraining = true;
 }
 
@@ -29,15 +29,15 @@ export function isAnyDraining(tables: Tables, buckets: readonly string[]): boole
  * Schedules a sweep. A sweep that is already in progress finishes first and then repeats, because starting over would let
  * frequent requests starve the last buckets.
  */
-export function requestSweep(fold: Fold, top: string, moves: boolean): void {
-  if ((fold.tables.buckets.get(top)?.waiting ?? 0) === 0) return;
-  const row = fold.tables.buckets.edit(top);
+export function requestBucketSweep(context: ApplyContext, top: string, moves: boolean): void {
+  if ((context.tables.buckets.get(top)?.waiting ?? 0) === 0) return;
+  const row = context.tables.buckets.edit(top);
   if (row.sweep !== undefined) {
     row.sweep.repeat = { moves: moves || row.sweep.repeat?.moves === true };
     return;
   }
   row.sweep = { moves, bucket: top, next: {} };
-  continueLater(fold, "limit-sweep", top);
+  scheduleSlice(context, "limit-sweep", top);
 }
 
 /** Returns true if starting the invocation now would overtake invocations that a later slice will start. */
@@ -48,8 +48,8 @@ export function wouldOvertake(
 ): boolean {
   if (isAnyDraining(tables, buckets)) return true;
   if (!buckets.some((bucket) => tables.buckets.get(bucket)?.sweep !== undefined)) return false;
-  return [placeOf(row).bucket, scopeBucketOf(row.target)].some(
-    (bucket) => bucket !== undefined && tables.buckets.get(bucket)?.turns.has(OWN_LINES) === true,
+  return [queuePosition(row).bucket, leafScopeBucket(row.target)].some(
+    (bucket) => bucket !== undefined && tables.buckets.get(bucket)?.turns.has(OWN_QUEUES_ENTRY) === true,
   );
 }
 
@@ -57,7 +57,7 @@ export function wouldOvertake(
  * Returns the handler bucket under which an invocation queues. Normally that is `current`, which follows from the rules.
  * While a sweep has yet to move earlier calls out of their former queue, the invocation joins that queue to stay after them.
  */
-export function queueingBucketOf(
+export function queueingBucket(
   tables: Tables,
   row: Readonly<Invocation>,
   current: string | undefined,
@@ -67,29 +67,29 @@ export function queueingBucketOf(
   if (!hasScope && current === undefined) return current;
   if (hasScope && current !== undefined && awaitsMove(tables, row, undefined)) return undefined;
   if (tables.buckets.get(`${HANDLERS_BUCKET}/${target.service}`)?.sweep === undefined) return current;
-  return (
-    possibleBucketsOf(target).find((each) => each !== current && awaitsMove(tables, row, each)) ?? current
-  );
+  return possibleBuckets(target).find((each) => each !== current && awaitsMove(tables, row, each)) ?? current;
 }
 
 /** Returns true if the invocation's line under `handlerBucket` is not empty, and a sweep will move calls out of it. */
 function awaitsMove(tables: Tables, row: Readonly<Invocation>, handlerBucket: string | undefined): boolean {
-  const { bucket, line } = placeUnder(row, handlerBucket);
+  const { bucket, line } = selectQueue(row, handlerBucket);
   const known = tables.buckets.get(bucket);
-  const places = known && linesOf(known).find(([name]) => name === line)?.[1];
-  if (places === undefined) return false;
-  return pathTo(bucket).some((top) => {
+  const range = known && bucketQueues(known).find(([name]) => name === line)?.[1];
+  if (range === undefined) return false;
+  return bucketPath(bucket).some((top) => {
     const sweep = tables.buckets.get(top)?.sweep;
     if (sweep?.repeat?.moves === true) return true;
     if (sweep?.moves !== true) return false;
     // The sequence numbers of an emptied line can restart, so its tail may precede the sweep's position.
-    return sweep.bucket === bucket ? (sweep.next[line] ?? 0) <= places.tail : sweep.bucket < bucket;
+    return sweep.bucket === bucket ? (sweep.next[line] ?? 0) <= range.tail : sweep.bucket < bucket;
   });
 }
 
 /** Returns true if the current rules assign a queued invocation to a different queue. */
-export function isMisplaced(tables: Tables, { target, extras }: Readonly<Invocation>): boolean {
-  return tables.hasBehavior("slicedRuleChanges") && handlerBucketOf(tables, target) !== extras?.handlerBucket;
+export function isInWrongQueue(tables: Tables, { target, extras }: Readonly<Invocation>): boolean {
+  return (
+    tables.hasBehavior("slicedRuleChanges") && findHandlerBucket(tables, target) !== extras?.handlerBucket
+  );
 }
 
 /** Returns true if the invocation has a claim that was made under earlier rules. */

@@ -16,11 +16,11 @@ import type { Invocation, JournalEntry, ObjectRow } from "../rows.ts";
 import type { ListRow, Sequence } from "../sequence-rows.ts";
 import { listKey } from "../tables/sequence-tables.ts";
 import type { Tables } from "../tables/tables.ts";
-import { setExtras, type Fold } from "./fold.ts";
-import { continueLater, spend } from "./slices.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
+import { scheduleSlice, spendBudget } from "./slices.ts";
 
 /** Returns the lists of an object, by name. */
-export function listsOf(
+export function objectLists(
   { sequences }: Tables,
   object: Readonly<ObjectRow> | undefined,
 ): ReadonlyMap<string, Readonly<ListRow>> {
@@ -29,7 +29,7 @@ export function listsOf(
 }
 
 /** Keeps a list for as long as the invocation's journal exists. */
-export function holdList({ tables }: Fold, row: Invocation, id: number): void {
+export function retainList({ tables }: ApplyContext, row: Invocation, id: number): void {
   const held = row.extras?.lists ?? [];
   if (held.includes(id)) return;
   setExtras(row, { lists: [...held, id] });
@@ -42,47 +42,47 @@ export function replayBytes({ journalBytes, extras }: Readonly<Invocation>): num
 }
 
 /** Call before the journal of an invocation is removed. */
-export function releaseLists(fold: Fold, invocation: string): void {
-  const held = fold.tables.invocations.get(invocation)?.extras?.lists;
+export function releaseLists(context: ApplyContext, invocation: string): void {
+  const held = context.tables.invocations.get(invocation)?.extras?.lists;
   if (held === undefined) return;
-  setExtras(fold.tables.invocations.edit(invocation), { lists: undefined, listBytes: undefined });
-  for (const id of held) release(fold, id);
+  setExtras(context.tables.invocations.edit(invocation), { lists: undefined, listBytes: undefined });
+  for (const id of held) release(context, id);
 }
 
 /** Removes a list from an object that is being edited, or all lists if no name is given. Returns true if there was one. */
-export function clearLists(fold: Fold, object: ObjectRow, name?: string): boolean {
+export function clearLists(context: ApplyContext, object: ObjectRow, name?: string): boolean {
   const { lists } = object;
   if (lists === undefined) return false;
   const { size } = lists;
   for (const [each, id] of lists) {
     if (name !== undefined && each !== name) continue;
     lists.delete(each);
-    release(fold, id);
+    release(context, id);
   }
   if (lists.size === 0) delete object.lists;
   return lists.size < size;
 }
 
-function release(fold: Fold, id: number): void {
-  const list = fold.tables.sequences.lists.edit(listKey(id));
+function release(context: ApplyContext, id: number): void {
+  const list = context.tables.sequences.lists.edit(listKey(id));
   list.references -= 1;
-  if (list.references === 0) removeList(fold, listKey(id));
+  if (list.references === 0) removeList(context, listKey(id));
 }
 
 /** Removes the pages of a deleted stream in slices, as a list that has no references. The stream must drop the ID. */
-export function discardPages(fold: Fold, { id, next, bytes, pages }: Readonly<Sequence>): void {
+export function discardPages(context: ApplyContext, { id, next, bytes, pages }: Readonly<Sequence>): void {
   const list = { id, next, bytes, pages, hash: 0, references: 0 };
-  fold.tables.sequences.lists.insert(listKey(id), list, true);
-  removeList(fold, listKey(id));
+  context.tables.sequences.lists.insert(listKey(id), list, true);
+  removeList(context, listKey(id));
 }
 
 /** Runs one slice of the removal of a list that has no references. */
-export function removeList(fold: Fold, key: string): void {
-  const { sequences } = fold.tables;
+export function removeList(context: ApplyContext, key: string): void {
+  const { sequences } = context.tables;
   const list = sequences.lists.edit(key);
-  while (list.pages.length > 0 && spend(fold)) sequences.removeOldestPage(list);
+  while (list.pages.length > 0 && spendBudget(context)) sequences.removeOldestPage(list);
   if (list.pages.length === 0) sequences.lists.delete(key);
-  else continueLater(fold, "list", key);
+  else scheduleSlice(context, "list", key);
 }
 
 /** Returns the items of a list with from <= index < to, and the hash at the last of them. */

@@ -5,9 +5,9 @@
  */
 import { assert } from "../assert.ts";
 import type { Invocation, ObjectRow } from "../rows.ts";
-import { nextOccupied } from "../tables/inbox-gaps.ts";
-import { inboxKey, objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
-import { enterStatus, type Fold } from "./fold.ts";
+import { nextOccupiedSeq } from "../tables/inbox-gaps.ts";
+import { inboxKey, toObjectKey, type ObjectName, type Tables } from "../tables/tables.ts";
+import { enterStatus, type ApplyContext } from "./fold.ts";
 import { startAttempt } from "./next-attempt.ts";
 
 function newObjectRow(): ObjectRow {
@@ -26,50 +26,50 @@ function newObjectRow(): ObjectRow {
 
 /** Returns the row of an object or workflow for editing, and creates it if necessary. */
 export function editObject(tables: Tables, name: ObjectName): ObjectRow {
-  const rowKey = objectKeyOf(name);
+  const rowKey = toObjectKey(name);
   if (tables.objects.get(rowKey) === undefined) tables.objects.insert(rowKey, newObjectRow());
   return tables.objects.edit(rowKey);
 }
 
 /** Starts an invocation whose start is due, or queues it for the lock of its key. */
-export function startOrQueue(fold: Fold, row: Invocation): void {
+export function startOrQueue(context: ApplyContext, row: Invocation): void {
   if (row.target.kind !== "exclusive") {
-    startAttempt(fold, row);
+    startAttempt(context, row);
     return;
   }
-  const object = editObject(fold.tables, row.target);
+  const object = editObject(context.tables, row.target);
   if (object.holder === undefined) {
     assert(
       object.inboxLength === 0,
       `no invocation holds the lock that others wait for: ${row.target.service}/${row.target.key}`,
     );
     object.holder = row.id;
-    startAttempt(fold, row);
+    startAttempt(context, row);
     return;
   }
-  enterStatus(fold, row, "queued");
+  enterStatus(context, row, "queued");
   row.inboxSeq = object.inboxTail;
   object.inboxTail += 1;
   object.inboxLength += 1;
-  fold.tables.inbox.insert(inboxKey(objectKeyOf(row.target), row.inboxSeq), { id: row.id }, true);
+  context.tables.inbox.insert(inboxKey(toObjectKey(row.target), row.inboxSeq), { id: row.id }, true);
 }
 
 /** Removes a queued invocation that completed before it got the lock. Its sequence number remains as a gap. */
-export function leaveInbox(fold: Fold, row: Invocation): void {
-  const key = objectKeyOf(row.target);
-  fold.tables.objects.edit(key).inboxLength -= 1;
-  fold.tables.inbox.delete(inboxKey(key, row.inboxSeq));
+export function leaveInbox(context: ApplyContext, row: Invocation): void {
+  const key = toObjectKey(row.target);
+  context.tables.objects.edit(key).inboxLength -= 1;
+  context.tables.inbox.delete(inboxKey(key, row.inboxSeq));
   row.inboxSeq = 0;
 }
 
 /** Gives a queued invocation the lock or the inbox position of a completing invocation of the same object, if that has one. */
-export function takeOverPosition(fold: Fold, from: Invocation, to: Invocation): void {
-  const { objects, inbox } = fold.tables;
-  const key = objectKeyOf(to.target);
+export function takeOverPosition(context: ApplyContext, from: Invocation, to: Invocation): void {
+  const { objects, inbox } = context.tables;
+  const key = toObjectKey(to.target);
   if (objects.get(key)?.holder === from.id) {
-    leaveInbox(fold, to);
+    leaveInbox(context, to);
     objects.edit(key).holder = to.id;
-    startAttempt(fold, to);
+    startAttempt(context, to);
   } else if (inbox.get(inboxKey(key, from.inboxSeq))?.id === from.id) {
     [from.inboxSeq, to.inboxSeq] = [to.inboxSeq, from.inboxSeq];
     for (const { id, inboxSeq } of [from, to]) {
@@ -80,29 +80,29 @@ export function takeOverPosition(fold: Fold, from: Invocation, to: Invocation): 
 }
 
 /** Releases the lock if this invocation holds it, and starts the next one in the queue. */
-export function releaseLock(fold: Fold, row: Invocation): void {
+export function releaseLock(context: ApplyContext, row: Invocation): void {
   if (row.target.kind !== "exclusive") return;
-  const key = objectKeyOf(row.target);
-  const known = fold.tables.objects.get(key);
+  const key = toObjectKey(row.target);
+  const known = context.tables.objects.get(key);
   if (known === undefined || known.holder !== row.id) return;
-  const object = fold.tables.objects.edit(key);
+  const object = context.tables.objects.edit(key);
   object.holder = undefined;
   if (object.inboxLength > 0) {
-    const seq = nextOccupied(fold.tables, key, object.inboxHead, object.inboxTail);
+    const seq = nextOccupiedSeq(context.tables, key, object.inboxHead, object.inboxTail);
     const entryKey = inboxKey(key, seq);
     object.inboxHead = seq + 1;
-    const entry = fold.tables.inbox.get(entryKey);
+    const entry = context.tables.inbox.get(entryKey);
     assert(entry !== undefined, `the inbox of ${key} has fewer entries than its count`);
-    fold.tables.inbox.delete(entryKey);
+    context.tables.inbox.delete(entryKey);
     object.inboxLength -= 1;
-    const next = fold.tables.invocations.edit(entry.id);
+    const next = context.tables.invocations.edit(entry.id);
     assert(next.status === "queued", `${next.id} is in an inbox, but is ${next.status}`);
     next.inboxSeq = 0;
     object.holder = next.id;
-    startAttempt(fold, next);
+    startAttempt(context, next);
     return;
   }
-  dropEmptyObject(fold.tables, key, object);
+  dropEmptyObject(context.tables, key, object);
 }
 
 /** Deletes an object's row if it has no lock holder, queue, state or promises. */

@@ -4,7 +4,7 @@
  */
 import type { EventLogRow, LostSubscription, RetainedEventRow } from "../event-rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 
 /** The number of event names that are remembered although no event was missed. */
 const IDLE_NAMES_MAX = 1_000;
@@ -15,7 +15,7 @@ export function recipientName({ service, handler }: { service: string; handler: 
 }
 
 /** Call after the registered services have changed. */
-export function followSubscribers(tables: Tables, before: Tables["subscribers"]): void {
+export function syncLostSubscriptions(tables: Tables, before: Tables["subscribers"]): void {
   if (!tables.hasBehavior("missedEventTracking") || !tables.partitions.isCoordinator) return;
   const lost = [...before].filter(([name]) => !tables.subscribers.has(name));
   if (lost.length === 0 && tables.events.log.lostSubscriptions === undefined) return;
@@ -34,7 +34,7 @@ export function followSubscribers(tables: Tables, before: Tables["subscribers"])
 }
 
 /** Call for a new event without recipients. Returns true if it counts as missed. */
-export function countMissed({ tables, at }: Fold, name: string): boolean {
+export function countMissedEvent({ tables, at }: ApplyContext, name: string): boolean {
   const lost = find(tables.events.log, name)?.isCounting === true && find(tables.events.editLog(), name);
   if (!lost) return false;
   if (lost.missed === 0) lost.since = at;
@@ -46,7 +46,7 @@ export function countMissed({ tables, at }: Fold, name: string): boolean {
  * Call when an event has been redelivered to all subscribers, is deleted or expires. If a missed event expires, its name has had no
  * subscriber for a whole retention period, so later events are not counted.
  */
-export function uncountMissed(
+export function uncountMissedEvent(
   tables: Tables,
   name: string,
   event: RetainedEventRow,

@@ -2,25 +2,25 @@
 import { MessageType } from "@holdfast/protocol";
 
 import type {
-  Inheritance,
+  RestartInheritance,
   Invocation,
   InvocationExtras,
   InvocationSource,
   JournalEntry,
-  Target,
+  HandlerTarget,
 } from "../rows.ts";
-import { POSITIONS_PER_MS } from "../tables/event-tables.ts";
-import type { Fold } from "./fold.ts";
-import { seedIdOf } from "./identity.ts";
+import { EVENT_POSITIONS_PER_MS } from "../tables/event-tables.ts";
+import type { ApplyContext } from "./fold.ts";
+import { deriveSeedId } from "./identity.ts";
 import { appendEntry } from "./journal.ts";
 import { editObject } from "./locks.ts";
 import { newestSchemaStamp } from "./schema-stamp.ts";
 import { withEventsSeen } from "./shared-events.ts";
-import { pickTags } from "./tags.ts";
+import { extractTags } from "./tags.ts";
 
 export type Submission = {
   readonly id: string;
-  readonly target: Target;
+  readonly target: HandlerTarget;
   /** Encoded Input command. */
   readonly input: Uint8Array;
   readonly inputHash: number;
@@ -29,22 +29,22 @@ export type Submission = {
   readonly source: InvocationSource;
   /** For a send from a handler, identifies the command that made it. */
   readonly sentBy?: string | undefined;
-  readonly inherited?: Inheritance | undefined;
+  readonly inherited?: RestartInheritance | undefined;
   readonly extras?: InvocationExtras | undefined;
   /** True if the call was accepted earlier, and can therefore not be rejected for a full inbox. */
   readonly isAccepted?: boolean;
 };
 
 /** Stores a new invocation with its input. The caller starts it. */
-export function createInvocation(fold: Fold, submission: Submission): Invocation {
-  const { tables } = fold;
-  const row = newInvocation(fold, submission);
-  pickTags(tables, row, submission.input);
+export function createInvocation(context: ApplyContext, submission: Submission): Invocation {
+  const { tables } = context;
+  const row = newInvocation(context, submission);
+  extractTags(tables, row, submission.input);
   tables.tasks.withdrawAll(submission.id);
   tables.invocations.insert(submission.id, row, !hasDerivedId(submission));
-  fold.watcher?.created(row);
+  context.watcher?.created(row);
   if (row.target.kind === "run") editObject(tables, row.target).runId = row.id;
-  appendEntry(row, inputEntry(fold, submission));
+  appendEntry(row, inputEntry(context, submission));
   row.commandCount = 1;
   return row;
 }
@@ -58,9 +58,9 @@ export function hasDerivedId({ idempotencyKey, target, source, inputHash }: Subm
   return idempotencyKey !== undefined || target.kind === "run" || mayComeAgain;
 }
 
-function inputEntry(fold: Fold, { input, target }: Submission): JournalEntry {
-  const cause = newestSchemaStamp(fold.tables, target);
-  return { type: MessageType.Input, body: input, at: fold.at, attempt: 0, deployment: "", cause };
+function inputEntry(context: ApplyContext, { input, target }: Submission): JournalEntry {
+  const cause = newestSchemaStamp(context.tables, target);
+  return { type: MessageType.Input, body: input, at: context.at, attempt: 0, deployment: "", cause };
 }
 
 type Identity = Pick<
@@ -70,25 +70,27 @@ type Identity = Pick<
 
 /** An earlier event can have the same time as a new invocation. The invocation then stores the position of that event. */
 function withEventsAfter(
-  { tables, at }: Fold,
+  { tables, at }: ApplyContext,
   extras: InvocationExtras | undefined,
 ): InvocationExtras | undefined {
   const { position } = tables.events.log;
-  return position === 0 || position < at * POSITIONS_PER_MS ? extras : { eventsAfter: position, ...extras };
+  return position === 0 || position < at * EVENT_POSITIONS_PER_MS
+    ? extras
+    : { eventsAfter: position, ...extras };
 }
 
-export function newInvocation(fold: Fold, identity: Identity): Invocation {
+export function newInvocation(context: ApplyContext, identity: Identity): Invocation {
   return {
     id: identity.id,
     target: identity.target,
     source: identity.source,
     idempotencyKey: identity.idempotencyKey,
     inputHash: identity.inputHash,
-    seedId: identity.inherited?.seedId ?? seedIdOf(fold.tables, identity),
+    seedId: identity.inherited?.seedId ?? deriveSeedId(context.tables, identity),
     inherited: identity.inherited,
-    extras: withEventsAfter(fold, withEventsSeen(fold.tables, identity.extras)),
-    createdAt: fold.at,
-    modifiedAt: fold.at,
+    extras: withEventsAfter(context, withEventsSeen(context.tables, identity.extras)),
+    createdAt: context.at,
+    modifiedAt: context.at,
     status: "queued",
     scheduledAt: 0,
     startedAt: 0,
@@ -120,7 +122,7 @@ export function newInvocation(fold: Fold, identity: Identity): Invocation {
     journalLength: 0,
     commandCount: 0,
     journalBytes: 0,
-    lastEntryAt: fold.at,
+    lastEntryAt: context.at,
     tail: [],
     storing: 0,
     chunks: [],

@@ -4,7 +4,7 @@
  * wins. The reservation is removed with its run, or expires if no run starts.
  */
 import { hashBytes } from "../hash.ts";
-import { objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
+import { toObjectKey, type ObjectName, type Tables } from "../tables/tables.ts";
 
 export const NEXT_RUN_PROMISE = "holdfast.next-run";
 
@@ -12,8 +12,8 @@ export const NEXT_RUN_PROMISE = "holdfast.next-run";
  * Returns a string that identifies the reservation and is unique among the runs of this key. Returns undefined if there is
  * no reservation, or if a run has already used it.
  */
-export function reservationOf(tables: Tables, workflow: ObjectName): string | undefined {
-  const object = tables.objects.get(objectKeyOf(workflow));
+export function nextRunReservation(tables: Tables, workflow: ObjectName): string | undefined {
+  const object = tables.objects.get(toObjectKey(workflow));
   const promise = object?.runId === undefined ? object?.promises.get(NEXT_RUN_PROMISE) : undefined;
   if (promise?.result?.kind !== "value") return undefined;
   return `${promise.settledAt}.${hashBytes(promise.result.value)}`;

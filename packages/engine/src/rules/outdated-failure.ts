@@ -3,15 +3,15 @@ import type { Failure } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
 import { completeInvocation } from "./completion.ts";
-import { setExtras, type Fold } from "./fold.ts";
-import { changedReads } from "./state-validation.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
+import { changedStateReads } from "./state-validation.ts";
 
 const NAMES_MAX = 10;
 const NAME_LENGTH_MAX = 100;
 
 /** The callees of kept calls are not cancelled, because the next restart waits for them again. */
-export function failOutdated(fold: Fold, row: Invocation): void {
-  const { invocations } = fold.tables;
+export function failOutdatedRestart(context: ApplyContext, row: Invocation): void {
+  const { invocations } = context.tables;
   const { id, source } = row;
   const isEdited = row.extras?.isEdited === true;
   setExtras(row, { isOutdated: true });
@@ -23,12 +23,12 @@ export function failOutdated(fold: Fold, row: Invocation): void {
     )
       setExtras(invocations.edit(source.id), { outdatedRestart: { id, isEdited } });
   }
-  completeInvocation(fold, row, { kind: "failure", failure: failureOf(row, isEdited) });
+  completeInvocation(context, row, { kind: "failure", failure: outdatedFailure(row, isEdited) });
 }
 
-function failureOf(row: Readonly<Invocation>, isEdited: boolean): Failure {
+function outdatedFailure(row: Readonly<Invocation>, isEdited: boolean): Failure {
   const { source } = row;
-  const changed = changedReads(row);
+  const changed = changedStateReads(row);
   const names = changed
     .slice(0, NAMES_MAX)
     .map((name) => (name === "" ? "the set of keys" : JSON.stringify(name.slice(0, NAME_LENGTH_MAX))));

@@ -14,7 +14,7 @@ const FROM_OUTSIDE: ReadonlySet<number> = new Set([
 ]);
 
 /** Sets `passedEntries` and `givenEntries`. `journal` holds the entries that the attempt starts with. */
-export function tellOfPassed(
+export function addAttemptProgress(
   start: Pick<StartMessage, "passedEntries" | "givenEntries">,
   { breaks }: Pick<Invocation, "breaks">,
   journal: readonly JournalEntry[],

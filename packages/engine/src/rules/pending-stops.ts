@@ -6,11 +6,11 @@
 import type { Invocation, Waiter } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
-import { isSpared, propagateCancel } from "./call-ownership.ts";
-import { calleesOf, stopTasks } from "./call-tree.ts";
-import { awaitsSweep } from "./cancel-keys.ts";
-import { enterStatus, type Fold } from "./fold.ts";
-import { createdTasks, isCreatedBy, journalSubject } from "./restate-kill.ts";
+import { survivesCancel, propagateCancel } from "./call-ownership.ts";
+import { listCallees, toKillTasks } from "./call-tree.ts";
+import { awaitsCancelSweep } from "./cancel-keys.ts";
+import { enterStatus, type ApplyContext } from "./fold.ts";
+import { killCreatedTasks, isCreatedBy, journalTaskSubject } from "./restate-kill.ts";
 import { usesRestateSdk } from "./restate.ts";
 import { deferTasks } from "./tasks.ts";
 import { setTimer, timeAfter } from "./timers.ts";
@@ -26,11 +26,11 @@ type Stop = "cancel" | "kill";
 type Ancestor = { readonly row: Readonly<Invocation>; readonly passesCancel: boolean };
 
 /** Returns the task that will stop the invocation itself. A kill takes precedence. */
-export function directStop(tables: Tables, row: Readonly<Invocation>): Task | undefined {
+export function directStopTask(tables: Tables, row: Readonly<Invocation>): Task | undefined {
   let stop: Task | undefined;
   for (const { task } of tables.tasks.of(row.id)) {
     if (task.kind === "kill" || (task.kind === "kill-created" && isCreatedBy(row, task.source))) return task;
-    if (task.kind === "cancel" && (task.number === 0 || !isSpared(tables, row, task))) stop = task;
+    if (task.kind === "cancel" && (task.number === 0 || !survivesCancel(tables, row, task))) stop = task;
   }
   return stop;
 }
@@ -42,7 +42,7 @@ export function directStop(tables: Tables, row: Readonly<Invocation>): Task | un
 export function pendingStop(
   tables: Tables,
   start: Readonly<Invocation>,
-  newCall?: Fold["newCall"],
+  newCall?: ApplyContext["newCall"],
 ): Stop | "unknown" | undefined {
   if (!tables.tasks.hasStops && !tables.events.isSweeping) return undefined;
   let stop: "cancel" | "unknown" | undefined;
@@ -60,17 +60,17 @@ export function pendingStop(
   };
   if (newCall !== undefined) add(newCall.caller, !newCall.isCleanup);
   for (const { row, passesCancel } of ancestors) {
-    const direct = directStop(tables, row)?.kind;
+    const direct = directStopTask(tables, row)?.kind;
     if (direct === "kill" || direct === "kill-created") return "kill";
     if (direct === "cancel" && passesCancel) stop = direct;
-    if (passesCancel && awaitsSweep(tables, row)) stop = "cancel";
+    if (passesCancel && awaitsCancelSweep(tables, row)) stop = "cancel";
     // Only the oldest waiters are considered. The caller that created an invocation is the first.
     for (const waiter of currentWaiters(tables, row).slice(0, ANCESTORS_MAX))
       if (waiter.kind === "call") add(waiter.id, passesCancel && carriesCancel(tables, row, waiter));
     const creator = seen.has(row.source.id) ? undefined : restateCreator(tables, row);
     if (creator === undefined) continue;
     if (creator.status !== "completed") add(creator.id, false);
-    else if (tables.tasks.of(journalSubject(creator.id)).length > 0) return "kill";
+    else if (tables.tasks.of(journalTaskSubject(creator.id)).length > 0) return "kill";
   }
   return stop;
 }
@@ -80,7 +80,7 @@ function carriesCancel(tables: Tables, callee: Readonly<Invocation>, { id, compl
   const mode = tables.invocations.get(id)?.open.get(completionId)?.mode;
   return (
     mode === undefined ||
-    (mode !== "cleanup" && !isSpared(tables, callee, { source: id, number: completionId }))
+    (mode !== "cleanup" && !survivesCancel(tables, callee, { source: id, number: completionId }))
   );
 }
 
@@ -103,28 +103,32 @@ function restateCreator(
  * Postpones the attempt of an invocation that is about to be stopped, and returns true if it did. The invocation keeps its
  * lock and its slots, because releasing them would pass them along the whole queue in one record.
  */
-export function postponeForStop(fold: Fold, row: Invocation): boolean {
-  const stop = pendingStop(fold.tables, row, fold.newCall?.callee === row.id ? fold.newCall : undefined);
+export function postponeForStop(context: ApplyContext, row: Invocation): boolean {
+  const stop = pendingStop(
+    context.tables,
+    row,
+    context.newCall?.callee === row.id ? context.newCall : undefined,
+  );
   // If the answer is unknown, postpone only a call that was queued or delayed, so that unrelated deep recursion continues.
-  if (stop === undefined || (stop === "unknown" && (row.attempt > 0 || row.createdAt === fold.at)))
+  if (stop === undefined || (stop === "unknown" && (row.attempt > 0 || row.createdAt === context.at)))
     return false;
-  enterStatus(fold, row, "backing-off");
-  row.nextRetryAt = timeAfter(fold, POSTPONED_MS);
-  row.timer = setTimer(fold, row.nextRetryAt, { kind: "retry", id: row.id, completionId: 0 });
+  enterStatus(context, row, "backing-off");
+  row.nextRetryAt = timeAfter(context, POSTPONED_MS);
+  row.timer = setTimer(context, row.nextRetryAt, { kind: "retry", id: row.id, completionId: 0 });
   return true;
 }
 
 /** Passes a pending stop to the callees of an invocation that is completing before the stop has reached it. */
-export function forwardPendingStop(fold: Fold, row: Invocation): void {
-  const { tables } = fold;
+export function forwardPendingStop(context: ApplyContext, row: Invocation): void {
+  const { tables } = context;
   if (row.open.size === 0 && !usesRestateSdk(row)) return;
   const stop = pendingStop(tables, row);
-  if (stop === "kill") deferTasks(fold, killTasks(tables, row), { stopped: row.id });
+  if (stop === "kill") deferTasks(context, killTasks(tables, row), { stopped: row.id });
   else if (stop === "cancel" && forwardsCancel(row))
-    deferTasks(fold, propagateCancel(tables, row), { stopped: row.id });
+    deferTasks(context, propagateCancel(tables, row), { stopped: row.id });
 }
 
 /** Returns the tasks that propagate the kill of an invocation. */
 export function killTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
-  return stopTasks("kill", row.id, calleesOf(tables, row)).concat(createdTasks(tables, row));
+  return toKillTasks("kill", row.id, listCallees(tables, row)).concat(killCreatedTasks(tables, row));
 }

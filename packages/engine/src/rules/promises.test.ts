@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import { describeOutcome } from "../testing/describe.ts";
 import { bytesOf, object, workflow, RESTATE } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
@@ -10,7 +10,7 @@ function world(): World {
   return new World({ services: [workflow("deploy", ["approve"]), object("cart", ["add"])] });
 }
 
-function settle(w: World, name: string, value: string, key = "app"): Outcome {
+function settle(w: World, name: string, value: string, key = "app"): ApplyOutcome {
   const result = { kind: "value", value: bytesOf(value) } as const;
   return w.apply({ kind: "complete-promise", service: "deploy", key, name, result }).outcome;
 }

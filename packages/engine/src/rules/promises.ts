@@ -1,16 +1,16 @@
 /** Implements durable promises. Each workflow has its own set of named promises, and each promise can be settled only once. */
 import type { Failure, Result } from "@holdfast/protocol";
 
-import type { Invocation, PromiseRow, Target } from "../rows.ts";
-import { objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
+import type { Invocation, PromiseRow, HandlerTarget } from "../rows.ts";
+import { toObjectKey, type ObjectName, type Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
-import { deliverToAll } from "./deliveries.ts";
-import type { Fold } from "./fold.ts";
+import { deliverToWaiters } from "./deliveries.ts";
+import type { ApplyContext } from "./fold.ts";
 import { editObject } from "./locks.ts";
-import { hasBegun, limitUnclaimed } from "./unclaimed-promises.ts";
+import { hasRunStarted, setUnclaimedExpiry } from "./unclaimed-promises.ts";
 import { takeWaiters } from "./waiters.ts";
 
-export type Settled =
+export type SettleResult =
   | { readonly kind: "settled" }
   | { readonly kind: "already"; readonly result: Result }
   | { readonly kind: "closed" };
@@ -26,15 +26,15 @@ function closedFailure(target: ObjectName): Failure {
 }
 
 /** Returns the workflow's latest `run` invocation, or `undefined` if it has not been called. */
-export function runOf(tables: Tables, workflow: ObjectName): Readonly<Invocation> | undefined {
-  const runId = tables.objects.get(objectKeyOf(workflow))?.runId;
+export function latestWorkflowRun(tables: Tables, workflow: ObjectName): Readonly<Invocation> | undefined {
+  const runId = tables.objects.get(toObjectKey(workflow))?.runId;
   return runId === undefined ? undefined : tables.invocations.get(runId);
 }
 
 /** True if open promises can no longer be settled, because the workflow has completed. */
-function isClosed({ tables }: Fold, workflow: ObjectName): boolean {
-  const run = runOf(tables, workflow);
-  return run?.status === "completed" && (hasBegun(tables, run) || !tables.hasBehavior("earlyPromises"));
+function isClosed({ tables }: ApplyContext, workflow: ObjectName): boolean {
+  const run = latestWorkflowRun(tables, workflow);
+  return run?.status === "completed" && (hasRunStarted(tables, run) || !tables.hasBehavior("earlyPromises"));
 }
 
 function editPromise(tables: Tables, promise: PromiseName): PromiseRow {
@@ -52,54 +52,58 @@ function editPromise(tables: Tables, promise: PromiseName): PromiseRow {
  * settled even if the workflow has completed. In that case, only later readers see the result.
  */
 export function settlePromise(
-  fold: Fold,
+  context: ApplyContext,
   promise: PromiseName,
   result: Result,
   isLateAllowed = false,
-): Settled {
-  const present = peekPromise(fold.tables, promise);
+): SettleResult {
+  const present = peekPromise(context.tables, promise);
   if (present !== undefined) return { kind: "already", result: present };
-  if (!isLateAllowed && isClosed(fold, promise)) return { kind: "closed" };
-  const row = editPromise(fold.tables, promise);
+  if (!isLateAllowed && isClosed(context, promise)) return { kind: "closed" };
+  const row = editPromise(context.tables, promise);
   row.result = result;
-  row.settledAt = fold.at;
-  notifyWaiters(fold, [[promise.name, row]], result);
-  if (fold.tables.hasBehavior("earlyPromises")) limitUnclaimed(fold, promise);
+  row.settledAt = context.at;
+  notifyWaiters(context, [[promise.name, row]], result);
+  if (context.tables.hasBehavior("earlyPromises")) setUnclaimedExpiry(context, promise);
   return { kind: "settled" };
 }
 
-function notifyWaiters(fold: Fold, promises: Iterable<readonly [string, PromiseRow]>, result: Result): void {
+function notifyWaiters(
+  context: ApplyContext,
+  promises: Iterable<readonly [string, PromiseRow]>,
+  result: Result,
+): void {
   const deliveries: Task[] = [];
   for (const [source, { waiters }] of promises) {
     for (const { id, completionId } of takeWaiters(waiters))
       deliveries.push({ kind: "promise", subject: id, source, number: completionId });
   }
-  deliverToAll(fold, deliveries, result);
+  deliverToWaiters(context, deliveries, result);
 }
 
 /** Returns the promise's result, if it has one. Otherwise registers the waiter and returns `undefined`. */
 export function awaitPromise(
-  fold: Fold,
+  context: ApplyContext,
   promise: PromiseName,
   waiter: { readonly id: string; readonly completionId: number },
 ): Result | undefined {
-  const present = peekPromise(fold.tables, promise);
+  const present = peekPromise(context.tables, promise);
   if (present !== undefined) return present;
-  if (runOf(fold.tables, promise)?.status === "completed")
+  if (latestWorkflowRun(context.tables, promise)?.status === "completed")
     return { kind: "failure", failure: closedFailure(promise) };
-  editPromise(fold.tables, promise).waiters.push(waiter);
+  editPromise(context.tables, promise).waiters.push(waiter);
   return undefined;
 }
 
 export function peekPromise(tables: Tables, promise: PromiseName): Result | undefined {
-  return tables.objects.get(objectKeyOf(promise))?.promises.get(promise.name)?.result;
+  return tables.objects.get(toObjectKey(promise))?.promises.get(promise.name)?.result;
 }
 
 /** Fails the waiters of all open promises, which can no longer be settled. Call this when the workflow has completed. */
-export function closePromises(fold: Fold, target: Target): void {
-  const known = fold.tables.objects.get(objectKeyOf(target));
+export function closePromises(context: ApplyContext, target: HandlerTarget): void {
+  const known = context.tables.objects.get(toObjectKey(target));
   if (known === undefined || known.promises.size === 0) return;
-  const object = editObject(fold.tables, target);
+  const object = editObject(context.tables, target);
   const result: Result = { kind: "failure", failure: closedFailure(target) };
-  notifyWaiters(fold, object.promises, result);
+  notifyWaiters(context, object.promises, result);
 }

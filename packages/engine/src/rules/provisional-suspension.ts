@@ -1,7 +1,7 @@
 /** Resumes an invocation whose handler was suspended early and may not need any of the notifications that it listed. */
 import { hashText } from "../hash.ts";
 import type { Invocation } from "../rows.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { setTimer, timeAfter } from "./timers.ts";
 
 const DELAY_MS_MIN = 1_000;
@@ -12,13 +12,13 @@ const DELAY_MS_MAX = 3_600_000;
  * jitter, so it at least doubles with each attempt that makes no progress. A blocked handler rarely needs the timer, so it
  * gets the maximum delay.
  */
-export function resumeLater(fold: Fold, row: Invocation, isBlocked: boolean): void {
-  const [last] = fold.tables.journalFromEnd(row);
+export function resumeLater(context: ApplyContext, row: Invocation, isBlocked: boolean): void {
+  const [last] = context.tables.journalFromEnd(row);
   // Entries that a restart has copied are older than the invocation.
-  const ageMs = fold.at - Math.max(last?.at ?? 0, row.createdAt);
+  const ageMs = context.at - Math.max(last?.at ?? 0, row.createdAt);
   const delayMs = isBlocked ? DELAY_MS_MAX : Math.min(Math.max(ageMs, DELAY_MS_MIN), DELAY_MS_MAX);
   const jitterMs = hashText(`${row.id}/${row.attempt}`) % delayMs;
-  row.timer = setTimer(fold, timeAfter(fold, delayMs + jitterMs), {
+  row.timer = setTimer(context, timeAfter(context, delayMs + jitterMs), {
     kind: "retry",
     id: row.id,
     completionId: 0,

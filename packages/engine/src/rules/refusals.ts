@@ -1,19 +1,19 @@
 /** Rejections of actions on invocations, shared by several records. */
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { Invocation } from "../rows.ts";
 
-export function notFound(id: string): Outcome {
+export function rejectNotFound(id: string): ApplyOutcome {
   return { ok: false, code: "invocation-not-found", message: `There is no invocation ${id}` };
 }
 
-export function hasCompleted(id: string): Outcome {
+export function rejectCompleted(id: string): ApplyOutcome {
   return { ok: false, code: "invocation-completed", message: `The invocation ${id} has completed` };
 }
 
-export function notStarted({ id, status }: Readonly<Invocation>, why: string): Outcome {
+export function rejectNotStarted({ id, status }: Readonly<Invocation>, why: string): ApplyOutcome {
   return { ok: false, code: "invocation-not-started", message: `The invocation ${id} is ${status}: ${why}` };
 }
 
-export function attemptIsOver(id: string, attempt: number): Outcome {
+export function rejectStaleAttempt(id: string, attempt: number): ApplyOutcome {
   return { ok: false, code: "stale-attempt", message: `Attempt ${attempt} of ${id} is no longer running` };
 }

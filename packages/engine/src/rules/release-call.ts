@@ -2,11 +2,11 @@
 import { CANCEL_REASON_KEY, type CancelReason, type Result } from "@holdfast/protocol";
 
 import type { Task } from "../task-rows.ts";
-import { waitsThrough } from "./call-ownership.ts";
+import { isOpenWaiter } from "./call-ownership.ts";
 import { deliverResult } from "./deliveries.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { forwardTask } from "./remote-tasks.ts";
-import { leaveWaiters } from "./waiters.ts";
+import { runLeaveTask } from "./waiters.ts";
 
 export function cancelledResult(reason: CancelReason): Result {
   const metadata = reason === "request" ? {} : { metadata: [[CANCEL_REASON_KEY, reason] as const] };
@@ -14,30 +14,31 @@ export function cancelledResult(reason: CancelReason): Result {
 }
 
 /** Releases the call `number` of `source` to `subject`. One of the two invocations can be in another partition. */
-export function releaseCall(
-  fold: Fold,
+export function releaseCancelledCall(
+  context: ApplyContext,
   { subject, source, number }: Omit<Task, "kind">,
   reason: CancelReason = "caller",
 ): void {
-  deliverResult(fold, { kind: "call", subject: source, source: subject, number }, cancelledResult(reason));
+  deliverResult(context, { kind: "call", subject: source, source: subject, number }, cancelledResult(reason));
   const leave: Task = { kind: "leave", subject, source, number };
-  if (!forwardTask(fold, leave, {})) leaveWaiters(fold.tables, leave);
+  if (!forwardTask(context, leave, {})) runLeaveTask(context.tables, leave);
 }
 
 /**
  * Breaks a chain of waits at its first cancelled call, and returns false if it has none. The callers further down the chain
  * keep waiting for their callees.
  */
-export function releaseFirstCancelled(fold: Fold, chain: readonly string[]): boolean {
-  const { invocations } = fold.tables;
+export function releaseFirstCancelled(context: ApplyContext, chain: readonly string[]): boolean {
+  const { invocations } = context.tables;
   for (const [at, subject] of chain.slice(1).entries()) {
     const caller = invocations.get(chain[at] ?? "");
     if (caller === undefined) continue;
     const waits =
-      invocations.get(subject)?.waiters.filter((each) => waitsThrough(caller, each, subject)) ?? [];
+      invocations.get(subject)?.waiters.filter((each) => isOpenWaiter(caller, each, subject)) ?? [];
     if (waits.length === 0 || waits.some((each) => caller.open.get(each.completionId)?.mode !== "cancelled"))
       continue;
-    for (const { completionId: number } of waits) releaseCall(fold, { subject, source: caller.id, number });
+    for (const { completionId: number } of waits)
+      releaseCancelledCall(context, { subject, source: caller.id, number });
     return true;
   }
   return false;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import type { ServiceManifest } from "@holdfast/protocol";
 
-import { defaultFoldSettings, RELEASE_CHANGES_MAX, RELEASES_MAX } from "../limits.ts";
+import { defaultApplySettings, RELEASE_CHANGES_MAX, RELEASES_MAX } from "../limits.ts";
 import type { RecordBody } from "../record.ts";
 import { releaseRows } from "../testing/dump.ts";
 import { endpoint, service } from "../testing/handlers.ts";
@@ -130,7 +130,7 @@ test("earlier editions keep no history, and an upgrade reconstructs one in revis
   register(w, "b");
   register(w, "a", { force: true });
   assert.deepEqual(releaseRows(w.tables), []);
-  for (const epoch of [2, 3]) w.must({ kind: "engine-started", epoch, settings: defaultFoldSettings });
+  for (const epoch of [2, 3]) w.must({ kind: "engine-started", epoch, settings: defaultApplySettings });
   assert.deepEqual(
     history(w).releases.map(({ deployment, reconstructed }) => [deployment, reconstructed]),
     [

@@ -8,7 +8,7 @@ import { RELEASE_CHANGES_MAX, RELEASES_MAX } from "../limits.ts";
 import type { ReleaseHistoryRow, StoredRelease } from "../release-rows.ts";
 import type { DeploymentRow } from "../rows.ts";
 import { releaseHistoryKey, type Tables } from "../tables/tables.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 
 type Deployment = Readonly<DeploymentRow>;
 
@@ -27,7 +27,7 @@ export function releaseHistory(tables: Tables, service: string): Readonly<Releas
 }
 
 /** The release that the deployment serves now, or served when it was removed. */
-export function releaseOn(
+export function deployedRelease(
   history: Readonly<ReleaseHistoryRow> | undefined,
   deployment: string | undefined,
 ): StoredRelease | undefined {
@@ -79,8 +79,8 @@ export function reportsOtherRelease(
 }
 
 /** Updates the release histories after a deployment change. Call this after `tables.refreshServices()`. */
-export function recordReleases(fold: Fold, change: DeploymentChange): void {
-  const { tables } = fold;
+export function recordReleases(context: ApplyContext, change: DeploymentChange): void {
+  const { tables } = context;
   if (!tables.hasBehavior("releaseHistory")) return;
   const { before, after, label, checksCalls, isReplaced = false } = change;
   const comparesSinceNames = !tables.hasBehavior("registrationIgnoresSinceNames");
@@ -98,7 +98,7 @@ export function recordReleases(fold: Fold, change: DeploymentChange): void {
     const history = editHistory(tables, service);
     let cause = served.has(service) ? change.cause : "removal";
     if (after !== undefined && served.has(service)) {
-      const known = releaseOn(history, after.id);
+      const known = deployedRelease(history, after.id);
       const reported = after.manifest.release;
       const isRenamed =
         known !== undefined &&
@@ -108,7 +108,7 @@ export function recordReleases(fold: Fold, change: DeploymentChange): void {
         const names = { ...(label !== undefined && { label }), ...(reported !== undefined && { reported }) };
         addRelease(history, {
           deployment: after.id,
-          registeredAt: fold.at,
+          registeredAt: context.at,
           ...names,
           ...(checksCalls && { checksCalls }),
         });
@@ -117,10 +117,10 @@ export function recordReleases(fold: Fold, change: DeploymentChange): void {
     }
     // The history is bounded, so the current deployment's release may have been dropped from it. If so, add it again.
     const { number } =
-      releaseOn(history, current) ??
-      addRelease(history, { deployment: current, registeredAt: fold.at, reconstructed: true });
+      deployedRelease(history, current) ??
+      addRelease(history, { deployment: current, registeredAt: context.at, reconstructed: true });
     if (history.changes.at(-1)?.release !== number)
-      history.changes.push({ at: fold.at, release: number, cause });
+      history.changes.push({ at: context.at, release: number, cause });
     trim(history);
   }
 }
@@ -129,7 +129,7 @@ export function recordReleases(fold: Fold, change: DeploymentChange): void {
  * Builds a history for each service that has none, with one release for each deployment that serves it. Revisions give the
  * order in which the deployments last became current. The only known time is each deployment's first registration.
  */
-export function reconstructReleases({ tables }: Fold): void {
+export function reconstructReleases({ tables }: ApplyContext): void {
   if (!tables.hasBehavior("releaseHistory")) return;
   const deployments = [...tables.deployments.loaded()].flatMap(([, row]) => row ?? []);
   for (const service of tables.services.keys()) {

@@ -1,20 +1,20 @@
 /** Starts invocations in other partitions for senders that are not handlers. */
 import type { InvokeMessage } from "../partition-rows.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import type { Submission } from "./new-invocation.ts";
-import { sendMessage } from "./partition-outbox.ts";
+import { sendToPartition } from "./partition-outbox.ts";
 
 /**
  * Sends a submission to the partition that owns its ID, which submits it exactly once and does not reply. Returns false if
- * the ID is local, in which case the caller must submit it. The caller checks `refuseFullOutbox` when it accepts the work.
+ * the ID is local, in which case the caller must submit it. The caller checks `rejectFullOutbox` when it accepts the work.
  */
 export function forwardSubmission(
-  fold: Fold,
+  context: ApplyContext,
   submission: Submission & Pick<InvokeMessage, "replyTo" | "replyIf">,
 ): boolean {
-  const to = fold.tables.partitions.remoteOwnerOf(submission.id);
+  const to = context.tables.partitions.remoteOwnerOf(submission.id);
   if (to === undefined) return false;
   const { input: bytes, ...fields } = submission;
-  sendMessage(fold, to, { kind: "invoke", ...fields, bytes });
+  sendToPartition(context, to, { kind: "invoke", ...fields, bytes });
   return true;
 }

@@ -8,18 +8,18 @@ import type { Invocation } from "../rows.ts";
 import type { ExecutionEnd, StreamJoinedMessage, WrittenStream } from "../sequence-rows.ts";
 import { splitStreamKey } from "../tables/sequence-tables.ts";
 import type { Tables } from "../tables/tables.ts";
-import { setExtras, type Fold } from "./fold.ts";
-import { sendMessage } from "./partition-outbox.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
+import { sendToPartition } from "./partition-outbox.ts";
 
 /** Returns the text whose hash selects the partition of a stream. A scoped stream is next to the invocations of its scope. */
-export function placeOfStream(key: string): string {
+export function streamRoutingKey(key: string): string {
   const { name, scope } = splitStreamKey(key);
   return scope ?? name;
 }
 
 /** Returns undefined if the stream belongs to this partition. */
 export function remoteOwnerOfStream({ partitions }: Tables, key: string): number | undefined {
-  return partitions.placement === undefined ? undefined : partitions.remoteOwnerAt(placeOfStream(key));
+  return partitions.placement === undefined ? undefined : partitions.remoteOwnerAt(streamRoutingKey(key));
 }
 
 export function writtenStream(row: Readonly<Invocation> | undefined, key: string): WrittenStream | undefined {
@@ -27,17 +27,17 @@ export function writtenStream(row: Readonly<Invocation> | undefined, key: string
 }
 
 /** Returns false if the stream belongs to this partition. */
-export function forwardWrite(
-  fold: Fold,
+export function forwardStreamWrite(
+  context: ApplyContext,
   row: Invocation,
   key: string,
   { items, retentionMs, bytesMax, keepFailed }: StreamWrite,
   step: number,
 ): boolean {
-  const to = remoteOwnerOfStream(fold.tables, key);
+  const to = remoteOwnerOfStream(context.tables, key);
   if (to === undefined) return false;
   const known = writtenStream(row, key);
-  const written = known ?? { key, createdAt: 0, offset: 0, request: fold.tables.takeNumber() };
+  const written = known ?? { key, createdAt: 0, offset: 0, request: context.tables.takeNumber() };
   const { steps = [], request } = written;
   if (step !== 0 && !steps.includes(step)) putWritten(row, { ...written, steps: [...steps, step] });
   else if (known === undefined) putWritten(row, written);
@@ -49,7 +49,7 @@ export function forwardWrite(
     at += item.length;
   }
   const write = { key, writer: row.id, step, request, retentionMs, bytesMax, lengths, bytes };
-  sendMessage(fold, to, {
+  sendToPartition(context, to, {
     kind: "stream-write",
     ...write,
     ...(keepFailed === undefined ? {} : { keepFailed }),
@@ -58,25 +58,28 @@ export function forwardWrite(
 }
 
 /** Returns false if the stream belongs to this partition. */
-export function forwardClose(
-  fold: Fold,
+export function forwardStreamClose(
+  context: ApplyContext,
   writer: string,
   written: WrittenStream,
   outcome: ExecutionEnd,
   step: number | undefined,
 ): boolean {
   const { key, steps = [] } = written;
-  const to = remoteOwnerOfStream(fold.tables, key);
+  const to = remoteOwnerOfStream(context.tables, key);
   if (to === undefined) return false;
   const open = step === undefined ? [] : steps.filter((each) => each !== step);
   if (open.length === steps.length) return true;
-  putWritten(fold.tables.invocations.edit(writer), { ...written, steps: open });
-  sendMessage(fold, to, { kind: "stream-close", key, writer, outcome, step });
+  putWritten(context.tables.invocations.edit(writer), { ...written, steps: open });
+  sendToPartition(context, to, { kind: "stream-close", key, writer, outcome, step });
   return true;
 }
 
 /** Stores the position of a writer's first entry. The writer may have completed, or its ID may have been reused. */
-export function confirmWriter({ tables }: Fold, { writer, request, written }: StreamJoinedMessage): void {
+export function confirmStreamWriter(
+  { tables }: ApplyContext,
+  { writer, request, written }: StreamJoinedMessage,
+): void {
   const known = writtenStream(tables.invocations.get(writer), written.key);
   if (known?.request === request)
     putWritten(tables.invocations.edit(writer), { ...written, steps: known.steps ?? [] });

@@ -7,47 +7,51 @@
 import type { Invocation, OpenOperation } from "../rows.ts";
 import { aliasKey } from "../tables/partition-tables.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { DirectContext, Task } from "../task-rows.ts";
-import { setExtras, type Fold } from "./fold.ts";
-import { sendMessage } from "./partition-outbox.ts";
-import { isDelivery, isStop } from "./tasks.ts";
+import type { DirectTaskContext, Task } from "../task-rows.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
+import { sendToPartition } from "./partition-outbox.ts";
+import { isDeliveryTask, isStopTask } from "./tasks.ts";
 
 /** Returns false if the subject belongs to this partition, in which case the caller must run the task. */
-export function forwardTask(fold: Fold, task: Task, { by, reason, result }: DirectContext): boolean {
-  const owner = fold.tables.partitions.remoteOwnerOf(task.subject);
+export function forwardTask(
+  context: ApplyContext,
+  task: Task,
+  { by, reason, result }: DirectTaskContext,
+): boolean {
+  const owner = context.tables.partitions.remoteOwnerOf(task.subject);
   if (owner === undefined) return false;
-  if (task.kind !== "leave" || mayLeave(fold.tables, task))
-    sendMessage(fold, owner, { kind: "task", task, by, reason, result });
+  if (task.kind !== "leave" || mayLeave(context.tables, task))
+    sendToPartition(context, owner, { kind: "task", task, by, reason, result });
   return true;
 }
 
 /** A waiter that is not removed is harmless, because its result is ignored. */
 function mayLeave({ tasks, invocations }: Tables, { subject, source, number }: Task): boolean {
-  if (tasks.of(subject).some(({ task }) => isStop(task) && task.source === source)) return false;
+  if (tasks.of(subject).some(({ task }) => isStopTask(task) && task.source === source)) return false;
   // An invocation with a reused ID has made the same call, and the receiver cannot tell the two waiters apart.
   return invocations.get(source)?.open.get(number)?.detail !== subject;
 }
 
 /** Sends the pending stops of a remote invocation now. Otherwise they would also reach a new call with the same ID. */
-export function forwardStopsOf(fold: Fold, id: string): void {
-  const { tasks } = fold.tables;
-  for (const pending of tasks.of(id).filter(({ task }) => isStop(task))) {
+export function forwardRemoteStops(context: ApplyContext, id: string): void {
+  const { tasks } = context.tables;
+  for (const pending of tasks.of(id).filter(({ task }) => isStopTask(task))) {
     tasks.withdraw(pending);
-    forwardTask(fold, pending.task, pending.page);
+    forwardTask(context, pending.task, pending.page);
   }
 }
 
 /** Returns true for a call whose callee's partition has not replied yet. */
-export function isUnconfirmed({ kind, timer }: OpenOperation): boolean {
+export function isUnconfirmedCall({ kind, timer }: OpenOperation): boolean {
   return kind === "call" && timer !== "";
 }
 
 /** Returns the task to run for one that another partition has sent, or undefined if it no longer applies. */
-export function localTask({ invocations, partitions }: Tables, task: Task): Task | undefined {
-  if (isDelivery(task)) {
+export function toLocalTask({ invocations, partitions }: Tables, task: Task): Task | undefined {
+  if (isDeliveryTask(task)) {
     // The result of a call follows its reply. An earlier result is meant for a previous invocation with the same ID.
     const operation = invocations.get(task.subject)?.open.get(task.number);
-    return operation === undefined || isUnconfirmed(operation) ? undefined : task;
+    return operation === undefined || isUnconfirmedCall(operation) ? undefined : task;
   }
   const subject = partitions.aliases.get(aliasKey(task.subject)) ?? task.subject;
   const needsCaller = task.kind === "cancel" || task.kind === "kill";

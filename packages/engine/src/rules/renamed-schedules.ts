@@ -2,18 +2,18 @@
 import { FORMER_NAMES_MAX, type activeSchedules } from "@holdfast/protocol";
 
 import type { ScheduleRow } from "../schedule-rows.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { coveredPeriods } from "./schedule-coverage.ts";
 import { deleteSchedule } from "./schedule-profile.ts";
-import { armSchedule } from "./schedules.ts";
+import { setScheduleTimer } from "./schedules.ts";
 import { clearTimer } from "./timers.ts";
 
 /**
  * Renames the rows that the active schedules continue. A row remembers its former names, because the code that a rollback
  * restores does not know the newer name.
  */
-export function renameSchedules(fold: Fold, active: ReturnType<typeof activeSchedules>): void {
-  const { schedules } = fold.tables;
+export function renameSchedules(context: ApplyContext, active: ReturnType<typeof activeSchedules>): void {
+  const { schedules } = context.tables;
   const names = new Set(active.map(({ name }) => name));
   const isUndeclared = (row: Readonly<ScheduleRow>): boolean => row.ended?.why === "undeclared";
   const candidates = [...schedules.declared()]
@@ -27,15 +27,15 @@ export function renameSchedules(fold: Fold, active: ReturnType<typeof activeSche
     );
     if (former === undefined || (known !== undefined && isUndeclared(former))) continue;
     candidates.splice(candidates.indexOf(former), 1);
-    if (known !== undefined) deleteSchedule(fold, known);
-    rename(fold, schedules.edit(former.name), name);
+    if (known !== undefined) deleteSchedule(context, known);
+    rename(context, schedules.edit(former.name), name);
   }
 }
 
-function rename(fold: Fold, former: ScheduleRow, name: string): void {
-  const { schedules } = fold.tables;
+function rename(context: ApplyContext, former: ScheduleRow, name: string): void {
+  const { schedules } = context.tables;
   const history = schedules.history(former).toReversed();
-  if (former.timer !== "") clearTimer(fold, former.timer);
+  if (former.timer !== "") clearTimer(context, former.timer);
   schedules.delete(former);
   const formerNames = [...(former.formerNames ?? []).filter((each) => each !== name), former.name];
   // A checkpoint in progress may still encode the former row, so the rows share no mutable data.
@@ -51,8 +51,8 @@ function rename(fold: Fold, former: ScheduleRow, name: string): void {
   };
   const deleted = schedules.takeDeleted(name);
   if (deleted !== undefined)
-    row.covered = [deleted, ...coveredPeriods(row, fold.at)].sort((a, b) => a.from - b.from);
+    row.covered = [deleted, ...coveredPeriods(row, context.at)].sort((a, b) => a.from - b.from);
   schedules.insert(row);
   for (const entry of history) schedules.addEntry(row, { ...entry });
-  armSchedule(fold, row);
+  setScheduleTimer(context, row);
 }

@@ -8,8 +8,8 @@ import { must } from "../assert.ts";
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
-import { stopTasks } from "./call-tree.ts";
-import { setExtras, type Fold } from "./fold.ts";
+import { toKillTasks } from "./call-tree.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
 import { releaseLists } from "./lists.ts";
 import { usesRestateSdk } from "./restate.ts";
 import { deferTasks } from "./tasks.ts";
@@ -18,7 +18,7 @@ import { deferTasks } from "./tasks.ts";
 const READ_ENTRIES = 1_000;
 
 /** The subject of `read-journal` tasks. It is not the invocation's id, because the tasks must survive its completion. */
-export function journalSubject(id: string): string {
+export function journalTaskSubject(id: string): string {
   return `journal/${id}`;
 }
 
@@ -32,13 +32,13 @@ export function needsJournalTasks(row: Readonly<Invocation>): boolean {
 }
 
 /** Returns the targets of a Restate handler's requests that have no reply yet, and that its journal therefore lacks. */
-export function requestedBy(tables: Tables, row: Readonly<Invocation>): string[] {
+export function unconfirmedCallees(tables: Tables, row: Readonly<Invocation>): string[] {
   if (!usesRestateSdk(row) || tables.partitions.placement === undefined) return [];
   return [...row.open.values()].filter(({ kind }) => kind === "remote").map(({ detail }) => detail);
 }
 
 /** Returns the targets of a Restate handler's calls and sends in the entries `from <= index < to`. */
-export function invokedBy(
+export function journaledCallees(
   tables: Tables,
   row: Readonly<Invocation>,
   from = 0,
@@ -59,38 +59,39 @@ export function invokedBy(
 }
 
 /** Returns the tasks that kill the invocations that `row` created. */
-export function createdTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
-  const tasks = stopTasks("kill-created", row.id, requestedBy(tables, row));
-  if (!needsJournalTasks(row)) return stopTasks("kill-created", row.id, invokedBy(tables, row)).concat(tasks);
+export function killCreatedTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
+  const tasks = toKillTasks("kill-created", row.id, unconfirmedCallees(tables, row));
+  if (!needsJournalTasks(row))
+    return toKillTasks("kill-created", row.id, journaledCallees(tables, row)).concat(tasks);
   for (let number = 0; number < row.journalLength; number += READ_ENTRIES)
-    tasks.push({ kind: "read-journal", subject: journalSubject(row.id), source: row.id, number });
+    tasks.push({ kind: "read-journal", subject: journalTaskSubject(row.id), source: row.id, number });
   return tasks;
 }
 
 /** Runs a `read-journal` task, and returns the tasks that replace it. */
-export function readCreated(tables: Tables, { source, number }: Task): Task[] {
+export function runReadJournalTask(tables: Tables, { source, number }: Task): Task[] {
   const row = must(tables.invocations.get(source), "killed invocation");
   const to = Math.min(number + READ_ENTRIES, row.journalLength);
-  return stopTasks("kill-created", source, invokedBy(tables, row, number, to));
+  return toKillTasks("kill-created", source, journaledCallees(tables, row, number, to));
 }
 
 /** Removes a journal. If a kill still needs parts of the journal, reads them first. */
-export function removeJournal(fold: Fold, id: string): void {
-  finishReading(fold, id);
-  releaseLists(fold, id);
-  fold.tables.removeJournal(id);
-  const row = fold.tables.invocations.edit(id);
+export function removeJournal(context: ApplyContext, id: string): void {
+  finishJournalRead(context, id);
+  releaseLists(context, id);
+  context.tables.removeJournal(id);
+  const row = context.tables.invocations.edit(id);
   if (row.extras !== undefined)
     setExtras(row, { outcomes: undefined, restartableUntil: undefined, isUnhandledFailure: undefined });
 }
 
-export function finishReading(fold: Fold, id: string): void {
-  const { tables } = fold;
+export function finishJournalRead(context: ApplyContext, id: string): void {
+  const { tables } = context;
   if (!tables.tasks.isPropagating(id)) return;
-  const unread = tables.tasks.withdrawAll(journalSubject(id)).toReversed();
+  const unread = tables.tasks.withdrawAll(journalTaskSubject(id)).toReversed();
   deferTasks(
-    fold,
-    unread.flatMap(({ task }) => readCreated(tables, task)),
+    context,
+    unread.flatMap(({ task }) => runReadJournalTask(tables, task)),
     { stopped: id },
   );
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import type { RestateEndpoint } from "@holdfast/protocol";
 
-import type { FoldSettings } from "../limits.ts";
+import type { ApplySettings } from "../limits.ts";
 import { service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
 
@@ -14,7 +14,7 @@ function speaking(minProtocolVersion: number, maxProtocolVersion: number): Resta
 }
 
 /** Creates a world in which a Restate SDK serves `mail` at http://one. */
-function world(restate: RestateEndpoint, settings: Partial<FoldSettings> = {}): World {
+function world(restate: RestateEndpoint, settings: Partial<ApplySettings> = {}): World {
   const w = new World({ settings });
   w.register(SERVICES, { id: "dp1", url: "http://one", restate });
   return w;
@@ -50,7 +50,7 @@ test("the first attempt uses the newest version that both sides support", () => 
     [speaking(5, 7), undefined, 0],
   ];
   for (const [restate, restateVersionMax, expected] of cases) {
-    const w = new World({ settings: { restateVersionMax } as Partial<FoldSettings> });
+    const w = new World({ settings: { restateVersionMax } as Partial<ApplySettings> });
     w.register(SERVICES, { restate });
     assert.equal(version(w, w.invoke("mail/send")), expected);
   }
@@ -79,7 +79,7 @@ test("a started invocation keeps its protocol version when the server allows a n
 });
 
 test("an invocation that started before versions were pinned is pinned to the version of that time", () => {
-  const w = world(speaking(5, 7), { restateVersionMax: undefined } as unknown as Partial<FoldSettings>);
+  const w = world(speaking(5, 7), { restateVersionMax: undefined } as unknown as Partial<ApplySettings>);
   const id = w.invoke("mail/send");
   failOnce(w, id);
   assert.equal(version(w, id), 0);

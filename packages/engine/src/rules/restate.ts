@@ -4,11 +4,11 @@
  */
 import { isRestateEndpoint } from "@holdfast/protocol";
 
-import type { Outcome } from "../effect.ts";
-import { RESTATE_VERSION_FIRST_MAX, type FoldSettings } from "../limits.ts";
-import type { Invocation, Target } from "../rows.ts";
+import type { ApplyOutcome } from "../effect.ts";
+import { LEGACY_RESTATE_VERSION_MAX, type ApplySettings } from "../limits.ts";
+import type { Invocation, HandlerTarget } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 
 /** Starting with this Restate protocol version, a handler's random numbers come from a seed in the start message. */
 const RESTATE_VERSION_SEEDED = 6;
@@ -22,18 +22,18 @@ export function usesRestateSdk({ restateVersion }: Pick<Invocation, "restateVers
  * Returns the Restate protocol version for the next attempt, or 0 for the Holdfast protocol. The version is chosen once, and
  * changes only if the deployment uses a different protocol.
  */
-export function restateVersionOf({ tables }: Fold, row: Invocation): number {
+export function selectRestateVersion({ tables }: ApplyContext, row: Invocation): number {
   const deployment = row.deployment === undefined ? undefined : tables.deployments.get(row.deployment);
   // The deployment was removed, so this attempt will fail. Keep the version, because the invocation can later continue on
   // another deployment.
   if (deployment === undefined) return row.restateVersion;
   const { restate } = deployment.manifest;
   if (restate === undefined) return 0;
-  const { restateVersionMax: newest } = tables.settings as Partial<FoldSettings>;
+  const { restateVersionMax: newest } = tables.settings as Partial<ApplySettings>;
   if (row.restateVersion > 0 || newest === undefined) return row.restateVersion;
   // Attempts made before versions were pinned used the newest version available at the time.
   const hasRun = row.attempt > 1 + (row.extras?.unreachedAttempts ?? 0);
-  const known = hasRun ? Math.min(newest, RESTATE_VERSION_FIRST_MAX) : newest;
+  const known = hasRun ? Math.min(newest, LEGACY_RESTATE_VERSION_MAX) : newest;
   return Math.min(restate.maxProtocolVersion, known);
 }
 
@@ -41,11 +41,11 @@ export function restateVersionOf({ tables }: Fold, row: Invocation): number {
  * Returns the reason why a journal with this Restate protocol version (0 for none) cannot continue on the deployment, or
  * `undefined` if it can.
  */
-export function refuseVersion(
+export function checkRestateVersion(
   tables: Tables,
   deployment: string | undefined,
   restateVersion: number,
-): Outcome | undefined {
+): ApplyOutcome | undefined {
   const restate = deployment === undefined ? undefined : tables.deployments.get(deployment)?.manifest.restate;
   if (restateVersion === 0 || restate === undefined) return undefined;
   const { minProtocolVersion: min, maxProtocolVersion: max } = restate;
@@ -61,7 +61,7 @@ export function refuseVersion(
  * Returns the reason why an invocation with this version cannot be restarted after a prefix of its journal, or `undefined`
  * if it can.
  */
-export function refuseUnseeded(id: string, restateVersion: number): Outcome | undefined {
+export function rejectUnseeded(id: string, restateVersion: number): ApplyOutcome | undefined {
   if (restateVersion === 0 || restateVersion >= RESTATE_VERSION_SEEDED) return undefined;
   return {
     ok: false,
@@ -75,7 +75,7 @@ export function refuseUnseeded(id: string, restateVersion: number): Outcome | un
  * the input. Code written for Restate's SDKs relies on that behavior, because a retried call may have a different input,
  * such as a new timestamp.
  */
-export function isStrict({ tables }: Fold, { service }: Target): boolean {
+export function hasStrictIdempotency({ tables }: ApplyContext, { service }: HandlerTarget): boolean {
   return tables.service(service)?.usesRestateSdk !== true || !tables.hasBehavior("restateKeyIgnoresInput");
 }
 
@@ -83,7 +83,7 @@ export function isStrict({ tables }: Fold, { service }: Target): boolean {
  * Returns true if the handler may settle a promise after its workflow has completed. Restate allows this, so Restate
  * handlers do not expect it to fail.
  */
-export function maySettleLate({ tables }: Fold, row: Readonly<Invocation>): boolean {
+export function maySettleLate({ tables }: ApplyContext, row: Readonly<Invocation>): boolean {
   return usesRestateSdk(row) && tables.hasBehavior("restateLatePromises");
 }
 
@@ -91,7 +91,7 @@ export function maySettleLate({ tables }: Fold, row: Readonly<Invocation>): bool
  * Returns true if the handler's SDK, instead of the engine, is responsible for cancelling the callees. Restate's SDKs cancel
  * them, unless the application handles that itself.
  */
-export function cancelsCallees({ tables }: Fold, row: Readonly<Invocation>): boolean {
+export function sdkCancelsCallees({ tables }: ApplyContext, row: Readonly<Invocation>): boolean {
   if (tables.hasBehavior("cancelFollowsAttemptProtocol")) return usesRestateSdk(row);
   const deployment = row.deployment === undefined ? undefined : tables.deployments.get(row.deployment);
   return deployment !== undefined && isRestateEndpoint(deployment.manifest);

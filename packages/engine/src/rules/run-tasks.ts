@@ -1,55 +1,60 @@
 /** Runs one slice of a stack of tasks. */
 import { must, unreachable } from "../assert.ts";
-import type { DirectContext, Task } from "../task-rows.ts";
+import type { DirectTaskContext, Task } from "../task-rows.ts";
 import { cancelCallee } from "./cancel-tree.ts";
 import { deliverResult } from "./deliveries.ts";
 import { removeEventWaiter } from "./event-waits.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { killCallee } from "./kill-tree.ts";
 import { forwardTask } from "./remote-tasks.ts";
-import { readCreated } from "./restate-kill.ts";
-import { spend } from "./slices.ts";
-import { isStop, pushTasks, scheduleStack, type TaskStack } from "./tasks.ts";
+import { runReadJournalTask } from "./restate-kill.ts";
+import { spendBudget } from "./slices.ts";
+import { isStopTask, pushTasks, scheduleTasks, type TaskStack } from "./tasks.ts";
 import { clearTimer } from "./timers.ts";
-import { startProbe } from "./wait-probe.ts";
-import { leaveWaiters } from "./waiters.ts";
+import { startWaitProbe } from "./wait-probe.ts";
+import { runLeaveTask } from "./waiters.ts";
 
 /** A page is deleted only after the pages above it, so `isPropagating` is true until the whole subtree has been visited. */
-export function runTasks(fold: Fold, top: string): void {
-  const { tasks } = fold.tables;
+export function runTasks(context: ApplyContext, top: string): void {
+  const { tasks } = context.tables;
   const stack: TaskStack = { top };
-  while (stack.top !== "" && spend(fold)) {
+  while (stack.top !== "" && spendBudget(context)) {
     const page = tasks.page(stack.top);
     const task = tasks.pop(stack.top);
     if (task === undefined) stack.top = page.below;
-    else runTask(fold, stack, task, page);
+    else runTask(context, stack, task, page);
   }
-  scheduleStack(fold, stack);
+  scheduleTasks(context, stack);
 }
 
-export function runTask(fold: Fold, stack: TaskStack, task: Task, context: DirectContext): void {
-  if ((isStop(task) || task.kind === "leave") && forwardTask(fold, task, context)) return;
+export function runTask(
+  context: ApplyContext,
+  stack: TaskStack,
+  task: Task,
+  taskContext: DirectTaskContext,
+): void {
+  if ((isStopTask(task) || task.kind === "leave") && forwardTask(context, task, taskContext)) return;
   switch (task.kind) {
     case "cancel":
-      return cancelCallee(fold, stack, task, context);
+      return cancelCallee(context, stack, task, taskContext);
     case "probe":
-      return startProbe(fold, task);
+      return startWaitProbe(context, task);
     case "kill":
     case "kill-created":
-      return killCallee(fold, stack, task);
+      return killCallee(context, stack, task);
     case "read-journal":
-      fold.budget = 0;
-      return pushTasks(fold, stack, readCreated(fold.tables, task), context);
+      context.budget = 0;
+      return pushTasks(context, stack, runReadJournalTask(context.tables, task), taskContext);
     case "call":
     case "attach":
     case "promise":
-      return deliverResult(fold, task, must(context.result, "result of a delivery"));
+      return deliverResult(context, task, must(taskContext.result, "result of a delivery"));
     case "leave":
-      return leaveWaiters(fold.tables, task);
+      return runLeaveTask(context.tables, task);
     case "clear-timer":
-      return clearTimer(fold, task.subject);
+      return clearTimer(context, task.subject);
     case "leave-topic":
-      return removeEventWaiter(fold.tables, task.subject);
+      return removeEventWaiter(context.tables, task.subject);
     default:
       return unreachable(task.kind, "task kind");
   }

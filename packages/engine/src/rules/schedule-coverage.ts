@@ -6,14 +6,17 @@
  * are too many periods, the oldest are merged into an imprecise period, which may also contain occurrences that did not run.
  */
 import { SCHEDULE_PERIODS_MAX } from "../limits.ts";
-import type { CoveredPeriod, DueTime, ScheduleRow } from "../schedule-rows.ts";
+import type { CoveredPeriod, DueOccurrence, ScheduleRow } from "../schedule-rows.ts";
 
 export function coveredPeriods(row: Readonly<ScheduleRow>, now: number): readonly CoveredPeriod[] {
   return row.covered ?? (row.counts.ran === 0 ? [] : [{ from: 0, until: now + 1, isLegacy: true }]);
 }
 
 /** True if the occurrence is known to have started a run. */
-export function isCovered(row: Readonly<ScheduleRow>, { due, covers }: Omit<DueTime, "id">): boolean {
+export function isOccurrenceCovered(
+  row: Readonly<ScheduleRow>,
+  { due, covers }: Omit<DueOccurrence, "id">,
+): boolean {
   if (covers === undefined) return false;
   return (row.covered ?? []).some(
     ({ from, until, calendar }) => calendar === covers.calendar && from <= due && due < until,
@@ -21,7 +24,7 @@ export function isCovered(row: Readonly<ScheduleRow>, { due, covers }: Omit<DueT
 }
 
 /** Adds a run's occurrence to the covered periods. Call this for every run that starts, before the run is counted. */
-export function coverRun(row: ScheduleRow, { due, covers }: DueTime, now: number): void {
+export function addCoveredRun(row: ScheduleRow, { due, covers }: DueOccurrence, now: number): void {
   if (covers === undefined) row.covered = coveredPeriods(row, now);
   else addPeriod(row, { from: due, ...covers }, now);
 }
@@ -32,12 +35,12 @@ function addPeriod(row: ScheduleRow, added: CoveredPeriod, now: number): void {
   for (const period of coveredPeriods(row, now)) {
     const touches =
       period.calendar === added.calendar && period.from <= added.until && added.from <= period.until;
-    if (touches) merged = { ...added, ...spanning([merged, period]) };
+    if (touches) merged = { ...added, ...spanningPeriod([merged, period]) };
     else periods.push(period);
   }
   periods.push(merged);
   periods.sort((a, b) => a.from - b.from);
-  if (periods.length > SCHEDULE_PERIODS_MAX) periods.unshift(spanning(periods.splice(0, 2)));
+  if (periods.length > SCHEDULE_PERIODS_MAX) periods.unshift(spanningPeriod(periods.splice(0, 2)));
   row.covered = periods;
 }
 
@@ -45,7 +48,7 @@ function addPeriod(row: ScheduleRow, added: CoveredPeriod, now: number): void {
 export function periodOfAllRuns(row: Readonly<ScheduleRow>, now: number): CoveredPeriod | undefined {
   const periods = coveredPeriods(row, now);
   if (periods.length === 0) return undefined;
-  const { from, until } = spanning(periods);
+  const { from, until } = spanningPeriod(periods);
   return { from, until: Math.min(until, now + 1) };
 }
 
@@ -57,12 +60,12 @@ export function waitingPeriods(row: Readonly<ScheduleRow>): CoveredPeriod[] {
 }
 
 /** The occurrences that are waiting for a run to complete, or for the report of another partition. */
-export function unstartedRuns({ running, waiting }: Readonly<ScheduleRow>): DueTime[] {
+export function unstartedRuns({ running, waiting }: Readonly<ScheduleRow>): DueOccurrence[] {
   return [...running.filter(({ isSent }) => isSent), ...waiting];
 }
 
 /** Returns the shortest imprecise period that contains all of the given periods. */
-export function spanning(periods: readonly CoveredPeriod[]): CoveredPeriod {
+export function spanningPeriod(periods: readonly CoveredPeriod[]): CoveredPeriod {
   return {
     from: periods.reduce((least, { from }) => Math.min(least, from), Number.POSITIVE_INFINITY),
     until: periods.reduce((most, { until }) => Math.max(most, until), 0),

@@ -5,21 +5,21 @@
  */
 import type { SchemaFingerprints, StartMessage } from "@holdfast/protocol";
 
-import { IN_PROCESS_SCHEME, type JournalEntry, type Target } from "../rows.ts";
+import { IN_PROCESS_SCHEME, type JournalEntry, type HandlerTarget } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Returns the stamp of the code that a new invocation would run on, or "" if the handler has no schemas. */
-export function newestSchemaStamp(tables: Tables, target: Target): string {
+export function newestSchemaStamp(tables: Tables, target: HandlerTarget): string {
   const service = tables.service(target.service);
   const fingerprints = service?.handlers.get(target.handler)?.certain?.fingerprints;
-  return stampOf(tables, service?.deployment, target, fingerprints);
+  return schemaStamp(tables, service?.deployment, target, fingerprints);
 }
 
 /**
  * Adds the schema information that the SDK needs to an attempt's Start message. The last argument is the journal's input
  * entry.
  */
-export function tellOfSchemas(tables: Tables, start: StartMessage, { cause: stamp }: JournalEntry): void {
+export function addSchemaInfo(tables: Tables, start: StartMessage, { cause: stamp }: JournalEntry): void {
   if (!tables.hasBehavior("schemaStamps")) return;
   start.takesSchemaNotes = true;
   const fingerprints = tables.deployments
@@ -29,20 +29,20 @@ export function tellOfSchemas(tables: Tables, start: StartMessage, { cause: stam
   if (fingerprints === undefined) return;
   const [input = "", promises = ""] = stamp.split(" ");
   start.acceptedBy = { input, promises };
-  if (stamp !== stampOf(tables, start.deployment, start, fingerprints)) start.isCodeReplaced = true;
+  if (stamp !== schemaStamp(tables, start.deployment, start, fingerprints)) start.isCodeReplaced = true;
 }
 
-/** Returns the fields that `tellOfSchemas` adds when the code was replaced. */
+/** Returns the fields that `addSchemaInfo` adds when the code was replaced. */
 export function schemasForOtherCode(tables: Tables, stamp: string): Partial<StartMessage> {
   if (!tables.hasBehavior("schemaStamps")) return {};
   const [input = "", promises = ""] = stamp.split(" ");
   return { takesSchemaNotes: true, acceptedBy: { input, promises }, isCodeReplaced: true };
 }
 
-function stampOf(
+function schemaStamp(
   tables: Tables,
   deployment: string | undefined,
-  { service }: Pick<Target, "service">,
+  { service }: Pick<HandlerTarget, "service">,
   fingerprints: SchemaFingerprints | undefined,
 ): string {
   if (fingerprints === undefined || !tables.hasBehavior("schemaStamps")) return "";

@@ -2,9 +2,9 @@
 import { MessageType, SCHEMA_SIGNAL, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
-import type { Fold, Refusal } from "./fold.ts";
-import { cleanupLimits, journalTooLong, withMargin } from "./journal-limits.ts";
-import { noteSignal, notify } from "./journal.ts";
+import type { ApplyContext, Rejection } from "./fold.ts";
+import { cleanupLimits, journalTooLong, withLimitMargin } from "./journal-limits.ts";
+import { recordSignal, appendNotification } from "./journal.ts";
 
 /**
  * Records a schema note as a signal. The signal also confirms to the running attempt that the note is durable. A handler
@@ -12,15 +12,15 @@ import { noteSignal, notify } from "./journal.ts";
  * apply to undo steps, because an undo step may follow it.
  */
 export function recordSchemaNote(
-  fold: Fold,
+  context: ApplyContext,
   row: Invocation,
   { note, result }: ProposeSchemaNoteMessage,
-): Refusal | undefined {
-  const { settings } = fold.tables;
-  const { entries, bytes } = withMargin(cleanupLimits(settings));
+): Rejection | undefined {
+  const { settings } = context.tables;
+  const { entries, bytes } = withLimitMargin(cleanupLimits(settings));
   if (row.journalLength >= entries || row.journalBytes >= bytes) return journalTooLong(settings, row);
   const signal = { type: MessageType.Signal, index: SCHEMA_SIGNAL, note, result } as const;
-  noteSignal(row, signal);
-  notify(fold, row, signal, "handler");
+  recordSignal(row, signal);
+  appendNotification(context, row, signal, "handler");
   return undefined;
 }

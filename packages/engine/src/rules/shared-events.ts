@@ -7,41 +7,45 @@ import { PENDING_EVENTS_MAX } from "../limits.ts";
 import { COORDINATOR } from "../placement.ts";
 import type { InvocationExtras } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { Fold, Refusal } from "./fold.ts";
-import { refuseFullOutbox, sendMessage } from "./partition-outbox.ts";
-import { spendOnCopy } from "./slices.ts";
+import type { ApplyContext, Rejection } from "./fold.ts";
+import { rejectFullOutbox, sendToPartition } from "./partition-outbox.ts";
+import { spendCopyBudget } from "./slices.ts";
 
 /** Call before the subscribers are started, so that no subscriber arrives before its event. */
-export function broadcastEvent(fold: Fold, { value: bytes, ...event }: NewEvent, position: number): void {
-  for (const to of fold.tables.partitions.others) {
-    spendOnCopy(fold, bytes);
-    sendMessage(fold, to, { kind: "event", event, position, bytes });
+export function broadcastEvent(
+  context: ApplyContext,
+  { value: bytes, ...event }: NewEvent,
+  position: number,
+): void {
+  for (const to of context.tables.partitions.others) {
+    spendCopyBudget(context, bytes);
+    sendToPartition(context, to, { kind: "event", event, position, bytes });
   }
 }
 
 /** Rejects a new event while an outbox that it would pass through is full. */
-export function refuseBusyPartitions(tables: Tables): Refusal | undefined {
+export function rejectBusyPartitions(tables: Tables): Rejection | undefined {
   const { partitions, events } = tables;
   if (partitions.isCoordinator) {
     for (const to of partitions.others) {
-      const refusal = refuseFullOutbox(tables, to);
-      if (refusal !== undefined) return refusal;
+      const rejection = rejectFullOutbox(tables, to);
+      if (rejection !== undefined) return rejection;
     }
     return undefined;
   }
-  if (events.log.isBusy !== true) return refuseFullOutbox(tables, COORDINATOR);
+  if (events.log.isBusy !== true) return rejectFullOutbox(tables, COORDINATOR);
   return { code: "overloaded", message: `Partition ${COORDINATOR} has too many undelivered events` };
 }
 
 /** The coordinator cannot reject the events of other partitions, so it tells them when to stop sending and when to resume. */
-export function reportEventPressure(fold: Fold): void {
-  const { events, partitions } = fold.tables;
+export function reportEventPressure(context: ApplyContext): void {
+  const { events, partitions } = context.tables;
   if (!partitions.isCoordinator) return;
   const { head, tail, isBusy: wasBusy = false } = events.log;
-  const isBusy = tail - head >= PENDING_EVENTS_MAX || refuseBusyPartitions(fold.tables) !== undefined;
+  const isBusy = tail - head >= PENDING_EVENTS_MAX || rejectBusyPartitions(context.tables) !== undefined;
   if (isBusy === wasBusy) return;
   events.editLog().isBusy = isBusy;
-  for (const to of partitions.others) sendMessage(fold, to, { kind: "event-pressure", isBusy });
+  for (const to of partitions.others) sendToPartition(context, to, { kind: "event-pressure", isBusy });
 }
 
 /**

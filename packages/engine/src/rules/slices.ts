@@ -6,23 +6,23 @@
  * Timers are rows, so an unfinished operation survives a crash. The server learns of a timer only when its record is
  * durable, so other records are applied between any two slices.
  */
-import type { FoldSettings } from "../limits.ts";
+import type { ApplySettings } from "../limits.ts";
 import { SLICE_KINDS, type SliceKind, type TimerRow } from "../rows.ts";
 import { hasBehavior } from "../versions.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { setTimer } from "./timers.ts";
 
 /** Returns the budget of one record. Earlier editions finish every operation in the record that starts it. */
-export function budgetOf(settings: FoldSettings): number {
+export function recordBudget(settings: ApplySettings): number {
   return hasBehavior(settings, "slicedOperations")
     ? Math.max(1, settings.sliceSize)
     : Number.POSITIVE_INFINITY;
 }
 
 /** Takes one unit from the record's budget. Returns false if the budget is exhausted. */
-export function spend(fold: Fold): boolean {
-  if (fold.budget <= 0) return false;
-  fold.budget -= 1;
+export function spendBudget(context: ApplyContext): boolean {
+  if (context.budget <= 0) return false;
+  context.budget -= 1;
   return true;
 }
 
@@ -30,15 +30,15 @@ export function spend(fold: Fold): boolean {
 const UNIT_BYTES = 64 * 1024;
 
 /** Charges the record's budget for a copy of a value. */
-export function spendOnCopy(fold: Fold, value: Uint8Array): void {
-  fold.budget -= Math.floor(value.length / UNIT_BYTES);
+export function spendCopyBudget(context: ApplyContext, value: Uint8Array): void {
+  context.budget -= Math.floor(value.length / UNIT_BYTES);
 }
 
 /** Schedules the next slice of an operation, and returns the key of its timer. The slice gets at least one unit. */
-export function continueLater(fold: Fold, kind: SliceKind, id: string): string {
-  return setTimer(fold, fold.at, { kind, id, completionId: 0 });
+export function scheduleSlice(context: ApplyContext, kind: SliceKind, id: string): string {
+  return setTimer(context, context.at, { kind, id, completionId: 0 });
 }
 
-export function isSlice(kind: TimerRow["kind"]): kind is SliceKind {
+export function isSliceTimer(kind: TimerRow["kind"]): kind is SliceKind {
   return SLICE_KINDS.some((each) => each === kind);
 }

@@ -6,32 +6,32 @@
  * outdated restarts, and would complete an invocation that is still being created.
  */
 import type { Invocation } from "../rows.ts";
-import { objectKeyOf } from "../tables/tables.ts";
+import { toObjectKey } from "../tables/tables.ts";
 import { changedState } from "./expected-state.ts";
-import { enterStatus, type Fold } from "./fold.ts";
+import { enterStatus, type ApplyContext } from "./fold.ts";
 import { setTimer } from "./timers.ts";
 
 /** Stores which entries have changed, and returns true if the invocation must not start. */
-export function checkOutdated({ tables }: Fold, row: Invocation): boolean {
+export function checkOutdatedState({ tables }: ApplyContext, row: Invocation): boolean {
   const { inherited } = row;
   if (inherited?.state === undefined || row.attempt > 0) return false;
-  const changed = changedState(tables, tables.objects.get(objectKeyOf(row.target)), inherited.state.expected);
+  const changed = changedState(tables, tables.objects.get(toObjectKey(row.target)), inherited.state.expected);
   row.inherited = { ...inherited, state: { ...inherited.state, changed } };
-  return !inherited.state.rereads && changedReads(row).length > 0;
+  return !inherited.state.rereads && changedStateReads(row).length > 0;
 }
 
 /** Returns the entries that the original invocation read, and that had changed at the lock. */
-export function changedReads({ inherited }: Readonly<Invocation>): readonly string[] {
+export function changedStateReads({ inherited }: Readonly<Invocation>): readonly string[] {
   const { expected = [], changed = [] } = inherited?.state ?? {};
   const read = new Set(expected.filter((each) => !("isUnread" in each)).map(({ name }) => name));
   return changed.filter((name) => read.has(name));
 }
 
-/** Returns true if the invocation is outdated. It then keeps its lock until the timer calls `failOutdated`. */
-export function holdIfOutdated(fold: Fold, row: Invocation): boolean {
-  if (!checkOutdated(fold, row)) return false;
-  enterStatus(fold, row, "backing-off");
-  row.nextRetryAt = fold.at;
-  row.timer = setTimer(fold, fold.at, { kind: "retry", id: row.id, completionId: 0 });
+/** Returns true if the invocation is outdated. It then keeps its lock until the timer calls `failOutdatedRestart`. */
+export function holdIfOutdated(context: ApplyContext, row: Invocation): boolean {
+  if (!checkOutdatedState(context, row)) return false;
+  enterStatus(context, row, "backing-off");
+  row.nextRetryAt = context.at;
+  row.timer = setTimer(context, context.at, { kind: "retry", id: row.id, completionId: 0 });
   return true;
 }

@@ -5,12 +5,12 @@
 
 const HANDLER = "handler";
 
-export function stepCause(failures: number): string {
+export function encodeStepFailures(failures: number): string {
   return failures === 0 ? HANDLER : `${HANDLER}:${failures}`;
 }
 
 /** Returns the number of failed executions, or undefined if the result did not come from a handler. */
-export function failuresIn(cause: string): number | undefined {
+export function parseStepFailures(cause: string): number | undefined {
   if (cause === HANDLER) return 0;
   return cause.startsWith(`${HANDLER}:`) ? Number(cause.slice(HANDLER.length + 1)) : undefined;
 }

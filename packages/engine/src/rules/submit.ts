@@ -1,42 +1,42 @@
 /** Creates invocations for calls from clients and handlers. */
-import { flowFault, flowOf, type FlowControl } from "@holdfast/protocol";
+import { findFlowViolation, pickFlowControl, type FlowControl } from "@holdfast/protocol";
 
-import type { Invocation, Target } from "../rows.ts";
-import { objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
-import { begin } from "./admission.ts";
-import { awaitsSweep } from "./cancel-keys.ts";
+import type { Invocation, HandlerTarget } from "../rows.ts";
+import { toObjectKey, type ObjectName, type Tables } from "../tables/tables.ts";
+import { admitInvocation } from "./admission.ts";
+import { awaitsCancelSweep } from "./cancel-keys.ts";
 import { applyCancelEvents, watchCancelEvents } from "./cancel-on.ts";
-import { cancelCallTree, reasonOfTask } from "./cancel-tree.ts";
-import { forgetInvocation } from "./completion.ts";
+import { cancelCallTree, taskCancelReason } from "./cancel-tree.ts";
+import { removeCompleted } from "./completion.ts";
 import { isBlockedBy } from "./deadlock.ts";
 import { hasReleasedKey } from "./failure-retention.ts";
-import { setExtras, type Fold, type Refusal } from "./fold.ts";
-import { restartOf } from "./identity.ts";
-import { killAhead } from "./kill-tree.ts";
-import { queueingOf } from "./limit-rules.ts";
+import { setExtras, type ApplyContext, type Rejection } from "./fold.ts";
+import { latestRestartId } from "./identity.ts";
+import { killEarly } from "./kill-tree.ts";
+import { resolveQueueing } from "./limit-rules.ts";
 import { createInvocation, hasDerivedId, type Submission } from "./new-invocation.ts";
-import { directStop, pendingStop } from "./pending-stops.ts";
-import { runOf } from "./promises.ts";
+import { directStopTask, pendingStop } from "./pending-stops.ts";
+import { latestWorkflowRun } from "./promises.ts";
 import { inboxFullMessage, invalidFlowMessage } from "./stored-messages.ts";
-import { hasBegun } from "./unclaimed-promises.ts";
+import { hasRunStarted } from "./unclaimed-promises.ts";
 
 export type { Submission };
 
-export type Submitted =
+export type SubmitResult =
   | { readonly kind: "created"; readonly row: Invocation }
   /** An invocation already exists for the idempotency key or the workflow key. */
   | { readonly kind: "existed"; readonly row: Readonly<Invocation> }
-  | { readonly kind: "refused"; readonly refusal: Refusal };
+  | { readonly kind: "refused"; readonly refusal: Rejection };
 
 /** Finds the handler in the newest revision of the service. */
 export function resolveTarget(
-  fold: Fold,
+  context: ApplyContext,
   service: string,
   handler: string,
   key: string,
   flow: FlowControl = {},
-): Target | Refusal {
-  const known = fold.tables.service(service);
+): HandlerTarget | Rejection {
+  const known = context.tables.service(service);
   if (known === undefined)
     return { code: "service-not-found", message: `Service "${service}" is not registered` };
   const manifest = known.handlers.get(handler);
@@ -58,43 +58,43 @@ export function resolveTarget(
           message: `"${service}" is keyed: call ${service}/{key}/${handler} with a key that is not empty`,
         };
   }
-  const fault = flowFault(flow);
+  const fault = findFlowViolation(flow);
   if (fault !== undefined)
-    return { code: "scope-invalid", message: invalidFlowMessage(fold.tables.settings, fault) };
-  return { service, handler, key, kind: manifest.kind, ...flowOf(flow) };
+    return { code: "scope-invalid", message: invalidFlowMessage(context.tables.settings, fault) };
+  return { service, handler, key, kind: manifest.kind, ...pickFlowControl(flow) };
 }
 
 /**
  * Returns true if a handler passed a key or an idempotency key that is empty or too long. A retry would fail in the same
  * way.
  */
-export function isBadKey({ tables }: Fold, { code }: Refusal): boolean {
+export function isInvalidKey({ tables }: ApplyContext, { code }: Rejection): boolean {
   return (
     ["key-missing", "idempotency-key-invalid", "limit-exceeded"].includes(code) &&
     tables.hasBehavior("callKeyValidation")
   );
 }
 
-export function isRefusal(value: Target | Refusal): value is Refusal {
+export function isRejection(value: HandlerTarget | Rejection): value is Rejection {
   return "code" in value;
 }
 
-export function submit(fold: Fold, submission: Submission): Submitted {
-  const { tables } = fold;
-  if (tables.tasks.hasStops || tables.events.isSweeping) stopUnstarted(fold, submission);
+export function submitInvocation(context: ApplyContext, submission: Submission): SubmitResult {
+  const { tables } = context;
+  if (tables.tasks.hasStops || tables.events.isSweeping) stopUnstarted(context, submission);
   const existing = findExisting(tables, submission);
   if (existing !== undefined && !isKeyFree(tables, existing)) return { kind: "existed", row: existing };
   // The inboxes of an event's subscribers were checked when the event was accepted.
   const isAccepted = submission.isAccepted === true || submission.source.kind === "event";
-  const refusal = isAccepted ? undefined : refuseFullInbox(fold, submission);
-  if (refusal !== undefined) return { kind: "refused", refusal };
-  if (existing !== undefined) forgetInvocation(fold, existing);
-  const row = createInvocation(fold, submission);
-  const queueing = queueingOf(tables, row.target, row.extras?.queueing);
+  const rejection = isAccepted ? undefined : rejectFullInbox(context, submission);
+  if (rejection !== undefined) return { kind: "refused", refusal: rejection };
+  if (existing !== undefined) removeCompleted(context, existing);
+  const row = createInvocation(context, submission);
+  const queueing = resolveQueueing(tables, row.target, row.extras?.queueing);
   // A limit rule must not drop, supersede or expire a failure handler from another partition.
   if (queueing !== undefined && row.source.kind !== "failure") setExtras(row, { queueing });
-  if (row.source.kind === "failure" || watchCancelEvents(fold, row, queueing?.group))
-    begin(fold, row, submission.startAt, submission.extras?.queueing);
+  if (row.source.kind === "failure" || watchCancelEvents(context, row, queueing?.group))
+    admitInvocation(context, row, submission.startAt, submission.extras?.queueing);
   return { kind: "created", row };
 }
 
@@ -102,18 +102,18 @@ export function submit(fold: Fold, submission: Submission): Submitted {
  * Applies a pending cancellation or kill to an invocation that has not started. That frees its key, so the new call does
  * not join an invocation that is about to fail.
  */
-function stopUnstarted(fold: Fold, submission: Submission): void {
-  const { tables } = fold;
+function stopUnstarted(context: ApplyContext, submission: Submission): void {
+  const { tables } = context;
   const row = findExisting(tables, submission);
-  if (row === undefined || row.status === "completed" || hasBegun(tables, row)) return;
-  // `killAhead` also kills the callers that have a pending kill, and the sender must not complete during its own command.
+  if (row === undefined || row.status === "completed" || hasRunStarted(tables, row)) return;
+  // `killEarly` also kills the callers that have a pending kill, and the sender must not complete during its own command.
   const { source } = submission;
   const sender = source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
   if (sender !== undefined && pendingStop(tables, sender) === "kill") return;
-  if (pendingStop(tables, row) === "kill") return killAhead(fold, row);
-  if (awaitsSweep(tables, row)) return applyCancelEvents(fold, tables.invocations.edit(row.id));
-  const stop = directStop(tables, row);
-  if (stop?.kind === "cancel") cancelCallTree(fold, row.id, "", reasonOfTask(stop));
+  if (pendingStop(tables, row) === "kill") return killEarly(context, row);
+  if (awaitsCancelSweep(tables, row)) return applyCancelEvents(context, tables.invocations.edit(row.id));
+  const stop = directStopTask(tables, row);
+  if (stop?.kind === "cancel") cancelCallTree(context, row.id, "", taskCancelReason(stop));
 }
 
 /**
@@ -125,14 +125,16 @@ export function isKeyFree(tables: Tables, row: Readonly<Invocation>): boolean {
   if (hasReleasedKey(tables, row)) return true;
   if (row.extras?.isReplaced === true) return false;
   // A restart does the work of the original, so a call that reused the key would repeat that work.
-  if (tables.hasBehavior("restartHoldsKey") && restartOf(row) !== undefined) return false;
-  return row.status === "completed" && !hasBegun(tables, row) && tables.hasBehavior("unstartedCallFreesKey");
+  if (tables.hasBehavior("restartHoldsKey") && latestRestartId(row) !== undefined) return false;
+  return (
+    row.status === "completed" && !hasRunStarted(tables, row) && tables.hasBehavior("unstartedCallFreesKey")
+  );
 }
 
 /** Call before a promise is settled. Once a failed run has released its key, the promise belongs to the next run. */
-export function forgetReleasedRun(fold: Fold, workflow: ObjectName): void {
-  const run = runOf(fold.tables, workflow);
-  if (run !== undefined && hasReleasedKey(fold.tables, run)) forgetInvocation(fold, run);
+export function removeReleasedRun(context: ApplyContext, workflow: ObjectName): void {
+  const run = latestWorkflowRun(context.tables, workflow);
+  if (run !== undefined && hasReleasedKey(context.tables, run)) removeCompleted(context, run);
 }
 
 /**
@@ -141,7 +143,7 @@ export function forgetReleasedRun(fold: Fold, workflow: ObjectName): void {
  */
 function findExisting(tables: Tables, submission: Submission): Readonly<Invocation> | undefined {
   const { id, target } = submission;
-  const runId = target.kind === "run" ? tables.objects.get(objectKeyOf(target))?.runId : undefined;
+  const runId = target.kind === "run" ? tables.objects.get(toObjectKey(target))?.runId : undefined;
   if (runId !== undefined) return tables.invocations.get(runId);
   return hasDerivedId(submission) ? tables.invocations.get(id) : undefined;
 }
@@ -152,20 +154,20 @@ function findExisting(tables: Tables, submission: Submission): Readonly<Invocati
  * invocation is queued. A call from an exempt invocation fails as a deadlock, or is queued if the caller is a Restate
  * handler. The journal limits bound how many inbox entries exempt invocations can add.
  */
-export function refuseFullInbox(
-  fold: Fold,
+export function rejectFullInbox(
+  context: ApplyContext,
   { target, source }: Pick<Submission, "target" | "source">,
-): Refusal | undefined {
-  const { tables } = fold;
+): Rejection | undefined {
+  const { tables } = context;
   if (target.kind !== "exclusive") return undefined;
-  const object = tables.objects.get(objectKeyOf(target));
+  const object = tables.objects.get(toObjectKey(target));
   const waiting = object?.inboxLength ?? 0;
   const { inboxMax } = tables.settings;
   if (waiting < inboxMax) return undefined;
   // The holder may be waiting for the sender through another partition, where this search cannot follow it.
   if (source.kind === "invocation" && tables.partitions.placement !== undefined) return undefined;
   const holder = object?.holder;
-  if (source.kind === "invocation" && holder !== undefined && isBlockedBy(fold, holder, source.id))
+  if (source.kind === "invocation" && holder !== undefined && isBlockedBy(context, holder, source.id))
     return undefined;
   return {
     code: "overloaded",

@@ -8,7 +8,7 @@ import {
   isTagValue,
   MessageType,
   ProtocolError,
-  TAG_NAME,
+  TAG_NAME_PATTERN,
   TAGS_MAX,
   type InputCommand,
   type StartMessage,
@@ -18,7 +18,7 @@ import {
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { setExtras } from "./fold.ts";
-import { cachedDigest, pickWithDigest } from "./input-digest.ts";
+import { cachedDigest, extractWithDigest } from "./input-digest.ts";
 
 type Tag = readonly [name: string, value: string];
 
@@ -26,19 +26,19 @@ type Tag = readonly [name: string, value: string];
  * Extracts tags from `input`, the encoded Input command. `kept` holds the tags of an earlier invocation with the same input.
  * A tag from `kept` is used unless a path extracts a tag with the same name.
  */
-export function pickTags(tables: Tables, row: Invocation, input: Uint8Array, kept?: Tags): void {
+export function extractTags(tables: Tables, row: Invocation, input: Uint8Array, kept?: Tags): void {
   const sources = tables.tagSources(row.target);
   if (sources === undefined && kept === undefined) return;
-  const value = valueOf(input);
+  const value = inputValue(input);
   const picked = [...(sources?.paths ?? [])].flatMap(([name, path]): Tag[] => {
-    const found = pickWithDigest(value, path, cachedDigest(input));
+    const found = extractWithDigest(value, path, cachedDigest(input));
     return found === undefined ? [] : [[name, found]];
   });
   setTags(row, [...Object.entries(kept ?? {}), ...picked]);
 }
 
 /** Adds the current tags to an attempt's Start message, except those that operators defined. */
-export function tellTags(tables: Tables, start: StartMessage, row: Readonly<Invocation>): StartMessage {
+export function addTagsToStart(tables: Tables, start: StartMessage, row: Readonly<Invocation>): StartMessage {
   if (row.extras?.tags !== undefined || tables.tagSources(row.target) !== undefined)
     start.tags = Object.fromEntries(tagsSetBy(tables, row, "handler"));
   return start;
@@ -48,8 +48,10 @@ export function tellTags(tables: Tables, start: StartMessage, row: Readonly<Invo
  * Stores the tags that the handler's tag function returned. Tags that violate a limit are dropped, so tags never fail an
  * attempt.
  */
-export function takeTags(tables: Tables, row: Invocation, tags: Tags): void {
-  const valid = Object.entries(tags).filter(([name, value]) => TAG_NAME.test(name) && isTagValue(value));
+export function storeHandlerTags(tables: Tables, row: Invocation, tags: Tags): void {
+  const valid = Object.entries(tags).filter(
+    ([name, value]) => TAG_NAME_PATTERN.test(name) && isTagValue(value),
+  );
   setTags(row, [...valid.slice(0, TAGS_MAX), ...tagsSetBy(tables, row, "operator")]);
 }
 
@@ -64,7 +66,7 @@ function setTags(row: Invocation, tags: readonly Tag[]): void {
   setExtras(row, { tags: tags.length === 0 ? undefined : Object.fromEntries(tags) });
 }
 
-function valueOf(input: Uint8Array): Uint8Array {
+function inputValue(input: Uint8Array): Uint8Array {
   try {
     return (decodeMessage(MessageType.Input, input) as InputCommand).value;
   } catch (error) {

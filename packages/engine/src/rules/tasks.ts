@@ -4,22 +4,22 @@
  * Invariant: a task never affects a later invocation that reuses its subject's id. The tasks of an id are withdrawn when the
  * invocation completes, and again when an invocation with that id is created.
  */
-import { PAGE_TASKS, type Task, type TaskContext } from "../task-rows.ts";
-import type { Fold } from "./fold.ts";
-import { continueLater } from "./slices.ts";
+import { TASKS_PER_PAGE_MAX, type Task, type TaskContext } from "../task-rows.ts";
+import type { ApplyContext } from "./fold.ts";
+import { scheduleSlice } from "./slices.ts";
 
 /** The key of the top page of a stack, or "" if the stack is empty. */
 export type TaskStack = { top: string };
 
 /** Adds tasks that run in the given order, before the tasks that are already on the stack. */
 export function pushTasks(
-  { tables }: Fold,
+  { tables }: ApplyContext,
   stack: TaskStack,
   tasks: readonly Task[],
   { stopped, by, result }: TaskContext,
 ): void {
-  for (let end = tasks.length; end > 0; end -= PAGE_TASKS) {
-    const part = tasks.slice(Math.max(0, end - PAGE_TASKS), end).reverse();
+  for (let end = tasks.length; end > 0; end -= TASKS_PER_PAGE_MAX) {
+    const part = tasks.slice(Math.max(0, end - TASKS_PER_PAGE_MAX), end).reverse();
     const meta = tables.editMeta();
     stack.top = tables.tasks.add(meta.nextTimerSeq, { below: stack.top, stopped, by, result, tasks: part });
     meta.nextTimerSeq += 1;
@@ -27,22 +27,26 @@ export function pushTasks(
 }
 
 /** Schedules the next slice, unless the stack is empty. */
-export function scheduleStack(fold: Fold, { top }: TaskStack): void {
-  if (top !== "") continueLater(fold, "tasks", top);
+export function scheduleTasks(context: ApplyContext, { top }: TaskStack): void {
+  if (top !== "") scheduleSlice(context, "tasks", top);
 }
 
-export function deferTasks(fold: Fold, tasks: readonly Task[], context: TaskContext = {}): void {
+export function deferTasks(
+  context: ApplyContext,
+  tasks: readonly Task[],
+  taskContext: TaskContext = {},
+): void {
   const stack: TaskStack = { top: "" };
-  pushTasks(fold, stack, tasks, context);
-  scheduleStack(fold, stack);
+  pushTasks(context, stack, tasks, taskContext);
+  scheduleTasks(context, stack);
 }
 
 /** Returns true if the task delivers a result to an operation. */
-export function isDelivery({ kind }: Task): boolean {
+export function isDeliveryTask({ kind }: Task): boolean {
   return kind === "call" || kind === "attach" || kind === "promise";
 }
 
 /** Returns true if the task cancels or kills its subject. */
-export function isStop({ kind }: Task): boolean {
+export function isStopTask({ kind }: Task): boolean {
   return kind === "cancel" || kind === "kill" || kind === "kill-created";
 }

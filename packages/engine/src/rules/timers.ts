@@ -3,7 +3,7 @@ import { DAY, parseStoredDuration } from "@holdfast/protocol";
 
 import type { Invocation, TimerRow } from "../rows.ts";
 import { timerKey } from "../tables/tables.ts";
-import { setExtras, type Fold } from "./fold.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
 
 /** The latest possible due time, in epoch milliseconds. It is the largest value that sorts correctly in a timer key. */
 export const TIMER_DUE_MAX = Number.MAX_SAFE_INTEGER;
@@ -14,32 +14,32 @@ export const TIMER_DUE_MAX = Number.MAX_SAFE_INTEGER;
  * Earlier releases logged the settings of embedded engines without validation, so during a replay a retention can be absent
  * or a string such as "7d". Those releases computed NaN, which never became due, so no later record depends on the result.
  */
-export function timeAfter(fold: Fold, ms: number): number {
-  const time = Math.min(Math.ceil(fold.at + ms), TIMER_DUE_MAX);
-  return Number.isNaN(time) ? timeAfter(fold, parseStoredDuration(String(ms)) ?? DAY) : time;
+export function timeAfter(context: ApplyContext, ms: number): number {
+  const time = Math.min(Math.ceil(context.at + ms), TIMER_DUE_MAX);
+  return Number.isNaN(time) ? timeAfter(context, parseStoredDuration(String(ms)) ?? DAY) : time;
 }
 
 /** Sets a timer and returns its key. */
-export function setTimer(fold: Fold, due: number, row: TimerRow): string {
-  const meta = fold.tables.editMeta();
+export function setTimer(context: ApplyContext, due: number, row: TimerRow): string {
+  const meta = context.tables.editMeta();
   const seq = meta.nextTimerSeq;
   meta.nextTimerSeq += 1;
   const at = Math.min(Math.max(0, due), TIMER_DUE_MAX);
   const key = timerKey(at, seq);
-  fold.tables.timers.insert(key, row, true);
-  fold.effects.push({ kind: "set-timer", key, due: at });
+  context.tables.timers.insert(key, row, true);
+  context.effects.push({ kind: "set-timer", key, due: at });
   return key;
 }
 
-export function clearTimer(fold: Fold, key: string): void {
-  fold.tables.timers.delete(key);
-  fold.effects.push({ kind: "clear-timer", key });
+export function clearTimer(context: ApplyContext, key: string): void {
+  context.tables.timers.delete(key);
+  context.effects.push({ kind: "clear-timer", key });
 }
 
 /** Removes the timer that would expire an invocation that has not started. */
-export function clearExpiry(fold: Fold, row: Invocation): void {
+export function clearExpiry(context: ApplyContext, row: Invocation): void {
   if (row.extras?.expiry === undefined) return;
-  clearTimer(fold, row.extras.expiry);
+  clearTimer(context, row.extras.expiry);
   setExtras(row, { expiry: undefined });
 }
 
@@ -47,9 +47,9 @@ export function clearExpiry(fold: Fold, row: Invocation): void {
  * Sets a bucket's rate timer. A bucket has at most one timer, so its key needs no sequence number. The "#" prevents one key
  * from being a prefix of another.
  */
-export function setBucketTimer(fold: Fold, due: number, bucket: string): string {
+export function setBucketTimer(context: ApplyContext, due: number, bucket: string): string {
   const key = `${timerKey(due, 0)}-${bucket}#`;
-  fold.tables.timers.insert(key, { kind: "rate", id: bucket, completionId: 0 });
-  fold.effects.push({ kind: "set-timer", key, due });
+  context.tables.timers.insert(key, { kind: "rate", id: bucket, completionId: 0 });
+  context.effects.push({ kind: "set-timer", key, due });
   return key;
 }

@@ -6,12 +6,12 @@
  * Invariant: if a workflow has such promises but no run, a timer is set for the earliest expiry.
  */
 import type { Invocation, ObjectRow, PromiseRow } from "../rows.ts";
-import { objectKeyOf, splitObjectKey, type ObjectName, type Tables } from "../tables/tables.ts";
+import { toObjectKey, splitObjectKey, type ObjectName, type Tables } from "../tables/tables.ts";
 import { hasBehavior } from "../versions.ts";
-import type { Fold } from "./fold.ts";
+import type { ApplyContext } from "./fold.ts";
 import { clearLists } from "./lists.ts";
 import { dropEmptyObject, editObject } from "./locks.ts";
-import { isInputRefusal } from "./refused-input.ts";
+import { isInputRejection } from "./refused-input.ts";
 import { setTimer, TIMER_DUE_MAX } from "./timers.ts";
 
 const DAY_MS = 24 * 3_600_000;
@@ -23,88 +23,88 @@ const PAGE = 1_000;
  * so its key can be reused, and promises that are settled later belong to the next run. Always true for a restart, because
  * it continues a run that has started.
  */
-export function hasBegun({ settings }: Tables, row: Readonly<Invocation>): boolean {
+export function hasRunStarted({ settings }: Tables, row: Readonly<Invocation>): boolean {
   if (row.source.kind === "restart") return true;
   // Distinguish a rejected input from a handler that rethrows a callee's rejection. An invocation with a rejected input has
   // only the Input and Output commands. Once the journal is removed, the two cases are indistinguishable, so the key remains
   // in use.
-  const isRefused = row.commandCount === 2 && isInputRefusal(row.result, row.restateVersion !== 0);
+  const isRefused = row.commandCount === 2 && isInputRejection(row.result, row.restateVersion !== 0);
   return row.attempt > 0 && !(isRefused && hasBehavior(settings, "rejectedInputFreesKey"));
 }
 
 /** True if a promise was settled and the workflow has not been called. */
-export function isUnclaimed({ runId, promises }: Readonly<ObjectRow>): boolean {
+export function hasUnclaimedPromise({ runId, promises }: Readonly<ObjectRow>): boolean {
   return runId === undefined && [...promises.values()].some(isSettled);
 }
 
 /** Sets the expiry timer if the workflow has not been called. Call this when a promise has been settled. */
-export function limitUnclaimed(fold: Fold, workflow: ObjectName): void {
-  const key = objectKeyOf(workflow);
-  const object = fold.tables.objects.get(key);
+export function setUnclaimedExpiry(context: ApplyContext, workflow: ObjectName): void {
+  const key = toObjectKey(workflow);
+  const object = context.tables.objects.get(key);
   if (object === undefined || object.runId !== undefined) return;
   // If another promise was settled before, there is already a timer.
   if (hasSeveralSettled(object)) return;
-  setTimerForFirst(fold, key, object);
+  setTimerForFirst(context, key, object);
 }
 
 /** Removes the expired promises. Call this when the expiry timer fires. */
-export function forgetUnclaimed(fold: Fold, key: string): void {
-  const known = fold.tables.objects.get(key);
+export function expireUnclaimed(context: ApplyContext, key: string): void {
+  const known = context.tables.objects.get(key);
   if (known === undefined || known.runId !== undefined) return;
-  const object = fold.tables.objects.edit(key);
-  const keptMs = unclaimedRetentionMs(fold.tables, key);
+  const object = context.tables.objects.edit(key);
+  const keptMs = unclaimedRetentionMs(context.tables, key);
   for (const [name, promise] of object.promises)
-    if (isSettled(promise) && expiresAt(promise, keptMs) <= fold.at) object.promises.delete(name);
-  setTimerForFirst(fold, key, object);
-  dropEmptyObject(fold.tables, key, object);
+    if (isSettled(promise) && expiresAt(promise, keptMs) <= context.at) object.promises.delete(name);
+  setTimerForFirst(context, key, object);
+  dropEmptyObject(context.tables, key, object);
 }
 
 /**
  * Removes a workflow's state and promises together with its newest run. If that run never started, the settled promises are
  * kept for the next one.
  */
-export function forgetWorkflow(fold: Fold, run: Readonly<Invocation>): void {
-  const key = objectKeyOf(run.target);
-  const known = fold.tables.objects.get(key);
+export function removeWorkflow(context: ApplyContext, run: Readonly<Invocation>): void {
+  const key = toObjectKey(run.target);
+  const known = context.tables.objects.get(key);
   if (known?.runId !== run.id) return;
   // If the workflow has been redeployed as an object, keep the lock, the inbox and the state, which the object's calls now
   // use.
   const isObject =
-    known.holder !== undefined || fold.tables.service(run.target.service)?.manifest.kind === "object";
-  if (isObject && fold.tables.hasBehavior("runRemovalPreservesObject")) {
-    const object = fold.tables.objects.edit(key);
+    known.holder !== undefined || context.tables.service(run.target.service)?.manifest.kind === "object";
+  if (isObject && context.tables.hasBehavior("runRemovalPreservesObject")) {
+    const object = context.tables.objects.edit(key);
     object.runId = undefined;
     object.promises.clear();
-    return dropEmptyObject(fold.tables, key, object);
+    return dropEmptyObject(context.tables, key, object);
   }
-  if (known.lists !== undefined) clearLists(fold, fold.tables.objects.edit(key));
-  fold.tables.objects.delete(key);
-  if (hasBegun(fold.tables, run) || !fold.tables.hasBehavior("earlyPromises")) return;
+  if (known.lists !== undefined) clearLists(context, context.tables.objects.edit(key));
+  context.tables.objects.delete(key);
+  if (hasRunStarted(context.tables, run) || !context.tables.hasBehavior("earlyPromises")) return;
   const settled = [...known.promises].filter(([, promise]) => isSettled(promise));
   if (settled.length === 0) return;
-  const object = editObject(fold.tables, run.target);
+  const object = editObject(context.tables, run.target);
   for (const [name, { result, settledAt }] of settled)
     object.promises.set(name, { result, settledAt, waiters: [] });
-  setTimerForFirst(fold, key, object);
+  setTimerForFirst(context, key, object);
 }
 
 /**
  * Sets timers for the promises that servers before the third edition kept forever. Skips virtual objects, which have no
  * promises.
  */
-export function limitAllUnclaimed(fold: Fold): void {
-  const { objects } = fold.tables;
+export function setAllUnclaimedExpiries(context: ApplyContext): void {
+  const { objects } = context.tables;
   let from = "";
   for (;;) {
     const page = objects.scan(from, "\uffff", PAGE);
     let next: string | undefined;
     for (const [key, object] of page) {
       const { service } = splitObjectKey(key);
-      if (fold.tables.service(service)?.manifest.kind === "object") {
+      if (context.tables.service(service)?.manifest.kind === "object") {
         next = `${service}\u0002`;
         break;
       }
-      if (isUnclaimed(object)) setTimerForFirst(fold, key, object);
+      if (hasUnclaimedPromise(object)) setTimerForFirst(context, key, object);
     }
     const last = page.at(-1);
     if (next === undefined && (last === undefined || page.length < PAGE)) return;
@@ -113,23 +113,23 @@ export function limitAllUnclaimed(fold: Fold): void {
 }
 
 /** Returns the time at which a settled promise is removed, or `undefined` if it is kept with the workflow's run. */
-export function keptUnclaimedUntil(
+export function unclaimedExpiryTime(
   tables: Tables,
   workflow: ObjectName,
   promise: Readonly<PromiseRow>,
 ): number | undefined {
-  const key = objectKeyOf(workflow);
+  const key = toObjectKey(workflow);
   return tables.objects.get(key)?.runId === undefined
     ? expiresAt(promise, unclaimedRetentionMs(tables, key))
     : undefined;
 }
 
-function setTimerForFirst(fold: Fold, key: string, { promises }: Readonly<ObjectRow>): void {
-  const keptMs = unclaimedRetentionMs(fold.tables, key);
+function setTimerForFirst(context: ApplyContext, key: string, { promises }: Readonly<ObjectRow>): void {
+  const keptMs = unclaimedRetentionMs(context.tables, key);
   let first: number | undefined;
   for (const promise of promises.values())
     if (isSettled(promise)) first = Math.min(first ?? TIMER_DUE_MAX, expiresAt(promise, keptMs));
-  if (first !== undefined) setTimer(fold, first, { kind: "promises", id: key, completionId: 0 });
+  if (first !== undefined) setTimer(context, first, { kind: "promises", id: key, completionId: 0 });
 }
 
 function isSettled({ result }: Readonly<PromiseRow>): boolean {

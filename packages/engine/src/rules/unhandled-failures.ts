@@ -4,11 +4,11 @@
  */
 import type { Invocation } from "../rows.ts";
 import { hasFailedPermanently } from "./ended-by-request.ts";
-import { setExtras, type Fold } from "./fold.ts";
-import { restartOf } from "./identity.ts";
+import { setExtras, type ApplyContext } from "./fold.ts";
+import { latestRestartId } from "./identity.ts";
 
 /** Call when the invocation has its result. `hasCaller` is true if a handler's call receives that result. */
-export function markUnhandledFailure({ tables }: Fold, row: Invocation, hasCaller: boolean): void {
+export function markUnhandledFailure({ tables }: ApplyContext, row: Invocation, hasCaller: boolean): void {
   const isFailure = row.result?.kind === "failure";
   if ((!isFailure && row.source.kind !== "restart") || !tables.hasBehavior("unhandledFailureMarkers")) return;
   if (isFailure && !hasFailedPermanently(row)) return;
@@ -23,8 +23,8 @@ export function markUnhandledFailure({ tables }: Fold, row: Invocation, hasCalle
 }
 
 /** Call before `original` is restarted. The new restart replaces an outdated one, whose mark returns to the original. */
-export function unmarkOutdatedRestart({ tables }: Fold, original: Readonly<Invocation>): void {
-  const restart = tables.invocations.get(restartOf(original) ?? "");
+export function unmarkOutdatedRestart({ tables }: ApplyContext, original: Readonly<Invocation>): void {
+  const restart = tables.invocations.get(latestRestartId(original) ?? "");
   if (restart?.extras?.isOutdated !== true || restart.extras.isUnhandledFailure !== true) return;
   setExtras(tables.invocations.edit(restart.id), { isUnhandledFailure: undefined });
   if (hasFailedPermanently(original))

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { must } from "../assert.ts";
-import type { FoldSettings } from "../limits.ts";
+import type { ApplySettings } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
@@ -15,7 +15,7 @@ for (const [where, rejectionsMax] of [
   ["in the backlog", 1],
 ] as const) {
   /** Starts a call whose attempts end with `codes`. The call is backing off afterwards. */
-  const failed = (codes: readonly string[], settings: Partial<FoldSettings> = {}) => {
+  const failed = (codes: readonly string[], settings: Partial<ApplySettings> = {}) => {
     const world = new World({ settings: { rejectionsMax, ...settings } });
     world.register(MAIL, { id: "v1" });
     const id = world.invoke("mail/send");

@@ -7,11 +7,11 @@ import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
 import { pendingCalls } from "./call-ownership.ts";
-import type { Fold } from "./fold.ts";
-import { refuseFullOutbox, sendMessage } from "./partition-outbox.ts";
-import { releaseCall } from "./release-call.ts";
-import { isUnconfirmed } from "./remote-tasks.ts";
-import { needsLock, waitsFor } from "./wait-search.ts";
+import type { ApplyContext } from "./fold.ts";
+import { rejectFullOutbox, sendToPartition } from "./partition-outbox.ts";
+import { releaseCancelledCall } from "./release-call.ts";
+import { isUnconfirmedCall } from "./remote-tasks.ts";
+import { needsLock, waitTargets } from "./wait-search.ts";
 
 /** The number of invocations after which a probe is abandoned. */
 const VISITS_MAX = 1_000;
@@ -19,19 +19,19 @@ const VISITS_MAX = 1_000;
 const WAITS_MAX = 32;
 
 /** Returns a `probe` task for each call of a failed invocation. */
-export function probeTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
-  // If only a cancelled call leads to the invocation, no probe can succeed. See `nextOf`.
+export function waitProbeTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
+  // If only a cancelled call leads to the invocation, no probe can succeed. See `nextProbeTargets`.
   const hasOtherWaiter = row.waiters.some(({ id }) => id !== row.source.id);
   if (row.extras?.cancelReason === "caller" && !hasOtherWaiter && row.target.kind !== "exclusive") return [];
   return pendingCalls(tables, row).flatMap((number): Task | [] => {
     const call = row.open.get(number);
-    if (call === undefined || isUnconfirmed(call)) return [];
+    if (call === undefined || isUnconfirmedCall(call)) return [];
     return { kind: "probe", subject: call.detail, source: row.id, number };
   });
 }
 
-export function startProbe(fold: Fold, { subject, source, number }: Task): void {
-  continueProbe(fold, {
+export function startWaitProbe(context: ApplyContext, { subject, source, number }: Task): void {
+  continueWaitProbe(context, {
     kind: "wait-probe",
     call: { subject, source, number },
     ahead: [subject],
@@ -39,8 +39,8 @@ export function startProbe(fold: Fold, { subject, source, number }: Task): void 
   });
 }
 
-export function continueProbe(fold: Fold, probe: WaitProbeMessage): void {
-  const { tables } = fold;
+export function continueWaitProbe(context: ApplyContext, probe: WaitProbeMessage): void {
+  const { tables } = context;
   const { call } = probe;
   const ahead = [...probe.ahead];
   const visited = new Set(probe.visited);
@@ -48,8 +48,8 @@ export function continueProbe(fold: Fold, probe: WaitProbeMessage): void {
     if (visited.has(id)) continue;
     const owner = tables.partitions.remoteOwnerOf(id);
     if (owner !== undefined) {
-      if (refuseFullOutbox(tables, owner) === undefined)
-        sendMessage(fold, owner, {
+      if (rejectFullOutbox(tables, owner) === undefined)
+        sendToPartition(context, owner, {
           ...probe,
           ahead: [...ahead.slice(-VISITS_MAX), id],
           visited: [...visited],
@@ -59,19 +59,23 @@ export function continueProbe(fold: Fold, probe: WaitProbeMessage): void {
     const row = tables.invocations.get(id);
     if (id === call.source) {
       const operation = row?.open.get(call.number);
-      if (operation?.mode === "cancelled" && operation.detail === call.subject && !isUnconfirmed(operation))
-        releaseCall(fold, call);
+      if (
+        operation?.mode === "cancelled" &&
+        operation.detail === call.subject &&
+        !isUnconfirmedCall(operation)
+      )
+        releaseCancelledCall(context, call);
       return;
     }
     visited.add(id);
-    fold.budget -= 1;
-    if (row !== undefined) ahead.push(...nextOf(tables, row, call.source));
+    context.budget -= 1;
+    if (row !== undefined) ahead.push(...nextProbeTargets(tables, row, call.source));
   }
 }
 
 /** Omits a cancelled call to `origin`, because the probe of that call breaks the cycle closer to its start. */
-function nextOf(tables: Tables, row: Readonly<Invocation>, origin: string): string[] {
-  if (needsLock(row)) return waitsFor(tables, row);
+function nextProbeTargets(tables: Tables, row: Readonly<Invocation>, origin: string): string[] {
+  if (needsLock(row)) return waitTargets(tables, row);
   const ids: string[] = [];
   for (const { kind, mode, detail } of row.open.values()) {
     const isWait = kind === "call" || (kind === "attach" && row.extras?.ending === undefined);

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { hashText } from "../hash.ts";
-import type { FoldSettings } from "../limits.ts";
+import type { ApplySettings } from "../limits.ts";
 import type { Attempt } from "../testing/attempt.ts";
 import { taskRows } from "../testing/dump.ts";
 import { object, service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
 
-function world(settings: Partial<FoldSettings>): World {
+function world(settings: Partial<ApplySettings>): World {
   return new World({
     monitored: false,
     settings,
@@ -64,7 +64,7 @@ for (const isBroken of [false, true]) {
 }
 
 test("in random graphs, the same waits fail as with an unbounded forward search", () => {
-  const play = (seed: number, settings: Partial<FoldSettings>): boolean[] => {
+  const play = (seed: number, settings: Partial<ApplySettings>): boolean[] => {
     let draws = 0;
     const below = (limit: number): number => hashText(`${seed}/${draws++}`) % limit;
     const w = world(settings);

@@ -6,42 +6,46 @@
 import { must } from "../assert.ts";
 import { DEADLOCK_SEARCH_MAX } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
-import { inboxKey, objectKeyOf, type Tables } from "../tables/tables.ts";
-import type { SearchStep, WaitSearch } from "../task-rows.ts";
-import { waitsThrough } from "./call-ownership.ts";
-import type { Fold } from "./fold.ts";
+import { inboxKey, toObjectKey, type Tables } from "../tables/tables.ts";
+import type { WaitSearchNode, WaitSearch } from "../task-rows.ts";
+import { isOpenWaiter } from "./call-ownership.ts";
+import type { ApplyContext } from "./fold.ts";
 import { usesRestateSdk } from "./restate.ts";
-import { awaitedBy, currentWaiters } from "./waiters.ts";
+import { awaitedInvocations, currentWaiters } from "./waiters.ts";
 
 /** The number of units that a search can use in each direction without charging the record's budget. */
 const FREE_UNITS = 16;
 
 /** A chain of invocations in which each is waiting for the next, or the reason why there is none. */
-export type SearchResult = string[] | "none" | "unfinished";
+export type WaitSearchResult = string[] | "none" | "unfinished";
 
 /** Adding a step to a search costs one unit, and so does reading its neighbors. */
 type Allowance = { budget: number };
 /** Returns the neighbors of an invocation, or `undefined` to abandon the search. */
 type Neighbors = (row: Readonly<Invocation>) => string[] | undefined;
 
-type Question = { readonly from: Readonly<Invocation>; readonly to: string; readonly mustPassOurs: boolean };
+type ChainQuery = {
+  readonly from: Readonly<Invocation>;
+  readonly to: string;
+  readonly mustPassOurs: boolean;
+};
 
 /**
  * Looks for a chain of waits within the record's budget. The search runs from each end in turn, and either direction can
  * prove that there is no chain. With `mustPassOurs`, the chain must include a Holdfast SDK invocation.
  */
-export function findChain(fold: Fold, question: Question): SearchResult {
-  const { tables } = fold;
-  if (fold.budget === Number.POSITIVE_INFINITY) return searchForward(tables, question, fold);
-  const near = searchForward(tables, question, { budget: FREE_UNITS });
+export function findWaitChain(context: ApplyContext, query: ChainQuery): WaitSearchResult {
+  const { tables } = context;
+  if (context.budget === Number.POSITIVE_INFINITY) return searchForward(tables, query, context);
+  const near = searchForward(tables, query, { budget: FREE_UNITS });
   if (near !== "unfinished") return near;
   // Do not pass locks yet. Only the forward search sees waits for delayed calls that began before the seventh edition.
-  if (searchBackward(tables, question, { budget: FREE_UNITS }, false) === "none") return "none";
-  const units = FREE_UNITS + Math.max(0, fold.budget);
+  if (searchBackward(tables, query, { budget: FREE_UNITS }, false) === "none") return "none";
+  const units = FREE_UNITS + Math.max(0, context.budget);
   for (const search of [searchForward, searchBackward]) {
     const allowance: Allowance = { budget: units };
-    const result = search(tables, question, allowance);
-    fold.budget -= Math.max(0, units - allowance.budget - FREE_UNITS);
+    const result = search(tables, query, allowance);
+    context.budget -= Math.max(0, units - allowance.budget - FREE_UNITS);
     if (result !== "unfinished") return result;
   }
   return "unfinished";
@@ -49,42 +53,42 @@ export function findChain(fold: Fold, question: Question): SearchResult {
 
 export function searchForward(
   tables: Tables,
-  { from, to, mustPassOurs }: Question,
+  { from, to, mustPassOurs }: ChainQuery,
   allowance: Allowance,
-): SearchResult {
-  return advance(tables, newSearch(from.id, to, mustPassOurs), allowance, (row) =>
-    row.open.size > allowance.budget ? undefined : waitsFor(tables, row),
+): WaitSearchResult {
+  return advanceWaitSearch(tables, newWaitSearch(from.id, to, mustPassOurs), allowance, (row) =>
+    row.open.size > allowance.budget ? undefined : waitTargets(tables, row),
   );
 }
 
 function searchBackward(
   tables: Tables,
-  { from, to, mustPassOurs }: Question,
+  { from, to, mustPassOurs }: ChainQuery,
   allowance: Allowance,
   passesLocks = true,
-): SearchResult {
+): WaitSearchResult {
   // Search for the holder instead of a queued invocation, so that the queue is not read.
-  const [goal] = needsLock(from) ? waitsFor(tables, from) : [from.id];
+  const [goal] = needsLock(from) ? waitTargets(tables, from) : [from.id];
   if (goal === undefined) return "none";
-  const result = advance(tables, newSearch(to, goal, mustPassOurs), allowance, (row) =>
+  const result = advanceWaitSearch(tables, newWaitSearch(to, goal, mustPassOurs), allowance, (row) =>
     row.target.kind === "exclusive" && !passesLocks ? undefined : blockedBy(tables, row, allowance),
   );
   if (typeof result === "string") return result;
   const chain = (goal === from.id ? result : [...result, from.id]).reverse();
-  return isIntact(tables, chain) ? chain : "unfinished";
+  return isWaitChainIntact(tables, chain) ? chain : "unfinished";
 }
 
-export function newSearch(start: string, goal: string, mustPassOurs: boolean): WaitSearch {
+export function newWaitSearch(start: string, goal: string, mustPassOurs: boolean): WaitSearch {
   return { goal, mustPassOurs, steps: [], frontier: [], neighbors: [start], current: -1 };
 }
 
 /** Continues a search until it ends or has used its allowance. In the latter case, it can be continued again. */
-export function advance(
+export function advanceWaitSearch(
   tables: Tables,
   search: WaitSearch,
   allowance: Allowance,
   neighborsOf: Neighbors,
-): SearchResult {
+): WaitSearchResult {
   const { steps, frontier, goal } = search;
   // Each invocation is visited at most twice: once on a path that includes a Holdfast SDK invocation, and once on a path
   // that does not.
@@ -116,22 +120,22 @@ export function advance(
   return "none";
 }
 
-function chainTo(steps: readonly SearchStep[], last: SearchStep): string[] {
+function chainTo(steps: readonly WaitSearchNode[], last: WaitSearchNode): string[] {
   const ids: string[] = [];
-  for (let step: SearchStep | undefined = last; step !== undefined; step = steps[step.from])
+  for (let step: WaitSearchNode | undefined = last; step !== undefined; step = steps[step.from])
     ids.push(step.id);
   return ids.reverse();
 }
 
 /** Returns true if each invocation in the chain is currently waiting for the next. */
-export function isIntact(tables: Tables, chain: readonly string[]): boolean {
+export function isWaitChainIntact(tables: Tables, chain: readonly string[]): boolean {
   return chain.every((id, at) => {
     const next = chain[at + 1];
     const row = tables.invocations.get(id);
     if (row === undefined || next === undefined) return row !== undefined;
     // The first waiter usually proves the wait, so the calls of a large fan-out need not be listed.
     const first = needsLock(row) ? undefined : tables.invocations.get(next)?.waiters[0];
-    return (first !== undefined && waitsThrough(row, first, next)) || waitsFor(tables, row).includes(next);
+    return (first !== undefined && isOpenWaiter(row, first, next)) || waitTargets(tables, row).includes(next);
   });
 }
 
@@ -147,9 +151,9 @@ export function usesHoldfastSdk(row: Readonly<Invocation> | undefined): boolean 
  * Returns the invocations that `row` is waiting for: the holder of the lock that it needs, or the invocations that it called
  * or attached to.
  */
-export function waitsFor(tables: Tables, row: Readonly<Invocation>): string[] {
-  if (!needsLock(row)) return awaitedBy(tables, row, row.extras?.ending === undefined);
-  const holder = tables.objects.get(objectKeyOf(row.target))?.holder;
+export function waitTargets(tables: Tables, row: Readonly<Invocation>): string[] {
+  if (!needsLock(row)) return awaitedInvocations(tables, row, row.extras?.ending === undefined);
+  const holder = tables.objects.get(toObjectKey(row.target))?.holder;
   return holder === undefined ? [] : [holder];
 }
 
@@ -160,14 +164,14 @@ export function waitsFor(tables: Tables, row: Readonly<Invocation>): string[] {
 function blockedBy(tables: Tables, row: Readonly<Invocation>, allowance: Allowance): string[] | undefined {
   if (row.waiters.length > allowance.budget) return undefined;
   const ids = currentWaiters(tables, row).map(({ id }) => id);
-  const key = objectKeyOf(row.target);
+  const key = toObjectKey(row.target);
   const object = row.target.kind === "exclusive" ? tables.objects.get(key) : undefined;
   if (object?.holder !== row.id) return ids;
   const places = object.inboxLength === 0 ? 0 : object.inboxTail - object.inboxHead;
   if (places > allowance.budget || tables.deadlocks.hasAwaitedDelays(key)) return undefined;
   allowance.budget -= places;
-  for (let place = 0; place < places; place++) {
-    const entry = tables.inbox.get(inboxKey(key, object.inboxHead + place));
+  for (let index = 0; index < places; index++) {
+    const entry = tables.inbox.get(inboxKey(key, object.inboxHead + index));
     if (entry !== undefined) ids.push(entry.id);
   }
   return ids;

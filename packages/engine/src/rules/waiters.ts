@@ -1,13 +1,13 @@
 /**
  * Maintains the waiter lists of invocations and promises. A waiter and its open operation normally exist together. Between
  * slices, a waiter can outlive its operation until a `leave` task has run, and an operation can outlive its waiter until the
- * result has been delivered. `currentWaiters` and `awaitedBy` exclude both, because their ids may have been reused.
+ * result has been delivered. `currentWaiters` and `awaitedInvocations` exclude both, because their ids may have been reused.
  */
 import type { Invocation, Waiter } from "../rows.ts";
-import { objectKeyOf, type Tables } from "../tables/tables.ts";
+import { toObjectKey, type Tables } from "../tables/tables.ts";
 import type { NewWait, Task } from "../task-rows.ts";
 import { setExtras } from "./fold.ts";
-import { isDelivery } from "./tasks.ts";
+import { isDeliveryTask } from "./tasks.ts";
 
 type AnyWaiter = Pick<Waiter, "id" | "completionId">;
 /** The first `length` entries of a list, by invocation id. */
@@ -24,12 +24,12 @@ export function addWaiter(tables: Tables, target: string, waiter: Waiter): void 
   if (row.status !== "scheduled" || row.target.kind !== "exclusive") return;
   if (row.extras?.isAwaitedDelay === true || !tables.hasBehavior("countAwaitedDelays")) return;
   setExtras(row, { isAwaitedDelay: true });
-  tables.deadlocks.countAwaitedDelay(objectKeyOf(row.target), 1);
+  tables.deadlocks.countAwaitedDelay(toObjectKey(row.target), 1);
 }
 
 /** Removes the oldest entry for an operation. */
 export function removeWaiter(waiters: AnyWaiter[], id: string, completionId: number): void {
-  const index = waiters.length >= INDEXED_MIN || indexes.has(waiters) ? indexOf(waiters) : undefined;
+  const index = waiters.length >= INDEXED_MIN || indexes.has(waiters) ? waiterIndex(waiters) : undefined;
   const candidates = index === undefined ? waiters : (index.byId.get(id) ?? []);
   const at = candidates.findIndex((each) => each.completionId === completionId && each.id === id);
   const [removed] = at < 0 ? [] : candidates.splice(at, 1);
@@ -48,7 +48,7 @@ export function removeWaitersOf(waiters: AnyWaiter[], id: string, completionIds:
   for (const waiter of takeWaiters(waiters)) if (waiter.id !== id) waiters.push(waiter);
 }
 
-function indexOf(waiters: AnyWaiter[]): WaiterIndex {
+function waiterIndex(waiters: AnyWaiter[]): WaiterIndex {
   const index: WaiterIndex = indexes.get(waiters) ?? { byId: new Map(), length: 0 };
   indexes.set(waiters, index);
   for (const waiter of waiters.slice(index.length)) {
@@ -67,7 +67,7 @@ export function takeWaiters<Entry extends AnyWaiter>(waiters: Entry[]): Entry[] 
 }
 
 /** Runs a `leave` task. */
-export function leaveWaiters({ invocations }: Tables, { subject, source, number }: Task): void {
+export function runLeaveTask({ invocations }: Tables, { subject, source, number }: Task): void {
   const known = invocations.get(subject);
   if (known === undefined || known.status === "completed") return;
   removeWaiter(invocations.edit(subject).waiters, source, number);
@@ -101,14 +101,14 @@ export function hasWaiter(
 }
 
 /** Returns up to `limit` in-flight invocations that `row` has called, and optionally those that it has attached to. */
-export function awaitedBy(
+export function awaitedInvocations(
   { tasks }: Tables,
   row: Readonly<Invocation>,
   withAttached: boolean,
   limit: number = Number.POSITIVE_INFINITY,
 ): string[] {
   const settled = new Set<number>();
-  for (const { task } of tasks.of(row.id)) if (isDelivery(task)) settled.add(task.number);
+  for (const { task } of tasks.of(row.id)) if (isDeliveryTask(task)) settled.add(task.number);
   const ids: string[] = [];
   for (const [completionId, { kind, detail }] of row.open) {
     if (ids.length >= limit) break;

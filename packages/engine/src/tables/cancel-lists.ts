@@ -7,27 +7,27 @@ import type { CancelLinkRow } from "../event-rows.ts";
 import type { Invocation } from "../rows.ts";
 import { topicKey, type EventTables } from "./event-tables.ts";
 
-export const CANCEL_LINKS = "cancel-links";
+export const CANCEL_LINK_PREFIX = "cancel-links";
 
 /** Invocation IDs contain no space. */
 export function cancelLinkKey(topic: string, id = ""): string {
-  return `${CANCEL_LINKS}/${id} ${topic}`;
+  return `${CANCEL_LINK_PREFIX}/${id} ${topic}`;
 }
 
 export function splitCancelLinkKey(key: string): { readonly topic: string; readonly id: string } {
   const space = key.indexOf(" ");
-  return { id: key.slice(CANCEL_LINKS.length + 1, space), topic: key.slice(space + 1) };
+  return { id: key.slice(CANCEL_LINK_PREFIX.length + 1, space), topic: key.slice(space + 1) };
 }
 
 export function cancelLink(events: EventTables, topic: string, id: string): Readonly<CancelLinkRow> {
   return must(events.cancelLinks.get(cancelLinkKey(topic, id)), "link of a cancel list");
 }
 
-export function cancelListOf(events: EventTables, topic: string): Readonly<CancelLinkRow> | undefined {
+export function findCancelList(events: EventTables, topic: string): Readonly<CancelLinkRow> | undefined {
   return events.log.cancelSweeps === undefined ? undefined : events.cancelLinks.get(cancelLinkKey(topic));
 }
 
-export function cancelTopicsOf({ extras, target: { scope } }: Readonly<Invocation>): string[] {
+export function cancelTopics({ extras, target: { scope } }: Readonly<Invocation>): string[] {
   const { key = "", events = [] } = extras?.cancelKey ?? {};
   return events.map(({ name }) => topicKey({ name, key, scope }));
 }
@@ -35,7 +35,7 @@ export function cancelTopicsOf({ extras, target: { scope } }: Readonly<Invocatio
 export function joinCancelLists(events: EventTables, row: Readonly<Invocation>): void {
   const links = events.cancelLinks;
   if (events.log.cancelSweeps === undefined) events.editLog().cancelSweeps = 0;
-  for (const topic of cancelTopicsOf(row)) {
+  for (const topic of cancelTopics(row)) {
     const headKey = cancelLinkKey(topic);
     if (links.get(headKey) === undefined) links.insert(headKey, { previous: "", next: "" });
     const { previous } = cancelLink(events, topic, "");
@@ -47,7 +47,7 @@ export function joinCancelLists(events: EventTables, row: Readonly<Invocation>):
 
 export function leaveCancelLists(events: EventTables, row: Readonly<Invocation>): void {
   const links = events.cancelLinks;
-  for (const topic of cancelTopicsOf(row)) {
+  for (const topic of cancelTopics(row)) {
     const { previous, next } = cancelLink(events, topic, row.id);
     links.delete(cancelLinkKey(topic, row.id));
     links.edit(cancelLinkKey(topic, previous)).next = next;

@@ -3,8 +3,8 @@ import { decodeJsonRow, encodeJsonRow } from "../codec/row-codec.ts";
 import type { CounterRow, DeadlockSearchRow } from "../task-rows.ts";
 import { simpleTable, type RowSource, type Table } from "./table.ts";
 
-export const DEADLOCK_SEARCHES = "deadlock/searches/";
-export const DEADLOCK_COUNTERS = "deadlock/counters/";
+export const DEADLOCK_SEARCH_PREFIX = "deadlock/searches/";
+export const DEADLOCK_COUNTER_PREFIX = "deadlock/counters/";
 /** The queue has the sequence numbers head <= n < tail. */
 const HEAD = "head";
 const TAIL = "tail";
@@ -34,19 +34,19 @@ export class DeadlockTables {
   }
 
   enqueue(row: DeadlockSearchRow): void {
-    this.searches.insert(`${DEADLOCK_SEARCHES}${this.#count(TAIL)}`, row);
+    this.searches.insert(`${DEADLOCK_SEARCH_PREFIX}${this.#count(TAIL)}`, row);
     this.#add(TAIL, 1);
   }
 
   editFirst(): DeadlockSearchRow {
-    return this.searches.edit(`${DEADLOCK_SEARCHES}${this.#count(HEAD)}`);
+    return this.searches.edit(`${DEADLOCK_SEARCH_PREFIX}${this.#count(HEAD)}`);
   }
 
   removeFirst(): void {
     const head = this.#count(HEAD);
-    this.searches.delete(`${DEADLOCK_SEARCHES}${head}`);
+    this.searches.delete(`${DEADLOCK_SEARCH_PREFIX}${head}`);
     if (head + 1 < this.#count(TAIL)) this.#add(HEAD, 1);
-    else for (const name of [HEAD, TAIL]) this.counters.delete(DEADLOCK_COUNTERS + name);
+    else for (const name of [HEAD, TAIL]) this.counters.delete(DEADLOCK_COUNTER_PREFIX + name);
   }
 
   /** Returns true if some scheduled exclusive invocation of the object has, or has had, a waiter. */
@@ -59,11 +59,11 @@ export class DeadlockTables {
   }
 
   #count(name: string): number {
-    return this.counters.get(DEADLOCK_COUNTERS + name)?.count ?? 0;
+    return this.counters.get(DEADLOCK_COUNTER_PREFIX + name)?.count ?? 0;
   }
 
   #add(name: string, change: number): void {
-    const key = DEADLOCK_COUNTERS + name;
+    const key = DEADLOCK_COUNTER_PREFIX + name;
     const count = this.#count(name);
     if (count === 0) this.counters.insert(key, { count: change });
     else if (count + change === 0) this.counters.delete(key);

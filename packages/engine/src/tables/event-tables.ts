@@ -7,7 +7,7 @@ import {
   PENDING_EVENT_CODEC,
 } from "../codec/event-codec.ts";
 import type {
-  BatchRow,
+  EventBatchRow,
   CancelLinkRow,
   EventLogRow,
   EventWaiterRow,
@@ -17,14 +17,14 @@ import type {
   TopicName,
   TopicRow,
 } from "../event-rows.ts";
-import type { Target } from "../rows.ts";
+import type { HandlerTarget } from "../rows.ts";
 import { metaTable, type RowSource, type Table } from "./table.ts";
 
 const LOG_KEY = "event-log";
 const TOPICS = "topics/";
 
 /** Positions are about this multiple of the time in milliseconds, and increase by at least one for each event. */
-export const POSITIONS_PER_MS = 256;
+export const EVENT_POSITIONS_PER_MS = 256;
 
 /** Scopes and event names contain no space, so the key is unambiguous. */
 export function topicKey({ name, key, scope = "" }: TopicName): string {
@@ -37,7 +37,7 @@ export function splitTopicKey(topic: string): TopicName {
 }
 
 /** Precedes the key of a topic in the key of its `ExpiredEventRow`. */
-export const EXPIRED_EVENTS = "expired-events/";
+export const EXPIRED_EVENT_PREFIX = "expired-events/";
 
 export function eventKey(topic: Readonly<TopicRow>, offset: number): string {
   return `events/${topic.id}/${offset}`;
@@ -55,7 +55,7 @@ export function pendingEventKey(seq: number): string {
   return `pending-events/${seq}`;
 }
 
-export function batchKey({ service, handler, key, scope = "" }: Target): string {
+export function batchKey({ service, handler, key, scope = "" }: HandlerTarget): string {
   return `batches/${scope} ${service} ${handler} ${key}`;
 }
 
@@ -67,7 +67,7 @@ export class EventTables {
   readonly expired: Table<ExpiredEventRow>;
   readonly waiters: Table<EventWaiterRow>;
   readonly pending: Table<PendingEventRow>;
-  readonly batches: Table<BatchRow>;
+  readonly batches: Table<EventBatchRow>;
   readonly cancelLinks: Table<CancelLinkRow>;
   /** The only row of `#logs`, which is pinned in memory. It is inserted when it first changes. */
   readonly log: Readonly<EventLogRow>;

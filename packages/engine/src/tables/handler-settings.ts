@@ -1,13 +1,13 @@
 /** Combines the options of a handler and its service with the server's defaults. */
-import { eachDuration, eachFlag, type HandlerOptions } from "@holdfast/protocol";
+import { mapDurationOptions, mapFlagOptions, type HandlerOptions } from "@holdfast/protocol";
 
-import { defaultFoldSettings, RETENTION_NAMES, type FoldSettings } from "../limits.ts";
+import { defaultApplySettings, RETENTION_NAMES, type ApplySettings } from "../limits.ts";
 import type { HandlerSettings } from "../rows.ts";
 
 export function resolveSettings(
   handler: HandlerOptions,
   service: HandlerOptions,
-  defaults: FoldSettings,
+  defaults: ApplySettings,
 ): HandlerSettings {
   const abortTimeoutMs = handler.abortTimeoutMs ?? service.abortTimeoutMs;
   return {
@@ -16,16 +16,16 @@ export function resolveSettings(
       ...definedOptions(service.retryPolicy ?? {}),
       ...definedOptions(handler.retryPolicy ?? {}),
     },
-    ...eachDuration(({ field }) => handler[field] ?? service[field] ?? defaults[field]),
-    ...eachFlag((name) => handler[name] ?? service[name] ?? false),
+    ...mapDurationOptions(({ field }) => handler[field] ?? service[field] ?? defaults[field]),
+    ...mapFlagOptions((name) => handler[name] ?? service[name] ?? false),
     defaultRetentions: RETENTION_NAMES.filter(
       (name) =>
         (handler[name] ?? service[name] ?? undefined) === undefined &&
-        defaults[name] === defaultFoldSettings[name] &&
+        defaults[name] === defaultApplySettings[name] &&
         defaults.explicitRetentions?.includes(name) !== true,
     ),
     isAbortDefault:
-      abortTimeoutMs === undefined && defaults.abortTimeoutMs === defaultFoldSettings.abortTimeoutMs,
+      abortTimeoutMs === undefined && defaults.abortTimeoutMs === defaultApplySettings.abortTimeoutMs,
   };
 }
 

@@ -1,12 +1,12 @@
 /** The table of invocations. Each row is stored together with the new chunks of its journal. */
 import { must } from "../assert.ts";
-import { lengthOf } from "../codec/byte-parts.ts";
+import { partsLength } from "../codec/byte-parts.ts";
 import { decodeInvocation, encodeInvocationParts, encodeWideInvocation } from "../codec/invocation-codec.ts";
-import { chunkKey, decodeChunk, encodeChunkParts } from "../codec/journal-codec.ts";
+import { journalChunkKey, decodeJournalChunk, encodeChunkParts } from "../codec/journal-codec.ts";
 import type { Invocation, InvocationStatus, JournalEntry } from "../rows.ts";
 import type { CheckpointWrite, InvocationColumns, NewWrite } from "./packed-writes.ts";
-import { Table, type Encoding, type RowSource } from "./table.ts";
-import { reasonOf } from "./wait-reason.ts";
+import { Table, type LargeRowEncoding, type RowSource } from "./table.ts";
+import { deriveWaitReason } from "./wait-reason.ts";
 
 /** A chunk ends with the entry that reaches either limit. Chunks that older servers wrote can be larger. */
 export const CHUNK_ENTRIES_MAX = 1_000;
@@ -25,7 +25,12 @@ export function invocationTable(source: RowSource): Table<Invocation> {
     decode: decodeInvocation,
     encode: (key, row, writes) => {
       for (const chunk of beginStoring(row)) writes.push(chunkWrite(key, chunk, row.result));
-      writes.push({ table: "invocations", key, value: encodeInvocationParts(row), columns: columnsOf(row) });
+      writes.push({
+        table: "invocations",
+        key,
+        value: encodeInvocationParts(row),
+        columns: invocationColumns(row),
+      });
     },
     encodeInSteps: (key, row) => (isWide(row) ? encodeWide(key, row) : undefined),
     encodeDelete: (key, writes) => writes.push({ table: "invocations", key, value: undefined }),
@@ -50,13 +55,14 @@ const RESTING: ReadonlySet<InvocationStatus> = new Set(["scheduled", "suspended"
 function unsealInvocation(_key: string, writes: readonly CheckpointWrite[], encoded: boolean): Invocation {
   const row = decodeInvocation(must(writes.at(-1)?.value, "sealed invocation"));
   const chunks = writes.slice(0, -1);
-  for (const { value } of chunks) row.tail.push(...decodeChunk(must(value, "sealed chunk"), row.result));
+  for (const { value } of chunks)
+    row.tail.push(...decodeJournalChunk(must(value, "sealed chunk"), row.result));
   if (encoded) row.storing = row.tail.length;
   else row.chunks.length -= chunks.length;
   return row;
 }
 
-export function columnsOf(row: Readonly<Invocation>): InvocationColumns {
+export function invocationColumns(row: Readonly<Invocation>): InvocationColumns {
   return {
     status: row.status,
     service: row.target.service,
@@ -64,7 +70,7 @@ export function columnsOf(row: Readonly<Invocation>): InvocationColumns {
     key: row.target.key,
     deployment: row.deployment ?? "",
     result: row.result === undefined ? "" : row.result.kind === "failure" ? "failure" : "success",
-    reason: reasonOf(row),
+    reason: deriveWaitReason(row),
     createdAt: row.createdAt,
     modifiedAt: row.modifiedAt,
     completedAt: row.completedAt === 0 ? undefined : row.completedAt,
@@ -101,21 +107,21 @@ function beginStoring(row: Invocation): Chunk[] {
 }
 
 function chunkWrite(key: string, { first, entries }: Chunk, result: Invocation["result"]): NewWrite {
-  return { table: "journal", key: chunkKey(key, first), value: encodeChunkParts(entries, result) };
+  return { table: "journal", key: journalChunkKey(key, first), value: encodeChunkParts(entries, result) };
 }
 
 /** Takes a snapshot of the row, because the row can change between steps. */
-function encodeWide(key: string, row: Invocation): Encoding {
+function encodeWide(key: string, row: Invocation): LargeRowEncoding {
   const chunks = beginStoring(row);
   const encodingRow = encodeWideInvocation(row);
-  const columns = columnsOf(row);
+  const columns = invocationColumns(row);
   const { result } = row;
-  function* steps(): Encoding {
+  function* steps(): LargeRowEncoding {
     const writes: NewWrite[] = [];
     for (const chunk of chunks) {
       const write = chunkWrite(key, chunk, result);
       writes.push(write);
-      yield lengthOf(must(write.value, "chunk"));
+      yield partsLength(must(write.value, "chunk"));
     }
     return [...writes, { table: "invocations", key, value: yield* encodingRow, columns }];
   }

@@ -1,5 +1,5 @@
 /** An index derived from the limit rules, so that a call to which no rule applies costs only one comparison. */
-import { HANDLER_RULE, serviceOfRule } from "@holdfast/protocol";
+import { HANDLER_RULE_PREFIX, serviceOfRule } from "@holdfast/protocol";
 
 import type { LimitRule, LimitRulesRow } from "../rows.ts";
 
@@ -16,11 +16,11 @@ export type LimitRuleIndex = {
   readonly hasQueueing: boolean;
 };
 
-export function indexOfRules(
+export function indexLimitRules(
   { version, rules }: Readonly<LimitRulesRow> = { version: 0, rules: new Map() },
 ): LimitRuleIndex {
   const applied = [...rules.values()].filter(({ disabled }) => !disabled);
-  const ofHandlers = applied.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE));
+  const ofHandlers = applied.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE_PREFIX));
   return {
     version,
     rules,

@@ -5,10 +5,10 @@ import fc from "fast-check";
 
 import {
   copiedBlock,
-  keysIn,
+  readBlockKeys,
   PackedWrites,
   partsOfBlock,
-  writesIn,
+  readBlockWrites,
   type CheckpointWrite,
 } from "./packed-writes.ts";
 
@@ -69,11 +69,11 @@ test("writes read back unchanged, whether as a whole, by row, by block or by key
       assert.equal(packed.length, left.length);
       const blocks = [...packed.blocks()];
       assert.deepEqual(
-        blocks.flatMap((block) => [...writesIn(block)]),
+        blocks.flatMap((block) => [...readBlockWrites(block)]),
         left,
       );
       assert.deepEqual(
-        blocks.flatMap((block) => [...keysIn(block, "objects")]),
+        blocks.flatMap((block) => [...readBlockKeys(block, "objects")]),
         left.filter((one) => one.table === "objects" && one.value !== undefined).map(({ key }) => key),
       );
     }),
@@ -112,7 +112,7 @@ test("a copy of a block has the joined values, even if the block is read while i
   );
   const block = copiedBlock(original, copy);
   assert.deepEqual(
-    Array.from(writesIn(block), ({ value }) => value),
+    Array.from(readBlockWrites(block), ({ value }) => value),
     expected,
   );
 });

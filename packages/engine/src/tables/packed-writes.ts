@@ -12,8 +12,8 @@
  * code.
  */
 import { must } from "../assert.ts";
-import { joinParts, lengthOf, type ByteParts } from "../codec/byte-parts.ts";
-import { latin1Text } from "../codec/latin1.ts";
+import { joinParts, partsLength, type ByteParts } from "../codec/byte-parts.ts";
+import { decodeLatin1 } from "../codec/latin1.ts";
 
 /**
  * Columns for searching invocations without decoding their rows. Times are milliseconds since the Unix epoch; `undefined` is
@@ -63,7 +63,7 @@ export type WriteBlock = {
  * The location of a write, which combines its block number and its offset. It is small enough for V8 to store without a heap
  * object.
  */
-export type Place = number;
+export type WriteLocation = number;
 
 const BLOCK_BYTES = 256 * 1024;
 const FIRST_BLOCK_BYTES = 16 * 1024;
@@ -107,7 +107,7 @@ class Block {
     this.view = new DataView(this.bytes.buffer);
   }
 
-  hasRoomFor(size: number): boolean {
+  hasCapacity(size: number): boolean {
     // An oversized block holds only one row.
     return this.length + size <= Math.min(this.bytes.length, BLOCK_BYTES);
   }
@@ -152,17 +152,17 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
   }
 
   /** Adds the writes of one row. */
-  addRow(writes: readonly NewWrite[]): Place {
-    const size = writes.reduce((sum, write) => sum + sizeOf(write), 0);
+  addRow(writes: readonly NewWrite[]): WriteLocation {
+    const size = writes.reduce((sum, write) => sum + maxWriteBytes(write), 0);
     const block = this.#blockFor(size);
-    const place = (this.#blocks.length - 1) * BLOCK_BYTES + block.length;
+    const location = (this.#blocks.length - 1) * BLOCK_BYTES + block.length;
     for (const [index, write] of writes.entries()) append(block, write, index < writes.length - 1);
     this.#count += writes.length;
-    return place;
+    return location;
   }
 
   add(write: NewWrite): void {
-    append(this.#blockFor(sizeOf(write)), write, false);
+    append(this.#blockFor(maxWriteBytes(write)), write, false);
     this.#count += 1;
   }
 
@@ -171,7 +171,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     if (last !== undefined && last.referencedBytes >= REFERENCED_BYTES_MAX) {
       // Rows with large values would leave most of a standard block unused.
       this.#nextBlockBytes = FIRST_BLOCK_BYTES;
-    } else if (last !== undefined && last.hasRoomFor(size)) return last;
+    } else if (last !== undefined && last.hasCapacity(size)) return last;
     // A large row gets a block of its own size, because it would leave up to half of a standard block unused.
     const isLarge = size > BLOCK_BYTES / 4;
     const block = new Block(isLarge ? size : Math.max(size, this.#nextBlockBytes));
@@ -181,9 +181,9 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
   }
 
   /** Marks the writes of a row as dropped. Call this when the row has changed since the writes were added. */
-  drop(place: Place): void {
-    const { block, offset } = this.#at(place);
-    for (let at = offset, continues = true; continues; at = endOf(block.view, at)) {
+  drop(location: WriteLocation): void {
+    const { block, offset } = this.#at(location);
+    for (let at = offset, continues = true; continues; at = endOffset(block.view, at)) {
       const flags = block.view.getUint8(at);
       block.view.setUint8(at, flags | DROPPED);
       continues = (flags & CONTINUES) !== 0;
@@ -191,10 +191,10 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     }
   }
 
-  row(place: Place): CheckpointWrite[] {
-    const { block, offset } = this.#at(place);
+  row(location: WriteLocation): CheckpointWrite[] {
+    const { block, offset } = this.#at(location);
     const writes: CheckpointWrite[] = [];
-    for (let at = offset, continues = true; continues; at = endOf(block.view, at)) {
+    for (let at = offset, continues = true; continues; at = endOffset(block.view, at)) {
       writes.push(readWrite(block, block.view, at));
       continues = (block.view.getUint8(at) & CONTINUES) !== 0;
     }
@@ -202,16 +202,16 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
   }
 
   /** Returns the columns from the last write of a row, without reading anything else. */
-  columns(place: Place): InvocationColumns | undefined {
-    const { block, offset } = this.#at(place);
+  columns(location: WriteLocation): InvocationColumns | undefined {
+    const { block, offset } = this.#at(location);
     let at = offset;
-    while ((block.view.getUint8(at) & CONTINUES) !== 0) at = endOf(block.view, at);
+    while ((block.view.getUint8(at) & CONTINUES) !== 0) at = endOffset(block.view, at);
     return readColumns(block, block.view, at);
   }
 
-  #at(place: Place): { readonly block: Block; readonly offset: number } {
-    const block = must(this.#blocks[Math.floor(place / BLOCK_BYTES)], "block of a packed write");
-    return { block, offset: place % BLOCK_BYTES };
+  #at(location: WriteLocation): { readonly block: Block; readonly offset: number } {
+    const block = must(this.#blocks[Math.floor(location / BLOCK_BYTES)], "block of a packed write");
+    return { block, offset: location % BLOCK_BYTES };
   }
 
   /** Yields the blocks without copying them. The caller must not modify them. */
@@ -221,15 +221,15 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
   }
 
   *[Symbol.iterator](): IterableIterator<CheckpointWrite> {
-    for (const block of this.blocks()) yield* writesIn(block);
+    for (const block of this.blocks()) yield* readBlockWrites(block);
   }
 }
 
 /** Yields the writes of a block, except for dropped ones. The values are views into the block. */
-export function* writesIn(block: WriteBlock): IterableIterator<CheckpointWrite> {
+export function* readBlockWrites(block: WriteBlock): IterableIterator<CheckpointWrite> {
   const { bytes } = block;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  for (let at = 0; at < bytes.length; at = endOf(view, at)) {
+  for (let at = 0; at < bytes.length; at = endOffset(view, at)) {
     if ((view.getUint8(at) & DROPPED) === 0) yield readWrite(block, view, at);
   }
 }
@@ -242,29 +242,29 @@ export function partsOfBlock({ bytes, largeValues }: WriteBlock): Uint8Array[] {
 /** Returns a block that has the same writes, and refers only to `copy`, which is the concatenation of `partsOfBlock`. */
 export function copiedBlock({ bytes, names, largeValues }: WriteBlock, copy: Uint8Array): WriteBlock {
   let end = 0;
-  const next = (value: ByteParts): Uint8Array => copy.subarray(end, (end += lengthOf(value)));
+  const next = (value: ByteParts): Uint8Array => copy.subarray(end, (end += partsLength(value)));
   return { bytes: next(bytes), names, largeValues: largeValues.map(next) };
 }
 
 /** Yields the keys of the rows that the block writes to a table. */
-export function* keysIn({ bytes, names }: WriteBlock, table: string): IterableIterator<string> {
+export function* readBlockKeys({ bytes, names }: WriteBlock, table: string): IterableIterator<string> {
   const number = names.indexOf(table);
   if (number < 0) return;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  for (let at = 0; at < bytes.length; at = endOf(view, at)) {
+  for (let at = 0; at < bytes.length; at = endOffset(view, at)) {
     if (view.getUint16(at + 1) !== number || (view.getUint8(at) & (DROPPED | DELETES)) !== 0) continue;
     yield readKey(bytes, view, at);
   }
 }
 
 /** Returns an upper bound on the encoded size of a write. */
-function sizeOf({ key, value, columns }: NewWrite): number {
+function maxWriteBytes({ key, value, columns }: NewWrite): number {
   const columnBytes = columns === undefined ? 0 : COLUMNS_BYTES + 2 * columns.key.length;
-  return HEADER_BYTES + 2 * key.length + inlineBytesOf(value) + columnBytes;
+  return HEADER_BYTES + 2 * key.length + inlineSize(value) + columnBytes;
 }
 
-function inlineBytesOf(value: ByteParts | undefined): number {
-  const length = value === undefined ? 0 : lengthOf(value);
+function inlineSize(value: ByteParts | undefined): number {
+  const length = value === undefined ? 0 : partsLength(value);
   return length >= LARGE_VALUE_BYTES_MIN ? 0 : length;
 }
 
@@ -283,12 +283,12 @@ function append(block: Block, write: NewWrite, continues: boolean): void {
   }
   const { isWide, end } = writeText(bytes, at, key);
   if (isWide) flags |= WIDE_KEY;
-  const inlineBytes = inlineBytesOf(value);
+  const inlineBytes = inlineSize(value);
   let lengthOrIndex = inlineBytes;
-  if (value !== undefined && lengthOf(value) > inlineBytes) {
+  if (value !== undefined && partsLength(value) > inlineBytes) {
     flags |= LARGE_VALUE;
     lengthOrIndex = block.largeValues.push(value) - 1;
-    block.referencedBytes += lengthOf(value);
+    block.referencedBytes += partsLength(value);
   } else if (value !== undefined) bytes.set(joinParts(value), end);
   view.setUint8(start, flags);
   view.setUint16(start + 1, block.numberOf(table));
@@ -341,16 +341,16 @@ function readColumns(
 }
 
 /** Offset of the write's key. */
-function keyAtOf(view: DataView, start: number): number {
+function keyOffset(view: DataView, start: number): number {
   const at = start + HEADER_BYTES;
   if ((view.getUint8(start) & HAS_COLUMNS) === 0) return at;
   return at + COLUMNS_BYTES + view.getUint32(at);
 }
 
 /** Returns the offset just past the end of the write. */
-function endOf(view: DataView, start: number): number {
+function endOffset(view: DataView, start: number): number {
   const inlineBytes = (view.getUint8(start) & LARGE_VALUE) === 0 ? view.getUint32(start + 7) : 0;
-  return keyAtOf(view, start) + view.getUint32(start + 3) + inlineBytes;
+  return keyOffset(view, start) + view.getUint32(start + 3) + inlineBytes;
 }
 
 function readWrite(block: WriteBlock, view: DataView, start: number): CheckpointWrite {
@@ -358,7 +358,7 @@ function readWrite(block: WriteBlock, view: DataView, start: number): Checkpoint
   const table = names[view.getUint16(start + 1)] as string;
   const key = readKey(bytes, view, start);
   if ((view.getUint8(start) & DELETES) !== 0) return { table, key, value: undefined };
-  const valueAt = keyAtOf(view, start) + view.getUint32(start + 3);
+  const valueAt = keyOffset(view, start) + view.getUint32(start + 3);
   const lengthOrIndex = view.getUint32(start + 7);
   const value =
     (view.getUint8(start) & LARGE_VALUE) === 0
@@ -374,7 +374,7 @@ function readLargeValue({ largeValues }: WriteBlock, index: number): Uint8Array 
 }
 
 function readKey(bytes: Uint8Array, view: DataView, start: number): string {
-  const keyAt = keyAtOf(view, start);
+  const keyAt = keyOffset(view, start);
   const isWide = (view.getUint8(start) & WIDE_KEY) !== 0;
   return readText(bytes, keyAt, keyAt + view.getUint32(start + 3), isWide);
 }
@@ -405,7 +405,7 @@ function writeWideText(bytes: Uint8Array, start: number, text: string): number {
 }
 
 function readText(bytes: Uint8Array, start: number, end: number, isWide: boolean): string {
-  if (!isWide) return latin1Text(bytes, start, end);
+  if (!isWide) return decodeLatin1(bytes, start, end);
   let text = "";
   for (let at = start; at < end; at += 2)
     text += String.fromCharCode(((bytes[at] as number) << 8) | (bytes[at + 1] as number));

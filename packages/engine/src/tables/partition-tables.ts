@@ -1,15 +1,15 @@
 /** Stores a partition's placement and its outboxes in the `meta` table. An engine with one partition has none of these rows. */
 import { must } from "../assert.ts";
 import { jsonCodec } from "../codec/event-codec.ts";
-import type { LinkRow, PlacementRow } from "../partition-rows.ts";
-import type { LedgerRow, PermitsRow } from "../permit-rows.ts";
-import { COORDINATOR, partitionOfId, partitionOfPlace, type Placement } from "../placement.ts";
+import type { PartitionLinkRow, PlacementRow } from "../partition-rows.ts";
+import type { PermitLedgerRow, PermitsRow } from "../permit-rows.ts";
+import { COORDINATOR, partitionOfId, routeToPartition, type Placement } from "../placement.ts";
 import { metaTable, type RowSource, type Table } from "./table.ts";
 
 const PLACEMENT_KEY = "partitions/placement";
-const NEW_LINK: Readonly<LinkRow> = { head: 1, tail: 1, bytes: 0, received: 0, receivedSentAt: 0 };
+const NEW_LINK: Readonly<PartitionLinkRow> = { head: 1, tail: 1, bytes: 0, received: 0, receivedSentAt: 0 };
 
-export function messageKey(to: number, number: number): string {
+export function outboxMessageKey(to: number, number: number): string {
   return `partitions/outbox/${to}/${number}`;
 }
 
@@ -37,8 +37,8 @@ export class PartitionTables {
   /** The buckets with permits that the current record has changed. The set is empty between records. */
   readonly touchedBuckets = new Set<string>();
   readonly #permits: Table<PermitsRow>;
-  readonly #ledgers: Table<LedgerRow>;
-  readonly #links: Table<LinkRow>;
+  readonly #ledgers: Table<PermitLedgerRow>;
+  readonly #links: Table<PartitionLinkRow>;
   readonly #placements: Table<PlacementRow>;
   /** The only row of `#placements`, which is pinned in memory. */
   #row: Readonly<PlacementRow> | undefined;
@@ -97,7 +97,7 @@ export class PartitionTables {
     return this.#row?.regroupedAt;
   }
 
-  noteRegrouping(at: number): void {
+  recordRegrouping(at: number): void {
     if (this.#row !== undefined) this.#placements.edit(PLACEMENT_KEY).regroupedAt = at;
   }
 
@@ -109,10 +109,10 @@ export class PartitionTables {
   }
 
   /** Like `remoteOwnerOf`, for a result of `placeOf`. */
-  remoteOwnerAt(place: string | undefined): number | undefined {
+  remoteOwnerAt(routingKey: string | undefined): number | undefined {
     const { placement } = this;
-    if (placement === undefined || place === undefined) return undefined;
-    const owner = partitionOfPlace(placement, place);
+    if (placement === undefined || routingKey === undefined) return undefined;
+    const owner = routeToPartition(placement, routingKey);
     return owner === placement.partition ? undefined : owner;
   }
 
@@ -124,27 +124,27 @@ export class PartitionTables {
     return this.#permits.edit(permitsKey(service));
   }
 
-  ledger(service: string): Readonly<LedgerRow> | undefined {
+  ledger(service: string): Readonly<PermitLedgerRow> | undefined {
     return this.#ledgers.get(ledgerKey(service));
   }
 
-  editLedger(service: string): LedgerRow {
+  editLedger(service: string): PermitLedgerRow {
     return this.#ledgers.edit(ledgerKey(service));
   }
 
   /** Replaces or removes both rows of a service. */
-  setPermits(service: string, permits: PermitsRow | undefined, ledger: LedgerRow | undefined): void {
+  setPermits(service: string, permits: PermitsRow | undefined, ledger: PermitLedgerRow | undefined): void {
     this.#permits.delete(permitsKey(service));
     this.#ledgers.delete(ledgerKey(service));
     if (permits !== undefined) this.#permits.insert(permitsKey(service), permits);
     if (ledger !== undefined) this.#ledgers.insert(ledgerKey(service), ledger);
   }
 
-  link(partition: number): Readonly<LinkRow> {
+  link(partition: number): Readonly<PartitionLinkRow> {
     return this.#links.get(linkKey(partition)) ?? NEW_LINK;
   }
 
-  editLink(partition: number): LinkRow {
+  editLink(partition: number): PartitionLinkRow {
     const key = linkKey(partition);
     if (this.#links.get(key) === undefined) this.#links.insert(key, { ...NEW_LINK });
     return this.#links.edit(key);
@@ -152,6 +152,6 @@ export class PartitionTables {
 
   /** Returns a message that is in an outbox. */
   message(to: number, number: number): Uint8Array {
-    return must(this.messages.get(messageKey(to, number)), "message in an outbox") as Uint8Array;
+    return must(this.messages.get(outboxMessageKey(to, number)), "message in an outbox") as Uint8Array;
   }
 }

@@ -4,7 +4,7 @@
  */
 import { must } from "../assert.ts";
 import { BinaryReader, BinaryWriter } from "../codec/binary.ts";
-import { decodeChunk, encodeChunk } from "../codec/journal-codec.ts";
+import { decodeJournalChunk, encodeJournalChunk } from "../codec/journal-codec.ts";
 import { readPlannedRestart, writePlannedRestart } from "../codec/restart-slice-codec.ts";
 import type { PlannedRestart } from "../record.ts";
 import type { JournalEntry } from "../rows.ts";
@@ -53,21 +53,21 @@ export class RestartTables {
 
   buffer(id: string, entry: JournalEntry): void {
     const list = this.#list();
-    const progress = progressOf(list, id);
-    this.table.insert(`${RESTARTS}${id}/${progress.tail++}`, encodeChunk([entry]), true);
+    const progress = findProgress(list, id);
+    this.table.insert(`${RESTARTS}${id}/${progress.tail++}`, encodeJournalChunk([entry]), true);
     this.#setList(list);
   }
 
   /** Removes and returns the oldest buffered notifications. Removes the restart if none are left. */
   drain(id: string, countMax: number, bytesMax: number): readonly JournalEntry[] {
     const list = this.#list();
-    const progress = progressOf(list, id);
+    const progress = findProgress(list, id);
     const entries: JournalEntry[] = [];
     for (let bytes = 0; progress.head < progress.tail && entries.length < countMax && bytes < bytesMax;) {
       const key = `${RESTARTS}${id}/${progress.head++}`;
       const value = must(this.table.get(key), key);
       bytes += value.length;
-      entries.push(...decodeChunk(value));
+      entries.push(...decodeJournalChunk(value));
       this.table.delete(key);
     }
     const isEmpty = progress.head === progress.tail;
@@ -89,7 +89,7 @@ export class RestartTables {
   }
 }
 
-function progressOf(list: readonly Progress[], id: string): Progress {
+function findProgress(list: readonly Progress[], id: string): Progress {
   return must(
     list.find((each) => each.id === id),
     `restart ${id}`,

@@ -3,7 +3,7 @@ import type { StreamName } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import { LIST_CODEC, PAGE_CODEC, STREAM_CODEC } from "../codec/sequence-codec.ts";
-import { addEntry, pageEntries, pageOf, type PageRow } from "../page-row.ts";
+import { addPageEntry, pageEntries, createPage, type SequencePage } from "../page-row.ts";
 import type { ListRow, PageSummary, Sequence, SequenceEntry, StreamRow } from "../sequence-rows.ts";
 import { metaTable, type RowSource, type Table } from "./table.ts";
 
@@ -62,7 +62,7 @@ export function pageIndex({ pages }: Readonly<Sequence>, offset: number): number
 export class SequenceTables {
   readonly streams: Table<StreamRow>;
   readonly lists: Table<ListRow>;
-  readonly pages: Table<PageRow>;
+  readonly pages: Table<SequencePage>;
   /** Building and hashing a key for each item would cost more than appending the item. */
   readonly #pageKeys = new WeakMap<PageSummary, string>();
 
@@ -72,7 +72,7 @@ export class SequenceTables {
     this.pages = metaTable(source, PAGE_CODEC);
   }
 
-  get tables(): ReadonlyArray<Table<StreamRow> | Table<ListRow> | Table<PageRow>> {
+  get tables(): ReadonlyArray<Table<StreamRow> | Table<ListRow> | Table<SequencePage>> {
     return [this.streams, this.lists, this.pages];
   }
 
@@ -87,11 +87,11 @@ export class SequenceTables {
       next - last.first < PAGE_ENTRIES &&
       at - last.firstAt <= spanMs;
     if (isOpen) {
-      addEntry(this.pages.edit(this.#keyOf(id, last)), entry);
+      addPageEntry(this.pages.edit(this.#keyOf(id, last)), entry);
       last.bytes += bytes;
       last.lastAt = at;
     } else {
-      this.pages.insert(pageKey(id, next), pageOf([entry]), true);
+      this.pages.insert(pageKey(id, next), createPage([entry]), true);
       pages.push({ first: next, bytes, firstAt: at, lastAt: at });
     }
     sequence.next += 1;

@@ -14,15 +14,15 @@
  * no objects for the garbage collector to visit. `get` decodes a copy, and `edit` breaks the seal.
  */
 import { assert, must } from "../assert.ts";
-import { lengthOf } from "../codec/byte-parts.ts";
+import { partsLength } from "../codec/byte-parts.ts";
 import type { RowCodec } from "../codec/row-version.ts";
-import { byCodeUnit } from "./key-order.ts";
+import { compareCodeUnits } from "./key-order.ts";
 import {
   PackedWrites,
   type CheckpointWrite,
   type InvocationColumns,
   type NewWrite,
-  type Place,
+  type WriteLocation,
 } from "./packed-writes.ts";
 
 /** Synchronous access to the rows of the newest checkpoint. */
@@ -37,7 +37,7 @@ export interface RowSource {
 }
 
 /** Encodes a large row. Each step yields the number of bytes that it has encoded. */
-export type Encoding = Generator<number, readonly NewWrite[], void>;
+export type LargeRowEncoding = Generator<number, readonly NewWrite[], void>;
 
 export type TableOptions<Row> = {
   readonly name: string;
@@ -45,31 +45,31 @@ export type TableOptions<Row> = {
   /** Appends the writes that store the row, usually one. */
   readonly encode: (key: string, row: Row, writes: NewWrite[]) => void;
   /** Encodes a snapshot of a large row in steps during a checkpoint. Returns undefined to use `encode` instead. */
-  readonly encodeInSteps?: (key: string, row: Row) => Encoding | undefined;
+  readonly encodeInSteps?: (key: string, row: Row) => LargeRowEncoding | undefined;
   readonly encodeDelete: (key: string, writes: NewWrite[]) => void;
   /** Returns true if the row should stay in memory after it is stored. */
   readonly isPinned?: (row: Row) => boolean;
   /** Called when the row's writes are durable. */
   readonly onStored?: (row: Row) => void;
-  readonly sealing?: Sealing<Row>;
+  readonly sealing?: RowSealing<Row>;
 };
 
 /** Converts rows at rest to their writes, and back. */
-export type Sealing<Row> = {
+export type RowSealing<Row> = {
   /** Returns true if the row is unlikely to change soon and can be encoded now. */
   readonly isAtRest: (row: Row) => boolean;
   /** Decodes a row from its writes. Returns the row as it was before `encode` or, if `encoded` is true, as `encode` left it. */
   readonly unseal: (key: string, writes: readonly CheckpointWrite[], encoded: boolean) => Row;
 };
 
-export type Page<Row> = {
+export type TablePage<Row> = {
   readonly rows: Array<readonly [key: string, row: Readonly<Row>]>;
   /** The last key that the page covers. Undefined if the page reaches the end of the range. */
   readonly last: string | undefined;
 };
 
 /** The remaining work budget for one event-loop tick. Each function subtracts the work that it has done. */
-export type TurnBudget = {
+export type TickBudget = {
   /** The number of rows to encode. A sealed row counts as a tenth. */
   rows: number;
   /** The number of bytes to encode. The row that exceeds the limit is still encoded in full. */
@@ -78,7 +78,7 @@ export type TurnBudget = {
 
 const SEALED_ROW_COST = 0.1;
 
-/** The `Place` of a row that is not sealed. */
+/** The `WriteLocation` of a row that is not sealed. */
 const NOT_SEALED = -1;
 
 /** The maximum number of clean rows that stay cached after they were read, and their maximum total size. */
@@ -102,7 +102,7 @@ type Slot<Row> = {
   /** Undefined if the row is deleted or sealed. */
   row: Row | undefined;
   /** The location of the sealed row in the writes of its generation, or `NOT_SEALED`. */
-  sealed: Place;
+  sealed: WriteLocation;
   /** The generation in which the row became dirty, or 0 if its current version is in the store or the frozen writes. */
   generation: number;
   /** True if the store may have a row with this key, so that a deletion needs a write. */
@@ -132,7 +132,7 @@ export class Table<Row> {
   #frozen: IterableIterator<string> | undefined;
   #frozenGeneration = 0;
   /** The frozen rows whose encoding has begun. */
-  readonly #encodings: Encoding[] = [];
+  readonly #encodings: LargeRowEncoding[] = [];
   /**
    * The writes of the checkpoint in progress. That checkpoint's sealed rows are read from here until `thaw` has evicted
    * them.
@@ -194,7 +194,7 @@ export class Table<Row> {
   }
 
   /**
-   * Evicts a row. Old backing tables of V8's Map may retain the slot for a while (see `BusyMap`), so the row reference is
+   * Evicts a row. Old backing tables of V8's Map may retain the slot for a while (see `HighChurnMap`), so the row reference is
    * cleared.
    */
   #forget(key: string, slot: Slot<Row>): void {
@@ -332,7 +332,7 @@ export class Table<Row> {
   }
 
   /** Like `scan`, but reads at most `limit` rows from the store, so deleted rows can leave the page short or empty. */
-  scanPage(from: string, to: string, limit: number): Page<Row> {
+  scanPage(from: string, to: string, limit: number): TablePage<Row> {
     return this.#merge(this.#inMemory(from, to).keys, from, to, limit, limit);
   }
 
@@ -347,7 +347,13 @@ export class Table<Row> {
     return { keys, deleted };
   }
 
-  #merge(inMemory: readonly string[], from: string, to: string, limit: number, storedMax: number): Page<Row> {
+  #merge(
+    inMemory: readonly string[],
+    from: string,
+    to: string,
+    limit: number,
+    storedMax: number,
+  ): TablePage<Row> {
     const stored = this.#source.scan(this.#options.name, from, to, storedMax);
     // If the store has more rows, in-memory rows beyond the last one read could be out of order, so they are excluded.
     const last = stored.length < storedMax ? undefined : stored.at(-1)?.[0];
@@ -356,7 +362,7 @@ export class Table<Row> {
     for (const [key, value] of stored) if (!this.#slots.has(key)) merged.set(key, value);
     this.accesses += Math.min(merged.size, limit);
     const rows: Array<readonly [string, Readonly<Row>]> = [];
-    for (const key of [...merged.keys()].sort(byCodeUnit).slice(0, limit)) {
+    for (const key of [...merged.keys()].sort(compareCodeUnits).slice(0, limit)) {
       const value = merged.get(key);
       const row = value === undefined ? this.peek(key) : this.#options.decode(value, key);
       rows.push([key, must(row, "merged row")]);
@@ -371,7 +377,7 @@ export class Table<Row> {
   *each(from: string, to: string): Generator<readonly [key: string, row: Readonly<Row>], void, void> {
     const inMemory: string[] = [];
     for (const key of this.#slots.keys()) if (key >= from && key < to) inMemory.push(key);
-    inMemory.sort(byCodeUnit);
+    inMemory.sort(compareCodeUnits);
     const storedFrom = (key: string): string | undefined =>
       this.#source.scan(this.#options.name, key, to, 1)[0]?.[0];
     let stored = storedFrom(from);
@@ -455,7 +461,7 @@ export class Table<Row> {
   }
 
   /** Encodes frozen rows until the budget is used up. Returns true if all are encoded. */
-  encodeFrozen(budget: TurnBudget): boolean {
+  encodeFrozen(budget: TickBudget): boolean {
     const keys = must(this.#frozen, `${this.#options.name}: not frozen`);
     while (budget.rows > 0 && budget.bytes > 0) {
       const step = this.#encodings.at(-1)?.next();
@@ -492,7 +498,7 @@ export class Table<Row> {
     let bytes = 0;
     for (const write of writes) {
       this.#frozenWrites.add(write);
-      if (write.value !== undefined) bytes += lengthOf(write.value);
+      if (write.value !== undefined) bytes += partsLength(write.value);
     }
     return bytes;
   }

@@ -9,7 +9,7 @@ import {
 
 import { must } from "../assert.ts";
 import type { BacklogRow } from "../backlog-rows.ts";
-import { chunkKey, decodeChunk, entriesFromEnd } from "../codec/journal-codec.ts";
+import { journalChunkKey, decodeJournalChunk, entriesFromEnd } from "../codec/journal-codec.ts";
 import { knownSettings } from "../codec/record-codec.ts";
 import {
   decodeBacklog,
@@ -36,12 +36,12 @@ import {
   encodeTagPaths,
   encodeTimer,
 } from "../codec/row-codec.ts";
-import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
+import { defaultApplySettings, type ApplySettings } from "../limits.ts";
 import type { ReleaseHistoryRow } from "../release-rows.ts";
 import type {
   DeploymentRow,
   DocumentRow,
-  GroupRow,
+  CallGroupRow,
   HandlerSettings,
   InboxRow,
   Invocation,
@@ -52,7 +52,7 @@ import type {
   MetaRow,
   ObjectRow,
   TagPathsRow,
-  Target,
+  HandlerTarget,
   TimerRow,
 } from "../rows.ts";
 import { hasBehavior, type Behavior } from "../versions.ts";
@@ -60,15 +60,15 @@ import { DeadlockTables } from "./deadlock-tables.ts";
 import { EventTables } from "./event-tables.ts";
 import { resolveSettings } from "./handler-settings.ts";
 import { CHUNK_ENTRIES_MAX, invocationTable } from "./invocation-table.ts";
-import { indexOfRules, type LimitRuleIndex } from "./limit-rule-index.ts";
+import { indexLimitRules, type LimitRuleIndex } from "./limit-rule-index.ts";
 import { PackedWrites } from "./packed-writes.ts";
 import { PartitionTables } from "./partition-tables.ts";
 import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
 import { SequenceTables } from "./sequence-tables.ts";
-import { subscribersOf, type Subscriber } from "./subscribers.ts";
+import { indexSubscribers, type Subscriber } from "./subscribers.ts";
 import { simpleTable, Table, type RowSource } from "./table.ts";
-import { tagSourcesOf, type TagSources } from "./tag-sources.ts";
+import { indexTagSources, type TagSources } from "./tag-sources.ts";
 import { TaskTable } from "./task-table.ts";
 
 /** The newest revision of a service, which serves new invocations. */
@@ -106,7 +106,7 @@ export const ROOT_BUCKET = "lanes";
 /** The key of the root bucket of all services with limit rules. Like `ROOT_BUCKET`, it is a stored prefix. */
 export const HANDLERS_BUCKET = "shares";
 /** The key prefix of call groups. */
-export const GROUPS = "groups/";
+export const CALL_GROUP_PREFIX = "groups/";
 
 /** The key prefix of documents. */
 const DOCUMENTS = "documents/";
@@ -121,13 +121,13 @@ export function releaseHistoryKey(service: string): string {
 }
 
 /** Identifies an object or workflow. The same key in a different scope is a different object. */
-export type ObjectName = Pick<Target, "service" | "key" | "scope">;
+export type ObjectName = Pick<HandlerTarget, "service" | "key" | "scope">;
 
 export function objectKey(service: string, key: string, scope?: string): string {
   return (scope === undefined ? service : service + SCOPE_MARK + scope) + SEPARATOR + key;
 }
 
-export function objectKeyOf({ service, key, scope }: ObjectName): string {
+export function toObjectKey({ service, key, scope }: ObjectName): string {
   return objectKey(service, key, scope);
 }
 
@@ -172,7 +172,7 @@ export class Tables {
    * tables for them.
    */
   readonly buckets: Table<BucketRow>;
-  readonly groups: Table<GroupRow>;
+  readonly groups: Table<CallGroupRow>;
   /** Keyed by `documentKey`. */
   readonly documents: Table<DocumentRow>;
   /** Keyed by `releaseHistoryKey`. */
@@ -202,8 +202,8 @@ export class Tables {
    * concatenating the names would dominate the cost.
    */
   readonly #handlerSettings = new Map<string, Map<string, Map<string, HandlerSettings>>>();
-  #limits: LimitRuleIndex = indexOfRules();
-  #settings: FoldSettings = defaultFoldSettings;
+  #limits: LimitRuleIndex = indexLimitRules();
+  #settings: ApplySettings = defaultApplySettings;
   /** The number of key lookups that have found a row in the store. */
   storeReads = 0;
 
@@ -249,7 +249,7 @@ export class Tables {
       this.#meta.insert(META_KEY, { now: 0, nextTimerSeq: 1, epoch: 0, settingsJson: "" });
     }
     const { settingsJson } = must(this.#meta.get(META_KEY), "meta row");
-    if (settingsJson !== "") this.#settings = knownSettings(JSON.parse(settingsJson) as FoldSettings);
+    if (settingsJson !== "") this.#settings = knownSettings(JSON.parse(settingsJson) as ApplySettings);
     for (const [key] of this.#source.scan("deployments", "", AFTER_PREFIX, 100_000))
       this.deployments.get(key);
     this.refreshLimitRules();
@@ -274,7 +274,7 @@ export class Tables {
     return this.#backlogs.edit(BACKLOG_KEY);
   }
 
-  get settings(): FoldSettings {
+  get settings(): ApplySettings {
     return this.#settings;
   }
 
@@ -282,10 +282,10 @@ export class Tables {
     return hasBehavior(this.settings, name);
   }
 
-  setSettings(settings: FoldSettings): void {
+  setSettings(settings: ApplySettings): void {
     const settingsJson = JSON.stringify(settings);
     // Round-trip through JSON, so that the settings equal those later read from the log or the store.
-    this.#settings = JSON.parse(settingsJson) as FoldSettings;
+    this.#settings = JSON.parse(settingsJson) as ApplySettings;
     this.#handlerSettings.clear();
     this.editMeta().settingsJson = settingsJson;
   }
@@ -306,7 +306,7 @@ export class Tables {
 
   /** Call after the rules change. Their row is pinned in memory, so the index can keep a reference to it. */
   refreshLimitRules(): void {
-    this.#limits = indexOfRules(this.#limitRules.get(LIMIT_RULES_KEY));
+    this.#limits = indexLimitRules(this.#limitRules.get(LIMIT_RULES_KEY));
   }
 
   editLimitRules(): LimitRulesRow {
@@ -326,7 +326,7 @@ export class Tables {
   }
 
   /** Undefined if the handler has no tags. */
-  tagSources({ service, handler }: Target): TagSources | undefined {
+  tagSources({ service, handler }: HandlerTarget): TagSources | undefined {
     return this.#hasTags ? this.#services.get(service)?.tagSources.get(handler) : undefined;
   }
 
@@ -361,7 +361,7 @@ export class Tables {
         const manifest = asConfigured(row, service);
         const handlers = new Map(manifest.handlers.map((handler) => [handler.name, handler]));
         const usesRestateSdk = isRestateEndpoint(row.manifest);
-        const tagSources = tagSourcesOf(manifest, tagPaths);
+        const tagSources = indexTagSources(manifest, tagPaths);
         services.set(manifest.name, {
           manifest,
           deployment: row.id,
@@ -374,8 +374,8 @@ export class Tables {
     }
     this.#services = services;
     const manifests = [...services.values()].map(({ manifest }) => manifest);
-    this.#subscribers = subscribersOf(manifests, "on");
-    this.#cancelledHandlers = subscribersOf(manifests, "cancelOn");
+    this.#subscribers = indexSubscribers(manifests, "on");
+    this.#cancelledHandlers = indexSubscribers(manifests, "cancelOn");
     this.#hasTags = [...services.values()].some(({ tagSources }) => tagSources.size > 0);
     this.#handlerSettings.clear();
   }
@@ -385,7 +385,7 @@ export class Tables {
    * options, service options, and the server's defaults.
    */
   handlerSettings(deployment: string | undefined, service: string, handler: string): HandlerSettings {
-    const cached = mapIn(mapIn(this.#handlerSettings, deployment ?? ""), service);
+    const cached = innerMap(innerMap(this.#handlerSettings, deployment ?? ""), service);
     const known = cached.get(handler);
     if (known !== undefined) return known;
     const pinned = deployment === undefined ? undefined : this.deployments.peek(deployment);
@@ -411,10 +411,10 @@ export class Tables {
     for (const first of row.chunks) {
       if (first >= stored || entries.length >= limit) break;
       const value = must(
-        this.#source.get("journal", chunkKey(row.id, first)),
+        this.#source.get("journal", journalChunkKey(row.id, first)),
         `journal chunk ${row.id}/${first}`,
       );
-      for (const entry of decodeChunk(value, row.result)) entries.push(entry);
+      for (const entry of decodeJournalChunk(value, row.result)) entries.push(entry);
     }
     for (const entry of row.tail) entries.push(entry);
     return entries.length > limit ? entries.slice(0, limit) : entries;
@@ -432,14 +432,14 @@ export class Tables {
     }
     const first = row.chunks.findLast((each) => each <= index) ?? 0;
     const value = must(
-      this.#source.get("journal", chunkKey(row.id, first)),
+      this.#source.get("journal", journalChunkKey(row.id, first)),
       `journal chunk ${row.id}/${first}`,
     );
-    return { first, entries: decodeChunk(value, row.result) };
+    return { first, entries: decodeJournalChunk(value, row.result) };
   }
 
   journalFromEnd(row: Readonly<Invocation>): Iterable<JournalEntry> {
-    return entriesFromEnd(row, (first) => this.#source.get("journal", chunkKey(row.id, first)));
+    return entriesFromEnd(row, (first) => this.#source.get("journal", journalChunkKey(row.id, first)));
   }
 
   /** Removes an invocation and its journal. */
@@ -453,7 +453,7 @@ export class Tables {
     // Call `edit` first, so that a checkpoint in progress encodes the row and adds the new journal chunk to `row.chunks`.
     // The next checkpoint then deletes that chunk too.
     const row = this.invocations.edit(id);
-    for (const first of row.chunks) this.#journal.delete(chunkKey(id, first));
+    for (const first of row.chunks) this.#journal.delete(journalChunkKey(id, first));
     row.chunks.length = 0;
     row.tail = [];
     row.storing = 0;
@@ -557,7 +557,7 @@ function asConfigured(row: Readonly<DeploymentRow>, service: ServiceManifest): S
 }
 
 /** The inner map for a key, created if necessary. */
-function mapIn<Key, Value>(maps: Map<string, Map<Key, Value>>, key: string): Map<Key, Value> {
+function innerMap<Key, Value>(maps: Map<string, Map<Key, Value>>, key: string): Map<Key, Value> {
   const known = maps.get(key);
   if (known !== undefined) return known;
   const created = new Map<Key, Value>();

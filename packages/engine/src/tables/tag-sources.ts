@@ -8,21 +8,23 @@ export type TagSources = {
 };
 
 /** Returns the tag sources of each handler that has tags. A path for one handler overrides the path for its whole service. */
-export function tagSourcesOf(service: ServiceManifest, all: readonly TagPath[]): Map<string, TagSources> {
+export function indexTagSources(service: ServiceManifest, all: readonly TagPath[]): Map<string, TagSources> {
   const set = all.filter((each) => each.service === service.name);
   const sources = new Map<string, TagSources>();
   for (const { name: handler, tags } of service.handlers) {
-    const given = [undefined, handler].flatMap((wanted) => set.filter((each) => each.handler === wanted));
-    if (tags === undefined && given.length === 0) continue;
+    const configured = [undefined, handler].flatMap((requested) =>
+      set.filter((each) => each.handler === requested),
+    );
+    if (tags === undefined && configured.length === 0) continue;
     const paths = new Map<string, JsonPath>();
     for (const [name, text] of [
       ...Object.entries(tags ?? {}),
-      ...given.map((o) => [o.name, o.path] as const),
+      ...configured.map((o) => [o.name, o.path] as const),
     ]) {
       const path = typeof text === "string" ? parseJsonPath(text) : undefined;
       if (path !== undefined) paths.set(name, path);
     }
-    sources.set(handler, { paths, ofOperators: new Set(given.map(({ name }) => name)) });
+    sources.set(handler, { paths, ofOperators: new Set(configured.map(({ name }) => name)) });
   }
   return sources;
 }

@@ -5,7 +5,7 @@
  * allocates no object per task. Adding to it is several times faster than adding to a growing `Map`.
  */
 import { assert, must } from "../assert.ts";
-import { PAGE_TASKS, type Task, type TaskPage } from "../task-rows.ts";
+import { TASKS_PER_PAGE_MAX, type Task, type TaskPage } from "../task-rows.ts";
 
 export type PendingTask = {
   readonly task: Task;
@@ -14,7 +14,7 @@ export type PendingTask = {
   readonly position: number;
 };
 
-/** The number of a page times `PAGE_TASKS`, plus the position in the page. Page numbers start at 1, and 0 means no task. */
+/** The number of a page times `TASKS_PER_PAGE_MAX`, plus the position in the page. Page numbers start at 1, and 0 means no task. */
 type Address = number;
 
 type IndexedPage = {
@@ -39,9 +39,9 @@ export class TaskIndex {
   of(subject: string): readonly PendingTask[] {
     if (this.#pages.size === 0) return NONE;
     const found: PendingTask[] = [];
-    for (let address = this.#buckets[bucketOf(subject)] ?? 0; address !== 0;) {
+    for (let address = this.#buckets[hashSubject(subject)] ?? 0; address !== 0;) {
       const { key, page, previous } = this.#pageAt(address);
-      const position = address % PAGE_TASKS;
+      const position = address % TASKS_PER_PAGE_MAX;
       const task = page.tasks[position];
       if (task?.subject === subject) found.push({ task, page, key, position });
       address = previous[position] ?? 0;
@@ -51,16 +51,16 @@ export class TaskIndex {
 
   addPage(key: string, page: Readonly<TaskPage>): void {
     const { tasks } = page;
-    assert(tasks.length <= PAGE_TASKS, "a page has too many tasks");
+    assert(tasks.length <= TASKS_PER_PAGE_MAX, "a page has too many tasks");
     if (this.#buckets.length === 0) this.#buckets = new Float64Array(2 ** BUCKET_BITS);
     const number = ++this.#lastPageNumber;
     const previous = new Float64Array(tasks.length);
     for (let position = 0; position < tasks.length; position++) {
       const task = tasks[position];
       if (task === undefined) continue;
-      const bucket = bucketOf(task.subject);
+      const bucket = hashSubject(task.subject);
       previous[position] = this.#buckets[bucket] ?? 0;
-      this.#buckets[bucket] = number * PAGE_TASKS + position;
+      this.#buckets[bucket] = number * TASKS_PER_PAGE_MAX + position;
     }
     this.#pages.set(number, { key, page, previous });
     this.#pageNumbers.set(key, number);
@@ -74,13 +74,13 @@ export class TaskIndex {
 
   /** The time is proportional to the number of newer tasks in the same bucket. */
   remove(subject: string, key: string, position: number): void {
-    const address = this.#numberOf(key) * PAGE_TASKS + position;
+    const address = this.#numberOf(key) * TASKS_PER_PAGE_MAX + position;
     let links: Float64Array = this.#buckets;
-    let index = bucketOf(subject);
+    let index = hashSubject(subject);
     while (links[index] !== address) {
       const newer = links[index] ?? 0;
       links = this.#pageAt(newer).previous;
-      index = newer % PAGE_TASKS;
+      index = newer % TASKS_PER_PAGE_MAX;
     }
     links[index] = this.#pageAt(address).previous[position] ?? 0;
   }
@@ -90,12 +90,12 @@ export class TaskIndex {
   }
 
   #pageAt(address: Address): IndexedPage {
-    return must(this.#pages.get(Math.floor(address / PAGE_TASKS)), "indexed task");
+    return must(this.#pages.get(Math.floor(address / TASKS_PER_PAGE_MAX)), "indexed task");
   }
 }
 
 /** Applies FNV-1a to the end of the subject, which differs between invocation IDs and between timer keys. */
-function bucketOf(subject: string): number {
+function hashSubject(subject: string): number {
   let hash = 0x811c9dc5 | 0;
   for (let i = Math.max(0, subject.length - HASHED_CHARACTERS); i < subject.length; i++)
     hash = Math.imul(hash ^ subject.charCodeAt(i), 0x01000193);

@@ -1,6 +1,6 @@
 /**
  * Classifies what an invocation is waiting for. The store counts and searches by this reason, so it must depend only on the
- * row. The exception is `presentReason`, which also depends on which deployments are reachable.
+ * row. The exception is `currentWaitReason`, which also depends on which deployments are reachable.
  */
 import { FIRST_AWAKEABLE_SIGNAL, type WaitReason } from "@holdfast/protocol";
 
@@ -23,7 +23,7 @@ const REASON_OF_STATUS: Readonly<Record<InvocationStatus, WaitReason | "" | unde
  * that the handler has reported waiting for. Without such a report, the handler is assumed to be waiting for its most
  * recently started operation.
  */
-export function reasonOf(
+export function deriveWaitReason(
   row: Readonly<Invocation>,
   awaiting: AwaitingSet | undefined = row.awaiting,
 ): WaitReason | "" {
@@ -36,8 +36,8 @@ function reasonOfWait(
 ): WaitReason {
   if (extras?.ending?.failure !== undefined || (extras?.ending?.calls ?? 0) > 0) return "callees";
   let first: OpenOperation | undefined;
-  if (awaiting === undefined) for (const operation of open.values()) first = firstOf(first, operation);
-  else for (const id of awaiting.completions) first = firstOf(first, open.get(id));
+  if (awaiting === undefined) for (const operation of open.values()) first = newerOperation(first, operation);
+  else for (const id of awaiting.completions) first = newerOperation(first, open.get(id));
   // A sleep that is awaited together with a signal is treated as the signal's timeout.
   if (first !== undefined && first.kind !== "sleep") return reasonOfOperation(first);
   if (awaiting?.signals.some((index) => index >= FIRST_AWAKEABLE_SIGNAL) === true) return "decision";
@@ -49,7 +49,7 @@ function reasonOfWait(
  * Returns the newer operation. On a tie it prefers the one that is not a sleep, because the sleep is that operation's
  * timeout.
  */
-function firstOf(
+function newerOperation(
   known: OpenOperation | undefined,
   other: OpenOperation | undefined,
 ): OpenOperation | undefined {
@@ -76,7 +76,7 @@ function reasonOfOperation({ kind, failures }: OpenOperation): WaitReason {
 }
 
 /** Returns the reason from an invocation's columns, or "no-process" if the invocation needs a deployment that is unreachable. */
-export function presentReason(
+export function currentWaitReason(
   { status, deployment, reason }: Readonly<Record<"status" | "deployment" | "reason", string>>,
   reachable: readonly string[],
 ): string {

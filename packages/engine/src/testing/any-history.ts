@@ -21,7 +21,7 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { defaultFoldSettings } from "../limits.ts";
+import { defaultApplySettings } from "../limits.ts";
 import {
   ACTION_KINDS,
   ACTION_RECORDS,
@@ -136,7 +136,7 @@ class History {
       stateBytesMax: 12,
       restateVersionMax: this.#oneOf([6, 7, 5]),
       retryPolicy: {
-        ...defaultFoldSettings.retryPolicy,
+        ...defaultApplySettings.retryPolicy,
         initialIntervalMs: this.#oneOf([10, 1, 0, 8_000]),
         factor: this.#oneOf([3, 1, 1.5]),
         maxIntervalMs: this.#oneOf([500, 20_000]),
@@ -398,7 +398,7 @@ class History {
   #odd(): void {
     const kind = this.#below(6);
     if (kind === 0) {
-      const settings = { ...defaultFoldSettings, ...this.#settings() };
+      const settings = { ...defaultApplySettings, ...this.#settings() };
       this.#apply({ kind: "engine-started", epoch: 1 + this.#made, settings });
     } else if (kind === 1) {
       const keys = [...this.world.tables.timers.all()].map(([key]) => key);

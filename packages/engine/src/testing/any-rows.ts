@@ -3,15 +3,15 @@ import { INVOCATION_STATUSES, KNOWN_OUTCOMES } from "@holdfast/protocol";
 import type { Failure, Result, RetryPolicy } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
+import { defaultApplySettings, type ApplySettings } from "../limits.ts";
 import { ACTION_KINDS, actionRecord, type ActionRecord, type LogRecord, type RecordBody } from "../record.ts";
 import type {
   AwaitingSet,
-  Break,
+  IdlePeriod,
   DeploymentRow,
   DocumentRow,
   InboxRow,
-  Inheritance,
+  RestartInheritance,
   Invocation,
   InvocationEvent,
   InvocationSource,
@@ -22,10 +22,10 @@ import type {
   MetaRow,
   ObjectRow,
   OpenOperation,
-  Places,
+  QueueRange,
   PromiseRow,
   ServiceOverrides,
-  Target,
+  HandlerTarget,
   TimerRow,
   Waiter,
 } from "../rows.ts";
@@ -76,7 +76,7 @@ const result: fc.Arbitrary<Result> = fc.oneof(
 );
 const optionalResult = fc.option(result, { nil: undefined });
 
-const withoutScope: fc.Arbitrary<Target> = fc.record(
+const withoutScope: fc.Arbitrary<HandlerTarget> = fc.record(
   {
     service: anyText,
     handler: anyText,
@@ -96,7 +96,7 @@ const source: fc.Arbitrary<InvocationSource> = fc.record(
   PLAIN,
 );
 
-const inheritance: fc.Arbitrary<Inheritance> = fc
+const inheritance: fc.Arbitrary<RestartInheritance> = fc
   .tuple(anyText, number, anyText)
   .map(([text, count, callee]) => ({
     keys: { bases: [[text, count]], steps: [[text, count, callee]] },
@@ -130,8 +130,8 @@ const retryPolicy: fc.Arbitrary<RetryPolicy> = fc.record(
   },
   PLAIN,
 );
-const settings: fc.Arbitrary<FoldSettings> = retryPolicy.map((policy) => ({
-  ...defaultFoldSettings,
+const settings: fc.Arbitrary<ApplySettings> = retryPolicy.map((policy) => ({
+  ...defaultApplySettings,
   retryPolicy: policy,
 }));
 const manifest = fc.record(
@@ -433,7 +433,7 @@ const awaiting: fc.Arbitrary<AwaitingSet> = fc.record(
 );
 
 /** Periods during which an invocation was not running, in chronological order. Only the last period can be ongoing. */
-const breaks: fc.Arbitrary<Break[]> = fc
+const breaks: fc.Arbitrary<IdlePeriod[]> = fc
   .tuple(
     fc.array(
       fc.tuple(
@@ -540,7 +540,7 @@ function stateBytesOf(state: ReadonlyMap<string, Uint8Array>): number {
 
 export const anyInbox: fc.Arbitrary<InboxRow> = fc.record({ id: anyText }, PLAIN);
 
-const places: fc.Arbitrary<Places> = fc.record({ head: number, tail: number, length: number }, PLAIN);
+const places: fc.Arbitrary<QueueRange> = fc.record({ head: number, tail: number, length: number }, PLAIN);
 
 export const anyBucket: fc.Arbitrary<BucketRow> = fc.record(
   {

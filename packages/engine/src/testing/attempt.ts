@@ -2,7 +2,7 @@
 import {
   encodeMessage,
   ErrorBehavior,
-  flowOf,
+  pickFlowControl,
   MessageType,
   type CommandMeta,
   type ErrorMessage,
@@ -15,7 +15,7 @@ import {
 } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
-import type { Outcome } from "../effect.ts";
+import type { ApplyOutcome } from "../effect.ts";
 import type { RecordBody, SessionMessage } from "../record.ts";
 import { describeMessage, describeOutcome } from "./describe.ts";
 import { bytesOf, parseAddress, runId, type Address } from "./handlers.ts";
@@ -23,7 +23,7 @@ import { bytesOf, parseAddress, runId, type Address } from "./handlers.ts";
 /** The interface that an attempt needs from the test world. */
 export interface AttemptHost {
   readonly now: number;
-  apply(body: RecordBody): { readonly outcome: Outcome };
+  apply(body: RecordBody): { readonly outcome: ApplyOutcome };
   idOf(target: Address, idempotencyKey: string | undefined, parent: string): string;
   takeCompletionId(id: string): number;
 }
@@ -55,7 +55,7 @@ export class Attempt {
   }
 
   /** Sends messages as one record. */
-  send(...messages: readonly SdkMessage[]): Outcome {
+  send(...messages: readonly SdkMessage[]): ApplyOutcome {
     const childIds = this.#childIds;
     this.#childIds = [];
     return this.#world.apply({
@@ -68,7 +68,7 @@ export class Attempt {
   }
 
   /** Applies everything that `steps` sends as one record. */
-  batch(steps: () => void): Outcome {
+  batch(steps: () => void): ApplyOutcome {
     this.#gathered = [];
     steps();
     const messages = this.#gathered;
@@ -152,7 +152,7 @@ export class Attempt {
   }
 
   #callee(address: string, options: CallOptions) {
-    const target = { ...parseAddress(address), ...flowOf(options) };
+    const target = { ...parseAddress(address), ...pickFlowControl(options) };
     const { idempotencyKey } = options;
     return {
       target,

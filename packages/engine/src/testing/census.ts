@@ -1,11 +1,11 @@
 import { assert } from "../assert.ts";
 import type { Invocation, InvocationStatus } from "../rows.ts";
-import type { FoldWatcher } from "../rules/fold.ts";
-import { byCodeUnit } from "../tables/key-order.ts";
+import type { ApplyObserver } from "../rules/fold.ts";
+import { compareCodeUnits } from "../tables/key-order.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Counts invocations by status from the state machine's watcher callbacks, as the server does for its metrics. */
-export class Census implements FoldWatcher {
+export class StatusCounter implements ApplyObserver {
   readonly #counts: Map<string, number>;
 
   /** Starts with the counts of the invocations in a checkpoint. */
@@ -36,7 +36,7 @@ export class Census implements FoldWatcher {
 
   mustMatch(tables: Tables): void {
     const [told, found] = [this.#counts, countIn(tables)].map((counts) =>
-      JSON.stringify([...counts].sort(([a], [b]) => byCodeUnit(a, b))),
+      JSON.stringify([...counts].sort(([a], [b]) => compareCodeUnits(a, b))),
     );
     assert(told === found, `the fold's watcher was told of ${told} invocations, and there are ${found}`);
   }

@@ -7,7 +7,7 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import type { Effect, Outcome } from "../effect.ts";
+import type { Effect, ApplyOutcome } from "../effect.ts";
 import type { JournalEntry } from "../rows.ts";
 
 const decoder = new TextDecoder();
@@ -112,7 +112,7 @@ export function shortTimer(key: string): string {
   return key.replaceAll(/\b0+(?=\d)/g, "");
 }
 
-export function describeOutcome(outcome: Outcome): string {
+export function describeOutcome(outcome: ApplyOutcome): string {
   if (!outcome.ok) return `refused ${outcome.code}: ${outcome.message}`;
   return outcome.detail === undefined ? "ok" : `ok ${describeFields(outcome.detail)}`;
 }

@@ -4,10 +4,10 @@
  */
 import { pageEntries } from "../page-row.ts";
 import type { BucketRow, DeploymentRow, Invocation, JournalEntry } from "../rows.ts";
-import { DEADLOCK_COUNTERS, DEADLOCK_SEARCHES } from "../tables/deadlock-tables.ts";
+import { DEADLOCK_COUNTER_PREFIX, DEADLOCK_SEARCH_PREFIX } from "../tables/deadlock-tables.ts";
 import type { Table } from "../tables/table.ts";
 import {
-  GROUPS,
+  CALL_GROUP_PREFIX,
   HANDLERS_BUCKET,
   ROOT_BUCKET,
   documentKey,
@@ -102,8 +102,8 @@ export function sequenceAndEventRows({ sequences, events }: Tables): Array<reado
 export function taskRows({ tasks, deadlocks }: Tables): Array<readonly [string, object]> {
   return [
     ...sorted(tasks.all()),
-    ...deadlocks.searches.scan(DEADLOCK_SEARCHES, `${DEADLOCK_SEARCHES}\uffff`, ROWS_MAX),
-    ...deadlocks.counters.scan(DEADLOCK_COUNTERS, `${DEADLOCK_COUNTERS}\uffff`, ROWS_MAX),
+    ...deadlocks.searches.scan(DEADLOCK_SEARCH_PREFIX, `${DEADLOCK_SEARCH_PREFIX}\uffff`, ROWS_MAX),
+    ...deadlocks.counters.scan(DEADLOCK_COUNTER_PREFIX, `${DEADLOCK_COUNTER_PREFIX}\uffff`, ROWS_MAX),
   ];
 }
 
@@ -123,7 +123,7 @@ export function bucketRows(tables: Tables): Array<readonly [string, object]> {
   );
   return [
     ...buckets.map(([bucket, row]) => [bucket, { ...withoutDefaults(row), turns: [...row.turns] }] as const),
-    ...tables.groups.scan(GROUPS, `${GROUPS}\uffff`, ROWS_MAX),
+    ...tables.groups.scan(CALL_GROUP_PREFIX, `${CALL_GROUP_PREFIX}\uffff`, ROWS_MAX),
   ];
 }
 

@@ -1,5 +1,5 @@
 /** Sample records of the first format. `codec/format.test.ts` pins their bytes, so they must not change. */
-import type { FoldSettings } from "../limits.ts";
+import type { ApplySettings } from "../limits.ts";
 import type { RecordBody } from "../record.ts";
 import { bytesOf, endpoint, object, service, workflow } from "./handlers.ts";
 
@@ -14,7 +14,7 @@ export const manifest = endpoint([
 ]);
 
 /** Settings are stored as JSON, so any subset of them can be encoded. */
-const SETTINGS = { inboxMax: 7 } as unknown as FoldSettings;
+const SETTINGS = { inboxMax: 7 } as unknown as ApplySettings;
 
 export const BODIES: readonly RecordBody[] = [
   { kind: "engine-started", epoch: 3, settings: SETTINGS },

@@ -1,7 +1,7 @@
 /** Divides partitions among stores in memory. */
-import { Partition } from "../apply.ts";
+import { StateMachine } from "../apply.ts";
 import { dividePartitions } from "../growth/grow.ts";
-import type { Layout } from "../placement.ts";
+import type { PartitionLayout } from "../placement.ts";
 import type { LogRecord } from "../record.ts";
 import type { RowSource } from "../tables/table.ts";
 import { Tables } from "../tables/tables.ts";
@@ -11,12 +11,12 @@ import type { MemoryRows } from "./memory-rows.ts";
 export type OldPartition = { readonly rows: RowSource; readonly records: Iterable<LogRecord> };
 
 export function growInMemory(
-  old: Layout,
+  old: PartitionLayout,
   sources: readonly OldPartition[],
   stores: readonly MemoryRows[],
-): Layout {
+): PartitionLayout {
   const replayed = sources.map(({ rows, records }) => {
-    const partition = new Partition(new Tables(rows));
+    const partition = new StateMachine(new Tables(rows));
     for (const record of records) partition.apply(record);
     return { rows, tables: partition.tables };
   });

@@ -1,5 +1,5 @@
 /** An in-memory checkpoint store. The tables read from it, and checkpoints are committed to it. */
-import { byCodeUnit } from "../tables/key-order.ts";
+import { compareCodeUnits } from "../tables/key-order.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import type { RowSource } from "../tables/table.ts";
 
@@ -19,7 +19,7 @@ export class MemoryRows implements RowSource {
 
   /** Returns the keys of a table, sorted. */
   keys(table: string): string[] {
-    return [...(this.#tables.get(table)?.keys() ?? [])].sort(byCodeUnit);
+    return [...(this.#tables.get(table)?.keys() ?? [])].sort(compareCodeUnits);
   }
 
   /** Applies the writes of a checkpoint in order. */

@@ -1,8 +1,8 @@
 /** Several partitions whose messages the test delivers. Each partition is a `World`. */
 import {
   formatInvocationId,
-  partitionKeyOf,
-  rawInvocationIdOf,
+  hashPartitionKey,
+  deriveRawInvocationId,
   type ServiceManifest,
 } from "@holdfast/protocol";
 
@@ -12,12 +12,12 @@ import {
   evenLayout,
   moveIntoPartition,
   partitionOfId,
-  partitionOfPlace,
-  placeOf,
-  type Layout,
+  routeToPartition,
+  callRoutingKey,
+  type PartitionLayout,
 } from "../placement.ts";
 import type { Invocation } from "../rows.ts";
-import { pendingCounts } from "../rules/limit-reports.ts";
+import { pendingCountRecords } from "../rules/limit-reports.ts";
 import type { Attempt } from "./attempt.ts";
 import { parseAddress, type Address } from "./handlers.ts";
 import { World, type InvokeOptions, type RegisterOptions, type WorldOptions } from "./world.ts";
@@ -29,17 +29,17 @@ class PartitionWorld extends World {
   override idOf(target: Address, idempotencyKey: string | undefined): string {
     const placement = must(this.tables.partitions.placement, "placement");
     const unique = `${placement.partition}.${++this.#count}`;
-    const place = placeOf(placement, { ...target, idempotencyKey });
+    const place = callRoutingKey(placement, { ...target, idempotencyKey });
     const key =
-      place === undefined ? moveIntoPartition(placement, partitionKeyOf(unique)) : partitionKeyOf(place);
+      place === undefined ? moveIntoPartition(placement, hashPartitionKey(unique)) : hashPartitionKey(place);
     const name = idempotencyKey === undefined ? unique : JSON.stringify([target, idempotencyKey]);
     const uuid = new Uint32Array([1, 2, 3, 4].map((part) => hashText(`${part}${name}`)));
-    return formatInvocationId(rawInvocationIdOf(key, new Uint8Array(uuid.buffer)));
+    return formatInvocationId(deriveRawInvocationId(key, new Uint8Array(uuid.buffer)));
   }
 }
 
 export class Partitions {
-  readonly layout: Layout;
+  readonly layout: PartitionLayout;
   readonly worlds: readonly World[];
 
   constructor(
@@ -69,7 +69,7 @@ export class Partitions {
   /** Returns an object key, workflow key or scope that belongs to a partition. */
   keyIn(partition: number, prefix = "k"): string {
     for (let number = 0; ; number++)
-      if (partitionOfPlace(this.layout, prefix + number) === partition) return prefix + number;
+      if (routeToPartition(this.layout, prefix + number) === partition) return prefix + number;
   }
 
   /** Calls a handler as a client would. A call that any partition can run starts in partition 0. */
@@ -119,7 +119,8 @@ export class Partitions {
   settle(): void {
     for (let round = 0; ; round++) {
       assert(round < 1_000, "the partitions keep sending messages");
-      for (const world of this.worlds) for (const record of pendingCounts(world.tables)) world.must(record);
+      for (const world of this.worlds)
+        for (const record of pendingCountRecords(world.tables)) world.must(record);
       for (const world of this.worlds) world.finishSlices();
       if (this.undelivered === 0) return;
       for (const [from, { tables }] of this.worlds.entries())

@@ -1,8 +1,8 @@
 /** Extends random histories with streams, lists, events and subscribers. */
 import { MessageType, type SdkMessage, type ServiceManifest, type StreamWrite } from "@holdfast/protocol";
 
-import type { NewEvent, Recipient } from "../event-rows.ts";
-import { defaultFoldSettings } from "../limits.ts";
+import type { NewEvent, EventRecipient } from "../event-rows.ts";
+import { defaultApplySettings } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { sessionMessage } from "./attempt.ts";
 import type { Draws, HistoryTheme } from "./history-theme.ts";
@@ -17,10 +17,10 @@ const LARGE = 9_000;
 const LISTS = ["x", "y", "z", "z"];
 
 /** `sliceSize` is the budget of a record. The reference model covers only the default, with which nothing here needs a slice. */
-export function streamsHistory(sliceSize = defaultFoldSettings.sliceSize): HistoryTheme {
+export function streamsHistory(sliceSize = defaultApplySettings.sliceSize): HistoryTheme {
   return {
     step(world, draws) {
-      if (world.tables.settings.eventRetentionMs === defaultFoldSettings.eventRetentionMs)
+      if (world.tables.settings.eventRetentionMs === defaultApplySettings.eventRetentionMs)
         configure(world, draws, sliceSize);
       const kind = draws.below(24);
       if (kind === 0 || world.tables.service("hear") === undefined) subscribe(world, draws);
@@ -142,7 +142,7 @@ function anyEvent(draws: Draws): NewEvent {
 }
 
 /** Returns the subscribers and a handler that does not subscribe, or no recipients if the history has enough invocations. */
-function recipientsOf(world: World, { name, key, scope }: NewEvent): Recipient[] {
+function recipientsOf(world: World, { name, key, scope }: NewEvent): EventRecipient[] {
   if (rowsWith(world, ({ status }) => status !== "completed").length >= LIVE_MAX) return [];
   const handlers = [...(world.tables.subscribers.get(name) ?? []), { service: "mail", handler: "send" }];
   const flow = scope === undefined ? {} : { scope };

@@ -5,7 +5,7 @@
  */
 import {
   encodeMessage,
-  flowOf,
+  pickFlowControl,
   MessageType,
   type FlowControl,
   type RestateEndpoint,
@@ -13,28 +13,28 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { Partition, type Applied } from "../apply.ts";
+import { StateMachine, type ApplyResult } from "../apply.ts";
 import { assert, must } from "../assert.ts";
 import { checkTables } from "../check/check-tables.ts";
 import { BinaryWriter } from "../codec/binary.ts";
-import { chunkKey } from "../codec/journal-codec.ts";
+import { journalChunkKey } from "../codec/journal-codec.ts";
 import { decodeRecords, encodeRecord } from "../codec/record-codec.ts";
-import type { Effect, Outcome } from "../effect.ts";
+import type { Effect, ApplyOutcome } from "../effect.ts";
 import { hashBytes } from "../hash.ts";
-import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
+import { defaultApplySettings, type ApplySettings } from "../limits.ts";
 import type { DocumentChange, LogRecord, RecordBody } from "../record.ts";
-import { runOf } from "../rules/promises.ts";
-import { isSlice } from "../rules/slices.ts";
+import { latestWorkflowRun } from "../rules/promises.ts";
+import { isSliceTimer } from "../rules/slices.ts";
 import { Tables, timerDue } from "../tables/tables.ts";
 import { Attempt } from "./attempt.ts";
-import { Census } from "./census.ts";
+import { StatusCounter } from "./census.ts";
 import { describeEffect, describeEntry, describeFields, describeOutcome } from "./describe.ts";
 import { differences, dumpTables, type Dump } from "./dump.ts";
 import { bytesOf, endpoint, parseAddress, runId, type Address } from "./handlers.ts";
 import { MemoryRows } from "./memory-rows.ts";
 
 export type WorldOptions = {
-  readonly settings?: Partial<FoldSettings>;
+  readonly settings?: Partial<ApplySettings>;
   readonly services?: readonly ServiceManifest[];
   /** Checks the tables and timers after each record. Defaults to true. Disable it in tests with many invocations. */
   readonly monitored?: boolean;
@@ -45,7 +45,7 @@ export type WorldOptions = {
 
 /** Receives every record and its effects. */
 export interface WorldWatcher {
-  applied(record: LogRecord, applied: Applied, tables: Tables): void;
+  applied(record: LogRecord, applied: ApplyResult, tables: Tables): void;
 }
 
 export type InvokeOptions = FlowControl & {
@@ -78,8 +78,8 @@ export class World {
   touchedMax = 0;
   readonly #writer = new BinaryWriter();
   readonly #rows = new MemoryRows();
-  #partition: Partition;
-  #census: Census;
+  #partition: StateMachine;
+  #census: StatusCounter;
   readonly #isMonitored: boolean;
   readonly #watcher: WorldWatcher | undefined;
   /** Records since the newest committed checkpoint. */
@@ -96,10 +96,10 @@ export class World {
     this.#isMonitored = options.monitored ?? true;
     this.#watcher = options.watcher;
     const tables = new Tables(this.#rows);
-    this.#census = new Census(tables);
-    this.#partition = new Partition(tables, this.#census);
+    this.#census = new StatusCounter(tables);
+    this.#partition = new StateMachine(tables, this.#census);
     if (options.historic ?? false) this.#history = [];
-    const settings: FoldSettings = { ...defaultFoldSettings, ...options.settings };
+    const settings: ApplySettings = { ...defaultApplySettings, ...options.settings };
     this.apply({ kind: "engine-started", epoch: 1, settings });
     if (options.services !== undefined) this.register(options.services);
   }
@@ -111,7 +111,7 @@ export class World {
   // -- records -------------------------------------------------------------------------------------------------------
 
   /** Appends a record to the log and applies it. */
-  apply(body: RecordBody, documents?: readonly DocumentChange[]): Applied {
+  apply(body: RecordBody, documents?: readonly DocumentChange[]): ApplyResult {
     const record: LogRecord = { at: this.now, body, documents };
     encodeRecord(this.#writer, record);
     const bytes = this.#writer.take();
@@ -144,13 +144,13 @@ export class World {
   }
 
   /** Like `apply`, but asserts that the record is accepted. */
-  must(body: RecordBody): Outcome & { readonly ok: true } {
+  must(body: RecordBody): ApplyOutcome & { readonly ok: true } {
     const { outcome } = this.apply(body);
     assert(outcome.ok, `${describeFields(body)}: ${describeOutcome(outcome)}`);
     return outcome;
   }
 
-  register(services: readonly ServiceManifest[], options: RegisterOptions = {}): Outcome {
+  register(services: readonly ServiceManifest[], options: RegisterOptions = {}): ApplyOutcome {
     const id = options.id ?? `dp${this.#count()}`;
     return this.apply({
       kind: "register-deployment",
@@ -175,9 +175,9 @@ export class World {
     return must(outcome.detail?.id, "invoke answers with an id");
   }
 
-  tryInvoke(address: string, options: InvokeOptions = {}): Outcome {
+  tryInvoke(address: string, options: InvokeOptions = {}): ApplyOutcome {
     const { input = "", delayMs = 0, idempotencyKey, as } = options;
-    const target = { ...parseAddress(address), ...flowOf(options) };
+    const target = { ...parseAddress(address), ...pickFlowControl(options) };
     const id = as ?? this.idOf(target, idempotencyKey);
     const kind = this.tables.service(target.service)?.handlers.get(target.handler)?.kind ?? "plain";
     const parameter = bytesOf(input);
@@ -198,7 +198,7 @@ export class World {
     const { service, key, handler, scope } = target;
     const kind = this.tables.service(service)?.handlers.get(handler)?.kind;
     const within = scope === undefined ? "" : `${scope}:`;
-    if (kind === "run") return runOf(this.tables, target)?.id ?? within + runId(service, key);
+    if (kind === "run") return latestWorkflowRun(this.tables, target)?.id ?? within + runId(service, key);
     if (idempotencyKey !== undefined) return `${within}ik:${service}/${key}/${handler}/${idempotencyKey}`;
     // Derive the id from the root caller only, because the whole call chain may be long.
     return `${parent.split(".")[0]}.${this.#count()}`;
@@ -240,7 +240,7 @@ export class World {
     }
   }
 
-  signal(id: string, to: number | string, value: string): Outcome {
+  signal(id: string, to: number | string, value: string): ApplyOutcome {
     const result: Result = { kind: "value", value: bytesOf(value) };
     const index = typeof to === "number" ? to : undefined;
     const name = typeof to === "string" ? to : undefined;
@@ -250,7 +250,7 @@ export class World {
   lose(
     id: string,
     options: { readonly counted?: boolean; readonly pause?: boolean; readonly code?: string } = {},
-  ): Outcome {
+  ): ApplyOutcome {
     const { attempt } = must(this.tables.invocations.get(id), `invocation ${id}`);
     return this.apply({
       kind: "attempt-lost",
@@ -300,7 +300,7 @@ export class World {
       const due = [...this.#timers].filter(
         (key) => timerDue(key) <= Math.max(this.now, this.tables.meta.now),
       );
-      const keys = due.filter((key) => isSlice(must(this.tables.timers.get(key), key).kind));
+      const keys = due.filter((key) => isSliceTimer(must(this.tables.timers.get(key), key).kind));
       if (keys.length === 0) return;
       this.apply({ kind: "timers-fired", keys: keys.sort() });
     }
@@ -363,8 +363,8 @@ export class World {
     this.#covered = undefined;
     this.#census.mustMatch(this.tables);
     const tables = new Tables(this.#rows);
-    this.#census = new Census(tables);
-    this.#partition = new Partition(tables, this.#census);
+    this.#census = new StatusCounter(tables);
+    this.#partition = new StateMachine(tables, this.#census);
     replay(this.#partition, this.#log);
     this.#census.mustMatch(tables);
     this.#mustEqual(before, "the restarted partition");
@@ -374,7 +374,7 @@ export class World {
   /** Replays every record on an empty partition, and asserts that the result equals this partition. */
   replayAll(): void {
     this.#census.mustMatch(this.tables);
-    const partition = new Partition(new Tables(new MemoryRows()));
+    const partition = new StateMachine(new Tables(new MemoryRows()));
     replay(partition, must(this.#history, "a historic world"));
     this.#mustEqual(
       dumpTables(partition.tables),
@@ -399,7 +399,7 @@ export class World {
     this.checkpoint();
     const referred = new Set<string>();
     for (const [id, row] of this.tables.invocations.all()) {
-      for (const first of row.chunks) referred.add(chunkKey(id, first));
+      for (const first of row.chunks) referred.add(journalChunkKey(id, first));
     }
     const stored = this.#rows.keys("journal");
     const orphans = stored.filter((key) => !referred.has(key));
@@ -411,12 +411,12 @@ export class World {
   }
 }
 
-function describeApplied({ outcome, effects }: Applied): string {
+function describeApplied({ outcome, effects }: ApplyResult): string {
   return [describeOutcome(outcome), ...effects.map(describeEffect)].join("\n");
 }
 
 /** Applies records as recovery does. Each must have the same outcome as before. */
-function replay(partition: Partition, log: readonly LoggedRecord[]): void {
+function replay(partition: StateMachine, log: readonly LoggedRecord[]): void {
   const payload = concatenate(log.map(({ bytes }) => bytes));
   for (const [index, record] of decodeRecords(payload).entries()) {
     const applied = describeApplied(partition.apply(record));

@@ -1,6 +1,6 @@
 /** Formats a check report as sentences. A report from an older server lacks the newer fields. */
 
-import { counted, numberText } from "../counted.ts";
+import { countNoun, formatNumber } from "../counted.ts";
 import type { CheckGroup, CheckReport, ScheduleFinding } from "./check.ts";
 
 type AnyReport = Pick<CheckReport, "total" | "goOn" | "stop" | "cannotTell" | "otherServices"> &
@@ -22,7 +22,7 @@ export function withoutOtherServices(report: CheckReport): CheckReport {
 }
 
 /** Returns the report's headline, such as "1,210 in-flight invocations: 1,204 compatible, 6 incompatible, 0 unknown." */
-export function checkHeadline({
+export function formatCheckHeadline({
   total,
   goOn,
   stop,
@@ -30,35 +30,36 @@ export function checkHeadline({
   otherServices,
   schedules,
 }: AnyReport): string {
-  const others = sumOf(otherServices);
+  const others = sumCounts(otherServices);
   const invocations =
     total + others === 0
       ? "No invocations are in flight."
       : countsText("in-flight invocation", [goOn, stop, cannotTell, others]);
-  if (schedules === undefined || schedules.total + sumOf(schedules.otherServices) === 0) return invocations;
+  if (schedules === undefined || schedules.total + sumCounts(schedules.otherServices) === 0)
+    return invocations;
   const { compatible, incompatible, unknown } = schedules;
-  return `${invocations} ${countsText("schedule", [compatible, incompatible, unknown, sumOf(schedules.otherServices)])}`;
+  return `${invocations} ${countsText("schedule", [compatible, incompatible, unknown, sumCounts(schedules.otherServices)])}`;
 }
 
 function countsText(noun: string, counts: readonly [number, number, number, number]): string {
   const [compatible, incompatible, unknown, others] = counts;
   const parts = [
-    `${numberText(compatible)} compatible`,
-    `${numberText(incompatible)} incompatible`,
-    `${numberText(unknown)} unknown`,
-    ...(others === 0 ? [] : [`${numberText(others)} not checked`]),
+    `${formatNumber(compatible)} compatible`,
+    `${formatNumber(incompatible)} incompatible`,
+    `${formatNumber(unknown)} unknown`,
+    ...(others === 0 ? [] : [`${formatNumber(others)} not checked`]),
   ];
-  return `${counted(compatible + incompatible + unknown + others, noun)}: ${parts.join(", ")}.`;
+  return `${countNoun(compatible + incompatible + unknown + others, noun)}: ${parts.join(", ")}.`;
 }
 
-function sumOf(counts: Readonly<Record<string, number>>): number {
+function sumCounts(counts: Readonly<Record<string, number>>): number {
   return Object.values(counts).reduce((sum, count) => sum + count, 0);
 }
 
 const IDS_SHOWN = 3;
 
 /** Returns caveats that apply to the "compatible" verdicts in this report. */
-export function checkNotes({
+export function formatCheckCaveats({
   upToWait = 0,
   notChecked,
   alreadyFailing,
@@ -67,7 +68,7 @@ export function checkNotes({
   const notes = [];
   if (upToWait > 0)
     notes.push(
-      `${counted(upToWait, "compatible invocation was", "compatible invocations were")} checked only up to a wait for a signal, promise, awakeable or call, or partway through a long loop.`,
+      `${countNoun(upToWait, "compatible invocation was", "compatible invocations were")} checked only up to a wait for a signal, promise, awakeable or call, or partway through a long loop.`,
     );
   if (alreadyFailing !== undefined && alreadyFailing.count > 0)
     notes.push(
@@ -84,20 +85,20 @@ export function checkNotes({
 }
 
 function failingNote(noun: string, count: number, names: readonly string[]): string {
-  const shown = names.slice(0, IDS_SHOWN);
+  const formatted = names.slice(0, IDS_SHOWN);
   return (
-    `${counted(count, `compatible ${noun} throws`, `compatible ${noun}s throw`)} the same error with the current code and the new code: ` +
-    `${shown.join(", ")}${count > shown.length ? `, and ${numberText(count - shown.length)} more` : ""}.`
+    `${countNoun(count, `compatible ${noun} throws`, `compatible ${noun}s throw`)} the same error with the current code and the new code: ` +
+    `${formatted.join(", ")}${count > formatted.length ? `, and ${formatNumber(count - formatted.length)} more` : ""}.`
   );
 }
 
 /** E.g. "6 incompatible at `migrate` (deploy.ts:41): the new code calls `backup` first." */
-export function checkSentence(group: CheckGroup): string {
-  return `${numberText(group.count)} ${findingText(group)}`;
+export function formatCheckGroup(group: CheckGroup): string {
+  return `${formatNumber(group.count)} ${findingText(group)}`;
 }
 
 /** E.g. "Schedule nightly is incompatible: the new code has no handler reports/digest." */
-export function scheduleSentence(finding: ScheduleFinding): string {
+export function formatScheduleFinding(finding: ScheduleFinding): string {
   return `Schedule ${finding.name} is ${findingText(finding)}`;
 }
 

@@ -1,11 +1,11 @@
 /** Admin API bodies for replay checks of new code, and the aggregation of verdicts into a report. */
 
-import type { Baseline } from "../baseline.ts";
+import type { ReplayBaseline } from "../baseline.ts";
 import type { InvocationFilter } from "../invocation-filter.ts";
 import type { EndpointManifest } from "../manifest.ts";
 import { activeSchedules } from "../renames.ts";
 import type { EventQuery } from "../retained-data.ts";
-import type { Objection, TrialSubject, Verdict } from "../verdict.ts";
+import type { ReplayFinding, ReplayCheckSubject, Verdict } from "../verdict.ts";
 
 /** The body of `POST /check`. Specify exactly one of `deployment` and `url`. */
 export type CheckRequest = {
@@ -59,7 +59,7 @@ export type ScheduleReport = {
   readonly otherServices: Readonly<Record<string, number>>;
 };
 
-type Finding = Objection & {
+type Finding = ReplayFinding & {
   /** The user-facing form of `kind`. */
   readonly verdict: "incompatible" | "unknown";
   readonly service: string;
@@ -92,17 +92,17 @@ export type CheckedInvocation = {
 
 /**
  * A line in the response of `POST /journals`: an in-flight invocation with everything that a replay check needs. The last
- * line is `JOURNALS_END`.
+ * line is `JOURNAL_EXPORT_END`.
  */
-export type JournalLine = CheckedInvocation &
-  TrialSubject & {
+export type JournalExportLine = CheckedInvocation &
+  ReplayCheckSubject & {
     /** The frames of the Start message and the journal entries, in base64. */
     readonly frames: string;
-    readonly baseline?: Baseline;
+    readonly baseline?: ReplayBaseline;
   };
 
 /** The body of `POST /journals`, without its filter. */
-export type JournalsOptions = {
+export type JournalExportOptions = {
   /** Adds the stored state, promises and lists that a look-ahead needs, and a line for each schedule. */
   readonly lookAhead?: boolean;
   /** Replays each journal on its current deployment, and adds the result as `baseline`. */
@@ -114,7 +114,7 @@ export type JournalsOptions = {
 };
 
 /** Returns true for a declared schedule that would end if this code were registered, because the code no longer declares it. */
-export function isReplacedSchedule(manifest: EndpointManifest, subject: TrialSubject): boolean {
+export function isReplacedSchedule(manifest: EndpointManifest, subject: ReplayCheckSubject): boolean {
   const { schedule } = subject;
   if (schedule?.isDeclared !== true) return false;
   return !activeSchedules(manifest.services).some(({ name, formerNames }) =>
@@ -122,7 +122,7 @@ export function isReplacedSchedule(manifest: EndpointManifest, subject: TrialSub
   );
 }
 
-export const JOURNALS_END = '{"end":true}';
+export const JOURNAL_EXPORT_END = '{"end":true}';
 
 const LISTED_MAX = 1_000;
 
@@ -135,27 +135,27 @@ const NOT_CHECKED: readonly string[] = [
   "code that reads external state between steps",
 ];
 
-type Subject = Pick<TrialSubject, "service" | "handler" | "schedule">;
+type Subject = Pick<ReplayCheckSubject, "service" | "handler" | "schedule">;
 
-type Gathered = Finding & {
+type FindingGroup = Finding & {
   count: number;
   readonly invocations: CheckedInvocation[];
-  readonly tags: TagTally;
+  readonly tags: TagCounter;
 };
 
 /** Aggregates verdicts into a report. */
-export class CheckTally {
+export class CheckReportBuilder {
   #compatible = 0;
   #upToWait = 0;
   readonly #alreadyFailing = { count: 0, invocations: [] as CheckedInvocation[] };
-  readonly #groups = new Map<string, Gathered>();
+  readonly #groups = new Map<string, FindingGroup>();
   readonly #otherServices = new Map<string, number>();
   readonly #schedules = new ScheduleTally();
 
   add(subject: Subject, invocation: CheckedInvocation, verdict: Verdict): void {
     if (subject.schedule !== undefined) this.#schedules.add(subject, subject.schedule.name, verdict);
     else if (verdict.kind === "goes-on") this.#addCompatible(invocation, verdict);
-    else this.#addFinding(invocation, findingOf(subject, verdict));
+    else this.#addFinding(invocation, toFinding(subject, verdict));
   }
 
   #addCompatible(invocation: CheckedInvocation, { outlook, failsAlready, replays }: Verdict): void {
@@ -167,11 +167,11 @@ export class CheckTally {
 
   #addFinding(invocation: CheckedInvocation, finding: Finding): void {
     const name = checkGroupName(finding);
-    const group: Gathered = this.#groups.get(name) ?? {
+    const group: FindingGroup = this.#groups.get(name) ?? {
       ...finding,
       count: 0,
       invocations: [],
-      tags: new TagTally(),
+      tags: new TagCounter(),
     };
     this.#groups.set(name, group);
     group.count += 1;
@@ -185,11 +185,11 @@ export class CheckTally {
   }
 
   report(): CheckReport {
-    const groups = Array.from(this.#groups.values(), groupOf).toSorted(
+    const groups = Array.from(this.#groups.values(), toCheckGroup).toSorted(
       (a, b) => Number(b.kind === "stops") - Number(a.kind === "stops") || b.count - a.count,
     );
-    const sum = (wanted: Objection["kind"]): number =>
-      groups.reduce((total, { kind, count }) => total + (kind === wanted ? count : 0), 0);
+    const sum = (requested: ReplayFinding["kind"]): number =>
+      groups.reduce((total, { kind, count }) => total + (kind === requested ? count : 0), 0);
     const [compatible, incompatible, unknown] = [this.#compatible, sum("stops"), sum("cannot-tell")];
     const schedules = this.#schedules.report();
     return {
@@ -224,7 +224,7 @@ class ScheduleTally {
         this.#alreadyFailing.names.push(name);
       return;
     }
-    const finding = findingOf(subject, verdict);
+    const finding = toFinding(subject, verdict);
     if ((this.#counts[finding.verdict] += 1) <= LISTED_MAX)
       this.#findings[finding.verdict].push({ name, ...finding });
   }
@@ -247,21 +247,21 @@ export function checkGroupName({ service, handler, kind, cause, at = "", place, 
   return JSON.stringify([service, handler, kind, cause, place, `${at} ${reason}`.replace(/\d+/g, "")]);
 }
 
-function findingOf({ service, handler }: Subject, verdict: Verdict & Objection): Finding {
-  const { since: _since, outlook: _outlook, replays: _replays, ...objection } = verdict;
-  return { verdict: objection.kind === "stops" ? "incompatible" : "unknown", ...objection, service, handler };
+function toFinding({ service, handler }: Subject, verdict: Verdict & ReplayFinding): Finding {
+  const { since: _since, outlook: _outlook, replays: _replays, ...finding } = verdict;
+  return { verdict: finding.kind === "stops" ? "incompatible" : "unknown", ...finding, service, handler };
 }
 
 function increased(counts: Map<string, number>, name: string): Map<string, number> {
   return counts.set(name, (counts.get(name) ?? 0) + 1);
 }
 
-function groupOf(group: Gathered): CheckGroup {
+function toCheckGroup(group: FindingGroup): CheckGroup {
   return { ...group, tags: group.tags.counts() };
 }
 
 /** Counts the values of the tags of invocations. */
-export class TagTally {
+export class TagCounter {
   readonly #tags = new Map<string, Map<string, number>>();
 
   add(tags: CheckedInvocation["tags"] = {}): void {

@@ -5,13 +5,13 @@ import type { HandlerDurations, RetryPolicy, Versioning } from "../handler-optio
 import type { EndpointManifest, HandlerKind, ServiceKind } from "../manifest.ts";
 import type { TriggerChange } from "./triggers.ts";
 
-export type Wire = EndpointManifest["wires"][number];
+export type TransportKind = EndpointManifest["wires"][number];
 
 export type DeploymentInfo = {
   readonly id: string;
   /** The address of the deployment. Absent for handlers in the server's own process. */
   readonly url?: string;
-  readonly wire: Wire;
+  readonly wire: TransportKind;
   /** The name of the release that the deployment serves, if it has one. */
   readonly release?: string;
   /** E.g. "holdfast-sdk-typescript/0.1.0". */

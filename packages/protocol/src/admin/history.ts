@@ -58,7 +58,7 @@ export type HistorySeries = {
  * A point in time at which a service's new calls were routed to a release, by a registration or a rollback. `name` is absent
  * if version 0.1.0 recorded the entry and the release is no longer known.
  */
-export type Release = {
+export type ReleaseMarker = {
   readonly at: number;
   readonly service: string;
   readonly deployment: string;
@@ -77,7 +77,7 @@ export type HistoryInfo = {
   /** Length of an interval. */
   readonly stepMs: number;
   readonly series: readonly HistorySeries[];
-  readonly releases: readonly Release[];
+  readonly releases: readonly ReleaseMarker[];
 };
 
 export type HistoryFilter = {

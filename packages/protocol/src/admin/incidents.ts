@@ -80,14 +80,14 @@ export type IncidentCounts = {
 };
 
 /** The values of one tag among the affected invocations. */
-export type HitTag = {
+export type AffectedTag = {
   readonly name: string;
   readonly distinct: number;
   /** The most frequent values, each with the console page that lists its invocations. */
   readonly values: ReadonlyArray<{ readonly value: string; readonly count: number; readonly page: string }>;
 };
 
-/** An incident. Times in `title`, `impact` and `outlook` have the form "2030-01-31T21:41Z". See `withClockTimes`. */
+/** An incident. Times in `title`, `impact` and `outlook` have the form "2030-01-31T21:41Z". See `localizeTimes`. */
 export type Incident = {
   readonly id: string;
   readonly kind: IncidentKind;
@@ -128,7 +128,7 @@ export type Incident = {
   readonly invocations?: readonly string[];
   /** The names of up to 20 affected schedules. */
   readonly schedules?: readonly string[];
-  readonly tags: readonly HitTag[];
+  readonly tags: readonly AffectedTag[];
   /** The console page that shows the affected calls. */
   readonly page?: string;
   /** The suggested actions. The most likely fix comes first. */
@@ -148,7 +148,7 @@ export type IncidentReport = {
 const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 /** Formats a time as it appears in incident text. */
-export function sentenceTime(time: number): string {
+export function formatIncidentTime(time: number): string {
   return new Date(time).toISOString().replace(/:\d\d\.\d+Z$/, "Z");
 }
 
@@ -156,7 +156,7 @@ export function sentenceTime(time: number): string {
  * Converts the times in incident text to the local time zone, such as "21:41", or "31 Jan 21:41" if the day differs from
  * `now`.
  */
-export function withClockTimes(sentence: string, now: number): string {
+export function localizeTimes(sentence: string, now: number): string {
   return sentence.replaceAll(/\b\d{4}-\d\d-\d\dT\d\d:\d\dZ/g, (time) => {
     const date = new Date(time);
     if (Number.isNaN(date.getTime())) return time;
@@ -166,14 +166,16 @@ export function withClockTimes(sentence: string, now: number): string {
   });
 }
 
-/** Returns text such as "from 21:41 to 23:10". Pass the result to `withClockTimes`. */
-export function incidentTimes({ since, healedAt }: Pick<Incident, "since" | "healedAt">): string {
-  const from = sentenceTime(Date.parse(since));
-  return healedAt === undefined ? `since ${from}` : `from ${from} to ${sentenceTime(Date.parse(healedAt))}`;
+/** Returns text such as "from 21:41 to 23:10". Pass the result to `localizeTimes`. */
+export function formatIncidentPeriod({ since, healedAt }: Pick<Incident, "since" | "healedAt">): string {
+  const from = formatIncidentTime(Date.parse(since));
+  return healedAt === undefined
+    ? `since ${from}`
+    : `from ${from} to ${formatIncidentTime(Date.parse(healedAt))}`;
 }
 
 /** Returns the reason why an incident ended as "Closed" instead of "Resolved", or undefined if it was resolved. */
-export function closureText({ continuedIn, wasCancelled }: Incident): string | undefined {
+export function incidentClosureReason({ continuedIn, wasCancelled }: Incident): string | undefined {
   if (continuedIn !== undefined) return `Some of its calls are still affected. See incident ${continuedIn}`;
   return wasCancelled && "Its calls were cancelled or killed. The cause may not be fixed";
 }
@@ -191,8 +193,8 @@ export function incidentCountsText(counts: IncidentCounts | undefined): string |
   return `${list} ${urgent + canWait + acknowledged === 1 ? "incident" : "incidents"}`;
 }
 
-/** Returns text such as "Acknowledged by ada at 21:41: refunded by hand". Pass the result to `withClockTimes`. */
+/** Returns text such as "Acknowledged by ada at 21:41: refunded by hand". Pass the result to `localizeTimes`. */
 export function acknowledgementText({ at, by, note }: IncidentAcknowledgement): string {
   const who = by === undefined ? "" : ` by ${by}`;
-  return `Acknowledged${who} at ${sentenceTime(Date.parse(at))}${note === undefined ? "" : `: ${note}`}`;
+  return `Acknowledged${who} at ${formatIncidentTime(Date.parse(at))}${note === undefined ? "" : `: ${note}`}`;
 }

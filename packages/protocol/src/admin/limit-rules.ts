@@ -61,7 +61,7 @@ export type LimitRuleRequest = LimitRuleOptions &
   };
 
 /** Describes a pause, for example "billing/* is paused: gateway is down". */
-export function pauseLine(rule: LimitRuleInfo): string {
+export function formatPause(rule: LimitRuleInfo): string {
   const what = rule.handler ?? `Scope ${rule.pattern}`;
   const answer = rule.refuse === true ? " and rejects calls with 503" : "";
   return `${what} is paused${answer}${rule.description === undefined ? "" : `: ${rule.description}`}`;

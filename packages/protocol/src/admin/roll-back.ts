@@ -1,11 +1,11 @@
 /** Admin API bodies for rollbacks, and the text that the CLI and the console use to describe one. */
 
-import { counted, numberText } from "../counted.ts";
-import { capitalized } from "../shown-text.ts";
+import { countNoun, formatNumber } from "../counted.ts";
+import { capitalize } from "../shown-text.ts";
 import { isUncheckable } from "../verdict.ts";
 import { type CheckGroup, type TagCounts } from "./check.ts";
-import { sentenceTime, withClockTimes } from "./incidents.ts";
-import { pauseLine, type LimitRuleInfo } from "./limit-rules.ts";
+import { formatIncidentTime, localizeTimes } from "./incidents.ts";
+import { formatPause, type LimitRuleInfo } from "./limit-rules.ts";
 import type { ReleaseInfo } from "./releases.ts";
 import type { TriggerChange } from "./triggers.ts";
 
@@ -113,7 +113,7 @@ export type RollBack = {
 const VALUES_SHOWN = 10;
 
 /** Describes a rollback plan or result in the present tense. Omits the details of `staying`, `failed` and `undo`. */
-export function rollBackSentences(rollBack: RollBack, now: number): readonly string[] {
+export function describeRollback(rollBack: RollBack, now: number): readonly string[] {
   return [...targetSentences(rollBack, now), ...invocationSentences(rollBack)].filter(
     (each) => each !== false,
   );
@@ -122,7 +122,10 @@ export function rollBackSentences(rollBack: RollBack, now: number): readonly str
 function targetSentences({ to, services, releases }: RollBack, now: number): ReadonlyArray<string | false> {
   const [named, ...rest] = services;
   const others = rest.filter(({ wasBack }) => !wasBack);
-  const registered = withClockTimes(sentenceTime(Date.parse(releases?.to.registeredAt ?? to.createdAt)), now);
+  const registered = localizeTimes(
+    formatIncidentTime(Date.parse(releases?.to.registeredAt ?? to.createdAt)),
+    now,
+  );
   const target = `${releases?.to.name ?? "deployment"} (${to.id} at ${to.url}, registered ${registered})`;
   return [
     named?.wasBack === true
@@ -153,22 +156,22 @@ function invocationSentences({
   const sources = releases?.sources.map(({ name }) => name) ?? [];
   return [
     count > 0 &&
-      `${counted(count, "in-flight invocation moves", "in-flight invocations move")} to that deployment${whoseText(tags)}.`,
+      `${countNoun(count, "in-flight invocation moves", "in-flight invocations move")} to that deployment${formatTagSuffix(tags)}.`,
     count + stay > 0 && sources.length > 1 && `In-flight invocations are moved from ${sources.join(", ")}.`,
     count + stay === 0 &&
       `There are no in-flight invocations of ${services.map(({ service }) => service).join(", ")} to move.`,
     retried > 0 &&
-      `${counted(retried, "is", "are")} retried${pauses.length === 0 ? " immediately" : ""}, without repeating successful steps.`,
-    waiting > 0 && `${counted(waiting, "is waiting and continues", "are waiting and continue")} to wait.`,
+      `${countNoun(retried, "is", "are")} retried${pauses.length === 0 ? " immediately" : ""}, without repeating successful steps.`,
+    waiting > 0 && `${countNoun(waiting, "is waiting and continues", "are waiting and continue")} to wait.`,
     running > 0 &&
-      `${counted(running, "is running and moves", "are running and move")} when the current step or attempt ends.`,
+      `${countNoun(running, "is running and moves", "are running and move")} when the current step or attempt ends.`,
     held > 0 &&
-      `${counted(held, "was paused by an operator and stays", "were paused by an operator and stay")} paused.`,
+      `${countNoun(held, "was paused by an operator and stays", "were paused by an operator and stay")} paused.`,
     unchecked > 0 &&
-      `${counted(unchecked, "is", "are")} not fully checked. An incompatible invocation can stop with a journal mismatch, fail, repeat a step, or continue with different values.`,
-    notBegun > 0 && `${counted(notBegun, "queued call starts", "queued calls start")} on that deployment.`,
+      `${countNoun(unchecked, "is", "are")} not fully checked. An incompatible invocation can stop with a journal mismatch, fail, repeat a step, or continue with different values.`,
+    notBegun > 0 && `${countNoun(notBegun, "queued call starts", "queued calls start")} on that deployment.`,
     stay > 0 &&
-      `${counted(stay, "invocation stays on its", "invocations stay on their")} current deployment, which must keep running.`,
+      `${countNoun(stay, "invocation stays on its", "invocations stay on their")} current deployment, which must keep running.`,
   ];
 }
 
@@ -176,24 +179,24 @@ function invocationSentences({
  * Returns the `from` field for the request that confirms this plan, which is the release that was current when the plan was
  * made.
  */
-export function confirmedFrom({ releases, services: [named] }: RollBack): string {
+export function rollbackSourceRelease({ releases, services: [named] }: RollBack): string {
   if (releases === undefined) return named?.from ?? "";
   return named?.wasBack === true ? releases.to.id : releases.from.id;
 }
 
 /** Warnings to show before the confirmation. */
-export function rollBackCautions(rollBack: RollBack): readonly string[] {
+export function rollbackWarnings(rollBack: RollBack): readonly string[] {
   const { dryRun, services, breaks, warnings, delayed = 0, pauses } = rollBack;
   const target = rollBack.releases?.to.name ?? rollBack.to.id;
   return [
-    ...breaks.map((text) => (dryRun ? `${capitalized(text)}.` : `You accepted a breaking change: ${text}.`)),
+    ...breaks.map((text) => (dryRun ? `${capitalize(text)}.` : `You accepted a breaking change: ${text}.`)),
     ...warnings,
     ...(delayed > 0
       ? [
-          `${counted(delayed, "delayed call was", "delayed calls were")} sent after ${target} was replaced and will start on it. Make sure that ${target} accepts the input.`,
+          `${countNoun(delayed, "delayed call was", "delayed calls were")} sent after ${target} was replaced and will start on it. Make sure that ${target} accepts the input.`,
         ]
       : []),
-    ...pauses.map((rule) => `${pauseLine(rule)}. Moved invocations wait until the pause ends.`),
+    ...pauses.map((rule) => `${formatPause(rule)}. Moved invocations wait until the pause ends.`),
     ...(dryRun && services.some(({ wasBack }) => !wasBack)
       ? [
           `A rollback changes only the code. The server cannot check that ${target} works with the current data, credentials and other services.`,
@@ -203,33 +206,33 @@ export function rollBackCautions(rollBack: RollBack): readonly string[] {
 }
 
 /** Describes the invocations that failed permanently. Returns undefined if there are none. */
-export function rollBackFailures({ failed }: RollBack): string | undefined {
+export function describeRollbackFailures({ failed }: RollBack): string | undefined {
   const { count, tags, example, errors = [] } = failed;
   if (count === 0) return undefined;
   const rest = errors.reduce((left, error) => left - error.count, count);
   const parts = [
-    ...errors.map((error) => `${numberText(error.count)} with "${error.message}"`),
-    ...(rest > 0 ? [`${numberText(rest)} with other errors`] : []),
+    ...errors.map((error) => `${formatNumber(error.count)} with "${error.message}"`),
+    ...(rest > 0 ? [`${formatNumber(rest)} with other errors`] : []),
   ];
   const single = example === undefined ? "" : ` For example: ${example}`;
   const why =
     errors.length > 1
       ? ` Errors: ${parts.join(", ")}. A restart reruns all of them, including ordinary business failures.`
       : single;
-  return `${counted(count, "invocation has", "invocations have")} failed permanently since the release${whoseText(tags)}.${why}`;
+  return `${countNoun(count, "invocation has", "invocations have")} failed permanently since the release${formatTagSuffix(tags)}.${why}`;
 }
 
 /** Returns the number of invocations that are not moved solely because their verdict is unknown. */
-export function uncheckable({ staying }: RollBack): number {
+export function countUncheckable({ staying }: RollBack): number {
   return staying.reduce((sum, group) => sum + (isUncheckable(group) ? group.count : 0), 0);
 }
 
 /** Formats tag values as a suffix, such as " (customer: ada, bo and 18 more)". */
-function whoseText(tags: TagCounts): string {
+function formatTagSuffix(tags: TagCounts): string {
   const each = tags.map(({ name, distinct, values }) => {
-    const shown = values.slice(0, VALUES_SHOWN).map(({ value }) => value);
-    const more = distinct - shown.length;
-    return `${name}: ${shown.join(", ")}${more > 0 ? ` and ${numberText(more)} more` : ""}`;
+    const formatted = values.slice(0, VALUES_SHOWN).map(({ value }) => value);
+    const more = distinct - formatted.length;
+    return `${name}: ${formatted.join(", ")}${more > 0 ? ` and ${formatNumber(more)} more` : ""}`;
   });
   return each.length === 0 ? "" : ` (${each.join("; ")})`;
 }

@@ -1,6 +1,6 @@
 /** Admin API bodies for in-flight invocations and the code versions that they need. */
 
-import { counted, numberText } from "../counted.ts";
+import { countNoun, formatNumber } from "../counted.ts";
 import { type CheckReport } from "./check.ts";
 import type { RegisterDeploymentResponse } from "./deployments.ts";
 
@@ -21,10 +21,10 @@ export type SinceName = {
 };
 
 /** Describes whether a name is still needed, for example "needed by 3". */
-export function sinceVerdict({ neededBy, cannotTell }: SinceName): string {
+export function formatSinceUsage({ neededBy, cannotTell }: SinceName): string {
   const parts = [
-    ...(neededBy > 0 ? [`needed by ${numberText(neededBy)}`] : []),
-    ...(cannotTell > 0 ? [`unknown for ${numberText(cannotTell)}`] : []),
+    ...(neededBy > 0 ? [`needed by ${formatNumber(neededBy)}`] : []),
+    ...(cannotTell > 0 ? [`unknown for ${formatNumber(cannotTell)}`] : []),
   ];
   return parts.length === 0 ? "can be deleted" : parts.join(", ");
 }
@@ -34,7 +34,7 @@ export type UnservedCause = (typeof UNSERVED_CAUSES)[number];
 
 /** E.g. "12 invocations are waiting for an unavailable code version". */
 export function unservedHeadline(count: number): string {
-  const who = count === 0 ? "No invocations are" : counted(count, "invocation is", "invocations are");
+  const who = count === 0 ? "No invocations are" : countNoun(count, "invocation is", "invocations are");
   return `${who} waiting for an unavailable code version`;
 }
 
@@ -42,12 +42,12 @@ export function unservedHeadline(count: number): string {
  * Returns true if the dry run of a registration shows that the registration may change the code that in-flight invocations
  * run on.
  */
-export function mayConcernOpenWork({ changes }: RegisterDeploymentResponse, isForced: boolean): boolean {
+export function mayAffectInFlight({ changes }: RegisterDeploymentResponse, isForced: boolean): boolean {
   return changes.some(({ change }) => change === "updated" || (change === "unchanged" && isForced));
 }
 
 /** Describes what will happen to the checked in-flight invocations if the registration from this dry run is performed. */
-export function takeOverSentences(
+export function describeTakeover(
   { changes, deployment }: RegisterDeploymentResponse,
   { total, stop, cannotTell }: CheckReport,
 ): readonly string[] {
@@ -59,7 +59,7 @@ export function takeOverSentences(
   const sentences = [];
   if (own > 0)
     sentences.push(
-      `${counted(own, "invocation is", "invocations are")} pinned to this address, where the previous code is no longer available.` +
+      `${countNoun(own, "invocation is", "invocations are")} pinned to this address, where the previous code is no longer available.` +
         (stop > 0
           ? " If a journal does not match, the invocation waits until you force-register compatible code. If the code throws a TerminalError, the invocation fails."
           : ""),

@@ -1,6 +1,6 @@
 import {
-  flowOf,
-  flowProblem,
+  pickFlowControl,
+  flowControlProblem,
   type AnyHandlerRef,
   type FlowControl,
   readQueueOptions,
@@ -11,7 +11,7 @@ import {
 import { UsageError } from "../errors.ts";
 import { checkSingleton } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
-import { optionalText, requireReference, textFrom } from "./arguments.ts";
+import { optionalString, requireHandlerRef, toStoredString } from "./arguments.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
 
 export interface CallAddress<Options> {
@@ -29,12 +29,12 @@ export interface CallAddress<Options> {
  * Splits the arguments of a call into key, input and options. A key argument is expected only for objects and workflows that
  * do not derive their key from the input.
  */
-export function addressOf<Options extends FlowControl & QueueOptions>(
+export function splitCallArgs<Options extends FlowControl & QueueOptions>(
   session: Session,
   handler: AnyHandlerRef,
   args: readonly unknown[],
 ): CallAddress<Options> {
-  requireReference(handler, "a call");
+  requireHandlerRef(handler, "a call");
   const { service, handler: name, kind } = handler;
   if (handler.verifies === true) {
     throw new UsageError(
@@ -44,8 +44,8 @@ export function addressOf<Options extends FlowControl & QueueOptions>(
   const keyOf = handler.keyOf as ((input: unknown) => string) | undefined;
   if (kind === "plain" || keyOf !== undefined) {
     const [input, options] = args as readonly [unknown, Options?];
-    const key = keyOf === undefined ? "" : textFrom(keyOf(input), `The key of ${service}`);
-    return { service, handler: name, key, flow: flowOfCall(session, handler, options), input, options };
+    const key = keyOf === undefined ? "" : toStoredString(keyOf(input), `The key of ${service}`);
+    return { service, handler: name, key, flow: callFlowControl(session, handler, options), input, options };
   }
   const [key, input, options] = args as readonly [unknown, unknown, Options?];
   if (typeof key !== "string" || key === "") {
@@ -57,13 +57,13 @@ export function addressOf<Options extends FlowControl & QueueOptions>(
     service,
     handler: name,
     key: key.toWellFormed(),
-    flow: flowOfCall(session, handler, options),
+    flow: callFlowControl(session, handler, options),
     input,
     options,
   };
 }
 
-function flowOfCall(
+function callFlowControl(
   session: Session,
   handler: AnyHandlerRef,
   options: (FlowControl & QueueOptions) | undefined,
@@ -71,16 +71,16 @@ function flowOfCall(
   checkSingleton(session, handler, options);
   const queueing = readQueueOptions(withRecordedDurations(session, options));
   if (typeof queueing === "string") throw new UsageError(`${queueing}.`);
-  return queueing === undefined ? requireFlow(options) : { ...requireFlow(options), queueing };
+  return queueing === undefined ? requireFlowControl(options) : { ...requireFlowControl(options), queueing };
 }
 
 /** Throws a UsageError if the scope or the limit key is invalid, because retrying the handler would not help. */
-export function requireFlow(options: FlowControl | undefined): FlowControl {
-  const scope = optionalText(options?.scope, "The option scope");
-  const limitKey = optionalText(options?.limitKey, "The option limitKey");
+export function requireFlowControl(options: FlowControl | undefined): FlowControl {
+  const scope = optionalString(options?.scope, "The option scope");
+  const limitKey = optionalString(options?.limitKey, "The option limitKey");
   if (scope === undefined && limitKey === undefined) return NO_FLOW;
-  const flow = flowOf({ scope, limitKey });
-  const problem = flowProblem(flow);
+  const flow = pickFlowControl({ scope, limitKey });
+  const problem = flowControlProblem(flow);
   if (problem === undefined) return flow;
   throw new UsageError(`${scope === undefined ? "limitKey" : "scope, limitKey"}: ${problem}.`);
 }
@@ -88,10 +88,10 @@ export function requireFlow(options: FlowControl | undefined): FlowControl {
 const NO_FLOW: FlowControl = {};
 
 /** Returns the scope of an event: the one in the options, or else that of the invocation. "" means no scope. */
-export function scopeFrom(
+export function eventScope(
   invocation: FlowControl,
   options: FlowControl | undefined,
 ): Pick<FlowControl, "scope"> {
   const scope = options?.scope ?? invocation.scope ?? "";
-  return scope === "" ? NO_FLOW : requireFlow({ scope });
+  return scope === "" ? NO_FLOW : requireFlowControl({ scope });
 }

@@ -2,18 +2,18 @@
 import {
   awakeableSchemaSubject,
   hash32,
-  mayFollowOtherCode,
+  mayHaveCodeChanged,
   type NotificationResult,
   type Result,
 } from "@holdfast/protocol";
 
-import { certainSchemaOf } from "../definition/certain-schema.ts";
+import { toServerSchema } from "../definition/certain-schema.ts";
 import { promisesFingerprint } from "../definition/definition.ts";
-import { traitsOf } from "../definition/schema-traits.ts";
+import { schemaTraits } from "../definition/schema-traits.ts";
 import { PauseError, TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { AttemptOver, markIncompatible } from "../replay/failure.ts";
-import type { Reader } from "../replay/operations.ts";
+import type { ResultReader } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { readWithoutValue } from "../replay/stored-values.ts";
 import {
@@ -22,8 +22,13 @@ import {
   type StandardIssue,
   type StandardSchema,
 } from "../standard-schema.ts";
-import { issuesOfForm } from "./schema-change.ts";
-import { misfitOf, readThroughSchema, waitForPerson, type StoredValue } from "./schema-value.ts";
+import { shapeIssues } from "./schema-change.ts";
+import {
+  toSchemaMismatch,
+  validateStoredValue,
+  pauseForMismatch,
+  type ValueToValidate,
+} from "./schema-value.ts";
 
 interface Source {
   readonly schema: StandardSchema;
@@ -35,7 +40,7 @@ interface Source {
   readonly wasOther: () => "yes" | "maybe" | "no";
 }
 
-export class CheckedWaits {
+export class SchemaReaders {
   readonly #session: Session;
   readonly #counts = new Map<string, number>();
 
@@ -44,40 +49,40 @@ export class CheckedWaits {
   }
 
   /** Returns the reader for a signal or an event. `what` is stored in the subject of its note. */
-  received(what: string, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
+  received(what: string, place: ValuePlace, schema: StandardSchema): ResultReader<unknown> {
     // The value has no schema until a wait consumes it.
     const source = { schema, what, place, wasOther: never };
-    return (result) => this.#read(source, result, (bytes) => this.#numbered(subjectOf(what, bytes)));
+    return (result) => this.#read(source, result, (bytes) => this.#numbered(noteSubject(what, bytes)));
   }
 
   /**
-   * Returns the reader for an awakeable. Also reports the awakeable's `CertainSchema` to the engine, so that a definitely
+   * Returns the reader for an awakeable. Also reports the awakeable's `ServerSchema` to the engine, so that a definitely
    * invalid value does not settle the awakeable.
    */
-  awakeable(index: number, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
+  awakeable(index: number, place: ValuePlace, schema: StandardSchema): ResultReader<unknown> {
     const { notes, start } = this.#session;
-    const { fingerprint, isDescribed } = traitsOf(schema);
+    const { fingerprint, isDescribed } = schemaTraits(schema);
     const subject = awakeableSchemaSubject(index);
     if (notes.get(subject)?.note.schema !== fingerprint)
-      notes.add({ subject, schema: fingerprint }, certainOf(schema), false);
+      notes.add({ subject, schema: fingerprint }, encodeServerSchema(schema), false);
     const wasOther = () => {
-      if (!isDescribed) return mayFollowOtherCode(start) ? "maybe" : "no";
+      if (!isDescribed) return mayHaveCodeChanged(start) ? "maybe" : "no";
       return notes.get(subject)?.firstSchema === fingerprint ? "no" : "yes";
     };
     const source = { schema, what: "the value of the awakeable", place, wasOther };
-    return (result) => this.#read(source, result, (bytes) => subjectOf(`awakeable ${index}`, bytes));
+    return (result) => this.#read(source, result, (bytes) => noteSubject(`awakeable ${index}`, bytes));
   }
 
   /** Returns the reader for the result of a step. The step has taken effect, so a rejected result pauses the invocation. */
-  step(name: string, completionId: number, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
+  step(name: string, completionId: number, place: ValuePlace, schema: StandardSchema): ResultReader<unknown> {
     const session = this.#session;
     const what = `the result of step ${JSON.stringify(name)}`;
     return (result) => {
       const decode = (): unknown => session.values.reader(place)(result);
       if (result.kind === "failure") return decode();
-      const refused: StoredValue["refused"] = (issues) => {
+      const refused: ValueToValidate["refused"] = (issues) => {
         // The cleanup must be able to continue with the recorded value.
-        if (session.isCancelAhead || session.isCancelBehind) return { value: decode() };
+        if (session.isCancelAhead || session.isCancelDelivered) return { value: decode() };
         const detail = describeIssues(issues);
         const message = `${what} does not match its output schema: ${detail}. Change the schema to accept the recorded result, and resume the invocation.`;
         session.notes.misfit ??= { what, detail, message };
@@ -85,8 +90,8 @@ export class CheckedWaits {
         throw new AttemptOver();
       };
       const bytes = result.kind === "value" ? result.value : new Uint8Array(0);
-      const subject = subjectOf(`result of step ${completionId}`, bytes);
-      return readThroughSchema(session, {
+      const subject = noteSubject(`result of step ${completionId}`, bytes);
+      return validateStoredValue(session, {
         schema,
         what,
         place,
@@ -99,23 +104,24 @@ export class CheckedWaits {
     };
   }
 
-  promise(name: string, place: ValuePlace, schema: StandardSchema, all: SchemaRecord): CheckedPromise {
+  promise(name: string, place: ValuePlace, schema: StandardSchema, all: SchemaRecord): PromiseReaders {
     const session = this.#session;
     const what = `promise ${JSON.stringify(name)}`;
     const wasOther = () => {
       const { acceptedBy, isCodeReplaced } = session.start;
       if (isCodeReplaced !== true) return "no";
-      if (!traitsOf(schema).isDescribed) return "maybe";
+      if (!schemaTraits(schema).isDescribed) return "maybe";
       return (acceptedBy?.promises ?? "") === "" || acceptedBy?.promises === promisesFingerprint(all)
         ? "maybe"
         : "yes";
     };
     const source = { schema, what, place, wasOther };
-    const read: Reader<unknown> = (result) => this.#read(source, result, (bytes) => subjectOf(what, bytes));
+    const read: ResultReader<unknown> = (result) =>
+      this.#read(source, result, (bytes) => noteSubject(what, bytes));
     return {
       read,
       peek: (bytes) =>
-        this.#wasUnchecked(subjectOf(what, bytes))
+        this.#wasUnchecked(noteSubject(what, bytes))
           ? session.values.decode(bytes, place)
           : read({ kind: "value", value: bytes }),
       offer: (bytes, value) => {
@@ -151,8 +157,8 @@ export class CheckedWaits {
     if (result.kind !== "value" && result.kind !== "void") return readWithoutValue(result);
     const bytes = result.kind === "value" ? result.value : new Uint8Array(0);
     const decode = (): unknown => this.#session.values.reader(place)(result);
-    const refused: StoredValue["refused"] = (issues) => this.#refuse(source, issues, decode());
-    return readThroughSchema(this.#session, {
+    const refused: ValueToValidate["refused"] = (issues) => this.#reject(source, issues, decode());
+    return validateStoredValue(this.#session, {
       schema,
       what,
       place,
@@ -164,21 +170,21 @@ export class CheckedWaits {
     });
   }
 
-  #refuse(
+  #reject(
     { what, wasOther, isOffer }: Source,
     issues: readonly StandardIssue[],
     value: unknown,
   ): TerminalError {
     const session = this.#session;
     if (!session.notes.isReplaying || session.isCancelAhead) {
-      const answer = wasOther();
-      const misfits = answer === "no" ? [] : issuesOfForm(issues, value, answer === "yes");
+      const result = wasOther();
+      const misfits = result === "no" ? [] : shapeIssues(issues, value, result === "yes");
       // Leave the wait pending, so that the cancellation interrupts it.
       if (misfits.length > 0 && session.isCancelAhead) throw new AttemptOver();
-      if (misfits.length > 0) waitForPerson(session, what, misfits);
+      if (misfits.length > 0) pauseForMismatch(session, what, misfits);
     }
     // Earlier SDKs recorded no note, so only the replay can show whether the original schema also rejected the value.
-    if (session.notes.isReplaying) session.notes.suspicion = misfitOf(session, what, issues);
+    if (session.notes.isReplaying) session.notes.suspicion = toSchemaMismatch(session, what, issues);
     else if (isOffer !== true) session.notes.rejected?.push({ what, detail: describeIssues(issues) });
     const message = `${what} does not fit its schema: ${describeIssues(issues)}`;
     return new TerminalError(message, { status: 400, code: "payload-invalid" });
@@ -186,8 +192,8 @@ export class CheckedWaits {
 }
 
 /** Each function returns the schema's output, or a promise of it. */
-export interface CheckedPromise {
-  readonly read: Reader<unknown>;
+export interface PromiseReaders {
+  readonly read: ResultReader<unknown>;
   readonly peek: (bytes: Uint8Array) => unknown;
   /** Checks a value with which the handler is about to settle the promise. */
   readonly offer: (bytes: Uint8Array, value: unknown) => unknown;
@@ -201,12 +207,12 @@ function never(): "no" {
  * Returns the note subject for a value. The subject includes a hash of the value, because a restarted invocation can keep
  * the note but receive a different value.
  */
-function subjectOf(what: string, bytes: Uint8Array): string {
+function noteSubject(what: string, bytes: Uint8Array): string {
   return `${what} (${hash32(bytes).toString(16)})`;
 }
 
-function certainOf(schema: StandardSchema): Result {
-  const certain = certainSchemaOf(schema);
-  if (certain === undefined) return { kind: "void" };
-  return { kind: "value", value: new TextEncoder().encode(JSON.stringify(certain)) };
+function encodeServerSchema(schema: StandardSchema): Result {
+  const serverSide = toServerSchema(schema);
+  if (serverSide === undefined) return { kind: "void" };
+  return { kind: "value", value: new TextEncoder().encode(JSON.stringify(serverSide)) };
 }

@@ -1,19 +1,19 @@
 /** Reads the input of an invocation that events started. A codec binds each value to its event, not to the handler. */
 import { EVENTS_HEADER, splitBatch, type EventHeader, type InputCommand } from "@holdfast/protocol";
 
-import type { Subscription } from "../definition/event.ts";
+import type { EventSubscription } from "../definition/event.ts";
 import { PauseError } from "../errors.ts";
 import type { Session } from "../replay/session.ts";
-import { scopeOf } from "../replay/stored-values.ts";
+import { scopeField } from "../replay/stored-values.ts";
 import type { StandardIssue, StandardResult, StandardSchema } from "../standard-schema.ts";
 
 /** Returns the events that started an invocation, or undefined if it was called. */
-export function eventsOf({ headers }: InputCommand): readonly EventHeader[] | undefined {
+export function triggerEvents({ headers }: InputCommand): readonly EventHeader[] | undefined {
   const header = headers.find(([name]) => name === EVENTS_HEADER);
   return header === undefined ? undefined : (JSON.parse(header[1]) as EventHeader[]);
 }
 
-export function isBatch(events: readonly EventHeader[] | undefined): boolean {
+export function isEventBatch(events: readonly EventHeader[] | undefined): boolean {
   return events?.[0]?.[3] !== undefined;
 }
 
@@ -24,7 +24,7 @@ export function decodeEvents(
   events: readonly EventHeader[],
   input: Uint8Array,
 ): unknown {
-  if (isBatch(events) && !takesBatches)
+  if (isEventBatch(events) && !takesBatches)
     throw new PauseError("the input is a batch of events, but the handler no longer has the option batch");
   const payloads = payloadDecoders(session, events, input).map((decode) => decode());
   return takesBatches ? payloads : payloads[0];
@@ -37,10 +37,10 @@ export function payloadDecoders(
   input: Uint8Array,
 ): Array<() => unknown> {
   const lengths = events.map(([, , , bytes = 0]) => bytes);
-  const values = isBatch(events) ? (splitBatch(input, lengths) ?? splitEdited(input)) : [input];
+  const values = isEventBatch(events) ? (splitBatch(input, lengths) ?? splitEdited(input)) : [input];
   return values.map((value, index) => () => {
     const [name = "", key = ""] = events[index] ?? events.at(-1) ?? [];
-    return codec.decode(value, { kind: "event", name, key, ...scopeOf(start) });
+    return codec.decode(value, { kind: "event", name, key, ...scopeField(start) });
   });
 }
 
@@ -54,8 +54,8 @@ function splitEdited(input: Uint8Array): Uint8Array[] {
 const batchSchemas = new WeakMap<StandardSchema, StandardSchema>();
 
 /** Returns the schema for the input of a subscriber that has no `input` option, if its events have one. */
-export function schemaOfEvents(
-  { events: subscribed, batch }: Subscription,
+export function eventInputSchema(
+  { events: subscribed, batch }: EventSubscription,
   events: readonly EventHeader[],
 ): StandardSchema | undefined {
   const schemas = events.map(([name]) => subscribed.find((each) => each.name === name)?.schema);
@@ -80,13 +80,13 @@ function arraySchema(schemaAt: (index: number) => StandardSchema | undefined): S
       (value: unknown, index) => (schemaAt(index)?.["~standard"].validate(value) ?? { value }) as Validation,
     );
     return results.some((result) => result instanceof Promise)
-      ? Promise.all(results.map(async (result) => await result)).then(joined)
-      : joined(results as Array<StandardResult<unknown>>);
+      ? Promise.all(results.map(async (result) => await result)).then(mergeResults)
+      : mergeResults(results as Array<StandardResult<unknown>>);
   };
   return { "~standard": { validate } };
 }
 
-function joined(results: ReadonlyArray<StandardResult<unknown>>): StandardResult<unknown> {
+function mergeResults(results: ReadonlyArray<StandardResult<unknown>>): StandardResult<unknown> {
   const issues = results.flatMap(({ issues = [] }, index) =>
     issues.map(({ message, path = [] }): StandardIssue => ({ message, path: [index, ...path] })),
   );

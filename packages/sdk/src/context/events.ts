@@ -10,38 +10,38 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import { milliseconds } from "../definition/durations.ts";
+import { toMilliseconds } from "../definition/durations.ts";
 import { requireEvent } from "../definition/event.ts";
 import { EMIT_OPTIONS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
-import type { Entry } from "../replay/commands.ts";
+import type { EntryFunction } from "../replay/commands.ts";
 import type { Operation } from "../replay/operations.ts";
 import { checkOptionNames, warnOfSharedKey } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import { describeIssues, type StandardSchema } from "../standard-schema.ts";
 import type { EmitOptions, WaitForOptions } from "../stream-types.ts";
-import { optionalText, textFrom } from "./arguments.ts";
-import { scopeFrom } from "./call-address.ts";
-import type { CheckedWaits } from "./checked-waits.ts";
+import { optionalString, toStoredString } from "./arguments.ts";
+import { eventScope } from "./call-address.ts";
+import type { SchemaReaders } from "./checked-waits.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
 
 export function emitEvent(
   session: Session,
-  given: unknown,
+  input: unknown,
   payload: unknown,
   options: EmitOptions | undefined,
-  entry: Entry,
+  entry: EntryFunction,
 ): void {
-  const { name, keyOf, schema } = requireEvent(given, "ctx.emit");
+  const { name, keyOf, schema } = requireEvent(input, "ctx.emit");
   checkOptionNames(session, options, EMIT_OPTIONS, "ctx.emit");
-  const chosen = optionalText(options?.key, "The option key");
+  const chosen = optionalString(options?.key, "The option key");
   const key =
     chosen ??
-    (keyOf === undefined ? "" : textFrom(keyOf(payload as never), `The key of the event "${name}"`));
+    (keyOf === undefined ? "" : toStoredString(keyOf(payload as never), `The key of the event "${name}"`));
   const rawId = options?.id ?? options?.idempotencyKey;
-  const id = optionalText(rawId, "The option id");
+  const id = optionalString(rawId, "The option id");
   warnOfSharedKey(session, rawId, "ctx.emit");
-  const scope = scopeFrom(session.start, options);
+  const scope = eventScope(session.start, options);
   const place = { kind: "event", name, key, ...scope } as const;
   const value = session.values.encode(payload, `event "${name}"`, place);
   const problem = eventProblem({ name, key, id }, value.length);
@@ -99,10 +99,10 @@ interface Topic {
  */
 export class EventWaits {
   readonly #session: Session;
-  readonly #checks: CheckedWaits;
+  readonly #checks: SchemaReaders;
   readonly #topics = new Map<string, Topic>();
 
-  constructor(session: Session, checks: CheckedWaits) {
+  constructor(session: Session, checks: SchemaReaders) {
     this.#session = session;
     this.#checks = checks;
   }
@@ -110,22 +110,22 @@ export class EventWaits {
   /** `session` differs from that of the constructor for a wait in `ctx.cleanup`. */
   wait(
     session: Session,
-    given: unknown,
+    input: unknown,
     givenKey: unknown,
     options: WaitForOptions | undefined,
-    entry: Entry,
+    entry: EntryFunction,
   ): Operation {
-    const { name, schema } = requireEvent(given, "ctx.waitFor");
-    const key = textFrom(
+    const { name, schema } = requireEvent(input, "ctx.waitFor");
+    const key = toStoredString(
       givenKey,
       "The key passed to ctx.waitFor",
       'ctx.waitFor(event, key), with "" if the event has no key',
     );
     const problem = eventProblem({ name, key });
     if (problem !== undefined) throw new UsageError(`${problem}.`);
-    const scope = scopeFrom(session.start, options);
+    const scope = eventScope(session.start, options);
     const lookBack: Duration | undefined = withRecordedDurations(session, options?.lookBack ?? undefined);
-    const lookBackMs = milliseconds(lookBack, "lookBack") ?? 0;
+    const lookBackMs = toMilliseconds(lookBack, "lookBack") ?? 0;
     const topic = this.#topic({ event: name, key, scope: scope.scope ?? "" }, lookBackMs);
     if (lookBackMs > topic.lookBackMs)
       throw new UsageError(
@@ -157,7 +157,7 @@ export class EventWaits {
     return topic;
   }
 
-  #request(topic: Topic, entry: Entry): void {
+  #request(topic: Topic, entry: EntryFunction): void {
     const { namedSignals } = this.#session;
     const { label, address, after, lookBackMs } = topic;
     if (!namedSignals.needs(label)) return;
@@ -171,7 +171,7 @@ export class EventWaits {
         reportsExpiry: true,
       }) as const;
     const receive = (result: NotificationResult): void => {
-      const received = receivedOf(result);
+      const received = toWaitResult(result);
       if (received === undefined) return;
       topic.after = received.position;
       namedSignals.deliver(label, { result: received.result, toNewest: true });
@@ -183,7 +183,7 @@ export class EventWaits {
 }
 
 /** Returns what a wait receives: the event's payload, or the failure that reports its expiry. */
-function receivedOf(
+function toWaitResult(
   result: NotificationResult,
 ): { readonly position: number; readonly result: Result } | undefined {
   if (result.kind === "value") {

@@ -35,39 +35,39 @@ import type { DefinedHandler } from "../definition/definition.ts";
 import { waitMs } from "../definition/durations.ts";
 import { CALL_OPTIONS, SEND_OPTIONS, WAIT_FOR_OPTIONS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
-import { cleanupView } from "../replay/cleanup-view.ts";
+import { cleanupSession } from "../replay/cleanup-view.ts";
 import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import type { Operation, Reader } from "../replay/operations.ts";
+import type { Operation, ResultReader } from "../replay/operations.ts";
 import { checkOptionNames, warnOfSharedKey } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
-import { inputOf, readWithoutValue, scopeOf } from "../replay/stored-values.ts";
+import { inputLocation, readWithoutValue, scopeField } from "../replay/stored-values.ts";
 import type { StandardSchema } from "../standard-schema.ts";
 import type { EmitOptions, StreamOptions, StreamWriter, WaitForOptions } from "../stream-types.ts";
 import {
-  awakeableIdFrom,
-  headersFrom,
-  idempotencyKeyFrom,
-  optionalText,
-  refuseStep,
-  requireReference,
-  textFrom,
+  requireAwakeableId,
+  toHeaders,
+  parseIdempotencyKey,
+  optionalString,
+  throwInvalidStep,
+  requireHandlerRef,
+  toStoredString,
 } from "./arguments.ts";
-import { addressOf, requireFlow } from "./call-address.ts";
-import { CheckedWaits } from "./checked-waits.ts";
-import { eventsOf } from "./event-input.ts";
+import { splitCallArgs, requireFlowControl } from "./call-address.ts";
+import { SchemaReaders } from "./checked-waits.ts";
+import { triggerEvents } from "./event-input.ts";
 import { emitEvent, EventWaits } from "./events.ts";
 import { HandlerLog } from "./log.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 import { race } from "./race.ts";
-import { SeededRandom, valueNameIn } from "./random.ts";
+import { SeededRandom, randomValueName } from "./random.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
-import { runOptionsFrom } from "./run-options.ts";
-import { SinceAnswers } from "./since.ts";
-import { StateOfKey } from "./state.ts";
-import { rawInputOf } from "./stored-input.ts";
+import { parseRunOptions } from "./run-options.ts";
+import { SinceDecisions } from "./since.ts";
+import { KeyState } from "./state.ts";
+import { readRawInput } from "./stored-input.ts";
 import { handlerStream } from "./stream.ts";
-import { Waits } from "./waits.ts";
+import { TimedWaits } from "./waits.ts";
 
 let requireItself: (context: HandlerContext | undefined, what: string) => Session;
 
@@ -85,7 +85,7 @@ function enter(context: HandlerContext | undefined, what: string): Session {
 const ENTER = Symbol.for("holdfast.enter");
 
 /** Like `enter`, for functions of the SDK that take `ctx` as an argument. */
-export function sessionOf(ctx: unknown, what: string): Session {
+export function enterSession(ctx: unknown, what: string): Session {
   const context = ctx as Partial<HandlerContext> | null | undefined;
   const session = context?.[ENTER]?.(what);
   if (session !== undefined) return session;
@@ -96,7 +96,7 @@ export class HandlerContext implements Context {
   readonly #session: Session;
   readonly #handler: DefinedHandler;
   readonly #input: InputCommand;
-  readonly #waits: Waits;
+  readonly #waits: TimedWaits;
   /** The context that the handler received. The context of `cleanup` shares its counters and caches. */
   readonly #root: HandlerContext;
   #cleanup: HandlerContext | undefined = undefined;
@@ -107,16 +107,16 @@ export class HandlerContext implements Context {
   #rawInput: Uint8Array | undefined = undefined;
   #state: OpenState | undefined = undefined;
   #log: Log | undefined = undefined;
-  #checked: CheckedWaits | undefined = undefined;
+  #checked: SchemaReaders | undefined = undefined;
   #eventWaits: EventWaits | undefined = undefined;
-  #since: SinceAnswers | undefined = undefined;
+  #since: SinceDecisions | undefined = undefined;
 
   constructor(session: Session, handler: DefinedHandler, input: InputCommand, root?: HandlerContext) {
     this.#root = root ?? this;
     this.#session = session;
     this.#handler = handler;
     this.#input = input;
-    this.#waits = new Waits(session);
+    this.#waits = new TimedWaits(session);
     this.#nextSignal = session.start.firstAwakeable ?? FIRST_AWAKEABLE_SIGNAL;
   }
 
@@ -168,7 +168,7 @@ export class HandlerContext implements Context {
   }
 
   get rawInput(): Uint8Array {
-    this.#rawInput ??= rawInputOf(this.#session, this.#handler, this.#input);
+    this.#rawInput ??= readRawInput(this.#session, this.#handler, this.#input);
     return this.#rawInput;
   }
 
@@ -178,7 +178,7 @@ export class HandlerContext implements Context {
   }
 
   get events(): Context["events"] {
-    return (eventsOf(this.#input) ?? []).map(([name, key, id]) => ({ name, key, id }));
+    return (triggerEvents(this.#input) ?? []).map(([name, key, id]) => ({ name, key, id }));
   }
 
   get abortSignal(): AbortSignal {
@@ -197,10 +197,10 @@ export class HandlerContext implements Context {
   }
 
   get state(): OpenState {
-    this.#state ??= new StateOfKey(
+    this.#state ??= new KeyState(
       this.#session,
       this.#handler.kind !== "shared",
-      this.#root === this ? undefined : (this.#root.state as StateOfKey),
+      this.#root === this ? undefined : (this.#root.state as KeyState),
     );
     return this.#state;
   }
@@ -220,39 +220,39 @@ export class HandlerContext implements Context {
     options?: RunOptions<Output>,
   ): Promise<Output> {
     enter(this, "ctx.run");
-    const stepName = optionalText(name, "The name passed to ctx.run", 'ctx.run("name", fn)') ?? "";
-    if (typeof step !== "function") refuseStep(stepName, step);
+    const stepName = optionalString(name, "The name passed to ctx.run", 'ctx.run("name", fn)') ?? "";
+    if (typeof step !== "function") throwInvalidStep(stepName, step);
     const known =
       options === undefined
         ? undefined
-        : runOptionsFrom(this.#session, stepName, options as RunOptions<unknown>, () => this.#checks());
+        : parseRunOptions(this.#session, stepName, options as RunOptions<unknown>, () => this.#checks());
     const run = this.#session.stepInterceptors?.wrap(stepName, step) ?? step;
     return this.#session.run(stepName, run, known, this.run) as Promise<Output>;
   }
 
   sleep(duration: Duration, name?: string): Promise<void> {
     enter(this, "ctx.sleep");
-    return this.#waits.sleep(duration, optionalText(name, "The name passed to ctx.sleep"), this.sleep)
+    return this.#waits.sleep(duration, optionalString(name, "The name passed to ctx.sleep"), this.sleep)
       .promise;
   }
 
   sleepUntil(moment: Date | string | number, name?: string): Promise<void> {
     enter(this, "ctx.sleepUntil");
-    const shownName = optionalText(name, "The name passed to ctx.sleepUntil");
+    const shownName = optionalString(name, "The name passed to ctx.sleepUntil");
     return this.#waits.sleepUntil(moment, shownName, this.sleepUntil).promise;
   }
 
   call<Ref extends AnyHandlerRef>(handler: Ref, ...args: readonly unknown[]): CallPromise<Ref["~output"]> {
     const session = enter(this, "ctx.call");
-    const address = addressOf<CallOptions>(session, handler, args);
+    const address = splitCallArgs<CallOptions>(session, handler, args);
     const { service, handler: name, key, flow, options } = address;
     const parameter = session.values.encode(
       address.input,
       `input of ${service}/${name}`,
-      inputOf(address, address.flow),
+      inputLocation(address, address.flow),
     );
-    const headers = headersFrom(options?.headers);
-    const idempotencyKey = idempotencyKeyFrom(options?.idempotencyKey, "idempotencyKey");
+    const headers = toHeaders(options?.headers);
+    const idempotencyKey = parseIdempotencyKey(options?.idempotencyKey, "idempotencyKey");
     warnOfSharedKey(session, options?.idempotencyKey, "ctx.call");
     checkOptionNames(session, options, CALL_OPTIONS, "ctx.call");
     const idId = session.nextCompletionId(this.call);
@@ -272,14 +272,14 @@ export class HandlerContext implements Context {
     // Start waiting for the callee's id before issuing the call. The id notification always arrives first, even on replay,
     // so the id is known when the output is read.
     let invocationId: string | undefined;
-    const readId: Reader<unknown> = (result) => {
+    const readId: ResultReader<unknown> = (result) => {
       if (result.kind === "invocation-id") invocationId = result.id;
       return readWithoutValue(result);
     };
     const idAwaited = { kind: "completion", id: idId } as const;
     const calleeId = session.expect("call id", `${service}/${name}`, idAwaited, readId);
-    const read: Reader<unknown> = (result) => {
-      const place = { kind: "output", service, handler: name, key, ...scopeOf(flow) } as const;
+    const read: ResultReader<unknown> = (result) => {
+      const place = { kind: "output", service, handler: name, key, ...scopeField(flow) } as const;
       return session.values.reader(invocationId === undefined ? place : { ...place, invocationId })(result);
     };
     const call = session.request("call", `${service}/${name}`, build, read, this.call);
@@ -307,17 +307,17 @@ export class HandlerContext implements Context {
 
   #issueSend(handler: AnyHandlerRef, args: readonly unknown[]): Operation {
     const session = this.#session;
-    const address = addressOf<SendOptions>(session, handler, args);
+    const address = splitCallArgs<SendOptions>(session, handler, args);
     const { service, handler: name, key, flow, options } = address;
     const parameter = session.values.encode(
       address.input,
       `input of ${service}/${name}`,
-      inputOf(address, address.flow),
+      inputLocation(address, address.flow),
     );
     checkOptionNames(session, options, SEND_OPTIONS, "ctx.send");
     const start = this.#startAfter(options?.delay ?? undefined, "delay");
-    const headers = headersFrom(options?.headers);
-    const idempotencyKey = idempotencyKeyFrom(options?.id, "id");
+    const headers = toHeaders(options?.headers);
+    const idempotencyKey = parseIdempotencyKey(options?.id, "id");
     warnOfSharedKey(session, options?.id, "ctx.send");
     const build = (invocationIdCompletionId: number) =>
       ({
@@ -354,24 +354,24 @@ export class HandlerContext implements Context {
 
   attach<Output = unknown>(invocation: InvocationRef<Output>): Promise<Output> {
     const session = enter(this, "ctx.attach");
-    const target = targetOf(invocation, "ctx.attach");
+    const target = toTarget(invocation, "ctx.attach");
     const build = (completionId: number) =>
       ({ type: MessageType.AttachInvocation, target, completionId }) as const;
-    const read = session.values.reader(outputOf(target));
-    return session.request("attach", nameOf(target), build, read, this.attach).promise as Promise<Output>;
+    const read = session.values.reader(outputLocation(target));
+    return session.request("attach", targetName(target), build, read, this.attach).promise as Promise<Output>;
   }
 
   output<Output = unknown>(
     invocation: InvocationRef<Output>,
   ): Promise<{ readonly value: Output } | undefined> {
     const session = enter(this, "ctx.output");
-    const target = targetOf(invocation, "ctx.output");
+    const target = toTarget(invocation, "ctx.output");
     const build = (completionId: number) =>
       ({ type: MessageType.GetInvocationOutput, target, completionId }) as const;
-    const read = session.values.reader(outputOf(target));
+    const read = session.values.reader(outputLocation(target));
     const operation = session.request(
       "output",
-      nameOf(target),
+      targetName(target),
       build,
       (result) => (result.kind === "void" ? undefined : { value: read(result) as Output }),
       this.output,
@@ -382,7 +382,7 @@ export class HandlerContext implements Context {
   cancel(invocationId: string): void {
     enter(this, "ctx.cancel");
     this.#session.cancelInvocation(
-      textFrom(invocationId, "The invocation ID passed to ctx.cancel"),
+      toStoredString(invocationId, "The invocation ID passed to ctx.cancel"),
       this.cancel,
     );
   }
@@ -404,7 +404,7 @@ export class HandlerContext implements Context {
       return result instanceof Promise ? (result as Promise<Output>) : Promise.resolve(result);
     }
     const root = this.#root;
-    root.#cleanup ??= new HandlerContext(cleanupView(root.#session), this.#handler, this.#input, root);
+    root.#cleanup ??= new HandlerContext(cleanupSession(root.#session), this.#handler, this.#input, root);
     return strict.cleanup(async () => await work(root.#cleanup as never));
   }
 
@@ -429,7 +429,7 @@ export class HandlerContext implements Context {
 
   resolveAwakeable(id: string, value?: unknown): void {
     enter(this, "ctx.resolveAwakeable");
-    const awakeableId = awakeableIdFrom(id, "ctx.resolveAwakeable");
+    const awakeableId = requireAwakeableId(id, "ctx.resolveAwakeable");
     const place = { kind: "awakeable", id: awakeableId } as const;
     const bytes = this.#session.values.encode(value, "value of the awakeable", place);
     const result = { kind: "value", value: bytes } as const;
@@ -438,24 +438,24 @@ export class HandlerContext implements Context {
 
   rejectAwakeable(id: string, reason: string): void {
     enter(this, "ctx.rejectAwakeable");
-    const awakeableId = awakeableIdFrom(id, "ctx.rejectAwakeable");
+    const awakeableId = requireAwakeableId(id, "ctx.rejectAwakeable");
     const result = { kind: "failure", failure: { code: 500, message: reasonText(reason) } } as const;
     this.#session.issue({ type: MessageType.CompleteAwakeable, awakeableId, result }, this.rejectAwakeable);
   }
 
   signal(
-    given: string,
+    input: string,
     options?: { readonly schema?: StandardSchema; readonly timeout?: Duration },
   ): Promise<never> {
     enter(this, "ctx.signal");
-    const name = textFrom(given, "The name passed to ctx.signal");
+    const name = toStoredString(input, "The name passed to ctx.signal");
     const place = { kind: "signal", invocationId: this.invocationId, name } as const;
     checkOptionNames(this.#session, options, { schema: true, timeout: true }, "ctx.signal");
     const schema = options?.schema ?? undefined;
     const read =
       schema === undefined
         ? this.#session.values.reader(place)
-        : this.#checks().received(signalOf(name), place, schema);
+        : this.#checks().received(toSignalName(name), place, schema);
     const operation = this.#session.expect("signal", name, { kind: "named signal", name }, read);
     return this.#waits.within(operation, options?.timeout, this.signal) as Promise<never>;
   }
@@ -482,33 +482,33 @@ export class HandlerContext implements Context {
 
   sendSignal(invocationId: string, name: string, value?: unknown): void {
     enter(this, "ctx.sendSignal");
-    const target = textFrom(invocationId, "The invocation ID passed to ctx.sendSignal");
-    const signalName = textFrom(name, "The name passed to ctx.sendSignal");
+    const target = toStoredString(invocationId, "The invocation ID passed to ctx.sendSignal");
+    const signalName = toStoredString(name, "The name passed to ctx.sendSignal");
     const place = { kind: "signal", invocationId: target, name: signalName } as const;
-    const bytes = this.#session.values.encode(value, signalOf(signalName), place);
+    const bytes = this.#session.values.encode(value, toSignalName(signalName), place);
     const result = { kind: "value", value: bytes } as const;
     this.#session.issue({ type: MessageType.SendSignal, target, signalName, result }, this.sendSignal);
   }
 
   since(name: string): boolean {
     enter(this, "ctx.since");
-    this.#root.#since ??= new SinceAnswers(this.#root.#session);
-    return this.#root.#since.answer(textFrom(name, "The name passed to ctx.since"));
+    this.#root.#since ??= new SinceDecisions(this.#root.#session);
+    return this.#root.#since.answer(toStoredString(name, "The name passed to ctx.since"));
   }
 
   random(...args: readonly unknown[]): number {
-    enter(this, "ctx.random").positions.count("random", valueNameIn(args));
+    enter(this, "ctx.random").positions.count("random", randomValueName(args));
     return this.#seeded().next();
   }
 
   uuid(...args: readonly unknown[]): string {
-    enter(this, "ctx.uuid").positions.count("uuid", valueNameIn(args));
+    enter(this, "ctx.uuid").positions.count("uuid", randomValueName(args));
     return this.#seeded().uuid();
   }
 
-  promise(given: string): NamedPromise<never, never> {
+  promise(input: string): NamedPromise<never, never> {
     requireItself(this, "ctx.promise");
-    const name = textFrom(given, "The name passed to ctx.promise");
+    const name = toStoredString(input, "The name passed to ctx.promise");
     const { promises, service } = this.#handler;
     const schema = promises !== undefined && Object.hasOwn(promises, name) ? promises[name] : undefined;
     if (promises === undefined)
@@ -533,8 +533,8 @@ export class HandlerContext implements Context {
     > as NamedPromise<never, never>;
   }
 
-  #checks(): CheckedWaits {
-    this.#root.#checked ??= new CheckedWaits(this.#root.#session);
+  #checks(): SchemaReaders {
+    this.#root.#checked ??= new SchemaReaders(this.#root.#session);
     return this.#root.#checked;
   }
 
@@ -544,28 +544,28 @@ export class HandlerContext implements Context {
   }
 }
 
-function targetOf(invocation: InvocationRef, what: string): InvocationTarget {
+function toTarget(invocation: InvocationRef, what: string): InvocationTarget {
   if (typeof invocation !== "object" || invocation === null)
-    return { kind: "invocation", id: textFrom(invocation, `The invocation ID passed to ${what}`) };
+    return { kind: "invocation", id: toStoredString(invocation, `The invocation ID passed to ${what}`) };
   if ("invocationId" in invocation)
     return {
       kind: "invocation",
-      id: textFrom(invocation.invocationId, `The invocation ID passed to ${what}`),
+      id: toStoredString(invocation.invocationId, `The invocation ID passed to ${what}`),
     };
-  const scope = scopeOf(requireFlow(scopeOf(invocation)));
+  const scope = scopeField(requireFlowControl(scopeField(invocation)));
   if ("workflow" in invocation) {
-    requireReference(invocation.workflow, `workflow of ${what}`);
-    const key = textFrom(invocation.key, `The key passed to ${what}`);
+    requireHandlerRef(invocation.workflow, `workflow of ${what}`);
+    const key = toStoredString(invocation.key, `The key passed to ${what}`);
     return { kind: "workflow", service: invocation.workflow.service, key, ...scope };
   }
   const { handler, key, idempotencyKey } = invocation;
-  requireReference(handler, `handler of ${what}`);
+  requireHandlerRef(handler, `handler of ${what}`);
   return {
     kind: "idempotent",
     service: handler.service,
     handler: handler.handler,
-    key: optionalText(key, `The key passed to ${what}`) ?? "",
-    idempotencyKey: textFrom(idempotencyKey, `The idempotency key passed to ${what}`),
+    key: optionalString(key, `The key passed to ${what}`) ?? "",
+    idempotencyKey: toStoredString(idempotencyKey, `The idempotency key passed to ${what}`),
     ...scope,
   };
 }
@@ -574,17 +574,17 @@ function targetOf(invocation: InvocationRef, what: string): InvocationTarget {
  * Returns the `ValuePlace` of the target invocation's output. It contains only the fields that can be determined from
  * `target`.
  */
-function outputOf(target: InvocationTarget): ValuePlace {
+function outputLocation(target: InvocationTarget): ValuePlace {
   if (target.kind === "invocation") return { kind: "output", invocationId: target.id };
   const { service, key } = target;
   const handler = target.kind === "workflow" ? "run" : target.handler;
-  return { kind: "output", service, key, handler, ...scopeOf(target) };
+  return { kind: "output", service, key, handler, ...scopeField(target) };
 }
 
-function nameOf(target: InvocationTarget): string {
+function targetName(target: InvocationTarget): string {
   return target.kind === "invocation" ? target.id : `${target.service}/${target.key}`;
 }
 
-function signalOf(name: string): string {
+function toSignalName(name: string): string {
   return `signal ${JSON.stringify(name)}`;
 }

@@ -2,8 +2,8 @@
 import { decodeListRange, MessageType, type ListRange, type NotificationResult } from "@holdfast/protocol";
 
 import { LIST_READ_OPTIONS } from "../definition/option-names.ts";
-import { shown, UsageError } from "../errors.ts";
-import type { Entry } from "../replay/commands.ts";
+import { formatValue, UsageError } from "../errors.ts";
+import type { EntryFunction } from "../replay/commands.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { CachedItem, type CachedRange } from "../replay/list-cache.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
@@ -50,7 +50,7 @@ export class StateList implements List {
       if (received.length > 0) listCache.set(key, { from, hash, items });
       return items.map((item) => item.copy(decode));
     };
-    return this.#request(selectionOf(options), cached, read, this.read);
+    return this.#request(parseSelection(options), cached, read, this.read);
   }
 
   length(): Promise<number> {
@@ -67,7 +67,7 @@ export class StateList implements List {
     selection: Selection,
     cached: CachedRange | undefined,
     read: (range: ListRange) => Value,
-    entry: Entry,
+    entry: EntryFunction,
   ): Promise<Value> {
     const { from: cachedFrom = 0, hash: cachedHash = 0, items = [] } = cached ?? {};
     const cache = { cachedFrom, cachedTo: cachedFrom + items.length, cachedHash };
@@ -79,20 +79,24 @@ export class StateList implements List {
   }
 }
 
-function selectionOf(options: ListRead | undefined): Selection {
+function parseSelection(options: ListRead | undefined): Selection {
   if (options !== undefined && typeof options !== "object")
-    throw new UsageError(`list.read takes options such as { last: 20 }, but got ${shown(options)}.`);
-  const [from, limit, last] = [countOf(options, "from"), countOf(options, "limit"), countOf(options, "last")];
+    throw new UsageError(`list.read takes options such as { last: 20 }, but got ${formatValue(options)}.`);
+  const [from, limit, last] = [
+    parseCount(options, "from"),
+    parseCount(options, "limit"),
+    parseCount(options, "last"),
+  ];
   if (last === undefined)
     return { from: from ?? 0, isFromEnd: false, limit: limit ?? Number.MAX_SAFE_INTEGER };
   if ((from ?? limit) === undefined) return { from: last, isFromEnd: true, limit: last };
   throw new UsageError("list.read takes either last, or from and limit.");
 }
 
-function countOf(options: ListRead | undefined, name: keyof ListRead): number | undefined {
+function parseCount(options: ListRead | undefined, name: keyof ListRead): number | undefined {
   const count = options?.[name] ?? undefined;
   if (count === undefined || (Number.isSafeInteger(count) && count >= 0)) return count;
   throw new UsageError(
-    `The option ${name} of list.read must be a non-negative integer, but is ${shown(count)}.`,
+    `The option ${name} of list.read must be a non-negative integer, but is ${formatValue(count)}.`,
   );
 }

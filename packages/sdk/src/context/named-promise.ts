@@ -10,21 +10,21 @@ import {
 import type { NamedPromise, Peek, Settled, Wait } from "../context.ts";
 import { isTerminalError, TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { AttemptOver, errorOf, failureOf } from "../replay/failure.ts";
+import { AttemptOver, failureToError, toFailure } from "../replay/failure.ts";
 import { neverSettles, type Operation } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
-import type { CheckedPromise } from "./checked-waits.ts";
-import type { Waits } from "./waits.ts";
+import type { PromiseReaders } from "./checked-waits.ts";
+import type { TimedWaits } from "./waits.ts";
 
 export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   readonly #session: Session;
-  readonly #waits: Waits;
+  readonly #waits: TimedWaits;
   readonly #name: string;
   readonly #place: ValuePlace;
-  readonly #checked: CheckedPromise;
+  readonly #checked: PromiseReaders;
 
-  constructor(session: Session, waits: Waits, name: string, checked: CheckedPromise) {
+  constructor(session: Session, waits: TimedWaits, name: string, checked: PromiseReaders) {
     this.#session = session;
     this.#waits = waits;
     this.#name = name.toWellFormed();
@@ -69,7 +69,7 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
     this.#session.assertOutsideStep("ctx.promise().reject");
     const error = new TerminalError(reasonText(reason));
     // Omit the stack trace, which differs on replay.
-    const { code, message } = failureOf(error);
+    const { code, message } = toFailure(error);
     return this.#complete(
       { kind: "failure", failure: { code, message } },
       { ok: false, reason: "rejected", error },
@@ -90,13 +90,14 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   }
 
   #readPeek(result: NotificationResult): Peek<unknown> | Promise<Peek<unknown>> {
-    if (result.kind === "failure") return { ok: false, reason: "rejected", error: errorOf(result.failure) };
+    if (result.kind === "failure")
+      return { ok: false, reason: "rejected", error: failureToError(result.failure) };
     if (result.kind !== "value") return { ok: false, reason: "pending" };
     try {
       const value = this.#checked.peek(result.value);
-      return value instanceof Promise ? value.then(peeked, refused) : peeked(value);
+      return value instanceof Promise ? value.then(resolvedPeek, rejectedPeek) : resolvedPeek(value);
     } catch (error) {
-      return refused(error);
+      return rejectedPeek(error);
     }
   }
 
@@ -104,7 +105,7 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
     const key = this.#name;
     const build = (completionId: number) =>
       ({ type: MessageType.CompletePromise, key, result, completionId }) as const;
-    const read = (answer: NotificationResult): boolean => answer.kind !== "failure";
+    const read = (result: NotificationResult): boolean => result.kind !== "failure";
     return this.#session
       .request("settle", key, build, read, this.resolve)
       .wrap((first) =>
@@ -113,12 +114,12 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   }
 }
 
-function peeked(value: unknown): Peek<unknown> {
+function resolvedPeek(value: unknown): Peek<unknown> {
   return { ok: true, value };
 }
 
 /** A value that fails schema validation counts as a rejection, as it does for `get`. */
-function refused(error: unknown): Peek<unknown> {
+function rejectedPeek(error: unknown): Peek<unknown> {
   if (!isTerminalError(error)) throw error;
   return { ok: false, reason: "rejected", error };
 }

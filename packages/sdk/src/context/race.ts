@@ -6,9 +6,9 @@ import { MessageType } from "@holdfast/protocol";
 
 import type { RaceOptions } from "../context.ts";
 import { RACE_OPTIONS } from "../definition/option-names.ts";
-import { CancelledError, shown, UsageError } from "../errors.ts";
-import type { Entry } from "../replay/commands.ts";
-import { discountUses, excuseRejection, linkOf } from "../replay/derived-promise.ts";
+import { CancelledError, formatValue, UsageError } from "../errors.ts";
+import type { EntryFunction } from "../replay/commands.ts";
+import { discountUses, suppressUnhandled, promiseLink } from "../replay/derived-promise.ts";
 import { DurablePromise, type Operation } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { RunStep } from "../replay/run-step.ts";
@@ -22,19 +22,19 @@ interface Contestant {
 
 export function race(
   session: Session,
-  given: unknown,
+  input: unknown,
   options: RaceOptions | undefined,
-  entry: Entry,
+  entry: EntryFunction,
 ): Promise<unknown> {
   checkOptionNames(session, options, RACE_OPTIONS, "ctx.race");
-  const values = Symbol.iterator in Object(given) ? [...(given as Iterable<unknown>)] : [];
-  for (const value of values) if (value instanceof Promise) excuseRejection(value);
+  const values = Symbol.iterator in Object(input) ? [...(input as Iterable<unknown>)] : [];
+  for (const value of values) if (value instanceof Promise) suppressUnhandled(value);
   if (session.isStopped) return session.refused("sleep", "").promise;
   if (values.length === 0)
     throw new UsageError(
       'ctx.race requires at least one operation: ctx.race([ctx.signal("stop"), ctx.sleep("1h")]).',
     );
-  const contestants = values.map(contestantOf);
+  const contestants = values.map(toContestant);
   const cancels = options?.cancelLosers === true;
   if (
     cancels &&
@@ -45,17 +45,17 @@ export function race(
   return run(session, contestants, cancels ? entry : undefined);
 }
 
-function contestantOf(value: unknown, index: number): Contestant {
+function toContestant(value: unknown, index: number): Contestant {
   const promise = (
     value instanceof DurableNamedPromise ? value.then((same) => same) : value
   ) as Promise<unknown>;
-  const link = linkOf(promise);
+  const link = promiseLink(promise);
   const operation =
     promise instanceof DurablePromise ? promise.operation : (link?.source as Operation | undefined);
-  if (promise !== value) excuseRejection(promise);
+  if (promise !== value) suppressUnhandled(promise);
   if (operation !== undefined && operation.kind !== "state") return { promise, operation };
   throw new UsageError(
-    `ctx.race cannot use the item at index ${index} (${shown(value)}). Pass the promise of one step, call, sleep or wait, optionally with .then(). ` +
+    `ctx.race cannot use the item at index ${index} (${formatValue(value)}). Pass the promise of one step, call, sleep or wait, optionally with .then(). ` +
       "To race an async function, a transaction or another race, move it into a handler and pass ctx.call.",
   );
 }
@@ -64,7 +64,7 @@ function contestantOf(value: unknown, index: number): Contestant {
 async function run(
   session: Session,
   contestants: readonly Contestant[],
-  cancelledBy: Entry | undefined,
+  cancelledBy: EntryFunction | undefined,
 ): Promise<unknown> {
   for (const { promise } of contestants) discountUses(promise);
   let first = earliest(session, contestants);
@@ -75,7 +75,7 @@ async function run(
     for (const part of parts) part.enterRace(arrival.resolve);
     await arrival.promise;
     for (const part of parts) part.races?.delete(arrival.resolve);
-    first = earliest(session, contestants) as First;
+    first = earliest(session, contestants) as Winner;
   }
   const { contestant: winner, part } = first;
   if (part.isCancelled) return await winner.promise;
@@ -93,10 +93,10 @@ async function run(
   return await winner.promise;
 }
 
-type First = { readonly contestant: Contestant; readonly part: Operation; readonly position: number };
+type Winner = { readonly contestant: Contestant; readonly part: Operation; readonly position: number };
 
-function earliest({ namedSignals }: Session, contestants: readonly Contestant[]): First | undefined {
-  let first: First | undefined;
+function earliest({ namedSignals }: Session, contestants: readonly Contestant[]): Winner | undefined {
+  let first: Winner | undefined;
   for (const contestant of contestants) {
     for (const part of contestant.operation.parts) {
       const position = part.position ?? namedSignals.positionFor(part);
@@ -111,7 +111,7 @@ function earliest({ namedSignals }: Session, contestants: readonly Contestant[])
 }
 
 /** A call is cancelled even if it has a result, because a replay may know of the result earlier than the first run did. */
-function cancel(session: Session, { kind, awaits, step }: Operation, entry: Entry): void {
+function cancel(session: Session, { kind, awaits, step }: Operation, entry: EntryFunction): void {
   (step as RunStep | undefined)?.cancel(
     new CancelledError("Cancelled, because another operation won the race", "race"),
   );

@@ -43,6 +43,6 @@ export class SeededRandom {
 const WARM_UP_ROUNDS = 12;
 
 /** Returns the name of a random value. As a callback of `map` or `Array.from`, the method receives an item and an index instead. */
-export function valueNameIn(args: readonly unknown[]): string | undefined {
+export function randomValueName(args: readonly unknown[]): string | undefined {
   return args.length === 1 && typeof args[0] === "string" ? args[0].toWellFormed() : undefined;
 }

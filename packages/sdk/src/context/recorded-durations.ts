@@ -20,22 +20,22 @@ const DURATION_OPTIONS = [
 ];
 
 /**
- * Keeps the old meaning of ambiguous durations if the session's next command is already recorded. `given` is a duration or
+ * Keeps the old meaning of ambiguous durations if the session's next command is already recorded. `input` is a duration or
  * an options object for that command.
  */
-export function withRecordedDurations<Given>(session: Session, given: Given): Given {
-  return given === undefined || session.peekRecorded() === undefined ? given : (unambiguous(given) as Given);
+export function withRecordedDurations<Given>(session: Session, input: Given): Given {
+  return input === undefined || session.peekRecorded() === undefined ? input : (unambiguous(input) as Given);
 }
 
-/** Converts ambiguous durations to explicit milliseconds. Returns `given` unchanged if it contains none. */
-function unambiguous(given: unknown): unknown {
-  if (typeof given === "string") {
-    const size = given.trim().replace(/^[+-]/, "");
+/** Converts ambiguous durations to explicit milliseconds. Returns `input` unchanged if it contains none. */
+function unambiguous(input: unknown): unknown {
+  if (typeof input === "string") {
+    const size = input.trim().replace(/^[+-]/, "");
     const ms = parseDuration(size) === undefined ? parseStoredDuration(size) : undefined;
-    return ms === undefined ? given : given.replace(size, `${ms}ms`);
+    return ms === undefined ? input : input.replace(size, `${ms}ms`);
   }
-  if (typeof given !== "object" || given === null) return given;
-  let options = given as Readonly<Record<string, unknown>>;
+  if (typeof input !== "object" || input === null) return input;
+  let options = input as Readonly<Record<string, unknown>>;
   for (const name of DURATION_OPTIONS) {
     const [value, replaced] = [options[name], unambiguous(options[name])];
     if (!Object.is(value, replaced)) options = { ...options, [name]: replaced };

@@ -3,25 +3,25 @@ import type { StepRole } from "@holdfast/protocol";
 
 import type { RunOptions } from "../context.ts";
 import { RUN_OPTIONS } from "../definition/option-names.ts";
-import { requireFlag } from "../definition/options.ts";
+import { requireBoolean } from "../definition/options.ts";
 import { requireSchema } from "../definition/require-schema.ts";
 import { UsageError } from "../errors.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import type { StepOptions } from "../replay/step-options.ts";
-import { stepOptionsFrom } from "./arguments.ts";
-import type { CheckedWaits } from "./checked-waits.ts";
+import { parseStepOptions } from "./arguments.ts";
+import type { SchemaReaders } from "./checked-waits.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
 
-export function runOptionsFrom(
+export function parseRunOptions(
   session: Session,
   name: string,
-  given: RunOptions<unknown>,
-  checks: () => CheckedWaits,
+  input: RunOptions<unknown>,
+  checks: () => SchemaReaders,
 ): StepOptions {
-  checkOptionNames(session, given, RUN_OPTIONS, "ctx.run");
-  const checked = stepOptionsFrom(withRecordedDurations(session, given));
-  const role = roleFrom(checked);
+  checkOptionNames(session, input, RUN_OPTIONS, "ctx.run");
+  const checked = parseStepOptions(withRecordedDurations(session, input));
+  const role = parseRole(checked);
   const { lostEntries, isTrial } = session.start;
   if (role === "at-most-once" && lostEntries === undefined && isTrial !== true && !session.peekRecorded())
     throw new UsageError(
@@ -35,10 +35,10 @@ export function runOptionsFrom(
 }
 
 /** Returns the role that the options of `ctx.run` declare. */
-function roleFrom({ repeatable, atMostOnce, retry, undoIfUnknown }: RunOptions<unknown>): StepRole {
-  requireFlag(repeatable, "repeatable");
-  requireFlag(atMostOnce, "atMostOnce");
-  requireFlag(undoIfUnknown, "undoIfUnknown");
+function parseRole({ repeatable, atMostOnce, retry, undoIfUnknown }: RunOptions<unknown>): StepRole {
+  requireBoolean(repeatable, "repeatable");
+  requireBoolean(atMostOnce, "atMostOnce");
+  requireBoolean(undoIfUnknown, "undoIfUnknown");
   if (atMostOnce !== true) return repeatable === true ? "repeatable" : "step";
   if (retry === undefined && repeatable !== true) return "at-most-once";
   throw new UsageError(

@@ -1,5 +1,5 @@
 /** Compares a value that one schema accepted with the result of validating it against another schema. */
-import { isOwnCheck } from "../definition/schema-traits.ts";
+import { isCustomIssue } from "../definition/schema-traits.ts";
 import type { StandardIssue } from "../standard-schema.ts";
 
 type Path = readonly PropertyKey[];
@@ -9,12 +9,12 @@ type Fields = Record<PropertyKey, unknown>;
  * Returns the validation issues that show that the schema expects a different shape. Other issues may be caused by external
  * changes since the value was accepted, such as a name that is now taken or a date that has passed.
  */
-export function issuesOfForm(
+export function shapeIssues(
   issues: readonly StandardIssue[],
   value: unknown,
   isOtherSchema: boolean,
 ): readonly StandardIssue[] {
-  return issues.filter((issue) => !isOwnCheck(issue) && (isOtherSchema || isMissing(value, issue)));
+  return issues.filter((issue) => !isCustomIssue(issue) && (isOtherSchema || isMissing(value, issue)));
 }
 
 function isMissing(value: unknown, { path = [] }: StandardIssue): boolean {
@@ -26,7 +26,7 @@ function isMissing(value: unknown, { path = [] }: StandardIssue): boolean {
   return found === undefined;
 }
 
-export interface Completion {
+export interface ExtendedValue {
   /** The recorded value, plus the declared fields that exist only in the new output. */
   readonly value: unknown;
   readonly added: StandardIssue[];
@@ -40,11 +40,11 @@ export interface Completion {
  * Adds the new declared fields of `output` to `recorded`, in place. Recorded values are kept, so that a random or time-based
  * default does not change.
  */
-export function complete(
+export function addNewFields(
   recorded: unknown,
   output: unknown,
   isDeclared: (path: Path) => boolean,
-): Completion {
+): ExtendedValue {
   const leftOut: StandardIssue[] = [];
   const added: StandardIssue[] = [];
   const misfits: StandardIssue[] = [];

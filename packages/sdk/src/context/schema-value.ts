@@ -6,11 +6,11 @@
 import { encodeValue, type Failure, type Result, type SchemaNote } from "@holdfast/protocol";
 
 import { declaredFields } from "../definition/declared-fields.ts";
-import { traitsOf, type SchemaTraits } from "../definition/schema-traits.ts";
-import { CancelledError, PauseError, terminalErrorOf, type TerminalError } from "../errors.ts";
+import { schemaTraits, type SchemaTraits } from "../definition/schema-traits.ts";
+import { CancelledError, PauseError, asTerminalError, type TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { AttemptOver, errorOf, failureOf, markIncompatible, messageOf } from "../replay/failure.ts";
-import { NoAnswer, type Misfit, type Noted } from "../replay/schema-notes.ts";
+import { AttemptOver, failureToError, toFailure, markIncompatible, errorText } from "../replay/failure.ts";
+import { NoAnswer, type SchemaMismatch, type RecordedSchemaNote } from "../replay/schema-notes.ts";
 import type { Session } from "../replay/session.ts";
 import {
   describeIssues,
@@ -19,9 +19,9 @@ import {
   type StandardResult,
   type StandardSchema,
 } from "../standard-schema.ts";
-import { complete, issuesOfForm } from "./schema-change.ts";
+import { addNewFields, shapeIssues } from "./schema-change.ts";
 
-export interface StoredValue {
+export interface ValueToValidate {
   readonly schema: StandardSchema;
   /** The name of the value's note. It is the same in every attempt. */
   readonly subject: string;
@@ -53,40 +53,44 @@ const GAVE_WAY = "Cancelled before a schema had answered";
 const warnedOf = new WeakSet<StandardSchema>();
 
 /** Returns the value for the handler, or a promise of the value if the schema is asynchronous. */
-export function readThroughSchema(session: Session, stored: StoredValue): unknown {
+export function validateStoredValue(session: Session, stored: ValueToValidate): unknown {
   const noted = session.notes.get(stored.subject);
-  return new Reading(session, stored).read(noted);
+  return new Validation(session, stored).read(noted);
 }
 
 /** Pauses the invocation, because a previously accepted value does not match the schema in the current code. */
-export function waitForPerson(
+export function pauseForMismatch(
   session: Session,
   what: string,
   issues: readonly StandardIssue[],
   more = "",
 ): never {
-  const misfit = misfitOf(session, what, issues);
-  session.notes.misfit ??= misfit;
-  session.failWith(markIncompatible(new PauseError(misfit.message + more)));
+  const mismatch = toSchemaMismatch(session, what, issues);
+  session.notes.misfit ??= mismatch;
+  session.failWith(markIncompatible(new PauseError(mismatch.message + more)));
   throw new AttemptOver();
 }
 
-export function misfitOf({ invocationId }: Session, what: string, issues: readonly StandardIssue[]): Misfit {
+export function toSchemaMismatch(
+  { invocationId }: Session,
+  what: string,
+  issues: readonly StandardIssue[],
+): SchemaMismatch {
   const detail = describeIssues(issues);
-  const message = `${what} was accepted earlier, and the current schema rejects it: ${detail}. ${waysOut(invocationId)}`;
+  const message = `${what} was accepted earlier, and the current schema rejects it: ${detail}. ${remediationHint(invocationId)}`;
   return { what, detail, message };
 }
 
-function waysOut(id: string): string {
+function remediationHint(id: string): string {
   return (
     `Change the schema to also accept the old format, then run: holdfast invocations resume ${id} (add --on to use another deployment). ` +
     `Or cancel the invocation: holdfast invocations cancel ${id}.`
   );
 }
 
-class Reading {
+class Validation {
   readonly #session: Session;
-  readonly #stored: StoredValue;
+  readonly #stored: ValueToValidate;
   readonly #traits: SchemaTraits;
   /**
    * The schema's fingerprint. If the schema's structure is unknown, the fingerprint includes the process identity, because
@@ -95,20 +99,20 @@ class Reading {
   readonly #fingerprint: string;
   #isAsync = false;
 
-  constructor(session: Session, stored: StoredValue) {
+  constructor(session: Session, stored: ValueToValidate) {
     this.#session = session;
     this.#stored = stored;
-    this.#traits = traitsOf(stored.schema);
+    this.#traits = schemaTraits(stored.schema);
     const { fingerprint, isDescribed } = this.#traits;
     this.#fingerprint = isDescribed ? fingerprint : `${fingerprint}@${session.notes.process}`;
   }
 
-  read(noted: Noted | undefined): unknown {
+  read(noted: RecordedSchemaNote | undefined): unknown {
     const { notes, start } = this.#session;
     if (noted === undefined)
       return this.#run(
-        (checked) => this.#judge(checked),
-        (error) => this.#threw(error),
+        (checked) => this.#evaluate(checked),
+        (error) => this.#onError(error),
         // Let a cancellation interrupt the schema only if a note can record the interruption, and only if no recorded
         // command could depend on the schema's result.
         start.takesSchemaNotes === true && !notes.isReplaying && !notes.isOutputNext,
@@ -116,7 +120,7 @@ class Reading {
     const { note, result } = noted;
     if (note.isUnstorable === true)
       return this.#run(
-        (checked) => this.#makeAgain(checked),
+        (checked) => this.#recreate(checked),
         (error) => (this.#session.isCancelAhead ? this.#stored.decode() : this.#failed(error)),
         false,
       );
@@ -125,7 +129,7 @@ class Reading {
     if (note.schema !== this.#fingerprint && result.kind !== "failure" && !this.#session.isCancelAhead)
       return this.#run(
         (checked) => this.#compare(noted, checked),
-        (error) => this.#threwAgain(noted, error),
+        (error) => this.#onRevalidationError(noted, error),
         true,
       );
     if (note.isAsync !== true) return this.#recorded(result);
@@ -148,16 +152,16 @@ class Reading {
     if (!(checked instanceof Promise)) return use(checked);
     this.#isAsync = true;
     const session = this.#session;
-    const answer = session.notes.inTime(
+    const result = session.notes.withTimeout(
       checked,
       this.#stored.what,
       () => yieldsToCancel && session.isCancelAhead,
     );
-    return session.inTurn(answer).then(use, threw);
+    return session.inTurn(result).then(use, threw);
   }
 
   #recorded(result: Result): unknown {
-    if (result.kind === "failure") throw this.#errorOf(result.failure);
+    if (result.kind === "failure") throw this.#recordedError(result.failure);
     if (result.kind === "void") return this.#stored.decode();
     return this.#session.values.decode(result.value, this.#stored.place);
   }
@@ -166,27 +170,27 @@ class Reading {
    * Returns the error for a recorded failure. If a cancellation interrupted the schema, the wait stays pending until the
    * cancellation is delivered, so that the handler sees the cancellation only once.
    */
-  #errorOf(failure: Failure): unknown {
-    const { isCancelAhead, isCancelBehind } = this.#session;
+  #recordedError(failure: Failure): unknown {
+    const { isCancelAhead, isCancelDelivered: isCancelBehind } = this.#session;
     const staysOpen =
       failure.message === GAVE_WAY && this.#stored.isAwaited && isCancelAhead && !isCancelBehind;
-    return staysOpen ? new AttemptOver() : errorOf(failure);
+    return staysOpen ? new AttemptOver() : failureToError(failure);
   }
 
-  #judge(checked: StandardResult<unknown>): unknown {
+  #evaluate(checked: StandardResult<unknown>): unknown {
     if (checked.issues === undefined) return this.#accept(checked.value);
-    const refusal = this.#stored.refused(checked.issues);
-    return refusal instanceof Error ? this.#threw(refusal) : refusal.value;
+    const rejection = this.#stored.refused(checked.issues);
+    return rejection instanceof Error ? this.#onError(rejection) : rejection.value;
   }
 
   /**
    * Records a `TerminalError` as the schema's result. Other errors do not mean that the value is invalid, so they are not
    * recorded and the schema runs again.
    */
-  #threw(error: unknown): never {
+  #onError(error: unknown): never {
     if (error instanceof NoAnswer) return this.#giveUp(error);
-    const terminal = terminalErrorOf(error);
-    if (terminal !== undefined) this.#note({ kind: "failure", failure: failureOf(terminal) }, true);
+    const terminal = asTerminalError(error);
+    if (terminal !== undefined) this.#record({ kind: "failure", failure: toFailure(terminal) }, true);
     throw error;
   }
 
@@ -196,13 +200,13 @@ class Reading {
       throw new AttemptOver();
     }
     this.#session.warn(error.message);
-    const failure = failureOf(new CancelledError(GAVE_WAY));
-    this.#note({ kind: "failure", failure }, true);
-    throw this.#errorOf(failure);
+    const failure = toFailure(new CancelledError(GAVE_WAY));
+    this.#record({ kind: "failure", failure }, true);
+    throw this.#recordedError(failure);
   }
 
   #failed(error: unknown): never {
-    const [{ what }, detail] = [this.#stored, messageOf(error)];
+    const [{ what }, detail] = [this.#stored, errorText(error)];
     const message = `${what} was accepted earlier, and the current schema throws an error: ${detail}`;
     this.#session.notes.misfit ??= { what, detail, message };
     this.#session.failWith(markIncompatible(new Error(message, { cause: error })));
@@ -212,8 +216,8 @@ class Reading {
   /** Records the output in a note, and returns it in the form that later attempts will receive. */
   #accept(output: unknown): unknown {
     const { callsUser, hasDefaults } = this.#traits;
-    if (this.#isAsItWas(output)) {
-      this.#note(AS_IT_WAS, callsUser);
+    if (this.#isUnchanged(output)) {
+      this.#record(AS_IT_WAS, callsUser);
       return output;
     }
     const { what, place, schema } = this.#stored;
@@ -223,17 +227,17 @@ class Reading {
     } catch (error) {
       if (!warnedOf.has(schema))
         this.#session.warn(
-          `the schema runs again in every attempt, because its output cannot be recorded: ${messageOf(error)}`,
+          `the schema runs again in every attempt, because its output cannot be recorded: ${errorText(error)}`,
         );
       warnedOf.add(schema);
-      this.#note(AS_IT_WAS, true, { isUnstorable: true });
+      this.#record(AS_IT_WAS, true, { isUnstorable: true });
       return output;
     }
-    this.#note({ kind: "value", value }, callsUser || hasDefaults);
+    this.#record({ kind: "value", value }, callsUser || hasDefaults);
     return this.#recorded({ kind: "value", value });
   }
 
-  #isAsItWas(output: unknown): boolean {
+  #isUnchanged(output: unknown): boolean {
     const { bytes } = this.#stored;
     try {
       const plain = encodeValue(output);
@@ -245,15 +249,15 @@ class Reading {
     }
   }
 
-  #note(result: Result, mayVary: boolean, more?: Pick<SchemaNote, "isUnstorable">): void {
+  #record(result: Result, mayVary: boolean, more?: Pick<SchemaNote, "isUnstorable">): void {
     const note = { subject: this.#stored.subject, schema: this.#fingerprint, ...more };
     this.#session.notes.add(this.#isAsync ? { ...note, isAsync: true } : note, result, mayVary);
   }
 
-  #makeAgain(checked: StandardResult<unknown>): unknown {
+  #recreate(checked: StandardResult<unknown>): unknown {
     if (checked.issues === undefined) return checked.value;
     if (this.#session.isCancelAhead) return this.#stored.decode();
-    return waitForPerson(this.#session, this.#stored.what, checked.issues);
+    return pauseForMismatch(this.#session, this.#stored.what, checked.issues);
   }
 
   #isOtherThan(note: SchemaNote): boolean {
@@ -261,9 +265,9 @@ class Reading {
     return this.#traits.isDescribed ? note.schema !== this.#fingerprint : !note.schema.includes("@");
   }
 
-  #keep(recorded: unknown, objection: string): unknown {
+  #keep(recorded: unknown, problem: string): unknown {
     this.#session.warn(
-      `${this.#stored.what} keeps its recorded value, although its schema now reports: ${objection}`,
+      `${this.#stored.what} keeps its recorded value, although its schema now reports: ${problem}`,
     );
     return this.#accept(recorded);
   }
@@ -272,35 +276,35 @@ class Reading {
    * Handles an error that the schema threw during revalidation. Only user code in a schema can throw. If the schema has
    * changed, a `TypeError` indicates that this code accessed a missing field.
    */
-  #threwAgain({ note, result }: Noted, error: unknown): unknown {
+  #onRevalidationError({ note, result }: RecordedSchemaNote, error: unknown): unknown {
     if (error instanceof TypeError && this.#isOtherThan(note)) return this.#failed(error);
-    return this.#keep(this.#recorded(result), messageOf(error));
+    return this.#keep(this.#recorded(result), errorText(error));
   }
 
   /**
    * Handles a schema that may have changed. Keeps the recorded value if it is compatible, and adds the fields that a changed
    * schema declares.
    */
-  #compare({ note, result }: Noted, checked: StandardResult<unknown>): unknown {
+  #compare({ note, result }: RecordedSchemaNote, checked: StandardResult<unknown>): unknown {
     const session = this.#session;
     const { what, schema } = this.#stored;
     const isOtherSchema = this.#isOtherThan(note);
     const recorded = this.#recorded(result);
     if (checked.issues !== undefined) {
-      const misfits = issuesOfForm(checked.issues, this.#stored.decode(), isOtherSchema);
-      if (misfits.length > 0) return waitForPerson(session, what, misfits);
+      const misfits = shapeIssues(checked.issues, this.#stored.decode(), isOtherSchema);
+      if (misfits.length > 0) return pauseForMismatch(session, what, misfits);
       return this.#keep(recorded, describeIssues(checked.issues));
     }
     if (!isOtherSchema) return recorded;
-    const { value, added, leftOut, misfits } = complete(recorded, checked.value, declaredFields(schema));
-    if (misfits.length > 0) return waitForPerson(session, what, misfits);
+    const { value, added, leftOut, misfits } = addNewFields(recorded, checked.value, declaredFields(schema));
+    if (misfits.length > 0) return pauseForMismatch(session, what, misfits);
     if (leftOut.length > 0)
       session.warn(
         `${what} keeps its recorded value, without the undeclared fields that its schema now adds: ${describeIssues(leftOut)}`,
       );
     if (added.length > 0) {
       const detail = describeIssues(added);
-      const message = `${what} was accepted earlier, and the current schema adds fields that the recorded value lacks: ${detail}. ${waysOut(session.invocationId)}`;
+      const message = `${what} was accepted earlier, and the current schema adds fields that the recorded value lacks: ${detail}. ${remediationHint(session.invocationId)}`;
       session.notes.suspicion ??= { what, detail, message };
     }
     return this.#accept(value);

@@ -10,14 +10,14 @@
  * - An earlier attempt received the results that precede the call site, and may have run other code. A "known" note from an
  *   older SDK shows that this code contained the call, and makes the result true.
  */
-import { mayFollowOtherCode, sinceSubject } from "@holdfast/protocol";
+import { mayHaveCodeChanged, sinceSubject } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
 import type { Session } from "../replay/session.ts";
 
 const NAME_LENGTH_MAX = 200;
 
-export class SinceAnswers {
+export class SinceDecisions {
   readonly #session: Session;
 
   constructor(session: Session) {
@@ -25,12 +25,12 @@ export class SinceAnswers {
   }
 
   answer(name: string): boolean {
-    const answer = this.#noted(name) ?? this.#decide(name);
-    this.#session.sinceAnswers?.set(name, answer);
-    return answer;
+    const result = this.#recorded(name) ?? this.#decide(name);
+    this.#session.sinceAnswers?.set(name, result);
+    return result;
   }
 
-  #noted(name: string): boolean | undefined {
+  #recorded(name: string): boolean | undefined {
     const state = this.#stateOf(name);
     return state === "true" || state === "false" ? state === "true" : undefined;
   }
@@ -47,7 +47,7 @@ export class SinceAnswers {
       session.peekRecorded() !== undefined ||
       session.isWithin(session.start.passedEntries) ||
       (this.#stateOf(name) !== "known" &&
-        mayFollowOtherCode(session.start) &&
+        mayHaveCodeChanged(session.start) &&
         session.isWithin(session.start.givenEntries));
     // If a crash loses the note, true can become false. Steps must therefore wait until a true result is durable.
     session.notes.add({ subject: sinceSubject(name), schema: String(!wasPast) }, { kind: "void" }, !wasPast);

@@ -7,7 +7,7 @@ import { neverSettles } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { readWithoutValue } from "../replay/stored-values.ts";
 import type { List } from "../stream-types.ts";
-import { textFrom } from "./arguments.ts";
+import { toStoredString } from "./arguments.ts";
 import { StateList } from "./list.ts";
 
 interface Cache {
@@ -17,13 +17,13 @@ interface Cache {
   isComplete: boolean;
 }
 
-export class StateOfKey implements OpenState {
+export class KeyState implements OpenState {
   readonly #session: Session;
   readonly #cache: Cache;
   /** True for exclusive handlers. No other handler can change the state concurrently, so a fetched value stays valid. */
   readonly #isExclusive: boolean;
 
-  constructor(session: Session, isExclusive: boolean, sharesCacheWith?: StateOfKey) {
+  constructor(session: Session, isExclusive: boolean, sharesCacheWith?: KeyState) {
     const { state, partialState } = session.start;
     this.#cache =
       sharesCacheWith === undefined
@@ -36,7 +36,7 @@ export class StateOfKey implements OpenState {
   get<Value = unknown>(name: string): Promise<Value | undefined> {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.get");
-    const key = textFrom(name, "The name passed to ctx.state.get");
+    const key = toStoredString(name, "The name passed to ctx.state.get");
     if (!this.#isEager(MessageType.GetEagerState, this.#cache.known.has(key)))
       return this.#fetch(key) as Promise<Value | undefined>;
     const read = { type: MessageType.GetEagerState, key, value: this.#cache.known.get(key) };
@@ -63,7 +63,7 @@ export class StateOfKey implements OpenState {
   set(name: string, value: unknown): void {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.set");
-    const key = textFrom(name, "The name passed to ctx.state.set");
+    const key = toStoredString(name, "The name passed to ctx.state.set");
     const bytes = session.values.encode(value, `state ${JSON.stringify(key)}`, session.values.state(key));
     const isReplay = session.peekRecorded() !== undefined;
     const issued = session.issue({ type: MessageType.SetState, key, value: bytes }, this.set);
@@ -75,7 +75,7 @@ export class StateOfKey implements OpenState {
   clear(name: string): void {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.clear");
-    const key = textFrom(name, "The name passed to ctx.state.clear");
+    const key = toStoredString(name, "The name passed to ctx.state.clear");
     const isReplay = session.peekRecorded() !== undefined;
     const issued = session.issue({ type: MessageType.ClearState, key }, this.clear);
     if (issued !== undefined && !isReplay && issued.isKept !== true) this.#cache.known.set(key, undefined);
@@ -92,7 +92,7 @@ export class StateOfKey implements OpenState {
   }
 
   list<Item = unknown>(name: string): List<Item> {
-    const key = textFrom(name, "The name passed to ctx.state.list");
+    const key = toStoredString(name, "The name passed to ctx.state.list");
     return new StateList(this.#session, key, () => this.clear(key)) as List<Item>;
   }
 

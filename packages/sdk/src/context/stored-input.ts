@@ -9,9 +9,9 @@ import {
 
 import type { DefinedHandler } from "../definition/definition.ts";
 import type { Session } from "../replay/session.ts";
-import { inputOf } from "../replay/stored-values.ts";
+import { inputLocation } from "../replay/stored-values.ts";
 
-export function isVerified({ headers }: InputCommand): boolean {
+export function isVerifiedInput({ headers }: InputCommand): boolean {
   return headers.some(([name]) => name === VERIFIED_HEADER);
 }
 
@@ -26,13 +26,15 @@ export function bypassesCodec(
   input: InputCommand,
 ): boolean {
   if (handler.isRaw) return isStoredBytes(input.value);
-  return handler.options.verify !== undefined && environment.codec.isRandomized === true && isVerified(input);
+  return (
+    handler.options.verify !== undefined && environment.codec.isRandomized === true && isVerifiedInput(input)
+  );
 }
 
 /** Returns the value of `ctx.rawInput`. It never shares memory with the journal. */
-export function rawInputOf(session: Session, handler: DefinedHandler, input: InputCommand): Uint8Array {
+export function readRawInput(session: Session, handler: DefinedHandler, input: InputCommand): Uint8Array {
   if (!handler.isRaw) return new Uint8Array(input.value);
   if (input.value.length === 0 || bypassesCodec(session, handler, input))
     return requireRawBytes(decodeValue(input.value));
-  return requireRawBytes(session.values.decode(input.value, inputOf(session.start, session.start)));
+  return requireRawBytes(session.values.decode(input.value, inputLocation(session.start, session.start)));
 }

@@ -2,15 +2,15 @@
 import { MessageType, type Duration } from "@holdfast/protocol";
 
 import type { Wait } from "../context.ts";
-import { instantMs, waitMs, wholeMs } from "../definition/durations.ts";
-import { isTerminalError, textOf } from "../errors.ts";
-import type { Entry } from "../replay/commands.ts";
-import { derive } from "../replay/derived-promise.ts";
+import { toEpochMs, waitMs, roundUpMs } from "../definition/durations.ts";
+import { isTerminalError, safeString } from "../errors.ts";
+import type { EntryFunction } from "../replay/commands.ts";
+import { derivePromise } from "../replay/derived-promise.ts";
 import type { Operation } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
 
-export class Waits {
+export class TimedWaits {
   readonly #session: Session;
 
   constructor(session: Session) {
@@ -20,36 +20,40 @@ export class Waits {
   sleep(
     duration: Duration,
     name: string | undefined,
-    entry: Entry,
+    entry: EntryFunction,
     what: "ctx.sleep" | "timeout" = "ctx.sleep",
   ): Operation<void> {
     const now = this.#session.environment.now();
     const ms = waitMs(withRecordedDurations(this.#session, duration), what, now);
-    return this.#rest(ms, now, textOf(duration), name, entry);
+    return this.#sleep(ms, now, safeString(duration), name, entry);
   }
 
-  sleepUntil(moment: Date | string | number, name: string | undefined, entry: Entry): Operation<void> {
+  sleepUntil(
+    moment: Date | string | number,
+    name: string | undefined,
+    entry: EntryFunction,
+  ): Operation<void> {
     const now = this.#session.environment.now();
-    const ms = wholeMs(instantMs(moment, "ctx.sleepUntil") - now);
-    return this.#rest(ms, now, textOf(moment), name, entry);
+    const ms = roundUpMs(toEpochMs(moment, "ctx.sleepUntil") - now);
+    return this.#sleep(ms, now, safeString(moment), name, entry);
   }
 
   /** A replay uses the recorded wake-up time. The duration applies only when the command is new. */
-  #rest(
+  #sleep(
     afterMs: number,
     now: number,
     shownAs: string,
     name: string | undefined,
-    entry: Entry,
+    entry: EntryFunction,
   ): Operation<void> {
     const named = name === undefined ? {} : { name };
     const build = (completionId: number) =>
       ({ type: MessageType.Sleep, wakeUpAt: now + afterMs, afterMs, completionId, ...named }) as const;
-    return this.#session.request("sleep", name ?? shownAs, build, nothing, entry);
+    return this.#session.request("sleep", name ?? shownAs, build, noop, entry);
   }
 
   /** Returns the operation's own promise if there is no timeout, and the promise of `settle` otherwise. */
-  within(operation: Operation, timeout: Duration | undefined, entry: Entry): Promise<unknown> {
+  within(operation: Operation, timeout: Duration | undefined, entry: EntryFunction): Promise<unknown> {
     return timeout === undefined || timeout === null
       ? operation.promise
       : this.settle(operation, timeout, entry);
@@ -59,7 +63,7 @@ export class Waits {
   settle<Value>(
     operation: Operation<Value>,
     timeout: Duration | undefined,
-    entry: Entry,
+    entry: EntryFunction,
   ): Promise<Wait<Value>> {
     if (timeout === undefined || timeout === null)
       return operation.promise.then(fulfilled, (error: unknown) => rejected<Value>(operation, error));
@@ -81,11 +85,11 @@ export class Waits {
       }, reject);
     });
     operation.timeout = clock as Operation;
-    return derive(wait, operation, operation.uses);
+    return derivePromise(wait, operation, operation.uses);
   }
 }
 
-function nothing(): void {
+function noop(): void {
   // A sleep has no result.
 }
 

@@ -10,12 +10,12 @@ import { checkInput } from "@holdfast/server/internals";
 import fc from "fast-check";
 import { z } from "zod";
 
-import { certainSchemaOf } from "./certain-schema.ts";
+import { toServerSchema } from "./certain-schema.ts";
 
 function isRefused(schema: z.ZodType, body: string): boolean {
   const what = { service: "s", handler: "h" };
   try {
-    checkInput(Buffer.from(body), undefined, { what, certain: certainSchemaOf(schema) }, 64);
+    checkInput(Buffer.from(body), undefined, { what, certain: toServerSchema(schema) }, 64);
     return false;
   } catch (error) {
     assert.ok(error instanceof HoldfastError && error.code === "input-invalid", String(error));
@@ -111,7 +111,7 @@ const other = fc.constantFrom<() => z.ZodType>(
   () => z.literal(undefined),
   () => z.enum({ A: "a", B: 5 }),
   () => z.codec(z.string(), z.number(), { decode: Number, encode: String }),
-  () => z.preprocess((given) => (typeof given === "string" ? given.split(",") : given), z.array(z.string())),
+  () => z.preprocess((input) => (typeof input === "string" ? input.split(",") : input), z.array(z.string())),
   () => z.set(z.string()),
   () => z.custom(() => true),
 );
@@ -155,13 +155,13 @@ describe("the constraints derived from a schema", () => {
     let taken = 0;
     let refused = 0;
     fc.assert(
-      fc.property(schema, fc.option(value, { nil: undefined }), (checks, given) => {
-        const body = JSON.stringify(given) ?? "";
+      fc.property(schema, fc.option(value, { nil: undefined }), (checks, input) => {
+        const body = JSON.stringify(input) ?? "";
         const isTaken = checks.safeParse(decodeValue(Buffer.from(body))).success;
         const isRefusedEarly = isRefused(checks, body);
         taken += Number(isTaken);
         refused += Number(isRefusedEarly);
-        assert.ok(!isTaken || !isRefusedEarly, `${JSON.stringify(certainSchemaOf(checks))} refuses ${body}`);
+        assert.ok(!isTaken || !isRefusedEarly, `${JSON.stringify(toServerSchema(checks))} refuses ${body}`);
       }),
       { numRuns: 3_000 },
     );
@@ -220,9 +220,9 @@ describe("the constraints derived from a schema", () => {
 
   it("are undefined for an unknown schema library", () => {
     const foreign = {
-      "~standard": { version: 1, vendor: "other", validate: (given: unknown) => ({ value: given }) },
+      "~standard": { version: 1, vendor: "other", validate: (input: unknown) => ({ value: input }) },
     };
-    assert.equal(certainSchemaOf(foreign), undefined);
-    assert.equal(certainSchemaOf(undefined), undefined);
+    assert.equal(toServerSchema(foreign), undefined);
+    assert.equal(toServerSchema(undefined), undefined);
   });
 });

@@ -5,14 +5,14 @@
  * the schema itself, for zod 4.0 and later. If any detail is unknown, no constraint is derived and only the handler
  * validates the value.
  */
-import type { CertainSchema } from "@holdfast/protocol";
+import type { ServerSchema } from "@holdfast/protocol";
 
 import type { StandardSchema } from "../standard-schema.ts";
 
 type JsonSchema = Readonly<Record<string, unknown>>;
 
 /** `mayLack` is true if the schema also accepts `undefined`, so the property may be missing. */
-type Certain = { readonly schema: JsonSchema; readonly mayLack?: boolean };
+type Constraint = { readonly schema: JsonSchema; readonly mayLack?: boolean };
 
 /** A zod schema, or one of its checks. */
 interface ZodNode {
@@ -61,8 +61,8 @@ const PATTERN_FORMATS: ReadonlySet<unknown> = new Set([
 const MEANS_MORE_WITH_U = /\\[pPu]\{/;
 
 /** Returns undefined if no constraint can be derived with certainty. */
-export function certainSchemaOf(schema: StandardSchema | undefined): CertainSchema | undefined {
-  const known = isZod(schema) ? certain(schema, []) : undefined;
+export function toServerSchema(schema: StandardSchema | undefined): ServerSchema | undefined {
+  const known = isZod(schema) ? toConstraint(schema, []) : undefined;
   return known === undefined ? undefined : { schema: known.schema, isRequired: known.mayLack !== true };
 }
 
@@ -71,11 +71,11 @@ function isZod(schema: object | undefined): schema is ZodNode {
 }
 
 /** `around` lists the enclosing schemas, which is how recursive schemas are detected. */
-function certain(schema: ZodNode, around: readonly ZodNode[]): Certain | undefined {
+function toConstraint(schema: ZodNode, around: readonly ZodNode[]): Constraint | undefined {
   const { def } = schema._zod;
   if (def.coerce === true || around.length > DEPTH_MAX || around.includes(schema)) return undefined;
-  const inside = (node: ZodNode | undefined): Certain | undefined =>
-    node === undefined ? undefined : certain(node, [...around, schema]);
+  const inside = (node: ZodNode | undefined): Constraint | undefined =>
+    node === undefined ? undefined : toConstraint(node, [...around, schema]);
   switch (def.type) {
     case "string":
     case "number":
@@ -124,7 +124,7 @@ function certain(schema: ZodNode, around: readonly ZodNode[]): Certain | undefin
 }
 
 function objectSchema(
-  properties: ReadonlyArray<readonly [name: string, is: Certain | undefined]>,
+  properties: ReadonlyArray<readonly [name: string, is: Constraint | undefined]>,
 ): JsonSchema {
   const known = properties.flatMap(([name, is]) => (is === undefined ? [] : [[name, is] as const]));
   return {
@@ -138,13 +138,13 @@ function objectSchema(
  * Returns an `enum` constraint. Returns undefined if JSON cannot represent one of the values, because the engine would see
  * that value in its encoded form, which would not match.
  */
-function oneOf(values: readonly unknown[]): Certain | undefined {
+function oneOf(values: readonly unknown[]): Constraint | undefined {
   const isJson = (value: unknown): boolean =>
     value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
   return values.every(isJson) ? { schema: { enum: values } } : undefined;
 }
 
-function anyOf(options: ReadonlyArray<Certain | undefined>): Certain | undefined {
+function anyOf(options: ReadonlyArray<Constraint | undefined>): Constraint | undefined {
   const known = options.flatMap((option) => option ?? []);
   if (known.length < options.length) return undefined;
   return {
@@ -153,7 +153,7 @@ function anyOf(options: ReadonlyArray<Certain | undefined>): Certain | undefined
   };
 }
 
-function allOf(sides: ReadonlyArray<Certain | undefined>): Certain | undefined {
+function allOf(sides: ReadonlyArray<Constraint | undefined>): Constraint | undefined {
   const known = sides.flatMap((side) => side ?? []);
   if (known.length === 0) return undefined;
   return {
@@ -171,7 +171,7 @@ function bounds(def: ZodDefinition): JsonSchema {
     ...(def.checks ?? []).map(({ _zod }) => _zod.def),
   ];
   for (const check of checks) {
-    const bound = boundOf(check, def.type === "array" ? "Items" : "Length");
+    const bound = toBound(check, def.type === "array" ? "Items" : "Length");
     if (bound === undefined) break;
     // A later bound overwrites an earlier bound of the same kind. This is safe, because a valid value satisfies both bounds.
     Object.assign(found, bound);
@@ -180,7 +180,7 @@ function bounds(def: ZodDefinition): JsonSchema {
 }
 
 /** Returns undefined for an unknown check. */
-function boundOf(check: ZodDefinition, unit: "Items" | "Length"): JsonSchema | undefined {
+function toBound(check: ZodDefinition, unit: "Items" | "Length"): JsonSchema | undefined {
   switch (check.check) {
     case "min_length":
       return { [`min${unit}`]: check.minimum };
@@ -195,7 +195,7 @@ function boundOf(check: ZodDefinition, unit: "Items" | "Length"): JsonSchema | u
     case "number_format":
       return check.format?.includes("int") === true ? { type: "integer" } : {};
     case "string_format":
-      return PATTERN_FORMATS.has(check.format) ? patternOf(check.pattern) : {};
+      return PATTERN_FORMATS.has(check.format) ? patternSchema(check.pattern) : {};
     case "multiple_of":
       return {};
     default:
@@ -203,7 +203,7 @@ function boundOf(check: ZodDefinition, unit: "Items" | "Length"): JsonSchema | u
   }
 }
 
-function patternOf(pattern: RegExp | undefined): JsonSchema {
+function patternSchema(pattern: RegExp | undefined): JsonSchema {
   if (pattern === undefined) return {};
   const { flags, source } = pattern;
   if (flags !== "u" && (flags !== "" || MEANS_MORE_WITH_U.test(source) || !isUnicode(source))) return {};

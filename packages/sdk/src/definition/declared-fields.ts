@@ -3,8 +3,8 @@
  * a transform.
  */
 import type { StandardSchema } from "../standard-schema.ts";
-import { jsonSchemaOf } from "./json-schema.ts";
-import { traitsOf } from "./schema-traits.ts";
+import { toJsonSchema } from "./json-schema.ts";
+import { schemaTraits } from "./schema-traits.ts";
 
 type Node = Record<PropertyKey, unknown>;
 
@@ -21,7 +21,7 @@ const WRAPPERS_MAX = 12;
 
 /** Returns a predicate that is true if the schema definitely declares the field at a given path. */
 export function declaredFields(schema: StandardSchema): (path: readonly PropertyKey[]) => boolean {
-  const { callsUser } = traitsOf(schema);
+  const { callsUser } = schemaTraits(schema);
   const declares = (node: unknown, path: readonly PropertyKey[], wrappers = 0): boolean => {
     const [key, ...rest] = path;
     if (!isNode(node) || key === undefined || wrappers > WRAPPERS_MAX) return false;
@@ -44,7 +44,7 @@ export function declaredFields(schema: StandardSchema): (path: readonly Property
       inner.flatMap(part).some((same) => declares(same, path, wrappers + 1))
     );
   };
-  const described = jsonSchemaOf(schema, "input");
+  const described = toJsonSchema(schema, "input");
   return (path) => declares(schema, path) || declares(described, path);
 }
 

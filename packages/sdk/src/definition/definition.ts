@@ -1,13 +1,13 @@
 /** The runtime form of a definition: names, options and functions, without the types. */
 import {
-  HANDLER_NAME,
+  HANDLER_NAME_PATTERN,
   isReservedName,
   scheduleJson,
-  SERVICE_NAME,
-  requestJson,
+  SERVICE_NAME_PATTERN,
+  stringifyRequest,
   warnOfUnknownOptions,
   type AnyHandlerRef,
-  type CertainSchemas,
+  type ServerSchemas,
   type DeclaredSchedule,
   type HandlerKind,
   type HandlerManifest,
@@ -16,24 +16,24 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { shown } from "../errors.ts";
+import { formatValue } from "../errors.ts";
 import type { SchemaRecord, StandardSchema } from "../standard-schema.ts";
-import { certainSchemaOf } from "./certain-schema.ts";
-import { eventsIn, subscriptionOf, type BatchOptions, type Subscription } from "./event.ts";
+import { toServerSchema } from "./certain-schema.ts";
+import { parseEvents, parseSubscription, type BatchOptions, type EventSubscription } from "./event.ts";
 import { failureManifest } from "./failure-options.ts";
-import { formerNamesOf } from "./former-names.ts";
+import { listFormerNames } from "./former-names.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
-import { jsonSchemaOf } from "./json-schema.ts";
+import { toJsonSchema } from "./json-schema.ts";
 import { HANDLER_OPTIONS } from "./option-names.ts";
 import { manifestOptions, type ExecutionOptions } from "./options.ts";
-import { isRaw } from "./raw.ts";
+import { isRawSchema } from "./raw.ts";
 import { requireSchema } from "./require-schema.ts";
-import { fingerprintOf, traitsOf } from "./schema-traits.ts";
-import { tagPathsOf, type TagsFunction } from "./tag-paths.ts";
+import { fnv1aHash, schemaTraits } from "./schema-traits.ts";
+import { inferTagPaths, type TagsFunction } from "./tag-paths.ts";
 import { checkWebhookOptions, webhookManifest, type WebhookOptions } from "./webhook-options.ts";
 
 /** The property in which a definition stores its runtime form. Not part of the public API. */
-export const definitionOf: unique symbol = Symbol.for("holdfast.definition") as never;
+export const DEFINITION_KEY: unique symbol = Symbol.for("holdfast.definition") as never;
 
 export interface Definition {
   readonly name: string;
@@ -52,7 +52,7 @@ export interface DefinedHandler {
   readonly isRaw: boolean;
   readonly output: StandardSchema | undefined;
   readonly tags: TagsFunction | undefined;
-  readonly subscription: Subscription | undefined;
+  readonly subscription: EventSubscription | undefined;
   /** The names of the events that cancel its invocations. */
   readonly cancelOn: readonly string[];
   /** The durable promises of the handler's workflow. */
@@ -61,7 +61,7 @@ export interface DefinedHandler {
 }
 
 /** A handler as users write it, without its types. */
-export type WrittenHandler =
+export type UntypedHandler =
   | AnyHandler<never>
   | AnySharedHandler<never>
   | ((context: never, input: never) => unknown);
@@ -76,11 +76,11 @@ type SpecWithSchemas = ExecutionOptions &
   };
 
 /** Returns the handlers that a user passed. Throws a TypeError if they are not an object that maps names to handlers. */
-export function handlersIn(service: string, handlers: unknown): Readonly<Record<string, WrittenHandler>> {
+export function readHandlers(service: string, handlers: unknown): Readonly<Record<string, UntypedHandler>> {
   if (typeof handlers === "object" && handlers !== null && !Array.isArray(handlers))
-    return handlers as Readonly<Record<string, WrittenHandler>>;
+    return handlers as Readonly<Record<string, UntypedHandler>>;
   throw new TypeError(
-    `"${service}" expects an object that maps names to handlers, e.g. { greet: async (ctx, name) => … }, but received ${shown(handlers)}.`,
+    `"${service}" expects an object that maps names to handlers, e.g. { greet: async (ctx, name) => … }, but received ${formatValue(handlers)}.`,
   );
 }
 
@@ -92,23 +92,23 @@ export function defineHandler(
     readonly kind: HandlerKind;
     readonly promises?: SchemaRecord;
   },
-  written: WrittenHandler,
+  written: UntypedHandler,
 ): DefinedHandler {
   const { service, name } = place;
   checkName("handler", name);
-  const { run, runShared, spec } = partsOf(written);
+  const { run, runShared, spec } = splitHandler(written);
   const what = `"${service}/${name}"`;
   const called = run ?? runShared;
   if (typeof called !== "function") {
     throw new TypeError(
-      `${what} is ${shown(written)}, which is not a handler. Pass a function, or the result of handler() or shared(). ` +
+      `${what} is ${formatValue(written)}, which is not a handler. Pass a function, or the result of handler() or shared(). ` +
         "Pass service options before the handlers.",
     );
   }
   const tags = spec.tags ?? undefined;
   if (tags !== undefined && typeof tags !== "function") {
     throw new TypeError(
-      `The tags option of ${what} must be a function, but is ${shown(tags)}. Example: tags: (input) => ({ customer: input.customer }).`,
+      `The tags option of ${what} must be a function, but is ${formatValue(tags)}. Example: tags: (input) => ({ customer: input.customer }).`,
     );
   }
   if (place.kind === "run")
@@ -120,8 +120,8 @@ export function defineHandler(
   else warnOfUnknownOptions(spec, HANDLER_OPTIONS, `handler ${what}`);
   checkWebhookOptions(spec, place.kind, what);
   const input = requireSchema(spec.input, `input of ${what}`);
-  const subscription = subscriptionOf(what, place.kind, spec, isRaw(input));
-  const cancelOn = eventsIn(spec, "cancelOn", what).map((event) => event.name);
+  const subscription = parseSubscription(what, place.kind, spec, isRawSchema(input));
+  const cancelOn = parseEvents(spec, "cancelOn", what).map((event) => event.name);
   const common = subscription?.events.find((event) => cancelOn.includes(event.name));
   if (place.kind === "run" && common !== undefined)
     throw new TypeError(
@@ -133,7 +133,7 @@ export function defineHandler(
     kind: run === undefined ? "shared" : place.kind,
     options: spec,
     input,
-    isRaw: isRaw(input),
+    isRaw: isRawSchema(input),
     output: requireSchema(spec.output, `output of ${what}`),
     tags,
     subscription,
@@ -145,21 +145,24 @@ export function defineHandler(
 
 type Run = DefinedHandler["run"];
 
-function partsOf(written: WrittenHandler): {
+function splitHandler(written: UntypedHandler): {
   readonly run?: Run;
   readonly runShared?: Run;
   readonly spec: SpecWithSchemas;
 } {
   if (typeof written === "function") return { run: written, spec: {} };
-  const given: unknown = written;
-  return typeof given === "object" && given !== null && "spec" in given ? written : { spec: {} };
+  const input: unknown = written;
+  return typeof input === "object" && input !== null && "spec" in input ? written : { spec: {} };
 }
 
 /** Throws a TypeError if `name` is not a valid service or handler name. */
 export function checkName(what: "service" | "handler", name: string): void {
   if (typeof name !== "string")
-    throw new TypeError(`A ${what} requires a name as its first argument, but received ${shown(name)}.`);
-  const [pattern, rest] = what === "service" ? [SERVICE_NAME, '"_", "-" or "."'] : [HANDLER_NAME, 'or "_"'];
+    throw new TypeError(
+      `A ${what} requires a name as its first argument, but received ${formatValue(name)}.`,
+    );
+  const [pattern, rest] =
+    what === "service" ? [SERVICE_NAME_PATTERN, '"_", "-" or "."'] : [HANDLER_NAME_PATTERN, 'or "_"'];
   if (!pattern.test(name)) {
     throw new TypeError(
       `Invalid ${what} name "${name}": use a letter followed by letters, digits, ${rest}, up to 200 characters in total.`,
@@ -176,7 +179,7 @@ export function checkName(what: "service" | "handler", name: string): void {
  * Creates the reference that callers pass to `ctx.call` and similar methods. The argument and result types exist only at
  * compile time.
  */
-export function referenceTo(handler: DefinedHandler, keyOf?: (input: never) => string): AnyHandlerRef {
+export function toHandlerRef(handler: DefinedHandler, keyOf?: (input: never) => string): AnyHandlerRef {
   const { service, name, kind } = handler;
   const reference: Omit<AnyHandlerRef, "~args" | "~output"> = {
     service,
@@ -193,13 +196,15 @@ export function referenceTo(handler: DefinedHandler, keyOf?: (input: never) => s
  * Returns the runtime forms of the definitions that a user passed. Throws a TypeError if a value is not a definition, or if
  * two definitions have the same name.
  */
-export function definitionsIn(servables: readonly Servable[]): readonly Definition[] {
+export function toDefinitions(servables: readonly Servable[]): readonly Definition[] {
   if (!Array.isArray(servables))
-    throw new TypeError(`services must be an array of definitions, e.g. [mail], but is ${shown(servables)}.`);
+    throw new TypeError(
+      `services must be an array of definitions, e.g. [mail], but is ${formatValue(servables)}.`,
+    );
   const byName = new Map<string, Definition>();
   for (const [index, servable] of servables.entries()) {
-    const definition = (servable as Partial<Record<typeof definitionOf, Definition>> | undefined)?.[
-      definitionOf
+    const definition = (servable as Partial<Record<typeof DEFINITION_KEY, Definition>> | undefined)?.[
+      DEFINITION_KEY
     ];
     if (definition === undefined) {
       throw new TypeError(
@@ -221,7 +226,7 @@ export function definitionsWithFormerNames(definitions: readonly Definition[]): 
   const all = new Map(definitions.map((each) => [each.name, { ...each, handlers: new Map(each.handlers) }]));
   for (const definition of definitions) {
     for (const handler of definition.handlers.values()) {
-      for (const former of formerNamesOf(handler, definition)) {
+      for (const former of listFormerNames(handler, definition)) {
         const [service = "", name = ""] = former.split("/");
         const owner = all.get(service) ?? {
           ...definition,
@@ -258,11 +263,11 @@ export function serviceManifest(definition: Definition): ServiceManifest {
 function handlerManifest(handler: DefinedHandler, service: Definition): HandlerManifest {
   const { documentation, metadata } = handler.options;
   const { subscription } = handler;
-  const inputSchema = jsonSchemaOf(handler.input, "input");
-  const outputSchema = jsonSchemaOf(handler.output, "output");
-  const certain = certainSchemas(handler);
+  const inputSchema = toJsonSchema(handler.input, "input");
+  const outputSchema = toJsonSchema(handler.output, "output");
+  const serverSide = serverSchemas(handler);
   const schedules = [handler.options.schedule ?? []].flat().map(declaredSchedule);
-  const renamedFrom = formerNamesOf(handler, service);
+  const renamedFrom = listFormerNames(handler, service);
   return {
     ...webhookManifest(handler, service.options),
     ...manifestOptions(handler.options),
@@ -274,7 +279,7 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
     ...(metadata === undefined ? {} : { metadata }),
     ...(inputSchema === undefined ? {} : { inputSchema }),
     ...(outputSchema === undefined ? {} : { outputSchema }),
-    ...(certain === undefined ? {} : { certain }),
+    ...(serverSide === undefined ? {} : { certain: serverSide }),
     ...(schedules.length === 0 ? {} : { schedules }),
     ...(renamedFrom.length === 0 ? {} : { renamedFrom }),
     ...(subscription === undefined ? {} : { on: subscription.events.map(({ name }) => name) }),
@@ -282,7 +287,7 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
     ...(handler.cancelOn.length === 0 ? {} : { cancelOn: handler.cancelOn }),
     ...(handler.tags === undefined
       ? {}
-      : { tags: tagPathsOf(handler.tags, `"${handler.service}/${handler.name}"`) }),
+      : { tags: inferTagPaths(handler.tags, `"${handler.service}/${handler.name}"`) }),
     ...(handler.kind === "run" ? { promises: promiseSchemas(handler.promises ?? {}) } : {}),
   };
 }
@@ -293,18 +298,20 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
  */
 function declaredSchedule(schedule: HandlerSchedule): DeclaredSchedule {
   if (typeof schedule !== "object")
-    throw new TypeError(`schedule must be an object, e.g. { cron: "0 2 * * *" }, but is ${shown(schedule)}.`);
-  return JSON.parse(requestJson(scheduleJson(schedule))) as DeclaredSchedule;
+    throw new TypeError(
+      `schedule must be an object, e.g. { cron: "0 2 * * *" }, but is ${formatValue(schedule)}.`,
+    );
+  return JSON.parse(stringifyRequest(scheduleJson(schedule))) as DeclaredSchedule;
 }
 
-function certainSchemas({ kind, input, promises = {} }: DefinedHandler): CertainSchemas | undefined {
-  const inputSchema = certainSchemaOf(input);
+function serverSchemas({ kind, input, promises = {} }: DefinedHandler): ServerSchemas | undefined {
+  const inputSchema = toServerSchema(input);
   const settled = Object.entries(kind === "run" ? promises : {}).flatMap(([name, schema]) => {
-    const certain = certainSchemaOf(schema);
-    return certain === undefined ? [] : [[name, certain] as const];
+    const serverSide = toServerSchema(schema);
+    return serverSide === undefined ? [] : [[name, serverSide] as const];
   });
   const fingerprints = {
-    input: input === undefined ? "" : traitsOf(input).fingerprint,
+    input: input === undefined ? "" : schemaTraits(input).fingerprint,
     promises: promisesFingerprint(promises),
   };
   if (fingerprints.input === "" && fingerprints.promises === "") return undefined;
@@ -318,13 +325,13 @@ function certainSchemas({ kind, input, promises = {} }: DefinedHandler): Certain
 /** Returns a single fingerprint for all promises of a workflow, or "" if it has none. */
 export function promisesFingerprint(promises: SchemaRecord): string {
   const parts = Object.entries(promises).map(
-    ([name, schema]) => `${name} ${schema ? traitsOf(schema).fingerprint : ""}`,
+    ([name, schema]) => `${name} ${schema ? schemaTraits(schema).fingerprint : ""}`,
   );
-  return parts.length === 0 ? "" : fingerprintOf(parts.join());
+  return parts.length === 0 ? "" : fnv1aHash(parts.join());
 }
 
 function promiseSchemas(promises: SchemaRecord): Readonly<Record<string, unknown>> {
   return Object.fromEntries(
-    Object.entries(promises).map(([name, schema]) => [name, jsonSchemaOf(schema, "input") ?? true]),
+    Object.entries(promises).map(([name, schema]) => [name, toJsonSchema(schema, "input") ?? true]),
   );
 }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { Duration } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import { DURATION_MS_MAX, instantMs, intervalMs, milliseconds, waitMs } from "./durations.ts";
+import { DURATION_MS_MAX, toEpochMs, intervalMs, toMilliseconds, waitMs } from "./durations.ts";
 
 const NOW = Date.parse("2027-01-15T08:00:00Z");
 
@@ -53,8 +53,8 @@ test("an instant is a Date, an ISO string that is independent of the local time 
     "2027-01-15T08:00:00.000Z",
     " 2027-01-15T10:00+02:00 ",
   ])
-    assert.equal(instantMs(moment, "ctx.sleepUntil"), NOW);
-  assert.equal(instantMs("2027-01-15", "ctx.sleepUntil"), Date.parse("2027-01-15T00:00:00Z"));
+    assert.equal(toEpochMs(moment, "ctx.sleepUntil"), NOW);
+  assert.equal(toEpochMs("2027-01-15", "ctx.sleepUntil"), Date.parse("2027-01-15T00:00:00Z"));
   const none = [
     "2027-01-15T08:00:00",
     "2027-02-30",
@@ -70,21 +70,21 @@ test("an instant is a Date, an ISO string that is independent of the local time 
   ];
   for (const moment of [...none, new Date(Number.NaN), "2027-01-15T25:00Z"])
     assert.throws(
-      () => instantMs(moment, "ctx.sleepUntil"),
+      () => toEpochMs(moment, "ctx.sleepUntil"),
       /^UsageError: ctx\.sleepUntil: .* is not a valid time\. Pass a Date/,
     );
 });
 
 test("an option requires a unit, a retry interval does not, and neither may be negative", () => {
-  assert.equal(milliseconds("1.5s", "timeout"), 1_500);
-  assert.equal(milliseconds(undefined, "timeout"), undefined);
+  assert.equal(toMilliseconds("1.5s", "timeout"), 1_500);
+  assert.equal(toMilliseconds(undefined, "timeout"), undefined);
   assert.equal(intervalMs(250.5 as never, "retry.initial"), 251);
   assert.equal(intervalMs("2s", "retry.initial"), 2_000);
   assert.throws(
-    () => milliseconds(30 as never, "journalRetention"),
+    () => toMilliseconds(30 as never, "journalRetention"),
     /^UsageError: journalRetention: 30 is not/,
   );
-  assert.throws(() => milliseconds("-1d", "journalRetention"), UsageError);
+  assert.throws(() => toMilliseconds("-1d", "journalRetention"), UsageError);
   assert.throws(() => intervalMs(-1 as never, "retry.initial"), UsageError);
   assert.throws(() => intervalMs(Number.NaN as never, "retry.initial"), UsageError);
 });

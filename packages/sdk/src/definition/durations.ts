@@ -4,13 +4,13 @@
  */
 import { durationAmbiguity, parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
 
-import { isInstance, shown, textOf, UsageError } from "../errors.ts";
+import { isInstance, formatValue, safeString, UsageError } from "../errors.ts";
 
 /** The longest duration in milliseconds, about 140,000 years. Adding it to the current time still gives an exact integer. */
 export const DURATION_MS_MAX = 2 ** 52;
 
 /** Rounds up, because a wait may be longer than requested but not shorter. A negative duration becomes 0. NaN stays NaN. */
-export function wholeMs(ms: number): number {
+export function roundUpMs(ms: number): number {
   return Math.min(Math.max(0, Math.ceil(ms)), DURATION_MS_MAX);
 }
 
@@ -18,18 +18,18 @@ export function wholeMs(ms: number): number {
  * Converts an option to milliseconds. If it is invalid, throws a UsageError that names `option`, because retrying the
  * handler would not help.
  */
-export function milliseconds(duration: Duration, option: string): number;
-export function milliseconds(duration: Duration | undefined, option: string): number | undefined;
-export function milliseconds(duration: Duration | undefined, option: string): number | undefined {
+export function toMilliseconds(duration: Duration, option: string): number;
+export function toMilliseconds(duration: Duration | undefined, option: string): number | undefined;
+export function toMilliseconds(duration: Duration | undefined, option: string): number | undefined {
   if (duration === undefined || duration === null) return undefined;
   const ms = signedMs(duration);
-  return ms === undefined || ms < 0 ? refuse(duration, option) : wholeMs(ms);
+  return ms === undefined || ms < 0 ? throwInvalid(duration, option) : roundUpMs(ms);
 }
 
-/** Like `milliseconds`, but for retry intervals, where a bare number is accepted as milliseconds. */
+/** Like `toMilliseconds`, but for retry intervals, where a bare number is accepted as milliseconds. */
 export function intervalMs(interval: Duration | undefined, option: string): number | undefined {
-  const given: unknown = interval;
-  return typeof given === "number" && given >= 0 ? wholeMs(given) : milliseconds(interval, option);
+  const input: unknown = interval;
+  return typeof input === "number" && input >= 0 ? roundUpMs(input) : toMilliseconds(interval, option);
 }
 
 /**
@@ -40,10 +40,10 @@ export function intervalMs(interval: Duration | undefined, option: string): numb
  * @param now Milliseconds since the Unix epoch.
  */
 export function waitMs(wait: Duration, what: string, now: number): number {
-  const given: unknown = wait;
+  const input: unknown = wait;
   const ms =
-    typeof given === "number" ? given : isInstance(given, Date) ? given.getTime() - now : signedMs(given);
-  return ms === undefined || Number.isNaN(ms) ? refuse(given, what) : wholeMs(ms);
+    typeof input === "number" ? input : isInstance(input, Date) ? input.getTime() - now : signedMs(input);
+  return ms === undefined || Number.isNaN(ms) ? throwInvalid(input, what) : roundUpMs(ms);
 }
 
 /**
@@ -56,7 +56,7 @@ const ISO_TIME = /^\d{4}-\d\d-\d\d(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d
  * Converts a Date, an ISO string or a number to epoch milliseconds. Throws a UsageError that names `what` for any other
  * value.
  */
-export function instantMs(moment: unknown, what: string): number {
+export function toEpochMs(moment: unknown, what: string): number {
   const ms = isInstance(moment, Date)
     ? moment.getTime()
     : typeof moment === "string"
@@ -64,7 +64,7 @@ export function instantMs(moment: unknown, what: string): number {
       : moment;
   if (typeof ms === "number" && !Number.isNaN(ms)) return ms;
   throw new UsageError(
-    `${what}: ${shown(moment)} is not a valid time. ` +
+    `${what}: ${formatValue(moment)} is not a valid time. ` +
       'Pass a Date, an ISO 8601 string with a time zone, e.g. "2027-01-31T08:00:00Z", or milliseconds since the Unix epoch.',
   );
 }
@@ -77,7 +77,7 @@ function isoMs(text: string): number | undefined {
 export function signedMs(duration: unknown): number | undefined {
   const known = parsed.get(duration);
   if (known !== undefined) return known;
-  const text = textOf(duration).trim();
+  const text = safeString(duration).trim();
   const size = text.replace(/^[+-]/, "");
   const ms = parseDuration(size) ?? computedMs(size);
   if (ms === undefined) return undefined;
@@ -100,7 +100,7 @@ function computedMs(text: string): number | undefined {
   return unitMs === undefined ? undefined : Number(count) * unitMs;
 }
 
-function refuse(duration: unknown, what: string): never {
+function throwInvalid(duration: unknown, what: string): never {
   const advice = durationAmbiguity(duration) ?? 'Use a number with a unit, e.g. "500ms", "30s" or "3d"';
-  throw new UsageError(`${what}: ${shown(duration)} is not a duration. ${advice}.`);
+  throw new UsageError(`${what}: ${formatValue(duration)} is not a duration. ${advice}.`);
 }

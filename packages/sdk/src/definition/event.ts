@@ -1,7 +1,7 @@
 /** Defines events, and the options with which a handler subscribes to them. */
 import {
   BATCH_SIZE_MAX,
-  EVENT_NAME,
+  EVENT_NAME_PATTERN,
   EVENT_NAME_RULE,
   warnOfUnknownOptions,
   type BatchRule,
@@ -10,9 +10,9 @@ import {
   type HandlerKind,
 } from "@holdfast/protocol";
 
-import { shown, UsageError } from "../errors.ts";
+import { formatValue, UsageError } from "../errors.ts";
 import type { StandardSchema } from "../standard-schema.ts";
-import { milliseconds } from "./durations.ts";
+import { toMilliseconds } from "./durations.ts";
 import { requireSchema } from "./require-schema.ts";
 
 /** The return type of `event`. Senders pass an `Input`, and recipients get the `Value` that the schema makes of it. */
@@ -36,7 +36,7 @@ export interface BatchOptions {
 }
 
 /** A handler's validated `on` and `batch` options. */
-export interface Subscription {
+export interface EventSubscription {
   readonly events: readonly EventDefinition[];
   readonly batch: BatchRule | undefined;
 }
@@ -52,26 +52,28 @@ export function event<Input = unknown, Value = Input>(
   name: string,
   options: EventOptions<Input, Value> = {},
 ): EventDefinition<Input, Value> {
-  if (typeof name !== "string" || !EVENT_NAME.test(name))
-    throw new TypeError(`Invalid event name ${shown(name)}: ${EVENT_NAME_RULE}.`);
+  if (typeof name !== "string" || !EVENT_NAME_PATTERN.test(name))
+    throw new TypeError(`Invalid event name ${formatValue(name)}: ${EVENT_NAME_RULE}.`);
   warnOfUnknownOptions(options, { schema: true, key: true }, `event "${name}"`);
   const { schema, key } = options;
   requireSchema(schema, `schema of the event "${name}"`);
   if (key !== undefined && typeof key !== "function")
-    throw new TypeError(`The key option of the event "${name}" must be a function, but is ${shown(key)}.`);
+    throw new TypeError(
+      `The key option of the event "${name}" must be a function, but is ${formatValue(key)}.`,
+    );
   return { name, schema, keyOf: key };
 }
 
-/** Throws a UsageError if `given` is not an event definition. */
-export function requireEvent(given: unknown, what: string): EventDefinition {
-  const { name } = (given ?? {}) as Partial<EventRef>;
-  if (typeof given === "object" && typeof name === "string" && EVENT_NAME.test(name))
-    return given as EventDefinition;
-  throw new UsageError(`${what} requires the result of event(), but got ${shown(given)}.`);
+/** Throws a UsageError if `input` is not an event definition. */
+export function requireEvent(input: unknown, what: string): EventDefinition {
+  const { name } = (input ?? {}) as Partial<EventRef>;
+  if (typeof input === "object" && typeof name === "string" && EVENT_NAME_PATTERN.test(name))
+    return input as EventDefinition;
+  throw new UsageError(`${what} requires the result of event(), but got ${formatValue(input)}.`);
 }
 
 /** Returns the events in an option of the handler `what`. */
-export function eventsIn(
+export function parseEvents(
   spec: { readonly on?: unknown; readonly cancelOn?: unknown },
   option: "on" | "cancelOn",
   what: string,
@@ -82,13 +84,13 @@ export function eventsIn(
 }
 
 /** Validates the `on` and `batch` options of the handler `what`. Returns undefined if it subscribes to nothing. */
-export function subscriptionOf(
+export function parseSubscription(
   what: string,
   kind: HandlerKind,
   spec: { readonly on?: unknown; readonly batch?: BatchOptions; readonly verify?: unknown },
   isRaw: boolean,
-): Subscription | undefined {
-  const events = eventsIn(spec, "on", what);
+): EventSubscription | undefined {
+  const events = parseEvents(spec, "on", what);
   if (events.length > 0 && spec.verify !== undefined)
     throw new UsageError(`${what} cannot have both verify and on, because an event has no signature.`);
   if (events.length > 0 && isRaw)
@@ -101,7 +103,7 @@ export function subscriptionOf(
     throw new UsageError(`${what} has the option batch, which requires the option on.`);
   if (kind === "run")
     throw new UsageError(`${what} cannot take batches, because a workflow runs once per key.`);
-  const withinMs = milliseconds(batch.within, "batch.within");
+  const withinMs = toMilliseconds(batch.within, "batch.within");
   const { size } = batch;
   if (Number.isInteger(size) && size >= 1 && size <= BATCH_SIZE_MAX && withinMs !== undefined)
     return { events, batch: { size, withinMs } };

@@ -9,8 +9,8 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { shown, UsageError } from "../errors.ts";
-import { milliseconds } from "./durations.ts";
+import { formatValue, UsageError } from "../errors.ts";
+import { toMilliseconds } from "./durations.ts";
 
 /** The input of a failure handler. */
 export interface FailedInvocation<Input = unknown> {
@@ -61,18 +61,18 @@ export function failureManifest(
 ): Pick<HandlerManifest, "timeoutMs" | "onFailure"> {
   const subject = `"${service.name}/${name}"`;
   const inherited = service.options.onFailure === name ? {} : service.options;
-  const timeoutMs = milliseconds(options.timeout ?? inherited.timeout, `timeout of ${subject}`);
+  const timeoutMs = toMilliseconds(options.timeout ?? inherited.timeout, `timeout of ${subject}`);
   if (timeoutMs === 0)
     throw new UsageError(`timeout of ${subject} must be longer than 0. Omit it for no limit.`);
   // An explicit `undefined` is what a renamed handler evaluates to.
   const owner: FailureOptions = "onFailure" in options ? options : inherited;
   return {
     ...(timeoutMs === undefined ? {} : { timeoutMs }),
-    ...("onFailure" in owner ? { onFailure: targetOf(owner.onFailure, service, subject) } : {}),
+    ...("onFailure" in owner ? { onFailure: failureTarget(owner.onFailure, service, subject) } : {}),
   };
 }
 
-function targetOf(
+function failureTarget(
   option: FailureOptions["onFailure"],
   { name, handlers }: Definition,
   subject: string,
@@ -82,7 +82,7 @@ function targetOf(
   if (typeof option === "object" && typeof option?.handler === "string")
     return { service: option.service, handler: option.handler, kind: option.kind };
   throw new UsageError(
-    `onFailure of ${subject} is ${shown(option)}. Pass a handler of another definition, such as alerts.report, ` +
+    `onFailure of ${subject} is ${formatValue(option)}. Pass a handler of another definition, such as alerts.report, ` +
       `or the name of a handler of "${name}": ${[...handlers.keys()].join(", ")}.`,
   );
 }

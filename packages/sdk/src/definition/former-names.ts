@@ -4,29 +4,29 @@
  */
 import {
   FORMER_NAMES_MAX,
-  HANDLER_NAME,
+  HANDLER_NAME_PATTERN,
   isReservedName,
-  SERVICE_NAME,
+  SERVICE_NAME_PATTERN,
   type HandlerManifest,
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { shown, UsageError } from "../errors.ts";
+import { formatValue, UsageError } from "../errors.ts";
 import type { ExecutionOptions } from "./options.ts";
 
 type Named = { readonly name: string; readonly kind: string; readonly options: ExecutionOptions };
 
 /** Returns the former names of a handler, as "service/handler". Throws a UsageError if an option is invalid. */
-export function formerNamesOf(handler: Named, { name, kind, options }: Named): string[] {
+export function listFormerNames(handler: Named, { name, kind, options }: Named): string[] {
   const serviceOption = handler.kind === "run" ? handler.options.renamedFrom : options.renamedFrom;
-  const services = namesIn(serviceOption, `"${name}"`, "service");
+  const services = parseNames(serviceOption, `"${name}"`, "service");
   if (kind !== "service" && services.length > 0)
     throw new UsageError(
       `The ${kind} "${name}" cannot have the option renamedFrom, because its state is stored under its name. ` +
         "Keep the former definition, and move its on and schedule options to the new one in one release.",
     );
   const current = `${name}/${handler.name}`;
-  const handlers = namesIn(handler.options.renamedFrom, `"${current}"`, "handler");
+  const handlers = parseNames(handler.options.renamedFrom, `"${current}"`, "handler");
   const names = [name, ...services]
     .flatMap((service) => [handler.name, ...handlers].map((each) => `${service}/${each}`))
     .slice(1);
@@ -35,15 +35,17 @@ export function formerNamesOf(handler: Named, { name, kind, options }: Named): s
   return names;
 }
 
-function namesIn(option: unknown, subject: string, what: "service" | "handler"): string[] {
+function parseNames(option: unknown, subject: string, what: "service" | "handler"): string[] {
   return [option ?? []].flat().map((name: unknown) => {
     if (
       typeof name === "string" &&
-      (what === "handler" ? HANDLER_NAME.test(name) : SERVICE_NAME.test(name) && !isReservedName(name))
+      (what === "handler"
+        ? HANDLER_NAME_PATTERN.test(name)
+        : SERVICE_NAME_PATTERN.test(name) && !isReservedName(name))
     )
       return name;
     throw new UsageError(
-      `renamedFrom of ${subject} must be the former name of the ${what}, but is ${shown(name)}.`,
+      `renamedFrom of ${subject} must be the former name of the ${what}, but is ${formatValue(name)}.`,
     );
   });
 }

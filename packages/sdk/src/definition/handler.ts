@@ -142,7 +142,7 @@ export function handler<
   run: (context: Context, input: Input) => Output | Promise<Output>,
 ): Handler<Context, CallerInput, CallerOutput>;
 export function handler(spec: ExecutionOptions, run: AnyHandler<never>["run"]): AnyHandler<never> {
-  const [options, called] = inOrder(spec, run);
+  const [options, called] = normalizeArgs(spec, run);
   return { spec: options, run: called };
 }
 
@@ -161,11 +161,11 @@ export function shared<Context, Input = undefined, Output = void, CallerInput = 
   spec: HandlerSpec<CallerInput, Input, Output, CallerOutput>,
   run: (context: Context, input: Input) => Output | Promise<Output>,
 ): SharedHandler<Context, CallerInput, CallerOutput> {
-  const [options, called] = inOrder(spec, run);
+  const [options, called] = normalizeArgs(spec, run);
   return { spec: options, runShared: called };
 }
 
 /** Normalizes the arguments, because JavaScript callers may omit the options or pass them last. */
-function inOrder<Spec extends object, Run>(spec: Spec, run: Run): readonly [spec: Spec, run: Run] {
+function normalizeArgs<Spec extends object, Run>(spec: Spec, run: Run): readonly [spec: Spec, run: Run] {
   return typeof spec === "function" ? [(run ?? {}) as Spec, spec as unknown as Run] : [spec, run];
 }

@@ -2,18 +2,18 @@
 import {
   type CancellationRule,
   type Duration,
-  eachDuration,
-  eachFlag,
+  mapDurationOptions,
+  mapFlagOptions,
   type HandlerOptions,
   type RetryPolicy,
   type Versioning,
 } from "@holdfast/protocol";
 
 import type { RetryOptions } from "../context.ts";
-import { shown, UsageError } from "../errors.ts";
-import { intervalMs, milliseconds } from "./durations.ts";
+import { formatValue, UsageError } from "../errors.ts";
+import { intervalMs, toMilliseconds } from "./durations.ts";
 import type { FailureOptions } from "./failure-options.ts";
-import { attemptsOf, factorOf, requireRetryOptions } from "./retry.ts";
+import { parseAttempts, parseBackoffFactor, requireRetryOptions } from "./retry.ts";
 
 /**
  * Options for a whole service or a single handler. Handler options override service options, which override the server's
@@ -86,35 +86,35 @@ export interface AttemptRetryOptions extends RetryOptions {
 export function manifestOptions(options: ExecutionOptions): HandlerOptions {
   const cancellation = options.cancellation ?? "once";
   if (cancellation !== "once" && cancellation !== "strict")
-    throw new UsageError(`cancellation must be "strict" or "once", but is ${shown(cancellation)}.`);
-  requireFlag(options.undoIfUnknown, "undoIfUnknown");
+    throw new UsageError(`cancellation must be "strict" or "once", but is ${formatValue(cancellation)}.`);
+  requireBoolean(options.undoIfUnknown, "undoIfUnknown");
   const retry = options.retry ?? undefined;
   const retryPolicy = retry === undefined ? undefined : manifestRetryPolicy(retry);
   return withoutUndefined({
-    ...eachDuration(({ name }) => milliseconds(options[name], name)),
-    ...eachFlag((name) => options[name] ?? undefined),
+    ...mapDurationOptions(({ name }) => toMilliseconds(options[name], name)),
+    ...mapFlagOptions((name) => options[name] ?? undefined),
     retryPolicy,
-    versioning: versioningOf(options.versioning ?? undefined),
+    versioning: parseVersioning(options.versioning ?? undefined),
   });
 }
 
-export function requireFlag(value: unknown, option: string): void {
+export function requireBoolean(value: unknown, option: string): void {
   if (typeof (value ?? false) !== "boolean")
-    throw new UsageError(`${option} must be true or false, but is ${shown(value)}.`);
+    throw new UsageError(`${option} must be true or false, but is ${formatValue(value)}.`);
 }
 
-function versioningOf(given: Versioning | undefined): Versioning | undefined {
-  if (given === undefined || given === "pinned" || given === "newest") return given;
-  throw new UsageError(`versioning must be "pinned" or "newest", but is ${shown(given)}.`);
+function parseVersioning(input: Versioning | undefined): Versioning | undefined {
+  if (input === undefined || input === "pinned" || input === "newest") return input;
+  throw new UsageError(`versioning must be "pinned" or "newest", but is ${formatValue(input)}.`);
 }
 
 function manifestRetryPolicy(retry: AttemptRetryOptions): Partial<RetryPolicy> {
   requireRetryOptions(retry);
   return withoutUndefined({
     initialIntervalMs: intervalMs(retry.initial, "retry.initial"),
-    factor: finite(factorOf(retry)),
+    factor: finite(parseBackoffFactor(retry)),
     maxIntervalMs: intervalMs(retry.max, "retry.max"),
-    maxAttempts: finite(attemptsOf(retry)),
+    maxAttempts: finite(parseAttempts(retry)),
     onMaxAttempts: retry.whenExhausted ?? undefined,
   });
 }

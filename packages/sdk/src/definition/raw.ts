@@ -1,4 +1,4 @@
-import { rawBytesOf } from "@holdfast/protocol";
+import { toRawBytes } from "@holdfast/protocol";
 
 import type { StandardSchema } from "../standard-schema.ts";
 
@@ -13,7 +13,7 @@ const props = {
   vendor: "holdfast",
   jsonSchema: { input: jsonSchema, output: jsonSchema },
   validate(input: unknown): unknown {
-    const value = rawBytesOf(input);
+    const value = toRawBytes(input);
     return value === undefined ? { issues: [{ message: "expected bytes or a string" }] } : { value };
   },
 };
@@ -29,6 +29,6 @@ export const raw: StandardSchema<Uint8Array | string, Uint8Array> = Object.assig
   { [RAW]: true },
 );
 
-export function isRaw(schema: StandardSchema | undefined): boolean {
+export function isRawSchema(schema: StandardSchema | undefined): boolean {
   return schema !== undefined && RAW in schema;
 }

@@ -11,9 +11,9 @@ export type References<Handlers, Key extends readonly unknown[]> = {
   }
     ? HandlerRef<[...Key, ...InputArgs<Input>], Output>
     : Handlers[Name] extends (context: never, ...input: infer Args) => infer Output
-      ? HandlerRef<[...Key, ...PlaceOfInput<Args>], Awaited<Output>>
+      ? HandlerRef<[...Key, ...InputSlot<Args>], Awaited<Output>>
       : never;
 };
 
 /** The input precedes the options, so a handler without input still needs a placeholder argument. */
-type PlaceOfInput<Args extends readonly unknown[]> = Args extends readonly [] ? [input?: undefined] : Args;
+type InputSlot<Args extends readonly unknown[]> = Args extends readonly [] ? [input?: undefined] : Args;

@@ -1,7 +1,7 @@
 /** Validates user-supplied retry options and converts them to the numbers that the engine expects. */
 import type { RetryOptions } from "../context.ts";
-import { isInstance, isRetryableError, shown, textOf, UsageError } from "../errors.ts";
-import { DURATION_MS_MAX, intervalMs, signedMs, wholeMs } from "./durations.ts";
+import { isInstance, isRetryableError, formatValue, safeString, UsageError } from "../errors.ts";
+import { DURATION_MS_MAX, intervalMs, signedMs, roundUpMs } from "./durations.ts";
 
 /** The retry policy of a step. */
 export interface StepRetryPolicy {
@@ -20,42 +20,44 @@ const MAX_MS = 60_000;
 export function stepRetryPolicy(retry: RetryOptions): StepRetryPolicy {
   requireRetryOptions(retry);
   return {
-    attempts: attemptsOf(retry) ?? Number.POSITIVE_INFINITY,
+    attempts: parseAttempts(retry) ?? Number.POSITIVE_INFINITY,
     initialMs: intervalMs(retry.initial, "retry.initial") ?? INITIAL_MS,
-    factor: factorOf(retry) ?? FACTOR,
+    factor: parseBackoffFactor(retry) ?? FACTOR,
     maxMs: intervalMs(retry.max, "retry.max") ?? MAX_MS,
   };
 }
 
 export function requireRetryOptions(retry: RetryOptions): void {
   if (typeof retry === "object") return;
-  throw new UsageError(`retry must be an options object, e.g. { attempts: 5 }, but got ${shown(retry)}.`);
+  throw new UsageError(
+    `retry must be an options object, e.g. { attempts: 5 }, but got ${formatValue(retry)}.`,
+  );
 }
 
 /** Returns the delay after the given number of failed executions, in whole milliseconds. */
 export function retryDelayMs({ initialMs, factor, maxMs }: StepRetryPolicy, failures: number): number {
   // Handle 0 separately, because the power can overflow to Infinity, and 0 times Infinity is NaN.
-  return initialMs === 0 ? 0 : wholeMs(Math.min(maxMs, initialMs * factor ** (failures - 1)));
+  return initialMs === 0 ? 0 : roundUpMs(Math.min(maxMs, initialMs * factor ** (failures - 1)));
 }
 
 /** Returns the number of executions, rounded up to an integer of at least 1. */
-export function attemptsOf({ attempts }: RetryOptions): number | undefined {
-  const count = numberOf(attempts, "retry.attempts", "the number of executions, e.g. 5");
+export function parseAttempts({ attempts }: RetryOptions): number | undefined {
+  const count = parseNumber(attempts, "retry.attempts", "the number of executions, e.g. 5");
   return count === undefined ? undefined : Math.max(1, Math.ceil(count));
 }
 
-export function factorOf({ factor }: RetryOptions): number | undefined {
-  const times = numberOf(factor, "retry.factor", "the backoff multiplier, e.g. 2");
+export function parseBackoffFactor({ factor }: RetryOptions): number | undefined {
+  const times = parseNumber(factor, "retry.factor", "the backoff multiplier, e.g. 2");
   if (times === undefined || times >= 0) return times;
   throw new UsageError(`retry.factor: ${times} is negative. Use a number of at least 0, e.g. 2.`);
 }
 
 /** Also accepts strings, because values may come from environment variables. */
-function numberOf(value: unknown, option: string, meaning: string): number | undefined {
+function parseNumber(value: unknown, option: string, description: string): number | undefined {
   if (value === undefined || value === null) return undefined;
   const number = typeof value === "string" && value.trim() !== "" ? Number(value) : value;
   if (typeof number === "number" && !Number.isNaN(number)) return number;
-  throw new UsageError(`${option}: ${shown(value)} is not a number. Specify ${meaning}.`);
+  throw new UsageError(`${option}: ${formatValue(value)} is not a number. Specify ${description}.`);
 }
 
 /**
@@ -71,30 +73,30 @@ export function retryAfterMs(
   warn: (message: string) => void,
 ): number | undefined {
   if (!isRetryableError(error)) return undefined;
-  const given: unknown = error.retryAfter;
-  if (given === undefined || given === null) return undefined;
+  const input: unknown = error.retryAfter;
+  if (input === undefined || input === null) return undefined;
   const ms =
-    typeof given === "number" ? given : (secondsIn(given) ?? signedMs(given) ?? momentOf(given) - now);
-  if (!Number.isNaN(ms) && ms <= DURATION_MS_MAX) return wholeMs(ms);
+    typeof input === "number" ? input : (parseSeconds(input) ?? signedMs(input) ?? parseTime(input) - now);
+  if (!Number.isNaN(ms) && ms <= DURATION_MS_MAX) return roundUpMs(ms);
   warn(
-    `Ignoring the invalid retryAfter of a RetryableError: ${shown(given)}. ` +
+    `Ignoring the invalid retryAfter of a RetryableError: ${formatValue(input)}. ` +
       'Use milliseconds, a duration such as "30s", or the value of a Retry-After header.',
   );
   return undefined;
 }
 
 /** A numeric Retry-After header is in seconds. */
-function secondsIn(given: unknown): number | undefined {
-  return typeof given === "string" && /^\s*-?\d+(\.\d+)?\s*$/.test(given) ? Number(given) * 1000 : undefined;
+function parseSeconds(input: unknown): number | undefined {
+  return typeof input === "string" && /^\s*-?\d+(\.\d+)?\s*$/.test(input) ? Number(input) * 1000 : undefined;
 }
 
 /** The three HTTP date formats (asctime has no time zone), and the ISO format used in JSON. */
 const HTTP_DATE = /^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]*,? .*\d/;
 const ISO_DATE = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/;
 
-function momentOf(given: unknown): number {
-  if (isInstance(given, Date)) return given.getTime();
-  const text = textOf(given).trim();
+function parseTime(input: unknown): number {
+  if (isInstance(input, Date)) return input.getTime();
+  const text = safeString(input).trim();
   if (ISO_DATE.test(text)) return Date.parse(text);
   return HTTP_DATE.test(text) ? Date.parse(text.endsWith("GMT") ? text : `${text} GMT`) : Number.NaN;
 }

@@ -3,8 +3,8 @@ import { it } from "node:test";
 
 import { z } from "zod";
 
-import { jsonSchemaOf } from "./json-schema.ts";
-import { traitsOf } from "./schema-traits.ts";
+import { toJsonSchema } from "./json-schema.ts";
+import { schemaTraits } from "./schema-traits.ts";
 
 const order = (itemsMin = 1) =>
   z.object({
@@ -17,7 +17,7 @@ const order = (itemsMin = 1) =>
 it("a fingerprint depends on the structure, but not on usage or on generated defaults", () => {
   const used = order();
   used.parse({ items: ["pen"] });
-  assert.equal(traitsOf(used).fingerprint, traitsOf(order()).fingerprint);
+  assert.equal(schemaTraits(used).fingerprint, schemaTraits(order()).fingerprint);
   const others = [
     order(),
     order(2),
@@ -25,16 +25,16 @@ it("a fingerprint depends on the structure, but not on usage or on generated def
     z.lazy(() => order()),
     z.lazy(() => order(2)),
   ];
-  assert.equal(new Set(others.map((schema) => traitsOf(schema).fingerprint)).size, others.length);
+  assert.equal(new Set(others.map((schema) => schemaTraits(schema).fingerprint)).size, others.length);
 });
 
 it("an infinitely recursive schema has a stable fingerprint", () => {
   const tree = (): z.ZodType => z.object({ left: z.lazy(tree), right: z.lazy(tree) });
-  assert.equal(traitsOf(tree()).fingerprint, traitsOf(tree()).fingerprint);
+  assert.equal(schemaTraits(tree()).fingerprint, schemaTraits(tree()).fingerprint);
 });
 
 it("every kind of user-defined function is detected", () => {
-  assert.equal(traitsOf(z.object({ mail: z.email().max(80) })).callsUser, false);
+  assert.equal(schemaTraits(z.object({ mail: z.email().max(80) })).callsUser, false);
   const text = z.string();
   for (const inner of [
     text.refine(() => true),
@@ -43,11 +43,11 @@ it("every kind of user-defined function is detected", () => {
     text.catch(String),
     z.custom(() => true),
   ])
-    assert.equal(traitsOf(z.object({ inner })).callsUser, true);
+    assert.equal(schemaTraits(z.object({ inner })).callsUser, true);
 });
 
 it("the JSON Schema omits random and time-based defaults", () => {
-  const { properties } = jsonSchemaOf(order(), "input");
+  const { properties } = toJsonSchema(order(), "input");
   assert.deepEqual(
     [properties.id.default, properties.at.default, properties.currency.default],
     [undefined, undefined, "EUR"],

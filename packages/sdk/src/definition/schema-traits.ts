@@ -4,7 +4,7 @@
  * every bundler emits it differently.
  */
 import type { StandardIssue, StandardSchema } from "../standard-schema.ts";
-import { jsonSchemaOf } from "./json-schema.ts";
+import { toJsonSchema } from "./json-schema.ts";
 
 export interface SchemaTraits {
   /** A hash of the structure. All schemas with an unknown structure have the same fingerprint. */
@@ -22,7 +22,7 @@ const OBJECTS_MAX = 10_000;
 const DEPTH_MAX = 100;
 /** Properties that expose inner schemas through a getter or a function. */
 const THUNKS: ReadonlySet<string> = new Set(["shape", "getter"]);
-/** Patterns in the output of `textOf` that identify zod 4 refinements, transforms and codecs, and zod 4 defaults. */
+/** Patterns in the output of `serialize` that identify zod 4 refinements, transforms and codecs, and zod 4 defaults. */
 const CALLS_USER = /(?:type|check):"(?:custom|transform|pipe|overwrite|catch)"|[{,]fn:/;
 const HAS_DEFAULTS = /type:"(?:default|prefault)"/;
 /** The issue `code` (zod, arktype) or `type` (valibot) that indicates that a user function rejected the value. */
@@ -37,14 +37,14 @@ const OWN_CHECKS: ReadonlySet<unknown> = new Set([
 
 const known = new WeakMap<StandardSchema, SchemaTraits>();
 
-export function traitsOf(schema: StandardSchema): SchemaTraits {
+export function schemaTraits(schema: StandardSchema): SchemaTraits {
   let traits = known.get(schema);
   if (traits === undefined) known.set(schema, (traits = readTraits(schema)));
   return traits;
 }
 
 /** Returns true if the issue comes from a function such as `refine`, whose result may depend on more than the value. */
-export function isOwnCheck(issue: StandardIssue): boolean {
+export function isCustomIssue(issue: StandardIssue): boolean {
   const field = (name: string): unknown => Reflect.get(issue, name);
   // Treat a date bound like a user-defined check, because it is usually computed from the clock when the process starts.
   if (OWN_CHECKS.has(field("code") ?? field("type")) || field("origin") === "date") return true;
@@ -54,37 +54,37 @@ export function isOwnCheck(issue: StandardIssue): boolean {
     Array.isArray(branches) &&
     branches.some((branch: object) => {
       const issues = [Reflect.get(branch, "issues") ?? branch].flat() as StandardIssue[];
-      return issues.length > 0 && issues.every(isOwnCheck);
+      return issues.length > 0 && issues.every(isCustomIssue);
     })
   );
 }
 
 /** FNV-1a, 32 bits. */
-export function fingerprintOf(text: string): string {
+export function fnv1aHash(text: string): string {
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
   return (hash >>> 0).toString(36);
 }
 
 function readTraits(schema: StandardSchema): SchemaTraits {
-  const structure = structureOf(schema);
+  const structure = schemaStructure(schema);
   const isZod = structure !== undefined && "_zod" in schema;
   return {
-    fingerprint: fingerprintOf(structure ?? "unknown"),
+    fingerprint: fnv1aHash(structure ?? "unknown"),
     isDescribed: structure !== undefined,
     callsUser: !isZod || CALLS_USER.test(structure),
     hasDefaults: !isZod || HAS_DEFAULTS.test(structure),
   };
 }
 
-function structureOf(schema: StandardSchema): string | undefined {
+function schemaStructure(schema: StandardSchema): string | undefined {
   const vendor: unknown = Reflect.get(schema["~standard"], "vendor");
   // A handwritten wrapper around a library schema may report the library as its vendor without having its structure.
   const hasStructure = "_zod" in schema || "_def" in schema || (vendor === "valibot" && "type" in schema);
   try {
-    if (hasStructure) return textOf(schema, new Map(), 0);
+    if (hasStructure) return serialize(schema, new Map(), 0);
     const described: unknown =
-      vendor === "arktype" ? Reflect.get(schema, "json") : jsonSchemaOf(schema, "input");
+      vendor === "arktype" ? Reflect.get(schema, "json") : toJsonSchema(schema, "input");
     // Remove the names that arktype generates for user functions, because they depend on the order in which it encountered
     // the functions.
     return JSON.stringify(described)?.replaceAll(/\$ark\.[\w$]+/g, "function");
@@ -93,7 +93,7 @@ function structureOf(schema: StandardSchema): string | undefined {
   }
 }
 
-function textOf(value: unknown, seen: Map<object, number>, depth: number): string {
+function serialize(value: unknown, seen: Map<object, number>, depth: number): string {
   if (typeof value === "function") return "function";
   if (typeof value === "string") return JSON.stringify(value);
   if (typeof value !== "object" || value === null || value instanceof RegExp) return String(value);
@@ -108,7 +108,7 @@ function textOf(value: unknown, seen: Map<object, number>, depth: number): strin
     if (key.startsWith("~") || (definition !== value && key.startsWith("_"))) continue;
     const inner: unknown = THUNKS.has(key) ? Reflect.get(definition, key) : own;
     const isThunk = THUNKS.has(key) && typeof inner === "function";
-    parts.push(`${key}:${textOf(isThunk ? (inner as () => unknown)() : inner, seen, depth + 1)}`);
+    parts.push(`${key}:${serialize(isThunk ? (inner as () => unknown)() : inner, seen, depth + 1)}`);
   }
   return `{${parts.join(",")}}`;
 }

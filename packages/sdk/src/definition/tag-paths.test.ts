@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { tagPathsOf } from "./tag-paths.ts";
+import { inferTagPaths } from "./tag-paths.ts";
 
 const CASES = [
   [
@@ -24,11 +24,11 @@ const CASES = [
 ];
 
 test("finds the paths that a function selects, and never guesses", () => {
-  for (const [tags, paths] of CASES) assert.deepEqual(tagPathsOf(tags, "it"), paths);
+  for (const [tags, paths] of CASES) assert.deepEqual(inferTagPaths(tags, "it"), paths);
 });
 
 test("rejects invalid tag names at definition time", () => {
-  assert.throws(() => tagPathsOf((id) => ({ "a b": id }), "it"), /Invalid tag name "a b" in it/);
+  assert.throws(() => inferTagPaths((id) => ({ "a b": id }), "it"), /Invalid tag name "a b" in it/);
   const many = (id) => Object.fromEntries(Array.from({ length: 17 }, (_, index) => [`t${index}`, id]));
-  assert.throws(() => tagPathsOf(many, "it"), /17 tags, but the limit is 16/);
+  assert.throws(() => inferTagPaths(many, "it"), /17 tags, but the limit is 16/);
 });

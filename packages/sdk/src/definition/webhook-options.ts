@@ -1,8 +1,8 @@
 /** The handler options for webhooks, and their representation in the manifest. */
 import {
   DAY,
-  HEADER_NAME,
-  isResponseType,
+  HEADER_NAME_PATTERN,
+  isSafeContentType,
   warnOfUnknownOptions,
   type HandlerKind,
   type HandlerManifest,
@@ -73,7 +73,7 @@ export function verifier(settings: VerifierSettings, verify: Verifier): Verifier
 }
 
 function isHeaderName(name: unknown): name is string {
-  return typeof name === "string" && HEADER_NAME.test(name.toLowerCase());
+  return typeof name === "string" && HEADER_NAME_PATTERN.test(name.toLowerCase());
 }
 
 export interface WebhookOptions {
@@ -108,7 +108,7 @@ export function checkWebhookOptions(
     throw new TypeError(
       `${what} cannot have both verify and schedule, because scheduled calls are not signed.`,
     );
-  if (responseType !== undefined && (verify === undefined || !isResponseType(responseType)))
+  if (responseType !== undefined && (verify === undefined || !isSafeContentType(responseType)))
     throw new TypeError(
       `The responseType option of ${what} requires verify, and must be a content type, such as "text/xml".`,
     );

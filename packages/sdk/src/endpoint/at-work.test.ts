@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { decodeAtWork, FrameDecoder, FrameType, FrameWriter, MessageType } from "@holdfast/protocol";
+import { decodeAtWorkFrame, FrameDecoder, FrameType, FrameWriter, MessageType } from "@holdfast/protocol";
 
-import { definitionsIn } from "../definition/definition.ts";
+import { toDefinitions } from "../definition/definition.ts";
 import { systemEnvironment } from "../replay/environment.ts";
-import { Execution, LeftExecutions } from "../replay/executions.ts";
+import { Execution, OrphanedExecutions } from "../replay/executions.ts";
 import { service } from "../services/service.ts";
-import { INPUT, startOf } from "../testing/messages.ts";
+import { INPUT, startMessage } from "../testing/messages.ts";
 import { NativeConnection } from "./native-connection.ts";
-import { ProgramTable } from "./program-table.ts";
+import { HandlerTable } from "./program-table.ts";
 
 const [SLOW = "", QUICK = ""] = [1, 2].map((number) => `inv_1${String(number).padStart(33, "0")}`);
 
@@ -21,20 +21,20 @@ const failing = service("failing", {
 });
 
 test("reports step functions that are still executing before it reports the attempt's failure", async () => {
-  const left = new LeftExecutions();
+  const left = new OrphanedExecutions();
   const decoder = new FrameDecoder();
   const heard: Array<readonly [session: number, type: number, ids: readonly string[]]> = [];
   const connection = new NativeConnection({
     pipe: {
       write: (bytes) => {
         for (const { session, type, body } of decoder.push(bytes))
-          heard.push([session, type, type === FrameType.AtWork ? decodeAtWork(body).invocationIds : []]);
+          heard.push([session, type, type === FrameType.AtWork ? decodeAtWorkFrame(body).invocationIds : []]);
         return true;
       },
       end: () => {},
       destroy: () => {},
     },
-    programs: new ProgramTable(definitionsIn([failing])),
+    programs: new HandlerTable(toDefinitions([failing])),
     environment: systemEnvironment({ log: () => {} }, { left }),
     frameBytesMax: 100_000,
     sessionsMax: 10,
@@ -46,7 +46,7 @@ test("reports step functions that are still executing before it reports the atte
   left.add(new Execution({ ...execution, startedBy, startedAt: 0, stopTimeoutMs: 0 }), 0);
   for (const [index, invocationId] of [QUICK, SLOW].entries()) {
     const writer = new FrameWriter();
-    writer.appendMessage(index + 1, startOf({ invocationId, service: "failing", handler: "go" }));
+    writer.appendMessage(index + 1, startMessage({ invocationId, service: "failing", handler: "go" }));
     writer.appendMessage(index + 1, INPUT);
     connection.receive(writer.take());
     while (heard.at(-1)?.[0] !== index + 1) await new Promise(setImmediate);
@@ -85,17 +85,17 @@ for (const ends of ["ends", "has had its time", "is cut off"]) {
         end: () => {},
         destroy: () => {},
       },
-      programs: new ProgramTable(definitionsIn([slow])),
+      programs: new HandlerTable(toDefinitions([slow])),
       environment: systemEnvironment(
         { log: () => {} },
-        { left: new LeftExecutions(), timers, elapsed: () => now },
+        { left: new OrphanedExecutions(), timers, elapsed: () => now },
       ),
       frameBytesMax: 100_000,
       sessionsMax: 10,
       onProblem: (message) => assert.fail(message),
     });
     const writer = new FrameWriter();
-    writer.appendMessage(1, startOf({ invocationId: SLOW, service: "slow", handler: "go" }));
+    writer.appendMessage(1, startMessage({ invocationId: SLOW, service: "slow", handler: "go" }));
     writer.appendMessage(1, INPUT);
     connection.receive(writer.take());
     await pass(0);

@@ -1,28 +1,28 @@
 /** Builds the input of a failure handler. A codec binds the stored value to the failed handler, not to this one. */
 import {
-  abandonedStepsOf,
-  stopDetailsOf,
+  readAbandonedSteps,
+  toStopDetails,
   decodeValue,
-  engineStopOf,
+  detectEngineStop,
   FAILURE_HEADER,
   isStoredBytes,
-  rawBytesOf,
+  toRawBytes,
   type Failure,
   type FailureHeader,
   type InputCommand,
 } from "@holdfast/protocol";
 
-import { decodeEvents, eventsOf, isBatch } from "../context/event-input.ts";
+import { decodeEvents, triggerEvents, isEventBatch } from "../context/event-input.ts";
 import { bypassesCodec } from "../context/stored-input.ts";
 import type { DefinedHandler, Definition } from "../definition/definition.ts";
 import type { FailedInvocation } from "../definition/failure-options.ts";
 import { PauseError, UnencryptedValueError } from "../errors.ts";
-import { errorOf, messageOf } from "../replay/failure.ts";
+import { failureToError, errorText } from "../replay/failure.ts";
 import type { Session } from "../replay/session.ts";
-import { inputOf } from "../replay/stored-values.ts";
+import { inputLocation } from "../replay/stored-values.ts";
 import { decodeScheduledInput } from "./scheduled-input.ts";
 
-export function failureHeaderOf({ headers }: InputCommand): FailureHeader | undefined {
+export function readFailureHeader({ headers }: InputCommand): FailureHeader | undefined {
   const header = headers.find(([name]) => name === FAILURE_HEADER);
   return header === undefined ? undefined : (JSON.parse(header[1]) as FailureHeader);
 }
@@ -38,11 +38,11 @@ export function decodeFailedInvocation(
   const defined = definitions.find(({ name }) => name === service)?.handlers.get(handler);
   try {
     const value = decodeOriginal(session, defined, header, input);
-    return { ...failed, input: header.isRaw === true ? (rawBytesOf(value) ?? value) : value };
+    return { ...failed, input: header.isRaw === true ? (toRawBytes(value) ?? value) : value };
   } catch (error) {
     // A missing decryption key can be restored. Any other error is permanent, and may be the reason for the failure.
     if (error instanceof PauseError && !(error instanceof UnencryptedValueError)) throw error;
-    return { ...failed, input: undefined, inputError: messageOf(error) };
+    return { ...failed, input: undefined, inputError: errorText(error) };
   }
 }
 
@@ -53,10 +53,11 @@ function decodeOriginal(
   header: FailureHeader,
   input: InputCommand,
 ): unknown {
-  const events = eventsOf(input);
+  const events = triggerEvents(input);
   if (events !== undefined)
-    return decodeEvents(session, header.takesBatches === true || isBatch(events), events, input.value);
-  const decode = (): unknown => session.environment.codec.decode(input.value, inputOf(header, session.start));
+    return decodeEvents(session, header.takesBatches === true || isEventBatch(events), events, input.value);
+  const decode = (): unknown =>
+    session.environment.codec.decode(input.value, inputLocation(header, session.start));
   if (defined === undefined)
     return header.isRaw === true && isStoredBytes(input.value) ? decodeValue(input.value) : decode();
   return bypassesCodec(session, defined, input)
@@ -65,9 +66,10 @@ function decodeOriginal(
 }
 
 function describeFailure(failure: Failure): FailedInvocation["failure"] {
-  const { name, message, code, status, data } = errorOf(failure);
-  const { cancelReason } = stopDetailsOf(failure);
-  const fallback = engineStopOf(failure) ?? (cancelReason === undefined ? "invocation-failed" : "cancelled");
+  const { name, message, code, status, data } = failureToError(failure);
+  const { cancelReason } = toStopDetails(failure);
+  const fallback =
+    detectEngineStop(failure) ?? (cancelReason === undefined ? "invocation-failed" : "cancelled");
   return {
     name,
     message,
@@ -75,6 +77,6 @@ function describeFailure(failure: Failure): FailedInvocation["failure"] {
     status,
     ...(data === undefined ? {} : { data }),
     ...(cancelReason && { cancelReason }),
-    abandonedSteps: abandonedStepsOf(failure),
+    abandonedSteps: readAbandonedSteps(failure),
   };
 }

@@ -15,8 +15,8 @@ import {
 } from "@holdfast/protocol";
 
 import { service } from "../services/service.ts";
-import { rounds } from "../testing/fake-engine.ts";
-import { startOf } from "../testing/messages.ts";
+import { waitTicks } from "../testing/fake-engine.ts";
+import { startMessage } from "../testing/messages.ts";
 import { fetchHandler, type FetchHandlerOptions } from "./fetch-handler.ts";
 
 type Handle = (request: Request) => Promise<Response>;
@@ -28,7 +28,7 @@ function attemptRequest(
   change: Partial<StartMessage> = {},
 ): Request {
   const writer = new FrameWriter();
-  const start = startOf({ knownEntries: journal.length, ...change });
+  const start = startMessage({ knownEntries: journal.length, ...change });
   for (const message of [start, ...journal]) writer.appendMessage(1, message);
   return post(writer.take() as Uint8Array<ArrayBuffer>);
 }
@@ -48,7 +48,7 @@ async function sent(handle: Handle, request: Request): Promise<readonly Message[
   return messagesIn(new Uint8Array(await response.arrayBuffer()));
 }
 
-async function refusal(handle: Handle, request: Request): Promise<string> {
+async function rejection(handle: Handle, request: Request): Promise<string> {
   const response = await handle(request);
   const { message } = (await response.json()) as { readonly message: string };
   return `${response.status}: ${message}`;
@@ -116,13 +116,13 @@ test("discovery and health are served under the mount path or the configured bas
 test("a request that is not a valid attempt is rejected with the reason", async () => {
   const handle = fetchHandler([quick], { bodyBytesMax: 1_000 });
   assert.match(
-    await refusal(handle, post(new Uint8Array(0))),
+    await rejection(handle, post(new Uint8Array(0))),
     /^400: The request body does not begin with a Start/,
   );
-  assert.match(await refusal(handle, post(new Uint8Array(40))), /^400: .*Expected a frame header/);
-  assert.match(await refusal(handle, post(new Uint8Array(1_001))), /^413: .*exceeds bodyBytesMax \(1000\)/);
+  assert.match(await rejection(handle, post(new Uint8Array(40))), /^400: .*Expected a frame header/);
+  assert.match(await rejection(handle, post(new Uint8Array(1_001))), /^413: .*exceeds bodyBytesMax \(1000\)/);
   // A cross-origin page can send this content type without a preflight request.
-  assert.match(await refusal(handle, post(new Uint8Array(0), "text/plain")), /^415: /);
+  assert.match(await rejection(handle, post(new Uint8Array(0), "text/plain")), /^415: /);
 });
 
 test("results are streamed as they arrive, and a failed step waits for concurrent steps", async (t) => {
@@ -144,7 +144,7 @@ test("results are streamed as they arrive, and a failed step waits for concurren
   const begun = [MessageType.Run, MessageType.ProposeRunCompletion, MessageType.Run, MessageType.Run];
   assert.deepEqual(await read(), begun);
   const rest = read();
-  assert.equal(await Promise.race([rest, rounds().then(() => "nothing")]), "nothing");
+  assert.equal(await Promise.race([rest, waitTicks().then(() => "nothing")]), "nothing");
   slow.end("done");
   assert.deepEqual(await rest, [MessageType.ProposeRunCompletion, MessageType.Error]);
   assert.ok((await reader.read()).done);
@@ -154,9 +154,9 @@ test("closing the request aborts the attempt, and a duplicate request does not r
   const slow = heldStep(t);
   const handle = fetchHandler([service("tested", { run: (ctx) => ctx.run("slow", slow.run) })]);
   const first = await handle(attemptRequest([INPUT], { attempt: 2 }));
-  await rounds();
-  assert.match(await refusal(handle, attemptRequest([INPUT], { attempt: 2 })), /^409: /);
-  assert.match(await refusal(handle, attemptRequest([INPUT], { attempt: 1 })), /^409: /);
+  await waitTicks();
+  assert.match(await rejection(handle, attemptRequest([INPUT], { attempt: 2 })), /^409: /);
+  assert.match(await rejection(handle, attemptRequest([INPUT], { attempt: 1 })), /^409: /);
   assert.equal(slow.signal()?.aborted, false);
   await first.body?.cancel();
   assert.equal(slow.signal()?.aborted, true);
@@ -251,7 +251,7 @@ test("a handler that fails while a step is running ends its attempt after the st
     run: (ctx) => Promise.all([ctx.run("slow", slow.run), Promise.reject(new Error("a mistake"))]),
   });
   const messages = sent(fetchHandler([tested], { log: () => {} }), attemptRequest());
-  assert.equal(await Promise.race([messages, rounds().then(() => "nothing")]), "nothing");
+  assert.equal(await Promise.race([messages, waitTicks().then(() => "nothing")]), "nothing");
   assert.equal(slow.signal()?.aborted, false);
   slow.end("done");
   const types = (await messages).map(({ type }) => type);

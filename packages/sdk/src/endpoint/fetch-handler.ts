@@ -25,21 +25,21 @@ import {
   type OptionNames,
 } from "@holdfast/protocol";
 
-import { definitionsIn } from "../definition/definition.ts";
+import { toDefinitions } from "../definition/definition.ts";
 import {
   systemEnvironment,
   SESSION_OPTIONS,
   type Environment,
   type SessionOptions,
 } from "../replay/environment.ts";
-import { createTurns, systemDefer } from "../replay/turns.ts";
+import { createDrainTracker, systemDefer } from "../replay/turns.ts";
 import { endpointManifest } from "./manifest.ts";
-import { ProgramTable } from "./program-table.ts";
-import { manifestFor, withRelease } from "./release.ts";
-import { isBodyOf, RequestIdentity } from "./request-identity.ts";
+import { HandlerTable } from "./program-table.ts";
+import { discoveryManifest, withReleaseName } from "./release.ts";
+import { matchesSignedBody, RequestVerifier } from "./request-identity.ts";
 import { rejectOlderServer } from "./required-options.ts";
-import { respond } from "./response-stream.ts";
-import { untrusted } from "./signature-rules.ts";
+import { streamAttempt } from "./response-stream.ts";
+import { unauthorizedBody } from "./signature-rules.ts";
 
 export { FRAMES_MEDIA_TYPE };
 
@@ -102,19 +102,19 @@ export function fetchHandler(
 }
 
 class FetchEndpoint {
-  readonly #programs: ProgramTable;
+  readonly #programs: HandlerTable;
   readonly #environment: Environment;
   readonly #manifest: EndpointManifest;
   readonly #basePath: string | undefined;
   readonly #bodyBytesMax: number;
-  readonly #identity: RequestIdentity | undefined;
+  readonly #identity: RequestVerifier | undefined;
   #hasWarned = false;
 
   constructor(definitions: readonly Servable[], options: FetchHandlerOptions) {
-    const defined = definitionsIn(definitions);
-    this.#programs = new ProgramTable(defined, options.interceptors);
+    const defined = toDefinitions(definitions);
+    this.#programs = new HandlerTable(defined, options.interceptors);
     this.#environment = systemEnvironment(options, { acknowledges: false });
-    this.#manifest = withRelease(
+    this.#manifest = withReleaseName(
       endpointManifest(defined, ["request-response"], options.interceptors),
       options.release,
     );
@@ -125,21 +125,21 @@ class FetchEndpoint {
     this.#identity =
       identityKeys === undefined
         ? undefined
-        : new RequestIdentity(identityKeys, identityAuthorities, Date.now);
+        : new RequestVerifier(identityKeys, identityAuthorities, Date.now);
   }
 
   async answer(request: Request): Promise<Response> {
-    const place = this.#placeOf(new URL(request.url).pathname);
+    const route = this.#routePath(new URL(request.url).pathname);
     const isRead = request.method === "GET";
-    if (isRead && place === "/health") return json(200, { status: "ok" });
-    if (isRead && place === "/discover") return await this.#discover(request);
-    if (request.method === "POST" && place.startsWith("/invoke/")) return await this.#invoke(request);
+    if (isRead && route === "/health") return json(200, { status: "ok" });
+    if (isRead && route === "/discover") return await this.#discover(request);
+    if (request.method === "POST" && route.startsWith("/invoke/")) return await this.#invoke(request);
     const message =
       "not found. This is a Holdfast endpoint: it serves /discover, /health and /invoke/{service}/{handler}";
     return json(404, { message });
   }
 
-  #placeOf(path: string): string {
+  #routePath(path: string): string {
     const basePath = this.#basePath;
     if (basePath === undefined) return PLACE.exec(path)?.[0] ?? "";
     return path.startsWith(basePath) ? path.slice(basePath.length) : "";
@@ -147,12 +147,12 @@ class FetchEndpoint {
 
   async #discover(request: Request): Promise<Response> {
     const verdict = await this.#identity?.verify(request);
-    if (verdict?.ok === false) return json(401, untrusted(verdict.reason));
+    if (verdict?.ok === false) return json(401, unauthorizedBody(verdict.reason));
     const rejection = rejectOlderServer(this.#manifest, request.headers.get(ACCEPTS_OPTIONS_HEADER) ?? "");
     if (rejection !== undefined) return json(426, rejection);
     return json(
       200,
-      manifestFor(this.#manifest, request.headers.has(ACCEPTS_RELEASE_HEADER)),
+      discoveryManifest(this.#manifest, request.headers.has(ACCEPTS_RELEASE_HEADER)),
       MANIFEST_MEDIA_TYPE,
     );
   }
@@ -164,18 +164,18 @@ class FetchEndpoint {
       return json(415, { message: `the content type must be ${FRAMES_MEDIA_TYPE}` });
     this.#warnIfOpen(new URL(request.url).hostname);
     const verdict = await this.#identity?.verify(request);
-    if (verdict?.ok === false) return json(401, untrusted(verdict.reason));
+    if (verdict?.ok === false) return json(401, unauthorizedBody(verdict.reason));
     const body = await readBody(request, this.#bodyBytesMax);
     if (body === undefined)
       return json(413, { message: `the request body exceeds bodyBytesMax (${this.#bodyBytesMax})` });
-    if (verdict !== undefined && !(await isBodyOf(verdict.claims, body)))
-      return json(401, untrusted("the request body does not match the signature"));
+    if (verdict !== undefined && !(await matchesSignedBody(verdict.claims, body)))
+      return json(401, unauthorizedBody("the request body does not match the signature"));
     try {
       const [start, ...journal] = readMessages(body, this.#bodyBytesMax);
       if (start?.type !== MessageType.Start)
         throw new ProtocolError("value-invalid", "The request body does not begin with a Start message");
       if (verdict !== undefined && verdict.claims.deployment !== start.deployment)
-        return json(401, untrusted(`the request was not signed for deployment ${start.deployment}`));
+        return json(401, unauthorizedBody(`the request was not signed for deployment ${start.deployment}`));
       return this.#run(start, journal);
     } catch (error) {
       if (error instanceof ProtocolError) return json(400, { message: error.message });
@@ -197,8 +197,8 @@ class FetchEndpoint {
       return json(409, { message: "this attempt or a newer one is already running on this endpoint" });
     // Give each request its own `turns` queue. Cloudflare's runtime drops the callbacks of a finished request, so a shared
     // queue would wait for those callbacks forever.
-    const environment = { ...this.#environment, turns: createTurns(systemDefer()) };
-    const body = respond({
+    const environment = { ...this.#environment, turns: createDrainTracker(systemDefer()) };
+    const body = streamAttempt({
       environment,
       journal,
       open: (engine) => this.#programs.open(start, engine, environment),

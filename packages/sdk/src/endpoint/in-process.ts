@@ -2,14 +2,14 @@
 import {
   warnOfUnknownOptions,
   type EndpointManifest,
-  type EngineEnd,
+  type EngineSessionPort,
   type HandlerEndpoint,
-  type SdkEnd,
+  type SdkSessionPort,
   type Servable,
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { definitionsIn } from "../definition/definition.ts";
+import { toDefinitions } from "../definition/definition.ts";
 import {
   systemEnvironment,
   SESSION_OPTIONS,
@@ -18,8 +18,8 @@ import {
 } from "../replay/environment.ts";
 import { Session } from "../replay/session.ts";
 import { endpointManifest } from "./manifest.ts";
-import { ProgramTable } from "./program-table.ts";
-import { withRelease } from "./release.ts";
+import { HandlerTable } from "./program-table.ts";
+import { withReleaseName } from "./release.ts";
 
 /**
  * Creates an endpoint for a server in the same process. `Holdfast.open` does this automatically. Call this function only to
@@ -35,16 +35,17 @@ export function inProcessEndpoint(
   overrides: Partial<Environment> = {},
 ): HandlerEndpoint {
   warnOfUnknownOptions(options, { ...SESSION_OPTIONS, release: true }, "inProcessEndpoint");
-  const defined = definitionsIn(definitions);
-  const programs = new ProgramTable(defined, options.interceptors);
+  const defined = toDefinitions(definitions);
+  const programs = new HandlerTable(defined, options.interceptors);
   const environment = systemEnvironment(options, overrides);
-  const manifest: EndpointManifest = withRelease(
+  const manifest: EndpointManifest = withReleaseName(
     endpointManifest(defined, ["in-process"], options.interceptors),
     release,
   );
   return {
     manifest,
-    open: (start: StartMessage, engine: EngineEnd): SdkEnd => programs.open(start, engine, environment),
+    open: (start: StartMessage, engine: EngineSessionPort): SdkSessionPort =>
+      programs.open(start, engine, environment),
     callingAttempt(): StartMessage | undefined {
       const { contexts } = environment;
       const owner = contexts?.step() === undefined ? contexts?.handler() : undefined;

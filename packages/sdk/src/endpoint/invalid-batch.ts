@@ -1,10 +1,10 @@
 /** Finds the invalid events of a batch, so that the engine can fail them without holding up the others. */
-import { shortText, type EventHeader, type InvalidEvent } from "@holdfast/protocol";
+import { truncateText, type EventHeader, type InvalidEvent } from "@holdfast/protocol";
 
 import { payloadDecoders } from "../context/event-input.ts";
-import { misfitOf } from "../context/schema-value.ts";
+import { toSchemaMismatch } from "../context/schema-value.ts";
 import { PauseError, UnencryptedValueError } from "../errors.ts";
-import { AttemptOver, InvalidBatchError, markIncompatible, messageOf } from "../replay/failure.ts";
+import { AttemptOver, InvalidBatchError, markIncompatible, errorText } from "../replay/failure.ts";
 import type { Session } from "../replay/session.ts";
 import { describeIssues, type StandardIssue } from "../standard-schema.ts";
 
@@ -34,7 +34,7 @@ export function failInvalidEvents(
     invalid.push(invalidEvent(index, `invalid input for ${service}/${handler}: ${detail}`));
   }
   if (invalid.length === 0) return;
-  session.notes.misfit ??= misfitOf(session, what, issues);
+  session.notes.misfit ??= toSchemaMismatch(session, what, issues);
   session.failWith(markIncompatible(batchError(events, invalid, describeIssues(issues))));
   throw new AttemptOver();
 }
@@ -53,10 +53,10 @@ export function undecodableBatchError(
       decode();
     } catch (error) {
       if (mayPass(error)) return error;
-      invalid.push(invalidEvent(index, `the input cannot be decoded: ${messageOf(error)}`));
+      invalid.push(invalidEvent(index, `the input cannot be decoded: ${errorText(error)}`));
     }
   }
-  return batchError(events, invalid, `a payload cannot be decoded: ${messageOf(cause)}`);
+  return batchError(events, invalid, `a payload cannot be decoded: ${errorText(cause)}`);
 }
 
 /** Returns true if the payload may be valid. For example, a missing decryption key can be restored. */
@@ -65,7 +65,7 @@ function mayPass(error: unknown): error is PauseError {
 }
 
 function invalidEvent(index: number, message: string): InvalidEvent {
-  return { index, message: shortText(message, MESSAGE_LENGTH_MAX) };
+  return { index, message: truncateText(message, MESSAGE_LENGTH_MAX) };
 }
 
 function batchError(

@@ -8,19 +8,19 @@ import {
   type AwaitingSet,
   type Command,
   type EngineMessage,
-  type Outlook,
-  type OutlookFailure,
+  type LookAheadResult,
+  type LookAheadFailure,
 } from "@holdfast/protocol";
 
 import type { Operation } from "../replay/operations.ts";
-import { shown } from "./objections.ts";
+import { formatCommand } from "./objections.ts";
 import type { ObservedSession } from "./observed-session.ts";
 import type { SimulatedEngine } from "./simulated-engine.ts";
 
 /** Allows for the delay between issuing a sleep command and recording it. */
 const TOLERANCE_MS = 2_000;
 
-export type Thrown = Omit<OutlookFailure, "timers" | "followsTimeout">;
+export type ThrownErrorInfo = Omit<LookAheadFailure, "timers" | "followsTimeout">;
 
 export class LookAheadRun {
   /** The number of timers that have woken the handler. */
@@ -60,7 +60,7 @@ export class LookAheadRun {
   /** Call when the handler is blocked on waits. Fires the next timer, and returns false if no timer can wake the handler. */
   wake(): boolean {
     const awaited = this.#awaited();
-    const waits = this.#noteWaits(awaited);
+    const waits = this.#recordWaits(awaited);
     if (this.#current === undefined) this.#findKeptTimeouts(awaited);
     this.#current ??= waits;
     const sleeps = awaited.filter(({ kind }) => kind === "sleep");
@@ -77,10 +77,10 @@ export class LookAheadRun {
 
   #findKeptTimeouts(awaited: readonly Operation[]): void {
     const { awaitedBefore } = this.#session.start;
-    const pending = awaitedBefore === undefined ? [] : waitsIn(awaitedBefore);
+    const pending = awaitedBefore === undefined ? [] : listWaitIds(awaitedBefore);
     for (const operation of awaited) {
       const timer = operation.timeout?.awaits;
-      if (timer?.kind === "completion" && this.#waitOf(operation).every((wait) => pending.includes(wait)))
+      if (timer?.kind === "completion" && this.#waitId(operation).every((wait) => pending.includes(wait)))
         this.#keptTimeouts.add(timer.id);
     }
   }
@@ -106,8 +106,8 @@ export class LookAheadRun {
     return this.#session.open.filter(({ promise }) => promise.awaited);
   }
 
-  #noteWaits(awaited: readonly Operation[]): readonly string[] {
-    const waits = awaited.flatMap((operation) => this.#waitOf(operation));
+  #recordWaits(awaited: readonly Operation[]): readonly string[] {
+    const waits = awaited.flatMap((operation) => this.#waitId(operation));
     for (const wait of waits) this.#waits.add(wait);
     return waits;
   }
@@ -116,7 +116,7 @@ export class LookAheadRun {
    * Returns the wait identifier of an operation, if it has one. Recorded waits for promises and events are omitted, because
    * the replay has already compared them.
    */
-  #waitOf({ kind, name, awaits }: Operation): readonly string[] {
+  #waitId({ kind, name, awaits }: Operation): readonly string[] {
     if (kind === "waitFor") {
       const request = this.#session.namedSignals.requests.get(name);
       return request?.kind === "completion" && this.#engine.recordedOpen.has(request.id)
@@ -129,11 +129,11 @@ export class LookAheadRun {
   }
 
   /** Call once, after the attempt has ended. */
-  outlook(hasReturned: boolean, thrown: Thrown | undefined): Outlook {
+  outlook(hasReturned: boolean, thrown: ThrownErrorInfo | undefined): LookAheadResult {
     const { attempt, awaitedBefore } = this.#session.start;
     const hasEnded = hasReturned || thrown !== undefined;
     const awaited = hasEnded ? [] : this.#awaited();
-    const last = this.#noteWaits(awaited);
+    const last = this.#recordWaits(awaited);
     const isAtStep = this.#hasNewStep || this.#hasOpenStep;
     const isBlocked =
       isAtStep || awaited.some(({ kind, awaits }) => kind !== "promise" && awaits.kind === "completion");
@@ -143,7 +143,7 @@ export class LookAheadRun {
     const rejected = (this.#session.notes.rejected ?? []).map(({ what }) => what);
     const { hasReadRetained, eventQueries } = this.#engine;
     const untaken = this.#untaken();
-    const known = awaitedBefore === undefined ? [] : waitsIn(awaitedBefore);
+    const known = awaitedBefore === undefined ? [] : listWaitIds(awaitedBefore);
     // The engine does not know what a started invocation is waiting for unless the invocation is suspended.
     const mayWaitUnseen = attempt > 1 && awaitedBefore === undefined && !this.#hasOpenStep;
     return {
@@ -158,7 +158,7 @@ export class LookAheadRun {
       hasWaited: this.#current !== undefined,
       current: attempt > 1 ? (this.#current ?? last) : [],
       waits,
-      ahead: [...new Set(this.#session.open.flatMap((operation) => this.#waitOf(operation)))],
+      ahead: [...new Set(this.#session.open.flatMap((operation) => this.#waitId(operation)))],
       untaken,
       rejected,
       hasReadRetained,
@@ -168,17 +168,25 @@ export class LookAheadRun {
     };
   }
 
-  #nextWork(): Pick<Outlook, "detour" | "nextWork"> {
-    const { firstNewSend, firstNewWork, start, isCancelAhead, isCancelBehind } = this.#session;
+  #nextWork(): Pick<LookAheadResult, "detour" | "nextWork"> {
+    const {
+      firstNewSend,
+      firstNewWork,
+      start,
+      isCancelAhead,
+      isCancelDelivered: isCancelBehind,
+    } = this.#session;
     const next = firstNewSend?.block === "catch" ? firstNewSend : (firstNewWork ?? firstNewSend);
     // A cancelled invocation is expected to run cleanup code.
     if (next === undefined || start.lookAhead === undefined || isCancelAhead || isCancelBehind) return {};
     const { command, block: kind } = next;
-    const nextWork = [firstNewSend, firstNewWork].flatMap((work) => (work ? [shown(work.command)] : []));
-    return { nextWork, ...(kind && { detour: { kind, at: shown(command) } }) };
+    const nextWork = [firstNewSend, firstNewWork].flatMap((work) =>
+      work ? [formatCommand(work.command)] : [],
+    );
+    return { nextWork, ...(kind && { detour: { kind, at: formatCommand(command) } }) };
   }
 
-  #untaken(): Outlook["untaken"] {
+  #untaken(): LookAheadResult["untaken"] {
     const arrived = new Map<string, number>();
     for (const message of this.#journal)
       if (message.type === MessageType.Signal && message.signalName !== undefined)
@@ -192,7 +200,7 @@ export class LookAheadRun {
 }
 
 /** Returns the wait identifiers of the signals and awakeables in the set. */
-export function waitsIn({ signals, namedSignals }: AwaitingSet): readonly string[] {
+export function listWaitIds({ signals, namedSignals }: AwaitingSet): readonly string[] {
   return [
     ...signals.filter((index) => index >= FIRST_AWAKEABLE_SIGNAL).map(awakeableWait),
     ...namedSignals.map(([name]) => signalWait(name)),

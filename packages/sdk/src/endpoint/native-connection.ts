@@ -6,10 +6,10 @@
  * each direction, so a slow reader stalls only that session and does not exhaust the memory of the process.
  */
 import {
-  BusyMap,
+  HighChurnMap,
   decodeCredit,
   decodeMessage,
-  decodeReason,
+  decodeCloseReason,
   errorMessage,
   FrameDecoder,
   FrameType,
@@ -19,19 +19,19 @@ import {
   type EngineMessage,
   type Frame,
   type FrameSink,
-  type SdkEnd,
+  type SdkSessionPort,
   type SdkMessage,
   endsAttempt,
 } from "@holdfast/protocol";
 
 import type { Environment } from "../replay/environment.ts";
-import { whenAllAtRest } from "../replay/executions.ts";
+import { whenAllFinished } from "../replay/executions.ts";
 import { messageTooLarge } from "../replay/failure.ts";
-import { createLoopQueue } from "../replay/turns.ts";
-import type { ProgramTable } from "./program-table.ts";
+import { createTickQueue } from "../replay/turns.ts";
+import type { HandlerTable } from "./program-table.ts";
 
 /** The transport of the connection. */
-export interface BytePipe extends FrameSink {
+export interface ByteTransport extends FrameSink {
   /** Returns false to signal backpressure. The connection must then stop writing until its `resume` method is called. */
   write(bytes: Uint8Array): boolean;
   /** Closes the transport after all written data has been sent. */
@@ -41,8 +41,8 @@ export interface BytePipe extends FrameSink {
 }
 
 export interface NativeConnectionOptions {
-  readonly pipe: BytePipe;
-  readonly programs: ProgramTable;
+  readonly pipe: ByteTransport;
+  readonly programs: HandlerTable;
   readonly environment: Environment;
   /** The maximum size of a frame body, in bytes. The connection is closed if the engine announces a larger frame. */
   readonly frameBytesMax: number;
@@ -75,7 +75,7 @@ interface OpenSession {
   readonly number: number;
   /** The invocation id, once Start has been read. It is "" for a replay check, which executes nothing. */
   invocationId: string;
-  sdk: SdkEnd | undefined;
+  sdk: SdkSessionPort | undefined;
   /** The number of frame body bytes that may still be sent. A single message may take it below zero. */
   credit: number;
   /** Messages that are waiting for credit. */
@@ -102,12 +102,12 @@ export class NativeConnection {
   readonly #decoder: FrameDecoder;
   readonly #writer: FrameWriter;
   readonly #creditBytes: number;
-  readonly #sessions = new BusyMap<number, OpenSession>();
+  readonly #sessions = new HighChurnMap<number, OpenSession>();
   /**
    * Spreads replay checks over event-loop ticks. Hundreds can arrive in one read, and running them together would block real
    * attempts for seconds.
    */
-  readonly #waitForTrialTurn = createLoopQueue();
+  readonly #waitForTrialTurn = createTickQueue();
   /** The payload of the most recent unanswered ping. Only one is kept, so that a ping flood uses no additional memory. */
   #owedPong: Uint8Array | undefined = undefined;
   #isWriteScheduled = false;
@@ -154,7 +154,7 @@ export class NativeConnection {
       return;
     }
     for (const frame of frames) {
-      this.#take(frame);
+      this.#handleFrame(frame);
       if (this.#isClosed) return;
     }
   }
@@ -204,7 +204,7 @@ export class NativeConnection {
     this.#options.pipe.end();
   }
 
-  #take(frame: Frame): void {
+  #handleFrame(frame: Frame): void {
     if (frame.session === 0) {
       if (frame.type !== FrameType.Ping) return;
       this.#owedPong = frame.body.slice();
@@ -220,20 +220,20 @@ export class NativeConnection {
     try {
       this.#dispatch(session, frame);
     } catch (error) {
-      this.#breakOff(session, errorMessage(error));
+      this.#abortSession(session, errorMessage(error));
     }
   }
 
   #dispatch(session: OpenSession, frame: Frame): void {
     if (frame.type === FrameType.CloseSession) {
       this.#sessions.delete(session.number);
-      session.sdk?.abort(decodeReason(frame.body));
-      this.#noteEnd();
+      session.sdk?.abort(decodeCloseReason(frame.body));
+      this.#onSessionEnd();
     } else if (frame.type === FrameType.Credit) {
       session.credit += decodeCredit(frame.body);
       this.#sendWaiting(session);
     } else {
-      this.#noteReceived(session, frame.body.length);
+      this.#countReceived(session, frame.body.length);
       session.sdk?.receive(decodeMessage(frame.type, frame.body) as EngineMessage);
     }
   }
@@ -247,13 +247,13 @@ export class NativeConnection {
       this.#giveUp(problem, "the engine is not reading from the connection");
       return;
     }
-    const refusal = this.#isDraining
+    const rejection = this.#isDraining
       ? "this process is shutting down"
       : this.#sessions.size >= this.#options.sessionsMax
         ? `this process is running ${this.#sessions.size} attempts and has reached sessionsMax`
         : undefined;
-    if (refusal !== undefined) {
-      this.#writer.appendCloseSession(number, refusal);
+    if (rejection !== undefined) {
+      this.#writer.appendCloseSession(number, rejection);
       this.#scheduleWrite();
       return;
     }
@@ -272,27 +272,31 @@ export class NativeConnection {
       if (start.type !== MessageType.Start) return;
       const { deployment } = this.#options;
       if (deployment !== undefined && start.deployment !== deployment) {
-        this.#breakOff(session, `this connection is for deployment ${deployment}, not ${start.deployment}`);
+        this.#abortSession(
+          session,
+          `this connection is for deployment ${deployment}, not ${start.deployment}`,
+        );
         return;
       }
       if (start.isTrial !== true) session.invocationId = start.invocationId;
-      this.#noteReceived(session, frame.body.length);
+      this.#countReceived(session, frame.body.length);
       const engine = {
         receive: (message: SdkMessage) => this.#send(session, message),
-        closed: (reason: string) => this.#breakOff(session, reason),
+        closed: (reason: string) => this.#abortSession(session, reason),
       };
       const { programs, environment } = this.#options;
       session.sdk = programs.open(start, engine, environment, this.#waitForTrialTurn);
     } catch (error) {
-      this.#breakOff(session, errorMessage(error));
+      this.#abortSession(session, errorMessage(error));
     }
   }
 
   #send(session: OpenSession, message: SdkMessage): void {
     if (this.#isClosed || session.hasEnded) return;
-    if (this.#isDraining && message.type === MessageType.Error && this.#holdBack(session, message)) return;
+    if (this.#isDraining && message.type === MessageType.Error && this.#deferFailure(session, message))
+      return;
     if (endsAttempt(message)) session.hasEnded = true;
-    if (message.type === MessageType.Error) this.#tellIfAtWork(session.invocationId);
+    if (message.type === MessageType.Error) this.#reportIfExecuting(session.invocationId);
     if (session.waiting.length === 0 && session.credit > 0) {
       this.#write(session, message);
       if (message.type === MessageType.StepOutput) this.#scheduleOutputWrite();
@@ -306,13 +310,13 @@ export class NativeConnection {
    * another process, which cannot wait for those functions. The failure is therefore delayed for as long as a local attempt
    * would have waited. Returns false if there are no such functions.
    */
-  #holdBack(session: OpenSession, failure: SdkMessage): boolean {
+  #deferFailure(session: OpenSession, failure: SdkMessage): boolean {
     const { left, timers, elapsed } = this.#options.environment;
     const now = elapsed();
     const blocking = left.blocking(session.invocationId, now);
     if (blocking.length === 0) return false;
     const ms = Math.max(...blocking.map(({ blocksUntil }) => blocksUntil)) - now;
-    const abort = whenAllAtRest(blocking, ms, timers, () => this.#send(session, failure));
+    const abort = whenAllFinished(blocking, ms, timers, () => this.#send(session, failure));
     session.sdk = { receive: () => {}, abort };
     return true;
   }
@@ -321,9 +325,9 @@ export class NativeConnection {
    * Reports that step functions of the invocation are still executing here. This must precede the error, because the error
    * starts the next attempt.
    */
-  #tellIfAtWork(invocationId: string): void {
+  #reportIfExecuting(invocationId: string): void {
     const { saysAtWork, environment } = this.#options;
-    if (saysAtWork === true && environment.left.isAtWork(invocationId))
+    if (saysAtWork === true && environment.left.isExecuting(invocationId))
       this.#writer.appendAtWork([invocationId]);
   }
 
@@ -339,7 +343,7 @@ export class NativeConnection {
     if (sent > 0) this.#scheduleWrite();
     if (!session.hasEnded || waiting.length > 0) return;
     this.#sessions.delete(session.number);
-    this.#noteEnd();
+    this.#onSessionEnd();
   }
 
   #write(session: OpenSession, message: SdkMessage): void {
@@ -354,11 +358,11 @@ export class NativeConnection {
     session.hasEnded = true;
     session.waiting.length = 0;
     session.sdk?.abort("a message was too large");
-    this.#tellIfAtWork(session.invocationId);
+    this.#reportIfExecuting(session.invocationId);
     this.#writer.appendMessage(session.number, messageTooLarge(error));
   }
 
-  #noteReceived(session: OpenSession, bytes: number): void {
+  #countReceived(session: OpenSession, bytes: number): void {
     session.received += bytes;
     if (session.received < this.#creditBytes * CREDIT_PORTION) return;
     this.#writer.appendCredit(session.number, session.received);
@@ -367,16 +371,16 @@ export class NativeConnection {
   }
 
   /** Closes a session from this side, without a final SDK message. */
-  #breakOff(session: OpenSession, reason: string): void {
+  #abortSession(session: OpenSession, reason: string): void {
     if (!this.#sessions.delete(session.number)) return;
     session.hasEnded = true;
     session.sdk?.abort(reason);
     this.#writer.appendCloseSession(session.number, reason);
     this.#scheduleWrite();
-    this.#noteEnd();
+    this.#onSessionEnd();
   }
 
-  #noteEnd(): void {
+  #onSessionEnd(): void {
     if (this.#sessions.size === 0) this.#whenDrained?.();
   }
 

@@ -6,27 +6,27 @@ import {
   MessageType,
   isUndoStep,
   type Command,
-  type Objection,
-  type Outlook,
+  type ReplayFinding,
+  type LookAheadResult,
   type Verdict,
 } from "@holdfast/protocol";
 
-import { messageOf } from "../replay/failure.ts";
-import { isSameStep, subject, verb, type Mismatch } from "../replay/mismatch.ts";
-import type { Doubt } from "../replay/positions.ts";
-import type { Misfit } from "../replay/schema-notes.ts";
+import { errorText } from "../replay/failure.ts";
+import { isSameStep, commandSubject, commandVerb, type JournalMismatch } from "../replay/mismatch.ts";
+import type { InconclusiveReason } from "../replay/positions.ts";
+import type { SchemaMismatch } from "../replay/schema-notes.ts";
 
 /** The maximum length of a suggested name, in characters. */
 const NAME_LENGTH_MAX = 60;
 
-export const HANGS: Objection = {
+export const HANDLER_HANGS: ReplayFinding = {
   kind: "cannot-tell",
   cause: "hangs",
   reason: "the handler awaits a promise that does not come from ctx",
   edit: "Move that await into a ctx.run step",
 };
 
-export const LOOPS: Objection = {
+export const HANDLER_LOOPS: ReplayFinding = {
   kind: "cannot-tell",
   cause: "hangs",
   reason: "the handler reached the limit of new commands without waiting, and may be in an infinite loop",
@@ -45,7 +45,7 @@ export function selfDeadlock({
 }: {
   service: string;
   handler: string;
-}): NonNullable<Outlook["doubt"]> {
+}): NonNullable<LookAheadResult["doubt"]> {
   return {
     kind: "cannot-tell",
     cause: "throws",
@@ -54,7 +54,7 @@ export function selfDeadlock({
   };
 }
 
-export function doubtObjection(doubt: Doubt): NonNullable<Outlook["doubt"]> {
+export function inconclusiveFinding(doubt: InconclusiveReason): NonNullable<LookAheadResult["doubt"]> {
   if (doubt.kind === "undo-removed")
     return {
       kind: "cannot-tell",
@@ -73,14 +73,14 @@ export function doubtObjection(doubt: Doubt): NonNullable<Outlook["doubt"]> {
   };
 }
 
-export const LACKS_DATA: Objection = {
+export const MISSING_STORED_DATA: ReplayFinding = {
   kind: "cannot-tell",
   cause: "stored-data",
   reason: "the new code reads state, a list or a promise that was not available to the check",
   edit: "A check receives at most 1 MiB of each key's state, of its promises, and of the newest items of its lists. Older servers and exports provide none",
 };
 
-export const DISPLACED_SLEEP: Objection = {
+export const DISPLACED_SLEEP: ReplayFinding = {
   kind: "cannot-tell",
   cause: "other-wait",
   reason:
@@ -88,22 +88,22 @@ export const DISPLACED_SLEEP: Objection = {
   edit: `If the wait is new, guard it: if (ctx.since("…")) { the wait }. If only its duration has changed, run: ${MOVE}`,
 };
 
-export const NO_BASELINE_EDIT =
+export const NO_BASELINE_HINT =
   "Repeat the check while the current code is running at its own address, with an up-to-date SDK";
 
 /** The objection for rejected values if there is no baseline. The current code might reject them too. */
-export function rejectedValues(rejected: ReadonlyArray<Omit<Misfit, "message">>): Objection {
+export function rejectedValues(rejected: ReadonlyArray<Omit<SchemaMismatch, "message">>): ReplayFinding {
   return {
     kind: "cannot-tell",
     cause: "no-baseline",
     reason: "a schema rejects a value that has arrived, and the current code is not available for comparison",
-    edit: NO_BASELINE_EDIT,
+    edit: NO_BASELINE_HINT,
     detail: rejected.map(({ what, detail }) => `${what}: ${detail}`).join("; "),
   };
 }
 
 /** Information about the new code, in addition to its commands. */
-export interface NewCode {
+export interface NewCodeInfo {
   /**
    * Returns true if the invocation has already evaluated `ctx.since` with this name. The result for that name is then fixed,
    * so the name cannot guard another change.
@@ -111,19 +111,22 @@ export interface NewCode {
   readonly hasMet: (name: string) => boolean;
 }
 
-export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, code: NewCode): Objection {
-  const was = shown(recorded);
-  const stop = (cause: Objection["cause"], reason: string, edit: string): Objection => ({
+export function mismatchFinding(
+  { recorded, later, now, callSite }: JournalMismatch,
+  code: NewCodeInfo,
+): ReplayFinding {
+  const was = formatCommand(recorded);
+  const stop = (cause: ReplayFinding["cause"], reason: string, edit: string): ReplayFinding => ({
     kind: "stops",
     cause,
     at: was,
-    ...placed(callSite),
+    ...frameLocation(callSite),
     reason,
     edit,
   });
   const since = (name: string): string => sinceCall(name, code);
   const newOrOld = (name: string): string => `if (${since(name)}) { new } else { old }`;
-  const kept = `if (!${since(`no-${nameOf(recorded)}`)}) { … }`;
+  const kept = `if (!${since(`no-${commandName(recorded)}`)}) { … }`;
   const keep = `Keep ${was} for invocations that have recorded it: ${kept}`;
   if (!("command" in now)) {
     const edit = `${keep}. If you only added a wait before it, guard the wait: if (ctx.since("…")) { the wait }`;
@@ -136,15 +139,15 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   if (shift !== undefined) {
     const edit = shift.isReordered
       ? "Restore the order and the names of these calls"
-      : `Keep the old calls for invocations that have already made them: ${newOrOld(`before-${nameOf(recorded)}`)}`;
+      : `Keep the old calls for invocations that have already made them: ${newOrOld(`before-${commandName(recorded)}`)}`;
     return {
       ...stop("other-values", `the new code ${shift.change} before ${was}`, edit),
       detail: shift.detail,
     };
   }
-  const is = shown(command);
+  const is = formatCommand(command);
   if (is === was) {
-    const edit = `Keep the old arguments for invocations that have recorded them: ${newOrOld(`new-${nameOf(recorded)}`)}`;
+    const edit = `Keep the old arguments for invocations that have recorded them: ${newOrOld(`new-${commandName(recorded)}`)}`;
     const detail = `${difference?.field}: recorded ${difference?.recorded}, now ${difference?.now}`;
     return { ...stop("other-arguments", `the new code passes different arguments to ${was}`, edit), detail };
   }
@@ -152,14 +155,14 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
     return stop("removed", `the new code finishes before it reaches ${was}`, keep);
   // The journal does not show what the code would do after the mismatch, so suggest a fix for each possibility.
   if (later.some((other) => isSameStep(other, command))) {
-    const order = newOrOld(`${nameOf(command)}-first`);
+    const order = newOrOld(`${commandName(command)}-first`);
     return stop(
       "removed",
       `the new code skips ${was} and calls ${is}`,
       `${keep}. If it only moved: ${order}`,
     );
   }
-  const asked = since(nameOf(command));
+  const asked = since(commandName(command));
   const guard = `if (${asked}) { … }`;
   const areSteps = recorded.type === MessageType.Run && command.type === MessageType.Run;
   if (recorded.type !== MessageType.Run && recorded.type !== command.type)
@@ -170,13 +173,13 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
     );
   const instead = areSteps
     ? `If ${is} is the new name of ${was}: ctx.run(${asked} ? ${JSON.stringify(command.name)} : ${JSON.stringify(recorded.name)}, …)`
-    : `If ${is} replaces ${was}: ${newOrOld(nameOf(command))}`;
+    : `If ${is} replaces ${was}: ${newOrOld(commandName(command))}`;
   const fix = `${instead}. If ${is} was added: ${guard}`;
   return stop("replaced", `the new code calls ${is} instead of ${was}`, fix);
 }
 
 /** Returns true for the commands that the SDK issues after a handler has finished: the output and the undo steps. */
-export function isEnding(command: Command): boolean {
+export function isFinalCommand(command: Command): boolean {
   return command.type === MessageType.Output || (command.type === MessageType.Run && isUndoStep(command));
 }
 
@@ -185,10 +188,10 @@ export function isEnding(command: Command): boolean {
  * `known` lists the waits of the invocation, if it is suspended.
  */
 export function unconfirmedWait(
-  outlook: Outlook,
+  forecast: LookAheadResult,
   known: readonly string[] | undefined,
-): Objection | undefined {
-  const { needsBaseline, current, waits, untaken, ahead } = outlook;
+): ReplayFinding | undefined {
+  const { needsBaseline, current, waits, untaken, ahead } = forecast;
   const isUnseen = known === undefined && needsBaseline && current.length > 0;
   const mayMissSignal =
     untaken.some(([wait]) => !ahead.includes(wait)) && waits.some((wait) => known?.includes(wait) !== true);
@@ -199,12 +202,12 @@ export function unconfirmedWait(
     reason: isUnseen
       ? "the invocation is not suspended, and its current code cannot confirm what it is waiting for"
       : "the new code does not consume a signal that has arrived, and the current code is not available for comparison",
-    edit: NO_BASELINE_EDIT,
+    edit: NO_BASELINE_HINT,
   };
 }
 
-function sinceCall(wanted: string, { hasMet }: NewCode): string {
-  const base = wanted.slice(0, NAME_LENGTH_MAX) || "change";
+function sinceCall(requested: string, { hasMet }: NewCodeInfo): string {
+  const base = requested.slice(0, NAME_LENGTH_MAX) || "change";
   let name = base;
   for (let number = 2; hasMet(name); number++) name = `${base}-${number}`;
   return `ctx.since(${JSON.stringify(name)})`;
@@ -214,15 +217,15 @@ function sinceCall(wanted: string, { hasMet }: NewCode): string {
  * Formats a step as its name, and any other command with its verb. Call keys and signal targets are omitted, because they
  * differ between invocations.
  */
-export function shown(command: Command): string {
+export function formatCommand(command: Command): string {
   if (command.type === MessageType.Run) return `\`${command.name ?? ""}\``;
-  if ("handler" in command) return `\`${verb(command)} ${command.service}/${command.handler}\``;
+  if ("handler" in command) return `\`${commandVerb(command)} ${command.service}/${command.handler}\``;
   const isOfRun = command.type === MessageType.SendSignal || command.type === MessageType.CompleteAwakeable;
-  return `\`${verb(command)}${isOfRun ? "" : subject(command)}\``;
+  return `\`${commandVerb(command)}${isOfRun ? "" : commandSubject(command)}\``;
 }
 
-function nameOf(command: Command): string {
-  return shown(command)
+function commandName(command: Command): string {
+  return formatCommand(command)
     .replace(/[^\p{L}\p{N}]+/gu, " ")
     .trim()
     .replaceAll(" ", "-");
@@ -232,7 +235,7 @@ function nameOf(command: Command): string {
  * Extracts the file and line from a stack frame: "deploy.ts:41:9" → "deploy.ts:41". Runtime-internal frames have no file
  * extension and are ignored.
  */
-export function placed(frame: string | undefined): { readonly place?: string } {
+export function frameLocation(frame: string | undefined): { readonly place?: string } {
   const place = /([^/\\()\s]+\.\w+:\d+):\d+\)?$/.exec(frame ?? "")?.[1];
   return place === undefined ? {} : { place };
 }
@@ -241,12 +244,12 @@ export function placed(frame: string | undefined): { readonly place?: string } {
  * Returns the objection for an undecodable value. It takes precedence over other objections, because it explains any later
  * failure.
  */
-export function unreadable({ kind }: Verdict, error: unknown): Objection {
+export function undecodableValue({ kind }: Verdict, error: unknown): ReplayFinding {
   return {
     kind: kind === "stops" ? kind : "cannot-tell",
     cause: "unreadable",
     reason: "the new code cannot decode a stored value",
     edit: "Configure the codec and the keys with which the value was written",
-    detail: messageOf(error),
+    detail: errorText(error),
   };
 }

@@ -4,7 +4,13 @@
  */
 import { MessageType, type Command, type SleepCommand } from "@holdfast/protocol";
 
-import type { Awaited, DurablePromise, Operation, OperationKind, Reader } from "../replay/operations.ts";
+import type {
+  AwaitedNotification,
+  DurablePromise,
+  Operation,
+  OperationKind,
+  ResultReader,
+} from "../replay/operations.ts";
 import { Session } from "../replay/session.ts";
 
 /** A command that is not in the journal. */
@@ -41,10 +47,10 @@ export class ObservedSession extends Session {
   override expect<Value>(
     kind: OperationKind,
     name: string,
-    awaits: Awaited,
-    read: Reader<Value>,
+    awaits: AwaitedNotification,
+    read: ResultReader<Value>,
   ): Operation<Value> {
-    const counting: Reader<Value> = (result) => {
+    const counting: ResultReader<Value> = (result) => {
       this.signalsTaken.set(name, (this.signalsTaken.get(name) ?? 0) + 1);
       return read(result);
     };
@@ -55,11 +61,11 @@ export class ObservedSession extends Session {
     kind: OperationKind,
     name: string,
     build: Parameters<Session["request"]>[2],
-    read: Reader<Value>,
+    read: ResultReader<Value>,
     entry: Parameters<Session["request"]>[4],
   ): Operation<Value> {
     const isNewWait = kind === "event request" && this.peekRecorded() === undefined;
-    const noting: Reader<Value> = (result) => {
+    const noting: ResultReader<Value> = (result) => {
       this.receivedEvents.push(name);
       return read(result);
     };

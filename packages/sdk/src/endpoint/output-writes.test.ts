@@ -4,12 +4,12 @@ import { setImmediate as nextTick } from "node:timers/promises";
 
 import { FrameDecoder, FrameWriter, MessageType } from "@holdfast/protocol";
 
-import { definitionsIn } from "../definition/definition.ts";
+import { toDefinitions } from "../definition/definition.ts";
 import { systemEnvironment } from "../replay/environment.ts";
 import { service } from "../services/service.ts";
-import { INPUT, startOf } from "../testing/messages.ts";
+import { INPUT, startMessage } from "../testing/messages.ts";
 import { NativeConnection } from "./native-connection.ts";
-import { ProgramTable } from "./program-table.ts";
+import { HandlerTable } from "./program-table.ts";
 
 test("sends the output that steps write in different ticks in one write", async () => {
   const writers = [];
@@ -30,7 +30,7 @@ test("sends the output that steps write in different ticks in one write", async 
       end: () => {},
       destroy: () => {},
     },
-    programs: new ProgramTable(definitionsIn([feed])),
+    programs: new HandlerTable(toDefinitions([feed])),
     environment: systemEnvironment({ log: () => {} }, { trialTimers }),
     frameBytesMax: 100_000,
     sessionsMax: 10,
@@ -39,7 +39,7 @@ test("sends the output that steps write in different ticks in one write", async 
   for (const session of [1, 2, 3]) {
     const frames = new FrameWriter();
     const invocationId = `inv_1${String(session).padStart(33, "0")}`;
-    frames.appendMessage(session, startOf({ invocationId, service: "feed", handler: "go" }));
+    frames.appendMessage(session, startMessage({ invocationId, service: "feed", handler: "go" }));
     frames.appendMessage(session, INPUT);
     connection.receive(frames.take());
     while (writers.length < session) await nextTick();

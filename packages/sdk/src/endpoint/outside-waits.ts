@@ -18,7 +18,7 @@ const IN_HANDLER =
   "If a lock or limiter is shared between invocations, acquire it inside the step, because an attempt that ends early never releases it.";
 const IN_INTERCEPTOR = `the handler has not started, because an attempt interceptor has not called next() for ${WAITED}.`;
 
-export class OutsideWaits {
+export class NonDurableWaitMonitor {
   readonly #waits = new WeakMap<object, { readonly progress: number; checks: number }>();
   #isScheduled = false;
 

@@ -4,9 +4,9 @@ import { it } from "node:test";
 import { FrameDecoder, FrameType, FrameWriter } from "@holdfast/protocol";
 
 import { systemEnvironment } from "../replay/environment.ts";
-import { rounds } from "../testing/fake-engine.ts";
+import { waitTicks } from "../testing/fake-engine.ts";
 import { NativeConnection } from "./native-connection.ts";
-import { ProgramTable } from "./program-table.ts";
+import { HandlerTable } from "./program-table.ts";
 
 const PINGS = 5_000;
 const PING_BYTES = 4_000;
@@ -23,7 +23,7 @@ it("queues only one pong, for the latest ping, when an engine pings without read
       end: () => {},
       destroy: () => {},
     },
-    programs: new ProgramTable([]),
+    programs: new HandlerTable([]),
     environment: systemEnvironment(),
     frameBytesMax: 100_000,
     sessionsMax: 4,
@@ -35,13 +35,13 @@ it("queues only one pong, for the latest ping, when an engine pings without read
     connection.receive(writer.take());
   };
   ping(0);
-  await rounds(5);
+  await waitTicks(5);
   assert.equal(written.length, 1, "what the pipe takes in its buffer");
   for (let count = 1; count <= PINGS; count++) ping(count);
-  await rounds(5);
+  await waitTicks(5);
   isReading = true;
   connection.resume();
-  await rounds(5);
+  await waitTicks(5);
   const decoder = new FrameDecoder();
   const pongs = written.flatMap((bytes) => decoder.push(bytes).map(({ type, body }) => [type, body[0]]));
   assert.deepEqual(pongs, [
@@ -49,7 +49,7 @@ it("queues only one pong, for the latest ping, when an engine pings without read
     [FrameType.Pong, PINGS % 256],
   ]);
   ping(7);
-  await rounds(5);
+  await waitTicks(5);
   assert.equal(written.length, 3, "each is answered again");
   connection.close("over");
 });

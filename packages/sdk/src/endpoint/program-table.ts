@@ -1,28 +1,28 @@
 /** Looks up the handler for an attempt and calls it with its validated input. */
 import {
   decodeValue,
-  handlerGone,
-  INPUT_REFUSED,
+  missingHandlerFinding,
+  INPUT_REJECTED,
   VERIFY_SUFFIX,
-  type EngineEnd,
+  type EngineSessionPort,
   type EngineMessage,
   type InputCommand,
-  type SdkEnd,
+  type SdkSessionPort,
   type StartMessage,
   type Verdict,
   type Interceptor,
 } from "@holdfast/protocol";
 
-import { decodeEvents, eventsOf, isBatch, schemaOfEvents } from "../context/event-input.ts";
+import { decodeEvents, triggerEvents, isEventBatch, eventInputSchema } from "../context/event-input.ts";
 import { HandlerContext } from "../context/handler-context.ts";
-import { readThroughSchema, waitForPerson } from "../context/schema-value.ts";
+import { validateStoredValue, pauseForMismatch } from "../context/schema-value.ts";
 import { bypassesCodec } from "../context/stored-input.ts";
 import {
   definitionsWithFormerNames,
   type DefinedHandler,
   type Definition,
 } from "../definition/definition.ts";
-import { traitsOf } from "../definition/schema-traits.ts";
+import { schemaTraits } from "../definition/schema-traits.ts";
 import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError, TerminalError } from "../errors.ts";
 import { guardRejections } from "../replay/async-contexts.ts";
@@ -30,33 +30,33 @@ import { CallSites } from "../replay/commands.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
 import { markIncompatible } from "../replay/failure.ts";
 import { InterceptedAttempt } from "../replay/interceptors/intercepted-attempt.ts";
-import { hooksOf, type Hooks } from "../replay/interceptors/interceptor-options.ts";
-import { Session, type Program } from "../replay/session.ts";
-import { scopeOf } from "../replay/stored-values.ts";
+import { collectHooks, type InterceptorHooks } from "../replay/interceptors/interceptor-options.ts";
+import { Session, type HandlerProgram } from "../replay/session.ts";
+import { scopeField } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
-import { decodeFailedInvocation, failureHeaderOf } from "./failure-input.ts";
+import { decodeFailedInvocation, readFailureHeader } from "./failure-input.ts";
 import { failInvalidEvents, undecodableBatchError } from "./invalid-batch.ts";
-import { OutsideWaits } from "./outside-waits.ts";
+import { NonDurableWaitMonitor } from "./outside-waits.ts";
 import { reportTags } from "./report-tags.ts";
 import { warnOfRoundedInput } from "./rounded-input.ts";
 import { decodeScheduledInput } from "./scheduled-input.ts";
-import { openTrial, verdictOf, type Trial } from "./trial.ts";
+import { openReplayCheck, runReplayCheck, type ReplayCheck } from "./trial.ts";
 import { openVerification, requireVerified } from "./verification.ts";
 
-export class ProgramTable {
-  readonly #programs = new Map<string, Map<string, Trial["program"]>>();
+export class HandlerTable {
+  readonly #programs = new Map<string, Map<string, ReplayCheck["program"]>>();
   /** Keyed by "service/handler", followed by `VERIFY_SUFFIX`. */
   readonly #verifiers = new Map<string, Verifier>();
-  readonly #hooks: Hooks | undefined;
-  readonly #outsideWaits = new OutsideWaits();
+  readonly #hooks: InterceptorHooks | undefined;
+  readonly #outsideWaits = new NonDurableWaitMonitor();
 
   constructor(served: readonly Definition[], interceptors?: readonly Interceptor[]) {
     const definitions = definitionsWithFormerNames(served);
-    this.#hooks = hooksOf(interceptors);
+    this.#hooks = collectHooks(interceptors);
     guardRejections();
     for (const { name, handlers, options: defaults } of definitions) {
       const programs = [...handlers.values()].map(
-        (handler: DefinedHandler) => [handler.name, programOf(definitions, handler, defaults)] as const,
+        (handler: DefinedHandler) => [handler.name, toProgram(definitions, handler, defaults)] as const,
       );
       this.#programs.set(name, new Map(programs));
       for (const { name: handler, options } of handlers.values())
@@ -68,16 +68,16 @@ export class ProgramTable {
   /** Opens a session for the attempt. If the handler does not exist, the attempt fails with an error that reports this. */
   open(
     start: StartMessage,
-    engine: EngineEnd,
+    engine: EngineSessionPort,
     environment: Environment,
     waitForTrialTurn?: () => Promise<void>,
-  ): SdkEnd {
+  ): SdkSessionPort {
     const program = this.#programs.get(start.service)?.get(start.handler);
     if (start.isTrial !== true) {
       this.#outsideWaits.watch(environment);
       if (this.#hooks !== undefined && program !== undefined)
         return new InterceptedAttempt(start, engine, environment, program, this.#hooks);
-      return new Session(start, engine, environment, program ?? absent(start));
+      return new Session(start, engine, environment, program ?? missingHandler(start));
     }
     if (start.handler.endsWith(VERIFY_SUFFIX))
       return openVerification(
@@ -88,13 +88,13 @@ export class ProgramTable {
       );
     const decide = async (journal: readonly EngineMessage[]): Promise<Verdict> =>
       program === undefined
-        ? handlerGone(start)
-        : await verdictOf({ start, program, environment, services: this.#programs }, journal);
-    return openTrial(start, engine, decide, waitForTrialTurn);
+        ? missingHandlerFinding(start)
+        : await runReplayCheck({ start, program, environment, services: this.#programs }, journal);
+    return openReplayCheck(start, engine, decide, waitForTrialTurn);
   }
 }
 
-function absent({ service, handler }: StartMessage): Program {
+function missingHandler({ service, handler }: StartMessage): HandlerProgram {
   return {
     callSites: new CallSites(),
     output: undefined,
@@ -110,17 +110,17 @@ const CANNOT_TELL =
   " The input may also have been invalid from the start. The handlers were restarted or re-registered while the call was waiting, and " +
   "changes to a schema without `~standard.jsonSchema` cannot be detected. If so, cancel the invocation, which also unlocks its key.";
 
-function adviceOn(schema: StandardSchema, hasBegun: boolean, isBatched: boolean): string {
+function schemaAdvice(schema: StandardSchema, hasStarted: boolean, isBatched: boolean): string {
   if (isBatched)
     return " The input is a batch of events. To process the valid ones, kill the invocation and restart it with an edited input.";
-  return hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL;
+  return hasStarted || schemaTraits(schema).isDescribed ? "" : CANNOT_TELL;
 }
 
-function programOf(
+function toProgram(
   definitions: readonly Definition[],
   handler: DefinedHandler,
   defaults: Definition["options"],
-): Trial["program"] {
+): ReplayCheck["program"] {
   return {
     callSites: new CallSites(),
     output: handler.output,
@@ -132,18 +132,18 @@ function programOf(
     invoke(session, input): unknown {
       if (handler.options.verify !== undefined) requireVerified(session, input);
       const { service, handler: name, key } = session.start;
-      const place = { kind: "input", service, handler: name, key, ...scopeOf(session.start) } as const;
-      const failed = failureHeaderOf(input);
-      const events = failed === undefined ? eventsOf(input) : undefined;
+      const place = { kind: "input", service, handler: name, key, ...scopeField(session.start) } as const;
+      const failed = readFailureHeader(input);
+      const events = failed === undefined ? triggerEvents(input) : undefined;
       const decode = (): unknown =>
         failed === undefined
           ? decodeInput(session, handler, input, place)
           : decodeFailedInvocation(session, definitions, failed, input);
       const schema =
-        handler.input ?? (events && handler.subscription && schemaOfEvents(handler.subscription, events));
+        handler.input ?? (events && handler.subscription && eventInputSchema(handler.subscription, events));
       if (schema === undefined) return callHandler(session, handler, input, decode());
       const what = `the input of ${service}/${name}`;
-      const value = readThroughSchema(session, {
+      const value = validateStoredValue(session, {
         schema,
         subject: "input",
         isAwaited: false,
@@ -152,17 +152,17 @@ function programOf(
         place,
         decode,
         refused: (issues) => {
-          const hasBegun = session.notes.isReplaying;
-          if (events !== undefined && isBatch(events) && !hasBegun && !session.isCancelAhead)
+          const hasStarted = session.notes.isReplaying;
+          if (events !== undefined && isEventBatch(events) && !hasStarted && !session.isCancelAhead)
             failInvalidEvents(session, what, events, issues);
           // Failing a whole batch could also fail valid events, so the invocation pauses instead.
-          if (!hasBegun && !isBatch(events) && !mayHaveFitted(session, schema))
-            return misfit(handler, issues);
+          if (!hasStarted && !isEventBatch(events) && !mayHaveBeenValid(session, schema))
+            return invalidInputError(handler, issues);
           if (!session.isCancelAhead)
-            waitForPerson(session, what, issues, adviceOn(schema, hasBegun, isBatch(events)));
+            pauseForMismatch(session, what, issues, schemaAdvice(schema, hasStarted, isEventBatch(events)));
           // An older SDK recorded no note, so the schema's original output is unknown. The unvalidated input is the best
           // approximation of the value that the recorded steps used.
-          return hasBegun ? { value: decode() } : new CancelledError();
+          return hasStarted ? { value: decode() } : new CancelledError();
         },
       });
       if (!(value instanceof Promise)) return callHandler(session, handler, input, value);
@@ -191,8 +191,8 @@ function callHandler(
  * Returns true if the code was replaced while the call was waiting, so the schema may have been different when the call was
  * accepted.
  */
-function mayHaveFitted({ start, environment, notes }: Session, schema: StandardSchema): boolean {
-  const { fingerprint, isDescribed } = traitsOf(schema);
+function mayHaveBeenValid({ start, environment, notes }: Session, schema: StandardSchema): boolean {
+  const { fingerprint, isDescribed } = schemaTraits(schema);
   if (notes.isOutputNext || (isDescribed && start.acceptedBy?.input === fingerprint)) return false;
   // The engine cannot detect a process that restarts with different code at the same address, so also check whether this
   // process started after the last journal entry.
@@ -208,14 +208,14 @@ function decodeInput(
   input: InputCommand,
   place: ValuePlace,
 ): unknown {
-  const events = eventsOf(input);
+  const events = triggerEvents(input);
   try {
     if (events !== undefined)
       return decodeEvents(session, handler.subscription?.batch !== undefined, events, input.value);
     if (bypassesCodec(session, handler, input)) return decodeValue(input.value);
     return decodeScheduledInput(handler, input, () => session.environment.codec.decode(input.value, place));
   } catch (cause) {
-    if (events !== undefined && isBatch(events))
+    if (events !== undefined && isEventBatch(events))
       throw undecodableBatchError(session, events, input.value, cause);
     // The decryption key may be missing only temporarily, so pause the invocation instead of failing the call.
     if (cause instanceof PauseError) throw cause;
@@ -223,7 +223,7 @@ function decodeInput(
   }
 }
 
-function misfit(handler: DefinedHandler, issues: readonly StandardIssue[]): TerminalError {
+function invalidInputError(handler: DefinedHandler, issues: readonly StandardIssue[]): TerminalError {
   return inputError(
     `invalid input for ${handler.service}/${handler.name}: ${describeIssues(issues)}`,
     undefined,
@@ -237,5 +237,5 @@ function misfit(handler: DefinedHandler, issues: readonly StandardIssue[]): Term
 }
 
 function inputError(message: string, cause: unknown, data?: object): TerminalError {
-  return new TerminalError(message, { status: 400, code: INPUT_REFUSED, cause, data });
+  return new TerminalError(message, { status: 400, code: INPUT_REJECTED, cause, data });
 }

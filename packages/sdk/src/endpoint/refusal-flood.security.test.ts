@@ -4,9 +4,9 @@ import { it } from "node:test";
 import { FrameWriter, MessageType } from "@holdfast/protocol";
 
 import { systemEnvironment } from "../replay/environment.ts";
-import { rounds } from "../testing/fake-engine.ts";
+import { waitTicks } from "../testing/fake-engine.ts";
 import { NativeConnection } from "./native-connection.ts";
-import { ProgramTable } from "./program-table.ts";
+import { HandlerTable } from "./program-table.ts";
 
 it("closes the connection of an engine that keeps opening sessions without reading", async () => {
   let isDestroyed = false;
@@ -19,7 +19,7 @@ it("closes the connection of an engine that keeps opening sessions without readi
         isDestroyed = true;
       },
     },
-    programs: new ProgramTable([]),
+    programs: new HandlerTable([]),
     environment: systemEnvironment(),
     frameBytesMax: 100_000,
     sessionsMax: 0,
@@ -34,10 +34,10 @@ it("closes the connection of an engine that keeps opening sessions without readi
     }
   };
   open(1);
-  await rounds(5);
+  await waitTicks(5);
   open(9_000);
   connection.resume();
-  await rounds(5);
+  await waitTicks(5);
   open(9_000);
   assert.equal(isDestroyed, false, "what was opened before the engine read again does not count");
   open(2_000);

@@ -36,16 +36,16 @@ interface RuntimeGlobals {
  * Adds the release name to the manifest. The name comes from the `release` option, `HOLDFAST_RELEASE` or the Git commit, in
  * that order. Throws a UsageError for an invalid name.
  */
-export function withRelease(
+export function withReleaseName(
   manifest: EndpointManifest,
   option: string | undefined,
   read: (name: string) => string | undefined = readVariable,
 ): EndpointManifest {
-  const given = option || read("HOLDFAST_RELEASE")?.trim();
-  if (given) {
-    if (isReleaseName(given)) return { ...manifest, release: given };
+  const provided = option || read("HOLDFAST_RELEASE")?.trim();
+  if (provided) {
+    if (isReleaseName(provided)) return { ...manifest, release: provided };
     const source = option ? 'The option "release"' : "HOLDFAST_RELEASE";
-    throw new UsageError(`${source} is ${JSON.stringify(given)}, but ${RELEASE_NAME_RULE}.`);
+    throw new UsageError(`${source} is ${JSON.stringify(provided)}, but ${RELEASE_NAME_RULE}.`);
   }
   const commit = COMMIT_VARIABLES.map((name) => read(name)?.trim() ?? "").find((value) => COMMIT.test(value));
   if (commit === undefined) return manifest;
@@ -53,7 +53,7 @@ export function withRelease(
 }
 
 /** Returns the manifest for a discovery request. See `ACCEPTS_RELEASE_HEADER`. */
-export function manifestFor(manifest: EndpointManifest, acceptsRelease: boolean): EndpointManifest {
+export function discoveryManifest(manifest: EndpointManifest, acceptsRelease: boolean): EndpointManifest {
   const { release: _release, ...withoutRelease } = manifest;
   return acceptsRelease ? manifest : withoutRelease;
 }

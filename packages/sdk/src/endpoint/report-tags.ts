@@ -2,10 +2,10 @@
  * Runs a handler's `tags` function at the start of an attempt, and reports the tags if they differ from the engine's stored
  * tags.
  */
-import { hasTags, isTagValue, TAG_LENGTH_MAX, TAG_NAME, TAGS_MAX } from "@holdfast/protocol";
+import { hasTags, isTagValue, TAG_LENGTH_MAX, TAG_NAME_PATTERN, TAGS_MAX } from "@holdfast/protocol";
 
-import { entriesOf, type TagsFunction } from "../definition/tag-paths.ts";
-import { messageOf } from "../replay/failure.ts";
+import { tagEntries, type TagsFunction } from "../definition/tag-paths.ts";
+import { errorText } from "../replay/failure.ts";
 import type { Session } from "../replay/session.ts";
 
 /** Never throws. It is better for an invocation to run without tags than to fail because of them. */
@@ -16,15 +16,15 @@ export function reportTags(session: Session, tagsOf: TagsFunction, input: unknow
   const warn = (problem: string): void => void (attempt === 1 && session.warn(problem));
   const found: Array<readonly [string, string]> = [];
   try {
-    for (const [name, value] of entriesOf(tagsOf(input as never))) {
+    for (const [name, value] of tagEntries(tagsOf(input as never))) {
       if (value === undefined || value === null || value === "") continue;
-      const text = textOf(value);
-      if (text !== undefined && isTagValue(text) && TAG_NAME.test(name) && found.length < TAGS_MAX)
+      const text = toTagValue(value);
+      if (text !== undefined && isTagValue(text) && TAG_NAME_PATTERN.test(name) && found.length < TAGS_MAX)
         found.push([name, text]);
       else warn(`ignoring the tag "${name.slice(0, 64)}": ${LIMITS}`);
     }
   } catch (error) {
-    warn(`the \`tags\` function failed, so the invocation continues without its result: ${messageOf(error)}`);
+    warn(`the \`tags\` function failed, so the invocation continues without its result: ${errorText(error)}`);
     return;
   }
   const tags = Object.fromEntries(found);
@@ -33,7 +33,7 @@ export function reportTags(session: Session, tagsOf: TagsFunction, input: unknow
 
 const LIMITS = `at most ${TAGS_MAX} tags are allowed, and each must be a string of up to ${TAG_LENGTH_MAX} characters, a number, a boolean or a date`;
 
-function textOf(value: unknown): string | undefined {
+function toTagValue(value: unknown): string | undefined {
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? undefined : value.toISOString();
   return ["string", "number", "boolean", "bigint"].includes(typeof value) ? String(value) : undefined;
 }

@@ -16,7 +16,7 @@ import {
 } from "@holdfast/protocol";
 
 import { service } from "../services/service.ts";
-import { startOf } from "../testing/messages.ts";
+import { startMessage } from "../testing/messages.ts";
 import { fetchHandler } from "./fetch-handler.ts";
 
 const { privateKey, publicKey } = generateKeyPairSync("ed25519");
@@ -41,7 +41,7 @@ const URL_SIGNED = "https://app.example/api/holdfast/invoke/tested/run?zone=a";
 
 function attempt(): Uint8Array<ArrayBuffer> {
   const writer = new FrameWriter();
-  writer.appendMessage(1, startOf());
+  writer.appendMessage(1, startMessage());
   writer.appendMessage(1, { type: MessageType.Input, headers: [], value: encodeValue(1) });
   return writer.take() as Uint8Array<ArrayBuffer>;
 }

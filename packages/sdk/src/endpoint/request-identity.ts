@@ -6,23 +6,30 @@ import {
   type SignedRequest,
 } from "@holdfast/protocol";
 
-import { FORGED, keyBytes, SignatureRules, type Refusal } from "./signature-rules.ts";
+import {
+  INVALID_SIGNATURE,
+  identityKeyBytes,
+  SignatureRules,
+  type SignatureRejection,
+} from "./signature-rules.ts";
 
 const ALGORITHM = "Ed25519";
 
-export class RequestIdentity {
+export class RequestVerifier {
   readonly #rules: SignatureRules;
   /** Keys are imported on the first request, because some runtimes do not allow asynchronous work before then. */
   readonly #keys = new Map<string, Promise<CryptoKey>>();
 
   /** Throws if a key is malformed. */
   constructor(keys: readonly string[], authorities: readonly string[] | undefined, now: () => number) {
-    for (const key of keys) keyBytes(key);
+    for (const key of keys) identityKeyBytes(key);
     this.#rules = new SignatureRules(keys, authorities, now);
   }
 
-  /** Verifies only the header. The caller verifies the body with `isBodyOf`. */
-  async verify(request: Request): Promise<{ readonly ok: true; readonly claims: SignatureClaims } | Refusal> {
+  /** Verifies only the header. The caller verifies the body with `matchesSignedBody`. */
+  async verify(
+    request: Request,
+  ): Promise<{ readonly ok: true; readonly claims: SignatureClaims } | SignatureRejection> {
     const header = request.headers.get(SIGNATURE_HEADER) ?? undefined;
     const read = this.#rules.read(signedPart(request), header, request.method === "POST");
     if (!read.ok) return read;
@@ -34,19 +41,22 @@ export class RequestIdentity {
       new Uint8Array(signature),
       new TextEncoder().encode(text),
     );
-    return isGenuine ? (this.#rules.accept(claims) ?? { ok: true, claims }) : FORGED;
+    return isGenuine ? (this.#rules.accept(claims) ?? { ok: true, claims }) : INVALID_SIGNATURE;
   }
 
   #key(text: string): Promise<CryptoKey> {
     const known = this.#keys.get(text);
     if (known !== undefined) return known;
-    const key = crypto.subtle.importKey("raw", keyBytes(text), ALGORITHM, false, ["verify"]);
+    const key = crypto.subtle.importKey("raw", identityKeyBytes(text), ALGORITHM, false, ["verify"]);
     this.#keys.set(text, key);
     return key;
   }
 }
 
-export async function isBodyOf(claims: SignatureClaims, body: Uint8Array<ArrayBuffer>): Promise<boolean> {
+export async function matchesSignedBody(
+  claims: SignatureClaims,
+  body: Uint8Array<ArrayBuffer>,
+): Promise<boolean> {
   return encodeBase64Url(new Uint8Array(await crypto.subtle.digest("SHA-256", body))) === claims.bodyHash;
 }
 

@@ -2,9 +2,9 @@
 import {
   FrameWriter,
   MessageType,
-  type EngineEnd,
+  type EngineSessionPort,
   type EngineMessage,
-  type SdkEnd,
+  type SdkSessionPort,
   type SdkMessage,
   endsAttempt,
 } from "@holdfast/protocol";
@@ -20,21 +20,21 @@ const PING_INTERVAL_MS = 5_000;
 export interface AttemptRequest {
   readonly environment: Environment;
   readonly journal: readonly EngineMessage[];
-  readonly open: (engine: EngineEnd) => SdkEnd;
+  readonly open: (engine: EngineSessionPort) => SdkSessionPort;
 }
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
 /** Runs the attempt until it ends, or until the handler waits for a result that is not in the journal. */
-export function respond(attempt: AttemptRequest): ReadableStream<Chunk> {
+export function streamAttempt(attempt: AttemptRequest): ReadableStream<Chunk> {
   return new ReadableStream(new AttemptResponse(attempt));
 }
 
-class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineEnd {
+class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineSessionPort {
   readonly #attempt: AttemptRequest;
   readonly #writer = new FrameWriter();
   #controller: ReadableStreamDefaultController<Chunk> | undefined;
-  #session: SdkEnd | undefined;
+  #session: SdkSessionPort | undefined;
   #isFlushScheduled = false;
   #isOver = false;
   #stopPinging: () => void = () => {};

@@ -3,7 +3,7 @@
  * 64-bit id that the handler never reads, and in-flight invocations must replay with their original values.
  */
 
-import { decodeValue, roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
+import { decodeValue, findRoundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
 
 import type { Log } from "../context.ts";
 import type { Session } from "../replay/session.ts";
@@ -18,7 +18,7 @@ export function warnOfRoundedInput(
 ): void {
   // A custom codec may preserve every digit.
   if (isReplaying || environment.codec.decode !== decodeValue || warnedHandlers.has(handler)) return;
-  const rounded = roundedInteger(input);
+  const rounded = findRoundedInteger(input);
   if (rounded === undefined) return;
   warnedHandlers.add(handler);
   context.log.warn(`${roundedIntegerMessage("The input", rounded)} This is logged once for each handler.`);

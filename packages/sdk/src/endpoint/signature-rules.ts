@@ -19,7 +19,7 @@ import {
  */
 const NONCES_MAX = 1_000_000;
 
-export interface Refusal {
+export interface SignatureRejection {
   readonly ok: false;
   readonly reason: string;
 }
@@ -32,7 +32,7 @@ export interface SignedClaims {
   readonly signature: Uint8Array;
 }
 
-export const FORGED: Refusal = refuse(
+export const INVALID_SIGNATURE: SignatureRejection = reject(
   "the signature is invalid: it belongs to another request, or the request was modified in transit",
 );
 
@@ -60,27 +60,31 @@ export class SignatureRules {
    *
    * @param hasBody True if the request may have a body.
    */
-  read(request: SignedRequest, header: string | undefined, hasBody: boolean): SignedClaims | Refusal {
-    if (header === undefined) return refuse("the request is not signed");
+  read(
+    request: SignedRequest,
+    header: string | undefined,
+    hasBody: boolean,
+  ): SignedClaims | SignatureRejection {
+    if (header === undefined) return reject("the request is not signed");
     const parsed = parseSignature(header);
-    if (parsed === undefined) return refuse("the signature is not in the version 1 format");
+    if (parsed === undefined) return reject("the signature is not in the version 1 format");
     const { claims, signature } = parsed;
     if (!this.#keys.has(claims.key))
-      return refuse(`the request is signed with ${claims.key}, which is not in identityKeys`);
+      return reject(`the request is signed with ${claims.key}, which is not in identityKeys`);
     if (!hasBody && claims.bodyHash !== EMPTY_BODY_HASH)
-      return refuse("the signature covers a body, but the request has none");
+      return reject("the signature covers a body, but the request has none");
     if (this.#authorities?.has(request.authority.toLowerCase()) === false)
-      return refuse(
+      return reject(
         `the request is addressed to ${JSON.stringify(request.authority)}, which is not in identityAuthorities`,
       );
     return { ok: true, claims, text: signedText(request, claims), signature };
   }
 
   /** Checks the timestamps and the nonce of a request whose signature is valid. Returns undefined if the request is accepted. */
-  accept(claims: SignatureClaims): Refusal | undefined {
+  accept(claims: SignatureClaims): SignatureRejection | undefined {
     const late = this.#timeProblem(claims);
-    if (late !== undefined) return refuse(late);
-    return this.#isRepeated(claims) ? refuse("the request is a replay of an earlier request") : undefined;
+    if (late !== undefined) return reject(late);
+    return this.#isRepeated(claims) ? reject("the request is a replay of an earlier request") : undefined;
   }
 
   #timeProblem({ issuedAt, expiresAt }: SignatureClaims): string | undefined {
@@ -110,7 +114,7 @@ export class SignatureRules {
 }
 
 /** Returns the 32 bytes of a key in `identityKeys`. Throws if the string is not a public key. */
-export function keyBytes(text: string): Uint8Array<ArrayBuffer> {
+export function identityKeyBytes(text: string): Uint8Array<ArrayBuffer> {
   const bytes = parsePublicKey(text);
   if (bytes !== undefined) return new Uint8Array(bytes);
   throw new Error(
@@ -120,12 +124,12 @@ export function keyBytes(text: string): Uint8Array<ArrayBuffer> {
 }
 
 /** Returns the body of a 401 response. */
-export function untrusted(reason: string): { readonly message: string } {
+export function unauthorizedBody(reason: string): { readonly message: string } {
   return {
     message: `this endpoint accepts requests only from engines whose key is in identityKeys: ${reason}`,
   };
 }
 
-function refuse(reason: string): Refusal {
+function reject(reason: string): SignatureRejection {
   return { ok: false, reason };
 }

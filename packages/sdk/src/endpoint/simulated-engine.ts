@@ -5,7 +5,7 @@
  */
 import {
   eventQueryKey,
-  eventQueryOf,
+  toEventQuery,
   formatInvocationId,
   isNotificationType,
   MessageType,
@@ -39,7 +39,7 @@ export class SimulatedEngine {
   now: number;
   /** True if the code has read state, a list or a promise that was not sent with the replay check. */
   lacksData = false;
-  /** See `Outlook` for these two fields. */
+  /** See `LookAheadResult` for these two fields. */
   hasReadRetained = false;
   readonly eventQueries: EventQuery[] = [];
   /** The recorded commands that have no result yet, by completion id. */
@@ -122,7 +122,7 @@ export class SimulatedEngine {
   #requestEvent(command: RequestEventCommand): void {
     if (this.#events === undefined) return;
     const lookup = this.#events.get(eventQueryKey(command));
-    if (lookup === undefined) this.eventQueries.push(eventQueryOf(command));
+    if (lookup === undefined) this.eventQueries.push(toEventQuery(command));
     else this.#completeRead(MessageType.RequestEventCompletion, command.completionId, lookup.received);
   }
 

@@ -3,11 +3,11 @@ import { it } from "node:test";
 
 import { encodeValue, FrameDecoder, FrameWriter, MessageType } from "@holdfast/protocol";
 
-import { definitionsIn } from "../definition/definition.ts";
+import { toDefinitions } from "../definition/definition.ts";
 import { systemEnvironment } from "../replay/environment.ts";
 import { service } from "../services/service.ts";
 import { NativeConnection } from "./native-connection.ts";
-import { ProgramTable } from "./program-table.ts";
+import { HandlerTable } from "./program-table.ts";
 
 const TRIALS = 50;
 const START = {
@@ -43,8 +43,8 @@ it("runs replay checks that arrive together in separate event-loop iterations, a
       end() {},
       destroy() {},
     },
-    programs: new ProgramTable(
-      definitionsIn([service("s", { go: async () => void iterations.push(iteration) })]),
+    programs: new HandlerTable(
+      toDefinitions([service("s", { go: async () => void iterations.push(iteration) })]),
     ),
     environment: systemEnvironment(),
     frameBytesMax: 100_000,

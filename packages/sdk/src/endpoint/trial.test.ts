@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { conclude, encodeValue, judge, MessageType, UNDO_PREFIX } from "@holdfast/protocol";
+import { finalVerdict, encodeValue, runReplayCheck, MessageType, UNDO_PREFIX } from "@holdfast/protocol";
 
 import { TerminalError } from "../errors.ts";
 import { object, service } from "../services/service.ts";
@@ -52,7 +52,7 @@ function verdict(go, entries: readonly object[] = DONE, more = {}) {
     { log: never },
     { timers, replayGraceMs: 1 },
   );
-  return judge(endpoint, start as never, journal as never);
+  return runReplayCheck(endpoint, start as never, journal as never);
 }
 
 it("a replay check executes neither an in-flight step nor a new one, and logs nothing", async () => {
@@ -133,8 +133,8 @@ it("the suggested fix for a new error after a sleep protects a sleeping invocati
       verdict(guardedBy(isNew), journal, ahead),
     ),
   );
-  assert.match(conclude(changed, old.outlook).edit, /start the handler with const isNew = ctx\.since/);
-  assert.equal(conclude(saved, old.outlook).kind, "goes-on");
+  assert.match(finalVerdict(changed, old.outlook).edit, /start the handler with const isNew = ctx\.since/);
+  assert.equal(finalVerdict(saved, old.outlook).kind, "goes-on");
 });
 
 it("suggests fixes for both a renamed step and a new step", async () => {

@@ -4,57 +4,57 @@
  * send or state write takes effect.
  */
 import {
-  GOES_ON,
+  COMPATIBLE,
   JOURNAL_MISMATCH,
   isCommandType,
   MessageType,
   sinceSubject,
   verdictMessage,
-  waitObjection,
+  removedWaitFinding,
   type CallCommand,
   type Command,
-  type EngineEnd,
+  type EngineSessionPort,
   type EngineMessage,
   type ErrorMessage,
-  type Objection,
+  type ReplayFinding,
   type OneWayCallCommand,
-  type Outlook,
-  type SdkEnd,
+  type LookAheadResult,
+  type SdkSessionPort,
   type SdkMessage,
   type StartMessage,
   type Verdict,
 } from "@holdfast/protocol";
 
 import type { Environment, ValueCodec } from "../replay/environment.ts";
-import { LeftExecutions } from "../replay/executions.ts";
-import { errorOf, messageOf } from "../replay/failure.ts";
+import { OrphanedExecutions } from "../replay/executions.ts";
+import { failureToError, errorText } from "../replay/failure.ts";
 import { ListCache } from "../replay/list-cache.ts";
-import { type Mismatch } from "../replay/mismatch.ts";
-import type { Program } from "../replay/session.ts";
-import { inputOf } from "../replay/stored-values.ts";
+import { type JournalMismatch } from "../replay/mismatch.ts";
+import type { HandlerProgram } from "../replay/session.ts";
+import { inputLocation } from "../replay/stored-values.ts";
 import { queueMicrotask } from "../replay/turns.ts";
 import { describeIssues, validate, type StandardSchema } from "../standard-schema.ts";
 import {
-  failureOfError,
-  failureOfHandler,
-  failureOfMessage,
+  thrownFailure,
+  handlerFailure,
+  attemptFailure,
   missingCallee,
   rejectedCall,
-  type Failed,
+  type CheckFailure,
 } from "./failures.ts";
-import { LookAheadRun, waitsIn } from "./look-ahead.ts";
+import { LookAheadRun, listWaitIds } from "./look-ahead.ts";
 import {
-  doubtObjection,
+  inconclusiveFinding,
   DISPLACED_SLEEP,
-  HANGS,
-  isEnding,
-  LACKS_DATA,
-  LOOPS,
-  mismatchObjection,
+  HANDLER_HANGS,
+  isFinalCommand,
+  MISSING_STORED_DATA,
+  HANDLER_LOOPS,
+  mismatchFinding,
   rejectedValues,
   selfDeadlock,
   unconfirmedWait,
-  unreadable,
+  undecodableValue,
 } from "./objections.ts";
 import { ObservedSession } from "./observed-session.ts";
 import { SimulatedEngine } from "./simulated-engine.ts";
@@ -68,12 +68,12 @@ const NEW_COMMANDS_MAX = 100_000;
  * Opens the SDK side of a session whose Start has `isTrial`. `decide` receives the whole journal once `waitForTurn` has
  * resolved.
  */
-export function openTrial(
+export function openReplayCheck(
   start: StartMessage,
-  engine: EngineEnd,
+  engine: EngineSessionPort,
   decide: (journal: readonly EngineMessage[]) => Promise<Verdict>,
   waitForTurn?: () => Promise<void>,
-): SdkEnd {
+): SdkSessionPort {
   const journal: EngineMessage[] = [];
   let isAborted = false;
   const respond = async (): Promise<void> => {
@@ -93,43 +93,46 @@ export function openTrial(
   };
 }
 
-export interface Trial {
+export interface ReplayCheck {
   readonly start: StartMessage;
-  readonly program: Program & { readonly input: StandardSchema | undefined };
+  readonly program: HandlerProgram & { readonly input: StandardSchema | undefined };
   readonly environment: Environment;
   /** The handlers of each service that the code serves. */
-  readonly services: ReadonlyMap<string, ReadonlyMap<string, Trial["program"]>>;
+  readonly services: ReadonlyMap<string, ReadonlyMap<string, ReplayCheck["program"]>>;
 }
 
-export async function verdictOf(trial: Trial, journal: readonly EngineMessage[]): Promise<Verdict> {
-  const replay = new Replay(trial, journal);
+export async function runReplayCheck(
+  check: ReplayCheck,
+  journal: readonly EngineMessage[],
+): Promise<Verdict> {
+  const replay = new Replay(check, journal);
   const verdict = await replay.verdict;
-  if (replay.decodeError !== undefined) return unreadable(verdict, replay.decodeError);
+  if (replay.decodeError !== undefined) return undecodableValue(verdict, replay.decodeError);
   return replay.since.size === 0 ? verdict : { ...verdict, since: [...replay.since] };
 }
 
-class Replay implements EngineEnd {
+class Replay implements EngineSessionPort {
   readonly verdict: Promise<Verdict>;
   readonly since: Map<string, boolean> = new Map();
   decodeError: unknown = undefined;
-  readonly #trial: Trial;
+  readonly #check: ReplayCheck;
   readonly #engine: SimulatedEngine;
   readonly #session: ObservedSession;
   readonly #lookAhead: LookAheadRun;
   readonly #stopTimer: () => void;
   #resolve!: (verdict: Verdict) => void;
-  #mismatch: Mismatch | undefined = undefined;
+  #mismatch: JournalMismatch | undefined = undefined;
   #newCommands = 0;
-  #deadlock: Outlook["doubt"] = undefined;
+  #deadlock: LookAheadResult["doubt"] = undefined;
   /** The first failure of the handler. `isEarly` is true if the journal still had commands to replay at that point. */
-  #failed: (Failed & { readonly isEarly: boolean }) | undefined = undefined;
+  #failed: (CheckFailure & { readonly isEarly: boolean }) | undefined = undefined;
 
-  constructor(trial: Trial, journal: readonly EngineMessage[]) {
-    const { start, program, environment } = trial;
+  constructor(check: ReplayCheck, journal: readonly EngineMessage[]) {
+    const { start, program, environment } = check;
     this.verdict = new Promise((resolve) => {
       this.#resolve = resolve;
     });
-    this.#trial = trial;
+    this.#check = check;
     this.#engine = new SimulatedEngine(start.lookAhead, journal, environment.now);
     const { trialTimers: timers, elapsed, codec } = environment;
     // Real attempts of the same invocation may be in flight in this process, so the replay check shares no state with them.
@@ -138,17 +141,22 @@ class Replay implements EngineEnd {
       now: () => this.#engine.now,
       timers,
       process: { startedAt: elapsed() },
-      left: new LeftExecutions(),
+      left: new OrphanedExecutions(),
       listCache: new ListCache(),
-      codec: this.#watched(codec),
+      codec: this.#watchCodec(codec),
       log: () => {},
       callSites: false,
       acknowledges: false,
       onMismatch: (mismatch) => (this.#mismatch ??= mismatch),
       wake: () => this.#failed === undefined && this.#lookAhead.wake(),
     };
-    this.#stopTimer = timers.set(PATIENCE_MS, () => this.#cutOff(HANGS));
-    this.#session = new ObservedSession({ ...start, stepDelays: [] }, this, apart, this.#observed(program));
+    this.#stopTimer = timers.set(PATIENCE_MS, () => this.#cutOff(HANDLER_HANGS));
+    this.#session = new ObservedSession(
+      { ...start, stepDelays: [] },
+      this,
+      apart,
+      this.#observeProgram(program),
+    );
     this.#lookAhead = new LookAheadRun(this.#session, this.#engine, journal);
     this.#session.sinceAnswers = this.since;
     if (start.lookAhead !== undefined) this.#session.notes.rejected = [];
@@ -160,9 +168,9 @@ class Replay implements EngineEnd {
    * Wraps the program to observe the errors that the handler throws. The session's messages do not show them directly,
    * because the session converts a TerminalError into undo steps and an output.
    */
-  #observed(program: Program): Program {
+  #observeProgram(program: HandlerProgram): HandlerProgram {
     const threw = (error: unknown): never => {
-      if (this.#mismatch === undefined) this.#fail(failureOfHandler(error, this.#session.hasCalledHandler));
+      if (this.#mismatch === undefined) this.#fail(handlerFailure(error, this.#session.hasCalledHandler));
       throw error;
     };
     return {
@@ -180,11 +188,11 @@ class Replay implements EngineEnd {
     };
   }
 
-  #fail(failed: Failed): void {
+  #fail(failed: CheckFailure): void {
     this.#failed ??= { ...failed, isEarly: this.#session.peekRecorded() !== undefined };
   }
 
-  #watched(codec: ValueCodec): ValueCodec {
+  #watchCodec(codec: ValueCodec): ValueCodec {
     return {
       ...codec,
       decode: (bytes, place) => {
@@ -211,12 +219,12 @@ class Replay implements EngineEnd {
 
   #accept(command: Command): void {
     if ((this.#newCommands += 1) > NEW_COMMANDS_MAX) {
-      this.#cutOff(LOOPS);
+      this.#cutOff(HANDLER_LOOPS);
       // Only an exception can break out of a loop that has no `await`.
       throw new Error("the replay check has ended");
     }
     if (command.type === MessageType.Output && command.result.kind === "failure")
-      this.#fail(failureOfError(errorOf(command.result.failure)));
+      this.#fail(thrownFailure(failureToError(command.result.failure)));
     this.#checkCallee(command);
     if ("parameter" in command) this.#checkInput(command);
     if (command.type === MessageType.Call) this.#checkLock(command);
@@ -224,7 +232,7 @@ class Replay implements EngineEnd {
   }
 
   #checkCallee(command: Command): void {
-    const { start, services } = this.#trial;
+    const { start, services } = this.#check;
     if (
       start.lookAhead !== undefined &&
       "handler" in command &&
@@ -234,7 +242,7 @@ class Replay implements EngineEnd {
   }
 
   #checkLock(call: CallCommand): void {
-    const { start, program, services } = this.#trial;
+    const { start, program, services } = this.#check;
     const isOwnKey = call.service === start.service && call.key === start.key;
     const bothLock = program.isExclusive && services.get(call.service)?.get(call.handler)?.isExclusive;
     if (start.lookAhead !== undefined && isOwnKey && bothLock === true) this.#deadlock ??= selfDeadlock(call);
@@ -245,17 +253,17 @@ class Replay implements EngineEnd {
    * separate invocations that get their own verdicts.
    */
   #checkInput(command: CallCommand | OneWayCallCommand): void {
-    const { start, environment, services } = this.#trial;
+    const { start, environment, services } = this.#check;
     const schema = services.get(command.service)?.get(command.handler)?.input;
     if (start.lookAhead === undefined || schema === undefined) return;
     try {
-      const input = environment.codec.decode(command.parameter, inputOf(command, command));
+      const input = environment.codec.decode(command.parameter, inputLocation(command, command));
       const result = validate(schema, input);
       // An asynchronous schema may depend on external systems, so the replay check does not wait for it.
       if (result instanceof Promise) result.catch(() => {});
       else if (result.issues !== undefined) this.#fail(rejectedCall(command, describeIssues(result.issues)));
     } catch (error) {
-      this.#fail(rejectedCall(command, messageOf(error)));
+      this.#fail(rejectedCall(command, errorText(error)));
     }
   }
 
@@ -268,16 +276,16 @@ class Replay implements EngineEnd {
     const mismatch = this.#mismatch;
     if (message.code === JOURNAL_MISMATCH && mismatch !== undefined) {
       // If the handler has thrown, the mismatched command is only a consequence of that error.
-      if (this.#failed?.isEarly === true && !isEnding(mismatch.recorded)) return this.#failed.certain;
+      if (this.#failed?.isEarly === true && !isFinalCommand(mismatch.recorded)) return this.#failed.certain;
       const renamed = "waitsFor" in mismatch.now ? this.#renamedSignal() : undefined;
       return (
         renamed ??
-        mismatchObjection(mismatch, {
+        mismatchFinding(mismatch, {
           hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
         })
       );
     }
-    const failed = failureOfMessage(message, this.#session.failure?.error, this.#session.notes.misfit);
+    const failed = attemptFailure(message, this.#session.failure?.error, this.#session.notes.misfit);
     if (mismatch !== undefined || this.#session.peekRecorded() !== undefined) return failed.certain;
     this.#failed = { ...failed, isEarly: false };
     return this.#conclusion(false);
@@ -287,11 +295,11 @@ class Replay implements EngineEnd {
    * Returns an objection if the new code appears to have renamed a signal. Such a replay keeps waiting for the new name, and
    * never reaches the commands that followed the original signal.
    */
-  #renamedSignal(): Objection | undefined {
-    const outlook = this.#lookAhead.outlook(false, undefined);
-    const untaken = outlook.untaken.filter(([wait]) => !outlook.ahead.includes(wait));
-    if (untaken.length === 0 || outlook.waits.length === 0) return undefined;
-    return waitObjection({ ...outlook, untaken }, { current: [], waits: [], untaken: [] });
+  #renamedSignal(): ReplayFinding | undefined {
+    const forecast = this.#lookAhead.outlook(false, undefined);
+    const untaken = forecast.untaken.filter(([wait]) => !forecast.ahead.includes(wait));
+    if (untaken.length === 0 || forecast.waits.length === 0) return undefined;
+    return removedWaitFinding({ ...forecast, untaken }, { current: [], waits: [], untaken: [] });
   }
 
   /** Returns the verdict for code that matched the journal. The verdict is final if there is no baseline to compare with. */
@@ -306,25 +314,25 @@ class Replay implements EngineEnd {
     // code.
     if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
       return failed.certain;
-    if (failed === undefined && this.#engine.lacksData) return LACKS_DATA;
-    const outlook = this.#lookAhead.outlook(hasEnded, failed?.thrown);
+    if (failed === undefined && this.#engine.lacksData) return MISSING_STORED_DATA;
+    const forecast = this.#lookAhead.outlook(hasEnded, failed?.thrown);
     if (awaitedBefore !== undefined) {
-      const waits = waitsIn(awaitedBefore);
-      const objection = waitObjection(outlook, { current: waits, waits, untaken: outlook.untaken });
-      if (objection !== undefined && failed?.alone.kind !== "stops") return objection;
+      const waits = listWaitIds(awaitedBefore);
+      const finding = removedWaitFinding(forecast, { current: waits, waits, untaken: forecast.untaken });
+      if (finding !== undefined && failed?.alone.kind !== "stops") return finding;
     }
     if (failed === undefined && this.#lookAhead.hasDisplacedSleep(hasEnded)) return DISPLACED_SLEEP;
-    let objection: Objection | undefined = failed?.alone;
-    const isCancelled = session.isCancelAhead || session.isCancelBehind;
+    let objection: ReplayFinding | undefined = failed?.alone;
+    const isCancelled = session.isCancelAhead || session.isCancelDelivered;
     const { rejected = [] } = session.notes;
     if (rejected.length > 0 && !isCancelled && objection?.kind !== "stops")
       objection = rejectedValues(rejected);
     // A cancelled invocation terminates regardless of what its code throws.
     if (failed?.isThrown === true && isCancelled) objection = undefined;
     else if (lookAhead !== undefined)
-      objection ??= unconfirmedWait(outlook, awaitedBefore && waitsIn(awaitedBefore));
-    const doubt = (session.positions.doubt && doubtObjection(session.positions.doubt)) ?? this.#deadlock;
-    return { ...(objection ?? doubt ?? GOES_ON), outlook: { ...outlook, ...(doubt && { doubt }) } };
+      objection ??= unconfirmedWait(forecast, awaitedBefore && listWaitIds(awaitedBefore));
+    const doubt = (session.positions.doubt && inconclusiveFinding(session.positions.doubt)) ?? this.#deadlock;
+    return { ...(objection ?? doubt ?? COMPATIBLE), outlook: { ...forecast, ...(doubt && { doubt }) } };
   }
 
   #cutOff(verdict: Verdict): void {

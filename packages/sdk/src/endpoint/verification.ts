@@ -5,28 +5,28 @@ import {
   URL_HEADER,
   VERIFY_SUFFIX,
   verificationMessage,
-  verificationOf,
-  type EngineEnd,
+  toVerification,
+  type EngineSessionPort,
   type InputCommand,
-  type SdkEnd,
+  type SdkSessionPort,
   type StartMessage,
   type Verification,
 } from "@holdfast/protocol";
 
-import { isVerified } from "../context/stored-input.ts";
+import { isVerifiedInput } from "../context/stored-input.ts";
 import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError } from "../errors.ts";
 import type { Environment } from "../replay/environment.ts";
-import { AttemptOver, markIncompatible, messageOf } from "../replay/failure.ts";
+import { AttemptOver, markIncompatible, errorText } from "../replay/failure.ts";
 import type { Session } from "../replay/session.ts";
 
 /** Opens the SDK side of a verification. `verify` is undefined if the handler no longer has a verifier. */
 export function openVerification(
   start: StartMessage,
-  engine: EngineEnd,
+  engine: EngineSessionPort,
   { log }: Environment,
   verify: Verifier | undefined,
-): SdkEnd {
+): SdkSessionPort {
   let isAborted = false;
   const respond = async (input: InputCommand): Promise<void> => {
     let verification: Verification | undefined;
@@ -36,7 +36,7 @@ export function openVerification(
       // The error is not sent to the server, because a custom verifier may have put a secret into it.
       const { invocationId, service, key, attempt } = start;
       const handler = start.handler.slice(0, -VERIFY_SUFFIX.length);
-      const message = `the verifier failed, so the request was ${verify?.settings?.queue === true ? "not verified" : "rejected with 503"}: ${messageOf(error)}`;
+      const message = `the verifier failed, so the request was ${verify?.settings?.queue === true ? "not verified" : "rejected with 503"}: ${errorText(error)}`;
       log({ level: "error", message, fields: undefined, invocationId, service, handler, key, attempt });
     }
     if (!isAborted) engine.receive(verificationMessage(verification));
@@ -62,7 +62,7 @@ async function run(verify: Verifier | undefined, key: string, input: InputComman
     throw new Error("the server does not support secretHeaders. Upgrade the server.");
   headers.delete(RECEIVED_AT_HEADER);
   headers.delete(URL_HEADER);
-  const result = verificationOf(
+  const result = toVerification(
     await verify({ body: new Uint8Array(input.value), url, headers, key, receivedAt }),
   );
   if (result !== undefined) return result;
@@ -76,7 +76,7 @@ async function run(verify: Verifier | undefined, key: string, input: InputComman
  * registered manifest predates the verifier. An invocation that was already running when the verifier was added continues.
  */
 export function requireVerified(session: Session, input: InputCommand): void {
-  if (isVerified(input) || session.notes.isReplaying) return;
+  if (isVerifiedInput(input) || session.notes.isReplaying) return;
   if (session.isCancelAhead) throw new CancelledError();
   const message =
     "the handler has a verify option, but the server did not verify this call. Cancel the invocation. Then register the " +

@@ -59,10 +59,10 @@ class AesGcmCodec implements ValueCodec {
 
   encode(value: unknown, root: string, place: ValuePlace): Uint8Array {
     const plain = encodeValue(value, root);
-    const where = placeText(place);
+    const where = encodeLocation(place);
     const nonce = place.kind === "input" ? this.#inputNonce(where, plain) : randomBytes(NONCE_BYTES);
     const cipher = createCipheriv(ALGORITHM, this.#current, nonce);
-    cipher.setAAD(boundTo(this.#currentId, where));
+    cipher.setAAD(associatedData(this.#currentId, where));
     const sealed = Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
     const items = [TAG, VERSION, this.#currentId, sealed.toString("base64")];
     if (place.kind === "output") items.push(where);
@@ -85,24 +85,24 @@ class AesGcmCodec implements ValueCodec {
     if (envelope === undefined) {
       if (this.#plain.has(place.kind)) return decodeValue(bytes);
       throw new UnencryptedValueError(
-        `${nameOf(place)} is not encrypted, but this handler accepts only encrypted values. ` +
+        `${locationName(place)} is not encrypted, but this handler accepts only encrypted values. ` +
           `To accept it from callers without a key, pass acceptPlain: ["${place.kind}"] to aesGcmCodec.`,
       );
     }
     const key = this.#keys.get(envelope.keyId);
     if (key === undefined) {
       throw new PauseError(
-        `${nameOf(place)} is encrypted with the key "${envelope.keyId}", which this handler does not have. ` +
+        `${locationName(place)} is encrypted with the key "${envelope.keyId}", which this handler does not have. ` +
           "Add the key to the options of aesGcmCodec and resume the invocation. If the key was destroyed on purpose, the value is lost: kill the invocation.",
       );
     }
     // Only outputs can be read with a partial location. For all other values the location must match exactly, so a scoped
     // value cannot be read as an unscoped one.
-    const where = (place.kind === "output" ? envelope.where : undefined) ?? placeText(place);
-    const plain = fits(where, place) ? open(key, envelope, where) : undefined;
+    const where = (place.kind === "output" ? envelope.where : undefined) ?? encodeLocation(place);
+    const plain = matchesLocation(where, place) ? open(key, envelope, where) : undefined;
     if (plain !== undefined) return decodeValue(plain);
     throw new PauseError(
-      `${nameOf(place)} cannot be decrypted with the key "${envelope.keyId}". The value was modified or copied from another location, ` +
+      `${locationName(place)} cannot be decrypted with the key "${envelope.keyId}". The value was modified or copied from another location, ` +
         "or the key id now refers to a different key.",
     );
   }
@@ -132,7 +132,7 @@ function open(key: Uint8Array, { keyId, sealed }: Envelope, where: string): Uint
   const decipher = createDecipheriv(ALGORITHM, key, sealed.subarray(0, NONCE_BYTES), {
     authTagLength: TAG_BYTES,
   });
-  decipher.setAAD(boundTo(keyId, where));
+  decipher.setAAD(associatedData(keyId, where));
   decipher.setAuthTag(sealed.subarray(end));
   try {
     return Buffer.concat([decipher.update(sealed.subarray(NONCE_BYTES, end)), decipher.final()]);
@@ -142,17 +142,17 @@ function open(key: Uint8Array, { keyId, sealed }: Envelope, where: string): Uint
   }
 }
 
-function boundTo(keyId: string, where: string): Uint8Array {
+function associatedData(keyId: string, where: string): Uint8Array {
   return new TextEncoder().encode(`holdfast value ${VERSION}\n${keyId}\n${where}`);
 }
 
 /** Serializes the location. The fields are sorted, so that equal locations produce equal strings. */
-function placeText(place: ValuePlace): string {
+function encodeLocation(place: ValuePlace): string {
   return JSON.stringify(Object.entries(place).toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 /** Returns true if the location that the writer stored matches every field that the reader knows. */
-function fits(where: string, place: ValuePlace): boolean {
+function matchesLocation(where: string, place: ValuePlace): boolean {
   let written: unknown;
   try {
     written = JSON.parse(where);
@@ -165,7 +165,7 @@ function fits(where: string, place: ValuePlace): boolean {
   return Object.entries(place).every(([field, value]) => known.get(field) === value);
 }
 
-function nameOf(place: ValuePlace): string {
+function locationName(place: ValuePlace): string {
   switch (place.kind) {
     case "state":
     case "promise":

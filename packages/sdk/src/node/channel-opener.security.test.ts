@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHmac, randomBytes } from "node:crypto";
 import { test } from "node:test";
 
-import { ChannelOpener } from "./channel-opener.ts";
+import { ChannelVerifier } from "./channel-opener.ts";
 
 const KEY = new Uint8Array(32).fill(5);
 
@@ -24,7 +24,7 @@ function record(number: number, payload: Uint8Array, key: Uint8Array = KEY): Buf
 const payloads = ["first", "second, which is longer", "third"].map((text) => Buffer.from(text));
 const stream = Buffer.concat(payloads.map((payload, index) => record(index, payload)));
 
-function opened(opener: ChannelOpener, chunks: Iterable<Uint8Array>): string[] {
+function opened(opener: ChannelVerifier, chunks: Iterable<Uint8Array>): string[] {
   const texts: string[] = [];
   for (const chunk of chunks) for (const part of opener.push(chunk)) texts.push(Buffer.from(part).toString());
   return texts;
@@ -35,7 +35,11 @@ test("records are opened in order, however the stream is split", () => {
     const chunks = Array.from({ length: Math.ceil(stream.length / size) }, (_, index) =>
       stream.subarray(index * size, (index + 1) * size),
     );
-    assert.deepEqual(opened(new ChannelOpener(KEY), chunks), payloads.map(String), `cut every ${size} bytes`);
+    assert.deepEqual(
+      opened(new ChannelVerifier(KEY), chunks),
+      payloads.map(String),
+      `cut every ${size} bytes`,
+    );
   }
 });
 
@@ -44,7 +48,7 @@ test("flipping any bit yields no payloads from that record onward", () => {
   for (let bit = 0; bit < stream.length * 8; bit++) {
     const changed = Buffer.from(stream);
     changed[bit >> 3] = (changed[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-    const opener = new ChannelOpener(KEY);
+    const opener = new ChannelVerifier(KEY);
     const texts: string[] = [];
     let isRefused = false;
     try {
@@ -72,13 +76,13 @@ test("a record that is repeated, omitted, reordered or from another connection i
     "without a tag": [Buffer.from([0, 0, 0, 1]), Buffer.alloc(16), Buffer.from("x")],
   };
   for (const [what, records] of Object.entries(streams))
-    assert.throws(() => opened(new ChannelOpener(KEY), records), /did not come from the engine/, what);
+    assert.throws(() => opened(new ChannelVerifier(KEY), records), /did not come from the engine/, what);
 });
 
 test("an invalid record length is rejected before any data is buffered", () => {
   for (const length of [0, 256 * 1024 + 1, 0xffff_ffff]) {
     const header = Buffer.alloc(20);
     header.writeUInt32BE(length);
-    assert.throws(() => new ChannelOpener(KEY).push(header), /invalid length/, String(length));
+    assert.throws(() => new ChannelVerifier(KEY).push(header), /invalid length/, String(length));
   }
 });

@@ -9,7 +9,7 @@ import { RECORD_HEADER_BYTES, RECORD_PAYLOAD_BYTES_MAX, RECORD_TAG_BYTES } from 
 const COUNTER_BYTES = 8;
 const LENGTH_BYTES = 4;
 
-export class ChannelOpener {
+export class ChannelVerifier {
   readonly #key: Uint8Array;
   #count = 0n;
   readonly #header = new Uint8Array(RECORD_HEADER_BYTES);

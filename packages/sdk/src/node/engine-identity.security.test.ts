@@ -13,7 +13,7 @@ import {
   type SignedRequest,
 } from "@holdfast/protocol";
 
-import { EngineIdentity, openChannel } from "./engine-identity.ts";
+import { EngineVerifier, openChannel } from "./engine-identity.ts";
 import vector from "./fixtures/signed-request.v1.json" with { type: "json" };
 
 const PKCS8_ED25519 = "302e020100300506032b657004220420";
@@ -32,9 +32,9 @@ function identity(
     readonly keys?: readonly string[];
     readonly authorities?: readonly string[];
   } = {},
-): EngineIdentity {
+): EngineVerifier {
   const now = options.now ?? claims.issuedAt;
-  return new EngineIdentity(options.keys ?? [claims.key], options.authorities, () => now);
+  return new EngineVerifier(options.keys ?? [claims.key], options.authorities, () => now);
 }
 
 /** Signs arbitrary claims, as an attacker with their own key or a faulty engine could. */
@@ -43,7 +43,7 @@ function signed(change: Partial<SignatureClaims>, key = privateKey): string {
   return formatSignature(changed, sign(null, Buffer.from(signedText(request, changed)), key));
 }
 
-function reasonFor(verifier: EngineIdentity, asked: SignedRequest, signature: string | undefined): string {
+function reasonFor(verifier: EngineVerifier, asked: SignedRequest, signature: string | undefined): string {
   const verdict = verifier.verify(asked, signature);
   assert.ok(!verdict.ok, "was accepted");
   return verdict.reason;

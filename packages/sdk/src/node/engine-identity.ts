@@ -12,21 +12,31 @@ import {
   type KeyObject,
 } from "node:crypto";
 
-import { channelInfo, encodeBase64Url, type SignatureClaims, type SignedRequest } from "@holdfast/protocol";
+import {
+  channelKeyInfo,
+  encodeBase64Url,
+  type SignatureClaims,
+  type SignedRequest,
+} from "@holdfast/protocol";
 
-import { FORGED, keyBytes, SignatureRules, type Refusal } from "../endpoint/signature-rules.ts";
-import { ChannelOpener } from "./channel-opener.ts";
+import {
+  INVALID_SIGNATURE,
+  identityKeyBytes,
+  SignatureRules,
+  type SignatureRejection,
+} from "../endpoint/signature-rules.ts";
+import { ChannelVerifier } from "./channel-opener.ts";
 
 const CHANNEL_KEY_BYTES = 32;
 
-export type Verdict =
+export type SignatureVerdict =
   | { readonly ok: true; readonly claims: SignatureClaims; readonly text: string }
-  | Refusal;
+  | SignatureRejection;
 
 /** The result of a key exchange: the key share for the response, and the opener for the engine's records. */
-export type OpenedChannel = { readonly share: string; readonly opener: ChannelOpener };
+export type OpenedChannel = { readonly share: string; readonly opener: ChannelVerifier };
 
-export class EngineIdentity {
+export class EngineVerifier {
   readonly #keys: ReadonlyMap<string, KeyObject>;
   readonly #rules: SignatureRules;
 
@@ -37,12 +47,13 @@ export class EngineIdentity {
   }
 
   /** Verifies that a request without a body was signed for this endpoint by a trusted engine, and is not a replay. */
-  verify(request: SignedRequest, header: string | undefined): Verdict {
+  verify(request: SignedRequest, header: string | undefined): SignatureVerdict {
     const read = this.#rules.read(request, header, false);
     if (!read.ok) return read;
     const { claims, text, signature } = read;
     const key = this.#keys.get(claims.key);
-    if (key === undefined || !verify(null, new TextEncoder().encode(text), key, signature)) return FORGED;
+    if (key === undefined || !verify(null, new TextEncoder().encode(text), key, signature))
+      return INVALID_SIGNATURE;
     return this.#rules.accept(claims) ?? { ok: true, claims, text };
   }
 }
@@ -51,18 +62,21 @@ export class EngineIdentity {
  * Completes the key exchange of a verified upgrade. Returns undefined if the engine sent no key share, because the engine's
  * records cannot be authenticated without one.
  */
-export function openChannel({ claims, text }: Extract<Verdict, { ok: true }>): OpenedChannel | undefined {
+export function openChannel({
+  claims,
+  text,
+}: Extract<SignatureVerdict, { ok: true }>): OpenedChannel | undefined {
   if (claims.channel === "") return undefined;
   const own = generateKeyPairSync("x25519");
   const share = own.publicKey.export({ format: "jwk" }).x ?? "";
   const publicKey = createPublicKey({ key: { kty: "OKP", crv: "X25519", x: claims.channel }, format: "jwk" });
   const secret = diffieHellman({ privateKey: own.privateKey, publicKey });
   const salt = createHash("sha256").update(text).digest();
-  const key = hkdfSync("sha256", secret, salt, channelInfo(share), CHANNEL_KEY_BYTES);
-  return { share, opener: new ChannelOpener(new Uint8Array(key)) };
+  const key = hkdfSync("sha256", secret, salt, channelKeyInfo(share), CHANNEL_KEY_BYTES);
+  return { share, opener: new ChannelVerifier(new Uint8Array(key)) };
 }
 
 function importKey(text: string): KeyObject {
-  const x = encodeBase64Url(keyBytes(text));
+  const x = encodeBase64Url(identityKeyBytes(text));
   return createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
 }

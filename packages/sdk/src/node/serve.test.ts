@@ -5,22 +5,22 @@ import { connect } from "node:net";
 import { after, test } from "node:test";
 
 import {
-  decodeAtWork,
-  decodeReason,
+  decodeAtWorkFrame,
+  decodeCloseReason,
   FrameType,
   INITIAL_SESSION_CREDIT_BYTES,
   MANIFEST_MEDIA_TYPE,
   MessageType,
-  NATIVE_WIRE_PATH,
-  NATIVE_WIRE_PROTOCOL,
-  TERM_HEADER,
+  NATIVE_TRANSPORT_PATH,
+  NATIVE_UPGRADE_TOKEN,
+  LEADER_TERM_HEADER,
 } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
 import { service } from "../services/service.ts";
 import { NativeClient, upgradeRequest } from "../testing/native-client.ts";
-import { requireNode, serve } from "./serve.ts";
+import { requireNodeVersion, serve } from "./serve.ts";
 
 const tested = service("tested", {
   echo: async (_ctx, text: string) => text,
@@ -161,7 +161,7 @@ test("reports to a restarted engine the attempts that are still open on its old 
   const told = async (engine: string): Promise<readonly string[]> => {
     const client = await dial(endpoint, engine);
     await until(() => client.frame(FrameType.AtWork) !== undefined);
-    return decodeAtWork(client.frame(FrameType.AtWork)?.body ?? new Uint8Array(0)).invocationIds;
+    return decodeAtWorkFrame(client.frame(FrameType.AtWork)?.body ?? new Uint8Array(0)).invocationIds;
   };
   assert.equal((await told("first life")).includes(invocationId), false);
   assert.equal((await told("second life")).includes(invocationId), true);
@@ -184,8 +184,8 @@ test("accepts nothing from an engine after another server has taken over its log
 });
 
 async function refusedUpgrade(url: string, term: string): Promise<{ readonly status: number | undefined }> {
-  const asking = { [TERM_HEADER]: term };
-  const upgrade = upgradeRequest(url, NATIVE_WIRE_PROTOCOL, NATIVE_WIRE_PATH, asking);
+  const asking = { [LEADER_TERM_HEADER]: term };
+  const upgrade = upgradeRequest(url, NATIVE_UPGRADE_TOKEN, NATIVE_TRANSPORT_PATH, asking);
   const [answer] = (await once(upgrade, "response")) as [IncomingMessage];
   answer.resume();
   return { status: answer.statusCode };
@@ -245,7 +245,7 @@ test("rejects sessions beyond sessionsMax, naming the option, and keeps the othe
   await until(() => client.frame(FrameType.CloseSession) !== undefined);
   const refused = client.frame(FrameType.CloseSession);
   assert.equal(refused?.session, 2);
-  assert.match(decodeReason(refused.body), /sessionsMax/);
+  assert.match(decodeCloseReason(refused.body), /sessionsMax/);
 });
 
 test("closes only the affected connection when it receives invalid frames", async () => {
@@ -282,9 +282,9 @@ test("on close, sends GoAway, suspends waiting attempts and aborts those that do
 });
 
 test("rejects an old Node version with upgrade instructions", () => {
-  requireNode("24.1.0");
+  requireNodeVersion("24.1.0");
   assert.throws(
-    () => requireNode("18.20.8"),
+    () => requireNodeVersion("18.20.8"),
     /requires Node 20 or later to serve handlers, but this is Node 18\.20\.8\. Install/,
   );
 });

@@ -18,11 +18,11 @@ import {
   FRAME_BODY_BYTES_MAX,
   INSTANCE_HEADER,
   MANIFEST_MEDIA_TYPE,
-  NATIVE_WIRE_PATH,
-  NATIVE_WIRE_PROTOCOL,
-  shownLine,
+  NATIVE_TRANSPORT_PATH,
+  NATIVE_UPGRADE_TOKEN,
+  formatLine,
   SIGNATURE_HEADER,
-  TERM_HEADER,
+  LEADER_TERM_HEADER,
   limitOption,
   warnOfUnknownOptions,
   ACCEPTS_OPTIONS_HEADER,
@@ -31,19 +31,19 @@ import {
   type OptionNames,
 } from "@holdfast/protocol";
 
-import { definitionsIn } from "../definition/definition.ts";
-import { milliseconds } from "../definition/durations.ts";
+import { toDefinitions } from "../definition/definition.ts";
+import { toMilliseconds } from "../definition/durations.ts";
 import { endpointManifest } from "../endpoint/manifest.ts";
 import { NativeConnection } from "../endpoint/native-connection.ts";
-import { ProgramTable } from "../endpoint/program-table.ts";
-import { manifestFor, withRelease } from "../endpoint/release.ts";
+import { HandlerTable } from "../endpoint/program-table.ts";
+import { discoveryManifest, withReleaseName } from "../endpoint/release.ts";
 import { rejectOlderServer } from "../endpoint/required-options.ts";
-import { untrusted } from "../endpoint/signature-rules.ts";
+import { unauthorizedBody } from "../endpoint/signature-rules.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
 import { systemEnvironment, SESSION_OPTIONS } from "../replay/environment.ts";
-import type { ChannelOpener } from "./channel-opener.ts";
-import { EngineIdentity, openChannel } from "./engine-identity.ts";
-import { Terms } from "./terms.ts";
+import type { ChannelVerifier } from "./channel-opener.ts";
+import { EngineVerifier, openChannel } from "./engine-identity.ts";
+import { LeaderTerms } from "./terms.ts";
 
 const INSTANCE_BYTES = 16;
 const PORT = 9080;
@@ -63,7 +63,7 @@ const SILENCE_MS_MAX = 60_000;
  * console.log(`register ${endpoint.url}`);
  */
 export async function serve(options: ServeOptions): Promise<ServedEndpoint> {
-  requireNode(process.versions.node);
+  requireNodeVersion(process.versions.node);
   warnOfUnknownOptions(options, OPTIONS, "serve");
   const endpoint = new NodeEndpoint(options);
   await endpoint.listen();
@@ -71,7 +71,7 @@ export async function serve(options: ServeOptions): Promise<ServedEndpoint> {
 }
 
 /** Throws an Error if this version of Node is too old. */
-export function requireNode(version: string): void {
+export function requireNodeVersion(version: string): void {
   if (Number.parseInt(version, 10) >= NODE_MAJOR_MIN) return;
   throw new Error(
     `holdfast requires Node ${NODE_MAJOR_MIN} or later to serve handlers, but this is Node ${version}. ` +
@@ -82,40 +82,42 @@ export function requireNode(version: string): void {
 class NodeEndpoint implements ServedEndpoint {
   readonly #options: ServeOptions & { readonly sessionsMax: number; readonly frameBytesMax: number };
   readonly #manifest: EndpointManifest;
-  readonly #programs: ProgramTable;
+  readonly #programs: HandlerTable;
   readonly #environment;
   readonly #server: Server;
-  readonly #identity: EngineIdentity | undefined;
+  readonly #identity: EngineVerifier | undefined;
   readonly #connections = new Map<NativeConnection, Peer>();
   readonly #drainMs: number;
-  readonly #terms = new Terms();
+  readonly #terms = new LeaderTerms();
   /** A random id for this process. Engines use it to distinguish replicas that share an address. */
   readonly #instance: string = encodeBase64Url(randomBytes(INSTANCE_BYTES));
   #isClosing = false;
   #closed: Promise<void> | undefined;
 
-  constructor(given: ServeOptions) {
-    const definitions = definitionsIn(given.services);
+  constructor(provided: ServeOptions) {
+    const definitions = toDefinitions(provided.services);
     const options = {
-      ...given,
-      basePath: pathFrom(given.basePath ?? ""),
-      sessionsMax: Math.ceil(limitOption(given.sessionsMax, "serve: sessionsMax", "count") ?? SESSIONS_MAX),
+      ...provided,
+      basePath: normalizePath(provided.basePath ?? ""),
+      sessionsMax: Math.ceil(
+        limitOption(provided.sessionsMax, "serve: sessionsMax", "count") ?? SESSIONS_MAX,
+      ),
       frameBytesMax:
-        limitOption(given.frameBytesMax, "serve: frameBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX,
+        limitOption(provided.frameBytesMax, "serve: frameBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX,
     };
     this.#options = options;
-    this.#manifest = withRelease(
+    this.#manifest = withReleaseName(
       endpointManifest(definitions, ["native"], options.interceptors),
       options.release,
     );
-    this.#programs = new ProgramTable(definitions, options.interceptors);
+    this.#programs = new HandlerTable(definitions, options.interceptors);
     this.#environment = systemEnvironment(options);
-    this.#drainMs = milliseconds(options.drainTimeout ?? DRAIN_TIMEOUT, "drainTimeout");
+    this.#drainMs = toMilliseconds(options.drainTimeout ?? DRAIN_TIMEOUT, "drainTimeout");
     this.#identity =
       options.identityKeys === undefined
         ? undefined
-        : new EngineIdentity(options.identityKeys, options.identityAuthorities, Date.now);
-    this.#server = createServer((request, response) => this.#answer(request, response));
+        : new EngineVerifier(options.identityKeys, options.identityAuthorities, Date.now);
+    this.#server = createServer((request, response) => this.#respond(request, response));
     this.#server.on("upgrade", (request, socket, head) => this.#upgrade(request, socket, head));
   }
 
@@ -144,7 +146,7 @@ class NodeEndpoint implements ServedEndpoint {
 
   async close(options: Pick<ServeOptions, "drainTimeout"> = {}): Promise<void> {
     warnOfUnknownOptions(options, { drainTimeout: true }, "close");
-    this.#closed ??= this.#close(milliseconds(options.drainTimeout, "drainTimeout") ?? this.#drainMs);
+    this.#closed ??= this.#close(toMilliseconds(options.drainTimeout, "drainTimeout") ?? this.#drainMs);
     await this.#closed;
   }
 
@@ -164,8 +166,8 @@ class NodeEndpoint implements ServedEndpoint {
     await closed;
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse): void {
-    const path = pathOf(request, this.#options.basePath ?? "");
+  #respond(request: IncomingMessage, response: ServerResponse): void {
+    const path = routePath(request, this.#options.basePath ?? "");
     if (request.method !== "GET" && request.method !== "HEAD") {
       sendJson(response, 405, "application/json", {
         message:
@@ -173,9 +175,10 @@ class NodeEndpoint implements ServedEndpoint {
           "Send calls to the server's ingress (port 8080 by default).",
       });
     } else if (path === "/discover") {
-      const verdict = this.#identity?.verify(requestOf(request), signatureOf(request));
-      const manifest = manifestFor(this.#manifest, ACCEPTS_RELEASE_HEADER in request.headers);
-      if (verdict?.ok === false) sendJson(response, 401, "application/json", untrusted(verdict.reason));
+      const verdict = this.#identity?.verify(toSignedRequest(request), readSignature(request));
+      const manifest = discoveryManifest(this.#manifest, ACCEPTS_RELEASE_HEADER in request.headers);
+      if (verdict?.ok === false)
+        sendJson(response, 401, "application/json", unauthorizedBody(verdict.reason));
       else {
         const rejection = rejectOlderServer(manifest, String(request.headers[ACCEPTS_OPTIONS_HEADER] ?? ""));
         if (rejection === undefined) sendJson(response, 200, MANIFEST_MEDIA_TYPE, manifest);
@@ -186,37 +189,37 @@ class NodeEndpoint implements ServedEndpoint {
         status: this.#isClosing ? "closing" : "ok",
       });
     } else {
-      const message = `not found. This is a Holdfast endpoint: it serves /discover, /health, and the native protocol at ${NATIVE_WIRE_PATH}`;
+      const message = `not found. This is a Holdfast endpoint: it serves /discover, /health, and the native protocol at ${NATIVE_TRANSPORT_PATH}`;
       sendJson(response, 404, "application/json", { message });
     }
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Uint8Array): void {
     socket.on("error", () => {}); // No handling is needed, because a "close" event follows.
-    const path = pathOf(request, this.#options.basePath ?? "");
+    const path = routePath(request, this.#options.basePath ?? "");
     const protocol = String(request.headers.upgrade ?? "").toLowerCase();
-    if (path !== NATIVE_WIRE_PATH)
-      refuse(socket, 404, `the native protocol is served at ${NATIVE_WIRE_PATH}`);
-    else if (protocol !== NATIVE_WIRE_PROTOCOL)
-      refuse(socket, 426, `this endpoint supports ${NATIVE_WIRE_PROTOCOL}, not ${protocol}`);
-    else if (this.#isClosing) refuse(socket, 503, "shutting down");
-    else if (this.#terms.isOver(request.headers[TERM_HEADER]))
-      refuse(socket, 409, "another server is now the leader of this cluster");
+    if (path !== NATIVE_TRANSPORT_PATH)
+      rejectUpgrade(socket, 404, `the native protocol is served at ${NATIVE_TRANSPORT_PATH}`);
+    else if (protocol !== NATIVE_UPGRADE_TOKEN)
+      rejectUpgrade(socket, 426, `this endpoint supports ${NATIVE_UPGRADE_TOKEN}, not ${protocol}`);
+    else if (this.#isClosing) rejectUpgrade(socket, 503, "shutting down");
+    else if (this.#terms.isOver(request.headers[LEADER_TERM_HEADER]))
+      rejectUpgrade(socket, 409, "another server is now the leader of this cluster");
     else if (this.#identity === undefined) this.#connect(request, socket, head, {});
     else this.#connectIfTrusted(this.#identity, request, socket, head);
   }
 
   #connectIfTrusted(
-    identity: EngineIdentity,
+    identity: EngineVerifier,
     request: IncomingMessage,
     socket: Duplex,
     head: Uint8Array,
   ): void {
-    const verdict = identity.verify(requestOf(request), signatureOf(request));
+    const verdict = identity.verify(toSignedRequest(request), readSignature(request));
     const channel = verdict.ok ? openChannel(verdict) : undefined;
-    if (!verdict.ok) refuse(socket, 401, untrusted(verdict.reason).message);
+    if (!verdict.ok) rejectUpgrade(socket, 401, unauthorizedBody(verdict.reason).message);
     else if (channel === undefined)
-      refuse(socket, 401, untrusted("the signature has no valid channel key").message);
+      rejectUpgrade(socket, 401, unauthorizedBody("the signature has no valid channel key").message);
     else {
       const { deployment } = verdict.claims;
       this.#connect(request, socket, head, { deployment, share: channel.share, opener: channel.opener });
@@ -230,9 +233,9 @@ class NodeEndpoint implements ServedEndpoint {
     );
   }
 
-  #connect({ headers }: IncomingMessage, socket: Duplex, head: Uint8Array, trust: Trust): void {
+  #connect({ headers }: IncomingMessage, socket: Duplex, head: Uint8Array, trust: VerifiedUpgrade): void {
     const engine = headers[INSTANCE_HEADER];
-    const term = headers[TERM_HEADER];
+    const term = headers[LEADER_TERM_HEADER];
     const connection = new NativeConnection({
       pipe: {
         write: (bytes) => socket.write(bytes),
@@ -254,7 +257,7 @@ class NodeEndpoint implements ServedEndpoint {
     // Close the connections of former leaders, whose messages may still be in flight.
     for (const peer of this.#connections.values()) if (this.#terms.isOver(peer.term)) peer.socket.destroy();
     socket.write(
-      `HTTP/1.1 101 ${STATUS_CODES[101]}\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_WIRE_PROTOCOL}\r\n` +
+      `HTTP/1.1 101 ${STATUS_CODES[101]}\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_UPGRADE_TOKEN}\r\n` +
         (trust.share === undefined ? "" : `${CHANNEL_HEADER}: ${trust.share}\r\n`) +
         (engine !== undefined ? `${INSTANCE_HEADER}: ${this.#instance}\r\n\r\n` : "\r\n"),
     );
@@ -292,20 +295,20 @@ interface Peer {
   readonly socket: Duplex;
   /** The instance id that the engine sent, or `undefined` if it sent none. */
   readonly engine: unknown;
-  /** The value of `TERM_HEADER`. */
+  /** The value of `LEADER_TERM_HEADER`. */
   readonly term: unknown;
 }
 
 /** The result of a verified upgrade. It is empty if the endpoint has no `identityKeys`. */
-interface Trust {
+interface VerifiedUpgrade {
   readonly deployment?: string;
   readonly share?: string;
-  readonly opener?: ChannelOpener;
+  readonly opener?: ChannelVerifier;
 }
 
 function receiveSealed(
   connection: NativeConnection,
-  opener: ChannelOpener,
+  opener: ChannelVerifier,
   chunk: Uint8Array,
   socket: Duplex,
 ): void {
@@ -322,10 +325,10 @@ function receiveSealed(
 }
 
 function warnOfConnection(message: string): void {
-  console.warn(`holdfast: closed a connection: ${shownLine(message)}`);
+  console.warn(`holdfast: closed a connection: ${formatLine(message)}`);
 }
 
-function requestOf({ method, headers, url }: IncomingMessage): {
+function toSignedRequest({ method, headers, url }: IncomingMessage): {
   readonly method: string;
   readonly authority: string;
   readonly path: string;
@@ -333,7 +336,7 @@ function requestOf({ method, headers, url }: IncomingMessage): {
   return { method: method ?? "", authority: headers.host ?? "", path: url ?? "" };
 }
 
-function signatureOf({ headers }: IncomingMessage): string | undefined {
+function readSignature({ headers }: IncomingMessage): string | undefined {
   const value = headers[SIGNATURE_HEADER];
   return typeof value === "string" ? value : undefined;
 }
@@ -365,12 +368,12 @@ const OPTIONS: OptionNames<ServeOptions> = {
 };
 
 /** Normalizes the path, so that "api", "/api" and "/api/" are equivalent. */
-function pathFrom(path: string): string {
+function normalizePath(path: string): string {
   const inner = path.replaceAll(/^\/+|\/+$/g, "");
   return inner === "" ? "" : `/${inner}`;
 }
 
-function pathOf(request: IncomingMessage, basePath: string): string | undefined {
+function routePath(request: IncomingMessage, basePath: string): string | undefined {
   const path = (request.url ?? "").split("?")[0] ?? "";
   return path.startsWith(basePath) ? path.slice(basePath.length) : undefined;
 }
@@ -380,7 +383,7 @@ function sendJson(response: ServerResponse, status: number, mediaType: string, b
   response.end(JSON.stringify(body));
 }
 
-function refuse(socket: Duplex, status: number, message: string): void {
+function rejectUpgrade(socket: Duplex, status: number, message: string): void {
   const body = JSON.stringify({ message });
   socket.end(
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\nContent-Type: application/json\r\n` +

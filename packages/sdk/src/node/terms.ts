@@ -4,11 +4,11 @@ const TERM = /^([\w-]{1,64}) (\d{1,15})$/;
 /** The maximum number of tracked logs. An endpoint normally serves one or a few. */
 const LOGS_MAX = 100;
 
-export class Terms {
+export class LeaderTerms {
   /** The newest epoch by log. */
   readonly #epochs = new Map<string, number>();
 
-  /** `term` is the unvalidated value of `TERM_HEADER`. */
+  /** `term` is the unvalidated value of `LEADER_TERM_HEADER`. */
   begin(term: unknown): void {
     const [, log = "", epoch] = TERM.exec(String(term)) ?? [];
     if (epoch === undefined || Number(epoch) <= (this.#epochs.get(log) ?? 0)) return;

@@ -21,10 +21,10 @@ type AppRequest = IncomingMessage & {
  * @example app.use("/api/holdfast", toNodeHandler(fetchHandler([mail, counter])));
  */
 export function toNodeHandler(handle: (request: Request) => Promise<Response>): NodeHandler {
-  return async (given, givenResponse) => {
+  return async (provided, givenResponse) => {
     // The node:http2 types have all the members that are used here.
-    const [request, response] = [given as AppRequest, givenResponse as ServerResponse];
-    const { status, headers, body } = await answerTo(request, handle);
+    const [request, response] = [provided as AppRequest, givenResponse as ServerResponse];
+    const { status, headers, body } = await handleRequest(request, handle);
     response.writeHead(status, Object.fromEntries(headers));
     if (body === null) {
       response.end();
@@ -35,7 +35,7 @@ export function toNodeHandler(handle: (request: Request) => Promise<Response>): 
   };
 }
 
-async function answerTo(
+async function handleRequest(
   request: AppRequest,
   handle: (request: Request) => Promise<Response>,
 ): Promise<Response> {

@@ -1,5 +1,5 @@
 /** Names steps in the failure of an invocation: those that were aborted or kept from starting, and those that were not undone. */
-import { ABANDONED_STEP_KEY, shortText, SKIPPED_UNDO_KEY, type Failure } from "@holdfast/protocol";
+import { ABANDONED_STEP_KEY, truncateText, SKIPPED_UNDO_KEY, type Failure } from "@holdfast/protocol";
 
 const NAMES_MAX = 100;
 const NAMES_IN_MESSAGE_MAX = 5;
@@ -22,13 +22,14 @@ export function withAbandonedSteps(
 ): Failure {
   const steps = all.filter(({ outcome, proposal }) => (outcome ?? proposal) === undefined);
   if (steps.length === 0) return failure;
-  const late = namesOf(steps.filter(({ followsCancel }) => followsCancel && extendsMessage));
+  const late = stepNames(steps.filter(({ followsCancel }) => followsCancel && extendsMessage));
   return {
     ...failure,
-    message: late.length === 0 ? failure.message : `${failure.message} (abandoned steps: ${listOf(late)})`,
+    message:
+      late.length === 0 ? failure.message : `${failure.message} (abandoned steps: ${formatNames(late)})`,
     metadata: [
       ...(failure.metadata ?? []),
-      ...namesOf(steps).map((name) => [ABANDONED_STEP_KEY, name] as const),
+      ...stepNames(steps).map((name) => [ABANDONED_STEP_KEY, name] as const),
     ],
   };
 }
@@ -36,21 +37,21 @@ export function withAbandonedSteps(
 /** Names the steps that may have taken effect, and whose undo functions did not run. */
 export function withSkippedUndos(failure: Failure, skipped: readonly string[]): Failure {
   if (skipped.length === 0) return failure;
-  const names = namesOf(skipped.map((name) => ({ name })));
+  const names = stepNames(skipped.map((name) => ({ name })));
   const [steps, were] = names.length === 1 ? ["step", "was"] : ["steps", "were"];
   return {
     ...failure,
-    message: `${failure.message} (${steps} ${listOf(names)} may have taken effect and ${were} not undone)`,
+    message: `${failure.message} (${steps} ${formatNames(names)} may have taken effect and ${were} not undone)`,
     metadata: [...(failure.metadata ?? []), ...names.map((name) => [SKIPPED_UNDO_KEY, name] as const)],
   };
 }
 
-function listOf(names: readonly string[]): string {
+function formatNames(names: readonly string[]): string {
   const listed = names.slice(0, NAMES_IN_MESSAGE_MAX).map((name) => JSON.stringify(name));
   return (names.length > listed.length ? [...listed, "…"] : listed).join(", ");
 }
 
-function namesOf(steps: ReadonlyArray<{ readonly name: string }>): string[] {
+function stepNames(steps: ReadonlyArray<{ readonly name: string }>): string[] {
   const names = [...new Set(steps.map(({ name }) => name))].slice(0, NAMES_MAX);
-  return names.map((name) => shortText(name, NAME_LENGTH_MAX).toWellFormed());
+  return names.map((name) => truncateText(name, NAME_LENGTH_MAX).toWellFormed());
 }

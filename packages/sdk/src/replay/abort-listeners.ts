@@ -6,7 +6,7 @@
 import type { AsyncContexts, CapturedContext } from "./async-contexts.ts";
 import { isCalledBy } from "./call-stack.ts";
 
-export interface ListenerHost {
+export interface AbortListenerHost {
   readonly environment: { readonly contexts?: AsyncContexts | undefined };
   listenerFailed(error: unknown): void;
 }
@@ -17,7 +17,7 @@ const HOST = Symbol("host");
 const GUARDS = Symbol("guards");
 
 type GuardedSignal = AbortSignal & {
-  [HOST]: ListenerHost;
+  [HOST]: AbortListenerHost;
   /**
    * The wrapper for each listener. Reusing it ensures that adding a listener twice has no effect, and that the listener can
    * be removed.
@@ -29,7 +29,7 @@ type GuardedSignal = AbortSignal & {
  * Creates an AbortController whose listeners run in the asynchronous context in which they were added. Their errors and
  * rejections are logged. Listeners on a signal derived with `AbortSignal.any` are not covered.
  */
-export function guardedController(host: ListenerHost): AbortController {
+export function guardedController(host: AbortListenerHost): AbortController {
   const controller = new AbortController();
   const signal = controller.signal as GuardedSignal;
   // Share the method implementations between controllers, because one is created for every step that reads its signal.
@@ -44,7 +44,7 @@ const METHODS: PropertyDescriptorMap = {
 };
 
 function addEventListener(this: GuardedSignal, type: string, listener: unknown, options?: unknown): void {
-  const guarded = isListener(listener) ? guardOf(this, listener) : listener;
+  const guarded = isListener(listener) ? getGuard(this, listener) : listener;
   AbortSignal.prototype.addEventListener.call(this, type, guarded as never, options as never);
 }
 
@@ -57,7 +57,7 @@ function isListener(value: unknown): value is Listener {
   return typeof value === "function" || (typeof value === "object" && value !== null);
 }
 
-function guardOf(signal: GuardedSignal, listener: Listener): Guard {
+function getGuard(signal: GuardedSignal, listener: Listener): Guard {
   const guards = (signal[GUARDS] ??= new WeakMap());
   const guard = guards.get(listener) ?? new Guard(listener, signal);
   guards.set(listener, guard);
@@ -76,7 +76,7 @@ class Guard {
   }
 
   handleEvent(event: Event): void {
-    const call = (): void => asListener(this.#signal[HOST], () => this.#call(event));
+    const call = (): void => runAsAbortListener(this.#signal[HOST], () => this.#call(event));
     try {
       if (this.#context !== undefined) return this.#context.runInAsyncScope(call);
     } catch {
@@ -100,7 +100,7 @@ class Guard {
 }
 
 /** Runs `callback`, and all code that it starts, as an abort listener of `host`. */
-export function asListener(host: ListenerHost, callback: () => void): void {
+export function runAsAbortListener(host: AbortListenerHost, callback: () => void): void {
   const { contexts } = host.environment;
   if (contexts === undefined) callback();
   else contexts.runAbortListener(host, callback);
@@ -110,13 +110,13 @@ export function asListener(host: ListenerHost, callback: () => void): void {
  * How code used an aborted signal. `throwIfAborted()` counts as "reason". `AbortSignal.any` only copies the reason, so it
  * counts as "check".
  */
-export type SignalUse = "check" | "reason" | "removal";
+export type AbortSignalUse = "check" | "reason" | "removal";
 
 /** Calls `onUse` whenever code reads the aborted signal or removes a listener from it. */
-export function watchUses(signal: AbortSignal, onUse: (use: SignalUse) => void): void {
+export function watchSignalUses(signal: AbortSignal, onUse: (use: AbortSignalUse) => void): void {
   const watch = (
     key: keyof AbortSignal,
-    use: () => SignalUse,
+    use: () => AbortSignalUse,
     from: object = AbortSignal.prototype,
   ): void => {
     const get = (): unknown => {

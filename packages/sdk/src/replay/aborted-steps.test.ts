@@ -5,7 +5,7 @@ import { MessageType } from "@holdfast/protocol";
 
 import { handler } from "../definition/handler.ts";
 import { drive, failureIn } from "../testing/drive.ts";
-import { rounds } from "../testing/fake-engine.ts";
+import { waitTicks } from "../testing/fake-engine.ts";
 import { CANCEL, INPUT } from "../testing/messages.ts";
 
 const NEVER = { set: () => () => {} };
@@ -14,7 +14,7 @@ const NEVER = { set: () => () => {} };
 async function orderOf(cancellation, reason, cleansUp) {
   const order = [];
   const written = Promise.withResolvers();
-  const write = () => rounds(50).then(() => written.resolve(order.push("write")));
+  const write = () => waitTicks(50).then(() => written.resolve(order.push("write")));
   const run = (ctx) =>
     ctx
       .run("write", write)

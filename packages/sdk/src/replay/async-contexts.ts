@@ -21,7 +21,7 @@ export interface AsyncContexts {
   abortListener(): object | undefined;
   /**
    * Runs `callback`, and also passes each unhandled rejection from the code that it starts to `listener`. Errors marked with
-   * `excuseError` are skipped.
+   * `markIgnorableError` are skipped.
    */
   watchRejections<Result>(listener: (reason: unknown) => void, callback: () => Result): Result;
   /** Returns the listener of the innermost `watchRejections` that the calling code belongs to. */
@@ -85,12 +85,12 @@ function createAsyncContexts(): AsyncContexts | undefined {
 /** Undefined if the runtime has no asynchronous contexts. */
 export const systemContexts = createAsyncContexts();
 
-const ours = new WeakSet<object>();
+const ignorableErrors = new WeakSet<object>();
 let isInstalled = false;
 
 /** Marks an error with which the SDK rejects promises, so that it is not reported if the handler ignores them. */
-export function excuseError(error: unknown): void {
-  if (typeof error === "object" && error !== null) ours.add(error);
+export function markIgnorableError(error: unknown): void {
+  if (typeof error === "object" && error !== null) ignorableErrors.add(error);
 }
 
 /**
@@ -106,7 +106,7 @@ export function guardRejections(): void {
   if (isInstalled || process?.on === undefined || process.listenerCount === undefined) return;
   isInstalled = true;
   process.on("unhandledRejection", (reason) => {
-    if (typeof reason === "object" && reason !== null && ours.has(reason)) return;
+    if (typeof reason === "object" && reason !== null && ignorableErrors.has(reason)) return;
     // Node calls this listener in the asynchronous context of the promise.
     systemContexts?.rejectionListener()?.(reason);
     const handler = systemContexts?.handler();

@@ -4,7 +4,7 @@
  */
 import type { Header } from "@holdfast/protocol";
 
-import type { Shift } from "./mismatch.ts";
+import type { PositionShift } from "./mismatch.ts";
 
 export class CallSequence {
   calls = 0;
@@ -32,7 +32,7 @@ export class CallSequence {
   }
 
   /** Compares the names of the calls since the last command with the entries of the next recorded command. */
-  compare(recorded: ReadonlyMap<string, string>): Shift | undefined {
+  compare(recorded: ReadonlyMap<string, string>): PositionShift | undefined {
     const first = this.#callsBefore + 1;
     const names = this.#takeNames();
     for (let position = first; position <= this.calls; position++) {

@@ -8,7 +8,7 @@ import { MessageType, type Command, type JournalMessage } from "@holdfast/protoc
 import type { Context } from "../context.ts";
 import { TerminalError } from "../errors.ts";
 import { drive, failureIn, valueOf } from "../testing/drive.ts";
-import { rounds, type FakeEngine } from "../testing/fake-engine.ts";
+import { waitTicks, type FakeEngine } from "../testing/fake-engine.ts";
 import { CANCEL, INPUT } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";
 
@@ -17,7 +17,7 @@ type Handler = (ctx: Context) => Promise<unknown>;
 const HOUR_MS = 3_600_000;
 
 /** A promise that is not from `ctx`. A replay delivers its cancellation before this resolves. */
-const timer = (): Promise<void> => rounds(2);
+const timer = (): Promise<void> => waitTicks(2);
 
 function replay(handler: Handler, journal: readonly JournalMessage[]): FakeEngine {
   return drive(handler, { engine: { journal }, environment: { timers: { set: () => () => {} } } }).engine;

@@ -9,10 +9,10 @@
  * behave the same, because the cancellation stays pending until the handler awaits an operation that the cancellation has
  * rejected.
  */
-import { completionIdsOf, type Command } from "@holdfast/protocol";
+import { getCompletionIds, type Command } from "@holdfast/protocol";
 
 import type { CancelledError } from "../errors.ts";
-import type { SignalUse } from "./abort-listeners.ts";
+import type { AbortSignalUse } from "./abort-listeners.ts";
 import type { OperationTable } from "./operation-table.ts";
 import type { Operation, OperationKind } from "./operations.ts";
 import { queueMicrotask, type Turns } from "./turns.ts";
@@ -52,13 +52,13 @@ function stateAfterRejecting(awaited: readonly Operation[], receipts: number): S
   return awaited.some(({ kind }) => kind === "sleep") ? "uncertain" : "presumed";
 }
 
-interface Circumstances {
+interface CancelContext {
   /** True if `ctx.cancelSignal` exists, so aborting it may resume the handler. */
   readonly hasSignal: boolean;
   readonly beganOnOlderSdk: boolean;
 }
 
-export class CancelReceipt {
+export class OnceCancellation {
   /**
    * True until the first new operation starts, if no operation was being awaited when the cancellation was delivered. Older
    * SDKs rejected exactly that one operation.
@@ -77,7 +77,7 @@ export class CancelReceipt {
     error: CancelledError,
     operations: OperationTable,
     turns: Turns,
-    { hasSignal, beganOnOlderSdk }: Circumstances,
+    { hasSignal, beganOnOlderSdk }: CancelContext,
   ) {
     this.#error = error;
     this.#turns = turns;
@@ -99,7 +99,7 @@ export class CancelReceipt {
    * the error. An abort listener might only log the reason, however. A read in a listener therefore counts only once a
    * listener has also been removed, which suggests that a wait has ended.
    */
-  signalUsed(use: SignalUse, isInListener: boolean): void {
+  signalUsed(use: AbortSignalUse, isInListener: boolean): void {
     if (use === "removal") this.#isListenerRemoved = true;
     else if (this.#state === "pending") this.#state = "uncertain";
     if (use === "reason" && isInListener) this.#hasListenerTakenReason = true;
@@ -112,7 +112,9 @@ export class CancelReceipt {
   rejects(operation: Operation, recorded: Command | undefined): boolean {
     const { kind, awaits } = operation;
     const isRecorded =
-      awaits.kind === "completion" && recorded !== undefined && completionIdsOf(recorded).includes(awaits.id);
+      awaits.kind === "completion" &&
+      recorded !== undefined &&
+      getCompletionIds(recorded).includes(awaits.id);
     if (recorded !== undefined && recorded.cancelsBefore === undefined)
       return this.#rejectsAsOlderSdk(operation, isRecorded);
     this.isPendingForOlderSdk = false;

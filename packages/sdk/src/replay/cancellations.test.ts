@@ -16,10 +16,10 @@ import {
 import type { Context } from "../context.ts";
 import { CancelledError, PauseError, RetryableError, TerminalError } from "../errors.ts";
 import { drive, errorIn, failureIn, valueOf, type Driven } from "../testing/drive.ts";
-import { rounds, type FakeEngine } from "../testing/fake-engine.ts";
+import { waitTicks, type FakeEngine } from "../testing/fake-engine.ts";
 import { CANCEL, INPUT } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";
-import { errorOf } from "./failure.ts";
+import { failureToError } from "./failure.ts";
 
 type Handler = (ctx: Context) => unknown;
 
@@ -76,7 +76,7 @@ describe("a failure after a cancellation", () => {
         await undoable(ctx, "b", undone);
         await ctx.signal("never").catch(() => Promise.reject(error));
       });
-      const outcome = errorOf(failureIn(await engine.attempt()));
+      const outcome = failureToError(failureIn(await engine.attempt()));
       assert.ok(outcome instanceof CancelledError);
       assert.match((outcome.cause as Error).message, /wrapped/);
       assert.deepEqual(undone, ["b 1", "a 1"]);
@@ -198,7 +198,7 @@ describe("a failure after a cancellation", () => {
     returns: () => "done",
     "starts a step": (ctx) => ctx.run("next", () => assert.fail()),
     "waits for a signal": (ctx) => ctx.signal("never"),
-    "calls a handler after a timer": (ctx) => rounds(2).then(() => ctx.call(echo.back, "x")),
+    "calls a handler after a timer": (ctx) => waitTicks(2).then(() => ctx.call(echo.back, "x")),
   };
   for (const [name, continuation] of Object.entries(continuations)) {
     test(`undoes each step once after a crash, if the replay ${name}`, async () => {
@@ -238,7 +238,7 @@ describe("a cancellation that arrives while the handler awaits no operation", ()
     const { engine } = replay(
       async (ctx) => {
         await undoable(ctx, "a", undone);
-        await rounds();
+        await waitTicks();
         throw new TerminalError("no");
       },
       [INPUT, step(1, "a"), ran(1), CANCEL],
@@ -253,17 +253,17 @@ describe("a cancellation that arrives while the handler awaits no operation", ()
       async (ctx) => {
         await undoable(ctx, "a", undone);
         await undoable(ctx, "b", undone);
-        await rounds();
+        await waitTicks();
         throw new TerminalError("no");
       },
       [INPUT, step(1, "a"), ran(1), step(2, "b"), ran(2), CANCEL, step(4, "undo a")],
     );
-    assert.match(errorOf(failureIn(await engine.attempt())).message, /no/);
+    assert.match(failureToError(failureIn(await engine.attempt())).message, /no/);
     assert.deepEqual(undone, ["a 1"]);
   });
 
   test("rejects the next call, unless an older SDK has recorded that call", async () => {
-    const handler: Handler = (ctx) => rounds().then(() => ctx.call(echo.back, "x"));
+    const handler: Handler = (ctx) => waitTicks().then(() => ctx.call(echo.back, "x"));
     const { engine } = replay(handler, [INPUT, CANCEL]);
     assert.equal(failureIn(await engine.attempt()).code, 409);
     const uncancelled = drive(handler).engine;
@@ -273,7 +273,7 @@ describe("a cancellation that arrives while the handler awaits no operation", ()
   });
 
   test("rejects a first call that was in flight when the cancellation was recorded", async () => {
-    const handler: Handler = (ctx) => rounds().then(() => ctx.call(echo.back, "x"));
+    const handler: Handler = (ctx) => waitTicks().then(() => ctx.call(echo.back, "x"));
     const uncancelled = drive(handler).engine;
     await uncancelled.attempt();
     const { engine } = replay(handler, [INPUT, CANCEL, uncancelled.commands[1] as Command]);
@@ -283,7 +283,7 @@ describe("a cancellation that arrives while the handler awaits no operation", ()
   test("undoes a first step that was in flight when the cancellation was recorded", async () => {
     const undone: string[] = [];
     const { engine } = replay(
-      (ctx) => rounds().then(() => undoable(ctx, "a", undone)),
+      (ctx) => waitTicks().then(() => undoable(ctx, "a", undone)),
       [INPUT, CANCEL, step(1, "a")],
     );
     assert.equal(failureIn(await engine.attempt()).code, 409);
@@ -355,13 +355,13 @@ describe("ctx.cancelSignal", () => {
       [INPUT],
     );
     const session = engine.begin();
-    await rounds();
+    await waitTicks();
     session.receive({ type: MessageType.SuspendRequest, drains: true });
     failure.reject(new Error("bug"));
-    await rounds();
+    await waitTicks();
     assert.equal(signal?.aborted, false);
     session.receive(CANCEL);
-    await rounds();
+    await waitTicks();
     assert.equal(signal?.aborted, true);
   });
 
@@ -383,7 +383,7 @@ describe("ctx.cancelSignal", () => {
         async (ctx) => {
           const { cancelSignal } = ctx;
           for (let index = 1; ; index++) {
-            await rounds(2);
+            await waitTicks(2);
             if (cancelSignal.aborted) return index;
             await ctx.run(`${index} ${cancelSignal.aborted}`, () => 1).catch(() => {});
           }
@@ -422,7 +422,7 @@ describe("ctx.cancelSignal", () => {
       { environment: { timers: { set: () => () => {} } } },
     );
     const first = engine.begin();
-    await rounds();
+    await waitTicks();
     first.abort("the request was closed");
     engine.journal.push(CANCEL);
     assert.equal(failureIn(await engine.attempt()).code, 409);

@@ -14,7 +14,7 @@
 import {
   type CancelReason,
   type Command,
-  completionIdsOf,
+  getCompletionIds,
   type EngineMessage,
   type ErrorMessage,
   type Failure,
@@ -27,15 +27,15 @@ import {
 } from "@holdfast/protocol";
 
 import { CancelledError, type TerminalError } from "../errors.ts";
-import { asListener, guardedController, watchUses } from "./abort-listeners.ts";
-import { CancelReceipt } from "./cancel-receipt.ts";
-import type { Commands } from "./commands.ts";
-import { failureOf, handlerError, isThrownError, logCancelledFailure } from "./failure.ts";
+import { runAsAbortListener, guardedController, watchSignalUses } from "./abort-listeners.ts";
+import { OnceCancellation } from "./cancel-receipt.ts";
+import type { CommandTracker } from "./commands.ts";
+import { toFailure, handlerError, isThrownError, logCancelledFailure } from "./failure.ts";
 import type { OperationTable } from "./operation-table.ts";
 import type { Operation } from "./operations.ts";
-import type { Steps } from "./steps.ts";
-import type { StrictRule } from "./strict-rule.ts";
-import { undoNamesOf, type Undoable } from "./undo.ts";
+import type { PendingSteps } from "./steps.ts";
+import type { StrictCancellation } from "./strict-rule.ts";
+import { undoStepNames, type UndoableStep } from "./undo.ts";
 
 interface Queued {
   readonly reason: CancelReason;
@@ -70,16 +70,16 @@ export class Cancellations {
    * queued.
    */
   waitingOutcome: CancelledError | undefined = undefined;
-  /** Set before the handler starts, if its rule is strict. Otherwise, each cancellation gets a `CancelReceipt`. */
-  strict: StrictRule | undefined = undefined;
+  /** Set before the handler starts, if its rule is strict. Otherwise, each cancellation gets a `OnceCancellation`. */
+  strict: StrictCancellation | undefined = undefined;
   #deliveredReason: CancelReason | undefined = undefined;
-  readonly #commands: Commands;
+  readonly #commands: CommandTracker;
   readonly #operations: OperationTable;
-  readonly #steps: Steps;
-  readonly #undoables: readonly Undoable[];
+  readonly #steps: PendingSteps;
+  readonly #undoables: readonly UndoableStep[];
   readonly #queued: Queued[] = [];
   /** The receipt of the last cancellation that interrupted the handler. */
-  #receipt: CancelReceipt | undefined = undefined;
+  #receipt: OnceCancellation | undefined = undefined;
   /**
    * True while abort listeners are running synchronously. Used to detect listeners in runtimes without asynchronous
    * contexts.
@@ -90,7 +90,12 @@ export class Cancellations {
   #controller: AbortController | undefined = undefined;
   #reason: CancelledError | undefined = undefined;
 
-  constructor(commands: Commands, operations: OperationTable, steps: Steps, undoables: readonly Undoable[]) {
+  constructor(
+    commands: CommandTracker,
+    operations: OperationTable,
+    steps: PendingSteps,
+    undoables: readonly UndoableStep[],
+  ) {
     this.#commands = commands;
     this.#operations = operations;
     this.#steps = steps;
@@ -188,7 +193,7 @@ export class Cancellations {
       return this.#abortSignal(error);
     }
     const { turns } = this.#steps.environment;
-    this.#receipt = new CancelReceipt(error, this.#operations, turns, {
+    this.#receipt = new OnceCancellation(error, this.#operations, turns, {
       hasSignal: this.#controller !== undefined,
       beganOnOlderSdk: this.#commands.beganOnOlderSdk,
     });
@@ -203,7 +208,7 @@ export class Cancellations {
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = guardedController(this.#steps);
-      watchUses(this.#controller.signal, (use) => {
+      watchSignalUses(this.#controller.signal, (use) => {
         // Ignore uses inside a step, because a step function does not run on replay.
         if (!this.#steps.isInside) this.#receipt?.signalUsed(use, this.#isInListener);
       });
@@ -216,7 +221,7 @@ export class Cancellations {
     this.#reason ??= reason;
     if (this.#controller === undefined || this.#reason === undefined) return;
     this.#steps.cancelReason = this.#reason;
-    asListener(this.#steps, () => this.#controller?.abort(this.#reason));
+    runAsAbortListener(this.#steps, () => this.#controller?.abort(this.#reason));
   }
 
   /**
@@ -251,7 +256,10 @@ export class Cancellations {
    * Returns "final" if this failure outside a step ends the invocation. Otherwise only the attempt fails, with the returned
    * note if there is one.
    */
-  judge(error: ErrorMessage, hasHandlerEnded: boolean): "final" | { readonly note: string } | undefined {
+  classifyError(
+    error: ErrorMessage,
+    hasHandlerEnded: boolean,
+  ): "final" | { readonly note: string } | undefined {
     const { start, environment, hasBegunUndo, isClosed } = this.#steps;
     if ((!this.isQueued && !this.isDelivered) || this.isEnding || hasBegunUndo || isClosed) return undefined;
     const { code } = error;
@@ -263,7 +271,7 @@ export class Cancellations {
     if (code === JOURNAL_MISMATCH && (start.isTrial === true || environment.isWatched === true))
       return undefined;
     if (this.strict !== undefined) {
-      // `StrictRule` ends a stopped handler. An error that blocks a cleanup fails only the attempt.
+      // `StrictCancellation` ends a stopped handler. An error that blocks a cleanup fails only the attempt.
       const isBlocked = this.strict.error !== undefined || (this.strict.isCleaningUp && !hasHandlerEnded);
       const hasReplayed = this.#commands.replayed >= (this.#queued[0]?.commandsBefore ?? 0);
       if (code !== JOURNAL_MISMATCH && hasReplayed && !isBlocked) return "final";
@@ -293,7 +301,7 @@ export class Cancellations {
    * is delivered, so that they see the same step results whether or not a later replay fails at this point again.
    */
   beginEnding(error: ErrorMessage): CancelledError | undefined {
-    const outcome = cancelledAfter(error, this.reason);
+    const outcome = cancelledOutcome(error, this.reason);
     logCancelledFailure(this.#steps, error);
     this.isEnding = true;
     this.#skipUnreached();
@@ -384,14 +392,14 @@ export class Cancellations {
     return (
       type === MessageType.Run &&
       isUndoStep(command) &&
-      this.#undoables.some((undoable) => undoNamesOf(undoable).includes(name))
+      this.#undoables.some((undoable) => undoStepNames(undoable).includes(name))
     );
   }
 
   #skipUnreached(): void {
     if (!this.isEnding || this.strict !== undefined) return;
     const commands = this.#unreached();
-    for (const id of commands.flatMap(completionIdsOf))
+    for (const id of commands.flatMap(getCompletionIds))
       this.#highestSkippedId = Math.max(this.#highestSkippedId, id);
     this.#commands.skip(commands.length);
   }
@@ -405,7 +413,7 @@ const CAUSE_LENGTH_MAX = 1_000;
  * different error has the same output. The cause is a copy without custom fields, because some libraries attach whole
  * requests to their errors.
  */
-export function cancelledAfter(
+export function cancelledOutcome(
   { message, stacktrace }: ErrorMessage,
   reason: CancelReason | undefined,
 ): CancelledError {
@@ -418,10 +426,10 @@ export function cancelledAfter(
  * Returns a storable failure for a cancelled invocation. An error whose data cannot be stored would otherwise pause the
  * invocation.
  */
-export function storableFailureOf(error: TerminalError, reason: CancelReason | undefined): Failure {
+export function toStorableFailure(error: TerminalError, reason: CancelReason | undefined): Failure {
   try {
-    return failureOf(error);
+    return toFailure(error);
   } catch (unstorable) {
-    return failureOf(cancelledAfter(handlerError(unstorable, undefined), reason));
+    return toFailure(cancelledOutcome(handlerError(unstorable, undefined), reason));
   }
 }

@@ -17,10 +17,11 @@ const SCOPED: ReadonlySet<PropertyKey> = new Set([
 
 type Scoped = { isInCleanup: boolean };
 
-export function cleanupView<Session extends Scoped>(session: Session): Session {
+export function cleanupSession<Session extends Scoped>(session: Session): Session {
   return new Proxy(session, {
     get(_, key): unknown {
-      const within = (call: () => unknown): unknown => (SCOPED.has(key) ? inCleanup(session, call) : call());
+      const within = (call: () => unknown): unknown =>
+        SCOPED.has(key) ? runInCleanup(session, call) : call();
       const member = within(() => Reflect.get(session, key));
       if (typeof member !== "function") return member;
       return (...args: unknown[]) => within(() => Reflect.apply(member, session, args));
@@ -28,7 +29,7 @@ export function cleanupView<Session extends Scoped>(session: Session): Session {
   });
 }
 
-export function inCleanup<Value>(session: Scoped, call: () => Value): Value {
+export function runInCleanup<Value>(session: Scoped, call: () => Value): Value {
   const { isInCleanup } = session;
   session.isInCleanup = true;
   try {

@@ -18,13 +18,13 @@ import {
 
 import type { Environment } from "./environment.ts";
 import { KeptCommands } from "./kept-commands.ts";
-import { isSameStep, mismatchError, type Mismatch } from "./mismatch.ts";
-import type { Positions } from "./positions.ts";
+import { isSameStep, mismatchError, type JournalMismatch } from "./mismatch.ts";
+import type { CallPositions } from "./positions.ts";
 
 export type IssuedCommand = Exclude<Command, InputCommand>;
 
 /** Returns the command that records the start of a step. `undoes` is the completion id of the step that it reverses. */
-export function runCommand(
+export function stepCommand(
   completionId: number,
   name: string,
   role: StepRole,
@@ -37,7 +37,7 @@ export function runCommand(
     : { type: MessageType.Run, completionId, name, role, hasNoUndo: true, undoes };
 }
 
-export class Commands {
+export class CommandTracker {
   /** The number of cancellations that have been delivered. */
   cancels = 0;
   /** The value of `OperationTable.waitsWithoutCommand` when the last cancellation was delivered. */
@@ -52,7 +52,7 @@ export class Commands {
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #callSites: CallSites;
-  readonly #positions: Positions;
+  readonly #positions: CallPositions;
   /** The commands of earlier attempts. Each is cleared once the code has reissued it, to free memory. */
   readonly #recorded: Array<Command | undefined> = [];
   #next = 0;
@@ -61,7 +61,7 @@ export class Commands {
   /** The most recent notification since the last command: its completion id, 0 for a signal, or undefined if there was none. */
   #delivered: number | undefined = 0;
 
-  constructor(start: StartMessage, environment: Environment, callSites: CallSites, positions: Positions) {
+  constructor(start: StartMessage, environment: Environment, callSites: CallSites, positions: CallPositions) {
     this.kept = start.kept && new KeptCommands(start.kept);
     this.#start = start;
     this.#environment = environment;
@@ -80,10 +80,10 @@ export class Commands {
     this.#recorded.push(command);
   }
 
-  /** See `KeptCommands.refuseRenamed`. After a cancellation, the handler may take any path. */
-  refuseRenamed(command: Command, failures: number): Error | undefined {
+  /** See `KeptCommands.rejectRenamed`. After a cancellation, the handler may take any path. */
+  rejectRenamed(command: Command, failures: number): Error | undefined {
     return this.remaining === 0 && this.cancels === 0
-      ? this.kept?.refuseRenamed(command, failures)
+      ? this.kept?.rejectRenamed(command, failures)
       : undefined;
   }
 
@@ -135,7 +135,7 @@ export class Commands {
   }
 
   /** Counts a new command, and adds the fields that replays, restarts and operators read. */
-  add(command: IssuedCommand, entry: Entry | undefined): void {
+  add(command: IssuedCommand, entry: EntryFunction | undefined): void {
     const delivered = this.#delivered;
     this.#delivered = undefined;
     this.#index += 1;
@@ -162,7 +162,11 @@ export class Commands {
    * Consumes `recorded`, the next recorded command. If the code issued a different command, leaves it in place and returns
    * the mismatch.
    */
-  match(recorded: Command, command: IssuedCommand, entry: Entry | undefined): ErrorMessage | undefined {
+  match(
+    recorded: Command,
+    command: IssuedCommand,
+    entry: EntryFunction | undefined,
+  ): ErrorMessage | undefined {
     this.#delivered = undefined;
     const difference = replayDifference(recorded, command, this.#environment.codec.isRandomized === true);
     // Report a position shift first, because it would also explain different arguments.
@@ -180,7 +184,7 @@ export class Commands {
     return undefined;
   }
 
-  mismatch(recorded: Command, now: Mismatch["now"], place?: string): ErrorMessage {
+  mismatch(recorded: Command, now: JournalMismatch["now"], location?: string): ErrorMessage {
     const from = "command" in now ? this.#next + 1 : this.#next;
     const later = this.#recorded.slice(from).filter((command) => command !== undefined);
     const mismatch = {
@@ -189,7 +193,7 @@ export class Commands {
       recorded,
       later,
       now,
-      callSite: place,
+      callSite: location,
     };
     this.#environment.onMismatch?.(mismatch);
     return mismatchError(mismatch);
@@ -272,30 +276,30 @@ export class CallSites {
    *
    * @param entry The SDK function that the user called. The stack is read starting at its caller.
    */
-  of(kind: number, name: string, entry: Entry): string {
+  of(kind: number, name: string, entry: EntryFunction): string {
     let byName = this.#byKind.get(kind);
     if (byName === undefined) this.#byKind.set(kind, (byName = new Map<string, string>()));
-    let place = byName.get(name);
-    if (place === undefined) {
+    let location = byName.get(name);
+    if (location === undefined) {
       // The cache is bounded, because names can be built from data ("step 4711").
       if (byName.size >= NAMES_MAX) byName.clear();
-      byName.set(name, (place = callSite(entry) ?? ""));
+      byName.set(name, (location = callSite(entry) ?? ""));
     }
-    return place;
+    return location;
   }
 }
 
 const NAMES_MAX = 1_000;
 
-export type Entry = (...args: never[]) => unknown;
+export type EntryFunction = (...args: never[]) => unknown;
 
 interface StackCapturer {
   stackTraceLimit?: number;
-  captureStackTrace?: (holder: { stack?: string }, entry: Entry) => void;
+  captureStackTrace?: (holder: { stack?: string }, entry: EntryFunction) => void;
 }
 
 /** Returns the location that called `entry`, or undefined if the runtime cannot provide it. */
-function callSite(entry: Entry): string | undefined {
+function callSite(entry: EntryFunction): string | undefined {
   const capturer = Error as unknown as StackCapturer;
   if (capturer.captureStackTrace === undefined) return undefined;
   const limit = capturer.stackTraceLimit;
@@ -304,18 +308,18 @@ function callSite(entry: Entry): string | undefined {
   capturer.captureStackTrace(holder, entry);
   const { stack } = holder;
   if (limit !== undefined) capturer.stackTraceLimit = limit;
-  return stack === undefined ? undefined : placeIn(stack);
+  return stack === undefined ? undefined : frameLocation(stack);
 }
 
 /** "at deploy (file:///srv/app/src/deploy.ts:14:9)" → "deploy.ts:14:9". */
-function placeIn(stack: string): string | undefined {
+function frameLocation(stack: string): string | undefined {
   return /([^/\\()\s]+:\d+:\d+)\)?\s*$/.exec(stack)?.[1];
 }
 
-function addCallSite(command: Command, callSites: CallSites, entry: Entry): void {
+function addCallSite(command: Command, callSites: CallSites, entry: EntryFunction): void {
   const name = siteName(command);
-  const place = name === undefined ? callSite(entry) : callSites.of(command.type, name, entry);
-  if (place !== undefined && place !== "") (command as { callSite?: string }).callSite = place;
+  const location = name === undefined ? callSite(entry) : callSites.of(command.type, name, entry);
+  if (location !== undefined && location !== "") (command as { callSite?: string }).callSite = location;
 }
 
 /** Returns the name that distinguishes a command from others of its kind in the same handler, or `undefined` if it has none. */

@@ -6,16 +6,16 @@
  * makes it the place to count them.
  */
 
-export interface Source {
+export interface PromiseSource {
   uses: number;
-  /** See `StrictRule.throttle`. */
+  /** See `StrictCancellation.throttle`. */
   readonly throttle: (() => Promise<void> | undefined) | undefined;
   /** Called for each `await` or `then` on the operation's promise, or on a promise that derives from it. */
   use(): void;
 }
 
 interface Link {
-  readonly source: Source;
+  readonly source: PromiseSource;
   /** The uses of the source that it took to derive this promise from `parent`, until `discountUses` clears them. */
   uses: number;
   readonly parent: Link | undefined;
@@ -28,7 +28,7 @@ type Derived = Promise<unknown> & { [LINK]?: Link | undefined };
 const PROTOTYPE = {
   __proto__: Promise.prototype,
   get constructor(): PromiseConstructor | undefined {
-    const source = linkOf(this)?.source;
+    const source = promiseLink(this)?.source;
     source?.use();
     // Without a constructor, `await` calls `then`.
     return source?.throttle === undefined ? Promise : undefined;
@@ -37,7 +37,7 @@ const PROTOTYPE = {
   then(this: Derived, ...callbacks: Parameters<Derived["then"]>): Promise<unknown> {
     const delay = this[LINK]?.source.throttle?.();
     if (delay !== undefined) {
-      excuseRejection(this);
+      suppressUnhandled(this);
       return delay.then(() => Promise.prototype.then.apply(this, callbacks));
     }
     return extend(this, Promise.prototype.then.apply(this, callbacks), 1);
@@ -49,12 +49,12 @@ const PROTOTYPE = {
 };
 
 function extend({ [LINK]: link }: Derived, next: Promise<unknown>, uses: number): Promise<unknown> {
-  return link === undefined ? next : derive(next, link.source, uses, link);
+  return link === undefined ? next : derivePromise(next, link.source, uses, link);
 }
 
-export function derive<Value>(
+export function derivePromise<Value>(
   promise: Promise<Value>,
-  source: Source,
+  source: PromiseSource,
   uses: number,
   parent?: Link,
 ): Promise<Value> {
@@ -62,7 +62,7 @@ export function derive<Value>(
   return promise;
 }
 
-export function linkOf(value: unknown): Link | undefined {
+export function promiseLink(value: unknown): Link | undefined {
   return (value as Derived | null | undefined)?.[LINK];
 }
 
@@ -75,7 +75,7 @@ export function discountUses(item: Derived): void {
 }
 
 /** Prevents the runtime from reporting a rejection that the handler may still await. It does not count as a use. */
-export function excuseRejection(promise: Derived): void {
+export function suppressUnhandled(promise: Derived): void {
   const link = promise[LINK];
   if (link !== undefined) promise[LINK] = undefined;
   void Promise.prototype.then.call(promise, undefined, () => undefined);

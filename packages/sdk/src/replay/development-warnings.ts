@@ -1,10 +1,10 @@
 /** Warns in `holdfast dev` and in the test engine about code that can lose a signal, an event or a cancellation. */
 import { isFirstWarning } from "@holdfast/protocol";
 
-import { logWarning, type Logged } from "./failure.ts";
+import { logWarning, type LogContext } from "./failure.ts";
 import { describeOperation, type Operation } from "./operations.ts";
 
-export function warnOfPendingWait(attempt: Logged, step: string, wait: Operation | undefined): void {
+export function warnOfPendingWait(attempt: LogContext, step: string, wait: Operation | undefined): void {
   if (wait === undefined) return;
   const message =
     `step ${JSON.stringify(step)} starts while ${describeOperation(wait)} is still awaited. If that wait lost a Promise.race, ` +
@@ -12,13 +12,13 @@ export function warnOfPendingWait(attempt: Logged, step: string, wait: Operation
   warnOnce(attempt, "pending-wait", message);
 }
 
-export function warnOfSwallowedCancellation(attempt: Logged): void {
+export function warnOfSwallowedCancellation(attempt: LogContext): void {
   const message =
     'the handler succeeded after a cancellation. To make every cancellation final, set cancellation: "strict" and use ctx.cleanup.';
   warnOnce(attempt, "swallowed-cancellation", message);
 }
 
-export function warnOfUnprotectedCleanup(attempt: Logged): void {
+export function warnOfUnprotectedCleanup(attempt: LogContext): void {
   warnOnce(
     attempt,
     "cleanup",
@@ -26,7 +26,7 @@ export function warnOfUnprotectedCleanup(attempt: Logged): void {
   );
 }
 
-function warnOnce(attempt: Logged, topic: string, message: string): void {
+function warnOnce(attempt: LogContext, topic: string, message: string): void {
   const { service, handler, isTrial } = attempt.start;
   if (isTrial !== true && isFirstWarning(attempt.environment, `${service}/${handler} ${topic}`))
     logWarning(attempt, `${message} If this is intended, set the handler option warnings: false.`);

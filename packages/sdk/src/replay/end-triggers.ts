@@ -1,12 +1,12 @@
 /**
- * Tracks whether a session has to call `decideEnd`. That function reads all pending operations, so calling it after each
+ * Tracks whether a session has to call `decideAttemptEnd`. That function reads all pending operations, so calling it after each
  * result of a fan-out would take quadratic time.
  */
 import type { EarlySuspension, SuspensionFlags } from "@holdfast/protocol";
 
-import type { Waiting } from "./suspension.ts";
+import type { AttemptWaitState } from "./suspension.ts";
 
-export class EndTriggers {
+export class AttemptEndTriggers {
   /** True if the engine has requested a suspension that applies to the rest of the attempt. */
   #isRequested = false;
   /** The early suspension request since the last live notification, if there was one. */
@@ -14,20 +14,20 @@ export class EndTriggers {
   /** True once a long wait or a failed step allows the attempt to end without a request. */
   #hasReason = false;
   /** Returns true while one particular step or operation keeps the attempt running. */
-  #obstacle: (() => boolean) | undefined = undefined;
+  #blocker: (() => boolean) | undefined = undefined;
 
   get mayEnd(): boolean {
     return this.#isRequested || this.#hasReason || this.#early !== undefined;
   }
 
-  get hasObstacle(): boolean {
-    return this.#obstacle?.() === true;
+  get hasBlocker(): boolean {
+    return this.#blocker?.() === true;
   }
 
   request(early: EarlySuspension | undefined): void {
     this.#isRequested ||= early === undefined;
     this.#early = early;
-    this.clearObstacle();
+    this.clearBlocker();
   }
 
   /** Call when a live notification arrives. */
@@ -35,7 +35,7 @@ export class EndTriggers {
     this.#early = undefined;
   }
 
-  noteReason(): void {
+  recordReason(): void {
     this.#hasReason = true;
   }
 
@@ -49,28 +49,28 @@ export class EndTriggers {
   }
 
   /** Call when a step fails or is deferred. Either can end the attempt regardless of the other operations. */
-  clearObstacle(): void {
-    this.#obstacle = undefined;
+  clearBlocker(): void {
+    this.#blocker = undefined;
   }
 
   /** Remembers a running step, or else a wait that ends the attempt only on request. */
-  findObstacle({ active, awaited, environment }: Waiting): void {
-    this.clearObstacle();
+  findBlocker({ active, awaited, environment }: AttemptWaitState): void {
+    this.clearBlocker();
     if (active.some(({ failure, state }) => failure !== undefined || state === "put off")) return;
-    const running = middleOf(active.filter(({ state }) => state === "running"));
+    const running = middleItem(active.filter(({ state }) => state === "running"));
     if (running !== undefined) {
-      this.#obstacle = () => running.state === "running";
+      this.#blocker = () => running.state === "running";
     } else if (!this.#isRequested && this.#early === undefined) {
       const longFrom = environment.elapsed() + environment.suspendSleepMs;
-      const wait = middleOf(
+      const wait = middleItem(
         awaited.filter(({ kind, endsAt }) => (kind === "sleep" ? endsAt < longFrom : kind !== "run")),
       );
-      if (wait !== undefined) this.#obstacle = () => !wait.isSettled;
+      if (wait !== undefined) this.#blocker = () => !wait.isSettled;
     }
   }
 }
 
 /** About half of the items complete before the middle one, whether they complete in order, in reverse or at random. */
-function middleOf<Item>(items: readonly Item[]): Item | undefined {
+function middleItem<Item>(items: readonly Item[]): Item | undefined {
   return items[items.length >> 1];
 }

@@ -4,51 +4,57 @@
  */
 import { MessageType, type Command, type Result } from "@holdfast/protocol";
 
-import { amongCauses, CancelledError, readable, terminalErrorOf, type TerminalError } from "../errors.ts";
+import {
+  findInCauses,
+  CancelledError,
+  toReadableError,
+  asTerminalError,
+  type TerminalError,
+} from "../errors.ts";
 import type { StandardSchema } from "../standard-schema.ts";
 import { withAbandonedSteps, withSkippedUndos } from "./abandoned-steps.ts";
-import { abortedExecutions, whenStopped } from "./aborted-steps.ts";
-import { cancelledAfter, storableFailureOf, type Cancellations } from "./cancellations.ts";
-import type { Commands, IssuedCommand } from "./commands.ts";
+import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
+import { cancelledOutcome, toStorableFailure, type Cancellations } from "./cancellations.ts";
+import type { CommandTracker, IssuedCommand } from "./commands.ts";
 import { warnOfSwallowedCancellation } from "./development-warnings.ts";
 import {
-  failureOf,
+  toFailure,
   handlerError,
   logCancelledFailure,
   logWarning,
-  messageOf,
-  withNotUndone,
-  type Logged,
+  errorText,
+  withFailedUndos,
+  type LogContext,
 } from "./failure.ts";
-import { forgottenOf, refuseForgotten } from "./forgotten.ts";
+import { findUnawaited, throwIfUnawaited } from "./forgotten.ts";
 import type { OperationTable } from "./operation-table.ts";
 import { Operation } from "./operations.ts";
-import { checkResult } from "./result-check.ts";
+import { validateOutput } from "./result-check.ts";
 import type { RunStep } from "./run-step.ts";
 import type { SchemaNotes } from "./schema-notes.ts";
-import type { Steps } from "./steps.ts";
-import type { StrictRule } from "./strict-rule.ts";
-import { undoAll, type RunUndoStep, type Undoable } from "./undo.ts";
+import type { PendingSteps } from "./steps.ts";
+import type { StrictCancellation } from "./strict-rule.ts";
+import { undoAll, type RunUndoStep, type UndoableStep } from "./undo.ts";
 
 /** The completion id of `EndCalls`. It is fixed, so that the ids and keys of undo steps do not depend on that command. */
 const END_CALLS_ID = 999_999_999;
 
 // Created once, because capturing a stack would cost more than the rest of an attempt.
-export const RETURNED: Error = new Error("the handler has returned");
+export const HANDLER_RETURNED: Error = new Error("the handler has returned");
 
-export interface EndingOptions {
+export interface FinalizerOptions {
   readonly output: StandardSchema | undefined;
   readonly warnings?: boolean | undefined;
 }
 
 /** The members of `Session` that an ending uses. */
-interface Host extends Logged {
+interface Host extends LogContext {
   readonly notes: SchemaNotes;
   readonly cancellations: Cancellations;
-  readonly strict: StrictRule | undefined;
+  readonly strict: StrictCancellation | undefined;
   readonly isOver: boolean;
   readonly isCancelAhead: boolean;
-  readonly isCancelBehind: boolean;
+  readonly isCancelDelivered: boolean;
   /** Checks that can reject the handler's result before it is first recorded. */
   readonly successChecks: ReadonlyArray<() => Promise<void>> | undefined;
   beforeOutput: (() => Promise<void>) | undefined;
@@ -68,9 +74,9 @@ type Outcome =
   /** The attempt fails. The invocation is retried or paused. */
   | { readonly kind: "threw"; readonly error: unknown };
 
-export class Ending {
+export class InvocationFinalizer {
   /** Steps with an undo function, in the order in which they started. */
-  readonly undoables: Array<Undoable<RunStep>> = [];
+  readonly undoables: Array<UndoableStep<RunStep>> = [];
   /** True once the handler has ended. Its remaining branches can then issue no commands, except for strict cleanup. */
   hasBegun = false;
   /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
@@ -78,20 +84,20 @@ export class Ending {
   /** Cancels the wait for aborted steps. Call when the attempt ends. */
   stopWaiting: (() => void) | undefined = undefined;
   readonly #host: Host;
-  readonly #options: EndingOptions;
-  readonly #commands: Commands;
+  readonly #options: FinalizerOptions;
+  readonly #commands: CommandTracker;
   readonly #operations: OperationTable;
-  readonly #steps: Steps;
+  readonly #steps: PendingSteps;
   #hasCancelledCalls = false;
   #hasEndedCalls = false;
   #hasLoggedAbandonment = false;
 
   constructor(
     host: Host,
-    options: EndingOptions,
-    commands: Commands,
+    options: FinalizerOptions,
+    commands: CommandTracker,
     operations: OperationTable,
-    steps: Steps,
+    steps: PendingSteps,
   ) {
     this.#host = host;
     this.#options = options;
@@ -102,7 +108,7 @@ export class Ending {
 
   /** Undefined unless a cancellation has arrived. */
   get #cancelled(): Cancellations | undefined {
-    return this.#host.isCancelAhead || this.#host.isCancelBehind ? this.#host.cancellations : undefined;
+    return this.#host.isCancelAhead || this.#host.isCancelDelivered ? this.#host.cancellations : undefined;
   }
 
   /** True if the next recorded command belongs to the ending. */
@@ -123,7 +129,7 @@ export class Ending {
       return;
     }
     this.hasBegun = true;
-    this.#conclude(this.#outcomeOf(result)).catch((error: unknown) => this.#host.failWith(error));
+    this.#conclude(this.#toOutcome(result)).catch((error: unknown) => this.#host.failWith(error));
   }
 
   /** Ends a stopped handler without waiting for its remaining branches. */
@@ -144,18 +150,18 @@ export class Ending {
     this.#failTerminally(error).catch((thrown: unknown) => this.#host.failWith(thrown));
   }
 
-  #outcomeOf(result: Outcome): Outcome {
+  #toOutcome(result: Outcome): Outcome {
     const stop = this.#host.strict?.error;
     if (result.kind !== "threw") return stop === undefined ? result : { kind: "failed", error: stop };
-    const error = readable(result.error);
-    const terminal = terminalErrorOf(error);
+    const error = toReadableError(result.error);
+    const terminal = asTerminalError(error);
     if (stop === undefined)
       return terminal === undefined ? { kind: "threw", error } : { kind: "failed", error: terminal };
     if (terminal === stop) return { kind: "failed", error: stop };
     const cause = handlerError(error, undefined);
-    if (terminal === undefined && amongCauses(error, stop) === undefined)
+    if (terminal === undefined && findInCauses(error, stop) === undefined)
       logCancelledFailure(this.#host, cause);
-    return { kind: "failed", error: cancelledAfter(cause, stop.cancelReason) };
+    return { kind: "failed", error: cancelledOutcome(cause, stop.cancelReason) };
   }
 
   async #conclude(outcome: Outcome): Promise<void> {
@@ -186,7 +192,7 @@ export class Ending {
       if (this.#cancelled === undefined) throw error;
       logWarning(
         this.#host,
-        `ending as cancelled, because the result cannot be recorded: ${messageOf(error)}`,
+        `ending as cancelled, because the result cannot be recorded: ${errorText(error)}`,
       );
     }
     const { isEnding, reason } = this.#host.cancellations;
@@ -198,16 +204,16 @@ export class Ending {
     const host = this.#host;
     const { output, warnings } = this.#options;
     if (
-      host.isCancelBehind &&
+      host.isCancelDelivered &&
       host.strict === undefined &&
       host.environment.isDevelopment === true &&
       warnings !== false
     )
       warnOfSwallowedCancellation(host);
     // Before reporting an unawaited operation, let runnable code finish. Another branch may be about to await it.
-    if (forgottenOf(this.#operations.unsettled()) !== undefined) await host.whenQuiet();
-    refuseForgotten(forgottenOf(this.#operations.unsettled()));
-    this.#forgetWaits();
+    if (findUnawaited(this.#operations.unsettled()) !== undefined) await host.whenQuiet();
+    throwIfUnawaited(findUnawaited(this.#operations.unsettled()));
+    this.#withdrawWaits();
     for (const { step } of this.undoables)
       if (step.hasLostRace)
         logWarning(
@@ -215,7 +221,7 @@ export class Ending {
           `step ${JSON.stringify(step.name)} lost a race and may have taken effect. Its undo does not run, because the handler succeeded. Race a ctx.call that contains the step instead.`,
         );
     const { values } = this.#steps;
-    const checked = output === undefined ? value : (await checkResult(host.notes, output, value)).value;
+    const checked = output === undefined ? value : (await validateOutput(host.notes, output, value)).value;
     const bytes = values.encode(checked, "result of the handler", values.output());
     if (host.successChecks !== undefined && this.#commands.remaining === 0)
       for (const check of host.successChecks) await check();
@@ -225,7 +231,7 @@ export class Ending {
   async #failTerminally(error: TerminalError): Promise<void> {
     const host = this.#host;
     if (host.strict !== undefined) await this.#finishCleanup(host.strict, error);
-    this.#forgetWaits();
+    this.#withdrawWaits();
     const recorded = this.#cancelled?.skipToRecordedOutput();
     if (recorded !== undefined) return this.#output(recorded.result);
     const calls = !this.#hasEndedCalls && this.#needs(MessageType.EndCalls) ? this.#endCalls() : undefined;
@@ -233,7 +239,7 @@ export class Ending {
     const aborted = this.#waitsForSteps ? abortedExecutions(this.#steps) : [];
     if (aborted.length > 0)
       await new Promise<void>(
-        (resolve) => void (this.stopWaiting = whenStopped(this.#steps, aborted, resolve)),
+        (resolve) => void (this.stopWaiting = whenStepsStopped(this.#steps, aborted, resolve)),
       );
     if (calls !== undefined) await calls;
     const { failed, skipped } = await undoAll(this.undoables, this.#steps.values, (...step) =>
@@ -242,12 +248,12 @@ export class Ending {
     const notUndone = [...new Set(host.strict?.failures), ...failed];
     if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);
     const cancelled = this.#cancelled;
-    const failure = cancelled === undefined ? failureOf(error) : storableFailureOf(error, cancelled.reason);
+    const failure = cancelled === undefined ? toFailure(error) : toStorableFailure(error, cancelled.reason);
     const extendsMessage = cancelled !== undefined && error instanceof CancelledError;
     // A replay can know of more results than the attempt that recorded the message.
     const next = extendsMessage || skipped.length > 0 ? this.#commands.peek() : undefined;
     if (next?.type === MessageType.Output) return this.#output(next.result);
-    const reported = withSkippedUndos(withNotUndone(failure, notUndone), skipped);
+    const reported = withSkippedUndos(withFailedUndos(failure, notUndone), skipped);
     this.#output({
       kind: "failure",
       failure: withAbandonedSteps(reported, this.#steps.abandoned, extendsMessage),
@@ -268,7 +274,7 @@ export class Ending {
     return this.#host.strict !== undefined || (this.#cancelled?.reason ?? "request") !== "request";
   }
 
-  async #finishCleanup(strict: StrictRule, error: TerminalError): Promise<void> {
+  async #finishCleanup(strict: StrictCancellation, error: TerminalError): Promise<void> {
     // After a cancellation, the engine has already cancelled the calls.
     this.#hasCancelledCalls = strict.error !== undefined;
     if (strict.error === undefined) this.#host.cancellations.interrupt("failure");
@@ -303,7 +309,7 @@ export class Ending {
   }
 
   /** Withdraws all waits. The handler has returned, so no code should resume when they complete. */
-  #forgetWaits(): void {
+  #withdrawWaits(): void {
     for (const operation of this.#operations.unsettled()) operation.withdraw();
   }
 
@@ -321,7 +327,7 @@ export class Ending {
       if (host.issue(recorded ?? { type: MessageType.Output, result }) !== undefined) host.complete();
     } else {
       host.beforeOutput = undefined;
-      this.#steps.close(RETURNED, false);
+      this.#steps.close(HANDLER_RETURNED, false);
       beforeOutput()
         .then(() => this.#output(result))
         .catch((error: unknown) => host.failWith(error));

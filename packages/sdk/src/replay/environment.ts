@@ -3,21 +3,21 @@ import {
   decodeValue,
   encodeValue,
   FRAME_BODY_BYTES_MAX,
-  IN_DEVELOPMENT,
+  DEV_MODE_OPTION,
   limitOption,
   type LogEntry,
-  logLine,
+  formatLogLine,
   type LogSink,
   type OptionNames,
-  shownLine,
+  formatLine,
   type Interceptor,
 } from "@holdfast/protocol";
 
 import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
-import { LeftExecutions } from "./executions.ts";
+import { OrphanedExecutions } from "./executions.ts";
 import { ListCache } from "./list-cache.ts";
-import type { Mismatch } from "./mismatch.ts";
-import { createTurns, systemDefer, type Turns } from "./turns.ts";
+import type { JournalMismatch } from "./mismatch.ts";
+import { createDrainTracker, systemDefer, type Turns } from "./turns.ts";
 
 export interface Environment {
   readonly turns: Turns;
@@ -65,7 +65,7 @@ export interface Environment {
    * The step executions that have outlived their attempt. Shared by all handlers in a process, regardless of which engine
    * drives them.
    */
-  readonly left: LeftExecutions;
+  readonly left: OrphanedExecutions;
   readonly listCache: ListCache;
   /** See `EndpointHost.awaitedSchemas`. */
   readonly awaitedSchemas?: Set<unknown> | undefined;
@@ -74,7 +74,7 @@ export interface Environment {
   /** True in `holdfast dev` and in the test engine. */
   readonly isDevelopment?: boolean;
   /** Reports a journal mismatch to a replay check. */
-  readonly onMismatch?: (mismatch: Mismatch) => void;
+  readonly onMismatch?: (mismatch: JournalMismatch) => void;
   /**
    * Returns the kind of block from which the handler is calling `entry`. Only `holdfast check FILE` sets this, because a
    * serving process never reads source files.
@@ -175,14 +175,14 @@ const MESSAGE_FIELDS_BYTES = 64 * 1024;
 /** The maximum delay of setTimeout, in milliseconds. Longer waits are split. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-const systemTurns = createTurns(systemDefer());
+const systemTurns = createDrainTracker(systemDefer());
 export const systemTimers: Timers = { set: setTimer };
-const systemLeft = new LeftExecutions();
+const systemOrphans = new OrphanedExecutions();
 
 const OWN_CODEC: ValueCodec = { encode: encodeValue, decode: decodeValue };
 
 /** Copies the codec's output, because a codec may reuse one buffer, and large values are sent later without being copied. */
-function withBytesOfItsOwn(codec: ValueCodec): ValueCodec {
+function withOwnedBytes(codec: ValueCodec): ValueCodec {
   return {
     encode: (value, root, place) => new Uint8Array(codec.encode(value, root, place)),
     decode: (bytes, place) => codec.decode(bytes, place),
@@ -202,8 +202,8 @@ export function systemEnvironment(
     process: { startedAt: elapsed() },
     timers: systemTimers,
     trialTimers: overrides.timers ?? systemTimers,
-    inBackground: overrides.timers === undefined ? inBackground : undefined,
-    codec: options.codec === undefined ? OWN_CODEC : withBytesOfItsOwn(options.codec),
+    inBackground: overrides.timers === undefined ? setBackgroundTimer : undefined,
+    codec: options.codec === undefined ? OWN_CODEC : withOwnedBytes(options.codec),
     log: options.log ?? logToConsole,
     messageBytesMax:
       limitOption(options.messageBytesMax, "messageBytesMax", "bytes") ??
@@ -212,9 +212,9 @@ export function systemEnvironment(
     replayGraceMs: REPLAY_GRACE_MS,
     callSites: options.callSites ?? true,
     acknowledges: true,
-    isDevelopment: IN_DEVELOPMENT in options,
+    isDevelopment: DEV_MODE_OPTION in options,
     contexts: systemContexts,
-    left: systemLeft,
+    left: systemOrphans,
     listCache: new ListCache(),
     ...overrides,
   };
@@ -223,7 +223,7 @@ export function systemEnvironment(
 // Capture the built-in, because a repeating fake timer would never let a test run out of timers.
 const { setTimeout: setRealTimeout } = globalThis;
 
-export function inBackground(ms: number, callback: () => void): void {
+export function setBackgroundTimer(ms: number, callback: () => void): void {
   (setRealTimeout(callback, ms) as { unref?(): void }).unref?.();
 }
 
@@ -241,7 +241,7 @@ function setTimer(ms: number, callback: () => void): () => void {
 
 function logToConsole(entry: LogEntry): void {
   // Escape the line for terminals. Keys come from callers, and messages often contain caller input.
-  const line = shownLine(logLine(entry));
+  const line = formatLine(formatLogLine(entry));
   if (entry.fields === undefined) console[entry.level](line);
   else console[entry.level](line, entry.fields);
 }

@@ -6,9 +6,9 @@ import { ErrorBehavior } from "@holdfast/protocol";
 import type { Context } from "../context.ts";
 import { PauseError, TerminalError } from "../errors.ts";
 import { drive, errorIn, failureIn, valueOf, type DriveOptions } from "../testing/drive.ts";
-import { rounds } from "../testing/fake-engine.ts";
+import { waitTicks } from "../testing/fake-engine.ts";
 import { CANCEL } from "../testing/messages.ts";
-import { Execution, FencingTokens, LeftExecutions } from "./executions.ts";
+import { Execution, FencingTokens, OrphanedExecutions } from "./executions.ts";
 
 /** A function that ignores its signal and finishes when the test tells it to. */
 class Stubborn {
@@ -72,13 +72,13 @@ test("a step is undone after its function has finished, not when it is aborted",
       await switched;
     }, withTimers(timers));
     const session = engine.begin();
-    await rounds();
+    await waitTicks();
     if (how === "cancel") session.receive(CANCEL);
-    await rounds();
+    await waitTicks();
     assert.deepEqual(events, ["begins"], how);
     assert.deepEqual(timers.waits, [30_000]);
     eu.end();
-    await rounds();
+    await waitTicks();
     assert.deepEqual(events, ["begins", "ends", "undone"], how);
   }
 });
@@ -92,10 +92,10 @@ test("an undo that would wait longer than stopTimeout pauses the invocation, wit
     throw new TerminalError("us: quota exceeded");
   }, withTimers(timers));
   engine.begin();
-  await rounds();
+  await waitTicks();
   assert.deepEqual(timers.waits, [5_000]);
   timers.fire();
-  await rounds();
+  await waitTicks();
   const error = errorIn(engine.end ?? assert.fail());
   assert.equal(error.behavior, ErrorBehavior.Pause);
   assert.match(
@@ -120,9 +120,9 @@ test("a step that fails permanently after a timeout is undone, because its funct
     withTimers(timers),
   );
   const end = engine.run();
-  await rounds();
+  await waitTicks();
   timers.fire();
-  await rounds();
+  await waitTicks();
   assert.deepEqual(events, ["begins"]);
   eu.end();
   assert.match(
@@ -140,15 +140,15 @@ test("after a timeout, the next execution waits up to one more timeout for the p
     ctx.run("slow", slow.run, { timeout: "10s", retry: { attempts: 2, initial: 0 as never } });
   const { engine } = drive(retried, withTimers(timers));
   engine.begin();
-  await rounds();
+  await waitTicks();
   assert.deepEqual(timers.waits, [10_000]);
   timers.fire(); // The step times out.
-  await rounds();
+  await waitTicks();
   timers.fire(); // The backoff before the next execution ends.
-  await rounds();
+  await waitTicks();
   assert.deepEqual([events, timers.waits], [["begins"], [10_000]]);
   slow.end();
-  await rounds();
+  await waitTicks();
   assert.deepEqual(events, ["begins", "ends", "begins"]);
 });
 
@@ -169,7 +169,7 @@ test("when one of several steps fails, the others are not executed again", async
           return "sent";
         }),
         ctx.run("short", async () => {
-          await rounds(3);
+          await waitTicks(3);
           return count("short");
         }),
         ctx.run("long", async () => {
@@ -181,11 +181,11 @@ test("when one of several steps fails, the others are not executed again", async
     withTimers(timers),
   );
   const first = engine.attempt();
-  await rounds();
+  await waitTicks();
   timers.fire(); // The attempt stops waiting for "long". The function keeps running.
   assert.equal(errorIn(await first).relatedCommandName, "flaky");
   const second = engine.run();
-  await rounds();
+  await waitTicks();
   long.end();
   assert.deepEqual(valueOf(await second), ["sent", 1, "done"]);
   assert.deepEqual(Object.fromEntries(executions), { flaky: 2, short: 1, long: 1 });
@@ -200,7 +200,7 @@ test("a failing step that lost a race does not delay the handler", async () => {
     ]);
     await ctx.run("charge", async () => {
       charges += 1;
-      await rounds(5);
+      await waitTicks(5);
     });
     return price;
   }, withTimers(new Timers()));
@@ -214,7 +214,7 @@ test("a failed step ends its attempt immediately if the handler has not moved on
   for (const error of [new Error("503"), new PauseError("look")]) {
     const { engine } = drive(flaky(error), withTimers(new Timers()));
     engine.begin();
-    await rounds();
+    await waitTicks();
     const { awaiting } = errorIn(engine.end ?? assert.fail("the attempt goes on"));
     assert.deepEqual(awaiting, { completions: [2], signals: [1], namedSignals: [["stop", 0]] });
   }
@@ -254,17 +254,17 @@ test("a function's result is resolved like `await` does, including a thenable th
 });
 
 test("executions that no attempt claims are aborted and dropped, even after an already aborted one", () => {
-  const left = new LeftExecutions();
+  const left = new OrphanedExecutions();
   const execution = (invocationId: string): Execution => {
     const of = { completionId: 1, attempt: 1, fencingToken: 1, startedAt: 0, stopTimeoutMs: 10 };
     const startedBy = { environment: {}, listenerFailed: assert.ifError };
     return new Execution({ startedBy, group: invocationId, invocationId, ...of });
   };
-  const [stopped, wanted, last] = [execution("a"), execution("b"), execution("c")];
+  const [stopped, requested, last] = [execution("a"), execution("b"), execution("c")];
   stopped.abort(new Error("cancelled"), 0);
-  for (const one of [stopped, wanted]) left.add(one, 0);
+  for (const one of [stopped, requested]) left.add(one, 0);
   left.add(last, 3_600_000);
-  assert.deepEqual([left.invocationIds(), wanted.isAborted], [["c"], true]);
+  assert.deepEqual([left.invocationIds(), requested.isAborted], [["c"], true]);
 });
 
 test("a new attempt replaces one whose engine is gone, and waits for the executions that it started", async () => {
@@ -272,12 +272,12 @@ test("a new attempt replaces one whose engine is gone, and waits for the executi
   const lead = new Stubborn(events);
   const { engine } = drive((ctx) => ctx.run("lead", lead.run), withTimers(new Timers()));
   engine.begin();
-  await rounds();
+  await waitTicks();
   engine.begin();
-  await rounds();
+  await waitTicks();
   assert.deepEqual(events, ["begins"]);
   lead.end();
-  await rounds();
+  await waitTicks();
   assert.deepEqual(events, ["begins", "ends", "begins"]);
 });
 

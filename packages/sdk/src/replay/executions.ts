@@ -2,15 +2,15 @@
  * Tracks executions of step functions. An execution can outlive the attempt that started it, so nothing here depends on a
  * session.
  */
-import { BusyMap, stepKey, type StartMessage, type StreamWrite } from "@holdfast/protocol";
+import { HighChurnMap, stepKey, type StartMessage, type StreamWrite } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
-import { CancelledError, isInstance, readable } from "../errors.ts";
+import { CancelledError, isInstance, toReadableError } from "../errors.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
-import { guardedController, type ListenerHost } from "./abort-listeners.ts";
+import { guardedController, type AbortListenerHost } from "./abort-listeners.ts";
 
 /** The result of a step function. */
-export type ExecutionEnd =
+export type ExecutionResult =
   | { readonly kind: "returned"; readonly value: unknown }
   | { readonly kind: "threw"; readonly error: unknown };
 
@@ -38,21 +38,21 @@ export interface ExecutionOutput {
 }
 
 interface Owner {
-  executionEnded(execution: Execution, end: ExecutionEnd): void;
+  executionEnded(execution: Execution, end: ExecutionResult): void;
   executionWrote(execution: Execution, write: StreamWrite): void;
   /** The function is still running, but its result will not count. */
   executionFailed(execution: Execution, error: unknown): void;
 }
 
 /** The attempt that started an execution. */
-export interface StartingAttempt extends ListenerHost {
+export interface StartingAttempt extends AbortListenerHost {
   createOutput(send: (write: StreamWrite) => void): ExecutionOutput;
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
 }
 
 /** One execution of a step function. It is also the argument that the function receives. */
 export class Execution implements StepContext {
-  /** Executions in the same group must not run concurrently. See `LeftExecutions`. */
+  /** Executions in the same group must not run concurrently. See `OrphanedExecutions`. */
   readonly group: string;
   readonly invocationId: string;
   readonly completionId: number;
@@ -78,9 +78,9 @@ export class Execution implements StepContext {
   owner: Owner | undefined = undefined;
   /** Created when the function first uses a stream. */
   output: ExecutionOutput | undefined = undefined;
-  #end: ExecutionEnd | undefined = undefined;
+  #end: ExecutionResult | undefined = undefined;
   /** Set once a write to a stream has failed. It replaces the result of the function. */
-  #writeFailure: ExecutionEnd | undefined = undefined;
+  #writeFailure: ExecutionResult | undefined = undefined;
   /** Created when the function first reads its signal, because an AbortController is expensive. */
   #controller: AbortController | undefined = undefined;
   #abortReason: unknown = undefined;
@@ -141,7 +141,7 @@ export class Execution implements StepContext {
     try {
       return run();
     } catch (thrown) {
-      const error = readable(thrown);
+      const error = toReadableError(thrown);
       this.#writeFailure = { kind: "threw", error };
       // The owner must not be called while the function is on the stack.
       queueMicrotask(() => (this.#end === undefined ? this.owner?.executionFailed(this, error) : undefined));
@@ -154,7 +154,7 @@ export class Execution implements StepContext {
   }
 
   /** The result of the function, or `undefined` while it is running. */
-  get end(): ExecutionEnd | undefined {
+  get end(): ExecutionResult | undefined {
     return this.#end;
   }
 
@@ -190,13 +190,13 @@ export class Execution implements StepContext {
   }
 
   /** Calls `callback` when the function has finished, or immediately if it already has. */
-  whenAtRest(callback: () => void): void {
+  whenFinished(callback: () => void): void {
     if (this.#end === undefined) (this.#restListeners ??= []).push(callback);
     else callback();
   }
 
-  #settle(result: ExecutionEnd): void {
-    const own = result.kind === "threw" ? { ...result, error: readable(result.error) } : result;
+  #settle(result: ExecutionResult): void {
+    const own = result.kind === "threw" ? { ...result, error: toReadableError(result.error) } : result;
     const end = this.#writeFailure ?? own;
     this.#end = end;
     const listeners = this.#restListeners;
@@ -222,13 +222,13 @@ interface RunningAttempt {
   abort(reason: string): void;
 }
 
-interface Left {
+interface Orphan {
   readonly execution: Execution;
   readonly overdueAt: number;
 }
 
 /** Returns the group of an attempt's executions: the object key for exclusive handlers, and the invocation for all others. */
-export function groupOf(
+export function executionGroup(
   { deployment, service, scope, key, invocationId }: StartMessage,
   isExclusive: boolean,
 ): string {
@@ -248,14 +248,14 @@ export function groupOf(
  * Executions are grouped by object key, or otherwise by invocation. A group's name starts with the deployment id, because
  * workflows and calls with an idempotency key have the same invocation ids in every engine.
  */
-export class LeftExecutions {
+export class OrphanedExecutions {
   /**
    * The newest attempt of each invocation. An older attempt may still be open if the connection to its engine was lost
    * silently.
    */
-  readonly #attempts = new BusyMap<string, RunningAttempt>();
+  readonly #attempts = new HighChurnMap<string, RunningAttempt>();
   /** Executions by group, oldest first. */
-  readonly #left = new Map<string, Left[]>();
+  readonly #left = new Map<string, Orphan[]>();
 
   attemptBegins(attempt: RunningAttempt): void {
     const { invocationId, deployment } = attempt.start;
@@ -287,7 +287,7 @@ export class LeftExecutions {
     return [...ids];
   }
 
-  isAtWork(invocationId: string): boolean {
+  isExecuting(invocationId: string): boolean {
     for (const left of this.#left.values())
       if (left.some(({ execution }) => execution.invocationId === invocationId)) return true;
     return false;
@@ -314,7 +314,7 @@ export class LeftExecutions {
     const others = this.#left.get(execution.group);
     if (others === undefined) this.#left.set(execution.group, [left]);
     else others.push(left);
-    execution.whenAtRest(() => {
+    execution.whenFinished(() => {
       if (execution.isAborted) this.take(execution);
     });
   }
@@ -355,7 +355,7 @@ const NONE: readonly Execution[] = [];
  * Calls `callback` when all executions have finished, or after `ms` at the latest. Returns a function that cancels the
  * callback.
  */
-export function whenAllAtRest(
+export function whenAllFinished(
   executions: readonly Execution[],
   ms: number,
   timers: { set(ms: number, callback: () => void): () => void },
@@ -371,7 +371,7 @@ export function whenAllAtRest(
   };
   const stopTimer = timers.set(ms, end);
   for (const execution of executions) {
-    execution.whenAtRest(() => {
+    execution.whenFinished(() => {
       missing -= 1;
       if (missing === 0) end();
     });

@@ -71,7 +71,7 @@ test("a log sink that throws does not prevent the attempt from ending", async ()
 
 test("the logged location is the first frame in user code, and the message is one line", async () => {
   const stack = (...places: string[]): string => ["Error: no", ...places].join("\n    at ");
-  const sdk = "textFrom (file:///app/node_modules/holdfast/dist/node/index.js:3339:9)";
+  const sdk = "toStoredString (file:///app/node_modules/holdfast/dist/node/index.js:3339:9)";
   for (const [places, shown] of [
     [
       [sdk, "JSON.stringify (<anonymous>)", "pay (file:///app/src/pay.ts:4:2)"],

@@ -3,11 +3,11 @@
  * and log lines.
  */
 import {
-  abandonedStepsOf,
+  readAbandonedSteps,
   ABORTED_KEY,
   CANCEL_REASON_KEY,
   errorMessage,
-  stopDetailsOf,
+  toStopDetails,
   decodeValue,
   encodeValue,
   ErrorBehavior,
@@ -30,7 +30,7 @@ import {
   withCauses,
 } from "@holdfast/protocol";
 
-import { CancelledError, isError, isPauseError, PauseError, TerminalError, textOf } from "../errors.ts";
+import { CancelledError, isError, isPauseError, PauseError, TerminalError, safeString } from "../errors.ts";
 import type { Environment } from "./environment.ts";
 
 // -- failures in the journal -------------------------------------------------------------------------------------------
@@ -68,10 +68,10 @@ const encoder = new TextEncoder();
  * Returns the failure that callers receive. Throws UnstorableValueError if `data` cannot be stored. User code may have
  * assigned arbitrary values to the error's fields.
  */
-export function failureOf(error: TerminalError): Failure {
+export function toFailure(error: TerminalError): Failure {
   const { code, data, cause } = error;
   const status = error.status >>> 0 === error.status ? error.status : 500;
-  const name = nameOf(error);
+  const name = errorName(error);
   const className = nearestErrorClass(error);
   const metadata: Array<readonly [string, string]> = [[NAME, name]];
   if (className !== name && className !== "TerminalError" && className !== "Error")
@@ -87,7 +87,7 @@ export function failureOf(error: TerminalError): Failure {
   if (typeof error.cancelReason === "string" && !Object.keys(error).includes("cancelReason"))
     metadata.push([CANCEL_REASON_KEY, error.cancelReason]);
   pushStack(metadata, error);
-  return { code: status, message: plainMessageOf(error), metadata };
+  return { code: status, message: wellFormedMessage(error), metadata };
 }
 
 /**
@@ -103,14 +103,14 @@ function pushField(metadata: Array<readonly [string, string]>, key: string, valu
 }
 
 /** Returns the name, message and causes of an error, or the string form of any other thrown value. */
-export function messageOf(error: unknown): string {
-  if (isError(error)) return `${nameOf(error)}: ${withCauses(plainMessageOf(error), error)}`;
-  const text = textOf(error);
-  return (text === "[object Object]" ? (jsonOf(error) ?? text) : text).toWellFormed();
+export function errorText(error: unknown): string {
+  if (isError(error)) return `${errorName(error)}: ${withCauses(wellFormedMessage(error), error)}`;
+  const text = safeString(error);
+  return (text === "[object Object]" ? (toJson(error) ?? text) : text).toWellFormed();
 }
 
 /** Returns a thrown value as JSON. Some client libraries throw plain objects, whose string form is uninformative. */
-function jsonOf(thrown: unknown): string | undefined {
+function toJson(thrown: unknown): string | undefined {
   try {
     return JSON.stringify(thrown).slice(0, JSON_LENGTH_MAX);
   } catch {
@@ -119,7 +119,7 @@ function jsonOf(thrown: unknown): string | undefined {
 }
 
 /** Returns the stack of an error, or "" if it has none. */
-export function stackOf(error: unknown): string {
+export function errorStack(error: unknown): string {
   try {
     // Some programs set Error.prepareStackTrace, which can return an array.
     return isError(error) && typeof error.stack === "string" ? error.stack.toWellFormed() : "";
@@ -130,14 +130,14 @@ export function stackOf(error: unknown): string {
 
 /** Describes the failure of one step execution. It is shown to operators, and never converted back to an error. */
 export function describeError(error: unknown): Failure {
-  if (!isError(error)) return { code: 500, message: messageOf(error) };
-  const metadata: Array<readonly [string, string]> = [[NAME, nameOf(error)]];
+  if (!isError(error)) return { code: 500, message: errorText(error) };
+  const metadata: Array<readonly [string, string]> = [[NAME, errorName(error)]];
   pushStack(metadata, error);
-  return { code: 500, message: withCauses(plainMessageOf(error), error), metadata };
+  return { code: 500, message: withCauses(wellFormedMessage(error), error), metadata };
 }
 
 function pushStack(metadata: Array<readonly [string, string]>, error: Error): void {
-  const stack = stackOf(error);
+  const stack = errorStack(error);
   if (stack !== "") metadata.push([STACK, stack.slice(0, STACK_LENGTH_MAX).toWellFormed()]);
 }
 
@@ -145,16 +145,16 @@ function pushStack(metadata: Array<readonly [string, string]>, error: Error): vo
  * Returns the error's message with lone surrogates replaced, because they have no UTF-8 encoding. The result then equals the
  * stored message, with which a replay compares it.
  */
-function plainMessageOf(error: Error): string {
-  return textOf(error.message).toWellFormed();
+function wellFormedMessage(error: Error): string {
+  return safeString(error.message).toWellFormed();
 }
 
-function nameOf(error: Error): string {
-  return textOf(error.name).toWellFormed();
+function errorName(error: Error): string {
+  return safeString(error.name).toWellFormed();
 }
 
 /** Returns the error to throw for a recorded failure: a TerminalError, or its original subclass if that class is registered. */
-export function errorOf(failure: Failure, isOfCallee = false): TerminalError {
+export function failureToError(failure: Failure, isOfCallee = false): TerminalError {
   const metadata = new Map(failure.metadata ?? []);
   const name = metadata.get(NAME);
   const data = metadata.get(DATA);
@@ -170,12 +170,12 @@ export function errorOf(failure: Failure, isOfCallee = false): TerminalError {
     Object.setPrototypeOf(error, errorClass.prototype as object);
   }
   if (name !== undefined && name !== error.name) define(error, "name", name);
-  const reason = stopDetailsOf(failure).cancelReason;
+  const reason = toStopDetails(failure).cancelReason;
   const isTimeout = reason === "timeout" || reason === "callee-timeout";
   if (isOfCallee && (reason !== undefined || error instanceof CancelledError))
     define(error, "cancelReason", isTimeout ? "callee-timeout" : "callee");
   else if (reason !== undefined) define(error, "cancelReason", reason);
-  const abandoned = abandonedStepsOf(failure);
+  const abandoned = readAbandonedSteps(failure);
   if (abandoned.length > 0) define(error, "abandonedSteps", abandoned);
   for (const [key, text] of metadata) {
     if (key.startsWith(FIELD)) define(error, key.slice(FIELD.length), decodeText(text), true);
@@ -190,7 +190,7 @@ function encodeCause(cause: unknown): Uint8Array {
   try {
     return encodeValue(cause, "error.cause");
   } catch {
-    return encodeValue(messageOf(cause));
+    return encodeValue(errorText(cause));
   }
 }
 
@@ -203,7 +203,7 @@ function define(error: Error, key: string, value: unknown, enumerable = false): 
 }
 
 /** Records the outcome of a failed step, and whether its undo function must run. */
-export function withOutcome(failure: Failure, outcome: FailedStepOutcome, needsUndo: boolean): Failure {
+export function withStepOutcome(failure: Failure, outcome: FailedStepOutcome, needsUndo: boolean): Failure {
   const metadata = [...(failure.metadata ?? []), [OUTCOME_KEY, outcome] as const];
   return { ...failure, metadata: needsUndo ? [...metadata, [ABORTED_KEY, "true"]] : metadata };
 }
@@ -214,7 +214,7 @@ export function withRetryForOlderServers(failure: Failure): Failure {
 }
 
 /** Adds the names of the steps that could not be undone, for operators. */
-export function withNotUndone(failure: Failure, notUndone: readonly string[]): Failure {
+export function withFailedUndos(failure: Failure, notUndone: readonly string[]): Failure {
   if (notUndone.length === 0) return failure;
   return {
     ...failure,
@@ -224,7 +224,7 @@ export function withNotUndone(failure: Failure, notUndone: readonly string[]): F
 
 // -- messages that end an attempt, but not the invocation --------------------------------------------------------------
 
-export const USER_ERROR = 500;
+export const USER_ERROR_CODE = 500;
 
 const incompatibleErrors = new WeakSet<object>();
 
@@ -236,7 +236,7 @@ export function markIncompatible(error: Error): Error {
 
 /** Returns true if the message was created from a thrown error, as opposed to a journal mismatch or a protocol violation. */
 export function isThrownError({ code }: ErrorMessage): boolean {
-  return code === USER_ERROR || code === INCOMPATIBLE_CODE;
+  return code === USER_ERROR_CODE || code === INCOMPATIBLE_CODE;
 }
 
 /** Thrown by the SDK right after it ends the attempt, to unwind the running code. Handlers never see it. */
@@ -248,9 +248,9 @@ export class AttemptOver extends Error {
 export function handlerError(error: unknown, nextRetryDelayMs: number | undefined): ErrorMessage {
   return {
     type: MessageType.Error,
-    code: isError(error) && incompatibleErrors.has(error) ? INCOMPATIBLE_CODE : USER_ERROR,
-    message: messageOf(error),
-    stacktrace: stackOf(error),
+    code: isError(error) && incompatibleErrors.has(error) ? INCOMPATIBLE_CODE : USER_ERROR_CODE,
+    message: errorText(error),
+    stacktrace: errorStack(error),
     behavior: isPauseError(error) ? ErrorBehavior.Pause : ErrorBehavior.Retry,
     ...(nextRetryDelayMs === undefined ? {} : { nextRetryDelayMs }),
     ...(error instanceof InvalidBatchError && { invalidEvents: error.invalidEvents }),
@@ -288,7 +288,7 @@ export function protocolViolation(what: string): ErrorMessage {
 export function messageTooLarge(cause: unknown): ErrorMessage {
   return {
     type: MessageType.Error,
-    code: USER_ERROR,
+    code: USER_ERROR_CODE,
     message: `MessageTooLargeError: ${errorMessage(cause)}`,
     stacktrace: "",
     behavior: ErrorBehavior.Pause,
@@ -300,17 +300,17 @@ export function messageTooLarge(cause: unknown): ErrorMessage {
 /** The maximum logged length of an error message, in characters. Some messages contain whole documents. */
 const SHOWN_MAX = 1_000;
 
-export type Logged = { readonly start: StartMessage; readonly environment: Environment };
+export type LogContext = { readonly start: StartMessage; readonly environment: Environment };
 
-export function logFailedAttempt(logged: Logged, { message, stacktrace }: ErrorMessage): void {
-  log(logged, `attempt ${logged.start.attempt} failed: ${shown(message, stacktrace)}`);
+export function logFailedAttempt(logged: LogContext, { message, stacktrace }: ErrorMessage): void {
+  log(logged, `attempt ${logged.start.attempt} failed: ${formatError(message, stacktrace)}`);
 }
 
 /** Logs the failure of a step that is retried within the attempt. */
-export function logFailedStep(logged: Logged, name: string, failures: number, error: unknown): void {
+export function logFailedStep(logged: LogContext, name: string, failures: number, error: unknown): void {
   log(
     logged,
-    `step ${JSON.stringify(name)} failed (execution ${failures}): ${shown(messageOf(error), stackOf(error))}`,
+    `step ${JSON.stringify(name)} failed (execution ${failures}): ${formatError(errorText(error), errorStack(error))}`,
   );
 }
 
@@ -318,38 +318,42 @@ export function logFailedStep(logged: Logged, name: string, failures: number, er
  * Logs a promise rejection that has not been handled yet. If the handler never handles the rejection, this log entry is its
  * only trace.
  */
-export function logUnhandled(logged: Logged, reason: unknown): void {
-  log(logged, `unhandled promise rejection: ${shown(messageOf(reason), stackOf(reason))}`);
+export function logUnhandled(logged: LogContext, reason: unknown): void {
+  log(logged, `unhandled promise rejection: ${formatError(errorText(reason), errorStack(reason))}`);
 }
 
-export function logFailedListener(logged: Logged, error: unknown): void {
-  log(logged, `an abort listener failed: ${shown(messageOf(error), stackOf(error))}`);
+export function logFailedListener(logged: LogContext, error: unknown): void {
+  log(logged, `an abort listener failed: ${formatError(errorText(error), errorStack(error))}`);
 }
 
 /** Logs a failure that ends a cancelled invocation instead of being retried. */
-export function logCancelledFailure(logged: Logged, { message, stacktrace }: ErrorMessage): void {
-  log(logged, `not retrying, because the invocation was cancelled: ${shown(message, stacktrace)}`, "warn");
+export function logCancelledFailure(logged: LogContext, { message, stacktrace }: ErrorMessage): void {
+  log(
+    logged,
+    `not retrying, because the invocation was cancelled: ${formatError(message, stacktrace)}`,
+    "warn",
+  );
 }
 
 /** Logs a `ctx` call made after the handler has finished. The call is ignored, and its promise never settles. */
-export function logLateCall(logged: Logged, what: string): void {
+export function logLateCall(logged: LogContext, what: string): void {
   const message = `${what} was called after the handler had finished, so it has no effect. Await every operation that the handler starts. Promise.all does not wait for its other branches after one has failed, but Promise.allSettled does.`;
-  log(logged, shown(message, stackOf(new Error(message))), "warn");
+  log(logged, formatError(message, errorStack(new Error(message))), "warn");
 }
 
-export function logWarning(logged: Logged, message: string): void {
+export function logWarning(logged: LogContext, message: string): void {
   log(logged, message, "warn");
 }
 
 /** Formats the message on one line, followed by the first user frame of the stack. */
-function shown(message: string, stack: string): string {
+function formatError(message: string, stack: string): string {
   const line = message.slice(0, SHOWN_MAX).replace(/\s+/g, " ");
-  const frame = userFrameOf(stack);
+  const frame = firstUserFrame(stack);
   return frame === undefined ? line : `${line} ${frame}`;
 }
 
 /** Returns the first stack frame that is neither in the installed SDK package nor in Node. */
-export function userFrameOf(stack: string): string | undefined {
+export function firstUserFrame(stack: string): string | undefined {
   return stack
     .split("\n")
     .find((text) => /^\s+at /.test(text) && !FOREIGN_FRAME.test(text))
@@ -358,7 +362,7 @@ export function userFrameOf(stack: string): string | undefined {
 
 const FOREIGN_FRAME = /[/\\]holdfast[/\\]dist[/\\]|\bnode:|<anonymous>/;
 
-function log({ start, environment }: Logged, message: string, level: LogEntry["level"] = "error"): void {
+function log({ start, environment }: LogContext, message: string, level: LogEntry["level"] = "error"): void {
   const { invocationId, service, handler, key, attempt } = start;
   try {
     environment.log({
@@ -377,7 +381,7 @@ function log({ start, environment }: Logged, message: string, level: LogEntry["l
 }
 
 /** Returns the warning for a step that starts while an earlier execution is still running. */
-export function besideEarlier(name: string): string {
+export function overlapWarning(name: string): string {
   return (
     `step ${JSON.stringify(name)} is being retried while an earlier execution is still running, because its function ignored the abort signal. ` +
     "Pass the step's `signal` to the functions that it calls, or set the `stopTimeout` option"
@@ -385,7 +389,7 @@ export function besideEarlier(name: string): string {
 }
 
 /** Returns the reason for pausing an invocation whose undo is blocked by its step. */
-export function notUndone(name: string, stopTimeoutMs: number): string {
+export function blockedUndoReason(name: string, stopTimeoutMs: number): string {
   return (
     `step ${JSON.stringify(name)} cannot be undone yet, because its function ignored the abort signal and is still running after ${formatDuration(stopTimeoutMs)}. ` +
     "Resume the invocation when the function has finished. Pass the step's `signal` to the functions that it calls, or set the `stopTimeout` option."

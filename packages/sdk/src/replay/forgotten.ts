@@ -16,13 +16,13 @@ const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
   "attach",
 ]);
 
-export function forgottenOf(unsettled: readonly Operation[]): Operation | undefined {
+export function findUnawaited(unsettled: readonly Operation[]): Operation | undefined {
   return unsettled.find(
     ({ kind, promise, isPaused }) => MUST_BE_AWAITED.has(kind) && !isPaused && !promise.awaited,
   );
 }
 
-export function refuseForgotten(forgotten: Operation | undefined): void {
+export function throwIfUnawaited(forgotten: Operation | undefined): void {
   if (forgotten === undefined) return;
   const what = describeOperation(forgotten);
   const instead =

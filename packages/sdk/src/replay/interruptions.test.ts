@@ -9,7 +9,7 @@ import {
   MessageType,
   OUTCOME_KEY,
   outcomeOfFailure,
-  skippedUndosOf,
+  readSkippedUndos,
   type JournalMessage,
   type StartMessage,
 } from "@holdfast/protocol";
@@ -123,9 +123,9 @@ test("an unknown step is undone with undoIfUnknown, and is otherwise named in th
   const undone: unknown[] = [];
   const skipped = failureIn(await drive(exhausts(undone, false)).engine.run());
   assert.match(skipped.message, /reset \(step "charge" may have taken effect and was not undone\)$/);
-  assert.deepEqual([skippedUndosOf(skipped), undone], [["charge"], []]);
+  assert.deepEqual([readSkippedUndos(skipped), undone], [["charge"], []]);
   const failure = failureIn(await drive(exhausts(undone, true)).engine.run());
-  assert.deepEqual([skippedUndosOf(failure), undone], [[], [undefined]]);
+  assert.deepEqual([readSkippedUndos(failure), undone], [[], [undefined]]);
 });
 
 for (const recordedWith of [false, true]) {

@@ -2,9 +2,9 @@
 import { MessageType, type EngineMessage, type StartMessage } from "@holdfast/protocol";
 
 import { isIncoming } from "./incoming.ts";
-import { isNote } from "./schema-notes.ts";
+import { isSchemaNote } from "./schema-notes.ts";
 
-export class Interruptions {
+export class InterruptedAttempts {
   readonly #failedEntries: number;
   readonly #lostEntries: number;
   #entries = 0;
@@ -22,7 +22,8 @@ export class Interruptions {
   /** Call for each entry of the stored journal. */
   load(message: EngineMessage): void {
     this.#entries += 1;
-    if (this.#entries > this.#failedEntries || isNote(message) || message.type === MessageType.Input) return;
+    if (this.#entries > this.#failedEntries || isSchemaNote(message) || message.type === MessageType.Input)
+      return;
     if (!isIncoming(message)) this.#lastCommand += 1;
     else if (this.#entries <= this.#lostEntries) this.#lastPosition += 1;
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { encodeBase64, encodeValue, MessageType, type KeptCommand } from "@holdfast/protocol";
+import { encodeBase64, encodeValue, MessageType, type InheritedCommand } from "@holdfast/protocol";
 
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
 import { TerminalError } from "../errors.ts";
@@ -11,7 +11,7 @@ import { drive, errorIn, failureIn, valueOf } from "../testing/drive.ts";
 import { FakeEngine } from "../testing/fake-engine.ts";
 import { INPUT } from "../testing/messages.ts";
 
-function keptStep(name: string, occurrence: number, value: unknown): KeptCommand {
+function keptStep(name: string, occurrence: number, value: unknown): InheritedCommand {
   return { identity: `run:${name}`, occurrence, value: encodeBase64(encodeValue(value)) };
 }
 

@@ -1,11 +1,11 @@
-/** Recognizes the commands that a restart keeps beyond its copied journal. See `KeptCommand`. */
+/** Recognizes the commands that a restart keeps beyond its copied journal. See `InheritedCommand`. */
 import {
   decodeBase64,
-  identityOf,
+  commandIdentity,
   MessageType,
-  payloadIdentityOf,
+  payloadIdentity,
   type Command,
-  type KeptCommand,
+  type InheritedCommand,
   type Result,
 } from "@holdfast/protocol";
 
@@ -15,17 +15,17 @@ import type { Environment, ValuePlace } from "./environment.ts";
 const USER_STEP = "run:";
 
 export class KeptCommands {
-  readonly #byIdentity = new Map<string, { seen: number; readonly kept: Map<number, KeptCommand> }>();
-  readonly #steps = new Map<number, KeptCommand>();
+  readonly #byIdentity = new Map<string, { seen: number; readonly kept: Map<number, InheritedCommand> }>();
+  readonly #steps = new Map<number, InheritedCommand>();
   /** The expected steps that the handler has not reached. */
-  readonly #expected: Set<KeptCommand>;
+  readonly #expected: Set<InheritedCommand>;
 
-  constructor(commands: readonly KeptCommand[]) {
+  constructor(commands: readonly InheritedCommand[]) {
     this.#expected = new Set(commands.filter(({ failuresBefore }) => failuresBefore !== undefined));
     for (const command of commands) {
       const same = this.#byIdentity.get(command.identity) ?? {
         seen: 0,
-        kept: new Map<number, KeptCommand>(),
+        kept: new Map<number, InheritedCommand>(),
       };
       this.#byIdentity.set(command.identity, same);
       same.kept.set(command.occurrence, command);
@@ -34,7 +34,7 @@ export class KeptCommands {
 
   /** Returns true if the command is kept. Call it once for each command, in journal order. */
   count(command: Command): boolean {
-    const [byOrder, byPayload] = [this.#next(identityOf(command)), this.#next(payloadIdentityOf(command))];
+    const [byOrder, byPayload] = [this.#next(commandIdentity(command)), this.#next(payloadIdentity(command))];
     if (byOrder !== undefined && command.type === MessageType.Run)
       this.#steps.set(command.completionId, byOrder);
     if (byOrder !== undefined) this.#expected.delete(byOrder);
@@ -42,9 +42,9 @@ export class KeptCommands {
   }
 
   /** Returns an error if a new step may be a kept step under another name, whose work it would repeat. */
-  refuseRenamed(command: Command, failures: number): PauseError | undefined {
+  rejectRenamed(command: Command, failures: number): PauseError | undefined {
     const [expected] = this.#expected;
-    const identity = identityOf(command) ?? "";
+    const identity = commandIdentity(command) ?? "";
     if (
       expected === undefined ||
       failures > (expected.failuresBefore ?? 0) ||
@@ -62,20 +62,20 @@ export class KeptCommands {
     );
   }
 
-  #next(identity = ""): KeptCommand | undefined {
+  #next(identity = ""): InheritedCommand | undefined {
     const same = this.#byIdentity.get(identity);
     return same?.kept.get(same.seen++);
   }
 
   /** Returns what is kept of a step whose command has been counted. */
-  step(completionId: number): KeptCommand | undefined {
+  step(completionId: number): InheritedCommand | undefined {
     return this.#steps.get(completionId);
   }
 }
 
 /** Returns the result of a kept step at its new location. A codec can bind a value to its location, so it is encoded again. */
 export function keptResult(
-  { value, failure, origin }: KeptCommand,
+  { value, failure, origin }: InheritedCommand,
   codec: Environment["codec"],
   place: ValuePlace,
 ): Result {

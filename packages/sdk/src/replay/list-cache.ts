@@ -35,7 +35,7 @@ export class CachedItem {
 
   /** Returns a value that the handler may modify. */
   copy(decode: Decode): unknown {
-    return this.#bytes === undefined ? copyOf(this.#value) : decode(this.#bytes);
+    return this.#bytes === undefined ? deepCopy(this.#value) : decode(this.#bytes);
   }
 }
 
@@ -73,10 +73,10 @@ function isPlain(value: unknown, depth: number): boolean {
   return Object.values(value).every((each) => isPlain(each, depth + 1));
 }
 
-function copyOf(value: unknown): unknown {
+function deepCopy(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map(copyOf);
+  if (Array.isArray(value)) return value.map(deepCopy);
   const copy: Record<string, unknown> = { ...value };
-  for (const name in copy) copy[name] = copyOf(copy[name]);
+  for (const name in copy) copy[name] = deepCopy(copy[name]);
   return copy;
 }

@@ -14,7 +14,7 @@ import {
 } from "@holdfast/protocol";
 
 /** How the code differs from the `Positions` of a recorded command. */
-export interface Shift {
+export interface PositionShift {
   /** Completes the sentence "the new code …". It contains no data from the invocation. */
   readonly change: string;
   readonly detail: string;
@@ -22,7 +22,7 @@ export interface Shift {
   readonly isReordered: boolean;
 }
 
-export interface Mismatch {
+export interface JournalMismatch {
   readonly start: StartMessage;
   /** The position among the commands. The input is at position 0. */
   readonly commandIndex: number;
@@ -34,14 +34,14 @@ export interface Mismatch {
     | {
         readonly command: Command;
         readonly difference: CommandDifference | undefined;
-        readonly shift?: Shift | undefined;
+        readonly shift?: PositionShift | undefined;
       }
     | { readonly waitsFor: string };
   /** The line of code that issues the new command, if the runtime provides it. */
   readonly callSite: string | undefined;
 }
 
-export function mismatchError(mismatch: Mismatch): ErrorMessage {
+export function mismatchError(mismatch: JournalMismatch): ErrorMessage {
   const { recorded, commandIndex } = mismatch;
   return {
     type: MessageType.Error,
@@ -57,15 +57,15 @@ export function mismatchError(mismatch: Mismatch): ErrorMessage {
 
 /** Describes a command, e.g. `run "migrate" (deploy.ts:14:9)`. */
 function describeCommand(command: Command, callSite: string | undefined = command.callSite): string {
-  const place = callSite === undefined ? "" : ` (${callSite})`;
-  return `${verb(command)}${subject(command)}${place}`;
+  const location = callSite === undefined ? "" : ` (${callSite})`;
+  return `${commandVerb(command)}${commandSubject(command)}${location}`;
 }
 
 /**
  * Formats the mismatch message. The test engine relies on its layout: a summary line, then the difference as indented lines,
  * then the advice.
  */
-function describeMismatch(mismatch: Mismatch): string {
+function describeMismatch(mismatch: JournalMismatch): string {
   const { start, commandIndex, recorded, now } = mismatch;
   const doesNow =
     "command" in now
@@ -83,17 +83,17 @@ function describeMismatch(mismatch: Mismatch): string {
   lines.push(
     `Recorded on deployment ${start.recordedOn === "" ? start.deployment : start.recordedOn}, running on ${start.deployment}.`,
   );
-  lines.push(`Likely cause: ${likelyCause(mismatch)}`, ...otherCause(start), ...waysOut(start));
+  lines.push(`Likely cause: ${likelyCause(mismatch)}`, ...otherCause(start), ...remediations(start));
   return lines.join("\n");
 }
 
-function likelyCause({ recorded, later, now }: Mismatch): string {
-  const was = `${verb(recorded)}${subject(recorded)}`;
+function likelyCause({ recorded, later, now }: JournalMismatch): string {
+  const was = `${commandVerb(recorded)}${commandSubject(recorded)}`;
   if (!("command" in now)) return `the code has changed: ${was} was removed, or moved after the wait.`;
   const { command } = now;
   if (now.shift !== undefined)
     return `the code has changed: it ${now.shift.change} before ${was}, which could alter values that the invocation has used (${now.shift.detail}).`;
-  const is = `${verb(command)}${subject(command)}`;
+  const is = `${commandVerb(command)}${commandSubject(command)}`;
   if (later.some((other) => isSameStep(other, command)))
     return `the code has changed: ${was} was removed, or moved after ${is}.`;
   if (recorded.type === command.type && recorded.name === command.name)
@@ -112,7 +112,7 @@ function otherCause({ recordedOn, deployment }: StartMessage): readonly string[]
   ];
 }
 
-function waysOut({ invocationId, recordedOn, deployment }: StartMessage): readonly string[] {
+function remediations({ invocationId, recordedOn, deployment }: StartMessage): readonly string[] {
   const resume = `holdfast invocations resume ${invocationId}`;
   const first =
     recordedOn === "" || recordedOn === deployment
@@ -132,7 +132,7 @@ function waysOut({ invocationId, recordedOn, deployment }: StartMessage): readon
 }
 
 export function isSameStep(a: Command, b: Command): boolean {
-  return a.type === b.type && a.name === b.name && subject(a) === subject(b);
+  return a.type === b.type && a.name === b.name && commandSubject(a) === commandSubject(b);
 }
 
 const VERBS: ReadonlyMap<number, string> = new Map<number, string>([
@@ -165,11 +165,11 @@ const VERBS: ReadonlyMap<number, string> = new Map<number, string>([
   [MessageType.Output, "return"],
 ]);
 
-export function verb(command: Command): string {
+export function commandVerb(command: Command): string {
   return VERBS.get(command.type) ?? messageTypeName(command.type);
 }
 
-export function subject(command: Command): string {
+export function commandSubject(command: Command): string {
   switch (command.type) {
     case MessageType.Call:
     case MessageType.OneWayCall:

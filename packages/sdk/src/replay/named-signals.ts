@@ -2,7 +2,7 @@
 import type { Result, SignalNotification } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import { describeOperation, type Awaited, type Operation } from "./operations.ts";
+import { describeOperation, type AwaitedNotification, type Operation } from "./operations.ts";
 
 /** `position` is that of `Operation`. */
 type Message = { readonly name: string; readonly result: Result; readonly position: number };
@@ -30,14 +30,14 @@ export class NamedSignals {
   /** Signals that have arrived but that no wait has consumed. */
   #arrived: Message[] = [];
   #receivedNames: Set<string> | undefined = undefined;
-  #requests: Map<string, Awaited> | undefined = undefined;
+  #requests: Map<string, AwaitedNotification> | undefined = undefined;
 
   constructor(progress: Progress) {
     this.#progress = progress;
   }
 
   /** For the waits of `ctx.waitFor`, the completion that brings the next event. See `EventWaits`. */
-  get requests(): Map<string, Awaited> {
+  get requests(): Map<string, AwaitedNotification> {
     return (this.#requests ??= new Map());
   }
 
@@ -140,13 +140,13 @@ export class NamedSignals {
   }
 
   /** True if a signal that arrived earlier now has a wait that can consume it. */
-  get hasWanted(): boolean {
-    return this.#arrived.length > 0 && this.#firstWanted() >= 0;
+  get hasAwaited(): boolean {
+    return this.#arrived.length > 0 && this.#firstAwaited() >= 0;
   }
 
   /** Delivers the oldest buffered signal that the handler is now waiting for. */
-  deliverWanted(): void {
-    const index = this.#firstWanted();
+  deliverAwaited(): void {
+    const index = this.#firstAwaited();
     const signal = this.#arrived[index];
     if (signal === undefined) return;
     this.#arrived.splice(index, 1);
@@ -155,7 +155,7 @@ export class NamedSignals {
     if (operation !== undefined) this.#settle(waits, operation, signal);
   }
 
-  #firstWanted(): number {
+  #firstAwaited(): number {
     return this.#arrived.findIndex(({ name }) => this.isAwaited(name));
   }
 

@@ -7,9 +7,9 @@ import {
 } from "@holdfast/protocol";
 
 import { NamedSignals } from "./named-signals.ts";
-import type { Operation, Receipts } from "./operations.ts";
+import type { Operation, ReceiptCounter } from "./operations.ts";
 
-type Early = readonly [result: NotificationResult, position: number];
+type EarlyResult = readonly [result: NotificationResult, position: number];
 
 const PRUNE_AT_MIN = 64;
 
@@ -24,12 +24,12 @@ export class OperationTable {
   readonly named: NamedSignals = new NamedSignals(this);
   /** The number of the current round. Every delivery starts a new round. */
   round = 0;
-  readonly receipts: Receipts = { count: 0, position: 0 };
+  readonly receipts: ReceiptCounter = { count: 0, position: 0 };
   /** The number of signal waits and awakeables that the handler has started. The journal has no commands for them. */
   waitsWithoutCommand = 0;
   /** Results that arrived before the code issued their operation. */
-  readonly #earlyCompletions = new Map<number, Early>();
-  readonly #earlySignals = new Map<number, Early>();
+  readonly #earlyCompletions = new Map<number, EarlyResult>();
+  readonly #earlySignals = new Map<number, EarlyResult>();
   /** Unsettled operations in creation order. Settled operations remain until the next pruning. */
   #live: Operation[] = [];
   #pruneAt = PRUNE_AT_MIN;

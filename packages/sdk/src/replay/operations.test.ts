@@ -5,7 +5,7 @@ import { MessageType, type Notification } from "@holdfast/protocol";
 
 import type { Context } from "../context.ts";
 import { drive, valueOf } from "../testing/drive.ts";
-import { rounds } from "../testing/fake-engine.ts";
+import { waitTicks } from "../testing/fake-engine.ts";
 import { signal } from "../testing/messages.ts";
 
 const newest = (name: string, value?: unknown) => signal(name, value, { toNewest: true });
@@ -19,7 +19,7 @@ async function outcomes(
   const value = valueOf(await live.engine.run());
   const early = drive(
     async (ctx) => {
-      await ctx.run("busy", () => rounds(20));
+      await ctx.run("busy", () => waitTicks(20));
       return run(ctx);
     },
     { engine: { signals } },

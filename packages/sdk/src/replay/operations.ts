@@ -1,13 +1,13 @@
 /** An operation is anything that a handler can wait for. A `ctx` call creates an operation, and a notification settles it. */
 import type { NotificationResult } from "@holdfast/protocol";
 
-import { excuseError } from "./async-contexts.ts";
-import { derive, excuseRejection } from "./derived-promise.ts";
+import { markIgnorableError } from "./async-contexts.ts";
+import { derivePromise, suppressUnhandled } from "./derived-promise.ts";
 import { AttemptOver } from "./failure.ts";
 import { queueMicrotask } from "./turns.ts";
 
 /** Counts the operations whose outcome the handler has received. */
-export interface Receipts {
+export interface ReceiptCounter {
   count: number;
   /** The highest `Operation.position` among those outcomes, apart from cancellations. */
   position: number;
@@ -22,7 +22,7 @@ export class DurablePromise<Value> extends Promise<Value> {
   awaited = false;
   onAwaited: (() => void) | undefined = undefined;
   /** The counter of outcomes that the handler has received, and its value when this promise was last awaited. */
-  receipts: Receipts | undefined = undefined;
+  receipts: ReceiptCounter | undefined = undefined;
   receiptsBefore = 0;
   /** Private, because `JSON.stringify` would fail on the cycle. */
   readonly #operation: Operation | undefined;
@@ -52,7 +52,7 @@ export class DurablePromise<Value> extends Promise<Value> {
     operation.use();
     const delay = operation.throttle?.();
     if (delay !== undefined) return delay.then(() => super.then(onFulfilled, onRejected));
-    return derive(super.then(onFulfilled, onRejected), operation, 1);
+    return derivePromise(super.then(onFulfilled, onRejected), operation, 1);
   }
 
   markAwaited(): void {
@@ -92,10 +92,10 @@ export type OperationKind =
  * Converts the result in a notification to the value of the promise. If the reader throws, the promise is rejected. A reader
  * that returns a promise must pass it through `Session.inTurn`.
  */
-export type Reader<Value> = (result: NotificationResult) => Value | Promise<Value>;
+export type ResultReader<Value> = (result: NotificationResult) => Value | Promise<Value>;
 
 /** The notification that an operation waits for, in the form used in a suspension message. */
-export type Awaited =
+export type AwaitedNotification =
   | { readonly kind: "completion"; readonly id: number }
   | { readonly kind: "signal"; readonly index: number }
   | { readonly kind: "named signal"; readonly name: string };
@@ -104,7 +104,7 @@ export class Operation<Value = unknown> {
   readonly kind: OperationKind;
   /** The name to use in messages, e.g. the name of the step or of the called handler. */
   readonly name: string;
-  readonly awaits: Awaited;
+  readonly awaits: AwaitedNotification;
   readonly promise: DurablePromise<Value>;
   /** The promise that the handler holds. This is `promise`, unless the SDK awaits `promise` itself. See `wrap`. */
   exposed: DurablePromise<unknown>;
@@ -120,7 +120,7 @@ export class Operation<Value = unknown> {
   /** For the operation that waits for a callee's invocation id, the operation that waits for the call's result. */
   call: Operation | undefined = undefined;
   isCleanup = false;
-  /** See `StrictRule.throttle`. */
+  /** See `StrictCancellation.throttle`. */
   throttle: (() => Promise<void> | undefined) | undefined = undefined;
   /** For a wait with a timeout, the sleep. */
   timeout: Operation | undefined = undefined;
@@ -134,11 +134,11 @@ export class Operation<Value = unknown> {
   onResumed: (() => void) | undefined = undefined;
   /** Set while the operation is paused. A result that arrives during that time is kept here. */
   #pause: { readonly restore: () => void; result?: NotificationResult } | undefined = undefined;
-  readonly #read: Reader<Value>;
+  readonly #read: ResultReader<Value>;
   #resolve!: (value: Value) => void;
   #reject!: (reason: unknown) => void;
 
-  constructor(kind: OperationKind, name: string, awaits: Awaited, read: Reader<Value>) {
+  constructor(kind: OperationKind, name: string, awaits: AwaitedNotification, read: ResultReader<Value>) {
     this.kind = kind;
     this.name = name;
     this.awaits = awaits;
@@ -210,7 +210,7 @@ export class Operation<Value = unknown> {
         }
       };
       this.promise.then(settle, (error: unknown) => {
-        if (this.isCancelled) excuseRejection(wrapped);
+        if (this.isCancelled) suppressUnhandled(wrapped);
         reject(error);
       });
     });
@@ -267,8 +267,8 @@ export class Operation<Value = unknown> {
     if (this.isSettled) return;
     this.isSettled = true;
     this.#arrive(Infinity);
-    excuseRejection(this.promise);
-    excuseError(error);
+    suppressUnhandled(this.promise);
+    markIgnorableError(error);
     this.#reject(error);
     this.#countReceipt();
   }
@@ -282,7 +282,7 @@ export class Operation<Value = unknown> {
     this.exposed.onAwaited = () => queueMicrotask(() => this.#receive(receipts));
   }
 
-  #receive(receipts: Receipts): void {
+  #receive(receipts: ReceiptCounter): void {
     const { position = 0 } = this;
     receipts.count += 1;
     if (position > receipts.position && position !== Infinity) receipts.position = position;

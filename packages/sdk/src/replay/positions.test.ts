@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { compileFunction } from "node:vm";
 
-import { JOURNAL_MISMATCH, judge } from "@holdfast/protocol";
+import { JOURNAL_MISMATCH, runReplayCheck } from "@holdfast/protocol";
 import fc from "fast-check";
 
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
 import { service } from "../services/service.ts";
 import { drive } from "../testing/drive.ts";
-import { signal, startOf } from "../testing/messages.ts";
+import { signal, startMessage } from "../testing/messages.ts";
 
 const STEP = 'await ctx.run("step", () => 1);';
 const SIGNAL = 'await ctx.signal("approve");';
@@ -33,7 +33,11 @@ async function replays(body: string, journal, seen = {}) {
 
 function verdictOf(body: string, journal) {
   const endpoint = inProcessEndpoint([service("tested", { run: handlerOf(body) })]);
-  return judge(endpoint, startOf({ knownEntries: journal.length, takesSchemaNotes: true }), journal);
+  return runReplayCheck(
+    endpoint,
+    startMessage({ knownEntries: journal.length, takesSchemaNotes: true }),
+    journal,
+  );
 }
 
 const SHIFTS = {

@@ -20,15 +20,15 @@
 import type { Command, Header } from "@holdfast/protocol";
 
 import { CallSequence } from "./call-sequence.ts";
-import type { Shift } from "./mismatch.ts";
+import type { PositionShift } from "./mismatch.ts";
 import type { NamedSignals } from "./named-signals.ts";
-import type { Awaited } from "./operations.ts";
+import type { AwaitedNotification } from "./operations.ts";
 
 /** The methods of `ctx` whose result depends on the number of earlier calls. */
 type Method = "uuid" | "random" | "awakeable";
 
 /** A difference that does not fail an attempt, but prevents a replay check from reporting the code as compatible. */
-export type Doubt =
+export type InconclusiveReason =
   /**
    * Values were generated before a command that an older SDK recorded without positions, and no later command has positions
    * to compare them with.
@@ -39,20 +39,20 @@ const RACE = "race";
 const SIGNAL = "signal ";
 const FNV_PRIME = 0x01000193;
 
-export class Positions {
+export class CallPositions {
   readonly #signals: NamedSignals;
   #methods: Map<Method, CallSequence> | undefined = undefined;
   #order = 0;
   /** The winners of the races since the last command. */
   #winners: string[] | undefined = undefined;
-  #doubt: Doubt | undefined = undefined;
+  #doubt: InconclusiveReason | undefined = undefined;
   #hasUncounted = false;
 
   constructor(signals: NamedSignals) {
     this.#signals = signals;
   }
 
-  get doubt(): Doubt | undefined {
+  get doubt(): InconclusiveReason | undefined {
     return this.#doubt ?? (this.#hasUncounted ? { kind: "older-sdk" } : undefined);
   }
 
@@ -64,7 +64,7 @@ export class Positions {
     if (method !== "awakeable") this.#order = Math.imul(this.#order ^ method.length, FNV_PRIME) >>> 0;
   }
 
-  raceWon(winner: Awaited): void {
+  raceWon(winner: AwaitedNotification): void {
     const name =
       winner.kind === "completion"
         ? `operation ${winner.id}`
@@ -89,7 +89,7 @@ export class Positions {
   }
 
   /** Compares the current positions with those of the recorded command that the code has just reissued. */
-  compare(recorded: Command, command: Command, beganOnOlderSdk: boolean): Shift | undefined {
+  compare(recorded: Command, command: Command, beganOnOlderSdk: boolean): PositionShift | undefined {
     const { positions, hasNoUndo, name = "" } = recorded;
     this.#signals.takeReceivedNames();
     const winners = this.#winners;
@@ -110,7 +110,8 @@ export class Positions {
           detail: `${value} recorded, ${winners.at(-1)} now`,
           isReordered: false,
         };
-      else if (key.startsWith(SIGNAL)) shift ??= this.#signalLeft(key.slice(SIGNAL.length), Number(value));
+      else if (key.startsWith(SIGNAL))
+        shift ??= this.#unconsumedSignal(key.slice(SIGNAL.length), Number(value));
     }
     return shift;
   }
@@ -119,7 +120,7 @@ export class Positions {
     return this.#methods?.get(method)?.calls ?? 0;
   }
 
-  #otherCalls(recorded: ReadonlyMap<string, string>): Shift | undefined {
+  #otherCalls(recorded: ReadonlyMap<string, string>): PositionShift | undefined {
     // `uuid` and `random` take their values from one sequence.
     const methods: Method[] = recorded.has("uuid") || recorded.has("random") ? ["uuid", "random"] : [];
     if (recorded.has("awakeable")) methods.push("awakeable");
@@ -146,7 +147,7 @@ export class Positions {
    * consume it. A replay can consume a signal later than the original run did if another branch of the handler awaits a
    * non-`ctx` promise.
    */
-  #signalLeft(name: string, before: number): Shift | undefined {
+  #unconsumedSignal(name: string, before: number): PositionShift | undefined {
     const now = this.#signals.consumed(name);
     if (now >= before || this.#signals.isAwaited(name)) return undefined;
     return {

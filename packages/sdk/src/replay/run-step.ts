@@ -4,7 +4,7 @@ import {
   formatDuration,
   MessageType,
   type ErrorMessage,
-  type KeptCommand,
+  type InheritedCommand,
   type NotificationResult,
   type Result,
   type SdkMessage,
@@ -17,18 +17,18 @@ import type { StepContext } from "../context.ts";
 import { intervalMs, waitMs } from "../definition/durations.ts";
 import { retryAfterMs, retryDelayMs, stepRetryPolicy, type StepRetryPolicy } from "../definition/retry.ts";
 import {
-  amongCauses,
+  findInCauses,
   CancelledError,
   isError,
   isInstance,
   isPauseError,
   PauseError,
   StepExhaustedError,
-  terminalErrorOf,
+  asTerminalError,
   TerminalError,
   TimeoutError,
 } from "../errors.ts";
-import { abortedExecutions, whenStopped } from "./aborted-steps.ts";
+import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
 import type { CapturedContext } from "./async-contexts.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import {
@@ -38,28 +38,28 @@ import {
   type FencingTokens,
   type StartingAttempt,
   isExecuting,
-  whenAllAtRest,
-  type ExecutionEnd,
+  whenAllFinished,
+  type ExecutionResult,
 } from "./executions.ts";
 import {
-  besideEarlier,
+  overlapWarning,
   describeError,
-  failureOf,
+  toFailure,
   logWarning,
-  messageOf,
-  notUndone,
-  stackOf,
-  USER_ERROR,
-  withOutcome,
+  errorText,
+  blockedUndoReason,
+  errorStack,
+  USER_ERROR_CODE,
+  withStepOutcome,
   withRetryForOlderServers,
 } from "./failure.ts";
-import type { Interruptions } from "./interruptions.ts";
+import type { InterruptedAttempts } from "./interruptions.ts";
 import { keptResult } from "./kept-commands.ts";
 import type { Operation } from "./operations.ts";
-import { valueFor } from "./start-values.ts";
+import { stepStartValue } from "./start-values.ts";
 import type { StepDefinition, StepState } from "./step-definition.ts";
 import { ENDS_ATTEMPT } from "./step-options.ts";
-import type { StoredValues } from "./stored-values.ts";
+import type { SessionCodec } from "./stored-values.ts";
 
 /** The members of `Steps` that a step uses. */
 interface Attempt extends StartingAttempt {
@@ -67,9 +67,9 @@ interface Attempt extends StartingAttempt {
   readonly environment: Environment;
   readonly invocationId: string;
   readonly group: string;
-  readonly values: StoredValues;
+  readonly values: SessionCodec;
   readonly fencingTokens: FencingTokens;
-  readonly interruptions: Interruptions;
+  readonly interruptions: InterruptedAttempts;
   readonly isDraining: boolean;
   readonly cancelReason: TerminalError | undefined;
   send(message: SdkMessage): void;
@@ -93,7 +93,7 @@ export class RunStep {
   state: StepState = "held";
   followsCancel = false;
   /** Set if a restart keeps the result. The function is then never called. */
-  kept: KeptCommand | undefined = undefined;
+  kept: InheritedCommand | undefined = undefined;
   /** The recorded result, once it has been delivered. */
   outcome: NotificationResult | undefined = undefined;
   /** While backing off, the start time of the next execution on the `Environment.elapsed` clock. */
@@ -131,10 +131,12 @@ export class RunStep {
     this.place = step.place;
     this.commandIndex = step.commandIndex;
     this.context = step.context;
-    this.failures = valueFor(steps.start.stepFailures, step.completionId);
+    this.failures = stepStartValue(steps.start.stepFailures, step.completionId);
     // Ignore the remaining backoff if the engine acknowledges results within the attempt. In that mode, an attempt rarely
     // starts before the backoff is over.
-    this.#delayMs = steps.environment.acknowledges ? 0 : valueFor(steps.start.stepDelays, step.completionId);
+    this.#delayMs = steps.environment.acknowledges
+      ? 0
+      : stepStartValue(steps.start.stepDelays, step.completionId);
     this.#function = step.run;
     this.#timeoutMs =
       options?.timeout === undefined
@@ -162,7 +164,7 @@ export class RunStep {
   }
 
   /** Executions of this step that were started in an earlier attempt, or aborted, and may still be running. */
-  get #left(): readonly Execution[] {
+  get #orphans(): readonly Execution[] {
     const { environment, group, invocationId } = this.#steps;
     const left = environment.left.of(group);
     return left.filter((one) => one.invocationId === invocationId && one.completionId === this.completionId);
@@ -185,7 +187,7 @@ export class RunStep {
       this.failure = undefined;
       return this.#propose({
         kind: "failure",
-        failure: withOutcome(failureOf(this.#cancellation), "unknown", true),
+        failure: withStepOutcome(toFailure(this.#cancellation), "unknown", true),
       });
     }
     const { environment, group } = this.#steps;
@@ -193,12 +195,12 @@ export class RunStep {
       this.#execute();
       return;
     }
-    const wanted = this.#left.find(({ isAborted }) => !isAborted);
-    if (wanted?.output?.isComplete === false) {
-      wanted.abort(new Error("the output of this execution was withdrawn"), environment.elapsed());
-      if (wanted.end !== undefined) environment.left.take(wanted);
-    } else if (wanted !== undefined) {
-      this.#adopt(wanted);
+    const requested = this.#orphans.find(({ isAborted }) => !isAborted);
+    if (requested?.output?.isComplete === false) {
+      requested.abort(new Error("the output of this execution was withdrawn"), environment.elapsed());
+      if (requested.end !== undefined) environment.left.take(requested);
+    } else if (requested !== undefined) {
+      this.#adopt(requested);
       return;
     }
     if (this.#delayMs > 0) {
@@ -209,11 +211,11 @@ export class RunStep {
     const aborted = this.operation.isCleanup ? abortedExecutions(this.#steps) : [];
     if (aborted.length > 0) {
       this.state = "waiting";
-      this.#stopTimer = whenStopped(this.#steps, aborted, () => this.start());
+      this.#stopTimer = whenStepsStopped(this.#steps, aborted, () => this.start());
       return;
     }
     const blocking = this.#blocking();
-    const undone = this.#undoes === undefined ? [] : this.#undoes.#left.filter(isExecuting);
+    const undone = this.#undoes === undefined ? [] : this.#undoes.#orphans.filter(isExecuting);
     if (blocking.length + undone.length === 0) this.#execute();
     else this.#startAfter(blocking, undone);
   }
@@ -225,7 +227,7 @@ export class RunStep {
     const earlierCalls = environment.left.of(group).filter((one) => one.invocationId !== invocationId);
     // An invocation that was killed between two attempts could not abort its executions, so they are aborted here.
     for (const execution of earlierCalls) execution.abort(new Error("the invocation has completed"), now, 0);
-    return [...this.#left, ...earlierCalls].filter((one) => isExecuting(one) && one.blocksUntil > now);
+    return [...this.#orphans, ...earlierCalls].filter((one) => isExecuting(one) && one.blocksUntil > now);
   }
 
   /** Adopts an execution from an earlier attempt that ended for an unrelated reason, and uses its result for this step. */
@@ -254,18 +256,23 @@ export class RunStep {
       ...blocking.map(({ blocksUntil }) => blocksUntil),
       ...undone.map(({ stopBy }) => stopBy),
     );
-    this.#stopTimer = whenAllAtRest([...blocking, ...undone], Math.max(0, until - elapsed()), timers, () => {
-      this.#stopTimer = undefined;
-      if (this.state !== "waiting") return;
-      const executing = undone.find(isExecuting);
-      if (executing !== undefined) {
-        const message = notUndone(this.#undoes?.name ?? "", executing.stopTimeoutMs);
-        this.#endAttempt(new PauseError(message), ErrorBehavior.Pause);
-        return;
-      }
-      if (blocking.some(isExecuting)) logWarning(this.#steps, besideEarlier(this.name));
-      this.#execute();
-    });
+    this.#stopTimer = whenAllFinished(
+      [...blocking, ...undone],
+      Math.max(0, until - elapsed()),
+      timers,
+      () => {
+        this.#stopTimer = undefined;
+        if (this.state !== "waiting") return;
+        const executing = undone.find(isExecuting);
+        if (executing !== undefined) {
+          const message = blockedUndoReason(this.#undoes?.name ?? "", executing.stopTimeoutMs);
+          this.#endAttempt(new PauseError(message), ErrorBehavior.Pause);
+          return;
+        }
+        if (blocking.some(isExecuting)) logWarning(this.#steps, overlapWarning(this.name));
+        this.#execute();
+      },
+    );
   }
 
   #execute(): void {
@@ -302,7 +309,7 @@ export class RunStep {
     execution.earlier = this.#earlier;
   }
 
-  executionEnded(execution: Execution, end: ExecutionEnd): void {
+  executionEnded(execution: Execution, end: ExecutionResult): void {
     if (this.#execution !== execution || this.state !== "running") return;
     if (end.kind === "threw") return this.#fail(end.error);
     execution.output?.flush();
@@ -327,7 +334,7 @@ export class RunStep {
     if (this.state === "dropped") return;
     if (this.state === "held") {
       const { left, elapsed } = this.#steps.environment;
-      for (const execution of this.#left) {
+      for (const execution of this.#orphans) {
         execution.abort(reason, elapsed());
         if (!blocks || execution.end !== undefined) left.take(execution);
       }
@@ -369,12 +376,12 @@ export class RunStep {
     this.#execution?.output?.flush();
     this.#endExecution(error);
     // An error caused by `ctx.cancelSignal` is terminal. The signal stays aborted, so a retry would fail the same way.
-    const outcome = terminalErrorOf(error) ?? amongCauses(error, this.#steps.cancelReason);
+    const outcome = asTerminalError(error) ?? findInCauses(error, this.#steps.cancelReason);
     const isRejection = outcome !== undefined && outcome !== this.#steps.cancelReason;
     if (!isRejection && this.#earlier === "none") this.#earlier = "unknown";
     if (outcome !== undefined) this.#proposeFailure(outcome, isRejection);
     else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
-    else if (this.#isAtMostOnce) this.#failOnce(`failed with ${messageOf(error)}`, { cause: error });
+    else if (this.#isAtMostOnce) this.#failOnce(`failed with ${errorText(error)}`, { cause: error });
     else if (this.#retryPolicy === undefined || (isError(error) && ENDS_ATTEMPT in error))
       this.#endAttempt(error, ErrorBehavior.Retry, this.#retryAfterMs(error));
     else this.#retry(this.#retryPolicy, error);
@@ -390,7 +397,7 @@ export class RunStep {
     const isLast = failures >= policy.attempts;
     if (isLast && !(this.#verifiesOutcome && error instanceof TimeoutError)) {
       const attempts = failures === 1 ? "1 attempt" : `${failures} attempts`;
-      const message = `step ${JSON.stringify(this.name)} failed after ${attempts}: ${messageOf(error)}`;
+      const message = `step ${JSON.stringify(this.name)} failed after ${attempts}: ${errorText(error)}`;
       this.#proposeFailure(new StepExhaustedError(message, { cause: error }), true);
       return;
     }
@@ -424,7 +431,7 @@ export class RunStep {
     this.#proposeFailure(new TerminalError(message, { ...options, code: "step-outcome-unknown" }), false);
   }
 
-  #proposeKept(kept: KeptCommand): void {
+  #proposeKept(kept: InheritedCommand): void {
     try {
       this.#propose(keptResult(kept, this.#steps.environment.codec, this.place));
     } catch (unreadable) {
@@ -437,8 +444,8 @@ export class RunStep {
     const isUnknown = this.#earlier !== "none" && !(isVerifiable && this.#verifiesOutcome);
     const needsUndo = isUnknown && (this.#undoIfUnknown || this.#earlier === "timed-out");
     try {
-      const plain = this.failures > 0 ? withRetryForOlderServers(failureOf(error)) : failureOf(error);
-      const failure = withOutcome(plain, isUnknown ? "unknown" : "no-effect", needsUndo);
+      const plain = this.failures > 0 ? withRetryForOlderServers(toFailure(error)) : toFailure(error);
+      const failure = withStepOutcome(plain, isUnknown ? "unknown" : "no-effect", needsUndo);
       this.#propose({ kind: "failure", failure });
     } catch (unstorable) {
       this.#endAttempt(unstorable, ErrorBehavior.Pause);
@@ -464,9 +471,9 @@ export class RunStep {
   errorMessage(error: unknown, behavior: ErrorBehavior, nextRetryDelayMs?: number): ErrorMessage {
     return {
       type: MessageType.Error,
-      code: USER_ERROR,
-      message: `step ${JSON.stringify(this.name)}: ${messageOf(error)}`,
-      stacktrace: stackOf(error),
+      code: USER_ERROR_CODE,
+      message: `step ${JSON.stringify(this.name)}: ${errorText(error)}`,
+      stacktrace: errorStack(error),
       relatedCommandIndex: this.commandIndex,
       relatedCommandName: this.name,
       relatedCommandType: MessageType.Run,

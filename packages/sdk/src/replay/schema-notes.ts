@@ -10,7 +10,7 @@ import {
   JOURNAL_MISMATCH,
   MessageType,
   stepStartSubject,
-  type EngineEnd,
+  type EngineSessionPort,
   type EngineMessage,
   type ErrorMessage,
   type ProposeSchemaNoteMessage,
@@ -22,11 +22,11 @@ import {
 
 import { PauseError } from "../errors.ts";
 import { validate, type StandardSchema } from "../standard-schema.ts";
-import type { Commands } from "./commands.ts";
+import type { CommandTracker } from "./commands.ts";
 import type { Environment } from "./environment.ts";
 import { handlerError, markIncompatible } from "./failure.ts";
 
-export interface Noted {
+export interface RecordedSchemaNote {
   readonly note: SchemaNote;
   readonly result: Result;
   /** The position of the next command when the first note for this subject was recorded. */
@@ -36,7 +36,7 @@ export interface Noted {
 }
 
 /** A stored value that the schema in the current code does not accept. */
-export interface Misfit {
+export interface SchemaMismatch {
   /** A description of the value, e.g. `signal "paid"`. */
   readonly what: string;
   /** The schema's issues, or its error. */
@@ -63,7 +63,7 @@ export class NoAnswer extends Error {
 
 type NoteSignal = SignalNotification & { readonly note: SchemaNote };
 
-export function isNote(message: EngineMessage): message is NoteSignal {
+export function isSchemaNote(message: EngineMessage): message is NoteSignal {
   return message.type === MessageType.Signal && message.note !== undefined;
 }
 
@@ -74,22 +74,27 @@ export class SchemaNotes {
    * Set if a schema's result in this attempt may differ from its result in earlier attempts. Used to explain a journal
    * mismatch.
    */
-  suspicion: Misfit | undefined = undefined;
+  suspicion: SchemaMismatch | undefined = undefined;
   /** Set if a schema has failed the attempt. */
-  misfit: Misfit | undefined = undefined;
+  misfit: SchemaMismatch | undefined = undefined;
   /** In a replay check, the values that a schema has rejected after the end of the journal. */
-  rejected: Array<Omit<Misfit, "message">> | undefined = undefined;
+  rejected: Array<Omit<SchemaMismatch, "message">> | undefined = undefined;
   readonly #start: StartMessage;
   readonly #environment: Environment;
-  readonly #engine: EngineEnd;
-  readonly #commands: Commands;
-  #bySubject: Map<string, Noted> | undefined = undefined;
+  readonly #engine: EngineSessionPort;
+  readonly #commands: CommandTracker;
+  #bySubject: Map<string, RecordedSchemaNote> | undefined = undefined;
   #unsent: ProposeSchemaNoteMessage[] = [];
   #unrecorded = 0;
   #holdsSteps = false;
   #isClosed = false;
 
-  constructor(start: StartMessage, environment: Environment, engine: EngineEnd, commands: Commands) {
+  constructor(
+    start: StartMessage,
+    environment: Environment,
+    engine: EngineSessionPort,
+    commands: CommandTracker,
+  ) {
     this.#start = start;
     this.#environment = environment;
     this.#engine = engine;
@@ -128,26 +133,26 @@ export class SchemaNotes {
    * Waits for an asynchronous schema. Rejects with `NoAnswer` if the schema takes too long, or if `yieldsToCancel` reports
    * that a cancellation is waiting.
    */
-  inTime<Value>(answer: Promise<Value>, what: string, yieldsToCancel?: () => boolean): Promise<Value> {
+  withTimeout<Value>(result: Promise<Value>, what: string, yieldsToCancel?: () => boolean): Promise<Value> {
     const { timers, elapsed, awaitedSchemas } = this.#environment;
     const end = elapsed() + ANSWER_MS_MAX;
-    awaitedSchemas?.add(answer);
+    awaitedSchemas?.add(result);
     return new Promise((resolve, reject) => {
-      const look = (): void => {
+      const poll = (): void => {
         const isForCancel = yieldsToCancel?.() === true;
         if (!this.#isClosed && !isForCancel && elapsed() < end) {
-          stopTimer = timers.set(LOOK_MS, look);
+          stopTimer = timers.set(LOOK_MS, poll);
           return;
         }
         stop();
         if (!this.#isClosed) reject(new NoAnswer(what, isForCancel));
       };
-      let stopTimer = timers.set(LOOK_MS, look);
+      let stopTimer = timers.set(LOOK_MS, poll);
       const stop = (): void => {
         stopTimer();
-        awaitedSchemas?.delete(answer);
+        awaitedSchemas?.delete(result);
       };
-      void answer.then(resolve, reject).then(stop);
+      void result.then(resolve, reject).then(stop);
     });
   }
 
@@ -159,7 +164,7 @@ export class SchemaNotes {
     return this.#holdsSteps;
   }
 
-  get(subject: string): Noted | undefined {
+  get(subject: string): RecordedSchemaNote | undefined {
     return this.#bySubject?.get(subject);
   }
 

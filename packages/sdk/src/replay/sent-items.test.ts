@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { SentItems } from "./sent-items.ts";
+import { SentStreamItems } from "./sent-items.ts";
 
 test("returns the items in order, in batches of one address and limited size", () => {
-  const sent = new SentItems();
+  const sent = new SentStreamItems();
   const add = (key, ...texts) =>
     sent.add(
       { key, scope: "", retentionMs: 0, bytesMax: 0 },
@@ -26,7 +26,7 @@ test("returns the items in order, in batches of one address and limited size", (
 });
 
 test("returns items of any size unchanged", () => {
-  const sent = new SentItems();
+  const sent = new SentStreamItems();
   const sizes = [0, 1, 2, 0, 9, 5_000, 4_096, 1, 70_000, 0, 3, 4_093, 4_097];
   const items = sizes.map((size, index) => new Uint8Array(size).fill(index + 1));
   for (const item of items) sent.add({ key: "a", scope: "", retentionMs: 0, bytesMax: 0 }, [item]);

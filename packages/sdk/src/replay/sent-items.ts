@@ -5,9 +5,9 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 /** A new chunk reserves at most this many bytes for later items. */
 const SPARE_BYTES_MAX = 4 * 1024;
 
-export type Batch = { readonly address: StreamAddress; readonly items: Uint8Array[] };
+export type StreamBatch = { readonly address: StreamAddress; readonly items: Uint8Array[] };
 
-export function isSameAddress(a: StreamAddress, b: StreamAddress): boolean {
+export function isSameStream(a: StreamAddress, b: StreamAddress): boolean {
   return (
     a.key === b.key &&
     a.scope === b.scope &&
@@ -17,7 +17,7 @@ export function isSameAddress(a: StreamAddress, b: StreamAddress): boolean {
   );
 }
 
-export class SentItems {
+export class SentStreamItems {
   /** The address of each item. Consecutive items with equal addresses share one object. */
   readonly #addresses: StreamAddress[] = [];
   readonly #lengths: number[] = [];
@@ -28,7 +28,7 @@ export class SentItems {
 
   add(address: StreamAddress, items: readonly Uint8Array[]): void {
     const previous = this.#addresses.at(-1);
-    const shared = previous !== undefined && isSameAddress(previous, address) ? previous : address;
+    const shared = previous !== undefined && isSameStream(previous, address) ? previous : address;
     let chunk = this.#chunks.at(-1) ?? NO_BYTES;
     for (const item of items) {
       if (this.#used + item.length > chunk.length) {
@@ -44,8 +44,8 @@ export class SentItems {
   }
 
   /** Returns the items in their original order. A batch ends with the item that brings it to `batchBytes`. */
-  batches(batchBytes: number): Batch[] {
-    const batches: Batch[] = [];
+  batches(batchBytes: number): StreamBatch[] {
+    const batches: StreamBatch[] = [];
     const chunks = this.#chunks.values();
     let rest = chunks.next().value ?? NO_BYTES;
     let bytes = 0;

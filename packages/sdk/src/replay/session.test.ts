@@ -5,7 +5,7 @@ import { encodeValue, ErrorBehavior, MessageType, type Command, type Notificatio
 
 import { CancelledError, TerminalError } from "../errors.ts";
 import { drive, errorIn, failureIn, valueOf } from "../testing/drive.ts";
-import { rounds } from "../testing/fake-engine.ts";
+import { waitTicks } from "../testing/fake-engine.ts";
 import { CANCEL, INPUT } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";
 
@@ -151,7 +151,7 @@ describe("a journal that the code does not match", () => {
     const { engine } = drive(
       async (ctx) => {
         const first = await ctx.run("a", () => 0);
-        await rounds();
+        await waitTicks();
         return first + (await ctx.run("b", () => 0));
       },
       { engine: { journal } },
@@ -321,7 +321,7 @@ describe("cancellation", () => {
   test("is thrown once, by the next wait, if no operation is in flight", async () => {
     const { engine } = drive(
       async (ctx) => {
-        await rounds();
+        await waitTicks();
         const first = await ctx.run("a", () => 1).catch((error: Error) => error.name);
         return [first, await ctx.run("b", () => 2)];
       },
@@ -354,7 +354,7 @@ describe("cancellation", () => {
   test("does not interrupt undo steps when it is repeated", async () => {
     const { engine } = drive(
       async (ctx) => {
-        await ctx.run("a", () => 1, { undo: () => rounds() });
+        await ctx.run("a", () => 1, { undo: () => waitTicks() });
         await ctx.sleep("1h");
       },
       {

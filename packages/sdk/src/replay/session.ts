@@ -23,16 +23,16 @@ import {
   CANCEL_SIGNAL,
   type CancellationRule,
   type Command,
-  type EngineEnd,
+  type EngineSessionPort,
   type EngineMessage,
   type ErrorMessage,
-  HANDED_OVER,
+  ABORT_HANDOVER,
   type InputCommand,
-  KILLED,
+  ABORT_KILLED,
   MessageType,
   type Notification,
   SCHEMA_SIGNAL,
-  type SdkEnd,
+  type SdkSessionPort,
   type SdkMessage,
   type StartMessage,
   type SuspensionFlags,
@@ -41,17 +41,23 @@ import {
 
 import type { StepContext } from "../context.ts";
 import { retryAfterMs } from "../definition/retry.ts";
-import { CancelledError, NestedOperationError, readable, TimeoutError } from "../errors.ts";
+import { CancelledError, NestedOperationError, toReadableError, TimeoutError } from "../errors.ts";
 import { guardedController } from "./abort-listeners.ts";
 import type { CapturedContext } from "./async-contexts.ts";
 import { Cancellations } from "./cancellations.ts";
-import { inCleanup } from "./cleanup-view.ts";
-import { Commands, runCommand, type CallSites, type Entry, type IssuedCommand } from "./commands.ts";
+import { runInCleanup } from "./cleanup-view.ts";
+import {
+  CommandTracker,
+  stepCommand,
+  type CallSites,
+  type EntryFunction,
+  type IssuedCommand,
+} from "./commands.ts";
 import { warnOfPendingWait } from "./development-warnings.ts";
-import { EndTriggers } from "./end-triggers.ts";
-import { Ending, RETURNED, type EndingOptions } from "./ending.ts";
+import { AttemptEndTriggers } from "./end-triggers.ts";
+import { InvocationFinalizer, HANDLER_RETURNED, type FinalizerOptions } from "./ending.ts";
 import type { Environment } from "./environment.ts";
-import { groupOf } from "./executions.ts";
+import { executionGroup } from "./executions.ts";
 import {
   handlerError,
   isThrownError,
@@ -63,31 +69,31 @@ import {
   protocolViolation,
   withNote,
 } from "./failure.ts";
-import { isCancel, isIncoming, mayAnswer, type Incoming } from "./incoming.ts";
+import { isCancel, isIncoming, mayTriggerSend, type IncomingMessage } from "./incoming.ts";
 import type { StepInterceptors } from "./interceptors/step-interceptors.ts";
 import type { NamedSignals } from "./named-signals.ts";
 import { OperationTable } from "./operation-table.ts";
 import {
   describeOperation,
   Operation,
-  type Awaited,
+  type AwaitedNotification,
   type DurablePromise,
   type OperationKind,
-  type Reader,
+  type ResultReader,
 } from "./operations.ts";
-import { Positions } from "./positions.ts";
+import { CallPositions } from "./positions.ts";
 import { RunStep } from "./run-step.ts";
-import { isNote, SchemaNotes } from "./schema-notes.ts";
+import { isSchemaNote, SchemaNotes } from "./schema-notes.ts";
 import type { StepOptions } from "./step-options.ts";
-import { Steps } from "./steps.ts";
-import { StoredValues } from "./stored-values.ts";
-import { StrictRule } from "./strict-rule.ts";
-import { decideEnd, type EndDecision } from "./suspension.ts";
+import { PendingSteps } from "./steps.ts";
+import { SessionCodec } from "./stored-values.ts";
+import { StrictCancellation } from "./strict-rule.ts";
+import { decideAttemptEnd, type AttemptEndDecision } from "./suspension.ts";
 import { queueMicrotask } from "./turns.ts";
 import type { RunUndoStep } from "./undo.ts";
 
 /** The handler that a session runs. */
-export interface Program extends EndingOptions {
+export interface HandlerProgram extends FinalizerOptions {
   readonly callSites: CallSites;
   readonly cancellation?: CancellationRule | undefined;
   readonly undoIfUnknown?: boolean | undefined;
@@ -97,39 +103,44 @@ export interface Program extends EndingOptions {
   invoke(session: Session, input: InputCommand): unknown;
 }
 
-export class Session implements SdkEnd {
+export class Session implements SdkSessionPort {
   readonly start: StartMessage;
   readonly environment: Environment;
-  readonly values: StoredValues;
+  readonly values: SessionCodec;
   readonly notes: SchemaNotes;
   /** If set, collects the results of `ctx.since` in this attempt, by name. */
   sinceAnswers: Map<string, boolean> | undefined = undefined;
   /** The asynchronous context that attempt interceptors have set up for the handler. */
   outerContext: CapturedContext | undefined = undefined;
   stepInterceptors: StepInterceptors | undefined = undefined;
-  readonly #engine: EngineEnd;
-  readonly program: Program;
-  readonly #commands: Commands;
+  readonly #engine: EngineSessionPort;
+  readonly program: HandlerProgram;
+  readonly #commands: CommandTracker;
   readonly #operations = new OperationTable();
   readonly namedSignals: NamedSignals = this.#operations.named;
-  readonly positions: Positions;
-  readonly #steps: Steps;
+  readonly positions: CallPositions;
+  readonly #steps: PendingSteps;
   isOver = false;
 
-  constructor(start: StartMessage, engine: EngineEnd, environment: Environment, program: Program) {
+  constructor(
+    start: StartMessage,
+    engine: EngineSessionPort,
+    environment: Environment,
+    program: HandlerProgram,
+  ) {
     this.start = start;
     this.environment = environment;
     this.#engine = engine;
     this.program = program;
-    this.values = new StoredValues(start, environment, (error) => this.failWith(error));
-    this.positions = new Positions(this.#operations.named);
-    this.#commands = new Commands(start, environment, program.callSites, this.positions);
+    this.values = new SessionCodec(start, environment, (error) => this.failWith(error));
+    this.positions = new CallPositions(this.#operations.named);
+    this.#commands = new CommandTracker(start, environment, program.callSites, this.positions);
     this.notes = new SchemaNotes(start, environment, engine, this.#commands);
-    this.#steps = new Steps(
+    this.#steps = new PendingSteps(
       {
         start,
         environment,
-        group: groupOf(start, program.isExclusive),
+        group: executionGroup(start, program.isExclusive),
         values: this.values,
         send: (message) => this.#send(message),
         changed: (step) => this.#stepChanged(step),
@@ -137,13 +148,13 @@ export class Session implements SdkEnd {
       },
       this.notes,
     );
-    this.#ending = new Ending(this, program, this.#commands, this.#operations, this.#steps);
+    this.#ending = new InvocationFinalizer(this, program, this.#commands, this.#operations, this.#steps);
     // A recorded first command overrides this.
     if (start.endsCalls === true || program.cancellation === "strict")
       this.#commands.cancellation = program.cancellation ?? "once";
     this.#entriesMissing = start.knownEntries;
     environment.left.attemptBegins(this);
-    if (start.knownEntries < 1) this.#refuse("a journal must contain at least the input entry");
+    if (start.knownEntries < 1) this.#failProtocol("a journal must contain at least the input entry");
   }
 
   get invocationId(): string {
@@ -174,21 +185,21 @@ export class Session implements SdkEnd {
       this.#triggers.request(message.early);
       this.#decideWhenQuiet();
     } else if (message.type === MessageType.AwaitingRequest) {
-      this.environment.turns.whenQuiet(() => this.#tellAwaited());
+      this.environment.turns.whenQuiet(() => this.#reportAwaited());
     } else if (message.type === MessageType.Start) {
-      this.#refuse("a second Start message");
+      this.#failProtocol("a second Start message");
     } else if (this.#entriesMissing > 0) {
       this.#load(message);
-    } else if (isNote(message)) {
+    } else if (isSchemaNote(message)) {
       this.notes.acknowledged(() => this.#resume());
     } else if (isIncoming(message)) {
       this.#push(message);
     } else {
-      this.#refuse("a command that is not part of the journal");
+      this.#failProtocol("a command that is not part of the journal");
     }
   }
 
-  #tellAwaited(): void {
+  #reportAwaited(): void {
     this.#send({ type: MessageType.Awaiting, ...this.#operations.awaitingSet(this.#operations.awaited()) });
   }
 
@@ -202,14 +213,17 @@ export class Session implements SdkEnd {
 
   abort(reason: string): void {
     if (this.isOver) return;
-    if (reason === HANDED_OVER) this.#steps.leave();
+    if (reason === ABORT_HANDOVER) this.#steps.leave();
     const message = `the attempt was aborted: ${reason}`;
-    this.#close(reason === ABORT_TIMEOUT ? new TimeoutError(message) : new Error(message), reason !== KILLED);
+    this.#close(
+      reason === ABORT_TIMEOUT ? new TimeoutError(message) : new Error(message),
+      reason !== ABORT_KILLED,
+    );
   }
 
   #load(message: EngineMessage): void {
     this.#entriesMissing -= 1;
-    if (isNote(message)) this.notes.load(message);
+    if (isSchemaNote(message)) this.notes.load(message);
     else if (isIncoming(message)) this.#loadNotification(message);
     else if (message.type === MessageType.Input) this.#input = message;
     else this.#commands.load(message as Command);
@@ -227,7 +241,7 @@ export class Session implements SdkEnd {
     }
     this.namedSignals.isAlwaysToNewest = this.#commands.cancellation !== undefined;
     if (this.#commands.cancellation === "strict")
-      this.cancellations.strict = new StrictRule(this, this.#ending, this.#operations);
+      this.cancellations.strict = new StrictCancellation(this, this.#ending, this.#operations);
     if (this.#known === 0 && this.#commands.remaining === 0) this.#steps.release();
     const { contexts } = this.environment;
     const invoke = (): unknown => this.program.invoke(this, input);
@@ -247,7 +261,7 @@ export class Session implements SdkEnd {
   // -- 2. notifications -------------------------------------------------------------------------------------------------
 
   /** The notification queue. Delivered entries are cleared immediately, because a journal can contain a million of them. */
-  #queue: Array<Incoming | undefined> = [];
+  #queue: Array<IncomingMessage | undefined> = [];
   #next = 0;
   /** The number of notifications from the stored journal that have not been delivered. */
   #known = 0;
@@ -270,15 +284,15 @@ export class Session implements SdkEnd {
   }
 
   get #hasUndelivered(): boolean {
-    return this.#next < this.#queue.length || this.#operations.named.hasWanted;
+    return this.#next < this.#queue.length || this.#operations.named.hasAwaited;
   }
 
   /** True while code triggered by the last delivery may still be waiting to run. */
-  get #isInMotion(): boolean {
+  get #hasPendingTasks(): boolean {
     return !this.environment.turns.isOver(this.#turn);
   }
 
-  #loadNotification(message: Incoming): void {
+  #loadNotification(message: IncomingMessage): void {
     this.#enqueue(message);
     this.#known += 1;
     if (this.start.givenEntries !== undefined || this.start.passedEntries !== undefined)
@@ -292,15 +306,15 @@ export class Session implements SdkEnd {
   }
 
   /** Appends a live notification. The engine is the caller, so this must not call back into the engine. */
-  #push(message: Incoming): void {
+  #push(message: IncomingMessage): void {
     this.#triggers.notified();
     this.#enqueue(message);
     if (!this.#hasHandlerStarted || this.#isDeliveryScheduled || this.#holds > 0) return;
-    if (!this.#isInMotion && !mayAnswer(message)) this.#deliverNext();
+    if (!this.#hasPendingTasks && !mayTriggerSend(message)) this.#deliverNext();
     else this.#deliverWhenQuiet();
   }
 
-  #enqueue(message: Incoming): void {
+  #enqueue(message: IncomingMessage): void {
     this.#queue.push(message);
     if (message.type === MessageType.CallCompletion) this.#commands.pendingCalls -= 1;
     else if (message.type === MessageType.Signal && isCancel(message))
@@ -319,15 +333,15 @@ export class Session implements SdkEnd {
       this.#isDeliveryScheduled = false;
       if (this.isOver || !this.#hasUndelivered || this.#holds > 0) return;
       this.#deliverNext();
-      const isHeld = this.#cancellations?.isHeld === true && !this.#operations.named.hasWanted;
+      const isHeld = this.#cancellations?.isHeld === true && !this.#operations.named.hasAwaited;
       if (this.#hasUndelivered && !isHeld) this.#deliverWhenQuiet();
     });
   }
 
   #deliverNext(): void {
-    if (this.#operations.named.hasWanted) {
+    if (this.#operations.named.hasAwaited) {
       this.#beginRound();
-      this.#operations.named.deliverWanted();
+      this.#operations.named.deliverAwaited();
       this.#reconsiderEnd();
       return;
     }
@@ -371,7 +385,7 @@ export class Session implements SdkEnd {
   #acknowledge(completionId: number): void {
     const step = this.#operations.byCompletion(completionId)?.step as RunStep | undefined;
     if (step?.proposal === undefined) {
-      this.#refuse(`an acknowledgement of step ${completionId}, which proposed no result`);
+      this.#failProtocol(`an acknowledgement of step ${completionId}, which proposed no result`);
       return;
     }
     this.#steps.fencingTokens.acknowledged(completionId);
@@ -439,7 +453,7 @@ export class Session implements SdkEnd {
   }
 
   /** Allocates the first completion id of a command that has two. */
-  nextCompletionId(entry: Entry): number {
+  nextCompletionId(entry: EntryFunction): number {
     return this.refuses() || this.#ignores(entry) ? 0 : this.#takeCompletionId();
   }
 
@@ -448,7 +462,7 @@ export class Session implements SdkEnd {
     return this.#lastCompletionId;
   }
 
-  #ignores(entry: Entry | undefined): boolean {
+  #ignores(entry: EntryFunction | undefined): boolean {
     if (!this.#ending.hasBegun || entry === undefined) return this.isOver;
     return !(this.isInCleanup && this.strict?.isOpen === true);
   }
@@ -459,7 +473,7 @@ export class Session implements SdkEnd {
    *
    * @param entry The SDK function that the user called, or undefined for commands that the SDK issues itself.
    */
-  issue(command: IssuedCommand, entry?: Entry): Command | undefined {
+  issue(command: IssuedCommand, entry?: EntryFunction): Command | undefined {
     if (entry !== undefined && this.refuses()) return this.strict?.throwUnlessThrottled();
     if (this.#ignores(entry)) return undefined;
     const recorded = this.#commands.peek();
@@ -482,8 +496,8 @@ export class Session implements SdkEnd {
     kind: OperationKind,
     name: string,
     build: (completionId: number) => IssuedCommand,
-    read: Reader<Value>,
-    entry: Entry,
+    read: ResultReader<Value>,
+    entry: EntryFunction,
   ): Operation<Value> {
     // Once the handler is stopped or has ended, only a wait in its cleanup can need another event.
     if (
@@ -493,7 +507,7 @@ export class Session implements SdkEnd {
       (this.refuses() || this.#ending.hasBegun)
     )
       if (this.namedSignals.needs(name))
-        return inCleanup(this, () => this.request(kind, name, build, read, entry));
+        return runInCleanup(this, () => this.request(kind, name, build, read, entry));
     if (this.refuses()) return this.refused(kind, name);
     const completionId = this.nextCompletionId(entry);
     const operation = new Operation(kind, name, { kind: "completion", id: completionId }, read);
@@ -503,14 +517,19 @@ export class Session implements SdkEnd {
     if (issued.type === MessageType.Sleep) {
       const { now, elapsed } = this.environment;
       operation.endsAt = elapsed() + issued.wakeUpAt - now();
-      this.#noteWait(operation.endsAt);
+      this.#onWaitStarted(operation.endsAt);
     }
     this.register(operation as Operation);
     return operation;
   }
 
   /** Starts an operation that has no command of its own, such as a wait for a signal or an awakeable. */
-  expect<Value>(kind: OperationKind, name: string, awaits: Awaited, read: Reader<Value>): Operation<Value> {
+  expect<Value>(
+    kind: OperationKind,
+    name: string,
+    awaits: AwaitedNotification,
+    read: ResultReader<Value>,
+  ): Operation<Value> {
     if (this.isStopped) return this.refused(kind, name);
     const operation = new Operation(kind, name, awaits, read);
     if (!this.isOver && this.#cancellations?.rejects(operation as Operation) !== true)
@@ -529,7 +548,7 @@ export class Session implements SdkEnd {
   pause(operation: Operation): void {
     if (operation.isPaused) return;
     const restore = this.namedSignals.withdraw(operation);
-    this.#triggers.clearObstacle();
+    this.#triggers.clearBlocker();
     this.#continueDeliveries();
     operation.pause(() => {
       restore?.();
@@ -543,7 +562,7 @@ export class Session implements SdkEnd {
     name: string,
     run: (step: StepContext) => unknown,
     options?: StepOptions,
-    entry?: Entry,
+    entry?: EntryFunction,
     undoes?: RunStep,
   ): DurablePromise<unknown> {
     if (entry !== undefined && this.refuses()) return this.refused("run", name).promise;
@@ -568,11 +587,11 @@ export class Session implements SdkEnd {
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });
-    const command = runCommand(completionId, name, role, options?.undo !== undefined, undoes?.completionId);
-    step.followsCancel = this.isCancelBehind;
+    const command = stepCommand(completionId, name, role, options?.undo !== undefined, undoes?.completionId);
+    step.followsCancel = this.isCancelDelivered;
     operation.isCleanup = this.isInCleanup;
     if (completionId === 0) this.#steps.abandoned.push(step);
-    const renamed = this.#commands.refuseRenamed(command, this.#operations.failures);
+    const renamed = this.#commands.rejectRenamed(command, this.#operations.failures);
     if (renamed !== undefined) this.failWith(renamed);
     const issued = this.issue(command, entry);
     if (issued === undefined) return operation.promise;
@@ -591,7 +610,7 @@ export class Session implements SdkEnd {
 
   #stepChanged(step: RunStep): void {
     if (step.state === "backing off") {
-      this.#noteWait(step.retryAt);
+      this.#onWaitStarted(step.retryAt);
       logFailedStep(this, step.name, step.failures, step.lastError);
     }
     if (step.state === "proposed") {
@@ -602,8 +621,8 @@ export class Session implements SdkEnd {
       this.#fail(this.#failure);
       return;
     }
-    if (step.state === "failed" || step.state === "put off") this.#triggers.clearObstacle();
-    if (step.state === "failed") this.#noteReasonToEnd();
+    if (step.state === "failed" || step.state === "put off") this.#triggers.clearBlocker();
+    if (step.state === "failed") this.#recordEndReason();
     else this.#reconsiderEnd();
   }
 
@@ -665,10 +684,10 @@ export class Session implements SdkEnd {
     return this.#cancellations;
   }
 
-  /** True during a call through `cleanupView`. */
+  /** True during a call through `cleanupSession`. */
   isInCleanup = false;
 
-  get strict(): StrictRule | undefined {
+  get strict(): StrictCancellation | undefined {
     return this.#cancellations?.strict;
   }
 
@@ -703,12 +722,12 @@ export class Session implements SdkEnd {
   }
 
   /** True if a cancellation has been delivered to the handler. */
-  get isCancelBehind(): boolean {
+  get isCancelDelivered(): boolean {
     return this.#cancellations?.isDelivered === true;
   }
 
   get #isCancelled(): boolean {
-    return this.isCancelAhead || this.isCancelBehind;
+    return this.isCancelAhead || this.isCancelDelivered;
   }
 
   get cancelSignal(): AbortSignal {
@@ -741,7 +760,7 @@ export class Session implements SdkEnd {
     this.#checkReplayWhenQuiet();
   }
 
-  cancelInvocation(target: string, entry?: Entry): void {
+  cancelInvocation(target: string, entry?: EntryFunction): void {
     this.issue(
       { type: MessageType.SendSignal, target, index: CANCEL_SIGNAL, result: { kind: "void" } },
       entry,
@@ -753,7 +772,7 @@ export class Session implements SdkEnd {
   /** A hook that awaits cleanup before the output is recorded, because no later replay could complete that cleanup. */
   beforeOutput: (() => Promise<void>) | undefined = undefined;
   successChecks: Array<() => Promise<void>> | undefined = undefined;
-  readonly #ending: Ending;
+  readonly #ending: InvocationFinalizer;
 
   runUndo(undoes: RunStep, ...[name, run, options]: Parameters<RunUndoStep>): Promise<unknown> {
     if (this.#isCancelled || this.strict !== undefined) {
@@ -773,18 +792,18 @@ export class Session implements SdkEnd {
 
   // -- 6. ending the attempt early ------------------------------------------------------------------------------------
 
-  readonly #triggers = new EndTriggers();
+  readonly #triggers = new AttemptEndTriggers();
   #isDecisionScheduled = false;
   #stopPatience: (() => void) | undefined = undefined;
 
   /** Call when a wait starts. `until` is its end, on the `elapsed` clock. A long wait is a reason to end the attempt. */
-  #noteWait(until: number): void {
+  #onWaitStarted(until: number): void {
     const { elapsed, suspendSleepMs } = this.environment;
-    if (until - elapsed() >= suspendSleepMs) this.#noteReasonToEnd();
+    if (until - elapsed() >= suspendSleepMs) this.#recordEndReason();
   }
 
-  #noteReasonToEnd(): void {
-    this.#triggers.noteReason();
+  #recordEndReason(): void {
+    this.#triggers.recordReason();
     this.#decideWhenQuiet();
   }
 
@@ -800,8 +819,8 @@ export class Session implements SdkEnd {
       this.#isDecisionScheduled = false;
       if (this.isOver) return;
       // An earlier `whenQuiet` callback in the same round may have delivered a notification.
-      if (this.#isInMotion) this.#decideWhenQuiet();
-      else if (this.#isUpToDate && !this.#triggers.hasObstacle) this.#decide();
+      if (this.#hasPendingTasks) this.#decideWhenQuiet();
+      else if (this.#isUpToDate && !this.#triggers.hasBlocker) this.#decide();
     });
   }
 
@@ -822,8 +841,8 @@ export class Session implements SdkEnd {
       isDraining: this.#steps.isDraining,
       isRequested,
     };
-    const decision = decideEnd(waiting);
-    this.#triggers.findObstacle(waiting);
+    const decision = decideAttemptEnd(waiting);
+    this.#triggers.findBlocker(waiting);
     if (decision.kind === "suspend" && this.environment.wake?.() === true) return;
     if (decision.kind === "suspend") this.#suspend(this.#operations.awaitingSet(awaited), awaited, flags);
     else if (decision.kind === "hand over") this.#handOver(awaited);
@@ -864,7 +883,7 @@ export class Session implements SdkEnd {
     this.#close(SUSPENDED);
   }
 
-  #endForStep({ error, others, isNews }: Extract<EndDecision, { readonly kind: "end" }>): void {
+  #endForStep({ error, others, isNews }: Extract<AttemptEndDecision, { readonly kind: "end" }>): void {
     const awaiting = others.length === 0 ? {} : { awaiting: this.#operations.awaitingSet(others) };
     this.#end({ ...error, ...awaiting });
     if (isNews) logFailedAttempt(this, error);
@@ -889,7 +908,7 @@ export class Session implements SdkEnd {
 
   /** Ends the attempt with an error that is not the invocation's outcome. `abortsSteps` discards the running executions. */
   failWith(thrown: unknown, abortsSteps = false): void {
-    const error = readable(thrown);
+    const error = toReadableError(thrown);
     if (abortsSteps && this.#cancellations?.waitingOutcome === undefined) this.#steps.abortRunning(error);
     this.#fail(handlerError(error, retryAfterMs(error, this.environment.now(), this.warn.bind(this))));
   }
@@ -897,7 +916,7 @@ export class Session implements SdkEnd {
   /** Handles a failure outside a step. */
   #fail(error: ErrorMessage): void {
     if (this.isOver || this.#cancellations?.waitingOutcome !== undefined) return;
-    const verdict = this.#cancellations?.judge(error, this.#ending.hasBegun);
+    const verdict = this.#cancellations?.classifyError(error, this.#ending.hasBegun);
     if (verdict === "final") return this.#endAsCancelled(error);
     if (isThrownError(error) && this.#mustWaitForSteps()) {
       this.#failure = error;
@@ -924,7 +943,7 @@ export class Session implements SdkEnd {
   }
 
   /** Fails the attempt with a protocol violation. Deferred, because the engine is the caller and must not be reentered. */
-  #refuse(what: string): void {
+  #failProtocol(what: string): void {
     queueMicrotask(() => this.#fail(protocolViolation(what)));
   }
 
@@ -940,7 +959,7 @@ export class Session implements SdkEnd {
     this.strict?.close();
     this.#ending.stopWaiting?.();
     this.#stopPatience?.();
-    this.#steps.close(abortReason ?? RETURNED, blocks);
+    this.#steps.close(abortReason ?? HANDLER_RETURNED, blocks);
     if (abortReason === undefined) return;
     this.#abortReason = abortReason;
     this.#abortController?.abort(abortReason);

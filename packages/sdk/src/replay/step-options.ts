@@ -3,7 +3,7 @@ import type { StepRole } from "@holdfast/protocol";
 
 import type { RunOptions } from "../context.ts";
 import type { ValuePlace } from "./environment.ts";
-import type { Reader } from "./operations.ts";
+import type { ResultReader } from "./operations.ts";
 import type { StepUndo } from "./undo.ts";
 
 export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout" | "undoIfUnknown"> & {
@@ -16,7 +16,7 @@ export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopT
    */
   readonly verifiesOutcome?: boolean;
   /** Replaces the reader of the step's result. */
-  readonly readerOf?: (place: ValuePlace, completionId: number) => Reader<unknown>;
+  readonly readerOf?: (place: ValuePlace, completionId: number) => ResultReader<unknown>;
 };
 
 /** Marks an error that ends the attempt regardless of the step's `retry`, because the step must not fail permanently yet. */

@@ -11,8 +11,8 @@ import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { Environment } from "./environment.ts";
 import type { ExecutionOutput } from "./executions.ts";
 import { checkOptionNames } from "./option-warnings.ts";
-import { isSameAddress, SentItems, type Batch } from "./sent-items.ts";
-import type { StoredValues } from "./stored-values.ts";
+import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-items.ts";
+import type { SessionCodec } from "./stored-values.ts";
 import { itemEncoder, streamAddress, type StreamAddress } from "./stream-address.ts";
 
 /** The minimum time between two batches, in milliseconds, unless a batch reaches `BATCH_BYTES`. */
@@ -26,7 +26,7 @@ const ITEM_OVERHEAD = 100;
 type Attempt = {
   readonly start: StartMessage;
   readonly environment: Environment;
-  readonly values: StoredValues;
+  readonly values: SessionCodec;
 };
 
 export class StepOutput implements ExecutionOutput {
@@ -34,10 +34,10 @@ export class StepOutput implements ExecutionOutput {
   readonly #attempt: Attempt;
   /** Drops the write unless the execution belongs to a running step. */
   readonly #send: (write: StreamWrite) => void;
-  #unsent: Batch[] = [];
+  #unsent: StreamBatch[] = [];
   #unsentBytes = 0;
   /** Undefined once the limit has been exceeded. */
-  #sent: SentItems | undefined = new SentItems();
+  #sent: SentStreamItems | undefined = new SentStreamItems();
   #sentBytes = 0;
   #sentAt = Number.NEGATIVE_INFINITY;
   #stopTimer: (() => void) | undefined = undefined;
@@ -61,7 +61,7 @@ export class StepOutput implements ExecutionOutput {
   #write(address: StreamAddress, item: Uint8Array): void {
     const { key, scope } = address;
     const last = this.#unsent.findLast((batch) => batch.address.key === key && batch.address.scope === scope);
-    if (last !== undefined && isSameAddress(last.address, address)) last.items.push(item);
+    if (last !== undefined && isSameStream(last.address, address)) last.items.push(item);
     else this.#unsent.push({ address, items: [item] });
     this.#unsentBytes += item.length + ITEM_OVERHEAD;
     const { elapsed, trialTimers } = this.#attempt.environment;
@@ -88,7 +88,7 @@ export class StepOutput implements ExecutionOutput {
     for (const batch of this.#sent?.batches(BATCH_BYTES) ?? []) this.#sendBatch(batch);
   }
 
-  #sendBatch({ address, items }: Batch): void {
+  #sendBatch({ address, items }: StreamBatch): void {
     this.#send({ ...address, items });
   }
 }

@@ -8,10 +8,10 @@ import { drive, errorIn, failureIn, proposals, valueOf } from "../testing/drive.
 import { INPUT, INVOCATION_ID } from "../testing/messages.ts";
 
 test("a step runs once and returns the decoded stored value, as a replay would", async () => {
-  const given = { at: new Date(5), dropped: undefined, list: [1n, new Map([["a", new Set([2])]])] };
+  const provided = { at: new Date(5), dropped: undefined, list: [1n, new Map([["a", new Set([2])]])] };
   const { engine } = drive(async (ctx) => {
-    const value = await ctx.run("rich", () => given);
-    assert.notEqual(value, given);
+    const value = await ctx.run("rich", () => provided);
+    assert.notEqual(value, provided);
     assert.deepEqual(Object.keys(value), ["at", "list"]);
     return value;
   });

@@ -1,6 +1,6 @@
 /** Holds the steps of an attempt until the replay is over, and drops them when the handler or the attempt ends. */
 import {
-  keyNameOf,
+  stepKeyName,
   StepKeys,
   type SdkMessage,
   type StartMessage,
@@ -14,22 +14,22 @@ import type { AbandonedStep } from "./abandoned-steps.ts";
 import type { Environment } from "./environment.ts";
 import { FencingTokens } from "./executions.ts";
 import { logFailedListener } from "./failure.ts";
-import { Interruptions } from "./interruptions.ts";
+import { InterruptedAttempts } from "./interruptions.ts";
 import type { Operation } from "./operations.ts";
 import type { RunStep } from "./run-step.ts";
 import type { SchemaNotes } from "./schema-notes.ts";
 import { StepOutput } from "./step-output.ts";
-import type { StoredValues } from "./stored-values.ts";
+import type { SessionCodec } from "./stored-values.ts";
 
 /** The steps of an attempt that have no recorded result, and their shared state. */
-export class Steps {
+export class PendingSteps {
   readonly start: StartMessage;
   readonly environment: Environment;
-  /** The group whose executions must not run concurrently. See `LeftExecutions`. */
+  /** The group whose executions must not run concurrently. See `OrphanedExecutions`. */
   readonly group: string;
-  readonly values: StoredValues;
+  readonly values: SessionCodec;
   readonly fencingTokens: FencingTokens;
-  readonly interruptions: Interruptions;
+  readonly interruptions: InterruptedAttempts;
   readonly send: (message: SdkMessage) => void;
   /** Called when the state of a step changes, because that can affect when the attempt ends. */
   readonly changed: (step: RunStep) => void;
@@ -55,7 +55,7 @@ export class Steps {
   #unknownKeys: ReadonlySet<string> | undefined = undefined;
 
   constructor(
-    of: Pick<Steps, "start" | "environment" | "group" | "values" | "send" | "changed" | "drain">,
+    of: Pick<PendingSteps, "start" | "environment" | "group" | "values" | "send" | "changed" | "drain">,
     notes: SchemaNotes,
   ) {
     this.start = of.start;
@@ -63,7 +63,7 @@ export class Steps {
     this.group = of.group;
     this.values = of.values;
     this.fencingTokens = new FencingTokens(of.start);
-    this.interruptions = new Interruptions(of.start);
+    this.interruptions = new InterruptedAttempts(of.start);
     this.send = of.send;
     this.changed = of.changed;
     this.drain = of.drain;
@@ -162,7 +162,7 @@ export class Steps {
     const { invocationId, keptKeys } = this.start;
     if (keptKeys === undefined || completionId === 0) return undefined;
     this.#keys ??= new StepKeys(invocationId, keptKeys);
-    return this.#keys.next(keyNameOf({ name, role }), completionId);
+    return this.#keys.next(stepKeyName({ name, role }), completionId);
   }
 
   /** Returns true if an earlier invocation may have had an effect under the step's idempotency key. */

@@ -9,8 +9,8 @@ import {
 
 import { MessageTooLargeError, PauseError, TerminalError } from "../errors.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
-import { AttemptOver, errorOf } from "./failure.ts";
-import type { Reader } from "./operations.ts";
+import { AttemptOver, failureToError } from "./failure.ts";
+import type { ResultReader } from "./operations.ts";
 
 /**
  * The kinds of values that come from other parties. A decoding error is permanent for these values, because they are never
@@ -24,7 +24,7 @@ const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
   "output",
 ]);
 
-export class StoredValues {
+export class SessionCodec {
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #endAttempt: (error: PauseError) => void;
@@ -73,9 +73,9 @@ export class StoredValues {
   }
 
   /** Returns a reader for results that contain a user value at this location. */
-  reader(place: ValuePlace): Reader<unknown> {
+  reader(place: ValuePlace): ResultReader<unknown> {
     return (result) => {
-      if (result.kind === "failure") throw errorOf(result.failure, place.kind === "output");
+      if (result.kind === "failure") throw failureToError(result.failure, place.kind === "output");
       return result.kind === "value" ? this.decode(result.value, place) : readWithoutValue(result);
     };
   }
@@ -87,43 +87,43 @@ export class StoredValues {
 
   output(): ValuePlace {
     const { invocationId, service, handler, key } = this.#start;
-    return { kind: "output", invocationId, service, handler, key, ...scopeOf(this.#start) };
+    return { kind: "output", invocationId, service, handler, key, ...scopeField(this.#start) };
   }
 
   state(name: string): ValuePlace {
     const { service, key } = this.#start;
-    return { kind: "state", service, key, name, ...scopeOf(this.#start) };
+    return { kind: "state", service, key, name, ...scopeField(this.#start) };
   }
 
   list(name: string): ValuePlace {
     const { service, key } = this.#start;
-    return { kind: "list", service, key, name, ...scopeOf(this.#start) };
+    return { kind: "list", service, key, name, ...scopeField(this.#start) };
   }
 
   promise(name: string): ValuePlace {
     const { service, key } = this.#start;
-    return { kind: "promise", service, key, name, ...scopeOf(this.#start) };
+    return { kind: "promise", service, key, name, ...scopeField(this.#start) };
   }
 }
 
 /** Returns the scope in the form that `ValuePlace` uses. */
-export function scopeOf({ scope }: FlowControl): { readonly scope?: string } {
+export function scopeField({ scope }: FlowControl): { readonly scope?: string } {
   return scope === undefined ? {} : { scope };
 }
 
 /** Returns the location of a call's input. */
-export function inputOf(
+export function inputLocation(
   { service, handler, key }: Pick<CallCommand, "service" | "handler" | "key">,
   flow: FlowControl,
 ): ValuePlace {
-  return { kind: "input", service, handler, key, ...scopeOf(flow) };
+  return { kind: "input", service, handler, key, ...scopeField(flow) };
 }
 
 /** The reader for results that contain no user value. */
-export const readWithoutValue: Reader<unknown> = (result: NotificationResult) => {
+export const readWithoutValue: ResultReader<unknown> = (result: NotificationResult) => {
   switch (result.kind) {
     case "failure":
-      throw errorOf(result.failure);
+      throw failureToError(result.failure);
     case "invocation-id":
       return result.id;
     case "state-keys":

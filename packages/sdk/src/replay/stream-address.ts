@@ -1,6 +1,6 @@
 /** Validates the name and options of a stream, and encodes its items. */
 import {
-  flowProblem,
+  flowControlProblem,
   STREAM_BYTES_MAX,
   STREAM_ITEM_BYTES_MAX,
   STREAM_RETENTION_MS_MIN,
@@ -9,21 +9,21 @@ import {
   type StreamWrite,
 } from "@holdfast/protocol";
 
-import { milliseconds } from "../definition/durations.ts";
-import { MessageTooLargeError, shown, UsageError } from "../errors.ts";
+import { toMilliseconds } from "../definition/durations.ts";
+import { MessageTooLargeError, formatValue, UsageError } from "../errors.ts";
 import type { StreamOptions } from "../stream-types.ts";
-import type { StoredValues } from "./stored-values.ts";
+import type { SessionCodec } from "./stored-values.ts";
 
 export type StreamAddress = Omit<StreamWrite, "items">;
 
 /** Throws a UsageError if the name or an option is invalid. */
 export function streamAddress(start: StartMessage, name: unknown, options?: StreamOptions): StreamAddress {
   if (typeof name !== "string")
-    throw new UsageError(`The name of a stream must be a string, but got ${shown(name)}.`);
+    throw new UsageError(`The name of a stream must be a string, but got ${formatValue(name)}.`);
   const scope = options?.scope ?? start.scope ?? "";
-  const problem = streamNameProblem(name) ?? (scope === "" ? undefined : flowProblem({ scope }));
+  const problem = streamNameProblem(name) ?? (scope === "" ? undefined : flowControlProblem({ scope }));
   if (problem !== undefined) throw new UsageError(`${problem}.`);
-  const retentionMs = milliseconds(options?.retention ?? undefined, "retention");
+  const retentionMs = toMilliseconds(options?.retention ?? undefined, "retention");
   if (retentionMs !== undefined && retentionMs < STREAM_RETENTION_MS_MIN)
     throw new UsageError('The retention of a stream must be at least "1s".');
   const bytesMax = options?.bytesMax ?? undefined;
@@ -32,19 +32,19 @@ export function streamAddress(start: StartMessage, name: unknown, options?: Stre
     !(Number.isInteger(bytesMax) && bytesMax >= 1 && bytesMax <= STREAM_BYTES_MAX)
   )
     throw new UsageError(
-      `bytesMax must be an integer from 1 to ${STREAM_BYTES_MAX}, but is ${shown(bytesMax)}.`,
+      `bytesMax must be an integer from 1 to ${STREAM_BYTES_MAX}, but is ${formatValue(bytesMax)}.`,
     );
   const address = { key: name.toWellFormed(), scope, retentionMs: retentionMs ?? 0, bytesMax: bytesMax ?? 0 };
   const keepFailed: unknown = options?.keepFailed ?? undefined;
   if (keepFailed === undefined) return address;
   if (typeof keepFailed !== "boolean")
-    throw new UsageError(`keepFailed must be true or false, but is ${shown(keepFailed)}.`);
+    throw new UsageError(`keepFailed must be true or false, but is ${formatValue(keepFailed)}.`);
   return { ...address, keepFailed };
 }
 
 /** Returns a function that encodes an item of the stream. */
 export function itemEncoder(
-  values: StoredValues,
+  values: SessionCodec,
   { key, scope }: StreamAddress,
 ): (item: unknown) => Uint8Array {
   const what = `item of the stream ${JSON.stringify(key)}`;

@@ -6,7 +6,7 @@ import { JOURNAL_MISMATCH, MessageType } from "@holdfast/protocol";
 
 import { handler } from "../definition/handler.ts";
 import { drive, errorIn, failureIn, valueOf } from "../testing/drive.ts";
-import { rounds } from "../testing/fake-engine.ts";
+import { waitTicks } from "../testing/fake-engine.ts";
 import { CANCEL } from "../testing/messages.ts";
 import { systemTimers } from "./environment.ts";
 
@@ -43,7 +43,7 @@ const deploy = (backoff) => async (ctx) => {
   }
 };
 const untilCancelled = async (ctx) => {
-  while (!ctx.cancelSignal.aborted) await rounds(1);
+  while (!ctx.cancelSignal.aborted) await waitTicks(1);
 };
 
 test("a background wait absorbs no cancellation, however long a wait outside ctx takes in a replay", async () => {
@@ -85,7 +85,7 @@ test("a replay that fails before the end of the journal does not skip the cleanu
 for (const [reason, rest] of Object.entries({
   "waited outside ctx": () => new Promise(ignore),
   async "keeps catching"(ctx) {
-    for (;;) await ctx.sleep(1).catch(() => rounds(1));
+    for (;;) await ctx.sleep(1).catch(() => waitTicks(1));
   },
 })) {
   test(`a handler is abandoned, and a replay does not wait for it again: ${reason}`, async () => {
@@ -108,7 +108,7 @@ test("a race has the same winner if a replay knows all results before the race s
     return await ctx.race(items);
   };
   const { engine } = drive(
-    run(() => rounds(20)),
+    run(() => waitTicks(20)),
     { engine: { choose: (ready) => ready.length - 1 } },
   );
   assert.equal(valueOf(await engine.attempt()), "b");

@@ -8,7 +8,7 @@
  */
 import type { CancelledError } from "../errors.ts";
 import type { Environment } from "./environment.ts";
-import { messageOf } from "./failure.ts";
+import { errorText } from "./failure.ts";
 import type { OperationTable } from "./operation-table.ts";
 import { neverSettles, type Operation } from "./operations.ts";
 
@@ -35,7 +35,7 @@ interface Ending {
   abandon(why?: string): void;
 }
 
-export class StrictRule {
+export class StrictCancellation {
   /** The error that operations throw. Set once the handler is stopped. */
   error: CancelledError | undefined = undefined;
   /** False once no more cleanup can start. */
@@ -134,7 +134,7 @@ export class StrictRule {
     };
     work.then(untrack, (error: unknown) => {
       if (this.error !== undefined)
-        this.failures.push(`cleanup: ${error === this.error ? USED_CTX : messageOf(error)}`);
+        this.failures.push(`cleanup: ${error === this.error ? USED_CTX : errorText(error)}`);
       untrack();
     });
   }

@@ -6,7 +6,7 @@ import { MessageType } from "@holdfast/protocol";
 
 import type { Context } from "../context.ts";
 import { drive, errorIn, valueOf } from "../testing/drive.ts";
-import { rounds, type AttemptEnd } from "../testing/fake-engine.ts";
+import { waitTicks, type AttemptEnd } from "../testing/fake-engine.ts";
 import { INPUT, signal } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";
 
@@ -82,21 +82,21 @@ test("a running step is finished and acknowledged before the suspension", async 
     return value;
   });
   const session = engine.begin();
-  await rounds(2);
+  await waitTicks(2);
   session.receive({ type: MessageType.SuspendRequest });
-  await rounds(5);
+  await waitTicks(5);
   assert.equal(engine.end, undefined, "the step still runs");
   finish();
-  await rounds(5);
+  await waitTicks(5);
   assert.equal(engine.end, undefined, "its result is not recorded yet");
   session.receive({ type: MessageType.RunAck, completionId: 1 });
-  await rounds(5);
+  await waitTicks(5);
   assert.deepEqual(suspensionIn(engine.end ?? assert.fail()).signals, [1, 17]);
 });
 
 test("a handler that awaits no durable operation is not suspended", async () => {
   const { engine } = drive(async () => {
-    await rounds(20);
+    await waitTicks(20);
     return "done";
   });
   assert.equal(valueOf(await engine.attempt()), "done");
@@ -123,7 +123,7 @@ for (const [what, suspends, run, journal] of [
   test(`${what} ${suspends ? "suspends without being asked" : "waits to be asked"}`, async () => {
     const { engine } = drive(run, { engine: { ...silent, journal } });
     engine.begin();
-    await rounds();
+    await waitTicks();
     assert.equal(engine.end?.kind, suspends ? "suspended" : undefined);
   });
 }
@@ -132,7 +132,7 @@ test("a long sleep that lost a race does not suspend the handler, which may awai
   const { engine } = drive(
     async (ctx) => {
       await Promise.race([ctx.sleep("3d"), ctx.run("a", () => 1)]);
-      await rounds(3);
+      await waitTicks(3);
       return "done";
     },
     { engine: { choose: (ready) => ready.findIndex(({ type }) => type === MessageType.RunCompletion) } },
@@ -145,12 +145,12 @@ test("a long sleep concurrent with a finished step suspends on request", async (
     engine: silent,
   });
   const session = engine.begin();
-  await rounds(4);
+  await waitTicks(4);
   session.receive({ type: MessageType.RunAck, completionId: 2 });
-  await rounds(4);
+  await waitTicks(4);
   assert.equal(engine.end, undefined);
   session.receive({ type: MessageType.SuspendRequest });
-  await rounds(4);
+  await waitTicks(4);
   assert.deepEqual(suspensionIn(engine.end ?? assert.fail()).completions, [1]);
 });
 
@@ -161,16 +161,16 @@ test("a step that is only backing off leaves the wait to the engine, immediately
 
   const long = drive((ctx) => flaky(ctx, "10m"), never);
   long.engine.begin();
-  await rounds(5);
+  await waitTicks(5);
   const error = errorIn(long.engine.end ?? assert.fail());
   assert.deepEqual([error.nextRetryDelayMs, error.relatedCommandName], [600_000, "flaky"]);
 
   const short = drive((ctx) => flaky(ctx, "1s"), never);
   const session = short.engine.begin();
-  await rounds(5);
+  await waitTicks(5);
   assert.equal(short.engine.end, undefined);
   session.receive({ type: MessageType.SuspendRequest });
-  await rounds(5);
+  await waitTicks(5);
   assert.equal(errorIn(short.engine.end ?? assert.fail()).nextRetryDelayMs, 1_000);
 
   const beside = drive(
@@ -178,10 +178,10 @@ test("a step that is only backing off leaves the wait to the engine, immediately
     never,
   );
   const asked = beside.engine.begin();
-  await rounds(5);
+  await waitTicks(5);
   assert.equal(beside.engine.end, undefined, "the awakeable may be settled at any moment");
   asked.receive({ type: MessageType.SuspendRequest });
-  await rounds(5);
+  await waitTicks(5);
   const { nextRetryDelayMs, awaiting } = errorIn(beside.engine.end ?? assert.fail());
   assert.equal(nextRetryDelayMs, 600_000);
   assert.deepEqual(awaiting, { completions: [2], signals: [1, 17], namedSignals: [] });
@@ -190,9 +190,9 @@ test("a step that is only backing off leaves the wait to the engine, immediately
 test("an invalid message from the engine causes a protocol violation", async () => {
   const { engine } = drive((ctx) => ctx.awakeable().promise, { engine: silent });
   const session = engine.begin();
-  await rounds(2);
+  await waitTicks(2);
   session.receive({ type: MessageType.RunAck, completionId: 9 });
-  await rounds(2);
+  await waitTicks(2);
   assert.ok(engine.end !== undefined);
   assert.deepEqual(
     [errorIn(engine.end).code, errorIn(engine.end).message],
@@ -210,10 +210,10 @@ test("a suspension waits for the effects of the last notification, even if an aw
     { engine: silent },
   );
   const session = engine.begin();
-  await rounds(1);
+  await waitTicks(1);
   session.receive(arrives("first"));
   session.receive(arrives("second"));
   session.receive({ type: MessageType.SuspendRequest });
-  await rounds(1);
+  await waitTicks(1);
   assert.equal(valueOf(engine.end ?? assert.fail()), "second");
 });

@@ -8,7 +8,7 @@ import type { Environment } from "./environment.ts";
 import type { Operation } from "./operations.ts";
 import type { RunStep } from "./run-step.ts";
 
-export interface Waiting {
+export interface AttemptWaitState {
   readonly environment: Environment;
   /** Operations that the handler awaits. */
   readonly awaited: readonly Operation[];
@@ -22,7 +22,7 @@ export interface Waiting {
   readonly isDraining: boolean;
 }
 
-export type EndDecision =
+export type AttemptEndDecision =
   /**
    * The attempt continues. If `lookAgainMs` is set, the decision must be reevaluated after that delay even if no event
    * occurs.
@@ -42,7 +42,7 @@ export type EndDecision =
     };
 
 /** Call when all runnable code has run. */
-export function decideEnd(waiting: Waiting): EndDecision {
+export function decideAttemptEnd(waiting: AttemptWaitState): AttemptEndDecision {
   const { awaited, active, environment } = waiting;
   const failed = decisiveFailure(active);
   const isBusy = active.some(
@@ -50,16 +50,16 @@ export function decideEnd(waiting: Waiting): EndDecision {
       state === "running" || state === "waiting" || (state === "proposed" && environment.acknowledges),
   );
   if (isBusy && waiting.isDraining) return STAY;
-  if (failed !== undefined) return whenFailed(failed, isBusy, waiting);
+  if (failed !== undefined) return decideOnFailure(failed, isBusy, waiting);
   if (active.some(({ state }) => state === "put off")) return { kind: "hand over" };
   if (awaited.length === 0 || isBusy) return STAY;
-  if (waiting.isRequested) return whenRequested(waiting);
+  if (waiting.isRequested) return decideOnRequest(waiting);
   // Keep the attempt running if the last delivery started no new wait. The handler may then be doing non-`ctx` work, and all
   // awaited operations may have lost a race.
-  return awaited.some(({ round }) => round === waiting.round) ? whenWorthwhile(waiting) : STAY;
+  return awaited.some(({ round }) => round === waiting.round) ? decideOnLongWait(waiting) : STAY;
 }
 
-const STAY: EndDecision = { kind: "stay" };
+const STAY: AttemptEndDecision = { kind: "stay" };
 
 /**
  * How long running steps may delay the end of an attempt in which another step failed, in milliseconds. Results that arrive
@@ -81,11 +81,11 @@ function decisiveFailure(active: readonly RunStep[]): FailedStep | undefined {
   return failed.find(({ failure }) => failure.error.behavior === ErrorBehavior.Pause) ?? failed[0];
 }
 
-function whenFailed(
+function decideOnFailure(
   { failure, operation }: FailedStep,
   isBusy: boolean,
-  { awaited, environment, isRequested }: Waiting,
-): EndDecision {
+  { awaited, environment, isRequested }: AttemptWaitState,
+): AttemptEndDecision {
   const { error, since } = failure;
   const { nextRetryDelayMs } = error;
   const others = awaited.filter(({ step }) => step === undefined);
@@ -114,7 +114,7 @@ function whenFailed(
  * Suspends without a request if the handler is waiting only for long sleeps or for steps with a long backoff. Any other wait
  * may complete at any moment.
  */
-function whenWorthwhile({ awaited, active, environment }: Waiting): EndDecision {
+function decideOnLongWait({ awaited, active, environment }: AttemptWaitState): AttemptEndDecision {
   const isLong = (until: number): boolean => until - environment.elapsed() >= environment.suspendSleepMs;
   if (active.length === 0) {
     return awaited.every(({ kind, endsAt }) => kind === "sleep" && isLong(endsAt))
@@ -134,7 +134,7 @@ function whenWorthwhile({ awaited, active, environment }: Waiting): EndDecision 
 }
 
 /** Handles a suspension request from the engine. At this point no step is running, although some may be backing off. */
-function whenRequested({ awaited, active, environment, isDraining }: Waiting): EndDecision {
+function decideOnRequest({ awaited, active, environment, isDraining }: AttemptWaitState): AttemptEndDecision {
   const first = earliest(active.filter(({ state }) => state === "backing off"));
   // A result was sent, but its acknowledgement cannot arrive in this attempt. The handler receives the result in the next
   // attempt.

@@ -23,7 +23,7 @@ export interface Turns {
 }
 
 /** @param defer Calls a function after the microtask queue has drained. `defer` itself is called from a microtask. */
-export function createTurns(defer: (callback: () => void) => void): Turns {
+export function createDrainTracker(defer: (callback: () => void) => void): Turns {
   let open = 1;
   let over = 0;
   let lastTouched = 0;
@@ -82,7 +82,7 @@ export function systemDefer(): (callback: () => void) => void {
 }
 
 /** Returns a function whose promises resolve in order, each in its own event-loop iteration. I/O is processed between them. */
-export function createLoopQueue(): () => Promise<void> {
+export function createTickQueue(): () => Promise<void> {
   const { setImmediate = (callback): void => void setTimeout(callback, 0) } = globalThis as RuntimeGlobals;
   let last = Promise.resolve();
   return () => (last = last.then(() => new Promise((resolve) => setImmediate(resolve))));

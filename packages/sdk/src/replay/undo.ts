@@ -9,9 +9,9 @@ import {
 } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, Undo } from "../context.ts";
-import { terminalErrorOf } from "../errors.ts";
+import { asTerminalError } from "../errors.ts";
 import type { ValuePlace } from "./environment.ts";
-import type { StoredValues } from "./stored-values.ts";
+import type { SessionCodec } from "./stored-values.ts";
 
 /** Runs one step of an undo. It starts after the executions of the step being undone have finished. */
 export type RunUndoStep = (
@@ -27,11 +27,11 @@ export type RunUndoStep = (
  * The property key that marks an undo that runs its own steps, such as the undo of a transaction. All installed copies of
  * the SDK share this symbol.
  */
-export const OWN_STEPS: unique symbol = Symbol.for("holdfast.undo-steps");
+export const UNDO_OWN_STEPS: unique symbol = Symbol.for("holdfast.undo-steps");
 
 export type StepUndo =
   | NonNullable<RunOptions<unknown>["undo"]>
-  | { readonly [OWN_STEPS]: (runStep: RunUndoStep) => Promise<unknown> };
+  | { readonly [UNDO_OWN_STEPS]: (runStep: RunUndoStep) => Promise<unknown> };
 
 interface DoneStep {
   readonly name: string;
@@ -40,15 +40,15 @@ interface DoneStep {
 }
 
 /** A step that is undone when the invocation fails. */
-export interface Undoable<Step = DoneStep> {
+export interface UndoableStep<Step = DoneStep> {
   readonly step: Step;
   readonly undo: StepUndo;
 }
 
 /** Returns the recorded names of the steps that undo this step. The undo of a transaction first issues a ticket. */
-export function undoNamesOf({ step, undo }: Undoable): string[] {
+export function undoStepNames({ step, undo }: UndoableStep): string[] {
   const name = step.name.toWellFormed();
-  return OWN_STEPS in undo ? [UNDO_PREFIX + name, UNDO_TICKET_PREFIX + name] : [UNDO_PREFIX + name];
+  return UNDO_OWN_STEPS in undo ? [UNDO_PREFIX + name, UNDO_TICKET_PREFIX + name] : [UNDO_PREFIX + name];
 }
 
 /** The failure records the decision, so that a replay makes the same one even if the options have changed. */
@@ -70,8 +70,8 @@ function isUnknown(outcome: NotificationResult | undefined): boolean {
  * the steps that may have taken effect, and are not undone because they lack `undoIfUnknown`.
  */
 export async function undoAll<Step extends DoneStep>(
-  undoables: ReadonlyArray<Undoable<Step>>,
-  values: StoredValues,
+  undoables: ReadonlyArray<UndoableStep<Step>>,
+  values: SessionCodec,
   runStep: (step: Step, ...args: Parameters<RunUndoStep>) => Promise<unknown>,
 ): Promise<{ readonly failed: readonly string[]; readonly skipped: readonly string[] }> {
   const [failed, skipped]: [string[], string[]] = [[], []];
@@ -83,7 +83,7 @@ export async function undoAll<Step extends DoneStep>(
     try {
       await runUndo(step, undo, values, (...args) => runStep(step, ...args));
     } catch (error) {
-      const outcome = terminalErrorOf(error);
+      const outcome = asTerminalError(error);
       if (outcome === undefined) throw error;
       failed.push(`${step.name}: ${outcome.message}`);
     }
@@ -94,10 +94,10 @@ export async function undoAll<Step extends DoneStep>(
 function runUndo(
   step: DoneStep,
   undo: StepUndo,
-  values: StoredValues,
+  values: SessionCodec,
   runStep: RunUndoStep,
 ): Promise<unknown> {
-  if (OWN_STEPS in undo) return undo[OWN_STEPS](runStep);
+  if (UNDO_OWN_STEPS in undo) return undo[UNDO_OWN_STEPS](runStep);
   const { run: take, ...options } = typeof undo === "function" ? { run: undo } : undo;
   const run = (execution: StepContext): unknown => {
     const { outcome } = step;

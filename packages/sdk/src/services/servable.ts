@@ -1,5 +1,5 @@
 import {
-  endpointOf,
+  ENDPOINT_FACTORY,
   type EndpointClock,
   type EndpointHost,
   type HandlerEndpoint,
@@ -7,18 +7,18 @@ import {
 } from "@holdfast/protocol";
 
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
-import { inBackground, systemTimers, type Environment } from "../replay/environment.ts";
-import { LeftExecutions } from "../replay/executions.ts";
+import { setBackgroundTimer, systemTimers, type Environment } from "../replay/environment.ts";
+import { OrphanedExecutions } from "../replay/executions.ts";
 
 /**
  * Adds the function that an embedded server uses to create an endpoint. The property is not enumerable, so a printed
  * definition shows only its handlers.
  */
-export function servable<Parts extends object>(parts: Parts): Parts & Servable {
-  return Object.defineProperty(parts, endpointOf, { value: endpointIn }) as Parts & Servable;
+export function toServable<Parts extends object>(parts: Parts): Parts & Servable {
+  return Object.defineProperty(parts, ENDPOINT_FACTORY, { value: createEndpoint }) as Parts & Servable;
 }
 
-function endpointIn(
+function createEndpoint(
   definitions: readonly Servable[],
   { clock, log, release, interceptors, awaitedSchemas, isWatched }: EndpointHost = {},
 ): HandlerEndpoint {
@@ -29,16 +29,22 @@ function endpointIn(
     // executions.
     clock === undefined
       ? {}
-      : { ...timeOf(clock), left: new LeftExecutions(), awaitedSchemas, isWatched, isDevelopment: true },
+      : {
+          ...clockOverrides(clock),
+          left: new OrphanedExecutions(),
+          awaitedSchemas,
+          isWatched,
+          isDevelopment: true,
+        },
   );
 }
 
-function timeOf(clock: EndpointClock): Partial<Environment> {
+function clockOverrides(clock: EndpointClock): Partial<Environment> {
   return {
     now: () => clock.now(),
     elapsed: () => Math.floor(clock.elapsed()),
     timers: { set: (ms, callback) => clock.after(ms, callback) },
     trialTimers: systemTimers,
-    inBackground,
+    inBackground: setBackgroundTimer,
   };
 }

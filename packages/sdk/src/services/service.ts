@@ -1,12 +1,12 @@
 import { warnOfUnknownOptions, type Servable } from "@holdfast/protocol";
 
-import type { Context, ObjectContext, SharedContext, StateOf, StateViewOf } from "../context.ts";
+import type { Context, ObjectContext, SharedContext, ObjectState, ObjectStateView } from "../context.ts";
 import {
   checkName,
   defineHandler,
-  definitionOf,
-  handlersIn,
-  referenceTo,
+  DEFINITION_KEY,
+  readHandlers,
+  toHandlerRef,
   type Definition,
 } from "../definition/definition.ts";
 import type { AnyHandler, AnySharedHandler, HandlerFunction } from "../definition/handler.ts";
@@ -14,7 +14,7 @@ import { SERVICE_OPTIONS } from "../definition/option-names.ts";
 import type { ExecutionOptions } from "../definition/options.ts";
 import type { References } from "../definition/references.ts";
 import type { SchemaRecord } from "../standard-schema.ts";
-import { servable } from "./servable.ts";
+import { toServable } from "./servable.ts";
 
 /**
  * The return type of `service`. Pass the definition to an endpoint or an embedded server, and use its handlers (`mail.send`)
@@ -32,9 +32,9 @@ type ServiceHandlers = Readonly<Record<string, AnyHandler<Context> | HandlerFunc
 type ObjectHandlers<Schemas extends SchemaRecord> = Readonly<
   Record<
     string,
-    | AnyHandler<ObjectContext<StateOf<Schemas>>>
-    | AnySharedHandler<SharedContext<StateViewOf<Schemas>>>
-    | HandlerFunction<ObjectContext<StateOf<Schemas>>>
+    | AnyHandler<ObjectContext<ObjectState<Schemas>>>
+    | AnySharedHandler<SharedContext<ObjectStateView<Schemas>>>
+    | HandlerFunction<ObjectContext<ObjectState<Schemas>>>
   >
 >;
 
@@ -104,7 +104,7 @@ export function object(name: string, first: object, second?: object): object {
 function define(kind: "service" | "object", name: string, first: object, second: object | undefined): object {
   checkName("service", name);
   const options: ExecutionOptions = second === undefined ? {} : first;
-  const written = handlersIn(name, second ?? first);
+  const written = readHandlers(name, second ?? first);
   const handlers = new Map(
     Object.entries(written).map(([handlerName, handler]) => [
       handlerName,
@@ -118,7 +118,7 @@ function define(kind: "service" | "object", name: string, first: object, second:
   warnOfUnknownOptions(options, names, `${kind} "${name}"`);
   const definition: Definition = { name, kind, options, handlers };
   const references = [...handlers].map(
-    ([handlerName, handler]) => [handlerName, referenceTo(handler)] as const,
+    ([handlerName, handler]) => [handlerName, toHandlerRef(handler)] as const,
   );
-  return servable({ ...Object.fromEntries(references), [definitionOf]: definition });
+  return toServable({ ...Object.fromEntries(references), [DEFINITION_KEY]: definition });
 }

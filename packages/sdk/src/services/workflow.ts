@@ -1,19 +1,19 @@
 import type { Servable, WorkflowRef } from "@holdfast/protocol";
 
-import type { StateOf, StateViewOf, WorkflowContext, WorkflowSharedContext } from "../context.ts";
+import type { ObjectState, ObjectStateView, WorkflowContext, WorkflowSharedContext } from "../context.ts";
 import {
   checkName,
   defineHandler,
-  definitionOf,
-  handlersIn,
-  referenceTo,
+  DEFINITION_KEY,
+  readHandlers,
+  toHandlerRef,
   type Definition,
 } from "../definition/definition.ts";
 import type { AnyHandler, HandlerFunction, HandlerSpec } from "../definition/handler.ts";
 import type { InputArgs, References } from "../definition/references.ts";
 import { requireSchema } from "../definition/require-schema.ts";
 import type { SchemaRecord } from "../standard-schema.ts";
-import { servable } from "./servable.ts";
+import { toServable } from "./servable.ts";
 
 /** The name of a workflow's main handler in addresses: `POST /{workflow}/{key}/run`. */
 export const MAIN_HANDLER = "run";
@@ -46,8 +46,8 @@ type WorkflowFunction = (context: never, input: never) => unknown;
 type SharedHandlers<Promises, Schemas extends SchemaRecord> = Readonly<
   Record<
     string,
-    | AnyHandler<WorkflowSharedContext<Promises, StateViewOf<Schemas>>>
-    | HandlerFunction<WorkflowSharedContext<Promises, StateViewOf<Schemas>>>
+    | AnyHandler<WorkflowSharedContext<Promises, ObjectStateView<Schemas>>>
+    | HandlerFunction<WorkflowSharedContext<Promises, ObjectStateView<Schemas>>>
   >
 >;
 
@@ -85,7 +85,7 @@ export type WorkflowDefinition<Args extends readonly unknown[], Output, Promises
  */
 export function workflow<Input = undefined, Output = void, Handlers = {}>(
   name: string,
-  run: (context: WorkflowContext<{}, StateOf<SchemaRecord>>, input: Input) => Output | Promise<Output>,
+  run: (context: WorkflowContext<{}, ObjectState<SchemaRecord>>, input: Input) => Output | Promise<Output>,
   handlers?: Handlers & SharedHandlers<{}, SchemaRecord>,
 ): WorkflowDefinition<[key: string, ...InputArgs<Input>], Output, {}, Handlers>;
 export function workflow<
@@ -100,7 +100,7 @@ export function workflow<
   name: string,
   options: WorkflowOptions<CallerInput, Input, Output, CallerOutput, Promises, Schemas> &
     WithKey<CallerInput>,
-  run: (context: WorkflowContext<Promises, StateOf<Schemas>>, input: Input) => Output | Promise<Output>,
+  run: (context: WorkflowContext<Promises, ObjectState<Schemas>>, input: Input) => Output | Promise<Output>,
   handlers?: Handlers & SharedHandlers<Promises, Schemas>,
 ): WorkflowDefinition<InputArgs<CallerInput>, CallerOutput, Promises, Handlers>;
 export function workflow<
@@ -114,7 +114,7 @@ export function workflow<
 >(
   name: string,
   options: WorkflowOptions<CallerInput, Input, Output, CallerOutput, Promises, Schemas> & WithoutKey,
-  run: (context: WorkflowContext<Promises, StateOf<Schemas>>, input: Input) => Output | Promise<Output>,
+  run: (context: WorkflowContext<Promises, ObjectState<Schemas>>, input: Input) => Output | Promise<Output>,
   handlers?: Handlers & SharedHandlers<Promises, Schemas>,
 ): WorkflowDefinition<[key: string, ...InputArgs<CallerInput>], CallerOutput, Promises, Handlers>;
 export function workflow(
@@ -136,7 +136,7 @@ export function workflow(
     { service: name, name: MAIN_HANDLER, kind: "run", promises },
     { spec: options, run },
   );
-  const others = Object.entries(handlersIn(name, handlers)).map(([handlerName, written]) => {
+  const others = Object.entries(readHandlers(name, handlers)).map(([handlerName, written]) => {
     if (handlerName === MAIN_HANDLER) {
       throw new TypeError(
         `Workflow "${name}": the name "${MAIN_HANDLER}" is reserved for the main handler. Rename the shared handler.`,
@@ -151,9 +151,9 @@ export function workflow(
     ...(metadata === undefined ? {} : { metadata }),
   };
   const definition: Definition = { name, kind: "workflow", options: about, handlers: all };
-  return servable({
-    ...referenceTo(main, options.key),
-    handlers: Object.fromEntries(others.map((handler) => [handler.name, referenceTo(handler)])),
-    [definitionOf]: definition,
+  return toServable({
+    ...toHandlerRef(main, options.key),
+    handlers: Object.fromEntries(others.map((handler) => [handler.name, toHandlerRef(handler)])),
+    [DEFINITION_KEY]: definition,
   });
 }

@@ -4,7 +4,7 @@ import { decodeValue, MessageType, type Failure, type LogEntry, type SdkMessage 
 import type { Context } from "../context.ts";
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
 import type { Environment, SessionOptions } from "../replay/environment.ts";
-import { LeftExecutions } from "../replay/executions.ts";
+import { OrphanedExecutions } from "../replay/executions.ts";
 import { service } from "../services/service.ts";
 import { FakeEngine, type AttemptEnd, type FakeEngineOptions } from "./fake-engine.ts";
 
@@ -31,7 +31,7 @@ export function drive(run: (ctx: Context, input: string) => unknown, options: Dr
     {
       now: () => 1_000_000,
       elapsed: () => 0,
-      left: new LeftExecutions(),
+      left: new OrphanedExecutions(),
       timers: {
         set: (ms, callback) => {
           delays.push(ms);

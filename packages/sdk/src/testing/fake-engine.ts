@@ -8,19 +8,19 @@ import {
   encodeValue,
   MessageType,
   type Command,
-  type EngineEnd,
+  type EngineSessionPort,
   type ErrorMessage,
   type HandlerEndpoint,
   type JournalMessage,
   type Notification,
   type Result,
-  type SdkEnd,
+  type SdkSessionPort,
   type SdkMessage,
   type StartMessage,
   type SuspensionMessage,
 } from "@holdfast/protocol";
 
-import { startOf } from "./messages.ts";
+import { startMessage } from "./messages.ts";
 
 export interface FakeEngineOptions {
   readonly endpoint: HandlerEndpoint;
@@ -68,7 +68,7 @@ export class FakeEngine {
   readonly #options: FakeEngineOptions;
   /** Notifications that are ready but have not been delivered. */
   readonly #ready: Notification[] = [];
-  #session: SdkEnd | undefined = undefined;
+  #session: SdkSessionPort | undefined = undefined;
   #end: AttemptEnd | undefined = undefined;
   /** Steps whose result was proposed in this attempt. */
   #proposed = new Set<number>();
@@ -124,7 +124,7 @@ export class FakeEngine {
     let idle = 0;
     let seen = -1;
     while (this.#end === undefined) {
-      await rounds(1);
+      await waitTicks(1);
       idle = this.#activity === seen ? idle + 1 : 0;
       seen = this.#activity;
       if (this.#end !== undefined) break;
@@ -136,12 +136,12 @@ export class FakeEngine {
   }
 
   /** Opens an attempt without waiting for anything. */
-  begin(): SdkEnd {
+  begin(): SdkSessionPort {
     this.attempts += 1;
     this.#end = undefined;
     this.#proposed = new Set();
     const known = [...this.journal];
-    const engine: EngineEnd = {
+    const engine: EngineSessionPort = {
       receive: (message) => this.#receive(message),
       closed: (reason) => {
         throw new Error(`closed: ${reason}`);
@@ -166,7 +166,7 @@ export class FakeEngine {
 
   #start(knownEntries: number): StartMessage {
     const { service, handler, key, partialState, deployments } = this.#options;
-    return startOf({
+    return startMessage({
       knownEntries,
       // Send either all of the state or none of it, as the real engine does.
       state: partialState === true ? [] : [...this.#state()],
@@ -344,6 +344,6 @@ export function identity(notification: Notification): string {
 }
 
 /** Waits for `count` event-loop ticks, so that all pending work can run. */
-export async function rounds(count = 10): Promise<void> {
+export async function waitTicks(count = 10): Promise<void> {
   for (let round = 0; round < count; round++) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -23,7 +23,7 @@ export function signal(name: string | number, value?: unknown, more: { toNewest?
 }
 
 /** Creates the Start message for a first attempt of tested/run, whose journal contains only its input. */
-export function startOf(change: Partial<StartMessage> = {}): StartMessage {
+export function startMessage(change: Partial<StartMessage> = {}): StartMessage {
   return {
     type: MessageType.Start,
     invocationId: INVOCATION_ID,

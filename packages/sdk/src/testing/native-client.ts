@@ -11,15 +11,15 @@ import {
   FrameWriter,
   INSTANCE_HEADER,
   MessageType,
-  NATIVE_WIRE_PATH,
-  NATIVE_WIRE_PROTOCOL,
-  TERM_HEADER,
+  NATIVE_TRANSPORT_PATH,
+  NATIVE_UPGRADE_TOKEN,
+  LEADER_TERM_HEADER,
   type Frame,
   type Message,
 } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { startOf } from "./messages.ts";
+import { startMessage } from "./messages.ts";
 
 export class NativeClient {
   readonly frames: Frame[] = [];
@@ -49,9 +49,9 @@ export class NativeClient {
   static async dial(url: string, engine?: string, term?: string): Promise<NativeClient> {
     const asking = {
       ...(engine === undefined ? {} : { [INSTANCE_HEADER]: engine }),
-      ...(term === undefined ? {} : { [TERM_HEADER]: term }),
+      ...(term === undefined ? {} : { [LEADER_TERM_HEADER]: term }),
     };
-    const upgrade = upgradeRequest(url, NATIVE_WIRE_PROTOCOL, NATIVE_WIRE_PATH, asking);
+    const upgrade = upgradeRequest(url, NATIVE_UPGRADE_TOKEN, NATIVE_TRANSPORT_PATH, asking);
     const [answer, socket, head] = (await once(upgrade, "upgrade")) as [IncomingMessage, Duplex, Uint8Array];
     const client = new NativeClient(socket, answer.headers[INSTANCE_HEADER]);
     if (head.length > 0) socket.unshift(head);
@@ -89,7 +89,7 @@ export class NativeClient {
       readonly invocationId?: string;
     },
   ): void {
-    this.send(session, startOf(target), {
+    this.send(session, startMessage(target), {
       type: MessageType.Input,
       headers: [],
       value: encodeValue(input),
@@ -111,7 +111,7 @@ export class NativeClient {
 export function upgradeRequest(
   url: string,
   protocol: string,
-  path = NATIVE_WIRE_PATH,
+  path = NATIVE_TRANSPORT_PATH,
   more: Readonly<Record<string, string>> = {},
 ): ClientRequest {
   const { hostname, port, pathname } = new URL(url);

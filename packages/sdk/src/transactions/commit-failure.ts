@@ -1,6 +1,6 @@
 /** Distinguishes a commit that the database rejected permanently from one that can be retried. */
 import { TerminalError } from "../errors.ts";
-import { messageOf } from "../replay/failure.ts";
+import { errorText } from "../replay/failure.ts";
 
 /**
  * SQLSTATE classes whose cause is transient or can be fixed without changing the data: connection, transaction state,
@@ -17,7 +17,7 @@ const SQLITE_CONSTRAINT = 19;
 export function commitFailure(name: string, error: unknown): unknown {
   const rejection = findRejection(error, 0);
   if (rejection === undefined) return error;
-  const message = `the database rejected the commit of transaction ${JSON.stringify(name)}: ${messageOf(rejection)}`;
+  const message = `the database rejected the commit of transaction ${JSON.stringify(name)}: ${errorText(rejection)}`;
   return new TerminalError(message, { code: "commit-rejected", status: 409, cause: error });
 }
 

@@ -12,8 +12,8 @@ import { PauseError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { firstRow, type DatabaseAdapter } from "./database.ts";
 import type { TransactionPlan } from "./function-call.ts";
-import { defaultsOf, quoteName } from "./session-settings.ts";
-import { deleteByIds, leaveRows } from "./tickets.ts";
+import { cachedDefaults, quoteName } from "./session-settings.ts";
+import { deleteByIds, ignoreDeleteError } from "./tickets.ts";
 
 const TABLE = "holdfast_commits";
 /** The `result` of an undone transaction. It is not valid base64. */
@@ -49,11 +49,11 @@ export class CommitRecord {
   /** Call this outside a transaction, because it may create the table. */
   static async open(plan: TransactionPlan, options: Deduplication): Promise<CommitRecord> {
     const { db, session } = plan;
-    const { home } = await defaultsOf(db);
+    const { home } = await cachedDefaults(db);
     const table = home === null ? TABLE : `${quoteName(db, home)}.${TABLE}`;
     if (!useCounts.has(db)) await ensureTable(db, table);
     const uses = useCounts.get(db) ?? 0;
-    if (uses % USES_PER_SWEEP === 0) deleteExpired(db, table).catch(leaveRows);
+    if (uses % USES_PER_SWEEP === 0) deleteExpired(db, table).catch(ignoreDeleteError);
     useCounts.set(db, uses + 1);
     // The list and its hash are a stored format.
     const { scope = "", key: objectKey } = session.start;
@@ -68,13 +68,13 @@ export class CommitRecord {
     const { db } = this.#plan;
     const upsert = this.#upsert(`expires_ms = ${TABLE}.expires_ms`);
     if (db.dialect !== "mysql")
-      return this.#stateOf(await db.query(`${upsert} RETURNING step, ${currentResult()}`, tx));
+      return this.#toState(await db.query(`${upsert} RETURNING step, ${currentResult()}`, tx));
     await db.query(upsert, tx);
-    return this.#stateOf(await db.query(`${this.#select()} FOR UPDATE`, tx));
+    return this.#toState(await db.query(`${this.#select()} FOR UPDATE`, tx));
   }
 
   async read(): Promise<CommitState> {
-    return this.#stateOf(await this.#plan.db.query(this.#select()));
+    return this.#toState(await this.#plan.db.query(this.#select()));
   }
 
   /** Pauses the invocation if the commit in its journal has since been undone. */
@@ -136,7 +136,7 @@ export class CommitRecord {
     );
   }
 
-  #stateOf(rows: readonly unknown[]): CommitState {
+  #toState(rows: readonly unknown[]): CommitState {
     const { result, step } = (firstRow(rows) ?? { result: null }) as {
       readonly result?: unknown;
       readonly step?: string | null;

@@ -1,11 +1,11 @@
 /** Calls a transaction function with a guarded handle, and decides whether the transaction may commit. */
 import type { StepContext } from "../context.ts";
-import { isPauseError, isRetryableError, terminalErrorOf } from "../errors.ts";
-import { messageOf } from "../replay/failure.ts";
+import { isPauseError, isRetryableError, asTerminalError } from "../errors.ts";
+import { errorText } from "../replay/failure.ts";
 import type { Session } from "../replay/session.ts";
 import type { IsolationLevel } from "./database.ts";
 import type { Driver } from "./drivers/driver.ts";
-import { readSettings, restoreSettings, type Defaults } from "./session-settings.ts";
+import { readSettings, restoreSettings, type SessionDefaults } from "./session-settings.ts";
 import { StatementGate } from "./statement-gate.ts";
 
 export type TransactionPlan = {
@@ -20,17 +20,17 @@ export type TransactionPlan = {
 export type OpenTransaction = {
   readonly tx: unknown;
   readonly step: StepContext;
-  readonly defaults: Defaults;
+  readonly defaults: SessionDefaults;
   /** Writes the function's result in the transaction. Absent if the transaction is read-only. */
   readonly store?: (value: unknown) => Promise<void>;
 };
 
 /** When this settles, the handle is closed and none of its statements is pending. The caller commits only if this resolves. */
-export async function callFunction(plan: TransactionPlan, open: OpenTransaction): Promise<unknown> {
+export async function runTransactionBody(plan: TransactionPlan, open: OpenTransaction): Promise<unknown> {
   const { session, db, name } = plan;
   const { tx, step, defaults, store } = open;
   const gate = new StatementGate(name, (outcome) => db.isOpenAfter(outcome, tx));
-  const abort = (): void => gate.close(`the step was stopped: ${messageOf(step.signal.reason)}`);
+  const abort = (): void => gate.close(`the step was stopped: ${errorText(step.signal.reason)}`);
   const requireSuccess = (): void => {
     step.signal.throwIfAborted();
     if (gate.failure !== undefined) throw gate.failure.error;
@@ -51,7 +51,7 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
     const beforeCommit = await restoreSettings(db, tx, settings).catch((error: unknown) => {
       if (db.dialect !== "postgres" || gate.lastError === undefined) throw error;
       // A read-only transaction has no changes to lose, and its rollback restores the settings.
-      if (store !== undefined) throw abortedBy(name, gate.lastError);
+      if (store !== undefined) throw abortedError(name, gate.lastError);
       return undefined;
     });
     await store?.(value);
@@ -65,7 +65,7 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
     // Unless the function threw deliberately, prefer the cause that the gate recorded. The function's error is probably only
     // a consequence, such as "current transaction is aborted".
     const isDeliberate =
-      terminalErrorOf(error) !== undefined || isPauseError(error) || isRetryableError(error);
+      asTerminalError(error) !== undefined || isPauseError(error) || isRetryableError(error);
     throw isDeliberate && !isPauseError(cause) ? error : (cause ?? error);
   } finally {
     // Discard the connection, because the function had no chance to release session state that outlives the commit, such as
@@ -75,9 +75,9 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
   }
 }
 
-function abortedBy(name: string, cause: unknown): Error {
+function abortedError(name: string, cause: unknown): Error {
   return new Error(
-    `PostgreSQL aborted transaction ${JSON.stringify(name)}, because a statement failed: ${messageOf(cause)}. ` +
+    `PostgreSQL aborted transaction ${JSON.stringify(name)}, because a statement failed: ${errorText(cause)}. ` +
       "To continue after a failed statement, roll back to a savepoint.",
     { cause },
   );

@@ -5,18 +5,18 @@
 import { firstRow, type DatabaseAdapter } from "./database.ts";
 import type { Driver } from "./drivers/driver.ts";
 
-export const TABLE = "holdfast_transactions";
+export const TICKET_TABLE = "holdfast_transactions";
 
 type Adapter = DatabaseAdapter<unknown>;
 
 /** `path` is the search path in PostgreSQL, and the current database in MySQL. */
-export type Settings = {
+export type SessionSettings = {
   readonly login?: string;
   readonly role: string | null;
   readonly path: string | null;
 };
 
-export type Defaults = Settings & {
+export type SessionDefaults = SessionSettings & {
   /** The schema or database that contains the ticket table, or in which the table will be created. */
   readonly home: string | null;
 };
@@ -33,26 +33,26 @@ const CURRENT = {
 const DEFAULTS = {
   postgres:
     `SELECT ${CURRENT.postgres}, coalesce((SELECT nspname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace ` +
-    `WHERE c.oid = to_regclass('${TABLE}')), current_schema())::text AS home`,
+    `WHERE c.oid = to_regclass('${TICKET_TABLE}')), current_schema())::text AS home`,
   mysql: `SELECT ${CURRENT.mysql}, DATABASE() AS home`,
 };
 
-const NONE: Settings = { role: null, path: null };
+const NONE: SessionSettings = { role: null, path: null };
 
-const known = new WeakMap<Adapter, Defaults>();
+const known = new WeakMap<Adapter, SessionDefaults>();
 
 /**
  * Returns the pool's default session settings, which are read once and cached. Call this outside a transaction, because it
  * may need its own connection.
  */
-export async function defaultsOf(db: Adapter): Promise<Defaults> {
+export async function cachedDefaults(db: Adapter): Promise<SessionDefaults> {
   return known.get(db) ?? (await readDefaults(db));
 }
 
-/** Reads the defaults again, and replaces the value that `defaultsOf` has cached. */
-export async function readDefaults(db: Adapter): Promise<Defaults> {
+/** Reads the defaults again, and replaces the value that `cachedDefaults` has cached. */
+export async function readDefaults(db: Adapter): Promise<SessionDefaults> {
   if (db.dialect === "sqlite") return { ...NONE, home: null };
-  const defaults = firstRow(await db.query(DEFAULTS[db.dialect])) as Defaults;
+  const defaults = firstRow(await db.query(DEFAULTS[db.dialect])) as SessionDefaults;
   known.set(db, defaults);
   return defaults;
 }
@@ -61,10 +61,10 @@ export async function readDefaults(db: Adapter): Promise<Defaults> {
  * Reads the session's current settings. If `isFirst` is true, this avoids taking a snapshot in PostgreSQL, so that the
  * transaction function can still send SET TRANSACTION.
  */
-export async function readSettings(db: Adapter, tx: unknown, isFirst = false): Promise<Settings> {
+export async function readSettings(db: Adapter, tx: unknown, isFirst = false): Promise<SessionSettings> {
   if (db.dialect === "sqlite") return NONE;
   if (db.dialect === "mysql" || !isFirst)
-    return firstRow(await db.query(`SELECT ${CURRENT[db.dialect]}`, tx)) as Settings;
+    return firstRow(await db.query(`SELECT ${CURRENT[db.dialect]}`, tx)) as SessionSettings;
   const show = async (name: string): Promise<string> =>
     String(Object.values(firstRow(await db.query(`SHOW ${name}`, tx)) as object)[0]);
   const { login, role, path } = POSTGRES_NAMES;
@@ -78,7 +78,7 @@ export async function readSettings(db: Adapter, tx: unknown, isFirst = false): P
 export async function restoreSettings(
   db: Driver,
   tx: unknown,
-  { before, defaults }: { readonly before: Settings; readonly defaults: Settings },
+  { before, defaults }: { readonly before: SessionSettings; readonly defaults: SessionSettings },
 ): Promise<string | undefined> {
   const current = await readSettings(db, tx);
   if (db.dialect === "mysql") {
@@ -94,7 +94,7 @@ export async function restoreSettings(
     (key) => current[key] !== before[key] || (key === "role" && current.login !== before.login),
   );
   if (changed.length === 0) return undefined;
-  const set = (key: keyof Settings, settings: Settings, isLocal: boolean): string =>
+  const set = (key: keyof SessionSettings, settings: SessionSettings, isLocal: boolean): string =>
     `set_config('${POSTGRES_NAMES[key]}', ${literal(settings[key] ?? "")}, ${isLocal}) AS ${key}`;
   // A value that is not the pool's default may come from an adapter's SET LOCAL, so it must not outlive the transaction.
   await db.query(

@@ -7,14 +7,14 @@
  * statement.
  */
 import { UsageError } from "../errors.ts";
-import { messageOf } from "../replay/failure.ts";
+import { errorText } from "../replay/failure.ts";
 import { DurablePromise } from "../replay/operations.ts";
 import { nextTask } from "./event-loop.ts";
 
 export type StatementOutcome = { readonly value: unknown } | { readonly error: unknown };
 
 /** Returns false if the statement with this outcome has ended the transaction. A rejection counts as false. */
-export type OpenCheck = (outcome: StatementOutcome) => boolean | Promise<boolean>;
+export type TransactionOpenCheck = (outcome: StatementOutcome) => boolean | Promise<boolean>;
 
 /** Matches a command that begins or ends a transaction, after any leading comments. */
 const TRANSACTION_CONTROL =
@@ -25,7 +25,7 @@ const STREAM_FAILED = new Error("a streaming query failed");
 export class StatementGate {
   /** The transaction's name, quoted. */
   readonly #name: string;
-  readonly #isOpenAfter: OpenCheck;
+  readonly #isOpenAfter: TransactionOpenCheck;
   /** One promise for each statement that is queued or in flight. None of them rejects. */
   readonly #pending = new Set<Promise<void>>();
   readonly #failed: { readonly error: unknown; readonly promise: DurablePromise<unknown> }[] = [];
@@ -50,7 +50,7 @@ export class StatementGate {
   #hasOverlap = false;
   readonly #cleanUps: ((hasFailed: boolean) => unknown)[] = [];
 
-  constructor(name: string, isOpenAfter: OpenCheck) {
+  constructor(name: string, isOpenAfter: TransactionOpenCheck) {
     this.#name = JSON.stringify(name);
     this.#isOpenAfter = isOpenAfter;
   }
@@ -131,14 +131,14 @@ export class StatementGate {
 
   /** Like `track`, but for a statement that was sent without passing through the queue. */
   trackUnqueued<Result>(statement: Promise<Result>): Promise<Result> {
-    this.noteBypass();
+    this.recordBypass();
     this.#hasOverlap ||= this.#unqueued > 0 || !this.isIdle;
     this.#unqueued += 1;
     return this.track(statement.finally(() => (this.#unqueued -= 1)));
   }
 
   /** Call for a statement that cannot be queued. If it overtakes queued statements, the transaction must not commit. */
-  noteBypass(): void {
+  recordBypass(): void {
     if (this.#waiting === 0) return;
     const message =
       `the function of transaction ${this.#name} started a stream, a nested transaction or another statement that cannot be queued ` +
@@ -147,7 +147,7 @@ export class StatementGate {
   }
 
   /** Call when a synchronous statement has failed. The check starts before this returns. */
-  noteFailure(error: unknown): void {
+  recordFailure(error: unknown): void {
     void this.track(this.#check({ error }));
   }
 
@@ -160,8 +160,8 @@ export class StatementGate {
    * Call when a stream starts. A stream can end the transaction long before its reader sees the error. After this call, the
    * gate therefore checks that the transaction is still open before each statement.
    */
-  noteStream(): void {
-    this.noteBypass();
+  recordStream(): void {
+    this.recordBypass();
     this.#hasStream = true;
   }
 
@@ -189,7 +189,7 @@ export class StatementGate {
       );
       return this.close("an earlier statement ended the transaction");
     }
-    this.close(`the database rolled back the transaction: ${messageOf(outcome.error)}`);
+    this.close(`the database rolled back the transaction: ${errorText(outcome.error)}`);
     this.#fatal = this.#hasOverlap ? { error: this.#mayHaveLeaked(outcome.error) } : outcome;
   }
 
@@ -255,7 +255,7 @@ export class StatementGate {
    */
   #mayHaveLeaked(cause: unknown): UsageError {
     return new UsageError(
-      `the database rolled transaction ${this.#name} back (${messageOf(cause)}) while its library had several statements in flight, so ` +
+      `the database rolled transaction ${this.#name} back (${errorText(cause)}) while its library had several statements in flight, so ` +
         "some may have been committed individually. Check the data before you resume the invocation, and await each statement before the next.",
       { cause },
     );

@@ -5,18 +5,18 @@
 import { TICKET_USED, TICKET_USED_CODE } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
-import { isPauseError, StepExhaustedError, terminalErrorOf, TerminalError, UsageError } from "../errors.ts";
+import { isPauseError, StepExhaustedError, asTerminalError, TerminalError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { messageOf } from "../replay/failure.ts";
+import { errorText } from "../replay/failure.ts";
 import { ENDS_ATTEMPT } from "../replay/step-options.ts";
 import { commitFailure } from "./commit-failure.ts";
 import type { CommitRecord, CommitState } from "./commit-records.ts";
-import { callFunction, type OpenTransaction, type TransactionPlan } from "./function-call.ts";
-import { defaultsOf } from "./session-settings.ts";
-import type { Tickets, TicketState } from "./tickets.ts";
+import { runTransactionBody, type OpenTransaction, type TransactionPlan } from "./function-call.ts";
+import { cachedDefaults } from "./session-settings.ts";
+import type { TicketTable, TicketState } from "./tickets.ts";
 
-export type TicketUse = TransactionPlan & {
-  readonly tickets: Tickets;
+export type TicketExecution = TransactionPlan & {
+  readonly tickets: TicketTable;
   readonly ticket: string;
   /** The `attempts` of the step's `retry` policy. */
   readonly attempts: number;
@@ -26,24 +26,24 @@ export type TicketUse = TransactionPlan & {
   readonly prepare?: (tx: unknown, earlier: CommitState | undefined) => Promise<TransactionPlan["work"]>;
 };
 
-export async function useTicket(use: TicketUse, step: StepContext): Promise<unknown> {
+export async function executeWithTicket(use: TicketExecution, step: StepContext): Promise<unknown> {
   try {
     // The last attempt timed out, possibly during COMMIT. This execution only checks its outcome.
-    if (step.attempt > use.attempts) throw timedOut(use);
+    if (step.attempt > use.attempts) throw timeoutError(use);
     return await commitOnce(use, step);
   } catch (error) {
     if (step.signal.aborted || isPauseError(error) || isTicketUsed(error)) throw error;
     const state = await stateAfter(use, error, step);
-    if (state?.kind === "committed") return resultOf(use, state.result);
+    if (state?.kind === "committed") return decodeTicketResult(use, state.result);
     const earlier = isLastError(use, error, step) ? await earlierCommit(use, error) : undefined;
     if (earlier?.kind === "committed") return earlier.value;
     throw error;
   }
 }
 
-async function commitOnce(use: TicketUse, step: StepContext): Promise<unknown> {
+async function commitOnce(use: TicketExecution, step: StepContext): Promise<unknown> {
   const { db, tickets, name, ticket, isolationLevel } = use;
-  const defaults = await defaultsOf(db);
+  const defaults = await cachedDefaults(db);
   const record = await use.openRecord?.();
   // Capture the result here, because an adapter might not return it.
   let finished: { readonly value: unknown } | undefined;
@@ -65,24 +65,24 @@ async function commitOnce(use: TicketUse, step: StepContext): Promise<unknown> {
 }
 
 async function workOnce(
-  use: TicketUse,
+  use: TicketExecution,
   open: OpenTransaction,
   record: CommitRecord | undefined,
 ): Promise<unknown> {
   const { session, tickets, name, ticket } = use;
   const { tx } = open;
   const { state, mark } = await tickets.take(ticket, tx);
-  if (state.kind === "committed") return resultOf(use, state.result);
+  if (state.kind === "committed") return decodeTicketResult(use, state.result);
   // The ticket no longer exists. If this attempt has been superseded, the error never reaches the journal. If this is the
   // newest attempt, it records the error and issues a new ticket.
   if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410, code: TICKET_USED_CODE });
-  if (state.kind === "taken") throw committedInPart(name);
+  if (state.kind === "taken") throw partialCommitError(name);
   const earlier = await record?.lock(tx);
   // Store the result before the commit, so that the transaction is rolled back if the result cannot be stored.
   const storeInTicket = async (value: unknown): Promise<void> => {
     const root = `result of transaction ${JSON.stringify(name)}`;
-    const bytes = session.values.encode(value, root, placeOf(ticket));
-    if (!(await tickets.store(ticket, mark, bytes, tx))) throw rolledBack(name);
+    const bytes = session.values.encode(value, root, resultLocation(ticket));
+    if (!(await tickets.store(ticket, mark, bytes, tx))) throw rolledBackError(name);
   };
   if (earlier?.kind === "committed" && use.isUndo !== true) {
     await storeInTicket(earlier.value);
@@ -93,7 +93,7 @@ async function workOnce(
     await (use.isUndo === true ? record?.markUndone(tx) : record?.markCommitted(value, tx));
   };
   const work = (await use.prepare?.(tx, earlier)) ?? use.work;
-  return await callFunction({ ...use, work }, { ...open, store });
+  return await runTransactionBody({ ...use, work }, { ...open, store });
 }
 
 /**
@@ -102,7 +102,7 @@ async function workOnce(
  * becomes the step's outcome. Until that succeeds, the step has no outcome.
  */
 async function stateAfter(
-  use: TicketUse,
+  use: TicketExecution,
   error: unknown,
   step: StepContext,
 ): Promise<TicketState | undefined> {
@@ -113,64 +113,64 @@ async function stateAfter(
     await tickets.close(ticket);
     state = await tickets.read(ticket);
   } catch (cause) {
-    throw unverified(error, cause);
+    throw unverifiedError(error, cause);
   }
-  if (state.kind === "taken") throw committedInPart(use.name);
+  if (state.kind === "taken") throw partialCommitError(use.name);
   return state;
 }
 
 /** A failure means "no effect", which is untrue if the transaction was committed with another ticket before a restore. */
-async function earlierCommit(use: TicketUse, error: unknown): Promise<CommitState | undefined> {
+async function earlierCommit(use: TicketExecution, error: unknown): Promise<CommitState | undefined> {
   try {
     return use.isUndo === true ? undefined : await (await use.openRecord?.())?.read();
   } catch (cause) {
-    throw isPauseError(cause) ? cause : unverified(error, cause);
+    throw isPauseError(cause) ? cause : unverifiedError(error, cause);
   }
 }
 
-function isLastError(use: TicketUse, error: unknown, step: StepContext): boolean {
-  return terminalErrorOf(error) !== undefined || step.attempt >= use.attempts;
+function isLastError(use: TicketExecution, error: unknown, step: StepContext): boolean {
+  return asTerminalError(error) !== undefined || step.attempt >= use.attempts;
 }
 
-function unverified(error: unknown, cause: unknown): Error {
-  const message = `${messageOf(error)}; could not query the database to check whether the transaction was committed`;
+function unverifiedError(error: unknown, cause: unknown): Error {
+  const message = `${errorText(error)}; could not query the database to check whether the transaction was committed`;
   return Object.assign(new Error(message, { cause }), { [ENDS_ATTEMPT]: true });
 }
 
-export function resultOf(
-  { session, ticket }: Pick<TicketUse, "session" | "ticket">,
+export function decodeTicketResult(
+  { session, ticket }: Pick<TicketExecution, "session" | "ticket">,
   bytes: Uint8Array,
 ): unknown {
-  return session.environment.codec.decode(bytes, placeOf(ticket));
+  return session.environment.codec.decode(bytes, resultLocation(ticket));
 }
 
 /**
  * Returns a location that lets a codec bind the stored result to the ticket. It cannot collide with the location of a
  * journal step.
  */
-function placeOf(ticket: string): ValuePlace {
+function resultLocation(ticket: string): ValuePlace {
   return { kind: "step", journal: ticket, completionId: 0 };
 }
 
 export function isTicketUsed(error: unknown): boolean {
-  return terminalErrorOf(error)?.code === TICKET_USED_CODE;
+  return asTerminalError(error)?.code === TICKET_USED_CODE;
 }
 
-function timedOut({ name, attempts }: TicketUse): StepExhaustedError {
+function timeoutError({ name, attempts }: TicketExecution): StepExhaustedError {
   const times = attempts === 1 ? "once" : `${attempts} times`;
   return new StepExhaustedError(
     `step ${JSON.stringify(name)} failed ${times}; its last attempt exceeded the timeout`,
   );
 }
 
-function committedInPart(name: string): UsageError {
+function partialCommitError(name: string): UsageError {
   return new UsageError(
     `part of transaction ${JSON.stringify(name)} was committed without its result. Its function must not COMMIT, and in MySQL ` +
       "it must not change a table's definition. Check the data, then set the step's result with `holdfast invocations complete-step`.",
   );
 }
 
-function rolledBack(name: string): UsageError {
+function rolledBackError(name: string): UsageError {
   return new UsageError(
     `transaction ${JSON.stringify(name)} was rolled back before its function returned, so later statements may have been committed ` +
       "individually. The function must not ROLLBACK. Check the data before you resume the invocation.",

@@ -13,9 +13,9 @@
 import { decodeBase64, encodeBase64 } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import { messageOf } from "../replay/failure.ts";
+import { errorText } from "../replay/failure.ts";
 import { firstRow, type DatabaseAdapter } from "./database.ts";
-import { defaultsOf, quoteName, readDefaults, TABLE } from "./session-settings.ts";
+import { cachedDefaults, quoteName, readDefaults, TICKET_TABLE } from "./session-settings.ts";
 
 const COLUMNS = {
   postgres: `(id varchar(36) PRIMARY KEY, created_ms bigint NOT NULL, result text)`,
@@ -27,7 +27,7 @@ const TICKET = /^[0-9a-f-]{36}(?:@.+)?$/s;
 const ID_LENGTH = 36;
 /** The prefixes of the `result` column while a transaction holds the ticket, and after it has stored its result. */
 const [TAKEN, RESULT] = ["!", "="];
-/** The `result` of a row that `byKey` inserted because the ticket did not exist. */
+/** The `result` of a row that `upsertPrefix` inserted because the ticket did not exist. */
 const GONE = "-";
 /**
  * The age after which an open ticket is deleted. Such a ticket was most likely left behind by a crash or a kill. If a step
@@ -43,9 +43,9 @@ export type TicketState =
   | { readonly kind: "taken"; readonly mark: string }
   | { readonly kind: "committed"; readonly result: Uint8Array };
 
-const known = new WeakMap<object, Tickets>();
+const known = new WeakMap<object, TicketTable>();
 
-export class Tickets {
+export class TicketTable {
   readonly db: DatabaseAdapter<unknown>;
   /** Tickets whose results the engine has recorded, and whose rows may still exist. */
   readonly #recorded = new Set<string>();
@@ -57,9 +57,9 @@ export class Tickets {
     this.db = db;
   }
 
-  static of(db: DatabaseAdapter<unknown>): Tickets {
+  static of(db: DatabaseAdapter<unknown>): TicketTable {
     let tickets = known.get(db);
-    if (tickets === undefined) known.set(db, (tickets = new Tickets(db)));
+    if (tickets === undefined) known.set(db, (tickets = new TicketTable(db)));
     return tickets;
   }
 
@@ -72,30 +72,33 @@ export class Tickets {
       await readDefaults(this.db);
       const table = await this.#table();
       const create = `CREATE TABLE IF NOT EXISTS ${table} ${COLUMNS[this.db.dialect]}`;
-      const notCreated = await this.db.query(create).then(() => undefined, messageOf);
+      const notCreated = await this.db.query(create).then(() => undefined, errorText);
       return await this.#insert().catch((error: unknown) => {
-        if (notCreated === undefined || notCreated === messageOf(error)) throw error;
-        throw new Error(`${messageOf(error)}; creating the table ${TABLE} also failed: ${notCreated}`, {
-          cause: error,
-        });
+        if (notCreated === undefined || notCreated === errorText(error)) throw error;
+        throw new Error(
+          `${errorText(error)}; creating the table ${TICKET_TABLE} also failed: ${notCreated}`,
+          {
+            cause: error,
+          },
+        );
       });
     });
-    if (ticket.startsWith(SWEEPS)) this.#sweep().catch(leaveRows);
+    if (ticket.startsWith(SWEEPS)) this.#sweep().catch(ignoreDeleteError);
     return ticket;
   }
 
   async #insert(): Promise<string> {
-    const { home } = await defaultsOf(this.db);
+    const { home } = await cachedDefaults(this.db);
     const ticket = crypto.randomUUID() + (home === null ? "" : `@${home}`);
-    const row = `('${idOf(ticket)}', ${Date.now()})`;
+    const row = `('${ticketId(ticket)}', ${Date.now()})`;
     await this.db.query(`INSERT INTO ${await this.#table(ticket)} (id, created_ms) VALUES ${row}`);
     return ticket;
   }
 
   /** Returns the qualified name of the table that contains this ticket, or of the pool's own table. */
   async #table(ticket = ""): Promise<string> {
-    const schema = schemaOf(ticket) ?? (await defaultsOf(this.db)).home;
-    return schema === null ? TABLE : `${quoteName(this.db, schema)}.${TABLE}`;
+    const schema = ticketSchema(ticket) ?? (await cachedDefaults(this.db)).home;
+    return schema === null ? TICKET_TABLE : `${quoteName(this.db, schema)}.${TICKET_TABLE}`;
   }
 
   /**
@@ -119,8 +122,8 @@ export class Tickets {
     const mark = TAKEN + crypto.randomUUID();
     let state: TicketState;
     if (this.db.dialect === "postgres") {
-      const text = `${byKey(table, ticket)} SET result = coalesce(old_row.result, '${mark}') RETURNING result`;
-      state = stateOf(await this.db.query(text, tx));
+      const text = `${upsertPrefix(table, ticket)} SET result = coalesce(old_row.result, '${mark}') RETURNING result`;
+      state = toState(await this.db.query(text, tx));
     } else {
       await this.db.query(
         `UPDATE ${table} SET result = '${mark}' WHERE ${among([ticket])} AND result IS NULL`,
@@ -139,8 +142,8 @@ export class Tickets {
     const table = await this.#table(ticket);
     const set = `SET result = '${RESULT}${encodeBase64(result)}'`;
     if (this.db.dialect === "postgres") {
-      const text = `${byKey(table, ticket)} ${set} WHERE old_row.result = '${mark}' RETURNING left(result, 1) AS result`;
-      return stateOf(await this.db.query(text, tx)).kind === "committed";
+      const text = `${upsertPrefix(table, ticket)} ${set} WHERE old_row.result = '${mark}' RETURNING left(result, 1) AS result`;
+      return toState(await this.db.query(text, tx)).kind === "committed";
     }
     const mine = `${among([ticket])} AND result = '${mark}'`;
     if ((await this.db.query(`SELECT id FROM ${table} WHERE ${mine}`, tx)).length === 0) return false;
@@ -155,7 +158,7 @@ export class Tickets {
   async read(ticket: string, tx?: unknown): Promise<TicketState> {
     const lock = tx === undefined || this.db.dialect === "sqlite" ? "" : " FOR UPDATE";
     const text = `SELECT result FROM ${await this.#table(ticket)} WHERE ${among([ticket])}${lock}`;
-    return stateOf(await this.db.query(text, tx));
+    return toState(await this.db.query(text, tx));
   }
 
   /** Deletes the ticket as part of the undo transaction `tx`, and returns its previous state. */
@@ -179,7 +182,8 @@ export class Tickets {
    */
   forget(ticket: string): Promise<void> {
     this.#recorded.add(ticket);
-    if (this.#hasRoundBegun) this.#round = this.#round.then(() => this.#deleteRecorded()).catch(leaveRows);
+    if (this.#hasRoundBegun)
+      this.#round = this.#round.then(() => this.#deleteRecorded()).catch(ignoreDeleteError);
     this.#hasRoundBegun = false;
     return this.#round;
   }
@@ -189,8 +193,8 @@ export class Tickets {
     // A schema that has been dropped must not prevent the deletions in the others.
     const all = [...this.#recorded];
     const deleteIn = (schema: string | undefined): Promise<void> =>
-      this.#deleteAll(all.filter((ticket) => schemaOf(ticket) === schema));
-    await Promise.allSettled(Array.from(new Set(all.map(schemaOf)), deleteIn));
+      this.#deleteAll(all.filter((ticket) => ticketSchema(ticket) === schema));
+    await Promise.allSettled(Array.from(new Set(all.map(ticketSchema)), deleteIn));
   }
 
   async #deleteAll(all: string[]): Promise<void> {
@@ -203,7 +207,7 @@ export class Tickets {
   }
 
   #delete(table: string, tickets: readonly string[]): string {
-    return deleteByIds(this.db, table, tickets.map(idOf));
+    return deleteByIds(this.db, table, tickets.map(ticketId));
   }
 }
 
@@ -214,30 +218,30 @@ export class Tickets {
 export function deleteByIds(db: DatabaseAdapter<unknown>, table: string, ids: readonly string[]): string {
   if (db.dialect !== "mysql" || ids.length === 1)
     return `DELETE FROM ${table} WHERE id IN ('${ids.join("', '")}')`;
-  const wanted = ids.map((id) => `SELECT _binary'${id}' AS id`).join(" UNION ALL ");
-  return `DELETE ${table} FROM (${wanted}) w STRAIGHT_JOIN ${table} FORCE INDEX (PRIMARY) WHERE ${table}.id = w.id`;
+  const requested = ids.map((id) => `SELECT _binary'${id}' AS id`).join(" UNION ALL ");
+  return `DELETE ${table} FROM (${requested}) w STRAIGHT_JOIN ${table} FORCE INDEX (PRIMARY) WHERE ${table}.id = w.id`;
 }
 
 /**
  * Returns the start of an upsert that makes PostgreSQL update the ticket's row by its primary key. On a table this small, a
  * plain UPDATE uses a sequential scan, which causes serialization failures between unrelated transactions.
  */
-function byKey(table: string, ticket: string): string {
-  const row = `('${idOf(ticket)}', 0, '${GONE}')`;
+function upsertPrefix(table: string, ticket: string): string {
+  const row = `('${ticketId(ticket)}', 0, '${GONE}')`;
   return `INSERT INTO ${table} AS old_row (id, created_ms, result) VALUES ${row} ON CONFLICT (id) DO UPDATE`;
 }
 
-function stateOf(rows: readonly unknown[]): TicketState {
+function toState(rows: readonly unknown[]): TicketState {
   const { result: text } = (firstRow(rows) ?? { result: GONE }) as { readonly result?: unknown };
   if (text === GONE) return { kind: "gone" };
   if (text === null) return { kind: "open" };
   if (typeof text === "string" && text.startsWith(TAKEN)) return { kind: "taken", mark: text };
   const result = typeof text === "string" ? decodeBase64(text.slice(RESULT.length)) : undefined;
   if (result !== undefined) return { kind: "committed", result };
-  throw new UsageError(`A row in ${TABLE} has an invalid value in its "result" column.`);
+  throw new UsageError(`A row in ${TICKET_TABLE} has an invalid value in its "result" column.`);
 }
 
-export function leaveRows(): void {
+export function ignoreDeleteError(): void {
   // Ignore the error, because a leftover row is harmless.
 }
 
@@ -249,14 +253,14 @@ export function requireTicket(ticket: unknown): string {
   );
 }
 
-function idOf(ticket: string): string {
+function ticketId(ticket: string): string {
   return requireTicket(ticket).slice(0, ID_LENGTH);
 }
 
-function schemaOf(ticket: string): string | undefined {
+function ticketSchema(ticket: string): string | undefined {
   return ticket.length > ID_LENGTH ? ticket.slice(ID_LENGTH + 1) : undefined;
 }
 
 function among(tickets: readonly string[]): string {
-  return `id IN (${tickets.map((ticket) => `'${idOf(ticket)}'`).join(", ")})`;
+  return `id IN (${tickets.map((ticket) => `'${ticketId(ticket)}'`).join(", ")})`;
 }

@@ -12,25 +12,25 @@ import {
 } from "@holdfast/protocol";
 
 import type { Context, RunOptions, StepContext } from "../context.ts";
-import { stepOptionsFrom } from "../context/arguments.ts";
-import { sessionOf } from "../context/handler-context.ts";
+import { parseStepOptions } from "../context/arguments.ts";
+import { enterSession } from "../context/handler-context.ts";
 import { withRecordedDurations } from "../context/recorded-durations.ts";
-import { milliseconds } from "../definition/durations.ts";
+import { toMilliseconds } from "../definition/durations.ts";
 import { RUN_OPTIONS } from "../definition/option-names.ts";
 import { stepRetryPolicy } from "../definition/retry.ts";
 import type { CheckDurable } from "../durable.ts";
-import { shown, UsageError } from "../errors.ts";
+import { formatValue, UsageError } from "../errors.ts";
 import { DurablePromise } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
-import { OWN_STEPS, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
+import { UNDO_OWN_STEPS, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
 import { CommitRecord, type CommitState, type Deduplication } from "./commit-records.ts";
 import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
-import { driverOf } from "./drivers/driver-of.ts";
-import { callFunction, type TransactionPlan } from "./function-call.ts";
-import { defaultsOf } from "./session-settings.ts";
-import { isTicketUsed, resultOf, useTicket, type TicketUse } from "./ticket-use.ts";
-import { leaveRows, requireTicket, Tickets } from "./tickets.ts";
+import { selectDriver } from "./drivers/driver-of.ts";
+import { runTransactionBody, type TransactionPlan } from "./function-call.ts";
+import { cachedDefaults } from "./session-settings.ts";
+import { isTicketUsed, decodeTicketResult, executeWithTicket, type TicketExecution } from "./ticket-use.ts";
+import { ignoreDeleteError, requireTicket, TicketTable } from "./tickets.ts";
 
 type Limits = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
 
@@ -88,14 +88,14 @@ export function transaction<Db extends Database, Output>(
   work: ((tx: TransactionOf<Db>, step: StepContext) => Output | Promise<Output>) & CheckDurable<Output>,
   options?: TransactionOptions<TransactionOf<Db>, Output>,
 ): Promise<Output> {
-  const session = sessionOf(ctx, "transaction");
-  const driver = driverOf(db);
+  const session = enterSession(ctx, "transaction");
+  const driver = selectDriver(db);
   if (typeof name !== "string" || typeof work !== "function")
     throw new UsageError(
       'transaction requires ctx, a database, a name and a function: (ctx, pool, "debit", (tx) => …).',
     );
   checkOptionNames(session, options, OPTIONS, "transaction");
-  const { isolationLevel, readOnly, undo, deduplicate, ...limits } = optionsFrom(
+  const { isolationLevel, readOnly, undo, deduplicate, ...limits } = parseOptions(
     withRecordedDurations(session, options),
   );
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
@@ -107,16 +107,16 @@ export function transaction<Db extends Database, Output>(
       { ...limits, role: "repeatable" },
       transaction,
     ) as Promise<Output>;
-  const deduplication = deduplicate === undefined ? undefined : deduplicationFrom(deduplicate);
+  const deduplication = deduplicate === undefined ? undefined : parseDeduplication(deduplicate);
   const openRecord = deduplication && (() => CommitRecord.open(plan, deduplication));
-  return start({ ...plan, tickets: Tickets.of(driver), openRecord }, limits, undo) as Promise<Output>;
+  return start({ ...plan, tickets: TicketTable.of(driver), openRecord }, limits, undo) as Promise<Output>;
 }
 
 async function read(plan: TransactionPlan, step: StepContext): Promise<unknown> {
   const { db, isolationLevel } = plan;
-  const defaults = await defaultsOf(db);
+  const defaults = await cachedDefaults(db);
   const mode = { isolationLevel, readOnly: true, signal: step.signal };
-  return await db.transaction((tx) => callFunction(plan, { tx, step, defaults }), mode);
+  return await db.transaction((tx) => runTransactionBody(plan, { tx, step, defaults }), mode);
 }
 
 type Options = TransactionOptions<unknown, unknown>;
@@ -131,12 +131,12 @@ const OPTIONS: OptionNames<Options> = {
   deduplicate: { key: true, retention: true, renamedFrom: true },
 };
 
-function optionsFrom(given: object | undefined): Options {
-  const options = stepOptionsFrom(given ?? {}) as Options;
+function parseOptions(input: object | undefined): Options {
+  const options = parseStepOptions(input ?? {}) as Options;
   const { isolationLevel, readOnly, undo } = options;
   if (isolationLevel !== undefined && !ISOLATION_LEVELS.includes(isolationLevel))
     throw new UsageError(
-      `isolationLevel must be one of ${ISOLATION_LEVELS.join(", ")}, but got ${shown(isolationLevel)}.`,
+      `isolationLevel must be one of ${ISOLATION_LEVELS.join(", ")}, but got ${formatValue(isolationLevel)}.`,
     );
   if (readOnly === true && undo !== undefined)
     throw new UsageError("A readOnly transaction cannot have an undo, because it makes no changes.");
@@ -145,12 +145,12 @@ function optionsFrom(given: object | undefined): Options {
   return options;
 }
 
-function deduplicationFrom({
+function parseDeduplication({
   key,
   retention,
   renamedFrom = [],
 }: NonNullable<Options["deduplicate"]>): Deduplication {
-  const retentionMs = milliseconds(retention, "retention of deduplicate") ?? 0;
+  const retentionMs = toMilliseconds(retention, "retention of deduplicate") ?? 0;
   if (typeof key === "string" && key !== "" && retentionMs > 0)
     return { key, retentionMs, renamedFrom: [renamedFrom].flat() };
   throw new UsageError(
@@ -158,10 +158,10 @@ function deduplicationFrom({
   );
 }
 
-type Plan = Omit<TicketUse, "ticket" | "attempts">;
+type Plan = Omit<TicketExecution, "ticket" | "attempts">;
 
 /** A ticket and, once recorded, the result that the transaction committed with it. The undo needs both. */
-type Try = { readonly ticket: string; recorded?: { readonly value: unknown } };
+type TicketAttempt = { readonly ticket: string; recorded?: { readonly value: unknown } };
 
 /** Starts the steps of a transaction. Awaiting the returned promise counts as awaiting whichever step is in flight. */
 function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unknown> {
@@ -170,7 +170,7 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
   const whole = new DurablePromise((...settle) => void promise.then(...settle));
   const runStep = (...[stepName, run, options]: Parameters<Session["run"]>): Promise<unknown> => {
     const step = session.run(stepName, run, options, transaction);
-    whole.onAwaited = () => void step.catch(leaveToCaller);
+    whole.onAwaited = () => void step.catch(ignoreError);
     if (whole.awaited) whole.onAwaited();
     return Promise.prototype.then.call(step);
   };
@@ -184,23 +184,23 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
         verifiesOutcome: true,
         // The undo reads the ticket, so it does nothing unless the transaction was committed.
         undoIfUnknown: true,
-        ...(undo && { undo: undoOf(plan, one, undo) }),
+        ...(undo && { undo: toStepUndo(plan, one, undo) }),
       }),
   });
   steps.then(resolve, reject);
   // Bypass the promise's own `then`, which would count as awaiting it.
-  void Promise.prototype.then.call(whole, undefined, leaveToCaller);
+  void Promise.prototype.then.call(whole, undefined, ignoreError);
   return whole;
 }
 
-function leaveToCaller(): void {
+function ignoreError(): void {
   // The code that awaits the transaction receives the error.
 }
 
 type StepRunner = {
   readonly hasUndo?: boolean;
   issue(run: () => Promise<string>): Promise<unknown>;
-  use(run: (step: StepContext) => Promise<unknown>, one: Try): Promise<unknown>;
+  use(run: (step: StepContext) => Promise<unknown>, one: TicketAttempt): Promise<unknown>;
 };
 
 /**
@@ -212,11 +212,11 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
   const attempts = retry === undefined ? Infinity : stepRetryPolicy(retry).attempts;
   for (let count = 0; count < TICKETS_MAX; count++) {
     const ticket = requireTicket(await steps.issue(() => tickets.issue()));
-    const one: Try = { ticket };
+    const one: TicketAttempt = { ticket };
     let isReplayed = true;
     const run = (step: StepContext): Promise<unknown> => {
       isReplayed = false;
-      return useTicket({ ...plan, ticket, attempts }, step);
+      return executeWithTicket({ ...plan, ticket, attempts }, step);
     };
     try {
       const value = await steps.use(run, one);
@@ -228,7 +228,7 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
       if (isTicketUsed(error)) continue;
       // After a cancellation or a timeout, the transaction may have committed. In that case the row is kept for the undo or
       // for a restart.
-      cleanUp(session, () => tickets.close(ticket).catch(leaveRows));
+      cleanUp(session, () => tickets.close(ticket).catch(ignoreDeleteError));
       throw error;
     }
   }
@@ -273,8 +273,8 @@ function cleanUp(session: Session, remove: () => Promise<void>): void {
   };
 }
 
-function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): StepUndo {
-  const { run: takeBack, ...limits } = typeof given === "function" ? { run: given } : given;
+function toStepUndo(plan: Plan, one: TicketAttempt, input: NonNullable<Options["undo"]>): StepUndo {
+  const { run: takeBack, ...limits } = typeof input === "function" ? { run: input } : input;
   const { session, tickets, name } = plan;
   const { ticket } = one;
   const prepare = async (tx: unknown, earlier: CommitState | undefined): Promise<Plan["work"]> => {
@@ -284,7 +284,7 @@ function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): Step
       if (earlier?.kind === "committed") await takeBack(handle, earlier.value, step);
       else if (one.recorded !== undefined) await takeBack(handle, one.recorded.value, step);
       else if (state.kind === "committed")
-        await takeBack(handle, resultOf({ session, ticket }, state.result), step);
+        await takeBack(handle, decodeTicketResult({ session, ticket }, state.result), step);
     };
   };
   const steps = async (runStep: RunUndoStep): Promise<void> => {
@@ -293,5 +293,5 @@ function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): Step
       use: (run) => runStep(UNDO_PREFIX + name, run, { ...limits, role: "undo", verifiesOutcome: true }),
     });
   };
-  return { [OWN_STEPS]: steps };
+  return { [UNDO_OWN_STEPS]: steps };
 }

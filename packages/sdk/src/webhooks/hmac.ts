@@ -26,15 +26,15 @@ export async function hmacMatches(check: HmacCheck): Promise<boolean> {
   const secrets = requireSecrets(check.secret, "hmacMatches");
   const signatures = [check.signature ?? []].flat();
   if (signatures.length === 0) return false;
-  const content = joined([check.content].flat());
+  const content = concatBytes([check.content].flat());
   let matches = false;
   // Hash the content once per secret, and not once per signature, because the sender chooses the number of signatures.
   for (const secret of secrets) {
-    const key = await crypto.subtle.importKey("raw", joined([secret]), { name: "HMAC", hash }, false, [
+    const key = await crypto.subtle.importKey("raw", concatBytes([secret]), { name: "HMAC", hash }, false, [
       "sign",
     ]);
     const digest = new Uint8Array(await crypto.subtle.sign("HMAC", key, content));
-    const expected = encoding === "hex" ? hexOf(digest) : encodeBase64(digest);
+    const expected = encoding === "hex" ? toHex(digest) : encodeBase64(digest);
     for (const signature of signatures)
       if (isEqual(expected, encoding === "hex" ? signature.toLowerCase() : signature)) matches = true;
   }
@@ -43,10 +43,10 @@ export async function hmacMatches(check: HmacCheck): Promise<boolean> {
 
 /** Returns the secrets as a list. Throws a TypeError, which never contains a secret, if one is missing or empty. */
 export function requireSecrets<Secret extends Data>(
-  given: Secret | undefined | ReadonlyArray<Secret | undefined>,
+  provided: Secret | undefined | ReadonlyArray<Secret | undefined>,
   owner: string,
 ): readonly Secret[] {
-  const secrets: readonly unknown[] = Array.isArray(given) ? given : [given];
+  const secrets: readonly unknown[] = Array.isArray(provided) ? provided : [provided];
   const isUsable = (secret: unknown): boolean =>
     typeof secret === "string" ? secret.trim() !== "" : secret instanceof Uint8Array && secret.length > 0;
   if (secrets.length > 0 && secrets.every(isUsable)) return secrets as readonly Secret[];
@@ -55,18 +55,19 @@ export function requireSecrets<Secret extends Data>(
   );
 }
 
-export function hexOf(bytes: Uint8Array): string {
+export function toHex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
 /** The duration depends only on the length of `expected`, which is not secret. */
-function isEqual(expected: string, given: string): boolean {
-  let difference = expected.length ^ given.length;
-  for (let at = 0; at < expected.length; at++) difference |= expected.charCodeAt(at) ^ given.charCodeAt(at);
+function isEqual(expected: string, provided: string): boolean {
+  let difference = expected.length ^ provided.length;
+  for (let at = 0; at < expected.length; at++)
+    difference |= expected.charCodeAt(at) ^ provided.charCodeAt(at);
   return difference === 0;
 }
 
-function joined(parts: readonly Data[]): Uint8Array<ArrayBuffer> {
+function concatBytes(parts: readonly Data[]): Uint8Array<ArrayBuffer> {
   const encoded = parts.map((part) => (typeof part === "string" ? new TextEncoder().encode(part) : part));
   const whole = new Uint8Array(encoded.reduce((sum, { length }) => sum + length, 0));
   let at = 0;

@@ -8,14 +8,14 @@ import {
   type Verification,
 } from "@holdfast/protocol";
 
-import { milliseconds } from "../definition/durations.ts";
+import { toMilliseconds } from "../definition/durations.ts";
 import {
   verifier,
   type Verifier,
   type VerifierSettings,
   type WebhookRequest,
 } from "../definition/webhook-options.ts";
-import { hexOf, hmacMatches, requireSecrets } from "./hmac.ts";
+import { toHex, hmacMatches, requireSecrets } from "./hmac.ts";
 
 /** One signing secret, or several during a rotation. `undefined` is an error, and is allowed only to match `process.env`. */
 export type WebhookSecrets = string | undefined | ReadonlyArray<string | undefined>;
@@ -54,7 +54,7 @@ export function verifyStandardWebhook(options: TimedVerifierOptions): Verifier {
       headers.get(`${prefix}-${name}`),
     );
     if (!id || !timestamp || !list)
-      return missing(`${prefix}-id, ${prefix}-timestamp or ${prefix}-signature`);
+      return missingHeader(`${prefix}-id, ${prefix}-timestamp or ${prefix}-signature`);
     const signature = valuesAfter("v1,", list.split(" "));
     const content = [`${id}.${timestamp}.`, body];
     const secret = await secretsFor(request);
@@ -74,11 +74,11 @@ export function verifyGitHub(options: VerifierOptions): Verifier {
   return verifier({ queue: options.queue }, async (request) => {
     const { headers, body } = request;
     const signature = valuesAfter("sha256=", [headers.get("x-hub-signature-256") ?? ""]);
-    if (signature.length === 0) return missing("x-hub-signature-256");
+    if (signature.length === 0) return missingHeader("x-hub-signature-256");
     const secret = await secretsFor(request);
     if (!(await hmacMatches({ secret, content: body, signature, encoding: "hex" }))) return MISMATCH;
     // GitHub does not sign the delivery ID. Without the hash, a captured request could take the ID of another delivery.
-    const hash = hexOf(new Uint8Array(await crypto.subtle.digest("SHA-256", body), 0, 16));
+    const hash = toHex(new Uint8Array(await crypto.subtle.digest("SHA-256", body), 0, 16));
     return { ok: true, id: `${headers.get("x-github-delivery") ?? ""}.${hash}` };
   });
 }
@@ -96,11 +96,11 @@ export function verifyStripe(options: TimedVerifierOptions): Verifier {
     const { headers, body } = request;
     const items = (headers.get("stripe-signature") ?? "").split(",");
     const [timestamp] = valuesAfter("t=", items);
-    if (timestamp === undefined) return missing("stripe-signature");
+    if (timestamp === undefined) return missingHeader("stripe-signature");
     const [secret, signature] = [await secretsFor(request), valuesAfter("v1=", items)];
     if (!(await hmacMatches({ secret, content: [`${timestamp}.`, body], signature, encoding: "hex" })))
       return MISMATCH;
-    return isRecent(timestamp, request) ? { ok: true, id: eventIdIn(body) } : STALE;
+    return isRecent(timestamp, request) ? { ok: true, id: readEventId(body) } : STALE;
   });
 }
 
@@ -111,7 +111,8 @@ function secretSource<Key>(
   keyOf: (secret: string) => Key,
 ): (request: WebhookRequest) => Promise<readonly Key[]> {
   const secret = (options as VerifierOptions | undefined)?.secret;
-  const keysOf = (given: WebhookSecrets): Key[] => requireSecrets(given, owner).map((each) => keyOf(each));
+  const keysOf = (provided: WebhookSecrets): Key[] =>
+    requireSecrets(provided, owner).map((each) => keyOf(each));
   if (typeof secret === "function") return async (request) => keysOf(await secret(request));
   const keys = keysOf(secret);
   return () => Promise.resolve(keys);
@@ -127,7 +128,7 @@ function standardKey(secret: string): Uint8Array {
 function timestampCheck({
   tolerance,
 }: TimedVerifierOptions): (seconds: string, request: WebhookRequest) => boolean {
-  const toleranceMs = milliseconds(tolerance, "tolerance") ?? TOLERANCE_MS;
+  const toleranceMs = toMilliseconds(tolerance, "tolerance") ?? TOLERANCE_MS;
   return (seconds, { receivedAt }) => Math.abs(receivedAt - Number(seconds) * SECOND) <= toleranceMs;
 }
 
@@ -135,11 +136,11 @@ function valuesAfter(prefix: string, items: readonly string[]): string[] {
   return items.filter((item) => item.startsWith(prefix)).map((item) => item.slice(prefix.length));
 }
 
-function missing(header: string): Verification {
+function missingHeader(header: string): Verification {
   return { ok: false, reason: `the header ${header} is missing or malformed` };
 }
 
-function eventIdIn(body: Uint8Array): string | undefined {
+function readEventId(body: Uint8Array): string | undefined {
   try {
     const { id } = JSON.parse(new TextDecoder().decode(body)) as { readonly id?: unknown };
     return typeof id === "string" ? id : undefined;

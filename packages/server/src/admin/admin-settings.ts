@@ -20,13 +20,13 @@ import type { HttpHandler } from "../http/exchange.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import type { WebhookQueue } from "../ingress/webhook-queue.ts";
 import type { Kafka } from "../kafka/kafka.ts";
-import type { Sample } from "../metrics/sample.ts";
+import type { MetricSample } from "../metrics/sample.ts";
 import type { QueryHost } from "../query/query-host.ts";
 import type { AuditLimits } from "./audit/audit-log.ts";
 import type { RecordedEvent } from "./incident-timeline.ts";
 import type { OperatorAction } from "./operator-actions.ts";
 import type { AdminToken } from "./operators.ts";
-import type { Problem } from "./problems.ts";
+import type { ServerProblem } from "./problems.ts";
 
 /** Operator access to a cluster of servers that share a log. */
 export interface ClusterAccess {
@@ -39,8 +39,8 @@ export interface ClusterAccess {
   checkLog(): Promise<{ readonly message: string } | undefined>;
   /** Hands leadership over to another server. */
   handOver(): void;
-  problems(): readonly Problem[];
-  measure(): readonly Sample[];
+  problems(): readonly ServerProblem[];
+  measure(): readonly MetricSample[];
 }
 
 /** The settings of the admin API. */
@@ -83,7 +83,7 @@ export type AdminSettings = {
   /** Absent if this engine sends no alerts. */
   readonly alerts?: Pick<Alerts, "select" | "test">;
   /** Additional sources of samples for `/metrics`, besides the engine. */
-  readonly meters?: ReadonlyArray<{ measure(): readonly Sample[] }>;
+  readonly meters?: ReadonlyArray<{ measure(): readonly MetricSample[] }>;
   /** Absent if this server is not part of a cluster. */
   readonly cluster?: ClusterAccess;
   /** If absent, no invocations are moved or resumed when code changes. */
@@ -102,7 +102,7 @@ export type AdminSettings = {
   readonly closing?: AbortSignal;
   readonly startedAt: number;
   /** Returns the current problems of the server and its environment. Default: the problems that the engine reports. */
-  readonly problems?: () => readonly Problem[];
+  readonly problems?: () => readonly ServerProblem[];
   /** Called after each change, after each bulk action, and when a request for a change is rejected. */
   readonly onAction?: (action: OperatorAction) => void;
   /** The retention limits of the audit log. */

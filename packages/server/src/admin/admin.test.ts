@@ -52,9 +52,9 @@ describe("deployments", () => {
       "http://localhost:7002",
       manifestOf([{ name: "Fresh", kind: "service", handlers: [{ name: "b", kind: "plain" }] }]),
     );
-    const refused = await harness.send("POST", "/deployments", { url: "http://localhost:7002" });
-    assertProblem(refused, 409, "breaking-change", "admin");
-    assert.deepEqual(refused.json.details.changes[0].handlersRemoved, ["a"]);
+    const rejected = await harness.send("POST", "/deployments", { url: "http://localhost:7002" });
+    assertProblem(rejected, 409, "breaking-change", "admin");
+    assert.deepEqual(rejected.json.details.changes[0].handlersRemoved, ["a"]);
     await harness.send("POST", "/deployments", { url: "http://localhost:7002", breaking: true });
     assert.equal((await harness.get(`/deployments/${id}`)).json.status, "draining");
     assertProblem(await harness.send("DELETE", `/deployments/${id}`), 409, "deployment-in-use", "admin");

@@ -13,13 +13,13 @@ import {
 
 import { decodeUtf8 } from "../base/strict-json.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { checkAccess, refuseSimplePost, type AccessRules } from "../http/access.ts";
+import { checkAccess, rejectSimplePost, type AccessRules } from "../http/access.ts";
 import type { HttpHandler, HttpRequest } from "../http/exchange.ts";
-import { invalid } from "../http/json-request.ts";
+import { invalidRequest } from "../http/json-request.ts";
 import { readBody } from "../http/request-body.ts";
 import { pathNotFound, readPath } from "../http/request-path.ts";
 import { sendError, sendJsonText } from "../http/response.ts";
-import { refusalOfPath, Router, type Found } from "../http/router.ts";
+import { noRouteError, Router, type RouteMatch } from "../http/router.ts";
 import { actOnInvocation, getBulk, listBulk, startBulk, stopBulk } from "./actions/action-routes.ts";
 import { BulkActions, type BulkDeps } from "./actions/bulk-actions.ts";
 import type { AdminSettings } from "./admin-settings.ts";
@@ -30,7 +30,7 @@ import { getBackup } from "./backup-route.ts";
 import { getChanges } from "./changes.ts";
 import { checkCode, sendJournals, checkTriggers } from "./check/check-route.ts";
 import { getCluster, handOver } from "./cluster-routes.ts";
-import { asksForConsole, sendConsole } from "./console-page.ts";
+import { isConsoleRequest, sendConsole } from "./console-page.ts";
 import { DeploymentChanges } from "./deployments/deployment-changes.ts";
 import {
   activateDeployment,
@@ -46,8 +46,8 @@ import {
   type AdminRoute,
   type AdminScope,
   requireRole,
-  roleFor,
-  type Routing,
+  requiredRole,
+  type PartitionRouting,
   type RouteOptions,
   type RouteDeclaration,
 } from "./exchange.ts";
@@ -75,15 +75,15 @@ import * as kafka from "./kafka-routes.ts";
 import { deleteLimitRule, listLimitRules, pauseLimitRule, resumeLimitRule } from "./limit-rules.ts";
 import { deleteList, getListItems, listLists } from "./lists.ts";
 import { getQueue, listObjects } from "./objects.ts";
-import { changeAction, mayChange, refusedAction } from "./operator-actions.ts";
+import { changeAction, isWriteRequest, rejectedAction } from "./operator-actions.ts";
 import { sendToHandler } from "./operator-sends.ts";
-import { identifier, type Operator } from "./operators.ts";
+import { adminAuthenticator, type Operator } from "./operators.ts";
 import { servePartition } from "./partitions/procedures.ts";
 import { forwardToOwner } from "./partitions/routing.ts";
 import { completePromise, getPromise, listPromises } from "./promises.ts";
-import { answerQuery } from "./query-route.ts";
+import { handleQuery } from "./query-route.ts";
 import { resumeRestarts } from "./restart/sliced-restart.ts";
-import { getVersion, registerInEitherForm, updateInEitherForm } from "./restate/either-form.ts";
+import { getVersion, registerInEitherApi, updateInEitherApi } from "./restate/either-form.ts";
 import {
   asAdminRoute,
   API_VERSIONS,
@@ -91,9 +91,9 @@ import {
   type ApiVersion,
   type RestateRoute,
 } from "./restate/exchange.ts";
-import { patchesInvocation } from "./restate/invocations.ts";
-import { putRulesInEitherForm } from "./restate/limit-rules.ts";
-import { RestateRefusal, sendRefusal } from "./restate/refusal.ts";
+import { patchInvocationRoute } from "./restate/invocations.ts";
+import { putRulesInEitherApi } from "./restate/limit-rules.ts";
+import { RestateRefusal, sendRestateError } from "./restate/refusal.ts";
 import { restateRoutes } from "./restate/routes.ts";
 import { scheduleRoutes } from "./schedules/schedule-routes.ts";
 import { search } from "./search/search-route.ts";
@@ -101,14 +101,14 @@ import { getMetrics, getCounts, getConfig, getHealth, getIdentity, getLimits } f
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
 import { deleteStreams, listStreams } from "./streams.ts";
 import { deleteTag, listTags, putTags } from "./tags.ts";
-import { RollBacks } from "./versions/roll-backs.ts";
+import { RollbackExecutor } from "./versions/roll-backs.ts";
 import { rollBackService, getUnserved, listSinceNames } from "./versions/routes.ts";
 import * as webhookQueue from "./webhook-queue-routes.ts";
 
 /** Responses for paths with these prefixes may be streamed, which only Node's HTTP server supports. */
 export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];
 
-type Row = readonly [methods: string, pattern: string, Role, Routing, AdminRoute, RouteOptions?];
+type Row = readonly [methods: string, pattern: string, Role, PartitionRouting, AdminRoute, RouteOptions?];
 
 /** If two routes match, the first one wins. */
 const ROUTES: readonly Row[] = [
@@ -128,26 +128,26 @@ const ROUTES: readonly Row[] = [
   ["POST", "/cluster/hand-over", "operator", "merged", handOver],
   ["GET", "/limits", "viewer", "coordinator", getLimits],
   ["GET", "/limits/rules", "viewer", "coordinator", listLimitRules],
-  ["PUT", "/limits/rules", "operator", "coordinator", putRulesInEitherForm],
+  ["PUT", "/limits/rules", "operator", "coordinator", putRulesInEitherApi],
   ["DELETE", "/limits/rules", "operator", "coordinator", deleteLimitRule],
   ["POST", "/limits/rules/pause", "operator", "coordinator", pauseLimitRule],
   ["POST", "/limits/rules/resume", "operator", "coordinator", resumeLimitRule],
-  ["POST", "/query", "viewer", "coordinator", answerQuery],
-  ["POST", "/v2/query", "viewer", "coordinator", answerQuery],
-  ["POST", "/v3/query", "viewer", "coordinator", answerQuery],
-  ["POST", "/v4/query", "viewer", "coordinator", answerQuery],
-  ["POST", "/v5/query", "viewer", "coordinator", answerQuery],
+  ["POST", "/query", "viewer", "coordinator", handleQuery],
+  ["POST", "/v2/query", "viewer", "coordinator", handleQuery],
+  ["POST", "/v3/query", "viewer", "coordinator", handleQuery],
+  ["POST", "/v4/query", "viewer", "coordinator", handleQuery],
+  ["POST", "/v5/query", "viewer", "coordinator", handleQuery],
   ["GET", "/config", "viewer", "coordinator", getConfig],
   ["GET", "/audit", "viewer", "merged", listAudit],
   // A backup contains every payload, and the key that signs requests to handlers.
   ["GET", "/backup", "admin", "coordinator", getBackup],
   ["GET", "/changes", "viewer", "merged", getChanges],
   ["GET", "/deployments", "viewer", "merged", listDeployments],
-  ["POST", "/deployments", "operator", "merged", registerInEitherForm],
+  ["POST", "/deployments", "operator", "merged", registerInEitherApi],
   ["GET", "/deployments/since", "viewer", "merged", listSinceNames],
   ["GET", "/deployments/unserved", "viewer", "merged", getUnserved],
   ["GET", "/deployments/:id", "viewer", "merged", getDeployment],
-  ["PATCH", "/deployments/:id", "operator", "merged", updateInEitherForm],
+  ["PATCH", "/deployments/:id", "operator", "merged", updateInEitherApi],
   // With `force`, in-flight invocations can lose their deployment.
   ["DELETE", "/deployments/:id", "operator", "merged", removeDeployment, { roleIfForced: "admin" }],
   // A compatibility check needs the operator role, because it sends journals to an address that the caller chooses.
@@ -218,14 +218,14 @@ const ROUTES: readonly Row[] = [
     "/invocations/:id/purge-journal",
     "operator",
     "invocation",
-    asAdminRoute(patchesInvocation("purge-journal")),
+    asAdminRoute(patchInvocationRoute("purge-journal")),
   ],
   [
     "PATCH",
     "/invocations/:id/restart-as-new",
     "operator",
     "invocation",
-    asAdminRoute(patchesInvocation("restart-as-new")),
+    asAdminRoute(patchInvocationRoute("restart-as-new")),
   ],
   ["POST PATCH", "/invocations/:id/:action", "operator", "invocation", actOnInvocation],
   ["GET", "/services/:service/state", "viewer", "merged", listState],
@@ -256,47 +256,52 @@ for (const [methods, pattern, role, routing, handler, options] of ROUTES)
   adminRoutes.on(methods, pattern, { role, routing, handler, ...options });
 
 /** The default retention limits of the audit log. */
-const KEPT: AuditLimits = { keptMs: 365 * 86_400_000, entriesMax: 10_000 };
+const DEFAULT_AUDIT_LIMITS: AuditLimits = { keptMs: 365 * 86_400_000, entriesMax: 10_000 };
 
-/** `onDefect` receives every internal server error. */
+/** `onInternalError` receives every internal server error. */
 export function createAdmin(
   engine: EngineAccess,
   settings: AdminSettings,
-  onDefect: (error: unknown) => void = console.error,
+  onInternalError: (error: unknown) => void = console.error,
 ): HttpHandler {
   const rules: AccessRules = { hosts: settings.hosts, refuseCrossSite: true, origins: [] };
-  const audit = new AuditLog(engine, settings.audit ?? KEPT);
-  const deps: BulkDeps = { engine, audit, onDefect, onAction: (action) => settings.onAction?.(action) };
+  const audit = new AuditLog(engine, settings.audit ?? DEFAULT_AUDIT_LIMITS);
+  const deps: BulkDeps = {
+    engine,
+    audit,
+    onInternalError,
+    onAction: (action) => settings.onAction?.(action),
+  };
   const scope: AdminScope = {
     settings,
     audit,
     bulk: new BulkActions(deps),
-    rollBacks: new RollBacks(deps, settings.closing),
+    rollBacks: new RollbackExecutor(deps, settings.closing),
     deployments: new DeploymentChanges(),
-    onDefect,
+    onInternalError,
   };
   settings.hourly?.(() => audit.sweep((entryId) => scope.bulk.isRunning(entryId)));
-  resumeRestarts(engine, onDefect);
+  resumeRestarts(engine, onInternalError);
   servePartition({ ...scope, engine });
-  const identify = identifier(settings.token, settings.tokens ?? []);
+  const identify = adminAuthenticator(settings.token, settings.tokens ?? []);
   return (req, res) => {
-    let form: Form = "ours";
+    let form: ApiKind = "ours";
     let path: readonly string[] = [];
     let operator: Partial<Operator> = addressOf(req);
     const { method = "GET" } = req;
-    const onRefused = (error: unknown): void => {
-      if (mayChange(method, path)) settings.onAction?.(refusedAction(operator, method, path, error));
+    const onRejected = (error: unknown): void => {
+      if (isWriteRequest(method, path)) settings.onAction?.(rejectedAction(operator, method, path, error));
     };
-    const refuse = (error: unknown): void => {
-      onRefused(error);
+    const reject = (error: unknown): void => {
+      onRejected(error);
       // Do not report internal errors during shutdown, because a request that is still in flight may find the store closed.
-      const report = settings.closing?.aborted === true ? () => {} : onDefect;
+      const report = settings.closing?.aborted === true ? () => {} : onInternalError;
       if (form === "ours") sendError(res, error, "admin", report);
-      else sendRefusal(res, error, report);
+      else sendRestateError(res, error, report);
     };
     try {
-      if (asksForConsole(req)) {
-        sendConsole(rules, req, res).catch(refuse);
+      if (isConsoleRequest(req)) {
+        sendConsole(rules, req, res).catch(reject);
         return;
       }
       checkAccess(rules, req);
@@ -304,32 +309,32 @@ export function createAdmin(
       if (identity === undefined) throw new HoldfastError("unauthorized");
       const known: Operator = { ...identity, ...operator, ...reasonOf(req) };
       operator = known;
-      refuseSimplePost(req);
+      rejectSimplePost(req);
       const { segments, query } = readPath(req.url ?? "/");
       path = segments;
       if (versionedPath(segments) !== undefined) form = "restate";
       const found = findRoute(method, segments);
       const { params } = found;
       form = found.form;
-      requireRole(identity, roleFor(found.handler, query));
-      const theirs = mayChange(method, segments)
+      requireRole(identity, requiredRole(found.handler, query));
+      const theirs = isWriteRequest(method, segments)
         ? auditedEngine(engine, audit, known, (entry) => settings.onAction?.(changeAction(entry)))
         : engine;
       const limit = { bytesMax: settings.bodyBytesMax, name: "admin.bodyBytesMax", budget: settings.budget };
       const withBody = (body: Uint8Array): void => {
-        const who = { engine: theirs, operator: known, onRefused };
-        answer(found.handler, { ...scope, ...who, req, res, params, query, body }).catch(refuse);
+        const who = { engine: theirs, operator: known, onRejected };
+        respond(found.handler, { ...scope, ...who, req, res, params, query, body }).catch(reject);
       };
-      readBody(req, limit, withBody, refuse);
+      readBody(req, limit, withBody, reject);
     } catch (error) {
-      refuse(error);
+      reject(error);
     }
   };
 }
 
 /** The API that a route belongs to: Holdfast's own, or Restate's. */
-type Form = "ours" | "restate";
-type FoundRoute = Found<RouteDeclaration> & { readonly form: Form };
+type ApiKind = "ours" | "restate";
+type FoundRoute = RouteMatch<RouteDeclaration> & { readonly form: ApiKind };
 
 /**
  * Finds the route for a path. If both APIs have the path, Holdfast's route wins. A versioned path always uses Restate's
@@ -346,7 +351,7 @@ function findRoute(method: string, segments: readonly string[]): FoundRoute {
   const restates = restateRoutes.peek(method, segments);
   if (restates !== undefined) return fromRestate(restates);
   const allowed = [...adminRoutes.methodsOf(segments), ...restateRoutes.methodsOf(segments)];
-  if (allowed.length > 0) throw refusalOfPath(method, segments, allowed);
+  if (allowed.length > 0) throw noRouteError(method, segments, allowed);
   throw pathNotFound(segments, {
     hint:
       "This is the admin API. Send calls to the ingress (port 8080 by default). " +
@@ -355,7 +360,7 @@ function findRoute(method: string, segments: readonly string[]): FoundRoute {
 }
 
 function fromRestate(
-  { handler: route, ...found }: Found<RouteDeclaration<RestateRoute>>,
+  { handler: route, ...found }: RouteMatch<RouteDeclaration<RestateRoute>>,
   version?: ApiVersion,
 ): FoundRoute {
   return { ...found, form: "restate", handler: { ...route, handler: asAdminRoute(route.handler, version) } };
@@ -366,7 +371,7 @@ function unknownVersion(version: string | undefined): RestateRefusal {
   return new RestateRefusal(400, `Unsupported admin API version ${version}; supported versions: ${known}`);
 }
 
-async function answer(
+async function respond(
   { handler, routing, parsesBody }: RouteDeclaration,
   exchange: AdminExchange,
 ): Promise<void> {
@@ -386,11 +391,11 @@ function addressOf({ socket, forwarded }: HttpRequest): Pick<Operator, "from"> {
 
 /** Throws `request-invalid` for a reason that cannot be stored. */
 function reasonOf({ headers }: HttpRequest): Pick<Operator, "reason"> {
-  const given = headers[REASON_HEADER];
-  if (given === undefined) return {};
-  const reason = decodeUtf8(Buffer.from(String(given), "latin1"))?.trim();
-  if (reason === undefined) throw invalid(`the header ${REASON_HEADER} is not valid UTF-8`);
+  const input = headers[REASON_HEADER];
+  if (input === undefined) return {};
+  const reason = decodeUtf8(Buffer.from(String(input), "latin1"))?.trim();
+  if (reason === undefined) throw invalidRequest(`the header ${REASON_HEADER} is not valid UTF-8`);
   if (reason.length > REASON_LENGTH_MAX)
-    throw invalid(`the header ${REASON_HEADER} is longer than ${REASON_LENGTH_MAX} characters`);
+    throw invalidRequest(`the header ${REASON_HEADER} is longer than ${REASON_LENGTH_MAX} characters`);
   return reason === "" ? {} : { reason };
 }

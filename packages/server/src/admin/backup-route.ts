@@ -6,7 +6,7 @@ import { pipeline } from "node:stream/promises";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { noteReading, readQuery, type AdminExchange } from "./exchange.ts";
+import { auditExport, readQuery, type AdminExchange } from "./exchange.ts";
 
 /**
  * How long the client may go without reading. An unfinished backup blocks other backups, and makes changed store pages take
@@ -21,7 +21,7 @@ export async function getBackup(exchange: AdminExchange): Promise<undefined> {
     throw new HoldfastError("backup-unavailable", { reason: "this server does not support backups" });
   }
   await using backup = await settings.backup();
-  noteReading(exchange, "make backup", "all data");
+  auditExport(exchange, "make backup", "all data");
   if (res.destroyed) return;
   res.writeHead(200, {
     "content-type": "application/x-tar",
@@ -30,7 +30,7 @@ export async function getBackup(exchange: AdminExchange): Promise<undefined> {
   });
   try {
     // If the backup fails, the connection closes before the announced length, so the client can detect the failure.
-    const contents = whileRead(backup.contents, () => {
+    const contents = withStallTimeout(backup.contents, () => {
       res.destroy(new Error("A backup was aborted because the client read no data for 10 minutes"));
     });
     await pipeline(Readable.from(contents, { highWaterMark: 1 }), res);
@@ -40,14 +40,14 @@ export async function getBackup(exchange: AdminExchange): Promise<undefined> {
 }
 
 /** Yields the pieces, and calls `onStalled` if the consumer does not request the next piece in time. */
-export async function* whileRead(
-  pieces: AsyncIterable<Uint8Array>,
+export async function* withStallTimeout(
+  chunks: AsyncIterable<Uint8Array>,
   onStalled: () => void,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  for await (const piece of pieces) {
+  for await (const chunk of chunks) {
     const timer = setTimeout(onStalled, READER_MS_MAX);
     try {
-      yield piece;
+      yield chunk;
     } finally {
       clearTimeout(timer);
     }

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import type { Invocation, Tables } from "@holdfast/engine";
 import {
-  counted,
+  countNoun,
   decodeMessage,
   EVENTS_HEADER,
   HoldfastError,
@@ -15,9 +15,9 @@ import {
   type InputCommand,
 } from "@holdfast/protocol";
 
-import { listed } from "../base/shown-length.ts";
-import { encodedValueOf } from "../bodies/json-inspection.ts";
-import { merged, parsed } from "./json-edit.ts";
+import { truncateForList } from "../base/shown-length.ts";
+import { toEncodedValue } from "../bodies/json-inspection.ts";
+import { applyMergePatch, tryParseJson } from "./json-edit.ts";
 
 const HINT = `Address the events by index, starting at 0. For example, --patch '{"0":{"cents":100},"2":null}' changes the first event and removes the third.`;
 
@@ -40,18 +40,18 @@ function editBatch(old: InputCommand, edit: Edit): BatchEdit | undefined {
   if (events[0]?.[3] === undefined) return undefined;
   const values = valuesOf(old.value, events);
   const before = values.map((value) => {
-    const payload = value.length === 0 ? null : parsed(value);
+    const payload = value.length === 0 ? null : tryParseJson(value);
     return payload === undefined ? Buffer.from(value).toString("base64") : payload;
   });
   const after = editedPayloads(before, edit);
   if (after.length !== events.length && (edit.input !== undefined || edit.patch !== undefined))
     throw invalidBatchEdit(
-      `the input is a batch of ${counted(events.length, "event")}, so its replacement must be an array of that length`,
+      `the input is a batch of ${countNoun(events.length, "event")}, so its replacement must be an array of that length`,
     );
   const remaining = events.flatMap(([name, key, id], index) => {
     if (after[index] === undefined) return [];
     const unchanged = isDeepStrictEqual(before[index], after[index]) ? values[index] : undefined;
-    const value = unchanged ?? encodedValueOf(after[index]).json;
+    const value = unchanged ?? toEncodedValue(after[index]).json;
     return { index, value, event: [name, key, id, value.length] };
   });
   if (remaining.length === 0) throw invalidBatchEdit("the patch removes every event of the batch");
@@ -89,7 +89,9 @@ export function editContinuedBatch(
 function valuesOf(input: Uint8Array, events: readonly EventHeader[]): readonly Uint8Array[] {
   const lengths = events.map(([, , , bytes = 0]) => bytes);
   // Older servers edited the input without updating the lengths in the header.
-  return splitBatch(input, lengths) ?? [parsed(input) ?? []].flat().map((item) => encodedValueOf(item).json);
+  return (
+    splitBatch(input, lengths) ?? [tryParseJson(input) ?? []].flat().map((item) => toEncodedValue(item).json)
+  );
 }
 
 function editedPayloads(before: readonly unknown[], { input, patch = {} }: Edit): readonly unknown[] {
@@ -99,14 +101,14 @@ function editedPayloads(before: readonly unknown[], { input, patch = {} }: Edit)
     const index = Number(field);
     if (!/^(0|[1-9]\d*)$/.test(field) || index >= before.length)
       throw invalidBatchEdit(
-        `"${listed(field)}" is not an index in this batch of ${counted(before.length, "event")}`,
+        `"${truncateForList(field)}" is not an index in this batch of ${countNoun(before.length, "event")}`,
       );
     // A merge would silently drop the other fields of an encrypted payload.
     if (isJsonObject(change) && !isJsonObject(before[index]))
       throw invalidBatchEdit(
         `event ${index} of the batch is encrypted or is not a JSON object. Remove it, or replace the whole input`,
       );
-    after[index] = change === null ? undefined : merged(before[index], change);
+    after[index] = change === null ? undefined : applyMergePatch(before[index], change);
   }
   return after;
 }

@@ -1,28 +1,28 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import type { ChangeLine } from "@holdfast/protocol";
+import type { ChangeFeedLine } from "@holdfast/protocol";
 
 import { AdminHarness } from "./testing/admin-harness.ts";
 
 const hang = { service: "Greeter", handler: "hang" } as const;
 
 /** Yields the lines as they arrive. Leaving the loop closes the connection. */
-async function* lines(harness: AdminHarness, query = ""): AsyncGenerator<ChangeLine, void, void> {
+async function* lines(harness: AdminHarness, query = ""): AsyncGenerator<ChangeFeedLine, void, void> {
   const response = await fetch(`${harness.server.url}/changes${query}`);
   assert.equal(response.status, 200);
   assert.equal(response.headers.get("x-accel-buffering"), "no");
   const decoder = new TextDecoder();
   let text = "";
-  for await (const piece of response.body ?? assert.fail()) {
-    text += decoder.decode(piece as Uint8Array, { stream: true });
+  for await (const chunk of response.body ?? assert.fail()) {
+    text += decoder.decode(chunk as Uint8Array, { stream: true });
     const whole = text.split("\n");
     text = whole.pop() ?? "";
-    for (const line of whole) yield JSON.parse(line) as ChangeLine;
+    for (const line of whole) yield JSON.parse(line) as ChangeFeedLine;
   }
 }
 
-async function next(stream: AsyncGenerator<ChangeLine, void, void>): Promise<ChangeLine> {
+async function next(stream: AsyncGenerator<ChangeFeedLine, void, void>): Promise<ChangeFeedLine> {
   const { value } = await stream.next();
   return value ?? assert.fail("the stream has ended");
 }

@@ -9,21 +9,21 @@
 import { ServerResponse } from "node:http";
 
 import type { Invocation } from "@holdfast/engine";
-import { CHANGES_ALIVE_MS, type ChangeLine } from "@holdfast/protocol";
+import { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "@holdfast/protocol";
 
 import type { EngineAccess, Procedure } from "../engine/engine-access.ts";
-import { RESPONSIVE } from "../engine/partition-calls.ts";
-import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { SHORT_TIMEOUT } from "../engine/partition-calls.ts";
+import { readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
 import { requireInvocationId } from "./invocations/invocation-lookup.ts";
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** The refresh interval for changes outside the invocation's own row, such as its queue position or its callee's step. */
 const OTHERS_MS = 5_000;
 
-export async function getChanges(exchange: AdminExchange): Promise<AdminAnswer | undefined> {
+export async function getChanges(exchange: AdminExchange): Promise<AdminResponse | undefined> {
   const { engine, res, settings } = exchange;
-  const { invocation: given } = readQuery(exchange, "invocation");
-  const id = given === undefined ? undefined : await requireInvocationId(engine, given);
+  const { invocation: input } = readQuery(exchange, "invocation");
+  const id = input === undefined ? undefined : await requireInvocationId(engine, input);
   const watch = new Watch(engine, id);
   await watch.start();
   // Clients in this process get a single, unstreamed response.
@@ -43,11 +43,11 @@ export async function getChanges(exchange: AdminExchange): Promise<AdminAnswer |
   };
   send();
   const timer = setInterval(() => {
-    silentMs += LOOK_MS;
-    const hasChanged = watch.look();
+    silentMs += POLL_MS;
+    const hasChanged = watch.poll();
     // Skip the line if the client is not reading. It receives only the latest line once it catches up.
-    if (!res.writableNeedDrain && (hasChanged || silentMs >= CHANGES_ALIVE_MS)) send();
-  }, LOOK_MS);
+    if (!res.writableNeedDrain && (hasChanged || silentMs >= CHANGE_FEED_HEARTBEAT_MS)) send();
+  }, POLL_MS);
   const end = (): void => void res.end();
   settings.closing?.addEventListener("abort", end);
   if (settings.closing?.aborted === true) end();
@@ -59,17 +59,20 @@ export async function getChanges(exchange: AdminExchange): Promise<AdminAnswer |
 }
 
 /** Fingerprints of a partition's whole state, and of the watched invocation if the partition has it in memory. */
-type Pulse = { readonly state: string; readonly row: string };
+type Fingerprints = { readonly state: string; readonly row: string };
 
-export const PULSE: Procedure<string | undefined, Pulse> = { name: "admin.pulse", run: pulseOf };
+export const READ_FINGERPRINTS: Procedure<string | undefined, Fingerprints> = {
+  name: "admin.pulse",
+  run: readFingerprints,
+};
 
 /** The state includes the engine's health, because reachability and disk status can change without a log record. */
-function pulseOf(engine: EngineAccess, id: string | undefined): Pulse {
+function readFingerprints(engine: EngineAccess, id: string | undefined): Fingerprints {
   const { appliedPosition, status, reason, deploymentsUnreachable } = engine.health();
   const row = id === undefined ? undefined : engine.tables.invocations.peek(id);
   return {
     state: `${appliedPosition} ${status} ${reason} ${deploymentsUnreachable.join(" ")}`,
-    row: row === undefined ? "" : shapeOf(row),
+    row: row === undefined ? "" : rowFingerprint(row),
   };
 }
 
@@ -77,11 +80,11 @@ class Watch {
   readonly #engine: EngineAccess;
   readonly #id: string | undefined;
   /** The latest pulse of each other partition, and the partitions that have not responded to the latest poll yet. */
-  readonly #others: Pulse[] = [];
+  readonly #others: Fingerprints[] = [];
   readonly #pending = new Set<number>();
   #state = "";
   #row = "";
-  #lookedAt = 0;
+  #checkedAt = 0;
   #changes = 0;
   #ofInvocation = 0;
 
@@ -92,32 +95,32 @@ class Watch {
 
   async start(): Promise<void> {
     await this.#pollOthers();
-    ({ state: this.#state, row: this.#row } = this.#pulse());
+    ({ state: this.#state, row: this.#row } = this.#fingerprints());
   }
 
-  get line(): ChangeLine {
+  get line(): ChangeFeedLine {
     const changes = this.#changes;
     return this.#id === undefined ? { changes } : { changes, invocation: this.#ofInvocation };
   }
 
   /** Returns true if something has changed since the last poll. */
-  look(): boolean {
-    const { state, row } = this.#pulse();
+  poll(): boolean {
+    const { state, row } = this.#fingerprints();
     void this.#pollOthers();
-    this.#lookedAt += LOOK_MS;
+    this.#checkedAt += POLL_MS;
     if (state === this.#state) return false;
     this.#state = state;
     this.#changes += 1;
-    if (row !== this.#row || (this.#lookedAt >= OTHERS_MS && row !== "")) {
+    if (row !== this.#row || (this.#checkedAt >= OTHERS_MS && row !== "")) {
       this.#row = row;
-      this.#lookedAt = 0;
+      this.#checkedAt = 0;
       this.#ofInvocation += 1;
     }
     return true;
   }
 
-  #pulse(): Pulse {
-    const all = [pulseOf(this.#engine, this.#id), ...Object.values(this.#others)];
+  #fingerprints(): Fingerprints {
+    const all = [readFingerprints(this.#engine, this.#id), ...Object.values(this.#others)];
     return { state: all.map(({ state }) => state).join(), row: all.map(({ row }) => row).join("") };
   }
 
@@ -127,7 +130,7 @@ class Watch {
     const poll = async (other: number): Promise<void> => {
       this.#pending.add(other);
       const pulse = await partitions
-        ?.call<string | undefined, Pulse>(other, PULSE, this.#id, RESPONSIVE)
+        ?.call<string | undefined, Fingerprints>(other, READ_FINGERPRINTS, this.#id, SHORT_TIMEOUT)
         .catch(() => undefined);
       this.#others[other] = pulse ?? { state: "unavailable", row: "" };
       this.#pending.delete(other);
@@ -137,7 +140,7 @@ class Watch {
 }
 
 /** Returns a fingerprint that changes whenever something happens to the invocation. */
-function shapeOf(row: Readonly<Invocation>): string {
+function rowFingerprint(row: Readonly<Invocation>): string {
   const { status, modifiedAt, attempt, journalLength, retryCount, events, extras } = row;
   return [
     status,

@@ -37,13 +37,13 @@ describe("servers that share a log", () => {
   });
 
   it("hand over leadership on request, and record the request in the audit log", async () => {
-    const answer = await harness.send(
+    const response = await harness.send(
       "POST",
       "/cluster/hand-over",
       {},
       { headers: { [REASON_HEADER]: "new disk" } },
     );
-    assert.deepEqual([answer.status, answer.json], [202, info()]);
+    assert.deepEqual([response.status, response.json], [202, info()]);
     await until(() => handedOver === 1);
     const { items } = (await harness.get("/audit")).json as { readonly items: readonly AuditEntry[] };
     assert.deepEqual(
@@ -71,9 +71,9 @@ describe("servers that share a log", () => {
 
   it("do not hand over to a server that is not fit to lead", async () => {
     servers = [serverNamed("a", "leading"), { ...serverNamed("b", "following"), unfit: "its disk is full" }];
-    const answer = await harness.send("POST", "/cluster/hand-over", {});
-    assertProblem(answer, 409, "no-other-server", "admin");
-    assert.match(answer.json.message, /b, because its disk is full/);
+    const response = await harness.send("POST", "/cluster/hand-over", {});
+    assertProblem(response, 409, "no-other-server", "admin");
+    assert.match(response.json.message, /b, because its disk is full/);
     servers = [...servers, serverNamed("c", "following")];
     assert.equal((await harness.send("POST", "/cluster/hand-over", {})).status, 202);
   });

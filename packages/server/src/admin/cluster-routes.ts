@@ -4,10 +4,10 @@ import { HoldfastError, type ClusterInfo, type ClusterServerInfo } from "@holdfa
 
 import { auditDocument } from "../engine/audit-entry.ts";
 import type { ClusterAccess } from "./admin-settings.ts";
-import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
 import { changeAction } from "./operator-actions.ts";
 
-export async function getCluster(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getCluster(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
   return { body: await infoOf(clusterOf(exchange)) };
 }
@@ -20,7 +20,7 @@ async function infoOf(cluster: ClusterAccess): Promise<ClusterInfo> {
 }
 
 /** Responds before handing over leadership, because the response could not be sent afterwards. */
-export async function handOver(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function handOver(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
   const { engine, audit, operator, settings } = exchange;
   const cluster = clusterOf(exchange);

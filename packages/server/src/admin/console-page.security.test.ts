@@ -8,8 +8,8 @@ import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
 
-import type { Answer } from "../ingress/testing/ingress-harness.ts";
-import { pageAnswer, readPage } from "./console-page.ts";
+import type { HarnessResponse } from "../ingress/testing/ingress-harness.ts";
+import { consoleResponse, readConsolePage } from "./console-page.ts";
 import { AdminHarness } from "./testing/admin-harness.ts";
 
 const BROWSER = { accept: "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8" };
@@ -20,7 +20,7 @@ before(async () => {
 });
 after(() => harness.close());
 
-function open(path: string, headers: Readonly<Record<string, string>> = {}): Promise<Answer> {
+function open(path: string, headers: Readonly<Record<string, string>> = {}): Promise<HarnessResponse> {
   return harness.get(path, { headers: { ...BROWSER, ...headers } });
 }
 
@@ -68,14 +68,14 @@ test("a link on another site opens the page, but another site cannot read data",
 
 test("the response reports that the console has not been built", async () => {
   const nowhere = pathToFileURL(`${import.meta.dirname}/no-such-file.json`);
-  const { status, body } = pageAnswer(await readPage(nowhere), true);
+  const { status, body } = consoleResponse(await readConsolePage(nowhere), true);
   assert.equal(status, 404);
   assert.match(Buffer.from(body).toString(), /^The console has not been built\. .*run `npm ci`/);
 });
 
 test("a client that does not accept gzip gets the uncompressed page", () => {
   const page = { policy: "default-src 'none'", gzip: gzipSync("<p>hello").toString("base64") };
-  const { headers, body } = pageAnswer(page, false);
+  const { headers, body } = consoleResponse(page, false);
   assert.equal(Buffer.from(body).toString(), "<p>hello");
   assert.ok(!headers.includes("content-encoding"));
 });

@@ -24,7 +24,7 @@ const NOT_BUILT =
   "The console has not been built. To build it, run `npm ci` in the Holdfast repository. The admin API works without the console: see docs/reference/admin-api.md.\n";
 
 /** Returns true if a browser is opening the console. Other clients accept JSON or any type. */
-export function asksForConsole({ method, url = "/", headers }: HttpRequest): boolean {
+export function isConsoleRequest({ method, url = "/", headers }: HttpRequest): boolean {
   if (method !== "GET" && method !== "HEAD") return false;
   return /^\/(\?|$)/.test(splitTarget(url).url) && /\btext\/html\b/i.test(headers.accept ?? "");
 }
@@ -36,7 +36,7 @@ export function asksForConsole({ method, url = "/", headers }: HttpRequest): boo
 export async function sendConsole(rules: AccessRules, req: HttpRequest, res: HttpResponse): Promise<void> {
   checkAccess({ ...rules, refuseCrossSite: false }, req);
   const takesGzip = /\bgzip\b/i.test(String(req.headers["accept-encoding"] ?? ""));
-  const { status, headers, body } = pageAnswer(await readPage(PAGE), takesGzip);
+  const { status, headers, body } = consoleResponse(await readConsolePage(PAGE), takesGzip);
   if (res.headersSent || res.destroyed) return;
   res.writeHead(status, [
     ...headers,
@@ -53,7 +53,7 @@ export async function sendConsole(rules: AccessRules, req: HttpRequest, res: Htt
 }
 
 /** Returns undefined if the console has not been built. */
-export async function readPage(from: URL | string): Promise<ConsolePage | undefined> {
+export async function readConsolePage(from: URL | string): Promise<ConsolePage | undefined> {
   if (typeof from === "string") return JSON.parse(from) as ConsolePage;
   try {
     return JSON.parse(await readFile(from, "utf8")) as ConsolePage;
@@ -63,9 +63,13 @@ export async function readPage(from: URL | string): Promise<ConsolePage | undefi
   }
 }
 
-type Answer = { readonly status: number; readonly headers: readonly string[]; readonly body: Uint8Array };
+type PageResponse = {
+  readonly status: number;
+  readonly headers: readonly string[];
+  readonly body: Uint8Array;
+};
 
-export function pageAnswer(page: ConsolePage | undefined, takesGzip: boolean): Answer {
+export function consoleResponse(page: ConsolePage | undefined, takesGzip: boolean): PageResponse {
   if (page === undefined) {
     return {
       status: 404,

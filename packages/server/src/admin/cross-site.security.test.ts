@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 
-import { answersIn, exchangeRaw } from "../http/testing/raw-http.ts";
+import { parseResponses, exchangeRaw } from "../http/testing/raw-http.ts";
 import { adminRoutes } from "./admin.ts";
 import { AdminHarness } from "./testing/admin-harness.ts";
 
@@ -74,10 +74,10 @@ describe("a POST that a page can send without a preflight request", () => {
               ...(type === "" ? [] : [`Content-Type: ${type}`]),
               `Content-Length: ${body.length}`,
             ];
-            const [answer] = answersIn(
+            const [response] = parseResponses(
               await exchangeRaw(harness.server.port, `${lines.join("\r\n")}\r\n\r\n${body}`),
             );
-            assert.ok(answer?.status === 403 || answer?.status === 415, `${what}: ${answer?.status}`);
+            assert.ok(response?.status === 403 || response?.status === 415, `${what}: ${response?.status}`);
           }
         }
         assert.deepEqual(harness.engine.proposed, []);
@@ -107,23 +107,23 @@ describe("a request that needs a preflight", () => {
         harness.server.port,
         `${lines.join("\r\n")}\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
       );
-      assert.equal(answersIn(received)[0]?.status, status);
+      assert.equal(parseResponses(received)[0]?.status, status);
       assert.doesNotMatch(received, /access-control/i);
       assert.deepEqual(harness.engine.proposed, []);
     });
   }
 
   it("gets no CORS headers for the server's own origin either, which does not need them", async () => {
-    const answer = await harness.get("/version", { headers: { origin: harness.server.url } });
-    assert.equal(answer.status, 200);
-    assert.equal(answer.headers.get("access-control-allow-origin"), null);
+    const response = await harness.get("/version", { headers: { origin: harness.server.url } });
+    assert.equal(response.status, 200);
+    assert.equal(response.headers.get("access-control-allow-origin"), null);
   });
 });
 
 describe("GET", () => {
   freshForEachTest();
   it("changes nothing, on any path of the admin API", async () => {
-    const given: Readonly<Record<string, string>> = {
+    const input: Readonly<Record<string, string>> = {
       "{id}": victim,
       "{service}": "Deploy",
       "{key}": "k",
@@ -132,7 +132,7 @@ describe("GET", () => {
     const paths = adminRoutes.documented
       // Skip `/changes`, whose response never ends.
       .filter((route) => route.startsWith("GET ") && route !== "GET /changes")
-      .map((route) => route.slice(4).replace(/\{\w+\}/g, (name) => given[name] ?? "x"));
+      .map((route) => route.slice(4).replace(/\{\w+\}/g, (name) => input[name] ?? "x"));
     assert.ok(paths.length > 10);
     for (const path of paths) await harness.get(path);
     assert.deepEqual(harness.engine.proposed, []);
@@ -147,8 +147,8 @@ describe("GET", () => {
 
   it("cannot be overridden to another method by a header or a query parameter", async () => {
     const headers = { "x-http-method-override": "DELETE", "x-method-override": "POST" };
-    const answer = await harness.get(`${kill()}?_method=POST`, { headers });
-    assert.equal(answer.status, 405);
+    const response = await harness.get(`${kill()}?_method=POST`, { headers });
+    assert.equal(response.status, 405);
     assert.deepEqual(harness.engine.proposed, []);
   });
 });
@@ -170,8 +170,8 @@ describe("an operator without a browser", () => {
   });
 
   it("gets a hint about the required content type", async () => {
-    const answer = await harness.send("POST", kill());
-    assert.equal(answer.status, 415);
-    assert.match(answer.json.hint, /content-type: application\/json/);
+    const response = await harness.send("POST", kill());
+    assert.equal(response.status, 415);
+    assert.match(response.json.hint, /content-type: application\/json/);
   });
 });

@@ -6,23 +6,23 @@ import { parseInspected, REQUEST_VALUES_MAX, type JsonInspection } from "../bodi
 import { auditDocument } from "../engine/audit-entry.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { invalid, parseBody } from "../http/json-request.ts";
-import type { Params } from "../http/router.ts";
+import { invalidRequest, parseBody } from "../http/json-request.ts";
+import type { PathParams } from "../http/router.ts";
 import type { BulkActions } from "./actions/bulk-actions.ts";
 import type { AdminSettings } from "./admin-settings.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import type { DeploymentChanges } from "./deployments/deployment-changes.ts";
 import { changeAction } from "./operator-actions.ts";
 import type { Operator } from "./operators.ts";
-import type { RollBackRunner } from "./versions/roll-back-order.ts";
+import type { RollbackRunner } from "./versions/roll-back-order.ts";
 
 export type AdminScope = {
   readonly settings: AdminSettings;
   readonly audit: AuditLog;
   readonly bulk: BulkActions;
-  readonly rollBacks: RollBackRunner;
+  readonly rollBacks: RollbackRunner;
   readonly deployments: DeploymentChanges;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 };
 
 export type AdminExchange = AdminScope & {
@@ -30,17 +30,17 @@ export type AdminExchange = AdminScope & {
   readonly engine: EngineAccess;
   readonly operator: Operator;
   /** Reports a rejected request. A route must call this if it sends the error response itself. */
-  readonly onRefused: (error: unknown) => void;
+  readonly onRejected: (error: unknown) => void;
   readonly req: HttpRequest;
   readonly res: HttpResponse;
-  readonly params: Params;
+  readonly params: PathParams;
   readonly query: string;
   readonly body: Uint8Array;
   /** The result of checking a large body in another thread. Absent for a small body. */
   readonly inspection?: JsonInspection | HoldfastError;
 };
 
-export type AdminAnswer = {
+export type AdminResponse = {
   readonly status?: number;
   readonly body: unknown;
   readonly headers?: string[];
@@ -49,16 +49,16 @@ export type AdminAnswer = {
 /** Returns undefined if the route has written the response itself. */
 export type AdminRoute = (
   exchange: AdminExchange,
-) => AdminAnswer | undefined | Promise<AdminAnswer | undefined>;
+) => AdminResponse | undefined | Promise<AdminResponse | undefined>;
 
 /** Returns the parsed body, or undefined if there is none. */
-export function jsonOf({ body, req, inspection }: AdminExchange, valuesMax?: number): unknown {
+export function jsonBody({ body, req, inspection }: AdminExchange, valuesMax?: number): unknown {
   return inspection === undefined
     ? parseBody(body, req.headers["content-type"])
     : parseInspected(body, inspection, valuesMax);
 }
 
-/** Adds the inspection of a large body. `jsonOf` reports an invalid body, so that each route chooses the error format. */
+/** Adds the inspection of a large body. `jsonBody` reports an invalid body, so that each route chooses the error format. */
 export async function withInspection(
   exchange: AdminExchange,
   valuesMax: number = REQUEST_VALUES_MAX,
@@ -95,13 +95,13 @@ export function readQuery<Name extends string>(
     if (expected === undefined) {
       const meant = closestName(name, known);
       const there = known.length === 0 ? "this endpoint accepts none" : `expected one of ${known.join(", ")}`;
-      throw invalid(
+      throw invalidRequest(
         `unknown query parameter "${name}"; ${meant === undefined ? there : `did you mean "${meant}"?`}`,
         { field: name },
       );
     }
     if (values[expected] !== undefined)
-      throw invalid(`the query parameter "${name}" is specified more than once`);
+      throw invalidRequest(`the query parameter "${name}" is specified more than once`);
     values[expected] = value;
   }
   return values;
@@ -110,20 +110,20 @@ export function readQuery<Name extends string>(
 export function queryBoolean(value: string | undefined, name: string): boolean {
   if (value === undefined || value === "false") return false;
   if (value === "true" || value === "") return true;
-  throw invalid(`"${name}" must be true or false`, { field: name });
+  throw invalidRequest(`"${name}" must be true or false`, { field: name });
 }
 
 export function queryCount(value: string | undefined, name: string, fallback: number, max: number): number {
   if (value === undefined) return fallback;
   const count = /^\d{1,15}$/.test(value) ? Number(value) : Number.NaN;
-  if (Number.isNaN(count)) throw invalid(`"${name}" must be a non-negative integer`, { field: name });
+  if (Number.isNaN(count)) throw invalidRequest(`"${name}" must be a non-negative integer`, { field: name });
   if (count > max)
     throw new HoldfastError("limit-exceeded", { what: `"${name}"`, name: `${name} per page`, limit: max });
   return count;
 }
 
 /** Which partition serves a route, if there are several. Partition 0 receives every request. */
-export type Routing =
+export type PartitionRouting =
   /** Forwarded to the owner of the invocation or awakeable in the parameter `id`. */
   | "invocation"
   | "awakeable"
@@ -145,12 +145,12 @@ export type RouteOptions = {
 /** A route for viewers must hide payloads from them. See `payloads.ts`, and `hidesPayloads` for queries. */
 export type RouteDeclaration<Handler = AdminRoute> = RouteOptions & {
   readonly role: Role;
-  readonly routing: Routing;
+  readonly routing: PartitionRouting;
   readonly handler: Handler;
 };
 
 /** Returns the role that a request requires. `query` is the request's query string. */
-export function roleFor({ role, roleIfForced = role }: RouteDeclaration, query: string): Role {
+export function requiredRole({ role, roleIfForced = role }: RouteDeclaration, query: string): Role {
   return new URLSearchParams(query).getAll("force").some((value) => value !== "false") ? roleIfForced : role;
 }
 
@@ -162,7 +162,7 @@ export function requireRole({ role }: Identity, needed: Role): void {
  * Writes an audit log entry for a bulk export of payloads, even though the export is read-only. A failed write is ignored,
  * because a full disk must not prevent a backup.
  */
-export function noteReading(
+export function auditExport(
   { engine, audit, operator, settings }: AdminExchange,
   action: string,
   target: string,

@@ -9,8 +9,8 @@ import {
 } from "@holdfast/protocol";
 
 import type { HistoryQuery } from "../history/history-query.ts";
-import { HISTORY_KEPT_MS } from "../history/tiers.ts";
-import { invalid, oneOf } from "../http/json-request.ts";
+import { HISTORY_RETENTION_MS } from "../history/tiers.ts";
+import { invalidRequest, oneOf } from "../http/json-request.ts";
 import { sendBytes } from "../http/response.ts";
 import { readQuery, type AdminExchange } from "./exchange.ts";
 
@@ -46,38 +46,41 @@ async function encode(
   { series, ...rest }: HistoryInfo,
   engine: AdminExchange["engine"],
 ): Promise<Uint8Array[]> {
-  const pieces = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"series":[`)];
+  const chunks = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"series":[`)];
   for (const [index, one] of series.entries()) {
-    pieces.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(one)}`));
+    chunks.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(one)}`));
     await engine.pause();
   }
-  return [...pieces, Buffer.from("]}")];
+  return [...chunks, Buffer.from("]}")];
 }
 
 function periodOf({ last, from, to }: Parameters, now: number): HistoryQuery {
   if (from === undefined && to === undefined) {
     const lastMs = parseDuration(last ?? "24h");
-    if (lastMs === undefined || lastMs <= 0 || lastMs > HISTORY_KEPT_MS)
-      throw invalid('"last" must be a duration of up to 30 days, such as 6h or 7d', { field: "last" });
+    if (lastMs === undefined || lastMs <= 0 || lastMs > HISTORY_RETENTION_MS)
+      throw invalidRequest('"last" must be a duration of up to 30 days, such as 6h or 7d', { field: "last" });
     return { lastMs };
   }
-  if (last !== undefined) throw invalid('specify either "last", or "from" and "to"', { field: "last" });
-  if (from === undefined) throw invalid('"to" requires "from"', { field: "from" });
+  if (last !== undefined)
+    throw invalidRequest('specify either "last", or "from" and "to"', { field: "last" });
+  if (from === undefined) throw invalidRequest('"to" requires "from"', { field: "from" });
   const [start, end] = [timeOf(from, "from"), to === undefined ? Infinity : timeOf(to, "to")];
-  if (start >= end) throw invalid('"from" must be earlier than "to"', { field: "from" });
-  if (start > now) throw invalid('"from" must not be in the future', { field: "from" });
-  const oldest = now - HISTORY_KEPT_MS;
-  if (end <= oldest) throw invalid('"to" must be within the last 30 days', { field: "to" });
+  if (start >= end) throw invalidRequest('"from" must be earlier than "to"', { field: "from" });
+  if (start > now) throw invalidRequest('"from" must not be in the future', { field: "from" });
+  const oldest = now - HISTORY_RETENTION_MS;
+  if (end <= oldest) throw invalidRequest('"to" must be within the last 30 days', { field: "to" });
   return { from: Math.max(start, oldest), to: end };
 }
 
 function timeOf(text: string, field: string): number {
   const at = /^\d{1,16}(\.\d+)?$/.test(text) ? Math.floor(Number(text)) : parseInstant(text);
   if (at !== undefined) return at;
-  throw invalid(`"${field}" must be epoch milliseconds or a time such as 2026-11-23T10:00:00Z`, { field });
+  throw invalidRequest(`"${field}" must be epoch milliseconds or a time such as 2026-11-23T10:00:00Z`, {
+    field,
+  });
 }
 
 function pointsOf(text: string): number {
   if (/^\d{1,15}$/.test(text) && Number(text) >= 2) return Number(text);
-  throw invalid('"points" must be an integer of at least 2', { field: "points" });
+  throw invalidRequest('"points" must be an integer of at least 2', { field: "points" });
 }

@@ -3,9 +3,9 @@
 import { releaseHistory, type Tables } from "@holdfast/engine";
 import {
   auditActionText,
-  capitalized,
+  capitalize,
   DAY,
-  HANDLER_RULE,
+  HANDLER_RULE_PREFIX,
   releaseId,
   type AuditEntry,
   type Incident,
@@ -14,7 +14,7 @@ import {
   type ReleaseCause,
 } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { nameOfRelease } from "../history/releases.ts";
 import { BulkActions } from "./actions/bulk-actions.ts";
@@ -41,7 +41,7 @@ type Extent = { readonly service: string; readonly from: number; readonly to: nu
 
 type Sources = { readonly engine: EngineAccess; readonly audit: AuditLog; readonly bulk: BulkActions };
 
-export async function timelineOf(
+export async function incidentTimeline(
   sources: Sources,
   { service, since, healedAt }: Incident,
   events: readonly RecordedEvent[],
@@ -56,7 +56,7 @@ export async function timelineOf(
   // The sort is stable, so a release precedes a failure in the same millisecond.
   return [...releases, ...events, ...actions]
     .toSorted((a, b) => a.at - b.at)
-    .map((event) => ({ ...event, at: iso(event.at) }));
+    .map((event) => ({ ...event, at: toIso(event.at) }));
 }
 
 function releasesDuring(tables: Tables, { service, from, to }: Extent): readonly RecordedEvent[] {
@@ -91,7 +91,7 @@ async function actionsDuring(
 
 /** The target of an audit entry is a list of names, such as `cart/ada/add`, `cart, shop` or `handler:cart/*`. */
 function namesService(target: string, service: string): boolean {
-  const paths = [`${service}/`, `${HANDLER_RULE}${service}/`];
+  const paths = [`${service}/`, `${HANDLER_RULE_PREFIX}${service}/`];
   return target.split(", ").some((name) => name === service || paths.some((path) => name.startsWith(path)));
 }
 
@@ -101,7 +101,7 @@ function serviceOf(tables: Tables, { service, ids: [id] = [] }: InvocationFilter
 }
 
 function actionEvent({ at, name, action, target, detail, reason }: AuditEntry): RecordedEvent {
-  const change = `${capitalized(auditActionText(action))} ${target}${detail === undefined ? "" : `: ${detail}`}`;
+  const change = `${capitalize(auditActionText(action))} ${target}${detail === undefined ? "" : `: ${detail}`}`;
   const text = reason === undefined ? change : `${change}. Reason: ${reason}`;
   return { at: Date.parse(at), kind: "action", text, ...(name === undefined ? {} : { by: name }) };
 }

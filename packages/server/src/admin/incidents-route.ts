@@ -9,39 +9,39 @@ import {
 } from "@holdfast/protocol";
 
 import { auditDocument } from "../engine/audit-entry.ts";
-import { count, invalid, readFields, text } from "../http/json-request.ts";
+import { count, invalidRequest, readFields, text } from "../http/json-request.ts";
 import type { AdminSettings } from "./admin-settings.ts";
-import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { timelineOf } from "./incident-timeline.ts";
+import { jsonBody, param, readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
+import { incidentTimeline } from "./incident-timeline.ts";
 import { changeAction } from "./operator-actions.ts";
 
-export async function getIncidents(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getIncidents(exchange: AdminExchange): Promise<AdminResponse> {
   return { body: await incidentsOf(exchange).report() };
 }
 
-export async function getIncident(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getIncident(exchange: AdminExchange): Promise<AdminResponse> {
   const { incident, events } = await incidentsOf(exchange).detail(param(exchange, "id"));
-  const body: IncidentDetail = { ...incident, timeline: await timelineOf(exchange, incident, events) };
+  const body: IncidentDetail = { ...incident, timeline: await incidentTimeline(exchange, incident, events) };
   return { body };
 }
 
-export function acknowledgeIncident(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { note: given, calls } = readFields(jsonOf(exchange), { note: text, calls: count });
-  const note = (given ?? exchange.operator.reason ?? "").trim().toWellFormed();
+export function acknowledgeIncident(exchange: AdminExchange): Promise<AdminResponse> {
+  const { note: input, calls } = readFields(jsonBody(exchange), { note: text, calls: count });
+  const note = (input ?? exchange.operator.reason ?? "").trim().toWellFormed();
   if (note.length > REASON_LENGTH_MAX)
-    throw invalid(`"note" is longer than ${REASON_LENGTH_MAX} characters`, { field: "note" });
+    throw invalidRequest(`"note" is longer than ${REASON_LENGTH_MAX} characters`, { field: "note" });
   return change(exchange, { ...(note === "" ? {} : { note }), ...(calls === undefined ? {} : { calls }) });
 }
 
-export function unacknowledgeIncident(exchange: AdminExchange): Promise<AdminAnswer> {
-  readFields(jsonOf(exchange), {});
+export function unacknowledgeIncident(exchange: AdminExchange): Promise<AdminResponse> {
+  readFields(jsonBody(exchange), {});
   return change(exchange, undefined);
 }
 
 async function change(
   exchange: AdminExchange,
   request: AcknowledgeRequest | undefined,
-): Promise<AdminAnswer> {
+): Promise<AdminResponse> {
   const { audit, operator, settings } = exchange;
   const by = operator.name === undefined ? {} : { by: operator.name };
   const reason = request?.note === undefined ? {} : { reason: request.note };
@@ -68,10 +68,10 @@ function incidentsOf(exchange: AdminExchange): NonNullable<AdminSettings["incide
 }
 
 /** Responds with 200 even if a receiver fails. The body contains the result for each receiver. */
-export async function testAlerts(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function testAlerts(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
   const { engine, audit, operator, settings } = exchange;
-  const { receiver } = readFields(jsonOf(exchange), { receiver: text });
+  const { receiver } = readFields(jsonBody(exchange), { receiver: text });
   const { alerts } = settings;
   if (alerts === undefined)
     throw new HoldfastError("not-found", {}, { message: "Alerts are not configured on this engine" });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { startEngine } from "../ingress/testing/ingress-harness.ts";
 import { createAdmin } from "./admin.ts";
-import { innerFetch } from "./inner-fetch.ts";
+import { inProcessFetch } from "./inner-fetch.ts";
 import { adminSettings } from "./testing/admin-harness.ts";
 
 test("an in-process request is checked and handled like any other request", async () => {
@@ -12,13 +12,13 @@ test("an in-process request is checked and handled like any other request", asyn
     hosts: ["admin.example"],
     token: "t",
   });
-  const fetch = innerFetch(handler, "admin.example");
+  const fetch = inProcessFetch(handler, "admin.example");
   const url = "https://unreachable.invalid:1/services?x=1";
   const headers = { authorization: "Bearer t", "content-type": "application/json" };
   assert.equal((await fetch(url)).status, 401);
-  const refused = await fetch(url, { headers });
-  assert.equal(refused.status, 400);
-  assert.match(await refused.text(), /unknown query parameter \\"x\\"/);
+  const rejected = await fetch(url, { headers });
+  assert.equal(rejected.status, 400);
+  assert.match(await rejected.text(), /unknown query parameter \\"x\\"/);
   const counted = await fetch("http://localhost/query", { method: "POST", headers, body: '{"query": 7}' });
   assert.match(await counted.text(), /query/);
   const { items } = (await (await fetch("http://localhost/services", { headers })).json()) as { items: [] };

@@ -9,7 +9,7 @@ import { PlainResponse } from "../http/plain-response.ts";
 const HEAD_END = "\r\n\r\n";
 
 /** `host` must be a host name that the API accepts. */
-export function innerFetch(handler: HttpHandler, host: string): typeof fetch {
+export function inProcessFetch(handler: HttpHandler, host: string): typeof fetch {
   return async (input, init) => {
     const request = new Request(input, init);
     const body = new Uint8Array(await request.arrayBuffer());

@@ -2,18 +2,18 @@
 import { isJsonObject, parseExactJson } from "@holdfast/protocol";
 
 /** Applies a JSON Merge Patch (RFC 7396). Objects are merged, null removes a field, and any other value replaces the old one. */
-export function merged(target: unknown, patch: unknown): unknown {
+export function applyMergePatch(target: unknown, patch: unknown): unknown {
   if (!isJsonObject(patch)) return patch;
   const fields = new Map(Object.entries(isJsonObject(target) ? target : {}));
   for (const [name, value] of Object.entries(patch)) {
     if (value === null) fields.delete(name);
-    else fields.set(name, merged(fields.get(name), value));
+    else fields.set(name, applyMergePatch(fields.get(name), value));
   }
   return Object.fromEntries(fields);
 }
 
 /** Returns undefined if the bytes are not JSON. */
-export function parsed(bytes: Uint8Array): unknown {
+export function tryParseJson(bytes: Uint8Array): unknown {
   try {
     return parseExactJson(new TextDecoder().decode(bytes));
   } catch {

@@ -7,8 +7,8 @@ import { HoldfastError, type AuditEntry, type KafkaProperties } from "@holdfast/
 
 import { auditDocument } from "../engine/audit-entry.ts";
 import { record, required, text, known } from "../http/json-request.ts";
-import type { Audit, Kafka } from "../kafka/kafka.ts";
-import { jsonOf, param, queryBoolean, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import type { AuditChange, Kafka } from "../kafka/kafka.ts";
+import { jsonBody, param, queryBoolean, type AdminResponse, type AdminExchange } from "./exchange.ts";
 import { changeAction } from "./operator-actions.ts";
 
 function kafkaOf({ settings }: AdminExchange): Kafka {
@@ -25,7 +25,7 @@ function queryOf({ query }: AdminExchange, name: string): string | undefined {
 }
 
 /** Responds once the state that the body describes is durable. */
-function whenDurable({ engine }: AdminExchange, body: unknown): Promise<AdminAnswer> {
+function whenDurable({ engine }: AdminExchange, body: unknown): Promise<AdminResponse> {
   return new Promise((resolve, reject) => {
     engine.whenDurable(() => resolve({ body }), reject);
   });
@@ -33,7 +33,7 @@ function whenDurable({ engine }: AdminExchange, body: unknown): Promise<AdminAns
 
 async function audited<T>(
   exchange: AdminExchange,
-  change: (kafka: Kafka, audit: Audit) => Promise<T>,
+  change: (kafka: Kafka, audit: AuditChange) => Promise<T>,
 ): Promise<T> {
   let entry: AuditEntry | undefined;
   const result = await change(kafkaOf(exchange), (entryText) => {
@@ -44,7 +44,7 @@ async function audited<T>(
   return result;
 }
 
-export function listSubscriptions(exchange: AdminExchange): Promise<AdminAnswer> {
+export function listSubscriptions(exchange: AdminExchange): Promise<AdminResponse> {
   const [source, sink] = [queryOf(exchange, "source"), queryOf(exchange, "sink")];
   const subscriptions = kafkaOf(exchange)
     .subscriptions()
@@ -52,28 +52,28 @@ export function listSubscriptions(exchange: AdminExchange): Promise<AdminAnswer>
   return whenDurable(exchange, { subscriptions });
 }
 
-export function getSubscription(exchange: AdminExchange): Promise<AdminAnswer> {
+export function getSubscription(exchange: AdminExchange): Promise<AdminResponse> {
   return whenDurable(exchange, kafkaOf(exchange).subscription(param(exchange, "id")));
 }
 
-export async function createSubscription(exchange: AdminExchange): Promise<AdminAnswer> {
-  const given = known({ source: text, sink: text, options: properties })(jsonOf(exchange), "");
+export async function createSubscription(exchange: AdminExchange): Promise<AdminResponse> {
+  const input = known({ source: text, sink: text, options: properties })(jsonBody(exchange), "");
   const request = {
-    source: required(given.source, "source"),
-    sink: required(given.sink, "sink"),
-    options: given.options ?? {},
+    source: required(input.source, "source"),
+    sink: required(input.sink, "sink"),
+    options: input.options ?? {},
   };
   const body = await audited(exchange, (kafka, audit) => kafka.createSubscription(request, audit));
   return { status: 201, body, headers: ["location", `subscriptions/${body.id}`] };
 }
 
-export async function updateSubscription(exchange: AdminExchange): Promise<AdminAnswer> {
-  const update = known({ sink: text, options: properties })(jsonOf(exchange), "");
+export async function updateSubscription(exchange: AdminExchange): Promise<AdminResponse> {
+  const update = known({ sink: text, options: properties })(jsonBody(exchange), "");
   const id = param(exchange, "id");
   return { body: await audited(exchange, (kafka, audit) => kafka.updateSubscription(id, update, audit)) };
 }
 
-export async function deleteSubscription(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function deleteSubscription(exchange: AdminExchange): Promise<AdminResponse> {
   const id = param(exchange, "id");
   return {
     status: 202,
@@ -81,11 +81,11 @@ export async function deleteSubscription(exchange: AdminExchange): Promise<Admin
   };
 }
 
-export function listKafkaClusters(exchange: AdminExchange): Promise<AdminAnswer> {
+export function listKafkaClusters(exchange: AdminExchange): Promise<AdminResponse> {
   return whenDurable(exchange, { clusters: kafkaOf(exchange).clusters() });
 }
 
-export function getKafkaCluster(exchange: AdminExchange): Promise<AdminAnswer> {
+export function getKafkaCluster(exchange: AdminExchange): Promise<AdminResponse> {
   const [kafka, name] = [kafkaOf(exchange), param(exchange, "name")];
   const subscriptions = queryBoolean(queryOf(exchange, "include_subscriptions"), "include_subscriptions")
     ? kafka.subscriptions().filter(({ source }) => source.startsWith(`kafka://${name}/`))
@@ -93,20 +93,20 @@ export function getKafkaCluster(exchange: AdminExchange): Promise<AdminAnswer> {
   return whenDurable(exchange, { ...kafka.cluster(name), subscriptions });
 }
 
-export async function createKafkaCluster(exchange: AdminExchange): Promise<AdminAnswer> {
-  const given = known({ name: text, properties })(jsonOf(exchange), "");
-  const [name, values] = [required(given.name, "name"), required(given.properties, "properties")];
+export async function createKafkaCluster(exchange: AdminExchange): Promise<AdminResponse> {
+  const input = known({ name: text, properties })(jsonBody(exchange), "");
+  const [name, values] = [required(input.name, "name"), required(input.properties, "properties")];
   const body = await audited(exchange, (kafka, audit) => kafka.createCluster(name, values, audit));
   return { status: 201, body, headers: ["location", `kafka-clusters/${name}`] };
 }
 
-export async function updateKafkaCluster(exchange: AdminExchange): Promise<AdminAnswer> {
-  const values = required(known({ properties })(jsonOf(exchange), "").properties, "properties");
+export async function updateKafkaCluster(exchange: AdminExchange): Promise<AdminResponse> {
+  const values = required(known({ properties })(jsonBody(exchange), "").properties, "properties");
   const name = param(exchange, "name");
   return { body: await audited(exchange, (kafka, audit) => kafka.updateCluster(name, values, audit)) };
 }
 
-export async function deleteKafkaCluster(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function deleteKafkaCluster(exchange: AdminExchange): Promise<AdminResponse> {
   const [name, force] = [param(exchange, "name"), queryBoolean(queryOf(exchange, "force"), "force")];
   await audited(exchange, (kafka, audit) => kafka.deleteCluster(name, force, audit));
   return { status: 202, body: { name } };

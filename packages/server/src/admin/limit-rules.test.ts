@@ -10,7 +10,7 @@ import { LIMIT_RULES_MAX } from "@holdfast/engine";
 import { service } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { assertProblem, send, type Answer } from "../ingress/testing/ingress-harness.ts";
+import { assertProblem, send, type HarnessResponse } from "../ingress/testing/ingress-harness.ts";
 import { loadConfig } from "../server/config.ts";
 import { startServer, type RunningServer } from "../server/server.ts";
 
@@ -49,16 +49,16 @@ after(async () => {
   await server.close();
 });
 
-const admin = (method: string, path: string, json?: unknown): Promise<Answer> =>
+const admin = (method: string, path: string, json?: unknown): Promise<HarnessResponse> =>
   send(server.adminUrl + path, { method, ...(json === undefined ? {} : { json }) });
 
-const setRule = async (rule: object): Promise<Answer["json"]> => {
-  const answer = await admin("PUT", "/limits/rules", rule);
-  assert.equal(answer.status, 200, answer.text);
-  return answer.json;
+const setRule = async (rule: object): Promise<HarnessResponse["json"]> => {
+  const response = await admin("PUT", "/limits/rules", rule);
+  assert.equal(response.status, 200, response.text);
+  return response.json;
 };
 
-const listed = async (): Promise<Answer["json"]> => (await admin("GET", "/limits/rules")).json.items;
+const listed = async (): Promise<HarnessResponse["json"]> => (await admin("GET", "/limits/rules")).json.items;
 
 async function hold(scope: string, names: readonly string[], limitKey = ""): Promise<readonly string[]> {
   const ids: string[] = [];
@@ -184,7 +184,7 @@ describe("limits on scopes", () => {
       assert.deepEqual([removed.status, removed.json.version], [200, version]);
     });
 
-    const refused: ReadonlyArray<readonly [what: string, rule: object, status: number, error: string]> = [
+    const rejected: ReadonlyArray<readonly [what: string, rule: object, status: number, error: string]> = [
       ["no pattern", { concurrency: 1 }, 400, "request-invalid"],
       ["an empty pattern", { pattern: "" }, 400, "limit-rule-invalid"],
       ["an empty part", { pattern: "a//b" }, 400, "limit-rule-invalid"],
@@ -201,7 +201,7 @@ describe("limits on scopes", () => {
       ["a novel", { pattern: "a", description: "x".repeat(501) }, 400, "request-invalid"],
       ["a misspelt field", { pattern: "a", concurency: 1 }, 400, "request-invalid"],
     ];
-    for (const [what, rule, status, error] of refused) {
+    for (const [what, rule, status, error] of rejected) {
       it(`are rejected with ${what}`, async () => {
         assertProblem(await admin("PUT", "/limits/rules", rule), status, error, "admin");
         assert.deepEqual(await listed(), []);

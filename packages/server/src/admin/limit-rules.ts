@@ -5,16 +5,16 @@
 
 import type { Tables } from "@holdfast/engine";
 import {
-  HANDLER_RULE,
+  HANDLER_RULE_PREFIX,
   HoldfastError,
-  limitPatternOf,
+  normalizeLimitPattern,
   type LimitRuleOptions,
   type LimitRuleUse,
   type ResumeResponse,
 } from "@holdfast/protocol";
 
 import {
-  ANY_VERSION,
+  ANY_RULE_VERSION,
   changeRules,
   DESCRIPTION_CHARACTERS_MAX,
   pauseRule,
@@ -22,19 +22,27 @@ import {
   requireRule,
   resumeRule,
 } from "../engine/limit-rule-changes.ts";
-import { mismatchOf, newRuleWarning, unmatchedRuleWarning } from "../engine/limit-rule-warning.ts";
-import { gather } from "../engine/partition-calls.ts";
-import { boolean, count, invalid, readFields, required, text, type Field } from "../http/json-request.ts";
+import { findRuleMismatch, newRuleWarning, unmatchedRuleWarning } from "../engine/limit-rule-warning.ts";
+import { gatherPartitions } from "../engine/partition-calls.ts";
+import {
+  boolean,
+  count,
+  invalidRequest,
+  readFields,
+  required,
+  text,
+  type FieldParser,
+} from "../http/json-request.ts";
 import { findHandler, findService } from "../ingress/addressing.ts";
-import { jsonOf, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { RULE_USES, ruleInfo } from "./limit-rule-usage.ts";
+import { jsonBody, queryCount, readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
+import { READ_RULE_USAGE, ruleInfo } from "./limit-rule-usage.ts";
 
 const VERSION_MAX = Number.MAX_SAFE_INTEGER;
 
-export async function listLimitRules(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listLimitRules(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
   const { tables } = exchange.engine;
-  const all = await gather(exchange.engine, RULE_USES, undefined);
+  const all = await gatherPartitions(exchange.engine, READ_RULE_USAGE, undefined);
   const rules = [...tables.limitRules.values()].toSorted((a, b) => (a.pattern < b.pattern ? -1 : 1));
   const items = rules.map((rule): LimitRuleUse => {
     const parts = all.flatMap((uses) => uses.get(rule.pattern) ?? []);
@@ -48,12 +56,12 @@ export async function listLimitRules(exchange: AdminExchange): Promise<AdminAnsw
 }
 
 /** Accepts any value. `requireRule` validates these fields. */
-const anything: Field<unknown> = (value) => value;
+const anything: FieldParser<unknown> = (value) => value;
 
-export async function putLimitRule(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function putLimitRule(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  const given = readFields(jsonOf(exchange), {
-    pattern,
+  const input = readFields(jsonBody(exchange), {
+    pattern: patternField,
     handler: text,
     concurrency: count,
     rate: anything,
@@ -66,15 +74,15 @@ export async function putLimitRule(exchange: AdminExchange): Promise<AdminAnswer
     debounce: anything,
     debounceMax: anything,
     singleton: anything,
-    description,
+    description: descriptionField,
     disabled: boolean,
     expectedVersion: count,
   });
-  const name = nameIn(given);
+  const name = readPattern(input);
   const change = {
     pattern: name,
-    rule: requireRule(name, given as LimitRuleOptions),
-    expectedVersion: given.expectedVersion ?? ANY_VERSION,
+    rule: requireRule(name, input as LimitRuleOptions),
+    expectedVersion: input.expectedVersion ?? ANY_RULE_VERSION,
   };
   const [rule] = await changeRules(exchange.engine, [change]);
   if (rule === undefined) throw new Error("The rule was not found after it was set");
@@ -82,40 +90,40 @@ export async function putLimitRule(exchange: AdminExchange): Promise<AdminAnswer
 }
 
 /** The pattern is in the query string, because "." and ".." are valid scopes but not valid path segments. */
-export async function deleteLimitRule(exchange: AdminExchange): Promise<AdminAnswer> {
-  const given = readQuery(exchange, "pattern", "expectedVersion");
+export async function deleteLimitRule(exchange: AdminExchange): Promise<AdminResponse> {
+  const input = readQuery(exchange, "pattern", "expectedVersion");
   const change = {
-    pattern: pattern(required(given.pattern, "pattern"), "pattern"),
+    pattern: patternField(required(input.pattern, "pattern"), "pattern"),
     rule: undefined,
-    expectedVersion: queryCount(given.expectedVersion, "expectedVersion", ANY_VERSION, VERSION_MAX),
+    expectedVersion: queryCount(input.expectedVersion, "expectedVersion", ANY_RULE_VERSION, VERSION_MAX),
   };
   const [rule] = await changeRules(exchange.engine, [change]);
   if (rule === undefined) throw new HoldfastError("limit-rule-not-found", { pattern: change.pattern });
   return { body: ruleInfo(rule) };
 }
 
-export async function pauseLimitRule(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function pauseLimitRule(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  const given = readFields(jsonOf(exchange), {
-    pattern,
+  const input = readFields(jsonBody(exchange), {
+    pattern: patternField,
     handler: text,
-    because: description,
+    because: descriptionField,
     refuse: boolean,
   });
-  const name = nameIn(given);
-  const pause = { because: required(given.because, "because"), refuse: given.refuse ?? false };
+  const name = readPattern(input);
+  const pause = { because: required(input.because, "because"), refuse: input.refuse ?? false };
   requireServed(exchange.engine.tables, name);
   return { body: ruleInfo(await pauseRule(exchange.engine, name, pause)) };
 }
 
 /** Rejects unknown names, because pausing a misspelled name would stop nothing. */
 function requireServed(tables: Tables, name: string): void {
-  const mismatch = mismatchOf(tables, name);
+  const mismatch = findRuleMismatch(tables, name);
   if (mismatch === undefined) return;
   if (mismatch.kind === "no service") return void findService(tables, mismatch.name); // This throws an error with a hint.
   const { name: served, kind } = mismatch.service.manifest;
   if (mismatch.kind === "no keys")
-    throw invalid(`"${served}" is a plain service and has no keys`, { field: "pattern" });
+    throw invalidRequest(`"${served}" is a plain service and has no keys`, { field: "pattern" });
   const { service, handler } = mismatch;
   if (kind === "service") findHandler(service, handler);
   const handlers = [...service.handlers.keys()];
@@ -123,33 +131,33 @@ function requireServed(tables: Tables, name: string): void {
   throw new HoldfastError("handler-not-found", { service: served, handler, handlers }, { hint });
 }
 
-export async function resumeLimitRule(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function resumeLimitRule(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
   const rule = await resumeRule(
     exchange.engine,
-    nameIn(readFields(jsonOf(exchange), { pattern, handler: text })),
+    readPattern(readFields(jsonBody(exchange), { pattern: patternField, handler: text })),
   );
   return { body: (rule === undefined ? {} : { rule: ruleInfo(rule) }) satisfies ResumeResponse };
 }
 
 /**
- * Returns the rule's pattern from either `pattern` or `handler`. Both may be given if they agree, because a rule returned by
+ * Returns the rule's pattern from either `patternField` or `handler`. Both may be given if they agree, because a rule returned by
  * the API contains both.
  */
-function nameIn(given: {
+function readPattern(input: {
   readonly pattern?: string | undefined;
   readonly handler?: string | undefined;
 }): string {
-  if (given.handler === undefined) return required(given.pattern, "pattern");
-  const name = requirePattern(HANDLER_RULE + given.handler, "handler");
-  if (given.pattern === undefined || limitPatternOf(given.pattern) === name) return name;
-  throw invalid('specify either "pattern" or "handler", not both', { field: "handler" });
+  if (input.handler === undefined) return required(input.pattern, "pattern");
+  const name = requirePattern(HANDLER_RULE_PREFIX + input.handler, "handler");
+  if (input.pattern === undefined || normalizeLimitPattern(input.pattern) === name) return name;
+  throw invalidRequest('specify either "pattern" or "handler", not both', { field: "handler" });
 }
 
-export const pattern: Field<string> = (value, path) => requirePattern(text(value, path), path);
+export const patternField: FieldParser<string> = (value, path) => requirePattern(text(value, path), path);
 
-export const description: Field<string> = (value, path) => {
-  const given = text(value, path);
-  if (given.length <= DESCRIPTION_CHARACTERS_MAX) return given;
-  throw invalid(`"${path}" is longer than ${DESCRIPTION_CHARACTERS_MAX} characters`, { field: path });
+export const descriptionField: FieldParser<string> = (value, path) => {
+  const input = text(value, path);
+  if (input.length <= DESCRIPTION_CHARACTERS_MAX) return input;
+  throw invalidRequest(`"${path}" is longer than ${DESCRIPTION_CHARACTERS_MAX} characters`, { field: path });
 };

@@ -1,29 +1,29 @@
 /** The routes that find, read and delete the lists of objects and workflows. */
 
-import { listsOf, objectKey, objectKeyOf, splitObjectKey, type ListRow } from "@holdfast/engine";
+import { objectLists, objectKey, toObjectKey, splitObjectKey, type ListRow } from "@holdfast/engine";
 import { HoldfastError, type ListInfo, type ListItem, type Page } from "@holdfast/protocol";
 
 import { PAGE_BYTES_MAX } from "../base/shown-length.ts";
 import type { Procedure } from "../engine/engine-access.ts";
-import { askAll } from "../engine/partition-calls.ts";
-import { invalid } from "../http/json-request.ts";
+import { callAllPartitions } from "../engine/partition-calls.ts";
+import { invalidRequest } from "../http/json-request.ts";
 import { requireScope } from "../ingress/scopes.ts";
-import { queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { compareTexts, mergeRuns, type Run } from "./partitions/merge-runs.ts";
-import { seesPayloads } from "./payloads.ts";
-import { cursorOf, LAST_KEY, pageSizeOf, scanOf, scanRows, type Scan } from "./row-scan.ts";
-import { changeState, requireAddress, versionInQuery, type Address } from "./state.ts";
-import { previewOf } from "./value-preview.ts";
+import { queryCount, readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
+import { compareStrings, mergePartitionPages, type PartitionPage } from "./partitions/merge-runs.ts";
+import { maySeePayloads } from "./payloads.ts";
+import { cursorOf, LAST_KEY, pageSizeOf, scanRange, scanRows, type ScanRange } from "./row-scan.ts";
+import { changeState, requireAddress, versionInQuery, type StateAddress } from "./state.ts";
+import { previewValue } from "./value-preview.ts";
 
 type Filter = { readonly prefix: string; readonly scope: string | undefined };
 
-export async function listLists(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listLists(exchange: AdminExchange): Promise<AdminResponse> {
   const query = readQuery(exchange, "service", "prefix", "scope", "limit", "cursor");
   const { service, prefix = "", scope } = query;
   if (scope !== "") requireScope(scope);
-  const scan = scanOf(rangeOf(service, { prefix, scope }), query);
-  const runs = await askAll(exchange.engine, LISTS, { ...scan, prefix, scope });
-  return { body: mergeRuns(runs, scan.limit, compareTexts, cursorOf) };
+  const scan = scanRange(rangeOf(service, { prefix, scope }), query);
+  const runs = await callAllPartitions(exchange.engine, SCAN_LISTS, { ...scan, prefix, scope });
+  return { body: mergePartitionPages(runs, scan.limit, compareStrings, cursorOf) };
 }
 
 function rangeOf(service: string | undefined, { prefix, scope }: Filter): readonly [string, string] {
@@ -33,21 +33,21 @@ function rangeOf(service: string | undefined, { prefix, scope }: Filter): readon
   return [from, from + LAST_KEY];
 }
 
-export const LISTS: Procedure<Scan & Filter, Run<string, ListInfo>> = {
+export const SCAN_LISTS: Procedure<ScanRange & Filter, PartitionPage<string, ListInfo>> = {
   name: "admin.lists",
   run: (engine, { from, to, limit, prefix, scope }) =>
     scanRows(engine, engine.tables.objects.each(from, to), limit, (key, row) => {
       const object = splitObjectKey(key);
       if (!object.key.startsWith(prefix) || (scope !== undefined && scope !== (object.scope ?? "")))
         return [];
-      return [...listsOf(engine.tables, row)]
-        .toSorted(([a], [b]) => compareTexts(a, b))
+      return [...objectLists(engine.tables, row)]
+        .toSorted(([a], [b]) => compareStrings(a, b))
         .map(([name, { next, bytes }]) => ({ ...object, name, length: next, bytes }));
     }),
 };
 
 /** The name is a query parameter, because a path cannot represent names such as "..". */
-export function getListItems(exchange: AdminExchange): AdminAnswer {
+export function getListItems(exchange: AdminExchange): AdminResponse {
   const query = readQuery(exchange, "name", "scope", "limit", "cursor");
   const [, list] = requireList(exchange, requireAddress(exchange, query), query.name);
   let index = queryCount(query.cursor, "cursor", 0, Number.MAX_SAFE_INTEGER);
@@ -55,8 +55,8 @@ export function getListItems(exchange: AdminExchange): AdminAnswer {
   const items: ListItem[] = [];
   for (let bytes = 0; index < to && bytes < PAGE_BYTES_MAX;) {
     for (const { value } of exchange.engine.tables.sequences.read(list, index, to)) {
-      const preview = seesPayloads(exchange.operator)
-        ? previewOf(value)
+      const preview = maySeePayloads(exchange.operator)
+        ? previewValue(value)
         : { bytes: value.length, hidden: true as const };
       items.push({ index: index++, value: preview });
       bytes += value.length;
@@ -66,7 +66,7 @@ export function getListItems(exchange: AdminExchange): AdminAnswer {
   return { body };
 }
 
-export function deleteList(exchange: AdminExchange): Promise<AdminAnswer> {
+export function deleteList(exchange: AdminExchange): Promise<AdminResponse> {
   const query = readQuery(exchange, "name", "scope", "expectedVersion");
   const address = requireAddress(exchange, query);
   const [name] = requireList(exchange, address, query.name);
@@ -76,11 +76,11 @@ export function deleteList(exchange: AdminExchange): Promise<AdminAnswer> {
 
 function requireList(
   { engine: { tables } }: AdminExchange,
-  address: Address,
+  address: StateAddress,
   name: string | undefined,
 ): readonly [name: string, list: Readonly<ListRow>] {
-  if (name === undefined) throw invalid('the query parameter "name" is required', { field: "name" });
-  const list = listsOf(tables, tables.objects.get(objectKeyOf(address))).get(name);
+  if (name === undefined) throw invalidRequest('the query parameter "name" is required', { field: "name" });
+  const list = objectLists(tables, tables.objects.get(toObjectKey(address))).get(name);
   if (list === undefined) throw new HoldfastError("list-not-found", { ...address, name });
   return [name, list];
 }

@@ -4,15 +4,15 @@ import {
   type ObjectRow,
   inboxKey,
   objectKey,
-  objectKeyOf,
+  toObjectKey,
   splitObjectKey,
   type Invocation,
   type ObjectName,
 } from "@holdfast/engine";
 import type { StateKeyInfo, ObjectInfo } from "@holdfast/protocol";
 
-import { listed } from "../base/shown-length.ts";
-import { iso } from "../base/shown-time.ts";
+import { truncateForList } from "../base/shown-length.ts";
+import { toIso } from "../base/shown-time.ts";
 import type { EngineAccess, Procedure } from "../engine/engine-access.ts";
 
 export function keyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
@@ -39,7 +39,7 @@ type IsWanted = (name: ObjectName) => boolean;
 
 type ObjectQuery = { readonly services: readonly string[]; readonly prefix: string; readonly most: number };
 
-export const OBJECTS: Procedure<ObjectQuery, Array<[string, ObjectInfo]>> = {
+export const FIND_OBJECTS: Procedure<ObjectQuery, Array<[string, ObjectInfo]>> = {
   name: "admin.objects",
   run: findObjects,
 };
@@ -52,11 +52,11 @@ async function findObjects(
   const isWanted: IsWanted = (name) => services.includes(name.service) && name.key.startsWith(prefix);
   const found = new Map<string, ObjectInfo>();
   for (const [name, info] of await longestQueues(engine, isWanted, most + 1))
-    found.set(objectKeyOf(name), info);
+    found.set(toObjectKey(name), info);
   for (const each of services.toSorted()) {
     if (found.size > most) break;
     for (const [name, info] of await firstKeys(engine, each, prefix, most + 1))
-      if (!found.has(objectKeyOf(name))) found.set(objectKeyOf(name), info);
+      if (!found.has(toObjectKey(name))) found.set(toObjectKey(name), info);
   }
   return [...found];
 }
@@ -70,9 +70,9 @@ export async function firstInQueue(
   const { objects, inbox, invocations } = engine.tables;
   const rows: Array<Readonly<Invocation>> = [];
   const { inboxHead = 0, inboxTail = 0 } = objects.get(object) ?? {};
-  for (let place = inboxHead; place < inboxTail && rows.length < most; place++) {
-    if (place % STEP_ROWS === 0) await engine.pause();
-    const entry = inbox.get(inboxKey(object, place));
+  for (let position = inboxHead; position < inboxTail && rows.length < most; position++) {
+    if (position % STEP_ROWS === 0) await engine.pause();
+    const entry = inbox.get(inboxKey(object, position));
     const row = entry === undefined ? undefined : invocations.get(entry.id);
     if (row?.status === "queued") rows.push(row);
   }
@@ -162,12 +162,12 @@ function objectInfo({ tables }: EngineAccess, name: ObjectName, row: Readonly<Ob
   const holder = row.holder === undefined ? undefined : tables.invocations.get(row.holder);
   return {
     ...name,
-    ...keyInfo(listed(name.key), row),
+    ...keyInfo(truncateForList(name.key), row),
     ...(holder === undefined
       ? {}
       : {
           heldBy: holder.target.handler,
-          heldSince: iso(holder.startedAt === 0 ? holder.modifiedAt : holder.startedAt),
+          heldSince: toIso(holder.startedAt === 0 ? holder.modifiedAt : holder.startedAt),
         }),
   };
 }

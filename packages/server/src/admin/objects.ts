@@ -1,21 +1,21 @@
 /** Lists object keys across all services, and shows the queue of one key with its holder and waiters. */
 
-import { objectKeyOf } from "@holdfast/engine";
+import { toObjectKey } from "@holdfast/engine";
 import type { InvocationSummary, KeyQueue, ObjectList } from "@holdfast/protocol";
 
-import { askAll } from "../engine/partition-calls.ts";
-import { queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { callAllPartitions } from "../engine/partition-calls.ts";
+import { queryCount, readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
 import { blockedByHolder } from "./invocations/blocking-chain.ts";
-import { summaryOf, waitContextOf } from "./invocations/invocation-view.ts";
-import { OBJECTS, firstInQueue } from "./object-search.ts";
-import { compareTexts } from "./partitions/merge-runs.ts";
+import { invocationSummary, waitContextOf } from "./invocations/invocation-view.ts";
+import { FIND_OBJECTS, firstInQueue } from "./object-search.ts";
+import { compareStrings } from "./partitions/merge-runs.ts";
 import { requireAddress, requireState } from "./state.ts";
 
 const SHOWN_DEFAULT = 100;
 const SHOWN_MAX = 1_000;
 
 /** Lists the objects with the longest queues first, followed by the others in name order. */
-export async function listObjects(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listObjects(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const { service, prefix = "", limit } = readQuery(exchange, "service", "prefix", "limit");
   const most = Math.max(1, queryCount(limit, "limit", SHOWN_DEFAULT, SHOWN_MAX));
@@ -27,9 +27,9 @@ export async function listObjects(exchange: AdminExchange): Promise<AdminAnswer>
           kind === "object" ? [name] : [],
         )
       : [service];
-  const all = await askAll(engine, OBJECTS, { services, prefix, most });
+  const all = await callAllPartitions(engine, FIND_OBJECTS, { services, prefix, most });
   const found = all.flat();
-  if (all.length > 1) found.sort(([a, m], [b, n]) => n.queued - m.queued || compareTexts(a, b));
+  if (all.length > 1) found.sort(([a, m], [b, n]) => n.queued - m.queued || compareStrings(a, b));
   const body: ObjectList = {
     items: found.slice(0, most).map(([, info]) => info),
     hasMore: found.length > most,
@@ -37,12 +37,12 @@ export async function listObjects(exchange: AdminExchange): Promise<AdminAnswer>
   return { body };
 }
 
-export async function getQueue(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getQueue(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const { scope, limit } = readQuery(exchange, "scope", "limit");
   const address = requireAddress(exchange, { scope });
   const most = Math.max(1, queryCount(limit, "limit", SHOWN_DEFAULT, SHOWN_MAX));
-  const key = objectKeyOf(address);
+  const key = toObjectKey(address);
   const holder = engine.tables.objects.get(key)?.holder;
   const blocked = holder === undefined ? undefined : await blockedByHolder(engine, holder);
   const rows = await firstInQueue(engine, key, most);
@@ -50,7 +50,7 @@ export async function getQueue(exchange: AdminExchange): Promise<AdminAnswer> {
   const queue: InvocationSummary[] = [];
   for (const row of rows) {
     await engine.pause();
-    queue.push(summaryOf(context, row));
+    queue.push(invocationSummary(context, row));
   }
   const object = engine.tables.objects.get(key);
   const body: KeyQueue = {

@@ -23,7 +23,7 @@ export type OperatorAction = Partial<Pick<AuditEntry, keyof Operator>> & {
 };
 
 /** Returns false for read-only requests. Queries and checks use POST but change nothing. */
-export function mayChange(method: string, path: readonly string[]): boolean {
+export function isWriteRequest(method: string, path: readonly string[]): boolean {
   return method !== "GET" && path.at(-1) !== "query" && path[0] !== "check" && path[0] !== "journals";
 }
 
@@ -33,7 +33,7 @@ export function changeAction({ id: _id, at: _at, value: _value, ...did }: AuditE
 }
 
 /** `operator` has no identity if the token was rejected. */
-export function refusedAction(
+export function rejectedAction(
   operator: Partial<Operator>,
   method: string,
   path: readonly string[],
@@ -43,7 +43,7 @@ export function refusedAction(
   return { ...operator, action: `${method} /${path.join("/")}`, outcome };
 }
 
-export function bulkAction(
+export function bulkOperatorAction(
   { action, done, failedCount, leftOutCount, stopped }: BulkProgress,
   filter: object,
   operator: Operator,

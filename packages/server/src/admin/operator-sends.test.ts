@@ -31,9 +31,9 @@ it("a send is validated as on the ingress, can reach private handlers, and store
   assert.deepEqual(json.headers, []);
   assert.deepEqual(json.journal[0].value.json, { name: "ada" });
 
-  const refused = await send("/services/Greeter/handlers/greet/send", {});
-  assertProblem(refused, 400, "input-invalid", "admin");
-  assert.equal(refused.json.details.problems[0].message, 'Instance does not have required property "name".');
+  const rejected = await send("/services/Greeter/handlers/greet/send", {});
+  assertProblem(rejected, 400, "input-invalid", "admin");
+  assert.equal(rejected.json.details.problems[0].message, 'Instance does not have required property "name".');
   assertProblem(await send("/services/Greeter/handlers/gret/send"), 404, "handler-not-found", "admin");
   assertProblem(await send("/services/Counter/handlers/add/send"), 400, "key-missing", "admin");
   assertProblem(await send("/services/Greeter/handlers/echo/send?delay=soon"), 400, "delay-invalid", "admin");

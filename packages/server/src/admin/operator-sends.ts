@@ -1,13 +1,13 @@
-import { placeOfCall, type Tables } from "@holdfast/engine";
-import { IngressHeader, readQueueText } from "@holdfast/protocol";
+import { groupedRoutingKey, type Tables } from "@holdfast/engine";
+import { IngressHeader, parseQueueing } from "@holdfast/protocol";
 
 import { newRequestId } from "../http/exchange.ts";
 import { operatorSend, type OperatorSend } from "../ingress/operator-send.ts";
-import { param, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { forwardTo } from "./partitions/routing.ts";
+import { param, readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
+import { forwardToPartition } from "./partitions/routing.ts";
 
 /** `POST /services/{service}/handlers/{handler}/send`: the body is the input. */
-export async function sendToHandler(exchange: AdminExchange): Promise<AdminAnswer | undefined> {
+export async function sendToHandler(exchange: AdminExchange): Promise<AdminResponse | undefined> {
   const { engine, settings, body, req } = exchange;
   const { key, delay, idempotencyKey, ...flow } = readQuery(
     exchange,
@@ -30,7 +30,7 @@ export async function sendToHandler(exchange: AdminExchange): Promise<AdminAnswe
   };
   const owner = ownerOf(engine.tables, send);
   if (owner !== undefined) {
-    await forwardTo(owner, exchange);
+    await forwardToPartition(owner, exchange);
     return undefined;
   }
   const sent = await operatorSend(engine, settings, send);
@@ -42,8 +42,8 @@ function ownerOf(tables: Tables, send: OperatorSend): number | undefined {
   const { partitions } = tables;
   if (partitions.placement === undefined || !partitions.isCoordinator) return undefined;
   const isPlain = tables.service(send.service)?.handlers.get(send.handler)?.kind === "plain";
-  const read = send.queue === undefined ? undefined : readQueueText(send.queue);
+  const read = send.queue === undefined ? undefined : parseQueueing(send.queue);
   const queueing = typeof read === "string" ? undefined : read;
-  const place = placeOfCall(tables, { ...send, key: isPlain ? "" : (send.key ?? ""), queueing });
+  const place = groupedRoutingKey(tables, { ...send, key: isPlain ? "" : (send.key ?? ""), queueing });
   return partitions.remoteOwnerAt(place ?? newRequestId());
 }

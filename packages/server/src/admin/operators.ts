@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 
 import { HoldfastError, isRole, ROLES, type Identity, type Role } from "@holdfast/protocol";
 
-import { readTokenLine, tokenMatching, type StaticToken } from "../ingress/auth/static-tokens.ts";
+import { readTokenLine, findToken, type StaticToken } from "../ingress/auth/static-tokens.ts";
 
 export type Operator = Identity & {
   /** The client's address. Absent for requests from the server's own process. */
@@ -33,7 +33,7 @@ export function readAdminTokens(lines: readonly string[]): readonly AdminToken[]
 }
 
 /** `token` is the value of `admin.token`, which has no name. If no tokens are configured, every client is an admin. */
-export function identifier(
+export function adminAuthenticator(
   token: string | undefined,
   named: readonly AdminToken[],
 ): (authorization: string | undefined) => Identity | undefined {
@@ -42,7 +42,7 @@ export function identifier(
   const tokens = [...named, ...nameless];
   if (tokens.length === 0) return () => ({ role: "admin" });
   return (authorization = "") => {
-    const found = tokenMatching(tokens, authorization.replace(BEARER, ""));
+    const found = findToken(tokens, authorization.replace(BEARER, ""));
     if (found === undefined || !BEARER.test(authorization)) return undefined;
     const { name, role } = found;
     return name === "" ? { role } : { name, role };

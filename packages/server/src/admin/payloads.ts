@@ -18,13 +18,13 @@ type WithPayload = {
   readonly inputHash?: number;
 };
 
-export function seesPayloads({ role }: Identity): boolean {
+export function maySeePayloads({ role }: Identity): boolean {
   return roleCovers(role, "operator");
 }
 
 /** Hides the payloads of a listed invocation, a journal entry or a promise, unless the operator may see them. */
-export function shownTo<Info extends WithPayload>(operator: Identity, info: Info): Info {
-  if (seesPayloads(operator)) return info;
+export function redactPayloads<Info extends WithPayload>(operator: Identity, info: Info): Info {
+  if (maySeePayloads(operator)) return info;
   const { value, failure, inputHash: _hash, ...rest } = info;
   return {
     ...rest,
@@ -33,10 +33,10 @@ export function shownTo<Info extends WithPayload>(operator: Identity, info: Info
   } as Info;
 }
 
-export function detailTo(operator: Identity, detail: InvocationDetail): InvocationDetail {
-  if (seesPayloads(operator)) return detail;
-  const { headers: _headers, ...rest } = shownTo(operator, detail);
-  return { ...rest, journal: detail.journal.map((entry) => shownTo(operator, entry)) };
+export function redactDetail(operator: Identity, detail: InvocationDetail): InvocationDetail {
+  if (maySeePayloads(operator)) return detail;
+  const { headers: _headers, ...rest } = redactPayloads(operator, detail);
+  return { ...rest, journal: detail.journal.map((entry) => redactPayloads(operator, entry)) };
 }
 
 /** Returns the JSON placeholder for a hidden state value. */

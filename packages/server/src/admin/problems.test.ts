@@ -3,7 +3,7 @@ import { after, before, beforeEach, describe, it } from "node:test";
 
 import { DEPLOYMENT } from "../ingress/testing/ingress-harness.ts";
 import { ProblemLog } from "../server/problem-log.ts";
-import { certificateProblems, problemsOf } from "./problems.ts";
+import { certificateProblems, serverProblems } from "./problems.ts";
 import { AdminHarness } from "./testing/admin-harness.ts";
 
 const DAY_MS = 86_400_000;
@@ -24,15 +24,15 @@ describe("server problems", () => {
   });
 
   it("are empty for a healthy server", async () => {
-    assert.deepEqual(problemsOf(harness.engine), []);
+    assert.deepEqual(serverProblems(harness.engine), []);
     assert.equal(await statusNow(), "ok");
   });
 
   it("include an unreachable deployment that an invocation needs", async () => {
     harness.engine.healthNow = { deploymentsUnreachable: [DEPLOYMENT] };
-    assert.deepEqual(problemsOf(harness.engine), []);
+    assert.deepEqual(serverProblems(harness.engine), []);
     const id = await harness.invoke({ service: "Greeter", handler: "hang" });
-    const [problem, ...others] = problemsOf(harness.engine);
+    const [problem, ...others] = serverProblems(harness.engine);
     assert.deepEqual(others, []);
     assert.equal(problem.deployment, DEPLOYMENT);
     assert.match(
@@ -42,12 +42,12 @@ describe("server problems", () => {
     // The status stays "ok", because an orchestrator that restarted the server would only interrupt its other work.
     assert.equal(await statusNow(), "ok");
     await harness.engine.propose({ kind: "kill", id });
-    assert.deepEqual(problemsOf(harness.engine), []);
+    assert.deepEqual(serverProblems(harness.engine), []);
   });
 
   it("include a clock that is ahead, and operator-supplied times are adjusted for it", async () => {
     harness.engine.healthNow = { clockAheadMs: 10 * DAY_MS };
-    assert.match(problemsOf(harness.engine)[0].message, /clock is 10d ahead/);
+    assert.match(serverProblems(harness.engine)[0].message, /clock is 10d ahead/);
     const startAt = harness.engine.time + DAY_MS;
     const id = await harness.invoke({ service: "Greeter", handler: "hang" }, { startAt });
     const { status } = await harness.send("POST", `/invocations/${id}/reschedule`, {
@@ -102,12 +102,12 @@ describe("the problem log", () => {
       () => problems,
       ({ message }, lastedMs) => told.push(lastedMs === undefined ? message : `Over: ${message}`),
     );
-    log.look();
+    log.poll();
     problems = [{ ...down, message: "2 wait" }];
-    log.look();
+    log.poll();
     problems = [];
-    log.look();
-    log.look();
+    log.poll();
+    log.poll();
     log.close();
     assert.deepEqual(told, ["1 waits", "Over: 2 wait"]);
   });
@@ -119,9 +119,9 @@ describe("the problem log", () => {
       () => [{ code: "degraded", message }],
       (problem, lastedMs) => told.push(lastedMs === undefined ? problem.message : `Over: ${problem.message}`),
     );
-    log.look();
+    log.poll();
     message = "The disk is full";
-    log.look();
+    log.poll();
     log.close();
     assert.deepEqual(told, ["The disk is slow", "The disk is full", "Over: The disk is slow"]);
   });

@@ -3,12 +3,12 @@
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
 import { formatDuration, type HealthInfo } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import type { RenewedCertificate } from "../http/renewed-certificate.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
+import type { ReloadingCertificate } from "../http/renewed-certificate.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
 
-export type Problem = HealthInfo["problems"][number];
+export type ServerProblem = HealthInfo["problems"][number];
 
 /** The minimum clock offset that is reported, in milliseconds. Users are unlikely to notice a smaller offset. */
 const CLOCK_AHEAD_MS_MIN = 60_000;
@@ -20,12 +20,12 @@ const CERTIFICATE_ENDS_MS_MAX = 14 * 86_400_000;
  */
 const CERTIFICATE_ENDS_SHARE_MAX = 1 / 4;
 
-export function problemsOf(
+export function serverProblems(
   engine: EngineAccess,
-  certificates: readonly RenewedCertificate[] = [],
-): readonly Problem[] {
+  certificates: readonly ReloadingCertificate[] = [],
+): readonly ServerProblem[] {
   const { status, reason, deploymentsUnreachable, deploymentRefusals, clockAheadMs } = engine.health();
-  const problems: Problem[] =
+  const problems: ServerProblem[] =
     status === "ok" || reason === undefined ? [] : [{ code: status, message: reason }];
   for (const id of deploymentsUnreachable) {
     const row = engine.tables.deployments.get(id);
@@ -42,7 +42,7 @@ export function problemsOf(
  * Returns a key that identifies a problem. Most messages are excluded from the key, because they contain changing numbers.
  * The message of a "degraded" problem is included, because it identifies the cause.
  */
-export function identityOf({
+export function problemKey({
   code,
   message,
   deployment = "",
@@ -51,13 +51,13 @@ export function identityOf({
   subscription,
   partition,
   webhook,
-}: Problem): string {
+}: ServerProblem): string {
   if (webhook !== undefined) return `${code} ${webhook.service}/${webhook.handler}`;
   return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : (subscription ?? partition ?? receiver)}`;
 }
 
 /** Returns the number of problems with each code. */
-export function measureProblems(problems: readonly Problem[]): Sample[] {
+export function measureProblems(problems: readonly ServerProblem[]): MetricSample[] {
   // Always include one sample, so that a server without problems can be distinguished from one that is not being scraped.
   const counts = new Map([["degraded", 0]]);
   for (const { code } of problems) counts.set(code, (counts.get(code) ?? 0) + 1);
@@ -66,12 +66,12 @@ export function measureProblems(problems: readonly Problem[]): Sample[] {
 
 /** `now` is the machine's time rather than the engine's, because clients compare with their own clocks. */
 export function certificateProblems(
-  { files, current, failure }: Pick<RenewedCertificate, "files" | "current" | "failure">,
+  { files, current, failure }: Pick<ReloadingCertificate, "files" | "current" | "failure">,
   now: number,
-): readonly Problem[] {
+): readonly ServerProblem[] {
   const { certFile } = files;
   const { validFrom, validUntil } = current;
-  const problems: Problem[] = [];
+  const problems: ServerProblem[] = [];
   if (failure !== undefined) {
     const message = `The new certificate was not loaded, so the previous one is still in use: ${failure}`;
     problems.push({ code: "certificate-invalid", message, certificate: certFile });
@@ -80,11 +80,11 @@ export function certificateProblems(
   const warnMs = Math.min(CERTIFICATE_ENDS_MS_MAX, (validUntil - validFrom) * CERTIFICATE_ENDS_SHARE_MAX);
   const when = leftMs <= 0 ? "has expired, so clients reject it" : `expires in ${formatDuration(leftMs, 1)}`;
   if (leftMs < warnMs) {
-    const message = `The certificate in ${certFile} ${when} (${iso(validUntil)}). Renew it; the server reloads it automatically`;
+    const message = `The certificate in ${certFile} ${when} (${toIso(validUntil)}). Renew it; the server reloads it automatically`;
     problems.push({ code: "certificate-ends", message, certificate: certFile });
   }
   if (validFrom > now) {
-    const message = `The certificate in ${certFile} is not valid until ${iso(validFrom)}. Clients reject it until then`;
+    const message = `The certificate in ${certFile} is not valid until ${toIso(validFrom)}. Clients reject it until then`;
     problems.push({ code: "certificate-not-yet-valid", message, certificate: certFile });
   }
   return problems;
@@ -92,8 +92,8 @@ export function certificateProblems(
 
 function unreachable(
   { id, url, live, manifest }: Readonly<DeploymentRow>,
-  refusal: string | undefined,
-): Problem {
+  rejection: string | undefined,
+): ServerProblem {
   const names = manifest.services.map(({ name }) => name);
   const shown = names.slice(0, SERVICES_SHOWN).join(", ");
   const services = names.length > SERVICES_SHOWN ? `${shown}, …` : shown;
@@ -104,14 +104,14 @@ function unreachable(
   return {
     code: "deployment-unavailable",
     message:
-      refusal === undefined
+      rejection === undefined
         ? `The handlers ${where} (${services}) are unreachable; ${waiting}. ${wayOut}`
-        : `The handlers ${where} (${services}) are running but reject requests from this server; ${waiting}. ${refusal}`,
+        : `The handlers ${where} (${services}) are running but reject requests from this server; ${waiting}. ${rejection}`,
     deployment: id,
   };
 }
 
-function rejectingWebhooks(engine: EngineAccess): Problem[] {
+function rejectingWebhooks(engine: EngineAccess): ServerProblem[] {
   return engine.verifications.rejections
     .persistent(engine.now())
     .filter(
@@ -119,13 +119,13 @@ function rejectingWebhooks(engine: EngineAccess): Problem[] {
     )
     .map(({ service, handler, count, firstAt, message }) => ({
       code: "webhook-deliveries-rejected",
-      message: `The webhook ${service}/${handler} has rejected the last ${count} deliveries, and has accepted none since ${iso(firstAt)}. Last error: ${message}`,
-      since: iso(firstAt),
+      message: `The webhook ${service}/${handler} has rejected the last ${count} deliveries, and has accepted none since ${toIso(firstAt)}. Last error: ${message}`,
+      since: toIso(firstAt),
       webhook: { service, handler },
     }));
 }
 
-function clockAhead(aheadMs: number): Problem {
+function clockAhead(aheadMs: number): ServerProblem {
   return {
     code: "clock-ahead",
     message:

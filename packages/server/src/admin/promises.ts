@@ -2,37 +2,37 @@
 
 import {
   declaredPromises,
-  keptUnclaimedUntil,
-  objectKeyOf,
+  unclaimedExpiryTime,
+  toObjectKey,
   type ObjectName,
   type Tables,
 } from "@holdfast/engine";
 import { HoldfastError, type PromiseInfo } from "@holdfast/protocol";
 
-import { listed, PAGE_BYTES_MAX } from "../base/shown-length.ts";
-import { iso } from "../base/shown-time.ts";
+import { truncateForList, PAGE_BYTES_MAX } from "../base/shown-length.ts";
+import { toIso } from "../base/shown-time.ts";
 import { failureInfo } from "../engine/failure-view.ts";
 import { pathNotFound } from "../http/request-path.ts";
 import { findService } from "../ingress/addressing.ts";
 import {
   requirePromise,
-  requireRun,
+  requireRunHandler,
   settlePromise,
   type PromiseAddress,
   type PromiseContext,
 } from "../ingress/promises.ts";
 import { requireScope } from "../ingress/scopes.ts";
-import { param, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { shownTo } from "./payloads.ts";
-import { previewOf } from "./value-preview.ts";
+import { param, readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
+import { redactPayloads } from "./payloads.ts";
+import { previewValue } from "./value-preview.ts";
 
 const BRIEF_LENGTH_MAX = 200;
 
-export function listPromises(exchange: AdminExchange): AdminAnswer {
+export function listPromises(exchange: AdminExchange): AdminResponse {
   const { tables } = exchange.engine;
   const workflow = workflowOf(exchange);
-  requireRun(findService(tables, workflow.service));
-  const object = tables.objects.get(objectKeyOf(workflow));
+  requireRunHandler(findService(tables, workflow.service));
+  const object = tables.objects.get(toObjectKey(workflow));
   // Reject an unknown key, which is probably misspelled. The single-promise route differs: it reports "pending" for any key.
   if (object === undefined) throw new HoldfastError("workflow-not-found", { ...workflow });
   const names = new Set([
@@ -43,15 +43,15 @@ export function listPromises(exchange: AdminExchange): AdminAnswer {
   const items = [...names].map((name) => {
     const info = promiseInfo(tables, { ...workflow, name }, bytes > PAGE_BYTES_MAX);
     bytes += JSON.stringify(info).length;
-    return shownTo(exchange.operator, { ...info, name: listed(name) });
+    return redactPayloads(exchange.operator, { ...info, name: truncateForList(name) });
   });
   return { body: { items } };
 }
 
-export function getPromise(exchange: AdminExchange): AdminAnswer {
+export function getPromise(exchange: AdminExchange): AdminResponse {
   const address = addressOf(exchange);
   requirePromise(contextOf(exchange), address, "all");
-  return { body: shownTo(exchange.operator, promiseInfo(exchange.engine.tables, address)) };
+  return { body: redactPayloads(exchange.operator, promiseInfo(exchange.engine.tables, address)) };
 }
 
 export async function completePromise(exchange: AdminExchange): Promise<undefined> {
@@ -67,14 +67,14 @@ export async function completePromise(exchange: AdminExchange): Promise<undefine
 
 /** `isBrief` shortens the value, because the response is already large. */
 function promiseInfo(tables: Tables, address: PromiseAddress, isBrief = false): PromiseInfo {
-  const row = tables.objects.get(objectKeyOf(address))?.promises.get(address.name);
+  const row = tables.objects.get(toObjectKey(address))?.promises.get(address.name);
   const result = row?.result;
   const waiting = row?.waiters.map(({ id }) => id) ?? [];
   if (row === undefined || result === undefined) return { ...address, status: "pending", waiting };
-  const unclaimedUntil = keptUnclaimedUntil(tables, address, row);
+  const unclaimedUntil = unclaimedExpiryTime(tables, address, row);
   const rest = {
-    completedAt: iso(row.settledAt),
-    ...(unclaimedUntil === undefined ? {} : { unclaimedUntil: iso(unclaimedUntil) }),
+    completedAt: toIso(row.settledAt),
+    ...(unclaimedUntil === undefined ? {} : { unclaimedUntil: toIso(unclaimedUntil) }),
     waiting,
   };
   if (result.kind === "failure")
@@ -84,7 +84,7 @@ function promiseInfo(tables: Tables, address: PromiseAddress, isBrief = false): 
       failure: failureInfo(result.failure, isBrief ? BRIEF_LENGTH_MAX : undefined),
       ...rest,
     };
-  const value = result.kind === "value" ? { value: previewOf(result.value, isBrief) } : {};
+  const value = result.kind === "value" ? { value: previewValue(result.value, isBrief) } : {};
   return { ...address, status: "resolved", ...value, ...rest };
 }
 
@@ -97,6 +97,6 @@ function workflowOf(exchange: AdminExchange): ObjectName {
   return { service: param(exchange, "service"), key: param(exchange, "key"), ...requireScope(scope) };
 }
 
-function contextOf({ engine, settings, onDefect }: AdminExchange): PromiseContext {
-  return { engine, settings, source: "admin", onDefect };
+function contextOf({ engine, settings, onInternalError }: AdminExchange): PromiseContext {
+  return { engine, settings, source: "admin", onInternalError };
 }

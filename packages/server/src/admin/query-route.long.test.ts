@@ -24,16 +24,16 @@ async function withoutStore(t, options = {}): Promise<AdminHarness> {
 test("an in-memory engine reports that queries are unavailable", async (t) => {
   const harness = await AdminHarness.start();
   t.after(() => harness.close());
-  const answer = await harness.send("POST", "/query", { query: "SELECT 1" });
-  assertProblem(answer, 503, "query-unavailable", "admin");
+  const response = await harness.send("POST", "/query", { query: "SELECT 1" });
+  assertProblem(response, 503, "query-unavailable", "admin");
 });
 
 test("a query times out with the reason if the store cannot be written", async (t) => {
   const harness = await withoutStore(t);
   harness.engine.checkpoint = () => new Promise(() => undefined);
-  const answer = await harness.send("POST", "/query", { query: "SELECT 1" });
-  assertProblem(answer, 503, "query-unavailable", "admin");
-  assert.match(answer.json.message, /could not be brought up to date within 50 ms/);
+  const response = await harness.send("POST", "/query", { query: "SELECT 1" });
+  assertProblem(response, 503, "query-unavailable", "admin");
+  assert.match(response.json.message, /could not be brought up to date within 50 ms/);
 });
 
 test("a store that cannot be opened fails only the query", async (t) => {
@@ -45,8 +45,8 @@ test("a store that cannot be opened fails only the query", async (t) => {
 test("a query process that cannot be started fails only the query", async (t) => {
   const program = { file: "/nowhere/node", args: [] };
   const harness = await withoutStore(t, { program });
-  const answer = await harness.send("POST", "/query", { query: "SELECT 1" });
-  assertProblem(answer, 500, "query-failed", "admin");
+  const response = await harness.send("POST", "/query", { query: "SELECT 1" });
+  assertProblem(response, 500, "query-failed", "admin");
 });
 
 test("queries are subject to the same access checks as every other admin request", async (t) => {

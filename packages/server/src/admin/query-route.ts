@@ -1,9 +1,9 @@
 /** `POST /query`: runs one SELECT over the documented views. It sees everything accepted before the request. */
 
-import { HoldfastError, roundedInteger } from "@holdfast/protocol";
+import { HoldfastError, findRoundedInteger } from "@holdfast/protocol";
 
 import type { EngineAccess, PartitionCalls, Procedure } from "../engine/engine-access.ts";
-import { invalid, list, readFields, rejectOversized, required, text } from "../http/json-request.ts";
+import { invalidRequest, list, readFields, rejectOversized, required, text } from "../http/json-request.ts";
 import { sendBytes } from "../http/response.ts";
 import { ARROW_STREAM_TYPE } from "../query/arrow/arrow-stream.ts";
 import {
@@ -15,8 +15,8 @@ import {
 } from "../query/query-task.ts";
 import { STATEMENT_LENGTH_MAX } from "../query/statement.ts";
 import type { AdminSettings } from "./admin-settings.ts";
-import { jsonOf, readQuery, type AdminExchange } from "./exchange.ts";
-import { seesPayloads } from "./payloads.ts";
+import { jsonBody, readQuery, type AdminExchange } from "./exchange.ts";
+import { maySeePayloads } from "./payloads.ts";
 
 const JSON_TYPE = "application/json";
 /** A format with the column names and one array per row, for `holdfast sql`. */
@@ -28,26 +28,26 @@ const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
   arrow: ARROW_STREAM_TYPE,
 };
 
-export async function answerQuery(exchange: AdminExchange): Promise<undefined> {
+export async function handleQuery(exchange: AdminExchange): Promise<undefined> {
   readQuery(exchange);
   const { engine, res, settings } = exchange;
-  const given = readFields(jsonOf(exchange), { query: text, parameters: list(parameter) });
-  rejectOversized(roundedInteger(exchange.body));
-  const sql = required(given.query, "query");
-  const parameters = given.parameters ?? [];
+  const input = readFields(jsonBody(exchange), { query: text, parameters: list(parameter) });
+  rejectOversized(findRoundedInteger(exchange.body));
+  const sql = required(input.query, "query");
+  const parameters = input.parameters ?? [];
   // Check the size before the query is queued, because it takes up memory while it waits.
   checkLength(sql, parameters);
   const { queries, path, freshen } = requireQueries(engine, settings);
   const gone = new AbortController();
   res.on("close", () => gone.abort());
   const format = formatOf(exchange.req.headers.accept);
-  const request = { sql, parameters, hidesPayloads: !seesPayloads(exchange.operator) };
+  const request = { sql, parameters, hidesPayloads: !maySeePayloads(exchange.operator) };
   const { partitions } = engine;
   const collect =
     partitions &&
     (async () => {
       const now = Date.now();
-      const rows = await rowsOfOthers(partitions, { ...request, now }, queries.limits.timeMs);
+      const rows = await fetchRemoteRows(partitions, { ...request, now }, queries.limits.timeMs);
       return { count: partitions.placement.count, now, rows };
     });
   try {
@@ -55,7 +55,7 @@ export async function answerQuery(exchange: AdminExchange): Promise<undefined> {
     sendBytes(res, 200, CONTENT_TYPES[format], chunks);
   } catch (error) {
     if (gone.signal.aborted) return;
-    throw error instanceof QueryRefusal ? refusalError(error.failure) : error;
+    throw error instanceof QueryRefusal ? toQueryError(error.failure) : error;
   }
 }
 
@@ -71,7 +71,7 @@ export async function exportQueryRows(
     const task = { ...request, path, format: "table", partitions } as const;
     return (await queries.run(task, new AbortController().signal, freshen)).chunks;
   } catch (error) {
-    throw error instanceof QueryRefusal ? refusalError(error.failure) : error;
+    throw error instanceof QueryRefusal ? toQueryError(error.failure) : error;
   }
 }
 
@@ -116,10 +116,10 @@ function checkLength(sql: string, parameters: readonly QueryParameter[]): void {
 
 function parameter(value: unknown, path: string): QueryParameter {
   if (value === null || typeof value === "string" || typeof value === "number") return value;
-  throw invalid(`"${path}" must be a string, a number or null`, { field: path });
+  throw invalidRequest(`"${path}" must be a string, a number or null`, { field: path });
 }
 
-function refusalError(failure: QueryFailure): HoldfastError {
+function toQueryError(failure: QueryFailure): HoldfastError {
   switch (failure.kind) {
     case "invalid": {
       const { reason, hint } = failure;
@@ -154,7 +154,7 @@ export const QUERY_ROWS: Procedure<RowsRequest | undefined, readonly Uint8Array[
 const AVAILABLE_MS = 3_000;
 
 /** Fails if any partition fails. */
-async function rowsOfOthers(
+async function fetchRemoteRows(
   partitions: PartitionCalls,
   request: RowsRequest,
   timeMs: number,

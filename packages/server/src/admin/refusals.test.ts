@@ -51,7 +51,7 @@ describe("the admin API rejects invalid requests in one format", () => {
   });
   const json = (value: unknown): HarnessRequest => ({ json: value });
   type Row = readonly [what: string, request: string, init?: HarnessRequest];
-  const refused: Readonly<Record<string, readonly Row[]>> = {
+  const rejected: Readonly<Record<string, readonly Row[]>> = {
     "400 body-invalid-json": [["broken JSON", "POST /deployments", text("{")]],
     "400 delay-invalid": [
       ["reschedule by no duration", "PATCH /invocations/{scheduled}/reschedule", json({ delay: "soon" })],
@@ -240,14 +240,14 @@ describe("the admin API rejects invalid requests in one format", () => {
     ],
   };
 
-  for (const [problem, rows] of Object.entries(refused)) {
+  for (const [problem, rows] of Object.entries(rejected)) {
     const [status, error = ""] = problem.split(" ");
     for (const [what, request, init] of rows) {
       it(`${what}: ${problem}`, async () => {
         const [method = "", path = ""] = request.split(" ");
-        const answer = await harness.send(method, withIds(path), undefined, init);
-        assertProblem(answer, Number(status), error, "admin");
-        if (status === "405") assert.ok(answer.headers.get("allow"));
+        const response = await harness.send(method, withIds(path), undefined, init);
+        assertProblem(response, Number(status), error, "admin");
+        if (status === "405") assert.ok(response.headers.get("allow"));
       });
     }
   }
@@ -267,9 +267,9 @@ describe("the admin API with a token", () => {
     const other = await AdminHarness.start({ token: "s3cret" });
     assertProblem(await other.get("/version"), 401, "unauthorized", "admin");
     for (const authorization of ["Bearer wrong", "Basic s3cret", "Bearer ", "s3cret"]) {
-      const answer = await other.get("/version", { headers: { authorization } });
-      assertProblem(answer, 401, "unauthorized", "admin");
-      assert.equal(answer.headers.get("www-authenticate"), "Bearer");
+      const response = await other.get("/version", { headers: { authorization } });
+      assertProblem(response, 401, "unauthorized", "admin");
+      assert.equal(response.headers.get("www-authenticate"), "Bearer");
     }
     assert.equal((await other.get("/version", { headers: { authorization: "Bearer s3cret" } })).status, 200);
     await other.close();

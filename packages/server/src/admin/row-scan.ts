@@ -1,9 +1,9 @@
 /** Reads one page of a filtered table scan. Each request reads a bounded number of rows, however few of them match. */
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { invalid } from "../http/json-request.ts";
+import { invalidRequest } from "../http/json-request.ts";
 import { queryCount } from "./exchange.ts";
-import type { Run } from "./partitions/merge-runs.ts";
+import type { PartitionPage } from "./partitions/merge-runs.ts";
 
 const PAGE_DEFAULT = 100;
 const PAGE_MAX = 1_000;
@@ -12,7 +12,7 @@ const SCANNED_ROWS_MAX = 10_000;
 /** Sorts after the rest of every key. */
 export const LAST_KEY = "\uffff\uffff";
 
-export type Scan = { readonly from: string; readonly to: string; readonly limit: number };
+export type ScanRange = { readonly from: string; readonly to: string; readonly limit: number };
 
 export function pageSizeOf(limit: string | undefined): number {
   return Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
@@ -23,14 +23,14 @@ export function cursorOf(key: string): string {
 }
 
 /** Returns the part of a key range that follows the cursor. */
-export function scanOf(
+export function scanRange(
   [from, to]: readonly [string, string],
   { limit, cursor }: { readonly limit?: string | undefined; readonly cursor?: string | undefined },
-): Scan {
+): ScanRange {
   if (cursor === undefined) return { from, to, limit: pageSizeOf(limit) };
   const last = Buffer.from(cursor, "base64url").toString();
   if (last < from || last >= to)
-    throw invalid('"cursor" must be the nextCursor of the previous page', { field: "cursor" });
+    throw invalidRequest('"cursor" must be the nextCursor of the previous page', { field: "cursor" });
   return { from: `${last}\u0000`, to, limit: pageSizeOf(limit) };
 }
 
@@ -40,7 +40,7 @@ export async function scanRows<Row, Item>(
   source: Iterable<readonly [string, Row]>,
   limit: number,
   itemsOf: (key: string, row: Row) => readonly Item[],
-): Promise<Run<string, Item>> {
+): Promise<PartitionPage<string, Item>> {
   const rows: Array<{ readonly place: string; readonly items: readonly Item[] }> = [];
   let scanned = 0;
   let end: string | undefined;

@@ -2,46 +2,49 @@
 
 import type { HealthInfo, Identity, InvocationStatus, ServerCounts } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { askAll } from "../engine/partition-calls.ts";
+import { callAllPartitions } from "../engine/partition-calls.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendBytes } from "../http/response.ts";
-import { formatFor, METRICS_TYPE, writeMetrics } from "../metrics/metrics-text.ts";
-import type { Sample } from "../metrics/sample.ts";
+import { negotiateMetricsFormat, METRICS_CONTENT_TYPE, writeMetrics } from "../metrics/metrics-text.ts";
+import type { MetricSample } from "../metrics/sample.ts";
 import { allDeployments } from "./deployments/deployment-lookup.ts";
-import { queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { GROUPS } from "./invocations/invocation-counts.ts";
-import { pausesIn } from "./limit-rule-usage.ts";
-import { sumOf } from "./partitions/merge-runs.ts";
+import { queryBoolean, readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
+import { COUNT_GROUPS } from "./invocations/invocation-counts.ts";
+import { activePauses } from "./limit-rule-usage.ts";
+import { sumBy } from "./partitions/merge-runs.ts";
 import {
-  healthOfAll,
-  type OwnHealth,
-  type OwnCounts,
-  COUNTS,
-  samplesOfAll,
+  gatherHealth,
+  type PartitionHealth,
+  type PartitionCounts,
+  READ_COUNTS,
+  gatherMetrics,
 } from "./partitions/server-status.ts";
-import { problemsOf, measureProblems } from "./problems.ts";
+import { serverProblems, measureProblems } from "./problems.ts";
 
-export async function getHealth(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getHealth(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const isCounted = queryBoolean(readQuery(exchange, "counts").counts, "counts");
-  const { info } = ownHealth(exchange);
-  const health = engine.partitions === undefined ? info : await healthOfAll(engine.partitions, info);
+  const { info } = localHealth(exchange);
+  const health = engine.partitions === undefined ? info : await gatherHealth(engine.partitions, info);
   // Omit the counts if they would be incomplete. The report then has a problem that says why.
   const hasCounts = isCounted && health.partitions.every(({ status }) => status !== "unavailable");
   const body: HealthInfo = hasCounts ? { ...health, invocations: await countByStatus(engine) } : health;
   return { status: health.status === "failed" ? 503 : 200, body };
 }
 
-export function ownHealth({ engine, settings }: Pick<AdminExchange, "engine" | "settings">): OwnHealth {
+export function localHealth({
+  engine,
+  settings,
+}: Pick<AdminExchange, "engine" | "settings">): PartitionHealth {
   const health = engine.health();
   const disk = settings.disk?.();
   const unreachable = [...(settings.versions?.away() ?? health.deploymentsUnreachable)];
   const info: HealthInfo = {
     // The status ignores handler and clock problems, because restarting the server for those would only interrupt its work.
     status: health.status,
-    startedAt: iso(settings.startedAt),
+    startedAt: toIso(settings.startedAt),
     partitions: [
       {
         id: 0,
@@ -59,43 +62,45 @@ export function ownHealth({ engine, settings }: Pick<AdminExchange, "engine" | "
     memory: { residentBytes: process.memoryUsage.rss() },
     ...(disk === undefined ? {} : { disk }),
     ...(engine.diskBudget === undefined ? {} : { data: engine.diskBudget.usage }),
-    ...pausesIn(engine.tables),
+    ...activePauses(engine.tables),
     ...(settings.incidents === undefined ? {} : { incidents: settings.incidents.counts() }),
-    problems: settings.problems?.() ?? problemsOf(engine),
+    problems: settings.problems?.() ?? serverProblems(engine),
   };
   return { info, unreachable };
 }
 
-export function getIdentity(exchange: AdminExchange): AdminAnswer {
+export function getIdentity(exchange: AdminExchange): AdminResponse {
   readQuery(exchange);
   const { name, role } = exchange.operator;
   const body: Identity = name === undefined ? { role } : { name, role };
   return { body };
 }
 
-export function getLimits(exchange: AdminExchange): AdminAnswer {
+export function getLimits(exchange: AdminExchange): AdminResponse {
   readQuery(exchange);
   return { body: { items: exchange.settings.limits } };
 }
 
-export function getConfig(exchange: AdminExchange): AdminAnswer {
+export function getConfig(exchange: AdminExchange): AdminResponse {
   readQuery(exchange);
   return { body: { items: exchange.settings.config } };
 }
 
 async function countByStatus(engine: EngineAccess): Promise<Partial<Record<InvocationStatus, number>>> {
   const counts: Partial<Record<string, number>> = {};
-  for (const [status, { count }] of (await askAll(engine, GROUPS, { filter: {}, by: "status" })).flat())
+  for (const [status, { count }] of (
+    await callAllPartitions(engine, COUNT_GROUPS, { filter: {}, by: "status" })
+  ).flat())
     counts[status] = (counts[status] ?? 0) + count;
   return counts;
 }
 
 /** Every open console polls this route, so it only reads counters and never waits for a checkpoint. */
-export async function getCounts(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getCounts(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
   const { tables } = exchange.engine;
-  const all = await askAll(exchange.engine, COUNTS, undefined);
-  const total = (name: keyof OwnCounts): number => sumOf(all, (counts) => counts[name]);
+  const all = await callAllPartitions(exchange.engine, READ_COUNTS, undefined);
+  const total = (name: keyof PartitionCounts): number => sumBy(all, (counts) => counts[name]);
   const body: ServerCounts = {
     inFlight: total("inFlight"),
     backingOff: total("backingOff"),
@@ -115,22 +120,22 @@ export async function getMetrics(exchange: AdminExchange): Promise<undefined> {
   sendMetrics(
     req,
     res,
-    await (engine.partitions === undefined ? ownSamples(exchange) : samplesOfAll(engine.partitions)),
+    await (engine.partitions === undefined ? localMetrics(exchange) : gatherMetrics(engine.partitions)),
   );
 }
 
-export async function ownSamples({
+export async function localMetrics({
   engine,
   settings,
-}: Pick<AdminExchange, "engine" | "settings">): Promise<readonly Sample[]> {
+}: Pick<AdminExchange, "engine" | "settings">): Promise<readonly MetricSample[]> {
   return [
     ...(await engine.measure()),
-    ...measureProblems(settings.problems?.() ?? problemsOf(engine)),
+    ...measureProblems(settings.problems?.() ?? serverProblems(engine)),
     ...(settings.meters ?? []).flatMap((meter) => meter.measure()),
   ];
 }
 
-export function sendMetrics(req: HttpRequest, res: HttpResponse, samples: readonly Sample[]): void {
-  const format = formatFor(req.headers.accept);
-  sendBytes(res, 200, METRICS_TYPE[format], [Buffer.from(writeMetrics(samples, format))]);
+export function sendMetrics(req: HttpRequest, res: HttpResponse, samples: readonly MetricSample[]): void {
+  const format = negotiateMetricsFormat(req.headers.accept);
+  sendBytes(res, 200, METRICS_CONTENT_TYPE[format], [Buffer.from(writeMetrics(samples, format))]);
 }

@@ -1,6 +1,6 @@
 /** The `/services/{service}/state` routes, which read and repair the state of objects and workflows. */
 
-import { listsOf, objectKey, objectKeyOf, splitObjectKey, type ObjectRow } from "@holdfast/engine";
+import { objectLists, objectKey, toObjectKey, splitObjectKey, type ObjectRow } from "@holdfast/engine";
 import {
   HoldfastError,
   type Page,
@@ -9,21 +9,26 @@ import {
   type StateKeyInfo,
 } from "@holdfast/protocol";
 
-import { eachEdit, RAW_FIELD, STATE_VERSION_MAX, type StateChange } from "../bodies/state-change.ts";
+import {
+  eachStateEdit,
+  RAW_BYTES_FIELD,
+  STATE_VERSION_MAX,
+  type StateChange,
+} from "../bodies/state-change.ts";
 import type { EngineAccess, Procedure } from "../engine/engine-access.ts";
-import { askAll } from "../engine/partition-calls.ts";
+import { callAllPartitions } from "../engine/partition-calls.ts";
 import { sendBytes } from "../http/response.ts";
 import { findService, requireKey } from "../ingress/addressing.ts";
-import { refusalOf } from "../ingress/outcome.ts";
+import { rejectionError } from "../ingress/outcome.ts";
 import { requireScope } from "../ingress/scopes.ts";
-import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { param, queryCount, readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
 import { checkLargeNumbers } from "./large-numbers.ts";
 import { keyInfo } from "./object-search.ts";
 import { mergePages } from "./partitions/merge-runs.ts";
-import { hiddenValue, seesPayloads } from "./payloads.ts";
+import { hiddenValue, maySeePayloads } from "./payloads.ts";
 
 type Entry = readonly [name: string, value: Uint8Array];
-export type Address = { readonly service: string; readonly key: string; readonly scope?: string };
+export type StateAddress = { readonly service: string; readonly key: string; readonly scope?: string };
 /** "clear" deletes all lists of the key, and "patch" deletes those that it names. */
 type Mode = "patch" | "replace" | "clear";
 
@@ -34,7 +39,7 @@ const TRIES_MAX = 5;
 /** The number of entries that are processed between two pauses. */
 const ENTRIES_PER_STEP = 1_000;
 
-export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listState(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const service = param(exchange, "service");
   const { limit, cursor, scope } = readQuery(exchange, "limit", "cursor", "scope");
@@ -43,7 +48,11 @@ export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
   // Start right after the last key of the previous page. No string sorts between a key and that key with a NUL appended.
   const from =
     cursor === undefined ? objectKey(service, "", scope) : `${objectKey(service, cursor, scope)}\u0000`;
-  const pages = await askAll(engine, STATE_KEYS, { from, to: objectKey(service, "\uffff", scope), pageSize });
+  const pages = await callAllPartitions(engine, LIST_STATE_KEYS, {
+    from,
+    to: objectKey(service, "\uffff", scope),
+    pageSize,
+  });
   const body = mergePages(pages, pageSize, ({ key }) => key);
   // The keys of a removed service are listed too.
   if (cursor === undefined && body.items.every(({ version }) => version === 0))
@@ -53,7 +62,7 @@ export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
 
 type KeyRange = { readonly from: string; readonly to: string; readonly pageSize: number };
 
-export const STATE_KEYS: Procedure<KeyRange, Page<StateKeyInfo>> = {
+export const LIST_STATE_KEYS: Procedure<KeyRange, Page<StateKeyInfo>> = {
   name: "admin.state-keys",
   async run(engine, { from, to, pageSize }) {
     const items: StateKeyInfo[] = [];
@@ -70,7 +79,7 @@ export const STATE_KEYS: Procedure<KeyRange, Page<StateKeyInfo>> = {
 export async function getState(exchange: AdminExchange): Promise<undefined> {
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
   const row = stateRow(exchange, address);
-  const lists = Array.from(listsOf(exchange.engine.tables, row), ([name, { next, bytes }]) => ({
+  const lists = Array.from(objectLists(exchange.engine.tables, row), ([name, { next, bytes }]) => ({
     name,
     length: next,
     bytes,
@@ -82,49 +91,51 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
     queued: row?.inboxLength ?? 0,
     ...(lists.length === 0 ? {} : { lists }),
   };
-  const pieces: Uint8Array[] = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"entries":{`)];
+  const chunks: Uint8Array[] = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"entries":{`)];
   // Iterate over a copy, because the state may change while the loop yields to other work.
   for (const [index, [name, value]] of Array.from(row?.state ?? []).entries()) {
-    const json = seesPayloads(exchange.operator) ? await shown(exchange.engine, value) : hidden(value);
-    pieces.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(name)}:`), json);
+    const json = maySeePayloads(exchange.operator)
+      ? await formatValue(exchange.engine, value)
+      : hidden(value);
+    chunks.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(name)}:`), json);
     await exchange.engine.pause();
   }
-  pieces.push(Buffer.from("}}"));
-  sendBytes(exchange.res, 200, "application/json", pieces);
+  chunks.push(Buffer.from("}}"));
+  sendBytes(exchange.res, 200, "application/json", chunks);
 }
 
-export function putState(exchange: AdminExchange): Promise<AdminAnswer> {
+export function putState(exchange: AdminExchange): Promise<AdminResponse> {
   return changeFromBody(exchange, "replace");
 }
 
-export function patchState(exchange: AdminExchange): Promise<AdminAnswer> {
+export function patchState(exchange: AdminExchange): Promise<AdminResponse> {
   return changeFromBody(exchange, "patch");
 }
 
-async function changeFromBody(exchange: AdminExchange, mode: Mode): Promise<AdminAnswer> {
+async function changeFromBody(exchange: AdminExchange, mode: Mode): Promise<AdminResponse> {
   const { engine, body, req } = exchange;
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
   const contentType = req.headers["content-type"];
-  const given = await engine.bodies.runOrReject("readStateChange", body, {
+  const input = await engine.bodies.runOrReject("readStateChange", body, {
     contentType,
     isPatch: mode === "patch",
   });
   checkLargeNumbers(
     engine.tables,
     address.service,
-    given.oversized,
+    input.oversized,
     stateRow(exchange, address)?.state.values(),
   );
   const removedLists: string[] = [];
   const lists = stateRow(exchange, address)?.lists;
   if (lists !== undefined) {
     let steps = 0;
-    for (const [name, value] of eachEdit(given.edits)) {
+    for (const [name, value] of eachStateEdit(input.edits)) {
       if (value === undefined && lists.has(name)) removedLists.push(name);
       if (++steps % ENTRIES_PER_STEP === 0) await engine.pause();
     }
   }
-  return changeState(exchange, address, given, mode, removedLists);
+  return changeState(exchange, address, input, mode, removedLists);
 }
 
 /** Returns the entries that result from applying the edits to `base`. Pauses regularly if there are many. */
@@ -135,7 +146,7 @@ export async function editedEntries(
 ): Promise<{ readonly entries: readonly Entry[]; readonly prebuilt: Map<string, Uint8Array> }> {
   const state = new Map<string, Uint8Array>();
   let steps = 0;
-  for (const source of [base, eachEdit(edits)]) {
+  for (const source of [base, eachStateEdit(edits)]) {
     for (const [name, value] of source) {
       if (value === undefined) state.delete(name);
       else state.set(name, value);
@@ -147,7 +158,7 @@ export async function editedEntries(
   return { entries, prebuilt: state };
 }
 
-export function clearState(exchange: AdminExchange): Promise<AdminAnswer> {
+export function clearState(exchange: AdminExchange): Promise<AdminResponse> {
   const { expectedVersion, scope } = readQuery(exchange, "expectedVersion", "scope");
   const address = requireAddress(exchange, { scope });
   const change = { expectedVersion: versionInQuery(expectedVersion), edits: new Uint8Array(0) };
@@ -161,11 +172,11 @@ export function versionInQuery(text: string | undefined): number | undefined {
 /** Computes the new state from the current state, and proposes it on the condition that the state version has not changed. */
 export async function changeState(
   exchange: AdminExchange,
-  address: Address,
+  address: StateAddress,
   { expectedVersion, edits }: StateChange,
   mode: Mode,
   removedLists: readonly string[] = [],
-): Promise<AdminAnswer> {
+): Promise<AdminResponse> {
   const { engine } = exchange;
   for (let tries = 1; ; tries++) {
     const row = stateRow(exchange, address);
@@ -186,14 +197,14 @@ export async function changeState(
     }
     const mayTryAgain = outcome.code === "state-version-conflict" && expectedVersion === undefined;
     if (mayTryAgain && tries < TRIES_MAX) continue;
-    throw refusalOf(outcome, { ...address, version });
+    throw rejectionError(outcome, { ...address, version });
   }
 }
 
 export function requireAddress(
   exchange: AdminExchange,
   { scope }: { readonly scope?: string | undefined },
-): Address {
+): StateAddress {
   const service = param(exchange, "service");
   const key = param(exchange, "key");
   // State outlives its service, and must remain visible and erasable.
@@ -208,18 +219,18 @@ export function requireState(exchange: AdminExchange, service: string): void {
   throw new HoldfastError("state-not-allowed", { service, reason: "it is a plain service" });
 }
 
-function stateRow(exchange: AdminExchange, address: Address): Readonly<ObjectRow> | undefined {
-  return exchange.engine.tables.objects.get(objectKeyOf(address));
+function stateRow(exchange: AdminExchange, address: StateAddress): Readonly<ObjectRow> | undefined {
+  return exchange.engine.tables.objects.get(toObjectKey(address));
 }
 
 /**
  * Wraps a non-JSON value as base64. Such a value was written by an SDK that uses another encoding. JSON that looks like this
  * wrapper is wrapped too, so that writing it back does not change it.
  */
-async function shown({ bodies }: EngineAccess, value: Uint8Array): Promise<Uint8Array> {
+async function formatValue({ bodies }: EngineAccess, value: Uint8Array): Promise<Uint8Array> {
   if (await bodies.runOrReject("isPlainStateValue", value, undefined)) return value;
   const base64 = Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64");
-  return Buffer.from(`{"${RAW_FIELD}":"${base64}"}`);
+  return Buffer.from(`{"${RAW_BYTES_FIELD}":"${base64}"}`);
 }
 
 function hidden(value: Uint8Array): Uint8Array {

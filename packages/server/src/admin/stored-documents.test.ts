@@ -12,7 +12,7 @@ import { until } from "@holdfast/testkit";
 
 import { documentText } from "../engine/documents.ts";
 import { FakeEngine, manifestOf } from "../engine/testing/fake-engine.ts";
-import { History } from "../history/history.ts";
+import { TimeSeriesStore } from "../history/history.ts";
 import { BulkActions } from "./actions/bulk-actions.ts";
 import { AuditLog } from "./audit/audit-log.ts";
 
@@ -45,8 +45,8 @@ async function open(replaced: Readonly<Record<string, string>> = {}) {
     engine,
     errors,
     audit,
-    history: new History(engine, report),
-    startJobs: () => new BulkActions({ engine, audit, onDefect: report, onAction: () => {} }),
+    history: new TimeSeriesStore(engine, report),
+    startJobs: () => new BulkActions({ engine, audit, onInternalError: report, onAction: () => {} }),
     cancelled: () => engine.proposed.flatMap((body) => (body.kind === "cancel" ? [body.id] : [])),
   };
 }

@@ -14,28 +14,31 @@ import {
   type StreamName,
 } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import type { EngineAccess, Procedure } from "../engine/engine-access.ts";
-import { askAll, callPartition } from "../engine/partition-calls.ts";
+import { callAllPartitions, callPartition } from "../engine/partition-calls.ts";
 import { requireStreamName } from "../engine/stream-tokens.ts";
-import { invalid } from "../http/json-request.ts";
-import { refusalOf } from "../ingress/outcome.ts";
+import { invalidRequest } from "../http/json-request.ts";
+import { rejectionError } from "../ingress/outcome.ts";
 import { requireScope } from "../ingress/scopes.ts";
-import { jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { jsonBody, readQuery, type AdminResponse, type AdminExchange } from "./exchange.ts";
 import type { Operator } from "./operators.ts";
-import { sumOf, compareTexts, mergeRuns, type Run } from "./partitions/merge-runs.ts";
-import { cursorOf, LAST_KEY, scanOf, scanRows, type Scan } from "./row-scan.ts";
+import { sumBy, compareStrings, mergePartitionPages, type PartitionPage } from "./partitions/merge-runs.ts";
+import { cursorOf, LAST_KEY, scanRange, scanRows, type ScanRange } from "./row-scan.ts";
 
-export async function listStreams(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listStreams(exchange: AdminExchange): Promise<AdminResponse> {
   const { prefix = "", scope, ...paging } = readQuery(exchange, "prefix", "scope", "limit", "cursor");
   if (scope !== "") requireScope(scope);
   const from = scope === undefined ? "streams/" : streamKey({ name: prefix, scope });
-  const scan = scanOf([from, from + LAST_KEY], paging);
-  const runs = await askAll(exchange.engine, STREAMS, { ...scan, prefix });
-  return { body: mergeRuns(runs, scan.limit, compareTexts, cursorOf) };
+  const scan = scanRange([from, from + LAST_KEY], paging);
+  const runs = await callAllPartitions(exchange.engine, LIST_STREAMS, { ...scan, prefix });
+  return { body: mergePartitionPages(runs, scan.limit, compareStrings, cursorOf) };
 }
 
-export const STREAMS: Procedure<Scan & { readonly prefix: string }, Run<string, StreamInfo>> = {
+export const LIST_STREAMS: Procedure<
+  ScanRange & { readonly prefix: string },
+  PartitionPage<string, StreamInfo>
+> = {
   name: "admin.streams",
   run: (engine, { from, to, limit, prefix }) =>
     scanRows(engine, engine.tables.sequences.streams.each(from, to), limit, (key, row) => {
@@ -52,8 +55,8 @@ function streamInfo(stream: StreamName, row: Readonly<StreamRow>): StreamInfo {
     entries: row.next - firstOffset(row),
     bytes: row.bytes,
     writers: row.writers.size,
-    createdAt: iso(row.createdAt),
-    ...(newest === undefined ? {} : { writtenAt: iso(newest.lastAt) }),
+    createdAt: toIso(row.createdAt),
+    ...(newest === undefined ? {} : { writtenAt: toIso(newest.lastAt) }),
     ...(row.retentionMs === 0 ? {} : { retentionMs: row.retentionMs }),
   };
 }
@@ -64,17 +67,17 @@ export const DELETE_STREAMS: Procedure<
   DeleteStreamsResponse
 > = { name: "admin.delete-streams", run: (engine, { keys }) => deleteOwnStreams(engine, keys) };
 
-export async function deleteStreams(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function deleteStreams(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine, operator } = exchange;
   readQuery(exchange);
-  const requested = new Set(readStreams(jsonOf(exchange)).map(streamKey));
+  const requested = new Set(readStreams(jsonBody(exchange)).map(streamKey));
   const byOwner = Map.groupBy(requested, (key) => remoteOwnerOfStream(engine.tables, key));
   const results = await Promise.all(
     Array.from(byOwner, ([owner, keys]) => callPartition(engine, owner, DELETE_STREAMS, { keys, operator })),
   );
   const body: DeleteStreamsResponse = {
-    deleted: sumOf(results, ({ deleted }) => deleted),
-    writers: sumOf(results, ({ writers }) => writers),
+    deleted: sumBy(results, ({ deleted }) => deleted),
+    writers: sumBy(results, ({ writers }) => writers),
   };
   return { body };
 }
@@ -83,9 +86,9 @@ async function deleteOwnStreams(
   engine: EngineAccess,
   keys: readonly string[],
 ): Promise<DeleteStreamsResponse> {
-  const writers = sumOf(keys, (key) => engine.tables.sequences.streams.get(key)?.writers.size ?? 0);
+  const writers = sumBy(keys, (key) => engine.tables.sequences.streams.get(key)?.writers.size ?? 0);
   const outcome = await engine.propose({ kind: "trim-streams", keys, cause: "operator" });
-  if (!outcome.ok) throw refusalOf(outcome);
+  if (!outcome.ok) throw rejectionError(outcome);
   return { deleted: outcome.detail?.removed ?? 0, writers };
 }
 
@@ -94,11 +97,11 @@ function readStreams(body: unknown): StreamName[] {
   const problem = `the body must be {"streams": [{"name", "scope"?}]}, with at most ${STREAMS_PER_DELETE_MAX} streams`;
   const { streams, ...others } = (body ?? {}) as Record<string, unknown>;
   if (!Array.isArray(streams) || streams.length > STREAMS_PER_DELETE_MAX || Object.keys(others).length > 0)
-    throw invalid(problem, { field: "streams" });
+    throw invalidRequest(problem, { field: "streams" });
   return streams.map((stream: unknown) => {
     const { name, scope = "", ...rest } = (stream ?? {}) as Record<string, unknown>;
     if (typeof name !== "string" || typeof scope !== "string" || Object.keys(rest).length > 0)
-      throw invalid(problem, { field: "streams" });
+      throw invalidRequest(problem, { field: "streams" });
     return { name: requireStreamName(name), ...requireScope(scope || undefined) };
   });
 }

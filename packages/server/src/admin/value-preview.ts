@@ -2,7 +2,7 @@
 
 import { parseExactJson, type ValuePreview } from "@holdfast/protocol";
 
-import { decodeUtf8, excessOf } from "../base/strict-json.ts";
+import { decodeUtf8, exceededJsonLimit } from "../base/strict-json.ts";
 
 const JSON_BYTES_MAX = 64 * 1024;
 /** The nesting depth is limited because `JSON.stringify` uses stack space for each level. */
@@ -11,7 +11,7 @@ const TEXT_LENGTH_MAX = 1_024;
 const BASE64_BYTES_MAX = 768;
 
 /** If `isBrief` is true, JSON is also truncated to the length limit for text. */
-export function previewOf(bytes: Uint8Array, isBrief = false): ValuePreview {
+export function previewValue(bytes: Uint8Array, isBrief = false): ValuePreview {
   if (bytes.length === 0) return { bytes: 0 };
   const text = decodeUtf8(
     bytes.length > JSON_BYTES_MAX ? wholeCharacters(bytes, 4 * TEXT_LENGTH_MAX) : bytes,
@@ -22,7 +22,7 @@ export function previewOf(bytes: Uint8Array, isBrief = false): ValuePreview {
   }
   if (
     bytes.length <= (isBrief ? TEXT_LENGTH_MAX : JSON_BYTES_MAX) &&
-    excessOf(text, JSON_DEPTH_MAX) === undefined
+    exceededJsonLimit(text, JSON_DEPTH_MAX) === undefined
   ) {
     try {
       return { bytes: bytes.length, json: parseExactJson(text) };

@@ -1,18 +1,18 @@
 /** Reports the problems and the size of a webhook queue. */
 
-import { counted, HOUR, MINUTE } from "@holdfast/protocol";
+import { countNoun, HOUR, MINUTE } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
-import type { QueueEntry, WebhookQueue } from "../ingress/webhook-queue.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
-import type { Problem } from "./problems.ts";
+import { toIso } from "../base/shown-time.ts";
+import type { WebhookQueueEntry, WebhookQueue } from "../ingress/webhook-queue.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
+import type { ServerProblem } from "./problems.ts";
 
 /** A deployment normally takes less time. */
 const STUCK_AFTER_MS = 5 * MINUTE;
 /** How long the loss of a delivery is reported. */
 const OVERFLOW_REPORTED_MS = HOUR;
 
-export function webhookQueueProblems(queue: WebhookQueue, now: number): Problem[] {
+export function webhookQueueProblems(queue: WebhookQueue, now: number): ServerProblem[] {
   const stuck = queue
     .select({ status: "waiting" })
     .filter(({ receivedAt }) => now - receivedAt >= STUCK_AFTER_MS);
@@ -21,7 +21,7 @@ export function webhookQueueProblems(queue: WebhookQueue, now: number): Problem[
       stuck,
       "webhook-queue-stuck",
       (deliveries, { receivedAt, attempts }) =>
-        `${deliveries} cannot be started. The oldest arrived at ${iso(receivedAt)}. Last error: ${attempts.lastError ?? "none"}`,
+        `${deliveries} cannot be started. The oldest arrived at ${toIso(receivedAt)}. Last error: ${attempts.lastError ?? "none"}`,
     ),
     ...perHandler(
       queue.select({ status: "rejected" }),
@@ -33,27 +33,30 @@ export function webhookQueueProblems(queue: WebhookQueue, now: number): Problem[
   ];
   const { overflowedAt = -Infinity } = queue;
   if (now - overflowedAt < OVERFLOW_REPORTED_MS) {
-    const message = `The webhook queue was full at ${iso(overflowedAt)}, so it did not accept a new delivery, or deleted a rejected one. Start the handlers or raise ingress.webhookQueueBytesMax, and ask the provider to redeliver`;
+    const message = `The webhook queue was full at ${toIso(overflowedAt)}, so it did not accept a new delivery, or deleted a rejected one. Start the handlers or raise ingress.webhookQueueBytesMax, and ask the provider to redeliver`;
     problems.push({ code: "webhook-queue-full", message });
   }
   return problems;
 }
 
 function perHandler(
-  entries: readonly QueueEntry[],
+  entries: readonly WebhookQueueEntry[],
   code: string,
-  messageOf: (deliveries: string, oldest: QueueEntry) => string,
-): Problem[] {
+  messageOf: (deliveries: string, oldest: WebhookQueueEntry) => string,
+): ServerProblem[] {
   return [...Map.groupBy(entries, ({ service, handler }) => `${service}/${handler}`)].flatMap(([name, own]) =>
     own.slice(0, 1).map((oldest) => ({
       code,
-      message: messageOf(`${counted(own.length, "queued delivery", "queued deliveries")} to ${name}`, oldest),
+      message: messageOf(
+        `${countNoun(own.length, "queued delivery", "queued deliveries")} to ${name}`,
+        oldest,
+      ),
       webhook: { service: oldest.service, handler: oldest.handler },
     })),
   );
 }
 
-export function measureWebhookQueue(queue: WebhookQueue): Sample[] {
+export function measureWebhookQueue(queue: WebhookQueue): MetricSample[] {
   const entries = queue.select();
   const rejected = entries.filter(({ rejection }) => rejection !== undefined).length;
   return [

@@ -9,23 +9,23 @@ import {
   type WebhookQueueFilter,
 } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import { auditDocument } from "../engine/audit-entry.ts";
 import type { Procedure } from "../engine/engine-access.ts";
-import { askAll } from "../engine/partition-calls.ts";
-import { invalid } from "../http/json-request.ts";
-import type { QueueEntry } from "../ingress/webhook-queue.ts";
+import { callAllPartitions } from "../engine/partition-calls.ts";
+import { invalidRequest } from "../http/json-request.ts";
+import type { WebhookQueueEntry } from "../ingress/webhook-queue.ts";
 import {
   queryBoolean,
   queryCount,
   readQuery,
-  type AdminAnswer,
+  type AdminResponse,
   type AdminExchange,
   type AdminScope,
 } from "./exchange.ts";
 import { changeAction } from "./operator-actions.ts";
 import type { Operator } from "./operators.ts";
-import { sumOf } from "./partitions/merge-runs.ts";
+import { sumBy } from "./partitions/merge-runs.ts";
 
 type ListRequest = { readonly filter: WebhookQueueFilter; readonly cursor: string; readonly limit: number };
 type ChangeRequest = {
@@ -64,10 +64,10 @@ export const queueChangeProcedure = ({ settings, audit }: AdminScope): Procedure
   },
 });
 
-export async function listQueuedDeliveries(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listQueuedDeliveries(exchange: AdminExchange): Promise<AdminResponse> {
   const { cursor = "", limit: requested, ...fields } = readQuery(exchange, ...FILTERS, "cursor", "limit");
   const limit = queryCount(requested, "limit", PAGE_SIZE, PAGE_SIZE_MAX);
-  const parts = await askAll(exchange.engine, queueListProcedure(exchange), {
+  const parts = await callAllPartitions(exchange.engine, queueListProcedure(exchange), {
     filter: filterOf(fields),
     cursor,
     limit: limit + 1,
@@ -78,14 +78,14 @@ export async function listQueuedDeliveries(exchange: AdminExchange): Promise<Adm
   return { body: { items, ...(nextCursor !== undefined && { nextCursor }) } satisfies Page<QueuedDelivery> };
 }
 
-export function retryQueuedDeliveries(exchange: AdminExchange): Promise<AdminAnswer> {
+export function retryQueuedDeliveries(exchange: AdminExchange): Promise<AdminResponse> {
   return change(exchange, "retry", filterOf(readQuery(exchange, ...FILTERS)));
 }
 
-export function deleteQueuedDeliveries(exchange: AdminExchange): Promise<AdminAnswer> {
+export function deleteQueuedDeliveries(exchange: AdminExchange): Promise<AdminResponse> {
   const { all, ...fields } = readQuery(exchange, ...FILTERS, "all");
   if (queryBoolean(all, "all") === Object.keys(fields).length > 0)
-    throw invalid("specify either a filter, or all=true to delete every queued delivery");
+    throw invalidRequest("specify either a filter, or all=true to delete every queued delivery");
   return change(exchange, "delete", filterOf(fields));
 }
 
@@ -93,13 +93,13 @@ async function change(
   exchange: AdminExchange,
   verb: ChangeRequest["verb"],
   filter: WebhookQueueFilter,
-): Promise<AdminAnswer> {
-  const counts = await askAll(exchange.engine, queueChangeProcedure(exchange), {
+): Promise<AdminResponse> {
+  const counts = await callAllPartitions(exchange.engine, queueChangeProcedure(exchange), {
     verb,
     filter,
     operator: exchange.operator,
   });
-  return { body: { count: sumOf(counts, Number) } satisfies WebhookQueueChange };
+  return { body: { count: sumBy(counts, Number) } satisfies WebhookQueueChange };
 }
 
 function filterOf({
@@ -107,7 +107,7 @@ function filterOf({
   ...rest
 }: Partial<Record<(typeof FILTERS)[number], string>>): WebhookQueueFilter {
   const status = QUEUED_DELIVERY_STATUSES.find((each) => each === text);
-  if (status !== text) throw invalid('"status" must be waiting or rejected', { field: "status" });
+  if (status !== text) throw invalidRequest('"status" must be waiting or rejected', { field: "status" });
   return { ...rest, status };
 }
 
@@ -124,7 +124,7 @@ function describe({
   bytes,
   rejection,
   attempts,
-}: QueueEntry): QueuedDelivery {
+}: WebhookQueueEntry): QueuedDelivery {
   const error = rejection?.message ?? attempts.lastError;
   const status = rejection === undefined ? "waiting" : "rejected";
   return {
@@ -133,7 +133,7 @@ function describe({
     handler,
     key,
     status,
-    receivedAt: iso(receivedAt),
+    receivedAt: toIso(receivedAt),
     bytes,
     ...(error !== undefined && { error }),
   };

@@ -137,7 +137,7 @@ describe("every route", () => {
       operator: ["viewer"],
       admin: ["viewer", "operator"],
     };
-    let refused = 0;
+    let rejected = 0;
     for (const [operation, role = "admin"] of needed) {
       for (const other of lower[role]) {
         const [path = ""] = filled(operation);
@@ -145,10 +145,10 @@ describe("every route", () => {
         const text = await response.text();
         assert.equal(response.status, 403, `${other}: ${operation}: ${text}`);
         assert.match(text, new RegExp(`needs the role ${role}, but the token has the role ${other}`));
-        refused += 1;
+        rejected += 1;
       }
     }
-    assert.ok(refused > 40, `${refused}`);
+    assert.ok(rejected > 40, `${rejected}`);
   });
 
   it("that runs an action requires the action's role, for single and bulk requests", async (t) => {

@@ -7,31 +7,31 @@
  */
 
 import type { Alert } from "./alert.ts";
-import type { Receiver } from "./receivers.ts";
-import type { Thread } from "./stored-alerts.ts";
+import type { AlertReceiver } from "./receivers.ts";
+import type { AlertThread } from "./stored-alerts.ts";
 
 /**
  * Above this number of alerts, the queue drops the oldest incidents that were opened and resolved before the receiver was
  * notified.
  */
-export const QUEUED_MAX = 200;
+export const QUEUED_ALERTS_MAX = 200;
 
 /** Persists a thread. `thread` is undefined if the thread was removed. */
-export type SaveThread = (incident: string, thread: Thread | undefined) => void;
-export type QueueOwner = Pick<Receiver, "name" | "format" | "severity">;
+export type SaveAlertThread = (incident: string, thread: AlertThread | undefined) => void;
+export type AlertQueueOwner = Pick<AlertReceiver, "name" | "format" | "severity">;
 
 export class AlertQueue {
-  readonly #owner: QueueOwner;
-  readonly #save: SaveThread;
+  readonly #owner: AlertQueueOwner;
+  readonly #save: SaveAlertThread;
   /** Keyed by incident ID. */
-  readonly #threads = new Map<string, Thread>();
+  readonly #threads = new Map<string, AlertThread>();
   #lastOrder = 0;
   /** The number of incidents dropped since the queue was last empty. */
   dropped = 0;
   /** The alert that is being sent. The sender sets this field. The queue never drops this alert's thread. */
   inFlight: Alert | undefined;
 
-  constructor(owner: QueueOwner, threads: readonly Thread[], save: SaveThread) {
+  constructor(owner: AlertQueueOwner, threads: readonly AlertThread[], save: SaveAlertThread) {
     this.#owner = owner;
     this.#save = save;
     for (const thread of threads) {
@@ -44,7 +44,7 @@ export class AlertQueue {
     return this.threads().reduce((sum, { pending }) => sum + pending.length, 0);
   }
 
-  threads(): Thread[] {
+  threads(): AlertThread[] {
     return [...this.#threads.values()];
   }
 
@@ -68,7 +68,7 @@ export class AlertQueue {
     if (latest !== undefined && latest.event !== "healed") {
       if (event !== "began" && latest.id !== alert.id) this.append(alert);
     } else if ((event === "began" || event === "worsened") && this.wants(alert)) {
-      this.append(asBeginning(alert));
+      this.append(toOpeningAlert(alert));
     }
   }
 
@@ -86,7 +86,7 @@ export class AlertQueue {
    * queue.
    */
   track(alert: Alert): void {
-    if (!this.has(alert.incident)) this.#put(alert.incident, this.#newThread(asBeginning(alert), true));
+    if (!this.has(alert.incident)) this.#put(alert.incident, this.#newThread(toOpeningAlert(alert), true));
   }
 
   forget(incident: string): void {
@@ -123,20 +123,20 @@ export class AlertQueue {
     return outdated.map((entry) => entry.alert);
   }
 
-  #newThread(latest: Alert, isDelivered: boolean): Thread {
+  #newThread(latest: Alert, isDelivered: boolean): AlertThread {
     return { receiver: this.#owner.name, format: this.#owner.format, latest, isDelivered, pending: [] };
   }
 
   /** Threads with pending alerts, oldest first. */
-  #waiting(): Thread[] {
-    const order = ({ pending }: Thread): number => pending[0]?.order ?? 0;
+  #waiting(): AlertThread[] {
+    const order = ({ pending }: AlertThread): number => pending[0]?.order ?? 0;
     return this.threads()
       .filter(({ pending }) => pending.length > 0)
       .toSorted((a, b) => order(a) - order(b));
   }
 
   #dropOldest(): void {
-    let excess = this.length - QUEUED_MAX;
+    let excess = this.length - QUEUED_ALERTS_MAX;
     if (excess <= 0) return;
     for (const { latest, isDelivered, pending } of this.#waiting().slice(1)) {
       if (excess <= 0) return;
@@ -147,13 +147,13 @@ export class AlertQueue {
     }
   }
 
-  #put(incident: string, thread: Thread | undefined): void {
+  #put(incident: string, thread: AlertThread | undefined): void {
     if (thread === undefined) this.#threads.delete(incident);
     else this.#threads.set(incident, thread);
     this.#save(incident, thread);
   }
 }
 
-function asBeginning(alert: Alert): Alert {
+function toOpeningAlert(alert: Alert): Alert {
   return alert.event === "began" ? alert : { ...alert, id: `${alert.incident}-began`, event: "began" };
 }

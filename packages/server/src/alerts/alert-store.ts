@@ -6,15 +6,15 @@
 import type { DocumentChange } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
-import { documentsUnder, documentText } from "../engine/documents.ts";
+import { listDocuments, documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import {
-  LEGACY_KEY,
-  legacyDocument,
-  THREAD_PREFIX,
-  threadDocument,
-  type LegacyState,
-  type Thread,
+  LEGACY_ALERTS_KEY,
+  legacyAlertsDocument,
+  ALERT_THREAD_PREFIX,
+  alertThreadDocument,
+  type LegacyAlertState,
+  type AlertThread,
 } from "./stored-alerts.ts";
 
 /** A receiver has a few hundred threads at most. */
@@ -33,32 +33,35 @@ export class AlertStore {
   }
 
   /** Returns the stored threads, keyed by receiver fingerprint. */
-  readThreads(): Map<string, Thread[]> {
-    const threads = new Map<string, Thread[]>();
-    for (const { key, text } of documentsUnder(this.#engine.tables, THREAD_PREFIX, THREADS_READ_MAX)) {
-      const [fingerprint = ""] = key.slice(THREAD_PREFIX.length).split("/");
-      const thread = threadDocument.tryRead(key, text);
+  readThreads(): Map<string, AlertThread[]> {
+    const threads = new Map<string, AlertThread[]>();
+    for (const { key, text } of listDocuments(this.#engine.tables, ALERT_THREAD_PREFIX, THREADS_READ_MAX)) {
+      const [fingerprint = ""] = key.slice(ALERT_THREAD_PREFIX.length).split("/");
+      const thread = alertThreadDocument.tryRead(key, text);
       if (thread instanceof HoldfastError) this.unreadable.set(key, thread);
       else threads.set(fingerprint, [...(threads.get(fingerprint) ?? []), thread]);
     }
     return threads;
   }
 
-  readLegacy(): LegacyState {
-    const text = documentText(this.#engine.tables, LEGACY_KEY);
+  readLegacy(): LegacyAlertState {
+    const text = documentText(this.#engine.tables, LEGACY_ALERTS_KEY);
     // Release 0.1.0 deleted the document when its queue was empty.
-    const state = legacyDocument.tryRead(LEGACY_KEY, text ?? "[]");
+    const state = legacyAlertsDocument.tryRead(LEGACY_ALERTS_KEY, text ?? "[]");
     if (!(state instanceof HoldfastError)) return state;
-    this.unreadable.set(LEGACY_KEY, state);
+    this.unreadable.set(LEGACY_ALERTS_KEY, state);
     return { queue: [], isMigrated: true };
   }
 
-  putThread(fingerprint: string, incident: string, thread: Thread | undefined): void {
-    this.#put(`${THREAD_PREFIX}${fingerprint}/${incident}`, thread && threadDocument.write(thread));
+  putThread(fingerprint: string, incident: string, thread: AlertThread | undefined): void {
+    this.#put(
+      `${ALERT_THREAD_PREFIX}${fingerprint}/${incident}`,
+      thread && alertThreadDocument.write(thread),
+    );
   }
 
-  putLegacy(state: LegacyState): void {
-    this.#put(LEGACY_KEY, legacyDocument.write(state));
+  putLegacy(state: LegacyAlertState): void {
+    this.#put(LEGACY_ALERTS_KEY, legacyAlertsDocument.write(state));
   }
 
   /**

@@ -7,7 +7,7 @@ import { documentKey } from "@holdfast/engine";
 import { DAY } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { QUEUED_MAX } from "./alert-queue.ts";
+import { QUEUED_ALERTS_MAX } from "./alert-queue.ts";
 import { alertOf, AlertsHarness } from "./testing/alerts-harness.ts";
 import { MockReceiver, ROUTING_KEY } from "./testing/mock-receiver.ts";
 
@@ -98,7 +98,8 @@ test("a full queue keeps open incidents, and the resolutions of incidents that t
   await harness.retryUntil(() => pager.openAlerts.size === 2);
   pager.reply = () => ({ status: 503 });
   harness.update(alertOf("unconfirmed", "healed"), alertOf("delivered", "healed"), alertOf("open"));
-  for (let n = 0; n < QUEUED_MAX; n++) harness.update(alertOf(`brief${n}`), alertOf(`brief${n}`, "healed"));
+  for (let n = 0; n < QUEUED_ALERTS_MAX; n++)
+    harness.update(alertOf(`brief${n}`), alertOf(`brief${n}`, "healed"));
   assert.match(await harness.problem(), /200 alerts are queued.*102 resolved incidents were dropped/);
   pager.reply = () => undefined;
   harness.timeoutMs = 10_000;

@@ -11,17 +11,17 @@ import { randomUUID } from "node:crypto";
 import type { DocumentChange } from "@holdfast/engine";
 import { HoldfastError, type AlertTestReport, type HealthInfo } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import type { AlertQueue } from "./alert-queue.ts";
 import { AlertStore, type AlertEngine } from "./alert-store.ts";
 import type { Alert } from "./alert.ts";
-import { openQueues, type RemovedReceiver } from "./open-queues.ts";
-import { DEFAULT_RECEIVER, type Receiver } from "./receivers.ts";
-import { Sender, type SenderOptions } from "./sender.ts";
-import type { LegacyState } from "./stored-alerts.ts";
+import { openAlertQueues, type RemovedReceiver } from "./open-queues.ts";
+import { DEFAULT_RECEIVER, type AlertReceiver } from "./receivers.ts";
+import { AlertSender, type AlertSenderOptions } from "./sender.ts";
+import type { LegacyAlertState } from "./stored-alerts.ts";
 
-export type AlertsOptions = SenderOptions & {
-  readonly receivers: readonly Receiver[];
+export type AlertsOptions = AlertSenderOptions & {
+  readonly receivers: readonly AlertReceiver[];
   readonly consoleUrl: string;
 };
 
@@ -37,15 +37,17 @@ export type AlertUpdate = {
 export class Alerts {
   readonly #options: AlertsOptions;
   readonly #store: AlertStore;
-  readonly #senders: readonly Sender[];
+  readonly #senders: readonly AlertSender[];
   readonly #removed: readonly RemovedReceiver[];
-  #legacy: LegacyState;
+  #legacy: LegacyAlertState;
 
   constructor(engine: AlertEngine, options: AlertsOptions) {
     this.#options = options;
     this.#store = new AlertStore(engine);
-    const { configured, removed } = openQueues(this.#store, options.receivers, options.clock.now());
-    this.#senders = configured.map(([receiver, queue]) => new Sender(receiver, queue, this.#store, options));
+    const { configured, removed } = openAlertQueues(this.#store, options.receivers, options.clock.now());
+    this.#senders = configured.map(
+      ([receiver, queue]) => new AlertSender(receiver, queue, this.#store, options),
+    );
     this.#removed = removed;
     this.#legacy = this.#store.readLegacy();
     this.#takeOverLegacyQueue();
@@ -98,7 +100,7 @@ export class Alerts {
       kind: "test",
       severity: "note",
       calls: 0,
-      since: iso(this.#options.clock.now()),
+      since: toIso(this.#options.clock.now()),
       url: this.#options.consoleUrl,
       lines: [
         "Test alert from Holdfast",

@@ -4,7 +4,7 @@
  * or inserts a word joiner after it.
  */
 
-import { inOneLine } from "@holdfast/protocol";
+import { toSingleLine } from "@holdfast/protocol";
 
 /** The Unicode word joiner. It is invisible, and is not part of any mention, entity or URL syntax. */
 const JOINER = "\u2060";
@@ -39,8 +39,8 @@ const TOKEN_STARTS = new RegExp(
 const BLOCK_START = /^(?=[^\p{L}\p{N}\u2060]|\d+[.)])/u;
 
 /** Returns one line without mentions, links or markup. */
-export function chatText(text: string): string {
-  return inOneLine(text.toWellFormed().replaceAll("\u200b", ""))
+export function escapeChatText(text: string): string {
+  return toSingleLine(text.toWellFormed().replaceAll("\u200b", ""))
     .replace(MARKUP, (character) => REPLACEMENTS[character] ?? character)
     .replaceAll("](", "] (")
     .replace(TOKEN_STARTS, `$&${JOINER}`)
@@ -53,7 +53,7 @@ export function withoutDomainLinks(text: string): string {
 }
 
 /** Shortens text to `bytesMax` bytes of UTF-8 at a character boundary. The result also meets a limit of that many characters. */
-export function truncated(text: string, bytesMax: number): string {
+export function truncateUtf8(text: string, bytesMax: number): string {
   if (Buffer.byteLength(text) <= bytesMax) return text;
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(bytesMax - Buffer.byteLength("…")));
   return `${text.slice(0, read)}…`;

@@ -4,15 +4,15 @@ import { test } from "node:test";
 import { ALERT_FORMATS } from "@holdfast/protocol";
 
 import { ALERT_EVENTS, type Alert } from "./alert.ts";
-import { chatText } from "./chat-text.ts";
-import { bodiesOf } from "./formats.ts";
+import { escapeChatText } from "./chat-text.ts";
+import { formatAlertBodies } from "./formats.ts";
 import { alertOf, receiversOf } from "./testing/alerts-harness.ts";
 import { ROUTING_KEY, RULES } from "./testing/mock-receiver.ts";
 
 function bodies(format: string, alert: Alert, path = "/workflows/1") {
   const key = format === "pagerduty" ? `key=${ROUTING_KEY}` : "";
   const [receiver] = receiversOf(`a=https://a.test${path} format=${format} ${key}`);
-  return JSON.parse(JSON.stringify(bodiesOf(alert, receiver)));
+  return JSON.parse(JSON.stringify(formatAlertBodies(alert, receiver)));
 }
 
 /** Returns the lines of a body's strings that contain `marker`. */
@@ -81,7 +81,7 @@ test("bare domain names are neutralized for products that turn them into links",
 test("ordinary text is unchanged", () => {
   const text =
     'step "charge" of billing/charge_card on dp_1aX: 401 (50%) for #42 & más, since 2030-01-07 09:01:30 UTC';
-  assert.equal(chatText(text), text);
+  assert.equal(escapeChatText(text), text);
 });
 
 test("the generic format keeps its released fields, and Teams workflows also get them", () => {

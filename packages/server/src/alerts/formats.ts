@@ -1,10 +1,10 @@
 /** The request bodies of each format. Text is truncated after it is escaped, so that the size limits hold for any input. */
 
-import { inOneLine, type AlertFormat } from "@holdfast/protocol";
+import { toSingleLine, type AlertFormat } from "@holdfast/protocol";
 
 import type { Alert } from "./alert.ts";
-import { chatText, truncated, withoutDomainLinks } from "./chat-text.ts";
-import type { Receiver } from "./receivers.ts";
+import { escapeChatText, truncateUtf8, withoutDomainLinks } from "./chat-text.ts";
+import type { AlertReceiver } from "./receivers.ts";
 
 /** Slack allows 3,000 characters in a section. With this limit, a whole alert also fits Teams (28 KB) and Google Chat (32,000 bytes). */
 const LINE_BYTES_MAX = 1_000;
@@ -15,28 +15,28 @@ const PAGERDUTY_TEXT_MAX = 1_024;
 const PAGERDUTY_SEVERITIES = { page: "critical", ticket: "warning", note: "info" } as const;
 const LINK_LABEL = "Open in Holdfast";
 
-const BODIES: Readonly<Record<AlertFormat, (alert: Alert, receiver: Receiver) => readonly object[]>> = {
+const BODIES: Readonly<Record<AlertFormat, (alert: Alert, receiver: AlertReceiver) => readonly object[]>> = {
   webhook: (alert) => [genericBody(alert)],
   slack: (alert) => [slackBody(alert)],
   discord: (alert) => [discordBody(alert)],
   teams: (alert, { url }) => [teamsBody(alert, url)],
-  "google-chat": (alert) => [{ text: [...linesOf(alert, withoutDomainLinks), alert.url].join("\n") }],
+  "google-chat": (alert) => [{ text: [...formatLines(alert, withoutDomainLinks), alert.url].join("\n") }],
   mattermost: (alert) => [{ text: genericBody(alert).text }],
   pagerduty: pagerDutyBodies,
 };
 
 /** Returns the request bodies to post for one alert, in order. */
-export function bodiesOf(alert: Alert, receiver: Receiver): readonly object[] {
+export function formatAlertBodies(alert: Alert, receiver: AlertReceiver): readonly object[] {
   return BODIES[receiver.format](alert, receiver);
 }
 
-function linesOf({ lines }: Alert, escape = (line: string): string => line): string[] {
-  return lines.slice(0, LINES_MAX).map((line) => truncated(escape(chatText(line)), LINE_BYTES_MAX));
+function formatLines({ lines }: Alert, escape = (line: string): string => line): string[] {
+  return lines.slice(0, LINES_MAX).map((line) => truncateUtf8(escape(escapeChatText(line)), LINE_BYTES_MAX));
 }
 
 function genericBody(alert: Alert): Omit<Alert, "lines"> & { readonly text: string } {
   const { lines: _lines, ...fields } = alert;
-  return { ...fields, text: [...linesOf(alert), alert.url].join("\n") };
+  return { ...fields, text: [...formatLines(alert), alert.url].join("\n") };
 }
 
 function slackEscape(text: string): string {
@@ -44,7 +44,7 @@ function slackEscape(text: string): string {
 }
 
 function slackBody(alert: Alert): object {
-  const lines = linesOf(alert, (line) => slackEscape(withoutDomainLinks(line)));
+  const lines = formatLines(alert, (line) => slackEscape(withoutDomainLinks(line)));
   const link = slackEscape(new URL(alert.url).href.replaceAll("|", "%7C"));
   return {
     // Shown in notifications.
@@ -59,10 +59,10 @@ function slackBody(alert: Alert): object {
 }
 
 function discordBody(alert: Alert): object {
-  const link = `\n${truncated(alert.url, DISCORD_CONTENT_MAX / 2)}`;
-  const text = linesOf(alert, withoutDomainLinks).join("\n");
+  const link = `\n${truncateUtf8(alert.url, DISCORD_CONTENT_MAX / 2)}`;
+  const text = formatLines(alert, withoutDomainLinks).join("\n");
   return {
-    content: truncated(text, DISCORD_CONTENT_MAX - Buffer.byteLength(link)) + link,
+    content: truncateUtf8(text, DISCORD_CONTENT_MAX - Buffer.byteLength(link)) + link,
     allowed_mentions: { parse: [] },
     flags: DISCORD_SUPPRESS_EMBEDS,
   };
@@ -75,7 +75,7 @@ function teamsBody(alert: Alert, url: URL): object {
     type: "AdaptiveCard",
     version: "1.2",
     // Unlike a TextBlock, a TextRun does not interpret Markdown.
-    body: linesOf(alert).map((text, index) => ({
+    body: formatLines(alert).map((text, index) => ({
       type: "RichTextBlock",
       inlines: [{ type: "TextRun", text, ...(index === 0 ? { weight: "Bolder", color } : {}) }],
     })),
@@ -89,12 +89,12 @@ function teamsBody(alert: Alert, url: URL): object {
   };
   // Custom flows have the same URLs as Teams workflows, and may read the generic fields. The Teams trigger ignores them.
   const fields = url.pathname.includes("/workflows/")
-    ? { ...genericBody(alert), key: alert.key && truncated(alert.key, LINE_BYTES_MAX) }
+    ? { ...genericBody(alert), key: alert.key && truncateUtf8(alert.key, LINE_BYTES_MAX) }
     : {};
   return { ...fields, type: "message", attachments: [attachment] };
 }
 
-function pagerDutyBodies(alert: Alert, { routingKey }: Receiver): readonly object[] {
+function pagerDutyBodies(alert: Alert, { routingKey }: AlertReceiver): readonly object[] {
   const { event, incident, kind, severity, service, handler, key, calls, since, url } = alert;
   const action = (name: string): object => ({
     routing_key: routingKey,
@@ -104,9 +104,9 @@ function pagerDutyBodies(alert: Alert, { routingKey }: Receiver): readonly objec
   if (event === "healed") return [action("resolve")];
   if (event === "acknowledged") return [action("acknowledge")];
   // PagerDuty forwards the summary to chat integrations.
-  const [summary, ...details] = linesOf(alert);
+  const [summary, ...details] = formatLines(alert);
   const short = (text: string | undefined): string | undefined =>
-    text && truncated(inOneLine(text), PAGERDUTY_TEXT_MAX);
+    text && truncateUtf8(toSingleLine(text), PAGERDUTY_TEXT_MAX);
   const trigger = {
     ...action("trigger"),
     payload: {

@@ -1,14 +1,14 @@
 /** Matches stored threads to the currently configured receivers, and keeps the threads of removed receivers. */
 
-import { counted, DAY, type HealthInfo } from "@holdfast/protocol";
+import { countNoun, DAY, type HealthInfo } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import { AlertQueue } from "./alert-queue.ts";
 import type { AlertStore } from "./alert-store.ts";
-import type { Receiver } from "./receivers.ts";
-import type { Thread } from "./stored-alerts.ts";
+import type { AlertReceiver } from "./receivers.ts";
+import type { AlertThread } from "./stored-alerts.ts";
 
-const KEPT_MS = 7 * DAY;
+const RETENTION_MS = 7 * DAY;
 const REPORTED_MS = DAY;
 const INCIDENTS_SHOWN = 5;
 
@@ -22,7 +22,7 @@ export class RemovedReceiver {
   readonly #isPagerDuty: boolean;
   readonly #removedAt: number;
 
-  constructor(queue: AlertQueue, { receiver, format }: Thread, removedAt: number) {
+  constructor(queue: AlertQueue, { receiver, format }: AlertThread, removedAt: number) {
     this.queue = queue;
     this.#name = receiver;
     this.#isPagerDuty = format === "pagerduty";
@@ -30,7 +30,7 @@ export class RemovedReceiver {
   }
 
   expire(now: number): void {
-    if (now - this.#removedAt < KEPT_MS) return;
+    if (now - this.#removedAt < RETENTION_MS) return;
     for (const { latest } of this.queue.threads()) this.queue.forget(latest.incident);
   }
 
@@ -43,15 +43,15 @@ export class RemovedReceiver {
     if (!this.#isPagerDuty || now >= until || open.length === 0) return [];
     const ids = open.slice(0, INCIDENTS_SHOWN).map(({ latest }) => latest.incident);
     const message =
-      `Holdfast cannot resolve ${counted(open.length, "PagerDuty alert", "PagerDuty alerts")} (${ids.join(", ")}), ` +
+      `Holdfast cannot resolve ${countNoun(open.length, "PagerDuty alert", "PagerDuty alerts")} (${ids.join(", ")}), ` +
       `because the integration key of the receiver "${this.#name}" is no longer configured. ` +
-      `Add a receiver with that key and severity=none, or resolve the alerts in PagerDuty. This notice expires at ${iso(until)}`;
+      `Add a receiver with that key and severity=none, or resolve the alerts in PagerDuty. This notice expires at ${toIso(until)}`;
     return [{ code: "alerts-unresolved", message }];
   }
 }
 
-export type Queues = {
-  readonly configured: ReadonlyArray<readonly [Receiver, AlertQueue]>;
+export type AlertQueues = {
+  readonly configured: ReadonlyArray<readonly [AlertReceiver, AlertQueue]>;
   readonly removed: readonly RemovedReceiver[];
 };
 
@@ -59,9 +59,13 @@ export type Queues = {
  * Opens a queue for each receiver. Threads are matched by destination if a receiver was renamed, and by name if its URL was
  * replaced.
  */
-export function openQueues(store: AlertStore, receivers: readonly Receiver[], now: number): Queues {
+export function openAlertQueues(
+  store: AlertStore,
+  receivers: readonly AlertReceiver[],
+  now: number,
+): AlertQueues {
   const stored = store.readThreads();
-  const take = (from: string, to: string, change: Partial<Thread>): Thread[] => {
+  const take = (from: string, to: string, change: Partial<AlertThread>): AlertThread[] => {
     const threads = stored.get(from) ?? [];
     stored.delete(from);
     return threads.flatMap((before) => {
@@ -103,9 +107,9 @@ export function openQueues(store: AlertStore, receivers: readonly Receiver[], no
  * because PagerDuty ignores a resolve event with a different routing key.
  */
 function predecessorOf(
-  { name, format }: Receiver,
-  stored: ReadonlyMap<string, readonly Thread[]>,
-  receivers: readonly Receiver[],
+  { name, format }: AlertReceiver,
+  stored: ReadonlyMap<string, readonly AlertThread[]>,
+  receivers: readonly AlertReceiver[],
 ): string | undefined {
   if (format === "pagerduty") return undefined;
   return Array.from(stored).find(

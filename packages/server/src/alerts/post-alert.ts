@@ -2,13 +2,13 @@
 
 import { createHmac } from "node:crypto";
 
-import { HOUR, SECOND, formatDuration, inOneLine } from "@holdfast/protocol";
+import { HOUR, SECOND, formatDuration, toSingleLine } from "@holdfast/protocol";
 
 import type { Alert } from "./alert.ts";
-import { truncated } from "./chat-text.ts";
-import { bodiesOf } from "./formats.ts";
-import type { Receiver } from "./receivers.ts";
-import { redact } from "./redact.ts";
+import { truncateUtf8 } from "./chat-text.ts";
+import { formatAlertBodies } from "./formats.ts";
+import type { AlertReceiver } from "./receivers.ts";
+import { redactSecrets } from "./redact.ts";
 
 const TIMEOUT_MS = 10 * SECOND;
 const READ_BYTES_MAX = 16_384;
@@ -22,7 +22,7 @@ const REJECTIONS = new Set([400, 413, 422]);
 /** These statuses mean that the receiver is busy or down, regardless of the message. */
 const UNAVAILABLE = new Set([408, 429, 503, 504]);
 
-export type Attempt = {
+export type AlertAttempt = {
   readonly outcome: "accepted" | "rejected" | "failed";
   /** Absent if there was no response. */
   readonly status?: number;
@@ -38,12 +38,16 @@ export type Attempt = {
   readonly mayAcceptOthers?: boolean;
 };
 
-export type PostOptions = { readonly signal: AbortSignal; readonly timeoutMs?: number | undefined };
+export type PostAlertOptions = { readonly signal: AbortSignal; readonly timeoutMs?: number | undefined };
 
 /** Posts an alert to a receiver. Receiver and network failures are reported in the result, not thrown. */
-export async function postAlert(alert: Alert, receiver: Receiver, options: PostOptions): Promise<Attempt> {
-  let attempt: Attempt = { outcome: "accepted" };
-  for (const body of bodiesOf(alert, receiver)) {
+export async function postAlert(
+  alert: Alert,
+  receiver: AlertReceiver,
+  options: PostAlertOptions,
+): Promise<AlertAttempt> {
+  let attempt: AlertAttempt = { outcome: "accepted" };
+  for (const body of formatAlertBodies(alert, receiver)) {
     attempt = await post(alert.id, JSON.stringify(body), receiver, options);
     if (attempt.outcome === "failed") break;
   }
@@ -67,9 +71,9 @@ export function signatureHeaders(
 async function post(
   id: string,
   body: string,
-  receiver: Receiver,
-  { signal, timeoutMs = TIMEOUT_MS }: PostOptions,
-): Promise<Attempt> {
+  receiver: AlertReceiver,
+  { signal, timeoutMs = TIMEOUT_MS }: PostAlertOptions,
+): Promise<AlertAttempt> {
   const { url, format, credentials, signingKeys } = receiver;
   const timeout = new AbortController();
   const timer = setTimeout(() => timeout.abort(), timeoutMs);
@@ -89,7 +93,7 @@ async function post(
       redirect: "manual",
       signal: AbortSignal.any([signal, timeout.signal]),
     });
-    return classify(response, await readBeginning(response), receiver);
+    return classify(response, await readBodyPrefix(response), receiver);
   } catch (error) {
     const reason = timeout.signal.aborted
       ? `The receiver did not respond within ${formatDuration(timeoutMs)}. Check the receiver, and the network between it and this server`
@@ -100,7 +104,7 @@ async function post(
   }
 }
 
-async function readBeginning({ body }: Response): Promise<string> {
+async function readBodyPrefix({ body }: Response): Promise<string> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   try {
@@ -115,10 +119,10 @@ async function readBeginning({ body }: Response): Promise<string> {
   return Buffer.concat(chunks).toString("utf8", 0, READ_BYTES_MAX);
 }
 
-function classify({ status, headers }: Response, text: string, receiver: Receiver): Attempt {
+function classify({ status, headers }: Response, text: string, receiver: AlertReceiver): AlertAttempt {
   // Omit the body of a redirect. It repeats the new location, which can contain another secret.
   const isRedirect = status >= 300 && status < 400;
-  const body = isRedirect ? "" : inOneLine(truncated(redact(text, receiver), SHOWN_BYTES_MAX));
+  const body = isRedirect ? "" : toSingleLine(truncateUtf8(redactSecrets(text, receiver), SHOWN_BYTES_MAX));
   const effective = receiver.format === "teams" && status === 200 ? connectorStatus(text) : status;
   if (effective >= 200 && effective < 300) return { outcome: "accepted", status, body };
   const delayMs = retryAfterMs(headers, text);
@@ -139,7 +143,7 @@ function connectorStatus(body: string): number {
   return /^Webhook message delivery failed/i.test(body) ? 502 : 200;
 }
 
-function statusError(status: number, { format }: Receiver): string {
+function statusError(status: number, { format }: AlertReceiver): string {
   const code = `(status ${status})`;
   if (REJECTIONS.has(status))
     return `The receiver rejected the alert ${code}. Check that it expects the format "${format}", and that its URL and key are correct`;

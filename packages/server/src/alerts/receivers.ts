@@ -20,7 +20,7 @@ const SECRET_PREFIX = "whsec_";
 const SECRET_BYTES_MIN = 24;
 const ENCODING_HINT = "Write % as %25, # as %23, / as %2F and ? as %3F.";
 
-export type Receiver = {
+export type AlertReceiver = {
   readonly name: string;
   /** Identifies the destination in stored data without revealing it. It does not change when the receiver is renamed. */
   readonly fingerprint: string;
@@ -41,7 +41,7 @@ export function readReceivers(
   single: string,
   list: readonly string[],
   warn: (text: string) => void = () => {},
-): Receiver[] {
+): AlertReceiver[] {
   const receivers = single.trim() === "" ? [] : [readWebhook(single, warn)];
   // A line break also separates entries, unless an option follows it.
   const separator = new RegExp(`\\n(?!\\s*(?:${OPTIONS.join("|")})=)`);
@@ -84,7 +84,7 @@ export function readHttpUrl(where: string, text: string): URL {
  * Parses `incidents.webhook`. Release 0.1.0 accepted any HTTP URL in this setting, so a problem in a value without options
  * is only a warning.
  */
-function readWebhook(text: string, warn: (text: string) => void): Receiver {
+function readWebhook(text: string, warn: (text: string) => void): AlertReceiver {
   const where = "incidents.webhook";
   const optionsAt = text.search(new RegExp(`\\s(?:${OPTIONS.join("|")})=|$`));
   const [address, options] = [text.slice(0, optionsAt), text.slice(optionsAt).trimEnd()];
@@ -111,7 +111,12 @@ function readWebhook(text: string, warn: (text: string) => void): Receiver {
   return readReceiver(DEFAULT_RECEIVER, `${url.href} format=webhook`, where, warn);
 }
 
-function readReceiver(name: string, text: string, where: string, warn: (text: string) => void): Receiver {
+function readReceiver(
+  name: string,
+  text: string,
+  where: string,
+  warn: (text: string) => void,
+): AlertReceiver {
   const [address = "", ...words] = text.split(/\s+/);
   const url = readHttpUrl(where, address);
   const credentials = takeCredentials(url, where);

@@ -1,6 +1,6 @@
 /** Removes a receiver's secrets from its response. Error pages often echo the request's URL, headers or body. */
 
-import type { Receiver } from "./receivers.ts";
+import type { AlertReceiver } from "./receivers.ts";
 
 /**
  * URL parts shorter than this are not redacted on their own, because they also occur in ordinary text. They are redacted
@@ -10,7 +10,10 @@ const PART_LENGTH_MIN = 6;
 /** Fixed parts of the products' URLs that also occur in their error messages. */
 const PUBLIC_WORDS = /^(services|webhooks?|spaces|messages|workflows|triggers|manual|invoke|enqueue)$/i;
 
-export function redact(text: string, { url, credentials, routingKey, signingKeys }: Receiver): string {
+export function redactSecrets(
+  text: string,
+  { url, credentials, routingKey, signingKeys }: AlertReceiver,
+): string {
   const parameters = url.search.slice(1).split("&");
   const values = parameters.map((pair) => pair.slice(pair.indexOf("=") + 1));
   const [user = "", password = ""] = credentials?.split(/:(.*)/s) ?? [];

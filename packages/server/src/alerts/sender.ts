@@ -7,7 +7,7 @@
  */
 
 import {
-  counted,
+  countNoun,
   formatDuration,
   HoldfastError,
   HOUR,
@@ -22,9 +22,9 @@ import type { Clock } from "../base/clock.ts";
 import type { AlertQueue } from "./alert-queue.ts";
 import type { AlertStore } from "./alert-store.ts";
 import type { Alert } from "./alert.ts";
-import { truncated } from "./chat-text.ts";
-import { postAlert, type Attempt } from "./post-alert.ts";
-import type { Receiver } from "./receivers.ts";
+import { truncateUtf8 } from "./chat-text.ts";
+import { postAlert, type AlertAttempt } from "./post-alert.ts";
+import type { AlertReceiver } from "./receivers.ts";
 
 const RETRY_MS_MIN = 2 * SECOND;
 const RETRY_MS_MAX = MINUTE;
@@ -38,22 +38,22 @@ const FAILURES_REPORTED = 3;
 const REJECTION_REPORTED_MS = HOUR;
 const REPORTED_BODY_BYTES_MAX = 200;
 
-export type SenderOptions = {
+export type AlertSenderOptions = {
   readonly clock: Pick<Clock, "after" | "now">;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
   /** The timeout of one request. Default: 10 seconds. */
   readonly timeoutMs?: number;
 };
 
-export class Sender {
-  readonly receiver: Receiver;
+export class AlertSender {
+  readonly receiver: AlertReceiver;
   readonly queue: AlertQueue;
   /** The incident IDs of the test alerts in flight. */
   readonly testing: Set<string> = new Set();
   /** Called when the receiver has accepted a queued alert. */
   onDelivered: ((alert: Alert) => void) | undefined;
   readonly #store: AlertStore;
-  readonly #options: SenderOptions;
+  readonly #options: AlertSenderOptions;
   readonly #closing = new AbortController();
   #isClosed = false;
   #sending: Promise<void> | undefined;
@@ -62,10 +62,10 @@ export class Sender {
   /** The number of times that each alert has failed when sent out of order. */
   readonly #overtakeFailures = new WeakMap<Alert, number>();
   /** The latest attempt to deliver the first alert in the queue. */
-  #last: Attempt | undefined;
-  #rejection: { readonly attempt: Attempt; readonly incident: string; readonly at: number } | undefined;
+  #last: AlertAttempt | undefined;
+  #rejection: { readonly attempt: AlertAttempt; readonly incident: string; readonly at: number } | undefined;
 
-  constructor(receiver: Receiver, queue: AlertQueue, store: AlertStore, options: SenderOptions) {
+  constructor(receiver: AlertReceiver, queue: AlertQueue, store: AlertStore, options: AlertSenderOptions) {
     this.receiver = receiver;
     this.queue = queue;
     this.#store = store;
@@ -79,7 +79,7 @@ export class Sender {
     if (alert === undefined) return;
     this.#sending = this.#deliver(alert)
       .catch((error: unknown) => {
-        this.#options.onDefect(error);
+        this.#options.onInternalError(error);
         this.#retryAfter(RETRY_MS_MAX);
       })
       .finally(() => {
@@ -140,7 +140,7 @@ export class Sender {
    * Sends later alerts ahead of `first`, and returns the attempt that failed, if any. Alerts with the fewest failures go
    * first, so that several failing alerts cannot block a new one.
    */
-  async #overtake(first: Alert): Promise<Attempt | undefined> {
+  async #overtake(first: Alert): Promise<AlertAttempt | undefined> {
     const failuresOf = (alert: Alert): number => this.#overtakeFailures.get(alert) ?? 0;
     while (!this.#isClosed && this.queue.first() === first) {
       const [next] = this.queue
@@ -160,7 +160,7 @@ export class Sender {
    * Makes one delivery attempt, and removes the alert from the queue unless it must be retried. Returns undefined if the
    * alert cannot be sent now.
    */
-  async #send(alert: Alert): Promise<Attempt | undefined> {
+  async #send(alert: Alert): Promise<AlertAttempt | undefined> {
     const { queue } = this;
     queue.inFlight = alert;
     const attempt = (await this.#store.whenStored(this.#closing.signal))
@@ -208,7 +208,7 @@ export class Sender {
     }
   }
 
-  #post(alert: Alert): Promise<Attempt> {
+  #post(alert: Alert): Promise<AlertAttempt> {
     const { timeoutMs } = this.#options;
     return postAlert(alert, this.receiver, { signal: this.#closing.signal, timeoutMs });
   }
@@ -233,10 +233,10 @@ export class Sender {
     if (this.#failures < FAILURES_REPORTED && retryAfterMs <= RETRY_MS_MAX) return undefined;
     const { length, dropped } = this.queue;
     return [
-      `${counted(length, "alert is", "alerts are")} queued and will be retried`,
+      `${countNoun(length, "alert is", "alerts are")} queued and will be retried`,
       ...(retryAfterMs > 0 ? [`The receiver requested a delay of ${formatDuration(retryAfterMs)}`] : []),
       ...(dropped > 0
-        ? [`Alerts for ${counted(dropped, "resolved incident", "resolved incidents")} were dropped`]
+        ? [`Alerts for ${countNoun(dropped, "resolved incident", "resolved incidents")} were dropped`]
         : []),
       explanation(last),
     ].join(". ");
@@ -250,11 +250,11 @@ export class Sender {
   }
 }
 
-function explanation({ error = "", body = "" }: Attempt): string {
-  return body === "" ? error : `${error}. Response: ${truncated(body, REPORTED_BODY_BYTES_MAX)}`;
+function explanation({ error = "", body = "" }: AlertAttempt): string {
+  return body === "" ? error : `${error}. Response: ${truncateUtf8(body, REPORTED_BODY_BYTES_MAX)}`;
 }
 
-function responseOf(request: AlertTestResponse["request"], attempt: Attempt): AlertTestResponse {
+function responseOf(request: AlertTestResponse["request"], attempt: AlertAttempt): AlertTestResponse {
   const { outcome: _outcome, retryAfterMs: _retryAfterMs, mayAcceptOthers: _others, ...response } = attempt;
   return { request, ...response };
 }

@@ -9,14 +9,14 @@ import { shape, StoredDocument } from "../base/stored-document.ts";
 import { ALERT_EVENTS, type Alert } from "./alert.ts";
 
 /** The key prefix of thread documents. The full key is "alerts/FINGERPRINT/INCIDENT". */
-export const THREAD_PREFIX = "alerts/";
-export const LEGACY_KEY = "webhook/incidents";
+export const ALERT_THREAD_PREFIX = "alerts/";
+export const LEGACY_ALERTS_KEY = "webhook/incidents";
 
 /**
  * The alerts of one incident for one receiver. A thread exists from the first alert until the receiver has responded to the
  * resolution.
  */
-export type Thread = {
+export type AlertThread = {
   readonly receiver: string;
   readonly format: AlertFormat;
   /** The alert that was queued last. */
@@ -33,7 +33,7 @@ export type Thread = {
  * The state that is migrated from release 0.1.0. That release had one receiver, stored only its queue, and did not record
  * which alerts it had delivered.
  */
-export type LegacyState = {
+export type LegacyAlertState = {
   /** Alerts queued by release 0.1.0 that no receiver has taken over yet. */
   readonly queue: Alert[];
   /** False until the incidents that were open at the upgrade have threads. */
@@ -59,21 +59,23 @@ const alertShape = shape.object<Alert>({
   lines: shape.array(shape.string),
 });
 
-export const threadDocument: StoredDocument<Thread> = new StoredDocument({
+export const alertThreadDocument: StoredDocument<AlertThread> = new StoredDocument({
   name: "alert queue",
-  shape: shape.object<Thread>({
+  shape: shape.object<AlertThread>({
     receiver: shape.string,
     format: shape.oneOf(...ALERT_FORMATS),
     latest: alertShape,
     isDelivered: shape.boolean,
-    pending: shape.array(shape.object<Thread["pending"][number]>({ order: shape.number, alert: alertShape })),
+    pending: shape.array(
+      shape.object<AlertThread["pending"][number]>({ order: shape.number, alert: alertShape }),
+    ),
     removedAt: shape.optional(shape.number),
   }),
 });
 
-export const legacyDocument: StoredDocument<LegacyState> = new StoredDocument({
+export const legacyAlertsDocument: StoredDocument<LegacyAlertState> = new StoredDocument({
   name: "alert queue",
-  shape: shape.object<LegacyState>({ queue: shape.array(alertShape), isMigrated: shape.boolean }),
+  shape: shape.object<LegacyAlertState>({ queue: shape.array(alertShape), isMigrated: shape.boolean }),
   upgrades: [
     // Version 1 is an array of request bodies. The last line of `text` is the URL.
     (messages: ReadonlyArray<{ readonly text: string }>) => ({

@@ -4,12 +4,12 @@ import { createReadStream, existsSync, readdirSync } from "node:fs";
 import { open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { shownAddress } from "@holdfast/protocol";
-import { requireSpace, SYNCED_BYTES, type PackedBackup } from "@holdfast/storage/backup";
+import { redactAddress } from "@holdfast/protocol";
+import { requireDiskSpace, SYNC_CHUNK_BYTES, type PackedBackup } from "@holdfast/storage/backup";
 import { NodeDisk } from "@holdfast/storage/internals";
 import type { SharedFiles } from "@holdfast/storage/shared";
 
-import { invalid, openBucket, type S3Options } from "./s3-address.ts";
+import { invalidS3Config, openBucket, type S3Options } from "./s3-address.ts";
 import type { S3Bucket } from "./s3.ts";
 
 const NAME = /^holdfast-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar$/;
@@ -18,7 +18,7 @@ const FILE_MODE = 0o600;
 /** A partial backup that has not been modified for this many milliseconds is assumed to be left over from a killed process. */
 const ABANDONED_MS = 60 * 60_000;
 
-export interface BackupPlace {
+export interface BackupLocation {
   /** Returns the names of the stored backups, oldest first. */
   list(): Promise<readonly string[]>;
   /** Writes a backup. It appears under `name` only when it is complete. */
@@ -33,7 +33,7 @@ export function backupName(now: number): string {
 }
 
 /** Returns the start time encoded in a backup's name, in epoch milliseconds. Returns undefined for other files. */
-export function timeOfBackup(name: string): number | undefined {
+export function parseBackupTime(name: string): number | undefined {
   const parts = NAME.exec(name);
   if (parts === null) return undefined;
   const [, year, month, day, hour, minute, second] = parts;
@@ -41,7 +41,7 @@ export function timeOfBackup(name: string): number | undefined {
   return Number.isNaN(time) ? undefined : time;
 }
 
-export class BackupDirectory implements BackupPlace {
+export class BackupDirectory implements BackupLocation {
   readonly #path: string;
 
   constructor(path: string) {
@@ -51,7 +51,7 @@ export class BackupDirectory implements BackupPlace {
   async list(): Promise<readonly string[]> {
     if (!existsSync(this.#path)) return [];
     return readdirSync(this.#path)
-      .filter((name) => timeOfBackup(name) !== undefined)
+      .filter((name) => parseBackupTime(name) !== undefined)
       .toSorted();
   }
 
@@ -78,14 +78,14 @@ export async function writeBackupFile(path: string, { contents, bytes }: PackedB
   const partial = path + PARTIAL;
   await removeAbandoned(directory);
   await rm(partial, { force: true });
-  requireSpace(directory, bytes);
+  requireDiskSpace(directory, bytes);
   const file = await open(partial, "wx", FILE_MODE);
   try {
     let unsynced = 0;
-    for await (const piece of contents) {
-      await file.writeFile(piece);
-      unsynced += piece.length;
-      if (unsynced < SYNCED_BYTES) continue;
+    for await (const chunk of contents) {
+      await file.writeFile(chunk);
+      unsynced += chunk.length;
+      if (unsynced < SYNC_CHUNK_BYTES) continue;
       await file.datasync();
       unsynced = 0;
     }
@@ -107,14 +107,14 @@ export async function writeBackupFile(path: string, { contents, bytes }: PackedB
 
 async function removeAbandoned(directory: string): Promise<void> {
   for (const name of await readdir(directory)) {
-    if (!name.endsWith(PARTIAL) || timeOfBackup(name.slice(0, -PARTIAL.length)) === undefined) continue;
+    if (!name.endsWith(PARTIAL) || parseBackupTime(name.slice(0, -PARTIAL.length)) === undefined) continue;
     const path = join(directory, name);
     const found = await stat(path).catch(() => undefined);
     if (found !== undefined && found.mtimeMs < Date.now() - ABANDONED_MS) await rm(path, { force: true });
   }
 }
 
-class BackupBucket implements BackupPlace {
+class BackupBucket implements BackupLocation {
   readonly #bucket: S3Bucket;
   /** The key prefix. It is either empty or ends with a slash. */
   readonly #prefix: string;
@@ -128,7 +128,7 @@ class BackupBucket implements BackupPlace {
     const keys = await this.#bucket.list(`${this.#prefix}holdfast-`);
     return keys
       .map((key) => key.slice(this.#prefix.length))
-      .filter((name) => timeOfBackup(name) !== undefined)
+      .filter((name) => parseBackupTime(name) !== undefined)
       .toSorted();
   }
 
@@ -153,27 +153,27 @@ export function isS3Address(text: string): boolean {
  * Opens a backup location. `address` is a directory or "s3://bucket/prefix". Throws `config-invalid` for other URLs, which
  * would otherwise be treated as a local directory.
  */
-export function backupPlace(address: string, options: S3Options): BackupPlace {
-  if (isS3Address(address)) return backupBucket(address, options);
+export function openBackupLocation(address: string, options: S3Options): BackupLocation {
+  if (isS3Address(address)) return openBackupBucket(address, options);
   if (/^[a-z][\w+.-]*:\/\//i.test(address))
-    throw invalid(
-      `"${shownAddress(address)}" is not a supported backup location`,
+    throw invalidS3Config(
+      `"${redactAddress(address)}" is not a supported backup location`,
       "Use s3://bucket/prefix or a directory.",
     );
   return new BackupDirectory(address);
 }
 
 /** Opens a backup location of the form "s3://bucket/prefix". Throws `config-invalid` if a required setting is missing. */
-export function backupBucket(address: string, options: S3Options): BackupPlace {
+export function openBackupBucket(address: string, options: S3Options): BackupLocation {
   const { bucket, prefix } = openBucket(address, options);
   return new BackupBucket(bucket, prefix);
 }
 
 /** Opens an S3 location as the shared storage for a cluster's checkpoints. */
-export function backupFiles(address: string, options: S3Options): SharedFiles {
+export function openCheckpointFiles(address: string, options: S3Options): SharedFiles {
   if (!isS3Address(address))
-    throw invalid(
-      `"${shownAddress(address)}" is not a shared location that all servers can read`,
+    throw invalidS3Config(
+      `"${redactAddress(address)}" is not a shared location that all servers can read`,
       "Use s3://bucket/prefix.",
     );
   const { bucket, prefix } = openBucket(address, options);

@@ -4,7 +4,7 @@
  */
 
 import {
-  backUpStopped,
+  backUpOffline,
   restoreBackup as restore,
   type BackupManifest,
   type PackedBackup,
@@ -18,7 +18,7 @@ import { readableOnce } from "./readable-once.ts";
  * Throws `DirectoryLockedError` if an engine has it open, and `DirectoryDamagedError` if its log or checkpoint is damaged.
  */
 export async function backUpDirectory(dir: string): Promise<PackedBackup> {
-  return readableOnce(await backUpStopped(dir, packageJson.version));
+  return readableOnce(await backUpOffline(dir, packageJson.version));
 }
 
 /**

@@ -20,14 +20,14 @@ export type BackupOptions = {
   readonly installation?: string | undefined;
 };
 
-export type BackedUp = { readonly store: CheckpointStore; checkpoint(): Promise<void> };
+export type BackupSource = { readonly store: CheckpointStore; checkpoint(): Promise<void> };
 
 /**
  * Returns a backup that is generated as it is read, and the log position that it reflects. Only one backup can be open at a
  * time, so dispose of it when done.
  */
 export async function backUp(
-  engine: BackedUp,
+  engine: BackupSource,
   { keyPath, rateMax, installation }: BackupOptions,
 ): Promise<PackedBackup & { readonly position: number }> {
   const key = keyFiles(keyPath);
@@ -37,7 +37,7 @@ export async function backUp(
   const { appliedPosition: position, bytes } = copy;
   const files = [
     ...key,
-    { name: "checkpoint.db", bytes, contents: paced(copy.contents, rateMax), sha256: copy.sha256 },
+    { name: "checkpoint.db", bytes, contents: throttleChunks(copy.contents, rateMax), sha256: copy.sha256 },
   ];
   const manifest = { version: packageJson.version, time, position, installation };
   return { ...packBackup(manifest, files, copy.close), position };
@@ -52,7 +52,7 @@ export function keyFiles(keyPath: string | undefined): BackupFile[] {
 export type StoreCopy = Awaited<ReturnType<NonNullable<CheckpointStore["copy"]>>>;
 
 /** Takes a checkpoint, and opens a copy of the store. */
-export async function copyStore(engine: BackedUp): Promise<StoreCopy> {
+export async function copyStore(engine: BackupSource): Promise<StoreCopy> {
   const { store } = engine;
   if (store.copy === undefined) {
     throw new HoldfastError("backup-unavailable", { reason: "this engine keeps its data in memory only" });
@@ -63,15 +63,15 @@ export async function copyStore(engine: BackedUp): Promise<StoreCopy> {
   });
 }
 
-export async function* paced(
-  pieces: AsyncIterable<Uint8Array>,
+export async function* throttleChunks(
+  chunks: AsyncIterable<Uint8Array>,
   rateMax: number,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let free = performance.now();
-  for await (const piece of pieces) {
-    yield piece;
+  for await (const chunk of chunks) {
+    yield chunk;
     // Throttle to `rateMax`. Time spent waiting for a slow reader does not allow a large burst later.
-    free = Math.max(free, performance.now() - 100) + (piece.length / rateMax) * 1_000;
+    free = Math.max(free, performance.now() - 100) + (chunk.length / rateMax) * 1_000;
     const waitMs = free - performance.now();
     if (waitMs > 1) await new Promise((resolve) => setTimeout(resolve, waitMs));
   }

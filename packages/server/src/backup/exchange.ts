@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 const SILENCE_MS_MAX = 5 * 60_000;
 const WITHOUT_BODY = new Set([204, 205, 304]);
 
-export type Sent = {
+export type OutgoingRequest = {
   readonly method: string;
   readonly headers: Headers;
   readonly body: Uint8Array | undefined;
@@ -18,12 +18,15 @@ export type Sent = {
  * function avoids `fetch` because of a Node 24 bug: the process crashes with a failed assertion if the server closes the
  * connection before the reader has consumed the body. That happens when a large object is being written to disk.
  */
-export function exchange(url: URL, { method, headers, body, signal }: Sent): Promise<Response> {
+export function sendHttpRequest(
+  url: URL,
+  { method, headers, body, signal }: OutgoingRequest,
+): Promise<Response> {
   const request = url.protocol === "https:" ? secureRequest : plainRequest;
   return new Promise((resolve, reject) => {
-    const sent = request(url, { method, headers: Object.fromEntries(headers), signal }, (answer) => {
+    const sent = request(url, { method, headers: Object.fromEntries(headers), signal }, (response) => {
       try {
-        resolve(responseOf(answer, method));
+        resolve(toResponse(response, method));
       } catch (error) {
         sent.destroy(error as Error); // The status is not a valid HTTP status.
       }
@@ -35,14 +38,14 @@ export function exchange(url: URL, { method, headers, body, signal }: Sent): Pro
   });
 }
 
-function responseOf(answer: IncomingMessage, method: string): Response {
-  const status = answer.statusCode ?? 0;
+function toResponse(response: IncomingMessage, method: string): Response {
+  const status = response.statusCode ?? 0;
   const headers = new Headers();
-  for (const [name, value] of Object.entries(answer.headers)) headers.set(name, String(value));
+  for (const [name, value] of Object.entries(response.headers)) headers.set(name, String(value));
   if (method === "HEAD" || WITHOUT_BODY.has(status)) {
-    answer.resume();
+    response.resume();
     return new Response(null, { status, headers });
   }
-  const strategy = new ByteLengthQueuingStrategy({ highWaterMark: answer.readableHighWaterMark });
-  return new Response(Readable.toWeb(answer, { strategy }) as ReadableStream, { status, headers });
+  const strategy = new ByteLengthQueuingStrategy({ highWaterMark: response.readableHighWaterMark });
+  return new Response(Readable.toWeb(response, { strategy }) as ReadableStream, { status, headers });
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 
 import { object } from "@holdfast/sdk";
-import { backUpStopped, restoreBackup } from "@holdfast/storage/backup";
+import { backUpOffline, restoreBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, partitionDirectory, readLayout } from "@holdfast/storage/data-directory";
 import { inspectDataDirectory } from "@holdfast/storage/doctor";
 import { SqliteStore } from "@holdfast/storage/internals";
@@ -60,7 +60,7 @@ it("backs up one cut of all partitions, although a message is sent between two c
 
   const again = scratch.file("again");
   {
-    await using backup = await backUpStopped(restored, "1.0.0");
+    await using backup = await backUpOffline(restored, "1.0.0");
     await restoreBackup(backup.contents, again);
   }
   const report = await inspectDataDirectory(again);

@@ -17,8 +17,8 @@ import type { PartitionCalls, Procedure } from "../engine/engine-access.ts";
 import {
   copyStore,
   keyFiles,
-  paced,
-  type BackedUp,
+  throttleChunks,
+  type BackupSource,
   type BackupOptions,
   type StoreCopy,
 } from "./engine-backup.ts";
@@ -38,14 +38,14 @@ const READ: Procedure<string, Uint8Array | string> = { name: "backup.read" };
 const RENEW: Procedure<string, void> = { name: "backup.renew" };
 const END: Procedure<string, void> = { name: "backup.end" };
 
-export type BackedUpPartition = BackedUp & {
+export type BackedUpPartition = BackupSource & {
   readonly partitions?: PartitionCalls | undefined;
   readonly links?: { isPostponing: boolean } | undefined;
-  whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void;
+  whenDurable(notify: () => void, refuse: (error: HoldfastError) => void): void;
 };
 
 /** This partition's part of a backup. */
-type Part = {
+type BackupPart = {
   readonly id: string;
   stopExpiry?: () => void;
   copy?: StoreCopy;
@@ -56,7 +56,7 @@ export class PartitionBackups {
   readonly #engine: BackedUpPartition;
   readonly #calls: PartitionCalls;
   readonly #clock: Clock;
-  #part: Part | undefined;
+  #part: BackupPart | undefined;
 
   constructor(engine: BackedUpPartition, calls: PartitionCalls, clock: Clock) {
     this.#engine = engine;
@@ -142,7 +142,7 @@ export class PartitionBackups {
       hash = block;
     }
     const name = partitionFileName(partition, "checkpoint.db");
-    return { name, bytes, contents: paced(blocks(), rateMax), sha256: () => hash };
+    return { name, bytes, contents: throttleChunks(blocks(), rateMax), sha256: () => hash };
   }
 
   async #open(id: string): Promise<Pick<StoreCopy, "appliedPosition" | "bytes">> {
@@ -158,14 +158,14 @@ export class PartitionBackups {
     return { appliedPosition: copy.appliedPosition, bytes: copy.bytes };
   }
 
-  #partOf(id: string): Part {
+  #partOf(id: string): BackupPart {
     if (this.#part?.id === id) return this.#part;
     throw unavailable(
       `partition ${this.#calls.placement.partition} was restarted or too slow during the backup`,
     );
   }
 
-  #expire(part: Part, ms: number): void {
+  #expire(part: BackupPart, ms: number): void {
     part.stopExpiry?.();
     part.stopExpiry = this.#clock.after(ms, () => this.close());
   }

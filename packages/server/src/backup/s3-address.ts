@@ -55,7 +55,7 @@ export function openBucket(
   };
   // The message omits the address, which may contain credentials.
   if (!/^s3:\/\//i.test(address))
-    throw invalid("The bucket address must start with s3://", "Use the form s3://bucket/prefix.");
+    throw invalidS3Config("The bucket address must start with s3://", "Use the form s3://bucket/prefix.");
   const [bucket = "", ...prefix] = address
     .slice("s3://".length)
     .split("/")
@@ -64,22 +64,22 @@ export function openBucket(
     names.map((name) => environment[name]?.trim()).find((text) => text !== undefined && text !== "");
   // Reject credentials in the address. They would otherwise be sent as the bucket name and appear in every error message.
   if (/[:@]/.test(bucket) && address.includes("@"))
-    throw invalid("The bucket address must not contain credentials", HINT);
+    throw invalidS3Config("The bucket address must not contain credentials", HINT);
   if (bucket === "")
-    throw invalid(`"${address}" does not specify a bucket`, "Use the form s3://bucket/prefix.");
+    throw invalidS3Config(`"${address}" does not specify a bucket`, "Use the form s3://bucket/prefix.");
   const credentials =
     credentialsFile === undefined
       ? credentialsOf(value)
-      : { credentials: () => credentialsIn(credentialsFile, value("AWS_PROFILE") ?? "default") };
-  if (credentials === undefined) throw invalid(`No credentials are configured for ${address}`, HINT);
+      : { credentials: () => readCredentialsFile(credentialsFile, value("AWS_PROFILE") ?? "default") };
+  if (credentials === undefined) throw invalidS3Config(`No credentials are configured for ${address}`, HINT);
   const region = given.region || value("AWS_REGION", "AWS_DEFAULT_REGION") || "us-east-1";
   const endpoint =
     given.endpoint ||
     value("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ||
     `https://s3.${region}.amazonaws.com`;
-  if (endpoint.includes("@")) throw invalid("The S3 endpoint must not contain credentials", HINT);
+  if (endpoint.includes("@")) throw invalidS3Config("The S3 endpoint must not contain credentials", HINT);
   if (!/^https?:$/.test(URL.parse(endpoint)?.protocol ?? ""))
-    throw invalid(`"${endpoint}" is not a valid S3 endpoint`, "Use a URL that starts with https://.");
+    throw invalidS3Config(`"${endpoint}" is not a valid S3 endpoint`, "Use a URL that starts with https://.");
   const settings = { ...given, endpoint, region, ...credentials };
   return { bucket: new S3Bucket(settings, bucket), prefix: prefix.map((part) => `${part}/`).join("") };
 }
@@ -94,7 +94,7 @@ function credentialsOf(value: (name: string) => string | undefined): S3Credentia
  * Reads a profile from a credentials file. Error messages omit the path, because the user may have passed a key there by
  * mistake.
  */
-function credentialsIn(file: string, profile: string): S3Credentials {
+function readCredentialsFile(file: string, profile: string): S3Credentials {
   let text: string;
   try {
     text = readFileSync(file, "utf8");
@@ -116,6 +116,6 @@ function credentialsIn(file: string, profile: string): S3Credentials {
   );
 }
 
-export function invalid(message: string, hint: string): HoldfastError {
+export function invalidS3Config(message: string, hint: string): HoldfastError {
   return new HoldfastError("config-invalid", {}, { message, hint });
 }

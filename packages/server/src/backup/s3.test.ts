@@ -5,12 +5,12 @@ import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 
 import { listen } from "../http/testing/loopback.ts";
-import { backupPlace } from "./backup-place.ts";
+import { openBackupLocation } from "./backup-place.ts";
 import { openBucket } from "./s3-address.ts";
 import { S3Bucket } from "./s3.ts";
 
 const LARGE = randomBytes(17 * 1024 * 1024);
-const refusal = (status, code) => (response) =>
+const rejection = (status, code) => (response) =>
   response.writeHead(status).end(`<Error><Code>${code}</Code><Message>no</Message></Error>`);
 
 /**
@@ -24,7 +24,7 @@ async function lockedBucket(t, faults = {}) {
     if (kind === "part") store.parts[Number(/partNumber=(\d+)/.exec(request.url)[1]) - 1] = body;
     if (kind === "whole") store.object = body;
     if (kind === "complete") {
-      if (store.parts === undefined) return refusal(404, "NoSuchUpload")(response);
+      if (store.parts === undefined) return rejection(404, "NoSuchUpload")(response);
       [store.object, store.parts] = [Buffer.concat(store.parts), undefined];
     }
     if (kind !== "GET" && kind !== "HEAD") return response.end("<UploadId>1</UploadId>");
@@ -44,7 +44,7 @@ async function lockedBucket(t, faults = {}) {
     const kind = kinds[method] ?? method;
     store.requests.push(kind);
     if (method === "PUT" && headers["content-md5"] !== hash("md5", body, "base64"))
-      return refusal(400, "InvalidRequest")(response);
+      return rejection(400, "InvalidRequest")(response);
     const fault = faults[kind]?.shift();
     if (fault === undefined) carryOut(kind, request, body, response);
     else fault(response, () => carryOut(kind, request, body, { end: () => response.destroy() }));
@@ -66,7 +66,9 @@ test("a stream of unknown size is stored even if the response that completes the
 });
 
 test("a locked bucket accepts an object, even after a stalled connection", async (t) => {
-  const { store, put } = await lockedBucket(t, { whole: [refusal(400, "RequestTimeout"), refusal(408, "")] });
+  const { store, put } = await lockedBucket(t, {
+    whole: [rejection(400, "RequestTimeout"), rejection(408, "")],
+  });
   await put(Buffer.from("small"));
   assert.equal(store.object.toString(), "small");
 });
@@ -74,8 +76,8 @@ test("a locked bucket accepts an object, even after a stalled connection", async
 test("a multipart upload survives transient failures at every step", async (t) => {
   const { store, put } = await lockedBucket(t, {
     begin: [(response) => response.writeHead(200).write("<Upl", () => response.destroy())],
-    part: [undefined, refusal(400, "BadDigest"), ...Array(6).fill(refusal(503, "SlowDown"))],
-    complete: [refusal(200, "InternalError"), (_response, withoutAnswer) => withoutAnswer()],
+    part: [undefined, rejection(400, "BadDigest"), ...Array(6).fill(rejection(503, "SlowDown"))],
+    complete: [rejection(200, "InternalError"), (_response, withoutAnswer) => withoutAnswer()],
   });
   await put(LARGE);
   assert.ok(store.object.equals(LARGE));
@@ -97,7 +99,7 @@ test("an address without the scheme is rejected", () => {
 });
 
 test("a permanent error is not retried, and the uploaded parts are removed", async (t) => {
-  const { store, put } = await lockedBucket(t, { part: [refusal(403, "AccessDenied")] });
+  const { store, put } = await lockedBucket(t, { part: [rejection(403, "AccessDenied")] });
   await assert.rejects(put(LARGE), /AccessDenied/);
   assert.deepEqual(store.requests, ["begin", "part", "DELETE"]);
 });
@@ -114,9 +116,9 @@ test("an interrupted download resumes at its offset, and never restarts from the
   const { store, bucket } = await lockedBucket(t, { GET: [beginning, undefined, beginning, ignoringRange] });
   store.object = object;
   const download = async () => {
-    const pieces = [];
-    for await (const piece of await bucket.get("key")) if (pieces.push(piece) === 1) breakOff();
-    return Buffer.concat(pieces);
+    const chunks = [];
+    for await (const chunk of await bucket.get("key")) if (chunks.push(chunk) === 1) breakOff();
+    return Buffer.concat(chunks);
   };
   assert.ok((await download()).equals(object));
   await assert.rejects(download(), /is unreachable/);
@@ -130,7 +132,7 @@ test("credentials in an address are rejected, and are not included in the error"
     ["sftp://me:hush@host/backups", ""],
   ])
     assert.throws(
-      () => backupPlace(address, { environment, endpoint }),
+      () => openBackupLocation(address, { environment, endpoint }),
       (error) => error.code === "config-invalid" && !/hu\/?sh/.test(error.message),
     );
 });
@@ -151,7 +153,7 @@ test("an object is read completely after the store has sent it and closed the co
 
 test("deleting a missing object succeeds on a store that responds with 404", async (t) => {
   const { bucket } = await lockedBucket(t, {
-    DELETE: [refusal(404, "NoSuchKey"), refusal(404, "NoSuchBucket")],
+    DELETE: [rejection(404, "NoSuchKey"), rejection(404, "NoSuchBucket")],
   });
   await bucket.remove("key");
   await assert.rejects(bucket.remove("key"), { code: "NoSuchBucket" });

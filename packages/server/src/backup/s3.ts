@@ -3,10 +3,10 @@
 import { createHash } from "node:crypto";
 import { setImmediate, setTimeout } from "node:timers/promises";
 
-import { partsOf } from "@holdfast/storage/shared";
+import { rechunk } from "@holdfast/storage/shared";
 import { AwsV4Signer } from "aws4fetch";
 
-import { exchange } from "./exchange.ts";
+import { sendHttpRequest } from "./exchange.ts";
 
 /**
  * S3 requires at least 5 MiB for every part except the last, and allows at most 10,000 parts. Some stores require parts of
@@ -19,7 +19,7 @@ const ATTEMPTS = 5;
  * The attempt limit for a request in the middle of an upload or download. It is higher than `ATTEMPTS` because the transfer
  * may already have taken hours. With backoff, the attempts span about ten minutes.
  */
-const ATTEMPTS_UNDER_WAY = 26;
+const MID_TRANSFER_ATTEMPTS = 26;
 const FIRST_RETRY_MS = 500;
 /** The number of times that the retry delay doubles. */
 const DOUBLINGS_MAX = 6;
@@ -85,7 +85,7 @@ type S3Request = {
 };
 
 /** `text` is empty for a streamed response. */
-type S3Answer = { readonly response: Response; readonly text: string };
+type S3Response = { readonly response: Response; readonly text: string };
 
 /** The store rejected a request or could not be reached. */
 export class S3Error extends Error {
@@ -109,7 +109,7 @@ export class S3Bucket {
     const partBytes = Math.max(PART_BYTES_MIN, Math.ceil(bytes / PARTS_MAX));
     if (bytes <= partBytes) {
       let body = new Uint8Array(0);
-      for await (const part of partsOf(contents, partBytes)) body = part;
+      for await (const part of rechunk(contents, partBytes)) body = part;
       await this.#send({ method: "PUT", key, body });
       return;
     }
@@ -127,11 +127,11 @@ export class S3Bucket {
   async #putParts(key: string, contents: AsyncIterable<Uint8Array>, partBytes: number): Promise<void> {
     let bytes = 0;
     const { text: begun } = await this.#send({ method: "POST", key, query: { uploads: "" } });
-    const uploadId = element(begun, "UploadId") ?? "";
+    const uploadId = xmlElementText(begun, "UploadId") ?? "";
     try {
       let list = "";
       let partNumber = 0;
-      for await (const body of partsOf(contents, partBytes)) {
+      for await (const body of rechunk(contents, partBytes)) {
         partNumber += 1;
         bytes += body.length;
         const query = { partNumber: String(partNumber), uploadId };
@@ -197,10 +197,10 @@ export class S3Bucket {
     const etag = first.headers.get("etag");
     for (let response = first, at = range?.first ?? 0, fruitless = 1; ; fruitless++) {
       try {
-        for await (const piece of (response.body ?? []) as AsyncIterable<Uint8Array>) {
-          at += piece.length;
+        for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {
+          at += chunk.length;
           fruitless = 0;
-          yield piece;
+          yield chunk;
         }
         return;
       } catch (error) {
@@ -222,8 +222,8 @@ export class S3Bucket {
     for (let more = ""; ;) {
       const query = { "list-type": "2", prefix, ...(more === "" ? {} : { "continuation-token": more }) };
       const { text: page } = await this.#send({ method: "GET", key: "", query });
-      for (const [, key = ""] of page.matchAll(/<Key>([^<]*)<\/Key>/g)) keys.push(unescaped(key));
-      more = element(page, "NextContinuationToken") ?? "";
+      for (const [, key = ""] of page.matchAll(/<Key>([^<]*)<\/Key>/g)) keys.push(unescapeXml(key));
+      more = xmlElementText(page, "NextContinuationToken") ?? "";
       if (more === "") return keys;
     }
   }
@@ -241,7 +241,7 @@ export class S3Bucket {
   }
 
   /** Sends a request, and retries transient failures such as a failed connection or a busy store. */
-  async #send(request: S3Request): Promise<S3Answer> {
+  async #send(request: S3Request): Promise<S3Response> {
     const { signal, firstRetryMs = FIRST_RETRY_MS, attemptsMax } = this.#settings;
     for (let attempt = 1; ; attempt++) {
       let failure: S3Error;
@@ -250,16 +250,16 @@ export class S3Bucket {
         const { ok, status } = response;
         const text = ok && request.isStream === true ? "" : await response.text();
         // The request that completes an upload can return an error in a response with a success status.
-        if (ok && (request.method !== "POST" || element(text, "Code") === undefined))
+        if (ok && (request.method !== "POST" || xmlElementText(text, "Code") === undefined))
           return { response, text };
-        failure = this.#refusal(text, status);
+        failure = this.#toError(text, status);
         if (status < 500 && !PASSING_STATUSES.has(status) && !PASSING.has(failure.code ?? "")) throw failure;
       } catch (error) {
         if (error instanceof S3Error) throw error;
         signal?.throwIfAborted();
         failure = this.#unreachable(error);
       }
-      if (attempt >= (attemptsMax ?? (request.isUnderWay === true ? ATTEMPTS_UNDER_WAY : ATTEMPTS)))
+      if (attempt >= (attemptsMax ?? (request.isUnderWay === true ? MID_TRANSFER_ATTEMPTS : ATTEMPTS)))
         throw failure;
       const delayMs = firstRetryMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX);
       await setTimeout(Math.min(delayMs, TIMEOUT_MS_MAX), undefined, { signal });
@@ -312,7 +312,7 @@ export class S3Bucket {
             () => silence.abort(new Error(`no response within ${responseMsMax} ms`)),
             Math.min(responseMsMax, TIMEOUT_MS_MAX),
           );
-    return await exchange(signed.url, {
+    return await sendHttpRequest(signed.url, {
       method,
       headers: signed.headers,
       body,
@@ -320,9 +320,9 @@ export class S3Bucket {
     });
   }
 
-  #refusal(answer: string, status: number): S3Error {
-    const code = element(answer, "Code") ?? `status ${status}`;
-    const message = element(answer, "Message") ?? answer.slice(0, ERROR_BYTES_SHOWN);
+  #toError(response: string, status: number): S3Error {
+    const code = xmlElementText(response, "Code") ?? `status ${status}`;
+    const message = xmlElementText(response, "Message") ?? response.slice(0, ERROR_BYTES_SHOWN);
     const why = message === "" ? code : `${code} (${message})`;
     const text = `${this.#settings.endpoint} rejected the request for bucket ${this.#bucket}: ${why}`;
     return Object.assign(new S3Error(text), { code });
@@ -344,14 +344,14 @@ async function sha256(bytes: Uint8Array<ArrayBuffer>): Promise<string> {
 }
 
 /** Returns the text of the first XML element with this name. */
-function element(xml: string, name: string): string | undefined {
+function xmlElementText(xml: string, name: string): string | undefined {
   const text = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml)?.[1];
-  return text === undefined ? undefined : unescaped(text);
+  return text === undefined ? undefined : unescapeXml(text);
 }
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
 
-function unescaped(text: string): string {
+function unescapeXml(text: string): string {
   return text.replaceAll(/&(?:#(\d+)|#x([\da-f]+)|(\w+));/gi, (entity, decimal, hex, name) => {
     if (name !== undefined) return ENTITIES[String(name)] ?? entity;
     return String.fromCodePoint(decimal === undefined ? Number.parseInt(String(hex), 16) : Number(decimal));
@@ -369,13 +369,13 @@ function reasonOf(error: unknown): string {
 }
 
 async function* withLength(
-  pieces: AsyncIterable<Uint8Array>,
+  chunks: AsyncIterable<Uint8Array>,
   bytes: number,
 ): AsyncGenerator<Uint8Array, void> {
   let length = 0;
-  for await (const piece of pieces) {
-    length += piece.length;
-    yield piece;
+  for await (const chunk of chunks) {
+    length += chunk.length;
+    yield chunk;
   }
   if (length !== bytes)
     throw new RangeError(`Expected ${bytes} bytes but received ${length}. Nothing was stored.`);

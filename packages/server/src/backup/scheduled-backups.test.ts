@@ -7,7 +7,13 @@ import { packBackup, type PackedBackup } from "@holdfast/storage/backup";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { VirtualClock } from "../base/virtual-clock.ts";
-import { BackupDirectory, backupName, backupPlace, timeOfBackup, writeBackupFile } from "./backup-place.ts";
+import {
+  BackupDirectory,
+  backupName,
+  openBackupLocation,
+  parseBackupTime,
+  writeBackupFile,
+} from "./backup-place.ts";
 import { directoryOwner, ownedBackups } from "./owned-backups.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
 
@@ -30,10 +36,10 @@ function schedule(clock: VirtualClock, path: string, makeOne = make, owned?): Sc
     owned = ownedBackups(engineWith(), () => "owner");
     void owned.write(readdirSync(path));
   }
-  const place = new BackupDirectory(path);
+  const location = new BackupDirectory(path);
   return new ScheduledBackups({
     clock,
-    place,
+    place: location,
     address: path,
     intervalMs: HOUR,
     keep: 2,
@@ -150,14 +156,17 @@ test("a failed backup is reported until one succeeds, and leaves no file", async
 
 test("an address with an unknown scheme is not treated as a directory", () => {
   for (const address of ["gs://backups/shop", "S3://backups"])
-    assert.throws(() => backupPlace(address, { environment: {} }), /is not a supported backup location/);
+    assert.throws(
+      () => openBackupLocation(address, { environment: {} }),
+      /is not a supported backup location/,
+    );
 });
 
 test("a backup name encodes its time", () => {
-  assert.equal(timeOfBackup(backupName(START)), START);
+  assert.equal(parseBackupTime(backupName(START)), START);
   assert.equal(backupName(START), "holdfast-20300101T000000Z.tar");
   for (const name of ["holdfast-20300101T000000Z.tar.partial", "holdfast-20309901T000000Z.tar", "x.tar"])
-    assert.equal(timeOfBackup(name), undefined);
+    assert.equal(parseBackupTime(name), undefined);
 });
 
 test("a copied directory does not remove, replace or postpone the original's backups", async (t) => {

@@ -7,7 +7,7 @@ import { errorMessage, formatDuration } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 
 import type { Clock } from "../base/clock.ts";
-import { backupName, timeOfBackup, type BackupPlace } from "./backup-place.ts";
+import { backupName, parseBackupTime, type BackupLocation } from "./backup-place.ts";
 import type { OwnedBackups } from "./owned-backups.ts";
 
 /** The delay before a failed backup is retried, in ms. If the backup interval is shorter, the interval is used instead. */
@@ -17,7 +17,7 @@ const NAME_RESOLUTION_MS = 1_000;
 
 export type ScheduledBackupsOptions = {
   readonly clock: Clock;
-  readonly place: BackupPlace;
+  readonly place: BackupLocation;
   /** The location as the operator configured it, for use in messages. */
   readonly address: string;
   readonly intervalMs: number;
@@ -46,7 +46,7 @@ export class ScheduledBackups {
 
   constructor(options: ScheduledBackupsOptions) {
     this.#options = options;
-    void this.#goOn();
+    void this.#runAndReschedule();
   }
 
   get state(): BackupState {
@@ -61,7 +61,7 @@ export class ScheduledBackups {
   }
 
   /** Creates a backup if one is due, and schedules the next check. Never rejects. */
-  async #goOn(): Promise<void> {
+  async #runAndReschedule(): Promise<void> {
     const { clock, intervalMs, address } = this.#options;
     let waitMs = Math.min(RETRY_MS, intervalMs);
     try {
@@ -72,7 +72,7 @@ export class ScheduledBackups {
       const again = `Retrying in ${formatDuration(waitMs, 1)}`;
       this.#state = { ...this.#state, failure: `The backup to ${address} failed: ${reason}. ${again}` };
     }
-    if (!this.#isClosed) this.#stopWaiting = clock.after(waitMs, () => void this.#goOn());
+    if (!this.#isClosed) this.#stopWaiting = clock.after(waitMs, () => void this.#runAndReschedule());
   }
 
   /** Creates a backup if one is due. Returns the time until the next backup is due, in ms. */
@@ -83,9 +83,9 @@ export class ScheduledBackups {
     const recorded = new Set(owned.read());
     const names = listed.filter((name) => recorded.has(name));
     const now = clock.now();
-    const past = names.filter((name) => (timeOfBackup(name) ?? Infinity) <= now);
+    const past = names.filter((name) => (parseBackupTime(name) ?? Infinity) <= now);
     const last = past.at(-1);
-    this.#state = { ...this.#state, lastAt: last === undefined ? undefined : timeOfBackup(last) };
+    this.#state = { ...this.#state, lastAt: last === undefined ? undefined : parseBackupTime(last) };
     const dueAt = (this.#state.lastAt ?? -Infinity) + intervalMs;
     if (now < dueAt) return dueAt - now;
     const name = backupName(now);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { clockFrom } from "./clock.ts";
+import { createClock } from "./clock.ts";
 
 const MINUTE = 60_000;
 const DAY = 24 * 60 * MINUTE;
@@ -12,7 +12,7 @@ class Time {
   #elapsed = 0;
   #timers = new Set<{ readonly at: number; readonly wake: () => void }>();
   longest = 0;
-  readonly clock = clockFrom({
+  readonly clock = createClock({
     now: () => this.wall,
     elapsed: () => this.#elapsed,
     setTimer: (ms, wake) => {

@@ -25,7 +25,7 @@ export type TimeSource = {
   now(): number;
   /** Monotonic milliseconds since an arbitrary origin. Might not advance while the machine sleeps. */
   elapsed(): number;
-  /** `ms` is at most `LOOK_AGAIN_MS`. Does not keep the process alive. */
+  /** `ms` is at most `RECHECK_MS`. Does not keep the process alive. */
   setTimer(ms: number, wake: () => void): () => void;
 };
 
@@ -33,33 +33,33 @@ export type TimeSource = {
  * The maximum interval between two clock checks. System timers do not advance while the machine sleeps, but a due timer must
  * fire soon after a laptop wakes, a machine is migrated, or its clock is set.
  */
-const LOOK_AGAIN_MS = 60_000;
+const RECHECK_MS = 60_000;
 
 /**
  * Creates a clock whose timers fire as soon as they are due by either the wall clock or the monotonic clock. A jump in one
  * of the two therefore never delays a timer for long.
  */
-export function clockFrom(time: TimeSource): Pick<Clock, "now" | "elapsed" | "after"> {
+export function createClock(time: TimeSource): Pick<Clock, "now" | "elapsed" | "after"> {
   return {
     now: () => time.now(),
     elapsed: () => time.elapsed(),
     after(ms, wake) {
       const due = time.now() + ms;
-      const begun = time.elapsed();
+      const startedAt = time.elapsed();
       let stop = (): void => {};
       const look = (): void => {
-        const left = Math.min(due - time.now(), ms - (time.elapsed() - begun));
+        const left = Math.min(due - time.now(), ms - (time.elapsed() - startedAt));
         if (left <= 0) wake();
-        else stop = time.setTimer(Math.min(Math.ceil(left), LOOK_AGAIN_MS), look);
+        else stop = time.setTimer(Math.min(Math.ceil(left), RECHECK_MS), look);
       };
-      stop = time.setTimer(Math.min(Math.max(0, ms), LOOK_AGAIN_MS), look);
+      stop = time.setTimer(Math.min(Math.max(0, ms), RECHECK_MS), look);
       return () => stop();
     },
   };
 }
 
 export const systemClock: Clock = {
-  ...clockFrom({
+  ...createClock({
     now: () => Date.now(),
     elapsed: () => performance.now(),
     setTimer(ms, wake) {

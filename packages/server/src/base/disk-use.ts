@@ -3,7 +3,7 @@ import { readdir, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
 export type DiskSpace = { readonly totalBytes: number; readonly freeBytes: number };
-export type DiskUse = DiskSpace & {
+export type DiskUsage = DiskSpace & {
   /** The total size of the files in the data directory. */
   readonly usedBytes: number;
   /** The size of the log files. */
@@ -14,7 +14,7 @@ export type DiskUse = DiskSpace & {
  * Measures the usage of the disk that holds a data directory. Returns undefined if the usage cannot be measured, which
  * happens on some file systems.
  */
-export async function diskUse(directory: string): Promise<DiskUse | undefined> {
+export async function readDiskUsage(directory: string): Promise<DiskUsage | undefined> {
   try {
     const { blocks, bavail, bsize } = await statfs(directory);
     // A server that uses a shared log has no local log directory.
@@ -37,7 +37,7 @@ export function diskSpace(directory: string): DiskSpace | undefined {
   }
 }
 
-/** Returns the `usedBytes` of `diskUse` synchronously. A directory that cannot be read counts as empty. */
+/** Returns the `usedBytes` of `readDiskUsage` synchronously. A directory that cannot be read counts as empty. */
 export function usedBytesSync(directory: string): number {
   let total = 0;
   for (const each of [directory, join(directory, "log")]) {

@@ -16,7 +16,7 @@ export const HOP_BY_HOP: ReadonlySet<string> = new Set([
 const FRAMING: ReadonlySet<string> = new Set(["content-length", "expect", "http2-settings"]);
 
 /** Returns true for a hop-by-hop or framing header. Each sender sets these headers itself, so they are never forwarded. */
-export function isAboutConnection(name: string): boolean {
+export function isConnectionHeader(name: string): boolean {
   const lowerCase = name.toLowerCase();
   return HOP_BY_HOP.has(lowerCase) || FRAMING.has(lowerCase);
 }
@@ -25,17 +25,19 @@ export function isAboutConnection(name: string): boolean {
  * Normalizes headers for HTTP/2: lowercases the names and trims the values. Servers ignore headers whose values have
  * surrounding whitespace.
  */
-export function lowerCased(
+export function normalizeHeaders(
   headers: Iterable<readonly [name: string, value: string]>,
 ): Record<string, string> {
-  return Object.fromEntries(Array.from(headers, ([name, value]) => [name.toLowerCase(), trimmed(value)]));
+  return Object.fromEntries(
+    Array.from(headers, ([name, value]) => [name.toLowerCase(), trimHeaderValue(value)]),
+  );
 }
 
 /**
  * Strips surrounding whitespace from a value (RFC 9110, 5.5). Avoids a regular expression, which would take quadratic time
  * on long runs of spaces.
  */
-export function trimmed(value: string): string {
+export function trimHeaderValue(value: string): string {
   let [start, end] = [0, value.length];
   while (start < end && isBlank(value.charCodeAt(start))) start += 1;
   while (end > start && isBlank(value.charCodeAt(end - 1))) end -= 1;

@@ -6,7 +6,7 @@ import vm from "node:vm";
 import { seededRandom } from "@holdfast/testkit";
 
 import { isCertainlyJson } from "./json-scan.ts";
-import { decodeUtf8, excessOf, JSON_KEYS_MAX } from "./strict-json.ts";
+import { decodeUtf8, exceededJsonLimit, JSON_KEYS_MAX } from "./strict-json.ts";
 
 const DEPTH_MAX = 5;
 
@@ -22,9 +22,9 @@ function isJson(bytes: Uint8Array): boolean {
   }
 }
 
-/** Pads the text, because `excessOf` skips short inputs, whose depth is harmless. */
+/** Pads the text, because `exceededJsonLimit` skips short inputs, whose depth is harmless. */
 function isTooDeep(text: string): boolean {
-  return excessOf(text.padEnd(2 * DEPTH_MAX + 1), DEPTH_MAX) !== undefined;
+  return exceededJsonLimit(text.padEnd(2 * DEPTH_MAX + 1), DEPTH_MAX) !== undefined;
 }
 
 const TEXTS = [

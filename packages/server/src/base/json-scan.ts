@@ -55,11 +55,11 @@ export function isCertainlyJson(bytes: Uint8Array, depthMax: number): boolean {
   const words = fits ? SCRATCH_WORDS : new DataView(copy.buffer);
   copy.set(bytes);
   words.setFloat64(bytes.length, 0);
-  return afterDocument(words, depthMax) === bytes.length;
+  return scanDocument(words, depthMax) === bytes.length;
 }
 
 /** The functions below return the index after what they have scanned, or `INVALID`. */
-function afterDocument(view: DataView, depthMax: number): number {
+function scanDocument(view: DataView, depthMax: number): number {
   /** The closing bracket of the innermost open list or object, or 0 at the top level. `outer` has the enclosing ones. */
   let closing = 0;
   const outer: number[] = [];
@@ -69,7 +69,7 @@ function afterDocument(view: DataView, depthMax: number): number {
     // A key or a value starts here, possibly after whitespace.
     let code = view.getUint8(at);
     if (code === QUOTE) {
-      at = afterString(view, at + 1);
+      at = scanString(view, at + 1);
     } else if (IS_SPACE[code] === 1) {
       at += 1;
       continue;
@@ -77,7 +77,7 @@ function afterDocument(view: DataView, depthMax: number): number {
       return INVALID;
     } else if (code === OPEN_BRACE || code === OPEN_BRACKET) {
       if (outer.length >= depthMax) return INVALID;
-      at = afterSpace(view, at + 1);
+      at = skipSpace(view, at + 1);
       if (view.getUint8(at) !== code + TO_CLOSING) {
         outer.push(closing);
         closing = code + TO_CLOSING;
@@ -86,7 +86,7 @@ function afterDocument(view: DataView, depthMax: number): number {
       }
       at += 1;
     } else {
-      at = code <= NINE ? afterNumber(view, at) : afterWord(view, at);
+      at = code <= NINE ? scanNumber(view, at) : scanLiteral(view, at);
     }
     if (at === INVALID) return INVALID;
     const separator = isKey ? COLON : COMMA;
@@ -103,20 +103,20 @@ function afterDocument(view: DataView, depthMax: number): number {
   }
 }
 
-function afterSpace(view: DataView, from: number): number {
+function skipSpace(view: DataView, from: number): number {
   let at = from;
   while (IS_SPACE[view.getUint8(at)] === 1) at++;
   return at;
 }
 
-function afterWord(view: DataView, from: number): number {
+function scanLiteral(view: DataView, from: number): number {
   const word = view.getInt32(from, true);
   if (word === TRUE || word === NULL) return from + 4;
   return word === FALS && view.getUint8(from + 4) === LETTER_E ? from + 5 : INVALID;
 }
 
 /** Searches four bytes at a time for a quote, backslash or control character. `from` is the index after the opening quote. */
-function afterString(view: DataView, from: number): number {
+function scanString(view: DataView, from: number): number {
   for (let at = from; ;) {
     const word = view.getInt32(at, true);
     // Flipping bit 1 turns a quote into 0x20 and keeps control characters below it. A subtraction sets the high bit of each
@@ -130,28 +130,28 @@ function afterString(view: DataView, from: number): number {
     at = (at + ((31 - Math.clz32(found & (0 - found))) >> 3)) | 0;
     const code = view.getUint8(at);
     if (code === QUOTE) return at + 1;
-    at = code === BACKSLASH ? afterEscape(view, at + 1) : INVALID;
+    at = code === BACKSLASH ? scanEscape(view, at + 1) : INVALID;
     if (at === INVALID) return INVALID;
   }
 }
 
-function afterEscape(view: DataView, from: number): number {
+function scanEscape(view: DataView, from: number): number {
   const code = view.getUint8(from);
   if (code !== LETTER_U) return IS_ESCAPED[code] === 1 ? from + 1 : INVALID;
   for (let at = from + 1; at <= from + 4; at++) if (IS_HEX_DIGIT[view.getUint8(at)] !== 1) return INVALID;
   return from + 5;
 }
 
-function afterNumber(view: DataView, from: number): number {
+function scanNumber(view: DataView, from: number): number {
   let at = view.getUint8(from) === MINUS ? from + 1 : from;
-  at = view.getUint8(at) === ZERO ? at + 1 : afterDigits(view, at);
-  if (at !== INVALID && view.getUint8(at) === POINT) at = afterDigits(view, at + 1);
+  at = view.getUint8(at) === ZERO ? at + 1 : scanDigits(view, at);
+  if (at !== INVALID && view.getUint8(at) === POINT) at = scanDigits(view, at + 1);
   if (at === INVALID || (view.getUint8(at) | LOWER_CASE) !== LETTER_E) return at;
   const sign = view.getUint8(at + 1);
-  return afterDigits(view, sign === PLUS || sign === MINUS ? at + 2 : at + 1);
+  return scanDigits(view, sign === PLUS || sign === MINUS ? at + 2 : at + 1);
 }
 
-function afterDigits(view: DataView, from: number): number {
+function scanDigits(view: DataView, from: number): number {
   let at = from;
   for (let code = view.getUint8(at); code >= ZERO && code <= NINE; code = view.getUint8(at)) at++;
   return at === from ? INVALID : at;

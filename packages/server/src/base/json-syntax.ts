@@ -17,54 +17,54 @@ export function isJson(bytes: Uint8Array): boolean {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
   const enclosing = new Uint8Array(text.length);
   let depth = 0;
-  for (let at = behindSpace(text, 0); at !== NONE;) {
+  for (let at = skipSpace(text, 0); at !== NONE;) {
     const first = text.charCodeAt(at);
     if (first === OPEN_BRACKET || first === OPEN_BRACE) {
-      at = behindSpace(text, at + 1);
+      at = skipSpace(text, at + 1);
       if (text.charCodeAt(at) !== first + TO_CLOSING) {
         enclosing[depth++] = first;
-        if (first === OPEN_BRACE) at = behindKey(text, at);
+        if (first === OPEN_BRACE) at = skipKey(text, at);
         continue;
       }
       at += 1;
-    } else at = first === QUOTE ? behindString(text, at) : behind(WORD, text, at);
+    } else at = first === QUOTE ? skipString(text, at) : skipPattern(WORD, text, at);
     if (at === NONE) return false;
-    at = behindSpace(text, at);
+    at = skipSpace(text, at);
     for (; depth > 0 && text.charCodeAt(at) === (enclosing[depth - 1] ?? 0) + TO_CLOSING; depth--)
-      at = behindSpace(text, at + 1);
+      at = skipSpace(text, at + 1);
     if (depth === 0) return at === text.length;
     if (text.charCodeAt(at) !== COMMA) return false;
-    at = behindSpace(text, at + 1);
-    if (enclosing[depth - 1] === OPEN_BRACE) at = behindKey(text, at);
+    at = skipSpace(text, at + 1);
+    if (enclosing[depth - 1] === OPEN_BRACE) at = skipKey(text, at);
   }
   return false;
 }
 
 /** Skips the key at `at`, and returns the index where its value starts. */
-function behindKey(text: string, at: number): number {
-  const end = text.charCodeAt(at) === QUOTE ? behindString(text, at) : NONE;
+function skipKey(text: string, at: number): number {
+  const end = text.charCodeAt(at) === QUOTE ? skipString(text, at) : NONE;
   if (end === NONE) return NONE;
-  const colon = behindSpace(text, end);
-  return text.charCodeAt(colon) === COLON ? behindSpace(text, colon + 1) : NONE;
+  const colon = skipSpace(text, end);
+  return text.charCodeAt(colon) === COLON ? skipSpace(text, colon + 1) : NONE;
 }
 
-function behindString(text: string, quote: number): number {
+function skipString(text: string, quote: number): number {
   for (let at = quote + 1; at !== NONE && at < text.length;) {
     const code = text.charCodeAt(at);
     if (code === QUOTE) return at + 1;
     if (code < SPACE) break;
-    at = code === BACKSLASH ? behind(ESCAPE, text, at) : at + 1;
+    at = code === BACKSLASH ? skipPattern(ESCAPE, text, at) : at + 1;
   }
   return NONE;
 }
 
-function behindSpace(text: string, from: number): number {
+function skipSpace(text: string, from: number): number {
   let at = from;
   while (at < text.length && " \t\n\r".includes(text.charAt(at))) at += 1;
   return at;
 }
 
-function behind(pattern: RegExp, text: string, at: number): number {
+function skipPattern(pattern: RegExp, text: string, at: number): number {
   pattern.lastIndex = at;
   return pattern.test(text) ? pattern.lastIndex : NONE;
 }

@@ -3,7 +3,7 @@
  * full strings.
  */
 
-import { shortText } from "@holdfast/protocol";
+import { truncateText } from "@holdfast/protocol";
 
 /**
  * The maximum displayed length of a string in a list, and of names and keys everywhere. The limit is greater than the
@@ -18,16 +18,16 @@ export const DETAILED_LENGTH_MAX = 20_000;
 /** The approximate maximum size of a page of results. A page ends with the first item that takes it over this limit. */
 export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
 
-export function listed(text: string): string {
-  return shortText(text, LISTED_LENGTH_MAX);
+export function truncateForList(text: string): string {
+  return truncateText(text, LISTED_LENGTH_MAX);
 }
 
-export function detailed(text: string): string {
-  return shortText(text, DETAILED_LENGTH_MAX);
+export function truncateForDetail(text: string): string {
+  return truncateText(text, DETAILED_LENGTH_MAX);
 }
 
 /** Returns the leading pairs, each string truncated to `lengthMax`, until their total length reaches twice `lengthMax`. */
-export function firstPairs(
+export function truncatePairs(
   pairs: Iterable<readonly [string, string]>,
   lengthMax: number,
 ): { readonly pairs: ReadonlyArray<readonly [string, string]>; readonly isCut: boolean } {
@@ -36,7 +36,7 @@ export function firstPairs(
   let isCut = false;
   for (const [name, value] of pairs) {
     if (length >= 2 * lengthMax) return { pairs: first, isCut: true };
-    const pair = [shortText(name, lengthMax), shortText(value, lengthMax)] as const;
+    const pair = [truncateText(name, lengthMax), truncateText(value, lengthMax)] as const;
     isCut ||= name.length > lengthMax || value.length > lengthMax;
     length += pair[0].length + pair[1].length + 1;
     first.push(pair);

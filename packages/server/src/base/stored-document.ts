@@ -11,13 +11,13 @@
 import { HoldfastError, parseExactJson } from "@holdfast/protocol";
 
 /** Returns the path of the first invalid part of a value ("" for the value itself), or undefined if the value is a valid `T`. */
-export type Shape<T> = ((value: unknown) => string | undefined) & { readonly type?: readonly [T] };
+export type ShapeCheck<T> = ((value: unknown) => string | undefined) & { readonly type?: readonly [T] };
 
 export type DocumentFormat<T> = {
   /** A name for the document in error messages, such as "bulk job". */
   readonly name: string;
   /** The shape of the current version, without the `version` field. */
-  readonly shape: Shape<T>;
+  readonly shape: ShapeCheck<T>;
   /**
    * `upgrades[0]` converts version 1 to version 2, and so on. The current version is `upgrades.length + 1`. An upgrade gets
    * unvalidated input: if it throws, the document is reported as damaged.
@@ -90,13 +90,13 @@ function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-function matching<T>(isValid: (value: unknown) => boolean): Shape<T> {
+function matching<T>(isValid: (value: unknown) => boolean): ShapeCheck<T> {
   return (value) => (isValid(value) ? undefined : "");
 }
 
 function firstInvalid(
   parts: Iterable<readonly [name: string | number, value: unknown]>,
-  shapeOf: (name: string | number) => Shape<unknown> | undefined,
+  shapeOf: (name: string | number) => ShapeCheck<unknown> | undefined,
 ): string | undefined {
   for (const [name, value] of parts) {
     const path = shapeOf(name)?.(value);
@@ -114,36 +114,38 @@ export const shape = {
   number: matching<number>((value) => typeof value === "number"),
   boolean: matching<boolean>((value) => typeof value === "boolean"),
 
-  oneOf: <const T>(...values: readonly T[]): Shape<T> => matching((value) => values.includes(value as T)),
+  oneOf: <const T>(...values: readonly T[]): ShapeCheck<T> =>
+    matching((value) => values.includes(value as T)),
 
   optional:
-    <T>(present: Shape<T>): Shape<T | undefined> =>
+    <T>(present: ShapeCheck<T>): ShapeCheck<T | undefined> =>
     (value) =>
       value === undefined ? undefined : present(value),
 
-  either: <T extends readonly unknown[]>(...shapes: { [K in keyof T]: Shape<T[K]> }): Shape<T[number]> =>
-    matching((value) => shapes.some((one) => one(value) === undefined)),
+  either: <T extends readonly unknown[]>(
+    ...shapes: { [K in keyof T]: ShapeCheck<T[K]> }
+  ): ShapeCheck<T[number]> => matching((value) => shapes.some((one) => one(value) === undefined)),
 
   array:
-    <T>(item: Shape<T>): Shape<T[]> =>
+    <T>(item: ShapeCheck<T>): ShapeCheck<T[]> =>
     (value) =>
       Array.isArray(value) ? firstInvalid(value.entries(), () => item) : "",
 
   tuple:
-    <T extends readonly unknown[]>(...items: { [K in keyof T]: Shape<T[K]> }): Shape<T> =>
+    <T extends readonly unknown[]>(...items: { [K in keyof T]: ShapeCheck<T[K]> }): ShapeCheck<T> =>
     (value) =>
       Array.isArray(value) && value.length === items.length
         ? firstInvalid(value.entries(), (index) => items[Number(index)])
         : "",
 
   record:
-    <T>(item: Shape<T>): Shape<Record<string, T>> =>
+    <T>(item: ShapeCheck<T>): ShapeCheck<Record<string, T>> =>
     (value) =>
       isObject(value) ? firstInvalid(Object.entries(value), () => item) : "",
 
   /** Fields that `fields` does not name are kept without validation. */
   object:
-    <T extends object>(fields: { readonly [K in keyof Required<T>]: Shape<T[K]> }): Shape<T> =>
+    <T extends object>(fields: { readonly [K in keyof Required<T>]: ShapeCheck<T[K]> }): ShapeCheck<T> =>
     (value) =>
       isObject(value)
         ? firstInvalid(
@@ -153,5 +155,5 @@ export const shape = {
         : "",
 
   /** Accepts any object. Use it for data that is only passed on to clients, and whose fields the server does not depend on. */
-  opaque: <T extends object>(): Shape<T> => matching(isObject),
+  opaque: <T extends object>(): ShapeCheck<T> => matching(isObject),
 };

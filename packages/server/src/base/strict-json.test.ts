@@ -5,7 +5,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import fc from "fast-check";
 
 import { parseBody, readFields, text } from "../http/json-request.ts";
-import { excessOf, JSON_KEYS_MAX, suspiciousKey } from "./strict-json.ts";
+import { exceededJsonLimit, JSON_KEYS_MAX, findUnsafeKey } from "./strict-json.ts";
 
 describe("suspicious keys", () => {
   for (const [json, expected] of [
@@ -16,7 +16,7 @@ describe("suspicious keys", () => {
     ['{"a":{"__proto__":{}}}', /__proto__/],
   ] as const) {
     it(`are found in ${json}`, () => {
-      assert.match(suspiciousKey(json) ?? "", expected);
+      assert.match(findUnsafeKey(json) ?? "", expected);
     });
   }
 
@@ -28,13 +28,13 @@ describe("suspicious keys", () => {
       '"__proto__"',
       "[]",
     ]) {
-      assert.equal(suspiciousKey(json), undefined, json);
+      assert.equal(findUnsafeKey(json), undefined, json);
     }
     fc.assert(
       fc.property(fc.json(), (json) => {
         // The output of `JSON.stringify` never has duplicate keys.
         const value: unknown = JSON.parse(json);
-        const found = suspiciousKey(JSON.stringify(value));
+        const found = findUnsafeKey(JSON.stringify(value));
         assert.ok(found === undefined || found.includes("__proto__"));
       }),
     );
@@ -43,21 +43,21 @@ describe("suspicious keys", () => {
 
 it("depth counts arrays and objects, not brackets inside strings", () => {
   const deep = (levels: number): string => `${"[".repeat(levels)}${"]".repeat(levels)}`;
-  assert.equal(excessOf(deep(64), 64), undefined);
-  assert.equal(excessOf(deep(65), 64), "depth");
-  assert.equal(excessOf(JSON.stringify("[".repeat(500)), 64), undefined);
+  assert.equal(exceededJsonLimit(deep(64), 64), undefined);
+  assert.equal(exceededJsonLimit(deep(65), 64), "depth");
+  assert.equal(exceededJsonLimit(JSON.stringify("[".repeat(500)), 64), undefined);
   for (const end of ["\\", "\\\\", '"', '\\"', '\\\\"']) {
     const nested = `[${JSON.stringify(`${"[".repeat(200)}${end}`)},${deep(70)}]`;
-    assert.equal(excessOf(nested, 71), undefined, nested);
-    assert.equal(excessOf(nested, 70), "depth", nested);
+    assert.equal(exceededJsonLimit(nested, 71), undefined, nested);
+    assert.equal(exceededJsonLimit(nested, 70), "depth", nested);
   }
-  assert.equal(excessOf(`{"a":${deep(4)}}          `, 4), "depth");
+  assert.equal(exceededJsonLimit(`{"a":${deep(4)}}          `, 4), "depth");
 });
 
 it("keys are counted across all objects, and colons inside strings are not counted", () => {
   const objects = (count: number): string => `[${'{"a":0},'.repeat(count - 1)}{"a":":::"}]`;
-  assert.equal(excessOf(objects(JSON_KEYS_MAX), 64), undefined);
-  assert.equal(excessOf(objects(JSON_KEYS_MAX + 1), 64), "keys");
+  assert.equal(exceededJsonLimit(objects(JSON_KEYS_MAX), 64), undefined);
+  assert.equal(exceededJsonLimit(objects(JSON_KEYS_MAX + 1), 64), "keys");
 });
 
 it("limits also apply to invalid JSON, and the scan terminates on unterminated input", () => {
@@ -67,10 +67,10 @@ it("limits also apply to invalid JSON, and the scan terminates on unterminated i
     `"${"[".repeat(500)}`,
     '"\\'.repeat(500),
   ]) {
-    const excess = excessOf(garbage, 64);
+    const excess = exceededJsonLimit(garbage, 64);
     assert.ok(excess === "depth" || excess === undefined);
   }
-  assert.equal(excessOf("[".repeat(1_000), 64), "depth");
+  assert.equal(exceededJsonLimit("[".repeat(1_000), 64), "depth");
 });
 
 it("arbitrary bodies are either parsed or rejected, and never pollute prototypes", () => {

@@ -30,7 +30,7 @@ export const JSON_KEYS_MAX = 250_000;
  * Returns the limit that `text` exceeds, if any: nesting deeper than `depthMax`, or the number of keys. Call it before
  * parsing, because five million brackets would block the thread for seconds. `text` need not be valid JSON.
  */
-export function excessOf(text: string, depthMax: number): "depth" | "keys" | undefined {
+export function exceededJsonLimit(text: string, depthMax: number): "depth" | "keys" | undefined {
   // Each nesting level needs two characters, so a short string cannot exceed the depth limit.
   if (text.length <= 2 * depthMax) return undefined;
   let depth = 0;
@@ -98,9 +98,9 @@ export function hasMoreMembers(text: string, level: number, max: number): boolea
   return commas >= max;
 }
 
-/** Like `excessOf`, but returns a phrase for an error message, such as "is nested deeper than …". */
-export function excessReason(text: string, depthMax: number): string | undefined {
-  switch (excessOf(text, depthMax)) {
+/** Like `exceededJsonLimit`, but returns a phrase for an error message, such as "is nested deeper than …". */
+export function jsonLimitReason(text: string, depthMax: number): string | undefined {
+  switch (exceededJsonLimit(text, depthMax)) {
     case "depth":
       return `is nested deeper than ${depthMax} levels`;
     case "keys":
@@ -114,7 +114,7 @@ export function excessReason(text: string, depthMax: number): string | undefined
  * Reports the first key that occurs twice in an object or is "__proto__". The latter is allowed inside the top-level
  * `valueFields`. `text` must be valid JSON.
  */
-export function suspiciousKey(text: string, valueFields: readonly string[] = []): JsonProblem | undefined {
+export function findUnsafeKey(text: string, valueFields: readonly string[] = []): JsonProblem | undefined {
   /** The keys seen so far in each enclosing object. The entry for an array is undefined. */
   const enclosing: Array<Set<string> | undefined> = [];
   let isKey = false;

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { runTask, type TaskArgument, type TaskName, type TaskResult } from "./body-tasks.ts";
+import { runBodyTask, type BodyTaskArgument, type BodyTaskName, type BodyTaskResult } from "./body-tasks.ts";
 import { BodyThread } from "./body-thread.ts";
 
 /** Parsing or hashing a body of this size takes a few milliseconds, whatever its shape. */
@@ -35,12 +35,12 @@ export class BodyProcessor {
   }
 
   /** Like `run`, for a request that has had no effect yet. Throws `overloaded` if too many bodies are queued. */
-  runOrReject<Name extends TaskName>(
+  runOrReject<Name extends BodyTaskName>(
     name: Name,
     body: Uint8Array,
-    argument: TaskArgument<Name>,
+    argument: BodyTaskArgument<Name>,
     cost: number = body.length,
-  ): MaybePromise<TaskResult<Name>> {
+  ): MaybePromise<BodyTaskResult<Name>> {
     if (this.isLarge(cost) && threadFor(body).pendingBytes >= this.#pendingBytesMax) {
       const reason = `the limit of ${this.#pendingBytesMax} bytes for request bodies that wait for validation (${BODY_QUEUE_LIMIT}) has been reached`;
       throw new HoldfastError("overloaded", { reason, name: BODY_QUEUE_LIMIT, limit: this.#pendingBytesMax });
@@ -54,16 +54,16 @@ export class BodyProcessor {
   }
 
   /** Runs a task. `cost` is the number of bytes that could be parsed in the time that the task takes. */
-  run<Name extends TaskName>(
+  run<Name extends BodyTaskName>(
     name: Name,
     body: Uint8Array,
-    argument: TaskArgument<Name>,
+    argument: BodyTaskArgument<Name>,
     cost: number = body.length,
-  ): MaybePromise<TaskResult<Name>> {
+  ): MaybePromise<BodyTaskResult<Name>> {
     const request = { name, body, argument };
     return this.isLarge(cost)
-      ? (threadFor(body).run(request) as Promise<TaskResult<Name>>)
-      : runTask(request);
+      ? (threadFor(body).run(request) as Promise<BodyTaskResult<Name>>)
+      : runBodyTask(request);
   }
 
   /** Rejects the requests that are still being processed, so that they do not access a closed store afterwards. */

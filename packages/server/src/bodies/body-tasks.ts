@@ -29,12 +29,15 @@ type Tasks = {
   readonly readStateChange: typeof readStateChange;
 };
 
-export type TaskName = keyof Tasks;
-export type TaskArgument<Name extends TaskName> = Parameters<Tasks[Name]>[1];
-export type TaskResult<Name extends TaskName> = ReturnType<Tasks[Name]>;
+export type BodyTaskName = keyof Tasks;
+export type BodyTaskArgument<Name extends BodyTaskName> = Parameters<Tasks[Name]>[1];
+export type BodyTaskResult<Name extends BodyTaskName> = ReturnType<Tasks[Name]>;
 
 const TASKS: {
-  readonly [Name in TaskName]: (body: Uint8Array, argument: TaskArgument<Name>) => TaskResult<Name>;
+  readonly [Name in BodyTaskName]: (
+    body: Uint8Array,
+    argument: BodyTaskArgument<Name>,
+  ) => BodyTaskResult<Name>;
 } = {
   checkValue,
   digestInput,
@@ -50,22 +53,22 @@ const TASKS: {
   readStateChange,
 };
 
-export type TaskRequest<Name extends TaskName = TaskName> = {
+export type BodyTaskRequest<Name extends BodyTaskName = BodyTaskName> = {
   readonly name: Name;
   readonly body: Uint8Array;
-  readonly argument: TaskArgument<Name>;
+  readonly argument: BodyTaskArgument<Name>;
 };
 
-export type TaskReply =
+export type BodyTaskReply =
   | { readonly result: unknown }
   | {
       readonly rejection: { readonly code: ErrorCode } & Pick<HoldfastError, "message" | "hint" | "details">;
     };
 
-export function runTask<Name extends TaskName>({
+export function runBodyTask<Name extends BodyTaskName>({
   name,
   body,
   argument,
-}: TaskRequest<Name>): TaskResult<Name> {
+}: BodyTaskRequest<Name>): BodyTaskResult<Name> {
   return TASKS[name](body, argument);
 }

@@ -6,7 +6,7 @@ import type { Worker } from "node:worker_threads";
 import { HoldfastError } from "@holdfast/protocol";
 import { copyInSlices, startWorker } from "@holdfast/storage";
 
-import type { TaskReply, TaskRequest } from "./body-tasks.ts";
+import type { BodyTaskReply, BodyTaskRequest } from "./body-tasks.ts";
 
 /** The idle time after which the thread exits, which frees the values that it has parsed. */
 const IDLE_MS = 10_000;
@@ -16,7 +16,7 @@ const IDLE_MS = 10_000;
  */
 const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024;
 
-type Task = PromiseWithResolvers<unknown> & { readonly request: TaskRequest };
+type Task = PromiseWithResolvers<unknown> & { readonly request: BodyTaskRequest };
 
 export class BodyThread {
   #worker: Worker | undefined;
@@ -32,7 +32,7 @@ export class BodyThread {
     return this.#pendingBytes;
   }
 
-  run(request: TaskRequest): Promise<unknown> {
+  run(request: BodyTaskRequest): Promise<unknown> {
     const { length } = request.body;
     const task: Task = { ...Promise.withResolvers(), request };
     this.#pendingBytes += length;
@@ -66,7 +66,7 @@ export class BodyThread {
   #start(): Worker {
     const worker = startWorker(new URL("./body-worker.ts", import.meta.url), { name: "holdfast-bodies" });
     let failure: unknown = new Error("The thread that processes large bodies has exited");
-    worker.on("message", (reply: TaskReply) => this.#receive(reply));
+    worker.on("message", (reply: BodyTaskReply) => this.#receive(reply));
     // Replies are matched to tasks by their order, so a reply that cannot be read must still end its task.
     worker.on("messageerror", (error) => {
       this.#inFlight.shift()?.reject(error);
@@ -83,7 +83,7 @@ export class BodyThread {
     });
   }
 
-  #receive(reply: TaskReply): void {
+  #receive(reply: BodyTaskReply): void {
     const task = this.#inFlight.shift();
     if ("result" in reply) task?.resolve(reply.result);
     else {

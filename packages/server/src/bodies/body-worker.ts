@@ -4,19 +4,19 @@ import { parentPort } from "node:worker_threads";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { runTask, type TaskReply, type TaskRequest } from "./body-tasks.ts";
+import { runBodyTask, type BodyTaskReply, type BodyTaskRequest } from "./body-tasks.ts";
 
 /** Smaller arrays are copied, because they may share their buffer with other arrays. */
 const TRANSFERRED_BYTES_MIN = 128 * 1024;
 
-parentPort?.on("message", (request: TaskRequest) => {
+parentPort?.on("message", (request: BodyTaskRequest) => {
   try {
-    const result = runTask(request);
-    parentPort?.postMessage({ result } satisfies TaskReply, largeBuffersOf(result));
+    const result = runBodyTask(request);
+    parentPort?.postMessage({ result } satisfies BodyTaskReply, largeBuffersOf(result));
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
     const { code, message, hint, details } = error;
-    parentPort?.postMessage({ rejection: { code, message, hint, details } } satisfies TaskReply, []);
+    parentPort?.postMessage({ rejection: { code, message, hint, details } } satisfies BodyTaskReply, []);
   }
 });
 

@@ -6,9 +6,9 @@ import {
   isExactNumber,
   oversizedNumbers,
   requireValidEvent,
-  roundedInteger,
+  findRoundedInteger,
   stringifyExactJson,
-  throwForEntry,
+  throwEventListError,
   type EncodedEvent,
 } from "@holdfast/protocol";
 
@@ -34,12 +34,12 @@ export function parseEventList(body: Uint8Array, request: EventListRequest): Enc
   const { events } = list;
   if (!Array.isArray(events) || Object.keys(list).length > 1)
     throw invalid('the body must have the form { "events": [...] }, without other fields');
-  rejectOversized(roundedInteger(body));
+  rejectOversized(findRoundedInteger(body));
   return events.map((entry: unknown, index) => {
     try {
       return requireValidEvent(eventOf(entry, request));
     } catch (error) {
-      return throwForEntry(error, index);
+      return throwEventListError(error, index);
     }
   });
 }

@@ -3,7 +3,7 @@
 import {
   errorCatalogue,
   parseExactJson,
-  stopDetailsOf,
+  toStopDetails,
   type Failure,
   type ProblemJson,
 } from "@holdfast/protocol";
@@ -12,7 +12,7 @@ import { failureProblem, type FailureKind } from "../http/response.ts";
 import type { SchemaProblem } from "./input-check.ts";
 
 /** The prefix of metadata that is only for the SDK, such as stack traces and encoded causes. */
-export const INTERNAL_PREFIX = "holdfast.";
+export const SDK_METADATA_PREFIX = "holdfast.";
 
 export type FailureResponse = Pick<ProblemJson, "code" | "error" | "source"> & { readonly json: Uint8Array };
 
@@ -25,11 +25,11 @@ export function failureResponse(
   const metadata = new Map<string, string>();
   const internal = new Map<string, string>();
   for (const [name, value] of failure.metadata ?? []) {
-    if (name.startsWith(INTERNAL_PREFIX)) internal.set(name.slice(INTERNAL_PREFIX.length), value);
+    if (name.startsWith(SDK_METADATA_PREFIX)) internal.set(name.slice(SDK_METADATA_PREFIX.length), value);
     else metadata.set(name, value);
   }
   if (hasData) internal.set("data", new TextDecoder().decode(data));
-  const details = { ...failureDetails(internal), ...stopDetailsOf(failure) };
+  const details = { ...failureDetails(internal), ...toStopDetails(failure) };
   const chosen = internal.get("code");
   const kind = chosen === undefined ? kindOf(failure, internal.get("name")) : "invocation-failed";
   const problem = failureProblem(httpStatusOf(failure), kind, {

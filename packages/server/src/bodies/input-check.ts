@@ -4,11 +4,11 @@
  */
 
 import { Validator, type OutputUnit, type Schema, type SchemaDraft } from "@cfworker/json-schema";
-import { HoldfastError, type CertainSchema } from "@holdfast/protocol";
+import { HoldfastError, type ServerSchema } from "@holdfast/protocol";
 
 import { isCertainlyJson } from "../base/json-scan.ts";
-import { decodeUtf8, excessOf, JSON_KEYS_MAX } from "../base/strict-json.ts";
-import { isJsonType, parseReason } from "../http/json-request.ts";
+import { decodeUtf8, exceededJsonLimit, JSON_KEYS_MAX } from "../base/strict-json.ts";
+import { isJsonType, jsonErrorReason } from "../http/json-request.ts";
 
 export type CheckedInput = {
   /** The handler, promise or awakeable that the body is for, for error messages. */
@@ -19,7 +19,7 @@ export type CheckedInput = {
     readonly awakeable?: string;
   };
   /** The part of the schema that can be checked here. If undefined, any value is accepted. */
-  readonly certain: CertainSchema | undefined;
+  readonly certain: ServerSchema | undefined;
 };
 
 /** `at` is a JSON pointer. It is "" for the whole value. */
@@ -68,17 +68,17 @@ export function checkInput(
   if (isJson && schema === undefined) return;
   const text = decodeUtf8(body);
   if (text === undefined) throw new HoldfastError("body-invalid-json", { reason: "it is not valid UTF-8" });
-  if (!isJson) refuseExcess(text, depthMax);
+  if (!isJson) checkJsonLimits(text, depthMax);
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new HoldfastError("body-invalid-json", { reason: parseReason(error) });
+    throw new HoldfastError("body-invalid-json", { reason: jsonErrorReason(error) });
   }
-  refuseMisfit(text, value, input);
+  checkSchema(text, value, input);
 }
 
-function refuseMisfit(text: string, value: unknown, input: CheckedInput): void {
+function checkSchema(text: string, value: unknown, input: CheckedInput): void {
   const problems = schemaProblems(input.certain?.schema, value, text.length > FULL_REPORT_LENGTH_MAX);
   if (problems.length > 0 && !MAY_MEAN_MORE.test(text)) throw inputInvalid(input, problems);
 }
@@ -88,11 +88,11 @@ export function checkEncoded(value: Uint8Array, input: CheckedInput): void {
   if (input.certain === undefined) return;
   const text = new TextDecoder().decode(value);
   if (text === "") checkInput(value, undefined, input, 0);
-  else refuseMisfit(text, JSON.parse(text), input);
+  else checkSchema(text, JSON.parse(text), input);
 }
 
-function refuseExcess(text: string, depthMax: number): void {
-  const excess = excessOf(text, depthMax);
+function checkJsonLimits(text: string, depthMax: number): void {
+  const excess = exceededJsonLimit(text, depthMax);
   if (excess === "depth") {
     const name = "ingress.jsonDepthMax";
     const reason = `its nesting exceeds the limit ${name} of ${depthMax} levels`;

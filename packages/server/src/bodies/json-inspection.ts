@@ -6,7 +6,7 @@
 import { HoldfastError, oversizedNumbers, stringifyExactJson } from "@holdfast/protocol";
 
 import { decodeUtf8, measureJson } from "../base/strict-json.ts";
-import { bodyText, invalid, parseBody, parseRequest } from "../http/json-request.ts";
+import { bodyText, invalidRequest, parseBody, parseRequest } from "../http/json-request.ts";
 
 /** The maximum number of keys and values in a request. The largest input of a schedule has fewer. */
 export const REQUEST_VALUES_MAX = 200_000;
@@ -44,7 +44,7 @@ export function parseInspected(
 ): unknown {
   if (inspection instanceof HoldfastError) throw inspection;
   if (inspection.values > valuesMax)
-    throw invalid(`it has more than ${valuesMax} keys and values`, { limit: valuesMax });
+    throw invalidRequest(`it has more than ${valuesMax} keys and values`, { limit: valuesMax });
   return body.length === 0 ? undefined : parseRequest(decodeUtf8(body) ?? "");
 }
 
@@ -57,9 +57,9 @@ export function extractValue(
   if (typeof request !== "object" || request === null || !("value" in request)) return { rest: body };
   // Serializing would turn a number that is too large into null, which counts as an absent field.
   if (Object.values(request).some((field) => field === Infinity || field === -Infinity))
-    throw invalid("it contains a number that is too large");
+    throw invalidRequest("it contains a number that is too large");
   return {
-    value: encodedValueOf(request.value),
+    value: toEncodedValue(request.value),
     rest: Buffer.from(JSON.stringify({ ...request, value: null })),
   };
 }
@@ -67,7 +67,7 @@ export function extractValue(
 /** A user's value as JSON, with the result of `oversizedNumbers`. */
 export type EncodedValue = { readonly json: Uint8Array; readonly oversized: readonly string[] };
 
-export function encodedValueOf(value: unknown): EncodedValue {
+export function toEncodedValue(value: unknown): EncodedValue {
   const text = stringifyExactJson(value);
   return { json: new TextEncoder().encode(text), oversized: oversizedNumbers(text) };
 }

@@ -3,7 +3,15 @@
 import type { Failure } from "@holdfast/protocol";
 
 import { decodeUtf8 } from "../base/strict-json.ts";
-import { count, invalid, isJsonType, parseBody, readFields, record, text } from "../http/json-request.ts";
+import {
+  count,
+  invalidRequest,
+  isJsonType,
+  parseBody,
+  readFields,
+  record,
+  text,
+} from "../http/json-request.ts";
 
 const DEFAULT_CODE = 500;
 const DEFAULT_MESSAGE = "rejected";
@@ -12,7 +20,7 @@ export function readRejection(body: Uint8Array, contentType: string | undefined)
   if (contentType !== undefined && isJsonType(contentType))
     return readJsonRejection(parseBody(body, contentType));
   const message = decodeUtf8(body);
-  if (message === undefined) throw invalid("the message is not valid UTF-8");
+  if (message === undefined) throw invalidRequest("the message is not valid UTF-8");
   return { code: DEFAULT_CODE, message: message === "" ? DEFAULT_MESSAGE : message };
 }
 
@@ -23,7 +31,8 @@ function readJsonRejection(value: unknown): Failure {
     code: count,
     metadata: record(text),
   });
-  if (code !== undefined && (code < 400 || code > 599)) throw invalid(`"code" must be between 400 and 599`);
+  if (code !== undefined && (code < 400 || code > 599))
+    throw invalidRequest(`"code" must be between 400 and 599`);
   return {
     code: code ?? DEFAULT_CODE,
     message: message ?? DEFAULT_MESSAGE,

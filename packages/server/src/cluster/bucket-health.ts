@@ -3,10 +3,10 @@
  * because one of its requests can be retried for many minutes.
  */
 
-import { reasonOf } from "@holdfast/protocol";
+import { describeError } from "@holdfast/protocol";
 import type { SharedFiles } from "@holdfast/storage/shared";
 
-import type { Problem } from "../admin/problems.ts";
+import type { ServerProblem } from "../admin/problems.ts";
 import type { Clock } from "../base/clock.ts";
 
 /** The interval between listings, and the time after which a pending listing is reported, in ms. */
@@ -47,7 +47,7 @@ export class BucketHealth {
     };
   }
 
-  problems(): readonly Problem[] {
+  problems(): readonly ServerProblem[] {
     const reason = this.#failures.list ?? this.#failures.write;
     if (reason === undefined) return [];
     const message =
@@ -62,7 +62,7 @@ export class BucketHealth {
       await request;
       failures[operation] = undefined;
     } catch (error) {
-      failures[operation] = reasonOf(error);
+      failures[operation] = describeError(error);
       throw error;
     }
   }

@@ -6,14 +6,19 @@
 
 import type { Socket } from "node:net";
 
-import { BusyMap } from "@holdfast/protocol";
+import { HighChurnMap } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
-import type { Lead } from "./leader-watch.ts";
+import type { LeaderTerm } from "./leader-watch.ts";
 import { dialLink } from "./link-handshake.ts";
 import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
-import type { FromLeader, LinkedAnswer, LinkedRequest, ToLeader } from "./linked-calls.ts";
-import { MISDIRECTED, RETRY_MS, type PeerClient } from "./peer-link.ts";
+import type {
+  MessageFromLeader,
+  LinkedResponseHead,
+  LinkedRequest,
+  MessageToLeader,
+} from "./linked-calls.ts";
+import { MISDIRECTED_STATUS, RECONNECT_MS, type PeerClient } from "./peer-link.ts";
 
 /**
  * The leader's response, or the reason why there is none:
@@ -24,7 +29,7 @@ import { MISDIRECTED, RETRY_MS, type PeerClient } from "./peer-link.ts";
  */
 export type LinkOutcome = LinkResponse | "unreachable" | "lost" | "unsupported";
 
-export type LinkResponse = { readonly answer: LinkedAnswer; readonly body: Uint8Array };
+export type LinkResponse = { readonly answer: LinkedResponseHead; readonly body: Uint8Array };
 
 export type LinkedCall = {
   readonly request: LinkedRequest;
@@ -36,14 +41,14 @@ export type LinkedCall = {
 };
 
 type Connection = {
-  readonly socket: LinkSocket<ToLeader, FromLeader>;
-  readonly sent: BusyMap<number, LinkedCall>;
+  readonly socket: LinkSocket<MessageToLeader, MessageFromLeader>;
+  readonly sent: HighChurnMap<number, LinkedCall>;
 };
 
 export class CallLink {
   readonly #clock: Clock;
   readonly #client: PeerClient;
-  readonly #lead: Lead;
+  readonly #term: LeaderTerm;
   readonly #partition: number | undefined;
   readonly #unsent = new Map<number, LinkedCall>();
   /**
@@ -57,15 +62,15 @@ export class CallLink {
   #stopDialing: (() => void) | undefined;
   #isUnsupported = false;
 
-  /** The link closes when `lead.over` aborts, which happens when the leader changes. */
-  constructor(clock: Clock, client: PeerClient, lead: Lead, partition?: number) {
+  /** The link closes when `term.over` aborts, which happens when the leader changes. */
+  constructor(clock: Clock, client: PeerClient, term: LeaderTerm, partition?: number) {
     this.#partition = partition;
     this.#clock = clock;
     this.#client = client;
-    this.#lead = lead;
-    lead.over.addEventListener("abort", () => {
+    this.#term = term;
+    term.over.addEventListener("abort", () => {
       this.#stopDialing?.();
-      this.#giveBack("unreachable");
+      this.#releaseUnsent("unreachable");
       for (const { socket } of this.#connections) socket.close();
     });
   }
@@ -74,7 +79,7 @@ export class CallLink {
   send(call: LinkedCall): () => void {
     const number = ++this.#count;
     if (this.#isUnsupported) call.settle("unsupported");
-    else if (this.#lead.over.aborted) call.settle("unreachable");
+    else if (this.#term.over.aborted) call.settle("unreachable");
     else if (this.#current !== undefined) write(this.#current, number, call);
     else {
       this.#unsent.set(number, call);
@@ -95,13 +100,13 @@ export class CallLink {
     this.#stopDialing = dialLink({
       client: this.#client,
       clock: this.#clock,
-      node: this.#lead.node,
+      node: this.#term.node,
       protocol: LINK_PROTOCOL,
       partition: this.#partition,
       onOpen: (socket, begun) => this.#connected(socket, begun),
       onFailed: (status) => {
-        this.#isUnsupported = status !== undefined && status !== MISDIRECTED;
-        if (this.#isUnsupported) this.#giveBack("unsupported");
+        this.#isUnsupported = status !== undefined && status !== MISDIRECTED_STATUS;
+        if (this.#isUnsupported) this.#releaseUnsent("unsupported");
         else this.#pause();
       },
     });
@@ -109,7 +114,7 @@ export class CallLink {
 
   #pause(): void {
     this.#current = undefined;
-    this.#stopDialing = this.#clock.after(RETRY_MS, () => {
+    this.#stopDialing = this.#clock.after(RECONNECT_MS, () => {
       this.#stopDialing = undefined;
       const now = this.#clock.elapsed();
       // The calls were queued in roughly the order of their deadlines.
@@ -122,14 +127,14 @@ export class CallLink {
     });
   }
 
-  #giveBack(outcome: LinkOutcome): void {
+  #releaseUnsent(outcome: LinkOutcome): void {
     for (const { settle } of this.#unsent.values()) settle(outcome);
     this.#unsent.clear();
   }
 
   #connected(raw: Socket, begun: Buffer): void {
-    const sent = new BusyMap<number, LinkedCall>();
-    const socket = new LinkSocket<ToLeader, FromLeader>(raw, begun, {
+    const sent = new HighChurnMap<number, LinkedCall>();
+    const socket = new LinkSocket<MessageToLeader, MessageFromLeader>(raw, begun, {
       onMessage: ({ number, answer }, body) => {
         const call = sent.get(number);
         sent.delete(number);

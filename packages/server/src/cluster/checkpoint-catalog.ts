@@ -4,7 +4,7 @@
  * newest verified checkpoint, so later damage to one checkpoint is harmless.
  */
 
-import { reasonOf } from "@holdfast/protocol";
+import { describeError } from "@holdfast/protocol";
 import { LogCorruptError } from "@holdfast/storage";
 import type { SharedLog } from "@holdfast/storage/shared";
 
@@ -124,7 +124,9 @@ export class CheckpointCatalog {
     } catch (error) {
       if (!isCheckpointDamage(error)) throw error;
       checkpoint.status = "damaged";
-      onWarning(`The shared checkpoint ${checkpoint.name} is damaged. Check its storage: ${reasonOf(error)}`);
+      onWarning(
+        `The shared checkpoint ${checkpoint.name} is damaged. Check its storage: ${describeError(error)}`,
+      );
     } finally {
       await contents.return();
     }

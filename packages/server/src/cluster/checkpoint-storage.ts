@@ -5,7 +5,7 @@
 
 import { hash } from "node:crypto";
 
-import { reasonOf, shownAddress } from "@holdfast/protocol";
+import { describeError, redactAddress } from "@holdfast/protocol";
 import { BackupDamagedError, unpackBackup } from "@holdfast/storage/backup";
 import { FileIncompleteError, type SharedFiles } from "@holdfast/storage/shared";
 
@@ -34,15 +34,18 @@ export class CheckpointsUnavailableError extends Error {
   override readonly name = "CheckpointsUnavailableError";
 
   constructor(cause: unknown) {
-    super(`this server has no usable local data, and cannot load a shared checkpoint: ${reasonOf(cause)}`, {
-      cause,
-    });
+    super(
+      `this server has no usable local data, and cannot load a shared checkpoint: ${describeError(cause)}`,
+      {
+        cause,
+      },
+    );
   }
 }
 
 /** Identifies a log by its address without the password, because a copy of the log has the same contents. */
 export function checkpointOwner(logUrl: string): string {
-  return hash("sha256", shownAddress(logUrl)).slice(0, 16);
+  return hash("sha256", redactAddress(logUrl)).slice(0, 16);
 }
 
 /** Returns the location of one partition's checkpoints within `cluster.checkpoints`. */

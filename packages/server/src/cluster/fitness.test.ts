@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { Fitness } from "./fitness.ts";
+import { LeaderEligibility } from "./fitness.ts";
 
 /** Simulates a process whose timers the test can delay by any amount. */
 function machine() {
@@ -12,7 +12,7 @@ function machine() {
     checkpoints: { position: 0, failure: undefined },
   };
   let timer;
-  const fitness = new Fitness({
+  const eligibility = new LeaderEligibility({
     clock: { elapsed: () => state.elapsed, after: (ms, wake) => ((timer = { ms, wake }), () => {}) },
     takeOverMs: 1_500,
     usedMs: () => state.usedMs,
@@ -24,7 +24,7 @@ function machine() {
       state.elapsed += timer.ms + lateMs;
       if (isComputing) state.usedMs += lateMs;
     }
-    return fitness.whyUnfit();
+    return eligibility.whyIneligible();
   };
   return { state, run };
 }

@@ -4,7 +4,7 @@
  * verdict costs at most one handover.
  */
 
-import { shownBytes } from "@holdfast/protocol";
+import { formatBytes } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -23,7 +23,7 @@ const TAKE_OVERS_LOST = 8;
  */
 const SLOW_MS = 5 * 60_000;
 
-export type FitnessOptions = {
+export type EligibilityOptions = {
   readonly clock: Clock;
   readonly takeOverMs: number;
   /** Returns the CPU time that this process has used, in ms. */
@@ -34,8 +34,8 @@ export type FitnessOptions = {
   readonly engine: () => Pick<Engine, "checkpoints"> | undefined;
 };
 
-export class Fitness {
-  readonly #options: FitnessOptions;
+export class LeaderEligibility {
+  readonly #options: EligibilityOptions;
   #stoodMs = 0;
   #slowUntil = Number.NEGATIVE_INFINITY;
   /**
@@ -45,19 +45,19 @@ export class Fitness {
   #failed: { readonly reason: string; readonly position: number } | undefined;
   #stop: () => void = () => {};
 
-  constructor(options: FitnessOptions) {
+  constructor(options: EligibilityOptions) {
     this.#options = options;
     this.#watch();
   }
 
   /** Returns the reason why this server should not lead, as a sentence fragment. Returns undefined if the server is fit. */
-  whyUnfit(): string | undefined {
+  whyIneligible(): string | undefined {
     const { clock, freeBytes, engine } = this.#options;
     const { failure, position = 0 } = engine()?.checkpoints ?? {};
     if (failure !== undefined) this.#failed = { reason: failure, position };
     else if (position > (this.#failed?.position ?? 0)) this.#failed = undefined;
     if ((freeBytes() ?? FREE_BYTES_MIN) < FREE_BYTES_MIN)
-      return `its disk is full (less than ${shownBytes(FREE_BYTES_MIN)} free)`;
+      return `its disk is full (less than ${formatBytes(FREE_BYTES_MIN)} free)`;
     if (this.#failed !== undefined) return `it cannot write its checkpoint (${this.#failed.reason})`;
     if (clock.elapsed() < this.#slowUntil) return "its process has recently been stalled most of the time";
     return undefined;
@@ -66,10 +66,10 @@ export class Fitness {
   /** Measures stall time. CPU time does not count as a stall, because the same work would keep another server just as busy. */
   #watch(): void {
     const { clock, takeOverMs, usedMs } = this.#options;
-    const begun = clock.elapsed();
+    const startedAt = clock.elapsed();
     const usedBefore = usedMs();
     this.#stop = clock.after(TICK_MS, () => {
-      const tookMs = clock.elapsed() - begun;
+      const tookMs = clock.elapsed() - startedAt;
       const stoodMs = Math.max(0, tookMs - TICK_MS - (usedMs() - usedBefore));
       const limitMs = TAKE_OVERS_LOST * takeOverMs;
       // Cap each sample, because one long freeze does not predict further ones.
@@ -86,7 +86,7 @@ export class Fitness {
 }
 
 /** Returns the CPU time that this process has used, in ms. */
-export function processorMs(): number {
+export function cpuTimeMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1_000;
 }

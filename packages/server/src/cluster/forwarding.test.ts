@@ -13,11 +13,11 @@ import { systemClock } from "../base/clock.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
 import { readBody } from "../http/request-body.ts";
 import { sendError } from "../http/response.ts";
-import { turns } from "../partition/testing/partition-harness.ts";
-import { forwarding, receiveForwarded } from "./forwarding.ts";
+import { waitTicks } from "../partition/testing/partition-harness.ts";
+import { createForwarder, receiveForwarded } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import { receiveCalls } from "./linked-calls.ts";
-import { PeerClient, PeerServer, RETRY_MS } from "./peer-link.ts";
+import { PeerClient, PeerServer, RECONNECT_MS } from "./peer-link.ts";
 
 const SECRET = Buffer.alloc(32, 7);
 const rules = { hosts: ["localhost"], refuseCrossSite: true, origins: [] };
@@ -33,7 +33,7 @@ function requestsToFollower(hasLinks) {
   /** The number of call link connections that the leaders were asked to open. */
   let dials;
   /** The rejections that the follower would count in its metrics. */
-  let refusals;
+  let rejections;
   /** While `held` is an array, it collects the reconnect timers, and only the test fires them. */
   let retries;
   let client;
@@ -45,7 +45,7 @@ function requestsToFollower(hasLinks) {
   let handler;
 
   beforeEach(async () => {
-    [skippedMs, isIdle, dials, refusals] = [0, false, 0, []];
+    [skippedMs, isIdle, dials, rejections] = [0, false, 0, []];
     // Connections of the previous test can still be closing, and must not add to this test's list.
     const own = { held: undefined };
     retries = own;
@@ -53,7 +53,7 @@ function requestsToFollower(hasLinks) {
       ...systemClock,
       elapsed: () => systemClock.elapsed() + skippedMs,
       after(ms, wake) {
-        if (ms === RETRY_MS && own.held !== undefined) return (own.held.push(wake), () => {});
+        if (ms === RECONNECT_MS && own.held !== undefined) return (own.held.push(wake), () => {});
         // Skip the wait for a handover.
         if (ms > 1_000 && ms <= 2_000) return systemClock.after(1, () => ((skippedMs += ms), wake()));
         return systemClock.after(ms, wake);
@@ -65,11 +65,12 @@ function requestsToFollower(hasLinks) {
     seen = [];
     handler = (req, res) => say(res, "done");
     const limit = { bytesMax: 1_000_000, name: "limit", budget: new ReceiveBudget(10_000_000, "budget") };
-    const onDefect = (error) => assert.fail(error);
-    const passOn = (source) => forwarding({ source, clock, watch, client, rules, limit, onDefect });
+    const onInternalError = (error) => assert.fail(error);
+    const passOn = (source) =>
+      createForwarder({ source, clock, watch, client, rules, limit, onInternalError });
     const handlers = { ingress: passOn("ingress"), admin: passOn("admin") };
     front = createServer({ maxHeaderSize: 100_000 }, (req, res) => {
-      res.on("finish", () => refusals.push(res.refusal));
+      res.on("finish", () => rejections.push(res.refusal));
       handlers[req.url.startsWith("/admin") ? "admin" : "ingress"](req, res);
     }).listen(0, "127.0.0.1");
     await once(front, "listening");
@@ -82,7 +83,7 @@ function requestsToFollower(hasLinks) {
     for (const leader of leaders) await leader.close();
   });
 
-  const lead = async (epoch) => {
+  const term = async (epoch) => {
     const take = (req, res) => {
       seen.push({ url: req.url, headers: req.headers, forwarded: req.forwarded });
       handler(req, res, epoch);
@@ -110,8 +111,8 @@ function requestsToFollower(hasLinks) {
       headers: { host: "localhost", ...headers },
     });
     sent.end(body);
-    const [answer] = await once(sent, "response");
-    return { status: answer.statusCode, text: (await Array.fromAsync(answer)).join("") };
+    const [response] = await once(sent, "response");
+    return { status: response.statusCode, text: (await Array.fromAsync(response)).join("") };
   };
 
   /** Fires the held reconnect timers, and waits until the next attempt has failed. */
@@ -127,9 +128,9 @@ function requestsToFollower(hasLinks) {
   };
 
   it("waits for a leader, and reaches it intact, even with many long headers", async () => {
-    const answer = post({ "x-long": "x".repeat(40_000), authorization: "Bearer me" });
-    await lead(1);
-    assert.deepEqual(await answer, { status: 200, text: "done" });
+    const response = post({ "x-long": "x".repeat(40_000), authorization: "Bearer me" });
+    await term(1);
+    assert.deepEqual(await response, { status: 200, text: "done" });
     const [{ url, headers, forwarded }] = seen;
     assert.equal(url, "/a/b");
     assert.equal(headers["x-long"].length, 40_000);
@@ -140,25 +141,25 @@ function requestsToFollower(hasLinks) {
   it("is retried on the next leader with the same ID when the first leader dies or freezes", async () => {
     for (const how of ["dies", "freezes"]) {
       seen = [];
-      const first = await lead(how === "dies" ? 1 : 3);
+      const first = await term(how === "dies" ? 1 : 3);
       handler = (req, res, epoch) => epoch % 2 === 0 && say(res, `by ${epoch}`);
-      const answer = post();
+      const response = post();
       await until(() => seen.length > 0);
       if (how === "dies") await first.close();
-      await lead(how === "dies" ? 2 : 4);
-      assert.deepEqual(await answer, { status: 200, text: `by ${how === "dies" ? 2 : 4}` });
+      await term(how === "dies" ? 2 : 4);
+      assert.deepEqual(await response, { status: 200, text: `by ${how === "dies" ? 2 : 4}` });
       assert.equal(new Set(seen.map(({ forwarded }) => forwarded.requestId)).size, 1);
       assert.equal(seen.at(-1).forwarded.isRepeated, true);
     }
   });
 
   it("is marked as repeated, with its age, only after a leader may have accepted it", async () => {
-    await lead(1);
+    await term(1);
     handler = (req, res) => {
       if (seen.length === 3) return say(res, "done");
       skippedMs += 3_600_000;
       if (seen.length === 1) sendError(res, new HoldfastError("shutting-down"), "ingress", assert.fail);
-      else void lead(3);
+      else void term(3);
     };
     handOverOnce();
     assert.equal((await post()).status, 200);
@@ -179,19 +180,19 @@ function requestsToFollower(hasLinks) {
     ]) {
       seen = [];
       handler = () => undefined;
-      await lead(leaders.length + 1);
-      const answer = fetch(`http://localhost:${front.address().port}/admin`, { method });
+      await term(leaders.length + 1);
+      const response = fetch(`http://localhost:${front.address().port}/admin`, { method });
       for (let count = 1; count <= asked; count++) {
         await until(() => seen.length >= count);
-        await lead(leaders.length + 1);
+        await term(leaders.length + 1);
       }
-      const { status } = await answer;
+      const { status } = await response;
       assert.deepEqual([status, seen.length], [503, asked]);
     }
   });
 
   it("is closed on the leader when its client disconnects", async () => {
-    await lead(1);
+    await term(1);
     const closed = Promise.withResolvers();
     handler = (req, res) => res.on("close", closed.resolve);
     const { port } = front.address();
@@ -210,32 +211,32 @@ function requestsToFollower(hasLinks) {
   });
 
   it("is checked before it is forwarded", async () => {
-    await lead(1);
+    await term(1);
     assert.equal((await post({ host: "evil.example" })).status, 421);
     assert.deepEqual(seen, []);
   });
 
   it("that has waited for an hour gets its response from the next leader", async () => {
-    const first = await lead(1);
+    const first = await term(1);
     handler = (req, res, epoch) => epoch === 2 && say(res, "at last");
-    const answer = post();
+    const response = post();
     await until(() => seen.length === 1);
     skippedMs += 3_600_000;
     retries.held = [];
     await first.close();
     await failRetry();
     resumeRetries();
-    await lead(2);
-    assert.deepEqual(await answer, { status: 200, text: "at last" });
+    await term(2);
+    assert.deepEqual(await response, { status: 200, text: "at last" });
   });
 
   it("that may have been accepted never gets an error that claims nothing was started", async () => {
-    const first = await lead(1);
+    const first = await term(1);
     handler = () => undefined;
     const accepted = post();
     await until(() => seen.length === 1);
     await first.close();
-    await turns(50);
+    await waitTicks(50);
     const unsent = post();
     const passing = setInterval(() => (skippedMs += 10_000), 20);
     const answers = await Promise.all([accepted, unsent]).finally(() => clearInterval(passing));
@@ -246,7 +247,7 @@ function requestsToFollower(hasLinks) {
   });
 
   it("and its response can have any size", async () => {
-    await lead(1);
+    await term(1);
     const limit = { bytesMax: 1_000_000, name: "limit", budget: new ReceiveBudget(10_000_000, "budget") };
     handler = (req, res) =>
       readBody(req, limit, (body) => say(res, Buffer.from(body).toString()), assert.fail);
@@ -256,17 +257,17 @@ function requestsToFollower(hasLinks) {
   });
 
   it("that may have been accepted is retried through transient rejections from the next leader", async () => {
-    await lead(1);
+    await term(1);
     const errors = ["not-ready", "overloaded", "disk-full"];
     handler = (req, res, epoch) => {
       if (epoch === 1) return;
       if (errors.length === 0) say(res, "done");
       else sendError(res, new HoldfastError(errors.pop(), { reason: "busy" }), "ingress", assert.fail);
     };
-    const answer = post();
+    const response = post();
     await until(() => seen.length === 1);
-    await lead(2);
-    assert.deepEqual(await answer, { status: 200, text: "done" });
+    await term(2);
+    assert.deepEqual(await response, { status: 200, text: "done" });
   });
 
   /** Starts a new epoch as soon as the follower waits for a handover. The same server stays the leader. */
@@ -282,7 +283,7 @@ function requestsToFollower(hasLinks) {
   };
 
   it("with an unknown outcome is retried through a rejection from the next leader", async () => {
-    await lead(1);
+    await term(1);
     handOverOnce();
     const errors = ["overloaded", "outcome-unknown"];
     handler = (req, res) => {
@@ -299,7 +300,7 @@ function requestsToFollower(hasLinks) {
     ["is not retried after an error without a code", (res) => say(res, '{"message":"no"}', 503), [503, 1]],
   ]) {
     it(`that is an admin write ${name}`, async () => {
-      await lead(1);
+      await term(1);
       handOverOnce();
       handler = (req, res) => (seen.length === 1 ? respond(res) : say(res, "done"));
       const { status } = await fetch(`http://localhost:${front.address().port}/admin`, { method: "POST" });
@@ -312,7 +313,7 @@ function requestsToFollower(hasLinks) {
   it("shares one connection with all other requests, even while waiting for a leader", async () => {
     const count = 60;
     isIdle = true;
-    await lead(1);
+    await term(1);
     const waiting = [];
     handler = (req, res, epoch) => (epoch === 1 ? waiting.push(res) : say(res, "done"));
     retries.held = [];
@@ -324,25 +325,25 @@ function requestsToFollower(hasLinks) {
     await until(() => waiting.length === count);
     assert.equal(dials, 4, "one connection for each attempt");
     dials = 0;
-    await lead(2);
+    await term(2);
     assert.ok((await Promise.all(answers)).every(({ status }) => status === 200));
     assert.deepEqual([dials, seen.length], [1, 2 * count]);
   });
 
   it("is sent to the next leader as a new request if the previous leader has stopped serving", async () => {
-    await lead(1);
+    await term(1);
     await post();
     isIdle = true;
-    const answer = post();
+    const response = post();
     await until(() => dials > 1);
-    await lead(2);
+    await term(2);
     isIdle = false;
-    assert.equal((await answer).status, 200);
+    assert.equal((await response).status, 200);
     assert.equal(seen.at(-1).forwarded.isRepeated, false);
   });
 
   it("is counted as rejected on the server that received it, unless its handler failed", async () => {
-    await lead(1);
+    await term(1);
     handler = (req, res) =>
       sendError(res, new HoldfastError("overloaded", { reason: "busy" }), "ingress", assert.fail);
     assert.equal((await post()).status, 429);
@@ -350,8 +351,8 @@ function requestsToFollower(hasLinks) {
       handler = (req, res) => say(res, "failed", status);
       assert.deepEqual(await post(), { status, text: "failed" });
     }
-    await until(() => refusals.length === 3);
-    assert.deepEqual([refusals, skippedMs], [["overloaded", undefined, undefined], 0]);
+    await until(() => rejections.length === 3);
+    assert.deepEqual([rejections, skippedMs], [["overloaded", undefined, undefined], 0]);
   });
 }
 
@@ -364,7 +365,7 @@ it("a server stops without waiting for a connection that is still in its handsha
   const server = await PeerServer.listen({ host: "127.0.0.1", port: 0, secret: SECRET }, () => assert.fail());
   const silent = connect(server.port, "127.0.0.1").on("error", () => {});
   await once(silent, "connect");
-  await turns(50);
+  await waitTicks(50);
   const closed = server.close();
   // Node aborts a handshake by itself after two minutes, so time out before that.
   await until(() => silent.closed, "the connection is cut", { msMax: 30_000 });

@@ -12,7 +12,7 @@ import { checkAccess, type AccessRules } from "../http/access.ts";
 import { isEventStreamRequest } from "../http/event-stream-path.ts";
 import {
   newRequestId,
-  type Forwarded,
+  type ForwardingInfo,
   type HttpHandler,
   type HttpRequest,
   type HttpResponse,
@@ -21,12 +21,12 @@ import type { ReceiveBudget } from "../http/receive-budget.ts";
 import { readBody } from "../http/request-body.ts";
 import { sendError } from "../http/response.ts";
 import { CallLink, type LinkResponse } from "./call-link.ts";
-import type { Lead, LeaderWatch } from "./leader-watch.ts";
-import { outOfReach } from "./node.ts";
-import { MISDIRECTED, RETRY_MS, type PeerClient, type PeerHandler } from "./peer-link.ts";
+import type { LeaderTerm, LeaderWatch } from "./leader-watch.ts";
+import { unreachableLeaderText } from "./node.ts";
+import { MISDIRECTED_STATUS, RECONNECT_MS, type PeerClient, type PeerHandler } from "./peer-link.ts";
 
 /** How long a request waits for a leader, in ms. */
-const PATIENCE_MS = 30_000;
+const LEADER_WAIT_MS = 30_000;
 /** A leader that temporarily rejects requests may be about to hand over. This is how long to wait for the handover, in ms. */
 const HAND_OVER_MS = 2_000;
 /**
@@ -60,7 +60,7 @@ export type ForwardingOptions = {
   readonly limit: { readonly bytesMax: number; readonly name: string; readonly budget: ReceiveBudget };
   /** Aborts when this server starts to close its ports. */
   readonly closing?: AbortSignal;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 };
 
 type Request = {
@@ -73,7 +73,7 @@ type Request = {
   giveUp: () => void;
 };
 
-type Answer = {
+type LeaderResponse = {
   /** True if the server rejected the request temporarily, or was replaced before it knew the outcome. */
   readonly isUnavailable: boolean;
   /** The code of the server's own error, if known. */
@@ -87,21 +87,26 @@ type Answer = {
  * The result of an attempt. "unreachable" means that the leader did not receive the request. "lost" means that the leader
  * may have received it.
  */
-type Outcome = Answer | "unreachable" | "lost";
+type Outcome = LeaderResponse | "unreachable" | "lost";
 /** `until` is the deadline for getting a connection, in `Clock.elapsed` time. */
-type Attempt = (lead: Lead, request: Request, forwarded: Forwarded, until: number) => Promise<Outcome>;
+type Attempt = (
+  term: LeaderTerm,
+  request: Request,
+  forwarded: ForwardingInfo,
+  until: number,
+) => Promise<Outcome>;
 
-export function forwarding(options: ForwardingOptions): HttpHandler {
-  const { source, rules, limit, onDefect } = options;
+export function createForwarder(options: ForwardingOptions): HttpHandler {
+  const { source, rules, limit, onInternalError } = options;
   // Admin requests use plain HTTP, because they are rare and some of their responses are streams.
-  const attempt = source === "ingress" ? overLinks(options) : overHttp(options);
-  const attemptStream = overHttp(options);
+  const attempt = source === "ingress" ? forwardOverLinks(options) : forwardOverHttp(options);
+  const attemptStream = forwardOverHttp(options);
   const readers = new Set<ServerResponse>();
   options.closing?.addEventListener("abort", () => {
     for (const reader of readers) reader.destroy();
   });
   return (req, res) => {
-    const refuse = (error: unknown): void => sendError(res, error, source, onDefect);
+    const reject = (error: unknown): void => sendError(res, error, source, onInternalError);
     try {
       // Check access here, because the leader may be configured with different host names.
       checkAccess(rules, req);
@@ -119,11 +124,11 @@ export function forwarding(options: ForwardingOptions): HttpHandler {
           request.isOver = true;
           request.giveUp();
         });
-        forward(options, reader === undefined ? attempt : attemptStream, request).catch(refuse);
+        forward(options, reader === undefined ? attempt : attemptStream, request).catch(reject);
       };
-      readBody(req, limit, take, refuse);
+      readBody(req, limit, take, reject);
     } catch (error) {
-      refuse(error);
+      reject(error);
     }
   };
 }
@@ -143,7 +148,7 @@ async function forward(
     client: req.socket.remoteAddress,
     isRepeated: false,
   };
-  let until = clock.elapsed() + PATIENCE_MS;
+  let until = clock.elapsed() + LEADER_WAIT_MS;
   let after = 0;
   let { isRepeated } = origin;
   const firstSentAt = clock.elapsed() - (origin.ageMs ?? 0);
@@ -153,39 +158,40 @@ async function forward(
    */
   let mayBeAccepted = false;
   const notReady = (reason: string): HoldfastError =>
-    mayBeAccepted ? lostAnswer() : noLeader(reason, partition);
+    mayBeAccepted ? lostResponseError() : noLeader(reason, partition);
   while (!request.isOver) {
-    const lead = watch.leadAfter(after) ?? (await watch.next(PATIENCE_MS, after));
+    const term = watch.termAfter(after) ?? (await watch.next(LEADER_WAIT_MS, after));
     if (request.isOver || res.destroyed) return;
-    if (lead === undefined) throw notReady("the cluster has no leader");
+    if (term === undefined) throw notReady("the cluster has no leader");
     const forwarded = isRepeated ? { ...origin, isRepeated, ageMs: clock.elapsed() - firstSentAt } : origin;
-    const answer = await attempt(lead, request, forwarded, until);
-    if (answer === "unreachable") {
-      if (clock.elapsed() >= until) throw notReady(outOfReach(lead.node));
+    const response = await attempt(term, request, forwarded, until);
+    if (response === "unreachable") {
+      if (clock.elapsed() >= until) throw notReady(unreachableLeaderText(term.node));
       continue;
     }
     // A rejected request has started nothing, so its retry is not a repetition.
-    isRepeated ||= answer === "lost" || answer.refusal === undefined || answer.refusal === "outcome-unknown";
-    if (answer !== "lost" && canRetry(answer, isAdminWrite, mayBeAccepted)) {
-      mayBeAccepted ||= answer.refusal === "outcome-unknown";
-      const isReplaced = (await watch.next(HAND_OVER_MS, lead.epoch)) !== undefined;
+    isRepeated ||=
+      response === "lost" || response.refusal === undefined || response.refusal === "outcome-unknown";
+    if (response !== "lost" && canRetry(response, isAdminWrite, mayBeAccepted)) {
+      mayBeAccepted ||= response.refusal === "outcome-unknown";
+      const isReplaced = (await watch.next(HAND_OVER_MS, term.epoch)) !== undefined;
       if (isReplaced || (mayBeAccepted && source === "ingress")) {
-        answer.drop?.();
-        if (isReplaced) after = lead.epoch;
-        else if (clock.elapsed() >= until) throw lostAnswer();
+        response.drop?.();
+        if (isReplaced) after = term.epoch;
+        else if (clock.elapsed() >= until) throw lostResponseError();
         continue;
       }
     }
-    if (answer !== "lost" && (await answer.passOn())) return;
-    if (repeats-- === 0) throw lostAnswer();
+    if (response !== "lost" && (await response.passOn())) return;
+    if (repeats-- === 0) throw lostResponseError();
     mayBeAccepted = true;
     // Reset the deadline, because the request may have been waiting for its result for days.
-    until = clock.elapsed() + PATIENCE_MS;
+    until = clock.elapsed() + LEADER_WAIT_MS;
   }
 }
 
 function canRetry(
-  { isUnavailable, refusal }: Answer,
+  { isUnavailable, refusal }: LeaderResponse,
   isAdminWrite: boolean,
   mayBeAccepted: boolean,
 ): boolean {
@@ -201,7 +207,7 @@ function noLeader(reason: string, partition: number | undefined): HoldfastError 
   return new HoldfastError("not-ready", { reason: `partition ${partition} is unavailable` }, { message });
 }
 
-function lostAnswer(): HoldfastError {
+function lostResponseError(): HoldfastError {
   const message = "The leader became unavailable before it confirmed the outcome of this request";
   return new HoldfastError("outcome-unknown", {}, { message });
 }
@@ -218,32 +224,35 @@ function headersOf({ req, body }: Request): IncomingHttpHeaders {
 }
 
 /** Sends all requests over one shared connection. */
-function overLinks(options: ForwardingOptions): Attempt {
-  const links = new WeakMap<Lead, CallLink>();
-  const toOlderLeader = overHttp(options);
-  const open = (lead: Lead): CallLink => {
-    const link = new CallLink(options.clock, options.client, lead, options.partition);
-    links.set(lead, link);
+function forwardOverLinks(options: ForwardingOptions): Attempt {
+  const links = new WeakMap<LeaderTerm, CallLink>();
+  const toOlderLeader = forwardOverHttp(options);
+  const open = (term: LeaderTerm): CallLink => {
+    const link = new CallLink(options.clock, options.client, term, options.partition);
+    links.set(term, link);
     return link;
   };
-  return (lead, request, forwarded, until) =>
+  return (term, request, forwarded, until) =>
     new Promise((resolve) => {
       const { method = "GET", url = "/" } = request.req;
-      request.giveUp = (links.get(lead) ?? open(lead)).send({
+      request.giveUp = (links.get(term) ?? open(term)).send({
         request: { method, url, headers: headersOf(request), forwarded },
         body: request.body,
         until,
         settle: (outcome) => {
           // Defer the HTTP attempt until `send` has returned, because both set `giveUp`.
           if (outcome === "unsupported")
-            resolve(Promise.resolve().then(() => toOlderLeader(lead, request, forwarded, until)));
-          else resolve(typeof outcome === "string" ? outcome : answerOf(outcome, request.res));
+            resolve(Promise.resolve().then(() => toOlderLeader(term, request, forwarded, until)));
+          else resolve(typeof outcome === "string" ? outcome : toLeaderResponse(outcome, request.res));
         },
       });
     });
 }
 
-function answerOf({ answer: { status, headers, refusal }, body }: LinkResponse, res: HttpResponse): Answer {
+function toLeaderResponse(
+  { answer: { status, headers, refusal }, body }: LinkResponse,
+  res: HttpResponse,
+): LeaderResponse {
   return {
     // A pause stays in effect under a new leader, so do not wait for a handover after a "paused" rejection.
     isUnavailable:
@@ -264,7 +273,7 @@ function answerOf({ answer: { status, headers, refusal }, body }: LinkResponse, 
 }
 
 /** Sends each request over its own connection. */
-function overHttp({ source, clock, client, partition }: ForwardingOptions): Attempt {
+function forwardOverHttp({ source, clock, client, partition }: ForwardingOptions): Attempt {
   return ({ node, over }, request, forwarded) =>
     new Promise((resolve) => {
       const { method = "GET", url: path = "/" } = request.req;
@@ -275,26 +284,26 @@ function overHttp({ source, clock, client, partition }: ForwardingOptions): Atte
       // Use a separate signal for each request, because Node warns about many listeners on one signal.
       const sent = client.request(node, { method, path, headers, signal: AbortSignal.any([over]) });
       request.giveUp = () => sent.destroy();
-      const unreachable = (): void => void clock.after(RETRY_MS, () => resolve("unreachable"));
+      const unreachable = (): void => void clock.after(RECONNECT_MS, () => resolve("unreachable"));
       let isConnected = false;
       sent.once("socket", (socket) => {
         isConnected = !socket.connecting;
         if (!isConnected) socket.once("secureConnect", () => (isConnected = true));
       });
-      sent.once("response", (answer) => {
-        const drop = (): void => void answer.resume();
-        if (answer.statusCode === MISDIRECTED) {
+      sent.once("response", (response) => {
+        const drop = (): void => void response.resume();
+        if (response.statusCode === MISDIRECTED_STATUS) {
           drop();
           unreachable();
-        } else if (answer.statusCode === UNAVAILABLE) resolve(readUnavailable(answer, request.res));
+        } else if (response.statusCode === UNAVAILABLE) resolve(readUnavailable(response, request.res));
         else
           resolve({
             isUnavailable: false,
             refusal:
-              answer.headers[IngressHeader.errorSource] === "ingress"
-                ? PASSING_BY_STATUS[answer.statusCode ?? 0]
+              response.headers[IngressHeader.errorSource] === "ingress"
+                ? PASSING_BY_STATUS[response.statusCode ?? 0]
                 : undefined,
-            passOn: () => relay(answer, request.res),
+            passOn: () => relay(response, request.res),
             drop,
           });
       });
@@ -304,13 +313,17 @@ function overHttp({ source, clock, client, partition }: ForwardingOptions): Atte
 }
 
 /** Reads a response with status 503. Only its error code distinguishes a rejection from an unknown outcome. */
-async function readUnavailable(answer: IncomingMessage, res: HttpResponse): Promise<Outcome> {
-  const body = await readAll(answer);
+async function readUnavailable(response: IncomingMessage, res: HttpResponse): Promise<Outcome> {
+  const body = await readAll(response);
   if (body === undefined) return "lost";
-  return { isUnavailable: true, refusal: refusalIn(body), passOn: () => sendBuffered(answer, body, res) };
+  return {
+    isUnavailable: true,
+    refusal: parseRejection(body),
+    passOn: () => sendBuffered(response, body, res),
+  };
 }
 
-function refusalIn(body: Buffer): string | undefined {
+function parseRejection(body: Buffer): string | undefined {
   try {
     const { error, source } = JSON.parse(body.toString()) as Partial<ProblemJson>;
     return source === "invocation" ? undefined : error;
@@ -319,31 +332,31 @@ function refusalIn(body: Buffer): string | undefined {
   }
 }
 
-async function relay(answer: IncomingMessage, res: HttpResponse): Promise<boolean> {
-  const isLarge = !(Number(answer.headers["content-length"]) <= KEPT_BYTES_MAX);
+async function relay(response: IncomingMessage, res: HttpResponse): Promise<boolean> {
+  const isLarge = !(Number(response.headers["content-length"]) <= KEPT_BYTES_MAX);
   if ("write" in res && isLarge) {
-    writeHead(answer, res);
-    answer.on("error", () => res.destroy());
-    answer.pipe(res);
+    writeHead(response, res);
+    response.on("error", () => res.destroy());
+    response.pipe(res);
     return true;
   }
-  const body = await readAll(answer);
-  return body !== undefined && sendBuffered(answer, body, res);
+  const body = await readAll(response);
+  return body !== undefined && sendBuffered(response, body, res);
 }
 
 /** Returns the body of a response, or undefined if the response was cut off. */
-async function readAll(answer: IncomingMessage): Promise<Buffer | undefined> {
+async function readAll(response: IncomingMessage): Promise<Buffer | undefined> {
   try {
-    const pieces = (await answer.toArray()) as Buffer[];
-    return answer.complete ? Buffer.concat(pieces) : undefined;
+    const chunks = (await response.toArray()) as Buffer[];
+    return response.complete ? Buffer.concat(chunks) : undefined;
   } catch {
     return undefined; // The connection broke.
   }
 }
 
-function sendBuffered(answer: IncomingMessage, body: Buffer, res: HttpResponse): true {
+function sendBuffered(response: IncomingMessage, body: Buffer, res: HttpResponse): true {
   if (res.headersSent || res.destroyed) return true;
-  writeHead(answer, res);
+  writeHead(response, res);
   res.end(body);
   return true;
 }
@@ -368,7 +381,7 @@ export function routePeerRequests(forwarded: PeerHandler, internal: PeerHandler)
 /** Serves the requests that other servers forward. `handlerOf` returns undefined while this server is not the leader. */
 export function receiveForwarded(
   handlerOf: (source: Source) => HttpHandler | undefined,
-  onDefect: (error: unknown) => void,
+  onInternalError: (error: unknown) => void,
   ownPartition?: number,
 ): PeerHandler {
   return (req, res) => {
@@ -377,11 +390,11 @@ export function receiveForwarded(
       res.writeHead(BAD_REQUEST).end();
       return;
     }
-    const { source, partition, ...forwarded } = JSON.parse(about) as Forwarded &
+    const { source, partition, ...forwarded } = JSON.parse(about) as ForwardingInfo &
       Pick<ForwardingOptions, "source" | "partition">;
     const handler = handlerOf(source);
     if (handler === undefined || partition !== ownPartition) {
-      res.writeHead(MISDIRECTED).end();
+      res.writeHead(MISDIRECTED_STATUS).end();
       return;
     }
     delete req.headers[FORWARDED_HEADER];
@@ -389,7 +402,7 @@ export function receiveForwarded(
     try {
       handler(known, res);
     } catch (error) {
-      sendError(res, error, source, onDefect);
+      sendError(res, error, source, onInternalError);
     }
   };
 }

@@ -7,14 +7,14 @@ import { describe, it } from "node:test";
 
 import { serve, service } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
 import { listen } from "../http/testing/loopback.ts";
-import { endpointsOf } from "../invoker/own-endpoints.ts";
+import { createEndpoints } from "../invoker/own-endpoints.ts";
 import { settle } from "../invoker/testing/session-harness.ts";
 import { registration } from "../partition/testing/partition-harness.ts";
 
@@ -28,10 +28,10 @@ const WIRES = {
   "Restate's SDK as a function": { wires: ["restate"], restate: { ...restate, http: "1.1", lambda: {} } },
 };
 
-async function leaderWith(wire, onHead = (_leader) => Promise.resolve()) {
+async function leaderWith(transport, onHead = (_leader) => Promise.resolve()) {
   const stack = new AsyncDisposableStack();
   const memory = new EntryMemory();
-  const logOf = (writer) => SharedLog.open({ store: new MemoryEntries(memory), writer, edition: 1 });
+  const logOf = (writer) => SharedLog.open({ store: new MemoryEntryStore(memory), writer, edition: 1 });
   let stoodMs = 0;
   const leader = {
     /** The number of attempts that the handlers have received in full. */
@@ -51,7 +51,7 @@ async function leaderWith(wire, onHead = (_leader) => Promise.resolve()) {
   };
   const bank = service("bank", { pay: async (_ctx, _order) => void (leader.attempts += 1) });
   let url;
-  if (wire.wires[0] === "native")
+  if (transport.wires[0] === "native")
     ({ url } = stack.adopt(await serve({ services: [bank], port: 0 }), (served) => served.close()));
   else {
     const take = async (req) => {
@@ -59,7 +59,7 @@ async function leaderWith(wire, onHead = (_leader) => Promise.resolve()) {
       // An HTTP/2 stream also emits "end" when it is aborted.
       req.on("end", () => req.aborted || (leader.attempts += 1)).resume();
     };
-    const server = ((wire.restate ?? wire).http === "2" ? createHttp2Server : createServer)(
+    const server = ((transport.restate ?? transport).http === "2" ? createHttp2Server : createServer)(
       (req) => void take(req),
     );
     ({ url } = stack.use(await listen(server)));
@@ -76,23 +76,25 @@ async function leaderWith(wire, onHead = (_leader) => Promise.resolve()) {
     onWarning: assert.fail,
   });
   stack.defer(() => engine.abandon());
-  const [{ manifest }] = endpointsOf([bank]).values();
-  const registered = await engine.propose(registration(engine.deploymentId(), url, { ...manifest, ...wire }));
+  const [{ manifest }] = createEndpoints([bank]).values();
+  const registered = await engine.propose(
+    registration(engine.deploymentId(), url, { ...manifest, ...transport }),
+  );
   assert.ok(registered.ok);
   return leader;
 }
 
-for (const [name, wire] of Object.entries(WIRES)) {
+for (const [name, transport] of Object.entries(WIRES)) {
   describe(`a leader that freezes while connecting (${name})`, () => {
     it("sends the attempt if it is still the leader", async () => {
-      await using leader = await leaderWith(wire);
+      await using leader = await leaderWith(transport);
       await leader.send("order");
       leader.standStill(false);
       await until(() => leader.attempts === 1);
     });
 
     it("sends no attempt if it was replaced", async () => {
-      await using leader = await leaderWith(wire);
+      await using leader = await leaderWith(transport);
       await leader.send("order");
       leader.standStill(true);
       await until(() => leader.isFenced || leader.attempts > 0);

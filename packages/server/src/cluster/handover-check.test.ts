@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { EntryMemory, MemoryEntries } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore } from "@holdfast/storage/shared";
 
 import { checkBeforeHandover } from "./handover-check.ts";
 import { LogRepair } from "./log-repair.ts";
 
 /** Checks a log that starts at position 3. */
 async function riskOf(findCheckpoint: () => Promise<number>): Promise<string | undefined> {
-  const entries = new MemoryEntries(new EntryMemory());
+  const entries = new MemoryEntryStore(new EntryMemory());
   for (const position of [1, 2, 3]) await entries.put(position, Uint8Array.of(position));
   await entries.trim(2);
   let now = 0;

@@ -1,6 +1,6 @@
 /** Checks the shared log before a leader resigns, because only the leader is certain to have the data for a repair. */
 
-import { reasonOf } from "@holdfast/protocol";
+import { describeError } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 
@@ -48,5 +48,5 @@ export async function checkBeforeHandover(
 function failureOf(clock: Clock, ms: number, operation: () => Promise<void>): Promise<string | undefined> {
   const timeout = Promise.withResolvers<string>();
   const cancel = clock.after(ms, () => timeout.resolve("the operation timed out"));
-  return Promise.race([operation().then(() => undefined, reasonOf), timeout.promise]).finally(cancel);
+  return Promise.race([operation().then(() => undefined, describeError), timeout.promise]).finally(cancel);
 }

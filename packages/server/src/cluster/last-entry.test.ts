@@ -3,12 +3,13 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { noteEntry, requireLastEntry } from "./last-entry.ts";
+import { recordLastEntry, requireLastEntry } from "./last-entry.ts";
 
-const openLog = (memory) => SharedLog.open({ store: new MemoryEntries(memory), writer: "one", edition: 1 });
+const openLog = (memory) =>
+  SharedLog.open({ store: new MemoryEntryStore(memory), writer: "one", edition: 1 });
 
 async function append(log, count) {
   for (; count > 0; count--)
@@ -22,7 +23,7 @@ test("a log that was rolled back while all servers were stopped is detected", as
   await requireLastEntry(directory, log);
   await log.lead();
   await append(log, 5);
-  noteEntry(directory, log);
+  recordLastEntry(directory, log);
   await append(log, 2);
   await requireLastEntry(directory, await openLog(memory));
 

@@ -13,7 +13,7 @@ const FILE = "last-entry";
 const FILE_MODE = 0o600;
 const TEXT = /^(\d{1,16}) ([0-9a-f]{32})\n$/;
 
-export function noteEntry(directory: string, log: SharedLog): void {
+export function recordLastEntry(directory: string, log: SharedLog): void {
   const position = log.tail();
   const mark = Buffer.from(log.markOf(position)).toString("hex");
   writeFileSync(join(directory, FILE), `${position} ${mark}\n`, { mode: FILE_MODE });

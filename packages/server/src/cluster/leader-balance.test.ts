@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import type { Clock } from "../base/clock.ts";
-import { planMoves, SteadyMove } from "./leader-balance.ts";
+import { planLeaderMoves, LeaderMoveDebounce } from "./leader-balance.ts";
 
 /** Each letter of `leaders` is the server that leads one partition. */
 function movesOf(leaders: string, candidates: string, leaving?: string): string {
-  const moves = planMoves({ leaders: leaders.split(""), candidates: candidates.split(""), leaving });
+  const moves = planLeaderMoves({ leaders: leaders.split(""), candidates: candidates.split(""), leaving });
   return [...moves].map(([partition, to]) => `${partition}${to}`).join(" ");
 }
 
@@ -30,8 +30,8 @@ it("reaches an even spread and stays there, in whichever order the planned moves
   const candidates = ["a", "b", "c"];
   for (let start = 0; start < 3 ** 6; start++) {
     const leaders = Array.from({ length: 6 }, (_, at) => candidates[Math.floor(start / 3 ** at) % 3]);
-    for (let left = planMoves({ leaders, candidates }).size; left > 0; left--) {
-      const moves = [...planMoves({ leaders, candidates })];
+    for (let left = planLeaderMoves({ leaders, candidates }).size; left > 0; left--) {
+      const moves = [...planLeaderMoves({ leaders, candidates })];
       assert.equal(moves.length, left);
       const [partition, to] = moves[start % left];
       leaders[partition] = to;
@@ -42,7 +42,7 @@ it("reaches an even spread and stays there, in whichever order the planned moves
 
 it("a move is due only when its successor has stayed the same", () => {
   let now = 0;
-  const move = new SteadyMove({ elapsed: () => now } as Clock, 100);
+  const move = new LeaderMoveDebounce({ elapsed: () => now } as Clock, 100);
   const dueAt = (ms: number, to?: string) => {
     now = ms;
     return move.due(to);

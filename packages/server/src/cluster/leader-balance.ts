@@ -5,7 +5,7 @@
 
 import type { Clock } from "../base/clock.ts";
 
-export type Spread = {
+export type LeaderDistribution = {
   /** The name of the server that leads each partition, or undefined if it is unknown. */
   readonly leaders: ReadonlyArray<string | undefined>;
   /** The servers that may get a partition. */
@@ -15,7 +15,11 @@ export type Spread = {
 };
 
 /** Returns the new leader of each partition that moves. The plan has the fewest moves, and moves partition 0 last. */
-export function planMoves({ leaders, candidates, leaving }: Spread): ReadonlyMap<number, string> {
+export function planLeaderMoves({
+  leaders,
+  candidates,
+  leaving,
+}: LeaderDistribution): ReadonlyMap<number, string> {
   const planned = [...leaders];
   const moves = new Map<number, string>();
   const countOf = (name: string): number => planned.filter((each) => each === name).length;
@@ -33,7 +37,7 @@ export function planMoves({ leaders, candidates, leaving }: Spread): ReadonlyMap
 }
 
 /** Delays a move until the plan has contained it for a while, so that a failover or a restart can finish first. */
-export class SteadyMove {
+export class LeaderMoveDebounce {
   readonly #clock: Clock;
   readonly #steadyMs: number;
   #to: string | undefined;

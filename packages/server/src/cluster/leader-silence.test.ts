@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { LeaderSilence } from "./leader-silence.ts";
+import { LeaderTimeout } from "./leader-silence.ts";
 
 /** Returns the simulated time of the takeover. `bytes` gives the leader's response, and `probeMs` the duration of a probe. */
 async function takeoverAt({ bytes = (_now) => undefined, probeMs = (_now) => 0 }): Promise<number> {
   let now = 0;
-  const silence = new LeaderSilence({
+  const silence = new LeaderTimeout({
     clock: { elapsed: () => now },
     takeOverMs: 1_500,
     probe: async () => void (now += probeMs(now)),

@@ -17,7 +17,7 @@ const [RETRY_MS, RECONNECT_MS] = [1_000, 5_000];
 /** An entry earns extra time at this rate, in bytes per ms. A slow append is written once and then read back. */
 const BYTES_PER_MS = 500;
 
-export type LeaderSilenceOptions = {
+export type LeaderTimeoutOptions = {
   readonly clock: Clock;
   readonly takeOverMs: number;
   /** See `SharedLog.probe`. */
@@ -27,15 +27,15 @@ export type LeaderSilenceOptions = {
 };
 
 /** One instance covers the time from one entry to the next. All times are `Clock.elapsed` values. */
-export class LeaderSilence {
-  readonly #options: LeaderSilenceOptions;
+export class LeaderTimeout {
+  readonly #options: LeaderTimeoutOptions;
   readonly #entryAt: number;
   /** The last time at which the backend failed or was slow for this server. */
   #pausedAt: number | undefined;
   #appending: { readonly at: number; readonly bytes: number } | undefined;
   #isAsking = false;
 
-  constructor(options: LeaderSilenceOptions) {
+  constructor(options: LeaderTimeoutOptions) {
     this.#options = options;
     this.#entryAt = options.clock.elapsed();
   }
@@ -70,7 +70,7 @@ export class LeaderSilence {
     const { clock, takeOverMs, probe } = this.#options;
     if (clock.elapsed() - this.#entryAt < OVERDUE_MS) return takeOverMs;
     // The response is not awaited, so a dead or frozen leader delays nothing.
-    if (!this.#isAsking) void this.#ask();
+    if (!this.#isAsking) void this.#probe();
     await probe();
     const now = clock.elapsed();
     if (now - readAt >= SLOW_FRACTION * takeOverMs && readAt - this.#entryAt < PAUSE_MS) this.recordPause();
@@ -80,7 +80,7 @@ export class LeaderSilence {
     return takeOverMs + extraMs + appending.bytes / BYTES_PER_MS;
   }
 
-  async #ask(): Promise<void> {
+  async #probe(): Promise<void> {
     this.#isAsking = true;
     const bytes = await this.#options.askLeader();
     this.#isAsking = false;

@@ -2,10 +2,10 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { MemberState } from "./member.ts";
-import type { Node } from "./node.ts";
+import type { ClusterNode } from "./node.ts";
 
-export type Lead = {
-  readonly node: Node;
+export type LeaderTerm = {
+  readonly node: ClusterNode;
   readonly epoch: number;
   /** Aborts when another server becomes the leader. A request that has no response by then will never get one. */
   readonly over: AbortSignal;
@@ -13,7 +13,7 @@ export type Lead = {
 
 export class LeaderWatch {
   readonly #clock: Clock;
-  #lead: Lead | undefined;
+  #term: LeaderTerm | undefined;
   #over = new AbortController();
   #waiting = new Set<() => void>();
 
@@ -21,20 +21,20 @@ export class LeaderWatch {
     this.#clock = clock;
   }
 
-  get lead(): Lead | undefined {
-    return this.#lead;
+  get lead(): LeaderTerm | undefined {
+    return this.#term;
   }
 
   update({ leader, epoch }: Pick<MemberState, "leader" | "epoch">): void {
     // There may briefly be no leader. Do not abort, because the last leader may still respond to requests that it accepted.
     if (leader === undefined) {
-      this.#lead = undefined;
+      this.#term = undefined;
       return;
     }
-    if (epoch === this.#lead?.epoch) return;
+    if (epoch === this.#term?.epoch) return;
     this.#over.abort();
     this.#over = new AbortController();
-    this.#lead = { node: leader, epoch, over: this.#over.signal };
+    this.#term = { node: leader, epoch, over: this.#over.signal };
     const waiting = this.#waiting;
     this.#waiting = new Set();
     for (const go of waiting) go();
@@ -42,23 +42,23 @@ export class LeaderWatch {
 
   /** Makes pending requests retry. Call this when the leader has not changed but has stopped responding. */
   interrupt(): void {
-    if (this.#lead === undefined) return;
+    if (this.#term === undefined) return;
     this.#over.abort();
     this.#over = new AbortController();
-    this.#lead = { ...this.#lead, over: this.#over.signal };
+    this.#term = { ...this.#term, over: this.#over.signal };
   }
 
   /** Returns the current leader if its epoch is later than `epoch`. */
-  leadAfter(epoch: number): Lead | undefined {
-    return this.#lead !== undefined && this.#lead.epoch > epoch ? this.#lead : undefined;
+  termAfter(epoch: number): LeaderTerm | undefined {
+    return this.#term !== undefined && this.#term.epoch > epoch ? this.#term : undefined;
   }
 
   /** Waits for a leader whose epoch is later than `after`. Returns undefined if that takes longer than `ms`. */
-  async next(ms: number, after = 0): Promise<Lead | undefined> {
+  async next(ms: number, after = 0): Promise<LeaderTerm | undefined> {
     const until = this.#clock.elapsed() + ms;
     for (;;) {
-      const lead = this.leadAfter(after);
-      if (lead !== undefined) return lead;
+      const term = this.termAfter(after);
+      if (term !== undefined) return term;
       const left = until - this.#clock.elapsed();
       if (left <= 0) return undefined;
       await new Promise<void>((resolve) => {

@@ -3,22 +3,22 @@
 import type { Socket } from "node:net";
 
 import type { Clock } from "../base/clock.ts";
-import { PROOF_HEADER, type Upgrade } from "./local-socket.ts";
-import type { Node } from "./node.ts";
-import { isForPartition, MISDIRECTED, PARTITION_HEADER, type PeerClient } from "./peer-link.ts";
+import { PROOF_HEADER, type UpgradeRequest } from "./local-socket.ts";
+import type { ClusterNode } from "./node.ts";
+import { isForPartition, MISDIRECTED_STATUS, PARTITION_HEADER, type PeerClient } from "./peer-link.ts";
 
 const CONNECT_MS = 10_000;
 
-export type Dial = {
+export type LinkDialOptions = {
   readonly client: PeerClient;
   readonly clock: Clock;
-  readonly node: Node;
+  readonly node: ClusterNode;
   readonly protocol: string;
   /** The partition that the other process must lead, if there are several. */
   readonly partition: number | undefined;
   readonly headers?: Readonly<Record<string, string | number>>;
-  /** `begun` holds the bytes that have already been received. */
-  readonly onOpen: (socket: Socket, begun: Buffer) => void;
+  /** `head` holds the bytes that have already been received. */
+  readonly onOpen: (socket: Socket, head: Buffer) => void;
   /** `status` is set if the other process has rejected the link. */
   readonly onFailed: (status?: number) => void;
 };
@@ -32,7 +32,7 @@ export function dialLink({
   partition,
   headers,
   ...listener
-}: Dial): () => void {
+}: LinkDialOptions): () => void {
   const request = client.upgrade(node, {
     ...headers,
     connection: "upgrade",
@@ -47,9 +47,9 @@ export function dialLink({
     isSettled = true;
     return isFirst;
   };
-  request.on("upgrade", (response, socket, begun) => {
+  request.on("upgrade", (response, socket, head) => {
     if (!settle()) return void socket.destroy();
-    if (client.keep(node, response)) return listener.onOpen(socket, begun);
+    if (client.keep(node, response)) return listener.onOpen(socket, head);
     socket.destroy();
     listener.onFailed();
   });
@@ -64,7 +64,7 @@ export function dialLink({
 
 /** Responds to an upgrade request. Returns false if it has rejected the link. */
 export function acceptLink(
-  { headers, proof }: Upgrade,
+  { headers, proof }: UpgradeRequest,
   socket: Socket,
   own: { readonly protocol: string; readonly partition: number | undefined; readonly isLeading: boolean },
 ): boolean {
@@ -76,7 +76,7 @@ export function acceptLink(
     );
     return true;
   }
-  const status = isKnown ? `${MISDIRECTED} Misdirected Request` : "400 Bad Request";
+  const status = isKnown ? `${MISDIRECTED_STATUS} Misdirected Request` : "400 Bad Request";
   socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`);
   return false;
 }

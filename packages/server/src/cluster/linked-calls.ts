@@ -2,9 +2,9 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import { BusyMap } from "@holdfast/protocol";
+import { HighChurnMap } from "@holdfast/protocol";
 
-import type { Forwarded, HttpHandler, WholeResponse } from "../http/exchange.ts";
+import type { ForwardingInfo, HttpHandler, BufferedResponse } from "../http/exchange.ts";
 import { sendError } from "../http/response.ts";
 import { acceptLink } from "./link-handshake.ts";
 import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
@@ -14,10 +14,10 @@ export type LinkedRequest = {
   readonly method: string;
   readonly url: string;
   readonly headers: IncomingHttpHeaders;
-  readonly forwarded: Forwarded;
+  readonly forwarded: ForwardingInfo;
 };
 
-export type LinkedAnswer = {
+export type LinkedResponseHead = {
   readonly status: number;
   /** Alternating names and values. */
   readonly headers: string[];
@@ -26,29 +26,29 @@ export type LinkedAnswer = {
 };
 
 /** A message without `request` means that the caller of request `number` has disconnected. */
-export type ToLeader = { readonly number: number; readonly request?: LinkedRequest };
-/** A message without `answer` means that the server is not the leader and has not processed the request. */
-export type FromLeader = { readonly number: number; readonly answer?: LinkedAnswer };
+export type MessageToLeader = { readonly number: number; readonly request?: LinkedRequest };
+/** A message without `response` means that the server is not the leader and has not processed the request. */
+export type MessageFromLeader = { readonly number: number; readonly answer?: LinkedResponseHead };
 
 /** Accepts call links from other servers. `ingress` returns undefined while this server is not the leader. */
 export function receiveCalls(
   ingress: () => HttpHandler | undefined,
-  onDefect: (error: unknown) => void,
+  onInternalError: (error: unknown) => void,
   partition?: number,
 ): UpgradeHandler {
-  return (upgrade, socket, begun) => {
+  return (upgrade, socket, head) => {
     const isLeading = ingress() !== undefined;
     if (!acceptLink(upgrade, socket, { protocol: LINK_PROTOCOL, partition, isLeading })) return;
-    const open = new BusyMap<number, LinkedResponse>();
+    const open = new HighChurnMap<number, LinkedResponse>();
     const take = (number: number, request: LinkedRequest, body: Uint8Array): void => {
       const handler = ingress();
       if (handler === undefined) {
         link.send({ number });
         return;
       }
-      const res = new LinkedResponse((answer, bytes) => {
+      const res = new LinkedResponse((response, bytes) => {
         open.delete(number);
-        link.send({ number, answer }, bytes);
+        link.send({ number, answer: response }, bytes);
       });
       open.set(number, res);
       const { method, url, headers, forwarded } = request;
@@ -56,10 +56,10 @@ export function receiveCalls(
       try {
         handler({ method, url, httpVersion: "1.1", headers, headerCount, socket, body, forwarded }, res);
       } catch (error) {
-        sendError(res, error, "ingress", onDefect);
+        sendError(res, error, "ingress", onInternalError);
       }
     };
-    const link = new LinkSocket<FromLeader, ToLeader>(socket, begun, {
+    const link = new LinkSocket<MessageFromLeader, MessageToLeader>(socket, head, {
       onMessage: ({ number, request }, body) => {
         if (request !== undefined) take(number, request, body);
         else {
@@ -74,17 +74,17 @@ export function receiveCalls(
   };
 }
 
-class LinkedResponse implements WholeResponse {
+class LinkedResponse implements BufferedResponse {
   shouldKeepAlive = true;
   refusal?: string;
   statusCode = 200;
   headersSent = false;
   destroyed = false;
-  readonly #send: (answer: LinkedAnswer, body: Uint8Array) => void;
+  readonly #send: (response: LinkedResponseHead, body: Uint8Array) => void;
   readonly #headers: string[] = [];
   #onClose: (() => void) | undefined;
 
-  constructor(send: (answer: LinkedAnswer, body: Uint8Array) => void) {
+  constructor(send: (response: LinkedResponseHead, body: Uint8Array) => void) {
     this.#send = send;
   }
 
@@ -109,8 +109,8 @@ class LinkedResponse implements WholeResponse {
   end(body: string | Uint8Array = ""): void {
     if (this.headersSent || this.destroyed) return;
     this.headersSent = true;
-    const answer = { status: this.statusCode, headers: this.#headers, refusal: this.refusal };
-    this.#send(answer, typeof body === "string" ? Buffer.from(body) : body);
+    const response = { status: this.statusCode, headers: this.#headers, refusal: this.refusal };
+    this.#send(response, typeof body === "string" ? Buffer.from(body) : body);
     this.#onClose?.();
   }
 }

@@ -8,8 +8,8 @@ import { needsLinux } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
 import { acceptLink, dialLink } from "./link-handshake.ts";
-import { LocalServer, pathOf, PROOF_HEADER } from "./local-socket.ts";
-import { MISDIRECTED, PeerClient } from "./peer-link.ts";
+import { LocalSocketServer, localSocketPath, PROOF_HEADER } from "./local-socket.ts";
+import { MISDIRECTED_STATUS, PeerClient } from "./peer-link.ts";
 
 const SECRET = Buffer.alloc(32, 7);
 const protocol = "test/1";
@@ -17,7 +17,7 @@ const protocol = "test/1";
 /** Serves links that echo their bytes. */
 async function listen(t, isLeading = true) {
   const upgrades = [];
-  const server = await LocalServer.listen(SECRET, (upgrade, socket) => {
+  const server = await LocalSocketServer.listen(SECRET, (upgrade, socket) => {
     upgrades.push(upgrade);
     if (acceptLink(upgrade, socket, { protocol, partition: 1, isLeading })) socket.pipe(socket);
   });
@@ -46,14 +46,14 @@ describe("a link over a local socket", { skip: needsLinux("abstract sockets") },
 
   it("is rejected by a process that does not lead", async (t) => {
     const { server } = await listen(t, false);
-    assert.deepEqual(await dial(t, server.name), { status: MISDIRECTED });
+    assert.deepEqual(await dial(t, server.name), { status: MISDIRECTED_STATUS });
   });
 
   it("is not opened for a client without the secret", async (t) => {
     const { server, upgrades } = await listen(t);
     assert.deepEqual(await dial(t, server.name, Buffer.alloc(32, 8)), { status: undefined });
     for (const headers of [{}, { connection: "upgrade", upgrade: protocol }])
-      await once(get({ socketPath: pathOf(server.name), agent: false, headers }), "error");
+      await once(get({ socketPath: localSocketPath(server.name), agent: false, headers }), "error");
     assert.deepEqual(upgrades, []);
   });
 
@@ -70,19 +70,19 @@ describe("a link over a local socket", { skip: needsLinux("abstract sockets") },
       );
     });
     t.after(() => other.close());
-    await once(other.listen(pathOf(dead.name)), "listening");
+    await once(other.listen(localSocketPath(dead.name)), "listening");
     assert.deepEqual(await dial(t, dead.name), { status: undefined });
 
     // The proof that the program has received is not valid for the next process.
     const { server: next, upgrades } = await listen(t);
     const headers = { connection: "upgrade", upgrade: protocol, [PROOF_HEADER]: proof };
-    await once(get({ socketPath: pathOf(next.name), agent: false, headers }), "error");
+    await once(get({ socketPath: localSocketPath(next.name), agent: false, headers }), "error");
     assert.deepEqual(upgrades, []);
   });
 
   it("is closed with its server, as is a connection that has sent nothing", async (t) => {
     const { server } = await listen(t);
-    const silent = connect(pathOf(server.name)).on("error", () => {});
+    const silent = connect(localSocketPath(server.name)).on("error", () => {});
     await once(silent, "connect");
     const { socket } = await dial(t, server.name);
     await Promise.all([server.close(), once(socket.resume(), "close"), once(silent.resume(), "close")]);

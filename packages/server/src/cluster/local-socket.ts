@@ -17,14 +17,14 @@ import { OpenSockets } from "../http/open-sockets.ts";
 export const PROOF_HEADER = "x-holdfast-proof";
 
 /** `proof` is set on a local socket. The response must include it. */
-export type Upgrade = IncomingMessage & { readonly proof?: string };
+export type UpgradeRequest = IncomingMessage & { readonly proof?: string };
 type Side = "client" | "server";
 
-export function pathOf(name: string): string {
+export function localSocketPath(name: string): string {
   return `\0${name}`;
 }
 
-export function proofOf(secret: Uint8Array, name: string, side: Side): string {
+export function computeProof(secret: Uint8Array, name: string, side: Side): string {
   return createHmac("sha256", secret).update(`${side} ${name}`).digest("hex");
 }
 
@@ -33,7 +33,7 @@ export function hasProof(headers: IncomingHttpHeaders, proof: string): boolean {
   return given.length === expected.length && timingSafeEqual(given, expected);
 }
 
-export class LocalServer {
+export class LocalSocketServer {
   readonly name: string = `holdfast-${randomUUID()}`;
   readonly #server: Server = createServer((req) => req.socket.destroy());
   readonly #sockets = new OpenSockets();
@@ -41,19 +41,22 @@ export class LocalServer {
   /** Returns undefined if the system has no abstract sockets, or does not allow them. */
   static async listen(
     secret: Uint8Array,
-    onUpgrade: (req: Upgrade, socket: Socket, begun: Buffer) => void,
-  ): Promise<LocalServer | undefined> {
+    onUpgrade: (req: UpgradeRequest, socket: Socket, head: Buffer) => void,
+  ): Promise<LocalSocketServer | undefined> {
     if (process.platform !== "linux") return undefined;
-    const local = new LocalServer();
-    const [expected, proof] = [proofOf(secret, local.name, "client"), proofOf(secret, local.name, "server")];
+    const local = new LocalSocketServer();
+    const [expected, proof] = [
+      computeProof(secret, local.name, "client"),
+      computeProof(secret, local.name, "server"),
+    ];
     const server = local.#server;
     server.on("connection", (socket: Socket) => local.#sockets.add(socket));
-    server.on("upgrade", (req, socket: Socket, begun) => {
+    server.on("upgrade", (req, socket: Socket, head) => {
       socket.on("error", () => socket.destroy());
-      if (hasProof(req.headers, expected)) onUpgrade(Object.assign(req, { proof }), socket, begun);
+      if (hasProof(req.headers, expected)) onUpgrade(Object.assign(req, { proof }), socket, head);
       else socket.destroy();
     });
-    server.listen(pathOf(local.name));
+    server.listen(localSocketPath(local.name));
     return once(server, "listening").then(
       () => local,
       () => undefined,

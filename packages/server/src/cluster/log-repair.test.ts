@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EntryMemory, MemoryEntries } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore } from "@holdfast/storage/shared";
 
 import { LogRepair } from "./log-repair.ts";
 
@@ -10,7 +10,7 @@ const KEY = Uint8Array.of(1);
 /** The backend has none of the `values`. */
 async function prepare(values = new Map<string, Uint8Array>()) {
   const memory = new EntryMemory();
-  const entries = new MemoryEntries(memory);
+  const entries = new MemoryEntryStore(memory);
   for (let position = 1; position <= 9; position++) await entries.put(position, Uint8Array.of(position));
   let now = 0;
   // Every reading is a minute later, so a check is always due.
@@ -116,7 +116,7 @@ test("the leader saves its state once, and keeps reporting, if another server ha
 });
 
 test("a failed check is not repeated before the next check is due", async (t) => {
-  const entries = new MemoryEntries(new EntryMemory());
+  const entries = new MemoryEntryStore(new EntryMemory());
   const scan = t.mock.method(entries, "hasGaps", () => Promise.reject(new Error("timed out")));
   let now = 0;
   const repair = new LogRepair({ clock: { elapsed: () => now }, entries, values: new Map() });

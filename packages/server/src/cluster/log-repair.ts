@@ -4,11 +4,11 @@
  * replaces any missing entry or checkpoint.
  */
 
-import { reasonOf } from "@holdfast/protocol";
+import { describeError } from "@holdfast/protocol";
 import { LogCorruptError } from "@holdfast/storage";
 import type { EntryStore, SharedLog } from "@holdfast/storage/shared";
 
-import type { Problem } from "../admin/problems.ts";
+import type { ServerProblem } from "../admin/problems.ts";
 import type { Clock } from "../base/clock.ts";
 
 /** The interval between checks, in ms. */
@@ -82,7 +82,7 @@ export class LogRepair {
     } catch (error) {
       // A failure counts only if the log still accepts entries. Otherwise the backend is unavailable, which is reported already.
       if (position !== this.#failed?.position)
-        this.#failed = { count: (this.#failed?.count ?? 0) + 1, position, reason: reasonOf(error) };
+        this.#failed = { count: (this.#failed?.count ?? 0) + 1, position, reason: describeError(error) };
     }
     this.#checkAt = clock.elapsed() + CHECK_MS;
   }
@@ -132,7 +132,7 @@ export class LogRepair {
     return [...this.#options.values].some(([name, value]) => !isSame(this.#stored.get(name), value));
   }
 
-  problems(): readonly Problem[] {
+  problems(): readonly ServerProblem[] {
     if (this.isIncomplete) {
       const message =
         "The shared log lacks data that a failover or a restart needs, and the leader is trying to repair it. " +

@@ -3,10 +3,10 @@
 import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
 
 import type { Engine } from "../engine/engine.ts";
-import type { Member } from "./member.ts";
-import { outOfReach, type Node } from "./node.ts";
+import type { ClusterMember } from "./member.ts";
+import { unreachableLeaderText, type ClusterNode } from "./node.ts";
 
-export const DAMAGE_ADVICE: string =
+export const LOG_DAMAGE_ADVICE: string =
   "The backend of the shared log has lost entries. If a leader is still running, keep it running, and restart this server after the leader has repaired the log. " +
   "Otherwise, restore the log's backend, or restore a Holdfast backup into a new log. Keep the data directories until then. See docs/operations/high-availability.md";
 
@@ -16,14 +16,15 @@ export function isLogDamage(error: unknown): boolean {
   return error instanceof Error && isLogDamage(error.cause);
 }
 
-export function healthOf(
-  member: Member,
+export function memberHealth(
+  member: ClusterMember,
   engine: Engine | undefined,
-  silent: Node | undefined,
+  silent: ClusterNode | undefined,
 ): Pick<ReturnType<Engine["health"]>, "status" | "reason" | "refusal"> {
   const { role, leader } = member.state;
   if (role === "leading" && engine !== undefined) return engine.health();
-  const refusal =
-    member.whyBehind() ?? (leader === undefined ? "the cluster has no leader" : silent && outOfReach(silent));
-  return { status: "ok", ...(refusal === undefined ? {} : { refusal }) };
+  const rejection =
+    member.whyBehind() ??
+    (leader === undefined ? "the cluster has no leader" : silent && unreachableLeaderText(silent));
+  return { status: "ok", ...(rejection === undefined ? {} : { refusal: rejection }) };
 }

@@ -3,11 +3,11 @@ import { it } from "node:test";
 
 import { HoldfastError } from "@holdfast/protocol";
 import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 
 import type { Clock } from "../base/clock.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
-import { Member, type Standby } from "./member.ts";
+import { ClusterMember, type Standby } from "./member.ts";
 
 it("a server that cannot start reports the reason and the suggested fix once", async () => {
   const damage = { file: SHARED_LOG, offset: 0, position: 1, witness: "" };
@@ -57,7 +57,7 @@ function hurriedClock(): Clock {
 }
 
 function openLog(memory: EntryMemory, writer: string): Promise<SharedLog> {
-  return SharedLog.open({ store: new MemoryEntries(memory), writer, edition: 1 });
+  return SharedLog.open({ store: new MemoryEntryStore(memory), writer, edition: 1 });
 }
 
 function append(log: SharedLog): ReturnType<SharedLog["append"]> {
@@ -77,14 +77,14 @@ function standbyOn(log: SharedLog): Standby {
   };
 }
 
-function memberOn(memory: EntryMemory, changes: object): Member {
-  return new Member({
+function memberOn(memory: EntryMemory, changes: object): ClusterMember {
+  return new ClusterMember({
     clock: hurriedClock(),
     node: { name: "one", host: "10.0.0.1", port: 1 },
     openLog: () => openLog(memory, "one 10.0.0.1:1"),
     openStandby: (log) => Promise.resolve(standbyOn(log)),
     takeOverMs: 1_500,
-    whyUnfit: () => undefined,
+    whyIneligible: () => undefined,
     hasSuccessor: () => false,
     onRole: () => undefined,
     onWarning: () => undefined,
@@ -132,7 +132,7 @@ it("an unfit leader steps down once a minute if no server takes over, and immedi
   let hasSuccessor = false;
   const member = memberOn(memory, {
     clock,
-    whyUnfit: () => "its disk is full",
+    whyIneligible: () => "its disk is full",
     hasSuccessor: () => hasSuccessor,
     onWarning: () => gaveWayAt.push(clock.elapsed()),
   });
@@ -206,7 +206,7 @@ it("a follower is behind until it has caught up, and while it cannot read new en
   const memory = new EntryMemory();
   const other = await openLog(memory, "two 10.0.0.2:1");
   await other.lead();
-  const [clock, store, reasons] = [hurriedClock(), new MemoryEntries(memory), new Set()];
+  const [clock, store, reasons] = [hurriedClock(), new MemoryEntryStore(memory), new Set()];
   const member = memberOn(memory, {
     clock,
     openLog: () => SharedLog.open({ store, writer: "one 10.0.0.1:1", edition: 1 }),
@@ -232,7 +232,7 @@ it("a leader with an incomplete log does not hand over, and warns when it stops"
   const warnings = [];
   const member = memberOn(new EntryMemory(), {
     checkLog: async () => ({ code: "incomplete", message: "Entries are missing" }),
-    whyUnfit: () => "its disk is full",
+    whyIneligible: () => "its disk is full",
     onWarning: (text) => warnings.push(text),
   });
   await member.start();
@@ -247,7 +247,7 @@ it("a leader that cannot verify its log hands over only if it is unfit", async (
   const health = { unfit: undefined };
   const member = memberOn(new EntryMemory(), {
     checkLog: async () => ({ code: "unverified", message: "The check timed out" }),
-    whyUnfit: () => health.unfit,
+    whyIneligible: () => health.unfit,
   });
   t.after(() => member.close());
   await member.start();

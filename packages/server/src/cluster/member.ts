@@ -10,8 +10,8 @@ import type { SharedLog } from "@holdfast/storage/shared";
 import type { Clock } from "../base/clock.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
 import type { HandoverRisk } from "./handover-check.ts";
-import { LeaderSilence } from "./leader-silence.ts";
-import { leaderOf, nodeOf, type Node } from "./node.ts";
+import { LeaderTimeout } from "./leader-silence.ts";
+import { leaderAfterEntry, parseWriterId, type ClusterNode } from "./node.ts";
 
 /** The interval between polls of the log, in ms. */
 const POLL_MS = 100;
@@ -24,12 +24,12 @@ const SUCCESSOR_MS = 1_500;
 /** An `end` entry whose writer starts with this text names the chosen successor. */
 const SUCCESSOR = "successor: ";
 /** The head start that an unfit server gives the others, in ms. */
-const UNFIT_MS = 1_500;
+const INELIGIBLE_DELAY_MS = 1_500;
 /**
  * If an unfit leader stepped down and no other server took over, the unfit leader waits this long before stepping down
  * again, in ms.
  */
-const GIVE_WAY_MS = 60_000;
+const STEP_DOWN_MS = 60_000;
 /** The delay before a retry, in ms. */
 const RETRY_MS = 500;
 /** How long a server waits for its resignation to be written to the log, in ms. */
@@ -37,7 +37,7 @@ const RESIGN_MS = 2_000;
 /** The maximum number of distinct warnings about an unreachable log. */
 const WARNED_MAX = 10;
 /** The number of entries to apply before yielding to the event loop. */
-const APPLIED_PER_TURN = 16;
+const APPLIED_PER_TICK = 16;
 /** A read of this size may have been cut short by the backend. */
 const FULL_READ_BYTES = 2_000_000;
 /** A follower is stuck if it has read no heartbeat for this much longer than the takeover timeout, in ms. */
@@ -60,18 +60,18 @@ export interface Standby {
 
 export type MemberOptions = {
   readonly clock: Clock;
-  readonly node: Node;
+  readonly node: ClusterNode;
   /** Opens a new instance of the log. */
   readonly openLog: () => Promise<SharedLog>;
   readonly openStandby: (log: SharedLog) => Promise<Standby>;
   /** The time without a heartbeat from the leader after which this server tries to lead, in ms. */
   readonly takeOverMs: number;
-  /** Returns the reason why this server should not lead, or undefined if it is fit. See `Fitness`. */
-  readonly whyUnfit: () => string | undefined;
+  /** Returns the reason why this server should not lead, or undefined if it is fit. See `LeaderEligibility`. */
+  readonly whyIneligible: () => string | undefined;
   /** Returns true if a follower is fit to lead. */
   readonly hasSuccessor: () => boolean;
   /** Returns the `SharedLog.pendingBytes` of a leader, or undefined if it does not respond. Never rejects. */
-  readonly askLeader?: (leader: Node, epoch: number) => Promise<number | undefined>;
+  readonly askLeader?: (leader: ClusterNode, epoch: number) => Promise<number | undefined>;
   /** See `checkBeforeHandover`. */
   readonly checkLog?: (isUrgent: boolean) => Promise<HandoverRisk | undefined>;
   readonly onRole: (state: MemberState) => void;
@@ -84,30 +84,30 @@ export type MemberState = {
   readonly role: "starting" | "following" | "leading";
   /** The time at which the server took this role, in epoch milliseconds. */
   readonly since: number;
-  /** Undefined while this server knows of no leader. See `Member.hasSeenAppend`. */
-  readonly leader: Node | undefined;
+  /** Undefined while this server knows of no leader. See `ClusterMember.hasSeenAppend`. */
+  readonly leader: ClusterNode | undefined;
   readonly epoch: number;
   readonly position: number;
   /** The reason why the log is unreachable, or undefined if it is reachable. */
   readonly trouble: string | undefined;
 };
 
-export class Member {
+export class ClusterMember {
   readonly #options: MemberOptions;
   #log: SharedLog | undefined;
   #role: MemberState["role"] = "starting";
   #since = 0;
-  #trouble: string | undefined;
-  /** The system that `#trouble` concerns. */
+  #problem: string | undefined;
+  /** The system that `#problem` concerns. */
   #unreachable = "shared log";
   /** The reasons that have been logged since the log was last reachable. */
   readonly #warned = new Set<string>();
   #restUntil = 0;
-  #gaveWayAt = Number.NEGATIVE_INFINITY;
+  #steppedDownAt = Number.NEGATIVE_INFINITY;
   #stop = Promise.withResolvers<"hand over" | "close">();
   #isClosing = false;
   #running: Promise<void> | undefined;
-  #told = "";
+  #reported = "";
   readonly #ready = Promise.withResolvers<void>();
   #hasStarted = false;
   #isFollowing = false;
@@ -149,7 +149,7 @@ export class Member {
   whyBehind(): string | undefined {
     const { clock, takeOverMs } = this.#options;
     if (this.#role === "leading") return undefined;
-    if (this.#trouble !== undefined) return `the ${this.#unreachable} is unreachable: ${this.#trouble}`;
+    if (this.#problem !== undefined) return `the ${this.#unreachable} is unreachable: ${this.#problem}`;
     if (!this.#hasCaughtUp) return "it is catching up with the shared log";
     if (!this.#isFollowing || clock.elapsed() - this.#progressAt < takeOverMs + STUCK_MS) return undefined;
     return `it cannot read the shared log after position ${this.state.position}`;
@@ -157,7 +157,7 @@ export class Member {
 
   get state(): MemberState {
     const end = this.#log?.end;
-    const leader = end !== undefined && this.hasSeenAppend ? leaderOf(end) : undefined;
+    const leader = end !== undefined && this.hasSeenAppend ? leaderAfterEntry(end) : undefined;
     // An entry that this server wrote before it restarted or stepped down does not mean that it is still the leader.
     const isPast = leader?.name === this.#options.node.name && this.#role !== "leading";
     return {
@@ -166,7 +166,7 @@ export class Member {
       leader: isPast ? undefined : leader,
       epoch: end?.epoch ?? 0,
       position: end?.position ?? 0,
-      trouble: this.#trouble,
+      trouble: this.#problem,
     };
   }
 
@@ -185,7 +185,7 @@ export class Member {
     const isLeading = (): boolean => this.#role === "leading" && this.#stop === stop;
     if (!isLeading()) return false;
     // An unfit leader may be unable to finish any check, so only a known loss keeps it in its role.
-    const isUrgent = this.#options.whyUnfit() !== undefined;
+    const isUrgent = this.#options.whyIneligible() !== undefined;
     const risk = await this.#options.checkLog?.(isUrgent);
     if (risk !== undefined && isLeading()) {
       const remains = !isUrgent || risk.code === "incomplete";
@@ -219,25 +219,25 @@ export class Member {
   async #run(): Promise<void> {
     while (!this.#isClosing) {
       try {
-        await this.#live();
+        await this.#runCycle();
       } catch (error) {
         const reason = error instanceof Error ? error : new Error(String(error));
         // This server fell behind and the log was trimmed. Start over from a checkpoint.
         if (reason instanceof LogTrimmedError) continue;
-        if (isLasting(reason)) {
+        if (isPermanent(reason)) {
           // The caller of `start` prints the reason and the suggested fix.
           if (!this.#hasStarted) this.#ready.reject(reason);
           else if (!this.#isClosing) this.#options.onFailed(reason);
           return;
         }
-        this.#note(reason);
+        this.#recordProblem(reason);
         await this.#pause(RETRY_MS);
       }
     }
   }
 
   /** Runs one cycle: opens the log, follows it, and leads until this server loses or gives up leadership. */
-  async #live(): Promise<void> {
+  async #runCycle(): Promise<void> {
     this.#hasCaughtUp = false;
     const known = this.#log?.end;
     const log = await this.#options.openLog();
@@ -247,7 +247,7 @@ export class Member {
     this.#log = log;
     this.#openedAt ??= log.tail();
     const standby = await this.#options.openStandby(log);
-    this.#become("following");
+    this.#setRole("following");
     this.#isFollowing = true;
     const last = await this.#follow(log, standby).catch(async (error: unknown) => {
       this.#isFollowing = false;
@@ -267,7 +267,7 @@ export class Member {
    * or undefined if the member is closing.
    */
   async #follow(log: SharedLog, standby: Standby): Promise<SharedLog["end"] | undefined> {
-    const { clock, node, whyUnfit } = this.#options;
+    const { clock, node, whyIneligible } = this.#options;
     let silence = this.#recordProgress(log);
     let failure: Error | undefined;
     void standby.failed.then((reason) => (failure = reason));
@@ -278,16 +278,16 @@ export class Member {
         const batches = await log.next();
         for (const [index, batch] of batches.entries()) {
           standby.follow(batch);
-          if (index % APPLIED_PER_TURN === APPLIED_PER_TURN - 1) await this.#pause(0);
+          if (index % APPLIED_PER_TICK === APPLIED_PER_TICK - 1) await this.#pause(0);
         }
         if (batches.length > 0) {
           silence = this.#recordProgress(log);
-          this.#note(undefined);
-          this.#become("following");
-          if (this.state.leader !== undefined) this.#gaveWayAt = Number.NEGATIVE_INFINITY;
+          this.#recordProblem(undefined);
+          this.#setRole("following");
+          if (this.state.leader !== undefined) this.#steppedDownAt = Number.NEGATIVE_INFINITY;
           // Keep reading without a pause while catching up. A small read means that this server has caught up.
           const bytes = batches.reduce((sum, { payload }) => sum + payload.length, 0);
-          if (batches.length >= APPLIED_PER_TURN || bytes >= FULL_READ_BYTES) continue;
+          if (batches.length >= APPLIED_PER_TICK || bytes >= FULL_READ_BYTES) continue;
           this.#started();
           await this.#pause(POLL_MS);
           continue;
@@ -296,20 +296,20 @@ export class Member {
         const { end } = log;
         // If this server wrote the last entry, it was the leader and stopped without resigning. That earlier process cannot
         // still be running, because only one process can use the data directory.
-        const isFree = end.kind === "end" || nodeOf(end.writer)?.name === node.name;
+        const isFree = end.kind === "end" || parseWriterId(end.writer)?.name === node.name;
         const isForOther = end.writer.startsWith(SUCCESSOR) && end.writer !== SUCCESSOR + node.name;
         const timeoutMs = isForOther ? SUCCESSOR_MS : isFree ? 0 : await silence.timeoutMs(readAt);
-        this.#note(undefined);
+        this.#recordProblem(undefined);
         const overdueMs = silence.ms - timeoutMs;
-        const isDue = overdueMs >= UNFIT_MS || (overdueMs >= 0 && whyUnfit() === undefined);
+        const isDue = overdueMs >= INELIGIBLE_DELAY_MS || (overdueMs >= 0 && whyIneligible() === undefined);
         const warning = silence.slowEntryWarning();
         if (isDue && clock.elapsed() >= this.#restUntil && (await log.lead())) {
           if (warning !== undefined) this.#options.onWarning(warning);
           return end;
         }
       } catch (error) {
-        if (isLasting(error) || error instanceof LogTrimmedError) throw error;
-        this.#note(error);
+        if (isPermanent(error) || error instanceof LogTrimmedError) throw error;
+        this.#recordProblem(error);
         silence.recordPause();
       }
       await this.#pause(POLL_MS);
@@ -317,10 +317,10 @@ export class Member {
     return undefined;
   }
 
-  #recordProgress(log: SharedLog): LeaderSilence {
+  #recordProgress(log: SharedLog): LeaderTimeout {
     const { clock, takeOverMs, askLeader } = this.#options;
     this.#progressAt = clock.elapsed();
-    return new LeaderSilence({
+    return new LeaderTimeout({
       clock,
       takeOverMs,
       probe: () => log.probe(),
@@ -344,12 +344,12 @@ export class Member {
     let stopBeating = (): void => {};
     const beat = (): void => {
       standby.beat();
-      this.#giveWayIfUnfit();
+      this.#stepDownIfIneligible();
       stopBeating = this.#options.clock.after(BEAT_MS, beat);
     };
     try {
       const started = standby.lead(hasCrashed).then(() => {
-        this.#become("leading");
+        this.#setRole("leading");
         return this.#stop.promise;
       });
       // Start the heartbeat now, because scanning a large store takes longer than the followers' takeover timeout.
@@ -358,7 +358,7 @@ export class Member {
       const givenUp = this.#stop.promise.then(() => this.#pause(RESIGN_MS));
       const why = await Promise.race([started, standby.failed, givenUp]);
       stopBeating();
-      this.#become("following");
+      this.#setRole("following");
       if (why === undefined) {
         await standby.abandon();
         return;
@@ -383,40 +383,40 @@ export class Member {
     }
   }
 
-  #giveWayIfUnfit(): void {
-    const { clock, whyUnfit, hasSuccessor, onWarning } = this.#options;
-    if (this.#role !== "leading" || clock.elapsed() - this.#gaveWayAt < GIVE_WAY_MS) return;
-    const reason = whyUnfit();
+  #stepDownIfIneligible(): void {
+    const { clock, whyIneligible, hasSuccessor, onWarning } = this.#options;
+    if (this.#role !== "leading" || clock.elapsed() - this.#steppedDownAt < STEP_DOWN_MS) return;
+    const reason = whyIneligible();
     if (reason === undefined || !hasSuccessor()) return;
-    this.#gaveWayAt = clock.elapsed();
+    this.#steppedDownAt = clock.elapsed();
     onWarning(`This server is handing over leadership because ${reason}`);
     void this.handOver();
   }
 
-  #become(role: MemberState["role"]): void {
+  #setRole(role: MemberState["role"]): void {
     if (role !== this.#role) this.#since = this.#options.clock.now();
     this.#role = role;
-    this.#tell();
+    this.#notifyRole();
   }
 
-  #note(trouble: unknown): void {
-    const reason = trouble === undefined ? undefined : messageOf(trouble);
-    this.#unreachable = trouble instanceof CheckpointsUnavailableError ? "checkpoint storage" : "shared log";
+  #recordProblem(problem: unknown): void {
+    const reason = problem === undefined ? undefined : messageOf(problem);
+    this.#unreachable = problem instanceof CheckpointsUnavailableError ? "checkpoint storage" : "shared log";
     if (reason === undefined) this.#warned.clear();
     else if (!this.#warned.has(reason) && this.#warned.size < WARNED_MAX) {
       this.#warned.add(reason);
       this.#options.onWarning(`The ${this.#unreachable} is unreachable, retrying: ${reason}`);
     }
-    this.#trouble = reason;
-    this.#tell();
+    this.#problem = reason;
+    this.#notifyRole();
   }
 
   /** Calls `onRole` when anything but the position has changed. */
-  #tell(): void {
+  #notifyRole(): void {
     const { state } = this;
     const told = JSON.stringify({ ...state, position: 0 });
-    if (told === this.#told) return;
-    this.#told = told;
+    if (told === this.#reported) return;
+    this.#reported = told;
     this.#options.onRole(state);
   }
 
@@ -433,7 +433,7 @@ function messageOf(error: unknown): string {
 }
 
 /** The names of permanent errors, which a retry cannot fix. */
-const LASTING = new Set([
+const PERMANENT_ERRORS = new Set([
   "LogCorruptError",
   "LogVersionError",
   "LogMovedError",
@@ -445,6 +445,6 @@ const LASTING = new Set([
   "AssertionFailedError",
 ]);
 
-function isLasting(error: unknown): boolean {
-  return error instanceof Error && LASTING.has(error.name);
+function isPermanent(error: unknown): boolean {
+  return error instanceof Error && PERMANENT_ERRORS.has(error.name);
 }

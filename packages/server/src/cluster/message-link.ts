@@ -1,11 +1,11 @@
 /** Carries the messages between two partitions over a peer connection, and reconnects while the sender is the leader. */
 
 import type { Clock } from "../base/clock.ts";
-import type { MessageBatch, PartitionLinks, Progress } from "../partition/partition-links.ts";
-import type { Lead, LeaderWatch } from "./leader-watch.ts";
+import type { MessageBatch, PartitionLinks, LinkProgress } from "../partition/partition-links.ts";
+import type { LeaderTerm, LeaderWatch } from "./leader-watch.ts";
 import { acceptLink, dialLink } from "./link-handshake.ts";
 import { LinkSocket } from "./link-socket.ts";
-import { RETRY_MS, type PeerClient, type UpgradeHandler } from "./peer-link.ts";
+import { RECONNECT_MS, type PeerClient, type UpgradeHandler } from "./peer-link.ts";
 
 /** The value of the `upgrade` header in the request that opens a link. */
 export const MESSAGES_PROTOCOL = "holdfast-messages/1";
@@ -26,25 +26,25 @@ export type MessageRoute = {
 };
 
 /** Sends an outbox to the current leader of its partition until `signal` aborts. */
-export async function keepSending(route: MessageRoute, signal: AbortSignal): Promise<void> {
+export async function runOutboxSender(route: MessageRoute, signal: AbortSignal): Promise<void> {
   const { clock, watch } = route;
-  for (let retryMs = RETRY_MS; !signal.aborted;) {
-    const lead = await watch.next(RETRY_MS_MAX);
-    if (lead === undefined) continue;
+  for (let retryMs = RECONNECT_MS; !signal.aborted;) {
+    const term = await watch.next(RETRY_MS_MAX);
+    if (term === undefined) continue;
     const begun = clock.elapsed();
-    await sendTo(lead, route, AbortSignal.any([signal, lead.over]));
-    const isFresh = lead.over.aborted || clock.elapsed() - begun > RETRY_MS_MAX;
-    retryMs = isFresh ? RETRY_MS : Math.min(2 * retryMs, RETRY_MS_MAX);
+    await sendTo(term, route, AbortSignal.any([signal, term.over]));
+    const isFresh = term.over.aborted || clock.elapsed() - begun > RETRY_MS_MAX;
+    retryMs = isFresh ? RECONNECT_MS : Math.min(2 * retryMs, RETRY_MS_MAX);
     await new Promise<void>((resolve) => void clock.after(retryMs, resolve));
   }
 }
 
 /** Resolves when the connection has failed or closed. */
-function sendTo({ node }: Lead, route: MessageRoute, signal: AbortSignal): Promise<void> {
+function sendTo({ node }: LeaderTerm, route: MessageRoute, signal: AbortSignal): Promise<void> {
   const { from, to, links, client, clock } = route;
   if (signal.aborted) return Promise.resolve();
   const { promise, resolve } = Promise.withResolvers<void>();
-  let socket: LinkSocket<BatchHead, Progress> | undefined;
+  let socket: LinkSocket<BatchHead, LinkProgress> | undefined;
   const cancelDial = dialLink({
     client,
     clock,
@@ -80,17 +80,17 @@ function sendTo({ node }: Lead, route: MessageRoute, signal: AbortSignal): Promi
 }
 
 /** The links of this process's partition, and a signal that aborts when the process stops being its leader. */
-export type LeadingLinks = { readonly links: PartitionLinks; readonly over: AbortSignal };
+export type LeaderLinks = { readonly links: PartitionLinks; readonly over: AbortSignal };
 
 /** Accepts message links from other partitions. `leading` returns undefined while this process is not the leader. */
-export function receiveMessages(partition: number, leading: () => LeadingLinks | undefined): UpgradeHandler {
+export function receiveMessages(partition: number, leading: () => LeaderLinks | undefined): UpgradeHandler {
   return (upgrade, raw, begun) => {
     const current = leading();
     const isLeading = current !== undefined;
     if (!acceptLink(upgrade, raw, { protocol: MESSAGES_PROTOCOL, partition, isLeading }) || !isLeading)
       return;
     const close = (): void => socket.close();
-    const socket = new LinkSocket<Progress, BatchHead>(raw, begun, {
+    const socket = new LinkSocket<LinkProgress, BatchHead>(raw, begun, {
       onMessage: ({ lengths, ...head }, body) => {
         let end = 0;
         const messages = lengths.map((length) => body.subarray(end, (end += length)));

@@ -1,38 +1,38 @@
 /** The identity of a cluster server. It signs its entries in the shared log as "name host:port". */
 
-export type Node = {
+export type ClusterNode = {
   readonly name: string;
   /** The address at which the other servers reach this server. */
   readonly host: string;
   readonly port: number;
-  /** The name of a `LocalServer` that also accepts links. It is set only for a process on this machine. */
+  /** The name of a `LocalSocketServer` that also accepts links. It is set only for a process on this machine. */
   readonly socketName?: string | undefined;
 };
 
 /** Returns the message that explains why requests cannot be forwarded to the leader. */
-export function outOfReach({ name, host, port }: Node): string {
+export function unreachableLeaderText({ name, host, port }: ClusterNode): string {
   return `the leader ${name} is unreachable from this server at ${host}:${port}`;
 }
 
 const NODE = /^([\w.-]{1,64}) \[?(.+?)\]?:(\d+)$/;
 
-export function writerOf({ name, host, port }: Node): string {
+export function toWriterId({ name, host, port }: ClusterNode): string {
   return `${name} ${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
-export function nodeOf(writer: string): Node | undefined {
+export function parseWriterId(writer: string): ClusterNode | undefined {
   const [, name, host, port] = NODE.exec(writer) ?? [];
   if (name === undefined || host === undefined) return undefined;
   return { name, host, port: Number(port) };
 }
 
 /** Returns the server that was the leader after this entry, if any. */
-export function leaderOf({
+export function leaderAfterEntry({
   kind,
   writer,
 }: {
   readonly kind: string;
   readonly writer: string;
-}): Node | undefined {
-  return kind === "records" || kind === "begin" ? nodeOf(writer) : undefined;
+}): ClusterNode | undefined {
+  return kind === "records" || kind === "begin" ? parseWriterId(writer) : undefined;
 }

@@ -8,15 +8,15 @@ import type { Clock } from "../base/clock.ts";
 import type { PartitionCalls } from "../engine/engine-access.ts";
 import type { HttpHandler } from "../http/exchange.ts";
 import type { PartitionLinks } from "../partition/partition-links.ts";
-import { forwarding, type ForwardingOptions } from "./forwarding.ts";
+import { createForwarder, type ForwardingOptions } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
-import { keepSending, MESSAGES_PROTOCOL, receiveMessages, type LeadingLinks } from "./message-link.ts";
-import type { Node } from "./node.ts";
-import { MISDIRECTED, PeerClient, type PeerHandler, type UpgradeHandler } from "./peer-link.ts";
+import { runOutboxSender, MESSAGES_PROTOCOL, receiveMessages, type LeaderLinks } from "./message-link.ts";
+import type { ClusterNode } from "./node.ts";
+import { MISDIRECTED_STATUS, PeerClient, type PeerHandler, type UpgradeHandler } from "./peer-link.ts";
 import { PROCEDURE_HEADER, ProcedureLink } from "./procedure-link.ts";
 
 /** The leader of a partition. The epoch increases with each new leader. */
-export type PartitionLeader = { readonly leader: Node | undefined; readonly epoch: number };
+export type PartitionLeader = { readonly leader: ClusterNode | undefined; readonly epoch: number };
 
 export class PartitionPeers {
   readonly placement: Placement;
@@ -27,7 +27,7 @@ export class PartitionPeers {
   whyNotReady: string | undefined;
   readonly #clock: Clock;
   readonly #watches: readonly LeaderWatch[];
-  #leading: (LeadingLinks & { readonly calls: ProcedureLink }) | undefined;
+  #leading: (LeaderLinks & { readonly calls: ProcedureLink }) | undefined;
 
   constructor(placement: Placement, secret: Uint8Array, clock: Clock) {
     this.placement = placement;
@@ -51,7 +51,7 @@ export class PartitionPeers {
   /** Exchanges messages with all other partitions until the result is disposed. Call it when the engine has started. */
   lead(
     links: PartitionLinks,
-    onDefect: (error: unknown) => void,
+    onInternalError: (error: unknown) => void,
   ): Disposable & { readonly calls: PartitionCalls } {
     const ending = new AbortController();
     const { signal: over } = ending;
@@ -62,14 +62,14 @@ export class PartitionPeers {
       client,
       clock: this.#clock,
       watchOf: (to) => this.watchOf(to),
-      onDefect,
+      onInternalError,
     });
     this.#leading = { links, over, calls };
     const from = this.placement.partition;
     for (const [to, watch] of this.#watches.entries())
       if (to !== from)
-        keepSending({ from, to, links, watch, client: this.client, clock: this.#clock }, over).catch(
-          onDefect,
+        runOutboxSender({ from, to, links, watch, client: this.client, clock: this.#clock }, over).catch(
+          onInternalError,
         );
     return {
       calls,
@@ -84,7 +84,7 @@ export class PartitionPeers {
   requests(others: PeerHandler): PeerHandler {
     return (req, res) => {
       if (req.headers[PROCEDURE_HEADER] === undefined) others(req, res);
-      else if (this.#leading === undefined) res.writeHead(MISDIRECTED).end();
+      else if (this.#leading === undefined) res.writeHead(MISDIRECTED_STATUS).end();
       else void this.#leading.calls.receive(req, res);
     };
   }
@@ -103,7 +103,7 @@ export class PartitionPeers {
     const { client } = this;
     if (options.closing !== undefined) setMaxListeners(0, options.closing);
     return this.#watches.map((watch, partition) =>
-      forwarding({ ...options, watch, client, clock: this.#clock, partition }),
+      createForwarder({ ...options, watch, client, clock: this.#clock, partition }),
     );
   }
 

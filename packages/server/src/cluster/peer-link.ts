@@ -19,8 +19,14 @@ import { Agent, createServer, request } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 
 import { OpenSockets } from "../http/open-sockets.ts";
-import { hasProof, pathOf, PROOF_HEADER, proofOf, type Upgrade } from "./local-socket.ts";
-import type { Node } from "./node.ts";
+import {
+  hasProof,
+  localSocketPath,
+  PROOF_HEADER,
+  computeProof,
+  type UpgradeRequest,
+} from "./local-socket.ts";
+import type { ClusterNode } from "./node.ts";
 
 const IDENTITY = "holdfast";
 /** The key exchange provides forward secrecy: a leaked secret cannot decrypt previously recorded traffic. */
@@ -33,9 +39,9 @@ const SERVER_IDLE_MS = 60_000;
 const HEADER_BYTES_MAX = 1024 * 1024;
 
 /** The delay before reconnecting to an unreachable leader, in ms. */
-export const RETRY_MS = 50;
+export const RECONNECT_MS = 50;
 /** The status returned by a server that is not the leader. */
-export const MISDIRECTED = 421;
+export const MISDIRECTED_STATUS = 421;
 /** Names the partition that a request is meant for, because a port can be reused by another partition's process. */
 export const PARTITION_HEADER = "x-holdfast-to-partition";
 
@@ -48,7 +54,7 @@ export function isForPartition(headers: IncomingHttpHeaders, partition: number |
 }
 
 export type PeerHandler = (req: IncomingMessage, res: ServerResponse) => void;
-export type UpgradeHandler = (req: Upgrade, socket: Socket, begun: Buffer) => void;
+export type UpgradeHandler = (req: UpgradeRequest, socket: Socket, head: Buffer) => void;
 
 export class PeerServer {
   readonly #server: Server;
@@ -86,15 +92,15 @@ export class PeerServer {
         requireHostHeader: false,
         maxHeaderSize: HEADER_BYTES_MAX,
       },
-      (req, res) => (isForOther(req) ? void res.writeHead(MISDIRECTED).end() : handler(req, res)),
+      (req, res) => (isForOther(req) ? void res.writeHead(MISDIRECTED_STATUS).end() : handler(req, res)),
     );
     server.maxHeadersCount = 0; // No limit.
     server.on("tlsClientError", (_error, socket) => socket.destroy());
     if (onUpgrade !== undefined) {
-      server.on("upgrade", (req, socket: Socket, begun) => {
+      server.on("upgrade", (req, socket: Socket, head) => {
         socket.on("error", () => socket.destroy());
         if (isForOther(req)) socket.destroy();
-        else onUpgrade(req, socket, begun);
+        else onUpgrade(req, socket, head);
       });
     }
     const made = new PeerServer(server);
@@ -135,7 +141,7 @@ export class PeerClient {
   }
 
   request(
-    { name, host, port }: Node,
+    { name, host, port }: ClusterNode,
     options: Omit<RequestOptions, "headers"> & { readonly headers?: OutgoingHttpHeaders },
   ): ClientRequest {
     const headers = { ...options.headers, [SERVER_HEADER]: name };
@@ -143,20 +149,20 @@ export class PeerClient {
   }
 
   /** Requests an upgrade, over the node's local socket if it has one. Call `keep` before using the upgraded connection. */
-  upgrade(node: Node, headers: OutgoingHttpHeaders): ClientRequest {
+  upgrade(node: ClusterNode, headers: OutgoingHttpHeaders): ClientRequest {
     const { socketName } = node;
     if (socketName === undefined) return this.request(node, { headers });
     return plainRequest({
-      socketPath: pathOf(socketName),
+      socketPath: localSocketPath(socketName),
       agent: false,
-      headers: { ...headers, [PROOF_HEADER]: proofOf(this.#secret, socketName, "client") },
+      headers: { ...headers, [PROOF_HEADER]: computeProof(this.#secret, socketName, "client") },
     });
   }
 
   /** Tracks an upgraded connection, so that `close` also closes it. Returns false if the other side is not a peer. */
-  keep({ socketName }: Node, { headers, socket }: IncomingMessage): boolean {
+  keep({ socketName }: ClusterNode, { headers, socket }: IncomingMessage): boolean {
     this.#upgraded.add(socket);
-    return socketName === undefined || hasProof(headers, proofOf(this.#secret, socketName, "server"));
+    return socketName === undefined || hasProof(headers, computeProof(this.#secret, socketName, "server"));
   }
 
   close(): void {

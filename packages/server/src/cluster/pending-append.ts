@@ -1,8 +1,8 @@
-/** Lets a follower ask a silent leader whether it is waiting for an append. See `LeaderSilence`. */
+/** Lets a follower ask a silent leader whether it is waiting for an append. See `LeaderTimeout`. */
 
 import type { SharedLog } from "@holdfast/storage/shared";
 
-import type { Node } from "./node.ts";
+import type { ClusterNode } from "./node.ts";
 import type { PeerClient, PeerHandler } from "./peer-link.ts";
 
 /** The request has the leader's epoch in this header, and the response has the number of pending bytes. */
@@ -12,7 +12,7 @@ const REQUEST_MS = 2_000;
 /** Returns undefined if the leader is not appending, does not respond, or runs an older version. */
 export function fetchPendingBytes(
   client: PeerClient,
-  leader: Node,
+  leader: ClusterNode,
   epoch: number,
 ): Promise<number | undefined> {
   return new Promise((resolve) => {

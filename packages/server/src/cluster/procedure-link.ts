@@ -7,9 +7,15 @@ import type { Placement } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
-import type { CallOptions, PartitionCalls, Procedure } from "../engine/engine-access.ts";
-import type { Lead, LeaderWatch } from "./leader-watch.ts";
-import { isForPartition, MISDIRECTED, PARTITION_HEADER, RETRY_MS, type PeerClient } from "./peer-link.ts";
+import type { ProcedureOptions, PartitionCalls, Procedure } from "../engine/engine-access.ts";
+import type { LeaderTerm, LeaderWatch } from "./leader-watch.ts";
+import {
+  isForPartition,
+  MISDIRECTED_STATUS,
+  PARTITION_HEADER,
+  RECONNECT_MS,
+  type PeerClient,
+} from "./peer-link.ts";
 import { decodeProcedureValue, encodeProcedureValue } from "./procedure-codec.ts";
 
 export const PROCEDURE_HEADER = "x-holdfast-procedure";
@@ -19,20 +25,20 @@ type Reply =
   | { readonly output: unknown }
   | { readonly error: Pick<HoldfastError, "code" | "message" | "hint" | "details"> };
 
-export type ProcedureParts = {
+export type ProcedureLinkDeps = {
   readonly placement: Placement;
   readonly clock: Clock;
   readonly client: PeerClient;
   readonly watchOf: (partition: number) => LeaderWatch;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 };
 
 export class ProcedureLink implements PartitionCalls {
   readonly placement: Placement;
-  readonly #parts: ProcedureParts;
+  readonly #parts: ProcedureLinkDeps;
   readonly #procedures = new Map<string, (input: never) => unknown>();
 
-  constructor(parts: ProcedureParts) {
+  constructor(parts: ProcedureLinkDeps) {
     this.placement = parts.placement;
     this.#parts = parts;
   }
@@ -47,7 +53,7 @@ export class ProcedureLink implements PartitionCalls {
   callAll<Input, Output>(
     procedure: Procedure<Input, Output>,
     input: Input,
-    options?: CallOptions,
+    options?: ProcedureOptions,
   ): Promise<Array<PromiseSettledResult<Output>>> {
     const { count: length } = this.placement;
     return Promise.allSettled(
@@ -59,7 +65,7 @@ export class ProcedureLink implements PartitionCalls {
     partition: number,
     { name }: Procedure<Input, Output>,
     input: Input,
-    { timeoutMs = TIMEOUT_MS }: CallOptions = {},
+    { timeoutMs = TIMEOUT_MS }: ProcedureOptions = {},
   ): Promise<Output> {
     const local = partition === this.placement.partition ? this.#procedures.get(name) : undefined;
     if (local !== undefined) return (await local(input as never)) as Output;
@@ -67,12 +73,13 @@ export class ProcedureLink implements PartitionCalls {
     const body = encodeProcedureValue(input);
     const until = clock.elapsed() + timeoutMs;
     for (let leftMs = timeoutMs; leftMs > 0; leftMs = until - clock.elapsed()) {
-      const lead = await watchOf(partition).next(leftMs);
+      const term = await watchOf(partition).next(leftMs);
       const reply =
-        lead &&
-        (await this.#send(lead, { [PROCEDURE_HEADER]: name, [PARTITION_HEADER]: partition }, body, until));
+        term &&
+        (await this.#send(term, { [PROCEDURE_HEADER]: name, [PARTITION_HEADER]: partition }, body, until));
       if (reply === undefined || reply === "lost") break;
-      if (reply === "unreachable") await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
+      if (reply === "unreachable")
+        await new Promise<void>((resolve) => void clock.after(RECONNECT_MS, resolve));
       else if ("output" in reply) return reply.output as Output;
       else throw new HoldfastError(reply.error.code, reply.error.details, reply.error);
     }
@@ -81,7 +88,7 @@ export class ProcedureLink implements PartitionCalls {
 
   /** "unreachable" means that the leader did not run the procedure, and "lost" that it may have. */
   #send(
-    { node, over }: Lead,
+    { node, over }: LeaderTerm,
     headers: Readonly<Record<string, string | number>>,
     body: Uint8Array,
     until: number,
@@ -97,7 +104,9 @@ export class ProcedureLink implements PartitionCalls {
       buffer(response)
         .then((bytes) =>
           resolve(
-            response.statusCode === MISDIRECTED ? "unreachable" : (decodeProcedureValue(bytes) as Reply),
+            response.statusCode === MISDIRECTED_STATUS
+              ? "unreachable"
+              : (decodeProcedureValue(bytes) as Reply),
           ),
         )
         .catch(() => resolve("lost"));
@@ -111,7 +120,7 @@ export class ProcedureLink implements PartitionCalls {
     const run = this.#procedures.get(String(req.headers[PROCEDURE_HEADER]));
     // A new leader registers its procedures while it starts.
     if (run === undefined || !isForPartition(req.headers, this.placement.partition)) {
-      res.writeHead(MISDIRECTED).end();
+      res.writeHead(MISDIRECTED_STATUS).end();
       return;
     }
     const body = await buffer(req).catch(() => undefined);
@@ -121,7 +130,7 @@ export class ProcedureLink implements PartitionCalls {
         encodeProcedureValue({ output: await run(decodeProcedureValue(body) as never) } satisfies Reply),
       );
     } catch (cause) {
-      if (!(cause instanceof HoldfastError)) this.#parts.onDefect(cause);
+      if (!(cause instanceof HoldfastError)) this.#parts.onInternalError(cause);
       const { code, message, hint, details } =
         cause instanceof HoldfastError ? cause : new HoldfastError("internal-error");
       res.end(encodeProcedureValue({ error: { code, message, hint, details } } satisfies Reply));

@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { HoldfastError, reasonOf } from "@holdfast/protocol";
+import { HoldfastError, describeError } from "@holdfast/protocol";
 import { type CheckpointStore, StoreCorruptError } from "@holdfast/storage";
 import { removeStore, replaceStore } from "@holdfast/storage/backup";
 import { readLayout } from "@holdfast/storage/data-directory";
@@ -23,7 +23,7 @@ import {
 } from "./checkpoint-storage.ts";
 
 /** The location of a server's replica. This process holds its lock. */
-export type ReplicaPlace<Store extends CheckpointStore> = {
+export type ReplicaLocation<Store extends CheckpointStore> = {
   /** The name to use in messages. */
   readonly name: string;
   open(): Promise<Store>;
@@ -33,7 +33,7 @@ export type ReplicaPlace<Store extends CheckpointStore> = {
 };
 
 export type ReplicaOptions<Store extends CheckpointStore> = {
-  readonly place: ReplicaPlace<Store>;
+  readonly place: ReplicaLocation<Store>;
   readonly log: SharedLog;
   readonly storage: CheckpointStorage;
   readonly onNotice: (message: string) => void;
@@ -49,7 +49,7 @@ export function requireNoOwnLog(directory: string): void {
 export function replicaDirectory(
   directory: string,
   onNotice: (message: string) => void,
-): ReplicaPlace<SqliteStore> {
+): ReplicaLocation<SqliteStore> {
   requireNoOwnLog(directory);
   return {
     name: directory,
@@ -117,7 +117,7 @@ async function loadNewest<Store extends CheckpointStore>(options: ReplicaOptions
     } catch (error) {
       if (error instanceof CheckpointsUnavailableError) unavailable = error;
       else if (isCheckpointDamage(error) || error instanceof StoreCorruptError)
-        options.onNotice(`The shared checkpoint ${checkpoint.name} is damaged: ${reasonOf(error)}`);
+        options.onNotice(`The shared checkpoint ${checkpoint.name} is damaged: ${describeError(error)}`);
       else throw error;
     }
   }

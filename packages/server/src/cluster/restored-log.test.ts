@@ -3,10 +3,10 @@ import { it } from "node:test";
 
 import { serve, service } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 
-import { problemsOf } from "../admin/problems.ts";
+import { serverProblems } from "../admin/problems.ts";
 import { systemClock } from "../base/clock.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
@@ -17,7 +17,11 @@ it("health reports handlers that served a later epoch than the restored log's, a
   const served = await serve({ services: [greeter], port: 0 });
   t.after(() => served.close());
   const leadIn = async (epoch) => {
-    const log = await SharedLog.open({ store: new MemoryEntries(new EntryMemory()), writer: "", edition: 1 });
+    const log = await SharedLog.open({
+      store: new MemoryEntryStore(new EntryMemory()),
+      writer: "",
+      edition: 1,
+    });
     while (log.epoch < epoch) await log.lead();
     const parts = { clock: systemClock, log, store: await MemoryStore.open(), sharedLogId: "log" };
     const engine = await Engine.open({ ...parts, onFailed: assert.fail, onWarning: assert.fail });
@@ -30,6 +34,6 @@ it("health reports handlers that served a later epoch than the restored log's, a
   later.abandon();
   const restored = await leadIn(2);
   await new LocalClient(restored).send(greeter.greet);
-  const { message } = await until(() => problemsOf(restored)[0]).finally(() => restored.abandon());
+  const { message } = await until(() => serverProblems(restored)[0]).finally(() => restored.abandon());
   assert.match(message, /are running but reject requests from this server; .* restart the handlers$/);
 });

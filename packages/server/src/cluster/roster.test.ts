@@ -5,9 +5,9 @@ import { freePort, until } from "@holdfast/testkit";
 
 import { type Clock, systemClock } from "../base/clock.ts";
 import { LeaderWatch } from "./leader-watch.ts";
-import type { Node } from "./node.ts";
+import type { ClusterNode } from "./node.ts";
 import { PeerClient, PeerServer } from "./peer-link.ts";
-import { keepReporting, receiveReports, Roster } from "./roster.ts";
+import { startFollowerReports, receiveReports, FollowerRoster } from "./roster.ts";
 
 const SECRET = Buffer.alloc(32, 7);
 const SPEED = 100;
@@ -19,7 +19,7 @@ const hurried: Clock = {
 const follower = { name: "two", host: "127.0.0.1", port: 2 };
 
 test("a server reports once that the leader is unreachable, and again when it is reachable", async () => {
-  const roster = new Roster(systemClock, () => 9);
+  const roster = new FollowerRoster(systemClock, () => 9);
   const listen = (port: number): Promise<PeerServer> =>
     PeerServer.listen(
       { host: "127.0.0.1", port, secret: SECRET },
@@ -30,8 +30,8 @@ test("a server reports once that the leader is unreachable, and again when it is
   const leader = { name: "one", host: "127.0.0.1", port };
   watch.update({ leader, epoch: 1 });
   const client = new PeerClient(SECRET);
-  const said: Array<Node | undefined> = [];
-  const stop = keepReporting({
+  const said: Array<ClusterNode | undefined> = [];
+  const stop = startFollowerReports({
     node: follower,
     version: "1.0.0",
     watch,
@@ -52,7 +52,7 @@ test("a server reports once that the leader is unreachable, and again when it is
 
 test("clock skew that exceeds a report's transit time is reported as a problem", () => {
   const now = 1_000_000_000_000;
-  const roster = new Roster({ ...systemClock, now: () => now }, () => 0);
+  const roster = new FollowerRoster({ ...systemClock, now: () => now }, () => 0);
   for (const [name, aheadMs] of [
     ["right", 2_000],
     ["fast", 60_000],
@@ -74,7 +74,7 @@ test("clock skew that exceeds a report's transit time is reported as a problem",
 });
 
 test("an unfit follower is reported as a problem, and does not count as a successor", () => {
-  const roster = new Roster(systemClock, () => 50_000);
+  const roster = new FollowerRoster(systemClock, () => 50_000);
   const report = (name, more) => {
     const said = { name, address: "one:1", version: "1.0.0", since: 0, position: 50_000, ...more };
     roster.take({ "x-holdfast-report": JSON.stringify(said) });

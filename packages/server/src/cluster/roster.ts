@@ -2,12 +2,12 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import { formatDuration, shownBytes } from "@holdfast/protocol";
+import { formatDuration, formatBytes } from "@holdfast/protocol";
 
-import type { Problem } from "../admin/problems.ts";
+import type { ServerProblem } from "../admin/problems.ts";
 import type { Clock } from "../base/clock.ts";
 import type { LeaderWatch } from "./leader-watch.ts";
-import { writerOf, type Node } from "./node.ts";
+import { toWriterId, type ClusterNode } from "./node.ts";
 import type { PeerClient, PeerHandler } from "./peer-link.ts";
 
 const INTERVAL_MS = 1_000;
@@ -32,7 +32,7 @@ const BEHIND_MAX = 10_000;
 const [CANDIDATE_MS, CANDIDATE_BEHIND_MAX] = [1_800, 1_000];
 export const REPORT_HEADER = "x-holdfast-report";
 
-export type Report = {
+export type FollowerReport = {
   readonly name: string;
   /** "host:port" */
   readonly address: string;
@@ -54,7 +54,7 @@ export type Report = {
 };
 
 /** `behind` is the number of entries that the follower had not read when it reported. */
-type Follower = Omit<Report, "now" | "lastFreeBytes" | "isCandidate"> & { readonly behind: number };
+type Follower = Omit<FollowerReport, "now" | "lastFreeBytes" | "isCandidate"> & { readonly behind: number };
 /** `at` is the time at which the report arrived. `clockAheadMs` is how far the follower's clock is ahead of this server's. */
 type Received = {
   readonly follower: Follower;
@@ -64,7 +64,7 @@ type Received = {
   readonly isCandidate: boolean;
 };
 
-export class Roster {
+export class FollowerRoster {
   readonly #clock: Clock;
   readonly #end: () => number;
   readonly #reports = new Map<string, Received>();
@@ -79,7 +79,7 @@ export class Roster {
   take(headers: Readonly<Record<string, unknown>>): boolean {
     const text = headers[REPORT_HEADER];
     if (typeof text !== "string") return false;
-    const { now, lastFreeBytes, isCandidate = false, ...report } = JSON.parse(text) as Report;
+    const { now, lastFreeBytes, isCandidate = false, ...report } = JSON.parse(text) as FollowerReport;
     const follower = { ...report, behind: Math.max(0, this.#end() - report.position) };
     const clockAheadMs = now === undefined ? 0 : now - this.#clock.now();
     this.#reports.set(report.name, {
@@ -111,11 +111,11 @@ export class Roster {
   }
 
   /** Returns the followers' clock and fitness problems. `own` is the name of this server. */
-  problems(own: string): readonly Problem[] {
-    return [...this.#clockProblems(own), ...this.#fresh().flatMap(fitnessProblems)];
+  problems(own: string): readonly ServerProblem[] {
+    return [...this.#clockProblems(own), ...this.#fresh().flatMap(eligibilityProblems)];
   }
 
-  #clockProblems(own: string): readonly Problem[] {
+  #clockProblems(own: string): readonly ServerProblem[] {
     return this.#fresh()
       .filter(({ clockAheadMs }) => Math.abs(clockAheadMs) > CLOCKS_DIFFER_MS)
       .map(({ follower, clockAheadMs }) => ({
@@ -137,20 +137,23 @@ export class Roster {
   }
 }
 
-function fitnessProblems({ follower: { name, unfit }, lastFreeBytes }: Received): readonly Problem[] {
-  if (unfit !== undefined) return [unfitProblem(name, unfit)];
+function eligibilityProblems({
+  follower: { name, unfit },
+  lastFreeBytes,
+}: Received): readonly ServerProblem[] {
+  if (unfit !== undefined) return [ineligibleProblem(name, unfit)];
   if (lastFreeBytes === undefined) return [];
-  const message = `The follower ${name} has ${shownBytes(lastFreeBytes)} of disk space left, and cannot take over once its disk is full. Free some space`;
+  const message = `The follower ${name} has ${formatBytes(lastFreeBytes)} of disk space left, and cannot take over once its disk is full. Free some space`;
   return [{ code: "follower-disk-nearly-full", message }];
 }
 
-export function unfitProblem(name: string, reason: string): Problem {
+export function ineligibleProblem(name: string, reason: string): ServerProblem {
   const message = `Server ${name} is not healthy enough to lead: ${reason}. It leads only if no other server can. Check its host`;
   return { code: "server-unfit", message };
 }
 
 /** Returns a handler that records reports, and passes all other peer requests to `others`. */
-export function receiveReports(roster: Roster, others: PeerHandler): PeerHandler {
+export function receiveReports(roster: FollowerRoster, others: PeerHandler): PeerHandler {
   return (req, res) => {
     if (roster.take(req.headers)) res.end();
     else others(req, res);
@@ -161,14 +164,14 @@ export function receiveReports(roster: Roster, others: PeerHandler): PeerHandler
  * Sends reports to the current leader until the returned function is called. `own` returns undefined while this server is
  * the leader.
  */
-export function keepReporting(options: {
-  readonly node: Node;
+export function startFollowerReports(options: {
+  readonly node: ClusterNode;
   readonly version: string;
   readonly watch: LeaderWatch;
   readonly client: PeerClient;
-  readonly own: () => Omit<Report, "name" | "address" | "version"> | undefined;
+  readonly own: () => Omit<FollowerReport, "name" | "address" | "version"> | undefined;
   /** Called with the leader when it has not responded for several seconds, and with undefined when it responds again. */
-  readonly onSilent: (leader: Node | undefined) => void;
+  readonly onSilent: (leader: ClusterNode | undefined) => void;
   /** Called after `watch` has been interrupted. */
   readonly onInterrupted?: () => void;
   /** Adds headers to each report, and reads those of the response. */
@@ -177,14 +180,14 @@ export function keepReporting(options: {
     | undefined;
 }): () => void {
   const { node, version, watch, client, onSilent } = options;
-  const address = writerOf(node).slice(node.name.length + 1);
+  const address = toWriterId(node).slice(node.name.length + 1);
   let isOver = false;
   let lost = 0;
   const report = (): void => {
     const own = options.own();
     const { lead } = watch;
     if (lead !== undefined && own !== undefined) {
-      const value = JSON.stringify({ name: node.name, address, version, ...own } satisfies Report);
+      const value = JSON.stringify({ name: node.name, address, version, ...own } satisfies FollowerReport);
       // A reason can contain characters that are not allowed in a header.
       const headers = { ...options.news?.headers(), [REPORT_HEADER]: value.replaceAll(/[^ -~]/g, "?") };
       const sent = client.request(lead.node, { headers, signal: AbortSignal.timeout(REPORT_MS) });
@@ -196,11 +199,11 @@ export function keepReporting(options: {
         }
         if (lost === SILENT_COUNT) onSilent(lead.node);
       });
-      sent.on("response", (answer) => {
+      sent.on("response", (response) => {
         if (lost >= SILENT_COUNT) onSilent(undefined);
         lost = 0;
-        options.news?.learn(answer.headers);
-        answer.resume();
+        options.news?.learn(response.headers);
+        response.resume();
       });
       sent.end();
     }

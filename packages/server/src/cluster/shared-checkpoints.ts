@@ -1,6 +1,6 @@
 /** Writes the checkpoints in shared storage, which outlive any server. Only the leader writes them. */
 
-import { reasonOf } from "@holdfast/protocol";
+import { describeError } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 import type { PackedBackup } from "@holdfast/storage/backup";
 import type { SharedLog } from "@holdfast/storage/shared";
@@ -15,10 +15,10 @@ import type { LogRepair } from "./log-repair.ts";
  */
 const SPACE_SHARE = 1 / 8;
 /** How often the leader checks whether a checkpoint is due, and how long it waits after a failure, in ms. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 const RETRY_MS = 30_000;
 
-export type DueLimits = {
+export type CheckpointTriggers = {
   /**
    * A checkpoint is due once this many bytes have been logged since the last checkpoint. If half the size of the last
    * checkpoint is larger, that value applies instead.
@@ -28,10 +28,10 @@ export type DueLimits = {
   readonly entries: number;
 };
 
-export const defaultDueLimits: DueLimits = { logBytes: 64 * 1024 * 1024, entries: 100_000 };
+export const defaultCheckpointTriggers: CheckpointTriggers = { logBytes: 64 * 1024 * 1024, entries: 100_000 };
 
 export type SharedCheckpointsOptions = CheckpointCatalogOptions & {
-  readonly limits?: DueLimits;
+  readonly limits?: CheckpointTriggers;
   /**
    * The capacity of the log. Checkpoints must be written before the log is full, because a full log also prevents the
    * checkpoint that would free space.
@@ -40,7 +40,7 @@ export type SharedCheckpointsOptions = CheckpointCatalogOptions & {
 };
 
 /** The source from which the leader writes checkpoints. */
-export type Checkpointed = {
+export type CheckpointSource = {
   readonly log: SharedLog;
   readonly store?: Pick<CheckpointStore, "verify">;
   /** The position up to which the log is durable. */
@@ -53,14 +53,14 @@ export type Checkpointed = {
 
 export class SharedCheckpoints {
   readonly #options: SharedCheckpointsOptions;
-  readonly #limits: DueLimits;
+  readonly #limits: CheckpointTriggers;
   readonly #catalog: CheckpointCatalog;
   #bytes = 0;
   #making: PackedBackup | undefined;
 
   constructor(options: SharedCheckpointsOptions) {
     this.#options = options;
-    this.#limits = options.limits ?? defaultDueLimits;
+    this.#limits = options.limits ?? defaultCheckpointTriggers;
     this.#catalog = new CheckpointCatalog(options);
   }
 
@@ -88,7 +88,7 @@ export class SharedCheckpoints {
    * checkpoints, and aborts any that is in progress. `repair` runs in the same loop, so only one checkpoint is written at a
    * time.
    */
-  keep(subject: Checkpointed, repair?: LogRepair): () => void {
+  keep(subject: CheckpointSource, repair?: LogRepair): () => void {
     const term = new AbortController();
     const isOver = (): boolean => term.signal.aborted;
     let isListed = false;
@@ -96,7 +96,7 @@ export class SharedCheckpoints {
     let loggedBefore = subject.loggedBytes;
     // A failed repair is retried sooner, because acknowledged work is at risk. A purge also makes NATS elect a new stream leader,
     // so the first attempt often fails.
-    let repairRetryMs = LOOK_MS;
+    let repairRetryMs = POLL_MS;
     const write = async (): Promise<number> => {
       const before = subject.loggedBytes;
       const position = await this.#make(subject, term.signal);
@@ -104,7 +104,7 @@ export class SharedCheckpoints {
       return position;
     };
     const goOn = async (): Promise<void> => {
-      let waitMs = LOOK_MS;
+      let waitMs = POLL_MS;
       if (repair !== undefined) await repair.check(subject.progress, () => this.findNewest(subject.log));
       if (isOver()) return;
       try {
@@ -115,20 +115,20 @@ export class SharedCheckpoints {
           if (!isOver() && this.#isDue(subject.progress, subject.loggedBytes - loggedBefore)) await write();
           await this.#catalog.maintain(term.signal);
         }
-        repairRetryMs = LOOK_MS;
+        repairRetryMs = POLL_MS;
       } catch (error) {
         isListed = false;
         const isRepair = repair?.isIncomplete === true;
         waitMs = isRepair ? repairRetryMs : RETRY_MS;
         if (isRepair) repairRetryMs = Math.min(2 * repairRetryMs, RETRY_MS);
         const failure = isRepair
-          ? `The shared log could not be repaired: ${reasonOf(error)}`
+          ? `The shared log could not be repaired: ${describeError(error)}`
           : `The shared checkpoint could not be written or verified: ${String(error)}`;
         if (!isOver()) this.#options.onWarning(failure);
       }
       if (!isOver()) stop = this.#options.clock.after(waitMs, () => void goOn());
     };
-    stop = this.#options.clock.after(LOOK_MS, () => void goOn());
+    stop = this.#options.clock.after(POLL_MS, () => void goOn());
     return () => {
       term.abort();
       stop();
@@ -147,7 +147,7 @@ export class SharedCheckpoints {
   }
 
   /** Writes and verifies a checkpoint, and returns its position. */
-  async #make(subject: Checkpointed, signal: AbortSignal): Promise<number> {
+  async #make(subject: CheckpointSource, signal: AbortSignal): Promise<number> {
     // The hashes of a checkpoint do not reveal damage that the store already had. Damage that occurs after this check can enter
     // only this checkpoint, and the catalog allows a trim to it only after the next one, which checks the store again.
     await subject.store?.verify?.(signal);
@@ -157,7 +157,7 @@ export class SharedCheckpoints {
     return position;
   }
 
-  async #upload(subject: Checkpointed): Promise<{ readonly name: string; readonly position: number }> {
+  async #upload(subject: CheckpointSource): Promise<{ readonly name: string; readonly position: number }> {
     const { backend, bucket } = this.#options.storage;
     await using backup = await subject.backUp();
     const { position, contents, bytes } = backup;

@@ -14,7 +14,7 @@ export type StandbyOptions = {
   readonly stopServing: () => void;
 };
 
-export function standbyOf({ engine, failed, opened, serve, stopServing }: StandbyOptions): Standby {
+export function createStandby({ engine, failed, opened, serve, stopServing }: StandbyOptions): Standby {
   return {
     follow: (batch) => engine.follow(batch),
     beat: () => engine.beat(),

@@ -8,26 +8,26 @@ import { isDeepStrictEqual } from "node:util";
 import {
   deadlockFailure,
   hasWaiter,
-  isUnconfirmed,
+  isUnconfirmedCall,
   must,
   needsLock,
   usesHoldfastSdk,
-  waitsFor,
+  waitTargets,
   type BreakDeadlockRecord,
   type Invocation,
   type Tables,
 } from "@holdfast/engine";
 
-import { OPERATIONS_MAX } from "./wait-graph.ts";
+import { WAIT_OPERATIONS_MAX } from "./wait-graph.ts";
 
 type CallEdge = Omit<BreakDeadlockRecord["wait"], "isCreated"> & {
   readonly since: number;
   readonly isCancelled: boolean;
 };
-export type Edge = CallEdge | { readonly kind: "lock"; readonly caller: string; readonly target: string };
+export type WaitEdge = CallEdge | { readonly kind: "lock"; readonly caller: string; readonly target: string };
 
-export type Member = Pick<Invocation, "id" | "target" | "status"> & {
-  readonly edges: readonly Edge[];
+export type CycleMember = Pick<Invocation, "id" | "target" | "status"> & {
+  readonly edges: readonly WaitEdge[];
   /** The targets of the edges. */
   readonly next: readonly string[];
   readonly usesHoldfastSdk: boolean;
@@ -35,7 +35,7 @@ export type Member = Pick<Invocation, "id" | "target" | "status"> & {
   readonly creator: string | undefined;
 };
 
-export function memberOf(tables: Tables, row: Readonly<Invocation>): Member {
+export function toCycleMember(tables: Tables, row: Readonly<Invocation>): CycleMember {
   const { id, target, status, source, extras } = row;
   const edges = edgesOf(tables, row);
   const creator = source.kind === "invocation" && extras?.isSent !== true ? source.id : undefined;
@@ -50,23 +50,23 @@ export function memberOf(tables: Tables, row: Readonly<Invocation>): Member {
   };
 }
 
-function edgesOf(tables: Tables, row: Readonly<Invocation>): Edge[] {
+function edgesOf(tables: Tables, row: Readonly<Invocation>): WaitEdge[] {
   const caller = row.id;
-  if (needsLock(row)) return waitsFor(tables, row).map((target) => ({ kind: "lock", caller, target }));
-  const edges: Edge[] = [];
+  if (needsLock(row)) return waitTargets(tables, row).map((target) => ({ kind: "lock", caller, target }));
+  const edges: WaitEdge[] = [];
   for (const [completionId, operation] of row.open) {
     const { kind, detail: target, since } = operation;
     const isCancelled = operation.mode === "cancelled";
-    if ((kind !== "call" && kind !== "attach") || isUnconfirmed(operation)) continue;
+    if ((kind !== "call" && kind !== "attach") || isUnconfirmedCall(operation)) continue;
     // A failed handler has abandoned its attaches, and the state machine probes its cancelled calls.
     if (row.extras?.ending !== undefined && (kind === "attach" || isCancelled)) continue;
-    if (edges.push({ kind, caller, completionId, target, since, isCancelled }) === OPERATIONS_MAX) break;
+    if (edges.push({ kind, caller, completionId, target, since, isCancelled }) === WAIT_OPERATIONS_MAX) break;
   }
   return edges;
 }
 
 /** Returns the edge from each member to the next. Of parallel edges, it prefers one that is not cancelled. */
-export function edgesAround(cycle: readonly Member[]): Edge[] {
+export function cycleEdges(cycle: readonly CycleMember[]): WaitEdge[] {
   return cycle.map(({ edges }, at) => {
     const parallel = edges.filter(({ target }) => target === cycle[(at + 1) % cycle.length]?.id);
     return must(
@@ -80,7 +80,7 @@ export function edgesAround(cycle: readonly Member[]): Edge[] {
  * Returns true if this partition's ends of an edge still exist. An edge that has ended never returns. If all edges of a cycle pass
  * this check after all of them were read, they have therefore existed at the same time.
  */
-export function isCurrent(tables: Tables, edge: Edge): boolean {
+export function isEdgeCurrent(tables: Tables, edge: WaitEdge): boolean {
   const isLocal = (id: string): boolean => tables.partitions.remoteOwnerOf(id) === undefined;
   // The caller's end outlives the target's while a result is in transit.
   if (edge.kind !== "lock" && isLocal(edge.target) && !hasWaiter(tables, edge)) return false;
@@ -93,10 +93,10 @@ export function isCurrent(tables: Tables, edge: Edge): boolean {
 }
 
 /** Returns the record that breaks a cycle. Clock skew can change which call fails, but not whether one does. */
-export function resolutionOf(cycle: readonly Member[]): BreakDeadlockRecord {
+export function cycleBreakRecord(cycle: readonly CycleMember[]): BreakDeadlockRecord {
   const members = new Map(cycle.map((member) => [member.id, member]));
-  const calls = edgesAround(cycle).filter((edge) => edge.kind !== "lock");
-  const targetOf = ({ target }: CallEdge): Member => must(members.get(target), "member of a cycle");
+  const calls = cycleEdges(cycle).filter((edge) => edge.kind !== "lock");
+  const targetOf = ({ target }: CallEdge): CycleMember => must(members.get(target), "member of a cycle");
   const isCreated = (edge: CallEdge): boolean =>
     edge.kind === "call" && targetOf(edge).creator === edge.caller;
   // A new callee can close a cycle only by waiting for a lock.

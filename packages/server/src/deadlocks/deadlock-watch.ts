@@ -6,10 +6,17 @@
 import type { BreakDeadlockRecord } from "@holdfast/engine";
 
 import type { Engine } from "../engine/engine.ts";
-import { serveJob, tryEverywhere, tryJob, type Job } from "../engine/partition-jobs.ts";
-import { edgesAround, isCurrent, memberOf, resolutionOf, type Edge, type Member } from "./cycles.ts";
-import { Suspects } from "./suspects.ts";
-import { collectWaits, disjointCycles, ownerOf, ownWaits, type WaitsJob } from "./wait-graph.ts";
+import { serveJob, tryJobOnAll, tryJob, type PartitionJob } from "../engine/partition-jobs.ts";
+import {
+  cycleEdges,
+  isEdgeCurrent,
+  toCycleMember,
+  cycleBreakRecord,
+  type WaitEdge,
+  type CycleMember,
+} from "./cycles.ts";
+import { DeadlockCandidates } from "./suspects.ts";
+import { collectWaits, disjointCycles, ownerPartition, readLocalWaits, type WaitsJob } from "./wait-graph.ts";
 
 const POLL_MS = 1_000;
 /** The number of suspects that share the row limits of one search. */
@@ -17,10 +24,10 @@ const SUSPECTS_PER_SEARCH = 50;
 /** The number of times that a search follows a chain into another partition. */
 const ROUNDS_MAX = 1_000;
 
-const SUSPECTS: Job<undefined, readonly string[]> = { job: "deadlock-suspects" };
-const MEMBERS: WaitsJob<Member> = { job: "deadlock-members" };
-const CONFIRM: Job<readonly Edge[], boolean> = { job: "confirm-deadlock" };
-const BREAK: Job<BreakDeadlockRecord, boolean> = { job: "break-deadlock" };
+const SUSPECTS: PartitionJob<undefined, readonly string[]> = { job: "deadlock-suspects" };
+const MEMBERS: WaitsJob<CycleMember> = { job: "deadlock-members" };
+const CONFIRM: PartitionJob<readonly WaitEdge[], boolean> = { job: "confirm-deadlock" };
+const BREAK: PartitionJob<BreakDeadlockRecord, boolean> = { job: "break-deadlock" };
 
 export class DeadlockWatch {
   readonly #engine: Engine;
@@ -29,10 +36,10 @@ export class DeadlockWatch {
   constructor(engine: Engine, onError: (error: unknown) => void) {
     this.#engine = engine;
     const { signal } = this.#closing;
-    const suspects = new Suspects(engine);
+    const suspects = new DeadlockCandidates(engine);
     engine.meters.onAwaited = (target) => suspects.add(target);
     serveJob(engine, signal, SUSPECTS, () => suspects.poll());
-    serveJob(engine, signal, MEMBERS, (request) => ownWaits(engine, request, memberOf));
+    serveJob(engine, signal, MEMBERS, (request) => readLocalWaits(engine, request, toCycleMember));
     serveJob(engine, signal, CONFIRM, (edges) => this.#confirm(edges));
     serveJob(engine, signal, BREAK, async (record) => {
       // If the partition accepts no records, a later search finds the cycle again.
@@ -58,9 +65,7 @@ export class DeadlockWatch {
   }
 
   async #check(): Promise<void> {
-    const suspects = (await tryEverywhere(this.#engine, SUSPECTS, () => undefined)).flatMap(
-      (ids) => ids ?? [],
-    );
+    const suspects = (await tryJobOnAll(this.#engine, SUSPECTS, () => undefined)).flatMap((ids) => ids ?? []);
     // The list grows during the iteration, because a suspect can be part of further cycles.
     const searches: string[][] = [];
     while (suspects.length > 0) searches.push(suspects.splice(0, SUSPECTS_PER_SEARCH));
@@ -79,23 +84,23 @@ export class DeadlockWatch {
     return (await Promise.all(cycles.map((cycle) => this.#break(cycle)))).includes(true);
   }
 
-  async #break(cycle: readonly Member[]): Promise<boolean> {
+  async #break(cycle: readonly CycleMember[]): Promise<boolean> {
     const engine = this.#engine;
-    const edges = edgesAround(cycle);
-    const owners = new Set(cycle.map(({ id }) => ownerOf(engine, id)));
+    const edges = cycleEdges(cycle);
+    const owners = new Set(cycle.map(({ id }) => ownerPartition(engine, id)));
     const confirmations = await Promise.all(
       Array.from(owners, (owner) => tryJob(engine, owner, CONFIRM, edges)),
     );
     if (!confirmations.every(Boolean) || this.#closing.signal.aborted) return false;
-    const record = resolutionOf(cycle);
-    return (await tryJob(engine, ownerOf(engine, record.wait.target), BREAK, record)) === true;
+    const record = cycleBreakRecord(cycle);
+    return (await tryJob(engine, ownerPartition(engine, record.wait.target), BREAK, record)) === true;
   }
 
-  async #confirm(edges: readonly Edge[]): Promise<boolean> {
+  async #confirm(edges: readonly WaitEdge[]): Promise<boolean> {
     const engine = this.#engine;
     for (const edge of edges) {
       await engine.pause();
-      if (!isCurrent(engine.tables, edge)) return false;
+      if (!isEdgeCurrent(engine.tables, edge)) return false;
     }
     // A crash could undo a wait, and a former leader could report one that has ended.
     await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));

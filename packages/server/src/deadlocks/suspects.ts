@@ -1,6 +1,6 @@
 /** Chooses the invocations of one partition from which the search for deadlocks starts. */
 
-import { needsLock, waitsFor, type Invocation } from "@holdfast/engine";
+import { needsLock, waitTargets, type Invocation } from "@holdfast/engine";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { WaitSample } from "./wait-graph.ts";
@@ -11,7 +11,7 @@ const SUSPECTS_PER_POLL_MAX = 10_000;
 /** Suspects are volatile and limited, so one of this many polls adds a sample of all stored waits. */
 const POLLS_PER_SAMPLE = 10;
 
-export class Suspects {
+export class DeadlockCandidates {
   readonly #engine: EngineAccess;
   readonly #sample = new WaitSample();
   /** Indexed by age. */
@@ -26,7 +26,7 @@ export class Suspects {
   add(target: Readonly<Invocation>): void {
     const [newest] = this.#generations;
     if (newest === undefined || newest.size >= SUSPECTS_PER_POLL_MAX) return;
-    if (needsLock(target)) for (const holder of waitsFor(this.#engine.tables, target)) newest.add(holder);
+    if (needsLock(target)) for (const holder of waitTargets(this.#engine.tables, target)) newest.add(holder);
     else if (target.open.size > 0) newest.add(target.id);
   }
 

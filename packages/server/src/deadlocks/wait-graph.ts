@@ -4,28 +4,28 @@
  */
 
 import type { Invocation, Tables } from "@holdfast/engine";
-import { placeOf, type InvocationPlace } from "@holdfast/storage";
+import { sortPosition, type InvocationCursor } from "@holdfast/storage";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { tryJob, type Job } from "../engine/partition-jobs.ts";
+import { tryJob, type PartitionJob } from "../engine/partition-jobs.ts";
 
 /** Limits for one check: the starting points and the rows in each partition, the rounds of requests, and the cycles. */
 const OLDEST_QUEUED = 100;
 const CALLERS = 200;
-export const ROWS_MAX = 2_000;
+export const WAIT_ROWS_MAX = 2_000;
 const ROUNDS_MAX = 64;
 const CYCLES_MAX = 20;
 /** The number of open operations that are read for one invocation. */
-export const OPERATIONS_MAX = 1_000;
+export const WAIT_OPERATIONS_MAX = 1_000;
 
 /** An invocation, and the invocations that it is waiting for. */
 type WaitNode = { readonly id: string; readonly next: readonly string[] };
 type WaitsRequest = { readonly ids: readonly string[]; readonly limit: number };
-export type WaitsJob<Wait> = Job<WaitsRequest, readonly Wait[]>;
+export type WaitsJob<Wait> = PartitionJob<WaitsRequest, readonly Wait[]>;
 
 /** Chooses the starting points in one partition. */
 export class WaitSample {
-  #after: InvocationPlace | undefined;
+  #after: InvocationCursor | undefined;
 
   /**
    * Returns the oldest queued invocations, because a deadlock with a lock soon has the oldest ones. It adds the next page of
@@ -41,13 +41,13 @@ export class WaitSample {
       ...page,
     });
     const last = callers[CALLERS - 1];
-    this.#after = last && placeOf(order, last.id, last.columns);
+    this.#after = last && sortPosition(order, last.id, last.columns);
     return [...queued, ...callers].map(({ id }) => id);
   }
 }
 
 /** Reads the in-flight invocations among `ids`, and then those that they wait for in this partition. */
-export async function ownWaits<Wait extends WaitNode>(
+export async function readLocalWaits<Wait extends WaitNode>(
   engine: EngineAccess,
   { ids, limit }: WaitsRequest,
   waitOf: (tables: Tables, row: Readonly<Invocation>) => Wait,
@@ -68,7 +68,7 @@ export async function ownWaits<Wait extends WaitNode>(
   return waits;
 }
 
-export function ownerOf({ tables: { partitions } }: EngineAccess, id: string): number {
+export function ownerPartition({ tables: { partitions } }: EngineAccess, id: string): number {
   return partitions.remoteOwnerOf(id) ?? partitions.placement?.partition ?? 0;
 }
 
@@ -84,15 +84,15 @@ export async function collectWaits<Wait extends WaitNode>(
   const used = new Map<number, number>();
   let wanted = [...asked];
   for (let round = 0; round < rounds && wanted.length > 0; round++) {
-    const byOwner = Map.groupBy(wanted, (id) => ownerOf(engine, id));
+    const byOwner = Map.groupBy(wanted, (id) => ownerPartition(engine, id));
     // One round uses at most half of the remaining rows, so that a wide call tree leaves some for a long cycle.
     const reads = Array.from(byOwner, async ([partition, ids]) => {
       const before = used.get(partition) ?? 0;
-      const limit = Math.floor((ROWS_MAX - before) / 2);
+      const limit = Math.floor((WAIT_ROWS_MAX - before) / 2);
       const own =
         limit === 0 ? [] : await tryJob(engine, partition, job, { ids: ids.slice(0, limit), limit });
       // Each further round would wait for an unavailable partition again.
-      used.set(partition, own === undefined ? ROWS_MAX : before + own.length);
+      used.set(partition, own === undefined ? WAIT_ROWS_MAX : before + own.length);
       return own ?? [];
     });
     wanted = [];
@@ -132,23 +132,26 @@ async function cycleFrom<Wait extends WaitNode>(
   accepts: (cycle: readonly Wait[]) => boolean,
 ): Promise<readonly Wait[] | undefined> {
   const path: Array<{ readonly wait: Wait; next: number }> = [];
-  const places = new Map<string, number>();
+  const positions = new Map<string, number>();
   const enter = (id: string): void => {
     const wait = waits.get(id);
     if (wait === undefined || visited.has(id)) return;
     visited.add(id);
-    places.set(id, path.push({ wait, next: 0 }) - 1);
+    positions.set(id, path.push({ wait, next: 0 }) - 1);
   };
   enter(start);
   for (let top = path.at(-1); top !== undefined; top = path.at(-1)) {
     await engine.pause();
     const id = top.wait.next[top.next++];
     if (id === undefined) {
-      places.delete(top.wait.id);
+      positions.delete(top.wait.id);
       path.pop();
-    } else if (places.has(id)) {
-      const cycle = path.slice(places.get(id)).map(({ wait }) => wait);
-      if (cycle.some((wait) => ownerOf(engine, wait.id) !== ownerOf(engine, id)) && accepts(cycle))
+    } else if (positions.has(id)) {
+      const cycle = path.slice(positions.get(id)).map(({ wait }) => wait);
+      if (
+        cycle.some((wait) => ownerPartition(engine, wait.id) !== ownerPartition(engine, id)) &&
+        accepts(cycle)
+      )
         return cycle;
     } else enter(id);
   }

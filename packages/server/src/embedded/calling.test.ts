@@ -26,10 +26,10 @@ describe("an untyped caller", () => {
     it(`that passes ${what} as the handler gets an error, and the engine keeps running`, async () => {
       await using engine = await createTestEngine({ services: [greeter, counter] });
       const handler = passed as unknown as typeof greeter.greet;
-      const refused = { code: "request-invalid", message: /is not a handler.* such as greeter\.greet/ };
-      await assert.rejects(engine.send(handler), refused);
-      await assert.rejects(engine.call(handler), refused);
-      assert.throws(() => engine.promise(handler, "key", "name"), refused);
+      const rejected = { code: "request-invalid", message: /is not a handler.* such as greeter\.greet/ };
+      await assert.rejects(engine.send(handler), rejected);
+      await assert.rejects(engine.call(handler), rejected);
+      assert.throws(() => engine.promise(handler, "key", "name"), rejected);
       assert.equal(await engine.call(greeter.greet), "hello");
     });
   }

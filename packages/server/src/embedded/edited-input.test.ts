@@ -168,11 +168,11 @@ test("one patch fixes many invocations, each keeps its other fields, and those t
   const input = z.object({ account: z.string(), address: z.object({ zip: z.string(), town: z.string() }) });
   const { engine, bank, shipped, send } = await ran(t, (given) => handler({ input }, WAYS.steps(given)));
   await send({ account: "bob", address: { zip: "bad", town: "Neu-Ulm" } });
-  const refused = await restartFailures(engine, {
+  const rejected = await restartFailures(engine, {
     request: { ...CORRECTED_ZIP, patch: { address: { zip: 5 } } },
   });
   assert.deepEqual(
-    refused.failed.map(({ code }) => code),
+    rejected.failed.map(({ code }) => code),
     ["input-invalid", "input-invalid"],
   );
   const { steps } = await restartFailures(engine, { request: CORRECTED_ZIP, dryRun: true });

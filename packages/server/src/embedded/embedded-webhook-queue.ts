@@ -15,10 +15,10 @@ export function openWebhookQueue(
 ): WebhookQueue {
   const queue = new WebhookQueue(engine);
   if (queue.select().length + queue.unreadable.length === 0) return queue;
-  const onDefect = (error: unknown): void =>
+  const onInternalError = (error: unknown): void =>
     onWarning(`A queued webhook could not be processed: ${String(error)}`);
   opened.use(
-    new WebhookQueueWorker(engine, queue, { jsonDepthMax: defaultCallLimits.jsonDepthMax, onDefect }),
+    new WebhookQueueWorker(engine, queue, { jsonDepthMax: defaultCallLimits.jsonDepthMax, onInternalError }),
   );
   if (hasConsole) return queue;
   const log = new ProblemLog(

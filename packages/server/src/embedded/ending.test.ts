@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables, defaultFoldSettings } from "@holdfast/engine";
+import { checkTables, defaultApplySettings } from "@holdfast/engine";
 import { CancelledError, handler, object, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -261,7 +261,7 @@ describe("a cleanup after a cancel", () => {
       await handle.cancel();
     }
     await engine.settle();
-    settings.edition = defaultFoldSettings.edition;
+    settings.edition = defaultApplySettings.edition;
     await using next = await engine.restart();
     await next.advance("2h");
     assert.equal(await next.handle(handle.invocationId).attach(), "through");

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 
 import { IN_PROCESS_SCHEME } from "@holdfast/engine";
 import {
-  shownLine,
+  formatLine,
   limitOption,
   warnOfUnknownOptions,
   type CheckReport,
@@ -18,7 +18,7 @@ import {
 import type { PackedBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
 
-import { measureProblems, problemsOf } from "../admin/problems.ts";
+import { measureProblems, serverProblems } from "../admin/problems.ts";
 import { resumeRestarts } from "../admin/restart/sliced-restart.ts";
 import { sinceNames } from "../admin/versions/since-names.ts";
 import { checkStart } from "../admin/versions/unstarted-calls.ts";
@@ -35,8 +35,8 @@ import {
   type SettingOverrides,
 } from "../engine/engine-settings.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
-import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
-import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
+import { loadIdentityKey, identityKeyPath } from "../invoker/identity-key.ts";
+import { embeddedLogOptions, createEndpoints } from "../invoker/own-endpoints.ts";
 import type { Kafka } from "../kafka/kafka.ts";
 import { writeMetrics, type MetricsFormat } from "../metrics/metrics-text.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
@@ -153,7 +153,7 @@ export class Holdfast extends LocalClient {
     await using opened = new AsyncDisposableStack();
     opened.defer(keepProcessAlive());
     const onWarning =
-      options.onWarning ?? ((message: string) => console.warn(`holdfast: ${shownLine(message)}`));
+      options.onWarning ?? ((message: string) => console.warn(`holdfast: ${formatLine(message)}`));
     warnOfUnknownOptions(options, OPTIONS, "Holdfast.open", onWarning);
     warnOfMissingUnits(options, "Holdfast.open", onWarning);
     // Validate first, so that an invalid setting leaves the directory untouched.
@@ -176,7 +176,7 @@ export class Holdfast extends LocalClient {
     resumeRestarts(engine, (error) => onWarning(`A restart could not be resumed: ${String(error)}`));
     const versions = new VersionWatch(engine, {
       listedBy: "engine.unserved()",
-      onDefect: (error) =>
+      onInternalError: (error) =>
         onWarning(`In-flight invocations could not be checked for compatibility: ${String(error)}`),
       // Warn here only if there is no console. The console's server already reports every problem.
       ...(own === undefined ? { onProblem: ({ message }) => onWarning(message) } : {}),
@@ -217,9 +217,9 @@ export class Holdfast extends LocalClient {
       usesBodyThreads: true,
       log: directory.log,
       store: directory.store,
-      endpoints: endpointsOf(options.services, { release, interceptors, ...(log && { log }) }),
+      endpoints: createEndpoints(options.services, { release, interceptors, ...(log && { log }) }),
       release,
-      failures: embeddedFailures(options.log),
+      failures: embeddedLogOptions(options.log),
       checkStart,
       hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < openedAt,
       wasCrash: directory.wasCrash,
@@ -227,7 +227,7 @@ export class Holdfast extends LocalClient {
       // A server that used this directory earlier may have registered endpoints that only accept requests signed with its
       // key. The key is only found if it is in the directory. If the server kept it elsewhere (`identity.keyFile`), those
       // endpoints reject this engine's requests.
-      ...(existsSync(keyPath) ? { identity: identityKey(keyPath) } : {}),
+      ...(existsSync(keyPath) ? { identity: loadIdentityKey(keyPath) } : {}),
       ...validated,
       onFailed: options.onFailed ?? exitWith,
       onWarning,
@@ -244,7 +244,7 @@ export class Holdfast extends LocalClient {
   async metrics(format: MetricsFormat = "prometheus"): Promise<string> {
     const { processMeter, outbox, kafka, versions } = this.#parts;
     const problems = measureProblems([
-      ...problemsOf(this.engine),
+      ...serverProblems(this.engine),
       ...versions.problems(),
       ...(outbox?.problems() ?? []),
       ...kafka.problems(),
@@ -328,6 +328,6 @@ export class Holdfast extends LocalClient {
  * data.
  */
 function exitWith(reason: Error): void {
-  console.error(`holdfast: stopped: ${shownLine(reason.message)}`);
+  console.error(`holdfast: stopped: ${formatLine(reason.message)}`);
   process.exit(EXIT_SOFTWARE_ERROR);
 }

@@ -1,7 +1,7 @@
 /** The error with which the in-process client reports the failure of an invocation. */
 import {
-  abandonedStepsOf,
-  stopDetailsOf,
+  readAbandonedSteps,
+  toStopDetails,
   decodeValue,
   type CancelReason,
   type Failure,
@@ -30,8 +30,8 @@ export class InvocationFailedError extends Error {
     const data = metadata.get("holdfast.data");
     this.code = metadata.get("holdfast.code") ?? failure.code;
     this.status = failure.code;
-    this.cancelReason = stopDetailsOf(failure).cancelReason;
-    this.abandonedSteps = abandonedStepsOf(failure);
+    this.cancelReason = toStopDetails(failure).cancelReason;
+    this.abandonedSteps = readAbandonedSteps(failure);
     this.invocationId = invocationId;
     this.errorName = metadata.get("holdfast.name") ?? "TerminalError";
     this.data = data === undefined ? undefined : decodeValue(new TextEncoder().encode(data));

@@ -3,7 +3,7 @@
 import type { LimitRuleChange } from "@holdfast/engine";
 import { HoldfastError, closestName, normalizeRule, type LimitRuleOptions } from "@holdfast/protocol";
 
-import { ANY_VERSION, requirePattern, requireRule } from "../engine/limit-rule-changes.ts";
+import { ANY_RULE_VERSION, requirePattern, requireRule } from "../engine/limit-rule-changes.ts";
 
 /** Limit rules by pattern. A number sets the concurrency, and `null` removes the rule. */
 export type LimitRules = Readonly<
@@ -17,7 +17,7 @@ const NAMES = new Set(
 );
 
 /** Converts the rules to changes for the engine. Throws `limit-rule-invalid`. */
-export function changesOf(rules: LimitRules): readonly LimitRuleChange[] {
+export function toRuleChanges(rules: LimitRules): readonly LimitRuleChange[] {
   return Object.entries(rules).map(([text, given]) => {
     const pattern = requirePattern(text);
     const options = typeof given === "object" ? given : { concurrency: given ?? Number.NaN };
@@ -31,6 +31,6 @@ export function changesOf(rules: LimitRules): readonly LimitRuleChange[] {
       throw new HoldfastError("limit-rule-invalid", { reason, pattern });
     }
     const rule = options === null ? undefined : requireRule(pattern, normalizeRule(options));
-    return { pattern, rule, expectedVersion: ANY_VERSION };
+    return { pattern, rule, expectedVersion: ANY_RULE_VERSION };
   });
 }

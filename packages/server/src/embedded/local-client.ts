@@ -1,6 +1,6 @@
 /** Calls the handlers of an engine in the same process. It is the in-process equivalent of the HTTP client. */
 
-import { objectKeyOf, runOf, type ObjectName, type RecordBody } from "@holdfast/engine";
+import { toObjectKey, latestWorkflowRun, type ObjectName, type RecordBody } from "@holdfast/engine";
 import {
   decodeValue,
   encodeMessage,
@@ -15,7 +15,7 @@ import {
   durationOption,
   EVENT_OPTIONS,
   FLOW_OPTIONS,
-  flowOption,
+  readFlowOptions,
   headersOption,
   idempotencyKeyOption,
   isFirstWarning,
@@ -53,13 +53,13 @@ import {
 } from "@holdfast/protocol";
 
 import { readAction } from "../admin/actions/action-request.ts";
-import { actOn } from "../admin/actions/judge-moves.ts";
+import { performActionById } from "../admin/actions/judge-moves.ts";
 import { checkEncoded } from "../bodies/input-check.ts";
 import { outcomeError, type Engine } from "../engine/engine.ts";
 import {
   changeRules,
   pauseRule,
-  refuseIfPaused,
+  rejectIfPaused,
   requirePattern,
   resumeRule,
 } from "../engine/limit-rule-changes.ts";
@@ -73,14 +73,14 @@ import { invokeRecord, requireServerRules, validateCall, type ParsedCall } from 
 import { requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
 import { InvocationFailedError } from "./invocation-failed-error.ts";
-import { changesOf, type LimitRules } from "./limit-rules.ts";
+import { toRuleChanges, type LimitRules } from "./limit-rules.ts";
 import {
   prepareLocalEvent,
   prepareLocalEvents,
   prepareLocalInput,
   warnOfServerHeaders,
 } from "./local-input.ts";
-import { describeInvocation, listInvocations } from "./local-invocations.ts";
+import { describeInvocation, eachInvocation } from "./local-invocations.ts";
 import { LocalPromise } from "./local-promise.ts";
 import { localSchedules } from "./local-schedules.ts";
 import { localStreamName, LocalStreams } from "./local-streams.ts";
@@ -147,7 +147,7 @@ type PromiseInput<Ref, Name> = Ref extends AnyWorkflowRef
     : unknown
   : unknown;
 
-type Addressed = { readonly key: string; readonly input: unknown; readonly options: LocalSendOptions };
+type CallArguments = { readonly key: string; readonly input: unknown; readonly options: LocalSendOptions };
 
 const KINDS: ReadonlySet<unknown> = new Set(["plain", "exclusive", "shared", "run"] satisfies HandlerKind[]);
 
@@ -167,7 +167,7 @@ function requireRef(ref: unknown): void {
 }
 
 /** Parses the arguments that follow the handler reference: `[key], input, options`. */
-function address(ref: AnyHandlerRef, args: readonly unknown[]): Addressed {
+function parseArguments(ref: AnyHandlerRef, args: readonly unknown[]): CallArguments {
   requireRef(ref);
   if (ref.kind === "plain") return { key: "", input: args[0], options: (args[1] ?? {}) as LocalSendOptions };
   if (ref.keyOf !== undefined) {
@@ -255,7 +255,9 @@ export class LocalClient {
     const run = { service, key: requireKey(workflow, key), ...requireScope(flow?.scope) };
     const newest = (): LocalHandle<OutputOfRef<Ref>> => {
       const address = { ...run, key: this.#storedKey(run), handler, isRun: true };
-      return this.handle(runOf(this.#engine.tables, address)?.id ?? this.#engine.invocationIdFor(address));
+      return this.handle(
+        latestWorkflowRun(this.#engine.tables, address)?.id ?? this.#engine.invocationIdFor(address),
+      );
     };
     const begun = (): LocalHandle<OutputOfRef<Ref>> => {
       const handle = newest();
@@ -297,7 +299,8 @@ export class LocalClient {
       },
       cancel: () => this.#propose({ kind: "cancel", id: invocationId }),
       resume: () => this.#propose({ kind: "resume", id: invocationId, deployment: undefined }),
-      act: async (action, request) => actOn(this.#engine, invocationId, readAction(action, request)),
+      act: async (action, request) =>
+        performActionById(this.#engine, invocationId, readAction(action, request)),
     };
   }
 
@@ -316,7 +319,7 @@ export class LocalClient {
    * @example for await (const { id } of engine.list({ status: ["paused"] })) await engine.handle(id).resume();
    */
   list(filter: InvocationFilter = {}): AsyncIterable<InvocationSummary> {
-    return listInvocations(this.#engine, filter);
+    return eachInvocation(this.#engine, filter);
   }
 
   /**
@@ -442,7 +445,7 @@ export class LocalClient {
    */
   #storedKey(name: ObjectName): string {
     const isKnown =
-      name.key.isWellFormed() || this.#engine.tables.objects.get(objectKeyOf(name)) !== undefined;
+      name.key.isWellFormed() || this.#engine.tables.objects.get(toObjectKey(name)) !== undefined;
     return isKnown ? name.key : name.key.toWellFormed();
   }
 
@@ -458,7 +461,7 @@ export class LocalClient {
    * @example await engine.setLimitRules({ "handler:mail/*": { rate: "100/1s", concurrency: 20 }, acme: { weight: 3 } });
    */
   async setLimitRules(rules: LimitRules): Promise<void> {
-    const changes = changesOf(rules);
+    const changes = toRuleChanges(rules);
     await changeRules(this.#engine, changes);
     for (const { pattern, rule } of changes) if (rule !== undefined) this.#warnAbout(pattern);
   }
@@ -491,7 +494,7 @@ export class LocalClient {
 
   /** Starts an invocation and returns its ID. Throws if the target is a workflow that was already started for this key. */
   async #start(ref: AnyHandlerRef, args: readonly unknown[], mode: ParsedCall["mode"]): Promise<string> {
-    const addressed = address(ref, args);
+    const addressed = parseArguments(ref, args);
     warnOfUnknownOptions(addressed.options, SEND_OPTIONS, mode, this.#onWarning);
     const { id, isNew, isDelivery } = await this.#submit(ref, addressed, mode);
     if (isNew || isDelivery || ref.kind !== "run") return id;
@@ -504,7 +507,7 @@ export class LocalClient {
 
   async #submit(
     { service, handler, kind }: AnyHandlerRef,
-    { key: given, input, options }: Addressed,
+    { key: given, input, options }: CallArguments,
     mode: ParsedCall["mode"],
   ): Promise<{ readonly id: string; readonly isNew: boolean; readonly isDelivery: boolean }> {
     const manifest = this.#engine.tables.service(service)?.handlers.get(handler);
@@ -519,7 +522,7 @@ export class LocalClient {
     });
     // Await only if necessary, so that other calls are proposed in the order in which they were made.
     const { key, idempotencyKey, value, headers } = prepared instanceof Promise ? await prepared : prepared;
-    const flow = flowOption(options);
+    const flow = readFlowOptions(options);
     const parsed = {
       service,
       handler,
@@ -536,7 +539,7 @@ export class LocalClient {
     if (!isDelivery) warnOfServerHeaders(headers, idempotencyKey !== undefined, this.#onWarning);
     const message = encodeMessage({ type: MessageType.Input, headers, value });
     const record = invokeRecord(this.#engine, call, value, { input: message, digest: undefined });
-    refuseIfPaused(this.#engine.tables, record);
+    rejectIfPaused(this.#engine.tables, record);
     const outcome = await this.#engine.propose(isDelivery ? joinRedelivery(this.#engine, record) : record);
     if (!outcome.ok) throw outcomeError(outcome);
     return { id: outcome.detail?.id ?? record.id, isNew: outcome.detail?.existed !== true, isDelivery };

@@ -5,9 +5,9 @@ import {
   encodeValue,
   IngressHeader,
   isFirstWarning,
-  requireListLength,
+  requireEventListLength,
   requireRawBytes,
-  throwForEntry,
+  throwEventListError,
   validatePayload,
   type EncodedEvent,
   type EventToSend,
@@ -20,17 +20,17 @@ import { headerFilter, isCredentialHeader } from "../http/stored-headers.ts";
 import {
   missingKeyHeader,
   verificationLimits,
-  VERIFIED,
+  VERIFIED_MARKER,
   verifierHeaders,
   verifyDelivery,
   withoutSecrets,
-  type Delivery,
+  type DeliveryKeys,
 } from "../ingress/deliveries.ts";
 import { VERIFICATION_WAIT_MS } from "../invoker/verifications.ts";
 
-export type LocalInput = Delivery & { readonly value: Uint8Array; readonly headers: readonly Header[] };
+export type LocalInput = DeliveryKeys & { readonly value: Uint8Array; readonly headers: readonly Header[] };
 
-type LocalCall = Delivery & {
+type LocalCall = DeliveryKeys & {
   readonly service: string;
   readonly input: unknown;
   readonly headers: Readonly<Record<string, string>> | undefined;
@@ -71,7 +71,10 @@ export function prepareLocalInput(
         idempotencyKey: delivery.idempotencyKey ?? idempotencyKey,
         value,
         // The application usually forwards the headers of its own request, which may contain credentials.
-        headers: [...withoutSecrets(engine.tables, { service, handler }, storedHeaders(byName)), VERIFIED],
+        headers: [
+          ...withoutSecrets(engine.tables, { service, handler }, storedHeaders(byName)),
+          VERIFIED_MARKER,
+        ],
       }),
     );
   }
@@ -122,10 +125,10 @@ export async function prepareLocalEvent(event: EventToSend): Promise<EncodedEven
 }
 
 export function prepareLocalEvents(list: readonly EventToSend[]): Promise<EncodedEvent[]> {
-  requireListLength(list.length);
+  requireEventListLength(list.length);
   return Promise.all(
     list.map((event, index) =>
-      prepareLocalEvent(event).catch((error: unknown) => throwForEntry(error, index)),
+      prepareLocalEvent(event).catch((error: unknown) => throwEventListError(error, index)),
     ),
   );
 }

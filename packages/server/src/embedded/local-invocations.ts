@@ -3,7 +3,7 @@
 import type { InvocationFilter, InvocationSummary } from "@holdfast/protocol";
 
 import { eachMatch, matchingRow, readFilter, withReasons } from "../admin/invocations/invocation-search.ts";
-import { summaryOf } from "../admin/invocations/invocation-view.ts";
+import { invocationSummary } from "../admin/invocations/invocation-view.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
 /**
@@ -15,10 +15,10 @@ export function describeInvocation(engine: EngineAccess, id: string): Invocation
   const row = tables.invocations.get(id);
   if (row === undefined) return undefined;
   const unreachable = new Set(engine.health().deploymentsUnreachable);
-  return summaryOf({ tables, now: engine.now(), unreachable, awaited: new Map() }, row);
+  return invocationSummary({ tables, now: engine.now(), unreachable, awaited: new Map() }, row);
 }
 
-export async function* listInvocations(
+export async function* eachInvocation(
   engine: EngineAccess,
   filter: InvocationFilter,
 ): AsyncGenerator<InvocationSummary, void, undefined> {

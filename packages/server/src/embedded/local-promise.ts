@@ -1,6 +1,6 @@
 /** Reads and settles the durable promises of an in-process engine. */
 
-import { declaredPromises, objectKeyOf, type ObjectName } from "@holdfast/engine";
+import { declaredPromises, toObjectKey, type ObjectName } from "@holdfast/engine";
 import { decodeValue, encodeValue, reasonText, type Failure, type Result } from "@holdfast/protocol";
 
 import { checkEncoded } from "../bodies/input-check.ts";
@@ -36,7 +36,7 @@ export class LocalPromise<Input = unknown> {
   /** Returns the promise's outcome, or undefined while it is pending. */
   peek(): { readonly value: unknown } | { readonly failure: Failure } | undefined {
     schemaOfPromise(this.#engine.tables, this.#address);
-    const row = this.#engine.tables.objects.get(objectKeyOf(this.#address));
+    const row = this.#engine.tables.objects.get(toObjectKey(this.#address));
     const result = row?.promises.get(this.#address.name)?.result;
     if (result === undefined) return undefined;
     if (result.kind === "failure") return { failure: result.failure };

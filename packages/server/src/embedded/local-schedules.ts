@@ -1,6 +1,6 @@
 /** The schedule API of an in-process engine. Requests are converted to the form that they would have over HTTP. */
 
-import { scheduleJson, requestJson, type ScheduleInfo, type Schedules } from "@holdfast/protocol";
+import { scheduleJson, stringifyRequest, type ScheduleInfo, type Schedules } from "@holdfast/protocol";
 
 import { ScheduleOperations } from "../admin/schedules/schedule-operations.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -14,23 +14,24 @@ export function localSchedules(engine: EngineAccess, warn: (message: string) => 
   const operations = new ScheduleOperations(engine);
   const reported = (info: ScheduleInfo): ScheduleInfo => {
     for (const warning of info.warnings ?? []) warn(namedWarning(info.name, warning));
-    return copied(info);
+    return cloneJson(info);
   };
   return {
     create: async (name, { service, handler }, options) =>
-      reported(await operations.create(copied({ ...scheduleJson(options), name, service, handler }))),
-    get: async (name) => copied(await operations.get(name)),
-    list: async (filter) => copied(await operations.list(filter)),
-    update: async (name, changes) => reported(await operations.update(name, copied(scheduleJson(changes)))),
-    pause: async (name, reason) => copied(await operations.pause(name, { reason })),
-    resume: async (name) => copied(await operations.resume(name, {})),
+      reported(await operations.create(cloneJson({ ...scheduleJson(options), name, service, handler }))),
+    get: async (name) => cloneJson(await operations.get(name)),
+    list: async (filter) => cloneJson(await operations.list(filter)),
+    update: async (name, changes) =>
+      reported(await operations.update(name, cloneJson(scheduleJson(changes)))),
+    pause: async (name, reason) => cloneJson(await operations.pause(name, { reason })),
+    resume: async (name) => cloneJson(await operations.resume(name, {})),
     run: (name, options) => operations.run(name, options),
-    backfill: async (name, request) => operations.backfill(name, copied(request)),
+    backfill: async (name, request) => operations.backfill(name, cloneJson(request)),
     delete: (name) => operations.delete(name),
   };
 }
 
 /** Copies a value through JSON, so that dates become strings and the application shares no object with the engine's tables. */
-function copied<Value extends object>(value: Value): Value {
-  return JSON.parse(requestJson(value)) as Value;
+function cloneJson<Value extends object>(value: Value): Value {
+  return JSON.parse(stringifyRequest(value)) as Value;
 }

@@ -15,7 +15,7 @@ import { CANCELS_PER_SLICE, cancelWriters } from "../engine/cancel-writers.ts";
 import { FULL_GRANT } from "../engine/stream-tokens.ts";
 import { Holdfast } from "./holdfast.ts";
 import { createTestEngine } from "./test-engine.ts";
-import { leftovers, shown } from "./testing/stream-harness.ts";
+import { leftovers, formatEvents } from "./testing/stream-harness.ts";
 
 const note = event<{ topic: string; text: string }>("note", { key: ({ topic }) => topic });
 const clock = service("clock", {
@@ -40,7 +40,7 @@ const notebook = object("notebook", {
 async function take(events: AsyncIterator<StreamEvent>, count: number): Promise<unknown[]> {
   const taken: StreamEvent[] = [];
   while (taken.length < count) taken.push((await events.next()).value as StreamEvent);
-  return shown(taken);
+  return formatEvents(taken);
 }
 
 describe("readers of the test engine", () => {

@@ -10,9 +10,9 @@ import { syncBuiltinESMExports } from "node:module";
  * `callers` returns the stack frames, starting with the one that made the read. It is slow, and only works during the
  * listener call.
  */
-export type ReadListener = (read: OutsideRead, callers: () => readonly string[]) => void;
+export type ReadListener = (read: NondeterministicRead, callers: () => readonly string[]) => void;
 
-export type OutsideRead = { readonly name: string; readonly of: "the clock" | "chance" };
+export type NondeterministicRead = { readonly name: string; readonly of: "the clock" | "chance" };
 
 type AnyFunction = (...args: never[]) => unknown;
 
@@ -45,11 +45,11 @@ function replaceAll(): void {
     watchCalls(crypto, name, { name: `${name}()`, of: "chance" });
   syncBuiltinESMExports();
   const construct = (target: DateConstructor, args: unknown[], newTarget: AnyFunction): object => {
-    if (args.length === 0) tell({ name: "new Date()", of: "the clock" }, construct);
+    if (args.length === 0) notifyListeners({ name: "new Date()", of: "the clock" }, construct);
     return Reflect.construct(target, args, newTarget) as object;
   };
   const apply = (target: DateConstructor): string => {
-    tell({ name: "Date()", of: "the clock" }, apply);
+    notifyListeners({ name: "Date()", of: "the clock" }, apply);
     return target();
   };
   const watched = new Proxy(Date, { construct, apply });
@@ -57,9 +57,9 @@ function replaceAll(): void {
   replace(globalThis, "Date", watched);
 }
 
-function watchCalls(owner: object, name: string, read: OutsideRead): void {
+function watchCalls(owner: object, name: string, read: NondeterministicRead): void {
   const apply = (target: AnyFunction, self: unknown, args: unknown[]): unknown => {
-    tell(read, apply);
+    notifyListeners(read, apply);
     return Reflect.apply(target, self, args);
   };
   replace(owner, name, new Proxy(Reflect.get(owner, name) as AnyFunction, { apply }));
@@ -81,7 +81,7 @@ function replace(owner: object, name: string, value: unknown): void {
   });
 }
 
-function tell(read: OutsideRead, entry: AnyFunction): void {
+function notifyListeners(read: NondeterministicRead, entry: AnyFunction): void {
   const callers = (): readonly string[] => {
     const holder = { stack: "" };
     const limit = Error.stackTraceLimit;

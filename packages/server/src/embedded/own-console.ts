@@ -12,7 +12,7 @@ import type { Outbox } from "../outbox/outbox.ts";
 import { loadConfig, type LoadedConfig } from "../server/config.ts";
 import { Listeners } from "../server/listeners.ts";
 import { requireSafeNode } from "../server/node-version.ts";
-import { serveOperators, type ServedParts } from "../server/served-engine.ts";
+import { serveAdminApi, type ServeEngineDeps } from "../server/served-engine.ts";
 import { checkOpenAdmin } from "../server/server.ts";
 import type { SettingKey } from "../server/settings.ts";
 import { openTls } from "../server/tls-settings.ts";
@@ -33,7 +33,7 @@ export type ConsoleOptions = {
   readonly settings?: { readonly [Key in ConsoleSetting]?: string | number | readonly string[] };
 };
 
-export type OwnConsole = {
+export type EmbeddedConsole = {
   readonly url: string;
   /**
    * Starts serving requests. Resources that this method opens are added to `opened`. When `opened` is disposed of, the port
@@ -42,7 +42,7 @@ export type OwnConsole = {
   serve(engine: Engine, parts: ServedWith, opened: AsyncDisposableStack): Promise<void>;
 };
 
-type ServedWith = Pick<ServedParts, "store" | "processMeter"> & {
+type ServedWith = Pick<ServeEngineDeps, "store" | "processMeter"> & {
   readonly outbox: Outbox | undefined;
   readonly kafka: Kafka;
   readonly webhookQueue: WebhookQueue;
@@ -57,7 +57,7 @@ export async function openConsole(
   options: ConsoleOptions,
   { dir, onWarning }: { readonly dir: string; readonly onWarning: (message: string) => void },
   opened: AsyncDisposableStack,
-): Promise<OwnConsole> {
+): Promise<EmbeddedConsole> {
   const config = configOf(options, dir);
   const { values } = config;
   requireSafeNode(process.versions.node);
@@ -79,7 +79,7 @@ export async function openConsole(
     serve: async (engine, parts, serving) => {
       listeners.engine = engine;
       const served = { ...parts, config, listeners, tls, log };
-      reception.open(await serveOperators(engine, served, serving, isConsoleSetting));
+      reception.open(await serveAdminApi(engine, served, serving, isConsoleSetting));
       serving.defer(() => listeners.close());
     },
   };

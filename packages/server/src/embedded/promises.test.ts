@@ -174,9 +174,9 @@ describe("a durable promise", () => {
   it("cannot be used if the workflow does not declare its name, or if the workflow does not exist", async () => {
     await using engine = await createTestEngine({ services: [deploy] });
     const misspelt = engine.promise(deploy, "d1", "aproval");
-    const refusal = { code: "promise-not-found", message: /declare.* promise "aproval"/ };
-    await assert.rejects(misspelt.resolve({ by: "kim" }), refusal);
-    assert.throws(() => misspelt.peek(), refusal);
+    const rejection = { code: "promise-not-found", message: /declare.* promise "aproval"/ };
+    await assert.rejects(misspelt.resolve({ by: "kim" }), rejection);
+    assert.throws(() => misspelt.peek(), rejection);
     const gone = engine.promise({ ...deploy, service: "gone" }, "d1", "approval");
     await assert.rejects(gone.resolve(), { code: "service-not-found" });
   });

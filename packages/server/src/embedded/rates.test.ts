@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { object, service } from "@holdfast/sdk";
 
-import { reasonFor } from "../engine/waiting-for.ts";
+import { waitReason } from "../engine/waiting-for.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Gate, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
@@ -35,7 +35,7 @@ async function harness(rules, work = async () => {}) {
       unreachable: new Set(),
       awaited: new Map(),
     };
-    return reasonFor(context, rowOf(engine, id))?.text;
+    return waitReason(context, rowOf(engine, id))?.text;
   };
   return { engine, mail, other, cart, begun, times, send, why, [Symbol.asyncDispose]: () => engine.close() };
 }

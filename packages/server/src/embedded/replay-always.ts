@@ -9,17 +9,17 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import {
   JOURNAL_MISMATCH,
   endsAttempt,
-  HANDED_OVER,
+  ABORT_HANDOVER,
   isCommandType,
   MessageType,
-  type EngineEnd,
+  type EngineSessionPort,
   type ErrorMessage,
   type HandlerEndpoint,
-  type SdkEnd,
+  type SdkSessionPort,
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { listenToReads, type OutsideRead } from "./outside-reads.ts";
+import { listenToReads, type NondeterministicRead } from "./outside-reads.ts";
 
 // Capture the built-in, because a test may replace the global with a fake.
 const { queueMicrotask } = globalThis;
@@ -30,7 +30,7 @@ const { queueMicrotask } = globalThis;
  */
 const FOREIGN_FRAME = /[/\\]node_modules[/\\]|\(?node:|<anonymous>\)?$/;
 
-const INSTEAD: Readonly<Record<OutsideRead["of"], string>> = {
+const INSTEAD: Readonly<Record<NondeterministicRead["of"], string>> = {
   "the clock": "Use `await ctx.date.now()`",
   chance: "Use ctx.random() or ctx.uuid()",
 };
@@ -44,7 +44,7 @@ export class ReplayAlways {
   /** Rejects with the first detected problem (a finding). */
   readonly #found = Promise.withResolvers<never>();
   #finding: ReplayError | undefined;
-  #isTold = false;
+  #isReported = false;
   readonly #endpoints: HandlerEndpoint[] = [];
   /**
    * Set while engine or logging code is running. That code runs in the async context of the handler that called it, but its
@@ -87,19 +87,19 @@ export class ReplayAlways {
     try {
       return await Promise.race([this.#found.promise, work]);
     } catch (error) {
-      this.#isTold ||= error === this.#finding;
+      this.#isReported ||= error === this.#finding;
       throw error;
     }
   }
 
   /** Throws the finding if it has not been reported to the test yet. */
-  requireTold(): void {
-    if (this.#finding === undefined || this.#isTold) return;
-    this.#isTold = true;
+  requireReported(): void {
+    if (this.#finding === undefined || this.#isReported) return;
+    this.#isReported = true;
     throw this.#finding;
   }
 
-  #open(endpoint: HandlerEndpoint, start: StartMessage, engine: EngineEnd): SdkEnd {
+  #open(endpoint: HandlerEndpoint, start: StartMessage, engine: EngineSessionPort): SdkSessionPort {
     const isNew = !this.#invocations.has(start.invocationId);
     const known = this.#invocations.get(start.invocationId) ?? { commandsBefore: 0 };
     this.#invocations.set(start.invocationId, known);
@@ -121,7 +121,7 @@ export class ReplayAlways {
     // immediately, because the awaited result has already arrived.
     const end = (completionId: number): void => {
       if (isOver) return;
-      sdk.abort(HANDED_OVER);
+      sdk.abort(ABORT_HANDOVER);
       engine.receive({
         type: MessageType.Suspension,
         completions: [completionId],
@@ -146,7 +146,7 @@ export class ReplayAlways {
     };
   }
 
-  #onRead({ name, of }: OutsideRead, callers: () => readonly string[]): void {
+  #onRead({ name, of }: NondeterministicRead, callers: () => readonly string[]): void {
     if (this.#finding !== undefined || this.#inEngine.getStore() === true) return;
     for (const endpoint of this.#endpoints) {
       const start = endpoint.callingAttempt?.();

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { describe, it } from "node:test";
 
-import { restartOf } from "@holdfast/engine";
+import { latestRestartId } from "@holdfast/engine";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
@@ -413,7 +413,7 @@ describe("a restart from the failed step", () => {
       assert.deepEqual(await questionsOf(restart(engine, id, { action: "restart", fromCommand })), [
         question,
       ]);
-      assert.equal(restartOf(rowOf(engine, id)), undefined);
+      assert.equal(latestRestartId(rowOf(engine, id)), undefined);
     });
   }
 

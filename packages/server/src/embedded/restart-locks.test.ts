@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { objectKeyOf } from "@holdfast/engine";
+import { toObjectKey } from "@holdfast/engine";
 import { stepKey } from "@holdfast/protocol";
 import { object, service } from "@holdfast/sdk";
 
@@ -71,7 +71,7 @@ test("a callee that waits for its lock keeps a signal that it has received", asy
   await engine.advance("1m");
   const result = { kind: "value", value: Buffer.from("1") };
   for (const _ of ["a", "b"]) {
-    const id = engine.engine.tables.objects.get(objectKeyOf({ service: "depot", key: "k" })).holder;
+    const id = engine.engine.tables.objects.get(toObjectKey({ service: "depot", key: "k" })).holder;
     await request(engine, { kind: "signal", id, index: undefined, name: "approval", result, cause: "admin" });
     await engine.advance("1m");
   }
@@ -178,7 +178,7 @@ test("a killed callee that waits for its lock keeps the key of a step that may h
   await using engine = await createTestEngine({ services: [depot, shop], log: () => {} });
   const { invocationId } = await engine.send(shop.run);
   await engine.advance("1m");
-  const id = engine.engine.tables.objects.get(objectKeyOf({ service: "depot", key: "k" })).holder;
+  const id = engine.engine.tables.objects.get(toObjectKey({ service: "depot", key: "k" })).holder;
   await request(engine, { kind: "kill", id });
   await engine.advance("1m");
   await engine.send(depot.hold, "k");

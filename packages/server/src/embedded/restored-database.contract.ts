@@ -13,7 +13,7 @@ import { HistoryTable } from "../outbox/history-table.ts";
 import { readOutboxAddress } from "../outbox/outbox-address.ts";
 import { outboxConnection } from "../outbox/outbox-connection.ts";
 import { OutboxTable } from "../outbox/outbox-table.ts";
-import { OutboxTaker } from "../outbox/outbox-taker.ts";
+import { OutboxConsumer } from "../outbox/outbox-taker.ts";
 import { Holdfast } from "./holdfast.ts";
 import { statusOf } from "./testing/semantics-harness.ts";
 import { intercepted, openShop } from "./testing/shop-database.ts";
@@ -199,7 +199,7 @@ export function restoredDatabaseContract(kind) {
       const take = async ({ engine }, around = (_, send) => send()) => {
         const connection = { query: (text) => around(text, () => direct.query(text)) };
         const history = { table: new HistoryTable(connection, address), retentionMs: 86_400_000 };
-        const taker = new OutboxTaker(
+        const taker = new OutboxConsumer(
           engine,
           new OutboxTable(connection, address),
           defaultCallLimits,

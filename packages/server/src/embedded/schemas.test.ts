@@ -469,10 +469,10 @@ describe("a value that is definitely invalid", () => {
     const run = await engine.send(poll, "k");
     await engine.settle();
     const vote = engine.promise(poll, "k", "vote");
-    const refused = { code: "input-invalid", message: /at \/yes/ };
+    const rejected = { code: "input-invalid", message: /at \/yes/ };
     // @ts-expect-error The type of the value comes from the schema.
-    await assert.rejects(vote.resolve({ yes: 1 }), refused);
-    await assert.rejects(engine.resolveAwakeable(id, { yes: 1 }), refused);
+    await assert.rejects(vote.resolve({ yes: 1 }), rejected);
+    await assert.rejects(engine.resolveAwakeable(id, { yes: 1 }), rejected);
     await assert.rejects(engine.resolveAwakeable(id), { code: "input-invalid" });
     assert.equal(await vote.resolve({ yes: true }), true);
     assert.equal(await engine.resolveAwakeable(id, { yes: false }), true);

@@ -5,7 +5,7 @@ import { encodeMessage, MessageType, sinceSubject } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 
 import { JournalView } from "../admin/invocations/journal-view.ts";
-import { endpointsOf } from "../invoker/own-endpoints.ts";
+import { createEndpoints } from "../invoker/own-endpoints.ts";
 import { createTestEngine, TestEngine } from "./test-engine.ts";
 import { rowOf, statusOf } from "./testing/semantics-harness.ts";
 
@@ -188,7 +188,7 @@ describe("ctx.since", () => {
       };
       first = await TestEngine.open(
         { services: [], log },
-        { endpoints: endpointsOf([shop(run)], { release, log }) },
+        { endpoints: createEndpoints([shop(run)], { release, log }) },
       );
       const { invocationId: id } = await first.send(shop(run).run);
       await crashed.promise;

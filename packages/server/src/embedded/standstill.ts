@@ -11,14 +11,14 @@ import { formatDuration, type LogSink, type WaitInfo } from "@holdfast/protocol"
 import type { VirtualClock } from "../base/virtual-clock.ts";
 import type { Engine } from "../engine/engine.ts";
 import { waitingFor } from "../engine/waiting-for.ts";
-import { logAbout } from "../invoker/failure-log.ts";
+import { logForInvocation } from "../invoker/failure-log.ts";
 
 /** The idle time before the warning, in real milliseconds. */
 const REST_MS = 1_000;
 
-type Obstacle = { readonly row: Readonly<Invocation>; readonly wait: WaitInfo };
+type Blocker = { readonly row: Readonly<Invocation>; readonly wait: WaitInfo };
 
-export class StandstillWarning {
+export class StallWarning {
   readonly #engine: Engine;
   readonly #clock: VirtualClock;
   readonly #log: LogSink;
@@ -72,16 +72,20 @@ export class StandstillWarning {
 
   #warn(): void {
     for (const awaited of this.#awaited) {
-      const obstacle = this.#obstacleOf(awaited.id, new Set());
-      if (obstacle === undefined) continue;
+      const blocker = this.#findBlocker(awaited.id, new Set());
+      if (blocker === undefined) continue;
       this.#awaited.delete(awaited);
-      const { row } = obstacle;
-      logAbout(this.#log, row, { level: "warn", attempt: row.attempt, message: this.#textOf(obstacle) });
+      const { row } = blocker;
+      logForInvocation(this.#log, row, {
+        level: "warn",
+        attempt: row.attempt,
+        message: this.#textOf(blocker),
+      });
     }
   }
 
   /** Finds the timer, retry or pause that blocks an invocation, directly or through the invocations that it waits for. */
-  #obstacleOf(id: string, seen: Set<string>): Obstacle | undefined {
+  #findBlocker(id: string, seen: Set<string>): Blocker | undefined {
     const { tables } = this.#engine;
     const row = tables.invocations.get(id);
     if (row === undefined || seen.has(id)) return undefined;
@@ -89,13 +93,14 @@ export class StandstillWarning {
     const context = { tables, now: this.#clock.now(), unreachable: new Set<string>(), awaited: new Map() };
     for (const wait of waitingFor(context, row)) {
       if (wait.until !== undefined || wait.kind === "operator") return { row, wait };
-      const further = wait.invocationId === undefined ? undefined : this.#obstacleOf(wait.invocationId, seen);
+      const further =
+        wait.invocationId === undefined ? undefined : this.#findBlocker(wait.invocationId, seen);
       if (further !== undefined) return further;
     }
     return undefined;
   }
 
-  #textOf({ row, wait }: Obstacle): string {
+  #textOf({ row, wait }: Blocker): string {
     if (wait.until === undefined)
       return `a test is awaiting this invocation, which is waiting for ${wait.detail}`;
     const what = row.status === "backing-off" ? "its next attempt" : wait.detail;

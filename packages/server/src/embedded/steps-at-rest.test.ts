@@ -21,8 +21,8 @@ function stubborn() {
     lead: async (ctx, name: string) => ctx.run("lead", () => lead(name)),
     leadAgain: async (ctx, name: string) => ctx.run("lead", () => lead(name)).catch(() => "given up"),
     leadOrFail: async (ctx, name: string) => {
-      const refused = ctx.run("check", () => Promise.reject(new TerminalError("refused")));
-      await Promise.all([ctx.run("lead", () => lead(name)), refused]);
+      const rejected = ctx.run("check", () => Promise.reject(new TerminalError("refused")));
+      await Promise.all([ctx.run("lead", () => lead(name)), rejected]);
     },
     leadOrReturn: async (ctx, name: string) =>
       Promise.race([ctx.run("lead", () => lead(name)), ctx.sleep("1s")]),

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 
-import { defaultFoldSettings } from "@holdfast/engine";
+import { defaultApplySettings } from "@holdfast/engine";
 import { event, service } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
@@ -35,7 +35,7 @@ for (const settings of [
     await old.engine.propose({
       kind: "engine-started",
       epoch,
-      settings: { ...defaultFoldSettings, ...settings },
+      settings: { ...defaultApplySettings, ...settings },
     });
     await old.emit(paid, 1, { id: "a" });
     const { invocationId } = await old.send(shop.ship);

@@ -8,7 +8,7 @@ import { handler, service, TerminalError, type Context } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
 import { Gate, request, rowOf, start } from "./testing/semantics-harness.ts";
-import { drain, leftovers, openFeed, readNow, shown } from "./testing/stream-harness.ts";
+import { drain, leftovers, openFeed, readNow, formatEvents } from "./testing/stream-harness.ts";
 
 const OUT = { name: "out" };
 const quiet = () => {};
@@ -35,7 +35,7 @@ describe("writes from a handler", () => {
       { replay: "always" },
     );
     await run.engine.advance("3h");
-    assert.deepEqual(shown(drain(run.feed)), [
+    assert.deepEqual(formatEvents(drain(run.feed)), [
       ...[1, 2, 3].map((count) => ({ count, at: new Date(count) })),
       "<succeeded>",
     ]);
@@ -108,7 +108,7 @@ describe("writes from a step", () => {
         if (gate.arrivals === 0) await gate.pass();
       }),
     );
-    assert.deepEqual(shown(drain(run.feed)), [0]);
+    assert.deepEqual(formatEvents(drain(run.feed)), [0]);
     await using engine = await run.engine.restart();
     await engine.advance("1m");
     assert.deepEqual(await readNow(engine, { ...OUT, after: run.feed.position }), [
@@ -131,10 +131,10 @@ describe("writes from a step", () => {
           step.stream("out").write("too late");
         }),
       );
-      assert.deepEqual(shown(drain(run.feed)), [1]);
+      assert.deepEqual(formatEvents(drain(run.feed)), [1]);
       await request(run.engine, { kind: action, id: run.id });
       await run.engine.settle();
-      assert.deepEqual(shown(drain(run.feed)), [closing, "<cancelled>"]);
+      assert.deepEqual(formatEvents(drain(run.feed)), [closing, "<cancelled>"]);
     });
   }
 
@@ -189,7 +189,7 @@ describe("readers", () => {
     for (const index of [0, 254, 255, 256, 599, 601])
       assert.deepEqual(
         await readNow(run.engine, { ...OUT, after: events[index]?.id }),
-        shown(events.slice(index + 1)),
+        formatEvents(events.slice(index + 1)),
       );
     await assert.rejects(openFeed(run.engine, { ...OUT, after: "7" }), { code: "request-invalid" });
   });
@@ -208,7 +208,7 @@ describe("readers", () => {
     await engine.advance("1m");
     const expected = [["a", "<succeeded>"], ["b", "<succeeded>"], ["<succeeded>"]];
     assert.deepEqual(
-      feeds.map((feed) => shown(drain(feed))),
+      feeds.map((feed) => formatEvents(drain(feed))),
       expected,
     );
     assert.ok(feeds.every(({ isOver }) => isOver));
@@ -227,7 +227,7 @@ describe("retention", () => {
       await ctx.sleep("1s");
       for (let count = 0; count < 300; count++) ctx.stream("out").write("x".repeat(20_000));
     });
-    assert.deepEqual(shown(drain(run.feed)), ["first"]);
+    assert.deepEqual(formatEvents(drain(run.feed)), ["first"]);
     await run.engine.advance("2s");
     assert.throws(() => drain(run.feed), { code: "stream-trimmed" });
     await assert.rejects(openFeed(run.engine, { ...OUT, after: run.feed.position }), {
@@ -253,7 +253,7 @@ describe("retention", () => {
     await engine.advance("1m");
     assert.deepEqual(leftovers(engine), []);
     await engine.call(flow.go, "new");
-    assert.deepEqual(shown(drain(connected)), ["new", "<succeeded>"]);
+    assert.deepEqual(formatEvents(drain(connected)), ["new", "<succeeded>"]);
     await assert.rejects(openFeed(engine, { ...OUT, after: first?.id }), { code: "stream-trimmed" });
   });
 });

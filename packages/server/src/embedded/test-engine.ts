@@ -9,7 +9,7 @@ import { clearImmediate, setImmediate } from "node:timers";
 
 import {
   parseDuration,
-  shownLine,
+  formatLine,
   formatInvalid,
   readNumber,
   warnOfUnknownOptions,
@@ -36,17 +36,17 @@ import {
   type SettingOverrides,
 } from "../engine/engine-settings.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
-import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
+import { embeddedLogOptions, createEndpoints } from "../invoker/own-endpoints.ts";
 import type { CheckpointThresholds } from "../partition/checkpointer.ts";
 import { declaredWarnings } from "../schedules/schedule-review.ts";
 import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
 import { ReplayAlways } from "./replay-always.ts";
-import { StandstillWarning } from "./standstill.ts";
+import { StallWarning } from "./standstill.ts";
 
 /** 2030-01-01T00:00:00Z, which is easy to tell apart from the real time. */
 const DEFAULT_START = 1_893_456_000_000;
 /** The engine counts as idle after this many event-loop ticks without work. */
-const IDLE_TURNS = 3;
+const IDLE_TICKS = 3;
 /**
  * How long to wait for a step that does real work, in real milliseconds. The wait is bounded, because the step may be
  * waiting for the test.
@@ -105,7 +105,7 @@ export function createTestEngine(options: TestEngineOptions): Promise<TestEngine
 
 /** Prints a warning about an option, a schedule or a limit rule. Warnings from the engine itself are not printed, but fail the test. */
 function printWarning(message: string): void {
-  console.warn(`holdfast: ${shownLine(message)}`);
+  console.warn(`holdfast: ${formatLine(message)}`);
 }
 
 export type TestEngineInternals = {
@@ -121,7 +121,7 @@ export class TestEngine extends LocalClient {
   readonly engine: Engine;
   readonly clock: VirtualClock;
   readonly #parts: Parts;
-  readonly #standstill: StandstillWarning;
+  readonly #standstill: StallWarning;
   readonly #replays: ReplayAlways | undefined;
   readonly #awaitedSchemas: ReadonlySet<unknown>;
   /**
@@ -143,7 +143,7 @@ export class TestEngine extends LocalClient {
     this.engine = engine;
     this.clock = parts.clock;
     this.#parts = parts;
-    this.#standstill = new StandstillWarning(engine, parts.clock, embeddedFailures(parts.options.log).log);
+    this.#standstill = new StallWarning(engine, parts.clock, embeddedLogOptions(parts.options.log).log);
   }
 
   /** Starts a test engine. `internals` is only for Holdfast's own tests. */
@@ -184,7 +184,7 @@ export class TestEngine extends LocalClient {
       store: await MemoryStore.open({ memory: parts.store }),
       endpoints: served,
       ...(fillRandom && { outside: { fillRandom } }),
-      failures: embeddedFailures(log),
+      failures: embeddedLogOptions(log),
       retentionIntervalMs: RETENTION_INTERVAL_MS,
       ...readEngineSettings(parts.options),
       onFailed: (reason) => {
@@ -213,7 +213,7 @@ export class TestEngine extends LocalClient {
   ): Promise<LocalHandle<OutputOfRef<Ref>>> {
     const handle = await super.send(ref, ...(args as unknown as ArgsOf<Ref>));
     const kept = this.#keepResult<OutputOfRef<Ref>>(handle.invocationId);
-    return { ...handle, ...orKept(handle, kept) };
+    return { ...handle, ...orRetained(handle, kept) };
   }
 
   /**
@@ -226,10 +226,10 @@ export class TestEngine extends LocalClient {
     flow?: FlowControl & QueueOptions,
   ): LocalWorkflow<Ref> {
     const run = super.workflow(workflow, key, flow);
-    let kept: KeptResult<OutputOfRef<Ref>> | undefined;
+    let kept: RetainedResult<OutputOfRef<Ref>> | undefined;
     return {
       ...run,
-      ...orKept(run, () => kept?.()),
+      ...orRetained(run, () => kept?.()),
       submit: async (...args) => {
         const submitted = await run.submit(...args);
         kept = this.#keepResult(submitted.invocationId);
@@ -238,7 +238,7 @@ export class TestEngine extends LocalClient {
     };
   }
 
-  #keepResult<Output>(id: string): KeptResult<Output> {
+  #keepResult<Output>(id: string): RetainedResult<Output> {
     const result = super.handle<Output>(id).attach();
     result.catch(() => {}); // The test sees the failure when it asks for the result.
     return () => (this.engine.tables.invocations.get(id) === undefined ? result : undefined);
@@ -263,14 +263,14 @@ export class TestEngine extends LocalClient {
   async settle(): Promise<void> {
     await this.#whenIdle();
     while (this.clock.step(this.clock.elapsed())) await this.#whenIdle();
-    this.#replays?.requireTold();
+    this.#replays?.requireReported();
   }
 
   async #whenIdle(): Promise<void> {
     let idle = 0;
     let seen = this.engine.progress;
     let busySince = performance.now();
-    while (idle < IDLE_TURNS) {
+    while (idle < IDLE_TICKS) {
       await new Promise((resolve) => {
         setImmediate(resolve);
       });
@@ -298,7 +298,7 @@ export class TestEngine extends LocalClient {
     const until = Math.ceil(this.clock.now() + ms);
     await this.#whenIdle();
     while (this.clock.step(until)) await this.#whenIdle();
-    this.#replays?.requireTold();
+    this.#replays?.requireReported();
   }
 
   /**
@@ -316,7 +316,7 @@ export class TestEngine extends LocalClient {
   }
 
   async #recover(services: readonly Servable[]): Promise<TestEngine> {
-    this.#replays?.requireTold();
+    this.#replays?.requireReported();
     return await TestEngine.#start({ ...this.#parts, options: { ...this.#parts.options, services } });
   }
 
@@ -327,7 +327,7 @@ export class TestEngine extends LocalClient {
     this.#standstill.stop();
     this.#replays?.stop();
     await this.engine.close();
-    this.#replays?.requireTold();
+    this.#replays?.requireReported();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -348,7 +348,7 @@ function endpointsFor(
 ): ReadonlyMap<string, HandlerEndpoint> {
   const { services, log, interceptors } = options;
   if (replays === undefined)
-    return endpointsOf(services, {
+    return createEndpoints(services, {
       clock,
       awaitedSchemas,
       interceptors,
@@ -362,16 +362,16 @@ function endpointsFor(
     ...(log === undefined ? {} : { log: replays.apart(log) }),
   };
   return new Map(
-    Array.from(endpointsOf(services, host), ([name, endpoint]) => [name, replays.wrap(endpoint)]),
+    Array.from(createEndpoints(services, host), ([name, endpoint]) => [name, replays.wrap(endpoint)]),
   );
 }
 
 /** Returns the result of an invocation that the engine has purged, or undefined while the engine still has the invocation. */
-type KeptResult<Output> = () => Promise<Output> | undefined;
+type RetainedResult<Output> = () => Promise<Output> | undefined;
 
 type Results<Output> = Pick<LocalHandle<Output>, "attach" | "output">;
 
-function orKept<Output>(handle: Results<Output>, kept: KeptResult<Output>): Results<Output> {
+function orRetained<Output>(handle: Results<Output>, kept: RetainedResult<Output>): Results<Output> {
   return {
     attach: (...args) => kept() ?? handle.attach(...args),
     output: () => kept()?.then((value) => ({ value })) ?? handle.output(),

@@ -43,8 +43,8 @@ export function transactionContract(kind) {
 
     it("rolls back if the function throws or returns a value that cannot be stored", async (t) => {
       const { db, book, ledger, cleaned, outcome } = await open(t);
-      const refuse = (tx) => book(tx, 1).then(() => Promise.reject(new TerminalError("no")));
-      assert.equal(await outcome((ctx) => transaction(ctx, db, "book", refuse)), "failed: no");
+      const reject = (tx) => book(tx, 1).then(() => Promise.reject(new TerminalError("no")));
+      assert.equal(await outcome((ctx) => transaction(ctx, db, "book", reject)), "failed: no");
       await cleaned();
       const unstorable = (tx) => book(tx, 2).then(() => () => {});
       assert.match(
@@ -56,12 +56,12 @@ export function transactionContract(kind) {
 
     it("records no outcome while the commit response is lost and the database is down, even after its last attempt", async (t) => {
       const { pool, book, ledger, cleaned, outcome } = await open(t);
-      let refusals = 0;
+      let rejections = 0;
       const db = intercepted(pool, (text, send) => {
-        if (refusals > 0 && refusals-- > 0) throw new Error("away");
+        if (rejections > 0 && rejections-- > 0) throw new Error("away");
         if (text !== "COMMIT" || calls > 1 || hasLost) return send();
         return behind(send(), () => {
-          [refusals, hasLost] = [6, true];
+          [rejections, hasLost] = [6, true];
           throw new Error("connection lost");
         });
       });
@@ -71,7 +71,7 @@ export function transactionContract(kind) {
         await outcome((ctx) => transaction(ctx, db, "book", work, { retry: { attempts: 1 } })),
         new Date(1),
       );
-      assert.deepEqual([await ledger(), refusals, hasLost], [[5], 0, true]);
+      assert.deepEqual([await ledger(), rejections, hasLost], [[5], 0, true]);
       await cleaned();
     });
 

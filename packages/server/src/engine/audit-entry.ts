@@ -6,12 +6,12 @@
 import { documentKey, type DocumentChange } from "@holdfast/engine";
 import { HoldfastError, ROLES, type AuditEntry } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
-import { shape, StoredDocument, type Shape } from "../base/stored-document.ts";
+import { toIso } from "../base/shown-time.ts";
+import { shape, StoredDocument, type ShapeCheck } from "../base/stored-document.ts";
 
 const PREFIX = "audit/";
 /** The key prefix of all audit entries in the engine's table. */
-export const AUDIT_ROWS: string = documentKey(PREFIX);
+export const AUDIT_KEY_PREFIX: string = documentKey(PREFIX);
 const TIME_DIGITS = 16;
 const LAST_TIME = 999_999_999_999_999;
 const COUNT_DIGITS = 9;
@@ -37,7 +37,7 @@ const STORED_FIELDS = {
 const ENTRY = new StoredDocument({ name: "audit entry", shape: shape.object<Stored>(STORED_FIELDS) });
 
 /** The shape of an entry that is embedded in another document. */
-export const AUDIT_ENTRY_SHAPE: Shape<AuditEntry> = shape.object<AuditEntry>({
+export const AUDIT_ENTRY_SHAPE: ShapeCheck<AuditEntry> = shape.object<AuditEntry>({
   id: shape.string,
   at: shape.string,
   ...STORED_FIELDS,
@@ -45,7 +45,7 @@ export const AUDIT_ENTRY_SHAPE: Shape<AuditEntry> = shape.object<AuditEntry>({
 
 /** Builds an entry ID. `count` numbers the entries of this process, and `epoch` distinguishes this process from all others. */
 export function auditId(at: number, count: number, epoch: number): string {
-  return `${placeOfTime(at)}-${String(LAST_COUNT - count).padStart(COUNT_DIGITS, "0")}-${epoch}`;
+  return `${auditKeyForTime(at)}-${String(LAST_COUNT - count).padStart(COUNT_DIGITS, "0")}-${epoch}`;
 }
 
 export function isAuditId(text: string): boolean {
@@ -53,7 +53,7 @@ export function isAuditId(text: string): boolean {
 }
 
 /** Returns a key that sorts after the IDs of later times, and before the IDs of this time. */
-export function placeOfTime(at: number): string {
+export function auditKeyForTime(at: number): string {
   return String(LAST_TIME - at).padStart(TIME_DIGITS, "0");
 }
 
@@ -70,11 +70,11 @@ export function auditRemoval(id: string): DocumentChange {
  * Decodes an entry. `rowKey` is its key in the engine's table. An unreadable entry becomes a placeholder, so that it stays
  * visible and does not hide other entries.
  */
-export function auditEntryIn(rowKey: string, text: string): AuditEntry {
-  const id = rowKey.slice(AUDIT_ROWS.length);
+export function decodeAuditEntry(rowKey: string, text: string): AuditEntry {
+  const id = rowKey.slice(AUDIT_KEY_PREFIX.length);
   const at = LAST_TIME - Number(id.slice(0, TIME_DIGITS));
   const stored = ENTRY.tryRead(PREFIX + id, text);
-  if (!(stored instanceof HoldfastError)) return { id, at: iso(at), ...stored };
+  if (!(stored instanceof HoldfastError)) return { id, at: toIso(at), ...stored };
   const unknown = { name: "unknown", role: "unknown", outcome: "unknown" } as const;
-  return { id, at: iso(at), ...unknown, action: "unreadable", target: PREFIX + id, detail: stored.message };
+  return { id, at: toIso(at), ...unknown, action: "unreadable", target: PREFIX + id, detail: stored.message };
 }

@@ -43,7 +43,7 @@ export async function cancelWriters(
 }
 
 /** Cancels those invocations of this partition that are in flight and have written to the stream. */
-export function cancelOwnWriters(engine: EngineAccess, { key, ids }: Candidates): Promise<number> {
+export function cancelLocalWriters(engine: EngineAccess, { key, ids }: Candidates): Promise<number> {
   return cancelAll(engine, ids, (id) => {
     const row = engine.tables.invocations.get(id);
     return row?.result === undefined && writtenStream(row, key) !== undefined;

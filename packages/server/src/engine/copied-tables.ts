@@ -1,9 +1,14 @@
 /** A view of the tables in which the copied invocations of other partitions appear to be local. */
 
-import { objectKeyOf, type Invocation, type Tables } from "@holdfast/engine";
+import { toObjectKey, type Invocation, type Tables } from "@holdfast/engine";
 
 import type { EngineAccess } from "./engine-access.ts";
-import { readRemote, type CopiedObject, type Copy, type Detail } from "./remote-invocations.ts";
+import {
+  readRemoteInvocations,
+  type CopiedObject,
+  type InvocationCopy,
+  type CopyDetail,
+} from "./remote-invocations.ts";
 
 export class CopiedTables {
   /** Only `invocations.get`, `objects.get` and `journalPart` return copies. */
@@ -13,7 +18,7 @@ export class CopiedTables {
   /** The size of the copies. */
   bytes = 0;
   readonly #engine: EngineAccess;
-  readonly #copies = new Map<string, Copy>();
+  readonly #copies = new Map<string, InvocationCopy>();
   readonly #objects = new Map<string, CopiedObject>();
 
   /** `onRead` is called for each row that is looked up. */
@@ -41,12 +46,12 @@ export class CopiedTables {
   }
 
   /** Copies the remote invocations among `ids`, or refreshes their copies. Stops once the copies exceed `bytesMax`. */
-  async load(ids: readonly string[], detail: Detail, bytesMax = Infinity): Promise<void> {
-    for await (const copy of readRemote(this.#engine, ids, detail)) {
+  async load(ids: readonly string[], detail: CopyDetail, bytesMax = Infinity): Promise<void> {
+    for await (const copy of readRemoteInvocations(this.#engine, ids, detail)) {
       const { id, row, object, bytes } = copy;
       this.bytes += bytes - (this.#copies.get(id)?.bytes ?? 0);
       this.#copies.set(id, copy);
-      if (row !== undefined && object !== undefined) this.#objects.set(objectKeyOf(row.target), object);
+      if (row !== undefined && object !== undefined) this.#objects.set(toObjectKey(row.target), object);
       if (this.bytes > bytesMax) return;
     }
   }

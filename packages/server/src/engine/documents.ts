@@ -10,7 +10,7 @@ export function documentText({ documents }: Tables, key: string): string | undef
 }
 
 /** Returns the documents whose keys start with `prefix`, in key order. With `after`, returns only later keys. */
-export function documentsUnder(
+export function listDocuments(
   { documents }: Tables,
   prefix: string,
   limit: number,
@@ -24,7 +24,7 @@ export function documentsUnder(
 }
 
 /** Writes documents without waiting. If the engine rejects the write, its health reports the reason. */
-export function keepDocuments(
+export function storeDocuments(
   engine: Pick<EngineAccess, "submit">,
   changes: readonly DocumentChange[],
 ): void {

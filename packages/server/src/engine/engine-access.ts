@@ -4,7 +4,7 @@ import type {
   AwaitingSet,
   DeploymentRow,
   DocumentChange,
-  Outcome,
+  ApplyOutcome,
   RecordBody,
   Tables,
   Placement,
@@ -14,18 +14,18 @@ import type { CheckpointStore } from "@holdfast/storage";
 
 import type { BodyProcessor } from "../bodies/body-processor.ts";
 import type { DiscoveryOptions } from "../invoker/discovery.ts";
-import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
-import type { Trials } from "../invoker/trials.ts";
-import type { Verifications } from "../invoker/verifications.ts";
+import type { CollectedResponse } from "../invoker/restate/whole-answer.ts";
+import type { ReplayChecker } from "../invoker/trials.ts";
+import type { WebhookVerifications } from "../invoker/verifications.ts";
 import type { HandlerMeters } from "../metrics/handler-meters.ts";
-import type { Sample } from "../metrics/sample.ts";
-import type { Urgency } from "../partition/batcher.ts";
+import type { MetricSample } from "../metrics/sample.ts";
+import type { RecordUrgency } from "../partition/batcher.ts";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
 import type { PartitionLinks } from "../partition/partition-links.ts";
 import type { StreamListener } from "../partition/stream-watchers.ts";
 
 /** The handlers served at an address, whether or not they are registered as a deployment. */
-export type Code = Readonly<Pick<DeploymentRow, "id" | "url" | "headers" | "manifest">>;
+export type DeployedCode = Readonly<Pick<DeploymentRow, "id" | "url" | "headers" | "manifest">>;
 
 export interface EngineAccess {
   /**
@@ -39,7 +39,7 @@ export interface EngineAccess {
   /** True if handlers run in this process. */
   readonly hasOwnCode?: boolean;
   readonly bodies: BodyProcessor;
-  readonly verifications: Verifications;
+  readonly verifications: WebhookVerifications;
   readonly meters: Pick<HandlerMeters, "rejected" | "count">;
   /** The rows of the newest checkpoint, for list queries. Rows in `tables.invocations.loaded()` are newer. */
   readonly store: CheckpointStore;
@@ -49,7 +49,7 @@ export interface EngineAccess {
   now(): number;
   /**
    * Lets long-running background work yield to request processing. Call it between small units of work, and await the
-   * promise if it returns one. See `SpareTime`.
+   * promise if it returns one. See `TimeSlicer`.
    */
   pause(priority?: "urgent"): Promise<void> | undefined;
   /** Resolves after `ms` milliseconds on the engine's clock. Does not keep the process alive. */
@@ -61,7 +61,7 @@ export interface EngineAccess {
    *
    * @param documents Documents to store in the same record. See `LogRecord`.
    */
-  propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome>;
+  propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<ApplyOutcome>;
   /**
    * Like `propose`, but without a promise, for the hot path. Throws if the record is not accepted. `done` is called once,
    * never synchronously. Use the urgency "deferrable" for a record that only queues an invocation, because its caller waits
@@ -69,16 +69,16 @@ export interface EngineAccess {
    */
   submit(
     body: RecordBody,
-    done: (outcome: Outcome) => void,
-    urgency?: Urgency,
+    done: (outcome: ApplyOutcome) => void,
+    urgency?: RecordUrgency,
     documents?: readonly DocumentChange[],
   ): void;
   /**
-   * Calls `tell` as soon as everything that is currently in `tables` is durable. Wait for that call before responding with
-   * data from `tables`, because a crash could undo changes that are not durable. Calls `refuse` instead if the wait might
+   * Calls `notify` as soon as everything that is currently in `tables` is durable. Wait for that call before responding with
+   * data from `tables`, because a crash could undo changes that are not durable. Calls `reject` instead if the wait might
    * never end ("disk-full", "shutting-down").
    */
-  whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void;
+  whenDurable(notify: () => void, reject: (error: HoldfastError) => void): void;
   /**
    * Calls `act` once this server is confirmed to be the leader. Use it for responses that only another leader could
    * invalidate. See `PartitionProcessor.whenLeading`.
@@ -109,7 +109,7 @@ export interface EngineAccess {
    * Posts bytes to a path under the URL of a deployment that uses Restate's SDK. Rejects with `deployment-unreachable` if
    * there is no response. The response comes from an untrusted program.
    */
-  askDeployment(id: string, path: string, body: Uint8Array): Promise<WholeAnswer>;
+  askDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse>;
   /**
    * Asks the handlers of running invocations what they are waiting for, for display. Without `ids`, asks up to a thousand
    * handlers that have been idle for at least a short time. The result omits handlers that cannot report this or do not
@@ -119,13 +119,13 @@ export interface EngineAccess {
   /** Asks the handler of a running invocation to suspend as soon as it has nothing to do but wait. */
   askToSuspend(id: string): void;
   /** Opens a dedicated transport to the code, for replay checks. The caller must close it. */
-  trialsOn(code: Code): Trials;
+  trialsOn(code: DeployedCode): ReplayChecker;
   /** Makes all applied and durable changes visible in `store`. For queries that cannot also read the in-memory tables. */
   checkpoint(): Promise<void>;
   /** Reports whether proposals are currently accepted, and if not, why. */
   health(): EngineHealth;
   /** Returns all of the engine's samples for `/metrics`. Takes milliseconds, regardless of the number of invocations. */
-  measure(): Promise<Sample[]>;
+  measure(): Promise<MetricSample[]>;
 }
 
 export type EngineHealth = {
@@ -158,7 +158,7 @@ export type Procedure<Input, Output> = {
   readonly run?: (engine: EngineAccess, input: Input) => Output | Promise<Output>;
 };
 
-export type CallOptions = {
+export type ProcedureOptions = {
   /** The time after which the call fails with `partition-unavailable`, in ms. */
   readonly timeoutMs?: number;
 };
@@ -175,12 +175,12 @@ export interface PartitionCalls {
     partition: number,
     procedure: Procedure<Input, Output>,
     input: Input,
-    options?: CallOptions,
+    options?: ProcedureOptions,
   ): Promise<Output>;
   /** Runs a procedure in all partitions concurrently. The results are in partition order. */
   callAll<Input, Output>(
     procedure: Procedure<Input, Output>,
     input: Input,
-    options?: CallOptions,
+    options?: ProcedureOptions,
   ): Promise<Array<PromiseSettledResult<Output>>>;
 }

@@ -2,7 +2,7 @@
 
 import type { KeyObject } from "node:crypto";
 
-import type { FoldSettings, Placement, Tables } from "@holdfast/engine";
+import type { ApplySettings, Placement, Tables } from "@holdfast/engine";
 import type { HandlerEndpoint, EndpointManifest } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 
@@ -11,13 +11,13 @@ import type { FailureListener } from "../invoker/attempt-failure.ts";
 import type { DiscoveryOptions } from "../invoker/discovery.ts";
 import type { FailureLogOptions } from "../invoker/failure-log.ts";
 import type { NetworkSettings } from "../invoker/network-rules.ts";
-import type { HadOtherCode } from "../invoker/unfit-code.ts";
-import type { WhenLeading, Wire } from "../invoker/wire.ts";
+import type { WasCodeReplaced } from "../invoker/unfit-code.ts";
+import type { WhenLeading, Transport } from "../invoker/wire.ts";
 import type { CheckpointThresholds } from "../partition/checkpointer.ts";
-import type { Completions } from "../partition/completions.ts";
+import type { CompletionWaiters } from "../partition/completions.ts";
 import type { IdSecret } from "../partition/id-secret.ts";
 import type { SpanSink } from "../tracing/invocation-tracer.ts";
-import type { Code } from "./engine-access.ts";
+import type { DeployedCode } from "./engine-access.ts";
 import type { EngineLimits } from "./engine-limits.ts";
 import type { StartCheck } from "./start-gate.ts";
 
@@ -27,7 +27,7 @@ export type EngineOptions = {
   readonly clock: Clock;
   readonly log: PartitionLog;
   readonly store: CheckpointStore;
-  readonly settings?: FoldSettings;
+  readonly settings?: ApplySettings;
   /** Makes the engine one partition of several. Default: it is the only one. */
   readonly placement?: Placement | undefined;
   readonly limits?: Partial<EngineLimits>;
@@ -46,7 +46,7 @@ export type EngineOptions = {
   /** The ID by which handlers identify a log that several servers share. */
   readonly sharedLogId?: string;
   /** The callers in this process that are already waiting for invocations to complete. Default: none. */
-  readonly completions?: Completions;
+  readonly completions?: CompletionWaiters;
   /**
    * True if the previous process that used this data crashed. Default: false, meaning that the previous process closed its
    * engine cleanly.
@@ -68,7 +68,7 @@ export type EngineOptions = {
   /** Called with the recovered tables before the engine starts. For assertions in tests. */
   readonly onRecovered?: (tables: Tables) => void;
   /** Replacements for the network and for randomness. For simulations. */
-  readonly outside?: Partial<EngineOutside>;
+  readonly outside?: Partial<EngineEnvironment>;
   /** Receives a span for every invocation and attempt. Default: no tracing. */
   readonly spans?: SpanSink;
   /**
@@ -81,7 +81,7 @@ export type EngineOptions = {
    * journal, such an invocation waits for compatible code. Without this option, the invocation's retry policy applies
    * instead.
    */
-  readonly hadOtherCode?: HadOtherCode | undefined;
+  readonly hadOtherCode?: WasCodeReplaced | undefined;
   /** See `StartGate`. Without it, a delayed or queued call starts on the current code unchecked. */
   readonly checkStart?: StartCheck;
   /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */
@@ -92,9 +92,9 @@ export type EngineOptions = {
 };
 
 /** The external dependencies of an engine, other than its clock, log and store. */
-export type EngineOutside = {
+export type EngineEnvironment = {
   /** Creates the transport to a deployment at a URL. */
-  readonly connect: (deployment: Code, whenLeading: WhenLeading | undefined) => Wire;
+  readonly connect: (deployment: DeployedCode, whenLeading: WhenLeading | undefined) => Transport;
   readonly discover: (
     url: string,
     headers: Readonly<Record<string, string>>,

@@ -2,7 +2,13 @@
 
 import { isDeepStrictEqual } from "node:util";
 
-import { reservationOf, type Outcome, type Placement, type Tables, type Target } from "@holdfast/engine";
+import {
+  nextRunReservation,
+  type ApplyOutcome,
+  type Placement,
+  type Tables,
+  type HandlerTarget,
+} from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { InvocationIds } from "../partition/invocation-ids.ts";
@@ -13,10 +19,10 @@ import type { PartitionProcessor } from "../partition/processor.ts";
 const CONFIGURED_MS = 10_000;
 
 /** Rejects data that belongs to another partition or layout, because its invocations and keys would not be found. */
-export function requirePlacement({ partitions, meta }: Tables, wanted: Placement | undefined): void {
+export function requirePlacement({ partitions, meta }: Tables, requested: Placement | undefined): void {
   const stored = partitions.placement;
   const isNew = stored === undefined && meta.settingsJson === "";
-  if (isNew || isDeepStrictEqual(stored, wanted)) return;
+  if (isNew || isDeepStrictEqual(stored, requested)) return;
   const what =
     stored === undefined ? "has one partition" : `is partition ${stored.partition} of ${stored.count}`;
   const message = `The data ${what}, which does not match the layout that this server was started with`;
@@ -34,15 +40,15 @@ export async function openLinks(
   const { tables, clock } = processor;
   if (tables.partitions.placement === undefined)
     await processor.propose({ kind: "set-placement", placement });
-  const reservedIdOf = ({ target }: { readonly target: Target }): string | undefined =>
-    target.kind === "run" && reservationOf(tables, target) !== undefined
+  const reservedIdOf = ({ target }: { readonly target: HandlerTarget }): string | undefined =>
+    target.kind === "run" && nextRunReservation(tables, target) !== undefined
       ? ids.forInvocation({ ...target, isRun: true }, tables)
       : undefined;
   const links = new PartitionLinks({
     tables,
     clock,
     submit: (record, done) => processor.submitFromOutside(record, done),
-    whenDurable: (tell, refuse) => processor.whenDurable(tell, refuse),
+    whenDurable: (notify, reject) => processor.whenDurable(notify, reject),
     reservedIdFor: (message) => {
       if (message.kind === "invoke") return reservedIdOf(message);
       const reserved = message.kind === "emit" ? message.starts.map(reservedIdOf) : [];
@@ -54,7 +60,7 @@ export async function openLinks(
 }
 
 /** Resolves with the outcome of a configuration change once every partition has applied it. */
-export async function whenConfigured(links: PartitionLinks, outcome: Outcome): Promise<Outcome> {
+export async function whenConfigured(links: PartitionLinks, outcome: ApplyOutcome): Promise<ApplyOutcome> {
   const late = outcome.ok ? await links.whenDelivered(CONFIGURED_MS) : [];
   if (late.length === 0) return outcome;
   const message = `The change was recorded, but these partitions have not applied it yet: ${late.join(", ")}`;

@@ -5,11 +5,11 @@ import { dirname } from "node:path";
 import type { DataUsage } from "@holdfast/protocol";
 
 import { diskSpace, usedBytesSync } from "../base/disk-use.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
 import { DiskBudget, type DiskBudgetDeps } from "../partition/disk-budget.ts";
 import type { LocalSpace } from "../partition/disk-reserve.ts";
 import type { PartitionProcessor } from "../partition/processor.ts";
-import { Retention, type RetentionDeps } from "../partition/retention.ts";
+import { RetentionSweeper, type RetentionDeps } from "../partition/retention.ts";
 import type { EngineOptions } from "./engine-options.ts";
 import type { EngineSettings } from "./engine-settings.ts";
 
@@ -19,7 +19,7 @@ export function createRetention(
   options: EngineOptions & EngineSettings,
   processor: PartitionProcessor,
   { pause, afterSweep }: Pick<DiskBudgetDeps, "pause"> & Required<Pick<RetentionDeps, "afterSweep">>,
-): readonly [Retention, DiskBudget] {
+): readonly [RetentionSweeper, DiskBudget] {
   const { clock, tables } = processor;
   const { store } = options;
   const budget = new DiskBudget({
@@ -30,7 +30,7 @@ export function createRetention(
     propose: (record) => processor.propose(record),
     pause,
   });
-  const retention = new Retention({
+  const retention = new RetentionSweeper({
     clock,
     store,
     budget,
@@ -53,7 +53,7 @@ export function localDiskSpace({ log, store: { filePath } }: EngineOptions): Loc
   return space && { freeBytes: space.freeBytes, usedBytes: () => usedBytesSync(directory) };
 }
 
-export function measureUsage(usage: DataUsage, budgetBytes: number): Sample[] {
+export function measureUsage(usage: DataUsage, budgetBytes: number): MetricSample[] {
   return [
     sample("holdfast_retention_bytes", usage.invocationBytes),
     sample("holdfast_retention_budget_bytes", budgetBytes),

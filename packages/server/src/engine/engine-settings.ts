@@ -1,9 +1,9 @@
 /** Validates the settings of every engine: a server's, an embedded one and a test engine. */
 
-import { defaultFoldSettings, RETENTION_NAMES, type FoldSettings } from "@holdfast/engine";
+import { defaultApplySettings, RETENTION_NAMES, type ApplySettings } from "@holdfast/engine";
 import {
-  eachDuration,
-  expectedNumber,
+  mapDurationOptions,
+  describeNumberRule,
   formatInvalid,
   HoldfastError,
   readNumber,
@@ -18,12 +18,12 @@ import { defaultCheckpointThresholds, type CheckpointThresholds } from "../parti
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 
 /** The settings as a program writes them. Each one that is absent has its default. */
-export type SettingOverrides = Partial<Omit<FoldSettings, "retryPolicy" | "explicitRetentions">> & {
+export type SettingOverrides = Partial<Omit<ApplySettings, "retryPolicy" | "explicitRetentions">> & {
   readonly retryPolicy?: Partial<RetryPolicy>;
 };
 
 export type EngineSettings = {
-  readonly settings: Required<FoldSettings>;
+  readonly settings: Required<ApplySettings>;
   readonly limits: EngineLimits;
   readonly checkpoints: CheckpointThresholds;
 };
@@ -42,7 +42,7 @@ const COUNT: NumberRule = { unit: "count", min: 0, unlimited: UNLIMITED };
 /** The minimum is 1 where no invocation could run with 0. */
 const RULES = {
   // The state machine gets `attemptsMax` from the limits.
-  settings: group<Omit<FoldSettings, "attemptsMax" | "explicitRetentions">>({
+  settings: group<Omit<ApplySettings, "attemptsMax" | "explicitRetentions">>({
     retryPolicy: group<RetryPolicy>({
       initialIntervalMs: DURATION,
       factor: COUNT,
@@ -50,7 +50,7 @@ const RULES = {
       maxAttempts: COUNT,
       onMaxAttempts: { choices: ["pause", "kill"] },
     }),
-    ...eachDuration(() => DURATION),
+    ...mapDurationOptions(() => DURATION),
     journalEntriesMax: { ...COUNT, min: 1 },
     journalBytesMax: { ...SIZE, min: 1 },
     stateValueBytesMax: SIZE,
@@ -79,7 +79,7 @@ const RULES = {
 };
 
 /** The key of each setting in a server's configuration. */
-export const SERVER_KEYS = {
+export const SERVER_SETTING_KEYS = {
   settings: {
     retryPolicy: {
       initialIntervalMs: "retry.initialInterval",
@@ -88,7 +88,7 @@ export const SERVER_KEYS = {
       maxAttempts: "retry.maxAttempts",
       onMaxAttempts: "retry.onMaxAttempts",
     },
-    ...eachDuration(({ setting }) => setting),
+    ...mapDurationOptions(({ setting }) => setting),
     journalEntriesMax: "limits.journalEntriesMax",
     journalBytesMax: "limits.journalBytesMax",
     stateValueBytesMax: "limits.stateValueBytesMax",
@@ -115,9 +115,9 @@ export const SERVER_KEYS = {
 } as const;
 
 export const SETTING_NAMES: OptionNames<EngineSettings> = {
-  settings: { ...namesOf(RULES.settings), ...SERVER_KEYS.settings },
-  limits: { ...namesOf(RULES.limits), ...SERVER_KEYS.limits },
-  checkpoints: { ...namesOf(RULES.checkpoints), ...SERVER_KEYS.checkpoints },
+  settings: { ...namesOf(RULES.settings), ...SERVER_SETTING_KEYS.settings },
+  limits: { ...namesOf(RULES.limits), ...SERVER_SETTING_KEYS.limits },
+  checkpoints: { ...namesOf(RULES.checkpoints), ...SERVER_SETTING_KEYS.checkpoints },
 };
 
 function namesOf({ fields }: Group): OptionNames<Group["fields"]> {
@@ -127,7 +127,7 @@ function namesOf({ fields }: Group): OptionNames<Group["fields"]> {
 }
 
 /** Returns the end of a warning if a duration has no unit. */
-export function missingUnit(raw: unknown): string | undefined {
+export function missingUnitWarning(raw: unknown): string | undefined {
   const number = typeof raw === "string" && /^\s*\d/.test(raw) ? Number(raw) : raw;
   if (typeof number !== "number" || !(number > 0)) return undefined;
   return `${number}, which means ${number} milliseconds. Add a unit, such as "${number}ms" or "${number}s"`;
@@ -141,7 +141,7 @@ export function warnOfMissingUnits(options: object, where: string, warn: (messag
       const raw: unknown = Reflect.get(values, name);
       if ("fields" in rule) visit(rule, raw, `${prefix}${name}.`);
       const warning =
-        "unit" in rule && rule.unit === "ms" && typeof raw === "string" ? missingUnit(raw) : undefined;
+        "unit" in rule && rule.unit === "ms" && typeof raw === "string" ? missingUnitWarning(raw) : undefined;
       if (warning !== undefined) warn(`${where} sets "${prefix}${name}" to ${warning}`);
     }
   };
@@ -152,11 +152,11 @@ export function warnOfMissingUnits(options: object, where: string, warn: (messag
 export function readEngineSettings(raw: {
   readonly [Name in keyof EngineSettings]?: unknown;
 }): EngineSettings {
-  const settings = read(RULES.settings, raw.settings, defaultFoldSettings, "settings") as FoldSettings;
+  const settings = read(RULES.settings, raw.settings, defaultApplySettings, "settings") as ApplySettings;
   // Settings that have already been read contain all periods, so only their list shows which ones were set.
-  const given: Partial<FoldSettings> = raw.settings || {};
-  const { explicitRetentions = RETENTION_NAMES.filter((name) => (given[name] ?? undefined) !== undefined) } =
-    given;
+  const input: Partial<ApplySettings> = raw.settings || {};
+  const { explicitRetentions = RETENTION_NAMES.filter((name) => (input[name] ?? undefined) !== undefined) } =
+    input;
   return {
     settings: { ...settings, explicitRetentions },
     limits: read(RULES.limits, raw.limits, defaultEngineLimits, "limits"),
@@ -174,7 +174,7 @@ function read(rule: Rule, raw: unknown, fallback: unknown, key: string): unknown
       { hint: "Correct the setting, or omit it to use its default." },
     );
   };
-  if ("unit" in rule) return readNumber(rule, raw) ?? reject(expectedNumber(rule, raw));
+  if ("unit" in rule) return readNumber(rule, raw) ?? reject(describeNumberRule(rule, raw));
   if ("choices" in rule)
     return rule.choices.find((choice) => choice === raw) ?? reject(`one of ${rule.choices.join(", ")}`);
   // Programs write `settings: isTest && { … }`.

@@ -3,7 +3,7 @@ import { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import type { EngineOptions } from "./engine-options.ts";
 
 /** Creates the tracer of an engine, if it exports spans. */
-export function tracerOf(
+export function createTracer(
   { clock, spans }: EngineOptions,
   processor: PartitionProcessor,
 ): InvocationTracer | undefined {

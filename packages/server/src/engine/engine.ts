@@ -8,14 +8,14 @@ import {
   type AwaitingSet,
   type DeploymentRow,
   type DocumentChange,
-  type Outcome,
+  type ApplyOutcome,
   type RecordBody,
   type Tables,
 } from "@holdfast/engine";
 import {
   HoldfastError,
   isErrorCode,
-  TERM_HEADER,
+  LEADER_TERM_HEADER,
   type EndpointManifest,
   type HandlerEndpoint,
   type Result,
@@ -25,44 +25,44 @@ import type { CheckpointStore, LogBatch } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
 import { BodyProcessor } from "../bodies/body-processor.ts";
-import { incompatible } from "../invoker/discovery-errors.ts";
+import { incompatibleError } from "../invoker/discovery-errors.ts";
 import { checkManifest, discover, discoveryPath, type DiscoveryOptions } from "../invoker/discovery.ts";
 import { EndpointAddresses } from "../invoker/endpoint-address.ts";
 import { FailureLog } from "../invoker/failure-log.ts";
-import { InProcessWire } from "../invoker/in-process-wire.ts";
+import { InProcessTransport } from "../invoker/in-process-wire.ts";
 import { Invoker } from "../invoker/invoker.ts";
 import { dialOverHttp } from "../invoker/native-dial.ts";
-import { NativeWire } from "../invoker/native-wire.ts";
+import { NativeTransport } from "../invoker/native-wire.ts";
 import { networkRules } from "../invoker/network-rules.ts";
 import { authorityOf, RequestSigner } from "../invoker/request-signer.ts";
-import { RequestWire } from "../invoker/request-wire.ts";
+import { RequestTransport } from "../invoker/request-wire.ts";
 import { IdentitySigner } from "../invoker/restate/identity-signer.ts";
-import { askOnWire, RestateWire } from "../invoker/restate/restate-wire.ts";
-import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
-import { Trials } from "../invoker/trials.ts";
-import { Verifications } from "../invoker/verifications.ts";
-import type { NoWire, WhenLeading, Wire } from "../invoker/wire.ts";
+import { requestOverTransport, RestateTransport } from "../invoker/restate/restate-wire.ts";
+import type { CollectedResponse } from "../invoker/restate/whole-answer.ts";
+import { ReplayChecker } from "../invoker/trials.ts";
+import { WebhookVerifications } from "../invoker/verifications.ts";
+import type { NoTransport, WhenLeading, Transport } from "../invoker/wire.ts";
 import type { HandlerMeters } from "../metrics/handler-meters.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
-import type { Urgency } from "../partition/batcher.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
+import type { RecordUrgency } from "../partition/batcher.ts";
 import type { DiskBudget } from "../partition/disk-budget.ts";
 import { type InvocationAddress, InvocationIds } from "../partition/invocation-ids.ts";
 import type { PartitionLinks } from "../partition/partition-links.ts";
 import { PartitionProcessor, type Recovery } from "../partition/processor.ts";
-import type { Retention } from "../partition/retention.ts";
+import type { RetentionSweeper } from "../partition/retention.ts";
 import type { StreamListener } from "../partition/stream-watchers.ts";
-import { declaredObjection } from "../schedules/schedule-review.ts";
-import { recordsOfTimers } from "../schedules/ticks.ts";
+import { declaredRejection } from "../schedules/schedule-review.ts";
+import { dueTimerRecords } from "../schedules/ticks.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { CheckedRelease } from "./checked-release.ts";
-import type { Code, EngineAccess, EngineHealth, PartitionCalls } from "./engine-access.ts";
-import { healthOf } from "./engine-health.ts";
+import type { DeployedCode, EngineAccess, EngineHealth, PartitionCalls } from "./engine-access.ts";
+import { engineHealth } from "./engine-health.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
-import type { EngineOptions, EngineOutside } from "./engine-options.ts";
+import type { EngineOptions, EngineEnvironment } from "./engine-options.ts";
 import { openLinks, requirePlacement, warnOfHeldSteps, whenConfigured } from "./engine-partitions.ts";
 import { createRetention, localDiskSpace, measureUsage } from "./engine-retention.ts";
 import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
-import { tracerOf } from "./engine-tracer.ts";
+import { createTracer } from "./engine-tracer.ts";
 import { ExpiredEventSweep } from "./expired-events.ts";
 import {
   measureDeployments,
@@ -73,7 +73,7 @@ import {
 } from "./measure.ts";
 import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingKey } from "./missing-key-warning.ts";
 import { pauseRejection, preparePause, waitForEvents } from "./prepare-pause.ts";
-import { SpareTime } from "./spare-time.ts";
+import { TimeSlicer } from "./spare-time.ts";
 import { StartGate } from "./start-gate.ts";
 
 /**
@@ -83,7 +83,7 @@ import { StartGate } from "./start-gate.ts";
 const SHARED_HAND_OVER_MS = 500;
 
 export { RETENTION_INTERVAL_MS } from "./engine-retention.ts";
-export { defaultEngineLimits, type EngineLimits, type EngineOptions, type EngineOutside };
+export { defaultEngineLimits, type EngineLimits, type EngineOptions, type EngineEnvironment };
 
 export class Engine implements EngineAccess {
   readonly store: CheckpointStore;
@@ -95,18 +95,20 @@ export class Engine implements EngineAccess {
   readonly #gate: StartGate | undefined;
   readonly #tracer: InvocationTracer | undefined;
   readonly #ids: InvocationIds;
-  readonly #retention: Retention;
+  readonly #retention: RetentionSweeper;
   readonly diskBudget: DiskBudget;
-  readonly #spareTime: SpareTime;
+  readonly #timeSlicer: TimeSlicer;
   readonly checkedRelease: CheckedRelease;
-  readonly verifications: Verifications = new Verifications(this, (id) => this.#wireFor(id));
+  readonly verifications: WebhookVerifications = new WebhookVerifications(this, (id) =>
+    this.#transportFor(id),
+  );
   readonly #endpoints: ReadonlyMap<string, HandlerEndpoint>;
   readonly #addresses: EndpointAddresses;
   readonly #signer: RequestSigner | undefined;
   /** Signs requests to endpoints that use Restate's SDKs. It uses the same key as `#signer`. */
   readonly #restateSigner: IdentitySigner | undefined;
   /** The transports by deployment ID, created on first use. */
-  readonly #wires = new Map<string, { readonly address: string; readonly wire: Wire }>();
+  readonly #transports = new Map<string, { readonly address: string; readonly wire: Transport }>();
   /** Set once the engine has started, if it is one partition of several. */
   links: PartitionLinks | undefined;
   partitions: PartitionCalls | undefined;
@@ -129,8 +131,8 @@ export class Engine implements EngineAccess {
     const exists = (id: string): boolean => processor.tables.invocations.get(id) !== undefined;
     const former = secret === undefined ? undefined : { secret, exists };
     this.#ids = new InvocationIds(now, current, options.outside?.fillRandom, former);
-    this.#tracer = tracerOf(options, processor);
-    const wireFor = (deployment: string): Wire | NoWire => this.#wireFor(deployment);
+    this.#tracer = createTracer(options, processor);
+    const transportFor = (deployment: string): Transport | NoTransport => this.#transportFor(deployment);
     this.#invoker = new Invoker({
       clock: processor.clock,
       tables: processor.tables,
@@ -140,14 +142,14 @@ export class Engine implements EngineAccess {
       attemptsMax: limits.attemptsMax,
       journalBudgetBytes: limits.journalBudgetBytes,
       submit: (body, done) => processor.submit(body, done),
-      requestTurn: () => processor.requestTurn(),
+      requestTick: () => processor.requestTick(),
       position: () => processor.durablePosition,
       whenLeading: (act) => processor.whenLeading(act),
-      wireFor,
+      transportFor,
       eventBarrier: () => this.links?.barrier,
-      onDeploymentsChanged: () => this.#dropStaleWires(),
+      onDeploymentsChanged: () => this.#dropStaleTransports(),
       sendOnWires: () => {
-        for (const { wire } of this.#wires.values()) wire.send();
+        for (const { wire } of this.#transports.values()) wire.send();
       },
       tracer: this.#tracer,
       hadOtherCode: options.hadOtherCode,
@@ -159,8 +161,9 @@ export class Engine implements EngineAccess {
             : new FailureLog(options.failures, () => options.clock.elapsed()),
     });
     const check = options.checkStart;
-    this.#gate = check && new StartGate({ engine: this, invoker: this.#invoker, processor, wireFor, check });
-    this.#spareTime = new SpareTime({ clock: processor.clock, progress: () => processor.appliedPosition });
+    this.#gate =
+      check && new StartGate({ engine: this, invoker: this.#invoker, processor, transportFor, check });
+    this.#timeSlicer = new TimeSlicer({ clock: processor.clock, progress: () => processor.appliedPosition });
     const expiredEvents = new ExpiredEventSweep(this);
     const work = { pause: () => this.pause(), afterSweep: () => expiredEvents.run() };
     [this.#retention, this.diskBudget] = createRetention(options, processor, work);
@@ -171,7 +174,7 @@ export class Engine implements EngineAccess {
       warnOfMissingEventKey(processor.tables, event, warn);
       keyless.check(processor.tables, event, warn);
     };
-    processor.meters.onCompleting = (row) => this.#retention.noteCompletion(row);
+    processor.meters.onCompleting = (row) => this.#retention.recordCompletion(row);
   }
 
   /** Recovers the partition, registers the in-process handlers, and starts the engine. */
@@ -229,7 +232,7 @@ export class Engine implements EngineAccess {
       // Register before the processor starts, so that no attempt runs with the previous process's manifest.
       for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
       await this.#processor.start(this.#gate ?? this.#invoker, wasCrash, (keys) =>
-        recordsOfTimers(this, this.links?.timeouts.admit(keys) ?? keys),
+        dueTimerRecords(this, this.links?.timeouts.admit(keys) ?? keys),
       );
     } catch (error) {
       this.abandon();
@@ -268,10 +271,10 @@ export class Engine implements EngineAccess {
   }
 
   pause(priority?: "urgent"): Promise<void> | undefined {
-    return this.#spareTime.pause(priority);
+    return this.#timeSlicer.pause(priority);
   }
 
-  propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {
+  propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<ApplyOutcome> {
     const { links } = this;
     if (!this.#prepare(body)) return waitForEvents(links).then(() => this.propose(body, documents));
     let outcome = this.#processor.propose(body, documents);
@@ -292,8 +295,8 @@ export class Engine implements EngineAccess {
 
   submit(
     body: RecordBody,
-    done: (outcome: Outcome) => void,
-    urgency?: Urgency,
+    done: (outcome: ApplyOutcome) => void,
+    urgency?: RecordUrgency,
     documents?: readonly DocumentChange[],
   ): void {
     if (!this.#prepare(body)) throw pauseRejection();
@@ -301,19 +304,19 @@ export class Engine implements EngineAccess {
     const told =
       tracer === undefined
         ? done
-        : (outcome: Outcome): void => {
+        : (outcome: ApplyOutcome): void => {
             tracer.proposed(body, outcome);
             done(outcome);
           };
     this.#processor.submitFromOutside(body, told, urgency, documents);
   }
 
-  whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void {
-    this.#processor.whenDurable(tell, refuse);
+  whenDurable(notify: () => void, reject: (error: HoldfastError) => void): void {
+    this.#processor.whenDurable(notify, reject);
   }
 
-  whenLeading(act: () => void, refuse: (error: HoldfastError) => void): void {
-    this.#processor.whenLeading(act, refuse);
+  whenLeading(act: () => void, reject: (error: HoldfastError) => void): void {
+    this.#processor.whenLeading(act, reject);
   }
 
   onCompleted(id: string, listener: (result: Result) => void): () => void {
@@ -342,8 +345,8 @@ export class Engine implements EngineAccess {
     headers: Readonly<Record<string, string>>,
     options: DiscoveryOptions = {},
   ): Promise<EndpointManifest> {
-    const given = this.#options.outside?.discover;
-    if (given !== undefined) return given(url, headers, options);
+    const input = this.#options.outside?.discover;
+    if (input !== undefined) return input(url, headers, options);
     const restateVersionMax = this.#options.settings?.restateVersionMax;
     const asked = restateVersionMax === undefined ? options : { restateVersionMax, ...options };
     const sign = (): Readonly<Record<string, string>> => this.#signDiscovery(url, headers);
@@ -356,18 +359,18 @@ export class Engine implements EngineAccess {
    * schedules that are already registered are accepted.
    */
   #withValidSchedules(url: string, manifest: EndpointManifest): EndpointManifest {
-    const objection = declaredObjection(this.tables, manifest.services);
-    if (objection !== undefined) throw incompatible(url, objection);
+    const rejection = declaredRejection(this.tables, manifest.services);
+    if (rejection !== undefined) throw incompatibleError(url, rejection);
     return manifest;
   }
 
-  async askDeployment(id: string, path: string, body: Uint8Array): Promise<WholeAnswer> {
+  async askDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse> {
     const url = this.tables.deployments.get(id)?.url ?? id;
-    return askOnWire(this.#wireFor(id), { url, path, body });
+    return requestOverTransport(this.#transportFor(id), { url, path, body });
   }
 
-  trialsOn(code: Code): Trials {
-    return new Trials(this.#makeWire(code), this.#options.clock);
+  trialsOn(code: DeployedCode): ReplayChecker {
+    return new ReplayChecker(this.#createTransport(code), this.#options.clock);
   }
 
   #signDiscovery(url: string, headers: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
@@ -435,7 +438,7 @@ export class Engine implements EngineAccess {
   }
 
   health(): EngineHealth {
-    return healthOf(this.#processor, this.#invoker, this.#wires);
+    return engineHealth(this.#processor, this.#invoker, this.#transports);
   }
 
   /**
@@ -443,8 +446,8 @@ export class Engine implements EngineAccess {
    * probe the engine would not notice until then that a deployment has recovered.
    */
   lookForHandlers(): void {
-    for (const [id, { wire }] of this.#wires)
-      if (!wire.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) wire.lookAgain?.();
+    for (const [id, { wire }] of this.#transports)
+      if (!wire.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) wire.rescan?.();
   }
 
   /** The clock that `now` and the engine's timers use. */
@@ -456,13 +459,13 @@ export class Engine implements EngineAccess {
     return this.#processor.meters;
   }
 
-  async measure(): Promise<Sample[]> {
+  async measure(): Promise<MetricSample[]> {
     const { tables, store } = this;
     const { meters, clock } = this.#processor;
     const { deploymentsUnreachable } = this.health();
     const { filePath } = store;
     let connections = 0;
-    for (const { wire } of this.#wires.values()) connections += wire.connectionCount ?? 0;
+    for (const { wire } of this.#transports.values()) connections += wire.connectionCount ?? 0;
     return [
       ...meters.measure(),
       ...(await measureWaiting({ tables, store, meters }, clock, this.#invoker.waitingCount)),
@@ -495,8 +498,8 @@ export class Engine implements EngineAccess {
     if (!outcome.ok) throw outcomeError(outcome);
   }
 
-  #wireFor(deployment: string): Wire | NoWire {
-    const known = this.#wires.get(deployment);
+  #transportFor(deployment: string): Transport | NoTransport {
+    const known = this.#transports.get(deployment);
     if (known !== undefined) return known.wire;
     const row = this.tables.deployments.get(deployment);
     if (row === undefined)
@@ -504,21 +507,21 @@ export class Engine implements EngineAccess {
         isGone: true,
         reason: `Deployment ${deployment} was removed. Resume the invocation on another deployment`,
       };
-    const wire = this.#makeWire(row);
-    if (wire === undefined) {
+    const transport = this.#createTransport(row);
+    if (transport === undefined) {
       const reason = `Deployment ${deployment} belongs to an application that embeds the engine, and that application is not running. Start it again, or resume the invocation on another deployment`;
       return { isGone: false, reason };
     }
-    this.#wires.set(deployment, { address: addressOf(row), wire });
-    return wire;
+    this.#transports.set(deployment, { address: addressOf(row), wire: transport });
+    return transport;
   }
 
-  #makeWire(row: Code): Wire | undefined {
+  #createTransport(row: DeployedCode): Transport | undefined {
     const { id, url, headers } = row;
     const { messageBytesMax } = this.#limits;
     if (url.startsWith(IN_PROCESS_SCHEME)) {
       const endpoint = this.#endpoints.get(url.slice(IN_PROCESS_SCHEME.length));
-      return endpoint === undefined ? undefined : new InProcessWire(endpoint, messageBytesMax);
+      return endpoint === undefined ? undefined : new InProcessTransport(endpoint, messageBytesMax);
     }
     const { clock, outside, sharedLogId, log } = this.#options;
     const whenLeading: WhenLeading | undefined =
@@ -526,23 +529,24 @@ export class Engine implements EngineAccess {
     if (outside?.connect !== undefined) return outside.connect(row, whenLeading);
     const common = { clock, url, headers, addresses: this.#addresses, messageBytesMax, whenLeading };
     const endpoint = row.manifest.restate;
-    if (endpoint !== undefined) return new RestateWire({ ...common, endpoint, signer: this.#restateSigner });
+    if (endpoint !== undefined)
+      return new RestateTransport({ ...common, endpoint, signer: this.#restateSigner });
     const identity = this.#signer === undefined ? undefined : { signer: this.#signer, deployment: id };
     if (row.manifest.wires[0] === "request-response") {
       const { http = "1.1" } = row.manifest;
-      return new RequestWire({ ...common, http, identity });
+      return new RequestTransport({ ...common, http, identity });
     }
     const dial = dialOverHttp(this.#addresses, identity);
-    const term = sharedLogId === undefined ? {} : { [TERM_HEADER]: `${sharedLogId} ${log.epoch}` };
-    return new NativeWire({ ...common, headers: { ...headers, ...term }, dial });
+    const term = sharedLogId === undefined ? {} : { [LEADER_TERM_HEADER]: `${sharedLogId} ${log.epoch}` };
+    return new NativeTransport({ ...common, headers: { ...headers, ...term }, dial });
   }
 
-  #dropStaleWires(): void {
-    for (const [id, { address, wire }] of this.#wires) {
+  #dropStaleTransports(): void {
+    for (const [id, { address, wire }] of this.#transports) {
       const row = this.tables.deployments.get(id);
       if (row !== undefined && addressOf(row) === address) continue;
       wire.close();
-      this.#wires.delete(id);
+      this.#transports.delete(id);
     }
   }
 
@@ -559,7 +563,7 @@ export class Engine implements EngineAccess {
     this.links?.close();
     this.#gate?.close();
     this.#invoker.close();
-    for (const { wire } of this.#wires.values()) wire.close();
+    for (const { wire } of this.#transports.values()) wire.close();
     await this.#processor.close();
   }
 
@@ -578,7 +582,7 @@ export class Engine implements EngineAccess {
     for (const part of [this.links, this.#retention, this.bodies, this.verifications]) part?.close();
     this.#gate?.close();
     this.#invoker.close();
-    for (const { wire } of this.#wires.values()) wire.close();
+    for (const { wire } of this.#transports.values()) wire.close();
     this.#processor.abandon();
   }
 }
@@ -589,7 +593,7 @@ function addressOf({ url, headers, manifest }: DeploymentRow): string {
 }
 
 /** Converts a record's rejection into an error from the error catalog. */
-export function outcomeError(outcome: Extract<Outcome, { ok: false }>): HoldfastError {
+export function outcomeError(outcome: Extract<ApplyOutcome, { ok: false }>): HoldfastError {
   const code = isErrorCode(outcome.code) ? outcome.code : "request-invalid";
   return new HoldfastError(code, {}, { message: outcome.message });
 }

@@ -1,6 +1,6 @@
 import type { EmitEventRecord, NewEvent } from "@holdfast/engine";
 
-import { recipientsOf } from "../partition/recipients.ts";
+import { eventRecipients } from "../partition/recipients.ts";
 import type { EngineAccess } from "./engine-access.ts";
 
 /** Builds the record for an event. Propose it in the same tick, because it lists the current subscribers. */
@@ -8,7 +8,7 @@ export function eventRecord(
   engine: Pick<EngineAccess, "tables" | "invocationIdFor">,
   event: NewEvent,
 ): EmitEventRecord {
-  const recipients = recipientsOf(engine.tables, event, (address) =>
+  const recipients = eventRecipients(engine.tables, event, (address) =>
     engine.invocationIdFor({ ...address, isSpread: true }),
   );
   return { kind: "emit-event", event, recipients };

@@ -3,13 +3,13 @@
  * for the event: while it is in flight, or has failed and can be restarted. The state machine has no index of invocations by age,
  * so the server decides.
  */
-import { EXPIRED_EVENTS, type EventPointer, type ExpiredEventRow } from "@holdfast/engine";
+import { EXPIRED_EVENT_PREFIX, type EventPointer, type ExpiredEventRow } from "@holdfast/engine";
 import { HOUR, OPEN_STATUSES } from "@holdfast/protocol";
 
 import type { EngineAccess } from "./engine-access.ts";
 
 /** "0" is the character after "/". */
-const MARKERS_END = `${EXPIRED_EVENTS.slice(0, -1)}0`;
+const MARKERS_END = `${EXPIRED_EVENT_PREFIX.slice(0, -1)}0`;
 const MARKERS_PER_RECORD = 200;
 
 type Engine = Pick<EngineAccess, "tables" | "store" | "now" | "pause" | "propose" | "checkpoint">;
@@ -30,7 +30,7 @@ export class ExpiredEventSweep {
     const now = engine.now();
     if (now < this.#nextAt) return;
     this.#nextAt = now + HOUR;
-    if (engine.tables.events.expired.scan(EXPIRED_EVENTS, MARKERS_END, 1).length === 0) return;
+    if (engine.tables.events.expired.scan(EXPIRED_EVENT_PREFIX, MARKERS_END, 1).length === 0) return;
     // The store must have every invocation that was created before `now`.
     await engine.checkpoint();
     const oldest = [{ status: OPEN_STATUSES }, { status: ["completed"], result: "failure" }].flatMap(
@@ -50,8 +50,8 @@ export async function forgetExpiredEvents(
 ): Promise<void> {
   const selected: EventPointer[] = [];
   const flush = () => engine.propose({ kind: "forget-events", events: selected.splice(0) });
-  for (const [key, marker] of engine.tables.events.expired.each(EXPIRED_EVENTS, MARKERS_END)) {
-    const topic = key.slice(EXPIRED_EVENTS.length);
+  for (const [key, marker] of engine.tables.events.expired.each(EXPIRED_EVENT_PREFIX, MARKERS_END)) {
+    const topic = key.slice(EXPIRED_EVENT_PREFIX.length);
     if (isSelected(topic, marker)) selected.push([topic, marker.position]);
     await (selected.length === MARKERS_PER_RECORD ? flush() : engine.pause());
   }

@@ -23,10 +23,10 @@ test("operators see which steps could not be undone", async () => {
 });
 
 test("operators see a failure's cause if its message does not include it", async () => {
-  const refused = new TypeError("fetch failed", { cause: new AggregateError([new Error("refused")], "") });
+  const rejected = new TypeError("fetch failed", { cause: new AggregateError([new Error("refused")], "") });
   const trips = service("trips", {
-    book: () => Promise.reject(new TerminalError("no flight", { cause: refused })),
-    ask: (ctx) => ctx.run("ask", () => Promise.reject(refused), { retry: { attempts: 1 } }),
+    book: () => Promise.reject(new TerminalError("no flight", { cause: rejected })),
+    ask: (ctx) => ctx.run("ask", () => Promise.reject(rejected), { retry: { attempts: 1 } }),
   });
   await using engine = await createTestEngine({ services: [trips], log: () => {} });
   const shown = async (handler) => {

@@ -2,18 +2,18 @@
 
 import type { InvocationEvent } from "@holdfast/engine";
 import {
-  causesOf,
+  errorCauses,
   decodeValue,
   errorCatalogue,
   isErrorCode,
-  shortText,
-  stopDetailsOf,
+  truncateText,
+  toStopDetails,
   type Failure,
   type FailureInfo,
 } from "@holdfast/protocol";
 
-import { DETAILED_LENGTH_MAX, firstPairs, listed } from "../base/shown-length.ts";
-import { iso } from "../base/shown-time.ts";
+import { DETAILED_LENGTH_MAX, truncatePairs, truncateForList } from "../base/shown-length.ts";
+import { toIso } from "../base/shown-time.ts";
 
 /** The maximum length of a stored cause that is decoded. Longer causes are skipped, because a list can contain many failures. */
 const STORED_CAUSE_LENGTH_MAX = 65_536;
@@ -23,14 +23,14 @@ export function failureInfo(failure: Failure, lengthMax = DETAILED_LENGTH_MAX): 
   const all = failure.metadata ?? [];
   const own = (name: string): string | undefined => all.findLast(([key]) => key === `holdfast.${name}`)?.[1];
   const [stacktrace, errorCode, notUndone] = [own("stack"), own("code"), own("not-undone")];
-  const { pairs, isCut } = firstPairs(
+  const { pairs, isCut } = truncatePairs(
     all.filter(([name]) => !name.startsWith("holdfast.")),
     lengthMax,
   );
-  const short = (text: string): string => shortText(text, lengthMax);
+  const short = (text: string): string => truncateText(text, lengthMax);
   const causes = storedCauses(failure.message, own("cause"));
-  const { abandonedSteps = [], ...reason } = stopDetailsOf(failure);
-  const steps = firstPairs(
+  const { abandonedSteps = [], ...reason } = toStopDetails(failure);
+  const steps = truncatePairs(
     abandonedSteps.map((name) => [name, ""]),
     lengthMax,
   );
@@ -55,7 +55,7 @@ export function failureInfo(failure: Failure, lengthMax = DETAILED_LENGTH_MAX): 
 function storedCauses(message: string, stored: string | undefined): string | undefined {
   if (stored === undefined || stored.length > STORED_CAUSE_LENGTH_MAX) return undefined;
   try {
-    return causesOf(message, { cause: decodeValue(Buffer.from(stored)) });
+    return errorCauses(message, { cause: decodeValue(Buffer.from(stored)) });
   } catch {
     return undefined; // Not written by Holdfast's SDK.
   }
@@ -67,17 +67,17 @@ export function attemptFailure(event: InvocationEvent, lengthMax = DETAILED_LENG
   const entry = isErrorCode(event.code) ? errorCatalogue[event.code] : undefined;
   return {
     code: entry?.status ?? 500,
-    message: shortText(message, lengthMax),
-    errorCode: listed(event.code),
+    message: truncateText(message, lengthMax),
+    errorCode: truncateForList(event.code),
     ...(entry === undefined ? {} : { hint: entry.hint }),
-    ...(stacktrace === "" ? {} : { stacktrace: shortText(stacktrace, lengthMax) }),
-    at: iso(event.at),
+    ...(stacktrace === "" ? {} : { stacktrace: truncateText(stacktrace, lengthMax) }),
+    at: toIso(event.at),
     ...(event.relatedCommandIndex < 0 ? {} : { relatedEntry: relatedEntry(event) }),
     ...(Math.max(message.length, stacktrace.length) > lengthMax ? { truncated: true } : {}),
   };
 }
 
 function relatedEntry(event: InvocationEvent): NonNullable<FailureInfo["relatedEntry"]> {
-  const name = listed(event.relatedCommandName);
+  const name = truncateForList(event.relatedCommandName);
   return { index: event.relatedCommandIndex, type: "command", ...(name === "" ? {} : { name }) };
 }

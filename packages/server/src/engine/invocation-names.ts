@@ -1,11 +1,11 @@
 /** The names that identify an invocation's handler and code to an operator. */
 
-import { releaseHistory, type Invocation, type Tables, type Target } from "@holdfast/engine";
+import { releaseHistory, type Invocation, type Tables, type HandlerTarget } from "@holdfast/engine";
 
-import { listed } from "../base/shown-length.ts";
+import { truncateForList } from "../base/shown-length.ts";
 
-export function targetText({ service, handler, key, kind }: Target): string {
-  return kind === "plain" ? `${service}/${handler}` : `${service}/${listed(key)}/${handler}`;
+export function targetText({ service, handler, key, kind }: HandlerTarget): string {
+  return kind === "plain" ? `${service}/${handler}` : `${service}/${truncateForList(key)}/${handler}`;
 }
 
 /** A deployment's code can be replaced, so a completed invocation has the release of the time at which it completed. */

@@ -1,38 +1,38 @@
 /** Changes limit rules, including pauses, for the admin API and for embedded engines. */
 
 import {
-  pausesOf,
+  findPauseRules,
   type LimitRule,
   type LimitRuleChange,
-  type RuleContent,
+  type LimitRuleContent,
   type Tables,
-  type Target,
+  type HandlerTarget,
 } from "@holdfast/engine";
 import {
-  HANDLER_RULE,
+  HANDLER_RULE_PREFIX,
   HoldfastError,
   isErrorCode,
-  limitPatternOf,
+  normalizeLimitPattern,
   limitPatternProblem,
   readRuleLimits,
   serviceOfRule,
-  shownPattern,
+  formatPattern,
   type LimitRuleOptions,
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "./engine-access.ts";
 
 type Proposer = Pick<EngineAccess, "tables" | "propose">;
-type Plain = Omit<RuleContent, "afterPause">;
+type Plain = Omit<LimitRuleContent, "afterPause">;
 
 /** The expected version of a change that applies to any version of the rule. */
-export const ANY_VERSION = -1;
+export const ANY_RULE_VERSION = -1;
 /** Descriptions are kept short, because every change rewrites all rules. */
 export const DESCRIPTION_CHARACTERS_MAX = 500;
 
 /** Returns the normalized pattern. Throws `limit-rule-invalid`. */
 export function requirePattern(text: string, field = "pattern"): string {
-  const pattern = limitPatternOf(text);
+  const pattern = normalizeLimitPattern(text);
   const reason = limitPatternProblem(pattern);
   if (reason === undefined) return pattern;
   throw new HoldfastError("limit-rule-invalid", { reason, field });
@@ -41,12 +41,12 @@ export function requirePattern(text: string, field = "pattern"): string {
 /** Validates a rule's options and returns the rule. Throws `limit-rule-invalid`. */
 export function requireRule(
   pattern: string,
-  given: LimitRuleOptions & { readonly description?: string; readonly disabled?: boolean },
+  input: LimitRuleOptions & { readonly description?: string; readonly disabled?: boolean },
 ): Plain {
-  const { description = "", disabled = false } = given;
+  const { description = "", disabled = false } = input;
   const isDescribed = typeof description === "string" && description.length <= DESCRIPTION_CHARACTERS_MAX;
   const limits = isDescribed
-    ? readRuleLimits(pattern, given)
+    ? readRuleLimits(pattern, input)
     : `description must be a string of at most ${DESCRIPTION_CHARACTERS_MAX} characters`;
   if (typeof limits !== "string") return { ...limits, description, disabled: disabled === true };
   const hint = "For example: concurrency 20, rate 100/1s, burst 20, weight 3.";
@@ -70,10 +70,10 @@ export function changeRules(
   return propose(engine, kept);
 }
 
-export type Pause = { readonly because: string; readonly refuse: boolean };
+export type PauseOptions = { readonly because: string; readonly refuse: boolean };
 
 /** Sets a pattern's limit to 0, and saves its previous rule for `resumeRule`. */
-export async function pauseRule(engine: Proposer, pattern: string, pause: Pause): Promise<LimitRule> {
+export async function pauseRule(engine: Proposer, pattern: string, pause: PauseOptions): Promise<LimitRule> {
   const { description } = requireRule(pattern, { description: pause.because });
   const known = engine.tables.limitRules.get(pattern);
   const before =
@@ -98,9 +98,9 @@ export async function resumeRule(engine: Proposer, pattern: string): Promise<Lim
 
 function notPaused({ limitRules }: Tables, pattern: string): HoldfastError {
   const paused = [...limitRules.values()].filter(({ concurrency }) => concurrency === 0).slice(0, 10);
-  const names = paused.map((rule) => shownPattern(rule.pattern)).join(", ");
+  const names = paused.map((rule) => formatPattern(rule.pattern)).join(", ");
   const hint = paused.length === 0 ? "Nothing is paused." : `Currently paused: ${names}.`;
-  const message = `No pause is set directly on ${shownPattern(pattern)}`;
+  const message = `No pause is set directly on ${formatPattern(pattern)}`;
   return new HoldfastError("limit-rule-not-found", { pattern }, { message, hint });
 }
 
@@ -112,13 +112,13 @@ function plainOf({ pattern: _p, version: _v, modifiedAt: _m, afterPause: _a, ...
  * Builds the rule for a pause. It keeps the rate and the call options, so that calls arriving during the pause are treated
  * like any others.
  */
-function pauseOf(afterPause: Plain | null, description: string, refuse: boolean): RuleContent {
+function pauseOf(afterPause: Plain | null, description: string, reject: boolean): LimitRuleContent {
   const { rate, weight, queueing } = afterPause?.disabled === false ? afterPause : ({} as Partial<Plain>);
   return {
     concurrency: 0,
     ...(rate === undefined ? {} : { rate }),
     ...(weight === undefined ? {} : { weight }),
-    ...(refuse ? { refuse } : {}),
+    ...(reject ? { refuse: reject } : {}),
     ...(queueing === undefined ? {} : { queueing }),
     description,
     disabled: false,
@@ -141,7 +141,7 @@ async function propose(engine: Proposer, wanted: readonly LimitRuleChange[]): Pr
  */
 function withRunning(tables: Tables, changes: readonly LimitRuleChange[]): readonly LimitRuleChange[] {
   const serviceOf = ({ pattern }: LimitRuleChange): string =>
-    pattern.startsWith(HANDLER_RULE) ? serviceOfRule(pattern) : "";
+    pattern.startsWith(HANDLER_RULE_PREFIX) ? serviceOfRule(pattern) : "";
   const byService = new Map(changes.map((change) => [serviceOf(change), [] as string[]]));
   if (byService.size === 1 && byService.has("")) return changes;
   for (const [id, row] of tables.invocations.loaded(() => false))
@@ -153,15 +153,15 @@ function withRunning(tables: Tables, changes: readonly LimitRuleChange[]): reado
 }
 
 /** Throws `paused` if a pause rejects this call. A retry of an accepted call is not a new call and is not rejected. */
-export function refuseIfPaused(
+export function rejectIfPaused(
   tables: Tables,
-  { id, target }: { readonly id: string; readonly target: Target },
+  { id, target }: { readonly id: string; readonly target: HandlerTarget },
 ): void {
   if (!tables.limits.hasPauses) return;
-  const rule = pausesOf(tables, target).find(({ refuse }) => refuse);
+  const rule = findPauseRules(tables, target).find(({ refuse }) => refuse);
   if (rule === undefined || tables.invocations.get(id) !== undefined) return;
-  const what = rule.pattern.startsWith(HANDLER_RULE)
-    ? shownPattern(rule.pattern)
+  const what = rule.pattern.startsWith(HANDLER_RULE_PREFIX)
+    ? formatPattern(rule.pattern)
     : `The scope ${target.scope}`;
   throw new HoldfastError("paused", { what, reason: rule.description || "no reason was given" });
 }

@@ -4,15 +4,15 @@
  */
 
 import type { ServiceRow, Tables } from "@holdfast/engine";
-import { HANDLER_RULE, serviceOfRule, shownPattern } from "@holdfast/protocol";
+import { HANDLER_RULE_PREFIX, serviceOfRule, formatPattern } from "@holdfast/protocol";
 
-import { listed } from "../base/shown-length.ts";
+import { truncateForList } from "../base/shown-length.ts";
 
 /** Returns a warning if the pattern names a service, handler or key that no deployment serves. */
 export function unmatchedRuleWarning(tables: Tables, pattern: string): string | undefined {
-  const mismatch = mismatchOf(tables, pattern);
+  const mismatch = findRuleMismatch(tables, pattern);
   return (
-    mismatch && `The rule for ${shownPattern(pattern)} matches no registered handler: ${describe(mismatch)}.`
+    mismatch && `The rule for ${formatPattern(pattern)} matches no registered handler: ${describe(mismatch)}.`
   );
 }
 
@@ -24,7 +24,7 @@ export function newRuleWarning(tables: Tables, pattern: string): string | undefi
   const [scope = "", ...limitKey] = pattern.split("/");
   if (limitKey.length !== 1 || tables.service(scope) === undefined)
     return unmatchedRuleWarning(tables, pattern);
-  return `This rule is for a scope named ${scope}. For the service, use the pattern "${HANDLER_RULE}${pattern}".`;
+  return `This rule is for a scope named ${scope}. For the service, use the pattern "${HANDLER_RULE_PREFIX}${pattern}".`;
 }
 
 /** The reason why a handler pattern matches nothing. */
@@ -37,8 +37,8 @@ export type RuleMismatch =
  * Returns the reason why a pattern matches nothing. Returns undefined for a scope pattern, or if the pattern matches a
  * registered handler.
  */
-export function mismatchOf(tables: Tables, pattern: string): RuleMismatch | undefined {
-  if (!pattern.startsWith(HANDLER_RULE)) return undefined;
+export function findRuleMismatch(tables: Tables, pattern: string): RuleMismatch | undefined {
+  if (!pattern.startsWith(HANDLER_RULE_PREFIX)) return undefined;
   const name = serviceOfRule(pattern);
   const service = tables.service(name);
   if (service === undefined) return { kind: "no service", name };
@@ -56,6 +56,6 @@ function describe(mismatch: RuleMismatch): string {
   const { manifest, handlers } = mismatch.service;
   const { name, kind } = manifest;
   if (mismatch.kind === "no keys") return `"${name}" is a plain service and has no keys. Use ${name}/*`;
-  const reason = `"${name}" has no handler "${mismatch.handler}". Use one of: ${listed([...handlers.keys()].join(", "))}`;
+  const reason = `"${name}" has no handler "${mismatch.handler}". Use one of: ${truncateForList([...handlers.keys()].join(", "))}`;
   return kind === "service" ? reason : `${reason}. For a key, use ${name}/${mismatch.handler}/*`;
 }

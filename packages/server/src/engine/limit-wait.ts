@@ -1,16 +1,16 @@
 /** Describes where a ready invocation is queued, and why. */
 
 import {
-  groupKeyOf,
+  callGroupKey,
   isInBacklog,
-  limitWaitOf,
-  throttleOf,
+  estimateLimitWait,
+  deploymentThrottle,
   type Invocation,
   type LimitRule,
   type LimitWait,
   type Tables,
 } from "@holdfast/engine";
-import { formatDuration, shortText, rateText, shownPattern } from "@holdfast/protocol";
+import { formatDuration, truncateText, formatRate, formatPattern } from "@holdfast/protocol";
 
 export type LimitWaitText = {
   /** A description of the condition that the invocation is waiting for. */
@@ -34,21 +34,21 @@ export function ordinal(place: number): string {
 
 export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: number): LimitWaitText {
   if (isInBacklog(row)) return backlogWaitText(tables, row);
-  const wait = limitWaitOf(tables, row, now);
-  if (wait === undefined) return outsideOfQueues(tables, row);
+  const wait = estimateLimitWait(tables, row, now);
+  if (wait === undefined) return unqueuedWaitText(tables, row);
   const { rule, scope, startAt, shared } = wait;
   const isPartial = scope === undefined && tables.partitions.placement !== undefined;
   const queue = `${wait.isExact ? "" : "about "}${ordinal(wait.place)} in ${isPartial ? "this partition's" : "the"} queue`;
   if (shared !== undefined) {
     const rules = shared
-      .map((each) => `rule \`${shownPattern(each.pattern)}\` (${limitsOf(each)})`)
+      .map((each) => `rule \`${formatPattern(each.pattern)}\` (${limitsOf(each)})`)
       .join(" and ");
     return {
       detail: `capacity under ${rules}, which all partitions share`,
       sentence: `${queue} of ${rules}, which all partitions share`,
     };
   }
-  const name = shownPattern(rule.pattern);
+  const name = formatPattern(rule.pattern);
   const within = scope === undefined || scope === name ? "" : ` for ${scope}`;
   const place = `${queue} of rule \`${name}\`${within}`;
   const because = rule.description === "" ? "" : `: ${rule.description.replaceAll(/\s+/g, " ")}`;
@@ -72,35 +72,38 @@ export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: nu
 }
 
 function backlogWaitText(tables: Tables, { deployment = "" }: Readonly<Invocation>): LimitWaitText {
-  const throttle = throttleOf(tables, deployment);
+  const throttle = deploymentThrottle(tables, deployment);
   const detail =
     throttle === undefined || (!throttle.isDown && throttle.credit > 0)
       ? `server capacity (session.attemptsMax is ${tables.settings.attemptsMax})`
-      : `its deployment to accept more attempts (last error: ${shortText(throttle.message.replaceAll(/\s+/g, " "), ERROR_LENGTH_MAX)})`;
+      : `its deployment to accept more attempts (last error: ${truncateText(throttle.message.replaceAll(/\s+/g, " "), ERROR_LENGTH_MAX)})`;
   return { detail, sentence: `waiting for ${detail}` };
 }
 
 function limitsOf({ concurrency, rate }: LimitRule): string {
-  const limits = [concurrency === undefined ? undefined : `${concurrency} at a time`, rate && rateText(rate)];
+  const limits = [
+    concurrency === undefined ? undefined : `${concurrency} at a time`,
+    rate && formatRate(rate),
+  ];
   return limits.filter((limit) => limit !== undefined).join(", ");
 }
 
 function allowedBy({ rule: { concurrency, rate }, isFull }: LimitWait): string {
-  return isFull || rate === undefined ? `${concurrency} at a time` : rateText(rate);
+  return isFull || rate === undefined ? `${concurrency} at a time` : formatRate(rate);
 }
 
 /** Returns true if a newer call in its group can still supersede this scheduled call. */
 export function canBeSuperseded(tables: Tables, row: Readonly<Invocation>): boolean {
-  const key = groupKeyOf(row);
+  const key = callGroupKey(row);
   return key !== undefined && tables.groups.get(key)?.debounced === row.id;
 }
 
-function outsideOfQueues(tables: Tables, row: Readonly<Invocation>): LimitWaitText {
+function unqueuedWaitText(tables: Tables, row: Readonly<Invocation>): LimitWaitText {
   if (row.extras?.partial !== undefined) {
     const detail = `the journal of ${row.source.id} to be copied`;
     return { detail, sentence: `waiting for ${detail}` };
   }
-  const key = groupKeyOf(row);
+  const key = callGroupKey(row);
   const group = key === undefined ? undefined : tables.groups.get(key);
   if (group?.next !== row.id)
     return { detail: "capacity under the limit rules", sentence: "waiting for capacity" };

@@ -3,18 +3,18 @@
 import {
   bucketOfRule,
   IN_PROCESS_SCHEME,
-  waitingForCapacity,
+  countCapacityWaiters,
   type DeploymentRow,
   type InvocationStatus,
   type Tables,
 } from "@holdfast/engine";
-import { HANDLER_RULE, shownPattern } from "@holdfast/protocol";
+import { HANDLER_RULE_PREFIX, formatPattern } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
-import { diskUse } from "../base/disk-use.ts";
-import { acceptedAt, OTHER, type HandlerMeters } from "../metrics/handler-meters.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
+import { readDiskUsage } from "../base/disk-use.ts";
+import { waitStartedAt, OTHER_LABEL, type HandlerMeters } from "../metrics/handler-meters.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
 
 /**
  * The wait reasons that can be derived from an invocation's status. The counts by status are always up to date. All
@@ -51,14 +51,14 @@ export async function measureWaiting(
   partition: Partition,
   clock: Pick<Clock, "now" | "after">,
   attemptsWaiting: number,
-): Promise<Sample[]> {
+): Promise<MetricSample[]> {
   // These ready invocations are reported under "attempt-limit".
-  const inBacklog = Math.min(attemptsWaiting, waitingForCapacity(partition.tables));
+  const inBacklog = Math.min(attemptsWaiting, countCapacityWaiters(partition.tables));
   const counts = REASONS.map(({ reason, status }) => {
     const count = partition.meters.count(status) - (status === "ready" ? inBacklog : 0);
     return sample("holdfast_waiting_invocations", Math.max(0, count), reason);
   });
-  const { promise: late, resolve: giveUp } = Promise.withResolvers<readonly Sample[]>();
+  const { promise: late, resolve: giveUp } = Promise.withResolvers<readonly MetricSample[]>();
   const stop = clock.after(AGES_MS_MAX, () => giveUp([]));
   // Omit the ages if the store cannot be read. That failure is reported separately, and must not hide the other metrics.
   const ages = await Promise.race([measureAges(partition, clock.now()).catch(() => []), late]);
@@ -66,8 +66,8 @@ export async function measureWaiting(
   return [sample("holdfast_waiting_invocations", attemptsWaiting, "attempt-limit"), ...counts, ...ages];
 }
 
-async function measureAges(partition: Partition, now: number): Promise<readonly Sample[]> {
-  const samples: Sample[] = [];
+async function measureAges(partition: Partition, now: number): Promise<readonly MetricSample[]> {
+  const samples: MetricSample[] = [];
   for (const { reason, status } of REASONS) {
     // Skip scheduled invocations, because their wait is intentional.
     if (status === "scheduled") continue;
@@ -90,7 +90,7 @@ async function oldestIn(
   const query = { status: [status], order: "oldest", limit: OLDEST_SEEN } as const;
   for (const { id } of await store.searchInvocations(query)) {
     const row = tables.invocations.get(id);
-    if (row?.status === status) oldest = Math.min(oldest, acceptedAt(row));
+    if (row?.status === status) oldest = Math.min(oldest, waitStartedAt(row));
   }
   return oldest;
 }
@@ -99,7 +99,7 @@ async function oldestIn(
  * Measures the schedules. The counts come from the tables, so they include occurrences that were missed before Prometheus
  * first scraped this process.
  */
-export function measureSchedules({ schedules: { totals } }: Tables): Sample[] {
+export function measureSchedules({ schedules: { totals } }: Tables): MetricSample[] {
   return [
     sample("holdfast_schedules", totals.schedules),
     ...(["ran", "skipped", "missed"] as const).map((outcome) =>
@@ -109,22 +109,24 @@ export function measureSchedules({ schedules: { totals } }: Tables): Sample[] {
   ];
 }
 
-export function measureRules(tables: Tables): Sample[] {
+export function measureRules(tables: Tables): MetricSample[] {
   const rules = [...tables.limitRules.values()].filter(({ disabled }) => !disabled);
-  const ofHandlers = rules.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE)).slice(0, RULES_MAX);
+  const ofHandlers = rules
+    .filter(({ pattern }) => pattern.startsWith(HANDLER_RULE_PREFIX))
+    .slice(0, RULES_MAX);
   return [
     sample("holdfast_pauses", rules.filter(({ concurrency }) => concurrency === 0).length),
     ...ofHandlers.flatMap(({ pattern }) => {
       const row = tables.buckets.get(bucketOfRule(pattern));
       return (["running", "waiting"] as const).map((state) =>
-        sample("holdfast_rule_invocations", row?.[state] ?? 0, shownPattern(pattern), state),
+        sample("holdfast_rule_invocations", row?.[state] ?? 0, formatPattern(pattern), state),
       );
     }),
   ];
 }
 
 /** Measures only the deployments that new or in-flight invocations need, because old ones may have been shut down. */
-export function measureDeployments(tables: Tables, unreachable: ReadonlySet<string>): Sample[] {
+export function measureDeployments(tables: Tables, unreachable: ReadonlySet<string>): MetricSample[] {
   const newest = new Set([...tables.services.values()].map(({ deployment }) => deployment));
   const needed = [...tables.deployments.loaded()].flatMap(([, row]) =>
     row !== undefined && (row.live > 0 || newest.has(row.id)) ? [row] : [],
@@ -141,7 +143,9 @@ export function measureDeployments(tables: Tables, unreachable: ReadonlySet<stri
     ...shown.map(({ row, value }) => sample("holdfast_deployment_reachable", value, row.id, hostOf(row))),
     // The remaining deployments share one series. Unreachable deployments sort first, so the first of them is unreachable if
     // any of them is.
-    ...others.slice(0, 1).map(({ value }) => sample("holdfast_deployment_reachable", value, OTHER, OTHER)),
+    ...others
+      .slice(0, 1)
+      .map(({ value }) => sample("holdfast_deployment_reachable", value, OTHER_LABEL, OTHER_LABEL)),
   ];
 }
 
@@ -151,8 +155,8 @@ function hostOf({ url }: Readonly<DeploymentRow>): string {
 }
 
 /** Measures the disk usage of the data directory. */
-export async function measureDisk(directory: string): Promise<Sample[]> {
-  const use = await diskUse(directory);
+export async function measureDisk(directory: string): Promise<MetricSample[]> {
+  const use = await readDiskUsage(directory);
   if (use === undefined) return [];
   return [
     sample("holdfast_disk_free_bytes", use.freeBytes),

@@ -7,11 +7,11 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { EngineAccess, Procedure, CallOptions } from "./engine-access.ts";
+import type { EngineAccess, Procedure, ProcedureOptions } from "./engine-access.ts";
 
 /** The time within which a partition must show that it responds, and the time that its procedure may then take. */
-export const RESPONSIVE: CallOptions = { timeoutMs: 5_000 };
-export const PATIENT: CallOptions = { timeoutMs: 600_000 };
+export const SHORT_TIMEOUT: ProcedureOptions = { timeoutMs: 5_000 };
+export const LONG_TIMEOUT: ProcedureOptions = { timeoutMs: 600_000 };
 
 export const PING: Procedure<undefined, undefined> = { name: "admin.ping", run: () => undefined };
 
@@ -37,7 +37,7 @@ export async function callPartition<Input, Output>(
   partition: number | undefined,
   procedure: Procedure<Input, Output>,
   input: Input,
-  options?: CallOptions,
+  options?: ProcedureOptions,
 ): Promise<Output> {
   const own = engine.tables.partitions.placement?.partition ?? 0;
   const target = partition ?? own;
@@ -48,54 +48,54 @@ export async function callPartition<Input, Output>(
 }
 
 /** Runs a procedure in all partitions. Fails if any of them fails, so that a merged response is never partial. */
-export function gather<Input, Output>(
+export function gatherPartitions<Input, Output>(
   engine: EngineAccess,
   procedure: Procedure<Input, Output>,
   input: Input,
-  options?: CallOptions,
+  options?: ProcedureOptions,
 ): Promise<Output[]> {
   return Promise.all(
     partitionNumbers(engine).map((each) => callPartition(engine, each, procedure, input, options)),
   );
 }
 
-/** Like `gather`, for a procedure that can take long. A partition that is down still fails the request within seconds. */
-export async function askAll<Input, Output>(
+/** Like `gatherPartitions`, for a procedure that can take long. A partition that is down still fails the request within seconds. */
+export async function callAllPartitions<Input, Output>(
   engine: EngineAccess,
   procedure: Procedure<Input, Output>,
   input: Input,
 ): Promise<Output[]> {
-  await gather(engine, PING, undefined, RESPONSIVE);
-  return gather(engine, procedure, input, PATIENT);
+  await gatherPartitions(engine, PING, undefined, SHORT_TIMEOUT);
+  return gatherPartitions(engine, procedure, input, LONG_TIMEOUT);
 }
 
 /** Runs a procedure in the partition of an invocation. */
-export function askOwner<Input, Output>(
+export function callOwner<Input, Output>(
   engine: EngineAccess,
   id: string,
   procedure: Procedure<Input, Output>,
   input: Input,
-  options?: CallOptions,
+  options?: ProcedureOptions,
 ): Promise<Output> {
   return callPartition(engine, engine.tables.partitions.remoteOwnerOf(id), procedure, input, options);
 }
 
 /** Groups invocation IDs by partition. */
-export function byOwner({ tables }: EngineAccess, ids: Iterable<string>): string[][] {
+export function groupByOwner({ tables }: EngineAccess, ids: Iterable<string>): string[][] {
   return [...Map.groupBy(ids, (id) => tables.partitions.remoteOwnerOf(id)).values()];
 }
 
 /** Runs a procedure once in each partition that owns any of the invocations, and combines the results by ID. */
-export async function askOwners<Rest, Output>(
+export async function callOwners<Rest, Output>(
   engine: EngineAccess,
   ids: Iterable<string>,
   procedure: Procedure<Rest & { readonly ids: readonly string[] }, ReadonlyMap<string, Output>>,
   rest: Rest,
-  options?: CallOptions,
+  options?: ProcedureOptions,
 ): Promise<ReadonlyMap<string, Output>> {
   const results = await Promise.all(
-    byOwner(engine, ids).map((own) =>
-      askOwner(engine, own[0] ?? "", procedure, { ...rest, ids: own }, options),
+    groupByOwner(engine, ids).map((own) =>
+      callOwner(engine, own[0] ?? "", procedure, { ...rest, ids: own }, options),
     ),
   );
   return new Map(results.flatMap((result) => [...result]));

@@ -19,7 +19,7 @@ const CONFIG_CHECK_MS = 20;
 const CONFIG_CHECKS_MAX = 200;
 
 /** A streaming job produces an output whenever the caller asks for the next one. Any other job produces one output. */
-export type Job<Input, Output> = {
+export type PartitionJob<Input, Output> = {
   readonly job: string;
   /** The implementation. Without it, the job can run only while several partitions serve it. */
   readonly run?: (
@@ -45,7 +45,7 @@ type Running<Output> = {
 export function serveJobs(
   engine: EngineAccess,
   closing: AbortSignal | undefined,
-  jobs: ReadonlyArray<Job<never, unknown>>,
+  jobs: ReadonlyArray<PartitionJob<never, unknown>>,
 ): void {
   for (const job of jobs)
     serveJob(engine, closing, job, (input, isStopped) => runLocally(engine, job, input, isStopped));
@@ -53,7 +53,7 @@ export function serveJobs(
 
 function runLocally<Input, Output>(
   engine: EngineAccess,
-  { job, run }: Job<Input, Output>,
+  { job, run }: PartitionJob<Input, Output>,
   input: Input,
   isStopped: IsStopped,
 ): Outputs<Output> {
@@ -69,7 +69,7 @@ async function* outputsOf<Output>(result: Promise<Output> | Outputs<Output>): Ou
 export function serveJob<Input, Output>(
   engine: EngineAccess,
   closing: AbortSignal | undefined,
-  job: Job<Input, Output>,
+  job: PartitionJob<Input, Output>,
   run: (input: Input, isStopped: IsStopped) => Promise<Output> | Outputs<Output>,
 ): void {
   const { partitions } = engine;
@@ -116,10 +116,10 @@ export function serveJob<Input, Output>(
 }
 
 /** Yields the outputs of a streaming job in one partition. Throws `partition-unavailable` instead of ending early. */
-export async function* streamFrom<Input, Output>(
+export async function* streamJob<Input, Output>(
   engine: EngineAccess,
   partition: number,
-  job: Job<Input, Output>,
+  job: PartitionJob<Input, Output>,
   input: Input,
   isStopped?: IsStopped,
 ): Outputs<Output> {
@@ -143,14 +143,14 @@ export async function* streamFrom<Input, Output>(
 
 /** Runs a job that has one output in one partition. */
 export async function runJob<Input, Output>(
-  ...parameters: Parameters<typeof streamFrom<Input, Output>>
+  ...parameters: Parameters<typeof streamJob<Input, Output>>
 ): Promise<Output> {
-  return (await streamFrom(...parameters).next()).value as Output;
+  return (await streamJob(...parameters).next()).value as Output;
 }
 
 /** Like `runJob`, but the output is undefined if the partition is unavailable. */
 export function tryJob<Input, Output>(
-  ...parameters: Parameters<typeof streamFrom<Input, Output>>
+  ...parameters: Parameters<typeof streamJob<Input, Output>>
 ): Promise<Output | undefined> {
   return runJob(...parameters).catch((error: unknown) => {
     if (error instanceof HoldfastError && error.status >= 500) return undefined;
@@ -159,9 +159,9 @@ export function tryJob<Input, Output>(
 }
 
 /** Runs a job in all partitions concurrently. The output of a partition that is unavailable is undefined. */
-export function tryEverywhere<Input, Output>(
+export function tryJobOnAll<Input, Output>(
   engine: EngineAccess,
-  job: Job<Input, Output>,
+  job: PartitionJob<Input, Output>,
   inputFor: (partition: number) => Input,
   isStopped?: IsStopped,
 ): Promise<Array<Output | undefined>> {
@@ -173,9 +173,9 @@ export function tryEverywhere<Input, Output>(
 }
 
 /** Runs a job in all partitions concurrently. If one of them fails, the others finish before its error is thrown. */
-export async function runEverywhere<Input, Output>(
+export async function runJobOnAll<Input, Output>(
   engine: EngineAccess,
-  job: Job<Input, Output>,
+  job: PartitionJob<Input, Output>,
   input: Input,
   isStopped?: IsStopped,
 ): Promise<Output[]> {
@@ -184,6 +184,8 @@ export async function runEverywhere<Input, Output>(
   return await Promise.all(outputs);
 }
 
-function procedureOf<Input, Output>({ job }: Job<Input, Output>): Procedure<Poll<Input>, Progress<Output>> {
+function procedureOf<Input, Output>({
+  job,
+}: PartitionJob<Input, Output>): Procedure<Poll<Input>, Progress<Output>> {
   return { name: `job.${job}` };
 }

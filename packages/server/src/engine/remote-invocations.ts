@@ -2,11 +2,11 @@
 
 import {
   aliasKey,
-  listsOf,
-  objectKeyOf,
-  placedId,
-  placeOfCall,
-  restartOf,
+  objectLists,
+  toObjectKey,
+  toRoutedId,
+  groupedRoutingKey,
+  latestRestartId,
   type Invocation,
   type JournalEntry,
   type ObjectRow,
@@ -23,7 +23,7 @@ type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
  * Spreads a call that any partition can run. If the call belongs to another partition, the state machine sends it there, and
  * later stores the outcome in the document `replyTo`.
  */
-export function placeRecord(
+export function assignPartition(
   tables: Tables,
   record: InvokeRecord,
   reply: { readonly replyTo: string; readonly replyIf?: string },
@@ -32,16 +32,16 @@ export function placeRecord(
   const { placement } = tables.partitions;
   if (placement === undefined) return record;
   const { target, idempotencyKey, extras } = record;
-  const place = placeOfCall(tables, { ...target, idempotencyKey, queueing: extras?.queueing });
-  const id = place === undefined && spreads ? placedId(placement, record.id, undefined) : record.id;
+  const place = groupedRoutingKey(tables, { ...target, idempotencyKey, queueing: extras?.queueing });
+  const id = place === undefined && spreads ? toRoutedId(placement, record.id, undefined) : record.id;
   const isRemote = tables.partitions.remoteOwnerOf(id) !== undefined;
   return isRemote ? { ...record, id, extras: { ...extras, ...reply } } : { ...record, id };
 }
 
-export type CopiedObject = ObjectRow & { readonly listRows: ReturnType<typeof listsOf> };
+export type CopiedObject = ObjectRow & { readonly listRows: ReturnType<typeof objectLists> };
 
 /** What another partition knows about an ID. `row` is undefined if the invocation does not exist. */
-export type Copy = {
+export type InvocationCopy = {
   readonly id: string;
   readonly status: Invocation["status"];
   readonly row?: Readonly<Invocation> | undefined;
@@ -51,17 +51,17 @@ export type Copy = {
 };
 
 /** "rows" adds the rows and those of their restarts. "journals" also adds their journals and objects. */
-export type Detail = "status" | "rows" | "journals";
+export type CopyDetail = "status" | "rows" | "journals";
 
 type Request = {
   readonly from: number;
   readonly sent: number;
   readonly ids: string[];
-  readonly detail: Detail;
+  readonly detail: CopyDetail;
 };
 
 /** The response can omit the last IDs, but always includes the first. */
-const READ: Procedure<Request, Copy[]> = { name: "read-invocations" };
+const READ: Procedure<Request, InvocationCopy[]> = { name: "read-invocations" };
 const PAGE_IDS = 250;
 const PAGE_BYTES = 4 * 1024 * 1024;
 const ROW_BYTES = 1_024;
@@ -72,11 +72,11 @@ const [DELIVERED_MS, POLL_MS] = [5_000, 2];
  * Yields durable copies of invocations of other partitions. They reflect every message that this partition has sent, so a
  * missing invocation has completed. Throws `partition-unavailable`.
  */
-export async function* readRemote(
+export async function* readRemoteInvocations(
   { tables, partitions }: Pick<EngineAccess, "tables" | "partitions">,
   ids: readonly string[],
-  detail: Detail,
-): AsyncGenerator<Copy> {
+  detail: CopyDetail,
+): AsyncGenerator<InvocationCopy> {
   for (const [to, own] of Map.groupBy(ids, (id) => tables.partitions.remoteOwnerOf(id))) {
     if (to === undefined) continue;
     if (partitions === undefined) throw new HoldfastError("partition-unavailable", { partition: to });
@@ -101,7 +101,7 @@ export function serveRemoteReads(engine: EngineAccess): void {
         throw new HoldfastError("partition-unavailable", { partition: partitions.placement.partition });
       await engine.delay(POLL_MS);
     }
-    const copies: Copy[] = [];
+    const copies: InvocationCopy[] = [];
     let bytes = 0;
     for (const first of ids) {
       if (bytes >= PAGE_BYTES) break;
@@ -109,7 +109,7 @@ export function serveRemoteReads(engine: EngineAccess): void {
         const copy = copyOf(tables, id, detail);
         copies.push(copy);
         bytes += copy.bytes;
-        id = copy.row && restartOf(copy.row);
+        id = copy.row && latestRestartId(copy.row);
       }
     }
     await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
@@ -118,19 +118,19 @@ export function serveRemoteReads(engine: EngineAccess): void {
 }
 
 /** The result must not share mutable data with the tables, because it is serialized later. */
-function copyOf(tables: Tables, id: string, detail: Detail): Copy {
+function copyOf(tables: Tables, id: string, detail: CopyDetail): InvocationCopy {
   const alias = detail === "status" ? tables.partitions.aliases.get(aliasKey(id)) : undefined;
   const known = tables.invocations.get(alias ?? id);
   const status = known?.status ?? "completed";
   if (known === undefined || detail === "status") return { id, status, bytes: ROW_BYTES };
   const row = { ...known, tail: [], open: new Map(), waiters: [], events: [...known.events] };
   if (detail === "rows") return { id, status, row, bytes: ROW_BYTES };
-  const own = known.target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(known.target));
+  const own = known.target.kind === "plain" ? undefined : tables.objects.get(toObjectKey(known.target));
   const object = own && {
     ...own,
     state: new Map(own.state),
     promises: new Map(),
-    listRows: listsOf(tables, own),
+    listRows: objectLists(tables, own),
   };
   let bytes = ROW_BYTES + known.journalBytes;
   for (const { length } of object?.state.values() ?? []) bytes += length;

@@ -2,7 +2,7 @@
  * Confirms the subscribers that an event starts in other partitions. Until then, an ID in the response would name an
  * invocation that does not exist yet. A workflow's key can also have a run or a reserved ID that only its partition knows.
  */
-import { COORDINATOR, runOf, type NewEvent, type ObjectName } from "@holdfast/engine";
+import { COORDINATOR, latestWorkflowRun, type NewEvent, type ObjectName } from "@holdfast/engine";
 import type { EmitResult, StartedHandler } from "@holdfast/protocol";
 
 import type { EngineAccess, Procedure } from "./engine-access.ts";
@@ -13,9 +13,11 @@ const POLL_MS = 2;
 
 type Subscriber = { readonly id: string; readonly workflow: ObjectName | undefined };
 /** `last` is the number of the coordinator's newest message to the partition. */
-type Question = { readonly last: number; readonly subscribers: readonly Subscriber[] };
+type SubscriberQuery = { readonly last: number; readonly subscribers: readonly Subscriber[] };
 
-export const FIND_SUBSCRIBERS: Procedure<Question, Array<string | undefined>> = { name: "find-subscribers" };
+export const FIND_SUBSCRIBERS: Procedure<SubscriberQuery, Array<string | undefined>> = {
+  name: "find-subscribers",
+};
 
 /** Waits until this partition has applied a message of the coordinator, or until a timeout. */
 async function awaitCoordinator(engine: EngineAccess, last: number): Promise<void> {
@@ -27,12 +29,13 @@ async function awaitCoordinator(engine: EngineAccess, last: number): Promise<voi
 /** Returns the ID of each subscriber's invocation, or undefined if it has not been created. */
 export async function findSubscribers(
   engine: EngineAccess,
-  { last, subscribers }: Question,
+  { last, subscribers }: SubscriberQuery,
 ): Promise<Array<string | undefined>> {
   const { tables } = engine;
   await awaitCoordinator(engine, last);
   const ids = subscribers.map(
-    ({ id, workflow }) => (workflow === undefined ? tables.invocations.get(id) : runOf(tables, workflow))?.id,
+    ({ id, workflow }) =>
+      (workflow === undefined ? tables.invocations.get(id) : latestWorkflowRun(tables, workflow))?.id,
   );
   await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
   return ids;
@@ -59,9 +62,9 @@ export async function confirmSubscribers(
   const confirmed = new Map<StartedHandler, StartedHandler>();
   const asked = [...Map.groupBy(remote, ({ owner }) => owner)].map(async ([owner, group]) => {
     const subscribers = group.map(({ id, workflow }) => ({ id, workflow }));
-    const question = { last: tables.partitions.link(owner).tail - 1, subscribers };
+    const query = { last: tables.partitions.link(owner).tail - 1, subscribers };
     const ids = await partitions
-      .call(owner, FIND_SUBSCRIBERS, question, { timeoutMs: TIMEOUT_MS })
+      .call(owner, FIND_SUBSCRIBERS, query, { timeoutMs: TIMEOUT_MS })
       .catch(() => []); // The subscribers start when their partition is available.
     for (const [index, { started }] of group.entries()) {
       const [{ service, handler }, invocationId] = [started, ids[index]];

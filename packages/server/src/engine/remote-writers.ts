@@ -73,7 +73,7 @@ export async function awaitWriter(engine: EngineAccess, { id, key }: Writer): Pr
 export async function findRemoteWriter(engine: WriterEngine, writer: Writer): Promise<RemoteWriter> {
   const { streams } = engine.tables.sequences;
   const { createdAt, next = 0 } = streams.get(writer.key) ?? {};
-  const state = await ask(engine, DESCRIBE_WRITER, writer);
+  const state = await callWriterOwner(engine, DESCRIBE_WRITER, writer);
   return { ...state, now: streams.get(writer.key)?.createdAt === createdAt ? next : 0 };
 }
 
@@ -93,7 +93,7 @@ export function watchSilentWriter(
   const check = async (): Promise<void> => {
     await engine.delay(PAUSE_MS);
     while (isNeeded()) {
-      const { hasWritten, outcome, sent } = await ask(engine, AWAIT_WRITER, writer);
+      const { hasWritten, outcome, sent } = await callWriterOwner(engine, AWAIT_WRITER, writer);
       if (hasWritten) return;
       if (outcome === undefined) continue;
       // A removed invocation may have written, so the report must not overtake its messages.
@@ -111,7 +111,7 @@ export function watchSilentWriter(
   return () => (isStopped = true);
 }
 
-function ask<Output>(
+function callWriterOwner<Output>(
   { tables, partitions }: WriterEngine,
   procedure: Procedure<Writer, Output>,
   writer: Writer,

@@ -1,5 +1,5 @@
 /** Proposes events that come from outside a handler: from the ingress, the embedded engine and the outbox. */
-import type { DocumentChange, NewEvent, Outcome } from "@holdfast/engine";
+import type { DocumentChange, NewEvent, ApplyOutcome } from "@holdfast/engine";
 import { HoldfastError, isErrorCode, type EmitResponse, type EmitResult } from "@holdfast/protocol";
 
 import type { EngineAccess } from "./engine-access.ts";
@@ -43,7 +43,7 @@ export async function sendEvents(
   return results;
 }
 
-function resultOf(outcome: Outcome): EmitResult {
+function resultOf(outcome: ApplyOutcome): EmitResult {
   if (!outcome.ok) return { status: "Rejected", error: outcome.code, message: outcome.message };
   const { id = "", existed = false, started = [] } = outcome.detail ?? {};
   return {

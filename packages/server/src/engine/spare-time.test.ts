@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { SpareTime } from "./spare-time.ts";
+import { TimeSlicer } from "./spare-time.ts";
 
 /** A fake event loop whose ticks and timers the test drives. */
 class Thread {
@@ -42,7 +42,7 @@ function start(priority?: "urgent"): {
   readonly work: (steps: number) => { done: number };
 } {
   const thread = new Thread();
-  const spare = new SpareTime({ clock: thread.clock, progress: () => thread.progress });
+  const spare = new TimeSlicer({ clock: thread.clock, progress: () => thread.progress });
   /** Starts work that runs in steps of a quarter of a millisecond. */
   const work = (steps: number): { done: number } => {
     const state = { done: 0 };

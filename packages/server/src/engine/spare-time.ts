@@ -11,14 +11,14 @@ const SLICE_MS = 1;
 /** After a slice, the thread is reserved for calls for this multiple of the slice's length. */
 const CALLS_SHARE = 4;
 
-export type SpareTimeOptions = {
+export type TimeSlicerOptions = {
   readonly clock: Pick<Clock, "elapsed" | "after" | "soon">;
   /** Increases with every applied record. */
   readonly progress: () => number;
 };
 
-export class SpareTime {
-  readonly #options: SpareTimeOptions;
+export class TimeSlicer {
+  readonly #options: TimeSlicerOptions;
   /** The background tasks that are waiting for a slice, in order. */
   readonly #waiting: Array<() => void> = [];
   /** True while the next slice is scheduled but has not started. */
@@ -32,7 +32,7 @@ export class SpareTime {
   /** The thread is reserved for calls until this time. */
   #callsUntil = 0;
 
-  constructor(options: SpareTimeOptions) {
+  constructor(options: TimeSlicerOptions) {
     this.#options = options;
   }
 

@@ -3,8 +3,8 @@
  * checked against the new code. The gate keeps no durable state: after a crash, the next attempt is checked again.
  */
 import {
-  POSITIONS_PER_MS,
-  refuseDeployment,
+  EVENT_POSITIONS_PER_MS,
+  checkDeployment,
   releaseHistory,
   START_REJECTED,
   type Effect,
@@ -14,8 +14,8 @@ import {
 } from "@holdfast/engine";
 
 import { DelayedAttempts } from "../invoker/delayed-attempts.ts";
-import { Trials } from "../invoker/trials.ts";
-import type { NoWire, Wire } from "../invoker/wire.ts";
+import { ReplayChecker } from "../invoker/trials.ts";
+import type { NoTransport, Transport } from "../invoker/wire.ts";
 import type { AttemptEffects, PartitionProcessor } from "../partition/processor.ts";
 import type { EngineAccess } from "./engine-access.ts";
 
@@ -26,7 +26,7 @@ export type StartRejection = { readonly reason: string; readonly fallback: strin
 export type StartCheck = (
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  trials: Trials,
+  trials: ReplayChecker,
 ) => Promise<StartRejection | undefined>;
 
 export type StartGateOptions = {
@@ -35,7 +35,7 @@ export type StartGateOptions = {
   readonly check: StartCheck;
   readonly processor: Pick<PartitionProcessor, "clock" | "submit" | "whenLeading">;
   /** Returns the transport of the deployment's attempts. The check shares it, because it precedes one of them. */
-  readonly wireFor: (deployment: string) => Wire | NoWire;
+  readonly transportFor: (deployment: string) => Transport | NoTransport;
 };
 
 /**
@@ -60,7 +60,7 @@ export function earlierDeployments(tables: Tables, service: string, createdAt: n
  */
 export function acceptedAt({ source, createdAt, extras }: Readonly<Invocation>): number {
   if (source.kind !== "event" || extras?.eventsAfter === undefined) return createdAt;
-  return Math.min(createdAt, Math.floor(extras.eventsAfter / POSITIONS_PER_MS));
+  return Math.min(createdAt, Math.floor(extras.eventsAfter / EVENT_POSITIONS_PER_MS));
 }
 
 /** Returns true if no code has left a record for the running call, and no request has named its deployment. */
@@ -103,16 +103,16 @@ export class StartGate implements AttemptEffects {
   }
 
   #holds(effect: StartAttemptEffect): boolean {
-    const { engine, check, wireFor, processor } = this.#options;
+    const { engine, check, transportFor, processor } = this.#options;
     const row = this.#rowOf(effect);
     if (row?.deployment === undefined || !isUnstarted(row)) return false;
     const { service } = row.target;
     if (engine.tables.service(service)?.deployment !== row.deployment) return false;
     if (earlierDeployments(engine.tables, service, acceptedAt(row)).length === 0) return false;
-    const wire = wireFor(row.deployment);
-    if ("isGone" in wire) return false;
+    const transport = transportFor(row.deployment);
+    if ("isGone" in transport) return false;
     this.#held.add(effect);
-    void check(engine, row, new Trials(wire, processor.clock))
+    void check(engine, row, new ReplayChecker(transport, processor.clock))
       .catch((error: unknown) => ({ reason: `the check failed with ${String(error)}`, fallback: undefined }))
       .then((rejection) => processor.whenLeading(() => this.#release(effect, rejection)));
     return true;
@@ -136,8 +136,7 @@ export class StartGate implements AttemptEffects {
       return;
     }
     const { reason, fallback } = rejection;
-    const canFallBack =
-      fallback !== undefined && refuseDeployment(engine.tables, fallback, row) === undefined;
+    const canFallBack = fallback !== undefined && checkDeployment(engine.tables, fallback, row) === undefined;
     const next = canFallBack
       ? `It starts on ${fallback} instead`
       : `Register compatible code, then run: holdfast invocations move ${id} --resume`;

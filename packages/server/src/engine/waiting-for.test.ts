@@ -8,11 +8,15 @@ import { handler, object, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { countInvocations } from "../admin/invocations/invocation-counts.ts";
-import { findRun, pageOf, withReasons } from "../admin/invocations/invocation-search.ts";
+import {
+  findPartitionPage,
+  mergeInvocationPage,
+  withReasons,
+} from "../admin/invocations/invocation-search.ts";
 import { waitContextOf } from "../admin/invocations/invocation-view.ts";
 import { createTestEngine, type TestEngine } from "../embedded/test-engine.ts";
 import { rowOf } from "../embedded/testing/semantics-harness.ts";
-import { reasonFor, waitingFor } from "./waiting-for.ts";
+import { waitReason, waitingFor } from "./waiting-for.ts";
 
 const WORDS: Readonly<Record<WaitInfo["kind"], WaitReason>> = {
   timer: "timer",
@@ -33,7 +37,7 @@ async function waits(engine: TestEngine, id: string): Promise<string> {
   await engine.settle();
   const row = rowOf(engine, id);
   const context = await waitContextOf(engine.engine, [row]);
-  const reason = reasonFor(context, row);
+  const reason = waitReason(context, row);
   // The reason's kind corresponds to the first part of the sentence.
   const [first] = waitingFor(context, row);
   assert.equal(reason?.kind, first === undefined ? undefined : WORDS[first.kind], reason?.text);
@@ -113,7 +117,7 @@ test("a failing handler is reported as retrying, unless no process serves its de
   assert.match(await waits(engine, id), /^failed once, next attempt in \d+s: (Error: )?connection refused$/);
   const row = rowOf(engine, id);
   const context = await waitContextOf(engine.engine, [row]);
-  const reason = reasonFor({ ...context, unreachable: new Set([row.deployment ?? ""]) }, row);
+  const reason = waitReason({ ...context, unreachable: new Set([row.deployment ?? ""]) }, row);
   assert.equal(reason?.kind, "no-process");
   assert.match(reason.text, /^deployment dp_\w+ is unreachable at in-process:/);
 });
@@ -162,7 +166,10 @@ test("lists and counts by reason use the reports of running handlers, and stay t
     assert.deepEqual([rowOf(engine, held).status, rowOf(engine, asking).status], [status, status]);
     const found = async (reason: WaitReason): Promise<readonly string[]> => {
       const request = { filter: { reason: [reason] }, limit: 10 };
-      return pageOf([await findRun(engine.engine, request, (_, { id }) => [id])], request).items;
+      return mergeInvocationPage(
+        [await findPartitionPage(engine.engine, request, (_, { id }) => [id])],
+        request,
+      ).items;
     };
     assert.deepEqual([await found("call"), (await found("key")).length], [[calling], 1]);
     // The call for key `b` is waiting too.

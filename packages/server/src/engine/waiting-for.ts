@@ -10,8 +10,8 @@ import {
   isInBacklog,
   isWaitingForCallees,
   newestFailure,
-  objectKeyOf,
-  reasonOf,
+  toObjectKey,
+  deriveWaitReason,
   splitTopicKey,
   timerDue,
   type AwaitingSet,
@@ -28,8 +28,8 @@ import {
   type WaitInfo,
 } from "@holdfast/protocol";
 
-import { listed } from "../base/shown-length.ts";
-import { iso } from "../base/shown-time.ts";
+import { truncateForList } from "../base/shown-length.ts";
+import { toIso } from "../base/shown-time.ts";
 import { releaseName, targetText } from "./invocation-names.ts";
 import { canBeSuperseded, limitWaitText, ordinal } from "./limit-wait.ts";
 
@@ -59,9 +59,9 @@ export function waitingFor(context: WaitContext, row: Readonly<Invocation>): rea
  * Returns the reason why an invocation is waiting. Returns undefined if it has completed, or is running and not waiting for
  * anything.
  */
-export function reasonFor(context: WaitContext, row: Readonly<Invocation>): InvocationReason | undefined {
+export function waitReason(context: WaitContext, row: Readonly<Invocation>): InvocationReason | undefined {
   const waits = waitsOf(context, row);
-  const reason = reasonOf(row, context.awaited.get(row.id));
+  const reason = deriveWaitReason(row, context.awaited.get(row.id));
   // If the invocation is waiting for a deployment, no attempt can start, so report only that wait.
   const blocked = waits.filter(({ info }) => info.kind === "deployment");
   const shown = blocked.length > 0 ? blocked : waits;
@@ -86,10 +86,10 @@ function waitsOf(context: WaitContext, row: Readonly<Invocation>): readonly Wait
           info: {
             kind: "timer",
             detail: "its start time",
-            since: iso(row.createdAt),
-            until: iso(row.scheduledAt),
+            since: toIso(row.createdAt),
+            until: toIso(row.scheduledAt),
           },
-          sentence: `starts ${comes(row.scheduledAt, now)}${canBeSuperseded(context.tables, row) ? ", unless a newer call in its group replaces it" : ""}`,
+          sentence: `starts ${formatDueIn(row.scheduledAt, now)}${canBeSuperseded(context.tables, row) ? ", unless a newer call in its group replaces it" : ""}`,
         },
       ];
     case "queued":
@@ -114,23 +114,23 @@ function waitsOf(context: WaitContext, row: Readonly<Invocation>): readonly Wait
 }
 
 /** Formats a future time as "in 2h 5m", or as "now" if it is due. */
-function comes(at: number, now: number): string {
+function formatDueIn(at: number, now: number): string {
   const seconds = Math.round((at - now) / 1_000);
   return seconds <= 0 ? "now" : `in ${formatDuration(seconds * 1_000, 2)}`;
 }
 
 /** Formats the elapsed time, e.g. "2h". */
-function lasted(since: number, now: number): string {
+function formatElapsed(since: number, now: number): string {
   return formatDuration(Math.max(1, Math.round((now - since) / 1_000)) * 1_000, 1);
 }
 
-function times(count: number): string {
+function formatTimes(count: number): string {
   return count === 1 ? "once" : `${count} times`;
 }
 
 /** Collapses a message to one line, and truncates it. */
-function short(message: string): string {
-  const line = listed(message).trim().replaceAll(/\s+/g, " ");
+function toOneLine(message: string): string {
+  const line = truncateForList(message).trim().replaceAll(/\s+/g, " ");
   return line.length > MESSAGE_LENGTH_MAX ? `${line.slice(0, MESSAGE_LENGTH_MAX)}…` : line;
 }
 
@@ -140,7 +140,7 @@ function retryWait(row: Readonly<Invocation>, now: number): Wait {
   if (failure === undefined && row.timer !== "") {
     const sentence = "postponed while a cancellation or kill is in progress";
     return {
-      info: { kind: "retry", detail: sentence, since: iso(row.modifiedAt), until: iso(row.nextRetryAt) },
+      info: { kind: "retry", detail: sentence, since: toIso(row.modifiedAt), until: toIso(row.nextRetryAt) },
       sentence,
     };
   }
@@ -150,17 +150,17 @@ function retryWait(row: Readonly<Invocation>, now: number): Wait {
   const prefix = `step "${step}": `;
   const isOfStep = step !== "" && detail.startsWith(prefix);
   const failures = Math.max(1, row.retryCount, ...(isOfStep ? failuresOf(row, step) : []));
-  const failed = `${isOfStep ? `step \`${listed(step)}\` ` : ""}failed ${times(failures)}`;
+  const failed = `${isOfStep ? `step \`${truncateForList(step)}\` ` : ""}failed ${formatTimes(failures)}`;
   const isInterrupted = failure?.code === ENGINE_CRASHED || failure?.code === ENGINE_RESTARTED;
-  const message = short(isOfStep ? detail.slice(prefix.length) : detail);
+  const message = toOneLine(isOfStep ? detail.slice(prefix.length) : detail);
   return {
     info: {
       kind: "retry",
-      detail: listed(detail),
-      since: iso(failure?.at ?? row.modifiedAt),
-      until: iso(row.nextRetryAt),
+      detail: truncateForList(detail),
+      since: toIso(failure?.at ?? row.modifiedAt),
+      until: toIso(row.nextRetryAt),
     },
-    sentence: `${isInterrupted ? "interrupted" : failed}, next attempt ${comes(row.nextRetryAt, now)}: ${message}`,
+    sentence: `${isInterrupted ? "interrupted" : failed}, next attempt ${formatDueIn(row.nextRetryAt, now)}: ${message}`,
   };
 }
 
@@ -173,24 +173,24 @@ function failuresOf({ open }: Readonly<Invocation>, step: string): readonly numb
 
 function lockWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait {
   const { service } = row.target;
-  const key = listed(row.target.key);
-  const object = tables.objects.get(objectKeyOf(row.target));
+  const key = truncateForList(row.target.key);
+  const object = tables.objects.get(toObjectKey(row.target));
   const holder = object?.holder === undefined ? undefined : tables.invocations.get(object.holder);
-  const { ahead, isExact } = object === undefined ? NOBODY_AHEAD : aheadOf(object, row.inboxSeq);
+  const { ahead, isExact } = object === undefined ? NOBODY_AHEAD : countAhead(object, row.inboxSeq);
   const others = `, behind ${isExact ? "" : "at most "}${ahead} ${ahead === 1 ? "other" : "others"}`;
-  const place = `${ordinal(ahead + 1)}${isExact ? "" : " or earlier"} in the queue of \`${service}/${key}\``;
+  const position = `${ordinal(ahead + 1)}${isExact ? "" : " or earlier"} in the queue of \`${service}/${key}\``;
   const held =
     holder === undefined
       ? ""
-      : `, held by \`${holder.target.handler}\` for ${lasted(heldSince(holder), now)}`;
+      : `, held by \`${holder.target.handler}\` for ${formatElapsed(heldSince(holder), now)}`;
   return {
     info: {
       kind: "lock",
       detail: `the lock of ${service}/${key}${ahead === 0 ? "" : others}`,
-      since: iso(row.createdAt),
+      since: toIso(row.createdAt),
       ...(object?.holder === undefined ? {} : { invocationId: object.holder }),
     },
-    sentence: place + held,
+    sentence: position + held,
   };
 }
 
@@ -209,8 +209,8 @@ const NOBODY_AHEAD: Ahead = { ahead: 0, isExact: true };
  * Returns the number of invocations ahead in the queue. This is an upper bound if some left the queue early, because only
  * the number of gaps is known, not their positions.
  */
-function aheadOf({ inboxHead, inboxTail, inboxLength }: Readonly<ObjectRow>, place: number): Ahead {
-  const ahead = Math.max(0, Math.min(place - inboxHead, inboxLength - 1));
+function countAhead({ inboxHead, inboxTail, inboxLength }: Readonly<ObjectRow>, position: number): Ahead {
+  const ahead = Math.max(0, Math.min(position - inboxHead, inboxLength - 1));
   return { ahead, isExact: ahead === 0 || inboxTail - inboxHead === inboxLength };
 }
 
@@ -219,16 +219,16 @@ function slotWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait
   const info = {
     kind: row.status === "ready" ? "limit" : "retry",
     ...rest,
-    since: iso(row.modifiedAt),
+    since: toIso(row.modifiedAt),
   } as const;
-  return { info: until === undefined ? info : { ...info, until: iso(until) }, sentence };
+  return { info: until === undefined ? info : { ...info, until: toIso(until) }, sentence };
 }
 
 /** Returns a "deployment" wait if the invocation's deployment is missing or unreachable, so that no attempt can run. */
 function deploymentWaits({ tables, unreachable }: WaitContext, row: Readonly<Invocation>): Wait[] {
   const { deployment } = row;
   const wait = (detail: string, sentence = detail): Wait[] => [
-    { info: { kind: "deployment", detail, since: iso(row.modifiedAt) }, sentence },
+    { info: { kind: "deployment", detail, since: toIso(row.modifiedAt) }, sentence },
   ];
   if (deployment === undefined) return wait("no deployment serves the handler");
   const known = tables.deployments.get(deployment);
@@ -242,7 +242,7 @@ function deploymentWaits({ tables, unreachable }: WaitContext, row: Readonly<Inv
 
 function runningWaits(context: WaitContext, row: Readonly<Invocation>): readonly Wait[] {
   const reported = context.awaited.get(row.id);
-  const waits = awaitedWaits(context, row, reported ?? everythingOpen(row));
+  const waits = awaitedWaits(context, row, reported ?? allOpenOperations(row));
   const since = Math.max(row.lastEntryAt, row.modifiedAt);
   if (waits.length > 0 || reported?.completions.length !== 0 || context.now - since < OUTSIDE_WAIT_MS_MIN)
     return waits;
@@ -250,14 +250,14 @@ function runningWaits(context: WaitContext, row: Readonly<Invocation>): readonly
   const detail = "a promise outside ctx";
   return [
     {
-      info: { kind: "outside-ctx", detail, since: iso(since) },
-      sentence: `waiting for ${detail} (${lasted(since, context.now)} so far)`,
+      info: { kind: "outside-ctx", detail, since: toIso(since) },
+      sentence: `waiting for ${detail} (${formatElapsed(since, context.now)} so far)`,
     },
   ];
 }
 
 /** If the handler does not report what it is waiting for, assume that it is waiting for all of its open operations. */
-function everythingOpen({ open }: Readonly<Invocation>): AwaitingSet {
+function allOpenOperations({ open }: Readonly<Invocation>): AwaitingSet {
   return { completions: [...open.keys()], signals: [], namedSignals: [] };
 }
 
@@ -293,19 +293,19 @@ function calleeWaits({ open, extras }: Readonly<Invocation>, now: number): Wait[
       info: {
         kind: "call",
         detail: `the end of the cancelled callee ${id}`,
-        since: iso(since),
+        since: toIso(since),
         invocationId: id,
       },
       sentence: (tables) =>
-        `stopping, waiting for its cancelled callee ${calleeName(tables, id)} to end (${lasted(since, now)} so far)`,
+        `stopping, waiting for its cancelled callee ${calleeName(tables, id)} to end (${formatElapsed(since, now)} so far)`,
     }));
 }
 
 function operationWait(operation: OpenOperation, now: number): Wait {
   const { kind } = operation;
-  const detail = listed(operation.detail);
-  const since = iso(operation.since);
-  const long = `(${lasted(operation.since, now)} so far)`;
+  const detail = truncateForList(operation.detail);
+  const since = toIso(operation.since);
+  const long = `(${formatElapsed(operation.since, now)} so far)`;
   switch (kind) {
     case "sleep": {
       const due = operation.timer === "" ? undefined : timerDue(operation.timer);
@@ -314,9 +314,9 @@ function operationWait(operation: OpenOperation, now: number): Wait {
           kind: "timer",
           detail: "a sleep",
           since,
-          ...(due === undefined ? {} : { until: iso(due) }),
+          ...(due === undefined ? {} : { until: toIso(due) }),
         },
-        sentence: due === undefined ? `sleeping ${long}` : `sleeping, wakes ${comes(due, now)}`,
+        sentence: due === undefined ? `sleeping ${long}` : `sleeping, wakes ${formatDueIn(due, now)}`,
       };
     }
     case "call":
@@ -341,7 +341,7 @@ function operationWait(operation: OpenOperation, now: number): Wait {
       };
     case "event": {
       const { name, key } = splitTopicKey(operation.detail);
-      const keyed = key === "" ? "" : ` with the key "${listed(key)}"`;
+      const keyed = key === "" ? "" : ` with the key "${truncateForList(key)}"`;
       return {
         info: { kind: "event", detail: `the event "${name}"${keyed}`, since, name },
         sentence: `waiting for event \`${name}\`${keyed} ${long}`,
@@ -360,28 +360,28 @@ function calleeName(tables: Tables, id: string): string {
 
 function stepWait(operation: OpenOperation, now: number): Wait {
   const { failures, nextTryAt, since } = operation;
-  const [detail, lastFailure] = [listed(operation.detail), listed(operation.lastFailure)];
+  const [detail, lastFailure] = [truncateForList(operation.detail), truncateForList(operation.lastFailure)];
   if (failures === 0) {
     return {
-      info: { kind: "step", detail: `the step "${detail}"`, since: iso(since) },
-      sentence: `running step \`${detail}\` (${lasted(since, now)} so far)`,
+      info: { kind: "step", detail: `the step "${detail}"`, since: toIso(since) },
+      sentence: `running step \`${detail}\` (${formatElapsed(since, now)} so far)`,
     };
   }
   return {
     info: {
       kind: "retry",
       detail: `the step "${detail}", which failed ${failures} ${failures === 1 ? "time" : "times"}: ${lastFailure}`,
-      since: iso(since),
+      since: toIso(since),
       // If the time has passed, the step may be executing again.
-      ...(nextTryAt <= now ? {} : { until: iso(nextTryAt) }),
+      ...(nextTryAt <= now ? {} : { until: toIso(nextTryAt) }),
     },
-    sentence: `step \`${detail}\` failed ${times(failures)}, next attempt ${comes(nextTryAt, now)}: ${short(lastFailure)}`,
+    sentence: `step \`${detail}\` failed ${formatTimes(failures)}, next attempt ${formatDueIn(nextTryAt, now)}: ${toOneLine(lastFailure)}`,
   };
 }
 
 function signalWaits(row: Readonly<Invocation>, awaiting: AwaitingSet, now: number): Wait[] {
-  const since = iso(row.modifiedAt);
-  const long = `(${lasted(row.modifiedAt, now)} so far)`;
+  const since = toIso(row.modifiedAt);
+  const long = `(${formatElapsed(row.modifiedAt, now)} so far)`;
   const waits: Wait[] = [];
   for (const index of awaiting.signals) {
     // Lower indexes are reserved for the engine's own signals, such as cancel, which a handler does not await.
@@ -393,7 +393,7 @@ function signalWaits(row: Readonly<Invocation>, awaiting: AwaitingSet, now: numb
     });
   }
   for (const [whole] of awaiting.namedSignals) {
-    const name = listed(whole);
+    const name = truncateForList(whole);
     waits.push({
       info: { kind: "signal", detail: `the signal "${name}"`, since },
       sentence: `waiting for signal \`${name}\` ${long}`,
@@ -407,9 +407,9 @@ function pauseWait(row: Readonly<Invocation>, now: number): Wait {
   return {
     info: {
       kind: "operator",
-      detail: `an operator to resume, cancel or kill it: ${listed(why ?? "it is paused")}`,
-      since: iso(row.modifiedAt),
+      detail: `an operator to resume, cancel or kill it: ${truncateForList(why ?? "it is paused")}`,
+      since: toIso(row.modifiedAt),
     },
-    sentence: `paused ${lasted(row.modifiedAt, now)} ago${why === undefined ? "" : `: ${short(why)}`}`,
+    sentence: `paused ${formatElapsed(row.modifiedAt, now)} ago${why === undefined ? "" : `: ${toOneLine(why)}`}`,
   };
 }

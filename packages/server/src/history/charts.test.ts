@@ -7,7 +7,7 @@ import { object, service, TerminalError } from "@holdfast/sdk";
 import { AdminHarness } from "../admin/testing/admin-harness.ts";
 import { Past } from "../admin/testing/shop-week/past.ts";
 import { documentText } from "../engine/documents.ts";
-import { History } from "./history.ts";
+import { TimeSeriesStore } from "./history.ts";
 
 const START = Date.parse("2030-01-07T09:00:00Z");
 const QUARTER = 15 * MINUTE;
@@ -161,7 +161,7 @@ test("totals by service and server include the handlers that have no series of t
 });
 
 test("totals stay exact when an interval is full", async (t) => {
-  const history = new History((await start(t)).engine);
+  const history = new TimeSeriesStore((await start(t)).engine);
   for (let n = 0; n < 1_500; n++) history.add(START, ["step", "s", "h", String(n)], 1);
   for (let n = 0; n < 2_500; n++) history.add(START, ["calls", "s", String(n)], 1);
   history.flush();
@@ -224,7 +224,7 @@ test("an interval with an invalid series or histogram is reported and left out",
     const text = JSON.stringify({ version: 2, ...content });
     await engine.propose({ kind: "keep-documents" }, [{ key: `history/engine/fine/000${START}`, text }]);
     const errors: string[] = [];
-    const history = new History(engine, ({ code }) => errors.push(code));
+    const history = new TimeSeriesStore(engine, ({ code }) => errors.push(code));
     const { series } = await history.read({ from: START - DAY }, (name) => name);
     assert.deepEqual([series, errors], [[], ["document-unreadable"]]);
   }
@@ -302,7 +302,7 @@ test("the current backlog is returned before its first sample", async (t) => {
 test("a flush of several intervals loses nothing if the engine holds the write", async (t) => {
   const past = await start(t);
   const { engine } = past;
-  const history = new History(engine);
+  const history = new TimeSeriesStore(engine);
   for (const minute of [0, 5, 10]) history.add(START + minute * MINUTE, ["calls"], 1);
   const submit = t.mock.method(engine, "submit", () => {});
   history.flush();
@@ -324,7 +324,7 @@ async function meanBacklogs(past: Past): Promise<Record<number, number>> {
 /** Stops the server at minute `from` and starts it at minute `to`. A crash skips the final flush. */
 async function restart(t: TestContext, past: Past, from: number, to: number, isCrash = false): Promise<void> {
   await past.advanceTo(START + from * MINUTE);
-  const flush = isCrash ? t.mock.method(History.prototype, "flush", () => {}) : undefined;
+  const flush = isCrash ? t.mock.method(TimeSeriesStore.prototype, "flush", () => {}) : undefined;
   await past.close();
   flush?.mock.restore();
   while (past.clock.step(START + to * MINUTE));

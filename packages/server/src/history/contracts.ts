@@ -4,7 +4,7 @@ import type { Tables } from "@holdfast/engine";
 import type { HandlerManifest, ServiceManifest } from "@holdfast/protocol";
 
 import { isPublic } from "../ingress/addressing.ts";
-import type { JudgedRelease } from "./releases.ts";
+import type { RatedRelease } from "./releases.ts";
 
 type Handler = { readonly service: string; readonly handler: string };
 
@@ -15,32 +15,32 @@ export type BreakingChange = "removed" | "input" | "output";
  * Returns the service's manifest as the release's deployment currently serves it. If the release was overwritten, the
  * manifest belongs to the code that replaced it.
  */
-export function serviceOn(
+export function releaseService(
   tables: Tables,
-  { info }: JudgedRelease,
+  { info }: RatedRelease,
   service: string,
 ): ServiceManifest | undefined {
   return tables.deployments.get(info.deployment)?.manifest.services.find(({ name }) => name === service);
 }
 
-export function handlerOn(
+export function releaseHandler(
   tables: Tables,
-  release: JudgedRelease,
+  release: RatedRelease,
   { service, handler }: Handler,
 ): (HandlerManifest & { readonly isPublic: boolean }) | undefined {
-  const manifest = serviceOn(tables, release, service);
+  const manifest = releaseService(tables, release, service);
   const found = manifest?.handlers.find(({ name }) => name === handler);
   return manifest && found && { ...found, isPublic: isPublic({ manifest }, found) };
 }
 
 /** Returns the change in `next` that would break a caller written against `old`, or undefined if none is known. */
-export function breakingChangeOf(
+export function findBreakingChange(
   tables: Tables,
-  old: JudgedRelease,
-  next: JudgedRelease,
+  old: RatedRelease,
+  next: RatedRelease,
   of: Handler,
 ): BreakingChange | undefined {
-  const [before, after] = [old, next].map((release) => handlerOn(tables, release, of));
+  const [before, after] = [old, next].map((release) => releaseHandler(tables, release, of));
   if (after === undefined) return "removed";
   if (before === undefined || old.info.status === "overwritten") return undefined;
   const inputOf = ({ certain, inputRule }: HandlerManifest): string =>

@@ -10,7 +10,7 @@ import {
   HoldfastError,
   HOUR,
   MINUTE,
-  withoutValues,
+  maskMessageValues,
   type HistoryInfo,
   type HistorySeries,
   type ObjectInfo,
@@ -18,19 +18,19 @@ import {
 } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
-import type { DiskUse } from "../base/disk-use.ts";
+import type { DiskUsage } from "../base/disk-use.ts";
 import type { Engine } from "../engine/engine.ts";
 import { serveJob } from "../engine/partition-jobs.ts";
 import type { HandlerMeter } from "../metrics/handler-meters.ts";
-import { LatestDurations, type Durations } from "../metrics/latest-durations.ts";
+import { LatestDurations, type DurationSeries } from "../metrics/latest-durations.ts";
 import { backlogMarkChanges, readBacklogMark } from "./backlog-mark.ts";
-import { NAME_LENGTH_MAX, selectorOf, seriesInfo, type HistoryQuery } from "./history-query.ts";
-import { FINE_MS, History } from "./history.ts";
+import { SERIES_NAME_LENGTH_MAX, seriesSelector, seriesInfo, type HistoryQuery } from "./history-query.ts";
+import { FINE_STEP_MS, TimeSeriesStore } from "./history.ts";
 import type { SeriesName } from "./interval.ts";
-import { INTERVALS, ownIntervals, readEverywhere, STATUS } from "./merged-history.ts";
+import { INTERVALS_JOB, localIntervals, readMergedHistory, HISTORY_STATUS_JOB } from "./merged-history.ts";
 import { releaseMarks } from "./release-marks.ts";
-import type { Selector } from "./series-reader.ts";
-import { LIVE, startOf } from "./tiers.ts";
+import type { SeriesSelector } from "./series-reader.ts";
+import { LIVE_TIER, intervalStart } from "./tiers.ts";
 
 const QUEUES_MAX = 50;
 /** The longest gap in the backlog samples that is filled. It bounds the work after an outage or a clock jump. */
@@ -40,7 +40,7 @@ const SLOW_KINDS: ReadonlySet<SeriesKind> = new Set(["queue", "disk-free", "disk
 
 export type HistorySources = {
   readonly clock: Pick<Clock, "after">;
-  readonly disk: () => Pick<DiskUse, "freeBytes" | "usedBytes"> | undefined;
+  readonly disk: () => Pick<DiskUsage, "freeBytes" | "usedBytes"> | undefined;
   readonly longestQueues: (most: number) => Promise<readonly ObjectInfo[]>;
   readonly onUnreadable?: (error: Error) => void;
 };
@@ -50,7 +50,7 @@ type Totals = ReturnType<typeof totalsOf>;
 export class EngineHistory {
   readonly #engine: Engine;
   readonly #sources: HistorySources;
-  readonly #history: History;
+  readonly #history: TimeSeriesStore;
   readonly #latest = new LatestDurations();
   readonly #totals = new Map<HandlerMeter, Totals>();
   /** Set if a meter has changed since the last sample. Everything counted since then belongs to the interval of `at`. */
@@ -66,11 +66,11 @@ export class EngineHistory {
     this.#engine = engine;
     this.#sources = sources;
     this.#startedAt = engine.now();
-    this.#history = new History(engine, sources.onUnreadable);
+    this.#history = new TimeSeriesStore(engine, sources.onUnreadable);
     // Nothing runs while no server is running, so the recovered backlog also applies to that time.
     const mark = readBacklogMark(engine.tables);
     if (mark instanceof HoldfastError) sources.onUnreadable?.(mark);
-    this.#backlogAt = typeof mark === "number" ? mark : startOf(LIVE.stepMs, engine.now());
+    this.#backlogAt = typeof mark === "number" ? mark : intervalStart(LIVE_TIER.stepMs, engine.now());
     // Start from the current totals, because earlier counts may already have been sampled.
     for (const meter of engine.meters.parts()) {
       this.#totals.set(meter, totalsOf(meter));
@@ -80,11 +80,11 @@ export class EngineHistory {
     engine.meters.signal.listener = (at) => this.#beforeChange(at);
     this.#wait();
     const { signal } = this.#closing;
-    serveJob(engine, signal, STATUS, async (query) => {
+    serveJob(engine, signal, HISTORY_STATUS_JOB, async (query) => {
       this.#sample();
-      return { liveFrom: this.#history.liveFrom, backlogs: this.#currentBacklogs(selectorOf(query)) };
+      return { liveFrom: this.#history.liveFrom, backlogs: this.#currentBacklogs(seriesSelector(query)) };
     });
-    serveJob(engine, signal, INTERVALS, ({ grid, query }) => ownIntervals(this.#history, grid, query));
+    serveJob(engine, signal, INTERVALS_JOB, ({ grid, query }) => localIntervals(this.#history, grid, query));
   }
 
   /** Reads the history of this partition, or of all partitions. */
@@ -94,7 +94,7 @@ export class EngineHistory {
     const period =
       "lastMs" in query ? { from: this.#engine.now() - query.lastMs } : { from: query.from, to: query.to };
     const storedOnly = key !== undefined || (kinds?.every((kind) => SLOW_KINDS.has(kind)) ?? false);
-    const select = selectorOf(query);
+    const select = seriesSelector(query);
     const wanted = { ...period, points, storedOnly };
     const isMerged = scope === "all" && this.#engine.partitions !== undefined;
     const {
@@ -102,7 +102,7 @@ export class EngineHistory {
       backlogs: merged,
       ...range
     } = isMerged
-      ? await readEverywhere(this.#engine, wanted, query)
+      ? await readMergedHistory(this.#engine, wanted, query)
       : { ...(await this.#history.read(wanted, select)), backlogs: undefined };
     const backlogs = range.to < range.now ? undefined : (merged ?? this.#currentBacklogs(select));
     // A backlog that formed after the last sample has no points yet.
@@ -125,7 +125,7 @@ export class EngineHistory {
   }
 
   /** Returns the most recent durations of handlers and steps in this process. */
-  latestDurations(): readonly Durations[] {
+  latestDurations(): readonly DurationSeries[] {
     this.#sample();
     return this.#latest.all();
   }
@@ -144,14 +144,14 @@ export class EngineHistory {
   /** Stores the samples, except for those of the five-minute interval that starts at `keptAt`. */
   #flush(keptAt?: number): void {
     const { meters, tables } = this.#engine;
-    const storedAt = keptAt === undefined ? this.#backlogAt : keptAt - LIVE.stepMs;
+    const storedAt = keptAt === undefined ? this.#backlogAt : keptAt - LIVE_TIER.stepMs;
     const hasBacklog = [...meters.parts()].some((meter) => meter.backlog() > 0);
     // The mark and the samples are in one record, so a crash cannot cause a sample to be stored twice.
     this.#history.flush(keptAt, backlogMarkChanges(tables, hasBacklog ? storedAt : undefined));
   }
 
   /** Returns the current value of each selected backlog series that is not zero, by its name in JSON. */
-  #currentBacklogs(select: Selector): ReadonlyMap<string, number> {
+  #currentBacklogs(select: SeriesSelector): ReadonlyMap<string, number> {
     const backlogs = new Map<string, number>();
     for (const meter of this.#engine.meters.parts()) {
       const name = select(["backlog", meter.service, meter.handler]);
@@ -163,10 +163,10 @@ export class EngineHistory {
   }
 
   #wait(): void {
-    const startedIn = startOf(FINE_MS, this.#engine.now());
-    this.#stop = this.#sources.clock.after(FINE_MS - (this.#engine.now() % FINE_MS), () => {
+    const startedIn = intervalStart(FINE_STEP_MS, this.#engine.now());
+    this.#stop = this.#sources.clock.after(FINE_STEP_MS - (this.#engine.now() % FINE_STEP_MS), () => {
       this.#sample();
-      const intervalAt = startOf(FINE_MS, this.#engine.now());
+      const intervalAt = intervalStart(FINE_STEP_MS, this.#engine.now());
       // The timer can fire just before the interval ends, because the wall clock and the monotonic clock drift apart.
       if (intervalAt !== startedIn) {
         this.#flush(intervalAt);
@@ -183,10 +183,13 @@ export class EngineHistory {
     if (this.#changed === undefined) this.#sampleBacklog();
     else this.#sample();
     const at = this.#engine.now();
-    const stopTimer = this.#sources.clock.after(LIVE.stepMs - (at % LIVE.stepMs), () => this.#sample());
+    const stopTimer = this.#sources.clock.after(LIVE_TIER.stepMs - (at % LIVE_TIER.stepMs), () =>
+      this.#sample(),
+    );
     this.#changed = { at, stopTimer };
     // Records can be ahead of a clock that was set back. They must not cause one sample each.
-    this.#engine.meters.signal.mutedUntil = startOf(LIVE.stepMs, Math.max(at, changeAt)) + LIVE.stepMs;
+    this.#engine.meters.signal.mutedUntil =
+      intervalStart(LIVE_TIER.stepMs, Math.max(at, changeAt)) + LIVE_TIER.stepMs;
   }
 
   #sample(): void {
@@ -218,12 +221,16 @@ export class EngineHistory {
    * them, because a change would have caused a sample.
    */
   #sampleBacklog(): void {
-    const [previous, last] = [this.#backlogAt, startOf(LIVE.stepMs, this.#engine.now())];
+    const [previous, last] = [this.#backlogAt, intervalStart(LIVE_TIER.stepMs, this.#engine.now())];
     // If the clock was set back, skip the times that already have a sample, unless that would stop sampling for long.
     if (last <= previous && previous - last <= FILLED_MS_MAX) return;
     this.#backlogAt = last;
     const waiting = [...this.#engine.meters.parts()].filter((meter) => meter.backlog() > 0);
-    for (let at = Math.max(previous + LIVE.stepMs, last - FILLED_MS_MAX); at <= last; at += LIVE.stepMs)
+    for (
+      let at = Math.max(previous + LIVE_TIER.stepMs, last - FILLED_MS_MAX);
+      at <= last;
+      at += LIVE_TIER.stepMs
+    )
       for (const meter of waiting)
         this.#history.add(at, ["backlog", meter.service, meter.handler], 1, meter.backlog());
   }
@@ -233,7 +240,7 @@ export class EngineHistory {
     const queues = await this.#sources.longestQueues(QUEUES_MAX);
     const [history, disk] = [this.#history, this.#sources.disk()];
     for (const { service, key, scope = "", queued } of queues)
-      history.add(at, ["queue", service, key.slice(0, NAME_LENGTH_MAX), scope], 1, queued);
+      history.add(at, ["queue", service, key.slice(0, SERIES_NAME_LENGTH_MAX), scope], 1, queued);
     // Sample the disk only once an hour, so that an idle server rarely writes.
     if (disk === undefined || Math.floor(at / HOUR) === Math.floor(this.#diskAt / HOUR)) return;
     this.#diskAt = at;
@@ -244,7 +251,7 @@ export class EngineHistory {
 
 /** Returns the series name for a step's durations. For example, "mail 17" and "mail 18" share one series. */
 export function stepSeriesName(step: string): string {
-  return withoutValues(step.slice(0, NAME_LENGTH_MAX));
+  return maskMessageValues(step.slice(0, SERIES_NAME_LENGTH_MAX));
 }
 
 const NOTHING: Totals = { calls: 0, failed: 0, retries: 0, ended: 0, endedMs: 0 };

@@ -14,8 +14,8 @@ export type FailureTolerance = {
 };
 
 /** Terminal errors are often business outcomes, so more of them are tolerated. */
-export const TERMINAL_ERRORS: FailureTolerance = { failuresMin: 3, margin: 0.2, rateWithoutBaseline: 0.9 };
-export const STALLS: FailureTolerance = { failuresMin: 3, margin: 0.05, rateWithoutBaseline: 0.5 };
+export const TERMINAL_TOLERANCE: FailureTolerance = { failuresMin: 3, margin: 0.2, rateWithoutBaseline: 0.9 };
+export const STALL_TOLERANCE: FailureTolerance = { failuresMin: 3, margin: 0.05, rateWithoutBaseline: 0.5 };
 
 /** Fewer calls do not count as a baseline. */
 export const BASELINE_CALLS_MIN = 10;

@@ -2,7 +2,12 @@
 
 import type { HandlerOutcomes, OutcomeCounts } from "@holdfast/engine";
 
-import { compareFailureRates, STALLS, TERMINAL_ERRORS, type RateComparison } from "./failure-rate.ts";
+import {
+  compareFailureRates,
+  STALL_TOLERANCE,
+  TERMINAL_TOLERANCE,
+  type RateComparison,
+} from "./failure-rate.ts";
 
 export type HandlerHealth = {
   readonly outcomes: Readonly<HandlerOutcomes>;
@@ -29,7 +34,7 @@ const OPENING_PROVEN = 20;
 const STREAK_PER_SUCCESS_MAX = 10;
 const CHANCE_MAX = 0.01;
 
-export function totalOf({ succeeded, failed, stalled }: OutcomeCounts): number {
+export function totalOutcomes({ succeeded, failed, stalled }: OutcomeCounts): number {
   return succeeded + failed + stalled;
 }
 
@@ -61,7 +66,7 @@ function rateHandler(
   const { succeeded, failed, stalled, opening } = outcomes;
   const streak = Math.min(outcomes.streak, failed + stalled);
   const before = baseline ?? opening;
-  const isChance = before.succeeded > 0 && (before.failed / totalOf(before)) ** streak > CHANCE_MAX;
+  const isChance = before.succeeded > 0 && (before.failed / totalOutcomes(before)) ** streak > CHANCE_MAX;
   const common = { outcomes, baseline, failingStreak: streak >= CALLS_MIN && !isChance ? streak : 0 };
   const hasOpened =
     opening.succeeded >= OPENING_PROVEN ||
@@ -90,13 +95,13 @@ function waitingOf({ suspended, failed, stalled }: Readonly<HandlerOutcomes>): n
 function compare(
   counts: OutcomeCounts,
   baseline: OutcomeCounts | undefined,
-  stallsMin = STALLS.failuresMin,
+  stallsMin = STALL_TOLERANCE.failuresMin,
 ): readonly RateComparison[] {
   return (["stalled", "failed"] as const).map((kind) =>
     compareFailureRates(
-      { ended: totalOf(counts), failed: counts[kind] },
-      baseline && { ended: totalOf(baseline), failed: baseline[kind] },
-      kind === "stalled" ? { ...STALLS, failuresMin: stallsMin } : TERMINAL_ERRORS,
+      { ended: totalOutcomes(counts), failed: counts[kind] },
+      baseline && { ended: totalOutcomes(baseline), failed: baseline[kind] },
+      kind === "stalled" ? { ...STALL_TOLERANCE, failuresMin: stallsMin } : TERMINAL_TOLERANCE,
     ),
   );
 }

@@ -5,19 +5,19 @@ import {
   type HistoryFilter,
   type HistoryPoint,
   type HistorySeries,
-  type Release,
+  type ReleaseMarker,
   type SeriesKind,
 } from "@holdfast/protocol";
 
-import { OTHER } from "../metrics/handler-meters.ts";
-import type { Reading } from "./history.ts";
+import { OTHER_LABEL } from "../metrics/handler-meters.ts";
+import type { HistoryReading } from "./history.ts";
 import { SUMMED_KINDS } from "./interval.ts";
-import type { Selector, Series } from "./series-reader.ts";
-import { LIVE, type Period } from "./tiers.ts";
-import { emptyAt, slowerSince } from "./trends.ts";
+import type { SeriesSelector, Series } from "./series-reader.ts";
+import { LIVE_TIER, type Period } from "./tiers.ts";
+import { forecastDepletion, findSlowdownRelease } from "./trends.ts";
 
 /** The number of characters of a key or step name that are used to distinguish series. */
-export const NAME_LENGTH_MAX = 200;
+export const SERIES_NAME_LENGTH_MAX = 200;
 /** Programs that predate "backlog" do not expect it, so a request must ask for it. */
 const DEFAULT_KINDS = SERIES_KINDS.filter((kind) => kind !== "backlog");
 
@@ -27,8 +27,14 @@ export type HistoryQuery = ({ readonly lastMs: number } | Pick<Period, "from" | 
     | undefined;
 };
 
-export function selectorOf({ kinds = DEFAULT_KINDS, service, handler, key, by }: HistoryQuery): Selector {
-  const shortKey = key?.slice(0, NAME_LENGTH_MAX);
+export function seriesSelector({
+  kinds = DEFAULT_KINDS,
+  service,
+  handler,
+  key,
+  by,
+}: HistoryQuery): SeriesSelector {
+  const shortKey = key?.slice(0, SERIES_NAME_LENGTH_MAX);
   return (name) => {
     const [kind = "", of = "", second] = name;
     if (!kinds.includes(kind as SeriesKind) || (service !== undefined && of !== service)) return undefined;
@@ -38,18 +44,18 @@ export function selectorOf({ kinds = DEFAULT_KINDS, service, handler, key, by }:
     if (by === "server") return [kind];
     if (by === "service") return [kind, of];
     // As in `/metrics`, the handlers without their own series share one series.
-    return second === OTHER && service === undefined ? [kind, OTHER, OTHER] : name;
+    return second === OTHER_LABEL && service === undefined ? [kind, OTHER_LABEL, OTHER_LABEL] : name;
   };
 }
 
 export function seriesInfo(
   { name, points, quantiles, overall }: Series,
-  releases: readonly Release[],
-  range: Omit<Reading, "series">,
+  releases: readonly ReleaseMarker[],
+  range: Omit<HistoryReading, "series">,
 ): HistorySeries {
   const [kind, service, second, third] = name as readonly [SeriesKind, ...string[]];
   if (kind === "disk-free") {
-    const at = emptyAt(points);
+    const at = forecastDepletion(points);
     return { kind, points, ...(at === undefined ? {} : { emptyAt: at }) };
   }
   const labels = { kind, ...(service !== undefined && { service }) };
@@ -64,7 +70,7 @@ export function seriesInfo(
   };
   if (kind !== "step" && kind !== "duration") return series;
   const times = releases.flatMap((release) => (release.service === service ? [release.at] : []));
-  const slower = slowerSince(points, times, range.stepMs);
+  const slower = findSlowdownRelease(points, times, range.stepMs);
   return slower === undefined ? series : { ...series, slower };
 }
 
@@ -74,10 +80,10 @@ export function seriesInfo(
  */
 function withAllSamples(
   points: readonly HistoryPoint[],
-  { now, stepMs }: Omit<Reading, "series">,
+  { now, stepMs }: Omit<HistoryReading, "series">,
 ): HistoryPoint[] {
   return points.map(([at, , sum]) => {
-    const elapsed = Math.floor(Math.max(0, now - at) / LIVE.stepMs) + 1;
-    return [at, Math.min(stepMs / LIVE.stepMs, elapsed), sum];
+    const elapsed = Math.floor(Math.max(0, now - at) / LIVE_TIER.stepMs) + 1;
+    return [at, Math.min(stepMs / LIVE_TIER.stepMs, elapsed), sum];
   });
 }

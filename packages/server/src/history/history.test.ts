@@ -6,8 +6,8 @@ import { object, service, TerminalError } from "@holdfast/sdk";
 import { longestQueuesOf } from "../admin/object-search.ts";
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { EngineHistory } from "./engine-history.ts";
-import { History } from "./history.ts";
-import { emptyAt, slowerSince } from "./trends.ts";
+import { TimeSeriesStore } from "./history.ts";
+import { forecastDepletion, findSlowdownRelease } from "./trends.ts";
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
@@ -83,7 +83,7 @@ test("the history records a key's queue length and the disk space, and forecasts
 
 test("expired intervals are removed, and an interval has a bounded number of series", async () => {
   await using engine = await createTestEngine({ services: [] });
-  const history = new History(engine.engine);
+  const history = new TimeSeriesStore(engine.engine);
   const begun = engine.engine.now();
   for (let day = 0; day < 40; day++) history.add(begun + day * DAY, ["one"], 1);
   history.flush();
@@ -99,9 +99,9 @@ test("expired intervals are removed, and an interval has a bounded number of ser
 test("a rolled-back release is not reported as slower, and one large file does not cause a forecast", () => {
   const hours = (values) => values.map((value, hour) => [hour * HOUR, 10, 10 * value]);
   const releases = [2 * HOUR + MINUTE, 5 * HOUR];
-  assert.equal(slowerSince(hours([100, 100, 300, 300, 300, 100]), releases, HOUR), undefined);
-  assert.equal(slowerSince(hours([100, 100, 300, 300, 300, 290]), releases, HOUR).since, releases[0]);
-  assert.equal(slowerSince(hours([1, 1, 9, 9, 9, 9]), releases, HOUR), undefined);
-  assert.equal(emptyAt(hours([...Array(12).fill(100), ...Array(12).fill(20)])), undefined);
-  assert.equal(emptyAt(hours([100, 90, 80])), undefined);
+  assert.equal(findSlowdownRelease(hours([100, 100, 300, 300, 300, 100]), releases, HOUR), undefined);
+  assert.equal(findSlowdownRelease(hours([100, 100, 300, 300, 300, 290]), releases, HOUR).since, releases[0]);
+  assert.equal(findSlowdownRelease(hours([1, 1, 9, 9, 9, 9]), releases, HOUR), undefined);
+  assert.equal(forecastDepletion(hours([...Array(12).fill(100), ...Array(12).fill(20)])), undefined);
+  assert.equal(forecastDepletion(hours([100, 90, 80])), undefined);
 });

@@ -9,15 +9,30 @@
 import { documentKey, type DocumentChange } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
-import { documentText, keepDocuments } from "../engine/documents.ts";
+import { documentText, storeDocuments } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import type { Buckets } from "../metrics/duration-buckets.ts";
-import { Interval, INTERVAL, NO_BUCKETS, type SeriesName, type StoredInterval } from "./interval.ts";
+import type { BucketCounts } from "../metrics/duration-buckets.ts";
+import {
+  HistoryInterval,
+  INTERVAL_DOCUMENT,
+  NO_BUCKETS,
+  type SeriesName,
+  type StoredInterval,
+} from "./interval.ts";
 import { LiveIntervals } from "./live-intervals.ts";
-import { SeriesReader, type Selector, type Series } from "./series-reader.ts";
-import { COARSE, FINE, gridOf, LIVE, startOf, type Grid, type Period, type Tier } from "./tiers.ts";
+import { SeriesReader, type SeriesSelector, type Series } from "./series-reader.ts";
+import {
+  COARSE_TIER,
+  FINE_TIER,
+  chooseTimeGrid,
+  LIVE_TIER,
+  intervalStart,
+  type TimeGrid,
+  type Period,
+  type ResolutionTier,
+} from "./tiers.ts";
 
-export const FINE_MS: number = FINE.stepMs;
+export const FINE_STEP_MS: number = FINE_TIER.stepMs;
 /** The number of expired documents that one flush removes. */
 const REMOVED_AT_ONCE = 50;
 /** The width to which times are padded in keys, so that the keys sort by time. */
@@ -25,7 +40,7 @@ const TIME_DIGITS = 16;
 
 export type HistoryEngine = Pick<EngineAccess, "tables" | "now" | "submit" | "pause">;
 
-export type Reading = {
+export type HistoryReading = {
   readonly from: number;
   readonly to: number;
   readonly now: number;
@@ -33,7 +48,7 @@ export type Reading = {
   readonly series: Series[];
 };
 
-export class History {
+export class TimeSeriesStore {
   readonly #engine: HistoryEngine;
   readonly #onUnreadable: (error: HoldfastError) => void;
   readonly #reported = new Set<string>();
@@ -41,7 +56,7 @@ export class History {
   /** The end of the values that earlier processes stored. The live tier lacks those values. */
   readonly liveFrom: number;
   /** The values that are not stored yet, by the start of their five-minute interval. */
-  readonly #pending = new Map<number, Interval>();
+  readonly #pending = new Map<number, HistoryInterval>();
 
   /**
    * `onUnreadable` is called once for each stored interval that cannot be read. That interval is a gap in the charts until
@@ -51,19 +66,19 @@ export class History {
     this.#engine = engine;
     this.#onUnreadable = onUnreadable;
     const now = engine.now();
-    const from = startOf(FINE_MS, Math.max(0, now - LIVE.keptMs));
-    const last = this.#stored(FINE, from, now + 1, LIVE.keptMs / FINE_MS + 1).at(-1);
-    this.liveFrom = last === undefined ? 0 : Math.min(now, last.at + FINE_MS);
+    const from = intervalStart(FINE_STEP_MS, Math.max(0, now - LIVE_TIER.keptMs));
+    const last = this.#stored(FINE_TIER, from, now + 1, LIVE_TIER.keptMs / FINE_STEP_MS + 1).at(-1);
+    this.liveFrom = last === undefined ? 0 : Math.min(now, last.at + FINE_STEP_MS);
   }
 
   /** Adds `count` values with the given sum to the intervals that contain `at`. It does not submit records. */
-  add(at: number, name: SeriesName, count: number, sum = 0, buckets: Buckets = NO_BUCKETS): void {
+  add(at: number, name: SeriesName, count: number, sum = 0, buckets: BucketCounts = NO_BUCKETS): void {
     if (count === 0) return;
-    const start = startOf(FINE_MS, at);
+    const start = intervalStart(FINE_STEP_MS, at);
     let pending = this.#pending.get(start);
-    if (pending === undefined) this.#pending.set(start, (pending = new Interval()));
+    if (pending === undefined) this.#pending.set(start, (pending = new HistoryInterval()));
     pending.add(name, count, Math.round(sum), buckets);
-    this.#live.open(startOf(LIVE.stepMs, at)).add(name, count, Math.round(sum), buckets);
+    this.#live.open(intervalStart(LIVE_TIER.stepMs, at)).add(name, count, Math.round(sum), buckets);
   }
 
   /**
@@ -75,15 +90,18 @@ export class History {
     for (const [at] of flushed) this.#pending.delete(at);
     // Submit one record. The engine can hold a record, and a second one would then overwrite the same hourly document.
     const changes =
-      flushed.length === 0 ? [] : [FINE, COARSE].flatMap((tier) => this.#changesOf(tier, flushed));
+      flushed.length === 0 ? [] : [FINE_TIER, COARSE_TIER].flatMap((tier) => this.#changesOf(tier, flushed));
     changes.push(...others);
-    if (changes.length > 0) keepDocuments(this.#engine, changes);
+    if (changes.length > 0) storeDocuments(this.#engine, changes);
   }
 
   /** Returns the selected series. With `storedOnly`, the step is at least five minutes. Yields to other work while reading. */
-  async read(period: Period & { readonly storedOnly?: boolean }, select: Selector): Promise<Reading> {
+  async read(
+    period: Period & { readonly storedOnly?: boolean },
+    select: SeriesSelector,
+  ): Promise<HistoryReading> {
     const now = this.#engine.now();
-    const grid = gridOf(period, now, period.storedOnly === true ? Infinity : this.liveFrom);
+    const grid = chooseTimeGrid(period, now, period.storedOnly === true ? Infinity : this.liveFrom);
     const reader = new SeriesReader(grid.stepMs, select);
     await this.readInto(grid, reader);
     return {
@@ -95,12 +113,12 @@ export class History {
     };
   }
 
-  readInto(grid: Grid, reader: Pick<SeriesReader, "add">): Promise<void> {
-    return grid.tier.name === LIVE.name ? this.#readLive(grid, reader) : this.#readStored(grid, reader);
+  readInto(grid: TimeGrid, reader: Pick<SeriesReader, "add">): Promise<void> {
+    return grid.tier.name === LIVE_TIER.name ? this.#readLive(grid, reader) : this.#readStored(grid, reader);
   }
 
-  async #readLive({ from, end }: Grid, reader: Pick<SeriesReader, "add">): Promise<void> {
-    for (let at = from; at < end; at += LIVE.stepMs) {
+  async #readLive({ from, end }: TimeGrid, reader: Pick<SeriesReader, "add">): Promise<void> {
+    for (let at = from; at < end; at += LIVE_TIER.stepMs) {
       const interval = this.#live.get(at);
       if (interval === undefined) continue;
       reader.add(at, interval);
@@ -108,7 +126,7 @@ export class History {
     }
   }
 
-  async #readStored({ tier, from, end }: Grid, reader: Pick<SeriesReader, "add">): Promise<void> {
+  async #readStored({ tier, from, end }: TimeGrid, reader: Pick<SeriesReader, "add">): Promise<void> {
     // Read the last document and the pending values without a pause, because a flush moves values between them.
     for (let next = from; ; await this.#engine.pause()) {
       const [first, second] = this.#stored(tier, next, end, 2);
@@ -121,7 +139,7 @@ export class History {
   }
 
   #intervalIn(key: string, text: string): StoredInterval | undefined {
-    const interval = INTERVAL.tryRead(key, text);
+    const interval = INTERVAL_DOCUMENT.tryRead(key, text);
     if (!(interval instanceof HoldfastError)) return interval;
     if (!this.#reported.has(key)) this.#onUnreadable(interval);
     this.#reported.add(key);
@@ -129,32 +147,40 @@ export class History {
   }
 
   /** Returns the changes that add `flushed` to the documents of a tier and remove its expired documents. */
-  #changesOf(tier: Tier, flushed: ReadonlyArray<readonly [at: number, values: Interval]>): DocumentChange[] {
+  #changesOf(
+    tier: ResolutionTier,
+    flushed: ReadonlyArray<readonly [at: number, values: HistoryInterval]>,
+  ): DocumentChange[] {
     const keptFrom = Math.max(0, Math.max(...flushed.map(([at]) => at)) - tier.keptMs - tier.stepMs);
     const changes = this.#stored(tier, 0, keptFrom, REMOVED_AT_ONCE).map(({ at }): DocumentChange => ({
       key: this.#keyOf(tier, at),
       text: undefined,
     }));
-    for (const [start, parts] of Map.groupBy(flushed, ([at]) => startOf(tier.stepMs, at))) {
+    for (const [start, parts] of Map.groupBy(flushed, ([at]) => intervalStart(tier.stepMs, at))) {
       if (start < keptFrom) continue;
       const key = this.#keyOf(tier, start);
       const text = documentText(this.#engine.tables, key);
       const stored = text === undefined ? { series: [] } : this.#intervalIn(key, text);
       if (stored === undefined) continue;
-      const merged = new Interval().merge(stored);
+      const merged = new HistoryInterval().merge(stored);
       for (const [, values] of parts) merged.merge(values.stored());
-      changes.push({ key, text: INTERVAL.write(merged.stored()) });
+      changes.push({ key, text: INTERVAL_DOCUMENT.write(merged.stored()) });
     }
     return changes;
   }
 
-  #stored(tier: Tier, from: number, to: number, limit: number): Array<{ at: number; text: string }> {
+  #stored(
+    tier: ResolutionTier,
+    from: number,
+    to: number,
+    limit: number,
+  ): Array<{ at: number; text: string }> {
     const [first, end] = [documentKey(this.#keyOf(tier, from)), documentKey(this.#keyOf(tier, to))];
     const rows = this.#engine.tables.documents.scan(first, end, limit);
     return rows.map(([key, { text }]) => ({ at: Number(key.slice(-TIME_DIGITS)), text }));
   }
 
-  #keyOf(tier: Tier, at: number): string {
+  #keyOf(tier: ResolutionTier, at: number): string {
     return `history/engine/${tier.name}/${String(at).padStart(TIME_DIGITS, "0")}`;
   }
 }

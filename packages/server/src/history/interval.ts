@@ -2,9 +2,9 @@
 
 import type { SeriesKind } from "@holdfast/protocol";
 
-import { shape, StoredDocument, type Shape } from "../base/stored-document.ts";
-import { mergeBuckets, type Buckets } from "../metrics/duration-buckets.ts";
-import { OTHER } from "../metrics/handler-meters.ts";
+import { shape, StoredDocument, type ShapeCheck } from "../base/stored-document.ts";
+import { mergeBuckets, type BucketCounts } from "../metrics/duration-buckets.ts";
+import { OTHER_LABEL } from "../metrics/handler-meters.ts";
 
 /** The segments of a series name, from general to specific. The first segment is the kind. */
 export type SeriesName = readonly string[];
@@ -13,11 +13,11 @@ type Value = readonly [name: SeriesName, count: number, sum: number];
 export type StoredInterval = {
   readonly series: readonly Value[];
   /** The histogram of each series, by position. Absent if no series has one. */
-  readonly buckets?: readonly Buckets[] | undefined;
+  readonly buckets?: readonly BucketCounts[] | undefined;
 };
 
 /** Avoids the allocations of nested shapes, because one read validates up to 720 intervals. */
-function arrayOf<T>(isItem: (item: unknown) => item is T): Shape<readonly T[]> {
+function arrayOf<T>(isItem: (item: unknown) => item is T): ShapeCheck<readonly T[]> {
   return (value) => (Array.isArray(value) && value.every(isItem) ? undefined : "");
 }
 
@@ -30,11 +30,11 @@ function isValue(item: unknown): item is Value {
   );
 }
 
-function isBuckets(item: unknown): item is Buckets {
+function isBuckets(item: unknown): item is BucketCounts {
   return Array.isArray(item) && item.every((count) => Number.isSafeInteger(count) && count >= 0);
 }
 
-export const INTERVAL: StoredDocument<StoredInterval> = new StoredDocument({
+export const INTERVAL_DOCUMENT: StoredDocument<StoredInterval> = new StoredDocument({
   name: "history interval",
   shape: shape.object<StoredInterval>({
     series: arrayOf(isValue),
@@ -55,19 +55,22 @@ export const SUMMED_KINDS: ReadonlySet<string> = new Set<SeriesKind>([
   "duration",
   "backlog",
 ]);
-/** The maximum number of series of the summed kinds. Further series are added to `OTHER`, so that totals stay exact. */
+/** The maximum number of series of the summed kinds. Further series are added to `OTHER_LABEL`, so that totals stay exact. */
 const SUMMED_MAX = 2_000;
 /** The maximum number of series of all other kinds. The series that were added first are kept. */
 const DETAILS_MAX = 1_000;
 
-export const NO_BUCKETS: Buckets = [];
+export const NO_BUCKETS: BucketCounts = [];
 
-export class Interval {
+export class HistoryInterval {
   /** Keyed by the JSON of the series name. */
-  readonly #series = new Map<string, { name: SeriesName; count: number; sum: number; buckets: Buckets }>();
+  readonly #series = new Map<
+    string,
+    { name: SeriesName; count: number; sum: number; buckets: BucketCounts }
+  >();
   #summed = 0;
 
-  add(name: SeriesName, count: number, sum: number, buckets: Buckets): void {
+  add(name: SeriesName, count: number, sum: number, buckets: BucketCounts): void {
     const key = JSON.stringify(name);
     const known = this.#series.get(key);
     if (known !== undefined) {
@@ -78,8 +81,8 @@ export class Interval {
     }
     const [kind = "", service] = name;
     if (SUMMED_KINDS.has(kind)) {
-      if (this.#summed >= SUMMED_MAX && service !== OTHER)
-        return this.add([kind, OTHER, OTHER], count, sum, buckets);
+      if (this.#summed >= SUMMED_MAX && service !== OTHER_LABEL)
+        return this.add([kind, OTHER_LABEL, OTHER_LABEL], count, sum, buckets);
       this.#summed += 1;
     } else if (this.#series.size - this.#summed >= DETAILS_MAX) return;
     this.#series.set(key, { name, count, sum, buckets });

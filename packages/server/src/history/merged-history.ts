@@ -4,38 +4,38 @@ import type { HistoryPoint } from "@holdfast/protocol";
 
 import type { Engine } from "../engine/engine.ts";
 import { partitionNumbers } from "../engine/partition-calls.ts";
-import { runEverywhere, streamFrom, type Job } from "../engine/partition-jobs.ts";
-import { selectorOf, type HistoryQuery } from "./history-query.ts";
-import type { History, Reading } from "./history.ts";
-import { Interval, NO_BUCKETS, type StoredInterval } from "./interval.ts";
+import { runJobOnAll, streamJob, type PartitionJob } from "../engine/partition-jobs.ts";
+import { seriesSelector, type HistoryQuery } from "./history-query.ts";
+import type { TimeSeriesStore, HistoryReading } from "./history.ts";
+import { HistoryInterval, NO_BUCKETS, type StoredInterval } from "./interval.ts";
 import { SeriesReader, type Series } from "./series-reader.ts";
-import { gridOf, startOf, type Grid, type Period } from "./tiers.ts";
+import { chooseTimeGrid, intervalStart, type TimeGrid, type Period } from "./tiers.ts";
 
 /** The approximate number of values in one response of a partition. */
 const CHUNK_VALUES = 5_000;
 const DISK_USED = "disk-used";
 
 type Chunk = Array<readonly [at: number, interval: StoredInterval]>;
-/** See `History.liveFrom`. `backlogs` has the current value of each selected backlog series. */
+/** See `TimeSeriesStore.liveFrom`. `backlogs` has the current value of each selected backlog series. */
 type Status = { readonly liveFrom: number; readonly backlogs: ReadonlyMap<string, number> };
 
-export const STATUS: Job<HistoryQuery, Status> = { job: "history-status" };
-export const INTERVALS: Job<{ readonly grid: Grid; readonly query: HistoryQuery }, Chunk> = {
+export const HISTORY_STATUS_JOB: PartitionJob<HistoryQuery, Status> = { job: "history-status" };
+export const INTERVALS_JOB: PartitionJob<{ readonly grid: TimeGrid; readonly query: HistoryQuery }, Chunk> = {
   job: "history-intervals",
 };
 
 /** Yields the selected series of this partition, with one interval for each step of the grid. */
-export async function* ownIntervals(
-  history: History,
-  grid: Grid,
+export async function* localIntervals(
+  history: TimeSeriesStore,
+  grid: TimeGrid,
   query: HistoryQuery,
 ): AsyncGenerator<Chunk, void, void> {
-  const select = selectorOf(query);
-  const steps = new Map<number, Interval>();
+  const select = seriesSelector(query);
+  const steps = new Map<number, HistoryInterval>();
   await history.readInto(grid, {
     add: (intervalAt, { series, buckets }) => {
-      const at = startOf(grid.stepMs, intervalAt);
-      const step = steps.get(at) ?? new Interval();
+      const at = intervalStart(grid.stepMs, intervalAt);
+      const step = steps.get(at) ?? new HistoryInterval();
       steps.set(at, step);
       for (const [index, [stored, count, sum]] of series.entries()) {
         const name = select(stored);
@@ -56,21 +56,22 @@ export async function* ownIntervals(
 }
 
 /** Rejects if a partition is unavailable, because a chart without its calls would look like a drop in traffic. */
-export async function readEverywhere(
+export async function readMergedHistory(
   engine: Engine,
   period: Period & { readonly storedOnly: boolean },
   query: HistoryQuery,
-): Promise<Reading & Pick<Status, "backlogs">> {
-  const statuses = await runEverywhere(engine, STATUS, query);
+): Promise<HistoryReading & Pick<Status, "backlogs">> {
+  const statuses = await runJobOnAll(engine, HISTORY_STATUS_JOB, query);
   const now = engine.now();
-  const grid = gridOf(
+  const grid = chooseTimeGrid(
     period,
     now,
     period.storedOnly ? Infinity : Math.max(...statuses.map(({ liveFrom }) => liveFrom)),
   );
   const readFrom = async (partition: number): Promise<Chunk> => {
     const chunks: Chunk[] = [];
-    for await (const chunk of streamFrom(engine, partition, INTERVALS, { grid, query })) chunks.push(chunk);
+    for await (const chunk of streamJob(engine, partition, INTERVALS_JOB, { grid, query }))
+      chunks.push(chunk);
     return chunks.flat();
   };
   const all = await Promise.all(partitionNumbers(engine).map(readFrom));
@@ -91,7 +92,7 @@ export async function readEverywhere(
 /** Merges the intervals of each partition. */
 export async function mergeIntervals(
   engine: Pick<Engine, "pause">,
-  { stepMs }: Pick<Grid, "stepMs">,
+  { stepMs }: Pick<TimeGrid, "stepMs">,
   all: readonly Chunk[],
 ): Promise<Series[]> {
   const reader = new SeriesReader(stepMs, (name) => (name[0] === DISK_USED ? undefined : name));

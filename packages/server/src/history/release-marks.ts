@@ -1,7 +1,7 @@
 /** The times at which services changed their release, for the charts. */
 
 import { releaseHistory, type Tables } from "@holdfast/engine";
-import { HoldfastError, type Release } from "@holdfast/protocol";
+import { HoldfastError, type ReleaseMarker } from "@holdfast/protocol";
 
 import { shape, StoredDocument } from "../base/stored-document.ts";
 import { documentText } from "../engine/documents.ts";
@@ -13,7 +13,7 @@ import { nameOfRelease } from "./releases.ts";
  */
 const SAMPLED_KEY = "history/releases";
 
-const sampledDocument = new StoredDocument<{ readonly marks: ReadonlyArray<Omit<Release, "name">> }>({
+const sampledDocument = new StoredDocument<{ readonly marks: ReadonlyArray<Omit<ReleaseMarker, "name">> }>({
   name: "list of release times",
   shape: shape.object({
     marks: shape.array(shape.object({ at: shape.number, service: shape.string, deployment: shape.string })),
@@ -22,12 +22,12 @@ const sampledDocument = new StoredDocument<{ readonly marks: ReadonlyArray<Omit<
 });
 
 /** Returns the release changes, oldest first. */
-export function releaseMarks(tables: Tables): readonly Release[] {
+export function releaseMarks(tables: Tables): readonly ReleaseMarker[] {
   const read = sampledDocument.tryRead(SAMPLED_KEY, documentText(tables, SAMPLED_KEY) ?? "[]");
   // If the document is unreadable, fall back to the reconstructed times.
   const sampled = read instanceof HoldfastError ? [] : read.marks;
   const hasSampled = new Set(sampled.map(({ service }) => service));
-  const marks: Release[] = sampled.map(({ at, service, deployment }) => {
+  const marks: ReleaseMarker[] = sampled.map(({ at, service, deployment }) => {
     const release = releaseHistory(tables, service)?.releases.findLast(
       (each) => each.deployment === deployment && each.registeredAt <= at,
     );

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { defaultFoldSettings } from "@holdfast/engine";
+import { defaultApplySettings } from "@holdfast/engine";
 
 import { service } from "../../../engine/src/testing/handlers.ts";
 import { World } from "../../../engine/src/testing/world.ts";
-import { legsOf } from "../admin/versions/roll-back-legs.ts";
-import { chooseTarget } from "../admin/versions/roll-back-target.ts";
-import { warningsOf } from "../admin/versions/roll-back-warnings.ts";
+import { serviceRollbacks } from "../admin/versions/roll-back-legs.ts";
+import { chooseRollbackTarget } from "../admin/versions/roll-back-target.ts";
+import { rollbackWarnings } from "../admin/versions/roll-back-warnings.ts";
 import { releasesOf } from "./releases.ts";
 
 const SHOP = service("shop", ["buy", "list"]);
@@ -78,7 +78,7 @@ for (const [what, releases, health] of HEALTH) {
 }
 
 const choose = (w: World, to?: string, stored?: readonly object[]) => {
-  const { target, skipped } = chooseTarget(w.tables, historyOf(w, stored), to);
+  const { target, skipped } = chooseRollbackTarget(w.tables, historyOf(w, stored), to);
   return [target, ...skipped].map(({ stored: { number } }) => number);
 };
 
@@ -97,14 +97,14 @@ test("a release whose calls have only reached a wait is a target only if no rele
 
 function planOf(w: World, to?: string, deploymentsUnreachable: readonly string[] = []) {
   const history = historyOf(w);
-  const { target } = chooseTarget(w.tables, history, to);
+  const { target } = chooseRollbackTarget(w.tables, history, to);
   const row = w.tables.deployments.get(target.info.deployment) ?? assert.fail();
   const store = { countInvocations: () => [] };
   const engine = { tables: w.tables, store, health: () => ({ deploymentsUnreachable }) } as never;
-  const legs = legsOf(engine, history, target, row);
+  const legs = serviceRollbacks(engine, history, target, row);
   return {
     sources: legs[0].sources.map(({ stored }) => stored.number),
-    warnings: warningsOf(engine, legs, row.manifest).join("\n"),
+    warnings: rollbackWarnings(engine, legs, row.manifest).join("\n"),
   };
 }
 
@@ -147,7 +147,7 @@ test("a reconstructed history uses the stored invocations, and does not guess af
       w.advance(1_000);
       w.register([SHOP], { id, force: true });
     }
-    w.must({ kind: "engine-started", epoch: 2, settings: defaultFoldSettings });
+    w.must({ kind: "engine-started", epoch: 2, settings: defaultApplySettings });
     return w;
   };
   const group = (deployment: string, status: string) => ({

@@ -3,18 +3,18 @@
 import {
   IN_PROCESS_SCHEME,
   releaseHistory,
-  releaseOn,
+  deployedRelease,
   type HandlerOutcomes,
   type OutcomeCounts,
   type ReleaseHistoryRow,
   type StoredRelease,
 } from "@holdfast/engine";
-import { counted, numberText, releaseId, type ReleaseInfo } from "@holdfast/protocol";
+import { countNoun, formatNumber, releaseId, type ReleaseInfo } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { BASELINE_CALLS_MIN } from "./failure-rate.ts";
-import { rateHandlers, totalOf, type HandlerHealth } from "./handler-health.ts";
+import { rateHandlers, totalOutcomes, type HandlerHealth } from "./handler-health.ts";
 
 export type ReleaseSource = Pick<EngineAccess, "tables"> & {
   readonly store: Pick<EngineAccess["store"], "countInvocations">;
@@ -22,7 +22,7 @@ export type ReleaseSource = Pick<EngineAccess, "tables"> & {
   releasesElsewhere?(service: string): readonly StoredRelease[];
 };
 
-export type JudgedRelease = {
+export type RatedRelease = {
   readonly stored: StoredRelease;
   readonly info: ReleaseInfo;
   readonly handlers: readonly HandlerHealth[];
@@ -38,11 +38,11 @@ export type JudgedRelease = {
 export type ServiceReleases = {
   readonly service: string;
   /** The releases, oldest first. */
-  readonly releases: readonly JudgedRelease[];
+  readonly releases: readonly RatedRelease[];
   readonly changes: ReleaseHistoryRow["changes"];
-  readonly current: JudgedRelease;
+  readonly current: RatedRelease;
   /** The release that received new calls before the current one. */
-  readonly previous: JudgedRelease | undefined;
+  readonly previous: RatedRelease | undefined;
   /** True if the latest change returned to an earlier release. */
   readonly isRolledBack: boolean;
 };
@@ -57,11 +57,11 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
   if (history === undefined) return undefined;
   // Copy the changes, because a rollback still reads this snapshot after its own record has appended to the row.
   const changes = [...history.changes];
-  const { rolledBack, isRolledBack } = rollbacksIn(history);
+  const { rolledBack, isRolledBack } = findRollbacks(history);
   const baselines = new Map<string, OutcomeCounts>();
   const names = history.releases.map(nameOfRelease);
   const elsewhere = Map.groupBy(engine.releasesElsewhere?.(service) ?? [], ({ number }) => number);
-  const releases = history.releases.map((stored, index): JudgedRelease => {
+  const releases = history.releases.map((stored, index): RatedRelease => {
     const own = sumOutcomes(stored, elsewhere.get(stored.number));
     const handlers = rateHandlers(outcomesOf(engine, service, history, stored, own), baselines);
     const next = history.releases[index + 1];
@@ -72,14 +72,14 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
     const judged = healthOf(stored, handlers, rolledBack.has(stored.number), mayBeRolledBack);
     if (judged.health === "healthy")
       for (const { outcomes, baseline, nextBaseline } of handlers)
-        if (nextBaseline && (baseline === undefined || totalOf(nextBaseline) >= BASELINE_CALLS_MIN))
+        if (nextBaseline && (baseline === undefined || totalOutcomes(nextBaseline) >= BASELINE_CALLS_MIN))
           baselines.set(outcomes.handler, nextBaseline);
     const [id, name] = [releaseId(stored.number), nameOfRelease(stored)];
     const info: ReleaseInfo = {
       id,
       name,
-      ...placeOf(engine, service, history, stored),
-      registeredAt: iso(stored.registeredAt),
+      ...deploymentFields(engine, service, history, stored),
+      registeredAt: toIso(stored.registeredAt),
       ...judged,
       calls: sumOf(handlers.map(({ outcomes }) => outcomes)),
       ...(stored.reconstructed && { reconstructed: true }),
@@ -97,7 +97,7 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
  * Finds the rolled-back releases. Returning to an earlier release marks all later releases as rolled back, until one of them
  * is activated again.
  */
-function rollbacksIn({ changes }: Readonly<ReleaseHistoryRow>): {
+function findRollbacks({ changes }: Readonly<ReleaseHistoryRow>): {
   readonly rolledBack: ReadonlySet<number>;
   readonly isRolledBack: boolean;
 } {
@@ -114,7 +114,7 @@ function rollbacksIn({ changes }: Readonly<ReleaseHistoryRow>): {
   return { rolledBack, isRolledBack };
 }
 
-function placeOf(
+function deploymentFields(
   { tables }: ReleaseSource,
   service: string,
   history: Readonly<ReleaseHistoryRow>,
@@ -123,7 +123,7 @@ function placeOf(
   const { deployment } = release;
   const row = tables.deployments.get(deployment);
   if (row === undefined) return { deployment, status: "removed" };
-  const isServed = releaseOn(history, deployment) === release && Object.hasOwn(row.revisions, service);
+  const isServed = deployedRelease(history, deployment) === release && Object.hasOwn(row.revisions, service);
   const isCurrent = tables.service(service)?.deployment === deployment;
   return {
     deployment,
@@ -143,7 +143,8 @@ function outcomesOf(
   release: StoredRelease,
   recorded: ReadonlyArray<Readonly<HandlerOutcomes>>,
 ): ReadonlyArray<Readonly<HandlerOutcomes>> {
-  if (release.reconstructed !== true || releaseOn(history, release.deployment) !== release) return recorded;
+  if (release.reconstructed !== true || deployedRelease(history, release.deployment) !== release)
+    return recorded;
   const stored = new Map<string, HandlerOutcomes>();
   for (const group of store.countInvocations()) {
     if (group.service !== service || group.deployment !== release.deployment) continue;
@@ -159,7 +160,7 @@ function outcomesOf(
   for (const own of recorded) {
     const other = stored.get(own.handler);
     const { opening, streak, streakSince, lastFailureAt } = own;
-    const isEnough = other === undefined || totalOf(own) >= totalOf(other);
+    const isEnough = other === undefined || totalOutcomes(own) >= totalOutcomes(other);
     stored.set(own.handler, isEnough ? own : { ...other, opening, streak, streakSince, lastFailureAt });
   }
   return [...stored.values()];
@@ -214,17 +215,17 @@ function healthOf(
 }
 
 function failuresText(counts: OutcomeCounts): string {
-  return `${numberText(counts.failed + counts.stalled)} of ${counted(totalOf(counts), "call")} failed`;
+  return `${formatNumber(counts.failed + counts.stalled)} of ${countNoun(totalOutcomes(counts), "call")} failed`;
 }
 
 function evidenceOf({ reconstructed }: StoredRelease, handlers: readonly HandlerHealth[]): string {
   const calls = sumOf(handlers.map(({ outcomes }) => outcomes));
   const waiting = handlers.reduce((sum, { outcomes }) => sum + outcomes.suspended, 0);
   if (calls.succeeded > 0)
-    return `${numberText(calls.succeeded)} of ${counted(totalOf(calls), "call")} succeeded`;
+    return `${formatNumber(calls.succeeded)} of ${countNoun(totalOutcomes(calls), "call")} succeeded`;
   const parts = [
-    ...(waiting > 0 ? [`${counted(waiting, "call")} ran until a wait`] : []),
-    ...(totalOf(calls) > 0 ? [`${counted(totalOf(calls), "call")} failed`] : []),
+    ...(waiting > 0 ? [`${countNoun(waiting, "call")} ran until a wait`] : []),
+    ...(totalOutcomes(calls) > 0 ? [`${countNoun(totalOutcomes(calls), "call")} failed`] : []),
   ];
   if (parts.length > 0) return `${parts.join(", ")}, and none has succeeded yet`;
   return reconstructed

@@ -4,7 +4,7 @@ import type { HistoryPoint, HistoryQuantiles, HistorySeries } from "@holdfast/pr
 
 import { DurationBuckets, percentileOf } from "../metrics/duration-buckets.ts";
 import type { SeriesName, StoredInterval } from "./interval.ts";
-import { startOf } from "./tiers.ts";
+import { intervalStart } from "./tiers.ts";
 
 export type Series = {
   readonly name: SeriesName;
@@ -14,9 +14,9 @@ export type Series = {
 };
 
 /** Returns the name under which a stored series is read, or undefined to skip it. Series with the same name are merged. */
-export type Selector = (name: SeriesName) => SeriesName | undefined;
+export type SeriesSelector = (name: SeriesName) => SeriesName | undefined;
 
-type Growing = {
+type PartialSeries = {
   readonly name: SeriesName;
   readonly points: Array<[at: number, count: number, sum: number]>;
   readonly quantiles: HistoryQuantiles[];
@@ -28,17 +28,17 @@ type Growing = {
 
 export class SeriesReader {
   readonly #stepMs: number;
-  readonly #select: Selector;
-  readonly #series = new Map<string, Growing>();
+  readonly #select: SeriesSelector;
+  readonly #series = new Map<string, PartialSeries>();
 
-  constructor(stepMs: number, select: Selector) {
+  constructor(stepMs: number, select: SeriesSelector) {
     this.#stepMs = stepMs;
     this.#select = select;
   }
 
   /** Call with the oldest interval first. */
   add(intervalAt: number, interval: StoredInterval): void {
-    const at = startOf(this.#stepMs, intervalAt);
+    const at = intervalStart(this.#stepMs, intervalAt);
     for (const [index, [stored, count, sum]] of interval.series.entries()) {
       const name = this.#select(stored);
       if (name === undefined) continue;
@@ -72,7 +72,7 @@ export class SeriesReader {
     });
   }
 
-  #seriesOf(name: SeriesName): Growing {
+  #seriesOf(name: SeriesName): PartialSeries {
     const key = JSON.stringify(name);
     let series = this.#series.get(key);
     if (series === undefined) this.#series.set(key, (series = { name, points: [], quantiles: [] }));
@@ -80,7 +80,7 @@ export class SeriesReader {
   }
 }
 
-function completePoint(series: Growing): void {
+function completePoint(series: PartialSeries): void {
   const { points, quantiles, buckets } = series;
   const [last, counts] = [points.at(-1), buckets?.take()];
   if (last === undefined || counts === undefined || counts.length === 0) return;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { DAY, HOUR, MINUTE } from "@holdfast/protocol";
 import { seededRandom } from "@holdfast/testkit";
 
-import { gridOf } from "./tiers.ts";
+import { chooseTimeGrid } from "./tiers.ts";
 
 const NOW = Date.parse("2030-01-31T12:34:56Z");
 
@@ -22,7 +22,7 @@ test("a period uses the finest round step that covers it within the requested nu
     [{ from: NOW - 3 * DAY, to: NOW - 3 * DAY + MINUTE }, HOUR, 1],
   ] as const;
   for (const [period, stepMs, count] of cases) {
-    const grid = gridOf(period, NOW, 0);
+    const grid = chooseTimeGrid(period, NOW, 0);
     assert.deepEqual([grid.stepMs, (grid.end - grid.from) / grid.stepMs], [stepMs, count]);
   }
 });
@@ -34,7 +34,7 @@ test("a grid always contains its period and respects the number of points", () =
     const from = now - Math.ceil((30 * DAY) ** random());
     const to = from + Math.ceil(random() * (now - from));
     const points = 1 + Math.ceil(500 ** random());
-    const grid = gridOf({ from, to, points }, now, now - random() * 2 * HOUR);
+    const grid = chooseTimeGrid({ from, to, points }, now, now - random() * 2 * HOUR);
     assert.ok(grid.from <= from && grid.end >= to, `round ${round}`);
     assert.ok((grid.end - grid.from) / grid.stepMs <= points, `round ${round}`);
     assert.deepEqual([grid.from % grid.stepMs, grid.stepMs % grid.tier.stepMs], [0, 0]);

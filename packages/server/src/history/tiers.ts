@@ -2,13 +2,13 @@
 
 import { DAY, HOUR, MINUTE } from "@holdfast/protocol";
 
-export type Tier = { readonly name: string; readonly stepMs: number; readonly keptMs: number };
+export type ResolutionTier = { readonly name: string; readonly stepMs: number; readonly keptMs: number };
 
-export const HISTORY_KEPT_MS: number = 30 * DAY;
+export const HISTORY_RETENTION_MS: number = 30 * DAY;
 /** The finer tiers are kept slightly longer than an hour and a day, because a range starts at a multiple of its step. */
-export const LIVE: Tier = { name: "live", stepMs: 10_000, keptMs: 65 * MINUTE };
-export const FINE: Tier = { name: "fine", stepMs: 5 * MINUTE, keptMs: 25 * HOUR };
-export const COARSE: Tier = { name: "hours", stepMs: HOUR, keptMs: HISTORY_KEPT_MS };
+export const LIVE_TIER: ResolutionTier = { name: "live", stepMs: 10_000, keptMs: 65 * MINUTE };
+export const FINE_TIER: ResolutionTier = { name: "fine", stepMs: 5 * MINUTE, keptMs: 25 * HOUR };
+export const COARSE_TIER: ResolutionTier = { name: "hours", stepMs: HOUR, keptMs: HISTORY_RETENTION_MS };
 
 const ROUND_STEPS_MS = [
   ...[10, 20, 30].map((seconds) => seconds * 1_000),
@@ -26,8 +26,8 @@ export type Period = {
 };
 
 /** The intervals start at `from` and at every `stepMs` after it, before `end`. */
-export type Grid = {
-  readonly tier: Tier;
+export type TimeGrid = {
+  readonly tier: ResolutionTier;
   readonly from: number;
   readonly end: number;
   readonly stepMs: number;
@@ -37,26 +37,27 @@ export type Grid = {
  * Returns the finest grid that has at most `points` intervals and that one tier covers completely. The live tier is complete
  * only from `liveFrom`.
  */
-export function gridOf(
+export function chooseTimeGrid(
   { from, to = Infinity, points = Infinity }: Period,
   now: number,
   liveFrom: number,
-): Grid {
-  const gridAt = (stepMs: number, tier: Tier): Grid => {
-    const end = startOf(stepMs, Math.min(to - 1, now)) + stepMs;
-    return { tier, from: startOf(stepMs, Math.max(0, from)), end, stepMs };
+): TimeGrid {
+  const gridAt = (stepMs: number, tier: ResolutionTier): TimeGrid => {
+    const end = intervalStart(stepMs, Math.min(to - 1, now)) + stepMs;
+    return { tier, from: intervalStart(stepMs, Math.max(0, from)), end, stepMs };
   };
   for (const stepMs of ROUND_STEPS_MS) {
     // The coarsest tier that divides the step has the fewest intervals to read, and reaches back the furthest.
-    const tier = [COARSE, FINE].find((stored) => stepMs % stored.stepMs === 0) ?? LIVE;
+    const tier = [COARSE_TIER, FINE_TIER].find((stored) => stepMs % stored.stepMs === 0) ?? LIVE_TIER;
     const grid = gridAt(stepMs, tier);
     const isCovered =
-      tier === COARSE || (grid.from >= now - tier.keptMs && (tier === FINE || grid.from >= liveFrom));
+      tier === COARSE_TIER ||
+      (grid.from >= now - tier.keptMs && (tier === FINE_TIER || grid.from >= liveFrom));
     if (isCovered && grid.end - grid.from <= points * stepMs) return grid;
   }
-  return gridAt(HISTORY_KEPT_MS, COARSE);
+  return gridAt(HISTORY_RETENTION_MS, COARSE_TIER);
 }
 
-export function startOf(stepMs: number, at: number): number {
+export function intervalStart(stepMs: number, at: number): number {
   return at - (at % stepMs);
 }

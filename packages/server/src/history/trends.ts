@@ -26,7 +26,7 @@ export function meanOf(points: readonly HistoryPoint[], valuesMin: number = VALU
  * Returns the first release that caused a slowdown that still persists. `releases` holds the release times in ascending
  * order.
  */
-export function slowerSince(
+export function findSlowdownRelease(
   points: readonly HistoryPoint[],
   releases: readonly number[],
   stepMs: number,
@@ -57,7 +57,7 @@ export function slowerSince(
  * Forecasts when a level will reach 0 if it keeps falling at the same rate. The slope is the median of the slopes between
  * values that are a quarter of the range apart, so that adding or removing one large file does not skew it.
  */
-export function emptyAt(points: readonly HistoryPoint[]): number | undefined {
+export function forecastDepletion(points: readonly HistoryPoint[]): number | undefined {
   const levels = points.map(([at, count, sum]) => ({ at, level: sum / count }));
   const [first, last] = [levels[0], levels.at(-1)];
   if (first === undefined || last === undefined || last.at - first.at < SEEN_MS_MIN) return undefined;

@@ -18,7 +18,7 @@ it("a listener that temporarily cannot accept connections reports it once, and k
   const defects: unknown[] = [];
   const server = await HttpServer.listen({
     ...listenOptions((_req, res) => res.end("served")),
-    onDefect: (error) => defects.push(error),
+    onInternalError: (error) => defects.push(error),
   });
   unsubscribe(LISTENING, find);
   const [listener] = found;

@@ -23,8 +23,8 @@ export type AccessRules = {
 };
 
 /** Matches a host name or an IP address, with an optional port. */
-export const AUTHORITY: RegExp = /^([\w.-]+|\[[0-9a-fA-F:.]+\])(?::\d{1,5})?$/;
-const SHOWN_LENGTH = 200;
+export const AUTHORITY_PATTERN: RegExp = /^([\w.-]+|\[[0-9a-fA-F:.]+\])(?::\d{1,5})?$/;
+const DISPLAY_LENGTH = 200;
 const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "[::1]"];
 
 export function isLoopbackAddress(host: string): boolean {
@@ -49,14 +49,14 @@ export function checkAccess(rules: AccessRules, req: HttpRequest): void {
   if (host === undefined ? req.httpVersion !== "1.0" : host.includes(",")) {
     throw new HoldfastError("request-malformed", { reason: "it must have exactly one Host header" });
   }
-  const authority = AUTHORITY.exec(host ?? "");
+  const authority = AUTHORITY_PATTERN.exec(host ?? "");
   if (authority === null && host !== undefined && rules.hosts.length === 0) {
     throw new HoldfastError("request-malformed", {
       reason: "the Host header must be a host name with an optional port",
     });
   }
   if (rules.hosts.length > 0 && !isOneOf(rules.hosts, authority)) {
-    throw new HoldfastError("host-not-allowed", { host: (host ?? "").slice(0, SHOWN_LENGTH) });
+    throw new HoldfastError("host-not-allowed", { host: (host ?? "").slice(0, DISPLAY_LENGTH) });
   }
   const { authority: addressed } = splitTarget(req.url ?? "/");
   if (addressed !== undefined && addressed.toLowerCase() !== host?.toLowerCase()) {
@@ -97,14 +97,14 @@ function isOneOf(hosts: readonly string[], authority: RegExpExecArray | null): b
  * type. `checkAccess` already checks the origin if the browser sends it. This check covers browsers that do not. Throws
  * `media-type-unsupported`.
  */
-export function refuseSimplePost(req: HttpRequest): void {
+export function rejectSimplePost(req: HttpRequest): void {
   if (req.method !== "POST" || isJsonType(req.headers["content-type"] ?? "")) return;
   // Only Bearer tokens count, because browsers send Basic credentials automatically.
   if (/^bearer /i.test(req.headers.authorization ?? "")) return;
   const contentType = req.headers["content-type"] ?? "";
   throw new HoldfastError(
     "media-type-unsupported",
-    { contentType: contentType.slice(0, SHOWN_LENGTH) },
+    { contentType: contentType.slice(0, DISPLAY_LENGTH) },
     {
       hint: "Send content-type: application/json, even without a body. This protects against cross-site requests.",
     },

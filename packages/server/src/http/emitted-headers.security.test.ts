@@ -12,9 +12,9 @@ import fc from "fast-check";
 import { IngressHarness } from "../ingress/testing/ingress-harness.ts";
 import { PlainResponse } from "./plain-response.ts";
 import { rawProblemResponse } from "./response.ts";
-import { answersIn, exchangeRaw } from "./testing/raw-http.ts";
+import { parseResponses, exchangeRaw } from "./testing/raw-http.ts";
 
-const piece = fc.constantFrom(
+const chunk = fc.constantFrom(
   "a",
   " ",
   "\t",
@@ -32,7 +32,7 @@ const piece = fc.constantFrom(
 );
 const anyText = fc.oneof(
   fc.string({ unit: "binary" }),
-  fc.array(piece).map((pieces) => pieces.join("")),
+  fc.array(chunk).map((chunks) => chunks.join("")),
 );
 
 function responseWith(value: string): string | undefined {
@@ -53,12 +53,12 @@ function responseWith(value: string): string | undefined {
 
 describe("a response header", () => {
   it("is sent as one line with its value unchanged, or the response is not sent", () => {
-    let refused = 0;
+    let rejected = 0;
     fc.assert(
       fc.property(anyText, (value) => {
         const sent = responseWith(value);
         if (sent === undefined) {
-          refused += 1;
+          rejected += 1;
           return;
         }
         const [head = "", ...bodies] = sent.split("\r\n\r\n");
@@ -69,16 +69,16 @@ describe("a response header", () => {
       }),
       { numRuns: 2_000 },
     );
-    assert.ok(refused > 100, `${refused}`);
+    assert.ok(rejected > 100, `${rejected}`);
   });
 
   it("is never built from an error message", () => {
     fc.assert(
       fc.property(anyText, (text) => {
         const raw = rawProblemResponse(new HoldfastError("request-malformed", { reason: text }), "ingress");
-        const [answer, ...more] = answersIn(Buffer.from(raw).toString("latin1"));
+        const [response, ...more] = parseResponses(Buffer.from(raw).toString("latin1"));
         assert.deepEqual(more, []);
-        assert.equal(answer?.head.split("\r\n").length, 5);
+        assert.equal(response?.head.split("\r\n").length, 5);
       }),
     );
   });
@@ -109,9 +109,9 @@ describe("caller-supplied data", () => {
       ];
       for (const request of requests) {
         const received = await exchangeRaw(harness.server.port, request);
-        const answers = answersIn(received);
-        assert.equal(answers.length, 1, received);
-        assert.doesNotMatch(answers[0]?.head ?? "", /evil/i);
+        const responses = parseResponses(received);
+        assert.equal(responses.length, 1, received);
+        assert.doesNotMatch(responses[0]?.head ?? "", /evil/i);
       }
     }
   });
@@ -137,7 +137,7 @@ describe("caller-supplied data", () => {
       "Content-Length: 0",
     ];
     const received = await exchangeRaw(harness.server.port, `${lines.join("\r\n")}\r\n\r\n`);
-    assert.equal(answersIn(received)[0]?.status, 200);
+    assert.equal(parseResponses(received)[0]?.status, 200);
     const record = harness.engine.proposed.findLast(({ kind }) => kind === "invoke");
     assert.ok(record?.kind === "invoke");
     const input = Buffer.from(record.input).toString("latin1");

@@ -10,7 +10,7 @@ import type { PlainRequest } from "./plain-request.ts";
 import type { PlainResponse } from "./plain-response.ts";
 
 /** The metadata that a server attaches to a request that it forwards to the leader or to another partition. */
-export type Forwarded = {
+export type ForwardingInfo = {
   /** The address of the original client. */
   readonly client?: string | undefined;
   /** An ID that stays the same every time the request is forwarded. */
@@ -32,9 +32,9 @@ export function newRequestId(): string {
   return randomUUID();
 }
 
-export type HttpRequest = (IncomingMessage | PlainRequest) & { readonly forwarded?: Forwarded };
+export type HttpRequest = (IncomingMessage | PlainRequest) & { readonly forwarded?: ForwardingInfo };
 /** A response whose head and body are sent together. */
-export type WholeResponse = Pick<PlainResponse, keyof PlainResponse>;
-export type HttpResponse = (ServerResponse & { refusal?: string }) | WholeResponse;
+export type BufferedResponse = Pick<PlainResponse, keyof PlainResponse>;
+export type HttpResponse = (ServerResponse & { refusal?: string }) | BufferedResponse;
 
 export type HttpHandler = (req: HttpRequest, res: HttpResponse) => void;

@@ -13,7 +13,7 @@ import { until } from "@holdfast/testkit";
 import { AdminHarness } from "../admin/testing/admin-harness.ts";
 import { assertProblem, IngressHarness, settings } from "../ingress/testing/ingress-harness.ts";
 import { CHUNK_OVERHEAD_BYTES } from "./receive-budget.ts";
-import { answersIn, exchangeRaw } from "./testing/raw-http.ts";
+import { parseResponses, exchangeRaw } from "./testing/raw-http.ts";
 
 const MIB = 1024 * 1024;
 /** The allowed memory growth during an attack that sends many times as much data. */
@@ -46,11 +46,11 @@ async function open(): Promise<Socket> {
 
 /** Asserts that another caller is served during the attack. */
 async function assertServesOthers(): Promise<void> {
-  const answer = await harness.request("/Greeter/greet", {
+  const response = await harness.request("/Greeter/greet", {
     json: { name: "Ada" },
     signal: AbortSignal.timeout(60_000),
   });
-  assert.equal(answer.json, "hello Ada");
+  assert.equal(response.json, "hello Ada");
 }
 
 function assertMemoryKept(): void {
@@ -74,13 +74,13 @@ async function assertRefused(
   answered: Promise<number | "cut off">,
   ...statuses: readonly number[]
 ): Promise<void> {
-  const answer = await answered;
-  assert.ok(answer === "cut off" || statuses.includes(answer), String(answer));
+  const response = await answered;
+  assert.ok(response === "cut off" || statuses.includes(response), String(response));
 }
 
-/** Writes `piece` `count` times, as fast as the server reads, or until the server closes the connection. */
-async function pour(socket: Socket, piece: string, count: number): Promise<number> {
-  const bytes = Buffer.from(piece, "latin1");
+/** Writes `chunk` `count` times, as fast as the server reads, or until the server closes the connection. */
+async function pour(socket: Socket, chunk: string, count: number): Promise<number> {
+  const bytes = Buffer.from(chunk, "latin1");
   let written = 0;
   while (written < count && !socket.destroyed) {
     written += 1;
@@ -123,7 +123,7 @@ describe("a caller that sends", { concurrency: false }, () => {
       await assertRefused(answered, status);
     }
     const long = `GET /Greeter/${"x".repeat(13_000)} HTTP/1.1\r\nHost: localhost\r\n\r\n`;
-    assert.equal(answersIn(await exchangeRaw(harness.server.port, long))[0]?.status, 414);
+    assert.equal(parseResponses(await exchangeRaw(harness.server.port, long))[0]?.status, 414);
     await assertServesOthers();
     assertMemoryKept();
   });
@@ -194,30 +194,30 @@ describe("a body", () => {
       "body-invalid-json",
     );
     const admin = await AdminHarness.start();
-    const answer = await admin.send("POST", "/deployments", undefined, {
+    const response = await admin.send("POST", "/deployments", undefined, {
       body: deep,
       headers: { "content-type": "application/json" },
     });
     await admin.close();
-    assertProblem(answer, 400, "request-invalid", "admin");
+    assertProblem(response, 400, "request-invalid", "admin");
     await assertServesOthers();
   });
 
   it("with very many keys is processed in time that is linear in its size", async () => {
     const keys = (count: number): string =>
       `{${Array.from({ length: count }, (_, n) => `"k${n.toString(36)}":0`).join(",")}}`;
-    const answer = await harness.request("/Greeter/echo", {
+    const response = await harness.request("/Greeter/echo", {
       body: keys(5_000),
       headers: { "content-type": "application/json" },
     });
-    assert.equal(answer.status, 200);
+    assert.equal(response.status, 200);
     const admin = await AdminHarness.start();
-    const refused = await admin.send("POST", "/deployments", undefined, {
+    const rejected = await admin.send("POST", "/deployments", undefined, {
       body: keys(5_000),
       headers: { "content-type": "application/json" },
     });
     await admin.close();
-    assertProblem(refused, 400, "request-invalid", "admin");
+    assertProblem(rejected, 400, "request-invalid", "admin");
     await assertServesOthers();
   });
 
@@ -241,7 +241,7 @@ describe("a body", () => {
           harness.server.port,
           `${HEAD}Content-Encoding: ${encoding}\r\n${framing}`,
         );
-        assert.equal(answersIn(received)[0]?.status, 415);
+        assert.equal(parseResponses(received)[0]?.status, 415);
       }
       assert.ok(!harness.engine.proposed.some(({ kind }) => kind === "invoke"));
     });
@@ -249,12 +249,12 @@ describe("a body", () => {
 
   it("that exceeds the limit is rejected, by its declared size and by its actual size", async () => {
     const said = await exchangeRaw(harness.server.port, `${HEAD}Content-Length: 70000\r\n\r\n`);
-    assert.equal(answersIn(said)[0]?.status, 413);
+    assert.equal(parseResponses(said)[0]?.status, 413);
     const huge = await exchangeRaw(
       harness.server.port,
       `${HEAD}Content-Length: 99999999999999999999\r\n\r\n`,
     );
-    assert.equal(answersIn(huge)[0]?.status, 400);
+    assert.equal(parseResponses(huge)[0]?.status, 400);
   });
 });
 
@@ -267,10 +267,10 @@ describe("bodies that many callers send concurrently", () => {
   for (const [what, head, part] of framings) {
     it(`${what} share one budget, and release it when they complete or are aborted`, async () => {
       const many = await Promise.all(Array.from({ length: 30 }, open));
-      const answers = many.map(answerOn);
+      const responses = many.map(answerOn);
       for (const socket of many) socket.write(head + part);
       // One mebibyte holds twenty of them.
-      const first = await Promise.race(answers);
+      const first = await Promise.race(responses);
       assert.equal(first, 429);
       assert.ok(settings.budget.bytes <= MIB);
       await assertServesOthers();
@@ -281,9 +281,9 @@ describe("bodies that many callers send concurrently", () => {
 
   it("in tiny chunks are also bounded, because each chunk uses more memory than its bytes", async () => {
     const socket = await open();
-    const answer = answerOn(socket);
+    const response = answerOn(socket);
     socket.write(`${HEAD}Transfer-Encoding: chunked\r\n\r\n${"1\r\n1\r\n".repeat(5_000)}`);
-    assert.equal(await answer, 429);
+    assert.equal(await response, 429);
     socket.destroy();
     await until(() => settings.budget.bytes === 0);
   });
@@ -336,11 +336,11 @@ describe("a slow caller", () => {
   it("beyond the connection limit is rejected, while existing connections keep working", async () => {
     const friend = await open();
     await Promise.all(Array.from({ length: 49 }, open));
-    const refused = await exchangeRaw(
+    const rejected = await exchangeRaw(
       harness.server.port,
       "GET /restate/health HTTP/1.1\r\nHost: localhost\r\n\r\n",
     );
-    assert.match(refused, /^HTTP\/1\.1 429 .*"overloaded".*"ingress\.connectionsMax"/s);
+    assert.match(rejected, /^HTTP\/1\.1 429 .*"overloaded".*"ingress\.connectionsMax"/s);
     friend.write("GET /restate/health HTTP/1.1\r\nHost: localhost\r\n\r\n");
     assert.match(String((await once(friend, "data"))[0]), /^HTTP\/1\.1 200 /);
   });

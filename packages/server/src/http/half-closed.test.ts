@@ -13,7 +13,7 @@ import { until } from "@holdfast/testkit";
 
 import { AdminHarness } from "../admin/testing/admin-harness.ts";
 import { IngressHarness } from "../ingress/testing/ingress-harness.ts";
-import { answersIn, type RawAnswer } from "./testing/raw-http.ts";
+import { parseResponses, type RawResponse } from "./testing/raw-http.ts";
 
 const ingress = await IngressHarness.start();
 const admin = await AdminHarness.start();
@@ -44,11 +44,11 @@ async function ended(port: number, request: string): Promise<Socket> {
 }
 
 /** Returns all responses received until the server also closes its side. */
-async function answersTo(port: number, request: string): Promise<RawAnswer[]> {
-  return answersIn(await text(await ended(port, request)));
+async function answersTo(port: number, request: string): Promise<RawResponse[]> {
+  return parseResponses(await text(await ended(port, request)));
 }
 
-function shown({ status, body }: RawAnswer): string {
+function shown({ status, body }: RawResponse): string {
   return status === 100 ? "100" : `${status} ${body}`;
 }
 
@@ -78,16 +78,16 @@ describe("a client that half-closes after its request", () => {
   ];
   for (const [what, request, expected] of requests) {
     it(`gets its response: ${what}`, async () => {
-      const answers = await answersTo(ingress.server.port, request);
-      assert.equal(answers.length, expected.length);
-      for (const [index, answer] of answers.entries())
-        assert.ok(shown(answer).startsWith(expected[index] ?? ""), shown(answer));
+      const responses = await answersTo(ingress.server.port, request);
+      assert.equal(responses.length, expected.length);
+      for (const [index, response] of responses.entries())
+        assert.ok(shown(response).startsWith(expected[index] ?? ""), shown(response));
     });
   }
 
   it("gets its response from the admin API", async () => {
-    const [answer] = await answersTo(admin.server.port, get("/version"));
-    assert.equal(answer?.status, 200);
+    const [response] = await answersTo(admin.server.port, get("/version"));
+    assert.equal(response?.status, 200);
   });
 
   for (const [parser, headers] of [
@@ -99,8 +99,11 @@ describe("a client that half-closes after its request", () => {
       // The first byte arrives early, when the server probes the client.
       await once(socket, "readable");
       await ingress.engine.propose({ kind: "kill", id: ingress.lastInvoked() });
-      const [answer, ...others] = answersIn(await text(socket));
-      assert.deepEqual([answer?.status, JSON.parse(answer?.body ?? "").error, others], [409, "killed", []]);
+      const [response, ...others] = parseResponses(await text(socket));
+      assert.deepEqual(
+        [response?.status, JSON.parse(response?.body ?? "").error, others],
+        [409, "killed", []],
+      );
     });
 
     it(`is detected if it disconnects before the response: ${parser} parser`, async () => {

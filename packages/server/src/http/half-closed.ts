@@ -9,8 +9,8 @@ import { Socket } from "node:net";
 
 const BEGINNING = "H";
 /** The delay before the first check, in ms. Most responses are complete by then, and are sent in one piece. */
-const FIRST_LOOK_MS = 100;
-const LOOK_MS_MAX = 10_000;
+const FIRST_CHECK_MS = 100;
+const CHECK_MS_MAX = 10_000;
 
 /**
  * Watches a socket whose client has closed its sending side, and closes it once the client has disconnected. Responses must
@@ -23,15 +23,15 @@ export function watchHalfClosed(socket: Socket): void {
       if (socket.destroyed || socket.writableEnded) return;
       // If the client's operating system responded to the early byte with a reset, the next write fails, even an empty one.
       Socket.prototype.write.call(socket, sent);
-      if (sent !== "") leaveOutBeginning(socket);
-      lookAfter(Math.min(2 * waitMs, LOOK_MS_MAX), "");
+      if (sent !== "") skipFirstByte(socket);
+      lookAfter(Math.min(2 * waitMs, CHECK_MS_MAX), "");
     }, waitMs).unref();
   };
-  lookAfter(FIRST_LOOK_MS, BEGINNING);
+  lookAfter(FIRST_CHECK_MS, BEGINNING);
 }
 
 /** Drops the first byte of the next write, because it has already been sent. */
-function leaveOutBeginning(socket: Socket): void {
+function skipFirstByte(socket: Socket): void {
   socket.write = (chunk: Uint8Array | string, ...rest: unknown[]): boolean => {
     Reflect.deleteProperty(socket, "write");
     const left = typeof chunk === "string" ? chunk.slice(1) : chunk.subarray(1);

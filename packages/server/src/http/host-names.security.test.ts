@@ -9,7 +9,7 @@ import { after, describe, it } from "node:test";
 
 import { AdminHarness } from "../admin/testing/admin-harness.ts";
 import { IngressHarness } from "../ingress/testing/ingress-harness.ts";
-import { answersIn, exchangeRaw } from "./testing/raw-http.ts";
+import { parseResponses, exchangeRaw } from "./testing/raw-http.ts";
 
 const ingress = await IngressHarness.start();
 const admin = await AdminHarness.start();
@@ -85,9 +85,9 @@ for (const listener of ["ingress", "admin"] as const) {
         const lines = [first.replace("PATH", path), ...rest];
         // Expect exactly one response, which shows that the request was not parsed as two.
         const received = await exchangeRaw(port, `${lines.join("\r\n")}\r\n\r\n`);
-        const answers = answersIn(received);
+        const responses = parseResponses(received);
         assert.deepEqual(
-          answers.map((answer) => answer.status),
+          responses.map((response) => response.status),
           [status],
           received,
         );

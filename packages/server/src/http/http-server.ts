@@ -13,13 +13,13 @@ import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
 import type { RequestMeter } from "../metrics/request-meter.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "./exchange.ts";
 import { watchHalfClosed } from "./half-closed.ts";
-import { Http2Front, isHttp2 } from "./http2-front.ts";
+import { Http2Adapter, isHttp2 } from "./http2-front.ts";
 import { OpenSockets } from "./open-sockets.ts";
 import { PlainConnection } from "./plain-connection.ts";
 import type { ReceiveBudget } from "./receive-budget.ts";
-import { refusedConnections } from "./refused-connections.ts";
+import { overflowConnections } from "./refused-connections.ts";
 import { rawProblemResponse, RETRY_AFTER_S, sendError } from "./response.ts";
-import { TlsFront, type TlsOptions } from "./tls-front.ts";
+import { TlsTerminator, type TlsOptions } from "./tls-front.ts";
 
 export type HttpServerOptions = {
   readonly handler: HttpHandler;
@@ -45,7 +45,7 @@ export type HttpServerOptions = {
   readonly tls?: TlsOptions | undefined;
   readonly meter?: RequestMeter | undefined;
   /** Called with errors that the server itself caused. */
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 };
 
 const TIMEOUT_CHECK_MS = 1_000;
@@ -64,11 +64,11 @@ export class HttpServer {
   readonly #server: Server;
   readonly #options: HttpServerOptions;
   /** Connections over the limit, which only get an error response. */
-  readonly #refused = new WeakSet<Socket>();
+  readonly #rejected = new WeakSet<Socket>();
   readonly #adopted = new OpenSockets();
   readonly #plain = new Set<PlainConnection>();
-  readonly #http2: Http2Front | undefined;
-  readonly #tls: TlsFront | undefined;
+  readonly #http2: Http2Adapter | undefined;
+  readonly #tls: TlsTerminator | undefined;
   readonly #sweeper: NodeJS.Timeout;
   #connections = 0;
   /**
@@ -104,7 +104,7 @@ export class HttpServer {
     this.#server.maxHeadersCount = 0;
     // Respond to clients that have closed their sending side. Node supports this setting, but its types do not declare it.
     Reflect.set(this.#server, "httpAllowHalfOpen", true);
-    this.#server.maxConnections = options.connectionsMax + refusedConnections(options.connectionsMax);
+    this.#server.maxConnections = options.connectionsMax + overflowConnections(options.connectionsMax);
     // Node's own connection listener, which receives the connections that are handed over.
     const [handOver] = this.#server.listeners("connection");
     if (handOver === undefined)
@@ -112,12 +112,12 @@ export class HttpServer {
     this.#server.removeAllListeners("connection");
     if (options.http2 === true) {
       const serve = (connection: Duplex): void => void handOver.call(this.#server, connection);
-      this.#http2 = new Http2Front({ ...options, serve });
+      this.#http2 = new Http2Adapter({ ...options, serve });
     }
     const serveSocket = (socket: Socket): void => {
       this.#countConnection(socket);
       this.#servePlain(socket, (bytes) => {
-        if (this.#http2 !== undefined && isHttp2(bytes) && !this.#refused.has(socket)) {
+        if (this.#http2 !== undefined && isHttp2(bytes) && !this.#rejected.has(socket)) {
           this.#http2.take(socket, bytes);
           return;
         }
@@ -129,22 +129,23 @@ export class HttpServer {
         handOver.call(this.#server, socket);
       });
     };
-    const tls = options.tls === undefined ? undefined : tlsFront(options, options.tls, serveSocket);
+    const tls =
+      options.tls === undefined ? undefined : createTlsTerminator(options, options.tls, serveSocket);
     this.#tls = tls;
     this.#server.on("connection", tls === undefined ? serveSocket : (socket) => tls.take(socket));
     this.#sweeper = setInterval(() => {
       this.#sweep();
     }, TIMEOUT_CHECK_MS).unref();
     this.#server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
-      this.#answerClientError(error, socket);
+      this.#handleClientError(error, socket);
     });
     this.#server.on("checkExpectation", (req: IncomingMessage, res: ServerResponse) => {
       const error = new HoldfastError("expectation-failed", { expect: req.headers.expect ?? "" });
-      sendError(res, error, options.source, options.onDefect);
+      sendError(res, error, options.source, options.onInternalError);
     });
     this.#server.on("connect", (_req: IncomingMessage, socket: Socket) => {
       const error = new HoldfastError("method-not-allowed", { method: "CONNECT" });
-      socket.end(this.#refusal(error, "allow: GET, POST\r\n"));
+      socket.end(this.#rejection(error, "allow: GET, POST\r\n"));
     });
   }
 
@@ -194,7 +195,7 @@ export class HttpServer {
 
   /** URL for clients on this machine. */
   get url(): string {
-    return urlOf(this.#options.host, this.port, this.#options.tls !== undefined);
+    return listenerUrl(this.#options.host, this.port, this.#options.tls !== undefined);
   }
 
   /** Stops accepting requests, waits up to `graceMs` for the requests in flight, and then closes all connections. */
@@ -229,13 +230,13 @@ export class HttpServer {
   #onAcceptFailed(error: Error): void {
     if (this.#isAcceptFailing) return;
     this.#isAcceptFailing = true;
-    this.#options.onDefect(error);
+    this.#options.onInternalError(error);
   }
 
   #countConnection(socket: Socket): void {
     this.#isAcceptFailing = false;
     this.#connections += 1;
-    if (this.#connections > this.#options.connectionsMax) this.#refused.add(socket);
+    if (this.#connections > this.#options.connectionsMax) this.#rejected.add(socket);
     socket.once("close", () => {
       this.#connections -= 1;
     });
@@ -263,10 +264,10 @@ export class HttpServer {
       keepAliveS: Math.floor(idleTimeoutMs / 1_000),
       now: Date.now,
       budget,
-      overBudget: () => this.#refusal(budget.refusal(), `retry-after: ${RETRY_AFTER_S}\r\n`),
+      overBudget: () => this.#rejection(budget.refusal(), `retry-after: ${RETRY_AFTER_S}\r\n`),
       cutShort: () => {
         const reason = "the body is shorter than its Content-Length";
-        return this.#refusal(new HoldfastError("request-malformed", { reason }));
+        return this.#rejection(new HoldfastError("request-malformed", { reason }));
       },
       handle: (req, res) => {
         this.#handle(req, res, socket, req.headerCount);
@@ -291,7 +292,7 @@ export class HttpServer {
       if (owed.what === "next request") {
         if (waitedMs > idleTimeoutMs) connection.destroy();
       } else if (waitedMs > requestTimeoutMs) {
-        connection.refuse(this.#refusal(new HoldfastError("request-timeout")));
+        connection.refuse(this.#rejection(new HoldfastError("request-timeout")));
       }
     }
   }
@@ -301,28 +302,28 @@ export class HttpServer {
   }
 
   /** Builds the response to input that could not be handled as a request. */
-  #refusal(error: HoldfastError, headers?: string): string {
+  #rejection(error: HoldfastError, headers?: string): string {
     const { meter, source } = this.#options;
     meter?.answered(error.status, error.code);
     return rawProblemResponse(error, source, headers);
   }
 
   /** Responds to a request that the parser rejected or that timed out. */
-  #answerClientError(error: NodeJS.ErrnoException, socket: Socket): void {
-    if (error.code === "ECONNRESET" || !socket.writable || !mayAnswer(socket)) {
+  #handleClientError(error: NodeJS.ErrnoException, socket: Socket): void {
+    if (error.code === "ECONNRESET" || !socket.writable || !mayRespond(socket)) {
       socket.destroy();
       return;
     }
     const headers = error.code === "HPE_INVALID_METHOD" ? "allow: GET, POST\r\n" : "";
-    socket.end(this.#refusal(clientErrorProblem(error, this.#options), headers), () => {
+    socket.end(this.#rejection(clientErrorProblem(error, this.#options), headers), () => {
       socket.destroy();
     });
   }
 
   #handle(req: HttpRequest, res: HttpResponse, socket: Socket, headerCount: number): void {
-    const { source, handler, headersMax, urlBytesMax, onDefect } = this.#options;
+    const { source, handler, headersMax, urlBytesMax, onInternalError } = this.#options;
     try {
-      if (this.#connections > this.#options.connectionsMax && this.#refused.has(socket)) {
+      if (this.#connections > this.#options.connectionsMax && this.#rejected.has(socket)) {
         res.shouldKeepAlive = false;
         throw tooManyConnections(this.#options);
       }
@@ -336,12 +337,12 @@ export class HttpServer {
       if (headerCount > headersMax) throw tooManyHeaders(headersMax);
       handler(req, res);
     } catch (error) {
-      sendError(res, error, source, onDefect);
+      sendError(res, error, source, onInternalError);
     }
   }
 }
 
-export function urlOf(host: string, port: number, usesTls: boolean): string {
+export function listenerUrl(host: string, port: number, usesTls: boolean): string {
   const name = host === "0.0.0.0" || host === "::" ? "localhost" : host.includes(":") ? `[${host}]` : host;
   return `${usesTls ? "https" : "http"}://${name}:${port}`;
 }
@@ -352,13 +353,17 @@ function tooManyConnections({ connectionsMax, source }: HttpServerOptions): Hold
   return new HoldfastError("overloaded", { reason, name, limit: connectionsMax });
 }
 
-function tlsFront(options: HttpServerOptions, tls: TlsOptions, serve: (socket: Socket) => void): TlsFront {
+function createTlsTerminator(
+  options: HttpServerOptions,
+  tls: TlsOptions,
+  serve: (socket: Socket) => void,
+): TlsTerminator {
   const withoutTls = new HoldfastError(
     "request-malformed",
     { reason: "this port requires TLS" },
     { hint: "Use an address that starts with https://." },
   );
-  return new TlsFront({
+  return new TlsTerminator({
     ...tls,
     http2: options.http2 === true,
     handshakeTimeoutMs: options.requestTimeoutMs,
@@ -379,7 +384,7 @@ function tooManyHeaders(limit: number): HoldfastError {
  * Returns true if the client would take a response written now as the response to the bad request, and not to an earlier
  * request.
  */
-function mayAnswer(socket: Socket): boolean {
+function mayRespond(socket: Socket): boolean {
   const pending: unknown = Reflect.get(socket, "_httpMessage");
   if (!(pending instanceof ServerResponse)) return true;
   const { req } = pending as ServerResponse<IncomingMessage>;

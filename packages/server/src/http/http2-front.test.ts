@@ -93,11 +93,11 @@ describe("an HTTP/2 listener", () => {
 
   it("handles many concurrent requests, including large ones", async () => {
     const large = Array.from({ length: 40 }, (_, index) => String(index).repeat(10_000));
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       large.map((body) => ask(session, { ":method": "PUT", ":path": "/" }, body)),
     );
     assert.deepEqual(
-      answers.map(({ body }) => (JSON.parse(body) as { body: string }).body),
+      responses.map(({ body }) => (JSON.parse(body) as { body: string }).body),
       large,
     );
   });

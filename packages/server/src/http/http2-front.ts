@@ -17,7 +17,7 @@ import type { Socket } from "node:net";
 import { duplexPair, type Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 
-export type Http2FrontOptions = {
+export type Http2AdapterOptions = {
   /** Serves an HTTP/1.1 connection. */
   readonly serve: (connection: Duplex) => void;
   readonly headerBytesMax: number;
@@ -45,25 +45,25 @@ export function isHttp2(firstBytes: Uint8Array): boolean {
     .equals(Buffer.from(PREFACE));
 }
 
-export class Http2Front {
+export class Http2Adapter {
   readonly #server: Http2Server;
   readonly #sessions = new Set<ServerHttp2Session>();
 
-  constructor({ serve, headerBytesMax, idleTimeoutMs }: Http2FrontOptions) {
+  constructor({ serve, headerBytesMax, idleTimeoutMs }: Http2AdapterOptions) {
     this.#server = createServer({
       maxSessionMemory: SESSION_MEMORY_MIB,
       settings: { maxConcurrentStreams: REQUESTS_MAX, maxHeaderListSize: headerBytesMax },
     });
     this.#server.on("session", (session) => {
       this.#sessions.add(session);
-      let underWay = 0;
+      let inFlight = 0;
       session.on("stream", (stream) => {
-        underWay += 1;
-        stream.once("close", () => (underWay -= 1));
+        inFlight += 1;
+        stream.once("close", () => (inFlight -= 1));
       });
       // A client that is waiting for a response is silent, but not idle. The HTTP/1.1 side enforces the request timeouts.
       session.setTimeout(idleTimeoutMs, () => {
-        if (underWay === 0) session.destroy();
+        if (inFlight === 0) session.destroy();
       });
       session.once("close", () => this.#sessions.delete(session));
     });
@@ -97,7 +97,7 @@ export class Http2Front {
 async function translate(
   stream: ServerHttp2Stream,
   headers: IncomingHttpHeaders,
-  serve: Http2FrontOptions["serve"],
+  serve: Http2AdapterOptions["serve"],
 ): Promise<void> {
   const [ours, theirs] = duplexPair();
   // Closing one side of the pair does not close the other automatically.
@@ -120,9 +120,9 @@ async function translate(
   stream.pipe(asked, { end: false });
   // An aborted body also emits "end". It must not count as complete.
   stream.once("end", () => (stream.aborted ? asked.destroy() : asked.end()));
-  const [answer] = (await answered) as [IncomingMessage];
-  stream.respond({ ":status": answer.statusCode, ...withoutConnection(answer.headers) });
-  await pipeline(answer, stream);
+  const [response] = (await answered) as [IncomingMessage];
+  stream.respond({ ":status": response.statusCode, ...withoutConnection(response.headers) });
+  await pipeline(response, stream);
 }
 
 function withoutConnection(headers: NodeJS.Dict<string | string[]>): NodeJS.Dict<string | string[]> {

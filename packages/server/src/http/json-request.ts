@@ -13,16 +13,16 @@ import {
   parseExactJson,
   parseInstant,
   roundedIntegerMessage,
-  shortText,
+  truncateText,
 } from "@holdfast/protocol";
 
-import { decodeUtf8, excessReason, suspiciousKey } from "../base/strict-json.ts";
+import { decodeUtf8, jsonLimitReason, findUnsafeKey } from "../base/strict-json.ts";
 
 /** Reads the value at `path` ("filter.status"), or throws `request-invalid`. */
-export type Field<T> = (value: unknown, path: string) => T;
+export type FieldParser<T> = (value: unknown, path: string) => T;
 
-type Shape = Readonly<Record<string, Field<unknown>>>;
-export type FieldsOf<S extends Shape> = { readonly [K in keyof S]?: ReturnType<S[K]> };
+type Shape = Readonly<Record<string, FieldParser<unknown>>>;
+export type ParsedFields<S extends Shape> = { readonly [K in keyof S]?: ReturnType<S[K]> };
 
 const DEPTH_MAX = 64;
 /** The top-level fields that carry users' values. They are parsed exactly, and may contain any key. */
@@ -41,8 +41,8 @@ export function bodyText(body: Uint8Array, contentType: string | undefined): str
   }
   const text = decodeUtf8(body);
   if (text === undefined) throw new HoldfastError("body-invalid-json", { reason: "it is not valid UTF-8" });
-  const excess = excessReason(text, DEPTH_MAX);
-  if (excess !== undefined) throw invalid(`it ${excess}`);
+  const excess = jsonLimitReason(text, DEPTH_MAX);
+  if (excess !== undefined) throw invalidRequest(`it ${excess}`);
   return text;
 }
 
@@ -54,10 +54,10 @@ export function parseBody(body: Uint8Array, contentType: string | undefined): un
   try {
     value = parseRequest(text);
   } catch (error) {
-    throw new HoldfastError("body-invalid-json", { reason: parseReason(error) });
+    throw new HoldfastError("body-invalid-json", { reason: jsonErrorReason(error) });
   }
-  const suspicious = suspiciousKey(text, VALUE_FIELDS);
-  if (suspicious !== undefined) throw invalid(suspicious);
+  const suspicious = findUnsafeKey(text, VALUE_FIELDS);
+  if (suspicious !== undefined) throw invalidRequest(suspicious);
   return value;
 }
 
@@ -72,44 +72,44 @@ export function parseRequest(json: string): unknown {
   return request;
 }
 
-/** Rejects a body in which `oversizedNumbers` or `roundedInteger` has found a number. */
+/** Rejects a body in which `oversizedNumbers` or `findRoundedInteger` has found a number. */
 export function rejectOversized(number: string | undefined): void {
   if (number === undefined) return;
   const reason = /^-?\d+$/.test(number)
     ? roundedIntegerMessage("the body", number).replace(/\.$/, "")
     : "the body contains a number that is too large for JavaScript. Pass it as a string";
-  throw invalid(reason, { oversizedNumber: shortText(number, 100) });
+  throw invalidRequest(reason, { oversizedNumber: truncateText(number, 100) });
 }
 
 /** Returns the parser's message, without the excerpt of the body that the parser appends. */
-export function parseReason(error: unknown): string {
+export function jsonErrorReason(error: unknown): string {
   const message = errorMessage(error);
   return message.replace(/,? \.*".*$/s, "").replace(/^(.{200}).*$/s, "$1…");
 }
 
 /** Reads an object that has only the fields in `shape`. A missing body counts as an empty object. */
-export function readFields<S extends Shape>(value: unknown, shape: S, path = ""): FieldsOf<S> {
+export function readFields<S extends Shape>(value: unknown, shape: S, path = ""): ParsedFields<S> {
   const fields: Record<string, unknown> = {};
-  for (const [name, given] of Object.entries(object(value ?? {}, path))) {
+  for (const [name, input] of Object.entries(object(value ?? {}, path))) {
     const read = Object.hasOwn(shape, name) ? shape[name] : undefined;
     if (read === undefined) throw unknownField(join(path, name), name, Object.keys(shape));
-    if (given !== undefined && given !== null) fields[name] = read(given, join(path, name));
+    if (input !== undefined && input !== null) fields[name] = read(input, join(path, name));
   }
-  return fields as FieldsOf<S>;
+  return fields as ParsedFields<S>;
 }
 
-export function fields<S extends Shape>(shape: S): Field<FieldsOf<S>> {
+export function fields<S extends Shape>(shape: S): FieldParser<ParsedFields<S>> {
   return (value, path) => readFields(value, shape, path);
 }
 
 /** Removes the fields that are not in `shape` from an object. */
-export function onlyKnown(value: unknown, shape: object): unknown {
+export function dropUnknownFields(value: unknown, shape: object): unknown {
   if (!isJsonObject(value)) return value;
   return Object.fromEntries(Object.entries(value).filter(([name]) => Object.hasOwn(shape, name)));
 }
 
 export function required<T>(value: T | undefined, path: string): T {
-  if (value === undefined) throw invalid(`"${path}" is missing`);
+  if (value === undefined) throw invalidRequest(`"${path}" is missing`);
   return value;
 }
 
@@ -123,8 +123,8 @@ export function boolean(value: unknown, path: string): boolean {
   return value;
 }
 
-export function count(given: unknown, path: string): number {
-  const value = isExactNumber(given) ? Number(given.rawJSON) : given;
+export function count(input: unknown, path: string): number {
+  const value = isExactNumber(input) ? Number(input.rawJSON) : input;
   if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0) {
     throw expected(path, "a non-negative integer");
   }
@@ -137,7 +137,7 @@ export function instant(value: unknown, path: string): number {
   return at;
 }
 
-export function oneOf<const T extends string>(...choices: readonly T[]): Field<T> {
+export function oneOf<const T extends string>(...choices: readonly T[]): FieldParser<T> {
   return (value, path) => {
     const choice = choices.find((candidate) => candidate === value);
     if (choice !== undefined) return choice;
@@ -149,7 +149,7 @@ export function oneOf<const T extends string>(...choices: readonly T[]): Field<T
   };
 }
 
-export function list<T>(element: Field<T>): Field<readonly T[]> {
+export function list<T>(element: FieldParser<T>): FieldParser<readonly T[]> {
   return (value, path) => {
     if (!Array.isArray(value)) throw expected(path, "an array");
     return value.map((each, index) => element(each, `${path}[${index}]`));
@@ -157,18 +157,19 @@ export function list<T>(element: Field<T>): Field<readonly T[]> {
 }
 
 /** Returns a reader for an object with arbitrary keys. */
-export function record<T>(element: Field<T>): Field<ReadonlyMap<string, T>> {
+export function record<T>(element: FieldParser<T>): FieldParser<ReadonlyMap<string, T>> {
   return (value, path) =>
     new Map(Object.entries(object(value, path)).map(([key, each]) => [key, element(each, join(path, key))]));
 }
 
-export function anything(value: unknown): unknown {
+export function anyValue(value: unknown): unknown {
   return value;
 }
 
 /** Accepts any value that can be stored as JSON. A caller in this process can pass Infinity, which would be serialized as null. */
-export function storable(value: unknown, path: string): unknown {
-  if (hasInfinity(value)) throw invalid(`"${path}" contains a number that is too large`, { field: path });
+export function storableValue(value: unknown, path: string): unknown {
+  if (hasInfinity(value))
+    throw invalidRequest(`"${path}" contains a number that is too large`, { field: path });
   return value;
 }
 
@@ -183,20 +184,26 @@ function object(value: unknown, path: string): object {
 }
 
 /** Creates a `request-invalid` error with this reason. */
-export function invalid(reason: string, details: Readonly<Record<string, unknown>> = {}): HoldfastError {
+export function invalidRequest(
+  reason: string,
+  details: Readonly<Record<string, unknown>> = {},
+): HoldfastError {
   return new HoldfastError("request-invalid", { reason, ...details });
 }
 
 function expected(path: string, what: string): HoldfastError {
-  return invalid(`${path === "" ? "the body" : `"${path}"`} must be ${what}`, { field: path });
+  return invalidRequest(`${path === "" ? "the body" : `"${path}"`} must be ${what}`, { field: path });
 }
 
 function unknownField(path: string, name: string, known: readonly string[]): HoldfastError {
   const meant = closestName(name, known);
   const suggestion = meant === undefined ? `expected one of ${known.join(", ")}` : `did you mean "${meant}"?`;
-  return invalid(`unknown field "${path}"; ${known.length === 0 ? "no fields are accepted" : suggestion}`, {
-    field: path,
-  });
+  return invalidRequest(
+    `unknown field "${path}"; ${known.length === 0 ? "no fields are accepted" : suggestion}`,
+    {
+      field: path,
+    },
+  );
 }
 
 function join(path: string, name: string): string {
@@ -204,8 +211,8 @@ function join(path: string, name: string): string {
 }
 
 /** Reads only the fields in `shape` from an object, and ignores the rest. */
-export function known<Shape extends Readonly<Record<string, Field<unknown>>>>(
+export function known<Shape extends Readonly<Record<string, FieldParser<unknown>>>>(
   shape: Shape,
-): Field<FieldsOf<Shape>> {
-  return (value, path) => readFields(onlyKnown(value, shape), shape, path);
+): FieldParser<ParsedFields<Shape>> {
+  return (value, path) => readFields(dropUnknownFields(value, shape), shape, path);
 }

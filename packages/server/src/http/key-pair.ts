@@ -26,9 +26,9 @@ const ENCRYPTED = /^(-----BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: 4,ENCRYPTED)/m;
 export async function readKeyPair({ certFile, keyFile }: KeyPairFiles): Promise<KeyPair> {
   const cert = await readText(certFile);
   const key = keyFile === "" ? cert : await readText(keyFile);
-  const own = certificateIn(cert, certFile);
+  const own = parseCertificate(cert, certFile);
   const keyPlace = keyFile === "" ? certFile : keyFile;
-  if (!own.checkPrivateKey(privateKeyIn(key, keyPlace))) {
+  if (!own.checkPrivateKey(parsePrivateKey(key, keyPlace))) {
     throw new Error(`the key in ${keyPlace} does not match the first certificate in ${certFile}`);
   }
   try {
@@ -48,7 +48,7 @@ async function readText(path: string): Promise<string> {
   }
 }
 
-function certificateIn(pem: string, path: string): X509Certificate {
+function parseCertificate(pem: string, path: string): X509Certificate {
   try {
     return new X509Certificate(pem);
   } catch (error) {
@@ -56,7 +56,7 @@ function certificateIn(pem: string, path: string): X509Certificate {
   }
 }
 
-function privateKeyIn(pem: string, path: string): KeyObject {
+function parsePrivateKey(pem: string, path: string): KeyObject {
   if (ENCRYPTED.test(pem)) {
     throw new Error(
       `the key in ${path} is encrypted, and the server cannot prompt for a passphrase. Decrypt it with "openssl pkey"`,

@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { listenOptions } from "../ingress/testing/ingress-harness.ts";
-import { turns } from "../partition/testing/partition-harness.ts";
+import { waitTicks } from "../partition/testing/partition-harness.ts";
 import type { HttpHandler } from "./exchange.ts";
 import { HttpServer } from "./http-server.ts";
 import { ReceiveBudget } from "./receive-budget.ts";
@@ -23,14 +23,14 @@ const echo: HttpHandler = (req, res) => {
     (body) => {
       const { method, url = "" } = req;
       const by = "body" in req ? "plain" : "node";
-      const answer = (): void => {
+      const response = (): void => {
         sendJson(res, 200, { method, url, body: Buffer.from(body).toString(), by });
       };
       const isLate = url.startsWith("/late");
       arrived.push(url);
       if (url.startsWith("/never")) res.on("close", () => gone.push(url));
-      else if (isLate) void turns(20).then(answer);
-      else answer();
+      else if (isLate) void waitTicks(20).then(response);
+      else response();
     },
     (error) => {
       assert.fail(error);
@@ -73,13 +73,13 @@ describe("a plain connection", () => {
   /** Sends the parts in sequence, and reads `count` responses. */
   async function exchange(parts: readonly string[], count: number): Promise<Echo[]> {
     const socket = await open();
-    const answers = readAnswers(socket, count);
+    const responses = readAnswers(socket, count);
     for (const part of parts) {
       socket.write(Buffer.from(part, "latin1"));
-      await turns(2);
+      await waitTicks(2);
     }
     try {
-      return await answers;
+      return await responses;
     } finally {
       socket.destroy();
     }
@@ -87,7 +87,7 @@ describe("a plain connection", () => {
 
   async function readAnswers(socket: Socket, count: number): Promise<Echo[]> {
     let text = "";
-    const answers: Echo[] = [];
+    const responses: Echo[] = [];
     for await (const chunk of socket) {
       text += String(chunk);
       for (;;) {
@@ -95,17 +95,17 @@ describe("a plain connection", () => {
         const length = Number(/content-length: (\d+)/i.exec(text.slice(0, end))?.[1] ?? -1);
         if (end < 0 || length < 0 || text.length < end + 4 + length) break;
         assert.match(text, /^HTTP\/1\.1 200 OK\r\n/);
-        answers.push(JSON.parse(text.slice(end + 4, end + 4 + length)) as Echo);
+        responses.push(JSON.parse(text.slice(end + 4, end + 4 + length)) as Echo);
         text = text.slice(end + 4 + length);
       }
-      if (answers.length >= count) return answers;
+      if (responses.length >= count) return responses;
     }
-    return answers;
+    return responses;
   }
 
   it("responds to consecutive requests", async () => {
-    const answers = await exchange([plain("/a", "1"), plain("/b"), plain("/c", "22")], 3);
-    assert.deepEqual(answers, [
+    const responses = await exchange([plain("/a", "1"), plain("/b"), plain("/c", "22")], 3);
+    assert.deepEqual(responses, [
       { method: "POST", url: "/a", body: "1", by: "plain" },
       { method: "POST", url: "/b", body: "", by: "plain" },
       { method: "POST", url: "/c", body: "22", by: "plain" },
@@ -113,12 +113,12 @@ describe("a plain connection", () => {
   });
 
   it("responds to pipelined requests in order, even if the first is slow", async () => {
-    const answers = await exchange(
+    const responses = await exchange(
       [plain("/late", "1") + plain("/b", "2") + plain("/late", "3") + plain("/d")],
       4,
     );
     assert.deepEqual(
-      answers.map(({ url, body }) => [url, body]),
+      responses.map(({ url, body }) => [url, body]),
       [
         ["/late", "1"],
         ["/b", "2"],
@@ -129,12 +129,12 @@ describe("a plain connection", () => {
   });
 
   it("switches to Node's parser at the first request that is not plain, without losing data", async () => {
-    const answers = await exchange(
+    const responses = await exchange(
       [plain("/a", "1") + chunked("/b", "two") + plain("/c", "3") + plain("/d")],
       4,
     );
     assert.deepEqual(
-      answers.map(({ url, body, by }) => [url, body, by]),
+      responses.map(({ url, body, by }) => [url, body, by]),
       [
         ["/a", "1", "plain"],
         ["/b", "two", "node"],
@@ -157,9 +157,9 @@ describe("a plain connection", () => {
     // Run a few at a time, because each uses its own connection.
     for (let first = 0; first < cuts.length; first += 16) {
       const runs = cuts.slice(first, first + 16).map(async (cut) => {
-        const answers = await exchange([stream.slice(0, cut), stream.slice(cut)], 4);
+        const responses = await exchange([stream.slice(0, cut), stream.slice(cut)], 4);
         assert.deepEqual(
-          answers.map(({ url, body }) => [url, body]),
+          responses.map(({ url, body }) => [url, body]),
           expected,
           `cut at ${cut}`,
         );
@@ -196,7 +196,7 @@ describe("a plain connection", () => {
     while (socket.writableLength < 1024 * 1024 && written < 64 * 1024 * 1024) {
       socket.write(chunk);
       written += chunk.length;
-      await turns(2);
+      await waitTicks(2);
     }
     assert.ok(written < 64 * 1024 * 1024, "everything was read");
     socket.destroy();
@@ -242,7 +242,7 @@ describe("a plain connection", () => {
     const socket = await open(closing);
     socket.write(plain("/late", "1"));
     arrived.length = 0;
-    while (arrived.length === 0) await turns(1);
+    while (arrived.length === 0) await waitTicks(1);
     const closed = closing.close(60_000);
     let text = "";
     for await (const chunk of socket) text += String(chunk);

@@ -15,7 +15,7 @@ import {
   type PlainRequestLimits,
 } from "./plain-request.ts";
 import { PlainResponse, type PlainResponseSink } from "./plain-response.ts";
-import { memoryOf, type ReceiveBudget } from "./receive-budget.ts";
+import { chunkMemoryBytes, type ReceiveBudget } from "./receive-budget.ts";
 
 export type PlainConnectionOptions = {
   readonly socket: ByteSocket;
@@ -145,18 +145,18 @@ export class PlainConnection implements PlainResponseSink {
       this.#handle(head, body);
       return;
     }
-    this.#turn("body");
+    this.#setPhase("body");
     this.#head = head;
     this.#missing = head.bodyBytes;
     if (this.#hasEnded) this.refuse(this.#options.cutShort());
-    else this.#keep(body);
+    else this.#bufferChunk(body);
   }
 
   /** Buffers part of a body. If that exceeds the budget, closes the connection and returns false. */
-  #keep(part: Buffer): boolean {
+  #bufferChunk(part: Buffer): boolean {
     if (part.length === 0) return true;
     const { budget, overBudget } = this.#options;
-    const bytes = memoryOf(part);
+    const bytes = chunkMemoryBytes(part);
     if (!budget.take(bytes)) {
       this.refuse(overBudget());
       return false;
@@ -177,7 +177,7 @@ export class PlainConnection implements PlainResponseSink {
     const head = this.#head;
     if (head === undefined) return;
     const part = chunk.subarray(0, this.#missing);
-    if (!this.#keep(part) || this.#missing > 0) return;
+    if (!this.#bufferChunk(part) || this.#missing > 0) return;
     if (chunk.length > part.length) this.#received = chunk.subarray(part.length);
     const body = Buffer.concat(this.#chunks, head.bodyBytes);
     this.#dropChunks();
@@ -190,7 +190,7 @@ export class PlainConnection implements PlainResponseSink {
     const { socket, keepAliveS, handle, now } = this.#options;
     const response = new PlainResponse(this, keepAliveS, now);
     this.#response = response;
-    this.#turn("answer");
+    this.#setPhase("answer");
     if (this.#hasEnded) this.#endWithLast(response);
     handle({ method, url, httpVersion, headers, headerCount, socket, body }, response);
   }
@@ -203,29 +203,29 @@ export class PlainConnection implements PlainResponseSink {
     if (!this.isOpen) return;
     const isTaken = rest === undefined ? socket.write(bytes) : writeBoth(socket, bytes, rest);
     if (!keepAlive) {
-      this.#turn("over");
+      this.#setPhase("over");
       this.#received = undefined;
       // Close both directions. A finished connection must not count toward the limit, even if the client keeps its side
       // open.
       socket.destroySoon();
       return;
     }
-    this.#turn(isTaken ? "idle" : "drain");
-    if (isTaken) this.#goOn();
+    this.#setPhase(isTaken ? "idle" : "drain");
+    if (isTaken) this.#resumeReading();
   }
 
-  #goOn(): void {
+  #resumeReading(): void {
     if (this.#options.socket.isPaused()) this.#options.socket.resume();
     if (this.#received !== undefined) this.#readRequests();
   }
 
   readonly #onDrain = (): void => {
     if (this.#phase !== "drain") return;
-    this.#turn("idle");
-    this.#goOn();
+    this.#setPhase("idle");
+    this.#resumeReading();
   };
 
-  #turn(phase: Phase): void {
+  #setPhase(phase: Phase): void {
     this.#phase = phase;
     this.#age = 0;
   }

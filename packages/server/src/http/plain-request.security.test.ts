@@ -120,7 +120,7 @@ describe("every request that is parsed as plain", () => {
     return seen[0];
   }
 
-  const piece = fc.constantFrom(
+  const chunk = fc.constantFrom(
     ..."aZ0-_:%/?& \t\r\n\u0000\u007f\u00e9,;".split(""),
     "\r\n",
     "HTTP/1.1",
@@ -129,7 +129,7 @@ describe("every request that is parsed as plain", () => {
     "chunked",
     "keep-alive",
   );
-  const text = fc.array(piece, { maxLength: 6 }).map((pieces) => pieces.join(""));
+  const text = fc.array(chunk, { maxLength: 6 }).map((chunks) => chunks.join(""));
   const name = fc.oneof(
     fc.constantFrom("host", "Host", "content-length", "connection", "transfer-encoding", "x-a", "x_b", "te"),
     text,
@@ -141,7 +141,7 @@ describe("every request that is parsed as plain", () => {
     .map((parts) => parts.join(""));
   const cleanHeader = fc
     .tuple(fc.constantFrom("x-a", "Accept", "content-type"), fc.constantFrom("*/*", "a b", "1;q=0.5"))
-    .map(([clean, given]) => `${clean}: ${given}\r\n`);
+    .map(([clean, input]) => `${clean}: ${input}\r\n`);
   const header = fc.oneof({ weight: 3, arbitrary: cleanHeader }, { weight: 1, arbitrary: anyHeader });
   const start = fc.oneof(
     { weight: 3, arbitrary: fc.constantFrom("GET /a?b=%20 HTTP/1.1", "POST /Greeter/greet HTTP/1.1") },

@@ -13,7 +13,7 @@ import { HoldfastError } from "@holdfast/protocol";
 export const CHUNK_OVERHEAD_BYTES = 512;
 
 /** Returns the amount of the budget that a buffered chunk uses. */
-export function memoryOf(chunk: Uint8Array): number {
+export function chunkMemoryBytes(chunk: Uint8Array): number {
   return chunk.length + CHUNK_OVERHEAD_BYTES;
 }
 
@@ -28,7 +28,7 @@ export class ReceiveBudget {
     this.#name = name;
   }
 
-  /** The number of bytes in use. See `memoryOf`. */
+  /** The number of bytes in use. See `chunkMemoryBytes`. */
   get bytes(): number {
     return this.#bytes;
   }

@@ -7,14 +7,14 @@ import { until } from "@holdfast/testkit";
 
 import { listenOptions, send } from "../ingress/testing/ingress-harness.ts";
 import { HttpServer } from "./http-server.ts";
-import { Reception } from "./reception.ts";
+import { ReadinessGate } from "./reception.ts";
 import { sendJson } from "./response.ts";
 
 const STARTING = "it is loading its data";
 
 let notAlive: string | undefined;
 let notReady: string | undefined;
-let reception: Reception;
+let gate: ReadinessGate;
 let server: HttpServer;
 const served: string[] = [];
 
@@ -22,13 +22,13 @@ async function start(t: TestContext): Promise<void> {
   notAlive = undefined;
   notReady = STARTING;
   served.length = 0;
-  reception = new Reception(
+  gate = new ReadinessGate(
     "admin",
     { whyNotAlive: () => notAlive, whyNotReady: () => notReady },
     assert.fail,
   );
   server = await HttpServer.listen({
-    ...listenOptions(reception.handle),
+    ...listenOptions(gate.handle),
     source: "admin",
     connectionsMax: 1_000,
   });
@@ -37,7 +37,7 @@ async function start(t: TestContext): Promise<void> {
 
 function open(): void {
   notReady = undefined;
-  reception.open((req, res) => {
+  gate.open((req, res) => {
     served.push(req.url ?? "");
     sendJson(res, 200, "served");
   });
@@ -71,8 +71,8 @@ describe("probes", () => {
   it("accept only GET and HEAD", async (t) => {
     await start(t);
     const head = (path: string) => fetch(server.url + path, { method: "HEAD" });
-    const refused = await head("/readyz");
-    assert.deepEqual([refused.status, await refused.text()], [503, ""]);
+    const rejected = await head("/readyz");
+    assert.deepEqual([rejected.status, await rejected.text()], [503, ""]);
     assert.equal((await head("/livez")).status, 200);
     const { status, headers } = await ask("/livez", { method: "POST" });
     assert.deepEqual([status, headers.get("allow")], [405, "GET, HEAD"]);
@@ -82,12 +82,12 @@ describe("probes", () => {
 describe("requests before the server is ready", () => {
   it("wait, and are served once it is ready", async (t) => {
     await start(t);
-    const answers = [ask("/deployments"), ask("/Greeter/greet", { method: "POST", body: "1" })];
+    const responses = [ask("/deployments"), ask("/Greeter/greet", { method: "POST", body: "1" })];
     while ((await ask("/health?counts=true")).status !== 503);
     assert.deepEqual(served, []);
     open();
     assert.deepEqual(
-      (await Promise.all(answers)).map(({ json }) => json),
+      (await Promise.all(responses)).map(({ json }) => json),
       ["served", "served"],
     );
   });
@@ -108,14 +108,14 @@ describe("requests before the server is ready", () => {
 
   it("are rejected once a few hundred are waiting", async (t) => {
     await start(t);
-    let refused = 0;
-    const answers = Array.from({ length: 300 }, async () => {
+    let rejected = 0;
+    const responses = Array.from({ length: 300 }, async () => {
       const { status } = await ask("/deployments");
-      if (status === 503) refused += 1;
+      if (status === 503) rejected += 1;
     });
-    await until(() => refused === 44);
+    await until(() => rejected === 44);
     open();
-    await Promise.all(answers);
-    assert.deepEqual([refused, served.length], [44, 256]);
+    await Promise.all(responses);
+    assert.deepEqual([rejected, served.length], [44, 256]);
   });
 });

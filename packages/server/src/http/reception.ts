@@ -34,17 +34,17 @@ export interface ServerState {
   whyNotReady(): string | undefined;
 }
 
-export class Reception {
+export class ReadinessGate {
   readonly #source: ErrorSource;
   readonly #state: ServerState;
-  readonly #onDefect: (error: unknown) => void;
+  readonly #onInternalError: (error: unknown) => void;
   #handler: HttpHandler | undefined;
   #waiting: Array<(handler: HttpHandler) => void> = [];
 
-  constructor(source: ErrorSource, state: ServerState, onDefect: (error: unknown) => void) {
+  constructor(source: ErrorSource, state: ServerState, onInternalError: (error: unknown) => void) {
     this.#source = source;
     this.#state = state;
-    this.#onDefect = onDefect;
+    this.#onInternalError = onInternalError;
   }
 
   readonly handle: HttpHandler = (req, res) => {
@@ -72,7 +72,7 @@ export class Reception {
       try {
         handler(req, res);
       } catch (error) {
-        sendError(res, error, this.#source, this.#onDefect);
+        sendError(res, error, this.#source, this.#onInternalError);
       }
     });
   }

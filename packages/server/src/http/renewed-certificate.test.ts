@@ -6,7 +6,7 @@ import { describe, it, type TestContext } from "node:test";
 import { makeCertificate, needsPosix, temporaryDirectory, type TestCertificate } from "@holdfast/testkit";
 
 import { readKeyPair } from "./key-pair.ts";
-import { RenewedCertificate } from "./renewed-certificate.ts";
+import { ReloadingCertificate } from "./renewed-certificate.ts";
 
 const NAMES = ["localhost"];
 
@@ -15,9 +15,9 @@ function write(directory: string, { cert, key }: Pick<TestCertificate, "cert" | 
   writeFileSync(join(directory, "tls.key"), key);
 }
 
-async function open(t: TestContext, directory: string): Promise<RenewedCertificate> {
+async function open(t: TestContext, directory: string): Promise<ReloadingCertificate> {
   const files = { certFile: join(directory, "tls.crt"), keyFile: join(directory, "tls.key") };
-  const certificate = await RenewedCertificate.open(files);
+  const certificate = await ReloadingCertificate.open(files);
   t.after(() => certificate[Symbol.dispose]());
   return certificate;
 }
@@ -29,7 +29,7 @@ describe("a renewed certificate", () => {
     write(directory, first);
     const certificate = await open(t, directory);
     const before = certificate.current;
-    await certificate.look();
+    await certificate.reload();
     assert.equal(certificate.current, before);
     const other = join(directory, "other");
     for (const [name, text] of [
@@ -39,7 +39,7 @@ describe("a renewed certificate", () => {
       writeFileSync(other, text);
       renameSync(other, join(directory, name));
     }
-    await certificate.look();
+    await certificate.reload();
     assert.equal(certificate.current.cert, second.cert);
     assert.equal(certificate.current.key, second.key);
   });
@@ -60,7 +60,7 @@ describe("a renewed certificate", () => {
       for (const name of ["tls.crt", "tls.key"]) symlinkSync(join("..data", name), join(directory, name));
       const certificate = await open(t, directory);
       point(second, "..second");
-      await certificate.look();
+      await certificate.reload();
       assert.equal(certificate.current.cert, second.cert);
     },
   );
@@ -71,14 +71,14 @@ describe("a renewed certificate", () => {
     write(directory, first);
     const certificate = await open(t, directory);
     write(directory, { cert: second.cert, key: first.key });
-    await certificate.look();
+    await certificate.reload();
     assert.equal(certificate.current.cert, first.cert);
     assert.equal(certificate.failure, undefined);
-    await certificate.look();
+    await certificate.reload();
     assert.match(certificate.failure ?? "", /tls\.key does not match the first certificate in/);
     assert.equal(certificate.current.cert, first.cert);
     write(directory, second);
-    await certificate.look();
+    await certificate.reload();
     assert.equal(certificate.failure, undefined);
     assert.equal(certificate.current.cert, second.cert);
   });
@@ -89,8 +89,8 @@ describe("a renewed certificate", () => {
     write(directory, first);
     const certificate = await open(t, directory);
     rmSync(join(directory, "tls.crt"));
-    await certificate.look();
-    await certificate.look();
+    await certificate.reload();
+    await certificate.reload();
     assert.match(certificate.failure ?? "", /tls\.crt cannot be read: no such file or directory$/);
     assert.equal(certificate.current.cert, first.cert);
   });

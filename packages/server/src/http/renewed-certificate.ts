@@ -11,27 +11,27 @@ import { readKeyPair, type KeyPair, type KeyPairFiles } from "./key-pair.ts";
 /** The polling interval, in ms. */
 const INTERVAL_MS = 5_000;
 
-export class RenewedCertificate implements Disposable {
+export class ReloadingCertificate implements Disposable {
   readonly files: KeyPairFiles;
   #current: KeyPair;
   /** The reason why the last read did not produce a usable pair. */
   #reason: string | undefined;
   #failures = 0;
   readonly #timer: NodeJS.Timeout;
-  #isLooking = false;
+  #isReloading = false;
 
   private constructor(files: KeyPairFiles, current: KeyPair) {
     this.files = files;
     this.#current = current;
     this.#timer = setInterval(() => {
       // Skip this poll if the previous read is still running, which can happen on a slow network file system.
-      if (!this.#isLooking) void this.look();
+      if (!this.#isReloading) void this.reload();
     }, INTERVAL_MS).unref();
   }
 
   /** Loads the certificate. Rejects in the same cases as `readKeyPair`. */
-  static async open(files: KeyPairFiles): Promise<RenewedCertificate> {
-    return new RenewedCertificate(files, await readKeyPair(files));
+  static async open(files: KeyPairFiles): Promise<ReloadingCertificate> {
+    return new ReloadingCertificate(files, await readKeyPair(files));
   }
 
   /** The newest usable pair. It stays the same object until the files change. */
@@ -48,8 +48,8 @@ export class RenewedCertificate implements Disposable {
   }
 
   /** Reloads the files. Never rejects. */
-  async look(): Promise<void> {
-    this.#isLooking = true;
+  async reload(): Promise<void> {
+    this.#isReloading = true;
     try {
       const found = await readKeyPair(this.files);
       const { cert, key } = this.#current;
@@ -59,7 +59,7 @@ export class RenewedCertificate implements Disposable {
       this.#reason = errorMessage(error);
       this.#failures += 1;
     }
-    this.#isLooking = false;
+    this.#isReloading = false;
   }
 
   [Symbol.dispose](): void {

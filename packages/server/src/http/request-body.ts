@@ -6,7 +6,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import { COPY_SLICE_BYTES, copyInSlices } from "@holdfast/storage";
 
 import type { HttpRequest } from "./exchange.ts";
-import { memoryOf, type ReceiveBudget } from "./receive-budget.ts";
+import { chunkMemoryBytes, type ReceiveBudget } from "./receive-budget.ts";
 
 export type BodyLimit = {
   readonly bytesMax: number;
@@ -62,20 +62,20 @@ function collect(
   let size = 0;
   /** The amount of the budget that the chunks use. */
   let kept = 0;
-  let isRefused = false;
+  let isRejected = false;
   const giveUp = (error?: HoldfastError): void => {
     limit.budget.giveBack(kept);
     kept = 0;
     first = undefined;
     rest = undefined;
     if (error === undefined) return;
-    isRefused = true;
+    isRejected = true;
     failed(error);
     discardRest(req);
   };
   req.on("data", (chunk: Uint8Array) => {
-    if (isRefused) return;
-    const bytes = memoryOf(chunk);
+    if (isRejected) return;
+    const bytes = chunkMemoryBytes(chunk);
     if (size + chunk.length > limit.bytesMax) giveUp(bodyTooLarge(limit));
     else if (!limit.budget.take(bytes)) giveUp(limit.budget.refusal());
     else {
@@ -92,7 +92,7 @@ function collect(
     done(body);
   };
   req.on("end", () => {
-    if (isRefused) return;
+    if (isRejected) return;
     if (rest !== undefined && size > COPY_SLICE_BYTES) {
       // The chunks count against the budget until they have been copied, even if the request closes first.
       void joinLarge(rest, kept);

@@ -23,16 +23,16 @@ it("round-trips every key that encodeURIComponent can encode, in any position", 
 it("round-trips every code point, and rejects the two that separate table keys", () => {
   const apart = new Set([0x0000, 0xffff]);
   const inKey = 512;
-  let given = "";
+  let input = "";
   for (let point = 0; point <= 0x10ffff; point++) {
     if (apart.has(point)) {
       assert.throws(() => readPath(`/O/a${encodeURIComponent(String.fromCodePoint(point))}/h`), {
         code: "path-invalid",
       });
-    } else if (point < 0xd800 || point > 0xdfff) given += String.fromCodePoint(point);
-    if (given.length < inKey && point < 0x10ffff) continue;
-    assert.deepEqual(readPath(`/O/${encodeURIComponent(given)}/h`).segments, ["O", given, "h"]);
-    given = "";
+    } else if (point < 0xd800 || point > 0xdfff) input += String.fromCodePoint(point);
+    if (input.length < inKey && point < 0x10ffff) continue;
+    assert.deepEqual(readPath(`/O/${encodeURIComponent(input)}/h`).segments, ["O", input, "h"]);
+    input = "";
   }
 });
 

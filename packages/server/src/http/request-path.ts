@@ -12,7 +12,7 @@ export type RequestPath = {
 const SLASH = 0x2f;
 /** These characters are separators in table keys, so names and keys must not contain them. */
 const FORBIDDEN = ["\u0000", "\uffff"];
-const SHOWN_LENGTH = 200;
+const DISPLAY_LENGTH = 200;
 
 /**
  * Splits off the host of an absolute-form request target. Such targets are meant for proxies, but every server must accept
@@ -52,11 +52,11 @@ export function pathNotFound(
   segments: readonly string[],
   options: { readonly hint?: string } = {},
 ): HoldfastError {
-  return new HoldfastError("not-found", { path: shown(`/${segments.join("/")}`) }, options);
+  return new HoldfastError("not-found", { path: truncatePath(`/${segments.join("/")}`) }, options);
 }
 
 export function invalidPath(path: string, reason: string): HoldfastError {
-  const details = { path: shown(path) };
+  const details = { path: truncatePath(path) };
   return new HoldfastError("path-invalid", details, {
     message: `The path "${details.path}" is invalid: ${reason}`,
   });
@@ -74,6 +74,6 @@ function decodeSegment(segment: string, path: string): string {
   return decoded;
 }
 
-function shown(path: string): string {
-  return path.length <= SHOWN_LENGTH ? path : `${path.slice(0, SHOWN_LENGTH)}…`;
+function truncatePath(path: string): string {
+  return path.length <= DISPLAY_LENGTH ? path : `${path.slice(0, DISPLAY_LENGTH)}…`;
 }

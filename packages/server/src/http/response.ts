@@ -4,7 +4,7 @@ import { ServerResponse } from "node:http";
 import { pipeline, Readable } from "node:stream";
 
 import {
-  errorDocument,
+  errorDocsLink,
   HoldfastError,
   IngressHeader,
   problemJson,
@@ -42,10 +42,10 @@ export function sendBytes(
   res: HttpResponse,
   status: number,
   contentType: string,
-  pieces: readonly Uint8Array[],
+  chunks: readonly Uint8Array[],
 ): void {
   if (isGone(res)) return;
-  const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
+  const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   const headers = [
     "content-type",
     contentType,
@@ -57,8 +57,8 @@ export function sendBytes(
   res.writeHead(status, [...headers, "content-length", String(length)]);
   if (res instanceof ServerResponse && length > JOINED_BYTES_MAX) {
     // Ignore the error. The pipeline fails if the client disconnects, and then there is no one to report it to.
-    pipeline(Readable.from(pieces), res, () => {});
-  } else res.end(Buffer.concat(pieces));
+    pipeline(Readable.from(chunks), res, () => {});
+  } else res.end(Buffer.concat(chunks));
 }
 
 export function sendEmpty(res: HttpResponse, status: number, headers: RawHeaders = []): void {
@@ -69,14 +69,14 @@ export function sendEmpty(res: HttpResponse, status: number, headers: RawHeaders
 }
 
 /**
- * Sends an error. Anything other than a `HoldfastError` is a server defect: the client gets `internal-error`, and `onDefect`
+ * Sends an error. Anything other than a `HoldfastError` is a server defect: the client gets `internal-error`, and `onInternalError`
  * gets the cause.
  */
 export function sendError(
   res: HttpResponse,
   error: unknown,
   source: ErrorSource,
-  onDefect: (error: unknown) => void,
+  onInternalError: (error: unknown) => void,
   headers: RawHeaders = [],
 ): void {
   if (error instanceof HoldfastError) {
@@ -85,7 +85,7 @@ export function sendError(
     sendProblem(res, problemJson(error, source), headers);
     return;
   }
-  onDefect(error);
+  onInternalError(error);
   sendProblem(res, problemJson(new HoldfastError("internal-error"), source), headers);
 }
 
@@ -137,7 +137,7 @@ export function failureProblem(
     error: failure.error,
     message: failure.message,
     hint,
-    docs: errorDocument(kind),
+    docs: errorDocsLink(kind),
     ...(failure.details === undefined ? {} : { details: failure.details }),
     ...(failure.metadata === undefined ? {} : { metadata: failure.metadata }),
     source: "invocation",

@@ -4,7 +4,7 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import { pathNotFound } from "./request-path.ts";
 
-export type Params = Readonly<Record<string, string>>;
+export type PathParams = Readonly<Record<string, string>>;
 
 type Route<Handler> = {
   readonly methods: readonly string[];
@@ -15,9 +15,9 @@ type Route<Handler> = {
   readonly handler: Handler;
 };
 
-export type Found<Handler> = {
+export type RouteMatch<Handler> = {
   readonly handler: Handler;
-  readonly params: Params;
+  readonly params: PathParams;
   /** The operation as it appears in `Router.operations`, e.g. "GET /services/{name}". */
   readonly operation: string;
 };
@@ -50,13 +50,13 @@ export class Router<Handler> {
   }
 
   /** Returns the matching route. Throws `not-found` or `method-not-allowed`. */
-  find(method: string, segments: readonly string[]): Found<Handler> {
+  find(method: string, segments: readonly string[]): RouteMatch<Handler> {
     const found = this.peek(method, segments);
     if (found !== undefined) return found;
-    throw refusalOfPath(method, segments, this.methodsOf(segments));
+    throw noRouteError(method, segments, this.methodsOf(segments));
   }
 
-  peek(method: string, segments: readonly string[]): Found<Handler> | undefined {
+  peek(method: string, segments: readonly string[]): RouteMatch<Handler> | undefined {
     for (const route of this.#routes) {
       if (!route.methods.includes(method)) continue;
       const params = match(route.segments, segments);
@@ -78,7 +78,7 @@ export function documentedPath(pattern: string): string {
   return pattern.replace(/\/[:*](\w+)/g, "/{$1}");
 }
 
-export function refusalOfPath(
+export function noRouteError(
   method: string,
   segments: readonly string[],
   allowed: readonly string[],
@@ -87,7 +87,7 @@ export function refusalOfPath(
   return new HoldfastError("method-not-allowed", { method, allow: [...new Set(allowed)] });
 }
 
-function match(pattern: readonly string[], segments: readonly string[]): Params | undefined {
+function match(pattern: readonly string[], segments: readonly string[]): PathParams | undefined {
   const rest = pattern.at(-1)?.startsWith("*") === true ? segments.slice(pattern.length - 1) : [];
   const length = rest.length > 0 ? pattern.length + rest.length - 1 : pattern.length;
   if (length !== segments.length) return undefined;

@@ -11,7 +11,7 @@ import { listenOptions, settings } from "../ingress/testing/ingress-harness.ts";
 import { HttpServer } from "./http-server.ts";
 import { readBody } from "./request-body.ts";
 import { sendError, sendJson } from "./response.ts";
-import { answersIn, exchangeRaw } from "./testing/raw-http.ts";
+import { parseResponses, exchangeRaw } from "./testing/raw-http.ts";
 
 type Seen = { readonly method: string; readonly url: string; readonly body: string };
 
@@ -219,7 +219,7 @@ async function attempt(
   bytes: string,
 ): Promise<{ readonly seen: readonly Seen[]; readonly statuses: readonly number[] }> {
   seen = [];
-  const statuses = answersIn(await exchangeRaw(server.port, bytes)).map(({ status }) => status);
+  const statuses = parseResponses(await exchangeRaw(server.port, bytes)).map(({ status }) => status);
   return { seen: seen.filter(({ url }) => url !== "/unusual"), statuses };
 }
 

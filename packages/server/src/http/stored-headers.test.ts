@@ -29,7 +29,7 @@ it("keeps the default headers, but no credentials", () => {
 
 it("keeps webhook signatures, which handlers verify", () => {
   const filter = headerFilter(settings["ingress.storedHeaders"].default);
-  const given = {
+  const input = {
     "stripe-signature": "t=1,v1=2",
     "webhook-id": "msg_1",
     "webhook-timestamp": "1",
@@ -37,7 +37,7 @@ it("keeps webhook signatures, which handlers verify", () => {
     "svix-id": "msg_1",
     "x-hub-signature-256": "sha256=1",
   };
-  assert.deepEqual(Object.fromEntries(filter(given)), given);
+  assert.deepEqual(Object.fromEntries(filter(input)), input);
   assert.deepEqual(filter({ signature: "s", "x-auth-signature": "canary" }), []);
 });
 
@@ -51,14 +51,14 @@ it("gives exclusions precedence in any position, and matches names case-insensit
 
 it("with *, keeps everything except credentials, hop-by-hop headers and reserved headers", () => {
   const filter = headerFilter(["*", "!accept"]);
-  const given = {
+  const input = {
     "my-header": "m",
     accept: "a",
     authorization: "canary",
     connection: "close",
     "x-restate-id": "s",
   };
-  assert.deepEqual(filter(given), [["my-header", "m"]]);
+  assert.deepEqual(filter(input), [["my-header", "m"]]);
 });
 
 it("rejects invalid patterns and credential headers", () => {

@@ -15,8 +15,8 @@ export type HeaderFilter = (headers: IncomingHttpHeaders) => Header[];
 /** These headers are never stored, regardless of the configuration. */
 const SECRET = ["authorization", "proxy-authorization", "cookie", "set-cookie"];
 /** Patterns of credential headers that are stored only if the configuration allows it. */
-export const SECRET_BY_DEFAULT: readonly string[] = ["x-api-key", "x-auth-*"];
-const CREDENTIALS = [...SECRET, ...SECRET_BY_DEFAULT].map(matcher);
+export const SECRET_HEADER_PATTERNS: readonly string[] = ["x-api-key", "x-auth-*"];
+const CREDENTIALS = [...SECRET, ...SECRET_HEADER_PATTERNS].map(matcher);
 /**
  * Headers with these prefixes are never stored either. They are reserved for the server, and a handler must not mistake a
  * caller's value for the server's.

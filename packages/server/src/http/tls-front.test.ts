@@ -41,9 +41,9 @@ function echo(...[req, res]: Parameters<HttpHandler>): void {
     return;
   }
   const limit = { bytesMax: 500_000, name: "test", budget: options.budget };
-  const answer = (body: Uint8Array): void =>
+  const response = (body: Uint8Array): void =>
     sendJson(res, 200, { path: req.url, bytes: body.length, parser: parserOf(req) });
-  readBody(req, limit, answer, (error) => sendError(res, error, "ingress", () => {}));
+  readBody(req, limit, response, (error) => sendError(res, error, "ingress", () => {}));
 }
 
 function parserOf(req: HttpRequest): string {
@@ -89,8 +89,8 @@ describe("a listener with a certificate", () => {
   it("speaks HTTP/2 if the port is configured for it", async (t) => {
     const session = connectHttp2(server.url, { ca: root.cert });
     t.after(() => session.close());
-    const answer = JSON.parse(await text(session.request({ ":path": "/two" }))) as Record<string, unknown>;
-    assert.equal(answer["path"], "/two");
+    const response = JSON.parse(await text(session.request({ ":path": "/two" }))) as Record<string, unknown>;
+    assert.equal(response["path"], "/two");
   });
 
   it("sends an explanatory error to a client without TLS", async () => {
@@ -110,8 +110,8 @@ describe("a listener with a certificate", () => {
     assert.notEqual(other.getPeerCertificate().serialNumber, before);
     other.destroy();
     socket.write("GET /old HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    const [answer] = (await once(socket, "data")) as [Buffer];
-    assert.match(answer.toString(), /"\/old"/);
+    const [response] = (await once(socket, "data")) as [Buffer];
+    assert.match(response.toString(), /"\/old"/);
     socket.destroy();
   });
 

@@ -11,7 +11,7 @@ export type TlsOptions = {
   readonly minVersion: SecureVersion;
 };
 
-export type TlsFrontOptions = TlsOptions & {
+export type TlsTerminatorOptions = TlsOptions & {
   /** True if clients may choose HTTP/2. */
   readonly http2: boolean;
   readonly handshakeTimeoutMs: number;
@@ -23,13 +23,13 @@ export type TlsFrontOptions = TlsOptions & {
 /** The first byte of every TLS connection. No HTTP request starts with it. */
 const HANDSHAKE = 0x16;
 
-export class TlsFront {
-  readonly #options: TlsFrontOptions;
+export class TlsTerminator {
+  readonly #options: TlsTerminatorOptions;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   #used: KeyPair | undefined;
 
-  constructor(options: TlsFrontOptions) {
+  constructor(options: TlsTerminatorOptions) {
     this.#options = options;
     const { http2, handshakeTimeoutMs, serve } = options;
     const ALPNProtocols = [...(http2 ? ["h2"] : []), "http/1.1"];

@@ -4,40 +4,51 @@
  * If an action can lose work or affect healthy calls, its `caution` field says so.
  */
 
-import { pausesOf, type Invocation, type Tables } from "@holdfast/engine";
-import { counted, type IncidentAction } from "@holdfast/protocol";
+import { findPauseRules, type Invocation, type Tables } from "@holdfast/engine";
+import { countNoun, type IncidentAction } from "@holdfast/protocol";
 
-import { command, nameOf, pageOf, type Handler } from "./finding.ts";
+import { cliCommand, formatHandler, consolePath, type HandlerName } from "./finding.ts";
 
 /**
  * Formats options as arguments. A value that starts with "-" is joined with "=", because the CLI would otherwise parse it as
  * another option.
  */
-export function optionWords(options: Readonly<Record<string, string | undefined>>): string[] {
+export function toCliArguments(options: Readonly<Record<string, string | undefined>>): string[] {
   return Object.entries(options).flatMap(([name, value]) => {
     if (value === undefined) return [];
     return value.startsWith("-") ? [`--${name}=${value}`] : [`--${name}`, value];
   });
 }
 
-export function openAction(label: string, page: string, ...words: readonly string[]): IncidentAction {
-  return { kind: "open", label, page, command: command(...words) };
+export function openPageAction(label: string, page: string, ...args: readonly string[]): IncidentAction {
+  return { kind: "open", label, page, command: cliCommand(...args) };
 }
 
 export function describeAction(label: string, id: string): IncidentAction {
-  return openAction(label, pageOf(["invocations", id]), "invocations", "describe", id);
+  return openPageAction(label, consolePath(["invocations", id]), "invocations", "describe", id);
 }
 
 /** `filter` may only contain filters whose CLI option has the same name. */
 export function listAction(label: string, filter: Readonly<Record<string, string>>): IncidentAction {
-  return openAction(label, pageOf(["invocations"], filter), "invocations", "list", ...optionWords(filter));
+  return openPageAction(
+    label,
+    consolePath(["invocations"], filter),
+    "invocations",
+    "list",
+    ...toCliArguments(filter),
+  );
 }
 
-export const RULES_ACTION: IncidentAction = openAction("List the rules", pageOf(["limits"]), "rules", "list");
+export const RULES_ACTION: IncidentAction = openPageAction(
+  "List the rules",
+  consolePath(["limits"]),
+  "rules",
+  "list",
+);
 
-export type Selection =
+export type CallSelection =
   | { readonly ids: readonly string[] }
-  | (Handler & { readonly failureGroup?: string })
+  | (HandlerName & { readonly failureGroup?: string })
   | { readonly deployment: string };
 
 const BULK = {
@@ -47,34 +58,34 @@ const BULK = {
   move: { verb: "move", status: ["backing-off", "suspended", "paused"] },
 } as const;
 
-export function bulkAction(kind: keyof typeof BULK, label: string, selection: Selection): IncidentAction {
+export function bulkAction(kind: keyof typeof BULK, label: string, selection: CallSelection): IncidentAction {
   const { verb, status } = BULK[kind];
   const filter = { ...selection, status };
   if ("ids" in selection)
-    return { kind, label, filter, command: command("invocations", verb, ...selection.ids) };
+    return { kind, label, filter, command: cliCommand("invocations", verb, ...selection.ids) };
   const { failureGroup, ...options }: Readonly<Record<string, string | undefined>> = selection;
-  const words = optionWords({ ...options, "failure-group": failureGroup, status: status.join() });
-  return { kind, label, filter, command: command("invocations", verb, ...words) };
+  const args = toCliArguments({ ...options, "failure-group": failureGroup, status: status.join() });
+  return { kind, label, filter, command: cliCommand("invocations", verb, ...args) };
 }
 
 /** `advice` is appended to the incident's outlook. */
-export type Moves = { readonly actions: readonly IncidentAction[]; readonly advice: string };
+export type MoveSuggestion = { readonly actions: readonly IncidentAction[]; readonly advice: string };
 
 /**
  * Suggests moving the calls to the newest code, except those that an earlier move rejected. If every call was rejected,
  * suggests a dry run that shows why.
  */
-export function movesOf<Call extends { readonly id: string; readonly wasMoveRejected: boolean }>(
+export function suggestMoves<Call extends { readonly id: string; readonly wasMoveRejected: boolean }>(
   calls: readonly Call[],
-  select: (calls: readonly Call[]) => Selection,
+  select: (calls: readonly Call[]) => CallSelection,
   caution: string | undefined,
-): Moves {
+): MoveSuggestion {
   const movable = calls.filter(({ wasMoveRejected }) => !wasMoveRejected);
   const rejected = calls.length - movable.length;
   const advice =
     rejected === 0
       ? ""
-      : `. ${counted(rejected, "call")} failed the compatibility check for the newest code. Such calls can still resume on their current code or on a compatible release`;
+      : `. ${countNoun(rejected, "call")} failed the compatibility check for the newest code. Such calls can still resume on their current code or on a compatible release`;
   const move = bulkAction(
     "move",
     "Move compatible calls to the newest code",
@@ -82,7 +93,7 @@ export function movesOf<Call extends { readonly id: string; readonly wasMoveReje
   );
   if (movable.length > 0) return { actions: [{ ...move, ...(caution && { caution }) }], advice };
   const label = "Show why the calls cannot be moved";
-  const page = pageOf(["invocations", calls[0]?.id ?? ""]);
+  const page = consolePath(["invocations", calls[0]?.id ?? ""]);
   return { actions: [{ kind: "open", label, page, command: `${move.command} --dry-run` }], advice };
 }
 
@@ -91,14 +102,14 @@ export function cancelAction(label: string, id: string): IncidentAction {
     kind: "cancel",
     label,
     filter: { ids: [id] },
-    command: command("invocations", "cancel", id),
+    command: cliCommand("invocations", "cancel", id),
     caution:
       "The call fails permanently, and so do its callers unless they catch the error. Only steps that have an undo are reversed.",
   };
 }
 
-export function isPaused(tables: Tables, { service, handler }: Handler): boolean {
-  return pausesOf(tables, { service, handler, key: "", kind: "plain" }).length > 0;
+export function isPaused(tables: Tables, { service, handler }: HandlerName): boolean {
+  return findPauseRules(tables, { service, handler, key: "", kind: "plain" }).length > 0;
 }
 
 /**
@@ -114,21 +125,21 @@ export function isLostInPause({ extras, source }: Readonly<Invocation>): boolean
 }
 
 /** Returns true if a call that is held by a pause would block other handlers of its key. */
-export function sharesKeys(tables: Tables, { service, handler }: Handler): boolean {
+export function sharesKeys(tables: Tables, { service, handler }: HandlerName): boolean {
   const handlers = [...(tables.service(service)?.handlers.values() ?? [])];
   const exclusive = handlers.filter(({ kind }) => kind === "exclusive");
   return exclusive.length > 1 && exclusive.some(({ name }) => name === handler);
 }
 
-export function pauseAction(tables: Tables, { service, handler }: Handler): IncidentAction {
-  const name = nameOf({ service, handler });
+export function pauseAction(tables: Tables, { service, handler }: HandlerName): IncidentAction {
+  const name = formatHandler({ service, handler });
   return {
     kind: "pause",
     service,
     handler,
     label: `Pause ${name}`,
-    page: pageOf(["services", service]),
-    command: command("services", "pause", name, "--reason", "calls are failing"),
+    page: consolePath(["services", service]),
+    command: cliCommand("services", "pause", name, "--reason", "calls are failing"),
     caution: `All calls to ${name} wait until you end the pause. Their callers also wait, even if they have a fallback for errors.${sharesKeys(tables, { service, handler }) ? " A waiting call also blocks calls to other exclusive handlers with the same key." : ""}`,
   };
 }

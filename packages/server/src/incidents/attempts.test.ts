@@ -5,7 +5,7 @@ import { MINUTE } from "@holdfast/protocol";
 import { handler, service } from "@holdfast/sdk";
 
 import { findStoppedCalls } from "./stopped-calls.ts";
-import { Survey } from "./survey.ts";
+import { InvocationScan } from "./survey.ts";
 import { START, WatchHarness } from "./testing/watch-harness.ts";
 
 /** Sends one call whose step takes `minutes` in each of ten attempts, and then fails. */
@@ -37,10 +37,10 @@ test("a failing call stays in its incident if an attempt starts during the check
   const { harness, invocationId } = await startCall(t, 4);
   const { engine } = harness.past;
   await harness.after(4);
-  const [finding] = await findStoppedCalls(new Survey(engine, new Map()), new Set());
-  const survey = new Survey(engine, new Map([[finding.identity, { since: finding.since, finding }]]));
+  const [finding] = await findStoppedCalls(new InvocationScan(engine, new Map()), new Set());
+  const scan = new InvocationScan(engine, new Map([[finding.identity, { since: finding.since, finding }]]));
   await harness.after(2);
   assert.equal(engine.tables.invocations.get(invocationId).status, "running");
-  const found = await findStoppedCalls(survey, new Set());
+  const found = await findStoppedCalls(scan, new Set());
   assert.deepEqual(found[0]?.callIds, [invocationId]);
 });

@@ -2,39 +2,45 @@
 
 import {
   isInBacklog,
-  limitWaitOf,
-  objectKeyOf,
-  pausesOf,
-  slotsOf,
-  throttleOf,
-  type Target,
+  estimateLimitWait,
+  toObjectKey,
+  findPauseRules,
+  heldSlotBuckets,
+  deploymentThrottle,
+  type HandlerTarget,
 } from "@holdfast/engine";
-import { counted, formatDuration, MINUTE, sentenceTime, type IncidentSeverity } from "@holdfast/protocol";
+import {
+  countNoun,
+  formatDuration,
+  MINUTE,
+  formatIncidentTime,
+  type IncidentSeverity,
+} from "@holdfast/protocol";
 
 import { limitWaitText } from "../engine/limit-wait.ts";
-import { describeAction, openAction, RULES_ACTION } from "./actions.ts";
+import { describeAction, openPageAction, RULES_ACTION } from "./actions.ts";
 import { addTags } from "./failed-undos.ts";
-import { mostCommon, pageOf, short, worstOf, type Finding } from "./finding.ts";
-import { INTERRUPT_ADVICE, MANY, SLOW_MS_MIN } from "./slow-steps.ts";
-import { BLOCKED_MS } from "./standing-queues.ts";
-import { tagsOf, tenantTag, whose, type Seen, type Survey } from "./survey.ts";
-import type { Waiting } from "./waiting-calls.ts";
+import { mostCommon, consolePath, shortenText, worstSeverity, type Finding } from "./finding.ts";
+import { INTERRUPT_ADVICE, URGENT_HUNG_CALLS, SLOW_STEP_MS_MIN } from "./slow-steps.ts";
+import { QUEUE_BLOCKED_MS } from "./standing-queues.ts";
+import { affectedTags, tenantTag, tenantPhrase, type ScannedCall, type InvocationScan } from "./survey.ts";
+import type { WaitingCall } from "./waiting-calls.ts";
 
 const NOTABLE_MS = 5 * MINUTE;
 const LONG_MS = 15 * MINUTE;
 /** The number of oldest waiting calls, and of running calls, that are sampled to find the dominant tenant. */
-const FRONT = 20;
+const SAMPLE_SIZE = 20;
 /** The maximum number of starved calls whose start time is estimated. */
 const ESTIMATES_MAX = 10;
 /** The maximum number of running calls that are read to find the holders of a limit's slots. */
 const HOLDERS_MAX = 500;
 const STATUSES = ["ready", "queued"];
 
-type Call = Seen & { readonly target: Target };
+type Call = ScannedCall & { readonly target: HandlerTarget };
 type Starvation = {
   /** The dominant tenant, such as "scope acme", "customer ada" or "key ada". */
   readonly tenant: string;
-  readonly victims: readonly [Waiting, ...Waiting[]];
+  readonly victims: readonly [WaitingCall, ...WaitingCall[]];
   readonly severity: IncidentSeverity;
 };
 
@@ -43,29 +49,28 @@ type Starvation = {
  * finding in that array.
  */
 export async function findBacklogs(
-  survey: Survey,
-  waiting: readonly Waiting[],
+  scan: InvocationScan,
+  waiting: readonly WaitingCall[],
   others: Finding[],
 ): Promise<Finding[]> {
-  const findings = findAttemptLimit(survey);
-  const delayed: Waiting[] = [];
+  const findings = findAttemptLimit(scan);
+  const delayed: WaitingCall[] = [];
   for (const call of waiting) {
-    await survey.engine.pause();
-    if (survey.now - call.since >= MINUTE && !hasOtherCause(survey, call)) delayed.push(call);
+    await scan.engine.pause();
+    if (scan.now - call.since >= MINUTE && !hasOtherCause(scan, call)) delayed.push(call);
   }
   for (const [service, calls] of Map.groupBy(delayed, (call) => call.service)) {
     const [oldest] = calls;
-    const starvation = await findStarvation(survey, service, calls);
-    if (oldest === undefined || (starvation === undefined && survey.now - oldest.since < NOTABLE_MS))
-      continue;
-    const backlog = findingOf(survey, oldest, calls, starvation);
-    const holders = await stalledHolders(survey, oldest);
+    const starvation = await findStarvation(scan, service, calls);
+    if (oldest === undefined || (starvation === undefined && scan.now - oldest.since < NOTABLE_MS)) continue;
+    const backlog = findingOf(scan, oldest, calls, starvation);
+    const holders = await stalledHolders(scan, oldest);
     const at = others.findIndex(
       ({ kind, callIds }) => kind === "slow-step" && holders.some(({ id }) => callIds?.includes(id)),
     );
     const hung = others[at];
     if (hung !== undefined) others[at] = withBacklog(hung, backlog);
-    else findings.push(holders[0] === undefined ? backlog : withStalledHolder(survey, backlog, holders[0]));
+    else findings.push(holders[0] === undefined ? backlog : withStalledHolder(scan, backlog, holders[0]));
   }
   return findings;
 }
@@ -76,18 +81,18 @@ type Holder = { readonly id: string; readonly step: string; readonly since: numb
  * Returns the running calls that hold the concurrency slots for which `call` is waiting, if each of them has been in one step
  * for a long time. Otherwise the queue is still moving, and the result is empty.
  */
-async function stalledHolders(survey: Survey, call: Waiting): Promise<Holder[]> {
-  const { engine, now } = survey;
+async function stalledHolders(scan: InvocationScan, call: WaitingCall): Promise<Holder[]> {
+  const { engine, now } = scan;
   const waiter = engine.tables.invocations.get(call.id);
-  const wait = waiter?.status === "ready" ? limitWaitOf(engine.tables, waiter, now) : undefined;
+  const wait = waiter?.status === "ready" ? estimateLimitWait(engine.tables, waiter, now) : undefined;
   if (wait === undefined || (!wait.isFull && wait.shared === undefined)) return [];
   const { service, scope = "" } = call.target;
   const among = wait.scope === undefined ? { service } : { containing: [scope] };
   const holders: Holder[] = [];
-  for await (const row of survey.rows({ ...among, status: ["running"] }, HOLDERS_MAX, "newest")) {
-    if (row.status !== "running" || !slotsOf(row).includes(wait.bucket)) continue;
+  for await (const row of scan.rows({ ...among, status: ["running"] }, HOLDERS_MAX, "newest")) {
+    if (row.status !== "running" || !heldSlotBuckets(row).includes(wait.bucket)) continue;
     const step = [...row.open.values()].find(
-      ({ kind, since }) => kind === "run" && now - since >= SLOW_MS_MIN,
+      ({ kind, since }) => kind === "run" && now - since >= SLOW_STEP_MS_MIN,
     );
     if (step === undefined) return [];
     holders.push({ id: row.id, step: step.detail, since: step.since });
@@ -99,40 +104,44 @@ async function stalledHolders(survey: Survey, call: Waiting): Promise<Holder[]> 
 
 function withBacklog(hung: Finding, backlog: Finding): Finding {
   const calls = hung.calls + backlog.calls;
-  const from = whose(backlog.tags, backlog.calls > (backlog.callIds?.length ?? 0));
+  const from = tenantPhrase(backlog.tags, backlog.calls > (backlog.callIds?.length ?? 0));
   return {
     ...hung,
-    severity: worstOf(hung.severity, backlog.severity, calls >= MANY ? "page" : "note"),
+    severity: worstSeverity(hung.severity, backlog.severity, calls >= URGENT_HUNG_CALLS ? "page" : "note"),
     calls,
     callIds: [...(hung.callIds ?? []), ...(backlog.callIds ?? [])],
     tags: addTags(hung.tags, backlog.tags),
-    impact: `${hung.impact}; ${counted(backlog.calls, "call")}${from} ${backlog.calls === 1 ? "is" : "are"} waiting for a concurrency slot`,
+    impact: `${hung.impact}; ${countNoun(backlog.calls, "call")}${from} ${backlog.calls === 1 ? "is" : "are"} waiting for a concurrency slot`,
   };
 }
 
 /** Without a usual duration, the step may be hung or merely long, so the advice covers both cases. */
-function withStalledHolder({ now }: Survey, backlog: Finding, { id, step, since }: Holder): Finding {
+function withStalledHolder({ now }: InvocationScan, backlog: Finding, { id, step, since }: Holder): Finding {
   return {
     ...backlog,
-    cause: `${backlog.cause}. Every running call that holds a slot is in a long step. Step "${short(step)}" has been running for ${formatDuration(now - since, 2)}`,
+    cause: `${backlog.cause}. Every running call that holds a slot is in a long step. Step "${shortenText(step)}" has been running for ${formatDuration(now - since, 2)}`,
     outlook: `If these steps are hung, a higher limit only starts more calls that hang. ${INTERRUPT_ADVICE}. If the duration is normal: ${backlog.outlook}`,
     actions: [describeAction("Inspect the call that has held a slot longest", id), ...backlog.actions],
   };
 }
 
 /** Returns true if another incident explains why the call is waiting, such as a pause or a stuck lock holder. */
-function hasOtherCause({ engine: { tables }, explained, now }: Survey, call: Waiting): boolean {
+function hasOtherCause({ engine: { tables }, explained, now }: InvocationScan, call: WaitingCall): boolean {
   if (call.pause !== undefined || explained.has(call.id)) return true;
   if (call.status === "ready") {
     const row = tables.invocations.get(call.id);
     // A server at capacity and an unreachable deployment have their own incidents. A full deployment has none.
     return (
-      row !== undefined && isInBacklog(row) && throttleOf(tables, row.deployment ?? "")?.isDown !== false
+      row !== undefined &&
+      isInBacklog(row) &&
+      deploymentThrottle(tables, row.deployment ?? "")?.isDown !== false
     );
   }
-  const holder = tables.invocations.get(tables.objects.get(objectKeyOf(call.target))?.holder ?? "");
+  const holder = tables.invocations.get(tables.objects.get(toObjectKey(call.target))?.holder ?? "");
   if (holder === undefined || explained.has(holder.id)) return true;
-  return pausesOf(tables, holder.target).length > 0 || now - (holder.startedAt || now) >= BLOCKED_MS;
+  return (
+    findPauseRules(tables, holder.target).length > 0 || now - (holder.startedAt || now) >= QUEUE_BLOCKED_MS
+  );
 }
 
 function tenantOf({ target: { scope, limitKey, key }, tags }: Call): string {
@@ -145,32 +154,32 @@ function tenantOf({ target: { scope, limitKey, key }, tags }: Call): string {
  * tenants with far fewer calls are waiting for the same rule or key.
  */
 async function findStarvation(
-  survey: Survey,
+  scan: InvocationScan,
   service: string,
-  calls: readonly Waiting[],
+  calls: readonly WaitingCall[],
 ): Promise<Starvation | undefined> {
-  const { engine, now } = survey;
-  const front: Call[] = calls.slice(0, FRONT);
-  for await (const row of survey.rows({ service, status: ["running"] }, FRONT))
-    if (row.status === "running") front.push({ ...survey.see(row), target: row.target });
+  const { engine, now } = scan;
+  const front: Call[] = calls.slice(0, SAMPLE_SIZE);
+  for await (const row of scan.rows({ service, status: ["running"] }, SAMPLE_SIZE))
+    if (row.status === "running") front.push({ ...scan.see(row), target: row.target });
   const dominant = mostCommon(front, tenantOf);
   const [lead] = dominant;
   if (lead === undefined || tenantOf(lead) === "" || 2 * dominant.length < front.length) return undefined;
   const tenant = tenantOf(lead);
   const byTenant = Map.groupBy(calls, tenantOf);
   const size = Math.max(dominant.length, byTenant.get(tenant)?.length ?? 0);
-  const waitOf = ({ id }: Waiting) => {
+  const waitOf = ({ id }: WaitingCall) => {
     const row = engine.tables.invocations.get(id);
-    return row?.status === "ready" ? limitWaitOf(engine.tables, row, now) : undefined;
+    return row?.status === "ready" ? estimateLimitWait(engine.tables, row, now) : undefined;
   };
-  const sharesQueue = (call: Waiting): boolean => {
-    if (call.status === "queued") return objectKeyOf(call.target) === objectKeyOf(lead.target);
+  const sharesQueue = (call: WaitingCall): boolean => {
+    if (call.status === "queued") return toObjectKey(call.target) === toObjectKey(lead.target);
     const wait = waitOf(call);
     if (wait === undefined) return false;
     if (wait.scope !== undefined) return wait.scope === lead.target.scope;
     return wait.rule.pattern.endsWith(`:${service}/*`) || call.target.handler === lead.target.handler;
   };
-  const victims: Waiting[] = [];
+  const victims: WaitingCall[] = [];
   for (const [name, own] of byTenant) {
     await engine.pause();
     if (name !== tenant && 2 * own.length <= size && own[0] !== undefined && sharesQueue(own[0]))
@@ -183,16 +192,16 @@ async function findStarvation(
     .some((call) => (waitOf(call)?.startAt ?? now) - call.since >= LONG_MS);
   const waitedMs = now - longest.since;
   const severity = waitedMs >= LONG_MS ? "page" : waitedMs >= NOTABLE_MS || willWaitLong ? "ticket" : "note";
-  return { tenant: short(tenant), victims: [longest, ...others], severity };
+  return { tenant: shortenText(tenant), victims: [longest, ...others], severity };
 }
 
 function findingOf(
-  survey: Survey,
-  oldest: Waiting,
-  calls: readonly Waiting[],
+  scan: InvocationScan,
+  oldest: WaitingCall,
+  calls: readonly WaitingCall[],
   starvation: Starvation | undefined,
 ): Finding {
-  const { engine, now } = survey;
+  const { engine, now } = scan;
   const { service } = oldest;
   const affected = starvation?.victims ?? calls;
   // Choose an example that is still waiting. The oldest calls are the next to start, and may have started during this check.
@@ -201,9 +210,9 @@ function findingOf(
     starvation?.victims[0] ??
     oldest;
   const list = { service, status: STATUSES.join() };
-  const total = survey.count((group) => group.service === service && STATUSES.includes(group.status));
+  const total = scan.count((group) => group.service === service && STATUSES.includes(group.status));
   const isSample = calls.length < total;
-  const tags = tagsOf(affected, list);
+  const tags = affectedTags(affected, list);
   const row = engine.tables.invocations.get(example.id);
   const wait = row?.status === "ready" ? limitWaitText(engine.tables, row, now) : undefined;
   const reason =
@@ -212,24 +221,27 @@ function findingOf(
       : (wait?.detail ?? "a concurrency or rate limit");
   const waited = formatDuration(now - example.since, 2);
   const start =
-    wait?.until === undefined ? "" : `That call will start at ${sentenceTime(wait.until)} or later. `;
+    wait?.until === undefined ? "" : `That call will start at ${formatIncidentTime(wait.until)} or later. `;
   return {
     identity: `backlog ${service}`,
     kind: "backlog",
-    severity: worstOf(starvation?.severity ?? "note", now - oldest.since >= LONG_MS ? "ticket" : "note"),
+    severity: worstSeverity(
+      starvation?.severity ?? "note",
+      now - oldest.since >= LONG_MS ? "ticket" : "note",
+    ),
     service,
     since: oldest.since,
     title:
       starvation === undefined
         ? `Calls to ${service} have been waiting to start for up to ${waited}`
         : `A backlog from ${starvation.tenant} is delaying other calls to ${service} by up to ${waited}`,
-    impact: `${isSample ? "At least " : ""}${counted(affected.length, "call")}${whose(tags, isSample)} ${affected.length === 1 ? "is" : "are"} delayed; ${counted(total, "call")} to ${service} ${total === 1 ? "is" : "are"} waiting in total`,
-    cause: short(`The longest-delayed call is waiting for ${reason}`),
+    impact: `${isSample ? "At least " : ""}${countNoun(affected.length, "call")}${tenantPhrase(tags, isSample)} ${affected.length === 1 ? "is" : "are"} delayed; ${countNoun(total, "call")} to ${service} ${total === 1 ? "is" : "are"} waiting in total`,
+    cause: shortenText(`The longest-delayed call is waiting for ${reason}`),
     outlook: start + adviceOf(example, starvation),
     calls: Math.max(total, calls.length),
     callIds: calls.map(({ id }) => id),
     tags,
-    page: pageOf(["invocations"], list),
+    page: consolePath(["invocations"], list),
     actions: [
       describeAction("Inspect the longest-delayed call", example.id),
       ...(example.status === "queued" ? [] : [RULES_ACTION]),
@@ -238,7 +250,7 @@ function findingOf(
   };
 }
 
-function adviceOf({ status, target }: Waiting, starvation: Starvation | undefined): string {
+function adviceOf({ status, target }: WaitingCall, starvation: Starvation | undefined): string {
   if (status === "queued")
     return "The queue shrinks only if calls to this key complete faster than they arrive";
   if (starvation === undefined)
@@ -251,7 +263,7 @@ function adviceOf({ status, target }: Waiting, starvation: Starvation | undefine
 /**
  * Reports attempts that are held back by `session.attemptsMax`.
  */
-function findAttemptLimit({ engine, now }: Survey): Finding[] {
+function findAttemptLimit({ engine, now }: InvocationScan): Finding[] {
   const { waitingAttempts = 0, runningAttempts } = engine.health();
   if (waitingAttempts === 0) return [];
   const count = ["invocations", "count", "--status", "running"];
@@ -263,14 +275,18 @@ function findAttemptLimit({ engine, now }: Survey): Finding[] {
       graceMs: NOTABLE_MS,
       since: now,
       title: "Calls are waiting because the server is running its maximum number of attempts",
-      impact: `${counted(waitingAttempts, "call")} cannot start`,
-      cause: `${counted(runningAttempts, "attempt is", "attempts are")} running, the maximum that session.attemptsMax allows`,
+      impact: `${countNoun(waitingAttempts, "call")} cannot start`,
+      cause: `${countNoun(runningAttempts, "attempt is", "attempts are")} running, the maximum that session.attemptsMax allows`,
       outlook:
         "Calls to all services are delayed. Add a concurrency rule for the busiest handler, or raise the limit",
       calls: waitingAttempts,
       tags: [],
       actions: [
-        openAction("Count the running calls", pageOf(["invocations"], { status: "running" }), ...count),
+        openPageAction(
+          "Count the running calls",
+          consolePath(["invocations"], { status: "running" }),
+          ...count,
+        ),
       ],
     },
   ];

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { service, TerminalError } from "@holdfast/sdk";
 
 import { performAction } from "../admin/actions/invocation-actions.ts";
-import { reasonFor } from "../engine/waiting-for.ts";
+import { waitReason } from "../engine/waiting-for.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 
 test("a long wait for a cancelled callee is an incident, until an operator ends it and the undo steps run", async (t) => {
@@ -28,7 +28,7 @@ test("a long wait for a cancelled callee is an incident, until an operator ends 
 
   const { engine } = harness.past;
   const row = () => engine.tables.invocations.get(id);
-  const reason = reasonFor(
+  const reason = waitReason(
     { tables: engine.tables, now: engine.now(), unreachable: new Set(), awaited: new Map() },
     row(),
   );

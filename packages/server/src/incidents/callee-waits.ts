@@ -2,48 +2,48 @@
 
 import { MINUTE, formatDuration } from "@holdfast/protocol";
 
-import { describeAction, openAction } from "./actions.ts";
-import { nameOf, pageOf, type Finding, type Handler } from "./finding.ts";
-import type { Seen, Survey } from "./survey.ts";
+import { describeAction, openPageAction } from "./actions.ts";
+import { formatHandler, consolePath, type Finding, type HandlerName } from "./finding.ts";
+import type { ScannedCall, InvocationScan } from "./survey.ts";
 
 const LONG_MS = 10 * MINUTE;
 const STATUSES = ["running", "suspended"] as const;
 
-type Waiting = Seen & { readonly since: number; readonly callee: string; readonly runsUndo: boolean };
+type Waiting = ScannedCall & { readonly since: number; readonly callee: string; readonly runsUndo: boolean };
 
-export async function findCalleeWaits(survey: Survey): Promise<Finding[]> {
-  const before = survey.now - LONG_MS;
+export async function findCalleeWaits(scan: InvocationScan): Promise<Finding[]> {
+  const before = scan.now - LONG_MS;
   const findings: Finding[] = [];
-  for (const [handler, limit] of survey.handlers(({ reason }) => reason === "callees")) {
+  for (const [handler, limit] of scan.handlers(({ reason }) => reason === "callees")) {
     const waiting: Waiting[] = [];
     const query = { ...handler, status: STATUSES, reason: ["callees"], createdBefore: before } as const;
-    for await (const row of survey.rows(query, limit)) {
-      const { since = survey.now, calls = 0, failure } = row.extras?.ending ?? {};
+    for await (const row of scan.rows(query, limit)) {
+      const { since = scan.now, calls = 0, failure } = row.extras?.ending ?? {};
       if (calls === 0 || since > before) continue;
       const callee = [...row.open.values()].find(({ kind }) => kind === "call")?.detail ?? "";
-      waiting.push({ ...survey.see(row), since, callee, runsUndo: failure === undefined });
+      waiting.push({ ...scan.see(row), since, callee, runsUndo: failure === undefined });
     }
     const [longest] = waiting.toSorted((a, b) => a.since - b.since);
-    if (longest !== undefined) findings.push(await findingOf(survey, handler, longest, waiting));
+    if (longest !== undefined) findings.push(await findingOf(scan, handler, longest, waiting));
   }
   return findings;
 }
 
 async function findingOf(
-  survey: Survey,
-  of: Handler,
+  scan: InvocationScan,
+  of: HandlerName,
   { id, since, callee, runsUndo }: Waiting,
   all: readonly Waiting[],
 ): Promise<Finding> {
-  const { who, behind, queued: _queued, ...hit } = await survey.hit(all, { ...of, reason: "callees" });
-  const page = pageOf(["invocations", id]);
+  const { who, behind, queued: _queued, ...hit } = await scan.hit(all, { ...of, reason: "callees" });
+  const page = consolePath(["invocations", id]);
   return {
-    identity: `callees ${nameOf(of)}`,
+    identity: `callees ${formatHandler(of)}`,
     kind: "callees",
     severity: "ticket",
     ...of,
     since,
-    title: `${nameOf(of)} has been waiting for cancelled callees for ${formatDuration(survey.now - since, 2)}`,
+    title: `${formatHandler(of)} has been waiting for cancelled callees for ${formatDuration(scan.now - since, 2)}`,
     impact: who + behind,
     cause: `${id} failed or was cancelled, and its callee ${callee} has not ended`,
     outlook: runsUndo
@@ -54,7 +54,7 @@ async function findingOf(
     actions: [
       describeAction("Inspect the callee", callee),
       {
-        ...openAction(
+        ...openPageAction(
           runsUndo ? "Stop waiting and run the undo steps" : "Stop waiting",
           page,
           "invocations",

@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { HOUR } from "@holdfast/protocol";
 
 import { bulkAction, cancelAction } from "./actions.ts";
-import { combineFindings, withoutPassedOn, withRemoteCauses } from "./combine-findings.ts";
+import { combineFindings, withoutPropagated, withRemoteCauses } from "./combine-findings.ts";
 import { pastImpact } from "./past-impact.ts";
 
 const BANK = { service: "bank", handler: "charge" };
@@ -69,9 +69,9 @@ it("reports only the callee if a caller in another partition propagates its fail
     [caller.identity, "call bank/charge"],
     [callee.identity, "step pay"],
   ]);
-  assert.deepEqual(withoutPassedOn([caller, callee], failedAt), [{ ...callee, severity: "page" }]);
+  assert.deepEqual(withoutPropagated([caller, callee], failedAt), [{ ...callee, severity: "page" }]);
   failedAt.set(callee.identity, "call shop/charge");
-  assert.equal(withoutPassedOn([caller, callee], failedAt).length, 1);
+  assert.equal(withoutPropagated([caller, callee], failedAt).length, 1);
 });
 
 it("attributes a blocked queue to what its holder's remote callee is waiting for", () => {

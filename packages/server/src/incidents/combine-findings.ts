@@ -1,14 +1,14 @@
 /** Turns the findings of several partitions into one finding for each cause. */
 
-import { counted, sentenceTime, type IncidentAction } from "@holdfast/protocol";
+import { countNoun, formatIncidentTime, type IncidentAction } from "@holdfast/protocol";
 
 import { FAILED_UNDOS_MAX } from "../metrics/failed-undos.ts";
 import { bulkAction } from "./actions.ts";
 import { addTags } from "./failed-undos.ts";
-import { failingIdentity, mergeFindings, worstFirst, worstOf, type Finding } from "./finding.ts";
+import { failingIdentity, mergeFindings, worstFirst, worstSeverity, type Finding } from "./finding.ts";
 import { reportsCompletedWork } from "./past-impact.ts";
-import { LASTING_MS } from "./stopped-rows.ts";
-import { awaitedBy, type Waits } from "./waits.ts";
+import { PERSISTENT_FAILURE_MS } from "./stopped-rows.ts";
+import { awaitedBy, type WaitsById } from "./waits.ts";
 
 /** The maximum number of calls that a combined action selects by ID. */
 const IDS_MAX = 100;
@@ -16,7 +16,7 @@ const IDS_MAX = 100;
 const ENDING = new Set(["timer", "limit", "running", "scheduled"]);
 const FAILING = new Set(["retry", "paused"]);
 
-type Part = { readonly partition: number; readonly finding: Finding };
+type PartitionFinding = { readonly partition: number; readonly finding: Finding };
 
 /** `all` has the findings of each partition, in partition order. */
 export function combineFindings(all: ReadonlyArray<readonly Finding[]>): Finding[] {
@@ -26,15 +26,19 @@ export function combineFindings(all: ReadonlyArray<readonly Finding[]>): Finding
     ({ finding }) => finding.identity,
   );
   // A partition that has only a few of an outage's calls reports them as poisoned. Much older calls have another cause.
-  const identityOf = ({ finding: { identity, kind, service = "", handler = "", since } }: Part): string => {
+  const identityOf = ({
+    finding: { identity, kind, service = "", handler = "", since },
+  }: PartitionFinding): string => {
     const failing = failingIdentity({ service, handler });
-    const isPart = outages.get(failing)?.some(({ finding }) => since >= finding.since - LASTING_MS);
+    const isPart = outages
+      .get(failing)
+      ?.some(({ finding }) => since >= finding.since - PERSISTENT_FAILURE_MS);
     return kind === "poisoned" && isPart === true ? failing : identity;
   };
   return Array.from(Map.groupBy(parts, identityOf), ([identity, same]) => combine(identity, same));
 }
 
-function combine(identity: string, parts: readonly Part[]): Finding {
+function combine(identity: string, parts: readonly PartitionFinding[]): Finding {
   const findings = parts
     .map(({ finding }) => finding)
     .toSorted(
@@ -55,7 +59,7 @@ function combine(identity: string, parts: readonly Part[]): Finding {
   const example = findings.find(({ impact }) => impact !== undefined)?.impact;
   const affected = findings.filter((finding) => finding.calls > 0).length;
   const verb = findings.every(reportsCompletedWork) ? "were" : "are";
-  const total = `${counted(calls, "call")} ${verb} affected in ${counted(partitions.length, "partition")}`;
+  const total = `${countNoun(calls, "call")} ${verb} affected in ${countNoun(partitions.length, "partition")}`;
   return {
     ...kept,
     ...(isSameState && ownState && { state: ownState }),
@@ -88,12 +92,12 @@ function stoppedTitle(
   const pauses = parts.flatMap(({ pausedAt }) => pausedAt ?? []);
   const state =
     pauses.length < parts.length
-      ? `failing since ${sentenceTime(since)}`
-      : `paused${kind === "poisoned" ? " by an error" : ""} since ${sentenceTime(Math.min(...pauses))}`;
-  return `${counted(count, "call")} to ${service}/${handler} have been ${state}`;
+      ? `failing since ${formatIncidentTime(since)}`
+      : `paused${kind === "poisoned" ? " by an error" : ""} since ${formatIncidentTime(Math.min(...pauses))}`;
+  return `${countNoun(count, "call")} to ${service}/${handler} have been ${state}`;
 }
 
-/** Says so in the impact of each finding that omits blocked callers. See `Sharing.awaitedRemotely`. */
+/** Says so in the impact of each finding that omits blocked callers. See `SharedObservations.awaitedRemotely`. */
 export function withLowerBounds(
   findings: readonly Finding[],
   awaitedRemotely: ReadonlySet<string>,
@@ -133,8 +137,8 @@ function combineActions(findings: readonly Finding[]): IncidentAction[] {
   });
 }
 
-/** Omits the finding of a handler that only propagates the permanent failures of a callee. See `Sharing.failedAt`. */
-export function withoutPassedOn(
+/** Omits the finding of a handler that only propagates the permanent failures of a callee. See `SharedObservations.failedAt`. */
+export function withoutPropagated(
   findings: readonly Finding[],
   failedAt: ReadonlyMap<string, string>,
 ): Finding[] {
@@ -147,7 +151,7 @@ export function withoutPassedOn(
     const origin = kept.get([...chain].at(-1)?.identity ?? "");
     if (origin === undefined || origin.identity === finding.identity) continue;
     kept.delete(finding.identity);
-    kept.set(origin.identity, { ...origin, severity: worstOf(origin.severity, finding.severity) });
+    kept.set(origin.identity, { ...origin, severity: worstSeverity(origin.severity, finding.severity) });
   }
   return [...kept.values()];
 }
@@ -156,7 +160,7 @@ export function withoutPassedOn(
  * Corrects the findings about blocked queues, whose own partition cannot see what a remote callee is waiting for. If another
  * finding explains that callee, the queue's calls are added to that finding.
  */
-export function withRemoteCauses(findings: readonly Finding[], waits: Waits): Finding[] {
+export function withRemoteCauses(findings: readonly Finding[], waits: WaitsById): Finding[] {
   const others = findings.filter(({ kind }) => kind !== "queue");
   const queues = findings
     .filter(({ kind }) => kind === "queue")
@@ -188,7 +192,7 @@ export function withRemoteCauses(findings: readonly Finding[], waits: Waits): Fi
       if (cause.callIds?.includes(holder) !== true)
         others[at] = {
           ...cause,
-          severity: worstOf(cause.severity, queue.severity),
+          severity: worstSeverity(cause.severity, queue.severity),
           calls: cause.calls + queue.calls,
           impact: [cause.impact, queue.impact].filter(Boolean).join("; "),
         };

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 
 import { findBacklogs } from "./backlogs.ts";
-import { Survey } from "./survey.ts";
+import { InvocationScan } from "./survey.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 import { readWaitingCalls } from "./waiting-calls.ts";
 
@@ -49,10 +49,10 @@ test("a backlog names its rule when its oldest call starts during the check", as
   await repeat(12, () => harness.past.client.send(mail.send, "big"));
   await harness.after(6);
   harness.watch.close();
-  const survey = new Survey(harness.past.engine, new Map());
-  const waiting = await readWaitingCalls(survey);
+  const scan = new InvocationScan(harness.past.engine, new Map());
+  const waiting = await readWaitingCalls(scan);
   await harness.past.advanceTo(harness.past.clock.now() + 60_000);
-  const [{ cause }] = await findBacklogs(survey, waiting, []);
+  const [{ cause }] = await findBacklogs(scan, waiting, []);
   assert.match(cause, /the rule "mail\/\*" allows/);
 });
 

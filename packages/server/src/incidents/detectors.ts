@@ -2,35 +2,35 @@
 
 import type { DocumentChange } from "@holdfast/engine";
 
-import { bringUpToDate } from "../admin/invocations/invocation-counts.ts";
-import type { Problem } from "../admin/problems.ts";
+import { refreshStore } from "../admin/invocations/invocation-counts.ts";
+import type { ServerProblem } from "../admin/problems.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { EngineHistory } from "../history/engine-history.ts";
 import { findBacklogs } from "./backlogs.ts";
 import { findCalleeWaits } from "./callee-waits.ts";
 import { FailedUndoWatch } from "./failed-undos.ts";
-import { findFinalFailures } from "./final-failures.ts";
+import { findPermanentFailures } from "./final-failures.ts";
 import type { Finding } from "./finding.ts";
-import type { Ledger } from "./ledger.ts";
+import type { IncidentLedger } from "./ledger.ts";
 import { findMissedEvents } from "./missed-events.ts";
 import { findPauses } from "./pauses.ts";
 import { RejectionWatch } from "./rejections.ts";
 import { findSlowSteps } from "./slow-steps.ts";
-import { Slowdowns } from "./slowdowns.ts";
-import { findStandingQueues } from "./standing-queues.ts";
+import { SlowdownDetector } from "./slowdowns.ts";
+import { findBlockedQueues } from "./standing-queues.ts";
 import { findStoppedCalls } from "./stopped-calls.ts";
 import { StoppedSchedules } from "./stopped-schedules.ts";
-import { findFillingDisk, findProblems } from "./surroundings.ts";
-import { Survey } from "./survey.ts";
+import { findFillingDisk, findServerProblems } from "./surroundings.ts";
+import { InvocationScan } from "./survey.ts";
 import { UnhandledFailures } from "./unhandled-failures.ts";
-import { UnservedCalls, type Unserved } from "./unserved-calls.ts";
-import { Usual } from "./usual.ts";
+import { UnservedCalls, type UnservedReport } from "./unserved-calls.ts";
+import { HistoryBaselines } from "./usual.ts";
 import { readWaitingCalls } from "./waiting-calls.ts";
 
 export type DetectorSources = {
   readonly history: Pick<EngineHistory, "read" | "latestDurations">;
-  readonly problems: () => readonly Problem[];
-  readonly unserved: () => Unserved;
+  readonly problems: () => readonly ServerProblem[];
+  readonly unserved: () => UnservedReport;
 };
 
 /** Returns the result of a check. The caller must update the ledger and store the changes before it awaits anything. */
@@ -40,7 +40,7 @@ export type TakeFindings = () => {
 };
 
 export interface FindingSource {
-  check(ledger: Ledger): Promise<TakeFindings>;
+  check(ledger: IncidentLedger): Promise<TakeFindings>;
   /** Runs before an incident with `requiresAcknowledgement` is closed or reopened. If it rejects, the incident is unchanged. */
   beforeAcknowledgement?(id: string, identity: string, isAcknowledged: boolean): Promise<void>;
 }
@@ -48,12 +48,12 @@ export interface FindingSource {
 export class Detectors implements FindingSource {
   readonly #engine: Engine;
   readonly #sources: DetectorSources;
-  readonly #usual: Usual;
+  readonly #baselines: HistoryBaselines;
   readonly #startedAt: number;
   readonly #unserved = new UnservedCalls();
   readonly #schedules = new StoppedSchedules();
   readonly #failures = new UnhandledFailures();
-  readonly #slowdowns: Slowdowns;
+  readonly #slowdowns: SlowdownDetector;
   readonly #rejections: RejectionWatch;
   readonly #undos: FailedUndoWatch;
   #hasChecked = false;
@@ -62,20 +62,20 @@ export class Detectors implements FindingSource {
     this.#engine = engine;
     this.#sources = sources;
     this.#startedAt = engine.now();
-    this.#usual = new Usual(sources.history);
-    this.#slowdowns = new Slowdowns(engine.now());
+    this.#baselines = new HistoryBaselines(sources.history);
+    this.#slowdowns = new SlowdownDetector(engine.now());
     this.#rejections = new RejectionWatch(engine.now());
     this.#undos = new FailedUndoWatch(engine);
   }
 
   async check(
-    ledger: Ledger,
-    surveyOf = (): Survey => new Survey(this.#engine, ledger.known()),
+    ledger: IncidentLedger,
+    surveyOf = (): InvocationScan => new InvocationScan(this.#engine, ledger.known()),
   ): Promise<TakeFindings> {
     // On the first check after startup, the store does not yet contain the changes that were replayed from the log.
-    if (!this.#hasChecked) await bringUpToDate(this.#engine);
-    const survey = surveyOf();
-    const findings = await this.#find(survey, ledger);
+    if (!this.#hasChecked) await refreshStore(this.#engine);
+    const scan = surveyOf();
+    const findings = await this.#find(scan, ledger);
     return () => {
       this.#hasChecked = true;
       const undos = this.#undos.take();
@@ -87,30 +87,34 @@ export class Detectors implements FindingSource {
    * Runs the detectors, ordered so that causes are found before their consequences. An invocation belongs to the first
    * finding that explains it.
    */
-  async #find(survey: Survey, ledger: Ledger): Promise<readonly Finding[]> {
-    const usual = this.#usual;
+  async #find(scan: InvocationScan, ledger: IncidentLedger): Promise<readonly Finding[]> {
+    const baselines = this.#baselines;
     const unserved = this.#sources.unserved();
-    const findings = await this.#unserved.find(survey, unserved);
-    findings.push(...(await findStoppedCalls(survey, unserved.away)));
-    findings.push(...(await findCalleeWaits(survey)));
-    findings.push(...(await findSlowSteps(survey, usual, this.#startedAt)));
-    findings.push(...(await findFinalFailures(survey, usual)));
-    await this.#undos.prepare(survey, ledger.openFindings());
-    const waiting = await readWaitingCalls(survey);
-    const queues = await findStandingQueues(survey, findings);
-    const backlogs = await findBacklogs(survey, waiting, findings);
+    const findings = await this.#unserved.find(scan, unserved);
+    findings.push(...(await findStoppedCalls(scan, unserved.away)));
+    findings.push(...(await findCalleeWaits(scan)));
+    findings.push(...(await findSlowSteps(scan, baselines, this.#startedAt)));
+    findings.push(...(await findPermanentFailures(scan, baselines)));
+    await this.#undos.prepare(scan, ledger.openFindings());
+    const waiting = await readWaitingCalls(scan);
+    const queues = await findBlockedQueues(scan, findings);
+    const backlogs = await findBacklogs(scan, waiting, findings);
     return [
       ...findings,
       ...queues,
       ...backlogs,
-      ...(await this.#schedules.find(survey, usual, findings, (identity) => ledger.closedAt(identity))),
-      ...(await this.#slowdowns.find(survey, usual, this.#sources.history.latestDurations())),
-      ...(await this.#rejections.find(survey)),
+      ...(await this.#schedules.find(scan, baselines, findings, (identity) => ledger.closedAt(identity))),
+      ...(await this.#slowdowns.find(scan, baselines, this.#sources.history.latestDurations())),
+      ...(await this.#rejections.find(scan)),
       ...findMissedEvents(this.#engine.tables),
-      ...findProblems(survey, [...this.#sources.problems(), ...ledger.unreadable, ...this.#undos.unreadable]),
-      ...(await findFillingDisk(survey, usual)),
-      ...(await findPauses(survey, waiting)),
-      ...(await this.#failures.find(survey, ledger, findings)),
+      ...findServerProblems(scan, [
+        ...this.#sources.problems(),
+        ...ledger.unreadable,
+        ...this.#undos.unreadable,
+      ]),
+      ...(await findFillingDisk(scan, baselines)),
+      ...(await findPauses(scan, waiting)),
+      ...(await this.#failures.find(scan, ledger, findings)),
     ];
   }
 }

@@ -9,21 +9,21 @@
  */
 
 import type { DocumentChange } from "@holdfast/engine";
-import { counted, HoldfastError, SKIPPED_UNDO_KEY, type HitTag } from "@holdfast/protocol";
+import { countNoun, HoldfastError, SKIPPED_UNDO_KEY, type AffectedTag } from "@holdfast/protocol";
 
 import { shape, StoredDocument } from "../base/stored-document.ts";
 import { documentText } from "../engine/documents.ts";
 import type { Engine } from "../engine/engine.ts";
 import {
   FAILED_UNDOS_MAX,
-  NOT_UNDONE,
+  FAILED_UNDOS_KEY,
   type HandlerUndos,
   type UndoProblem,
 } from "../metrics/failed-undos.ts";
 import { describeAction } from "./actions.ts";
-import { nameOf, pageOf, short, type Finding } from "./finding.ts";
+import { formatHandler, consolePath, shortenText, type Finding } from "./finding.ts";
 import { skippedUndoFields, SkippedUndoReview } from "./skipped-undos.ts";
-import { tagsOf, type Survey } from "./survey.ts";
+import { affectedTags, type InvocationScan } from "./survey.ts";
 
 const CURSOR_KEY = "incident-cursors/failed-undos";
 /** The number of invocations at which the incident becomes urgent. */
@@ -63,19 +63,19 @@ export class FailedUndoWatch {
   }
 
   /** Call in every check, before `take`. `open` has the findings of all open incidents. */
-  async prepare(survey: Survey, open: readonly Finding[]): Promise<void> {
-    await this.#searchStoreOnce(survey);
+  async prepare(scan: InvocationScan, open: readonly Finding[]): Promise<void> {
+    await this.#searchStoreOnce(scan);
     const about = (problem: UndoProblem): Finding[] =>
       open.filter(({ identity }) => identity.startsWith(`${problem} `));
-    this.#open = [...about("failed-undo"), ...(await this.#skipped.review(survey, about("skipped-undo")))];
+    this.#open = [...about("failed-undo"), ...(await this.#skipped.review(scan, about("skipped-undo")))];
   }
 
-  async #searchStoreOnce(survey: Survey): Promise<void> {
+  async #searchStoreOnce(scan: InvocationScan): Promise<void> {
     if (this.#hasSearched) return;
-    for (const [handler] of survey.handlers(({ result }) => result === "failure")) {
-      for (const key of [NOT_UNDONE, SKIPPED_UNDO_KEY]) {
+    for (const [handler] of scan.handlers(({ result }) => result === "failure")) {
+      for (const key of [FAILED_UNDOS_KEY, SKIPPED_UNDO_KEY]) {
         const conditions = { ...handler, result: "failure", containing: [key] };
-        for await (const row of survey.rows(conditions, FAILED_UNDOS_MAX, "newest"))
+        for await (const row of scan.rows(conditions, FAILED_UNDOS_MAX, "newest"))
           if (this.#isNew(row.id, row.completedAt)) this.#engine.meters.failedUndos.note(row);
       }
     }
@@ -94,7 +94,7 @@ export class FailedUndoWatch {
       .map((undos) => ({ ...undos, listed: undos.listed.filter(({ id, at }) => this.#isNew(id, at)) }))
       .filter(({ listed, unlisted }) => listed.length + unlisted > 0);
     for (const undos of added) {
-      const identity = `${undos.problem} ${nameOf(undos)}`;
+      const identity = `${undos.problem} ${formatHandler(undos)}`;
       findings.set(identity, findingOf(this.#engine, identity, undos, findings.get(identity)));
     }
     return { findings: [...findings.values()], changes: this.#advance(added) };
@@ -136,15 +136,15 @@ function findingOf(
     service,
     handler,
     since: before?.since ?? listed[0]?.at ?? lastAt,
-    title: `An undo step or cleanup of ${nameOf(undos)} failed permanently`,
-    impact: `${counted(calls, "call")} ended with a step that was not undone`,
-    cause: short(listed.at(-1)?.cause ?? before?.cause ?? ""),
+    title: `An undo step or cleanup of ${formatHandler(undos)} failed permanently`,
+    impact: `${countNoun(calls, "call")} ended with a step that was not undone`,
+    cause: shortenText(listed.at(-1)?.cause ?? before?.cause ?? ""),
     outlook:
       "The undo step or cleanup is not retried. For each call, check whether the step is still in effect. If it is, reverse it manually and record it as undone. Then acknowledge this incident",
     calls,
     invocations,
-    tags: addTags(before?.tags ?? [], tagsOf(listed, failures)),
-    ...(calls === 1 && first !== undefined ? { page: pageOf(["invocations", first]) } : {}),
+    tags: addTags(before?.tags ?? [], affectedTags(listed, failures)),
+    ...(calls === 1 && first !== undefined ? { page: consolePath(["invocations", first]) } : {}),
     actions:
       first === undefined
         ? []
@@ -157,7 +157,7 @@ function findingOf(
  * Merges tag counts. Only the `TAG_VALUES_MAX` most frequent values are kept, so `distinct` is a lower bound for a tag with
  * more values.
  */
-export function addTags(before: readonly HitTag[], added: readonly HitTag[]): HitTag[] {
+export function addTags(before: readonly AffectedTag[], added: readonly AffectedTag[]): AffectedTag[] {
   return Array.from(
     Map.groupBy([...before, ...added], ({ name }) => name),
     ([name, tags]) => {

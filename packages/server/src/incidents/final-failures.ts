@@ -3,37 +3,44 @@
  * an incident.
  */
 
-import { failureGroupOf, failureSeen, isUndoOf, type Tables } from "@holdfast/engine";
+import { failureGroupId, observedFailure, isNamedUndoStep, type Tables } from "@holdfast/engine";
 import {
   HOUR,
   MINUTE,
-  counted,
-  sentenceTime,
+  countNoun,
+  formatIncidentTime,
   type HistorySeries,
   type IncidentAction,
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
-import { totalOf } from "../history/handler-health.ts";
+import { toIso } from "../base/shown-time.ts";
+import { totalOutcomes } from "../history/handler-health.ts";
 import { releasesOf } from "../history/releases.ts";
 import { hasExpired } from "../metrics/handler-meters.ts";
-import { isLostInPause, isPaused, openAction, pauseAction, RULES_ACTION, sharesKeys } from "./actions.ts";
+import { isLostInPause, isPaused, openPageAction, pauseAction, RULES_ACTION, sharesKeys } from "./actions.ts";
 import {
   failingIdentity,
   mostCommon,
-  nameOf,
-  pageOf,
-  short,
+  formatHandler,
+  consolePath,
+  shortenText,
   stuckUndoIdentity,
-  worstOf,
+  worstSeverity,
   type Finding,
-  type Handler,
+  type HandlerName,
 } from "./finding.ts";
-import { beginningOf, failedChangeOf, isFailingNow, pastRollbackOf } from "./release.ts";
-import { FAILED_MIN, shareText, sumOf, surgeIn, type Ended, type Surge } from "./surges.ts";
-import { tagsOf, whose, type Row, type Survey } from "./survey.ts";
-import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
+import { findFailureOnset, failedChangeOf, isFailingNow, pastRollbackOf } from "./release.ts";
+import {
+  SURGE_FAILURES_MIN,
+  formatSurgeRate,
+  sumIntervals,
+  detectSurge,
+  type IntervalCounts,
+  type FailureSurge,
+} from "./surges.ts";
+import { affectedTags, tenantPhrase, type ScannedRow, type InvocationScan } from "./survey.ts";
+import { RECENT_MS, findSeries, type HistoryBaselines } from "./usual.ts";
 
 /** Below this failure rate, a pause would stop too many calls that succeed. */
 const PAUSE_SHARE_MIN = 0.9;
@@ -57,33 +64,37 @@ type Cause = { readonly finding: Finding; readonly where: string };
  * Finds surges of permanent failures. Each finding has the same identity as the finding for the handler's failing in-flight
  * calls, and the ledger merges the two.
  */
-export async function findFinalFailures(survey: Survey, usual: Usual): Promise<Finding[]> {
-  const { engine, now } = survey;
-  const isKnown = [...survey.known.values()].some(({ finding }) => finding.kind === "failing");
+export async function findPermanentFailures(
+  scan: InvocationScan,
+  usual: HistoryBaselines,
+): Promise<Finding[]> {
+  const { engine, now } = scan;
+  const isKnown = [...scan.known.values()].some(({ finding }) => finding.kind === "failing");
   if (!isKnown && [...engine.meters.all()].every(({ ended }) => ended.failed === 0)) return [];
   const recent = await usual.recent(now);
-  const surges: Array<readonly [Handler, Surge]> = [];
+  const surges: Array<readonly [HandlerName, FailureSurge]> = [];
   for (const { kind, service = "", handler = "" } of recent) {
     if (kind !== "failed" || engine.tables.service(service) === undefined) continue;
     await engine.pause();
     const of = { service, handler };
-    const known = survey.known.get(failingIdentity(of))?.since;
+    const known = scan.known.get(failingIdentity(of))?.since;
     const before = Math.min(now - RECENT_MS, known ?? Infinity) - HOUR;
-    const older = endedOf(await usual.week(now), of).filter(({ at }) => at <= before);
+    const older = intervalCounts(await usual.week(now), of).filter(({ at }) => at <= before);
     // A handler that rejects most calls may be working as designed, but expiring calls always indicate a problem.
-    const isExpiring = engine.meters.of(of).expired >= FAILED_MIN;
-    const surge = surgeIn(endedOf(recent, of), older, isExpiring, known) ?? surgeOnRelease(survey, of);
+    const isExpiring = engine.meters.of(of).expired >= SURGE_FAILURES_MIN;
+    const surge =
+      detectSurge(intervalCounts(recent, of), older, isExpiring, known) ?? surgeOnRelease(scan, of);
     if (surge !== undefined) surges.push([of, surge]);
   }
   const worst = surges.toSorted(([, a], [, b]) => b.share - a.share).slice(0, HANDLERS_MAX);
   const causes = new Map<string, Cause>();
   for (const [of, surge] of worst) {
-    const cause = await causeOf(survey, of, surge);
-    if (cause !== undefined) causes.set(`call ${nameOf(of)}`, cause);
+    const cause = await causeOf(scan, of, surge);
+    if (cause !== undefined) causes.set(`call ${formatHandler(of)}`, cause);
   }
-  for (const { finding, where } of causes.values()) survey.sharing?.failedAt.set(finding.identity, where);
-  const findings = withoutPassedOn(causes);
-  return [...findings, ...unresolved(survey, recent, findings)].map((finding) => {
+  for (const { finding, where } of causes.values()) scan.sharing?.failedAt.set(finding.identity, where);
+  const findings = withoutPropagated(causes);
+  return [...findings, ...unresolved(scan, recent, findings)].map((finding) => {
     const { service = "", handler = "", actions } = finding;
     if (!isPaused(engine.tables, { service, handler })) return finding;
     return { ...finding, actions: actions.filter(({ kind }) => kind !== "pause") };
@@ -94,7 +105,7 @@ export async function findFinalFailures(survey: Survey, usual: Usual): Promise<F
  * Merges the finding of a handler that only propagates the failure of a callee into the finding of that callee. The merged
  * finding gets the higher severity.
  */
-function withoutPassedOn(causes: ReadonlyMap<string, Cause>): Finding[] {
+function withoutPropagated(causes: ReadonlyMap<string, Cause>): Finding[] {
   const severities = new Map<Cause, IncidentSeverity>();
   for (const cause of causes.values()) {
     const chain = [cause];
@@ -102,7 +113,7 @@ function withoutPassedOn(causes: ReadonlyMap<string, Cause>): Finding[] {
     for (; callee !== undefined && !chain.includes(callee); callee = causes.get(callee.where))
       chain.push(callee);
     const origin = chain.at(-1) ?? cause;
-    severities.set(origin, worstOf(severities.get(origin) ?? "note", cause.finding.severity));
+    severities.set(origin, worstSeverity(severities.get(origin) ?? "note", cause.finding.severity));
   }
   return Array.from(severities, ([{ finding }, severity]) => ({ ...finding, severity }));
 }
@@ -111,13 +122,17 @@ function withoutPassedOn(causes: ReadonlyMap<string, Cause>): Finding[] {
  * Keeps incidents open after their failures have aged out of the recent history. Such an incident stays open until a call
  * succeeds or an operator acknowledges the incident.
  */
-function unresolved(survey: Survey, recent: readonly HistorySeries[], found: readonly Finding[]): Finding[] {
-  return [...survey.known.values()].flatMap(({ finding, acknowledgedAt }) => {
+function unresolved(
+  scan: InvocationScan,
+  recent: readonly HistorySeries[],
+  found: readonly Finding[],
+): Finding[] {
+  return [...scan.known.values()].flatMap(({ finding, acknowledgedAt }) => {
     const { identity, service = "", handler = "", state } = finding;
     if (state?.isFinal !== true || acknowledgedAt !== undefined) return [];
     if (found.some((one) => one.identity === identity)) return [];
-    const isServed = survey.engine.tables.service(service)?.handlers.has(handler) === true;
-    const { ended, failed } = sumOf(endedOf(recent, { service, handler }));
+    const isServed = scan.engine.tables.service(service)?.handlers.has(handler) === true;
+    const { ended, failed } = sumIntervals(intervalCounts(recent, { service, handler }));
     // Keep only the read-only actions. A rollback or pause that was suggested hours ago could now disrupt a release that
     // fixed the problem.
     const actions = finding.actions.filter(({ kind }) => kind === "open");
@@ -125,39 +140,47 @@ function unresolved(survey: Survey, recent: readonly HistorySeries[], found: rea
   });
 }
 
-function endedOf(series: readonly HistorySeries[], of: Handler): Ended[] {
-  const failed = new Map(seriesOf(series, "failed", of).map(([at, count]) => [at, count]));
-  return seriesOf(series, "duration", of).map(([at, ended]) => ({ at, ended, failed: failed.get(at) ?? 0 }));
+function intervalCounts(series: readonly HistorySeries[], of: HandlerName): IntervalCounts[] {
+  const failed = new Map(findSeries(series, "failed", of).map(([at, count]) => [at, count]));
+  return findSeries(series, "duration", of).map(([at, ended]) => ({
+    at,
+    ended,
+    failed: failed.get(at) ?? 0,
+  }));
 }
 
 /**
  * Detects a surge from the current release's outcome counts. These counts exclude calls made shortly before the release,
  * which a history interval may include.
  */
-function surgeOnRelease({ engine, now }: Survey, { service, handler }: Handler): Surge | undefined {
+function surgeOnRelease(
+  { engine, now }: InvocationScan,
+  { service, handler }: HandlerName,
+): FailureSurge | undefined {
   const health = releasesOf(engine, service)?.current.handlers.find(
     (one) => one.outcomes.handler === handler,
   );
   if (health?.verdict !== "failing" || now - health.outcomes.lastFailureAt > RECENT_MS) return undefined;
   const failed = Math.min(health.failingStreak, health.outcomes.failed);
-  if (failed < FAILED_MIN || health.baseline === undefined) return undefined;
-  const usualShare = health.baseline.failed / totalOf(health.baseline);
-  return { at: health.outcomes.streakSince, ended: failed, failed, share: 1, usualShare };
+  if (failed < SURGE_FAILURES_MIN || health.baseline === undefined) return undefined;
+  const baselineShare = health.baseline.failed / totalOutcomes(health.baseline);
+  return { at: health.outcomes.streakSince, ended: failed, failed, share: 1, usualShare: baselineShare };
 }
 
 /** Returns the newest failures of the surge, or undefined if nearly all of the calls were cancelled or killed. */
-async function readFailures(survey: Survey, of: Handler, surge: Surge) {
-  const { tables } = survey.engine;
+async function readFailures(scan: InvocationScan, of: HandlerName, surge: FailureSurge) {
+  const { tables } = scan.engine;
   const read = [];
   let cancelled = 0;
-  for await (const row of survey.rows({ ...of, result: "failure" }, ROWS, "newest")) {
-    const seen = row.completedAt < surge.at ? undefined : failureSeen(row, () => tables.journalFromEnd(row));
+  for await (const row of scan.rows({ ...of, result: "failure" }, ROWS, "newest")) {
+    const seen =
+      row.completedAt < surge.at ? undefined : observedFailure(row, () => tables.journalFromEnd(row));
     if (seen?.byRequest === true) cancelled += 1;
     if (seen === undefined || seen.byRequest === true) continue;
     const { deployment = "", extras, createdAt } = row;
     read.push({
       ...seen,
-      group: failureGroupOf(row, seen),
+      group: failureGroupId(row, seen),
       deployment,
       tags: extras?.tags,
       createdAt,
@@ -169,13 +192,13 @@ async function readFailures(survey: Survey, of: Handler, surge: Surge) {
       isKilled: wasKilledByPolicy(tables, row),
       isDelayedByUndo:
         row.completedAt - row.startedAt >= MINUTE &&
-        row.events.some(({ relatedCommandName }) => isUndoOf(row, relatedCommandName)),
+        row.events.some(({ relatedCommandName }) => isNamedUndoStep(row, relatedCommandName)),
     });
   }
-  return cancelled > read.length && read.length < FAILED_MIN ? undefined : read;
+  return cancelled > read.length && read.length < SURGE_FAILURES_MIN ? undefined : read;
 }
 
-function whoKnows(failures: ReadonlyArray<{ readonly isSubscriber: boolean }>): string {
+function errorRecipientsText(failures: ReadonlyArray<{ readonly isSubscriber: boolean }>): string {
   const subscribers = failures.filter(({ isSubscriber }) => isSubscriber).length;
   if (subscribers === 0) return "Their callers have received the error";
   return subscribers === failures.length
@@ -183,7 +206,7 @@ function whoKnows(failures: ReadonlyArray<{ readonly isSubscriber: boolean }>): 
     : "Direct callers have received the error, but the senders of events have not";
 }
 
-function wasKilledByPolicy(tables: Tables, row: Row): boolean {
+function wasKilledByPolicy(tables: Tables, row: ScannedRow): boolean {
   const { deployment, target, retryCount, result } = row;
   if (retryCount === 0 || result?.kind !== "failure") return false;
   const { onMaxAttempts, maxAttempts } = tables.handlerSettings(
@@ -194,46 +217,50 @@ function wasKilledByPolicy(tables: Tables, row: Row): boolean {
   return onMaxAttempts === "kill" && retryCount >= maxAttempts;
 }
 
-async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause | undefined> {
-  const { tables } = survey.engine;
-  const read = await readFailures(survey, of, surge);
+async function causeOf(
+  scan: InvocationScan,
+  of: HandlerName,
+  surge: FailureSurge,
+): Promise<Cause | undefined> {
+  const { tables } = scan.engine;
+  const read = await readFailures(scan, of, surge);
   if (read === undefined) return undefined;
   const usual = mostCommon(read, ({ group }) => group);
   // If calls keep failing after a release or a rollback, report the error of those later calls instead of the earlier error.
-  const change = failedChangeOf(survey.engine, of);
+  const change = failedChangeOf(scan.engine, of);
   const later = read.filter(({ at }) => at >= (change?.at ?? Infinity));
   const [newest] = later.length > 0 ? mostCommon(later, ({ group }) => group) : usual;
-  const first = Math.min(survey.now, ...usual.map(({ at }) => at));
+  const first = Math.min(scan.now, ...usual.map(({ at }) => at));
   const isComplete = read.length > 0 && read.length < ROWS;
   const began = isComplete ? first : surge.at;
   const deployments = usual.map(({ deployment }) => deployment);
-  const isAfterUndo = mayBeDelayed(survey, of, read);
+  const isAfterUndo = mayBeDelayed(scan, of, read);
   // If undo steps delayed the failures, their completion times cannot be used to blame a release. The failure rate measured
   // during the delay was also too low.
-  const { words, rollBack, blamed } = await beginningOf(survey, of, isAfterUndo ? [] : deployments, began);
+  const { words, rollBack, blamed } = await findFailureOnset(scan, of, isAfterUndo ? [] : deployments, began);
   // A history interval can mix the calls of two releases, so the per-release counts are more accurate.
   const failed = Math.max(surge.failed, blamed?.failed ?? 0);
-  const usualShare = isAfterUndo ? undefined : (blamed?.usualShare ?? surge.usualShare);
-  const createdAfter = iso(Math.min(surge.at, ...read.map(({ createdAt }) => createdAt - 1)));
+  const baselineShare = isAfterUndo ? undefined : (blamed?.usualShare ?? surge.usualShare);
+  const createdAfter = toIso(Math.min(surge.at, ...read.map(({ createdAt }) => createdAt - 1)));
   const list = { ...of, result: "failure", createdAfter };
-  const tags = tagsOf(read, list);
+  const tags = affectedTags(read, list);
   // A failure that an undo step delayed says nothing about the current failure rate. That undo step had its own incident.
   const severity = (isAfterUndo ? undelayedShare(surge.share, read) : surge.share) >= 0.5 ? "page" : "ticket";
   const isExpiring = newest?.isExpired === true;
   const paused = isExpiring && isPaused(tables, of) ? "The handler is paused. " : "";
-  const failures = pageOf(["failures"], { service: of.service });
+  const failures = consolePath(["failures"], { service: of.service });
   const mayPause =
     !isAfterUndo &&
     surge.share >= PAUSE_SHARE_MIN &&
-    isFailingNow(survey.engine, of) &&
+    isFailingNow(scan.engine, of) &&
     !sharesKeys(tables, of) &&
     !read.some((one) => one.forbidsPause);
   const remedies = isExpiring
     ? [RULES_ACTION]
     : [...(rollBack === undefined ? [] : [rollBack]), ...(mayPause ? [pauseAction(tables, of)] : [])];
-  const after = afterRollback(survey, of, deployments);
+  const after = afterRollback(scan, of, deployments);
   const cause =
-    newest && short(`${paused}${newest.where === "" ? "" : `${newest.where}: `}${newest.message}`);
+    newest && shortenText(`${paused}${newest.where === "" ? "" : `${newest.where}: `}${newest.message}`);
   const error = newest && { id: `final ${newest.group}`, text: `Calls now fail permanently: ${cause}` };
   const finding: Finding = {
     identity: failingIdentity(of),
@@ -243,18 +270,18 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
     since: surge.at,
     ...(isComplete && { firstFailureAt: first }),
     title: isExpiring
-      ? `Calls to ${nameOf(of)} have been expiring in the queue since ${sentenceTime(began)}`
-      : `${nameOf(of)} has been failing ${words}${after?.title ?? ""}`,
-    impact: `${counted(failed, "call")}${whose(tags, read.length < failed)} failed permanently (recent failure rate ${shareText({ ...surge, usualShare })})${isAfterUndo ? DELAYED_ADVICE : ""}`,
+      ? `Calls to ${formatHandler(of)} have been expiring in the queue since ${formatIncidentTime(began)}`
+      : `${formatHandler(of)} has been failing ${words}${after?.title ?? ""}`,
+    impact: `${countNoun(failed, "call")}${tenantPhrase(tags, read.length < failed)} failed permanently (recent failure rate ${formatSurgeRate({ ...surge, usualShare: baselineShare })})${isAfterUndo ? DELAYED_ADVICE : ""}`,
     ...(cause && { cause }),
     causes: [change ?? [], error ?? []].flat(),
-    outlook: `The failed calls are not retried. ${whoKnows(read)}${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
+    outlook: `The failed calls are not retried. ${errorRecipientsText(read)}${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
     calls: failed,
     tags,
-    page: pageOf(["invocations"], list),
+    page: consolePath(["invocations"], list),
     actions: [
       ...(after?.remedies ?? remedies),
-      openAction("List the failures", failures, "invocations", "failures", nameOf(of)),
+      openPageAction("List the failures", failures, "invocations", "failures", formatHandler(of)),
     ],
     state: { isFinal: true },
   };
@@ -266,8 +293,8 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
  * lists a call only a few seconds after it completes.
  */
 function mayBeDelayed(
-  { known }: Survey,
-  of: Handler,
+  { known }: InvocationScan,
+  of: HandlerName,
   read: ReadonlyArray<{ readonly isDelayedByUndo: boolean }>,
 ): boolean {
   if (read.length === 0) return known.has(stuckUndoIdentity(of));
@@ -294,8 +321,8 @@ type AfterRollback = {
  * a rollback, a pause would only stop the working release.
  */
 function afterRollback(
-  { engine }: Survey,
-  of: Handler,
+  { engine }: InvocationScan,
+  of: HandlerName,
   deployments: readonly string[],
 ): AfterRollback | undefined {
   const past = pastRollbackOf(engine, of);

@@ -2,13 +2,13 @@
 
 import {
   INCIDENT_SEVERITIES,
-  shellWord,
-  shortText,
+  shellQuote,
+  truncateText,
   type Incident,
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-import { FINE_MS } from "../history/history.ts";
+import { FINE_STEP_MS } from "../history/history.ts";
 
 /**
  * The maximum length of user-supplied text in an incident's sentences. The length is limited because incidents are stored
@@ -73,20 +73,20 @@ export type Finding = Omit<
 };
 
 /** An incident that is not closed yet, with its most recent finding. */
-export type Known = {
+export type KnownIncident = {
   readonly since: number;
   readonly finding: Finding;
   readonly acknowledgedAt?: number;
 };
 
-export type Handler = { readonly service: string; readonly handler: string };
+export type HandlerName = { readonly service: string; readonly handler: string };
 
 /** Returns the rank of a severity. Lower is worse. */
-export function rank(severity: IncidentSeverity): number {
+export function severityRank(severity: IncidentSeverity): number {
   return INCIDENT_SEVERITIES.indexOf(severity);
 }
 
-export function worstOf(...severities: readonly IncidentSeverity[]): IncidentSeverity {
+export function worstSeverity(...severities: readonly IncidentSeverity[]): IncidentSeverity {
   return INCIDENT_SEVERITIES.find((severity) => severities.includes(severity)) ?? "note";
 }
 
@@ -94,7 +94,7 @@ export function worstFirst(
   a: Pick<Incident, "severity" | "calls">,
   b: Pick<Incident, "severity" | "calls">,
 ): number {
-  return rank(a.severity) - rank(b.severity) || b.calls - a.calls;
+  return severityRank(a.severity) - severityRank(b.severity) || b.calls - a.calls;
 }
 
 /**
@@ -107,7 +107,7 @@ export function mergeFindings(findings: readonly Finding[]): Finding[] {
   // Sort findings about in-flight calls first, because they describe the current problem, regardless of how many calls
   // failed earlier.
   const order = (a: Finding, b: Finding): number =>
-    rank(a.severity) - rank(b.severity) || isFinal(a) - isFinal(b) || worstFirst(a, b);
+    severityRank(a.severity) - severityRank(b.severity) || isFinal(a) - isFinal(b) || worstFirst(a, b);
   return Array.from(groups, (parts) => parts.toSorted(order).reduce(merge));
 }
 
@@ -138,30 +138,30 @@ function merge(worse: Finding, other: Finding): Finding {
   };
 }
 
-export function nameOf({ service, handler }: Handler): string {
+export function formatHandler({ service, handler }: HandlerName): string {
   return `${service}/${handler}`;
 }
 
-export function failingIdentity(handler: Handler): string {
-  return `failing ${nameOf(handler)}`;
+export function failingIdentity(handler: HandlerName): string {
+  return `failing ${formatHandler(handler)}`;
 }
 
-export function stuckUndoIdentity(handler: Handler): string {
-  return `stuck-undo ${nameOf(handler)}`;
+export function stuckUndoIdentity(handler: HandlerName): string {
+  return `stuck-undo ${formatHandler(handler)}`;
 }
 
-export function short(text: string): string {
-  return shortText(text.trim().replaceAll(/\s+/g, " "), TEXT_LENGTH_MAX);
+export function shortenText(text: string): string {
+  return truncateText(text.trim().replaceAll(/\s+/g, " "), TEXT_LENGTH_MAX);
 }
 
 /** Builds the URL fragment of a console page, that is, the part after "#". */
-export function pageOf(path: readonly string[], query: Readonly<Record<string, string>> = {}): string {
+export function consolePath(path: readonly string[], query: Readonly<Record<string, string>> = {}): string {
   const text = new URLSearchParams(query).toString();
   return `/${path.map((part) => encodeURIComponent(part.toWellFormed())).join("/")}${text === "" ? "" : `?${text}`}`;
 }
 
-export function command(...words: readonly string[]): string {
-  return ["holdfast", ...words].map(shellWord).join(" ");
+export function cliCommand(...args: readonly string[]): string {
+  return ["holdfast", ...args].map(shellQuote).join(" ");
 }
 
 /** Returns the largest group of items with the same name. */
@@ -174,5 +174,5 @@ export function mostCommon<Item>(items: readonly Item[], name: (item: Item) => s
  * history is the start of a five-minute interval.
  */
 export function exactFailureStart({ kind, since, firstFailureAt }: Finding): number | undefined {
-  return firstFailureAt ?? (kind === "failing" && since % FINE_MS !== 0 ? since : undefined);
+  return firstFailureAt ?? (kind === "failing" && since % FINE_STEP_MS !== 0 ? since : undefined);
 }

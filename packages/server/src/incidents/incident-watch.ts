@@ -3,7 +3,7 @@
 import type { DocumentChange } from "@holdfast/engine";
 import {
   HoldfastError,
-  counted,
+  countNoun,
   needsAttention,
   type AcknowledgeRequest,
   type Incident,
@@ -14,14 +14,14 @@ import {
 import type { RecordedEvent } from "../admin/incident-timeline.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import type { Clock } from "../base/clock.ts";
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import type { Engine } from "../engine/engine.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
 import { Detectors, type DetectorSources, type FindingSource, type TakeFindings } from "./detectors.ts";
-import { MERGED_PREFIX } from "./ledger-entry.ts";
-import { Ledger, type Update } from "./ledger.ts";
+import { MERGED_INCIDENT_PREFIX } from "./ledger-entry.ts";
+import { IncidentLedger, type LedgerUpdate } from "./ledger.ts";
 import { MergedFindings } from "./merged-findings.ts";
-import { addressOf, alertOf, currentAlertsOf } from "./message.ts";
+import { incidentUrl, toAlert, currentAlertsOf } from "./message.ts";
 import { alertEvent } from "./timeline.ts";
 
 /**
@@ -40,19 +40,19 @@ export type IncidentSources = DetectorSources & {
   /** The public address of the console. */
   readonly consoleUrl: string;
   readonly alerts: Pick<Alerts, "update" | "onDelivered">;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 };
 
 /** With several partitions, it runs only in partition 0, and each partition runs `PartitionFindings`. */
 export class IncidentWatch {
   readonly #engine: Engine;
   readonly #sources: IncidentSources;
-  readonly #ledger: Ledger;
+  readonly #ledger: IncidentLedger;
   readonly #findings: FindingSource;
   /** Checks and acknowledgements run one at a time, so a check never works with the state from before an acknowledgement. */
   #queue: Promise<unknown> = Promise.resolve();
-  #looking: Promise<void> | undefined;
-  #lookedAt = 0;
+  #checking: Promise<void> | undefined;
+  #checkedAt = 0;
   /** The time, on the `elapsed` clock, until which requests are served from the result of the last check. */
   #freshUntil = -Infinity;
   #stop: () => void;
@@ -62,19 +62,23 @@ export class IncidentWatch {
     this.#engine = engine;
     this.#sources = sources;
     const isMerged = engine.partitions !== undefined;
-    this.#ledger = new Ledger(engine.tables, engine.now(), isMerged ? MERGED_PREFIX : undefined);
+    this.#ledger = new IncidentLedger(
+      engine.tables,
+      engine.now(),
+      isMerged ? MERGED_INCIDENT_PREFIX : undefined,
+    );
     this.#findings = isMerged ? new MergedFindings(engine) : new Detectors(engine, sources);
     sources.alerts.onDelivered((alert, receiver) =>
       this.#record(alert.incident, alertEvent(alert, receiver, engine.now())),
     );
-    this.#stop = sources.clock.after(REST_MS_MIN, () => this.#lookInPassing());
+    this.#stop = sources.clock.after(REST_MS_MIN, () => this.#checkInBackground());
   }
 
   /** Returns the current report. Rejects if the check fails, because a stale report could wrongly suggest that all is well. */
   async report(): Promise<IncidentReport> {
     await this.#refresh();
     const open = this.#ledger.open();
-    return { at: iso(this.#lookedAt), headline: headlineOf(open), open, healed: this.#ledger.healed() };
+    return { at: toIso(this.#checkedAt), headline: headlineOf(open), open, healed: this.#ledger.healed() };
   }
 
   /** Returns a current incident and its events, in no particular order. Rejects with `incident-not-found`. */
@@ -117,11 +121,11 @@ export class IncidentWatch {
     });
   }
 
-  measure(): readonly Sample[] {
+  measure(): readonly MetricSample[] {
     const counting = this.#ledger.counting();
     const each = counting.slice(0, SERIES_MAX).map((incident) => {
       const { kind, severity, service = "", handler = "", key = "" } = incident;
-      const page = addressOf(this.#sources.consoleUrl, incident);
+      const page = incidentUrl(this.#sources.consoleUrl, incident);
       return sample("holdfast_incident", incident.calls, kind, severity, service, handler, key, page);
     });
     return [...each, sample("holdfast_incidents", counting.length)];
@@ -139,7 +143,7 @@ export class IncidentWatch {
   }
 
   #refresh(): Promise<void> | undefined {
-    return this.#engine.clock.elapsed() >= this.#freshUntil ? this.#look() : undefined;
+    return this.#engine.clock.elapsed() >= this.#freshUntil ? this.#check() : undefined;
   }
 
   /** The event is queued, so that it does not overwrite an acknowledgement that is being stored. A crash can lose it. */
@@ -148,21 +152,21 @@ export class IncidentWatch {
       if (this.#isClosed) return;
       const update = this.#ledger.record(id, event, this.#engine.now());
       if (update.changes.length > 0) this.#store(update);
-    }).catch(this.#sources.onDefect);
+    }).catch(this.#sources.onInternalError);
   }
 
-  #lookInPassing(): void {
-    this.#look().catch((error: unknown) => {
-      if (!this.#isClosed && !(error instanceof HoldfastError)) this.#sources.onDefect(error);
+  #checkInBackground(): void {
+    this.#check().catch((error: unknown) => {
+      if (!this.#isClosed && !(error instanceof HoldfastError)) this.#sources.onInternalError(error);
     });
   }
 
-  #look(): Promise<void> {
-    this.#looking ??= this.#enqueue(() => this.#lookOnce()).finally(() => (this.#looking = undefined));
-    return this.#looking;
+  #check(): Promise<void> {
+    this.#checking ??= this.#enqueue(() => this.#checkOnce()).finally(() => (this.#checking = undefined));
+    return this.#checking;
   }
 
-  async #lookOnce(): Promise<void> {
+  async #checkOnce(): Promise<void> {
     const { clock } = this.#engine;
     const began = clock.elapsed();
     const restMs = (): number => Math.min(REST_MS_MAX, REST_FACTOR * (clock.elapsed() - began));
@@ -176,14 +180,16 @@ export class IncidentWatch {
       this.#freshUntil = clock.elapsed() + restMs() * ASKED_SHARE;
     } finally {
       if (!this.#isClosed)
-        this.#stop = this.#sources.clock.after(Math.max(REST_MS_MIN, restMs()), () => this.#lookInPassing());
+        this.#stop = this.#sources.clock.after(Math.max(REST_MS_MIN, restMs()), () =>
+          this.#checkInBackground(),
+        );
     }
   }
 
   #keep(take: TakeFindings): void {
-    this.#lookedAt = this.#engine.now();
+    this.#checkedAt = this.#engine.now();
     const found = take();
-    const { news, changes } = this.#ledger.update(found.findings, this.#lookedAt);
+    const { news, changes } = this.#ledger.update(found.findings, this.#checkedAt);
     this.#store({ news, changes: [...changes, ...found.changes] });
     // An incident may have been acknowledged before it was announced.
     this.#followAcknowledgements();
@@ -194,10 +200,10 @@ export class IncidentWatch {
     if (update.changes.length > 0) this.#store(update);
   }
 
-  #store({ news, changes }: Update): void {
+  #store({ news, changes }: LedgerUpdate): void {
     const { alerts, consoleUrl } = this.#sources;
     alerts.update({
-      events: news.map((one) => alertOf(one, consoleUrl)),
+      events: news.map((one) => toAlert(one, consoleUrl)),
       open: this.#ledger.alerting().map((incident) => currentAlertsOf(incident, consoleUrl)),
       changes,
     });
@@ -214,5 +220,5 @@ function headlineOf(open: readonly Incident[]): string {
   if (worst === undefined) return "No incidents";
   if (worst.acknowledged !== undefined) return `${worst.title} (acknowledged)`;
   if (unhandled.length <= 1) return worst.title;
-  return `${worst.title}, and ${counted(unhandled.length - 1, "more incident needs", "more incidents need")} attention`;
+  return `${worst.title}, and ${countNoun(unhandled.length - 1, "more incident needs", "more incidents need")} attention`;
 }

@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 
 import { sample } from "../metrics/sample.ts";
 import { findStoppedCalls } from "./stopped-calls.ts";
-import { Survey } from "./survey.ts";
+import { InvocationScan } from "./survey.ts";
 import { START, WatchHarness } from "./testing/watch-harness.ts";
 
 const tags = (customer: string) => ({ customer });
@@ -145,10 +145,10 @@ test("poisoned orders among good ones are a note while they are retried, and a t
 });
 
 test("normal rejections and cancels are not incidents, but permanent failure of all calls is one, excluding callers", async (t) => {
-  const refuse = (customer: string) =>
+  const reject = (customer: string) =>
     customer.startsWith("no") ? new TerminalError("declined") : undefined;
   const naps = service("naps", { take: (ctx) => ctx.sleep("1h") });
-  const harness = await WatchHarness.start(t, [...shop(refuse), naps]);
+  const harness = await WatchHarness.start(t, [...shop(reject), naps]);
   for (let round = 0; round < 2; round++) {
     await order(harness, `${times(6, "no")} ${times(14, "yes")}`);
     const sleepers = await Promise.all(Array.from({ length: 6 }, () => harness.past.client.send(naps.take)));
@@ -293,7 +293,10 @@ test("the failing calls of other partitions count toward an outage", async (t) =
   assert.deepEqual(await harness.kindsAfter(2), ["poisoned note"]);
   const check = async (elsewhere) => {
     const sharing = { elsewhere, failing: new Map(), failedAt: new Map() };
-    const open = await findStoppedCalls(new Survey(harness.past.engine, new Map(), sharing), new Set());
+    const open = await findStoppedCalls(
+      new InvocationScan(harness.past.engine, new Map(), sharing),
+      new Set(),
+    );
     return { open, samples: sharing.failing };
   };
   const { samples } = await check([]);

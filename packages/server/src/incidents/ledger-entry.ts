@@ -10,12 +10,12 @@ import {
 
 import type { RecordedEvent } from "../admin/incident-timeline.ts";
 import { shape, StoredDocument } from "../base/stored-document.ts";
-import { FINE_MS } from "../history/history.ts";
+import { FINE_STEP_MS } from "../history/history.ts";
 import type { DetectorState, Finding, MissedRange } from "./finding.ts";
 
-export const ENTRY_PREFIX = "incidents/";
+export const INCIDENT_PREFIX = "incidents/";
 /** The prefix of the incidents that partition 0 keeps for all partitions. Growth depends on both prefixes. */
-export const MERGED_PREFIX = "merged-incidents/";
+export const MERGED_INCIDENT_PREFIX = "merged-incidents/";
 
 export type Acknowledgement = {
   readonly at: number;
@@ -28,7 +28,7 @@ export type Acknowledgement = {
 
 type StoredFinding = Omit<Finding, "callIds" | "causes" | "firstFailureAt">;
 
-export type Entry = {
+export type LedgerEntry = {
   readonly id: string;
   readonly seenAt: number;
   since: number;
@@ -108,9 +108,9 @@ const finding = object<StoredFinding>({
   state: optional(state),
 });
 
-export const ENTRY_DOCUMENT: StoredDocument<Entry> = new StoredDocument({
+export const INCIDENT_DOCUMENT: StoredDocument<LedgerEntry> = new StoredDocument({
   name: "incident",
-  shape: object<Entry>({
+  shape: object<LedgerEntry>({
     id: string,
     seenAt: number,
     since: number,
@@ -141,11 +141,11 @@ export const ENTRY_DOCUMENT: StoredDocument<Entry> = new StoredDocument({
   }),
 });
 
-export function entryChange(entry: Entry, prefix: string): DocumentChange {
-  return { key: prefix + entry.id, text: ENTRY_DOCUMENT.write(entry) };
+export function entryChange(entry: LedgerEntry, prefix: string): DocumentChange {
+  return { key: prefix + entry.id, text: INCIDENT_DOCUMENT.write(entry) };
 }
 
-export function entryRemoval({ id }: Entry, prefix: string): DocumentChange {
+export function entryRemoval({ id }: LedgerEntry, prefix: string): DocumentChange {
   return { key: prefix + id, text: undefined };
 }
 
@@ -153,8 +153,8 @@ export function entryRemoval({ id }: Entry, prefix: string): DocumentChange {
 export function firstFailureOf({
   since,
   firstFailureAt,
-}: Pick<Entry, "since" | "firstFailureAt">): number | undefined {
-  return firstFailureAt !== undefined && firstFailureAt < since + FINE_MS
+}: Pick<LedgerEntry, "since" | "firstFailureAt">): number | undefined {
+  return firstFailureAt !== undefined && firstFailureAt < since + FINE_STEP_MS
     ? Math.max(since, firstFailureAt)
     : undefined;
 }

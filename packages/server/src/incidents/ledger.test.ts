@@ -7,12 +7,12 @@ import { service } from "@holdfast/sdk";
 import { seededRandom } from "@holdfast/testkit";
 
 import { documentText } from "../engine/documents.ts";
-import { mergeFindings, rank, type Finding } from "./finding.ts";
-import { Ledger } from "./ledger.ts";
+import { mergeFindings, severityRank, type Finding } from "./finding.ts";
+import { IncidentLedger } from "./ledger.ts";
 import { START, WatchHarness } from "./testing/watch-harness.ts";
 
 const SERVICES = [service("idle", { go: async () => {} })];
-const emptyLedger = () => new Ledger({ documents: { scan: () => [] } }, 0);
+const emptyLedger = () => new IncidentLedger({ documents: { scan: () => [] } }, 0);
 
 function finding(fields: Partial<Finding>): Finding {
   const base = { identity: "a", kind: "failing", severity: "ticket", since: 0, title: "", calls: 3 };
@@ -20,7 +20,7 @@ function finding(fields: Partial<Finding>): Finding {
 }
 
 /** Runs one check in the same way as the watch, and returns the events. */
-function check(ledger: Ledger, minutes: number, ...findings: Finding[]): string[] {
+function check(ledger: IncidentLedger, minutes: number, ...findings: Finding[]): string[] {
   const now = minutes * MINUTE;
   const updates = [ledger.update(findings, now), ledger.followAcknowledgements(now)];
   return updates.flatMap(({ news }) => news.map(({ event, sequence }) => `${sequence} ${event}`));
@@ -41,7 +41,10 @@ test("adding a finding never lowers the severity of an incident or delays it, in
     );
     for (const merged of mergeFindings(findings)) {
       const parts = findings.filter(({ identity }) => identity === merged.identity);
-      assert.equal(rank(merged.severity), Math.min(...parts.map(({ severity }) => rank(severity))));
+      assert.equal(
+        severityRank(merged.severity),
+        Math.min(...parts.map(({ severity }) => severityRank(severity))),
+      );
       assert.equal(merged.since, Math.min(...parts.map(({ since }) => since)));
       assert.equal(
         merged.calls,
@@ -51,7 +54,7 @@ test("adding a finding never lowers the severity of an incident or delays it, in
     const outcome = (some: Finding[]) => {
       const ledger = emptyLedger();
       const alerts = [1, 2].flatMap((minutes) => check(ledger, minutes, ...some)).length;
-      return { alerts, worst: rank(ledger.open()[0].severity) };
+      return { alerts, worst: severityRank(ledger.open()[0].severity) };
     };
     const together = outcome(findings);
     for (const alone of findings.map((one) => outcome([one])))
@@ -105,7 +108,7 @@ test("incidents that release 0.1.0 stored are read, and an unreadable one is rep
   }));
   await harness.past.engine.propose({ kind: "keep-documents" }, documents);
 
-  const ledger = new Ledger(harness.past.engine.tables, harness.past.clock.now());
+  const ledger = new IncidentLedger(harness.past.engine.tables, harness.past.clock.now());
   const summary = ({ kind, severity, calls, actions }) => [kind, severity, calls, actions.length];
   assert.deepEqual(ledger.open().map(summary), [
     ["failing", "page", 3, 3],

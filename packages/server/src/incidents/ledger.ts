@@ -24,20 +24,27 @@ import {
 } from "@holdfast/protocol";
 
 import type { RecordedEvent } from "../admin/incident-timeline.ts";
-import { iso } from "../base/shown-time.ts";
-import { documentsUnder } from "../engine/documents.ts";
-import { exactFailureStart, mergeFindings, rank, worstFirst, type Finding, type Known } from "./finding.ts";
+import { toIso } from "../base/shown-time.ts";
+import { listDocuments } from "../engine/documents.ts";
+import {
+  exactFailureStart,
+  mergeFindings,
+  severityRank,
+  worstFirst,
+  type Finding,
+  type KnownIncident,
+} from "./finding.ts";
 import {
   firstFailureOf,
-  ENTRY_DOCUMENT,
-  ENTRY_PREFIX,
+  INCIDENT_DOCUMENT,
+  INCIDENT_PREFIX,
   entryChange,
   entryRemoval,
-  type Entry,
+  type LedgerEntry,
 } from "./ledger-entry.ts";
 import { markAnnounced, takeNewCauses } from "./new-causes.ts";
 import { pastImpact } from "./past-impact.ts";
-import { acknowledgedEvent, eventsOf, recordEvent, severityEvent } from "./timeline.ts";
+import { acknowledgedEvent, timelineEvents, recordEvent, severityEvent } from "./timeline.ts";
 
 const COUNTS_AFTER_MS = MINUTE;
 const NOTE_COUNTS_AFTER_MS = 5 * MINUTE;
@@ -48,18 +55,18 @@ const STORED_FOR_MS = 5 * MINUTE;
  * The maximum number of unclosed incidents, beyond which new findings are ignored. The limit depends on the finding's
  * severity, so minor incidents never crowd out a more severe one.
  */
-const LASTING_MAX = { note: 100, ticket: 200, page: 400 };
+const ONGOING_MAX = { note: 100, ticket: 200, page: 400 };
 /** The number of call IDs kept per incident. They are used to detect that the calls now belong to another incident. */
 const CALL_IDS_MAX = 20;
 /** The kinds of incident whose cause is not fixed by cancelling the affected calls. */
 const CAUSE_OUTSIDE_CALLS: ReadonlySet<IncidentKind> = new Set(["failing", "poisoned", "unserved"]);
-const OVER_MAX = 100;
-const OVER_KEPT_MS = 30 * DAY;
+const CLOSED_MAX = 100;
+const CLOSED_RETENTION_MS = 30 * DAY;
 /** An acknowledged incident counts as worse once its call count has grown by this factor, and by at least this number. */
 const WORSE_FACTOR = 5;
 const WORSE_CALLS_MIN = 10;
 
-export type News = {
+export type IncidentNotice = {
   readonly event: "began" | "worsened" | "acknowledged" | "unacknowledged" | "healed";
   /** The number of the event within its incident, starting at 1. The same kind of event can occur more than once. */
   readonly sequence: number;
@@ -67,48 +74,48 @@ export type News = {
   /** Describes the causes that made the incident worse. */
   readonly newCauses?: readonly string[];
 };
-type Event = Pick<News, "event" | "newCauses">;
+type Event = Pick<IncidentNotice, "event" | "newCauses">;
 /** The caller stores `changes` in the same record as the alerts for `news`. */
-export type Update = { readonly news: News[]; readonly changes: DocumentChange[] };
+export type LedgerUpdate = { readonly news: IncidentNotice[]; readonly changes: DocumentChange[] };
 /**
  * A change that has been prepared but not applied. Call `apply` once `change` is durable, and do not call `update` in
  * between.
  */
 export type PendingChange = { readonly change: DocumentChange; readonly apply: () => void };
 
-export class Ledger {
+export class IncidentLedger {
   /** Errors of the documents that could not be read. Those documents are left unchanged. */
   readonly unreadable: HoldfastError[] = [];
   /** The incidents that are not closed, by identity. */
-  readonly #lasting = new Map<string, Entry>();
+  readonly #ongoing = new Map<string, LedgerEntry>();
   /** The findings of the last check, by identity. */
   #found = new Map<string, Finding>();
   /** The id of the worst incident that affects an invocation, as of the last check. */
   readonly #incidentOfCall = new Map<string, string>();
   /** Closed incidents, most recently resolved first. */
-  #over: Entry[] = [];
-  readonly #grown = new WeakSet<Entry>();
+  #over: LedgerEntry[] = [];
+  readonly #grown = new WeakSet<LedgerEntry>();
   readonly #tables: Tables;
   readonly #startedAt: number;
   readonly #prefix: string;
 
-  constructor(tables: Tables, now: number, prefix: string = ENTRY_PREFIX) {
+  constructor(tables: Tables, now: number, prefix: string = INCIDENT_PREFIX) {
     this.#tables = tables;
     this.#prefix = prefix;
     this.#startedAt = now;
-    for (const { key, text } of documentsUnder(tables, prefix, 2 * (LASTING_MAX.page + OVER_MAX))) {
-      const entry = ENTRY_DOCUMENT.tryRead(key, text);
+    for (const { key, text } of listDocuments(tables, prefix, 2 * (ONGOING_MAX.page + CLOSED_MAX))) {
+      const entry = INCIDENT_DOCUMENT.tryRead(key, text);
       if (entry instanceof HoldfastError) this.unreadable.push(entry);
       else if (entry.isOver === true) this.#over.push(entry);
-      else this.#lasting.set(entry.worst.identity, entry);
+      else this.#ongoing.set(entry.worst.identity, entry);
     }
-    this.#over.sort(lastHealedFirst);
+    this.#over.sort(lastResolvedFirst);
   }
 
   /** Returns the incidents that are not closed, by identity. */
-  known(): ReadonlyMap<string, Known> {
+  known(): ReadonlyMap<string, KnownIncident> {
     return new Map(
-      Array.from(this.#lasting, ([identity, { since, worst, callIds = [], acknowledgement }]) => {
+      Array.from(this.#ongoing, ([identity, { since, worst, callIds = [], acknowledgement }]) => {
         const acknowledged = acknowledgement === undefined ? {} : { acknowledgedAt: acknowledgement.at };
         return [
           identity,
@@ -125,7 +132,7 @@ export class Ledger {
   /** Returns the most recent finding of each open incident. */
   openFindings(): Finding[] {
     return [...this.known()].flatMap(([identity, { finding }]) =>
-      this.#lasting.get(identity)?.healedAt === undefined ? [finding] : [],
+      this.#ongoing.get(identity)?.healedAt === undefined ? [finding] : [],
     );
   }
 
@@ -146,13 +153,13 @@ export class Ledger {
     )?.worst;
   }
 
-  update(all: readonly Finding[], now: number): Update {
-    const update: Update = { news: [], changes: [] };
+  update(all: readonly Finding[], now: number): LedgerUpdate {
+    const update: LedgerUpdate = { news: [], changes: [] };
     const findings = mergeFindings(all);
     this.#found = new Map(findings.map((finding) => [finding.identity, finding]));
     this.#incidentOfCall.clear();
-    for (const finding of findings.toSorted(worstFirst)) this.#see(finding, now);
-    for (const [identity, entry] of this.#lasting) {
+    for (const finding of findings.toSorted(worstFirst)) this.#observe(finding, now);
+    for (const [identity, entry] of this.#ongoing) {
       const before = { ...entry };
       const isFound = this.#found.has(identity);
       // The problem has ended, but had already lasted a while when it was first seen, for example after startup. Record it
@@ -160,7 +167,7 @@ export class Ledger {
       if (!isFound && entry.severity !== "note" && entry.seenAt - entry.since >= COUNTS_AFTER_MS)
         entry.counted ??= "note";
       if (!isFound && (entry.counted === undefined || this.#hasBecomeFailing(entry))) {
-        this.#lasting.delete(identity);
+        this.#ongoing.delete(identity);
         if (entry.storedAt !== undefined) update.changes.push(entryRemoval(entry, this.#prefix));
         continue;
       }
@@ -182,9 +189,9 @@ export class Ledger {
    * Announces changed acknowledgements, and closes acknowledged incidents that have `requiresAcknowledgement`. This method
    * also runs before every check, because the process can crash after storing an acknowledgement and before calling it.
    */
-  followAcknowledgements(now: number): Update {
-    const update: Update = { news: [], changes: [] };
-    for (const entry of this.#lasting.values()) {
+  followAcknowledgements(now: number): LedgerUpdate {
+    const update: LedgerUpdate = { news: [], changes: [] };
+    for (const entry of this.#ongoing.values()) {
       const { acknowledgement, isAcknowledgementSent = false, counted = "note", worst } = entry;
       const isAcknowledged = acknowledgement !== undefined;
       if (isAcknowledged && worst.requiresAcknowledgement === true) {
@@ -216,11 +223,11 @@ export class Ledger {
     const isAcknowledged = entry.acknowledgement !== undefined;
     if (request === undefined ? !isAcknowledged : isAcknowledged && healedAt !== undefined) return undefined;
     if (healedAt !== undefined && !(isAcknowledged && isClosedByIt)) throw changed("is already resolved");
-    const newer = entry.isOver === true ? this.#lasting.get(entry.worst.identity) : undefined;
+    const newer = entry.isOver === true ? this.#ongoing.get(entry.worst.identity) : undefined;
     if (newer !== undefined) throw changed(`cannot be reopened while the newer incident ${newer.id} is open`);
     const { calls: seen = calls, ...given } = request ?? {};
     if (isClosedByIt && calls > seen) throw changed(`has grown from ${seen} to ${calls} calls`);
-    const next: Entry = {
+    const next: LedgerEntry = {
       ...entry,
       acknowledgement: request && { ...given, at: now, severity, calls },
       storedAt: now,
@@ -232,7 +239,7 @@ export class Ledger {
     const apply = (): void => {
       if (entry.isOver === true) this.#found.delete(entry.worst.identity);
       this.#over = this.#over.filter((one) => one !== entry);
-      this.#lasting.set(next.worst.identity, next);
+      this.#ongoing.set(next.worst.identity, next);
     };
     return { change: entryChange(next, this.#prefix), apply };
   }
@@ -245,12 +252,12 @@ export class Ledger {
   /** Returns the events of an incident, in no particular order. Throws `incident-not-found`. */
   events(id: string): readonly RecordedEvent[] {
     const entry = this.#entry(id);
-    return eventsOf(entry, this.#incidentOf(entry));
+    return timelineEvents(entry, this.#incidentOf(entry));
   }
 
   /** Adds an event to the timeline of an incident, unless the incident is no longer retained. */
-  record(id: string, event: RecordedEvent, now: number): Update {
-    const update: Update = { news: [], changes: [] };
+  record(id: string, event: RecordedEvent, now: number): LedgerUpdate {
+    const update: LedgerUpdate = { news: [], changes: [] };
     const entry = this.#find(id);
     if (entry === undefined) return update;
     recordEvent(entry, event);
@@ -259,18 +266,18 @@ export class Ledger {
   }
 
   open(): Incident[] {
-    const open = [...this.#lasting.values()].filter(({ healedAt }) => healedAt === undefined);
+    const open = [...this.#ongoing.values()].filter(({ healedAt }) => healedAt === undefined);
     return open.map((entry) => this.#incidentOf(entry)).toSorted(worstFirst);
   }
 
   healed(): Incident[] {
-    const quiet = [...this.#lasting.values()].filter(({ healedAt }) => healedAt !== undefined);
-    return [...quiet, ...this.#over].toSorted(lastHealedFirst).map((entry) => this.#incidentOf(entry));
+    const quiet = [...this.#ongoing.values()].filter(({ healedAt }) => healedAt !== undefined);
+    return [...quiet, ...this.#over].toSorted(lastResolvedFirst).map((entry) => this.#incidentOf(entry));
   }
 
   /** Returns the incidents that have been announced and are not closed, with their announced severity. */
   counting(): Incident[] {
-    return [...this.#lasting.values()]
+    return [...this.#ongoing.values()]
       .flatMap((entry) =>
         entry.counted === undefined ? [] : [{ ...this.#incidentOf(entry), severity: entry.counted }],
       )
@@ -279,31 +286,31 @@ export class Ledger {
 
   /** Returns the incidents whose start has been reported in `news`, but whose end has not. */
   alerting(): Incident[] {
-    const entries = [...this.#lasting.values()];
+    const entries = [...this.#ongoing.values()];
     const unsent = new Set(entries.filter(({ worst }) => worst.isUnsent).map(({ id }) => id));
     return this.counting().filter(({ id, severity }) => severity !== "note" && !unsent.has(id));
   }
 
-  #find(id: string): Entry | undefined {
-    return [...this.#lasting.values(), ...this.#over].find((one) => one.id === id);
+  #find(id: string): LedgerEntry | undefined {
+    return [...this.#ongoing.values(), ...this.#over].find((one) => one.id === id);
   }
 
-  #entry(id: string): Entry {
+  #entry(id: string): LedgerEntry {
     const entry = this.#find(id);
     if (entry === undefined) throw new HoldfastError("incident-not-found", { id });
     return entry;
   }
 
-  #see(found: Finding, now: number): void {
+  #observe(found: Finding, now: number): void {
     const { callIds = [], causes: _causes, firstFailureAt: _firstFailureAt, ...finding } = found;
     const firstFailureAt = exactFailureStart(found);
     const { identity, since, graceMs = 0, requiresAcknowledgement } = finding;
-    let entry = this.#lasting.get(identity);
+    let entry = this.#ongoing.get(identity);
     if (entry === undefined) {
-      if (this.#lasting.size >= LASTING_MAX[requiresAcknowledgement ? "page" : finding.severity]) return;
+      if (this.#ongoing.size >= ONGOING_MAX[requiresAcknowledgement ? "page" : finding.severity]) return;
       const id = `inc_${hashText(`${identity} ${now} ${this.#over[0]?.id}`).toString(36)}`;
       entry = { id, seenAt: now, since, severity: "note", risenAt: now, worst: finding };
-      this.#lasting.set(identity, entry);
+      this.#ongoing.set(identity, entry);
     }
     entry.since = Math.min(entry.since, since);
     if (firstFailureAt !== undefined)
@@ -314,14 +321,14 @@ export class Ledger {
     const hasNewList = finding.invocations?.join() !== entry.worst.invocations?.join();
     if (hasNewList || extentOf(finding) > extentOf(entry.worst)) this.#grown.add(entry);
     if (hasNewList || extentOf(finding) >= extentOf(entry.worst)) entry.worst = finding;
-    if (now - entry.seenAt >= graceMs && rank(finding.severity) < rank(entry.severity)) {
+    if (now - entry.seenAt >= graceMs && severityRank(finding.severity) < severityRank(entry.severity)) {
       if (entry.severity === (entry.counted ?? "note")) entry.risenAt = now;
       entry.severity = finding.severity;
       recordEvent(entry, severityEvent(finding.severity, now));
     }
   }
 
-  #continue(entry: Entry, now: number): Event | undefined {
+  #continue(entry: LedgerEntry, now: number): Event | undefined {
     // A severity is announced only once it has lasted without interruption.
     if (entry.healedAt !== undefined) {
       entry.risenAt = now;
@@ -355,7 +362,7 @@ export class Ledger {
     return { event: counted === "ticket" ? "worsened" : "began" };
   }
 
-  #resolve(entry: Entry, now: number): Event | undefined {
+  #resolve(entry: LedgerEntry, now: number): Event | undefined {
     entry.healedAt ??= now;
     entry.pendingCause = undefined;
     entry.continuedIn = entry.callIds?.map((id) => this.#incidentOfCall.get(id)).find(Boolean);
@@ -371,7 +378,7 @@ export class Ledger {
    * Returns true if the incident's calls were cancelled or killed. `callIds` also includes blocked callers, whose outcome is
    * ignored.
    */
-  #wereCallsCancelled({ worst: { kind, service, handler }, callIds = [] }: Entry): boolean {
+  #wereCallsCancelled({ worst: { kind, service, handler }, callIds = [] }: LedgerEntry): boolean {
     if (!CAUSE_OUTSIDE_CALLS.has(kind)) return false;
     let isCancelled = false;
     for (const id of callIds) {
@@ -388,19 +395,19 @@ export class Ledger {
     return isCancelled;
   }
 
-  #close(entry: Entry): void {
+  #close(entry: LedgerEntry): void {
     entry.isOver = true;
-    this.#lasting.delete(entry.worst.identity);
+    this.#ongoing.delete(entry.worst.identity);
     this.#over.unshift(entry);
   }
 
-  #announce({ news }: Update, event: Event, entry: Entry): void {
+  #announce({ news }: LedgerUpdate, event: Event, entry: LedgerEntry): void {
     if ((entry.counted ?? "note") === "note" || entry.worst.isUnsent === true) return;
     entry.events = (entry.events ?? 0) + 1;
     news.push({ ...event, sequence: entry.events, incident: this.#incidentOf(entry) });
   }
 
-  #store({ changes }: Update, entry: Entry, now: number): void {
+  #store({ changes }: LedgerUpdate, entry: LedgerEntry, now: number): void {
     entry.storedAt = now;
     this.#grown.delete(entry);
     changes.push(entryChange(entry, this.#prefix));
@@ -410,7 +417,7 @@ export class Ledger {
    * Returns true if a "poisoned" note has been superseded by a "failing" finding. The first failures of an outage look like
    * a few poisoned calls. Once all calls fail, the note is replaced instead of being reported as resolved.
    */
-  #hasBecomeFailing({ worst: { kind, service, handler }, counted }: Entry): boolean {
+  #hasBecomeFailing({ worst: { kind, service, handler }, counted }: LedgerEntry): boolean {
     if (kind !== "poisoned" || counted !== "note") return false;
     return [...this.#found.values()].some(
       (one) => one.kind === "failing" && one.service === service && one.handler === handler,
@@ -422,18 +429,18 @@ export class Ledger {
    * `closedAt` and `acknowledgedFinding` need them.
    */
   #forgetOld(now: number): DocumentChange[] {
-    const young = this.#over.filter(({ healedAt = now }) => now - healedAt < OVER_KEPT_MS);
-    const order = ({ counted, worst, acknowledgement }: Entry): number =>
+    const young = this.#over.filter(({ healedAt = now }) => now - healedAt < CLOSED_RETENTION_MS);
+    const order = ({ counted, worst, acknowledgement }: LedgerEntry): number =>
       worst.requiresAcknowledgement === true && (worst.kind !== "failed" || acknowledgement !== undefined)
         ? -1
         : Number(counted === "note");
-    const kept = new Set(young.toSorted((a, b) => order(a) - order(b)).slice(0, OVER_MAX));
+    const kept = new Set(young.toSorted((a, b) => order(a) - order(b)).slice(0, CLOSED_MAX));
     const old = this.#over.filter((entry) => !kept.has(entry));
     this.#over = this.#over.filter((entry) => kept.has(entry));
     return old.map((entry) => entryRemoval(entry, this.#prefix));
   }
 
-  #incidentOf(entry: Entry): Incident {
+  #incidentOf(entry: LedgerEntry): Incident {
     const { id, since, severity, worst, healedAt, continuedIn, wasCancelled, acknowledgement } = entry;
     const finding: Finding = healedAt === undefined ? (this.#found.get(worst.identity) ?? worst) : worst;
     const {
@@ -446,17 +453,17 @@ export class Ledger {
       firstFailureAt: _firstFailureAt,
       ...shown
     } = finding;
-    let incident: Incident = { id, ...shown, severity, since: iso(firstFailureOf(entry) ?? since) };
+    let incident: Incident = { id, ...shown, severity, since: toIso(firstFailureOf(entry) ?? since) };
     if (acknowledgement !== undefined) {
       const { severity: _severity, calls: _calls, at, ...who } = acknowledgement;
-      incident = { ...incident, acknowledged: { at: iso(at), ...who } };
+      incident = { ...incident, acknowledged: { at: toIso(at), ...who } };
     }
     if (healedAt === undefined) return incident;
     const { outlook: _outlook, ...past } = incident;
     return {
       ...past,
       ...pastImpact(worst),
-      healedAt: iso(healedAt),
+      healedAt: toIso(healedAt),
       ...(continuedIn && { continuedIn }),
       ...(wasCancelled && { wasCancelled }),
       actions: [],
@@ -468,18 +475,21 @@ function extentOf({ state, calls }: Finding): number {
   return state?.waitedMs ?? calls;
 }
 
-function announcedAfterMs({ severity, worst }: Entry): number {
+function announcedAfterMs({ severity, worst }: LedgerEntry): number {
   if (worst.requiresAcknowledgement === true) return 0;
   if (severity !== "note") return COUNTS_AFTER_MS;
   return worst.kind === "pause" ? 0 : NOTE_COUNTS_AFTER_MS;
 }
 
-function isWorseThanAcknowledged({ acknowledgement: then, severity }: Entry, { calls }: Finding): boolean {
+function isWorseThanAcknowledged(
+  { acknowledgement: then, severity }: LedgerEntry,
+  { calls }: Finding,
+): boolean {
   if (then === undefined) return false;
-  if (rank(severity) < rank(then.severity)) return true;
+  if (severityRank(severity) < severityRank(then.severity)) return true;
   return calls >= Math.max(WORSE_FACTOR * then.calls, then.calls + WORSE_CALLS_MIN);
 }
 
-function lastHealedFirst(a: Entry, b: Entry): number {
+function lastResolvedFirst(a: LedgerEntry, b: LedgerEntry): number {
   return (b.healedAt ?? 0) - (a.healedAt ?? 0);
 }

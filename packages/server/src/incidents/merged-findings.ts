@@ -5,13 +5,18 @@ import { HoldfastError } from "@holdfast/protocol";
 import { collectWaits } from "../deadlocks/wait-graph.ts";
 import type { Engine } from "../engine/engine.ts";
 import { partitionNumbers } from "../engine/partition-calls.ts";
-import { runJob, tryEverywhere } from "../engine/partition-jobs.ts";
-import { combineFindings, withLowerBounds, withoutPassedOn, withRemoteCauses } from "./combine-findings.ts";
+import { runJob, tryJobOnAll } from "../engine/partition-jobs.ts";
+import { combineFindings, withLowerBounds, withoutPropagated, withRemoteCauses } from "./combine-findings.ts";
 import type { FindingSource, TakeFindings } from "./detectors.ts";
-import type { Ledger } from "./ledger.ts";
-import { ACKNOWLEDGE, FINDINGS, type CheckRequest, type PartitionReport } from "./partition-findings.ts";
+import type { IncidentLedger } from "./ledger.ts";
+import {
+  ACKNOWLEDGE_JOB,
+  FINDINGS_JOB,
+  type FindingsRequest,
+  type PartitionReport,
+} from "./partition-findings.ts";
 import { problemIdentity, unavailableFinding } from "./surroundings.ts";
-import { deadlockFinding, findCycles, WAITS } from "./waits.ts";
+import { deadlockFinding, findCycles, WAITS_JOB } from "./waits.ts";
 
 export class MergedFindings implements FindingSource {
   readonly #engine: Engine;
@@ -22,10 +27,12 @@ export class MergedFindings implements FindingSource {
     this.#engine = engine;
   }
 
-  async check(ledger: Ledger): Promise<TakeFindings> {
+  async check(ledger: IncidentLedger): Promise<TakeFindings> {
     const engine = this.#engine;
-    const reports = await tryEverywhere(engine, FINDINGS, (partition) => this.#requestFor(partition, ledger));
-    const own = withoutPassedOn(
+    const reports = await tryJobOnAll(engine, FINDINGS_JOB, (partition) =>
+      this.#requestFor(partition, ledger),
+    );
+    const own = withoutPropagated(
       combineFindings(reports.map((report) => report?.findings ?? [])),
       new Map(reports.flatMap((report) => [...(report?.failedAt ?? [])])),
     );
@@ -37,7 +44,7 @@ export class MergedFindings implements FindingSource {
       ...reports.flatMap((report) => report?.waiting ?? []),
     ];
     const unavailable = reports.flatMap((report, partition) => (report === undefined ? [partition] : []));
-    const waits = await collectWaits(engine, WAITS, unavailable.length > 0 ? [] : seeds);
+    const waits = await collectWaits(engine, WAITS_JOB, unavailable.length > 0 ? [] : seeds);
     const deadlocks = (await findCycles(engine, waits)).map(deadlockFinding);
     // The outboxes for an unavailable partition are stuck for that same reason.
     const implied = unavailable.map((partition) =>
@@ -69,11 +76,11 @@ export class MergedFindings implements FindingSource {
     for (const partition of partitions) {
       const part = this.#reports[partition]?.findings.find((finding) => finding.identity === identity);
       const calls = isAcknowledged ? (part?.calls ?? 0) : undefined;
-      await runJob(this.#engine, partition, ACKNOWLEDGE, { id, identity, calls });
+      await runJob(this.#engine, partition, ACKNOWLEDGE_JOB, { id, identity, calls });
     }
   }
 
-  #requestFor(partition: number, ledger: Ledger): CheckRequest {
+  #requestFor(partition: number, ledger: IncidentLedger): FindingsRequest {
     const acknowledged = [...ledger.known()].flatMap(([identity, { acknowledgedAt }]) =>
       acknowledgedAt === undefined ? [] : [[identity, acknowledgedAt] as const],
     );

@@ -1,10 +1,10 @@
 /** Finds the events that started no handler because a release had removed their last subscriber. */
 
 import type { LostSubscription, Tables } from "@holdfast/engine";
-import { counted, sentenceTime } from "@holdfast/protocol";
+import { countNoun, formatIncidentTime } from "@holdfast/protocol";
 
-import { openAction } from "./actions.ts";
-import { pageOf, short, type Finding } from "./finding.ts";
+import { openPageAction } from "./actions.ts";
+import { consolePath, shortenText, type Finding } from "./finding.ts";
 
 const SUBSCRIBERS_MAX = 3;
 
@@ -16,9 +16,9 @@ export function findMissedEvents(tables: Tables): Finding[] {
 
 function findingOf(tables: Tables, { name, subscribers, missed, since }: LostSubscription): Finding {
   const current = (tables.subscribers.get(name) ?? []).map(({ service, handler }) => `${service}/${handler}`);
-  const page = pageOf(["events"], { name, missed: "true" });
+  const page = consolePath(["events"], { name, missed: "true" });
   const redeliveries = current.slice(0, SUBSCRIBERS_MAX).map((subscriber) => ({
-    ...openAction(
+    ...openPageAction(
       `Deliver the events to ${subscriber}`,
       page,
       "events",
@@ -36,10 +36,10 @@ function findingOf(tables: Tables, { name, subscribers, missed, since }: LostSub
     since,
     title:
       current.length === 0
-        ? `The event ${name} has been arriving without a subscriber since ${sentenceTime(since)}`
+        ? `The event ${name} has been arriving without a subscriber since ${formatIncidentTime(since)}`
         : `Events named ${name} arrived without a subscriber, and have not been redelivered`,
-    impact: `${counted(missed, "event")} started no handler`,
-    cause: short(
+    impact: `${countNoun(missed, "event")} started no handler`,
+    cause: shortenText(
       `A release removed the ${subscribers.length === 1 ? "subscription" : "subscriptions"} of ${subscribers.join(", ")}`,
     ),
     outlook:
@@ -49,6 +49,6 @@ function findingOf(tables: Tables, { name, subscribers, missed, since }: LostSub
     calls: missed,
     tags: [],
     page,
-    actions: [...redeliveries, openAction("List the events", page, "events", "list", name, "--missed")],
+    actions: [...redeliveries, openPageAction("List the events", page, "events", "list", name, "--missed")],
   };
 }

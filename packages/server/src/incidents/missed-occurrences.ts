@@ -3,18 +3,18 @@
  * acknowledges it.
  */
 
-import { SCHEDULE_RUNS_MAX, settingsOfSchedule, type ScheduleEntryRow, type Tables } from "@holdfast/engine";
-import { counted, sentenceTime } from "@holdfast/protocol";
+import { SCHEDULE_RUNS_MAX, scheduleSettings, type ScheduleEntryRow, type Tables } from "@holdfast/engine";
+import { countNoun, formatIncidentTime } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
-import { nameOf, pageOf, type Finding, type Handler, type MissedRange } from "./finding.ts";
+import { toIso } from "../base/shown-time.ts";
+import { formatHandler, consolePath, type Finding, type HandlerName, type MissedRange } from "./finding.ts";
 import { INFREQUENT_MS, scheduleAction, type Schedule } from "./schedule-problems.ts";
 
 const RANGES_MAX = 50;
-export const SCHEDULES_SHOWN = 20;
+export const LISTED_SCHEDULES_MAX = 20;
 
-export function missedIdentity(handler: Handler): string {
-  return `schedule missed ${nameOf(handler)}`;
+export function missedIdentity(handler: HandlerName): string {
+  return `schedule missed ${formatHandler(handler)}`;
 }
 
 /**
@@ -22,7 +22,7 @@ export function missedIdentity(handler: Handler): string {
  * is normal and is ignored.
  */
 export function missedRanges({ row, history }: Schedule, after: number): MissedRange[] {
-  const { catchUp } = settingsOfSchedule(row);
+  const { catchUp } = scheduleSettings(row);
   const matters = ({ why, due, at }: Readonly<ScheduleEntryRow>, place: number): boolean => {
     const nextDue = history[place - 1]?.due ?? at;
     return (
@@ -51,7 +51,7 @@ export function missedRanges({ row, history }: Schedule, after: number): MissedR
  */
 export function missedFinding(
   tables: Tables,
-  of: Handler,
+  of: HandlerName,
   ranges: readonly MissedRange[],
   now: number,
 ): Finding | undefined {
@@ -67,11 +67,11 @@ export function missedFinding(
   const subject =
     schedules.length === 1
       ? `Schedule ${schedule}`
-      : `${atLeast}${schedules.length} schedules of ${nameOf(of)}`;
+      : `${atLeast}${schedules.length} schedules of ${formatHandler(of)}`;
   const isLowerBound = missed.length === RANGES_MAX || missed.some(({ isMore }) => isMore);
   // A backfill rejects a range with more than `SCHEDULE_RUNS_MAX` occurrences.
   const fitsBackfill = !range.isMore && range.count <= SCHEDULE_RUNS_MAX;
-  const backfill = ["--from", iso(first), "--to", iso(last), "--dry-run"];
+  const backfill = ["--from", toIso(first), "--to", toIso(last), "--dry-run"];
   const since = Math.min(now, ...missed.map((one) => one.first));
   return {
     identity: missedIdentity(of),
@@ -80,16 +80,16 @@ export function missedFinding(
     requiresAcknowledgement: true,
     ...of,
     since,
-    title: `${subject} missed ${calls === 1 ? "an occurrence" : "occurrences"}, starting at ${sentenceTime(since)}`,
-    impact: `${isLowerBound ? "At least " : ""}${counted(calls, "occurrence")} did not run`,
+    title: `${subject} missed ${calls === 1 ? "an occurrence" : "occurrences"}, starting at ${formatIncidentTime(since)}`,
+    impact: `${isLowerBound ? "At least " : ""}${countNoun(calls, "occurrence")} did not run`,
     cause:
       "The server was down, too many runs were waiting, or the call was rejected. See the schedule's history for the reason",
     outlook:
       "Missed occurrences never run automatically. Backfill them, or acknowledge this incident to accept the gap",
     calls,
-    schedules: schedules.slice(0, SCHEDULES_SHOWN),
+    schedules: schedules.slice(0, LISTED_SCHEDULES_MAX),
     tags: [],
-    page: pageOf(["schedules", schedule]),
+    page: consolePath(["schedules", schedule]),
     actions: [
       scheduleAction("Inspect the schedule", "describe", schedule),
       ...(fitsBackfill ? [scheduleAction("Preview a backfill", "backfill", schedule, ...backfill)] : []),

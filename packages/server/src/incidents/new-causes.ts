@@ -6,9 +6,9 @@
 import { DAY, MINUTE } from "@holdfast/protocol";
 
 import type { AlertCause } from "./finding.ts";
-import type { Entry } from "./ledger-entry.ts";
+import type { LedgerEntry } from "./ledger-entry.ts";
 
-const LASTING_MS = MINUTE;
+const PERSISTENT_MS = MINUTE;
 const INTERVAL_MS_MIN = 5 * MINUTE;
 const INTERVAL_MS_MAX = DAY;
 /** The number of announced causes to keep. The oldest are dropped first. */
@@ -17,7 +17,7 @@ const ANNOUNCED_MAX = 100;
 const CAUSES_MAX = 20;
 
 /** Records the causes as announced. Call this whenever an alert with the incident's details is sent. */
-export function markAnnounced(entry: Entry, causes: readonly AlertCause[]): void {
+export function markAnnounced(entry: LedgerEntry, causes: readonly AlertCause[]): void {
   const ids = causes.slice(0, CAUSES_MAX).map(({ id }) => id);
   const older = (entry.announcedCauses ?? []).filter((id) => !ids.includes(id));
   entry.announcedCauses = [...older, ...new Set(ids)].slice(-ANNOUNCED_MAX);
@@ -25,7 +25,7 @@ export function markAnnounced(entry: Entry, causes: readonly AlertCause[]): void
 }
 
 /** Returns the causes that are due for an alert, and records them as announced. */
-export function takeNewCauses(entry: Entry, causes: readonly AlertCause[], now: number): AlertCause[] {
+export function takeNewCauses(entry: LedgerEntry, causes: readonly AlertCause[], now: number): AlertCause[] {
   const { announcedCauses: announced, pendingCause: pending, causeAlerts: sent, seenAt } = entry;
   // Release 0.1.0 did not store causes.
   if (announced === undefined) {
@@ -39,7 +39,7 @@ export function takeNewCauses(entry: Entry, causes: readonly AlertCause[], now: 
     entry.pendingCause = added[0] && { id: added[0].id, since: now };
     return [];
   }
-  if (now - pending.since < LASTING_MS || now < (sent?.nextAt ?? 0)) return [];
+  if (now - pending.since < PERSISTENT_MS || now < (sent?.nextAt ?? 0)) return [];
   const count = sent?.count ?? 0;
   entry.causeAlerts = {
     count: count + 1,

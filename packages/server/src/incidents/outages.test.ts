@@ -5,7 +5,7 @@ import { handler, object, RetryableError, service, TerminalError } from "@holdfa
 
 import { findUnserved } from "../admin/versions/unserved.ts";
 import { findStoppedCalls } from "./stopped-calls.ts";
-import { Survey } from "./survey.ts";
+import { InvocationScan } from "./survey.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 import { UnservedCalls } from "./unserved-calls.ts";
 
@@ -37,16 +37,21 @@ test("calls that fail after the last search for unserved calls are not a second 
   const geo = service("geo", { find: handler({ retry }, () => Promise.reject(gone)) });
   const harness = await WatchHarness.start(t, [geo]);
   const { engine, client } = harness.past;
-  const away = new Set<string>();
+  const unreachable = new Set<string>();
   await client.send(geo.find);
   await harness.after(0);
-  const report = await findUnserved(engine, { places: [], unfit: new Map(), away, listsAway: false });
+  const report = await findUnserved(engine, {
+    places: [],
+    unfit: new Map(),
+    away: unreachable,
+    listsAway: false,
+  });
   await repeat(3, () => client.send(geo.find));
   await harness.after(2);
-  const survey = new Survey(engine, new Map());
-  const [{ outlook }] = await new UnservedCalls().find(survey, { away, report });
+  const scan = new InvocationScan(engine, new Map());
+  const [{ outlook }] = await new UnservedCalls().find(scan, { away: unreachable, report });
   assert.match(outlook, /runs out of retries/);
-  assert.deepEqual(await findStoppedCalls(survey, away), []);
+  assert.deepEqual(await findStoppedCalls(scan, unreachable), []);
 });
 
 test("the list of unserved calls suggests a move only if there is a later deployment", async (t) => {
@@ -54,10 +59,16 @@ test("the list of unserved calls suggests a move only if there is a later deploy
   const harness = await WatchHarness.start(t, [geo]);
   await harness.past.client.send(geo.find);
   await harness.after(0);
-  const away = new Set([harness.past.engine.tables.service("geo").deployment]);
+  const unreachable = new Set([harness.past.engine.tables.service("geo").deployment]);
   const advice = async () =>
-    (await findUnserved(harness.past.engine, { places: [], unfit: new Map(), away, listsAway: true }))
-      .groups[0].edit;
+    (
+      await findUnserved(harness.past.engine, {
+        places: [],
+        unfit: new Map(),
+        away: unreachable,
+        listsAway: true,
+      })
+    ).groups[0].edit;
   assert.doesNotMatch(await advice(), /invocations move/);
   await harness.release("second", [geo]);
   assert.match(await advice(), /invocations move --deployment/);

@@ -6,21 +6,21 @@
 import { HoldfastError } from "@holdfast/protocol";
 
 import { AlertStore } from "../alerts/alert-store.ts";
-import { ownWaits, WaitSample } from "../deadlocks/wait-graph.ts";
+import { readLocalWaits, WaitSample } from "../deadlocks/wait-graph.ts";
 import type { Engine } from "../engine/engine.ts";
-import { serveJob, type Job } from "../engine/partition-jobs.ts";
+import { serveJob, type PartitionJob } from "../engine/partition-jobs.ts";
 import { Detectors, type DetectorSources } from "./detectors.ts";
-import { mergeFindings, type Finding, type Known } from "./finding.ts";
-import { Ledger } from "./ledger.ts";
-import { Survey, type FailingSample, type Sharing } from "./survey.ts";
-import { waitOf, WAITS } from "./waits.ts";
+import { mergeFindings, type Finding, type KnownIncident } from "./finding.ts";
+import { IncidentLedger } from "./ledger.ts";
+import { InvocationScan, type FailingSample, type SharedObservations } from "./survey.ts";
+import { waitOf, WAITS_JOB } from "./waits.ts";
 
-export type CheckRequest = {
+export type FindingsRequest = {
   /** The time of each acknowledgement, by identity. */
   readonly acknowledged: ReadonlyMap<string, number>;
-  readonly elsewhere: Sharing["elsewhere"];
+  readonly elsewhere: SharedObservations["elsewhere"];
 };
-export type PartitionReport = Pick<Sharing, "failing" | "failedAt" | "awaitedRemotely"> & {
+export type PartitionReport = Pick<SharedObservations, "failing" | "failedAt" | "awaitedRemotely"> & {
   readonly findings: readonly Finding[];
   /** The starting points for the deadlock search. */
   readonly waiting: readonly string[];
@@ -28,12 +28,12 @@ export type PartitionReport = Pick<Sharing, "failing" | "failedAt" | "awaitedRem
 /** `id` names the merged incident. `calls` is the count that this partition has reported, or undefined to reopen its part. */
 type Acknowledgement = { readonly id: string; readonly identity: string; readonly calls: number | undefined };
 
-export const FINDINGS: Job<CheckRequest, PartitionReport> = { job: "findings" };
-export const ACKNOWLEDGE: Job<Acknowledgement, void> = { job: "acknowledge" };
+export const FINDINGS_JOB: PartitionJob<FindingsRequest, PartitionReport> = { job: "findings" };
+export const ACKNOWLEDGE_JOB: PartitionJob<Acknowledgement, void> = { job: "acknowledge" };
 
 export class PartitionFindings {
   readonly #engine: Engine;
-  readonly #ledger: Ledger;
+  readonly #ledger: IncidentLedger;
   readonly #detectors: Detectors;
   readonly #store: AlertStore;
   readonly #sample = new WaitSample();
@@ -43,13 +43,13 @@ export class PartitionFindings {
 
   constructor(engine: Engine, sources: DetectorSources) {
     this.#engine = engine;
-    this.#ledger = new Ledger(engine.tables, engine.now());
+    this.#ledger = new IncidentLedger(engine.tables, engine.now());
     this.#detectors = new Detectors(engine, sources);
     this.#store = new AlertStore(engine);
     const { signal } = this.#closing;
-    serveJob(engine, signal, FINDINGS, (request) => this.#enqueue(() => this.#check(request)));
-    serveJob(engine, signal, ACKNOWLEDGE, (request) => this.#enqueue(() => this.#acknowledge(request)));
-    serveJob(engine, signal, WAITS, (request) => ownWaits(engine, request, waitOf));
+    serveJob(engine, signal, FINDINGS_JOB, (request) => this.#enqueue(() => this.#check(request)));
+    serveJob(engine, signal, ACKNOWLEDGE_JOB, (request) => this.#enqueue(() => this.#acknowledge(request)));
+    serveJob(engine, signal, WAITS_JOB, (request) => readLocalWaits(engine, request, waitOf));
   }
 
   [Symbol.dispose](): void {
@@ -62,10 +62,10 @@ export class PartitionFindings {
     return result;
   }
 
-  async #check({ acknowledged, elsewhere }: CheckRequest): Promise<PartitionReport> {
+  async #check({ acknowledged, elsewhere }: FindingsRequest): Promise<PartitionReport> {
     const [engine, ledger] = [this.#engine, this.#ledger];
     this.#store.flush(ledger.followAcknowledgements(engine.now()).changes);
-    const known = new Map<string, Known>(ledger.known());
+    const known = new Map<string, KnownIncident>(ledger.known());
     for (const [identity, acknowledgedAt] of acknowledged) {
       const own = known.get(identity);
       if (own !== undefined) known.set(identity, { ...own, acknowledgedAt });
@@ -76,7 +76,7 @@ export class PartitionFindings {
       failedAt: new Map<string, string>(),
       awaitedRemotely: new Set<string>(),
     };
-    const take = await this.#detectors.check(ledger, () => new Survey(engine, known, sharing));
+    const take = await this.#detectors.check(ledger, () => new InvocationScan(engine, known, sharing));
     const waiting = await this.#sample.next(engine);
     if (this.#closing.signal.aborted) throw new HoldfastError("shutting-down");
     const { findings, changes } = take();

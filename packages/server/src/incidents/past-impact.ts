@@ -1,6 +1,6 @@
 /** Describes the impact of an incident that has ended. */
 
-import { counted } from "@holdfast/protocol";
+import { countNoun } from "@holdfast/protocol";
 
 import type { Finding } from "./finding.ts";
 
@@ -10,7 +10,7 @@ export function pastImpact(finding: Finding): Pick<Finding, "impact"> {
   if (impact === undefined) return {};
   if (reportsCompletedWork(finding)) return { impact };
   const unit = kind === "schedule" ? "occurrence" : "call";
-  return { impact: `${counted(calls, `${unit} was`, `${unit}s were`)} affected at the peak` };
+  return { impact: `${countNoun(calls, `${unit} was`, `${unit}s were`)} affected at the peak` };
 }
 
 /** The impact of such a finding must be worded so that it is still true after the incident has ended. */

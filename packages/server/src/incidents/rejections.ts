@@ -3,16 +3,22 @@
  * input schema stricter. A rejected request creates no invocation, so the counts are kept in memory and reset on restart.
  */
 
-import { counted, HOUR, MINUTE, sentenceTime } from "@holdfast/protocol";
+import { countNoun, HOUR, MINUTE, formatIncidentTime } from "@holdfast/protocol";
 
-import { TERMINAL_ERRORS } from "../history/failure-rate.ts";
-import { OTHER } from "../metrics/handler-meters.ts";
+import { TERMINAL_TOLERANCE } from "../history/failure-rate.ts";
+import { OTHER_LABEL } from "../metrics/handler-meters.ts";
 import { ALL_HANDLERS, type RejectedBody } from "../metrics/rejected-requests.ts";
-import { openAction } from "./actions.ts";
-import { nameOf, pageOf, short, type Finding, type Handler } from "./finding.ts";
+import { openPageAction } from "./actions.ts";
+import { formatHandler, consolePath, shortenText, type Finding, type HandlerName } from "./finding.ts";
 import { contractChangeOf } from "./release.ts";
-import { shareText, sumOf, surgeIn, type Ended, type Surge } from "./surges.ts";
-import type { Survey } from "./survey.ts";
+import {
+  formatSurgeRate,
+  sumIntervals,
+  detectSurge,
+  type IntervalCounts,
+  type FailureSurge,
+} from "./surges.ts";
+import type { InvocationScan } from "./survey.ts";
 
 /** The length of the sliding window. An incident is resolved at most this long after the last rejection. */
 const WINDOW_MS = HOUR;
@@ -21,10 +27,10 @@ const HANDLERS_MAX = 300;
 const IDENTITY_PREFIX = "rejected ";
 
 /** The request counts of one handler. In each interval, `ended` counts all requests and `failed` counts the rejected ones. */
-type Traffic = Handler & {
-  recent: Ended[];
+type Traffic = HandlerName & {
+  recent: IntervalCounts[];
   /** The sum of the earlier intervals that were not part of an incident. */
-  usual: Ended;
+  usual: IntervalCounts;
   /** The handler's count of accepted calls at the last check. */
   accepted: number;
   message: string;
@@ -46,36 +52,36 @@ export class RejectionWatch {
     this.#startedAt = now;
   }
 
-  async find(survey: Survey): Promise<Finding[]> {
-    this.#count(survey);
+  async find(scan: InvocationScan): Promise<Finding[]> {
+    this.#count(scan);
     const findings = new Map<string, Finding>();
     for (const [name, traffic] of this.#traffic) {
       // The missing service has been registered, so drop its service-wide counts. Accepted requests are counted per handler,
       // so they would never resolve a service-wide incident.
-      if (traffic.handler === ALL_HANDLERS && survey.engine.tables.service(traffic.service) !== undefined) {
+      if (traffic.handler === ALL_HANDLERS && scan.engine.tables.service(traffic.service) !== undefined) {
         this.#traffic.delete(name);
         continue;
       }
       const identity = IDENTITY_PREFIX + name;
-      const known = survey.known.get(identity)?.since;
-      expire(traffic, survey.now, known);
+      const known = scan.known.get(identity)?.since;
+      expire(traffic, scan.now, known);
       traffic.isReleaseBlamed = false;
       if (traffic.recent.every(({ failed }) => failed === 0)) continue;
-      await survey.engine.pause();
-      const surge = surgeIn(traffic.recent, [traffic.usual], known !== undefined, known);
-      const finding = surge && findingOf(survey, identity, traffic, surge);
+      await scan.engine.pause();
+      const surge = detectSurge(traffic.recent, [traffic.usual], known !== undefined, known);
+      const finding = surge && findingOf(scan, identity, traffic, surge);
       traffic.isReleaseBlamed = finding?.severity === "page";
       if (finding !== undefined) findings.set(identity, finding);
     }
     for (const identity of findings.keys()) this.#found.add(identity);
-    return [...findings.values(), ...this.#unconfirmed(survey)];
+    return [...findings.values(), ...this.#unconfirmed(scan)];
   }
 
-  #count({ engine: { meters }, now }: Survey): void {
+  #count({ engine: { meters }, now }: InvocationScan): void {
     const rejected = meters.rejected.take();
-    const accepted = new Map(Array.from(meters.all(), (meter) => [nameOf(meter), meter]));
-    const hasUnmetered = accepted.delete(nameOf({ service: OTHER, handler: OTHER }));
-    for (const [name, { service, handler }] of new Map<string, Handler>([...accepted, ...rejected])) {
+    const accepted = new Map(Array.from(meters.all(), (meter) => [formatHandler(meter), meter]));
+    const hasUnmetered = accepted.delete(formatHandler({ service: OTHER_LABEL, handler: OTHER_LABEL }));
+    for (const [name, { service, handler }] of new Map<string, HandlerName>([...accepted, ...rejected])) {
       if (!this.#traffic.has(name) && this.#traffic.size >= HANDLERS_MAX) continue;
       // This handler has no meter of its own, so its accepted calls are not counted separately and its rejection rate is
       // unknown.
@@ -84,7 +90,7 @@ export class RejectionWatch {
         service,
         handler,
         recent: [],
-        usual: sumOf([]),
+        usual: sumIntervals([]),
         accepted: 0,
         message: "",
         samples: [],
@@ -105,22 +111,22 @@ export class RejectionWatch {
       if (added.ended === 0) continue;
       const open =
         now - (traffic.recent.at(-1)?.at ?? -Infinity) < INTERVAL_MS ? traffic.recent.splice(-1) : [];
-      traffic.recent.push(sumOf([...open, added]));
+      traffic.recent.push(sumIntervals([...open, added]));
     }
   }
 
   /** Keeps incidents from before a restart open until requests succeed or the window has passed. */
-  #unconfirmed({ known, now, engine }: Survey): Finding[] {
+  #unconfirmed({ known, now, engine }: InvocationScan): Finding[] {
     if (now - this.#startedAt >= WINDOW_MS) return [];
     return [...known].flatMap(([identity, { finding, since }]) => {
       if (!identity.startsWith(IDENTITY_PREFIX) || this.#found.has(identity) || since > this.#startedAt)
         return [];
-      const { ended, failed } = sumOf(
+      const { ended, failed } = sumIntervals(
         this.#traffic.get(identity.slice(IDENTITY_PREFIX.length))?.recent ?? [],
       );
       const isBack =
         finding.handler === undefined && engine.tables.service(finding.service ?? "") !== undefined;
-      return !isBack && failed >= ended * TERMINAL_ERRORS.margin ? [finding] : [];
+      return !isBack && failed >= ended * TERMINAL_TOLERANCE.margin ? [finding] : [];
     });
   }
 }
@@ -129,16 +135,27 @@ export class RejectionWatch {
 function expire(traffic: Traffic, now: number, known = Infinity): void {
   const old = traffic.recent.filter(({ at }) => now - at >= WINDOW_MS);
   traffic.recent = traffic.recent.slice(old.length);
-  traffic.usual = sumOf([traffic.usual, ...old.filter(({ at }) => at < known)]);
+  traffic.usual = sumIntervals([traffic.usual, ...old.filter(({ at }) => at < known)]);
 }
 
-function findingOf({ engine }: Survey, identity: string, traffic: Traffic, surge: Surge): Finding {
+function findingOf(
+  { engine }: InvocationScan,
+  identity: string,
+  traffic: Traffic,
+  surge: FailureSurge,
+): Finding {
   const { service, handler, message } = traffic;
   const isService = handler === ALL_HANDLERS;
   const change = contractChangeOf(engine, traffic, surge.at + INTERVAL_MS, traffic.samples);
   const inspect = isService
-    ? openAction("List the services", pageOf(["services"]), "services", "list")
-    : openAction("Inspect the service", pageOf(["services", service]), "services", "describe", service);
+    ? openPageAction("List the services", consolePath(["services"]), "services", "list")
+    : openPageAction(
+        "Inspect the service",
+        consolePath(["services", service]),
+        "services",
+        "describe",
+        service,
+      );
   return {
     identity,
     kind: "rejected",
@@ -146,9 +163,9 @@ function findingOf({ engine }: Survey, identity: string, traffic: Traffic, surge
     severity: change === undefined ? "ticket" : "page",
     ...(isService ? { service } : { service, handler }),
     since: surge.at,
-    title: `Requests to ${isService ? service : nameOf(traffic)} have been rejected since ${sentenceTime(surge.at)}${change === undefined ? "" : `, after ${change.words}`}`,
-    impact: `${counted(surge.failed, "request was", "requests were")} rejected in the last hour (recent rejection rate ${shareText(surge)})`,
-    cause: short(message),
+    title: `Requests to ${isService ? service : formatHandler(traffic)} have been rejected since ${formatIncidentTime(surge.at)}${change === undefined ? "" : `, after ${change.words}`}`,
+    impact: `${countNoun(surge.failed, "request was", "requests were")} rejected in the last hour (recent rejection rate ${formatSurgeRate(surge)})`,
+    cause: shortenText(message),
     outlook:
       "Rejected requests are not stored, so their callers must send them again. Update the callers, or register code that accepts their requests",
     calls: surge.failed,

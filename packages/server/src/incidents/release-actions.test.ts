@@ -5,7 +5,7 @@ import { handler, object, service, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { judgeMoves } from "../admin/actions/judge-moves.ts";
+import { addMoveVerdicts } from "../admin/actions/judge-moves.ts";
 import { code, rejects, retry, stalls, start } from "./testing/release-harness.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 
@@ -165,7 +165,7 @@ test("a move is suggested again when the calls pass a later check of the same re
   await harness.release("next", [...services, service("other", { go })]);
   const check = async () => {
     const ids = sent.map(({ invocationId }) => invocationId);
-    await judgeMoves(harness.past.engine, { action: "move" }, ids, new Map());
+    await addMoveVerdicts(harness.past.engine, { action: "move" }, ids, new Map());
     return await incident();
   };
   step = "scan";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { handler, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { findUnserved, placesWithoutCode } from "../admin/versions/unserved.ts";
+import { findUnserved, missingHandlers } from "../admin/versions/unserved.ts";
 import { code, rejects, retry, stalls, start } from "./testing/release-harness.ts";
 
 const succeed = async () => {};
@@ -54,7 +54,7 @@ test("calls whose handler a rollback has removed name the rollback", async (t) =
   const { from } = (await rollBack({ breaking: true })).releases;
   const { engine } = harness.past;
   await engine.checkpoint();
-  const places = await placesWithoutCode(engine);
+  const places = await missingHandlers(engine);
   harness.unserved = await findUnserved(engine, {
     places,
     unfit: new Map(),

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { HoldfastError, MINUTE, sentenceTime } from "@holdfast/protocol";
+import { HoldfastError, MINUTE, formatIncidentTime } from "@holdfast/protocol";
 
 import { endpoint, service } from "../../../engine/src/testing/handlers.ts";
 import { World } from "../../../engine/src/testing/world.ts";
-import { beginningOf, rollBackOfUnreachable } from "./release.ts";
+import { findFailureOnset, unreachableRollback } from "./release.ts";
 
 const manifest = endpoint([
   service("billing", ["charge"], { retryPolicy: { initialIntervalMs: 1e9, maxIntervalMs: 1e9 } }),
@@ -48,12 +48,12 @@ class Releases {
   }
 
   async targetIfUnreachable() {
-    return (await rollBackOfUnreachable(this.#engine as never, "billing"))?.command?.match(/--to (\S+)/)?.[1];
+    return (await unreachableRollback(this.#engine as never, "billing"))?.command?.match(/--to (\S+)/)?.[1];
   }
 
   async beginning(deployment: string | readonly string[], since: number) {
     const charge = { service: "billing", handler: "charge" };
-    const { words, rollBack } = await beginningOf(
+    const { words, rollBack } = await findFailureOnset(
       { engine: this.#engine as never },
       charge,
       [deployment].flat(),
@@ -68,7 +68,7 @@ test("after a broken hotfix, the incident names the first broken release and the
   r.release("a", "v1", 12, 0);
   const since = r.release("b", "v2", 0, 12);
   r.release("c", "v3", 0, 30);
-  const words = `since release v2 at ${sentenceTime(since)}`;
+  const words = `since release v2 at ${formatIncidentTime(since)}`;
   assert.deepEqual(await r.beginning("c", since), [words, "v1"]);
   r.down.add("http://a");
   r.w.advance(MINUTE);
@@ -82,9 +82,9 @@ test("a rollback is suggested only when the failure rate is known to be worse", 
   const reject = () => r.w.attempt(r.w.invoke("billing/charge")).return({ code: 402, message: "declined" });
   reject();
   reject();
-  assert.deepEqual(await r.beginning("b", since), [`since ${sentenceTime(since)}`, undefined]);
+  assert.deepEqual(await r.beginning("b", since), [`since ${formatIncidentTime(since)}`, undefined]);
   reject();
-  assert.deepEqual(await r.beginning("b", since), [`since release v2 at ${sentenceTime(since)}`, "v1"]);
+  assert.deepEqual(await r.beginning("b", since), [`since release v2 at ${formatIncidentTime(since)}`, "v1"]);
 });
 
 test("a rollback does not change which release is blamed", async () => {
@@ -94,7 +94,7 @@ test("a rollback does not change which release is blamed", async () => {
   r.release("c", "v3", 0, 30);
   r.register("a", { intent: "rollback" });
   assert.deepEqual(await r.beginning(["b", "c"], since), [
-    `since release v2 at ${sentenceTime(since)}`,
+    `since release v2 at ${formatIncidentTime(since)}`,
     undefined,
   ]);
 });
@@ -104,9 +104,15 @@ test("no rollback is suggested if the healthy release was overwritten, or if a h
   r.release("a", "v1", 12, 0);
   const since = r.release("b", "v2", 0, 12);
   r.release("c", "v3", 5, 0);
-  assert.deepEqual(await r.beginning("b", since), [`since release v2 at ${sentenceTime(since)}`, undefined]);
+  assert.deepEqual(await r.beginning("b", since), [
+    `since release v2 at ${formatIncidentTime(since)}`,
+    undefined,
+  ]);
   const later = r.release("c", "v4", 0, 5);
-  assert.deepEqual(await r.beginning("c", later), [`since release v4 at ${sentenceTime(later)}`, undefined]);
+  assert.deepEqual(await r.beginning("c", later), [
+    `since release v4 at ${formatIncidentTime(later)}`,
+    undefined,
+  ]);
 });
 
 test("an outage is not blamed on a release that had worked, nor on one that was deployed during it", async () => {
@@ -117,11 +123,11 @@ test("an outage is not blamed on a release that had worked, nor on one that was 
   const since = r.w.now;
   r.call(0, 40);
   assert.deepEqual(await r.beginning("b", since), [
-    `since ${sentenceTime(since)}, 5m after release v2`,
+    `since ${formatIncidentTime(since)}, 5m after release v2`,
     undefined,
   ]);
   r.release("c", "v3", 0, 10);
-  assert.deepEqual(await r.beginning("c", since), [`since ${sentenceTime(since)}`, undefined]);
+  assert.deepEqual(await r.beginning("c", since), [`since ${formatIncidentTime(since)}`, undefined]);
 });
 
 test("two stalls with the same error on the previous release indicate an outage, even after an in-place deployment", async () => {
@@ -129,7 +135,10 @@ test("two stalls with the same error on the previous release indicate an outage,
     const r = new Releases();
     const since = r.release("a", "v1", 25, 2);
     r.release(next, "v2", 0, 10);
-    assert.deepEqual(await r.beginning(["a", next], since), [`since ${sentenceTime(since)}`, undefined]);
+    assert.deepEqual(await r.beginning(["a", next], since), [
+      `since ${formatIncidentTime(since)}`,
+      undefined,
+    ]);
   }
 });
 
@@ -156,7 +165,7 @@ test("a release that was rolled back is neither suggested nor blamed for a later
   r.register("a", { intent: "rollback" });
   assert.equal((await r.beginning("b", since))[1], undefined);
   const later = r.release("b", "v3", 0, 12);
-  assert.deepEqual(await r.beginning("b", later), [`since release v3 at ${sentenceTime(later)}`, "v1"]);
+  assert.deepEqual(await r.beginning("b", later), [`since release v3 at ${formatIncidentTime(later)}`, "v1"]);
 });
 
 test("an unreachable release gets a rollback only if it has not proven healthy and the target responds", async () => {

@@ -5,23 +5,23 @@ import {
   formatDuration,
   HoldfastError,
   MINUTE,
-  sentenceTime,
+  formatIncidentTime,
   type IncidentAction,
   type ReleaseInfo,
 } from "@holdfast/protocol";
 
-import { legOf } from "../admin/versions/roll-back-legs.ts";
+import { serviceRollback } from "../admin/versions/roll-back-legs.ts";
 import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-target.ts";
 import { checkInput } from "../bodies/input-check.ts";
 import type { Engine } from "../engine/engine.ts";
-import { breakingChangeOf, handlerOn } from "../history/contracts.ts";
+import { findBreakingChange, releaseHandler } from "../history/contracts.ts";
 import { BASELINE_CALLS_MIN } from "../history/failure-rate.ts";
-import { mayBeFailing, totalOf, type HandlerHealth } from "../history/handler-health.ts";
-import { releasesOf, type JudgedRelease, type ServiceReleases } from "../history/releases.ts";
+import { mayBeFailing, totalOutcomes, type HandlerHealth } from "../history/handler-health.ts";
+import { releasesOf, type RatedRelease, type ServiceReleases } from "../history/releases.ts";
 import type { RejectedBody } from "../metrics/rejected-requests.ts";
-import { openAction } from "./actions.ts";
-import { command, pageOf, type AlertCause, type Handler } from "./finding.ts";
-import type { Survey } from "./survey.ts";
+import { openPageAction } from "./actions.ts";
+import { cliCommand, consolePath, type AlertCause, type HandlerName } from "./finding.ts";
+import type { InvocationScan } from "./survey.ts";
 
 /** If failures start within this time after a release, the incident mentions that release even if its first calls succeeded. */
 const SOON_MS = 15 * MINUTE;
@@ -34,7 +34,7 @@ const BLAMED_MS = DAY;
 const PROBE_KEPT_MS = 30_000;
 const PROBE_WAIT_MS = 2_000;
 
-export type Beginning = {
+export type FailureOnset = {
   /** A phrase such as "since release v2 of …" or "since …". */
   readonly words: string;
   /**
@@ -54,15 +54,15 @@ export type Beginning = {
  * failing calls, and `since` is the time at which they started failing. `blocksKeys` is true if the failing calls hold keys
  * for which other calls are queued. In that case a later release may be unproven only because no call can reach it.
  */
-export async function beginningOf(
-  survey: Pick<Survey, "engine">,
-  { service, handler }: Handler,
+export async function findFailureOnset(
+  scan: Pick<InvocationScan, "engine">,
+  { service, handler }: HandlerName,
   deployments: readonly string[],
   since: number,
   blocksKeys = false,
-): Promise<Beginning> {
-  const { engine } = survey;
-  const plain = { words: `since ${sentenceTime(since)}` };
+): Promise<FailureOnset> {
+  const { engine } = scan;
+  const plain = { words: `since ${formatIncidentTime(since)}` };
   const history = releasesOf(engine, service);
   if (history === undefined) return plain;
   const { current, releases } = history;
@@ -74,7 +74,7 @@ export async function beginningOf(
   const suspects = first === undefined ? [] : releases.slice(releases.indexOf(first));
   const isWorse = suspects.some((release) => healthOn(release, handler)?.verdict === "failing");
   if (first === undefined || !isWorse || since - first.stored.registeredAt > BLAMED_MS) {
-    const afterRollback = failingOn === current ? beginningAtRollback(history, handler, since) : undefined;
+    const afterRollback = failingOn === current ? onsetAtRollback(history, handler, since) : undefined;
     if (afterRollback !== undefined) return afterRollback;
     const afterMs = since - failingOn.stored.registeredAt;
     if (failingOn === releases[0] || afterMs < MINUTE || afterMs > SOON_MS) return plain;
@@ -83,37 +83,38 @@ export async function beginningOf(
   }
   const { label, reported, registeredAt } = first.stored;
   const name = label ?? reported;
-  const words = `since ${name === undefined ? "the release" : `release ${name}`} at ${sentenceTime(registeredAt)}`;
+  const args = `since ${name === undefined ? "the release" : `release ${name}`} at ${formatIncidentTime(registeredAt)}`;
   // If a hotfix works, the calls that remain on the broken release should be moved to it. No rollback is needed.
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
   const needsRollback = current === failingOn || !isSafeToMove(engine, service, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   return {
-    words,
+    words: args,
     // Use the release's counts only if the failures started soon after the release. Otherwise the counts may include an
     // earlier incident.
     ...(since - registeredAt <= SOON_MS && { blamed: countsOf(suspects, handler) }),
-    ...(target && { rollBack: rollBackAction(history, target, `${handler} is failing`) }),
+    ...(target && { rollBack: rollbackAction(history, target, `${handler} is failing`) }),
   };
 }
 
-function countsOf(blamed: readonly JudgedRelease[], handler: string): NonNullable<Beginning["blamed"]> {
+function countsOf(blamed: readonly RatedRelease[], handler: string): NonNullable<FailureOnset["blamed"]> {
   const healths = blamed.map((release) => healthOn(release, handler)).filter(mayBeFailing);
   const usual = healths[0]?.baseline;
   return {
     failed: healths.reduce((sum, health) => sum + (health?.outcomes.failed ?? 0), 0),
-    usualShare: usual && totalOf(usual) >= BASELINE_CALLS_MIN ? usual.failed / totalOf(usual) : undefined,
+    usualShare:
+      usual && totalOutcomes(usual) >= BASELINE_CALLS_MIN ? usual.failed / totalOutcomes(usual) : undefined,
   };
 }
 
 /** Returns the name of the current release, if it became current after `since` and no call has failed since that change. */
-export function laterReleaseOf(engine: Engine, of: Handler, since: number): string | undefined {
+export function laterReleaseOf(engine: Engine, of: HandlerName, since: number): string | undefined {
   const history = releasesOf(engine, of.service);
   const isLater = (history?.changes.at(-1)?.at ?? 0) > since;
   return isLater && failureSinceChange(engine, of) === undefined ? history?.current.info.name : undefined;
 }
 
-export type LastRollback = { readonly at: number; readonly from: JudgedRelease; readonly to: ReleaseInfo };
+export type LastRollback = { readonly at: number; readonly from: RatedRelease; readonly to: ReleaseInfo };
 
 /** Returns the service's latest change if it was a rollback, or undefined otherwise. */
 export function lastRollbackOf(engine: Engine, service: string): LastRollback | undefined {
@@ -126,7 +127,7 @@ export function lastRollbackOf(engine: Engine, service: string): LastRollback | 
  * Returns true if a call started failing on the rollback's target soon after the rollback. The call has been failing on
  * `deployment` since the time `since`.
  */
-export function isCausedBy({ at, to }: LastRollback, deployment: string, since: number): boolean {
+export function isCausedByRollback({ at, to }: LastRollback, deployment: string, since: number): boolean {
   return deployment === to.deployment && since >= at && since - at <= SOON_MS;
 }
 
@@ -134,19 +135,15 @@ export function isCausedBy({ at, to }: LastRollback, deployment: string, since: 
  * Describes failures around a rollback. Returns undefined unless the latest change was a rollback, the handler has failed
  * since then, and its failures started before the rollback or soon after it.
  */
-function beginningAtRollback(
-  history: ServiceReleases,
-  handler: string,
-  since: number,
-): Beginning | undefined {
+function onsetAtRollback(history: ServiceReleases, handler: string, since: number): FailureOnset | undefined {
   const { service, current, previous, changes, isRolledBack } = history;
   const at = changes.at(-1)?.at ?? 0;
   const lastFailureAt = healthOn(current, handler)?.outcomes.lastFailureAt ?? 0;
   if (!isRolledBack || lastFailureAt < at || since - at > SOON_MS) return undefined;
-  const words = `since ${sentenceTime(since)}, ${since < at ? "both before and " : ""}after the rollback to ${current.info.name}`;
+  const args = `since ${formatIncidentTime(since)}, ${since < at ? "both before and " : ""}after the rollback to ${current.info.name}`;
   const isServing = previous?.info.status === "standby" && previous.info.url !== undefined;
-  if (since < at || !isServing || healthOn(previous, handler)?.verdict !== "healthy") return { words };
-  return { words, rollBack: dryRunAction("Preview undoing the rollback", service, previous) };
+  if (since < at || !isServing || healthOn(previous, handler)?.verdict !== "healthy") return { words: args };
+  return { words: args, rollBack: dryRunAction("Preview undoing the rollback", service, previous) };
 }
 
 /**
@@ -155,18 +152,18 @@ function beginningAtRollback(
  */
 export function contractChangeOf(
   engine: Engine,
-  { service, handler }: Handler,
+  { service, handler }: HandlerName,
   since: number,
   samples: readonly RejectedBody[],
 ): { readonly words: string; readonly review?: IncidentAction } | undefined {
   const { current, previous, changes, isRolledBack } = releasesOf(engine, service) ?? {};
   const afterMs = since - (changes?.at(-1)?.at ?? 0);
   if (current === undefined || previous === undefined || afterMs < 0 || afterMs > BLAMED_MS) return undefined;
-  const words = `${isRolledBack === true ? "the rollback to" : "release"} ${current.info.name}`;
+  const args = `${isRolledBack === true ? "the rollback to" : "release"} ${current.info.name}`;
   // The manifest of overwritten or removed code is gone, so only the timing links the release to the rejections.
-  if (previous.info.status !== "standby") return afterMs <= SOON_MS ? { words } : undefined;
-  const before = handlerOn(engine.tables, previous, { service, handler });
-  const change = breakingChangeOf(engine.tables, previous, current, { service, handler });
+  if (previous.info.status !== "standby") return afterMs <= SOON_MS ? { words: args } : undefined;
+  const before = releaseHandler(engine.tables, previous, { service, handler });
+  const change = findBreakingChange(engine.tables, previous, current, { service, handler });
   if (before?.isPublic !== true || change === undefined || change === "output") return undefined;
   const wasAccepted = ({ body, contentType }: RejectedBody): boolean => {
     try {
@@ -179,14 +176,14 @@ export function contractChangeOf(
   };
   if (before.inputRule === undefined && samples.length > 0 && !samples.some(wasAccepted)) return undefined;
   return {
-    words,
+    words: args,
     review: dryRunAction(`Preview switching back to ${previous.info.name}`, service, previous),
   };
 }
 
-function dryRunAction(label: string, service: string, target: JudgedRelease): IncidentAction {
-  const words = ["services", "rollback", service, "--to", target.reference, "--dry-run"];
-  return openAction(label, pageOf(["services", service]), ...words);
+function dryRunAction(label: string, service: string, target: RatedRelease): IncidentAction {
+  const args = ["services", "rollback", service, "--to", target.reference, "--dry-run"];
+  return openPageAction(label, consolePath(["services", service]), ...args);
 }
 
 /** Returns false if the current release may be failing, because a moved call could fail permanently there. */
@@ -197,7 +194,7 @@ export function isSafeToMove(engine: Engine, service: string, handler?: string):
 }
 
 /** Returns the caution for a move, or undefined if the handler has proven healthy on the current release. */
-export function moveCautionOf(engine: Engine, { service, handler }: Handler): string | undefined {
+export function moveWarning(engine: Engine, { service, handler }: HandlerName): string | undefined {
   const current = releasesOf(engine, service)?.current;
   if (current !== undefined && healthOn(current, handler)?.verdict === "healthy") return undefined;
   return "The handler has not proven healthy on the newest code. If that code throws a TerminalError, a moved call fails permanently.";
@@ -207,7 +204,7 @@ export function moveCautionOf(engine: Engine, { service, handler }: Handler): st
  * Returns the release history, the handler's health and the time of the latest release or rollback. Returns undefined if no
  * call to the handler has failed since then.
  */
-function failureSinceChange(engine: Engine, { service, handler }: Handler) {
+function failureSinceChange(engine: Engine, { service, handler }: HandlerName) {
   const history = releasesOf(engine, service);
   const at = history?.changes.at(-1)?.at;
   if (history === undefined || at === undefined) return undefined;
@@ -219,12 +216,12 @@ function failureSinceChange(engine: Engine, { service, handler }: Handler) {
  * Returns true if the handler's latest outcome on the current release is a failure. If it returns false, pausing the handler
  * could stop code that works.
  */
-export function isFailingNow(engine: Engine, of: Handler): boolean {
+export function isFailingNow(engine: Engine, of: HandlerName): boolean {
   return (failureSinceChange(engine, of)?.health.outcomes.streak ?? 0) > 0;
 }
 
 /** Returns the latest release or rollback as an alert cause, if the handler keeps failing after it. */
-export function failedChangeOf(engine: Engine, of: Handler): AlertCause | undefined {
+export function failedChangeOf(engine: Engine, of: HandlerName): AlertCause | undefined {
   const found = failureSinceChange(engine, of);
   if (found === undefined) return undefined;
   const { history, health, at } = found;
@@ -251,7 +248,7 @@ export type PastRollback = {
 };
 
 /** Describes the service's latest change, if it was a rollback and the handler is not failing on its target. */
-export function pastRollbackOf(engine: Engine, { service, handler }: Handler): PastRollback | undefined {
+export function pastRollbackOf(engine: Engine, { service, handler }: HandlerName): PastRollback | undefined {
   const history = releasesOf(engine, service);
   if (history?.isRolledBack !== true) return undefined;
   const { current, changes } = history;
@@ -261,7 +258,7 @@ export function pastRollbackOf(engine: Engine, { service, handler }: Handler): P
     health.failingStreak > 0 &&
     health.outcomes.lastFailureAt > (changes.at(-1)?.at ?? 0);
   if (mayBeFailing(health) || isOutageSince) return undefined;
-  const left = legOf(history, current).sources;
+  const left = serviceRollback(history, current).sources;
   return {
     to: current.info.name,
     deployments: new Set(left.map(({ info }) => info.deployment)),
@@ -274,7 +271,7 @@ export function pastRollbackOf(engine: Engine, { service, handler }: Handler): P
  * Suggests a rollback for a service whose current deployment is unreachable, if that deployment is a new release that has
  * not proven healthy.
  */
-export async function rollBackOfUnreachable(
+export async function unreachableRollback(
   engine: Engine,
   service: string,
 ): Promise<IncidentAction | undefined> {
@@ -285,26 +282,26 @@ export async function rollBackOfUnreachable(
   if (!isNew || current.info.health === "healthy") return undefined;
   const target = targetBefore(history, current);
   if (target === undefined || !(await isServed(engine, history, target))) return undefined;
-  return rollBackAction(history, target, `${current.info.name} is unreachable`);
+  return rollbackAction(history, target, `${current.info.name} is unreachable`);
 }
 
 /**
  * Builds a rollback action. Operators are shown the dry run, because the server cannot know whether the target still works
  * with the current data and dependencies.
  */
-function rollBackAction(
+function rollbackAction(
   { service, current }: ServiceReleases,
-  target: JudgedRelease,
+  target: RatedRelease,
   reason: string,
 ): IncidentAction {
   const { id, name, deployment } = target.info;
-  const words = ["services", "rollback", service, "--to", target.reference];
+  const args = ["services", "rollback", service, "--to", target.reference];
   return {
     kind: "roll-back",
     label: name === id ? "Review a rollback" : `Review a rollback to ${name}`,
-    page: pageOf(["services", service]),
-    command: command(...words, "--reason", reason),
-    dryRunCommand: command(...words, "--dry-run"),
+    page: consolePath(["services", service]),
+    command: cliCommand(...args, "--reason", reason),
+    dryRunCommand: cliCommand(...args, "--dry-run"),
     service,
     from: current.info.deployment,
     to: deployment,
@@ -313,7 +310,7 @@ function rollBackAction(
   };
 }
 
-function targetBefore(history: ServiceReleases, broken: JudgedRelease): JudgedRelease | undefined {
+function targetBefore(history: ServiceReleases, broken: RatedRelease): RatedRelease | undefined {
   try {
     return lastHealthyBefore(history, broken).target;
   } catch (error) {
@@ -322,7 +319,7 @@ function targetBefore(history: ServiceReleases, broken: JudgedRelease): JudgedRe
   }
 }
 
-function healthOn({ handlers }: JudgedRelease, handler: string): HandlerHealth | undefined {
+function healthOn({ handlers }: RatedRelease, handler: string): HandlerHealth | undefined {
   return handlers.find(({ outcomes }) => outcomes.handler === handler);
 }
 
@@ -334,9 +331,9 @@ type Failures = { readonly handler: string; readonly deployments: readonly strin
  * affected `worked`, an earlier release on which the handler used to work.
  */
 function isOutage(
-  worked: JudgedRelease,
+  worked: RatedRelease,
   { failingStreak, outcomes }: HandlerHealth,
-  suspect: JudgedRelease,
+  suspect: RatedRelease,
   { deployments, since }: Failures,
 ): boolean {
   if (outcomes.lastFailureAt < since - MINUTE) return false;
@@ -362,9 +359,9 @@ function isOutage(
  */
 function firstBroken(
   { releases, changes }: ServiceReleases,
-  failingOn: JudgedRelease,
+  failingOn: RatedRelease,
   failures: Failures,
-): JudgedRelease | undefined {
+): RatedRelease | undefined {
   const { handler, since } = failures;
   if (!mayBeFailing(healthOn(failingOn, handler))) return undefined;
   // A reconstructed release may have had successes that are no longer known.
@@ -388,12 +385,13 @@ function firstBroken(
 async function targetOf(
   engine: Engine,
   history: ServiceReleases,
-  first: JudgedRelease,
+  first: RatedRelease,
   handler: string,
-): Promise<JudgedRelease | undefined> {
+): Promise<RatedRelease | undefined> {
   const target = targetBefore(history, first);
   if (target === undefined) return undefined;
-  const hasHandler = handlerOn(engine.tables, target, { service: history.service, handler }) !== undefined;
+  const hasHandler =
+    releaseHandler(engine.tables, target, { service: history.service, handler }) !== undefined;
   const wouldHelp = target !== history.current && hasHandler && !mayBeFailing(healthOn(target, handler));
   return wouldHelp && (await isServed(engine, history, target)) ? target : undefined;
 }
@@ -407,7 +405,7 @@ const probes = new WeakMap<Engine, Map<string, Probe>>();
  * Probes a rollback target. A drained deployment receives no attempts, so only a probe can detect that it was shut down. A
  * target that responds too slowly is treated as unavailable in this check.
  */
-function isServed(engine: Engine, history: ServiceReleases, target: JudgedRelease): Promise<boolean> {
+function isServed(engine: Engine, history: ServiceReleases, target: RatedRelease): Promise<boolean> {
   const known = probes.get(engine) ?? new Map<string, Probe>();
   probes.set(engine, known);
   const release = `${target.info.id} ${target.info.url}`;

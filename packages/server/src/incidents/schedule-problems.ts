@@ -1,24 +1,24 @@
 /** Decides whether one schedule has stopped doing its work, and why. */
 
 import {
-  pausesOf,
-  settingsOfSchedule,
+  findPauseRules,
+  scheduleSettings,
   type ScheduleEntryRow,
   type ScheduleRow,
   type Tables,
 } from "@holdfast/engine";
 import {
-  counted,
+  countNoun,
   DAY,
   formatDuration,
   MINUTE,
-  sentenceTime,
+  formatIncidentTime,
   type IncidentAction,
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-import { describeAction, openAction } from "./actions.ts";
-import { nameOf, pageOf } from "./finding.ts";
+import { describeAction, openPageAction } from "./actions.ts";
+import { formatHandler, consolePath } from "./finding.ts";
 
 /**
  * If a schedule's interval is at least this long, one failed run is an incident. More frequent schedules need `REPEATED`
@@ -51,7 +51,7 @@ export type Schedule = {
 };
 
 export type ScheduleProblem = {
-  readonly type: keyof typeof PREDICATES;
+  readonly type: keyof typeof TITLE_PHRASES;
   readonly severity: IncidentSeverity;
   readonly since: number;
   /** The number of occurrences that have been lost or delayed. */
@@ -64,7 +64,7 @@ export type ScheduleProblem = {
 };
 
 /** The phrases that complete a title, in the singular and the plural. */
-export const PREDICATES = {
+export const TITLE_PHRASES = {
   "no-handler": ["cannot run: its handler is not registered", "cannot run: their handler is not registered"],
   rejected: ["could not start its last run", "could not start their last runs"],
   unreadable: [
@@ -82,7 +82,7 @@ export const PREDICATES = {
   failed: ["failed in its last run", "failed in their last runs"],
 } as const;
 
-export async function problemOf(schedule: Schedule): Promise<ScheduleProblem | undefined> {
+export async function findScheduleProblem(schedule: Schedule): Promise<ScheduleProblem | undefined> {
   const { ended, paused } = schedule.row;
   if (ended?.why === "undeclared") return undeclared(schedule);
   if (ended?.why === "unreadable") return unreadable(schedule);
@@ -97,7 +97,7 @@ export function scheduleAction(
   name: string,
   ...more: readonly string[]
 ): IncidentAction {
-  return openAction(label, pageOf(["schedules", name]), "schedules", verb, name, ...more);
+  return openPageAction(label, consolePath(["schedules", name]), "schedules", verb, name, ...more);
 }
 
 function countOf(entries: readonly Entry[]): number {
@@ -159,7 +159,7 @@ function pausedProblem({ row, history, now }: Schedule, reason: string): Schedul
 }
 
 function rejected({ tables, row, history, now }: Schedule): ScheduleProblem | undefined {
-  const settings = settingsOfSchedule(row);
+  const settings = scheduleSettings(row);
   const last = history[0]?.why === "refused" ? history[0] : undefined;
   const common = {
     severity: "ticket",
@@ -169,7 +169,12 @@ function rejected({ tables, row, history, now }: Schedule): ScheduleProblem | un
   if (tables.service(settings.service)?.handlers.has(settings.handler) !== true) {
     const outlook =
       "Every occurrence is missed until you register the handler, or replace or delete the schedule";
-    return { type: "no-handler", ...common, cause: `No deployment serves ${nameOf(settings)}`, outlook };
+    return {
+      type: "no-handler",
+      ...common,
+      cause: `No deployment serves ${formatHandler(settings)}`,
+      outlook,
+    };
   }
   if (last === undefined) return undefined;
   const outlook =
@@ -185,7 +190,7 @@ async function blocked({
   normalMs,
 }: Schedule): Promise<ScheduleProblem | undefined> {
   const run = tables.invocations.get(row.running[0]?.id ?? "");
-  if (run === undefined || pausesOf(tables, run.target).length > 0) return undefined;
+  if (run === undefined || findPauseRules(tables, run.target).length > 0) return undefined;
   const skipped = history.filter(
     ({ why, at }) => (why === "overlap" || why === "backlog") && at >= run.createdAt,
   );
@@ -212,7 +217,7 @@ async function blocked({
 }
 
 function overrun({ row, history }: Schedule): ScheduleProblem | undefined {
-  const { overlap } = settingsOfSchedule(row);
+  const { overlap } = scheduleSettings(row);
   const runs = history.filter(({ result }) => result !== undefined).slice(0, REPEATED);
   if (overlap !== "cancel" && overlap !== "kill") return undefined;
   if (runs.length < REPEATED || runs.some(({ result }) => result !== "cancelled")) return undefined;
@@ -242,11 +247,11 @@ function failed({ tables, row, history }: Schedule): ScheduleProblem | undefined
   if (!isInfrequent && failures.length < REPEATED) return undefined;
   const result = tables.invocations.get(last.id)?.result;
   const isLowerBound = firstSuccess < 0 && row.entries > history.length;
-  const which = `${isLowerBound ? "At least the" : "The"} last ${failures.length === 1 ? "run" : counted(failures.length, "run")}`;
+  const which = `${isLowerBound ? "At least the" : "The"} last ${failures.length === 1 ? "run" : countNoun(failures.length, "run")}`;
   const next =
     row.next === undefined
       ? "The schedule has no more occurrences"
-      : `The next occurrence is at ${sentenceTime(row.next.due)}`;
+      : `The next occurrence is at ${formatIncidentTime(row.next.due)}`;
   return {
     type: "failed",
     severity: "ticket",

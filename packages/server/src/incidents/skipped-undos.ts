@@ -3,15 +3,15 @@
  * outcomes are known, because an operator has recorded them or a restart has run the steps again.
  */
 
-import { successorOf } from "@holdfast/engine";
-import { counted, shortText, type IncidentAction } from "@holdfast/protocol";
+import { findSuccessorId } from "@holdfast/engine";
+import { countNoun, truncateText, type IncidentAction } from "@holdfast/protocol";
 
 import { readSteps } from "../admin/invocations/journal-outcomes.ts";
 import type { Engine } from "../engine/engine.ts";
 import { skippedCauseOf, skippedStepsOf } from "../metrics/failed-undos.ts";
-import { describeAction, openAction } from "./actions.ts";
-import { nameOf, pageOf, short, type Finding, type Handler } from "./finding.ts";
-import { tagsOf, type Row, type Seen, type Survey } from "./survey.ts";
+import { describeAction, openPageAction } from "./actions.ts";
+import { formatHandler, consolePath, shortenText, type Finding, type HandlerName } from "./finding.ts";
+import { affectedTags, type ScannedRow, type ScannedCall, type InvocationScan } from "./survey.ts";
 
 /** The length to which the SDK shortens the names of steps in a failure. */
 const NAME_LENGTH_MAX = 200;
@@ -21,14 +21,14 @@ export class SkippedUndoReview {
   #unresolved = new Set<string>();
 
   /** Returns the findings without their resolved invocations. A finding that has none left is omitted. */
-  async review(survey: Survey, findings: readonly Finding[]): Promise<Finding[]> {
+  async review(scan: InvocationScan, findings: readonly Finding[]): Promise<Finding[]> {
     const unresolved = new Set<string>();
     const remaining: Finding[] = [];
     for (const finding of findings) {
       const resolved = new Set<string>();
-      const retained: Array<Pick<Seen, "tags"> & { readonly cause: string }> = [];
-      for await (const row of survey.rowsOf(finding.invocations ?? [])) {
-        if (await this.#isResolved(survey.engine, row, unresolved)) resolved.add(row.id);
+      const retained: Array<Pick<ScannedCall, "tags"> & { readonly cause: string }> = [];
+      for await (const row of scan.rowsOf(finding.invocations ?? [])) {
+        if (await this.#isResolved(scan.engine, row, unresolved)) resolved.add(row.id);
         else retained.push({ tags: row.extras?.tags, cause: skippedCauseOf(row) ?? "" });
       }
       const { service = "", handler = "", invocations = [] } = finding;
@@ -39,14 +39,14 @@ export class SkippedUndoReview {
       remaining.push({
         ...kept,
         ...skippedUndoFields(
-          survey.engine,
+          scan.engine,
           failures,
           calls,
           invocations.filter((id) => !resolved.has(id)),
         ),
         ...(retained.length === calls && {
-          tags: tagsOf(retained, failures),
-          cause: short(retained.at(-1)?.cause ?? ""),
+          tags: affectedTags(retained, failures),
+          cause: shortenText(retained.at(-1)?.cause ?? ""),
         }),
       });
     }
@@ -54,7 +54,7 @@ export class SkippedUndoReview {
     return remaining;
   }
 
-  async #isResolved(engine: Engine, row: Row, unresolved: Set<string>): Promise<boolean> {
+  async #isResolved(engine: Engine, row: ScannedRow, unresolved: Set<string>): Promise<boolean> {
     const newest = newestOf(engine, row);
     if (newest?.status !== "completed" || (newest.id === row.id && row.extras?.outcomes === undefined))
       return false;
@@ -64,7 +64,7 @@ export class SkippedUndoReview {
       const names = new Set(skippedStepsOf(row));
       const steps = (await readSteps(engine, newest.id)).filter(
         ({ role, command: { name = "" } }) =>
-          role !== undefined && names.has(shortText(name, NAME_LENGTH_MAX).toWellFormed()),
+          role !== undefined && names.has(truncateText(name, NAME_LENGTH_MAX).toWellFormed()),
       );
       if (steps.length >= names.size && steps.every(({ outcome }) => outcome !== "unknown")) return true;
     }
@@ -73,27 +73,27 @@ export class SkippedUndoReview {
   }
 }
 
-function newestOf({ tables }: Engine, row: Row): Row | undefined {
-  return tables.invocations.get(successorOf(tables, row) ?? row.id);
+function newestOf({ tables }: Engine, row: ScannedRow): ScannedRow | undefined {
+  return tables.invocations.get(findSuccessorId(tables, row) ?? row.id);
 }
 
 /** Returns the fields of a finding that depend only on its invocations. */
 export function skippedUndoFields(
   engine: Engine,
-  handler: Handler,
+  handler: HandlerName,
   calls: number,
   invocations: readonly string[],
 ): Pick<Finding, "title" | "impact" | "outlook" | "calls" | "invocations" | "page" | "actions"> {
   const [first] = invocations;
   const which = calls === 1 ? "the call" : "the first call";
   return {
-    title: `A step of ${nameOf(handler)} has an unknown outcome and was not undone`,
-    impact: `${counted(calls, "call")} ended with a step that may have taken effect`,
+    title: `A step of ${formatHandler(handler)} has an unknown outcome and was not undone`,
+    impact: `${countNoun(calls, "call")} ended with a step that may have taken effect`,
     outlook:
       "The step is not undone. For each call, check what the step did, reverse it manually if necessary, and record its outcome. This incident is resolved when all outcomes are known",
     calls,
     invocations,
-    ...(calls === 1 && first !== undefined ? { page: pageOf(["invocations", first]) } : {}),
+    ...(calls === 1 && first !== undefined ? { page: consolePath(["invocations", first]) } : {}),
     actions:
       first === undefined ? [] : [describeAction(`Inspect ${which}`, first), ...recordActions(engine, first)],
   };
@@ -107,6 +107,6 @@ function recordActions(engine: Engine, id: string): IncidentAction[] {
   // The CLI reads digits as a command number, and a leading dash as an option.
   const step = /^\d+$|^["-]/.test(name) ? JSON.stringify(name) : name;
   const label = "Record the OUTCOME of the step (no-effect, done or undone)";
-  const page = pageOf(["invocations", newest.id]);
-  return [openAction(label, page, "invocations", "record-outcome", newest.id, step, "OUTCOME")];
+  const page = consolePath(["invocations", newest.id]);
+  return [openPageAction(label, page, "invocations", "record-outcome", newest.id, step, "OUTCOME")];
 }

@@ -1,49 +1,53 @@
 /** Finds steps that have been running far longer than normal, and have not finished. */
 
-import { isUndoOf, isWaitingForCallees } from "@holdfast/engine";
+import { isNamedUndoStep, isWaitingForCallees } from "@holdfast/engine";
 import { HOUR, MINUTE, formatDuration } from "@holdfast/protocol";
 
 import { stepSeriesName } from "../history/engine-history.ts";
 import { meanOf } from "../history/trends.ts";
 import { cancelAction, describeAction } from "./actions.ts";
-import { nameOf, pageOf, short, type Finding, type Handler } from "./finding.ts";
-import type { Seen, Survey } from "./survey.ts";
-import { seriesOf, type Usual } from "./usual.ts";
+import { formatHandler, consolePath, shortenText, type Finding, type HandlerName } from "./finding.ts";
+import type { ScannedCall, InvocationScan } from "./survey.ts";
+import { findSeries, type HistoryBaselines } from "./usual.ts";
 
 /**
- * A step counts as slow after this multiple of its usual duration, but no sooner than `SLOW_MS_MIN`. If the usual duration
+ * A step counts as slow after this multiple of its usual duration, but no sooner than `SLOW_STEP_MS_MIN`. If the usual duration
  * is unknown, the threshold is `SLOW_MS_WITHOUT_PAST`.
  */
 const FACTOR = 10;
-export const SLOW_MS_MIN: number = 5 * MINUTE;
+export const SLOW_STEP_MS_MIN: number = 5 * MINUTE;
 const SLOW_MS_WITHOUT_PAST = HOUR;
 /** The number of hung calls at which the incident becomes urgent. */
-export const MANY = 10;
+export const URGENT_HUNG_CALLS = 10;
 
 export const INTERRUPT_ADVICE: string =
   "To interrupt a step and run it again, pause and resume its call. A timeout on the step does this automatically";
 
-type Running = Seen & { readonly step: string; readonly isUndo: boolean; readonly since: number };
+type Running = ScannedCall & { readonly step: string; readonly isUndo: boolean; readonly since: number };
 
 /** Finds slow steps. `startedAt` is the time at which this server started running attempts. */
-export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: number): Promise<Finding[]> {
-  const { now } = survey;
+export async function findSlowSteps(
+  scan: InvocationScan,
+  baselines: HistoryBaselines,
+  startedAt: number,
+): Promise<Finding[]> {
+  const { now } = scan;
   const findings: Finding[] = [];
-  for (const [handler, limit] of survey.handlers(({ status }) => status === "running")) {
+  for (const [handler, limit] of scan.handlers(({ status }) => status === "running")) {
     const running: Running[] = [];
-    for await (const row of survey.rows(
-      { ...handler, status: ["running"], createdBefore: now - SLOW_MS_MIN },
+    for await (const row of scan.rows(
+      { ...handler, status: ["running"], createdBefore: now - SLOW_STEP_MS_MIN },
       limit,
     )) {
-      if (row.status !== "running" || survey.explained.has(row.id) || isWaitingForCallees(row)) continue;
+      if (row.status !== "running" || scan.explained.has(row.id) || isWaitingForCallees(row)) continue;
       const step = [...row.open.values()].find(
-        ({ kind, since }) => kind === "run" && now - since >= SLOW_MS_MIN,
+        ({ kind, since }) => kind === "run" && now - since >= SLOW_STEP_MS_MIN,
       );
       if (step === undefined) continue;
       // Count the step's duration from no earlier than server startup, because a restart executes the step again and the
       // downtime is unknown. A step that was reported before the restart keeps its original start time, so that it stays in
       // its incident.
-      const known = survey.known.get(identityOf(handler, step.detail));
+      const known = scan.known.get(identityOf(handler, step.detail));
       const wasSlow =
         known !== undefined && known.since < startedAt && known.finding.callIds?.includes(row.id) === true;
       const began = wasSlow ? step.since : Math.max(step.since, startedAt);
@@ -53,53 +57,54 @@ export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: num
         0,
       );
       running.push({
-        ...survey.see(row),
+        ...scan.see(row),
         step: step.detail,
-        isUndo: isUndoOf(row, step.detail),
+        isUndo: isNamedUndoStep(row, step.detail),
         since: began + rested,
       });
     }
     for (const [name, calls] of Map.groupBy(running, ({ step }) => stepSeriesName(step))) {
       const of = { ...handler, step: name };
-      const usualMs =
-        meanOf(seriesOf(await usual.week(now), "step", of)) ??
-        meanOf(seriesOf(await usual.recent(now), "step", of));
+      const baselineMs =
+        meanOf(findSeries(await baselines.week(now), "step", of)) ??
+        meanOf(findSeries(await baselines.recent(now), "step", of));
       // Undo steps run too rarely to establish a normal duration, so they get the shorter threshold.
-      const withoutPastMs = calls.some(({ isUndo }) => isUndo) ? SLOW_MS_MIN : SLOW_MS_WITHOUT_PAST;
-      const slowMs = usualMs === undefined ? withoutPastMs : Math.max(SLOW_MS_MIN, FACTOR * usualMs);
+      const withoutPastMs = calls.some(({ isUndo }) => isUndo) ? SLOW_STEP_MS_MIN : SLOW_MS_WITHOUT_PAST;
+      const slowMs =
+        baselineMs === undefined ? withoutPastMs : Math.max(SLOW_STEP_MS_MIN, FACTOR * baselineMs);
       const slow = calls.filter(({ since }) => now - since >= slowMs).toSorted((a, b) => a.since - b.since);
       const [longest] = slow;
-      if (longest !== undefined) findings.push(await findingOf(survey, handler, longest, slow, usualMs));
+      if (longest !== undefined) findings.push(await findingOf(scan, handler, longest, slow, baselineMs));
     }
   }
   return findings;
 }
 
-function identityOf(of: Handler, step: string): string {
-  return `slow-step ${nameOf(of)} ${stepSeriesName(step)}`;
+function identityOf(of: HandlerName, step: string): string {
+  return `slow-step ${formatHandler(of)} ${stepSeriesName(step)}`;
 }
 
 async function findingOf(
-  survey: Survey,
-  of: Handler,
+  scan: InvocationScan,
+  of: HandlerName,
   longest: Running,
   slow: readonly Running[],
-  usualMs: number | undefined,
+  baselineMs: number | undefined,
 ): Promise<Finding> {
-  const { who, behind, queued: _queued, ...hit } = await survey.hit(slow, { ...of, status: "running" });
+  const { who, behind, queued: _queued, ...hit } = await scan.hit(slow, { ...of, status: "running" });
   const { id, step, isUndo, since } = longest;
-  const usually = usualMs === undefined ? "" : `, normally ${formatDuration(usualMs, 1)}`;
+  const usually = baselineMs === undefined ? "" : `, normally ${formatDuration(baselineMs, 1)}`;
   return {
     identity: identityOf(of, step),
     kind: "slow-step",
-    severity: slow.length >= MANY ? "page" : "ticket",
+    severity: slow.length >= URGENT_HUNG_CALLS ? "page" : "ticket",
     ...of,
     since,
-    title: `Step "${short(step)}" of ${nameOf(of)} has been running for ${formatDuration(survey.now - since, 2)}${usually}`,
+    title: `Step "${shortenText(step)}" of ${formatHandler(of)} has been running for ${formatDuration(scan.now - since, 2)}${usually}`,
     impact: who + behind,
     outlook: `The step keeps running until it returns, or until the step or the handler times out. ${INTERRUPT_ADVICE}`,
     ...hit,
-    ...(slow.length === 1 ? { page: pageOf(["invocations", id]) } : {}),
+    ...(slow.length === 1 ? { page: consolePath(["invocations", id]) } : {}),
     actions: [
       describeAction(slow.length === 1 ? "Inspect the call" : "Inspect the slowest call", id),
       // Suggest cancelling only if a single call hangs, because many hanging calls point to an external cause. Never suggest

@@ -1,14 +1,14 @@
 /** Finds steps and handlers that still complete, but take many times longer than before. `slow-steps.ts` finds those that hang. */
 
-import { counted, DAY, formatDuration, HOUR, MINUTE, type HistoryPoint } from "@holdfast/protocol";
+import { countNoun, DAY, formatDuration, HOUR, MINUTE, type HistoryPoint } from "@holdfast/protocol";
 
-import { FINE_MS } from "../history/history.ts";
-import { OTHER } from "../metrics/handler-meters.ts";
-import type { Durations } from "../metrics/latest-durations.ts";
+import { FINE_STEP_MS } from "../history/history.ts";
+import { OTHER_LABEL } from "../metrics/handler-meters.ts";
+import type { DurationSeries } from "../metrics/latest-durations.ts";
 import { listAction } from "./actions.ts";
-import { nameOf, pageOf, short, type Finding } from "./finding.ts";
-import type { Survey } from "./survey.ts";
-import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
+import { formatHandler, consolePath, shortenText, type Finding } from "./finding.ts";
+import type { InvocationScan } from "./survey.ts";
+import { RECENT_MS, findSeries, type HistoryBaselines } from "./usual.ts";
 
 /**
  * A slowdown starts when the median reaches `FACTOR` times the baseline, and ends when it falls below `RECOVERED_FACTOR`
@@ -32,36 +32,44 @@ const CALLS_READ = 5;
 /** The last time at which a series was normal, and its mean in this process up to that time. */
 type Normal = { readonly at: number; readonly meanMs: number | undefined; readonly baselineMs?: number };
 
-export class Slowdowns {
+export class SlowdownDetector {
   readonly #startedAt: number;
-  readonly #normal = new WeakMap<Durations, Normal>();
+  readonly #normal = new WeakMap<DurationSeries, Normal>();
 
   constructor(now: number) {
     this.#startedAt = now;
   }
 
-  async find(survey: Survey, usual: Usual, all: readonly Durations[]): Promise<Finding[]> {
-    const { engine, known } = survey;
-    const slow: Array<readonly [Durations, Finding]> = [];
+  async find(
+    scan: InvocationScan,
+    usual: HistoryBaselines,
+    all: readonly DurationSeries[],
+  ): Promise<Finding[]> {
+    const { engine, known } = scan;
+    const slow: Array<readonly [DurationSeries, Finding]> = [];
     // A known slowdown stays open until its series has enough new samples to show that it has ended. After a restart, for
     // example, there are none.
     const unjudged = new Map([...known].filter(([, { finding }]) => finding.kind === "slowdown"));
     for (const series of all) {
-      if (series.latest.length < LATEST_MIN || series.service === OTHER) continue;
+      if (series.latest.length < LATEST_MIN || series.service === OTHER_LABEL) continue;
       await engine.pause();
       unjudged.delete(identityOf(series));
-      const finding = await this.#judge(survey, usual, series);
+      const finding = await this.#evaluate(scan, usual, series);
       if (finding !== undefined) slow.push([series, finding]);
     }
     const continued = [...unjudged.values()].filter(
-      ({ finding, acknowledgedAt }) => !isAccepted(acknowledgedAt, survey.now) && isServed(survey, finding),
+      ({ finding, acknowledgedAt }) => !isAccepted(acknowledgedAt, scan.now) && isServed(scan, finding),
     );
-    return [...continued.map(({ finding }) => finding), ...(await withoutConsequences(survey, slow))];
+    return [...continued.map(({ finding }) => finding), ...(await withoutConsequences(scan, slow))];
   }
 
-  async #judge(survey: Survey, usual: Usual, series: Durations): Promise<Finding | undefined> {
-    const { now } = survey;
-    const known = survey.known.get(identityOf(series));
+  async #evaluate(
+    scan: InvocationScan,
+    usual: HistoryBaselines,
+    series: DurationSeries,
+  ): Promise<Finding | undefined> {
+    const { now } = scan;
+    const known = scan.known.get(identityOf(series));
     const sorted = series.latest.toSorted((a, b) => a - b);
     const [medianMs = 0, maxMs = 0] = [sorted[sorted.length >> 1], sorted.at(-1)];
     const normal = this.#normal.get(series) ?? { at: this.#startedAt, meanMs: undefined };
@@ -80,7 +88,7 @@ export class Slowdowns {
     const isSlow = (ms: number): boolean =>
       baselineMs !== undefined && ms >= Math.max(factor * baselineMs, baselineMs + INCREASE_MS_MIN);
     if (baselineMs !== undefined && isSlow(medianMs))
-      return isServed(survey, series)
+      return isServed(scan, series)
         ? findingOf(series, medianMs, baselineMs, known?.since ?? now)
         : undefined;
     // Postpone the baseline update after a slow sample, so that the start of a slowdown does not inflate the baseline.
@@ -95,28 +103,28 @@ function isAccepted(acknowledgedAt: number | undefined, now: number): boolean {
 }
 
 function isServed(
-  { engine }: Survey,
+  { engine }: InvocationScan,
   { service = "", handler = "" }: Pick<Finding, "service" | "handler">,
 ): boolean {
   return engine.tables.service(service)?.handlers.has(handler) === true;
 }
 
-function identityOf({ service, handler, step }: Durations): string {
+function identityOf({ service, handler, step }: DurationSeries): string {
   return `slowdown ${service}/${handler}${step === undefined ? "" : ` ${step}`}`;
 }
 
 /** Returns the mean of the history intervals that ended before `until`. */
 async function storedMean(
-  usual: Usual,
-  of: Durations,
+  usual: HistoryBaselines,
+  of: DurationSeries,
   until: number,
   now: number,
 ): Promise<number | undefined> {
   const kind = of.step === undefined ? "duration" : "step";
   const endedBy = (end: number, stepMs: number) => (point: HistoryPoint) => point[0] + stepMs <= end;
   const points = [
-    ...seriesOf(await usual.week(now), kind, of).filter(endedBy(Math.min(until, now - RECENT_MS), HOUR)),
-    ...seriesOf(await usual.recent(now), kind, of).filter(endedBy(until, FINE_MS)),
+    ...findSeries(await usual.week(now), kind, of).filter(endedBy(Math.min(until, now - RECENT_MS), HOUR)),
+    ...findSeries(await usual.recent(now), kind, of).filter(endedBy(until, FINE_STEP_MS)),
   ];
   const count = points.reduce((total, point) => total + point[1], 0);
   return count < BASELINE_MIN ? undefined : points.reduce((total, point) => total + point[2], 0) / count;
@@ -124,33 +132,31 @@ async function storedMean(
 
 /** Omits each handler whose slowdown is explained by one of its steps or by a handler that it calls. */
 async function withoutConsequences(
-  survey: Survey,
-  all: ReadonlyArray<readonly [Durations, Finding]>,
+  scan: InvocationScan,
+  all: ReadonlyArray<readonly [DurationSeries, Finding]>,
 ): Promise<Finding[]> {
   const slow = all.toSorted(([a], [b]) => Number(a.step === undefined) - Number(b.step === undefined));
-  const explained = new Set(slow.flatMap(([series]) => (series.step === undefined ? [] : [nameOf(series)])));
+  const explained = new Set(
+    slow.flatMap(([series]) => (series.step === undefined ? [] : [formatHandler(series)])),
+  );
   for (const [{ service, handler }] of slow.slice(0, FINDINGS_MAX)) {
-    for await (const { source } of survey.rows(
-      { service, handler, result: "success" },
-      CALLS_READ,
-      "newest",
-    )) {
-      const caller =
-        source.kind === "invocation" ? survey.engine.tables.invocations.get(source.id) : undefined;
-      if (caller !== undefined && nameOf(caller.target) !== nameOf({ service, handler }))
-        explained.add(nameOf(caller.target));
+    for await (const { source } of scan.rows({ service, handler, result: "success" }, CALLS_READ, "newest")) {
+      const caller = source.kind === "invocation" ? scan.engine.tables.invocations.get(source.id) : undefined;
+      if (caller !== undefined && formatHandler(caller.target) !== formatHandler({ service, handler }))
+        explained.add(formatHandler(caller.target));
     }
   }
   return slow
     .flatMap(([series, finding]) =>
-      series.step === undefined && explained.has(nameOf(series)) ? [] : [finding],
+      series.step === undefined && explained.has(formatHandler(series)) ? [] : [finding],
     )
     .slice(0, FINDINGS_MAX);
 }
 
-function findingOf(series: Durations, medianMs: number, baselineMs: number, since: number): Finding {
+function findingOf(series: DurationSeries, medianMs: number, baselineMs: number, since: number): Finding {
   const { service, handler, step, latest } = series;
-  const subject = step === undefined ? nameOf(series) : `Step "${short(step)}" of ${nameOf(series)}`;
+  const subject =
+    step === undefined ? formatHandler(series) : `Step "${shortenText(step)}" of ${formatHandler(series)}`;
   const [now, before] = [medianMs, Math.max(1, baselineMs)].map((ms) => formatDuration(Math.round(ms), 2));
   const calls = latest.filter((ms) => ms >= RECOVERED_FACTOR * baselineMs).length;
   return {
@@ -161,11 +167,11 @@ function findingOf(series: Durations, medianMs: number, baselineMs: number, sinc
     handler,
     since,
     title: `${subject} has slowed down: it takes ${now}, normally ${before}`,
-    impact: `${calls} of the last ${counted(latest.length, "successful execution")} were slow`,
+    impact: `${calls} of the last ${countNoun(latest.length, "successful execution")} were slow`,
     outlook: "Callers wait longer, and queues may grow",
     calls,
     tags: [],
-    page: pageOf(["services", service]),
+    page: consolePath(["services", service]),
     actions: [listAction("List the recent calls", { service, handler })],
     state: { baselineMs },
   };

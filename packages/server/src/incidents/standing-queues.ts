@@ -3,12 +3,12 @@
  * blocked, the queue is not reported separately.
  */
 
-import { objectKeyOf, splitObjectKey } from "@holdfast/engine";
+import { toObjectKey, splitObjectKey } from "@holdfast/engine";
 import {
   MINUTE,
   OPEN_STATUSES,
-  counted,
-  sentenceTime,
+  countNoun,
+  formatIncidentTime,
   type BlockedBy,
   type IncidentAction,
   type InvocationSummary,
@@ -16,12 +16,12 @@ import {
 
 import { blockedByHolder } from "../admin/invocations/blocking-chain.ts";
 import { firstInQueue, storedQueues } from "../admin/object-search.ts";
-import { cancelAction, describeAction, openAction, optionWords } from "./actions.ts";
-import { pageOf, short, type Finding } from "./finding.ts";
-import { tagsOf, whose, type Survey } from "./survey.ts";
+import { cancelAction, describeAction, openPageAction, toCliArguments } from "./actions.ts";
+import { consolePath, shortenText, type Finding } from "./finding.ts";
+import { affectedTags, tenantPhrase, type InvocationScan } from "./survey.ts";
 
 /** A queue is blocked when its first call has waited this long for the same holder. */
-export const BLOCKED_MS: number = 15 * MINUTE;
+export const QUEUE_BLOCKED_MS: number = 15 * MINUTE;
 /** A lock holder is not examined until it has held the lock for this long. */
 const HELD_MS_MIN = 2_000;
 /**
@@ -41,25 +41,28 @@ type Queue = {
   readonly length: number;
 };
 
-export async function findStandingQueues(survey: Survey, others: readonly Finding[]): Promise<Finding[]> {
-  if (survey.engine.meters.count("queued") === 0) return [];
+export async function findBlockedQueues(
+  scan: InvocationScan,
+  others: readonly Finding[],
+): Promise<Finding[]> {
+  if (scan.engine.meters.count("queued") === 0) return [];
   const findings = new Map<string, Finding>();
-  for (const queue of await suspects(survey)) {
+  for (const queue of await suspects(scan)) {
     // This check must not depend on other partitions. `MergedFindings` follows the waits that lead there.
-    const blocked = await blockedByHolder(survey.engine, queue.holder, { isLocal: true });
+    const blocked = await blockedByHolder(scan.engine, queue.holder, { isLocal: true });
     const cause = blocked?.chain.at(-1)?.invocation;
     if (blocked === undefined || cause === undefined) continue;
     const isExplained =
-      blocked.chain.some(({ invocation }) => survey.explained.has(invocation.id)) ||
+      blocked.chain.some(({ invocation }) => scan.explained.has(invocation.id)) ||
       cause.reason?.kind === "no-process" ||
       (cause.reason?.kind === "retry" &&
         others.some((one) => one.service === cause.service && one.handler === cause.handler));
     if (blocked.circleFrom !== undefined) {
-      const found = await deadlock(survey, queue, blocked);
-      survey.explained.add(queue.holder);
+      const found = await deadlock(scan, queue, blocked);
+      scan.explained.add(queue.holder);
       if (!findings.has(found.identity)) findings.set(found.identity, found);
-    } else if (!isExplained && survey.now - queue.since >= BLOCKED_MS) {
-      const found = await standing(survey, queue, blocked, cause);
+    } else if (!isExplained && scan.now - queue.since >= QUEUE_BLOCKED_MS) {
+      const found = await blockedFinding(scan, queue, blocked, cause);
       findings.set(found.identity, found);
     }
   }
@@ -67,21 +70,21 @@ export async function findStandingQueues(survey: Survey, others: readonly Findin
 }
 
 /** Returns the queues that may be blocked, longest wait first. */
-async function suspects(survey: Survey): Promise<readonly Queue[]> {
-  const { engine, now } = survey;
+async function suspects(scan: InvocationScan): Promise<readonly Queue[]> {
+  const { engine, now } = scan;
   const keys = new Set<string>();
-  for await (const { target } of survey.rows({ status: ["queued"] }, OLDEST)) keys.add(objectKeyOf(target));
+  for await (const { target } of scan.rows({ status: ["queued"] }, OLDEST)) keys.add(toObjectKey(target));
   for await (const key of storedQueues(engine)) if (keys.add(key).size >= KEYS_MAX) break;
   const queues: Queue[] = [];
   for (const object of keys) {
     await engine.pause();
     const { holder = "", inboxLength: length = 0 } = engine.tables.objects.get(object) ?? {};
     const row =
-      length === 0 || survey.explained.has(holder) ? undefined : engine.tables.invocations.get(holder);
+      length === 0 || scan.explained.has(holder) ? undefined : engine.tables.invocations.get(holder);
     if (row === undefined) continue;
     const heldSince = row.startedAt === 0 ? row.modifiedAt : row.startedAt;
     const mayBeRing = [...row.open.values()].some(({ kind }) => kind === "call" || kind === "attach");
-    if (now - heldSince < (mayBeRing ? HELD_MS_MIN : BLOCKED_MS)) continue;
+    if (now - heldSince < (mayBeRing ? HELD_MS_MIN : QUEUE_BLOCKED_MS)) continue;
     const [first] = await firstInQueue(engine, object, 1);
     if (first !== undefined)
       queues.push({ object, holder, length, since: Math.max(heldSince, first.createdAt, first.scheduledAt) });
@@ -89,28 +92,32 @@ async function suspects(survey: Survey): Promise<readonly Queue[]> {
   return queues.toSorted((a, b) => a.since - b.since).slice(0, CHAINS_MAX);
 }
 
-async function aboutQueue(survey: Survey, { object, holder, length, since }: Queue, { text }: BlockedBy) {
+async function queueFields(
+  scan: InvocationScan,
+  { object, holder, length, since }: Queue,
+  { text }: BlockedBy,
+) {
   const { service, key, scope } = splitObjectKey(object);
   const inScope = scope === undefined ? {} : { scope };
-  const queued = await firstInQueue(survey.engine, object, QUEUED_READ);
-  const tags = tagsOf(
+  const queued = await firstInQueue(scan.engine, object, QUEUED_READ);
+  const tags = affectedTags(
     queued.map(({ extras }) => ({ tags: extras?.tags })),
     { service, key, ...inScope, status: OPEN_STATUSES.join() },
   );
   return {
     service,
-    key: short(key),
+    key: shortenText(key),
     since,
-    impact: `${counted(length, "call")}${whose(tags, length > QUEUED_READ)} ${length === 1 ? "is" : "are"} waiting for ${service}/${short(key)}`,
-    cause: short(text.replaceAll("`", "")),
+    impact: `${countNoun(length, "call")}${tenantPhrase(tags, length > QUEUED_READ)} ${length === 1 ? "is" : "are"} waiting for ${service}/${shortenText(key)}`,
+    cause: shortenText(text.replaceAll("`", "")),
     calls: length,
     callIds: [holder, ...queued.map(({ id }) => id)],
     tags,
-    page: pageOf(["objects", service, key], inScope),
+    page: consolePath(["objects", service, key], inScope),
   };
 }
 
-async function deadlock(survey: Survey, queue: Queue, blocked: BlockedBy): Promise<Finding> {
+async function deadlock(scan: InvocationScan, queue: Queue, blocked: BlockedBy): Promise<Finding> {
   const ring = blocked.chain.slice(blocked.circleFrom).map(({ invocation }) => invocation);
   const names = [
     ...new Set(ring.flatMap(({ service, key }) => (key === undefined ? [] : [`${service}/${key}`]))),
@@ -122,8 +129,8 @@ async function deadlock(survey: Survey, queue: Queue, blocked: BlockedBy): Promi
     identity: `deadlock ${ring.map(({ id }) => id).toSorted()[0]}`,
     kind: "deadlock",
     severity: "ticket",
-    ...(await aboutQueue(survey, queue, blocked)),
-    title: `Deadlock: ${short(who)} ${names.length === 1 ? "is waiting for itself" : "are waiting for each other"}`,
+    ...(await queueFields(scan, queue, blocked)),
+    title: `Deadlock: ${shortenText(who)} ${names.length === 1 ? "is waiting for itself" : "are waiting for each other"}`,
     outlook: "These calls and all new calls to their keys wait until one of them is cancelled",
     actions: victim === undefined ? [] : [cancelAction("Cancel one of the calls", victim.id)],
   };
@@ -136,13 +143,13 @@ const BLOCKERS: Readonly<Record<string, string>> = {
   limit: "a concurrency or rate limit",
 };
 
-async function standing(
-  survey: Survey,
+async function blockedFinding(
+  scan: InvocationScan,
   queue: Queue,
   blocked: BlockedBy,
   cause: InvocationSummary,
 ): Promise<Finding> {
-  const about = await aboutQueue(survey, queue, blocked);
+  const about = await queueFields(scan, queue, blocked);
   const reason = cause.reason?.kind ?? "running";
   const until = cause.waitingFor?.find((wait) => wait.until !== undefined)?.until;
   // A step that takes longer than usual is reported separately.
@@ -158,8 +165,8 @@ async function standing(
     kind: "queue",
     severity: endsAnyway ? "note" : "ticket",
     ...about,
-    title: `Queue ${about.service}/${about.key} has been blocked since ${sentenceTime(queue.since)} by ${blocker ?? short(cause.target)}`,
-    outlook: until === undefined ? withoutEnd : `The wait ends at ${sentenceTime(Date.parse(until))}`,
+    title: `Queue ${about.service}/${about.key} has been blocked since ${formatIncidentTime(queue.since)} by ${blocker ?? shortenText(cause.target)}`,
+    outlook: until === undefined ? withoutEnd : `The wait ends at ${formatIncidentTime(Date.parse(until))}`,
     actions: [
       ...actionsFor(cause),
       // Do not suggest cancelling if the holder's wait will end anyway, because cancelling discards the holder's work.
@@ -176,11 +183,11 @@ function actionsFor({ id, service, key, scope, waitingFor = [] }: InvocationSumm
   if (wait === undefined) return [inspect];
   const { awakeableId, name = "" } = wait;
   const promise = [
-    ...optionWords({ scope }),
+    ...toCliArguments({ scope }),
     ...(name.startsWith("-") ? ["--"] : []),
     `${service}/${key}`,
     name,
   ];
-  const words = ["promises", "resolve", ...(awakeableId === undefined ? promise : [awakeableId]), "VALUE"];
-  return [inspect, openAction("Resolve the promise", pageOf(["invocations", id]), ...words)];
+  const args = ["promises", "resolve", ...(awakeableId === undefined ? promise : [awakeableId]), "VALUE"];
+  return [inspect, openPageAction("Resolve the promise", consolePath(["invocations", id]), ...args)];
 }

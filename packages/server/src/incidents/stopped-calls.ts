@@ -6,8 +6,8 @@
 import {
   DAY,
   HOUR,
-  counted,
-  sentenceTime,
+  countNoun,
+  formatIncidentTime,
   type IncidentAction,
   type IncidentSeverity,
 } from "@holdfast/protocol";
@@ -18,39 +18,46 @@ import {
   describeAction,
   isPaused,
   listAction,
-  movesOf,
-  openAction,
+  suggestMoves,
+  openPageAction,
   pauseAction,
   RULES_ACTION,
-  type Moves,
-  type Selection,
+  type MoveSuggestion,
+  type CallSelection,
 } from "./actions.ts";
 import {
   failingIdentity,
   mostCommon,
-  nameOf,
-  pageOf,
+  formatHandler,
+  consolePath,
   stuckUndoIdentity,
-  worstOf,
+  worstSeverity,
   type AlertCause,
   type Finding,
-  type Handler,
+  type HandlerName,
 } from "./finding.ts";
-import { outlookOf } from "./outlooks.ts";
+import { describeForecast } from "./outlooks.ts";
 import {
-  beginningOf,
+  findFailureOnset,
   failedChangeOf,
-  isCausedBy,
+  isCausedByRollback,
   isFailingNow,
   isSafeToMove,
   lastRollbackOf,
   laterReleaseOf,
-  moveCautionOf,
+  moveWarning,
   pastRollbackOf,
 } from "./release.ts";
-import { BLOCKED_MS } from "./standing-queues.ts";
-import { knownFailing, LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
-import { tagsOf, type FailingSample, type Survey } from "./survey.ts";
+import { QUEUE_BLOCKED_MS } from "./standing-queues.ts";
+import {
+  knownFailing,
+  PERSISTENT_FAILURE_MS,
+  readStoppedCalls,
+  STOPPED_STATUSES,
+  type OperatorPausedCall,
+  type StoppedCall,
+} from "./stopped-rows.ts";
+import { affectedTags, type FailingSample, type InvocationScan } from "./survey.ts";
 
 /**
  * Fewer than `FEW` failing calls are always classified as poisoned, whether or not the handler's other calls succeed. `MANY`
@@ -69,76 +76,83 @@ const IDS_MAX = 5;
 /** Resuming a call that was paused with one of these errors only repeats the error, or crashes the server again. */
 const NOT_RESUMABLE = new Set(["journal-mismatch", "crash-loop"]);
 
-/** Finds failing and paused calls. `away` holds the unreachable deployments, whose calls are reported separately. */
-export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>): Promise<Finding[]> {
+/** Finds failing and paused calls. `unreachable` holds the unreachable deployments, whose calls are reported separately. */
+export async function findStoppedCalls(
+  scan: InvocationScan,
+  unreachable: ReadonlySet<string>,
+): Promise<Finding[]> {
   const findings: Finding[] = [];
   // Under a pause or a limit, a failed call has the status "ready" until its next attempt.
-  const isKnown = (handler: Handler): boolean => knownFailing(survey, handler).length > 0;
-  const handlers = survey.handlers(
+  const isKnown = (handler: HandlerName): boolean => knownFailing(scan, handler).length > 0;
+  const handlers = scan.handlers(
     (group) =>
-      !away.has(group.deployment) &&
-      (STOPPED.includes(group.status) ||
+      !unreachable.has(group.deployment) &&
+      (STOPPED_STATUSES.includes(group.status) ||
         group.status === "running" ||
         (group.status === "ready" && isKnown(group))),
   );
   for (const [handler, limit] of handlers) {
-    const stopped = await readStopped(survey, handler, limit, away);
+    const stopped = await readStoppedCalls(scan, handler, limit, unreachable);
     const { held, unread } = stopped;
     const { undoing = [], failing = [] } = Object.groupBy(stopped.failing, ({ isUndoing }) =>
       isUndoing ? "undoing" : "failing",
     );
-    const { severity, isTotal } = await extentOf(survey, handler, stopped.failing);
+    const { severity, isTotal } = await extentOf(scan, handler, stopped.failing);
     const began = Math.min(...mostCommon(failing, ({ group }) => group).map(({ since }) => since));
-    const since = Math.min(began, survey.known.get(failingIdentity(handler))?.since ?? began);
+    const since = Math.min(began, scan.known.get(failingIdentity(handler))?.since ?? began);
     // Calls that started failing well before this incident have another cause, so they remain a separate incident.
     const { many = [], few = [] } = Object.groupBy(failing, (one) =>
-      severity !== "note" && one.since >= since - LASTING_MS ? "many" : "few",
+      severity !== "note" && one.since >= since - PERSISTENT_FAILURE_MS ? "many" : "few",
     );
     // Attribute the unread calls to the largest group.
     const [largest] = [many, few, undoing, held].toSorted((a, b) => b.length - a.length);
     const unreadOf = (part: readonly unknown[]): number => (part === largest ? unread : 0);
     if (many.length > 0)
       findings.push(
-        await manyFail(survey, handler, many, { severity, isTotal, since, unread: unreadOf(many) }),
+        await manyFailingFinding(scan, handler, many, { severity, isTotal, since, unread: unreadOf(many) }),
       );
-    if (few.length > 0) findings.push(await fewFail(survey, handler, few, unreadOf(few)));
+    if (few.length > 0) findings.push(await fewFailingFinding(scan, handler, few, unreadOf(few)));
     if (undoing.length > 0)
-      findings.push(await undoFails(survey, handler, undoing, unreadOf(undoing), severity));
+      findings.push(await failingUndoFinding(scan, handler, undoing, unreadOf(undoing), severity));
     const isOnlyPaused = unread === 0 && stopped.failing.every(({ pause }) => pause === undefined);
-    if (held.length > 0) findings.push(await pausedRuns(survey, handler, held, unreadOf(held), isOnlyPaused));
+    if (held.length > 0) findings.push(await pausedRuns(scan, handler, held, unreadOf(held), isOnlyPaused));
   }
-  await sampleWorking(survey);
+  await sampleWorking(scan);
   return findings;
 }
 
 /** Samples the handlers that fail only in other partitions, where they could otherwise appear to fail for all callers. */
-async function sampleWorking(survey: Survey): Promise<void> {
-  const { sharing } = survey;
+async function sampleWorking(scan: InvocationScan): Promise<void> {
+  const { sharing } = scan;
   if (sharing === undefined) return;
   const isWanted = (name: string): boolean =>
     !sharing.failing.has(name) &&
     sharing.elsewhere.some((samples) => samples.get(name)?.failing[0] !== undefined);
-  for (const [handler] of survey.handlers((group) => isWanted(nameOf(group))))
-    sharing.failing.set(nameOf(handler), { failing: [], newest: await newestOf(survey, handler, []) });
+  for (const [handler] of scan.handlers((group) => isWanted(formatHandler(group))))
+    sharing.failing.set(formatHandler(handler), { failing: [], newest: await newestOf(scan, handler, []) });
 }
 
 /** `isTotal` is true if the newest calls show no sign that the handler still works for some callers. */
 type Extent = { readonly severity: IncidentSeverity; readonly isTotal: boolean };
 
-async function extentOf(survey: Survey, handler: Handler, failing: readonly Stopped[]): Promise<Extent> {
-  const { now, sharing } = survey;
+async function extentOf(
+  scan: InvocationScan,
+  handler: HandlerName,
+  failing: readonly StoppedCall[],
+): Promise<Extent> {
+  const { now, sharing } = scan;
   // The thresholds apply to the calls of all partitions together.
-  const others = sharing?.elsewhere.flatMap((samples) => samples.get(nameOf(handler)) ?? []) ?? [];
+  const others = sharing?.elsewhere.flatMap((samples) => samples.get(formatHandler(handler)) ?? []) ?? [];
   const own = failing.map(({ since, tags }) => ({ since, tags }));
   const all = [...own, ...others.flatMap((sample) => sample.failing)];
-  const lasting = all.filter(({ since }) => now - since >= LASTING_MS);
-  const known = survey.known.get(failingIdentity(handler))?.since;
+  const lasting = all.filter(({ since }) => now - since >= PERSISTENT_FAILURE_MS);
+  const known = scan.known.get(failingIdentity(handler))?.since;
   const continues =
-    known !== undefined && all.filter(({ since }) => since >= known - LASTING_MS).length >= FEW;
+    known !== undefined && all.filter(({ since }) => since >= known - PERSISTENT_FAILURE_MS).length >= FEW;
   const isSampled = sharing === undefined ? lasting.length >= FEW : own.length > 0;
-  const newest = isSampled ? await newestOf(survey, handler, failing) : [];
+  const newest = isSampled ? await newestOf(scan, handler, failing) : [];
   if (isSampled)
-    sharing?.failing.set(nameOf(handler), {
+    sharing?.failing.set(formatHandler(handler), {
       failing: own.toSorted((a, b) => a.since - b.since).slice(-NEWEST),
       newest,
     });
@@ -152,7 +166,7 @@ async function extentOf(survey: Survey, handler: Handler, failing: readonly Stop
     fails.filter(Boolean).length >= Math.max(FEW + 2, fails.length / 2);
   // Long workflows can fail at a late step while their newest calls still look healthy.
   const isSudden = lasting.filter(({ since }) => now - since < HOUR).length >= MANY;
-  const tags = tagsOf(lasting, {});
+  const tags = affectedTags(lasting, {});
   const isOneCustomer =
     lasting.length < MANY && tags.length > 0 && tags.every(({ distinct }) => distinct === 1);
   // The list is newest first. Successes from before the first failure do not count.
@@ -163,14 +177,14 @@ async function extentOf(survey: Survey, handler: Handler, failing: readonly Stop
 }
 
 async function newestOf(
-  { engine, now }: Survey,
-  handler: Handler,
-  failing: readonly Stopped[],
+  { engine, now }: InvocationScan,
+  handler: HandlerName,
+  failing: readonly StoppedCall[],
 ): Promise<FailingSample["newest"]> {
   const query = {
     ...handler,
     status: ATTEMPTED,
-    createdBefore: now - LASTING_MS,
+    createdBefore: now - PERSISTENT_FAILURE_MS,
     order: "newest",
     limit: NEWEST,
   } as const;
@@ -183,29 +197,29 @@ async function newestOf(
   );
 }
 
-function listOf(handler: Handler): Readonly<Record<string, string>> {
+function listOf(handler: HandlerName): Readonly<Record<string, string>> {
   return { ...handler, status: "backing-off,paused,running,ready" };
 }
 
-async function manyFail(
-  survey: Survey,
-  handler: Handler,
-  calls: readonly Stopped[],
+async function manyFailingFinding(
+  scan: InvocationScan,
+  handler: HandlerName,
+  calls: readonly StoppedCall[],
   { severity, isTotal, since, unread }: Extent & { readonly since: number; readonly unread: number },
 ): Promise<Finding> {
-  const { engine } = survey;
-  const { who, behind, queued, ...hit } = await survey.hit(calls, listOf(handler), unread);
+  const { engine } = scan;
+  const { who, behind, queued, ...hit } = await scan.hit(calls, listOf(handler), unread);
   const usual = mostCommon(calls, ({ group }) => group);
-  const { words, rollBack } = await beginningOf(
-    survey,
+  const { words, rollBack } = await findFailureOnset(
+    scan,
     handler,
     usual.map(({ failedOn }) => failedOn),
     since,
     queued > 0,
   );
-  const areLeftBehind = areOnEarlierCode(survey, handler, calls);
+  const areLeftBehind = areOnEarlierCode(scan, handler, calls);
   const others = calls.length - usual.length;
-  const stranded = strandedOf(survey, handler, calls);
+  const stranded = strandedOf(scan, handler, calls);
   // A pause stops every caller, so it is suggested only if the handler fails for all of them.
   const mayPause =
     severity === "page" &&
@@ -214,19 +228,19 @@ async function manyFail(
     !areLeftBehind &&
     isFailingNow(engine, handler) &&
     !calls.some((one) => one.isLostInPause);
-  const moves = stranded === undefined ? movesToCurrent(survey, handler, calls, unread) : undefined;
+  const moves = stranded === undefined ? movesToCurrent(scan, handler, calls, unread) : undefined;
   const later = isPaused(engine.tables, handler) ? laterReleaseOf(engine, handler, since) : undefined;
   const outlook =
-    outlookOf(survey, handler, calls) + (later === undefined ? "" : `. New calls now go to ${later}`);
+    describeForecast(scan, handler, calls) + (later === undefined ? "" : `. New calls now go to ${later}`);
   return {
     identity: failingIdentity(handler),
     kind: "failing",
     severity,
     ...handler,
     since,
-    title: `${nameOf(handler)} has been failing ${words}`,
+    title: `${formatHandler(handler)} has been failing ${words}`,
     impact: `${who} ${calls.length + unread === 1 ? "is" : "are"} failing${areLeftBehind ? " on code that new calls no longer use" : ""}${behind}`,
-    cause: `${usual.at(-1)?.cause}${others === 0 ? "" : ` (and ${counted(others, "call")} with other errors)`}`,
+    cause: `${usual.at(-1)?.cause}${others === 0 ? "" : ` (and ${countNoun(others, "call")} with other errors)`}`,
     outlook: outlook + ((stranded ?? moves)?.advice ?? ""),
     ...hit,
     causes: [failedChangeOf(engine, handler) ?? [], errorsOf(calls, FEW)].flat(),
@@ -236,105 +250,109 @@ async function manyFail(
       ...(moves?.actions ?? []),
       ...(later === undefined ? [] : [RULES_ACTION]),
       ...(mayPause ? [pauseAction(engine.tables, handler)] : []),
-      ...retryActions(survey, handler, stranded?.others ?? calls, unread),
+      ...retryActions(scan, handler, stranded?.others ?? calls, unread),
     ],
   };
 }
 
-function areOnEarlierCode({ engine }: Survey, { service }: Handler, calls: readonly Stopped[]): boolean {
+function areOnEarlierCode(
+  { engine }: InvocationScan,
+  { service }: HandlerName,
+  calls: readonly StoppedCall[],
+): boolean {
   const current = engine.tables.service(service)?.deployment;
   return calls.every(({ deployment }) => deployment !== current);
 }
 
 /** Suggests a move to the current release, if all calls are on earlier code and the current release is not failing. */
 function movesToCurrent(
-  survey: Survey,
-  handler: Handler,
-  calls: readonly Stopped[],
+  scan: InvocationScan,
+  handler: HandlerName,
+  calls: readonly StoppedCall[],
   unread: number,
-): Moves | undefined {
-  const { engine } = survey;
+): MoveSuggestion | undefined {
+  const { engine } = scan;
   const hasHandler = engine.tables.service(handler.service)?.handlers.has(handler.handler) === true;
   if (
     !hasHandler ||
-    !areOnEarlierCode(survey, handler, calls) ||
+    !areOnEarlierCode(scan, handler, calls) ||
     !isSafeToMove(engine, handler.service, handler.handler)
   )
     return undefined;
-  return movesOf(calls, (some) => selectionOf(handler, some, unread), moveCautionOf(engine, handler));
+  return suggestMoves(calls, (some) => selectionOf(handler, some, unread), moveWarning(engine, handler));
 }
 
-async function fewFail(
-  survey: Survey,
-  handler: Handler,
-  calls: readonly Stopped[],
+async function fewFailingFinding(
+  scan: InvocationScan,
+  handler: HandlerName,
+  calls: readonly StoppedCall[],
   unread: number,
 ): Promise<Finding> {
-  const { who, behind, queued, ...hit } = await survey.hit(calls, listOf(handler), unread);
+  const { who, behind, queued, ...hit } = await scan.hit(calls, listOf(handler), unread);
   // "Retry now" resets a call's failure history, so the previous finding may have an earlier start time.
-  const known = knownFailing(survey, handler).find(
+  const known = knownFailing(scan, handler).find(
     ({ kind, callIds }) => kind !== "failing" && calls.some(({ id }) => id === callIds?.[0]),
   );
   const since = Math.min(known?.since ?? Infinity, ...calls.map((one) => one.since));
   const count = calls.length + unread;
   const first = calls.find((one) => one.mayCrash) ?? calls.find(isAbandoned) ?? calls[0];
   const mayCrash = first?.mayCrash === true;
-  const rollback = lastRollbackOf(survey.engine, handler.service);
+  const rollback = lastRollbackOf(scan.engine, handler.service);
   const afterRollback = calls.filter(
-    (one) => rollback !== undefined && isCausedBy(rollback, one.failedOn, one.since),
+    (one) => rollback !== undefined && isCausedByRollback(rollback, one.failedOn, one.since),
   );
   const suffix =
     afterRollback.length === 0
       ? ""
       : `, ${afterRollback.length < calls.length ? "some " : ""}after the rollback to ${rollback?.to.name}`;
-  const isLate = survey.now - since >= (queued > 0 ? BLOCKED_MS : RETRIED_MS);
-  const needsPerson = (one: Stopped): boolean =>
+  const isLate = scan.now - since >= (queued > 0 ? QUEUE_BLOCKED_MS : RETRIED_MS);
+  const needsPerson = (one: StoppedCall): boolean =>
     isAbandoned(one) ||
     one.mayCrash ||
-    survey.now - one.since >=
-      (one.queued + one.dropped > 0 || afterRollback.includes(one) ? BLOCKED_MS : RETRIED_MS);
+    scan.now - one.since >=
+      (one.queued + one.dropped > 0 || afterRollback.includes(one) ? QUEUE_BLOCKED_MS : RETRIED_MS);
   const pausedAt = Math.min(...calls.map(({ pause }) => pause?.at ?? Infinity));
   const state = calls.every(isAbandoned)
-    ? `paused by an error since ${sentenceTime(pausedAt)}`
-    : `failing since ${sentenceTime(since)}`;
-  const stranded = strandedOf(survey, handler, calls);
+    ? `paused by an error since ${formatIncidentTime(pausedAt)}`
+    : `failing since ${formatIncidentTime(since)}`;
+  const stranded = strandedOf(scan, handler, calls);
   // Do not suggest moving a call that may crash its process, because it could also crash the process that serves new calls.
   const moves =
-    stranded === undefined && !mayCrash ? movesToCurrent(survey, handler, calls, unread) : undefined;
+    stranded === undefined && !mayCrash ? movesToCurrent(scan, handler, calls, unread) : undefined;
   return {
-    identity: `poisoned ${nameOf(handler)}`,
+    identity: `poisoned ${formatHandler(handler)}`,
     kind: "poisoned",
     severity: isLate || calls.some(needsPerson) ? "ticket" : "note",
     ...handler,
     since,
-    title: `${counted(count, "call")} to ${nameOf(handler)} ${count === 1 ? "has" : "have"} been ${state}${suffix}`,
-    ...(survey.sharing && { state: { stopped: { count, ...(calls.every(isAbandoned) && { pausedAt }) } } }),
+    title: `${countNoun(count, "call")} to ${formatHandler(handler)} ${count === 1 ? "has" : "have"} been ${state}${suffix}`,
+    ...(scan.sharing && { state: { stopped: { count, ...(calls.every(isAbandoned) && { pausedAt }) } } }),
     impact: who + behind,
     cause: mayCrash
       ? `${first.id} lost its connection in several consecutive attempts. The call may be crashing the handler process, which also interrupts other calls`
       : (mostCommon(calls, ({ group }) => group)[0]?.cause ?? ""),
-    outlook: outlookOf(survey, handler, calls) + ((stranded ?? moves)?.advice ?? ""),
+    outlook: describeForecast(scan, handler, calls) + ((stranded ?? moves)?.advice ?? ""),
     ...hit,
     causes: errorsOf(calls.filter(needsPerson), 1),
-    ...(count === 1 && first !== undefined ? { page: pageOf(["invocations", first.id]) } : {}),
+    ...(count === 1 && first !== undefined ? { page: consolePath(["invocations", first.id]) } : {}),
     actions: [
       ...(first === undefined
         ? []
         : [describeAction(count === 1 ? "Inspect the call" : "Inspect one of the calls", first.id)]),
       ...(stranded === undefined ? [] : [stranded.review]),
       ...(moves?.actions ?? []),
-      ...(mayCrash ? crashActions(first) : retryActions(survey, handler, stranded?.others ?? calls, unread)),
+      ...(mayCrash ? crashActions(first) : retryActions(scan, handler, stranded?.others ?? calls, unread)),
     ],
   };
 }
 
 /** Returns the errors that are shared by at least `callsMin` calls. */
-function errorsOf(calls: readonly Stopped[], callsMin: number): AlertCause[] {
+function errorsOf(calls: readonly StoppedCall[], callsMin: number): AlertCause[] {
   return [...Map.groupBy(calls, ({ group }) => group)]
     .filter(([, same]) => same.length >= callsMin)
     .map(([id, same]) => ({
       id,
-      text: `New error in ${counted(same.length, "call")}: ${same.at(-1)?.cause}`,
+      text: `New error in ${countNoun(same.length, "call")}: ${same.at(-1)?.cause}`,
     }));
 }
 
@@ -342,7 +360,7 @@ function errorsOf(calls: readonly Stopped[], callsMin: number): AlertCause[] {
 type Stranded = {
   readonly advice: string;
   readonly review: IncidentAction;
-  readonly others: readonly Stopped[];
+  readonly others: readonly StoppedCall[];
 };
 
 /**
@@ -350,17 +368,17 @@ type Stranded = {
  * would run the broken code.
  */
 function strandedOf(
-  { engine, now }: Survey,
-  handler: Handler,
-  calls: readonly Stopped[],
+  { engine, now }: InvocationScan,
+  handler: HandlerName,
+  calls: readonly StoppedCall[],
 ): Stranded | undefined {
   const past = pastRollbackOf(engine, handler);
   if (past?.movedAt === undefined) return undefined;
   const others = calls.filter(({ deployment }) => !past.deployments.has(deployment));
   if (others.length === calls.length) return undefined;
-  const count = counted(calls.length - others.length, "call");
+  const count = countNoun(calls.length - others.length, "call");
   // The calls may have been read before the rollback moved them.
-  const isMoving = now - past.movedAt < LASTING_MS || isRollingBack(engine.tables);
+  const isMoving = now - past.movedAt < PERSISTENT_FAILURE_MS || isRollingBack(engine.tables);
   return {
     advice: isMoving
       ? ""
@@ -375,32 +393,32 @@ function strandedOf(
 }
 
 /** Suggests pausing a call that may crash its process, because a retry could crash it again. */
-function crashActions({ id, pause }: Stopped): IncidentAction[] {
+function crashActions({ id, pause }: StoppedCall): IncidentAction[] {
   if (pause !== undefined) return [];
-  return [openAction("Pause the call", pageOf(["invocations", id]), "invocations", "pause", id)];
+  return [openPageAction("Pause the call", consolePath(["invocations", id]), "invocations", "pause", id)];
 }
 
 /** Returns true if the engine paused the call. Such a call stays paused until an operator intervenes. */
-function isAbandoned({ pause }: Stopped): boolean {
+function isAbandoned({ pause }: StoppedCall): boolean {
   return pause !== undefined && pause.code !== "paused";
 }
 
 /** Builds the finding for failing undo steps. `ofHandler` is the combined severity of all of the handler's failing calls. */
-async function undoFails(
-  survey: Survey,
-  handler: Handler,
-  calls: readonly Stopped[],
+async function failingUndoFinding(
+  scan: InvocationScan,
+  handler: HandlerName,
+  calls: readonly StoppedCall[],
   unread: number,
   ofHandler: IncidentSeverity,
 ): Promise<Finding> {
-  const finding = await fewFail(survey, handler, calls, unread);
+  const finding = await fewFailingFinding(scan, handler, calls, unread);
   // Keep the known start time, because the oldest calls are the first to recover.
-  const since = Math.min(finding.since, survey.known.get(stuckUndoIdentity(handler))?.since ?? Infinity);
-  const isLasting = survey.now - finding.since >= LASTING_MS;
+  const since = Math.min(finding.since, scan.known.get(stuckUndoIdentity(handler))?.since ?? Infinity);
+  const isPersistent = scan.now - finding.since >= PERSISTENT_FAILURE_MS;
   const deployments = calls.map(({ failedOn }) => failedOn);
   // One failing undo does not implicate a release.
-  const { words, rollBack } = await beginningOf(
-    survey,
+  const { words, rollBack } = await findFailureOnset(
+    scan,
     handler,
     calls.length < FEW ? [] : deployments,
     since,
@@ -409,12 +427,12 @@ async function undoFails(
     ...finding,
     identity: stuckUndoIdentity(handler),
     kind: "undo",
-    severity: worstOf(
+    severity: worstSeverity(
       finding.severity,
-      isLasting ? "ticket" : "note",
+      isPersistent ? "ticket" : "note",
       calls.length >= FEW ? ofHandler : "note",
     ),
-    title: `An undo step of ${nameOf(handler)} has been failing ${words}`,
+    title: `An undo step of ${formatHandler(handler)} has been failing ${words}`,
     actions: [...(rollBack === undefined ? [] : [rollBack]), ...finding.actions],
     outlook: `The step is not undone until its undo succeeds. ${finding.outlook}`,
   };
@@ -425,26 +443,26 @@ async function undoFails(
  * the operator may have forgotten it. `isOnlyPaused` is true if the handler has no other paused calls.
  */
 async function pausedRuns(
-  survey: Survey,
-  handler: Handler,
-  calls: readonly Held[],
+  scan: InvocationScan,
+  handler: HandlerName,
+  calls: readonly OperatorPausedCall[],
   unread: number,
   isOnlyPaused: boolean,
 ): Promise<Finding> {
   const list = { ...handler, status: "paused" };
-  const { who, behind, queued, ...hit } = await survey.hit(calls, list, unread);
+  const { who, behind, queued, ...hit } = await scan.hit(calls, list, unread);
   const since = Math.min(...calls.map((one) => one.since));
   const count = calls.length + unread;
   const selection =
     count <= IDS_MAX ? { ids: calls.map(({ id }) => id) } : isOnlyPaused ? handler : undefined;
   return {
-    identity: `paused-runs ${nameOf(handler)}`,
+    identity: `paused-runs ${formatHandler(handler)}`,
     kind: "paused-runs",
-    severity: survey.now - since >= (queued > 0 ? BLOCKED_MS : DAY) ? "ticket" : "note",
+    severity: scan.now - since >= (queued > 0 ? QUEUE_BLOCKED_MS : DAY) ? "ticket" : "note",
     ...handler,
     since,
-    title: `${counted(count, "call")} to ${nameOf(handler)} ${count === 1 ? "has" : "have"} been paused since ${sentenceTime(since)}`,
-    ...(survey.sharing && { state: { stopped: { count, pausedAt: since } } }),
+    title: `${countNoun(count, "call")} to ${formatHandler(handler)} ${count === 1 ? "has" : "have"} been paused since ${formatIncidentTime(since)}`,
+    ...(scan.sharing && { state: { stopped: { count, pausedAt: since } } }),
     impact: who + behind,
     outlook: "A paused call waits until you resume or cancel it",
     ...hit,
@@ -463,19 +481,19 @@ async function pausedRuns(
  * Selects the calls by ID if there are only a few, and otherwise by their most common error. Selecting by handler alone
  * would include calls that belong to other incidents.
  */
-function selectionOf(handler: Handler, calls: readonly Stopped[], unread: number): Selection {
+function selectionOf(handler: HandlerName, calls: readonly StoppedCall[], unread: number): CallSelection {
   if (calls.length + unread <= IDS_MAX) return { ids: calls.map(({ id }) => id) };
   return { ...handler, failureGroup: mostCommon(calls, ({ group }) => group)[0]?.group ?? "" };
 }
 
 function retryActions(
-  { engine }: Survey,
-  handler: Handler,
-  calls: readonly Stopped[],
+  { engine }: InvocationScan,
+  handler: HandlerName,
+  calls: readonly StoppedCall[],
   unread: number,
 ): IncidentAction[] {
   // A retry is suggested only if the call cannot fail permanently by running out of attempts, and cannot crash its process.
-  const isSafe = ({ end, mayCrash }: Stopped): boolean => end?.how === "pause" && !mayCrash;
+  const isSafe = ({ end, mayCrash }: StoppedCall): boolean => end?.how === "pause" && !mayCrash;
   const safe = isPaused(engine.tables, handler) ? [] : calls.filter(isSafe);
   // Selecting by error would also retry the unsafe calls that have the same error.
   const mixed = new Set(calls.filter((one) => one.isBackingOff && !isSafe(one)).map(({ group }) => group));

@@ -1,12 +1,12 @@
 /** Reads the in-flight calls of one handler that are failing or paused. */
 
 import {
-  failureGroupOf,
-  failureSeen,
+  failureGroupId,
+  observedFailure,
   newestFailure,
-  nextRetryOf,
+  nextRetryTime,
   isUndoing,
-  pausesOf,
+  findPauseRules,
   type InvocationEvent,
   type Tables,
 } from "@holdfast/engine";
@@ -14,12 +14,19 @@ import { MINUTE } from "@holdfast/protocol";
 import { failingSince } from "@holdfast/storage";
 
 import { isLostInPause } from "./actions.ts";
-import { failingIdentity, stuckUndoIdentity, nameOf, short, type Finding, type Handler } from "./finding.ts";
-import { isOf, type Row, type Seen, type Survey } from "./survey.ts";
+import {
+  failingIdentity,
+  stuckUndoIdentity,
+  formatHandler,
+  shortenText,
+  type Finding,
+  type HandlerName,
+} from "./finding.ts";
+import { matchesHandler, type ScannedRow, type ScannedCall, type InvocationScan } from "./survey.ts";
 
 /** If a call has been failing for less than this, the error may be transient. */
-export const LASTING_MS: number = MINUTE;
-export const STOPPED: readonly string[] = ["backing-off", "paused"];
+export const PERSISTENT_FAILURE_MS: number = MINUTE;
+export const STOPPED_STATUSES: readonly string[] = ["backing-off", "paused"];
 /**
  * The number of consecutive lost connections that suggests a crash. A normal restart of the handler process causes fewer
  * than this.
@@ -28,7 +35,7 @@ const CRASHES_MIN = 3;
 /** The mean of the random factor that the engine applies to each retry delay. */
 const SPREAD = 7 / 6;
 
-export type Stopped = Seen & {
+export type StoppedCall = ScannedCall & {
   readonly since: number;
   /** The ID of the call's failure group. */
   readonly group: string;
@@ -49,52 +56,62 @@ export type Stopped = Seen & {
 };
 type RetriesEnd = { readonly at: number; readonly how: "pause" | "kill" };
 /** A call that an operator paused, and that has not failed. */
-export type Held = Seen & { readonly since: number };
+export type OperatorPausedCall = ScannedCall & { readonly since: number };
 
 type StoppedCalls = {
-  readonly failing: readonly Stopped[];
-  readonly held: readonly Held[];
+  readonly failing: readonly StoppedCall[];
+  readonly held: readonly OperatorPausedCall[];
   /** The number of stopped calls that were not read because of the row limit. */
   readonly unread: number;
 };
 
 /** Returns the last check's findings about the handler's failing in-flight calls. */
-export function knownFailing({ known }: Survey, handler: Handler): Finding[] {
-  const identities = [failingIdentity(handler), `poisoned ${nameOf(handler)}`, stuckUndoIdentity(handler)];
+export function knownFailing({ known }: InvocationScan, handler: HandlerName): Finding[] {
+  const identities = [
+    failingIdentity(handler),
+    `poisoned ${formatHandler(handler)}`,
+    stuckUndoIdentity(handler),
+  ];
   return identities.flatMap((identity) => known.get(identity)?.finding ?? []);
 }
 
-export async function readStopped(
-  survey: Survey,
-  handler: Handler,
+export async function readStoppedCalls(
+  scan: InvocationScan,
+  handler: HandlerName,
   limit: number,
-  away: ReadonlySet<string>,
+  unreachable: ReadonlySet<string>,
 ): Promise<StoppedCalls> {
-  const { tables } = survey.engine;
-  const [failing, held] = [new Map<string, Stopped>(), new Map<string, Held>()];
+  const { tables } = scan.engine;
+  const [failing, held] = [new Map<string, StoppedCall>(), new Map<string, OperatorPausedCall>()];
   const stored = (status: readonly string[]): number =>
-    survey.count(
-      (group) => isOf(handler)(group) && status.includes(group.status) && !away.has(group.deployment),
+    scan.count(
+      (group) =>
+        matchesHandler(handler)(group) && status.includes(group.status) && !unreachable.has(group.deployment),
     );
-  const searches = [STOPPED, ["running"], ...(survey.known.has(failingIdentity(handler)) ? [["ready"]] : [])];
-  const take = (row: Row): void => {
-    if (row.status === "completed" || survey.explained.has(row.id) || away.has(row.deployment ?? "")) return;
+  const searches = [
+    STOPPED_STATUSES,
+    ["running"],
+    ...(scan.known.has(failingIdentity(handler)) ? [["ready"]] : []),
+  ];
+  const take = (row: ScannedRow): void => {
+    if (row.status === "completed" || scan.explained.has(row.id) || unreachable.has(row.deployment ?? ""))
+      return;
     const pause = row.status === "paused" ? row.events.findLast(({ kind }) => kind === "paused") : undefined;
-    const stopped = stoppedOf(survey, tables, row, pause);
+    const stopped = stoppedOf(scan, tables, row, pause);
     if (stopped !== undefined) failing.set(row.id, stopped);
-    else if (pause !== undefined) held.set(row.id, { ...survey.see(row), since: pause.at });
+    else if (pause !== undefined) held.set(row.id, { ...scan.see(row), since: pause.at });
   };
   for (const status of searches.filter((each) => stored(each) > 0)) {
-    const age = status === STOPPED ? {} : { createdBefore: survey.now - LASTING_MS / 2 };
-    for await (const row of survey.rows({ ...handler, status, ...age }, limit)) take(row);
+    const age = status === STOPPED_STATUSES ? {} : { createdBefore: scan.now - PERSISTENT_FAILURE_MS / 2 };
+    for await (const row of scan.rows({ ...handler, status, ...age }, limit)) take(row);
   }
-  const unread = Math.max(0, stored(STOPPED) - limit);
+  const unread = Math.max(0, stored(STOPPED_STATUSES) - limit);
   // A call whose status changes during the check can be missed by every search, so also look up the calls from the previous
   // check by ID.
-  const earlier = unread > 0 ? [] : knownFailing(survey, handler).flatMap(({ callIds = [] }) => callIds);
-  for await (const row of survey.rowsOf(earlier.filter((id) => !failing.has(id) && !held.has(id)))) {
-    const isHeldByPause = row.status === "ready" && pausesOf(tables, row.target).length > 0;
-    if (isOf(handler)(row.target) && !isHeldByPause) take(row);
+  const earlier = unread > 0 ? [] : knownFailing(scan, handler).flatMap(({ callIds = [] }) => callIds);
+  for await (const row of scan.rowsOf(earlier.filter((id) => !failing.has(id) && !held.has(id)))) {
+    const isHeldByPause = row.status === "ready" && findPauseRules(tables, row.target).length > 0;
+    if (matchesHandler(handler)(row.target) && !isHeldByPause) take(row);
   }
   return {
     failing: [...failing.values()],
@@ -104,26 +121,27 @@ export async function readStopped(
 }
 
 function stoppedOf(
-  survey: Survey,
+  scan: InvocationScan,
   tables: Tables,
-  row: Row,
+  row: ScannedRow,
   pause: InvocationEvent | undefined,
-): Stopped | undefined {
-  const seen = failureSeen(row, () => tables.journalFromEnd(row));
+): StoppedCall | undefined {
+  const seen = observedFailure(row, () => tables.journalFromEnd(row));
   // Ignore a call whose last failure was an unreachable deployment. Calls on deployments that are still unreachable were
   // filtered out earlier.
   if (seen === undefined || newestFailure(row)?.code === "deployment-unavailable") return undefined;
   const steps = [...row.open.values()].filter(({ failures }) => failures > 0);
   return {
-    ...survey.see(row),
+    ...scan.see(row),
     since: steps.reduce(
       (first, { since }) => Math.min(first, since),
       Math.min(seen.at, failingSince(row), failureBeforeRetry(tables, row)),
     ),
-    group: failureGroupOf(row, seen),
-    cause: short(seen.where === "" ? seen.message : `${seen.where}: ${seen.message}`),
+    group: failureGroupId(row, seen),
+    cause: shortenText(seen.where === "" ? seen.message : `${seen.where}: ${seen.message}`),
     deployment: row.deployment ?? "",
-    failedOn: (STOPPED.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
+    failedOn:
+      (STOPPED_STATUSES.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
     pause: pause && { at: pause.at, code: pause.code },
     isBackingOff: row.status === "backing-off",
     isLostInPause: isLostInPause(row),
@@ -131,8 +149,8 @@ function stoppedOf(
     mayCrash:
       newestFailure(row)?.code === "connection-lost" &&
       Math.max(row.retryCount, row.failuresSinceCommand) >= CRASHES_MIN,
-    end: pause === undefined ? retriesEnd(tables, row, survey.now) : undefined,
-    nextRetryAt: row.status === "backing-off" ? nextRetryOf(tables, row) : 0,
+    end: pause === undefined ? retriesEnd(tables, row, scan.now) : undefined,
+    nextRetryAt: row.status === "backing-off" ? nextRetryTime(tables, row) : 0,
   };
 }
 
@@ -140,7 +158,7 @@ function stoppedOf(
  * If a call was retried manually and has made no progress since, returns the time of its first failure. Otherwise returns
  * Infinity. The call's failure count cannot be used for this, because "Retry now" resets it.
  */
-function failureBeforeRetry(tables: Tables, row: Row): number {
+function failureBeforeRetry(tables: Tables, row: ScannedRow): number {
   if (!row.events.some(({ kind, afterEntry }) => kind === "resumed" && afterEntry === row.journalLength))
     return Infinity;
   const [last] = tables.journalFromEnd(row);
@@ -153,7 +171,7 @@ function failureBeforeRetry(tables: Tables, row: Row): number {
  * Estimates when the call's retries run out. Returns undefined if a step's own retry policy or an error's `retryAfter`
  * applies instead of the handler's policy.
  */
-function retriesEnd(tables: Tables, row: Row, now: number): RetriesEnd | undefined {
+function retriesEnd(tables: Tables, row: ScannedRow, now: number): RetriesEnd | undefined {
   const { deployment, target, retryCount, nextRetryAt } = row;
   // `retryCount` can be left over from an earlier failure, such as a restart of the handler process.
   const failedAt = newestFailure(row)?.at ?? 0;
@@ -180,7 +198,7 @@ function retriesEnd(tables: Tables, row: Row, now: number): RetriesEnd | undefin
  * Returns the median duration of the failed attempts since the last progress, in ms. A mean would be skewed by server
  * downtime.
  */
-function attemptDuration({ breaks, startedAt, lastEntryAt }: Row): number {
+function attemptDuration({ breaks, startedAt, lastEntryAt }: ScannedRow): number {
   const durations = breaks.flatMap(({ why, from }, index) =>
     why === "backing-off" && from >= lastEntryAt
       ? [from - Math.max(lastEntryAt, breaks[index - 1]?.to ?? startedAt)]

@@ -5,31 +5,31 @@
  * had a problem before.
  */
 
-import { settingsOfSchedule, type ScheduleRow } from "@holdfast/engine";
-import { counted, DAY, HoldfastError, MINUTE } from "@holdfast/protocol";
+import { scheduleSettings, type ScheduleRow } from "@holdfast/engine";
+import { countNoun, DAY, HoldfastError, MINUTE } from "@holdfast/protocol";
 
 import { CopiedTables } from "../engine/copied-tables.ts";
 import { meanOf } from "../history/trends.ts";
 import {
   failingIdentity,
-  nameOf,
-  pageOf,
-  rank,
-  short,
+  formatHandler,
+  consolePath,
+  severityRank,
+  shortenText,
   type Finding,
-  type Handler,
+  type HandlerName,
   type MissedRange,
 } from "./finding.ts";
-import { missedFinding, missedIdentity, missedRanges, SCHEDULES_SHOWN } from "./missed-occurrences.ts";
+import { missedFinding, missedIdentity, missedRanges, LISTED_SCHEDULES_MAX } from "./missed-occurrences.ts";
 import {
-  PREDICATES,
-  problemOf,
+  TITLE_PHRASES,
+  findScheduleProblem,
   scheduleAction,
   type Schedule,
   type ScheduleProblem,
 } from "./schedule-problems.ts";
-import type { Survey } from "./survey.ts";
-import { seriesOf, type Usual } from "./usual.ts";
+import type { InvocationScan } from "./survey.ts";
+import { findSeries, type HistoryBaselines } from "./usual.ts";
 
 const SCANNED_MAX = 1_000;
 const TROUBLED_MAX = 1_000;
@@ -41,9 +41,13 @@ const ENTRIES = 10;
 const ENTRIES_AFTER_MISS = 50;
 const AFTER_MISS_MS = 15 * MINUTE;
 /** A schedule event older than this does not open a new incident, for example after an upgrade. */
-const NEWS_MS = 7 * DAY;
+const EVENT_AGE_MS_MAX = 7 * DAY;
 
-type Troubled = ScheduleProblem & { readonly name: string; readonly of: Handler; readonly identity: string };
+type AffectedSchedule = ScheduleProblem & {
+  readonly name: string;
+  readonly of: HandlerName;
+  readonly identity: string;
+};
 
 export class StoppedSchedules {
   /** The last schedule that was scanned. */
@@ -52,31 +56,31 @@ export class StoppedSchedules {
 
   /** Finds stopped schedules. `others` holds the findings about invocations. For `closedAt`, see `Ledger`. */
   async find(
-    survey: Survey,
-    usual: Usual,
+    scan: InvocationScan,
+    usual: HistoryBaselines,
     others: readonly Finding[],
     closedAt: (identity: string) => number,
   ): Promise<Finding[]> {
-    const { engine, known, now } = survey;
+    const { engine, known, now } = scan;
     const { tables } = engine;
-    const troubled: Troubled[] = [];
-    const missed = new Map<string, { readonly of: Handler; readonly ranges: MissedRange[] }>();
+    const troubled: AffectedSchedule[] = [];
+    const missed = new Map<string, { readonly of: HandlerName; readonly ranges: MissedRange[] }>();
     for (const [identity, { finding }] of known) {
       const { service = "", handler = "", state } = finding;
       if (state?.missed !== undefined)
         missed.set(identity, { of: { service, handler }, ranges: [...state.missed] });
     }
     const unavailable = new Set<number | undefined>();
-    for (const name of await this.#names(survey)) {
+    for (const name of await this.#names(scan)) {
       await engine.pause();
       const row = tables.schedules.get(name);
       if (row === undefined) continue;
-      const { service, handler } = settingsOfSchedule(row);
+      const { service, handler } = scheduleSettings(row);
       const of = { service, handler };
-      const schedule = scheduleOf(survey, usual, row, of);
-      const problem = await problemOf(await withRemoteRuns(survey, schedule, unavailable));
-      const identity = `schedule ${problem?.type} ${nameOf(of)}`;
-      const isOld = row.ended !== undefined && now - (problem?.since ?? now) > NEWS_MS;
+      const schedule = scheduleOf(scan, usual, row, of);
+      const problem = await findScheduleProblem(await withRemoteRuns(scan, schedule, unavailable));
+      const identity = `schedule ${problem?.type} ${formatHandler(of)}`;
+      const isOld = row.ended !== undefined && now - (problem?.since ?? now) > EVENT_AGE_MS_MAX;
       const isReported =
         problem?.type === "failed" && others.some((one) => one.identity === failingIdentity(of));
       if (problem !== undefined && (known.has(identity) || (!isOld && !isReported)))
@@ -90,10 +94,12 @@ export class StoppedSchedules {
       )
         continue;
       const group = missed.get(missedIdentity(of)) ?? { of, ranges: [] };
-      group.ranges.push(...missedRanges(schedule, Math.max(closedAt(missedIdentity(of)), now - NEWS_MS)));
+      group.ranges.push(
+        ...missedRanges(schedule, Math.max(closedAt(missedIdentity(of)), now - EVENT_AGE_MS_MAX)),
+      );
       missed.set(missedIdentity(of), group);
     }
-    troubled.sort((a, b) => rank(a.severity) - rank(b.severity) || a.since - b.since);
+    troubled.sort((a, b) => severityRank(a.severity) - severityRank(b.severity) || a.since - b.since);
     this.#troubled = troubled.slice(0, TROUBLED_MAX).map(({ name }) => name);
     const isPart = tables.schedules.totals.schedules > SCANNED_MAX;
     return [
@@ -104,7 +110,7 @@ export class StoppedSchedules {
     ];
   }
 
-  async #names({ engine, known }: Survey): Promise<ReadonlySet<string>> {
+  async #names({ engine, known }: InvocationScan): Promise<ReadonlySet<string>> {
     const names = new Set([
       ...this.#troubled,
       ...[...known.values()].flatMap(({ finding }) => finding.schedules ?? []),
@@ -124,21 +130,21 @@ export class StoppedSchedules {
 }
 
 function scheduleOf(
-  { engine: { tables }, now }: Survey,
-  usual: Usual,
+  { engine: { tables }, now }: InvocationScan,
+  usual: HistoryBaselines,
   row: Readonly<ScheduleRow>,
-  of: Handler,
+  of: HandlerName,
 ): Schedule {
   const entries = now - row.counts.lastMissedAt < AFTER_MISS_MS ? ENTRIES_AFTER_MISS : ENTRIES;
   const normalMs = async (): Promise<number | undefined> =>
-    meanOf(seriesOf(await usual.week(now), "duration", of), 1) ??
-    meanOf(seriesOf(await usual.recent(now), "duration", of), 1);
+    meanOf(findSeries(await usual.week(now), "duration", of), 1) ??
+    meanOf(findSeries(await usual.recent(now), "duration", of), 1);
   return { tables, now, row, history: tables.schedules.history(row, entries), normalMs };
 }
 
 /** Adds copies of the runs in other partitions that a problem can refer to. */
 async function withRemoteRuns(
-  { engine }: Survey,
+  { engine }: InvocationScan,
   schedule: Schedule,
   unavailable: Set<number | undefined>,
 ): Promise<Schedule> {
@@ -163,11 +169,11 @@ async function withRemoteRuns(
 }
 
 /** Builds the finding for a group of schedules. The first schedule is the worst, and the cause and the actions refer to it. */
-function findingOf(group: readonly Troubled[], isPart: boolean): Finding[] {
+function findingOf(group: readonly AffectedSchedule[], isPart: boolean): Finding[] {
   const [first] = group;
   if (first === undefined) return [];
   const { identity, type, severity, of, name, cause, outlook, actions = [] } = first;
-  const [one, several] = PREDICATES[type];
+  const [one, several] = TITLE_PHRASES[type];
   const isOne = group.length === 1;
   const calls = group.reduce((total, { occurrences }) => total + occurrences, 0);
   return [
@@ -179,21 +185,21 @@ function findingOf(group: readonly Troubled[], isPart: boolean): Finding[] {
       since: Math.min(...group.map(({ since }) => since)),
       title: isOne
         ? `Schedule ${name} ${one}`
-        : `${isPart ? "At least " : ""}${group.length} schedules of ${nameOf(of)} ${several}`,
+        : `${isPart ? "At least " : ""}${group.length} schedules of ${formatHandler(of)} ${several}`,
       ...(calls === 0
         ? {}
         : {
-            impact: `${group.some(({ isLowerBound }) => isLowerBound) ? "At least " : ""}${counted(calls, "occurrence")} of ${nameOf(of)} ${calls === 1 ? "is" : "are"} affected`,
+            impact: `${group.some(({ isLowerBound }) => isLowerBound) ? "At least " : ""}${countNoun(calls, "occurrence")} of ${formatHandler(of)} ${calls === 1 ? "is" : "are"} affected`,
           }),
-      ...(cause === undefined ? {} : { cause: short(isOne ? cause : `${name}: ${cause}`) }),
+      ...(cause === undefined ? {} : { cause: shortenText(isOne ? cause : `${name}: ${cause}`) }),
       outlook,
       calls: Math.max(calls, group.length),
-      schedules: group.slice(0, SCHEDULES_SHOWN).map((each) => each.name),
+      schedules: group.slice(0, LISTED_SCHEDULES_MAX).map((each) => each.name),
       // If the same schedule develops a different problem, such as a pause, this incident is reported as continued rather
       // than resolved.
       callIds: group.map((each) => `schedule ${each.name}`),
       tags: [],
-      page: pageOf(isOne ? ["schedules", name] : ["schedules"]),
+      page: consolePath(isOne ? ["schedules", name] : ["schedules"]),
       actions: [
         scheduleAction(isOne ? "Inspect the schedule" : `Inspect ${name}`, "describe", name),
         ...actions,

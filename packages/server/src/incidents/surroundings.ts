@@ -1,12 +1,12 @@
 /** Findings about the server itself: its health problems, and a disk that is filling up. */
 
-import { DAY, formatDuration, sentenceTime } from "@holdfast/protocol";
+import { DAY, formatDuration, formatIncidentTime } from "@holdfast/protocol";
 
-import { identityOf, type Problem } from "../admin/problems.ts";
-import { openAction } from "./actions.ts";
-import { pageOf, short, type Finding } from "./finding.ts";
-import type { Survey } from "./survey.ts";
-import type { Usual } from "./usual.ts";
+import { problemKey, type ServerProblem } from "../admin/problems.ts";
+import { openPageAction } from "./actions.ts";
+import { consolePath, shortenText, type Finding } from "./finding.ts";
+import type { InvocationScan } from "./survey.ts";
+import type { HistoryBaselines } from "./usual.ts";
 import { webhookDetails } from "./webhook-findings.ts";
 
 /** The problem codes that are skipped here, because `unserved-calls.ts` reports them together with the affected calls. */
@@ -45,15 +45,15 @@ const RELIEVED_MS = 10 * DAY;
 const HEALTH = {
   calls: 0,
   tags: [],
-  actions: [openAction("Show the server's health", pageOf(["health"]), "health")],
+  actions: [openPageAction("Show the server's health", consolePath(["health"]), "health")],
 };
 
 /** Omits the message, because the reason can change while a server stays degraded. */
-export function problemIdentity(problem: Omit<Problem, "message">): string {
-  return `server ${identityOf({ ...problem, message: "" })}`;
+export function problemIdentity(problem: Omit<ServerProblem, "message">): string {
+  return `server ${problemKey({ ...problem, message: "" })}`;
 }
 
-export function findProblems({ now }: Survey, problems: readonly Problem[]): Finding[] {
+export function findServerProblems({ now }: InvocationScan, problems: readonly ServerProblem[]): Finding[] {
   return problems
     .filter(({ code }) => !OF_CALLS.has(code))
     .map((problem) => ({
@@ -62,7 +62,7 @@ export function findProblems({ now }: Survey, problems: readonly Problem[]): Fin
       severity: NOTICED_BY_CALLERS.has(problem.code) || problem.code === RISKS_DATA ? "page" : "ticket",
       since: now,
       title: `The server has a problem: ${PROBLEM_NAMES[problem.code] ?? problem.code.replaceAll("-", " ")}`,
-      cause: short(problem.message),
+      cause: shortenText(problem.message),
       ...(problem.receiver === undefined ? {} : { receiver: problem.receiver }),
       ...HEALTH,
       ...webhookDetails(problem),
@@ -83,8 +83,11 @@ export function unavailableFinding(partitions: readonly number[], now: number): 
   };
 }
 
-export async function findFillingDisk({ now, known }: Survey, usual: Usual): Promise<Finding[]> {
-  const emptyAt = (await usual.week(now)).find(({ kind }) => kind === "disk-free")?.emptyAt ?? Infinity;
+export async function findFillingDisk(
+  { now, known }: InvocationScan,
+  baselines: HistoryBaselines,
+): Promise<Finding[]> {
+  const emptyAt = (await baselines.week(now)).find(({ kind }) => kind === "disk-free")?.emptyAt ?? Infinity;
   const leftMs = Math.max(0, emptyAt - now);
   if (leftMs > (known.has("disk") ? RELIEVED_MS : FULL_IN_MS)) return [];
   return [
@@ -94,7 +97,7 @@ export async function findFillingDisk({ now, known }: Survey, usual: Usual): Pro
       severity: leftMs < DAY ? "page" : "ticket",
       since: now,
       title: `The disk will be full in about ${formatDuration(leftMs, 1)}`,
-      outlook: `At the current rate, the server will start rejecting new calls at ${sentenceTime(emptyAt)}. Free some space, or lower retention.diskBudgetBytes. The health report shows which data uses the space`,
+      outlook: `At the current rate, the server will start rejecting new calls at ${formatIncidentTime(emptyAt)}. Free some space, or lower retention.diskBudgetBytes. The health report shows which data uses the space`,
       ...HEALTH,
     },
   ];

@@ -4,21 +4,21 @@
  * invocations appear a few seconds late.
  */
 
-import { objectKeyOf, type Invocation } from "@holdfast/engine";
+import { toObjectKey, type Invocation } from "@holdfast/engine";
 import {
   OPEN_STATUSES,
-  TagTally,
-  counted,
-  pluralOf,
+  TagCounter,
+  countNoun,
+  pluralize,
   formatTagFilter,
-  type HitTag,
+  type AffectedTag,
   type Tags,
 } from "@holdfast/protocol";
 import type { InvocationCount, SearchQuery } from "@holdfast/storage";
 
 import { wasMoveRejected } from "../admin/actions/rejected-moves.ts";
 import type { Engine } from "../engine/engine.ts";
-import { nameOf, pageOf, type Finding, type Handler, type Known } from "./finding.ts";
+import { formatHandler, consolePath, type Finding, type HandlerName, type KnownIncident } from "./finding.ts";
 
 /** Each search reads its share of `ROWS_SHARED` rows, clamped between `ROWS_MIN` and `ROWS_MAX`. */
 const ROWS_SHARED = 2_000;
@@ -33,10 +33,10 @@ const SERVICES_SHOWN = 3;
 /** Matches the names of tags that identify people or organizations. These tags are listed first. */
 const OF_PEOPLE = /customer|tenant|user|account|client|team|org/i;
 
-export type Row = Readonly<Invocation>;
+export type ScannedRow = Readonly<Invocation>;
 
 /** The fields that are kept from a row. A whole row can be several megabytes. */
-export type Seen = {
+export type ScannedCall = {
   readonly id: string;
   readonly service: string;
   readonly tags: Tags | undefined;
@@ -48,7 +48,7 @@ export type Seen = {
   readonly wasMoveRejected: boolean;
 };
 
-export type Hit = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
+export type Impact = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
   /** A phrase such as "90 calls from 20 customers". */
   readonly who: string;
   /** A phrase such as "; 90 calls to orders are blocked by them", or "". */
@@ -60,13 +60,13 @@ export type Hit = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
 /** The calls in one partition of a handler that is failing in any partition. */
 export type FailingSample = {
   /** The calls that began to fail most recently. `since` is the time at which they did. */
-  readonly failing: ReadonlyArray<Pick<Seen, "tags"> & { readonly since: number }>;
+  readonly failing: ReadonlyArray<Pick<ScannedCall, "tags"> & { readonly since: number }>;
   /** The newest calls that are failing or have succeeded. */
   readonly newest: ReadonlyArray<{ readonly createdAt: number; readonly isFailing: boolean }>;
 };
 
 /** The observations that the detectors of several partitions exchange. */
-export type Sharing = {
+export type SharedObservations = {
   /** This partition's samples, by handler name. */
   readonly failing: Map<string, FailingSample>;
   /** The samples of the other partitions in the previous check. */
@@ -77,19 +77,19 @@ export type Sharing = {
   readonly awaitedRemotely: Set<string>;
 };
 
-export class Survey {
+export class InvocationScan {
   readonly engine: Engine;
   readonly now: number;
   readonly groups: readonly InvocationCount[];
   /** The incidents that are not closed, by identity. */
-  readonly known: ReadonlyMap<string, Known>;
+  readonly known: ReadonlyMap<string, KnownIncident>;
   /** The IDs of the invocations that already belong to a finding. Later detectors do not report them again. */
   readonly explained: Set<string> = new Set();
   /** Undefined if there is only one partition. */
-  readonly sharing: Sharing | undefined;
+  readonly sharing: SharedObservations | undefined;
   #callersLeft = CALLERS_MAX;
 
-  constructor(engine: Engine, known: ReadonlyMap<string, Known>, sharing?: Sharing) {
+  constructor(engine: Engine, known: ReadonlyMap<string, KnownIncident>, sharing?: SharedObservations) {
     this.sharing = sharing;
     this.engine = engine;
     this.known = known;
@@ -105,7 +105,7 @@ export class Survey {
    * Returns the handlers that have matching invocations, ordered by descending count, each with the number of rows that may
    * be read for it.
    */
-  handlers(wants: (group: InvocationCount) => boolean): ReadonlyArray<readonly [Handler, limit: number]> {
+  handlers(wants: (group: InvocationCount) => boolean): ReadonlyArray<readonly [HandlerName, limit: number]> {
     const sorted = this.groups.filter(wants).toSorted((a, b) => b.count - a.count);
     const found = new Map(
       sorted.map(({ service, handler }) => [`${service}/${handler}`, { service, handler }]),
@@ -122,12 +122,12 @@ export class Survey {
     conditions: Omit<SearchQuery, "order" | "limit">,
     limit: number = ROWS_MAX,
     order: "oldest" | "newest" = "oldest",
-  ): AsyncGenerator<Row, void, void> {
+  ): AsyncGenerator<ScannedRow, void, void> {
     const hits = await this.engine.store.searchInvocations({ ...conditions, order, limit });
     yield* this.rowsOf(hits.map(({ id }) => id));
   }
 
-  async *rowsOf(ids: readonly string[]): AsyncGenerator<Row, void, void> {
+  async *rowsOf(ids: readonly string[]): AsyncGenerator<ScannedRow, void, void> {
     for (const id of ids.slice(0, ROWS_MAX)) {
       await this.engine.pause();
       const row = this.engine.tables.invocations.get(id);
@@ -135,10 +135,10 @@ export class Survey {
     }
   }
 
-  see(row: Row): Seen {
+  see(row: ScannedRow): ScannedCall {
     const { id, target, extras, waiters } = row;
     const { tables } = this.engine;
-    const object = target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(target));
+    const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectKey(target));
     const queued = object?.holder === id ? object.inboxLength : 0;
     return {
       id,
@@ -155,7 +155,11 @@ export class Survey {
    * Computes the impact of these stopped invocations, including the calls that they are blocking. `list` is the query of the
    * console page that lists the invocations, and `unread` is the number of further invocations that were not read.
    */
-  async hit(own: readonly Seen[], list: Readonly<Record<string, string>>, unread = 0): Promise<Hit> {
+  async hit(
+    own: readonly ScannedCall[],
+    list: Readonly<Record<string, string>>,
+    unread = 0,
+  ): Promise<Impact> {
     for (const { id } of own) this.explained.add(id);
     const { callers, isWhole } = await this.#callersOf(own);
     const isRemote = (id: string): boolean => this.engine.tables.partitions.remoteOwnerOf(id) !== undefined;
@@ -169,26 +173,28 @@ export class Survey {
     for (const { service, queued } of [...own, ...callers]) add(service, queued);
     const behind = [...waiting.values()].reduce((sum, count) => sum + count, 0);
     const dropped = [...own, ...callers].reduce((sum, one) => sum + one.dropped, 0);
-    const ownTags = tagsOf(own, list);
-    const tags = ownTags.length > 0 ? ownTags : tagsOf(callers, { status: OPEN_STATUSES.join() });
+    const ownTags = affectedTags(own, list);
+    const tags = ownTags.length > 0 ? ownTags : affectedTags(callers, { status: OPEN_STATUSES.join() });
     const services = [...waiting.keys()].slice(0, SERVICES_SHOWN).join(", ");
     const them = own.length + unread === 1 ? "it" : "them";
     const atLeast = unread > 0 || !isWhole ? "at least " : "";
-    const blocked = `; ${atLeast}${counted(behind, "call")} to ${services}${waiting.size > SERVICES_SHOWN ? " and others" : ""} ${behind === 1 ? "is" : "are"} blocked by ${them}`;
-    const lost = `; ${counted(dropped, "later call was", "later calls were")} dropped by the singleton option`;
+    const blocked = `; ${atLeast}${countNoun(behind, "call")} to ${services}${waiting.size > SERVICES_SHOWN ? " and others" : ""} ${behind === 1 ? "is" : "are"} blocked by ${them}`;
+    const lost = `; ${countNoun(dropped, "later call was", "later calls were")} dropped by the singleton option`;
     return {
       calls: own.length + unread + behind + dropped,
       callIds: [...own, ...callers].map(({ id }) => id),
       tags,
-      page: pageOf(["invocations"], list),
-      who: counted(own.length + unread, "call") + whose(tags, unread > 0),
+      page: consolePath(["invocations"], list),
+      who: countNoun(own.length + unread, "call") + tenantPhrase(tags, unread > 0),
       behind: (behind === 0 ? "" : blocked) + (dropped === 0 ? "" : lost),
       queued: behind - callers.length + dropped,
     };
   }
 
-  async #callersOf(own: readonly Seen[]): Promise<{ callers: readonly Seen[]; isWhole: boolean }> {
-    const callers: Seen[] = [];
+  async #callersOf(
+    own: readonly ScannedCall[],
+  ): Promise<{ callers: readonly ScannedCall[]; isWhole: boolean }> {
+    const callers: ScannedCall[] = [];
     // The list grows during the iteration.
     const ids = own.flatMap((one) => one.callers);
     for (const id of ids) {
@@ -206,8 +212,8 @@ export class Survey {
   }
 }
 
-export function isOf(handler: Handler): (group: Handler) => boolean {
-  return (group) => nameOf(group) === nameOf(handler);
+export function matchesHandler(handler: HandlerName): (group: HandlerName) => boolean {
+  return (group) => formatHandler(group) === formatHandler(handler);
 }
 
 /** Returns a label such as "customer ada". Prefers a tag that identifies people. */
@@ -217,17 +223,17 @@ export function tenantTag(tags: Tags | undefined): string | undefined {
 }
 
 /** Returns a phrase such as " from 20 customers" or " from customer ada", or "". */
-export function whose([tag]: readonly HitTag[], isPart: boolean): string {
+export function tenantPhrase([tag]: readonly AffectedTag[], isPart: boolean): string {
   if (tag === undefined) return "";
   if (tag.distinct === 1 && !isPart) return ` from ${tag.name} ${tag.values[0]?.value}`;
-  return ` from ${isPart ? "at least " : ""}${counted(tag.distinct, tag.name, pluralOf(tag.name))}`;
+  return ` from ${isPart ? "at least " : ""}${countNoun(tag.distinct, tag.name, pluralize(tag.name))}`;
 }
 
-export function tagsOf(
-  all: ReadonlyArray<Pick<Seen, "tags">>,
+export function affectedTags(
+  all: ReadonlyArray<Pick<ScannedCall, "tags">>,
   list: Readonly<Record<string, string>>,
-): HitTag[] {
-  const tally = new TagTally();
+): AffectedTag[] {
+  const tally = new TagCounter();
   for (const { tags } of all) tally.add(tags);
   return tally
     .counts()
@@ -235,7 +241,7 @@ export function tagsOf(
     .slice(0, TAGS_SHOWN)
     .map(({ name, distinct, values }) => {
       const page = (value: string): string =>
-        pageOf(["invocations"], { ...list, tags: formatTagFilter({ [name]: value }) });
+        consolePath(["invocations"], { ...list, tags: formatTagFilter({ [name]: value }) });
       return {
         name,
         distinct,

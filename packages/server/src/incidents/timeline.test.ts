@@ -5,7 +5,7 @@ import { handler, service } from "@holdfast/sdk";
 
 import { adminAt } from "../admin/testing/admin-reader.ts";
 import { documentText } from "../engine/documents.ts";
-import { ENTRY_PREFIX } from "./ledger-entry.ts";
+import { INCIDENT_PREFIX } from "./ledger-entry.ts";
 import { serveAdmin } from "./testing/harness-admin.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 
@@ -88,7 +88,7 @@ test("an incident that was stored without a timeline lists the events that its f
   await harness.sent(2);
   await harness.after(0);
   const { engine } = harness.past;
-  const key = ENTRY_PREFIX + id;
+  const key = INCIDENT_PREFIX + id;
   const { timeline: _timeline, ...released } = JSON.parse(documentText(engine.tables, key));
   await engine.propose({ kind: "keep-documents" }, [{ key, text: JSON.stringify(released) }]);
   await harness.release("second", services);

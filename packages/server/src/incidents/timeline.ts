@@ -1,11 +1,16 @@
 /** Records the events of an incident in its ledger entry, and lists them. */
 
-import { closureText, type Incident, type IncidentKind, type IncidentSeverity } from "@holdfast/protocol";
+import {
+  incidentClosureReason,
+  type Incident,
+  type IncidentKind,
+  type IncidentSeverity,
+} from "@holdfast/protocol";
 
 import type { RecordedEvent } from "../admin/incident-timeline.ts";
 import type { Alert } from "../alerts/alert.ts";
-import { FINE_MS } from "../history/history.ts";
-import { firstFailureOf, type Acknowledgement, type Entry } from "./ledger-entry.ts";
+import { FINE_STEP_MS } from "../history/history.ts";
+import { firstFailureOf, type Acknowledgement, type LedgerEntry } from "./ledger-entry.ts";
 
 /** An entry keeps its first events and its most recent ones. */
 const FIRST_KEPT = 10;
@@ -27,7 +32,7 @@ const ALERT_NAMES: Readonly<Record<Alert["event"], string>> = {
 };
 
 /** Replaces the list instead of changing it, because a prepared copy of the entry shares it. */
-export function recordEvent(entry: Entry, event: RecordedEvent): void {
+export function recordEvent(entry: LedgerEntry, event: RecordedEvent): void {
   const all = [...(entry.timeline ?? []), event];
   entry.timeline = all.length > FIRST_KEPT + LAST_KEPT ? all.toSpliced(FIRST_KEPT, 1) : all;
 }
@@ -46,11 +51,11 @@ export function acknowledgedEvent({ at, by, note }: Acknowledgement): RecordedEv
 }
 
 /** Returns the recorded events and those that the entry's fields imply. They are not sorted by time. */
-export function eventsOf(entry: Entry, incident: Incident): readonly RecordedEvent[] {
+export function timelineEvents(entry: LedgerEntry, incident: Incident): readonly RecordedEvent[] {
   const { seenAt, healedAt, acknowledgement, timeline = [] } = entry;
   // Permanent failures are detected from five-minute intervals. The exact time is unknown if there were too many to read.
   const isRounded =
-    incident.kind === "failing" && firstFailureOf(entry) === undefined && entry.since % FINE_MS === 0;
+    incident.kind === "failing" && firstFailureOf(entry) === undefined && entry.since % FINE_STEP_MS === 0;
   const first = isRounded ? "First failure (up to five minutes after this time)" : "First failure";
   const started = FAILURE_KINDS.has(incident.kind) ? first : "The problem started";
   const events: RecordedEvent[] = [
@@ -68,6 +73,6 @@ export function eventsOf(entry: Entry, incident: Incident): readonly RecordedEve
 function endText(incident: Incident): string {
   if (incident.requiresAcknowledgement === true && incident.acknowledged !== undefined)
     return "Closed by the acknowledgement";
-  const closure = closureText(incident);
+  const closure = incidentClosureReason(incident);
   return closure === undefined ? "Resolved" : `Closed. ${closure}`;
 }

@@ -3,15 +3,22 @@
  * failure until a restart succeeds or its journal is removed. An acknowledgement hides the failures that the incident listed.
  */
 
-import { counted, HOUR, type InvocationStatus } from "@holdfast/protocol";
+import { countNoun, HOUR, type InvocationStatus } from "@holdfast/protocol";
 import type { InvocationHit } from "@holdfast/storage";
 
-import { OTHER } from "../metrics/handler-meters.ts";
+import { OTHER_LABEL } from "../metrics/handler-meters.ts";
 import { describeAction, listAction } from "./actions.ts";
-import { failingIdentity, nameOf, pageOf, short, type Finding, type Handler } from "./finding.ts";
-import type { Ledger } from "./ledger.ts";
-import { FAILED_MIN } from "./surges.ts";
-import { tagsOf, whose, type Seen, type Survey } from "./survey.ts";
+import {
+  failingIdentity,
+  formatHandler,
+  consolePath,
+  shortenText,
+  type Finding,
+  type HandlerName,
+} from "./finding.ts";
+import type { IncidentLedger } from "./ledger.ts";
+import { SURGE_FAILURES_MIN } from "./surges.ts";
+import { affectedTags, tenantPhrase, type ScannedCall, type InvocationScan } from "./survey.ts";
 
 /** Half of the ledger's room for notes. */
 const FINDINGS_MAX = 50;
@@ -23,7 +30,7 @@ const REST_FACTOR = 200;
 const COMPLETED: readonly InvocationStatus[] = ["completed"];
 
 type Search = { readonly hits: readonly InvocationHit[]; readonly freshUntil: number };
-type Failed = Pick<Seen, "id" | "tags"> & {
+type Failed = Pick<ScannedCall, "id" | "tags"> & {
   readonly at: number;
   readonly message: string;
   readonly isOutdated: boolean;
@@ -33,36 +40,36 @@ export class UnhandledFailures {
   #searches = new Map<string, Search>();
 
   /** `earlier` has the findings of the other detectors. */
-  async find(survey: Survey, ledger: Ledger, earlier: readonly Finding[]): Promise<Finding[]> {
+  async find(scan: InvocationScan, ledger: IncidentLedger, earlier: readonly Finding[]): Promise<Finding[]> {
     const identities = new Set(earlier.map(({ identity }) => identity));
     const searches = new Map<string, Search>();
     const findings: Finding[] = [];
-    for (const [handler, limit] of survey.handlers(({ result }) => result === "failure")) {
-      const identity = `failed ${nameOf(handler)}`;
+    for (const [handler, limit] of scan.handlers(({ result }) => result === "failure")) {
+      const identity = `failed ${formatHandler(handler)}`;
       // The failures of an outage are listed once its incident has ended.
-      if (identities.has(failingIdentity(handler)) && !survey.known.has(identity)) continue;
-      const search = await this.#search(survey, handler);
-      searches.set(nameOf(handler), search);
+      if (identities.has(failingIdentity(handler)) && !scan.known.has(identity)) continue;
+      const search = await this.#search(scan, handler);
+      searches.set(formatHandler(handler), search);
       const seenUntil = ledger.acknowledgedFinding(identity)?.state?.newestFailureAt ?? 0;
       const hits = search.hits.filter(({ columns }) => (columns.completedAt ?? 0) > seenUntil);
       const read = hits.slice(0, Math.min(limit, ROWS_MAX));
-      const failed = await readFailures(survey, read);
+      const failed = await readFailures(scan, read);
       if (failed.length === 0) continue;
       const unread = hits.slice(read.length).map(({ columns }) => columns.completedAt ?? 0);
       const finding = findingOf(identity, handler, failed, unread, hits.length === HITS_MAX);
       // A handler without its own meter has no failure rate, so it never gets a `failing` incident for permanent failures.
-      const isUnmetered = survey.engine.meters.of(handler).handler === OTHER;
+      const isUnmetered = scan.engine.meters.of(handler).handler === OTHER_LABEL;
       findings.push(isUnmetered && hasBurst(hits) ? { ...finding, severity: "ticket" } : finding);
     }
     this.#searches = searches;
     // Keep the open incidents, so that they are not reported as resolved.
-    const isNew = ({ identity }: Finding): number => Number(!survey.known.has(identity));
+    const isNew = ({ identity }: Finding): number => Number(!scan.known.has(identity));
     return findings.toSorted((a, b) => isNew(a) - isNew(b) || a.since - b.since).slice(0, FINDINGS_MAX);
   }
 
-  async #search({ engine: { clock, store } }: Survey, handler: Handler): Promise<Search> {
+  async #search({ engine: { clock, store } }: InvocationScan, handler: HandlerName): Promise<Search> {
     const began = clock.elapsed();
-    const last = this.#searches.get(nameOf(handler));
+    const last = this.#searches.get(formatHandler(handler));
     if (last !== undefined && began < last.freshUntil) return last;
     const hits = await store.searchInvocations({
       ...handler,
@@ -78,22 +85,22 @@ export class UnhandledFailures {
 
 function hasBurst(hits: readonly InvocationHit[]): boolean {
   const times = hits.map(({ columns }) => columns.completedAt ?? 0).sort((a, b) => a - b);
-  return times.some((at, index) => (times[index + FAILED_MIN - 1] ?? Infinity) - at <= HOUR);
+  return times.some((at, index) => (times[index + SURGE_FAILURES_MIN - 1] ?? Infinity) - at <= HOUR);
 }
 
 /** Returns the hits that are still unhandled failures, oldest first. */
-async function readFailures(survey: Survey, hits: readonly InvocationHit[]): Promise<Failed[]> {
+async function readFailures(scan: InvocationScan, hits: readonly InvocationHit[]): Promise<Failed[]> {
   const failed: Failed[] = [];
-  for await (const { id, completedAt, extras, result, source } of survey.rowsOf(hits.map((hit) => hit.id))) {
+  for await (const { id, completedAt, extras, result, source } of scan.rowsOf(hits.map((hit) => hit.id))) {
     if (extras?.isUnhandledFailure !== true || result?.kind !== "failure") continue;
     const isOutdated = extras.isOutdated === true;
     // An outdated restart can be repeated only from the journal of its original.
-    if (isOutdated && !survey.engine.tables.invocations.get(source.id)?.journalLength) continue;
+    if (isOutdated && !scan.engine.tables.invocations.get(source.id)?.journalLength) continue;
     failed.push({
       id,
       at: completedAt,
       tags: extras.tags,
-      message: short(result.failure.message),
+      message: shortenText(result.failure.message),
       isOutdated,
     });
   }
@@ -103,7 +110,7 @@ async function readFailures(survey: Survey, hits: readonly InvocationHit[]): Pro
 /** `unread` has the completion times of the failures whose rows were not read. */
 function findingOf(
   identity: string,
-  handler: Handler,
+  handler: HandlerName,
   failed: readonly Failed[],
   unread: readonly number[],
   isPart: boolean,
@@ -111,13 +118,13 @@ function findingOf(
   const times = [...failed.map(({ at }) => at), ...unread];
   const calls = times.length;
   const list = { ...handler, result: "failure" };
-  const tags = tagsOf(failed, list);
+  const tags = affectedTags(failed, list);
   const outdated = failed.filter(({ isOutdated }) => isOutdated);
   const { id, message } = outdated.at(-1) ?? (failed.at(-1) as Failed);
   const remedy =
     outdated.length === 0
       ? ""
-      : `. ${counted(outdated.length, "restart")} did not run because state had changed. If the kept results do not depend on that state, restart with --from failed --reread-state`;
+      : `. ${countNoun(outdated.length, "restart")} did not run because state had changed. If the kept results do not depend on that state, restart with --from failed --reread-state`;
   return {
     identity,
     kind: "failed",
@@ -125,14 +132,14 @@ function findingOf(
     requiresAcknowledgement: true,
     ...handler,
     since: Math.min(...times),
-    title: `${nameOf(handler)} has permanent failures that have not been repaired`,
-    impact: `${isPart ? "At least " : ""}${counted(calls, "call")}${whose(tags, unread.length > 0)} failed permanently`,
+    title: `${formatHandler(handler)} has permanent failures that have not been repaired`,
+    impact: `${isPart ? "At least " : ""}${countNoun(calls, "call")}${tenantPhrase(tags, unread.length > 0)} failed permanently`,
     cause: message,
     outlook: `Failed calls are not retried, and can be restarted only while their journals are retained${remedy}`,
     calls,
     invocations: failed.map((each) => each.id),
     tags,
-    page: calls === 1 ? pageOf(["invocations", id]) : pageOf(["invocations"], list),
+    page: calls === 1 ? consolePath(["invocations", id]) : consolePath(["invocations"], list),
     actions: [
       describeAction(calls === 1 ? "Inspect the call" : "Inspect a recent call", id),
       ...(calls === 1 ? [] : [listAction("List all failures of the handler", list)]),

@@ -13,11 +13,11 @@ import type { EngineHistory } from "../history/engine-history.ts";
 
 export const RECENT_MS = 6 * HOUR;
 
-type Kept = { readonly until: number; readonly series: readonly HistorySeries[] };
+type CachedSeries = { readonly until: number; readonly series: readonly HistorySeries[] };
 
-export class Usual {
+export class HistoryBaselines {
   readonly #history: Pick<EngineHistory, "read">;
-  readonly #kept = new Map<number, Kept>();
+  readonly #cache = new Map<number, CachedSeries>();
 
   constructor(history: Pick<EngineHistory, "read">) {
     this.#history = history;
@@ -34,15 +34,15 @@ export class Usual {
   }
 
   async #read(now: number, lastMs: number, kinds: readonly SeriesKind[], keptMs: number) {
-    const kept = this.#kept.get(lastMs);
+    const kept = this.#cache.get(lastMs);
     if (kept !== undefined && now < kept.until) return kept.series;
     const { series } = await this.#history.read({ lastMs, kinds });
-    this.#kept.set(lastMs, { until: now + keptMs, series });
+    this.#cache.set(lastMs, { until: now + keptMs, series });
     return series;
   }
 }
 
-export function seriesOf(
+export function findSeries(
   all: readonly HistorySeries[],
   kind: SeriesKind,
   { service, handler, step }: { readonly service: string; readonly handler: string; readonly step?: string },

@@ -1,10 +1,10 @@
 /** Samples the calls that are due but cannot start because of a rule, a pause or the lock of a key. */
 
-import { pausesOf, type Target } from "@holdfast/engine";
+import { findPauseRules, type HandlerTarget } from "@holdfast/engine";
 import { MINUTE } from "@holdfast/protocol";
 
-import { acceptedAt } from "../metrics/handler-meters.ts";
-import { isOf, type Seen, type Survey } from "./survey.ts";
+import { waitStartedAt } from "../metrics/handler-meters.ts";
+import { matchesHandler, type ScannedCall, type InvocationScan } from "./survey.ts";
 
 /** The maximum number of rows that one search reads. */
 const ROWS_MAX = 100;
@@ -15,8 +15,8 @@ const ROWS_MAX = 100;
  */
 const AGES_MS = [MINUTE, 5 * MINUTE, 15 * MINUTE] as const;
 
-export type Waiting = Seen & {
-  readonly target: Target;
+export type WaitingCall = ScannedCall & {
+  readonly target: HandlerTarget;
   readonly status: "ready" | "queued";
   readonly since: number;
   /** The pattern of the pause that applies to the call. */
@@ -24,15 +24,16 @@ export type Waiting = Seen & {
 };
 
 /** Returns the sampled calls, longest wait first. */
-export async function readWaitingCalls(survey: Survey): Promise<readonly Waiting[]> {
-  const { engine, now } = survey;
-  const waiting = new Map<string, Waiting>();
+export async function readWaitingCalls(scan: InvocationScan): Promise<readonly WaitingCall[]> {
+  const { engine, now } = scan;
+  const waiting = new Map<string, WaitingCall>();
   for (const status of ["ready", "queued"] as const) {
-    for (const [handler, share] of survey.handlers((group) => group.status === status)) {
+    for (const [handler, share] of scan.handlers((group) => group.status === status)) {
       const limit = Math.min(ROWS_MAX, share);
       const search = (ageMs: number, order: "oldest" | "newest") =>
-        survey.rows({ ...handler, status: [status], createdBefore: now - ageMs }, limit, order);
-      const hasMore = survey.count((group) => isOf(handler)(group) && group.status === status) > limit;
+        scan.rows({ ...handler, status: [status], createdBefore: now - ageMs }, limit, order);
+      const hasMore =
+        scan.count((group) => matchesHandler(handler)(group) && group.status === status) > limit;
       const searches = [
         search(MINUTE, "oldest"),
         ...(hasMore ? AGES_MS.map((ms) => search(ms, "newest")) : []),
@@ -41,9 +42,9 @@ export async function readWaitingCalls(survey: Survey): Promise<readonly Waiting
         for await (const row of rows) {
           if (row.status !== status) continue;
           const { target, breaks } = row;
-          const since = breaks.findLast(({ to }) => to === 0)?.from ?? acceptedAt(row);
-          const pause = pausesOf(engine.tables, target)[0]?.pattern;
-          waiting.set(row.id, { ...survey.see(row), target, status, since, pause });
+          const since = breaks.findLast(({ to }) => to === 0)?.from ?? waitStartedAt(row);
+          const pause = findPauseRules(engine.tables, target)[0]?.pattern;
+          waiting.set(row.id, { ...scan.see(row), target, status, since, pause });
         }
       }
     }

@@ -3,28 +3,34 @@
  * partitions are read at different times, so a cycle counts only if a second read finds all of its waits again.
  */
 
-import { isWaitingForCallees, objectKeyOf, reasonOf, type Invocation, type Tables } from "@holdfast/engine";
-import { counted } from "@holdfast/protocol";
+import {
+  isWaitingForCallees,
+  toObjectKey,
+  deriveWaitReason,
+  type Invocation,
+  type Tables,
+} from "@holdfast/engine";
+import { countNoun } from "@holdfast/protocol";
 
 import {
   collectWaits,
   disjointCycles,
-  OPERATIONS_MAX,
-  ROWS_MAX,
+  WAIT_OPERATIONS_MAX,
+  WAIT_ROWS_MAX,
   type WaitsJob,
 } from "../deadlocks/wait-graph.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { cancelAction, describeAction } from "./actions.ts";
-import { pageOf, short, type Finding } from "./finding.ts";
+import { consolePath, shortenText, type Finding } from "./finding.ts";
 
 const NAMES_SHOWN = 6;
 
-export type Wait = {
+export type InvocationWait = {
   readonly id: string;
   readonly service: string;
   readonly key: string;
   readonly handler: string;
-  /** See `reasonOf`. */
+  /** See `deriveWaitReason`. */
   readonly reason: string;
   readonly since: number;
   /** The invocations that it is waiting for. */
@@ -34,20 +40,20 @@ export type Wait = {
   /** The queue length of the key whose lock it holds. */
   readonly queued: number;
 };
-export type Waits = ReadonlyMap<string, Wait>;
+export type WaitsById = ReadonlyMap<string, InvocationWait>;
 
-export const WAITS: WaitsJob<Wait> = { job: "waits" };
+export const WAITS_JOB: WaitsJob<InvocationWait> = { job: "waits" };
 
-export function waitOf(tables: Tables, row: Readonly<Invocation>): Wait {
+export function waitOf(tables: Tables, row: Readonly<Invocation>): InvocationWait {
   const { id, status, target, open, awaiting } = row;
   const { service, key, handler } = target;
-  const object = target.kind === "exclusive" ? tables.objects.get(objectKeyOf(target)) : undefined;
+  const object = target.kind === "exclusive" ? tables.objects.get(toObjectKey(target)) : undefined;
   const about = {
     id,
     service,
     key,
     handler,
-    reason: reasonOf(row),
+    reason: deriveWaitReason(row),
     queued: object?.holder === id ? object.inboxLength : 0,
   };
   // A delayed call needs the lock too. If the holder waits for that call, it still holds the lock when the call is due.
@@ -61,7 +67,7 @@ export function waitOf(tables: Tables, row: Readonly<Invocation>): Wait {
       : status === "suspended"
         ? (awaiting?.completions ?? [])
         : [];
-  const operations = [...awaited].slice(0, OPERATIONS_MAX).flatMap((number) => open.get(number) ?? []);
+  const operations = [...awaited].slice(0, WAIT_OPERATIONS_MAX).flatMap((number) => open.get(number) ?? []);
   const calls = operations.filter(({ kind }) => kind === "call" || kind === "attach");
   return {
     ...about,
@@ -72,12 +78,15 @@ export function waitOf(tables: Tables, row: Readonly<Invocation>): Wait {
 }
 
 /** Returns the confirmed cycles that span partitions. No two of them share an invocation. */
-export async function findCycles(engine: EngineAccess, waits: Waits): Promise<Array<readonly Wait[]>> {
+export async function findCycles(
+  engine: EngineAccess,
+  waits: WaitsById,
+): Promise<Array<readonly InvocationWait[]>> {
   const blocked = new Map([...waits].filter(([, { mayContinue }]) => !mayContinue));
   const cycles = await disjointCycles(engine, blocked);
   const again = await collectWaits(
     engine,
-    WAITS,
+    WAITS_JOB,
     cycles.flat().map(({ id }) => id),
     1,
   );
@@ -89,14 +98,14 @@ export async function findCycles(engine: EngineAccess, waits: Waits): Promise<Ar
   );
 }
 
-export function deadlockFinding(cycle: readonly Wait[]): Finding {
+export function deadlockFinding(cycle: readonly InvocationWait[]): Finding {
   // The search can enter a cycle anywhere, but its description must be the same in every check.
   const first = cycle.reduce((a, b) => (a.id < b.id ? a : b));
   const ring = [...cycle.slice(cycle.indexOf(first)), ...cycle.slice(0, cycle.indexOf(first))];
-  const nameOf = ({ service, key, handler }: Wait): string =>
-    short([service, key, handler].filter(Boolean).join("/"));
+  const nameOf = ({ service, key, handler }: InvocationWait): string =>
+    shortenText([service, key, handler].filter(Boolean).join("/"));
   const links = ring.slice(0, NAMES_SHOWN).map((wait) => `${nameOf(wait)} (${wait.id})`);
-  if (ring.length > NAMES_SHOWN) links.push(counted(ring.length - NAMES_SHOWN, "more call"));
+  if (ring.length > NAMES_SHOWN) links.push(countNoun(ring.length - NAMES_SHOWN, "more call"));
   const names = [
     ...new Set(ring.map(({ service, key, handler }) => `${service}/${key || handler}`)),
   ].toSorted();
@@ -109,17 +118,17 @@ export function deadlockFinding(cycle: readonly Wait[]): Finding {
     kind: "deadlock",
     severity: "ticket",
     service: first.service,
-    ...(first.key !== "" && { key: short(first.key) }),
+    ...(first.key !== "" && { key: shortenText(first.key) }),
     since: Math.max(...ring.map(({ since }) => since)),
-    title: `Deadlock across partitions: ${short(who)} ${names.length === 1 ? "is waiting for itself" : "are waiting for each other"}`,
-    impact: `${counted(calls, "call is", "calls are")} blocked`,
+    title: `Deadlock across partitions: ${shortenText(who)} ${names.length === 1 ? "is waiting for itself" : "are waiting for each other"}`,
+    impact: `${countNoun(calls, "call is", "calls are")} blocked`,
     cause: `${links[0]} waits for ${[...links.slice(1), nameOf(first)].join(", which waits for ")}`,
     outlook:
       "These calls and all new calls to their keys wait until one of them is cancelled. To prevent the cycle, use ctx.send for one of the calls",
     calls,
     callIds: ring.map(({ id }) => id),
     tags: [],
-    page: pageOf(["invocations", first.id]),
+    page: consolePath(["invocations", first.id]),
     actions: [
       cancelAction("Cancel one of the calls", victim.id),
       describeAction("Inspect the call", victim.id),
@@ -128,9 +137,9 @@ export function deadlockFinding(cycle: readonly Wait[]): Finding {
 }
 
 /** Returns the invocations that `id` waits for, directly or indirectly, as far as they were read. */
-export function awaitedBy(waits: Waits, id: string): Wait[] {
+export function awaitedBy(waits: WaitsById, id: string): InvocationWait[] {
   const ids = new Set([id]);
   for (const each of ids)
-    for (const next of waits.get(each)?.next ?? []) if (ids.size < ROWS_MAX) ids.add(next);
+    for (const next of waits.get(each)?.next ?? []) if (ids.size < WAIT_ROWS_MAX) ids.add(next);
   return [...ids].slice(1).flatMap((each) => waits.get(each) ?? []);
 }

@@ -1,14 +1,14 @@
 /** Describes the health problems of webhooks as incidents of their handlers. */
 
-import type { Problem } from "../admin/problems.ts";
-import { openAction } from "./actions.ts";
-import { nameOf, pageOf, type Finding } from "./finding.ts";
+import type { ServerProblem } from "../admin/problems.ts";
+import { openPageAction } from "./actions.ts";
+import { formatHandler, consolePath, type Finding } from "./finding.ts";
 
 /** Returns the fields that replace those of a general server problem. Anyone can forge a delivery, so none is urgent. */
-export function webhookDetails({ code, webhook }: Problem): Partial<Finding> {
+export function webhookDetails({ code, webhook }: ServerProblem): Partial<Finding> {
   if (webhook === undefined) return {};
   const { service } = webhook;
-  const [name, page] = [nameOf(webhook), pageOf(["services", service])];
+  const [name, page] = [formatHandler(webhook), consolePath(["services", service])];
   if (code === "webhook-deliveries-rejected") {
     return {
       ...webhook,
@@ -16,10 +16,10 @@ export function webhookDetails({ code, webhook }: Problem): Partial<Finding> {
       title: `The webhook ${name} is rejecting all deliveries`,
       outlook:
         "Check that the handler is running and uses the provider's current secret. Then ask the provider to redeliver the rejected requests",
-      actions: [openAction("Inspect the service", page, "services", "describe", service)],
+      actions: [openPageAction("Inspect the service", page, "services", "describe", service)],
     };
   }
-  const actions = [openAction("Inspect the queued deliveries", page, "webhook-queue", "list", name)];
+  const actions = [openPageAction("Inspect the queued deliveries", page, "webhook-queue", "list", name)];
   if (code === "webhook-queue-stuck") {
     const outlook = "The deliveries stay in the queue, and start when their verifier works again";
     return {

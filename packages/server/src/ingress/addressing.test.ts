@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { addressOfPath } from "./addressing.ts";
+import { resolveCallPath } from "./addressing.ts";
 
 /** Returns the address of a path, or its error, for a workflow with these handlers. */
 function resolve(handlers: readonly object[], path: string, hidesPrivate: boolean) {
@@ -10,7 +10,7 @@ function resolve(handlers: readonly object[], path: string, hidesPrivate: boolea
     handlers: new Map(handlers.map((handler) => [handler.name, handler])),
   };
   try {
-    return addressOfPath({ service: () => row }, path.split("/"), hidesPrivate);
+    return resolveCallPath({ service: () => row }, path.split("/"), hidesPrivate);
   } catch ({ code, message, hint, details }) {
     return { code, message, hint, details };
   }

@@ -20,7 +20,7 @@ export type CallAddress = {
  * Resolves `/{service}/{handler}` and `/{service}/{key}/{handler}`, each with or without `/send`. If `hidesPrivate` is true,
  * private handlers are reported as not found.
  */
-export function addressOfPath(
+export function resolveCallPath(
   tables: Tables,
   segments: readonly string[],
   hidesPrivate: boolean,
@@ -40,7 +40,7 @@ export function addressOfPath(
 }
 
 /** Resolves the path after `/restate/call` or `/restate/send`, in which the last segment is always the handler. */
-export function addressOfParts(
+export function resolveRestatePath(
   tables: Tables,
   parts: readonly string[],
   mode: "call" | "send",
@@ -125,7 +125,7 @@ function resolve(
 ): CallAddress {
   const { name: service, kind } = row.manifest;
   if (kind === "service") {
-    if (parts.length !== 2) throw keyNotTaken(row, parts, hidesPrivate);
+    if (parts.length !== 2) throw unexpectedKeyError(row, parts, hidesPrivate);
     return { service, row, handler: findHandler(row, parts[1] ?? "", hidesPrivate), key: "", mode };
   }
   if (parts.length === 2)
@@ -136,27 +136,27 @@ function resolve(
 }
 
 /**
- * Returns the error text for a call to an object or workflow that has only one segment, `given`, after the service name.
+ * Returns the error text for a call to an object or workflow that has only one segment, `input`, after the service name.
  * The hint names only public handlers, because the ingress rejects calls to the others.
  */
 function incompleteTargetText(
   row: ServiceRow,
-  given: string,
+  input: string,
 ): { readonly message: string; readonly hint: string } {
   const { name: service, kind } = row.manifest;
   const message = `A call to the ${kind} "${service}" needs a key and a handler`;
   const handlers = visibleHandlerNames(row, true);
-  if (handlers.includes(given)) return { message, hint: `Add the key: ${service}/KEY/${given}.` };
+  if (handlers.includes(input)) return { message, hint: `Add the key: ${service}/KEY/${input}.` };
   // The hint can be pasted into a URL or a CLI command, so it quotes only a key that is written the same way in both.
-  const isPlain = given.length <= SHOWN_KEY_LENGTH_MAX && /^[\w.~@:-]+$/.test(given);
-  const start = `${service}/${isPlain ? given : "KEY"}`;
+  const isPlain = input.length <= SHOWN_KEY_LENGTH_MAX && /^[\w.~@:-]+$/.test(input);
+  const start = `${service}/${isPlain ? input : "KEY"}`;
   const main = handlers.find((name) => row.handlers.get(name)?.kind === "run");
   if (main !== undefined) return { message, hint: `To start the workflow, use ${start}/${main}.` };
   const available = handlers.join(", ") || "none";
   return { message, hint: `Add the handler: ${start}/HANDLER. Available handlers: ${available}.` };
 }
 
-function keyNotTaken(row: ServiceRow, parts: readonly string[], hidesPrivate: boolean): HoldfastError {
+function unexpectedKeyError(row: ServiceRow, parts: readonly string[], hidesPrivate: boolean): HoldfastError {
   // If the path ends with a known handler, report the extra segment. "No such handler" would be misleading for a segment
   // that the caller meant as a key.
   if (visibleHandler(row, parts.at(-1) ?? "", hidesPrivate) === undefined) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { ReceiveBudget } from "../http/receive-budget.ts";
-import { Admission, BURST_MS, HARD_LIMIT_FACTOR, STARTS_PER_TICK } from "./admission.ts";
+import { AdmissionControl, ADMISSION_BURST_MS, HARD_LIMIT_FACTOR, STARTS_PER_TICK } from "./admission.ts";
 import { assertProblem, IngressHarness } from "./testing/ingress-harness.ts";
 
 const LIMIT = 500;
@@ -12,7 +12,7 @@ function manualAdmission() {
   let arrived = 0;
   const scheduled: Array<() => void> = [];
   const budget = new ReceiveBudget(1_000, "budget");
-  const admission = new Admission(
+  const admission = new AdmissionControl(
     { elapsed: () => now, soon: (run) => void scheduled.push(run) },
     budget,
     LIMIT,
@@ -41,7 +41,7 @@ test("a burst is served in full and in order, over several ticks", () => {
   const { started, arrive, tick } = manualAdmission();
   arrive(8 * LIMIT);
   assert.equal(started.length, STARTS_PER_TICK);
-  for (let ms = 0; ms < BURST_MS; ms += 50) tick(50);
+  for (let ms = 0; ms < ADMISSION_BURST_MS; ms += 50) tick(50);
   assert.deepEqual(
     started,
     Array.from({ length: 8 * LIMIT }, (_, index) => index),
@@ -52,7 +52,7 @@ test("closed-loop load within the limit is never rejected, however slow the serv
   const { rejected, arrive, tick, queued } = manualAdmission();
   for (let round = 0; round < 100; round++) {
     arrive(LIMIT - queued());
-    tick(BURST_MS);
+    tick(ADMISSION_BURST_MS);
   }
   assert.deepEqual(rejected, []);
 });

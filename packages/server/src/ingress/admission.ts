@@ -15,9 +15,9 @@ export const STARTS_PER_TICK = 64;
 /** A request counts as one more start for each multiple of this size in its body. */
 const BYTES_PER_START = 16 * 1024;
 /** How long the queue may exceed its limit before requests are rejected. A shorter burst is served in full. */
-export const BURST_MS = 5_000;
+export const ADMISSION_BURST_MS = 5_000;
 /** How long a request waits before it can be rejected. */
-export const WAIT_MS = 500;
+export const ADMISSION_WAIT_MS = 500;
 /**
  * A rejection costs almost half as much as an empty call. Without this limit, clients that ignore `Retry-After` could
  * keep the thread busy with rejections.
@@ -36,7 +36,7 @@ export type AdmissionRequest = {
 
 type Queued = { readonly request: AdmissionRequest; readonly since: number; next: Queued | undefined };
 
-export class Admission {
+export class AdmissionControl {
   readonly #clock: Pick<Clock, "elapsed" | "soon">;
   readonly #budget: ReceiveBudget;
   readonly #queuedMax: number;
@@ -90,9 +90,9 @@ export class Admission {
   #shed(): void {
     const now = this.#clock.elapsed();
     this.#overSince = Math.min(this.#overSince, now);
-    if (now - this.#overSince < BURST_MS) return;
+    if (now - this.#overSince < ADMISSION_BURST_MS) return;
     for (let left = REJECTIONS_PER_TICK; left > 0 && this.#queued > this.#queuedMax; left--) {
-      if (this.#first === undefined || now - this.#first.since < WAIT_MS) return;
+      if (this.#first === undefined || now - this.#first.since < ADMISSION_WAIT_MS) return;
       this.#shift(this.#first).reject(this.#overloaded);
     }
   }

@@ -7,16 +7,16 @@ import type { HttpResponse } from "../http/exchange.ts";
 import { sendError, sendJson } from "../http/response.ts";
 import { expiryHeader, type IngressContext } from "./call.ts";
 import { publicFailure, sendResult } from "./outcome.ts";
-import { mayRead } from "./ownership.ts";
+import { mayReadResult } from "./ownership.ts";
 import { outputTypeOf, type OutputType } from "./restate-rules.ts";
-import type { Sought } from "./targets.ts";
+import type { LookupTarget } from "./targets.ts";
 
 /** Responds once the invocation has completed. */
-export function attach(context: IngressContext, res: HttpResponse, sought: Sought): void {
-  const { id } = sought;
-  const row = unfinished(context, res, sought);
+export function handleAttach(context: IngressContext, res: HttpResponse, lookup: LookupTarget): void {
+  const { id } = lookup;
+  const row = findUnfinished(context, res, lookup);
   if (row === undefined) return;
-  context.waiting.requirePlace();
+  context.waiting.requireCapacity();
   const type = outputOf(context, row);
   context.waiting.wait(res, id, (result) => {
     sendResult(context, res, id, result, type);
@@ -24,22 +24,22 @@ export function attach(context: IngressContext, res: HttpResponse, sought: Sough
 }
 
 /** Responds immediately with the outcome, or with `output-not-ready`. */
-export function output(context: IngressContext, res: HttpResponse, sought: Sought): void {
-  const { id } = sought;
-  const row = unfinished(context, res, sought);
+export function handleOutput(context: IngressContext, res: HttpResponse, lookup: LookupTarget): void {
+  const { id } = lookup;
+  const row = findUnfinished(context, res, lookup);
   if (row === undefined) return;
   const notReady = new HoldfastError("output-not-ready", { invocationId: id, status: row.status });
-  const refuse = (error: HoldfastError): void =>
-    sendError(res, error, "ingress", context.onDefect, [IngressHeader.invocationId, id]);
-  context.engine.whenLeading(() => refuse(notReady), refuse);
+  const reject = (error: HoldfastError): void =>
+    sendError(res, error, "ingress", context.onInternalError, [IngressHeader.invocationId, id]);
+  context.engine.whenLeading(() => reject(notReady), reject);
 }
 
 /** Responds immediately with the status, and the failure if there is one. */
-export function status(context: IngressContext, res: HttpResponse, sought: Sought): void {
-  const { id } = sought;
-  const row = readable(context, id);
+export function handleStatus(context: IngressContext, res: HttpResponse, lookup: LookupTarget): void {
+  const { id } = lookup;
+  const row = findReadable(context, id);
   if (row === undefined) {
-    sendNotFound(context, res, sought);
+    sendNotFound(context, res, lookup);
     return;
   }
   const { result, attempt } = row;
@@ -47,19 +47,19 @@ export function status(context: IngressContext, res: HttpResponse, sought: Sough
   const body = { stage, ...(result?.kind === "failure" ? { error: publicFailure(result.failure) } : {}) };
   context.engine.whenDurable(
     () => sendJson(res, 200, body, [IngressHeader.invocationId, id]),
-    (error) => sendError(res, error, "ingress", context.onDefect),
+    (error) => sendError(res, error, "ingress", context.onInternalError),
   );
 }
 
 /** Returns the invocation if it has not completed. Otherwise responds with its outcome, or with "not found". */
-function unfinished(
+function findUnfinished(
   context: IngressContext,
   res: HttpResponse,
-  sought: Sought,
+  lookup: LookupTarget,
 ): Readonly<Invocation> | undefined {
-  const row = readable(context, sought.id);
-  if (row === undefined) sendNotFound(context, res, sought);
-  else if (row.status === "completed") sendStored(context, res, row, sought);
+  const row = findReadable(context, lookup.id);
+  if (row === undefined) sendNotFound(context, res, lookup);
+  else if (row.status === "completed") sendStored(context, res, row, lookup);
   else return row;
   return undefined;
 }
@@ -68,12 +68,12 @@ function sendStored(
   context: IngressContext,
   res: HttpResponse,
   row: Readonly<Invocation>,
-  { id, missing }: Sought,
+  { id, missing }: LookupTarget,
 ): void {
   const { engine } = context;
   const { result } = row;
   const failed = (error: HoldfastError): void => {
-    sendError(res, error, "ingress", context.onDefect);
+    sendError(res, error, "ingress", context.onInternalError);
   };
   // Send the expiry header only for calls that can be repeated to get the same result: idempotent calls and workflow runs.
   const isRepeatable = row.idempotencyKey !== undefined || row.target.kind === "run";
@@ -93,18 +93,22 @@ function outputOf({ engine }: IngressContext, { target }: Readonly<Invocation>):
  * Returns the invocation if the caller may read it. Another principal's invocation counts as missing, so that its existence
  * is not revealed.
  */
-function readable({ engine, principal }: IngressContext, id: string): Readonly<Invocation> | undefined {
+function findReadable({ engine, principal }: IngressContext, id: string): Readonly<Invocation> | undefined {
   const row = engine.tables.invocations.get(id);
-  return row === undefined || !mayRead(engine.tables, row, principal) ? undefined : row;
+  return row === undefined || !mayReadResult(engine.tables, row, principal) ? undefined : row;
 }
 
 /**
  * Responds with "not found" once the current state is durable. The wait is needed because an invocation without retention is
  * removed when it completes, and a crash could still undo that completion.
  */
-function sendNotFound({ engine, onDefect }: IngressContext, res: HttpResponse, { missing }: Sought): void {
-  const refuse = (error: HoldfastError): void => {
-    sendError(res, error, "ingress", onDefect);
+function sendNotFound(
+  { engine, onInternalError }: IngressContext,
+  res: HttpResponse,
+  { missing }: LookupTarget,
+): void {
+  const reject = (error: HoldfastError): void => {
+    sendError(res, error, "ingress", onInternalError);
   };
-  engine.whenDurable(() => refuse(missing()), refuse);
+  engine.whenDurable(() => reject(missing()), reject);
 }

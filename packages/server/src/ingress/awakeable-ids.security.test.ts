@@ -11,7 +11,7 @@ import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, parseInvocationId } from "@h
 
 import { systemClock } from "../base/clock.ts";
 import { InvocationIds } from "../partition/invocation-ids.ts";
-import { authenticationOf } from "../server/authentication-settings.ts";
+import { createAuthentication } from "../server/authentication-settings.ts";
 import { loadConfig } from "../server/config.ts";
 import { assertProblem, IngressHarness } from "./testing/ingress-harness.ts";
 
@@ -89,7 +89,7 @@ describe("completing an awakeable", () => {
     const tokens = [`ada=${createHash("sha256").update("of-ada").digest("hex")}`];
     const { values } = loadConfig({ arguments: { "ingress.auth": "token", "ingress.tokens": tokens } });
     const harness = await IngressHarness.start(() => ({
-      authenticate: authenticationOf(values, systemClock, () => {}),
+      authenticate: createAuthentication(values, systemClock, () => {}),
     }));
     t.after(() => harness.close());
     for (const verb of ["resolve", "reject"]) {
@@ -104,8 +104,8 @@ describe("completing an awakeable", () => {
       [],
     );
     const headers = { authorization: "Bearer of-ada" };
-    const answer = await harness.request(`/restate/awakeables/${id}/resolve`, { json: 1, headers });
-    assert.deepEqual([answer.status, answer.json], [202, { status: "ignored" }]);
+    const response = await harness.request(`/restate/awakeables/${id}/resolve`, { json: 1, headers });
+    assert.deepEqual([response.status, response.json], [202, { status: "ignored" }]);
   });
 
   it("cannot be used to send the engine's own signals, including cancel", async (t) => {
@@ -130,13 +130,13 @@ describe("completing an awakeable", () => {
     const harness = await IngressHarness.start();
     t.after(() => harness.close());
     for (const text of [id, `${id}x`, "sign_1"]) {
-      const answer = await harness.request(`/restate/awakeables/${text}/resolve`, {
+      const response = await harness.request(`/restate/awakeables/${text}/resolve`, {
         body: "{",
         headers: { "content-type": "application/json" },
       });
-      assert.equal(answer.headers.get("location"), null);
+      assert.equal(response.headers.get("location"), null);
       assert.deepEqual(
-        [answer.headers.get("content-type"), answer.headers.get("x-content-type-options")],
+        [response.headers.get("content-type"), response.headers.get("x-content-type-options")],
         ["application/json", "nosniff"],
       );
     }

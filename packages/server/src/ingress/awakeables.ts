@@ -1,5 +1,5 @@
 /** Completes awakeables. Any caller who knows an awakeable's ID may complete it. */
-import { heirOf, usesRestateSdk, type Tables } from "@holdfast/engine";
+import { inFlightSuccessor, usesRestateSdk, type Tables } from "@holdfast/engine";
 import {
   awakeableSchemaSubject,
   decodeMessage,
@@ -9,7 +9,7 @@ import {
   parseAwakeableId,
   SCHEMA_SIGNAL,
   type AwakeableId,
-  type CertainSchema,
+  type ServerSchema,
   type CompletionResponse,
   type Result,
 } from "@holdfast/protocol";
@@ -18,8 +18,8 @@ import { andThen, type MaybePromise } from "../bodies/body-processor.ts";
 import type { CheckedInput } from "../bodies/input-check.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError, sendJson } from "../http/response.ts";
-import { refusalOf } from "./outcome.ts";
-import { readResult, type PromiseContext, type Verb } from "./promises.ts";
+import { rejectionError } from "./outcome.ts";
+import { readResult, type PromiseContext, type PromiseVerb } from "./promises.ts";
 
 /** The content type of a body that only the handler's codec can read. */
 const BYTES = "application/octet-stream";
@@ -35,7 +35,7 @@ export function completeAwakeable(
   context: PromiseContext,
   req: HttpRequest,
   res: HttpResponse,
-  awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: Verb },
+  awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: PromiseVerb },
   body: Uint8Array,
 ): MaybePromise<void> {
   return andThen(resultOf(context, req, awakeable, body), (result) =>
@@ -54,8 +54,8 @@ function sendSignal(
     { kind: "signal", id: invocationId, index: signalIndex, name: undefined, result, cause: context.source },
     (outcome) => {
       if (!outcome.ok && !isOver(outcome.code)) {
-        const error = refusalOf(outcome, { awakeableId: awakeable.text, invocationId });
-        sendError(res, error, context.source, context.onDefect);
+        const error = rejectionError(outcome, { awakeableId: awakeable.text, invocationId });
+        sendError(res, error, context.source, context.onInternalError);
         return;
       }
       const isIgnored = !outcome.ok || outcome.detail?.unchanged === true;
@@ -68,7 +68,7 @@ function sendSignal(
 function resultOf(
   context: PromiseContext,
   req: HttpRequest,
-  awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: Verb },
+  awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: PromiseVerb },
   body: Uint8Array,
 ): MaybePromise<Result> {
   const contentType = req.headers["content-type"];
@@ -89,12 +89,18 @@ function resultOf(
  * handler recorded.
  */
 export function awakeableInput(tables: Tables, text: string, id: AwakeableId): CheckedInput {
-  return { what: { service: "awakeable", handler: text, awakeable: text }, certain: notedSchema(tables, id) };
+  return {
+    what: { service: "awakeable", handler: text, awakeable: text },
+    certain: recordedSchema(tables, id),
+  };
 }
 
-function notedSchema(tables: Tables, { invocationId, signalIndex }: AwakeableId): CertainSchema | undefined {
+function recordedSchema(
+  tables: Tables,
+  { invocationId, signalIndex }: AwakeableId,
+): ServerSchema | undefined {
   const addressed = tables.invocations.get(invocationId);
-  const row = addressed === undefined ? undefined : heirOf(tables, addressed);
+  const row = addressed === undefined ? undefined : inFlightSuccessor(tables, addressed);
   if (row === undefined) return undefined;
   if (!row.settledSignals.has(SCHEMA_SIGNAL) || row.settledSignals.has(signalIndex)) return undefined;
   const subject = awakeableSchemaSubject(signalIndex);
@@ -103,7 +109,7 @@ function notedSchema(tables: Tables, { invocationId, signalIndex }: AwakeableId)
     if (signal?.type !== MessageType.Signal || signal.note?.subject !== subject) continue;
     const { result } = signal;
     return result.kind === "value"
-      ? (JSON.parse(new TextDecoder().decode(result.value)) as CertainSchema)
+      ? (JSON.parse(new TextDecoder().decode(result.value)) as ServerSchema)
       : undefined;
   }
   return undefined;

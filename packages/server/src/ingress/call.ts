@@ -3,11 +3,11 @@
  * durable, and a call once the invocation has completed.
  */
 
-import type { Invocation, Outcome, OutcomeDetail } from "@holdfast/engine";
+import type { Invocation, ApplyOutcome, OutcomeDetail } from "@holdfast/engine";
 import {
   HoldfastError,
   IngressHeader,
-  readQueueText,
+  parseQueueing,
   type Result,
   type SendResponse,
 } from "@holdfast/protocol";
@@ -17,7 +17,7 @@ import { decodeUtf8 } from "../base/strict-json.ts";
 import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processor.ts";
 import { costOfCheck, digestRequest, type PreparedInput } from "../bodies/call-input.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
+import { rejectIfPaused } from "../engine/limit-rule-changes.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { readBody, releaseBody } from "../http/request-body.ts";
 import { splitTarget } from "../http/request-path.ts";
@@ -27,12 +27,12 @@ import { requirePublic, type CallAddress } from "./addressing.ts";
 import {
   joinRedelivery,
   missingKeyHeader,
-  refuseCallOptions,
-  VERIFIED,
+  rejectCallOptions,
+  VERIFIED_MARKER,
   withDeliveryKeys,
   withoutSecrets,
   withRestartHint,
-  type Delivery,
+  type DeliveryKeys,
 } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import {
@@ -42,17 +42,17 @@ import {
   type InvokeRecord,
   type ParsedCall,
 } from "./invoke-record.ts";
-import { refusalOf, sendResult } from "./outcome.ts";
+import { rejectionError, sendResult } from "./outcome.ts";
 import { forwardCall } from "./partition-routing.ts";
 import {
   callRetention,
   findEarlierAttempt,
-  repetitionOf,
+  detectRepeat,
   sendUnknownOutcome,
-  type Repetition,
+  type RepeatedRequest,
 } from "./repeated-calls.ts";
-import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
-import { flowOfRequest } from "./scopes.ts";
+import { checkInputRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
+import { readFlowKeys } from "./scopes.ts";
 import { recordRetention } from "./short-retention.ts";
 import type { StreamReaders } from "./stream-readers.ts";
 import type { WaitingRequests } from "./waiting.ts";
@@ -64,7 +64,7 @@ export type IngressContext = {
   readonly waiting: WaitingRequests;
   readonly streamReaders: StreamReaders;
   readonly storedHeaders: HeaderFilter;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
   /** The caller's name. Undefined if authentication is disabled. */
   readonly principal: string | undefined;
 };
@@ -89,21 +89,21 @@ export function handleCall(
   const { handler, mode } = address;
   requirePublic(address.row, handler);
   const isDelivery = handler.verifies === true;
-  if (isDelivery) refuseCallOptions(req, address, query);
+  if (isDelivery) rejectCallOptions(req, address, query);
   const parsed = parseCall(req, address, query);
   const { idempotencyKey } = parsed;
   requireServerRules(parsed, settings);
   const valid = validateCall(parsed, engine.now());
   // Compute this before routing, so that a rule change that keeps the request in this partition also counts in `propose`.
-  const repetition = repetitionOf(engine, req);
+  const repetition = detectRepeat(engine, req);
   if (!isDelivery && forwardCall({ context, req, res }, address, { idempotencyKey })) return;
-  if (mode === "call") context.waiting.requirePlace();
-  const refuse = (error: unknown): void => {
+  if (mode === "call") context.waiting.requireCapacity();
+  const reject = (error: unknown): void => {
     if (isDelivery) recordRejection(engine, address, error);
-    sendError(res, error, "ingress", context.onDefect);
+    sendError(res, error, "ingress", context.onInternalError);
   };
   const limit = { bytesMax: settings.bodyBytesMax, name: "ingress.bodyBytesMax", budget: settings.budget };
-  const start = (body: Uint8Array, delivery?: Delivery): MaybePromise<void> => {
+  const start = (body: Uint8Array, delivery?: DeliveryKeys): MaybePromise<void> => {
     const request = {
       idempotencyKey: idempotencyKey ?? delivery?.idempotencyKey,
       body,
@@ -134,10 +134,10 @@ export function handleCall(
       () => (isDelivery ? admitDelivery(context, { req, res, address, body }, start) : start(body)),
       (error) => {
         engine.meters.rejected.note(error, { body, contentType: req.headers["content-type"] });
-        refuse(error);
+        reject(error);
       },
     );
-  readBody(req, limit, accept, refuse);
+  readBody(req, limit, accept, reject);
 }
 
 function parseCall(req: HttpRequest, address: CallAddress, query: string): ParsedCall {
@@ -150,10 +150,10 @@ function parseCall(req: HttpRequest, address: CallAddress, query: string): Parse
     kind: handler.kind,
     key,
     mode,
-    flow: flowOfRequest(req, address.scope, query),
+    flow: readFlowKeys(req, address.scope, query),
     idempotencyKey,
     delay: query === "" ? undefined : (new URLSearchParams(query).get("delay") ?? undefined),
-    queueing: typeof queue === "string" ? readQueueText(queue) : undefined,
+    queueing: typeof queue === "string" ? parseQueueing(queue) : undefined,
   };
 }
 
@@ -162,10 +162,10 @@ function propose(
   res: HttpResponse,
   address: CallAddress,
   record: InvokeRecord,
-  repetition: Repetition | undefined,
+  repetition: RepeatedRequest | undefined,
 ): void {
   if (repetition !== undefined && respondToRepeated(context, repetition, res, address, record)) return;
-  refuseIfPaused(context.engine.tables, record);
+  rejectIfPaused(context.engine.tables, record);
   const { handler, mode } = address;
   if (mode === "send") return send(context, res, record, handler.verifies === true);
   const isRepeated = repetition !== undefined || handler.verifies === true;
@@ -199,11 +199,11 @@ export function prepareCall(
   const headers =
     isVerified === true ? withoutSecrets(engine.tables, { service, handler }, selected) : selected;
   if (row.usesRestateSdk) {
-    checkRule(body, contentType, { what, rule: handler.inputRule });
+    checkInputRule(body, contentType, { what, rule: handler.inputRule });
     headers.unshift([IngressHeader.ingressPath, splitTarget(req.url ?? "").url]);
   }
   if (principal !== undefined) headers.push([PRINCIPAL_HEADER, principal]);
-  if (isVerified === true) headers.push(VERIFIED);
+  if (isVerified === true) headers.push(VERIFIED_MARKER);
   // The handler applies its schema to a verified delivery, so that a mismatch leaves a failed invocation to restart.
   const certain = isVerified === true ? undefined : handler.certain?.input;
   const check = row.usesRestateSdk || isRaw ? undefined : { what, certain, contentType, depthMax };
@@ -238,15 +238,15 @@ function call(
     if (status === "completed") {
       context.engine.whenDurable(
         () => sendResult(context, res, id, result, output),
-        (error) => sendError(res, error, "ingress", context.onDefect),
+        (error) => sendError(res, error, "ingress", context.onInternalError),
       );
     } else wait();
   };
-  const told = (outcome: Outcome): void => {
-    const refusal = refusalOfCall(outcome, record, output.isRepeated);
-    if (refusal !== undefined) {
+  const told = (outcome: ApplyOutcome): void => {
+    const rejection = callRejection(outcome, record, output.isRepeated);
+    if (rejection !== undefined) {
       stopWaiting();
-      sendError(res, refusal, "ingress", context.onDefect, headersOfRefusal(outcome, id));
+      sendError(res, rejection, "ingress", context.onInternalError, rejectionHeaders(outcome, id));
       return;
     }
     isAccepted = true;
@@ -264,10 +264,16 @@ function send(context: IngressContext, res: HttpResponse, record: InvokeRecord, 
   const { id } = record;
   context.engine.submit(record, (outcome) => {
     if (!outcome.ok) {
-      sendError(res, refusalFor(outcome, record), "ingress", context.onDefect, headersOfRefusal(outcome, id));
+      sendError(
+        res,
+        invokeError(outcome, record),
+        "ingress",
+        context.onInternalError,
+        rejectionHeaders(outcome, id),
+      );
       return;
     }
-    const response = sendResponse(context.engine, record, outcome.detail);
+    const response = toSendResponse(context.engine, record, outcome.detail);
     const body = isDelivery ? withRestartHint(context.engine.tables, response) : response;
     sendJson(res, 202, body, [IngressHeader.invocationId, response.invocationId]);
   });
@@ -276,14 +282,14 @@ function send(context: IngressContext, res: HttpResponse, record: InvokeRecord, 
 /** Returns false if the record must be proposed. */
 function respondToRepeated(
   context: IngressContext,
-  repetition: Repetition,
+  repetition: RepeatedRequest,
   res: HttpResponse,
   address: CallAddress,
   record: InvokeRecord,
 ): boolean {
   const earlier = findEarlierAttempt(context.engine, repetition, record);
   if (earlier === undefined) return false;
-  if (earlier === "unknown") sendUnknownOutcome(res, context.onDefect);
+  if (earlier === "unknown") sendUnknownOutcome(res, context.onInternalError);
   else join(context, res, address, record, earlier);
   return true;
 }
@@ -300,17 +306,17 @@ function join(
   { id, result }: Readonly<Invocation>,
 ): void {
   const { engine } = context;
-  const fail = (error: HoldfastError): void => sendError(res, error, "ingress", context.onDefect);
+  const fail = (error: HoldfastError): void => sendError(res, error, "ingress", context.onInternalError);
   const output = outputOf(address);
   if (address.mode === "send") {
-    const response = sendResponse(engine, record, { id, existed: true });
+    const response = toSendResponse(engine, record, { id, existed: true });
     engine.whenDurable(() => sendJson(res, 202, response, [IngressHeader.invocationId, id]), fail);
   } else if (result === undefined)
     context.waiting.wait(res, id, (later) => sendResult(context, res, id, later, output));
   else engine.whenDurable(() => sendResult(context, res, id, result, output, expiryHeader(engine, id)), fail);
 }
 
-export function sendResponse(
+export function toSendResponse(
   engine: EngineAccess,
   record: InvokeRecord,
   detail: OutcomeDetail | undefined,
@@ -333,12 +339,12 @@ export function sendResponse(
  * `isRepeated` is true if this request was already sent to a server that has since died, or may be a redelivery. In that
  * case, an existing run that has the record's ID belongs to this call and is not a conflict.
  */
-function refusalOfCall(
-  outcome: Outcome,
+function callRejection(
+  outcome: ApplyOutcome,
   record: InvokeRecord,
   isRepeated: boolean,
 ): HoldfastError | undefined {
-  if (!outcome.ok) return refusalFor(outcome, record);
+  if (!outcome.ok) return invokeError(outcome, record);
   const { existed = false, id: invocationId = record.id } = outcome.detail ?? {};
   if (record.target.kind !== "run" || !existed || (isRepeated && invocationId === record.id))
     return undefined;
@@ -346,9 +352,12 @@ function refusalOfCall(
   return new HoldfastError("workflow-already-started", { service, key, invocationId });
 }
 
-export function refusalFor(outcome: Outcome & { readonly ok: false }, record: InvokeRecord): HoldfastError {
+export function invokeError(
+  outcome: ApplyOutcome & { readonly ok: false },
+  record: InvokeRecord,
+): HoldfastError {
   const { service, handler, key } = record.target;
-  if (outcome.code !== "idempotency-conflict") return refusalOf(outcome, { service, handler, key });
+  if (outcome.code !== "idempotency-conflict") return rejectionError(outcome, { service, handler, key });
   return new HoldfastError("idempotency-conflict", {
     idempotencyKey: record.idempotencyKey,
     invocationId: record.id,
@@ -359,7 +368,7 @@ export function refusalFor(outcome: Outcome & { readonly ok: false }, record: In
  * Returns the invocation ID header for an error response, if an invocation exists. That is the case if the engine accepted
  * the record, or if the idempotency key belongs to another call.
  */
-function headersOfRefusal(outcome: Outcome, id: string): string[] {
+function rejectionHeaders(outcome: ApplyOutcome, id: string): string[] {
   if (outcome.ok) return [IngressHeader.invocationId, outcome.detail?.id ?? id];
   return outcome.code === "idempotency-conflict" ? [IngressHeader.invocationId, id] : [];
 }

@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 
-import { hashBytes, hasReleasedKey, restartOf, runOf, type Tables } from "@holdfast/engine";
+import { hashBytes, hasReleasedKey, latestRestartId, latestWorkflowRun, type Tables } from "@holdfast/engine";
 import {
   HoldfastError,
   IngressHeader,
@@ -29,14 +29,14 @@ import {
 } from "../invoker/verifications.ts";
 import { isPublic, type CallAddress } from "./addressing.ts";
 import type { InvokeRecord, ValidCall } from "./invoke-record.ts";
-import { underAcceptedName } from "./renamed-deliveries.ts";
+import { withAcceptedName } from "./renamed-deliveries.ts";
 
 /** The keys under which a genuine delivery is recorded. */
-export type Delivery = { readonly key: string; readonly idempotencyKey: string | undefined };
+export type DeliveryKeys = { readonly key: string; readonly idempotencyKey: string | undefined };
 
 const ID_LENGTH_MAX = 256;
 
-export const VERIFIED: Header = [VERIFIED_HEADER, "true"];
+export const VERIFIED_MARKER: Header = [VERIFIED_HEADER, "true"];
 
 /** The time that remains for a verifier whose replica appears at the end of the wait. */
 const VERIFIER_MS_MIN = 2 * SECOND;
@@ -73,7 +73,7 @@ export function withoutSecrets(
  * Returns the address if the request needs no token, because it is a POST to a public handler that has a verifier. Never
  * throws, so that an unauthenticated caller gets the same response for every other path.
  */
-export function exemptAddress(
+export function tokenExemptAddress(
   tables: Tables,
   req: HttpRequest,
 ): (CallAddress & { query: string }) | undefined {
@@ -98,7 +98,7 @@ export function exemptAddress(
 }
 
 /** Rejects call options. No signature covers them, so they would let anyone alter a captured delivery. */
-export function refuseCallOptions({ headers }: HttpRequest, { scope }: CallAddress, query: string): void {
+export function rejectCallOptions({ headers }: HttpRequest, { scope }: CallAddress, query: string): void {
   const parameters = new URLSearchParams(query);
   const inQuery = parameters.has("delay") || parameters.has("limit-key");
   const inHeaders = (headers[IngressHeader.queue] ?? headers[IngressHeader.limitKey]) !== undefined;
@@ -109,7 +109,7 @@ export function refuseCallOptions({ headers }: HttpRequest, { scope }: CallAddre
 }
 
 /** Rejects a call from an operator, a schedule or the outbox to a handler that has a verifier. */
-export function refuseUnsigned({ verifies }: HandlerManifest): void {
+export function rejectUnsigned({ verifies }: HandlerManifest): void {
   if (verifies !== true) return;
   const reason = "this handler accepts only signed requests to the ingress";
   const hint = "Ask the provider to redeliver the request, or restart an earlier invocation.";
@@ -125,7 +125,7 @@ export async function verifyDelivery(
   handler: HandlerManifest,
   request: DeliveryRequest,
   limits: VerificationLimits,
-): Promise<Delivery> {
+): Promise<DeliveryKeys> {
   const { service, key, headers, requestId } = request;
   const verification = await engine.verifications.run(request, limits);
   if (!verification.ok) throw new HoldfastError("signature-invalid", { reason: verification.reason });
@@ -141,7 +141,7 @@ export async function verifyDelivery(
   return { key: runKey, idempotencyKey: undefined };
 }
 
-export function withDeliveryKeys(call: ValidCall, { key, idempotencyKey }: Delivery): ValidCall {
+export function withDeliveryKeys(call: ValidCall, { key, idempotencyKey }: DeliveryKeys): ValidCall {
   return { ...call, target: { ...call.target, key }, idempotencyKey };
 }
 
@@ -163,13 +163,13 @@ export function joinRedelivery(engine: EngineAccess, record: InvokeRecord): Invo
   const { tables } = engine;
   const { target, idempotencyKey } = record;
   if (target.kind === "run") {
-    const run = runOf(tables, target);
+    const run = latestWorkflowRun(tables, target);
     // A run that replaces a failed one needs its own ID, because the keys of its steps are derived from the ID.
     return run === undefined || hasReleasedKey(tables, run) ? record : { ...record, id: run.id };
   }
   return idempotencyKey === undefined
     ? record
-    : underAcceptedName(engine, { ...record, inputHash: hashBytes(Buffer.from(idempotencyKey)) });
+    : withAcceptedName(engine, { ...record, inputHash: hashBytes(Buffer.from(idempotencyKey)) });
 }
 
 /**
@@ -182,7 +182,7 @@ export function withRestartHint(
 ): SendResponse & { readonly hint?: string } {
   const { status, invocationId } = response;
   const row = status === "PreviouslyAccepted" ? tables.invocations.get(invocationId) : undefined;
-  if (row?.result?.kind !== "failure" || restartOf(row) !== undefined) return response;
+  if (row?.result?.kind !== "failure" || latestRestartId(row) !== undefined) return response;
   const hint = `This delivery failed earlier, and a redelivery does not run it again. Run: holdfast invocations restart ${invocationId}`;
   return { ...response, hint };
 }

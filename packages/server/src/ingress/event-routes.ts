@@ -13,8 +13,8 @@ import { sendError, sendJson } from "../http/response.ts";
 import { requireBackend } from "./backends.ts";
 import type { IngressContext } from "./call.ts";
 import { forwardTo } from "./partition-routing.ts";
-import { readQuery } from "./query-parameters.ts";
-import { eventRetention, mayHaveExpiredEvents, repetitionOf, sendUnknownOutcome } from "./repeated-calls.ts";
+import { parseQueryString } from "./query-parameters.ts";
+import { eventRetention, mayHaveExpiredEvents, detectRepeat, sendUnknownOutcome } from "./repeated-calls.ts";
 import { recordRetention } from "./short-retention.ts";
 
 /** The content type of a payload that only the handlers' codec can read. */
@@ -30,16 +30,16 @@ export function handleEvents(
   requireBackend(context, "send events");
   const { engine, settings } = context;
   if (!engine.tables.partitions.isCoordinator && forwardTo({ context, req, res }, COORDINATOR)) return;
-  const repetition = repetitionOf(engine, req);
+  const repetition = detectRepeat(engine, req);
   if (repetition !== undefined && mayHaveExpiredEvents(engine, repetition))
-    return sendUnknownOutcome(res, context.onDefect);
+    return sendUnknownOutcome(res, context.onInternalError);
   if (req.forwarded !== undefined) recordRetention(engine, eventRetention(engine.tables));
   const { bodyBytesMax, budget, jsonDepthMax: depthMax } = settings;
   const contentType = req.headers["content-type"];
-  const refuse = (error: unknown): void => sendError(res, error, "ingress", context.onDefect);
+  const reject = (error: unknown): void => sendError(res, error, "ingress", context.onInternalError);
   const limit = { bytesMax: bodyBytesMax, name: "ingress.bodyBytesMax", budget };
   if (path.length === 0) {
-    readQuery(query, {});
+    parseQueryString(query, {});
     if (req.headers[IngressHeader.idempotencyKey] !== undefined)
       throw invalid('a list takes no idempotency-key header. Give each event an "id" instead');
     const sendList = async (body: Uint8Array): Promise<void> => {
@@ -48,7 +48,7 @@ export function handleEvents(
         depthMax,
         scope,
       });
-      const events = parsed.map((event, index) => repeatable(req, event, index));
+      const events = parsed.map((event, index) => withEventId(req, event, index));
       const results = await sendEvents(engine, events, req.forwarded?.isRepeated);
       const [confirmed] = await Promise.all([
         confirmSubscribers(engine, events, results),
@@ -56,17 +56,17 @@ export function handleEvents(
       ]);
       sendJson(res, 200, { results: confirmed });
     };
-    return readBody(req, limit, (body) => void sendList(body).catch(refuse), refuse);
+    return readBody(req, limit, (body) => void sendList(body).catch(reject), reject);
   }
   const name = path.join("/");
-  const { key = "", id } = readQuery(query, { key: true, id: true });
+  const { key = "", id } = parseQueryString(query, { key: true, id: true });
   const address = requireValidEvent({ name, key, id: idOf(req, id), scope, value: new Uint8Array(0) });
   const sendOne = async (body: Uint8Array): Promise<void> => {
     // The engine keeps the value, and the body may share its buffer with other requests.
     const value = new Uint8Array(body);
     const check = { what: { service: "events", handler: name }, certain: undefined, contentType, depthMax };
     if (contentType !== BYTES) await engine.bodies.runOrReject("checkValue", value, check);
-    const event = repeatable(req, { ...address, value }, 0);
+    const event = withEventId(req, { ...address, value }, 0);
     const accepted = await sendEvent(engine, event);
     const [[result]] = await Promise.all([
       confirmSubscribers(engine, [event], [accepted]),
@@ -76,7 +76,7 @@ export function handleEvents(
   };
   const eventLimit = { bytesMax: EVENT_BYTES_MAX, name: "the size of an event", budget };
   const smaller = bodyBytesMax < EVENT_BYTES_MAX ? limit : eventLimit;
-  readBody(req, smaller, (body) => void sendOne(body).catch(refuse), refuse);
+  readBody(req, smaller, (body) => void sendOne(body).catch(reject), reject);
 }
 
 function idOf(req: HttpRequest, inQuery: string | undefined): string | undefined {
@@ -91,7 +91,7 @@ function idOf(req: HttpRequest, inQuery: string | undefined): string | undefined
 }
 
 /** Gives a forwarded event an ID if it has none, because the follower sends the request again after a failover. */
-function repeatable({ forwarded }: HttpRequest, event: NewEvent, index: number): NewEvent {
+function withEventId({ forwarded }: HttpRequest, event: NewEvent, index: number): NewEvent {
   if (forwarded === undefined || event.id !== undefined) return event;
   return { ...event, id: `evt_${forwarded.requestId}_${index}` };
 }

@@ -1,6 +1,6 @@
 import type { HttpHandler } from "../http/exchange.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
-import type { Admission } from "./admission.ts";
+import type { AdmissionControl } from "./admission.ts";
 import type { Authenticate } from "./auth/authenticator.ts";
 import type { StreamReaders } from "./stream-readers.ts";
 import type { WebhookQueue } from "./webhook-queue.ts";
@@ -10,7 +10,7 @@ export type IngressSettings = {
   readonly bodyBytesMax: number;
   readonly budget: ReceiveBudget;
   /** Without it, every request starts immediately. */
-  readonly admission?: Admission;
+  readonly admission?: AdmissionControl;
   readonly keyBytesMax: number;
   readonly idempotencyKeyBytesMax: number;
   readonly jsonDepthMax: number;

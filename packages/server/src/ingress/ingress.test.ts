@@ -14,17 +14,20 @@ after(() => harness.close());
 
 describe("ingress calls", () => {
   it("respond with the handler's output and the invocation ID", async () => {
-    const answer = await harness.request("/Greeter/greet", { json: { name: "Ada" } });
-    assert.equal(answer.status, 200);
-    assert.equal(answer.json, "hello Ada");
-    assert.match(answer.headers.get("x-restate-id") ?? "", /^inv_1\w{33}$/);
-    assert.equal(answer.headers.get("idempotency-expires"), null);
+    const response = await harness.request("/Greeter/greet", { json: { name: "Ada" } });
+    assert.equal(response.status, 200);
+    assert.equal(response.json, "hello Ada");
+    assert.match(response.headers.get("x-restate-id") ?? "", /^inv_1\w{33}$/);
+    assert.equal(response.headers.get("idempotency-expires"), null);
   });
 
   it("send no content type for an empty output, and accept GET and empty bodies", async () => {
     for (const init of [{ method: "GET" }, {}, { headers: { "content-type": "application/json" } }]) {
-      const answer = await harness.request("/Greeter/echo", init);
-      assert.deepEqual([answer.status, answer.text, answer.headers.get("content-type")], [200, "", null]);
+      const response = await harness.request("/Greeter/echo", init);
+      assert.deepEqual(
+        [response.status, response.text, response.headers.get("content-type")],
+        [200, "", null],
+      );
     }
   });
 
@@ -69,8 +72,8 @@ describe("ingress calls", () => {
           ...within,
         },
       ];
-      const answers = targets.map((json) => harness.request("/restate/lookup", { json }));
-      return (await Promise.all(answers)).map(({ json }) => json["invocationId"]);
+      const responses = targets.map((json) => harness.request("/restate/lookup", { json }));
+      return (await Promise.all(responses)).map(({ json }) => json["invocationId"]);
     };
     const ids = [await lookup(), await lookup("s"), await lookup("t")].flat();
     assert.equal(new Set(ids).size, 6);
@@ -86,10 +89,10 @@ describe("ingress calls", () => {
     const ids = [];
     for (const isLookedUp of [true, true, false, false]) {
       const before = isLookedUp ? await Promise.all([lookup(), lookup()]) : [];
-      const answers = await Promise.all([start(), start()]);
+      const responses = await Promise.all([start(), start()]);
       const id = await lookup();
-      assert.deepEqual(new Set([...before, ...answers.map((each) => each.invocationId)]), new Set([id]));
-      assert.equal(answers.filter((each) => each.status === "Accepted").length, 1);
+      assert.deepEqual(new Set([...before, ...responses.map((each) => each.invocationId)]), new Set([id]));
+      assert.equal(responses.filter((each) => each.status === "Accepted").length, 1);
       ids.push(id);
       await harness.engine.propose({ kind: "kill", id });
       await harness.engine.propose({ kind: "purge", id, journalOnly: false });
@@ -125,14 +128,14 @@ describe("ingress calls", () => {
       ["holdfast.data", '{"cups":2}'],
       ["holdfast.stack", "Error: x\n    at brew (pot.ts:1:1)"],
     ];
-    const answer = await harness.request("/Greeter/fail", {
+    const response = await harness.request("/Greeter/fail", {
       json: { code: 418, message: "short and stout", metadata },
     });
-    const problem = assertProblem(answer, 418, "teapot", "invocation");
+    const problem = assertProblem(response, 418, "teapot", "invocation");
     assert.equal(problem.message, "short and stout");
     assert.deepEqual(problem.metadata, { order: "o1" });
     assert.deepEqual(problem.details, { name: "TerminalError", data: { cups: 2 } });
-    assert.ok(answer.headers.get("x-restate-id"));
+    assert.ok(response.headers.get("x-restate-id"));
   });
 
   it("respond with 500 for a failure whose code is not an HTTP error status", async () => {
@@ -171,10 +174,10 @@ describe("ingress calls", () => {
       ),
     );
     await until(() => harness.engine.listenerCount === waiting + 3);
-    const answer = await harness.request("/Greeter/hang");
-    assertProblem(answer, 429, "overloaded");
-    assert.equal(answer.json.details.name, "ingress.waitingCallsMax");
-    assert.equal(answer.headers.get("retry-after"), "1");
+    const response = await harness.request("/Greeter/hang");
+    assertProblem(response, 429, "overloaded");
+    assert.equal(response.json.details.name, "ingress.waitingCallsMax");
+    assert.equal(response.headers.get("retry-after"), "1");
     assert.equal((await harness.request("/Greeter/echo/send")).status, 202);
     controller.abort();
     await Promise.all(pending);
@@ -184,9 +187,12 @@ describe("ingress calls", () => {
 
 describe("ingress sends", () => {
   it("are accepted immediately", async () => {
-    const answer = await harness.request("/Greeter/hang/send");
-    assert.equal(answer.status, 202);
-    assert.deepEqual(answer.json, { invocationId: answer.headers.get("x-restate-id"), status: "Accepted" });
+    const response = await harness.request("/Greeter/hang/send");
+    assert.equal(response.status, 202);
+    assert.deepEqual(response.json, {
+      invocationId: response.headers.get("x-restate-id"),
+      status: "Accepted",
+    });
   });
 
   it("can be delayed, and report their start time", async () => {
@@ -216,11 +222,11 @@ describe("idempotency keys", () => {
 
   it("reject a different body, even while the first call is still running", async () => {
     await harness.request("/Greeter/greet", { json: { name: "A" }, headers: { "idempotency-key": "k2" } });
-    const answer = await harness.request("/Greeter/greet", {
+    const response = await harness.request("/Greeter/greet", {
       json: { name: "B" },
       headers: { "idempotency-key": "k2" },
     });
-    assertProblem(answer, 409, "idempotency-conflict");
+    assertProblem(response, 409, "idempotency-conflict");
     await harness.request("/Greeter/hang/send", { json: 1, headers: { "idempotency-key": "k3" } });
     assertProblem(
       await harness.request("/Greeter/hang", { json: 2, headers: { "idempotency-key": "k3" } }),
@@ -271,9 +277,9 @@ describe("idempotency keys", () => {
     });
     const path = "/restate/invocation/Greeter/greet/k5";
     for (const verb of ["attach", "output"]) {
-      const answer = await harness.get(`${path}/${verb}`);
-      assert.deepEqual([answer.status, answer.json], [200, "hello Ada"]);
-      assert.equal(answer.headers.get("x-restate-id"), headers.get("x-restate-id"));
+      const response = await harness.get(`${path}/${verb}`);
+      assert.deepEqual([response.status, response.json], [200, "hello Ada"]);
+      assert.equal(response.headers.get("x-restate-id"), headers.get("x-restate-id"));
     }
     const target = {
       target: "idempotentInvocation",
@@ -316,12 +322,12 @@ describe("workflows", () => {
 
   it("report their status by ID and by key", async () => {
     const status = async (path: string, json?: unknown): Promise<unknown> => {
-      const answer = await harness.request(
+      const response = await harness.request(
         `/restate/status${path}`,
         json === undefined ? { method: "GET" } : { json },
       );
-      assert.equal(answer.status, 200, answer.text);
-      return answer.json;
+      assert.equal(response.status, 200, response.text);
+      return response.json;
     };
     const later = await harness.request("/Greeter/greet/send?delay=1h", { json: { name: "Ada" } });
     assert.deepEqual(await status(`/${later.json.invocationId}`), { stage: "created" });
@@ -416,10 +422,10 @@ describe("awakeables", () => {
   it("are ignored if the invocation does not exist, so that a webhook is not retried forever", async () => {
     const unknown = harness.engine.invocationIdFor({ service: "", handler: "", key: "", isRun: false });
     for (const verb of ["resolve", "reject"]) {
-      const answer = await harness.request(`/restate/a/${formatAwakeableId(unknown, 17)}/${verb}`, {
+      const response = await harness.request(`/restate/a/${formatAwakeableId(unknown, 17)}/${verb}`, {
         json: "late",
       });
-      assert.deepEqual([answer.status, answer.json], [202, { status: "ignored" }]);
+      assert.deepEqual([response.status, response.json], [202, { status: "ignored" }]);
     }
   });
 
@@ -444,8 +450,8 @@ describe("awakeables", () => {
 
 describe("the ingress", () => {
   it("is healthy while the engine is, and lists the services", async () => {
-    const answer = await harness.get("/restate/health");
-    assert.deepEqual(answer.json, { services: ["Counter", "Deploy", "Foreign", "Greeter", "Secret"] });
+    const response = await harness.get("/restate/health");
+    assert.deepEqual(response.json, { services: ["Counter", "Deploy", "Foreign", "Greeter", "Secret"] });
     harness.engine.healthNow = { status: "failed", reason: "the disk is gone" };
     assertProblem(await harness.get("/restate/health"), 503, "shutting-down");
     harness.engine.healthNow = {};

@@ -10,9 +10,9 @@ import type { HttpHandler, HttpRequest, HttpResponse } from "../http/exchange.ts
 import { readPath } from "../http/request-path.ts";
 import { sendEmpty, sendError } from "../http/response.ts";
 import { headerFilter } from "../http/stored-headers.ts";
-import { addressOfPath } from "./addressing.ts";
+import { resolveCallPath } from "./addressing.ts";
 import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
-import { exemptAddress } from "./deliveries.ts";
+import { tokenExemptAddress } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { handleRestatePath, requireMethod } from "./restate-routes.ts";
 import { STREAM_READERS_MAX, StreamReaders } from "./stream-readers.ts";
@@ -29,13 +29,13 @@ const EXPOSED_HEADERS = [
 const PREFLIGHT_MAX_AGE_S = "600";
 
 /**
- * Creates the ingress handler. `onDefect` receives every error that the server itself caused. The caller only gets
+ * Creates the ingress handler. `onInternalError` receives every error that the server itself caused. The caller only gets
  * `internal-error`.
  */
 export function createIngress(
   engine: EngineAccess,
   settings: IngressSettings,
-  onDefect: (error: unknown) => void = console.error,
+  onInternalError: (error: unknown) => void = console.error,
 ): HttpHandler {
   const rules: AccessRules = {
     hosts: settings.hosts,
@@ -47,16 +47,16 @@ export function createIngress(
     settings,
     waiting: new WaitingRequests(engine, settings.waitingCallsMax),
     streamReaders:
-      settings.streamReaders ?? new StreamReaders(engine, systemClock, STREAM_READERS_MAX, onDefect),
+      settings.streamReaders ?? new StreamReaders(engine, systemClock, STREAM_READERS_MAX, onInternalError),
     storedHeaders: headerFilter(settings.storedHeaders),
-    onDefect,
+    onInternalError,
     principal: undefined,
   };
   const { authenticate, admission } = settings;
   return (req, res) => {
-    const refuse = (error: unknown): void => {
+    const reject = (error: unknown): void => {
       engine.meters.rejected.note(error);
-      sendError(res, error, "ingress", onDefect);
+      sendError(res, error, "ingress", onInternalError);
     };
     const start = (): void => {
       // The client has disconnected while the request was queued.
@@ -66,19 +66,19 @@ export function createIngress(
         if (authenticate === undefined || streamTokenOf(req) !== undefined) return route(context, req, res);
         const known = req.forwarded?.principal;
         if (known !== undefined) return route({ ...context, principal: known }, req, res);
-        const exempt = exemptAddress(engine.tables, req);
+        const exempt = tokenExemptAddress(engine.tables, req);
         if (exempt !== undefined) return handleCall(context, req, res, exempt, exempt.query);
         // Authenticate before routing, so that an unauthenticated caller does not learn which handlers exist.
         return andThen(authenticate(req), (principal) => route({ ...context, principal }, req, res));
-      }, refuse);
+      }, reject);
     };
     try {
       checkAccess(rules, req);
-      if (settings.corsOrigins.length > 0 && answerCors(rules, req, res)) return;
+      if (settings.corsOrigins.length > 0 && handleCors(rules, req, res)) return;
       if (admission === undefined || req.url === "/restate/health") start();
-      else admission.admit({ bytes: "body" in req ? req.body.length : 0, start, reject: refuse });
+      else admission.admit({ bytes: "body" in req ? req.body.length : 0, start, reject: reject });
     } catch (error) {
-      refuse(error);
+      reject(error);
     }
   };
 }
@@ -90,11 +90,17 @@ function route(context: IngressContext, req: HttpRequest, res: HttpResponse): vo
     return;
   }
   requireMethod(req, "GET", "POST");
-  handleCall(context, req, res, addressOfPath(context.engine.tables, segments, hidesPrivate(context)), query);
+  handleCall(
+    context,
+    req,
+    res,
+    resolveCallPath(context.engine.tables, segments, hidesPrivate(context)),
+    query,
+  );
 }
 
 /** Sets the CORS headers for the configured origins. Returns true if the request was a preflight and has been handled. */
-function answerCors(rules: AccessRules, req: HttpRequest, res: HttpResponse): boolean {
+function handleCors(rules: AccessRules, req: HttpRequest, res: HttpResponse): boolean {
   const { origin } = req.headers;
   if (origin === undefined || req.forwarded?.hasCors === true || !isOriginAllowed(rules, origin))
     return false;

@@ -10,7 +10,7 @@ import { handler, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { QueryHarness } from "../query/testing/query-harness.ts";
-import { assertProblem, send, type Answer, type HarnessRequest } from "./testing/ingress-harness.ts";
+import { assertProblem, send, type HarnessResponse, type HarnessRequest } from "./testing/ingress-harness.ts";
 
 /** Builds a schema like those of libraries other than zod, whose JSON Schema is stricter than what they actually accept. */
 function foreign<Output>(take: (value: unknown) => Output | undefined, jsonSchema: object) {
@@ -18,9 +18,9 @@ function foreign<Output>(take: (value: unknown) => Output | undefined, jsonSchem
     "~standard": {
       version: 1 as const,
       vendor: "other",
-      validate: (given: unknown) => {
-        validated.push(given);
-        const value = take(given);
+      validate: (input: unknown) => {
+        validated.push(input);
+        const value = take(input);
         return value === undefined
           ? { issues: [{ message: "no", path: ["a", { key: "b/c" }, 0] }] }
           : { value };
@@ -34,7 +34,7 @@ const validated: unknown[] = [];
 const samples: Readonly<Record<string, readonly [schema: z.ZodType, given: unknown, taken: unknown]>> = {
   coerced: [z.coerce.number(), "5", 5],
   preprocessed: [
-    z.preprocess((given) => (typeof given === "string" ? given.split(",") : given), z.array(z.string())),
+    z.preprocess((input) => (typeof input === "string" ? input.split(",") : input), z.array(z.string())),
     "a,b",
     ["a", "b"],
   ],
@@ -69,7 +69,7 @@ const checks = service("Checks", {
     ]),
   ),
   foreign: handler(
-    { input: foreign((given) => (given === "no" ? undefined : Number(given)), { type: "number" }) },
+    { input: foreign((input) => (input === "no" ? undefined : Number(input)), { type: "number" }) },
     async (_ctx, value) => value,
   ),
   refined: handler(
@@ -85,15 +85,15 @@ const approval = workflow(
 
 const { server } = await QueryHarness.start({ after }, [checks, approval]);
 
-const call = (path: string, init: HarnessRequest = {}): Promise<Answer> =>
+const call = (path: string, init: HarnessRequest = {}): Promise<HarnessResponse> =>
   send(server.ingressUrl + path, init);
 
 describe("an input that the schema accepts", () => {
-  for (const [name, [, given, taken]] of Object.entries(samples)) {
+  for (const [name, [, input, taken]] of Object.entries(samples)) {
     it(`is accepted, and the handler gets the schema's output: ${name}`, async () => {
-      const answer = await call(`/Checks/${name}`, given === undefined ? {} : { json: given });
-      assert.deepEqual([answer.status, answer.json], [200, taken], answer.text);
-      const sent = await call(`/Checks/${name}/send`, given === undefined ? {} : { json: given });
+      const response = await call(`/Checks/${name}`, input === undefined ? {} : { json: input });
+      assert.deepEqual([response.status, response.json], [200, taken], response.text);
+      const sent = await call(`/Checks/${name}/send`, input === undefined ? {} : { json: input });
       assert.equal(sent.status, 202, sent.text);
     });
   }
@@ -124,13 +124,13 @@ describe("an input that the schema rejects", () => {
   });
 
   it("leaves an awakeable pending if it is definitely invalid", async () => {
-    const answer = call("/Checks/ask");
+    const response = call("/Checks/ask");
     const path = `/restate/awakeables/${await question.promise}/resolve`;
     // The step has run, but the record that holds the awakeable's schema may not have been applied yet.
     await call("/Checks/refined", { json: { to: "nobody" } });
     assertProblem(await call(path, { json: { yes: "no" } }), 400, "input-invalid");
     assert.equal((await call(path, { json: { yes: true } })).json.status, "accepted");
-    assert.deepEqual((await answer).json, { yes: true });
+    assert.deepEqual((await response).json, { yes: true });
   });
 
   it("starts nothing if it is definitely invalid: a send is rejected, and a workflow's key stays free", async () => {

@@ -13,7 +13,7 @@ import { TIME_MAX } from "../base/clock.ts";
 import type { PreparedInput } from "../bodies/call-input.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { requireKey } from "./addressing.ts";
-import { requireFlow } from "./scopes.ts";
+import { requireFlowKeys } from "./scopes.ts";
 
 export type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
@@ -27,7 +27,7 @@ export type ParsedCall = {
   readonly flow: FlowControl;
   readonly idempotencyKey?: string | undefined;
   readonly delay?: string | undefined;
-  /** The result of `readQueueOptions` or `readQueueText`, in which a string is an error message. */
+  /** The result of `readQueueOptions` or `parseQueueing`, in which a string is an error message. */
   readonly queueing?: Queueing | string | undefined;
 };
 
@@ -45,7 +45,7 @@ type KeyLimits = { readonly keyBytesMax: number; readonly idempotencyKeyBytesMax
 export function validateCall(call: ParsedCall, now: number): ValidCall {
   const { service, handler, kind, key, idempotencyKey, delay, queueing } = call;
   if (kind !== "plain") requireKey(service, key, Infinity);
-  const target = { service, handler, key, kind, ...requireFlow(call.flow) };
+  const target = { service, handler, key, kind, ...requireFlowKeys(call.flow) };
   if (idempotencyKey !== undefined && kind !== "run") requireIdempotencyKey(idempotencyKey, Infinity);
   const startAt = delay === undefined ? 0 : startAfter(delay, now);
   if (typeof queueing === "string") throw new HoldfastError("queue-options-invalid", { reason: queueing });

@@ -4,14 +4,14 @@
  * stored with the call, because one of them contains the operator's token.
  */
 
-import type { DocumentChange, InvocationSource, Outcome } from "@holdfast/engine";
-import { readQueueText, type FlowControl, type SendResponse } from "@holdfast/protocol";
+import type { DocumentChange, InvocationSource, ApplyOutcome } from "@holdfast/engine";
+import { parseQueueing, type FlowControl, type SendResponse } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { placeRecord } from "../engine/remote-invocations.ts";
+import { assignPartition } from "../engine/remote-invocations.ts";
 import { findHandler, findService } from "./addressing.ts";
-import { prepareCall, refusalFor, sendResponse } from "./call.ts";
-import { refuseUnsigned } from "./deliveries.ts";
+import { prepareCall, invokeError, toSendResponse } from "./call.ts";
+import { rejectUnsigned } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { invokeRecord, requireServerRules, validateCall, type InvokeRecord } from "./invoke-record.ts";
 
@@ -42,10 +42,10 @@ export async function operatorSend(
 ): Promise<SendResponse> {
   const row = findService(engine.tables, service);
   const handler = findHandler(row, name);
-  refuseUnsigned(handler);
+  rejectUnsigned(handler);
   const isKeyed = handler.kind !== "plain";
   const address = { service, row, handler, key: isKeyed ? (key ?? "") : "", mode: "send" as const };
-  const queueing = queue === undefined ? undefined : readQueueText(queue);
+  const queueing = queue === undefined ? undefined : parseQueueing(queue);
   const parsed = { ...address, handler: name, kind: handler.kind, flow, idempotencyKey, delay, queueing };
   requireServerRules(parsed, settings);
   const call = validateCall(parsed, engine.now());
@@ -57,16 +57,16 @@ export async function operatorSend(
   const prepared = prepareCall(context, req, address, request);
   const record = invokeRecord(engine, call, body, prepared instanceof Promise ? await prepared : prepared);
   const outcome = await (ofRow === undefined ? engine.propose(record) : proposeRow(engine, record, ofRow));
-  if (!outcome.ok) throw refusalFor(outcome, record);
-  return sendResponse(engine, record, outcome.detail);
+  if (!outcome.ok) throw invokeError(outcome, record);
+  return toSendResponse(engine, record, outcome.detail);
 }
 
 function proposeRow(
   engine: EngineAccess,
   record: InvokeRecord,
   { source, documents, replyTo }: RowSend,
-): Promise<Outcome> {
-  const placed = placeRecord(engine.tables, { ...record, source }, { replyTo });
+): Promise<ApplyOutcome> {
+  const placed = assignPartition(engine.tables, { ...record, source }, { replyTo });
   const pending = placed.extras?.replyTo === undefined ? [] : [{ key: replyTo, text: "" }];
   return engine.propose(placed, [...documents, ...pending]);
 }

@@ -1,6 +1,6 @@
 /** Converts outcomes of invocations and records to HTTP responses. */
 
-import type { Outcome } from "@holdfast/engine";
+import type { ApplyOutcome } from "@holdfast/engine";
 import {
   HoldfastError,
   IngressHeader,
@@ -11,16 +11,16 @@ import {
 } from "@holdfast/protocol";
 
 import { andThen, catchErrors } from "../bodies/body-processor.ts";
-import { INTERNAL_PREFIX } from "../bodies/failure-response.ts";
+import { SDK_METADATA_PREFIX } from "../bodies/failure-response.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpResponse } from "../http/exchange.ts";
 import { sendError, sendProblem, type RawHeaders } from "../http/response.ts";
 import type { OutputType } from "./restate-rules.ts";
 
-const DATA_NAME = `${INTERNAL_PREFIX}data`;
+const DATA_NAME = `${SDK_METADATA_PREFIX}data`;
 const QUOTE = 0x22;
 
-type ResultContext = { readonly engine: EngineAccess; readonly onDefect: (error: unknown) => void };
+type ResultContext = { readonly engine: EngineAccess; readonly onInternalError: (error: unknown) => void };
 
 /** Responds to a call or attach with the handler's output, or with its failure. */
 export function sendResult(
@@ -68,8 +68,8 @@ function pushType(headers: RawHeaders, { contentType }: OutputType): void {
 }
 
 /** Converts a record's rejection into the caller's error. */
-export function refusalOf(
-  outcome: Outcome & { readonly ok: false },
+export function rejectionError(
+  outcome: ApplyOutcome & { readonly ok: false },
   details: Readonly<Record<string, unknown>> = {},
 ): HoldfastError {
   const code: ErrorCode = isErrorCode(outcome.code) ? outcome.code : "internal-error";
@@ -78,12 +78,12 @@ export function refusalOf(
 
 /** Returns the failure without the SDK's internal metadata. */
 export function publicFailure({ code, message, metadata = [] }: Failure): object {
-  const own = metadata.filter(([name]) => !name.startsWith(INTERNAL_PREFIX));
+  const own = metadata.filter(([name]) => !name.startsWith(SDK_METADATA_PREFIX));
   return { code, message, ...(own.length === 0 ? {} : { metadata: Object.fromEntries(own) }) };
 }
 
 function sendFailure(
-  { engine, onDefect }: ResultContext,
+  { engine, onInternalError }: ResultContext,
   res: HttpResponse,
   failure: Failure,
   headers: RawHeaders,
@@ -97,6 +97,6 @@ function sendFailure(
       andThen(engine.bodies.run("failureResponse", Buffer.from(data ?? ""), rest), ({ json, ...problem }) =>
         sendProblem(res, problem, headers, json),
       ),
-    (error) => sendError(res, error, "ingress", onDefect, headers),
+    (error) => sendError(res, error, "ingress", onInternalError, headers),
   );
 }

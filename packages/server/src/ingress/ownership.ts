@@ -15,7 +15,11 @@ const DEPTH_MAX = 100;
  * handler. If `principal` is undefined, authentication is disabled, and knowing the ID is enough, except for a
  * webhook delivery: its ID follows from a provider's ID, which is not a secret.
  */
-export function mayRead(tables: Tables, row: Readonly<Invocation>, principal: string | undefined): boolean {
+export function mayReadResult(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  principal: string | undefined,
+): boolean {
   const { service, handler, kind } = row.target;
   const known = tables.service(service);
   const manifest = known?.handlers.get(handler);

@@ -1,10 +1,10 @@
 /** Forwards a request to the partition that owns its invocation or key. With one partition, every request is local. */
 
-import { placeOf, placeOfCall, type ObjectName } from "@holdfast/engine";
-import { IngressHeader, readQueueText } from "@holdfast/protocol";
+import { callRoutingKey, groupedRoutingKey, type ObjectName } from "@holdfast/engine";
+import { IngressHeader, parseQueueing } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { newRequestId, type Forwarded, type HttpRequest, type HttpResponse } from "../http/exchange.ts";
+import { newRequestId, type ForwardingInfo, type HttpRequest, type HttpResponse } from "../http/exchange.ts";
 import { sendError } from "../http/response.ts";
 import type { CallAddress } from "./addressing.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
@@ -15,7 +15,7 @@ type Exchange = {
     readonly engine: EngineAccess;
     readonly settings: IngressSettings;
     readonly principal: string | undefined;
-    readonly onDefect: (error: unknown) => void;
+    readonly onInternalError: (error: unknown) => void;
   };
   readonly req: HttpRequest;
   readonly res: HttpResponse;
@@ -30,7 +30,7 @@ export function forwardById(exchange: Exchange, id: string): boolean {
 
 export function forwardByKey(exchange: Exchange, name: ObjectName): boolean {
   const { partitions } = exchange.context.engine.tables;
-  return forwardTo(exchange, partitions.remoteOwnerAt(placeOf(partitions.placement, name)));
+  return forwardTo(exchange, partitions.remoteOwnerAt(callRoutingKey(partitions.placement, name)));
 }
 
 /**
@@ -40,16 +40,26 @@ export function forwardByKey(exchange: Exchange, name: ObjectName): boolean {
 export function forwardCall(
   exchange: Exchange,
   { service, handler, key, scope, mode }: CallAddress,
-  { idempotencyKey, delivery }: Pick<Forwarded, "delivery"> & { readonly idempotencyKey: string | undefined },
+  {
+    idempotencyKey,
+    delivery,
+  }: Pick<ForwardingInfo, "delivery"> & { readonly idempotencyKey: string | undefined },
 ): boolean {
   const { context, req } = exchange;
   const { tables } = context.engine;
   if (tables.partitions.placement === undefined) return false;
   const text = req.headers[IngressHeader.queue];
-  const read = typeof text === "string" ? readQueueText(text) : undefined;
+  const read = typeof text === "string" ? parseQueueing(text) : undefined;
   // Invalid options are rejected later.
   const queueing = typeof read === "string" ? undefined : read;
-  const place = placeOfCall(tables, { service, handler: handler.name, key, scope, idempotencyKey, queueing });
+  const place = groupedRoutingKey(tables, {
+    service,
+    handler: handler.name,
+    key,
+    scope,
+    idempotencyKey,
+    queueing,
+  });
   const isSpread = place === undefined && mode === "send";
   const { forwarded } = req;
   const requestId = forwarded?.requestId ?? (isSpread ? availableRequestId(context) : undefined);
@@ -63,7 +73,7 @@ export function forwardCall(
   // If a crash undid the rule change, a repeated request would be placed differently, and nothing would reveal that.
   context.engine.whenDurable(
     () => void forwardTo(exchange, owner, { requestId, delivery }),
-    (error) => sendError(exchange.res, error, "ingress", context.onDefect),
+    (error) => sendError(exchange.res, error, "ingress", context.onInternalError),
   );
   return true;
 }
@@ -80,11 +90,11 @@ function availableRequestId({ engine, settings }: Exchange["context"]): string {
 export function forwardTo(
   { context, req, res, body }: Exchange,
   partition: number | undefined,
-  known?: Pick<Forwarded, "delivery"> & { readonly requestId: string | undefined },
+  known?: Pick<ForwardingInfo, "delivery"> & { readonly requestId: string | undefined },
 ): boolean {
   const forward = partition === undefined ? undefined : context.settings.partitions?.[partition];
   if (forward === undefined) return false;
-  const forwarded: Forwarded = {
+  const forwarded: ForwardingInfo = {
     requestId: known?.requestId ?? req.forwarded?.requestId ?? newRequestId(),
     client: req.socket.remoteAddress,
     isRepeated: false,

@@ -2,7 +2,7 @@
 
 import {
   declaredPromises,
-  objectKeyOf,
+  toObjectKey,
   type ObjectName,
   type ServiceRow,
   type Tables,
@@ -11,7 +11,7 @@ import {
   closestName,
   HoldfastError,
   problemJson,
-  type CertainSchema,
+  type ServerSchema,
   type ErrorSource,
   type HandlerManifest,
   type Result,
@@ -24,9 +24,9 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError, sendJsonText, sendProblem } from "../http/response.ts";
 import { findHandler, findService, requireKey, requirePublic } from "./addressing.ts";
-import { refusalOf } from "./outcome.ts";
+import { rejectionError } from "./outcome.ts";
 
-export type Verb = "resolve" | "reject";
+export type PromiseVerb = "resolve" | "reject";
 
 export type PromiseAddress = ObjectName & { readonly name: string };
 
@@ -34,24 +34,24 @@ export type PromiseContext = {
   readonly engine: EngineAccess;
   readonly settings: { readonly keyBytesMax: number; readonly jsonDepthMax: number };
   readonly source: ErrorSource;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
 };
 
 /**
  * Selects the workflows whose promises are accessible. "all" allows every workflow. "public" rejects requests for a private
  * workflow, and "hides-private" reports a private workflow as not found.
  */
-export type PromiseReach = "all" | "public" | "hides-private";
+export type PromiseAccess = "all" | "public" | "hides-private";
 
 /** Throws if the promise cannot exist. Returns the part of its payload's schema that the server can check. */
 export function requirePromise(
   { engine, settings }: PromiseContext,
   address: PromiseAddress,
-  reach: PromiseReach,
-): CertainSchema | undefined {
+  reach: PromiseAccess,
+): ServerSchema | undefined {
   const { service, key } = address;
   const row = findService(engine.tables, service, reach === "hides-private");
-  const run = requireRun(row);
+  const run = requireRunHandler(row);
   if (reach === "hides-private") findHandler(row, run.name, true);
   else if (reach === "public") requirePublic(row, run);
   requireKey(service, key, settings.keyBytesMax);
@@ -59,7 +59,7 @@ export function requirePromise(
 }
 
 /** Like `requirePromise`, for a workflow that is known to exist. */
-export function schemaOfPromise(tables: Tables, address: PromiseAddress): CertainSchema | undefined {
+export function schemaOfPromise(tables: Tables, address: PromiseAddress): ServerSchema | undefined {
   const { service, name } = address;
   const declared = declaredPromises(tables, address);
   if (declared === undefined) return undefined;
@@ -74,7 +74,7 @@ export function schemaOfPromise(tables: Tables, address: PromiseAddress): Certai
 }
 
 /** Returns the `run` handler of a workflow. Throws if the service is not a workflow. */
-export function requireRun({ manifest }: ServiceRow): HandlerManifest {
+export function requireRunHandler({ manifest }: ServiceRow): HandlerManifest {
   const run = manifest.handlers.find(({ kind }) => kind === "run");
   if (manifest.kind === "workflow" && run !== undefined) return run;
   const message = `"${manifest.name}" is not a workflow, so it has no promises`;
@@ -82,14 +82,14 @@ export function requireRun({ manifest }: ServiceRow): HandlerManifest {
 }
 
 export function peekPromise(context: PromiseContext, res: HttpResponse, address: PromiseAddress): void {
-  const object = context.engine.tables.objects.get(objectKeyOf(address));
+  const object = context.engine.tables.objects.get(toObjectKey(address));
   const result = object?.promises.get(address.name)?.result;
   context.engine.whenDurable(
     () => {
       respond(context, res, result, { kind: "state" });
     },
     (error) => {
-      sendError(res, error, context.source, context.onDefect);
+      sendError(res, error, context.source, context.onInternalError);
     },
   );
 }
@@ -100,8 +100,8 @@ export function settlePromise(
   res: HttpResponse,
   promise: {
     readonly address: PromiseAddress;
-    readonly certain: CertainSchema | undefined;
-    readonly verb: Verb;
+    readonly certain: ServerSchema | undefined;
+    readonly verb: PromiseVerb;
     /** Runs immediately before the record is proposed. Returns true if it has responded, and nothing must be proposed. */
     readonly intercept?: () => boolean;
   },
@@ -113,10 +113,10 @@ export function settlePromise(
   const check = { what, certain, contentType, depthMax: context.settings.jsonDepthMax };
   return andThen(readResult(context, verb, body, check), (result) => {
     if (intercept?.() === true) return;
-    const { engine, source, onDefect } = context;
+    const { engine, source, onInternalError } = context;
     engine.submit({ kind: "complete-promise", ...address, result }, (outcome) => {
       if (!outcome.ok) {
-        sendError(res, refusalOf(outcome, { ...address }), source, onDefect);
+        sendError(res, rejectionError(outcome, { ...address }), source, onInternalError);
         return;
       }
       const { existed = false, result: stored = result } = outcome.detail ?? {};
@@ -130,7 +130,7 @@ export function settlePromise(
 /** Reads the result of a promise or awakeable from the body of a request. */
 export function readResult(
   { engine: { bodies } }: PromiseContext,
-  verb: Verb,
+  verb: PromiseVerb,
   body: Uint8Array,
   check: ValueCheck,
 ): MaybePromise<Result> {
@@ -143,13 +143,13 @@ export function readResult(
 }
 
 function respond(
-  { engine, source, onDefect }: PromiseContext,
+  { engine, source, onInternalError }: PromiseContext,
   res: HttpResponse,
   result: Result | undefined,
   report: PromiseReport,
-  given?: Result,
+  input?: Result,
 ): void {
-  const { values, ...results } = packResults(result, given);
+  const { values, ...results } = packResults(result, input);
   // A request that has settled the promise must not be rejected any more.
   const run = report.kind === "now" ? "run" : "runOrReject";
   catchErrors(
@@ -162,6 +162,6 @@ function respond(
           else sendJsonText(res, 200, json, []);
         },
       ),
-    (error) => sendError(res, error, source, onDefect),
+    (error) => sendError(res, error, source, onInternalError),
   );
 }

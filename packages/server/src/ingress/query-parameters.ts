@@ -5,7 +5,7 @@ import { HoldfastError } from "@holdfast/protocol";
  * `request-invalid` for anything else, because a misspelled restriction must not be ignored. The error contains no values,
  * because one of them may be a token.
  */
-export function readQuery<Name extends string>(
+export function parseQueryString<Name extends string>(
   query: string,
   known: Readonly<Record<Name, true | readonly string[]>>,
 ): Partial<Record<Name, string>> {
@@ -16,12 +16,12 @@ export function readQuery<Name extends string>(
     throw invalid("the query is not valid percent-encoded UTF-8");
   }
   const values: Partial<Record<Name, string>> = {};
-  for (const [given, value] of new URLSearchParams(query)) {
-    if (!Object.hasOwn(known, given))
+  for (const [input, value] of new URLSearchParams(query)) {
+    if (!Object.hasOwn(known, input))
       throw invalid(
         `the query has an unknown parameter. This route accepts: ${Object.keys(known).join(", ") || "none"}`,
       );
-    const name = given as Name;
+    const name = input as Name;
     const allowed: true | readonly string[] = known[name];
     if (values[name] !== undefined) throw invalid(`the query parameter "${name}" appears twice`);
     if (allowed !== true && !allowed.includes(value))

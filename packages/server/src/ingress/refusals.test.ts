@@ -4,7 +4,7 @@ import { after, describe, it } from "node:test";
 import type { ProblemJson } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { answersIn, exchangeRaw } from "../http/testing/raw-http.ts";
+import { parseResponses, exchangeRaw } from "../http/testing/raw-http.ts";
 import { assertProblem, IngressHarness, type HarnessRequest } from "./testing/ingress-harness.ts";
 
 const harness = await IngressHarness.start();
@@ -18,7 +18,7 @@ describe("the ingress rejects invalid requests in one format", () => {
   });
   const longKey = "k".repeat(8 * 1024 + 1);
   /** The cases, by the status and error code of the response. */
-  const refused: Record<string, ReadonlyArray<[what: string, path: string, init?: HarnessRequest]>> = {
+  const rejected: Record<string, ReadonlyArray<[what: string, path: string, init?: HarnessRequest]>> = {
     "404 service-not-found": [
       ["unknown service", "/Nobody/greet"],
       [
@@ -159,15 +159,15 @@ describe("the ingress rejects invalid requests in one format", () => {
       ],
     ],
   };
-  for (const [expected, rows] of Object.entries(refused)) {
+  for (const [expected, rows] of Object.entries(rejected)) {
     const [status, error] = expected.split(" ");
     for (const [what, path, init] of rows) {
       it(`${what}: ${expected}`, async () => {
         const proposed = harness.engine.proposed.length;
-        const answer = await harness.request(path, init);
-        assertProblem(answer, Number(status), error);
+        const response = await harness.request(path, init);
+        assertProblem(response, Number(status), error);
         assert.equal(harness.engine.proposed.length, proposed, "nothing was proposed");
-        if (answer.status === 405) assert.ok(answer.headers.get("allow"));
+        if (response.status === 405) assert.ok(response.headers.get("allow"));
       });
     }
   }
@@ -206,8 +206,8 @@ describe("the ingress rejects invalid requests in one format", () => {
     ];
     for (const [path, message] of rows) {
       for (const verb of ["attach", "output", "status"]) {
-        const answer = await harness.get(`/restate/${path}/${verb}`);
-        assert.equal(assertProblem(answer, 404, "invocation-not-found").message, message);
+        const response = await harness.get(`/restate/${path}/${verb}`);
+        assert.equal(assertProblem(response, 404, "invocation-not-found").message, message);
       }
     }
   });
@@ -219,8 +219,8 @@ describe("the ingress rejects invalid requests in one format", () => {
 
   it("names the promise whose value has the wrong content type", async () => {
     const init = { body: "true", headers: { "content-type": "text/plain" } };
-    const answer = await harness.request("/restate/promises/Deploy/never/approval/resolve", init);
-    const { message } = assertProblem(answer, 415, "content-type-mismatch");
+    const response = await harness.request("/restate/promises/Deploy/never/approval/resolve", init);
+    const { message } = assertProblem(response, 415, "content-type-mismatch");
     assert.equal(message, 'Promise "approval" of "Deploy" does not accept content type "text/plain"');
   });
 
@@ -265,8 +265,8 @@ describe("the ingress reports parser errors in the same format", { concurrency: 
   ];
   for (const [what, text, status, error] of rows) {
     it(`${what}: ${status} ${error}`, async () => {
-      const answer = await exchangeRaw(harness.server.port, Buffer.from(text));
-      const [head = "", body = ""] = answer.split("\r\n\r\n");
+      const response = await exchangeRaw(harness.server.port, Buffer.from(text));
+      const [head = "", body = ""] = response.split("\r\n\r\n");
       assert.match(head, new RegExp(`^HTTP/1.1 ${status} `));
       assert.match(head, /content-type: application\/json/i);
       assert.match(head, /x-restate-error-source: ingress/i);
@@ -281,6 +281,6 @@ describe("the ingress reports parser errors in the same format", { concurrency: 
     const received = exchangeRaw(harness.server.port, `${call}\u0001\u0002\r\n\r\n`);
     await until(() => harness.engine.listenerCount === 1);
     await harness.engine.propose({ kind: "kill", id: harness.lastInvoked() });
-    assert.equal(answersIn(await received)[0]?.status, 409);
+    assert.equal(parseResponses(await received)[0]?.status, 409);
   });
 });

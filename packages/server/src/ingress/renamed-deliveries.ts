@@ -11,7 +11,7 @@ type OtherNames = ReadonlyMap<string, readonly string[]>;
 /** A change of the routing replaces `Tables.services`, so an entry is never stale. */
 const cache = new WeakMap<Tables["services"], OtherNames>();
 
-function otherNamesIn(services: Tables["services"]): OtherNames {
+function findOtherNames(services: Tables["services"]): OtherNames {
   const cached = cache.get(services);
   if (cached !== undefined) return cached;
   const others = new Map<string, readonly string[]>();
@@ -30,10 +30,10 @@ function otherNamesIn(services: Tables["services"]): OtherNames {
  * Addresses the record to the name that accepted the delivery first, so that the state machine treats it as a redelivery to
  * that name. Finds only the invocations of this partition. Propose the result in the same tick.
  */
-export function underAcceptedName(engine: EngineAccess, record: InvokeRecord): InvokeRecord {
+export function withAcceptedName(engine: EngineAccess, record: InvokeRecord): InvokeRecord {
   const { tables } = engine;
   const { target, idempotencyKey, inputHash } = record;
-  const names = otherNamesIn(tables.services).get(`${target.service}/${target.handler}`) ?? [];
+  const names = findOtherNames(tables.services).get(`${target.service}/${target.handler}`) ?? [];
   if (names.length === 0 || tables.invocations.get(record.id) !== undefined) return record;
   for (const name of names) {
     const [service = "", handler = ""] = name.split("/");

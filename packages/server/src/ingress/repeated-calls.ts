@@ -5,9 +5,9 @@
 
 import {
   isKeyFree,
-  objectKeyOf,
-  placeOf,
-  runOf,
+  toObjectKey,
+  callRoutingKey,
+  latestWorkflowRun,
   streamKey,
   type Invocation,
   type PlacedCall,
@@ -16,12 +16,12 @@ import {
 import { HoldfastError, IngressHeader, MINUTE, type StreamName } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import type { Forwarded, HttpRequest, HttpResponse } from "../http/exchange.ts";
+import type { ForwardingInfo, HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError } from "../http/response.ts";
 import { removedUpTo } from "../partition/early-removals.ts";
 import type { InvokeRecord } from "./invoke-record.ts";
-import { requireRun, type PromiseAddress } from "./promises.ts";
-import { mayHaveExpired, type Retention } from "./short-retention.ts";
+import { requireRunHandler, type PromiseAddress } from "./promises.ts";
+import { mayHaveExpired, type RetentionSetting } from "./short-retention.ts";
 
 /** Added to the age of a request. It covers the time in transit and in queues, and the clock difference between leaders. */
 const MARGIN_MS = MINUTE;
@@ -29,15 +29,15 @@ const MARGIN_MS = MINUTE;
 const RETENTION_MS_MAX = 5 * MINUTE;
 
 /** Returns the earliest time at which an attempt of the request may have been accepted. Call this when the request arrives. */
-export function earliestAttemptAt(engine: EngineAccess, { ageMs = 0 }: Forwarded): number {
+export function earliestAttemptAt(engine: EngineAccess, { ageMs = 0 }: ForwardingInfo): number {
   return engine.now() - ageMs - MARGIN_MS;
 }
 
 /** `since` is the result of `earliestAttemptAt`. */
-export type Repetition = { readonly requestId: string; readonly since: number };
+export type RepeatedRequest = { readonly requestId: string; readonly since: number };
 
 /** Returns undefined if the request is not repeated. */
-export function repetitionOf(engine: EngineAccess, { forwarded }: HttpRequest): Repetition | undefined {
+export function detectRepeat(engine: EngineAccess, { forwarded }: HttpRequest): RepeatedRequest | undefined {
   if (forwarded?.isRepeated !== true) return undefined;
   return { requestId: forwarded.requestId, since: earliestAttemptAt(engine, forwarded) };
 }
@@ -48,7 +48,7 @@ export function repetitionOf(engine: EngineAccess, { forwarded }: HttpRequest): 
  */
 export function findEarlierAttempt(
   engine: EngineAccess,
-  { requestId, since }: Repetition,
+  { requestId, since }: RepeatedRequest,
   record: InvokeRecord,
 ): Readonly<Invocation> | "unknown" | undefined {
   const { tables } = engine;
@@ -56,7 +56,7 @@ export function findEarlierAttempt(
   const hasKey = record.idempotencyKey !== undefined || record.target.kind === "run";
   if (row !== undefined && !hasKey) return row;
   // An invocation with a key can belong to another request. The state machine then reports a conflict, or reuses a free key.
-  const holder = row ?? (record.target.kind === "run" ? runOf(tables, record.target) : undefined);
+  const holder = row ?? (record.target.kind === "run" ? latestWorkflowRun(tables, record.target) : undefined);
   // If an earlier attempt was cancelled or superseded before it started, reusing its key would undo that. An
   // invocation that is older than the request proves that no earlier attempt created one.
   if (holder !== undefined && isKeyFree(tables, holder))
@@ -73,7 +73,7 @@ export function findEarlierAttempt(
 export function mayHaveMoved(tables: Tables, since: number, call: PlacedCall): boolean {
   const { placement, regroupedAt } = tables.partitions;
   if (regroupedAt === undefined || regroupedAt < since) return false;
-  return placeOf(placement, call) === undefined;
+  return callRoutingKey(placement, call) === undefined;
 }
 
 /** Looks in this partition for both IDs that the call can have: inside its group, and outside it. */
@@ -91,18 +91,18 @@ function findMoved(
 }
 
 /** Returns true if an earlier attempt may have sent events whose IDs have expired. */
-export function mayHaveExpiredEvents(engine: EngineAccess, { since }: Repetition): boolean {
+export function mayHaveExpiredEvents(engine: EngineAccess, { since }: RepeatedRequest): boolean {
   return mayHaveExpired(engine, eventRetention(engine.tables), since);
 }
 
-export function eventRetention({ settings }: Tables): Retention {
+export function eventRetention({ settings }: Tables): RetentionSetting {
   return { subject: "events", ms: settings.eventRetentionMs ?? Infinity };
 }
 
 /** Returns true if a writer of the stream may have started after an earlier attempt cancelled the other writers. */
 export function mayHaveNewWriters(
   { tables }: EngineAccess,
-  { since }: Repetition,
+  { since }: RepeatedRequest,
   stream: StreamName,
 ): boolean {
   for (const id of tables.sequences.streams.get(streamKey(stream))?.writers.keys() ?? [])
@@ -116,37 +116,37 @@ export function mayHaveNewWriters(
  */
 export function mayHaveExpiredPromise(
   engine: EngineAccess,
-  { since }: Repetition,
+  { since }: RepeatedRequest,
   promise: PromiseAddress,
 ): boolean {
   const { tables } = engine;
-  if (tables.objects.get(objectKeyOf(promise))?.promises.get(promise.name)?.result !== undefined)
+  if (tables.objects.get(toObjectKey(promise))?.promises.get(promise.name)?.result !== undefined)
     return false;
-  if ((runOf(tables, promise)?.createdAt ?? Infinity) < since) return false;
+  if ((latestWorkflowRun(tables, promise)?.createdAt ?? Infinity) < since) return false;
   return (
     removedUpTo(tables, "purge") >= since ||
     mayHaveExpired(engine, workflowRetention(tables, promise.service), since)
   );
 }
 
-export function workflowRetention(tables: Tables, service: string): Retention {
+export function workflowRetention(tables: Tables, service: string): RetentionSetting {
   const row = tables.service(service);
-  const settings = row && tables.handlerSettings(row.deployment, service, requireRun(row).name);
+  const settings = row && tables.handlerSettings(row.deployment, service, requireRunHandler(row).name);
   return { subject: `workflow/${service}`, ms: settings?.workflowRetentionMs ?? Infinity };
 }
 
 /** Responds with an `outcome-unknown` error that forwarding servers and clients do not retry. */
-export function sendUnknownOutcome(res: HttpResponse, onDefect: (error: unknown) => void): void {
+export function sendUnknownOutcome(res: HttpResponse, onInternalError: (error: unknown) => void): void {
   const message =
     "The response to this request was lost, and the server cannot determine whether the request took effect";
   const hint =
     "Check whether the request took effect before you retry. A retry can repeat the effect, even with an idempotency key.";
   const error = new HoldfastError("outcome-unknown", {}, { message, hint });
-  sendError(res, error, "ingress", onDefect, [IngressHeader.final, "true"]);
+  sendError(res, error, "ingress", onInternalError, [IngressHeader.final, "true"]);
 }
 
 /** Returns the minimum time for which the call's invocation is retained after it completes. */
-export function callRetention(tables: Tables, { target, idempotencyKey }: InvokeRecord): Retention {
+export function callRetention(tables: Tables, { target, idempotencyKey }: InvokeRecord): RetentionSetting {
   const { service, handler, kind } = target;
   const settings = tables.handlerSettings(tables.service(service)?.deployment, service, handler);
   if (kind === "run") return { subject: `workflow/${service}`, ms: settings.workflowRetentionMs };

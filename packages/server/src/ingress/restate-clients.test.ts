@@ -91,8 +91,8 @@ describe("a call", () => {
     const json = clients.serde.json as clients.Serde<unknown>;
     const opts = clients.Opts.from({ input: json, output: json });
     const parameter = { item: "tea", count: 1 };
-    const answer = await ingress.call({ service: "Shop", handler: "order", parameter, opts });
-    assert.deepEqual(answer, { item: "tea", count: 1, accepted: true });
+    const response = await ingress.call({ service: "Shop", handler: "order", parameter, opts });
+    assert.deepEqual(response, { item: "tea", count: 1, accepted: true });
   });
 
   it("succeeds when the client's base URL ends with a slash", async () => {
@@ -116,9 +116,9 @@ describe("a call", () => {
       url: server.ingressUrl,
       retry: { initialInterval: 1, maxAttempts: 3 },
       fetch: async (input, init) => {
-        const answer = await fetch(input, init);
-        if (lost++ > 0) return answer;
-        await answer.arrayBuffer();
+        const response = await fetch(input, init);
+        if (lost++ > 0) return response;
+        await response.arrayBuffer();
         throw new TypeError("the connection broke");
       },
     });
@@ -180,13 +180,13 @@ describe("a workflow", () => {
 describe("an awakeable", () => {
   async function waiting(): Promise<{ readonly id: string; readonly answer: Promise<string> }> {
     const before = await ingress.objectClient(BOARD, "approval").read();
-    const answer = Promise.resolve(ingress.serviceClient(SHOP).approval());
-    answer.catch(() => {});
+    const response = Promise.resolve(ingress.serviceClient(SHOP).approval());
+    response.catch(() => {});
     const id = await until(async () => {
       const pinned = await ingress.objectClient(BOARD, "approval").read();
       return pinned !== null && pinned !== before && pinned;
     });
-    return { id, answer };
+    return { id, answer: response };
   }
 
   it("is resolved with a value", async () => {

@@ -8,28 +8,34 @@ import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { readBody } from "../http/request-body.ts";
 import { pathNotFound } from "../http/request-path.ts";
 import { sendError, sendJson } from "../http/response.ts";
-import { addressOfParts, hasPublicHandler } from "./addressing.ts";
-import { attach, output, status } from "./attach.ts";
+import { resolveRestatePath, hasPublicHandler } from "./addressing.ts";
+import { handleAttach, handleOutput, handleStatus } from "./attach.ts";
 import { completeAwakeable, requireAwakeable } from "./awakeables.ts";
 import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
 import { handleEvents } from "./event-routes.ts";
 import { forwardById, forwardByKey } from "./partition-routing.ts";
-import { peekPromise, requirePromise, settlePromise, type PromiseContext, type Verb } from "./promises.ts";
+import {
+  peekPromise,
+  requirePromise,
+  settlePromise,
+  type PromiseContext,
+  type PromiseVerb,
+} from "./promises.ts";
 import {
   mayHaveExpiredPromise,
-  repetitionOf,
+  detectRepeat,
   sendUnknownOutcome,
   workflowRetention,
 } from "./repeated-calls.ts";
-import { requireFlow } from "./scopes.ts";
+import { requireFlowKeys } from "./scopes.ts";
 import { recordRetention } from "./short-retention.ts";
 import { handleStream } from "./stream-routes.ts";
 import {
-  soughtById,
-  soughtByIdempotencyKey,
-  soughtByJson,
-  soughtByWorkflow,
-  type Sought,
+  targetById,
+  targetByIdempotencyKey,
+  parseLookupTarget,
+  targetByWorkflow,
+  type LookupTarget,
 } from "./targets.ts";
 
 type Exchange = {
@@ -43,7 +49,7 @@ type Exchange = {
 /** The routes that are available within a scope. */
 const SCOPED: ReadonlySet<string> = new Set(["call", "send", "workflow", "promises", "streams", "events"]);
 
-const ANSWERS = { attach, output, status };
+const RESULT_HANDLERS = { attach: handleAttach, output: handleOutput, status: handleStatus };
 
 /** Routes a request. `path` is the part after `/restate`. */
 export function handleRestatePath(exchange: Exchange, path: readonly string[], query: string): void {
@@ -57,13 +63,17 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
         context,
         req,
         res,
-        { ...addressOfParts(context.engine.tables, rest, area, hidesPrivate(context)), ...flow },
+        { ...resolveRestatePath(context.engine.tables, rest, area, hidesPrivate(context)), ...flow },
         query,
       );
       return;
     case "scope":
       if (flow.scope !== undefined || !SCOPED.has(rest[1] ?? "")) break;
-      handleRestatePath({ ...exchange, flow: requireFlow({ scope: rest[0] ?? "" }) }, rest.slice(1), query);
+      handleRestatePath(
+        { ...exchange, flow: requireFlowKeys({ scope: rest[0] ?? "" }) },
+        rest.slice(1),
+        query,
+      );
       return;
     case "attach":
     case "output":
@@ -77,7 +87,7 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
     case "workflow":
       if (rest.length !== 3) break;
       handleNamed(exchange, path, () =>
-        soughtByWorkflow(context, { service: rest[0] ?? "", key: rest[1] ?? "", ...flow }),
+        targetByWorkflow(context, { service: rest[0] ?? "", key: rest[1] ?? "", ...flow }),
       );
       return;
     case "awakeables":
@@ -90,7 +100,7 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
       return;
     case "streams":
       handleStream(context, req, res, { path: rest, scope: flow.scope, query }).catch((error: unknown) =>
-        sendError(res, error, "ingress", context.onDefect),
+        sendError(res, error, "ingress", context.onInternalError),
       );
       return;
     case "events":
@@ -126,26 +136,28 @@ function handleResult(
   const { context, req, res } = exchange;
   if (path.length === 2 && area !== "lookup") {
     requireMethod(req, "GET");
-    const sought = soughtById(path[1] ?? "");
-    if (!forwardById(exchange, sought.id)) ANSWERS[area](context, res, sought);
+    const lookup = targetById(path[1] ?? "");
+    if (!forwardById(exchange, lookup.id)) RESULT_HANDLERS[area](context, res, lookup);
     return;
   }
   if (path.length !== 1) throw notFound(path);
   requireMethod(req, "POST");
   withJson(exchange, (value, body) => {
-    const sought = soughtByJson(context, value);
-    if (forwardById({ ...exchange, body }, sought.id)) return;
+    const lookup = parseLookupTarget(context, value);
+    if (forwardById({ ...exchange, body }, lookup.id)) return;
     if (area !== "lookup") {
-      ANSWERS[area](context, res, sought);
+      RESULT_HANDLERS[area](context, res, lookup);
       return;
     }
     const answer = (id: string): void => {
       const response: LookupResponse = { invocationId: id };
       sendJson(res, 200, response, [IngressHeader.invocationId, id]);
     };
-    if (sought.reserve === undefined) answer(sought.id);
+    if (lookup.reserve === undefined) answer(lookup.id);
     else
-      sought.reserve().then(answer, (error: unknown) => sendError(res, error, "ingress", context.onDefect));
+      lookup
+        .reserve()
+        .then(answer, (error: unknown) => sendError(res, error, "ingress", context.onInternalError));
   });
 }
 
@@ -157,16 +169,16 @@ function handleInvocation(exchange: Exchange, path: readonly string[]): void {
     const [first = "", second = "", third = "", fourth = ""] = address;
     switch (address.length) {
       case 1:
-        return soughtById(first);
+        return targetById(first);
       case 3:
-        return soughtByIdempotencyKey(context, {
+        return targetByIdempotencyKey(context, {
           service: first,
           key: undefined,
           handler: second,
           idempotencyKey: third,
         });
       case 4:
-        return soughtByIdempotencyKey(context, {
+        return targetByIdempotencyKey(context, {
           service: first,
           key: second,
           handler: third,
@@ -182,16 +194,16 @@ function handleInvocation(exchange: Exchange, path: readonly string[]): void {
  * Handles a path whose last segment is the operation. The operation is checked before the method, so that an unknown path is
  * reported as not found regardless of the method.
  */
-function handleNamed(exchange: Exchange, path: readonly string[], find: () => Sought): void {
+function handleNamed(exchange: Exchange, path: readonly string[], find: () => LookupTarget): void {
   const { context, req, res } = exchange;
   const verb = path.at(-1);
   if (verb !== "attach" && verb !== "output" && verb !== "status") throw notFound(path);
   requireMethod(req, "GET");
-  const sought = find();
-  if (!forwardById(exchange, sought.id)) ANSWERS[verb](context, res, sought);
+  const lookup = find();
+  if (!forwardById(exchange, lookup.id)) RESULT_HANDLERS[verb](context, res, lookup);
 }
 
-function handleAwakeable(exchange: Exchange, text: string, verb: Verb): void {
+function handleAwakeable(exchange: Exchange, text: string, verb: PromiseVerb): void {
   const { context, req, res } = exchange;
   requireMethod(req, "POST");
   const id = requireAwakeable(text);
@@ -219,12 +231,12 @@ function handlePromise(exchange: Exchange, path: readonly string[]): void {
   const settling = requireVerb(verb, path);
   requireMethod(req, "POST");
   const certain = requirePromise(context, address, access);
-  const repetition = repetitionOf(context.engine, req);
+  const repetition = detectRepeat(context.engine, req);
   if (req.forwarded !== undefined)
     recordRetention(context.engine, workflowRetention(context.engine.tables, address.service));
   const intercept = (): boolean => {
     if (repetition === undefined || !mayHaveExpiredPromise(context.engine, repetition, address)) return false;
-    sendUnknownOutcome(res, context.onDefect);
+    sendUnknownOutcome(res, context.onInternalError);
     return true;
   };
   const promise = { address, certain, verb: settling, intercept };
@@ -263,15 +275,15 @@ function withJson(exchange: Exchange, then: (value: unknown, body: Uint8Array) =
 
 /** Reads the body and calls `then`. Errors that `then` throws are sent as the response. */
 function withBody({ context, req, res }: Exchange, then: (body: Uint8Array) => MaybePromise<void>): void {
-  const refuse = (error: unknown): void => {
-    sendError(res, error, "ingress", context.onDefect);
+  const reject = (error: unknown): void => {
+    sendError(res, error, "ingress", context.onInternalError);
   };
   const { bodyBytesMax: bytesMax, budget } = context.settings;
   const limit = { bytesMax, name: "ingress.bodyBytesMax", budget };
-  readBody(req, limit, (body) => catchErrors(() => then(body), refuse), refuse);
+  readBody(req, limit, (body) => catchErrors(() => then(body), reject), reject);
 }
 
-function requireVerb(verb: string | undefined, path: readonly string[]): Verb {
+function requireVerb(verb: string | undefined, path: readonly string[]): PromiseVerb {
   if (verb === "resolve" || verb === "reject") return verb;
   throw notFound(path);
 }

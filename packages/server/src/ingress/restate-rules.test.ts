@@ -86,21 +86,21 @@ describe("a body", () => {
   for (const [handler, contentType, body, status] of rows) {
     const what = body === null ? "nothing" : "something";
     it(`for ${handler} that is ${what} of type ${contentType}: ${status}`, async () => {
-      const answer = await call(handler, contentType, body);
-      if (status === 400) assertProblem(answer, 400, "input-refused");
-      else assert.equal(answer.status, 200, answer.text);
+      const response = await call(handler, contentType, body);
+      if (status === 400) assertProblem(response, 400, "input-refused");
+      else assert.equal(response.status, 200, response.text);
     });
   }
 
   it("arrives byte for byte, with the request path as the first header", async () => {
     const sent = Uint8Array.from({ length: 100 }, (_, index) => (index * 37) % 256);
-    const answer = await fetch(`${harness.server.url}/Other/raw?a=b`, {
+    const response = await fetch(`${harness.server.url}/Other/raw?a=b`, {
       method: "POST",
       body: sent,
       headers: { "content-type": "application/octet-stream", "x-my-custom-header": "mine" },
     });
-    assert.deepEqual(new Uint8Array(await answer.arrayBuffer()), sent);
-    assert.equal(answer.headers.get("content-type"), "application/octet-stream");
+    assert.deepEqual(new Uint8Array(await response.arrayBuffer()), sent);
+    assert.equal(response.headers.get("content-type"), "application/octet-stream");
     assert.deepEqual(given?.headers[0], ["x-restate-ingress-path", "/Other/raw?a=b"]);
     assert.ok(given.headers.some(([name, value]) => name === "x-my-custom-header" && value === "mine"));
   });
@@ -117,10 +117,10 @@ describe("an output", () => {
   for (const [handler, whenEmpty, otherwise] of rows) {
     it(`of ${handler} has the type that its handler declares: ${otherwise}`, async () => {
       assert.equal((await call(handler, undefined, null)).headers.get("content-type"), whenEmpty);
-      const answer = await call(handler, "application/json", "7");
-      assert.deepEqual([answer.headers.get("content-type"), answer.text], [otherwise, "7"]);
-      assert.equal(answer.headers.get("x-injected"), null);
-      assert.equal(answer.headers.get("x-content-type-options"), "nosniff");
+      const response = await call(handler, "application/json", "7");
+      assert.deepEqual([response.headers.get("content-type"), response.text], [otherwise, "7"]);
+      assert.equal(response.headers.get("x-injected"), null);
+      assert.equal(response.headers.get("x-content-type-options"), "nosniff");
     });
   }
 
@@ -129,8 +129,11 @@ describe("an output", () => {
       body: "r",
       headers: { "content-type": "text/plain", "idempotency-key": "k" },
     });
-    const answer = await harness.request(`/restate/attach/${json.invocationId}`, { method: "GET" });
-    assert.deepEqual([answer.headers.get("content-type"), answer.text], ["application/octet-stream", "r"]);
+    const response = await harness.request(`/restate/attach/${json.invocationId}`, { method: "GET" });
+    assert.deepEqual(
+      [response.headers.get("content-type"), response.text],
+      ["application/octet-stream", "r"],
+    );
   });
 });
 

@@ -18,10 +18,10 @@ const OURS: OutputType = { contentType: "application/json", isToldWhenEmpty: fal
 const UNTOLD: OutputType = { contentType: undefined, isToldWhenEmpty: false };
 /** Matches content types that are safe to send as a header. Any other content type in a manifest is not sent. */
 const SENDABLE = /^[\w.+*/-]+(?:;[\w\s.+="'/-]*)?$/;
-const SHOWN_LENGTH = 100;
+const DISPLAY_LENGTH = 100;
 
 /** Throws `input-refused` if the rule does not allow the request. */
-export function checkRule(
+export function checkInputRule(
   body: Uint8Array,
   contentType: string | undefined,
   { what, rule }: { readonly what: object; readonly rule: InputRule | undefined },
@@ -32,10 +32,10 @@ export function checkRule(
   if (isEmpty) throw new HoldfastError("input-refused", { ...what, reason: "a request body is required" });
   const { contentType: expected } = rule;
   if (expected === undefined || matches(mediaTypeOf(contentType ?? ""), mediaTypeOf(expected))) return;
-  const given = contentType === undefined ? "no Content-type" : `Content-type '${shown(contentType)}'`;
+  const input = contentType === undefined ? "no Content-type" : `Content-type '${truncateType(contentType)}'`;
   throw new HoldfastError("input-refused", {
     ...what,
-    reason: `${given} does not match '${shown(expected)}'`,
+    reason: `${input} does not match '${truncateType(expected)}'`,
   });
 }
 
@@ -55,12 +55,12 @@ function mediaTypeOf(contentType: string): string {
   return mediaType.trim().toLowerCase();
 }
 
-function matches(given: string, expected: string): boolean {
+function matches(input: string, expected: string): boolean {
   if (expected === "*/*") return true;
-  if (!expected.endsWith("/*")) return given === expected;
-  return given.startsWith(expected.slice(0, -1));
+  if (!expected.endsWith("/*")) return input === expected;
+  return input.startsWith(expected.slice(0, -1));
 }
 
-function shown(contentType: string): string {
-  return contentType.slice(0, SHOWN_LENGTH);
+function truncateType(contentType: string): string {
+  return contentType.slice(0, DISPLAY_LENGTH);
 }

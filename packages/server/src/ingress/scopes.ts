@@ -1,37 +1,37 @@
 /** Reads the scope of a call from its path, and the limit key from a header or the query. */
 
 import {
-  flowOf,
-  flowProblem,
+  pickFlowControl,
+  flowControlProblem,
   HoldfastError,
   IngressHeader,
-  flowOption,
+  readFlowOptions,
   type FlowControl,
 } from "@holdfast/protocol";
 
 import type { HttpRequest } from "../http/exchange.ts";
 
 /** Throws `scope-invalid` if the scope or the limit key is invalid. */
-export function requireFlow(flow: FlowControl): FlowControl {
-  const reason = flowProblem(flow);
+export function requireFlowKeys(flow: FlowControl): FlowControl {
+  const reason = flowControlProblem(flow);
   if (reason === undefined) return flow;
   throw new HoldfastError("scope-invalid", { reason });
 }
 
 /** Validates a scope, if there is one. */
 export function requireScope(scope: string | undefined): Pick<FlowControl, "scope"> {
-  return scope === undefined ? {} : requireFlow(flowOption({ scope }));
+  return scope === undefined ? {} : requireFlowKeys(readFlowOptions({ scope }));
 }
 
 /**
  * Reads a request's scope and limit key. The header takes precedence over the query. An empty limit key means none, and a
  * trailing slash is ignored.
  */
-export function flowOfRequest(req: HttpRequest, scope: string | undefined, query: string): FlowControl {
+export function readFlowKeys(req: HttpRequest, scope: string | undefined, query: string): FlowControl {
   const header = req.headers[IngressHeader.limitKey];
-  const given =
+  const input =
     typeof header === "string" ? header : query === "" ? null : new URLSearchParams(query).get("limit-key");
-  if (scope === undefined && given === null) return {};
-  const limitKey = given?.endsWith("/") === true ? given.slice(0, -1) : given;
-  return flowOf({ scope, limitKey: limitKey === null || limitKey === "" ? undefined : limitKey });
+  if (scope === undefined && input === null) return {};
+  const limitKey = input?.endsWith("/") === true ? input.slice(0, -1) : input;
+  return pickFlowControl({ scope, limitKey: limitKey === null || limitKey === "" ? undefined : limitKey });
 }

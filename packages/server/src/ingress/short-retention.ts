@@ -10,7 +10,7 @@ import { shape, StoredDocument } from "../base/stored-document.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
 /** `subject` identifies the setting, and `ms` is its current value. */
-export type Retention = { readonly subject: string; readonly ms: number };
+export type RetentionSetting = { readonly subject: string; readonly ms: number };
 type Recorded = { readonly ms: number; readonly raisedAt?: number | undefined };
 
 /** Longer periods are recorded as this value, so that the defaults need no document. */
@@ -24,7 +24,7 @@ const RECORDED = new StoredDocument<Recorded>({
 const CACHES = new WeakMap<Tables, Map<string, number>>();
 
 /** Call this before proposing a forwarded request. The log then has the period if it has the request. */
-export function recordRetention(engine: EngineAccess, retention: Retention): void {
+export function recordRetention(engine: EngineAccess, retention: RetentionSetting): void {
   const { tables } = engine;
   const { subject } = retention;
   const ms = Math.min(retention.ms, LONG_MS);
@@ -39,7 +39,11 @@ export function recordRetention(engine: EngineAccess, retention: Retention): voi
 }
 
 /** Returns true if the effect of a request that was accepted at `since` or later may have expired. */
-export function mayHaveExpired(engine: EngineAccess, { subject, ms }: Retention, since: number): boolean {
+export function mayHaveExpired(
+  engine: EngineAccess,
+  { subject, ms }: RetentionSetting,
+  since: number,
+): boolean {
   const { ms: recordedMs, raisedAt = -Infinity } = read(engine.tables, subject);
   return raisedAt >= since || engine.now() - since >= (recordedMs < LONG_MS ? Math.min(ms, recordedMs) : ms);
 }

@@ -12,7 +12,7 @@ import { isCertainlyJson } from "../base/json-scan.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { StreamFeed, type StoredStreamEvent, type StreamRequest } from "../engine/stream-feed.ts";
 import { sendEmpty } from "../http/response.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
 
 export const STREAM_READERS_MAX = 5_000;
 /** The work that each of the two queues may do in one tick, in bytes. */
@@ -44,7 +44,7 @@ export class StreamReaders {
   readonly #engine: EngineAccess;
   readonly #clock: Pick<Clock, "after" | "soon">;
   readonly #max: number;
-  readonly #onDefect: (error: unknown) => void;
+  readonly #onInternalError: (error: unknown) => void;
   readonly #open = new Set<Reader>();
   /** The readers that wait for a turn. Those that are catching up have their own queue, so they do not delay the others. */
   readonly #live = new Set<Reader>();
@@ -56,18 +56,18 @@ export class StreamReaders {
     engine: EngineAccess,
     clock: Pick<Clock, "after" | "soon">,
     max: number,
-    onDefect: (error: unknown) => void,
+    onInternalError: (error: unknown) => void,
   ) {
     this.#engine = engine;
     this.#clock = clock;
     this.#max = max;
-    this.#onDefect = onDefect;
+    this.#onInternalError = onInternalError;
   }
 
   /** Starts the response, which ends at `expiresAt` at the latest. If this rejects, nothing has been sent. */
   async serve(res: ServerResponse, request: StreamRequest, expiresAt: number): Promise<void> {
     if (res.destroyed || res.req.socket.readableEnded) return void res.destroy();
-    this.#requirePlace();
+    this.#requireCapacity();
     const reader: Reader = { res, expiresAt, feed: undefined, position: "", stopTimer: () => {} };
     this.#open.add(reader);
     res.once("close", () => {
@@ -96,7 +96,7 @@ export class StreamReaders {
     this.#schedule(reader, this.#behind);
   }
 
-  measure(): Sample[] {
+  measure(): MetricSample[] {
     return [sample("holdfast_stream_readers", this.#open.size)];
   }
 
@@ -106,7 +106,7 @@ export class StreamReaders {
     for (const reader of this.#open) if (reader.res.headersSent) this.#interrupt(reader);
   }
 
-  #requirePlace(): void {
+  #requireCapacity(): void {
     if (this.#isClosed) throw new HoldfastError("shutting-down");
     if (this.#open.size < this.#max) return;
     const name = "ingress.streamReadersMax";
@@ -132,7 +132,7 @@ export class StreamReaders {
       let bytes = 0;
       for (const reader of queue) {
         queue.delete(reader);
-        bytes += TURN_BYTES + this.#turn(reader);
+        bytes += TURN_BYTES + this.#sendPage(reader);
         if (bytes >= TICK_BYTES_MAX) break;
       }
     }
@@ -140,7 +140,7 @@ export class StreamReaders {
   };
 
   /** Sends at most one page, and returns the cost in bytes. */
-  #turn(reader: Reader): number {
+  #sendPage(reader: Reader): number {
     const { feed, res } = reader;
     if (feed === undefined) return 0;
     let text = "";
@@ -151,7 +151,7 @@ export class StreamReaders {
       }
     } catch (error) {
       // After `stream-trimmed`, the client reconnects and gets the error as a response.
-      if (!(error instanceof HoldfastError)) this.#onDefect(error);
+      if (!(error instanceof HoldfastError)) this.#onInternalError(error);
       this.#interrupt(reader);
       return 0;
     }

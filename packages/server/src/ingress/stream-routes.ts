@@ -18,8 +18,8 @@ import { sendJson } from "../http/response.ts";
 import { requireBackend } from "./backends.ts";
 import type { IngressContext } from "./call.ts";
 import { forwardTo } from "./partition-routing.ts";
-import { readQuery } from "./query-parameters.ts";
-import { mayHaveNewWriters, repetitionOf, sendUnknownOutcome } from "./repeated-calls.ts";
+import { parseQueryString } from "./query-parameters.ts";
+import { mayHaveNewWriters, detectRepeat, sendUnknownOutcome } from "./repeated-calls.ts";
 
 const STREAM_PATH = /^\/+restate\/(?:scope\/[^/?]+\/)?streams\/[^?]*(?:\?(.*))?$/;
 const BEARER = /^bearer +(\S+)$/i;
@@ -56,20 +56,24 @@ export async function handleStream(
     if (token !== undefined)
       throw new HoldfastError("stream-token-insufficient", { action: "creating tokens" });
     requireBackend(context, "create stream tokens");
-    const given = readQuery(query, { "expires-in": true, invocation: true, cancel: ["true", "false"] });
-    const { "expires-in": expiresIn, invocation: invocationId } = given;
-    const options = { expiresIn, invocationId, cancel: given.cancel === "true" };
+    const input = parseQueryString(query, {
+      "expires-in": true,
+      invocation: true,
+      cancel: ["true", "false"],
+    });
+    const { "expires-in": expiresIn, invocation: invocationId } = input;
+    const options = { expiresIn, invocationId, cancel: input.cancel === "true" };
     sendJson(res, 200, await createStreamToken(context.engine, stream, options), [
       "cache-control",
       "no-store",
     ]);
   } else if (verb === "cancel") {
     const grant = grantOf(context, stream, token);
-    const { invocation } = readQuery(query, { invocation: true, token: true });
+    const { invocation } = parseQueryString(query, { invocation: true, token: true });
     const cancelsAll = grant.mayCancel && grantedInvocation(grant, invocation) === undefined;
-    const repetition = cancelsAll ? repetitionOf(context.engine, req) : undefined;
+    const repetition = cancelsAll ? detectRepeat(context.engine, req) : undefined;
     if (repetition !== undefined && mayHaveNewWriters(context.engine, repetition, stream))
-      return sendUnknownOutcome(res, context.onDefect);
+      return sendUnknownOutcome(res, context.onInternalError);
     const response: CancelStreamResponse = {
       cancelled: await cancelWriters(context.engine, stream, grant, invocation),
     };
@@ -96,15 +100,20 @@ function read(
   res: HttpResponse,
   { stream, query, grant }: { stream: StreamName; query: string; grant: StreamGrant },
 ): Promise<void> {
-  const given = readQuery(query, { after: true, from: ["start", "now"], invocation: true, token: true });
+  const input = parseQueryString(query, {
+    after: true,
+    from: ["start", "now"],
+    invocation: true,
+    token: true,
+  });
   if (!("write" in res)) {
     const reason = 'the path segments "restate", "scope" and "streams" must not be percent-encoded';
     throw new HoldfastError("request-invalid", { reason });
   }
   // An EventSource reconnects with its original URL, so the header is newer than the query.
   const last = req.headers["last-event-id"];
-  const after = typeof last === "string" && last !== "" ? last : given.after;
-  const invocationId = grantedInvocation(grant, given.invocation);
-  const from = given.from === "now" ? "now" : "start";
+  const after = typeof last === "string" && last !== "" ? last : input.after;
+  const invocationId = grantedInvocation(grant, input.invocation);
+  const from = input.from === "now" ? "now" : "start";
   return streamReaders.serve(res, { ...stream, after, from, invocationId }, grant.expiresAt);
 }

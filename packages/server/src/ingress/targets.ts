@@ -1,13 +1,13 @@
 /** Finds invocations by id, by idempotency key, or by workflow. */
 
-import { NEXT_RUN_PROMISE, runOf, type ObjectName } from "@holdfast/engine";
+import { NEXT_RUN_PROMISE, latestWorkflowRun, type ObjectName } from "@holdfast/engine";
 import { encodeValue, HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
-import { invalid, oneOf, readFields, required, text } from "../http/json-request.ts";
+import { invalidRequest, oneOf, readFields, required, text } from "../http/json-request.ts";
 import { findHandler, findService, requireKey } from "./addressing.ts";
 import { hidesPrivate, type IngressContext } from "./call.ts";
 import { requireIdempotencyKey } from "./invoke-record.ts";
-import { refusalOf } from "./outcome.ts";
+import { rejectionError } from "./outcome.ts";
 import { requireScope } from "./scopes.ts";
 
 export type IdempotentTarget = {
@@ -22,14 +22,14 @@ export type IdempotentTarget = {
  * An invocation that a caller wants to look up. `missing` creates the error for an invocation that does not exist. The error
  * identifies the invocation in the same way as the request did.
  */
-export type Sought = {
+export type LookupTarget = {
   readonly id: string;
   readonly missing: () => HoldfastError;
   /** For a workflow without a run, reserves the ID of its next run and resolves with it. */
   readonly reserve?: () => Promise<string>;
 };
 
-export function soughtById(id: string): Sought {
+export function targetById(id: string): LookupTarget {
   if (parseInvocationId(id) === undefined) {
     throw new HoldfastError("invocation-id-invalid", { invocationId: id.slice(0, 100) });
   }
@@ -42,7 +42,7 @@ export function workflowNotStarted(invocationId: string, { service, key }: Objec
   return new HoldfastError("invocation-not-found", { invocationId }, { message, hint });
 }
 
-export function soughtByIdempotencyKey(context: IngressContext, target: IdempotentTarget): Sought {
+export function targetByIdempotencyKey(context: IngressContext, target: IdempotentTarget): LookupTarget {
   const row = findService(context.engine.tables, target.service, hidesPrivate(context));
   const handler = findHandler(row, target.handler, hidesPrivate(context));
   if (handler.kind === "run")
@@ -65,17 +65,17 @@ export function soughtByIdempotencyKey(context: IngressContext, target: Idempote
   return { id, missing };
 }
 
-export function soughtByWorkflow(context: IngressContext, workflow: ObjectName): Sought {
+export function targetByWorkflow(context: IngressContext, workflow: ObjectName): LookupTarget {
   const { service, key } = workflow;
   const row = findService(context.engine.tables, service, hidesPrivate(context));
   const run = row.manifest.handlers.find(({ kind }) => kind === "run");
   if (run === undefined) {
-    throw invalid(`"${service}" is not a workflow`, { service });
+    throw invalidRequest(`"${service}" is not a workflow`, { service });
   }
   findHandler(row, run.name, hidesPrivate(context));
   requireKey(service, key, context.settings.keyBytesMax);
   const { engine } = context;
-  const known = runOf(engine.tables, workflow)?.id;
+  const known = latestWorkflowRun(engine.tables, workflow)?.id;
   const next = (): string => engine.invocationIdFor({ ...workflow, handler: run.name, isRun: true });
   const id = known ?? next();
   const missing = (): HoldfastError => workflowNotStarted(id, workflow);
@@ -84,16 +84,16 @@ export function soughtByWorkflow(context: IngressContext, workflow: ObjectName):
     const result = { kind: "value", value: encodeValue(id) } as const;
     const record = { kind: "complete-promise", ...workflow, name: NEXT_RUN_PROMISE, result } as const;
     const outcome = await engine.propose(record);
-    const started = runOf(engine.tables, workflow)?.id;
-    if (started === undefined && !outcome.ok) throw refusalOf(outcome, { service, key });
+    const started = latestWorkflowRun(engine.tables, workflow)?.id;
+    if (started === undefined && !outcome.ok) throw rejectionError(outcome, { service, key });
     return started ?? next();
   };
   return { id, missing, reserve };
 }
 
 /** Reads the body of `POST /restate/attach`, `/output` and `/lookup`. */
-export function soughtByJson(context: IngressContext, value: unknown): Sought {
-  const given = readFields(value, {
+export function parseLookupTarget(context: IngressContext, value: unknown): LookupTarget {
+  const input = readFields(value, {
     target: oneOf("invocation", "idempotentInvocation", "workflow"),
     invocationId: text,
     service: text,
@@ -104,29 +104,30 @@ export function soughtByJson(context: IngressContext, value: unknown): Sought {
     workflowKey: text,
     scope: text,
   });
-  const scope = requireScope(given.scope);
+  const scope = requireScope(input.scope);
   const expectOnly = (...names: readonly string[]): void => {
-    const other = Object.keys(given).find((name) => name !== "target" && !names.includes(name));
-    if (other !== undefined) throw invalid(`"${other}" is not a field of the target "${given.target}"`);
+    const other = Object.keys(input).find((name) => name !== "target" && !names.includes(name));
+    if (other !== undefined)
+      throw invalidRequest(`"${other}" is not a field of the target "${input.target}"`);
   };
-  switch (required(given.target, "target")) {
+  switch (required(input.target, "target")) {
     case "invocation":
       expectOnly("invocationId");
-      return soughtById(required(given.invocationId, "invocationId"));
+      return targetById(required(input.invocationId, "invocationId"));
     case "workflow":
       expectOnly("workflowName", "workflowKey", "scope");
-      return soughtByWorkflow(context, {
-        service: required(given.workflowName, "workflowName"),
-        key: required(given.workflowKey, "workflowKey"),
+      return targetByWorkflow(context, {
+        service: required(input.workflowName, "workflowName"),
+        key: required(input.workflowKey, "workflowKey"),
         ...scope,
       });
     case "idempotentInvocation":
       expectOnly("service", "key", "handler", "idempotencyKey", "scope");
-      return soughtByIdempotencyKey(context, {
-        service: required(given.service, "service"),
-        key: given.key,
-        handler: required(given.handler, "handler"),
-        idempotencyKey: required(given.idempotencyKey, "idempotencyKey"),
+      return targetByIdempotencyKey(context, {
+        service: required(input.service, "service"),
+        key: input.key,
+        handler: required(input.handler, "handler"),
+        idempotencyKey: required(input.idempotencyKey, "idempotencyKey"),
         ...scope,
       });
   }

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 
-import { authenticationOf } from "../server/authentication-settings.ts";
+import { createAuthentication } from "../server/authentication-settings.ts";
 import { loadConfig } from "../server/config.ts";
-import { assertProblem, IngressHarness, type Answer } from "./testing/ingress-harness.ts";
+import { assertProblem, IngressHarness, type HarnessResponse } from "./testing/ingress-harness.ts";
 
 let harness: IngressHarness;
 
@@ -16,7 +16,7 @@ before(async () => {
   );
   const { values } = loadConfig({ arguments: { "ingress.auth": "token", "ingress.tokens": tokens } });
   harness = await IngressHarness.start((engine) => ({
-    authenticate: authenticationOf(
+    authenticate: createAuthentication(
       values,
       { now: () => engine.now(), elapsed: () => engine.now() },
       () => {},
@@ -32,7 +32,7 @@ type TenantRequest = {
 };
 
 function caller(name: string) {
-  return (path: string, init: TenantRequest = {}): Promise<Answer> =>
+  return (path: string, init: TenantRequest = {}): Promise<HarnessResponse> =>
     harness.request(path, { ...init, headers: { authorization: `Bearer of-${name}`, ...init.headers } });
 }
 
@@ -40,10 +40,10 @@ const ada = caller("ada");
 const bob = caller("bob");
 const newId = (handler = "greet"): string =>
   harness.engine.invocationIdFor({ service: "Greeter", handler, key: "", isRun: false });
-const idOf = (answer: Answer): string => answer.headers.get("x-restate-id") ?? "";
+const idOf = (response: HarnessResponse): string => response.headers.get("x-restate-id") ?? "";
 /** Returns an error response with the values from the request masked. */
-const said = (answer: Answer, ...given: string[]): string =>
-  given.reduce((text, each) => text.replaceAll(each, "…"), `${answer.status} ${answer.text}`);
+const said = (response: HarnessResponse, ...input: string[]): string =>
+  input.reduce((text, each) => text.replaceAll(each, "…"), `${response.status} ${response.text}`);
 
 describe("an idempotency key", () => {
   it("is scoped to its caller, so the same key from another caller is a separate call", async () => {
@@ -175,8 +175,10 @@ describe("a private target", () => {
   for (const [what, hidden, absent] of pairs) {
     it(`(${what}) gets the same error as one that does not exist`, async () => {
       const method = hidden.startsWith("/restate/i") || hidden.startsWith("/restate/p") ? "GET" : "POST";
-      const answers = [await ada(hidden, { method }), await ada(absent, { method })];
-      const [one, other] = answers.map((answer) => said(answer, "Secret", "Absent", "hidden", "absent"));
+      const responses = [await ada(hidden, { method }), await ada(absent, { method })];
+      const [one, other] = responses.map((response) =>
+        said(response, "Secret", "Absent", "hidden", "absent"),
+      );
       assert.equal(one, other);
       assert.match(one ?? "", /^404 /);
     });

@@ -17,7 +17,7 @@ export class WaitingRequests {
   }
 
   /** Throws `overloaded` if too many requests are waiting. Call this before starting any work for the request. */
-  requirePlace(): void {
+  requireCapacity(): void {
     if (this.#waiting < this.#max) return;
     throw new HoldfastError("overloaded", {
       reason: `the limit ingress.waitingCallsMax of ${this.#max} requests waiting for results has been reached`,

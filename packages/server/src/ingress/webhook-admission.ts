@@ -1,6 +1,6 @@
 /** Decides whether the ingress accepts a request to a handler that has a verifier. */
 
-import { HoldfastError, SECOND, shortText, type QueuedResponse } from "@holdfast/protocol";
+import { HoldfastError, SECOND, truncateText, type QueuedResponse } from "@holdfast/protocol";
 
 import type { MaybePromise } from "../bodies/body-processor.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -15,11 +15,11 @@ import {
   verifierHeaders,
   verifyDelivery,
   withoutSecrets,
-  type Delivery,
+  type DeliveryKeys,
   type DeliveryRequest,
 } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
-import { MESSAGE_LENGTH_MAX, type QueuedRequest, type WebhookQueue } from "./webhook-queue.ts";
+import { ERROR_LENGTH_MAX, type QueuedRequest, type WebhookQueue } from "./webhook-queue.ts";
 
 type Context = {
   readonly engine: EngineAccess;
@@ -47,7 +47,7 @@ const UNDECIDED: ReadonlySet<string> = new Set(["verification-unavailable", "ove
 export async function admitDelivery(
   context: Context,
   incoming: Incoming,
-  start: (body: Uint8Array, delivery: Delivery) => MaybePromise<void>,
+  start: (body: Uint8Array, delivery: DeliveryKeys) => MaybePromise<void>,
 ): Promise<void> {
   const { engine, settings } = context;
   const { req, address, body } = incoming;
@@ -59,7 +59,7 @@ export async function admitDelivery(
   const queue = handler.queuesUnverified === true && mode === "send" ? settings.webhookQueue : undefined;
   if (queue === undefined)
     return start(body, await verifyDelivery(engine, handler, request, verificationLimits(waitMs)));
-  let delivery: Delivery;
+  let delivery: DeliveryKeys;
   try {
     const limits = { waitMs: Math.min(waitMs, BEFORE_QUEUE_MS), timeoutMs: BEFORE_QUEUE_MS };
     delivery = await verifyDelivery(engine, handler, request, limits);
@@ -83,7 +83,7 @@ async function retainRejected(
   { message }: HoldfastError,
 ): Promise<void> {
   try {
-    await queue.add(request, { at: engine.now(), message: shortText(message, MESSAGE_LENGTH_MAX) });
+    await queue.add(request, { at: engine.now(), message: truncateText(message, ERROR_LENGTH_MAX) });
   } catch (error) {
     // The sender receives 401 even if the server cannot store the delivery, for example because the disk is full.
     if (!(error instanceof HoldfastError)) throw error;

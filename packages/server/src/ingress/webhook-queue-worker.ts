@@ -4,20 +4,20 @@
  * sends it there instead, and the delivery stays in the queue until the partition has accepted it.
  */
 
-import type { Outcome } from "@holdfast/engine";
-import { DAY, HoldfastError, MINUTE, SECOND, shortText } from "@holdfast/protocol";
+import type { ApplyOutcome } from "@holdfast/engine";
+import { DAY, HoldfastError, MINUTE, SECOND, truncateText } from "@holdfast/protocol";
 
 import { documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
-import { placeRecord } from "../engine/remote-invocations.ts";
+import { rejectIfPaused } from "../engine/limit-rule-changes.ts";
+import { assignPartition } from "../engine/remote-invocations.ts";
 import { findHandler, findService, requirePublic, type CallAddress } from "./addressing.ts";
 import { prepareCall } from "./call.ts";
 import { joinRedelivery, verificationLimits, verifyDelivery, withDeliveryKeys } from "./deliveries.ts";
 import { invokeRecord, validateCall } from "./invoke-record.ts";
-import { refusalOf } from "./outcome.ts";
+import { rejectionError } from "./outcome.ts";
 import { recordAcceptance } from "./webhook-admission.ts";
-import { MESSAGE_LENGTH_MAX, type QueueEntry, type WebhookQueue } from "./webhook-queue.ts";
+import { ERROR_LENGTH_MAX, type WebhookQueueEntry, type WebhookQueue } from "./webhook-queue.ts";
 
 /** GitHub offers a manual redelivery for as long. */
 const REJECTED_RETENTION_MS = 3 * DAY;
@@ -32,17 +32,20 @@ const REJECTIONS: ReadonlySet<string> = new Set([
   "body-invalid-json",
 ]);
 
-export type WorkerOptions = { readonly jsonDepthMax: number; readonly onDefect: (error: unknown) => void };
+export type WebhookWorkerOptions = {
+  readonly jsonDepthMax: number;
+  readonly onInternalError: (error: unknown) => void;
+};
 
 export class WebhookQueueWorker {
   readonly #engine: EngineAccess;
   readonly #queue: WebhookQueue;
-  readonly #options: WorkerOptions;
+  readonly #options: WebhookWorkerOptions;
   /** The handlers whose deliveries are being processed. Each has its own loop, so that a slow verifier delays no other. */
   readonly #active = new Set<string>();
   #isClosed = false;
 
-  constructor(engine: EngineAccess, queue: WebhookQueue, options: WorkerOptions) {
+  constructor(engine: EngineAccess, queue: WebhookQueue, options: WebhookWorkerOptions) {
     this.#engine = engine;
     this.#queue = queue;
     this.#options = options;
@@ -66,7 +69,7 @@ export class WebhookQueueWorker {
         if (this.#active.has(name)) continue;
         this.#active.add(name);
         void this.#processAll(entries)
-          .catch(this.#options.onDefect)
+          .catch(this.#options.onInternalError)
           .finally(() => this.#active.delete(name));
       }
     }
@@ -76,9 +79,9 @@ export class WebhookQueueWorker {
    * An outage ends the poll, which preserves the order. A single delivery can look like an outage, because it can crash the
    * handler's process or be rejected by a proxy. The polls therefore also probe the deployment with each other delivery in turn.
    */
-  async #processAll(due: readonly QueueEntry[]): Promise<void> {
+  async #processAll(due: readonly WebhookQueueEntry[]): Promise<void> {
     // An isolated delivery may crash the process again, so it comes last.
-    const rank = ({ attempts }: QueueEntry): number => (attempts.isIsolated ? attempts.failures : 0);
+    const rank = ({ attempts }: WebhookQueueEntry): number => (attempts.isIsolated ? attempts.failures : 0);
     const entries = due.toSorted((a, b) => rank(a) - rank(b));
     const waiting = entries.filter(({ rejection, attempts }) => !rejection && !attempts.isIsolated);
     const blocked = waiting.find(({ attempts }) => attempts.outages > 0);
@@ -92,7 +95,10 @@ export class WebhookQueueWorker {
   }
 
   /** `probe` is a delivery to which the deployment has just responded. */
-  async #processInOrder(entries: readonly QueueEntry[], probe: QueueEntry | undefined): Promise<void> {
+  async #processInOrder(
+    entries: readonly WebhookQueueEntry[],
+    probe: WebhookQueueEntry | undefined,
+  ): Promise<void> {
     for (const entry of entries) {
       // Failures that involve no I/O would otherwise process the whole queue in one tick.
       await this.#engine.pause("urgent");
@@ -102,7 +108,7 @@ export class WebhookQueueWorker {
         await this.#process(entry);
       } catch (error) {
         if (this.#isClosed) return;
-        if (!(error instanceof HoldfastError)) this.#options.onDefect(error);
+        if (!(error instanceof HoldfastError)) this.#options.onInternalError(error);
         const { attempts } = entry;
         attempts.lastError = messageOf(error);
         // The later deliveries would fail in the same way, so the next poll starts with this one again.
@@ -121,7 +127,7 @@ export class WebhookQueueWorker {
   }
 
   /** Runs the verifier without starting the delivery. Returns false if that shows no response from the deployment. */
-  async #responds(entry: QueueEntry): Promise<boolean> {
+  async #responds(entry: WebhookQueueEntry): Promise<boolean> {
     if (!this.#isWanted(entry)) return false;
     try {
       const { handler } = addressOf(this.#engine, entry);
@@ -133,13 +139,13 @@ export class WebhookQueueWorker {
     }
   }
 
-  async #process(entry: QueueEntry): Promise<void> {
+  async #process(entry: WebhookQueueEntry): Promise<void> {
     const queue = this.#queue;
     if (entry.rejection !== undefined) return queue.remove([entry]);
     const reply = documentText(this.#engine.tables, queue.replyKeyOf(entry));
     try {
       if (reply === undefined) await this.#start(entry);
-      else if (reply !== "") await this.#settle(entry, JSON.parse(reply) as Outcome);
+      else if (reply !== "") await this.#settle(entry, JSON.parse(reply) as ApplyOutcome);
     } catch (error) {
       if (!(error instanceof HoldfastError) || !REJECTIONS.has(error.code)) throw error;
       if (!this.#isWanted(entry)) return;
@@ -148,7 +154,7 @@ export class WebhookQueueWorker {
     }
   }
 
-  async #start(entry: QueueEntry): Promise<void> {
+  async #start(entry: WebhookQueueEntry): Promise<void> {
     const [engine, queue] = [this.#engine, this.#queue];
     const address = addressOf(engine, entry);
     const { handler } = address;
@@ -176,26 +182,29 @@ export class WebhookQueueWorker {
     const caller = { forwarded: requestId === undefined ? undefined : { requestId } };
     const own = invokeRecord(engine, withDeliveryKeys(call, delivery), body, prepared, caller);
     const replyTo = queue.replyKeyOf(entry);
-    const record = placeRecord(engine.tables, joinRedelivery(engine, own), { replyTo }, false);
-    refuseIfPaused(engine.tables, record);
+    const record = assignPartition(engine.tables, joinRedelivery(engine, own), { replyTo }, false);
+    rejectIfPaused(engine.tables, record);
     await queue.start(entry, record);
     recordAcceptance(engine, address);
   }
 
-  async #settle(entry: QueueEntry, outcome: Outcome): Promise<void> {
+  async #settle(entry: WebhookQueueEntry, outcome: ApplyOutcome): Promise<void> {
     if (outcome.ok) return this.#queue.remove([entry]);
     await this.#queue.clearReply(entry);
-    throw refusalOf(outcome);
+    throw rejectionError(outcome);
   }
 
   /** Call this after every wait, because an operator may have deleted the delivery in the meantime. */
-  #isWanted(entry: QueueEntry): boolean {
+  #isWanted(entry: WebhookQueueEntry): boolean {
     return !this.#isClosed && this.#queue.isCurrent(entry);
   }
 }
 
 /** Throws unless the ingress would still verify the delivery. The delivery then waits for a release that restores its handler. */
-function addressOf({ tables }: EngineAccess, { service, handler: name, key }: QueueEntry): CallAddress {
+function addressOf(
+  { tables }: EngineAccess,
+  { service, handler: name, key }: WebhookQueueEntry,
+): CallAddress {
   const row = findService(tables, service);
   const handler = findHandler(row, name);
   requirePublic(row, handler);
@@ -213,6 +222,6 @@ function isUnreachable(error: unknown): boolean {
 
 function messageOf(error: unknown): string {
   return error instanceof HoldfastError
-    ? shortText(error.message, MESSAGE_LENGTH_MAX)
+    ? truncateText(error.message, ERROR_LENGTH_MAX)
     : "Internal error. See the server log";
 }

@@ -12,11 +12,11 @@ import type { DocumentChange } from "@holdfast/engine";
 import { HoldfastError, type Header, type WebhookQueueFilter } from "@holdfast/protocol";
 
 import { shape, StoredDocument } from "../base/stored-document.ts";
-import { documentsUnder, documentText } from "../engine/documents.ts";
+import { listDocuments, documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { withoutSecrets, type DeliveryRequest } from "./deliveries.ts";
 import type { InvokeRecord } from "./invoke-record.ts";
-import { refusalOf } from "./outcome.ts";
+import { rejectionError } from "./outcome.ts";
 
 export const WEBHOOK_QUEUE_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Bounds the index, and the time that a scan of it takes. */
@@ -26,7 +26,7 @@ const OVERHEAD_BYTES = 512;
 /** The number of deliveries that one record changes. */
 const SLICE_SIZE = 200;
 /** The length of the error message that a delivery retains. */
-export const MESSAGE_LENGTH_MAX = 250;
+export const ERROR_LENGTH_MAX = 250;
 
 const [ENTRIES, REQUESTS, BODIES, REPLIES] = [
   "webhook-queue/entries/",
@@ -46,7 +46,7 @@ type StoredEntry = {
   readonly rejection?: { readonly at: number; readonly message: string } | undefined;
 };
 
-export type QueueEntry = StoredEntry & {
+export type WebhookQueueEntry = StoredEntry & {
   readonly id: string;
   /** The progress of the attempts. It is not stored. */
   readonly attempts: Attempts;
@@ -105,7 +105,7 @@ export class WebhookQueue {
   readonly #engine: EngineAccess;
   readonly #bytesMax: number;
   /** The durable deliveries by ID, oldest first. */
-  readonly #entries = new Map<string, QueueEntry>();
+  readonly #entries = new Map<string, WebhookQueueEntry>();
   /** The IDs of the deliveries whose invocations have been proposed. */
   readonly #starting = new Set<string>();
   /** Both totals include the deliveries that are not durable yet. */
@@ -118,7 +118,7 @@ export class WebhookQueue {
     this.#engine = engine;
     this.#bytesMax = bytesMax;
     // Adding partitions never merges two queues, so `DELIVERIES_MAX` bounds this scan.
-    for (const { key, text } of documentsUnder(engine.tables, ENTRIES, 2 ** 30)) {
+    for (const { key, text } of listDocuments(engine.tables, ENTRIES, 2 ** 30)) {
       const stored = ENTRY.tryRead(key, text);
       if (stored instanceof HoldfastError) this.unreadable.push(stored);
       else {
@@ -134,7 +134,7 @@ export class WebhookQueue {
   }
 
   /** Returns the matching deliveries, oldest first. */
-  select({ id, service, handler, key, status }: WebhookQueueFilter = {}): QueueEntry[] {
+  select({ id, service, handler, key, status }: WebhookQueueFilter = {}): WebhookQueueEntry[] {
     return [...this.#entries.values()].filter(
       (entry) =>
         entry.id === (id ?? entry.id) &&
@@ -146,7 +146,7 @@ export class WebhookQueue {
   }
 
   /** Returns false if the delivery has been removed, started or changed since `entry` was selected. */
-  isCurrent(entry: QueueEntry): boolean {
+  isCurrent(entry: WebhookQueueEntry): boolean {
     return this.#entries.get(entry.id) === entry && !this.#starting.has(entry.id);
   }
 
@@ -186,29 +186,29 @@ export class WebhookQueue {
   }
 
   /** Throws `document-unreadable`. */
-  read({ id, service, handler, key, receivedAt }: QueueEntry): QueuedRequest {
+  read({ id, service, handler, key, receivedAt }: WebhookQueueEntry): QueuedRequest {
     const body = Buffer.from(documentText(this.#engine.tables, BODIES + id) ?? "", "base64");
     return { ...this.#storedRequest(id), service, handler, key, receivedAt, body };
   }
 
   /** The key of the document that receives the outcome of a delivery that was sent to another partition. */
-  replyKeyOf({ id }: QueueEntry): string {
+  replyKeyOf({ id }: WebhookQueueEntry): string {
     return REPLIES + id;
   }
 
   /** Lets a delivery that another partition has rejected be sent again. */
-  clearReply(entry: QueueEntry): Promise<void> {
+  clearReply(entry: WebhookQueueEntry): Promise<void> {
     return this.#write([{ key: this.replyKeyOf(entry), text: undefined }]);
   }
 
   /** Proposes the delivery's invocation. The same record removes the delivery, or starts the wait for a reply. */
-  async start(entry: QueueEntry, record: InvokeRecord): Promise<void> {
+  async start(entry: WebhookQueueEntry, record: InvokeRecord): Promise<void> {
     const replyTo = record.extras?.replyTo;
     this.#starting.add(entry.id);
     try {
       const changes = replyTo === undefined ? removalOf(entry) : [{ key: replyTo, text: "" }];
       const outcome = await this.#engine.propose(record, changes);
-      if (!outcome.ok) throw refusalOf(outcome);
+      if (!outcome.ok) throw rejectionError(outcome);
       if (replyTo === undefined) this.#forget(entry);
     } finally {
       this.#starting.delete(entry.id);
@@ -216,7 +216,7 @@ export class WebhookQueue {
   }
 
   /** Marks a delivery as rejected, and drops its secret headers. */
-  async reject(entry: QueueEntry, message: string): Promise<void> {
+  async reject(entry: WebhookQueueEntry, message: string): Promise<void> {
     const request = this.#storedRequest(entry.id);
     const headers = this.#headersWithoutSecrets(entry, request);
     await this.#setRejection([entry], { at: this.#engine.now(), message }, [
@@ -240,9 +240,9 @@ export class WebhookQueue {
 
   /** Skips the deliveries that are already becoming invocations. */
   async #inSlices(
-    entries: readonly QueueEntry[],
+    entries: readonly WebhookQueueEntry[],
     audit: () => readonly DocumentChange[],
-    change: (slice: readonly QueueEntry[], extra: readonly DocumentChange[]) => Promise<void>,
+    change: (slice: readonly WebhookQueueEntry[], extra: readonly DocumentChange[]) => Promise<void>,
   ): Promise<number> {
     let count = 0;
     for (let at = 0; at < entries.length; at += SLICE_SIZE) {
@@ -260,8 +260,8 @@ export class WebhookQueue {
   }
 
   /** Returns the rejected deliveries that must make room for a new one, or undefined if that is not enough. */
-  #evictionsFor(bytes: number): QueueEntry[] | undefined {
-    const evicted: QueueEntry[] = [];
+  #evictionsFor(bytes: number): WebhookQueueEntry[] | undefined {
+    const evicted: WebhookQueueEntry[] = [];
     let excess = this.#bytes + bytes - this.#bytesMax;
     const fits = (): boolean => excess <= 0 && this.#count - evicted.length < DELIVERIES_MAX;
     for (const entry of this.#entries.values()) {
@@ -274,7 +274,7 @@ export class WebhookQueue {
   }
 
   /** The deliveries leave the index first, so that no later record can start or evict them. */
-  async remove(entries: readonly QueueEntry[], extra: readonly DocumentChange[] = []): Promise<void> {
+  async remove(entries: readonly WebhookQueueEntry[], extra: readonly DocumentChange[] = []): Promise<void> {
     for (const entry of entries) this.#forget(entry);
     try {
       await this.#write([...entries.flatMap(removalOf), ...extra]);
@@ -288,7 +288,7 @@ export class WebhookQueue {
   }
 
   async #setRejection(
-    entries: readonly QueueEntry[],
+    entries: readonly WebhookQueueEntry[],
     rejection: StoredEntry["rejection"],
     extra: readonly DocumentChange[],
   ): Promise<void> {
@@ -307,7 +307,7 @@ export class WebhookQueue {
   /** Resolves once the changes are durable. If it rejects, they were not applied. */
   async #write(changes: readonly DocumentChange[]): Promise<void> {
     const outcome = await this.#engine.propose({ kind: "keep-documents" }, changes);
-    if (!outcome.ok) throw refusalOf(outcome);
+    if (!outcome.ok) throw rejectionError(outcome);
   }
 
   #headersWithoutSecrets(
@@ -327,7 +327,7 @@ export class WebhookQueue {
     this.#entries.set(id, { ...stored, id, attempts });
   }
 
-  #forget(entry: QueueEntry): void {
+  #forget(entry: WebhookQueueEntry): void {
     if (this.#entries.delete(entry.id)) this.#account(entry, -1);
   }
 
@@ -345,6 +345,6 @@ export class WebhookQueue {
   }
 }
 
-function removalOf({ id }: QueueEntry): DocumentChange[] {
+function removalOf({ id }: WebhookQueueEntry): DocumentChange[] {
   return [ENTRIES, REQUESTS, BODIES, REPLIES].map((prefix) => ({ key: prefix + id, text: undefined }));
 }

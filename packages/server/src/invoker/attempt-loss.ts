@@ -1,9 +1,9 @@
 /** Classifies attempts that ended without a final message from their handler. */
 import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, SESSION_CLOSED, type Invocation } from "@holdfast/engine";
 
-import type { LossCode, NextTry, SessionListener, Wire } from "./wire.ts";
+import type { LossCode, RetryOverride, SessionListener, Transport } from "./wire.ts";
 
-export type Loss = {
+export type AttemptLoss = {
   readonly code: string;
   readonly message: string;
   readonly counted: boolean;
@@ -18,17 +18,17 @@ export const LOSSES_PER_TICK = 100;
 export const LOSSES_PAUSE_MS = 10;
 
 /** Returns true if another attempt with the same input would be lost in the same way. */
-export function isPermanentLoss(code: LossCode, next: NextTry | undefined): boolean {
+export function isPermanentLoss(code: LossCode, next: RetryOverride | undefined): boolean {
   return next === undefined && code !== "connection-lost";
 }
 
 export function sessionLoss(
   wasWaiting: boolean,
-  wire: Wire,
+  transport: Transport,
   [code, message, reached, next]: Parameters<SessionListener["onLost"]>,
-): Loss {
+): AttemptLoss {
   const isHopeless = isPermanentLoss(code, next);
-  const unreached = wire.isReachable ? DEPLOYMENT_BUSY : DEPLOYMENT_UNAVAILABLE;
+  const unreached = transport.isReachable ? DEPLOYMENT_BUSY : DEPLOYMENT_UNAVAILABLE;
   const rejection = next?.mayHaveStarted === true ? SESSION_CLOSED : unreached;
   return {
     code: reached || code !== "connection-lost" ? code : rejection,
@@ -40,7 +40,7 @@ export function sessionLoss(
 }
 
 /** Returns the loss of an attempt that exceeded its abort timeout. `step` is the name of a step that has no result. */
-export function timeoutLoss(step: string | undefined, abortTimeoutMs: number): Loss {
+export function timeoutLoss(step: string | undefined, abortTimeoutMs: number): AttemptLoss {
   const what =
     step === undefined
       ? "The handler did not make progress or suspend"
@@ -50,7 +50,7 @@ export function timeoutLoss(step: string | undefined, abortTimeoutMs: number): L
 }
 
 /** Returns the error code that operators see. */
-export function publicCodeOf({ code }: Loss): string {
+export function publicLossCode({ code }: AttemptLoss): string {
   return code === DEPLOYMENT_BUSY || code === SESSION_CLOSED ? DEPLOYMENT_UNAVAILABLE : code;
 }
 

@@ -7,7 +7,13 @@
  * A record may end after any message. SDKs already allow for that, because a connection can break after any message.
  */
 
-import { usesRestateSdk, type Invocation, type RecordBody, type Tables, type Target } from "@holdfast/engine";
+import {
+  usesRestateSdk,
+  type Invocation,
+  type RecordBody,
+  type Tables,
+  type HandlerTarget,
+} from "@holdfast/engine";
 import {
   endsAttempt,
   MessageType,
@@ -20,9 +26,9 @@ import {
 import type { AttemptOutcome, HandlerMeter } from "../metrics/handler-meters.ts";
 import { isEmit, waitsForEvents, type EventBarrier } from "../partition/event-barrier.ts";
 import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
-import type { Sent } from "./bounded-failure.ts";
+import type { EncodedMessage } from "./bounded-failure.ts";
 import type { DigestingListener } from "./digesting-listener.ts";
-import type { Capacity } from "./early-suspension.ts";
+import type { AttemptCapacity } from "./early-suspension.ts";
 import type { Session } from "./wire.ts";
 
 export type AttemptTimeouts = {
@@ -60,7 +66,7 @@ const MESSAGES_PER_CALLEE = 4;
 
 /** The messages of one record, and their size for flow control. */
 type Pending = {
-  readonly messages: Array<Sent & { readonly type: number }>;
+  readonly messages: Array<EncodedMessage & { readonly type: number }>;
   bytes: number;
   /** Counts toward `RECORD_MESSAGES_MAX`. */
   cost: number;
@@ -81,7 +87,7 @@ export class AttemptSession {
   session: Session | undefined;
   /** Receives the session's events. */
   listener: DigestingListener | undefined;
-  readonly target: Target;
+  readonly target: HandlerTarget;
   readonly usesRestateSdk: boolean;
   /** For Restate's SDKs, the completion IDs of the steps that have no result yet. */
   readonly #openSteps: Set<number> | undefined;
@@ -95,7 +101,7 @@ export class AttemptSession {
   span: AttemptSpan | undefined;
   readonly #timeouts: AttemptTimeouts;
   /** The limits that this attempt counts against. */
-  capacities: readonly Capacity[] = [];
+  capacities: readonly AttemptCapacity[] = [];
   /** The latest early suspension request since the last message. It has no effect on the timeouts. */
   earlyRequest: EarlySuspension | undefined;
   /** Proposes the loss of the attempt. It must run after the pending messages have been proposed. */
@@ -151,7 +157,7 @@ export class AttemptSession {
    * Adds a message that counts as `bytes` for flow control. Returns true if no other message was pending, in which case the
    * caller must request a flush.
    */
-  add({ message, body }: Sent, bytes: number, now: number): boolean {
+  add({ message, body }: EncodedMessage, bytes: number, now: number): boolean {
     const last = this.#pending.at(-1);
     const sent = { type: message.type, body, message };
     const cost = ADDRESSED_COMMANDS.has(message.type) ? ADDRESSED_COMMAND_COST : 1;
@@ -167,7 +173,7 @@ export class AttemptSession {
       last.cost += cost;
       last.calls += calls;
     }
-    this.noteActivity(now);
+    this.recordActivity(now);
     if (message.type === MessageType.Run) this.#openSteps?.add(message.completionId);
     if (message.type === MessageType.ProposeRunCompletion) this.#openSteps?.delete(message.completionId);
     if (endsAttempt(message)) this.#isOver = true;
@@ -205,7 +211,7 @@ export class AttemptSession {
     return now - this.#lastActivity;
   }
 
-  noteActivity(now: number): void {
+  recordActivity(now: number): void {
     this.earlyRequest = undefined;
     this.#lastActivity = now;
   }
@@ -235,19 +241,19 @@ export class AttemptSession {
 
   /**
    * Checks the attempt's timeouts. If the inactivity timeout passes without a message, the handler is asked to suspend. If
-   * the abort timeout then also passes, the attempt is aborted. If `patienceMs` is shorter than the inactivity timeout, the
+   * the abort timeout then also passes, the attempt is aborted. If `timeoutMs` is shorter than the inactivity timeout, the
    * suspend request is sent earlier, but the time of the abort does not change.
    *
    * Pending messages restart the abort timeout, because the handler may be waiting for the server to acknowledge them.
    */
-  checkTimeouts(now: number, patienceMs: number): TimeoutAction {
+  checkTimeouts(now: number, timeoutMs: number): TimeoutAction {
     if (this.#isOver) return "none";
     if (this.hasPending) this.#lastPendingAt = now;
     if (this.#suspendRequestedAt === undefined) {
       const silentMs = this.silentMs(now);
       const { inactivityTimeoutMs, abortTimeoutMs } = this.#timeouts;
       const isInactive = silentMs >= inactivityTimeoutMs;
-      if (!isInactive && (silentMs < patienceMs || this.#isAskedForSlot)) return "none";
+      if (!isInactive && (silentMs < timeoutMs || this.#isAskedForSlot)) return "none";
       // The handler cannot suspend before its step ends, so postponing the request costs nothing.
       if (this.#openSteps !== undefined && this.session?.mustStayOpen?.(this.#openSteps) === true)
         return silentMs < inactivityTimeoutMs + abortTimeoutMs ? "none" : "abort";
@@ -264,7 +270,7 @@ export class AttemptSession {
   }
 }
 
-export function outcomeOf({ type }: SdkMessage): AttemptOutcome {
+export function attemptOutcome({ type }: SdkMessage): AttemptOutcome {
   if (type === MessageType.Error) return "failed";
   return type === MessageType.Suspension ? "suspended" : "completed";
 }

@@ -1,12 +1,12 @@
 /** Checks the running attempts periodically: enforces their timeouts, and suspends waiting handlers during a shortage. */
 
-import { holdsCancel, isAnyWaitingForSlot, isWaitingForCallees, type Tables } from "@holdfast/engine";
-import type { BusyMap } from "@holdfast/protocol";
+import { hasDeferredCancel, isAnyWaitingForSlot, isWaitingForCallees, type Tables } from "@holdfast/engine";
+import type { HighChurnMap } from "@holdfast/protocol";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
-import { silenceAllowedMs, WAITERS_SEEN_MAX } from "./awaited-slot.ts";
-import { IDLE_MS, SuspensionPass } from "./early-suspension.ts";
+import { allowedIdleMs, WAITERS_VISITED_MAX } from "./awaited-slot.ts";
+import { SUSPEND_IDLE_MS, SuspensionPass } from "./early-suspension.ts";
 
 /** The minimum interval between timeout checks. */
 const SWEEP_MS_MIN = 20;
@@ -29,13 +29,13 @@ export type AttemptWatchOptions = {
 };
 
 export class AttemptWatch {
-  readonly #attempts: BusyMap<string, AttemptSession>;
+  readonly #attempts: HighChurnMap<string, AttemptSession>;
   readonly #options: AttemptWatchOptions;
   #stopSweeping: (() => void) | undefined;
   #shortestTimeoutMs = Number.POSITIVE_INFINITY;
   #isSweeping = false;
 
-  constructor(attempts: BusyMap<string, AttemptSession>, options: AttemptWatchOptions) {
+  constructor(attempts: HighChurnMap<string, AttemptSession>, options: AttemptWatchOptions) {
     this.#attempts = attempts;
     this.#options = options;
   }
@@ -68,7 +68,7 @@ export class AttemptWatch {
 
   /** Call this when an attempt may be about to wait. */
   checkIfShort(attempt: AttemptSession): void {
-    if (!attempt.isOver && isShort(attempt)) this.checkWithin(IDLE_MS["if-blocked"]);
+    if (!attempt.isOver && isShort(attempt)) this.checkWithin(SUSPEND_IDLE_MS["if-blocked"]);
   }
 
   /** Starts the timer that checks all attempts. It fires several times within the shortest timeout. */
@@ -93,24 +93,25 @@ export class AttemptWatch {
     this.#shortestTimeoutMs = Number.POSITIVE_INFINITY;
     const { clock, tables } = this.#options;
     const areSlotsShort = isAnyWaitingForSlot(tables);
-    const budget = { invocations: WAITERS_SEEN_MAX };
+    const budget = { invocations: WAITERS_VISITED_MAX };
     let shortest = Number.POSITIVE_INFINITY;
     const pass = new SuspensionPass();
     const check = (attempt: AttemptSession): void => {
       const now = clock.elapsed();
-      const patienceMs = this.#holdsCancel(attempt)
+      const timeoutMs = this.#holdsCancel(attempt)
         ? HELD_CANCEL_SILENCE_MS
         : areSlotsShort
-          ? silenceAllowedMs(tables, attempt.id, budget)
+          ? allowedIdleMs(tables, attempt.id, budget)
           : Number.POSITIVE_INFINITY;
-      const action = attempt.checkTimeouts(now, patienceMs);
+      const action = attempt.checkTimeouts(now, timeoutMs);
       if (action === "request-suspend") attempt.session?.requestSuspend();
       if (action === "abort" && !this.#mayTakeLonger(attempt)) {
         this.#options.onTimeout(attempt);
       } else {
         const { inactivityTimeoutMs, abortTimeoutMs } = attempt.timeouts;
-        shortest = Math.min(shortest, inactivityTimeoutMs, abortTimeoutMs, patienceMs);
-        if (this.#suspendIfShort(attempt, pass, now)) shortest = Math.min(shortest, IDLE_MS["if-blocked"]);
+        shortest = Math.min(shortest, inactivityTimeoutMs, abortTimeoutMs, timeoutMs);
+        if (this.#suspendIfShort(attempt, pass, now))
+          shortest = Math.min(shortest, SUSPEND_IDLE_MS["if-blocked"]);
       }
     };
     this.#isSweeping = true;
@@ -149,7 +150,7 @@ export class AttemptWatch {
 
   #holdsCancel(attempt: AttemptSession): boolean {
     const row = attempt.usesRestateSdk ? this.#options.tables.invocations.get(attempt.id) : undefined;
-    return row !== undefined && holdsCancel(row);
+    return row !== undefined && hasDeferredCancel(row);
   }
 
   close(): void {

@@ -6,13 +6,13 @@ import type { Clock } from "../base/clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
 
 /** The maximum wait for a handler's response, in ms. */
-const ANSWER_MS_MAX = 100;
+const RESPONSE_MS_MAX = 100;
 
-type Hear = (awaiting: AwaitingSet | undefined) => void;
+type WaitListener = (awaiting: AwaitingSet | undefined) => void;
 
-export class AwaitedAnswers {
+export class WaitQueries {
   readonly #clock: Clock;
-  readonly #hearers = new Map<AttemptSession, Hear[]>();
+  readonly #hearers = new Map<AttemptSession, WaitListener[]>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -20,20 +20,20 @@ export class AwaitedAnswers {
 
   /** Returns the responses that arrive in time, by invocation ID. */
   ask(attempts: readonly AttemptSession[]): Promise<ReadonlyMap<string, AwaitingSet>> {
-    const answers = new Map<string, AwaitingSet>();
+    const responses = new Map<string, AwaitingSet>();
     const asked = new Set(attempts.filter(({ session }) => session?.askAwaited() === true));
-    if (asked.size === 0) return Promise.resolve(answers);
+    if (asked.size === 0) return Promise.resolve(responses);
     return new Promise((resolve) => {
-      const stop = this.#clock.after(ANSWER_MS_MAX, () => resolve(answers));
+      const stop = this.#clock.after(RESPONSE_MS_MAX, () => resolve(responses));
       for (const attempt of asked) {
         const hearers = this.#hearers.get(attempt) ?? [];
         this.#hearers.set(attempt, hearers);
         hearers.push((awaiting) => {
-          if (awaiting !== undefined) answers.set(attempt.id, awaiting);
+          if (awaiting !== undefined) responses.set(attempt.id, awaiting);
           asked.delete(attempt);
           if (asked.size > 0) return;
           stop();
-          resolve(answers);
+          resolve(responses);
         });
       }
     });

@@ -4,11 +4,11 @@ import { connect, createServer, type Socket } from "node:net";
 import { it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { checkTables, defaultFoldSettings, throttleOf } from "@holdfast/engine";
+import { checkTables, defaultApplySettings, deploymentThrottle } from "@holdfast/engine";
 import { serve, service } from "@holdfast/sdk";
 import { freePort, until } from "@holdfast/testkit";
 
-import { reasonFor } from "../engine/waiting-for.ts";
+import { waitReason } from "../engine/waiting-for.ts";
 import { inProcess, overRequests, overSocket, SessionWorld } from "./testing/session-harness.ts";
 
 /** Returns a service whose calls complete after `release`. */
@@ -27,7 +27,7 @@ function mailer() {
 function reason(world: SessionWorld, id = ""): string {
   const { engine } = world;
   const unreachable = new Set(engine.health().deploymentsUnreachable);
-  const found = reasonFor(
+  const found = waitReason(
     { tables: engine.tables, now: engine.now(), unreachable, awaited: new Map() },
     world.row(id),
   );
@@ -35,7 +35,7 @@ function reason(world: SessionWorld, id = ""): string {
 }
 
 function isDown({ engine: { tables } }: SessionWorld): boolean | undefined {
-  return throttleOf(tables, tables.service("mail")?.deployment ?? "")?.isDown;
+  return deploymentThrottle(tables, tables.service("mail")?.deployment ?? "")?.isDown;
 }
 
 async function completion(world: SessionWorld, ids: readonly string[]): Promise<void> {
@@ -124,7 +124,7 @@ it("a lost connection does not count against a handler whose wait ends before th
       url: `http://127.0.0.1:${port}`,
       close: () => served.close(),
     },
-    { settings: { retryPolicy: { ...defaultFoldSettings.retryPolicy, initialIntervalMs: 10_000 } } },
+    { settings: { retryPolicy: { ...defaultApplySettings.retryPolicy, initialIntervalMs: 10_000 } } },
   );
   const rule = { concurrency: 0, description: "", disabled: false };
   await world.request({

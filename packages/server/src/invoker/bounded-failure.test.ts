@@ -12,12 +12,12 @@ import { service, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { rowOf } from "../embedded/testing/semantics-harness.ts";
-import { boundFailure } from "./bounded-failure.ts";
+import { truncateFailure } from "./bounded-failure.ts";
 
 const HUGE = "x".repeat(1_000_000);
 
 function bounded(message: SdkMessage): SdkMessage {
-  const sent = boundFailure(message, encodeMessage(message));
+  const sent = truncateFailure(message, encodeMessage(message));
   assert.deepEqual(decodeMessage(sent.message.type, sent.body), sent.message, "both forms say the same");
   return sent.message;
 }

@@ -5,7 +5,7 @@
  * receive it unchanged.
  */
 
-import { encodeMessage, MessageType, shortText, type SdkMessage } from "@holdfast/protocol";
+import { encodeMessage, MessageType, truncateText, type SdkMessage } from "@holdfast/protocol";
 
 /** The maximum length of a stored string, in characters. */
 const TEXT_LENGTH_MAX = 16_384;
@@ -16,10 +16,10 @@ const TEXT_LENGTH_MAX = 16_384;
  */
 const RETRY_MS_MIN = 10;
 
-export type Sent = { readonly message: SdkMessage; readonly body: Uint8Array };
+export type EncodedMessage = { readonly message: SdkMessage; readonly body: Uint8Array };
 
 /** Returns the message in the bounded form in which it is recorded. */
-export function boundFailure(message: SdkMessage, body: Uint8Array): Sent {
+export function truncateFailure(message: SdkMessage, body: Uint8Array): EncodedMessage {
   const retriesTooSoon =
     message.type === MessageType.Error && (message.nextRetryDelayMs ?? RETRY_MS_MIN) < RETRY_MS_MIN;
   if (!retriesTooSoon && body.length <= TEXT_LENGTH_MAX) return { message, body };
@@ -57,5 +57,5 @@ function withShortTexts(message: SdkMessage): SdkMessage | undefined {
 }
 
 function shorten(text: string): string {
-  return shortText(text, TEXT_LENGTH_MAX);
+  return truncateText(text, TEXT_LENGTH_MAX);
 }

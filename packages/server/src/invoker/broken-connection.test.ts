@@ -7,13 +7,13 @@ import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 
 import { checkTables } from "@holdfast/engine";
-import { completionIdOf, MessageType } from "@holdfast/protocol";
+import { getCompletionId, MessageType } from "@holdfast/protocol";
 import { serve, service } from "@holdfast/sdk";
 import { freePort, until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
 import { dialOverHttp } from "./native-dial.ts";
-import { NativeWire } from "./native-wire.ts";
+import { NativeTransport } from "./native-wire.ts";
 import { START } from "./testing/scripted-endpoint.ts";
 import { anyAddress, quickRetries, SessionWorld } from "./testing/session-harness.ts";
 import { TcpProxy } from "./testing/tcp-proxy.ts";
@@ -30,7 +30,7 @@ function execute(idempotencyKey: string): void {
     .journal(id)
     .some(
       (message) =>
-        message.type === MessageType.RunCompletion && completionIdOf(message) === Number(completionId),
+        message.type === MessageType.RunCompletion && getCompletionId(message) === Number(completionId),
     );
   if (isRecorded) violations.push(`step ${idempotencyKey} ran although its result was recorded`);
 }
@@ -101,7 +101,7 @@ describe("an unreachable deployment", () => {
       { ...target, headers: { "x-secret": "line\nbreak" } },
       { ...target, url: "nowhere" },
     ]) {
-      const wire = new NativeWire({
+      const transport = new NativeTransport({
         clock: systemClock,
         messageBytesMax: 1_000,
         dial: dialOverHttp(anyAddress()),
@@ -111,12 +111,12 @@ describe("an unreachable deployment", () => {
       const onLost = (code: string, reason: string, reached: boolean): void => {
         lost.push(`${code} ${reached} ${reason}`);
       };
-      wire.open(START, [], { onMessage: () => assert.fail(), onLost });
+      transport.open(START, [], { onMessage: () => assert.fail(), onLost });
       assert.deepEqual(lost, [], "nobody is told within the call");
       await until(() => lost.length === 1, "the loss");
       assert.match(lost[0] ?? "", /^connection-lost false .* is unreachable: .*(header|URL)/i);
-      assert.equal(wire.isReachable, false);
-      wire.close();
+      assert.equal(transport.isReachable, false);
+      transport.close();
     }
   });
 

@@ -2,7 +2,7 @@ import type { Tables } from "@holdfast/engine";
 import { BATCH_SIZE_MAX, MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import type { InvocationIds } from "../partition/invocation-ids.ts";
-import { recipientsOf } from "../partition/recipients.ts";
+import { eventRecipients } from "../partition/recipients.ts";
 
 /**
  * Returns the ID of the invocation that a command creates or refers to. The state machine cannot generate the ID, because it
@@ -30,7 +30,7 @@ export function childIdOf(
     }
     case MessageType.EmitEvent:
       return JSON.stringify(
-        recipientsOf(
+        eventRecipients(
           tables,
           { name: message.event, key: message.key, scope: message.scope || undefined },
           (address) => ids.forInvocation(address, tables),

@@ -2,7 +2,7 @@
 import {
   IN_PROCESS_SCHEME,
   releaseHistory,
-  releaseOn,
+  deployedRelease,
   type JournalEntry,
   type Tables,
 } from "@holdfast/engine";
@@ -41,7 +41,7 @@ export class CodeReplacements {
       // Only a release name shows that the previous process ran the same code.
       if (code.manifest.release === undefined) return true;
     }
-    const release = releaseOn(releaseHistory(this.#tables, service), deployment);
+    const release = deployedRelease(releaseHistory(this.#tables, service), deployment);
     return release !== undefined && release.number > 1 && release.registeredAt >= command.at;
   }
 }

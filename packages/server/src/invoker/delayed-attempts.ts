@@ -1,5 +1,5 @@
 /** A queue of attempts that the state machine has started, but for which the invoker has not opened a session yet. */
-import { isCancel, type DeliverEffect, type StartAttemptEffect } from "@holdfast/engine";
+import { isCancelSignal, type DeliverEffect, type StartAttemptEffect } from "@holdfast/engine";
 
 export type DelayedAttempt = {
   readonly effect: StartAttemptEffect;
@@ -34,7 +34,7 @@ export class DelayedAttempts {
     const delayed = this.#attempts.get(delivery.id);
     if (delayed?.effect.attempt !== delivery.attempt) return false;
     delayed.missed.push(delivery);
-    if (isCancel(delivery.entry)) {
+    if (isCancelSignal(delivery.entry)) {
       // Include the cancel in the initial journal. Otherwise, the handler could start a step before it receives the cancel.
       const { start } = delayed.effect;
       Object.assign(start, { knownEntries: start.knownEntries + delayed.missed.splice(0).length });
@@ -42,10 +42,13 @@ export class DelayedAttempts {
     return true;
   }
 
-  /** Removes and yields attempts, oldest first, while `hasRoom` returns true. Skips those for which `mustWait` is true. */
-  *take(hasRoom: () => boolean, mustWait?: (id: string) => boolean): Generator<DelayedAttempt, void, void> {
+  /** Removes and yields attempts, oldest first, while `hasCapacity` returns true. Skips those for which `mustWait` is true. */
+  *take(
+    hasCapacity: () => boolean,
+    mustWait?: (id: string) => boolean,
+  ): Generator<DelayedAttempt, void, void> {
     for (const [id, delayed] of this.#attempts) {
-      if (!hasRoom()) return;
+      if (!hasCapacity()) return;
       if (mustWait?.(id) === true) continue;
       this.#attempts.delete(id);
       yield delayed;

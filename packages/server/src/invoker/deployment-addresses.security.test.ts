@@ -14,9 +14,9 @@ import "@holdfast/testkit/loopback-only";
 
 import { systemClock } from "../base/clock.ts";
 import { discover } from "./discovery.ts";
-import { EndpointAddresses, type Resolve } from "./endpoint-address.ts";
+import { EndpointAddresses, type ResolveHost } from "./endpoint-address.ts";
 import { dialOverHttp } from "./native-dial.ts";
-import { NativeWire } from "./native-wire.ts";
+import { NativeTransport } from "./native-wire.ts";
 import { networkRules, type NetworkSettings } from "./network-rules.ts";
 import { scriptedManifest } from "./testing/scripted-endpoint.ts";
 
@@ -60,10 +60,10 @@ function port(): number {
 }
 
 /** Returns a resolver that responds to the nth lookup of any name with the nth row, and then keeps repeating the last row. */
-function resolver(...answers: ReadonlyArray<readonly string[]>): Resolve & { asked: string[] } {
+function resolver(...responses: ReadonlyArray<readonly string[]>): ResolveHost & { asked: string[] } {
   const asked: string[] = [];
-  const resolve: Resolve = (name, done) => {
-    const addresses = answers[Math.min(asked.length, answers.length - 1)] ?? [];
+  const resolve: ResolveHost = (name, done) => {
+    const addresses = responses[Math.min(asked.length, responses.length - 1)] ?? [];
     asked.push(name);
     const found = addresses.map((address) => ({ address, family: address.includes(":") ? 6 : 4 }));
     setImmediate(() => done(null, found));
@@ -72,7 +72,7 @@ function resolver(...answers: ReadonlyArray<readonly string[]>): Resolve & { ask
 }
 
 /** Runs discovery at `url`, and returns "manifest" or the error's code. */
-async function discovered(url: string, settings: NetworkSettings, resolve: Resolve): Promise<string> {
+async function discovered(url: string, settings: NetworkSettings, resolve: ResolveHost): Promise<string> {
   try {
     await discover(url, {}, new EndpointAddresses(networkRules(settings), resolve));
     return "manifest";
@@ -83,18 +83,24 @@ async function discovered(url: string, settings: NetworkSettings, resolve: Resol
 }
 
 /** Opens a session on the native transport, and returns the reason why it was lost. */
-async function lostBecause(url: string, settings: NetworkSettings, resolve: Resolve): Promise<string> {
+async function lostBecause(url: string, settings: NetworkSettings, resolve: ResolveHost): Promise<string> {
   const addresses = new EndpointAddresses(networkRules(settings), resolve);
   const dial = dialOverHttp(addresses);
-  const wire = new NativeWire({ clock: systemClock, url, headers: {}, messageBytesMax: 1_000, dial });
+  const transport = new NativeTransport({
+    clock: systemClock,
+    url,
+    headers: {},
+    messageBytesMax: 1_000,
+    dial,
+  });
   const lost: string[] = [];
   const listener = {
     onMessage: () => assert.fail(),
     onLost: (_code: string, reason: string) => void lost.push(reason),
   };
-  wire.open({} as StartMessage, [], listener);
+  transport.open({} as StartMessage, [], listener);
   await until(() => lost.length === 1, "the loss");
-  wire.close();
+  transport.close();
   return lost[0] ?? "";
 }
 

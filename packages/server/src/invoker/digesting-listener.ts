@@ -9,7 +9,7 @@ import { MessageType, type CallCommand, type OneWayCallCommand, type SdkMessage 
 
 import type { BodyProcessor } from "../bodies/body-processor.ts";
 import { digestRequest } from "../bodies/call-input.ts";
-import type { LossCode, NextTry, SessionListener } from "./wire.ts";
+import type { LossCode, RetryOverride, SessionListener } from "./wire.ts";
 
 type Deps = { readonly bodies: BodyProcessor; readonly tables: Tables };
 
@@ -34,7 +34,7 @@ export class DigestingListener implements SessionListener {
     else this.#delay(() => this.#next.onMessage(message, body, bytes));
   }
 
-  onLost(code: LossCode, reason: string, reached: boolean, next?: NextTry): void {
+  onLost(code: LossCode, reason: string, reached: boolean, next?: RetryOverride): void {
     if (this.#delayed === undefined) this.#next.onLost(code, reason, reached, next);
     else this.#delay(() => this.#next.onLost(code, reason, reached, next));
   }

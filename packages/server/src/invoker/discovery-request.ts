@@ -5,7 +5,7 @@ import { request as httpsRequest } from "node:https";
 
 import { errorMessage, HoldfastError } from "@holdfast/protocol";
 
-import { BROKEN, incompatible, unreachable } from "./discovery-errors.ts";
+import { INCOMPLETE_RESPONSE, incompatibleError, unreachableError } from "./discovery-errors.ts";
 import type { EndpointAddresses } from "./endpoint-address.ts";
 
 export const DISCOVERY_TIMEOUT_MS = 10_000;
@@ -19,7 +19,7 @@ export type DiscoveryRequest = {
   readonly addresses: EndpointAddresses;
 };
 
-export type DiscoveryAnswer = {
+export type DiscoveryResponse = {
   readonly status: number;
   /** The content type of the response, or "" if it has none. */
   readonly type: string;
@@ -46,16 +46,16 @@ function send({ base, url, headers, addresses }: DiscoveryRequest): ClientReques
     });
   } catch (error) {
     // The headers come from the operator, and Node throws on an invalid name or value.
-    throw unreachable(url, errorMessage(error));
+    throw unreachableError(url, errorMessage(error));
   }
 }
 
 /** Rejects with a `HoldfastError` if the endpoint does not respond. The caller validates the response. */
-export function askOverHttp1(asked: DiscoveryRequest): Promise<DiscoveryAnswer> {
+export function discoverOverHttp1(asked: DiscoveryRequest): Promise<DiscoveryResponse> {
   const { url } = asked;
   return new Promise((resolve, reject) => {
     const request = send(asked);
-    request.on("response", (response) => readAnswer(url, response, resolve, reject));
+    request.on("response", (response) => readResponse(url, response, resolve, reject));
     request.on("error", (error: NodeJS.ErrnoException) => {
       if (error instanceof HoldfastError) {
         reject(error);
@@ -65,16 +65,16 @@ export function askOverHttp1(asked: DiscoveryRequest): Promise<DiscoveryAnswer> 
       const reason = isTimeout
         ? `no response within ${DISCOVERY_TIMEOUT_MS} ms`
         : (error.code ?? error.message);
-      reject(unreachable(url, reason, error.code));
+      reject(unreachableError(url, reason, error.code));
     });
     request.end();
   });
 }
 
-function readAnswer(
+function readResponse(
   url: string,
   response: IncomingMessage,
-  resolve: (answer: DiscoveryAnswer) => void,
+  resolve: (answer: DiscoveryResponse) => void,
   reject: (reason: Error) => void,
 ): void {
   const { "content-type": type = "", "x-restate-server": server } = response.headers;
@@ -85,7 +85,7 @@ function readAnswer(
     chunks.push(chunk);
     if (size > MANIFEST_BYTES_MAX) {
       response.destroy();
-      reject(tooLarge(url));
+      reject(manifestTooLarge(url));
     }
   });
   response.on("end", () =>
@@ -98,10 +98,16 @@ function readAnswer(
     }),
   );
   response.on("error", (error) =>
-    reject(unreachable(url, `the connection was lost during GET /discover: ${error.message}`, BROKEN)),
+    reject(
+      unreachableError(
+        url,
+        `the connection was lost during GET /discover: ${error.message}`,
+        INCOMPLETE_RESPONSE,
+      ),
+    ),
   );
 }
 
-export function tooLarge(url: string): HoldfastError {
-  return incompatible(url, `its manifest is larger than ${MANIFEST_BYTES_MAX} bytes`);
+export function manifestTooLarge(url: string): HoldfastError {
+  return incompatibleError(url, `its manifest is larger than ${MANIFEST_BYTES_MAX} bytes`);
 }

@@ -35,16 +35,16 @@ const halfAnswer: Answer = (response) => {
 };
 
 /** Starts an endpoint that sends the given responses in order and then repeats the last one. */
-async function answering(...answers: readonly Answer[]) {
+async function answering(...responses: readonly Answer[]) {
   const asked: IncomingMessage[] = [];
   const server = createServer((request, response) =>
-    (answers[asked.push(request) - 1] ?? answers.at(-1))?.(response),
+    (responses[asked.push(request) - 1] ?? responses.at(-1))?.(response),
   );
   return { ...(await listen(server)), asked };
 }
 
 /** Asserts that discovery fails with a client error that explains the problem and does not leak the remote server's response. */
-async function refused(at: string, code: ErrorCode, reason: RegExp, headers = {}): Promise<void> {
+async function rejected(at: string, code: ErrorCode, reason: RegExp, headers = {}): Promise<void> {
   await assert.rejects(discover(at, headers), (error: unknown) => {
     assert.ok(error instanceof HoldfastError, String(error));
     assert.equal(error.code, code);
@@ -73,10 +73,10 @@ describe("discovery", { concurrency: true }, () => {
   it("reports why a request cannot be sent to an address", async () => {
     await using endpoint = await answering(manifestAnswer);
     const { url } = endpoint;
-    await refused("not a url", "deployment-unreachable", /not a valid URL/);
-    await refused(url.replace("http:", "ftp:"), "deployment-unreachable", /scheme "ftp:" is not supported/);
-    await refused(url.replace("//", "//user:secret@"), "deployment-unreachable", /credentials/);
-    await refused(url, "deployment-unreachable", /header/i, { "x-secret": "line\r\nbreak" });
+    await rejected("not a url", "deployment-unreachable", /not a valid URL/);
+    await rejected(url.replace("http:", "ftp:"), "deployment-unreachable", /scheme "ftp:" is not supported/);
+    await rejected(url.replace("//", "//user:secret@"), "deployment-unreachable", /credentials/);
+    await rejected(url, "deployment-unreachable", /header/i, { "x-secret": "line\r\nbreak" });
   });
 
   it("retries a few times if the connection is refused or the host name does not resolve", async (t) => {
@@ -93,7 +93,7 @@ describe("discovery", { concurrency: true }, () => {
     assert.deepEqual([sign.mock.callCount(), resolve.mock.callCount()], [TRIES, TRIES]);
   });
 
-  const refusals: ReadonlyArray<[name: string, answer: Answer, reason: RegExp, tries?: number]> = [
+  const rejections: ReadonlyArray<[name: string, answer: Answer, reason: RegExp, tries?: number]> = [
     ["404", says(404, "nothing here"), /returned status 404\. Check that this is the address/],
     ["401", says(401), /returned status 401\. .*`holdfast version --server`/],
     ["a redirect", says(302), /returned status 302/],
@@ -104,11 +104,11 @@ describe("discovery", { concurrency: true }, () => {
     ["a manifest of megabytes", says(200, `"${"x".repeat(2_000_000)}"`), /larger than/],
     ["a truncated body", halfAnswer, /connection was lost|ECONNRESET|aborted/, TRIES],
   ];
-  for (const [name, answer, reason, tries = 1] of refusals) {
+  for (const [name, response, reason, tries = 1] of rejections) {
     it(`rejects an endpoint that responds with ${name}, ${tries === 1 ? "immediately" : "after a few attempts"}`, async () => {
-      await using endpoint = await answering(answer);
-      const code = answer === halfAnswer ? "deployment-unreachable" : "deployment-incompatible";
-      await refused(endpoint.url, code, reason);
+      await using endpoint = await answering(response);
+      const code = response === halfAnswer ? "deployment-unreachable" : "deployment-incompatible";
+      await rejected(endpoint.url, code, reason);
       assert.equal(endpoint.asked.length, tries);
     });
   }

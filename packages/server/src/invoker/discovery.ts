@@ -18,21 +18,21 @@ import {
   type EndpointManifest,
 } from "@holdfast/protocol";
 
-import { lowerCased } from "../base/header-names.ts";
-import { excessReason } from "../base/strict-json.ts";
-import { BROKEN, incompatible, unreachable } from "./discovery-errors.ts";
-import { askOverHttp1, type DiscoveryAnswer, type DiscoveryRequest } from "./discovery-request.ts";
-import { askWithRetries, isTemporaryTrouble } from "./discovery-retry.ts";
+import { normalizeHeaders } from "../base/header-names.ts";
+import { jsonLimitReason } from "../base/strict-json.ts";
+import { INCOMPLETE_RESPONSE, incompatibleError, unreachableError } from "./discovery-errors.ts";
+import { discoverOverHttp1, type DiscoveryResponse, type DiscoveryRequest } from "./discovery-request.ts";
+import { retryDiscovery, isTransientError } from "./discovery-retry.ts";
 import type { EndpointAddresses } from "./endpoint-address.ts";
 import { checkManifest } from "./manifest-check.ts";
 import { CLUSTER_HEADERS } from "./restate/cluster-name.ts";
-import { askLambda, askOverHttp2 } from "./restate/discovery-exchange.ts";
+import { discoverLambda, discoverOverHttp2 } from "./restate/discovery-exchange.ts";
 import { PROTOCOL_VERSION_DEFAULT } from "./restate/protocol-versions.ts";
 import {
   isRestateManifest,
   RESTATE_MANIFEST_TYPES,
   translateManifest,
-  type RestateAnswer,
+  type ManifestOrigin,
 } from "./restate/restate-manifest.ts";
 
 export { discoveryPath } from "./discovery-request.ts";
@@ -46,7 +46,7 @@ const ACCEPT: string = [MANIFEST_MEDIA_TYPE, ...RESTATE_MANIFEST_TYPES].join(", 
  * Status codes that suggest that the server expects another HTTP version or another form of request. Node responds with 403
  * to a TLS client that does not offer HTTP/2.
  */
-const ASK_OTHERWISE: ReadonlySet<number> = new Set([400, 403, 415, 426, 505]);
+const FALLBACK_STATUSES: ReadonlySet<number> = new Set([400, 403, 415, 426, 505]);
 
 export type DiscoveryOptions = {
   /** Never use HTTP/2 with this endpoint. */
@@ -68,7 +68,7 @@ export async function discover(
 ): Promise<EndpointManifest> {
   const base = parseUrl(url);
   // Lowercase the names, so that headers that differ only in case are not sent twice.
-  const named = lowerCased(Object.entries(headers));
+  const named = normalizeHeaders(Object.entries(headers));
   const request = (): DiscoveryRequest => ({
     url,
     base,
@@ -82,19 +82,19 @@ export async function discover(
     },
     addresses,
   });
-  const read = (answer: DiscoveryAnswer): EndpointManifest => readAnswer(url, answer, options);
+  const read = (response: DiscoveryResponse): EndpointManifest => readResponse(url, response, options);
   if (options.isLambda === true) {
     // AWS function URLs wrap requests in Lambda events themselves, so a function behind such a URL acts as an ordinary
     // endpoint.
     const unwrapped = { ...options, isLambda: false };
-    return await askAsFunction(request, read, () => discover(url, headers, addresses, unwrapped));
+    return await discoverAsLambda(request, read, () => discover(url, headers, addresses, unwrapped));
   }
-  const first = await askWithRetries(() => askOnce(request, options));
+  const first = await retryDiscovery(() => discoverOnce(request, options));
   if (first.http === "2" || options.http11Only === true) return read(first);
   const manifest = read(first);
   if (!isDrivenByRequests(manifest)) return manifest;
   // The endpoint has just responded over HTTP/1.1. If it does not support HTTP/2, keep using HTTP/1.1.
-  const second = await askWithRetries(() => askOverHttp2(request())).catch(() => first);
+  const second = await retryDiscovery(() => discoverOverHttp2(request())).catch(() => first);
   const isManifest = isRestateManifest(second.type) || second.type === MANIFEST_MEDIA_TYPE;
   return second.status === 200 && isManifest ? read(second) : manifest;
 }
@@ -108,19 +108,19 @@ function isDrivenByRequests(manifest: EndpointManifest): boolean {
  * Runs discovery against a Lambda function. Falls back to `otherwise` if the response is not from a function that serves
  * handlers.
  */
-async function askAsFunction(
+async function discoverAsLambda(
   request: () => DiscoveryRequest,
-  read: (answer: DiscoveryAnswer) => EndpointManifest,
+  read: (response: DiscoveryResponse) => EndpointManifest,
   otherwise: () => Promise<EndpointManifest>,
 ): Promise<EndpointManifest> {
   let reason: string;
   try {
-    const answer = await askWithRetries(() => askLambda(request()));
-    if (answer.status === 200) return read(answer);
-    reason = `the endpoint returned status ${answer.status}`;
+    const response = await retryDiscovery(() => discoverLambda(request()));
+    if (response.status === 200) return read(response);
+    reason = `the endpoint returned status ${response.status}`;
   } catch (error) {
     // If there was no response at all, `otherwise` would also fail.
-    if (!(error instanceof HoldfastError) || error.cause !== BROKEN) throw error;
+    if (!(error instanceof HoldfastError) || error.cause !== INCOMPLETE_RESPONSE) throw error;
     reason = String(error.details["reason"]);
   }
   try {
@@ -133,14 +133,17 @@ async function askAsFunction(
 }
 
 /** Tries HTTP/1.1, then HTTP/2 if the endpoint may need it. */
-async function askOnce(request: () => DiscoveryRequest, options: DiscoveryOptions): Promise<DiscoveryAnswer> {
-  if (options.http11Only === true) return await askOverHttp1(request());
-  const first = await askOverHttp1(request()).catch((error: unknown) => {
+async function discoverOnce(
+  request: () => DiscoveryRequest,
+  options: DiscoveryOptions,
+): Promise<DiscoveryResponse> {
+  if (options.http11Only === true) return await discoverOverHttp1(request());
+  const first = await discoverOverHttp1(request()).catch((error: unknown) => {
     if (!mayNeedHttp2(error)) throw error;
-    return askAgain(request(), error as HoldfastError);
+    return retryOverHttp2(request(), error as HoldfastError);
   });
-  const isRefusal = first.http === "1.1" && ASK_OTHERWISE.has(first.status);
-  return isRefusal ? await askOverHttp2(request()).catch(() => first) : first;
+  const isRejection = first.http === "1.1" && FALLBACK_STATUSES.has(first.status);
+  return isRejection ? await discoverOverHttp2(request()).catch(() => first) : first;
 }
 
 /** Returns true for errors that an HTTP/1.1 client gets from an HTTP/2 server: an unparsable response or a closed connection. */
@@ -150,35 +153,38 @@ function mayNeedHttp2(error: unknown): boolean {
   return /^(HPE_|ERR_SSL_)/.test(code) || code === "ECONNRESET" || code === "EPIPE" || code === "EPROTO";
 }
 
-async function askAgain(asked: DiscoveryRequest, first: HoldfastError): Promise<DiscoveryAnswer> {
+async function retryOverHttp2(request: DiscoveryRequest, first: HoldfastError): Promise<DiscoveryResponse> {
   try {
-    return await askOverHttp2(asked);
+    return await discoverOverHttp2(request);
   } catch (error) {
     if (!(error instanceof HoldfastError) || error.code !== "deployment-unreachable") throw error;
     const [over1, over2] = [first, error].map(({ details }) => String(details["reason"]));
-    const { cause } = isTemporaryTrouble(error) ? error : first;
-    throw unreachable(asked.url, `over HTTP/1.1: ${over1}; over HTTP/2: ${over2}`, String(cause));
+    const { cause } = isTransientError(error) ? error : first;
+    throw unreachableError(request.url, `over HTTP/1.1: ${over1}; over HTTP/2: ${over2}`, String(cause));
   }
 }
 
-function readAnswer(url: string, answer: DiscoveryAnswer, options: DiscoveryOptions): EndpointManifest {
-  const { status, type, text } = answer;
+function readResponse(url: string, response: DiscoveryResponse, options: DiscoveryOptions): EndpointManifest {
+  const { status, type, text } = response;
   // Never quote the response body of an unknown server. The status code is enough to diagnose the problem.
   if (status !== 200) {
-    throw incompatible(url, `GET /discover returned status ${status}${doubtAbout(status)}`);
+    throw incompatibleError(url, `GET /discover returned status ${status}${statusHint(status)}`);
   }
   if (type === MANIFEST_MEDIA_TYPE) {
     const { http: _, ...manifest } = parseManifest(url, text);
-    return answer.http === "2" && isDrivenByRequests(manifest) ? { ...manifest, http: "2" } : manifest;
+    return response.http === "2" && isDrivenByRequests(manifest) ? { ...manifest, http: "2" } : manifest;
   }
   if (isRestateManifest(type)) {
     const { restateVersionMax: versionMax = PROTOCOL_VERSION_DEFAULT, isLambda = false } = options;
-    return parseRestateManifest(url, text, { ...answer, versionMax, isLambda });
+    return parseRestateManifest(url, text, { ...response, versionMax, isLambda });
   }
-  throw incompatible(url, `GET /discover returned ${shownType(type)}, expected ${MANIFEST_MEDIA_TYPE}`);
+  throw incompatibleError(
+    url,
+    `GET /discover returned ${formatContentType(type)}, expected ${MANIFEST_MEDIA_TYPE}`,
+  );
 }
 
-function doubtAbout(status: number): string {
+function statusHint(status: number): string {
   if (status !== 401 && status !== 403) return ". Check that this is the address of an SDK endpoint";
   return ". The endpoint may require additional headers, or this server's key in its identityKeys (`holdfast version --server` shows the key)";
 }
@@ -187,39 +193,40 @@ function doubtAbout(status: number): string {
 export function parseManifest(url: string, text: string): EndpointManifest {
   const manifest = checkManifest(url, parseJson(url, text));
   // Only `parseRestateManifest` may set this field. An endpoint that uses Holdfast's SDK must not send it.
-  if (manifest.restate !== undefined) throw incompatible(url, 'its manifest has the unknown field "restate"');
+  if (manifest.restate !== undefined)
+    throw incompatibleError(url, 'its manifest has the unknown field "restate"');
   return manifest;
 }
 
 /** Like `parseManifest`, but for an endpoint that uses one of Restate's SDKs. */
-export function parseRestateManifest(url: string, text: string, answer: RestateAnswer): EndpointManifest {
-  return checkManifest(url, translateManifest(url, parseJson(url, text), answer));
+export function parseRestateManifest(url: string, text: string, response: ManifestOrigin): EndpointManifest {
+  return checkManifest(url, translateManifest(url, parseJson(url, text), response));
 }
 
 function parseJson(url: string, text: string): unknown {
   // A deeply nested manifest would overflow the stack when it is written to the log.
-  const excess = excessReason(text, MANIFEST_DEPTH_MAX);
-  if (excess !== undefined) throw incompatible(url, `its manifest ${excess}`);
+  const excess = jsonLimitReason(text, MANIFEST_DEPTH_MAX);
+  if (excess !== undefined) throw incompatibleError(url, `its manifest ${excess}`);
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw incompatible(url, "the response to GET /discover is not valid JSON", cause);
+    throw incompatibleError(url, "the response to GET /discover is not valid JSON", cause);
   }
 }
 
 function parseUrl(url: string): URL {
   const parsed = URL.parse(url);
-  if (parsed === null) throw unreachable(url, "the address is not a valid URL");
+  if (parsed === null) throw unreachableError(url, "the address is not a valid URL");
   if (parsed.protocol !== "http:" && parsed.protocol !== "https:") {
-    throw unreachable(url, `the scheme "${parsed.protocol}" is not supported; use http: or https:`);
+    throw unreachableError(url, `the scheme "${parsed.protocol}" is not supported; use http: or https:`);
   }
   if (parsed.username !== "" || parsed.password !== "")
-    throw unreachable(url, "the URL must not contain credentials; use headers instead");
+    throw unreachableError(url, "the URL must not contain credentials; use headers instead");
   return parsed;
 }
 
 /** Formats a content type for an error message. The header is untrusted, so only the type and subtype are included. */
-function shownType(type: string): string {
+function formatContentType(type: string): string {
   const name = /^[a-z]{1,20}\/[a-z0-9.+-]{1,60}(?=\s*(?:;|$))/i.exec(type)?.[0];
   return name === undefined ? "no content type" : `content type ${name}`;
 }

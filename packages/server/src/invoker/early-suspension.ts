@@ -18,7 +18,10 @@ const EXEMPT_SHARE = 1 / 2;
 const UNLIMITED_TARGET = 7_500;
 
 /** The idle time before each kind of request, in ms. */
-export const IDLE_MS: Readonly<Record<EarlySuspension, number>> = { "if-blocked": 100, provisional: 500 };
+export const SUSPEND_IDLE_MS: Readonly<Record<EarlySuspension, number>> = {
+  "if-blocked": 100,
+  provisional: 500,
+};
 /**
  * The additional idle time for each journal entry, in ms. It far exceeds the time to replay an entry, so a handler with many
  * callees does not spend its time replaying after each result.
@@ -26,12 +29,12 @@ export const IDLE_MS: Readonly<Record<EarlySuspension, number>> = { "if-blocked"
 const IDLE_MS_PER_ENTRY = 0.5;
 
 /** Returns how long an attempt must be idle before it receives the request, in ms. */
-export function idleMsBefore(request: EarlySuspension, journalLength: number): number {
-  return IDLE_MS[request] + journalLength * IDLE_MS_PER_ENTRY;
+export function requiredIdleMs(request: EarlySuspension, journalLength: number): number {
+  return SUSPEND_IDLE_MS[request] + journalLength * IDLE_MS_PER_ENTRY;
 }
 
 /** Counts the attempts that share a limit. */
-export class Capacity {
+export class AttemptCapacity {
   used = 0;
   readonly #limit: () => number | undefined;
 
@@ -52,7 +55,7 @@ export class Capacity {
 
 /** An attempt that is not executing a step. */
 export type IdleAttempt = {
-  readonly capacities: readonly Capacity[];
+  readonly capacities: readonly AttemptCapacity[];
   readonly idleMs: number;
   readonly journalLength: number;
   /** The latest request since the attempt became idle. */
@@ -64,7 +67,7 @@ type Quota = { requests: number; exemptions: number; readonly isExhausted: boole
 
 /** One pass over the idle attempts, which must be visited oldest first. */
 export class SuspensionPass {
-  readonly #quotas = new Map<Capacity, Quota>();
+  readonly #quotas = new Map<AttemptCapacity, Quota>();
 
   /** Returns the request to send, "later" if the attempt has not been idle for long enough, or undefined. */
   select({
@@ -81,12 +84,12 @@ export class SuspensionPass {
       requests > 0 && (isFirst || (isExhausted && exemptions < 0));
     if (!quotas.some(isNeeded)) return undefined;
     const request = isFirst ? "if-blocked" : "provisional";
-    if (idleMs < idleMsBefore(request, journalLength)) return "later";
+    if (idleMs < requiredIdleMs(request, journalLength)) return "later";
     for (const quota of quotas) quota.requests -= 1;
     return request;
   }
 
-  #quotaOf(capacity: Capacity): Quota {
+  #quotaOf(capacity: AttemptCapacity): Quota {
     let quota = this.#quotas.get(capacity);
     if (quota === undefined) {
       const { used, limit, excess } = capacity;

@@ -11,7 +11,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import type { NetworkRules } from "./network-rules.ts";
 
 /** Resolves a name to all of its addresses. */
-export type Resolve = (
+export type ResolveHost = (
   name: string,
   done: (error: Error | null, addresses: readonly LookupAddress[]) => void,
 ) => void;
@@ -29,10 +29,10 @@ const METADATA_NAMES = new Set([
 
 export class EndpointAddresses {
   readonly #rules: NetworkRules;
-  readonly #resolve: Resolve;
+  readonly #resolve: ResolveHost;
 
   /** `resolve` defaults to the system resolver. */
-  constructor(rules: NetworkRules, resolve: Resolve = resolveBySystem) {
+  constructor(rules: NetworkRules, resolve: ResolveHost = resolveBySystem) {
     this.#rules = rules;
     this.#resolve = resolve;
   }
@@ -54,8 +54,8 @@ export class EndpointAddresses {
       throw denied(hostname, "which is the host name of a cloud metadata service");
     // Node does not call `lookup` for IP literals, so check them here.
     if (isIP(name) !== 0) {
-      const refusal = this.#rules.refusalOf(name);
-      if (refusal !== undefined) throw denied(hostname, refusal);
+      const rejection = this.#rules.refusalOf(name);
+      if (rejection !== undefined) throw denied(hostname, rejection);
     }
     return { hostname, port: url.port, agent: false, lookup: this.#lookup };
   }
@@ -66,15 +66,15 @@ export class EndpointAddresses {
         done(error, []);
         return;
       }
-      const refusals = addresses.map(({ address }) => this.#rules.refusalOf(address));
-      const allowed = addresses.filter((_, at) => refusals[at] === undefined);
+      const rejections = addresses.map(({ address }) => this.#rules.refusalOf(address));
+      const allowed = addresses.filter((_, at) => rejections[at] === undefined);
       const [first] = allowed;
       if (first === undefined) {
-        const [refused] = addresses;
+        const [rejected] = addresses;
         const reason =
-          refused === undefined
+          rejected === undefined
             ? "which does not resolve to an address"
-            : `at ${refused.address}, ${refusals[0]}`;
+            : `at ${rejected.address}, ${rejections[0]}`;
         done(denied(name, reason), []);
       } else if (options.all === true) done(null, allowed);
       else done(null, first.address, first.family);

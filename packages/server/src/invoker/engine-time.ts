@@ -3,7 +3,7 @@
 import { encodeMessage, MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
-import type { Sent } from "./bounded-failure.ts";
+import type { EncodedMessage } from "./bounded-failure.ts";
 
 /** Differences between engine time and the wall clock up to this value are ignored. */
 const ROUNDING_MS = 2;
@@ -18,9 +18,12 @@ const FOR_EVER = Number.MAX_SAFE_INTEGER;
  * adds the duration to its own time. Otherwise the engine assumes that both wall clocks agree, and adds its own offset from
  * the wall clock.
  */
-export function inEngineTime(sent: Sent, clock: Pick<EngineClock, "now" | "aheadOfWall">): Sent {
+export function toEngineTime(
+  sent: EncodedMessage,
+  clock: Pick<EngineClock, "now" | "aheadOfWall">,
+): EncodedMessage {
   const { message } = sent;
-  if (!namesTime(message)) return sent;
+  if (!hasTimestamp(message)) return sent;
   const { afterMs, ...recorded } = message;
   if (afterMs !== undefined) return encoded(withTime(recorded, clock.now() + afterMs));
   const ahead = clock.aheadOfWall;
@@ -32,7 +35,7 @@ type Timed = Extract<
   { readonly type: typeof MessageType.Sleep | typeof MessageType.OneWayCall | typeof MessageType.Reschedule }
 >;
 
-function namesTime(message: SdkMessage): message is Timed {
+function hasTimestamp(message: SdkMessage): message is Timed {
   switch (message.type) {
     case MessageType.Sleep:
       return true;
@@ -54,6 +57,6 @@ function withTime(message: Timed, time: number): Timed {
   return message.type === MessageType.Sleep ? { ...message, wakeUpAt: at } : { ...message, invokeAt: at };
 }
 
-function encoded(message: Timed): Sent {
+function encoded(message: Timed): EncodedMessage {
   return { message, body: encodeMessage(message) };
 }

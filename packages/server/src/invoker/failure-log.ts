@@ -39,14 +39,14 @@ export class FailureLog implements FailureListener {
     if (by === "engine") this.#writeReason(failure);
     if (row.status !== "paused") return;
     const text = `paused; to resume, call \`await engine.handle("${row.id}").resume()\``;
-    logAbout(this.#options.log, row, { level: "error", attempt, message: text });
+    logForInvocation(this.#options.log, row, { level: "error", attempt, message: text });
   }
 
   #writeReason({ invocation: row, attempt, code, message }: AttemptFailure): void {
     if (!this.#isNew(`${row.target.service}/${row.target.handler} ${message}`)) return;
     const hint = code === "service-not-found" ? `. ${this.#options.howToServe}` : "";
     const text = `attempt ${attempt} failed: ${message}${hint}`;
-    logAbout(this.#options.log, row, { level: "error", attempt, message: text });
+    logForInvocation(this.#options.log, row, { level: "error", attempt, message: text });
   }
 
   #isNew(reason: string): boolean {
@@ -62,7 +62,7 @@ export class FailureLog implements FailureListener {
 }
 
 /** Logs an engine message about an invocation. */
-export function logAbout(
+export function logForInvocation(
   log: LogSink,
   { id, target }: Readonly<Invocation>,
   entry: Pick<LogEntry, "level" | "attempt" | "message">,

@@ -1,5 +1,5 @@
 /** Reports the failures of attempts and steps to the failure log. */
-import { nextRetryOf, type Tables } from "@holdfast/engine";
+import { nextRetryTime, type Tables } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
@@ -26,12 +26,16 @@ export function logFailure(
   const nextTryMs = isOver
     ? undefined
     : status === "backing-off"
-      ? Math.max(0, nextRetryOf(tables, invocation) - clock.now())
+      ? Math.max(0, nextRetryTime(tables, invocation) - clock.now())
       : 0;
   failureLog?.write({ ...failure, invocation, nextTryMs });
 }
 
-export function logSent(options: Options, { id, attempt }: AttemptSession, message: FailureMessage): void {
+export function logHandlerFailure(
+  options: Options,
+  { id, attempt }: AttemptSession,
+  message: FailureMessage,
+): void {
   const invocation = options.tables.invocations.get(id);
   const by = "handler";
   if (message.type === MessageType.Error) {

@@ -7,7 +7,7 @@ import { object, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { Gate } from "../embedded/testing/semantics-harness.ts";
-import { turns } from "../partition/testing/partition-harness.ts";
+import { waitTicks } from "../partition/testing/partition-harness.ts";
 import { inProcess, overRequests, overSocket, SessionWorld, settle } from "./testing/session-harness.ts";
 
 const WIRES = { "in process": inProcess, "over a socket": overSocket, "by requests": overRequests("2") };
@@ -18,7 +18,7 @@ function seats() {
   const released: string[] = [];
   const book = (seat: string) => async () => {
     booked.push(seat);
-    await turns(seat.startsWith("0") ? 5 : 20);
+    await waitTicks(seat.startsWith("0") ? 5 : 20);
     return seat.padEnd(300);
   };
   const undo = (seat: string) => ({ undo: () => void released.push(seat) });
@@ -44,9 +44,9 @@ function seats() {
   return { hall, booked, released };
 }
 
-for (const [wire, reach] of Object.entries(WIRES)) {
+for (const [transport, reach] of Object.entries(WIRES)) {
   for (const [limit, settings] of Object.entries(LIMITS)) {
-    describe(`a journal that has reached its limit on ${limit}, ${wire}`, () => {
+    describe(`a journal that has reached its limit on ${limit}, ${transport}`, () => {
       for (const rows of [1, 3]) {
         it(`repeats no step on resume and undoes each step once on cancel: ${rows} at a time`, async () => {
           const { hall, booked, released } = seats();

@@ -247,16 +247,16 @@ describe("the connection itself", () => {
   });
 
   it("is reused later if the endpoint rejects sessions, and the rejections do not count as failures", async () => {
-    let refusals = 0;
+    let rejections = 0;
     endpoint.onJournal = (session) => {
-      if (refusals < 6) {
-        refusals += 1;
+      if (rejections < 6) {
+        rejections += 1;
         session.connection.writer.appendCloseSession(session.number, "too many attempts here");
         session.connection.flush();
       } else session.finish("at last");
     };
     const handle = await world.client.send(script.go);
-    await until(() => refusals > 0, "a refusal");
+    await until(() => rejections > 0, "a refusal");
     await until(() => world.row(handle.invocationId).lastFailure !== undefined, "the reason");
     assert.match(world.row(handle.invocationId).lastFailure?.message ?? "", /too many attempts here/);
     assert.equal(await handle.attach(), "at last");

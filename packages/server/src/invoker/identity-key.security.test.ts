@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { HoldfastError } from "@holdfast/protocol";
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { identityKey, identityKeyPath } from "./identity-key.ts";
+import { loadIdentityKey, identityKeyPath } from "./identity-key.ts";
 import { RequestSigner } from "./request-signer.ts";
 
 const directory = new TemporaryDirectory().path;
@@ -17,9 +17,9 @@ test(
   { skip: needsPosix("file modes") },
   () => {
     const path = identityKeyPath(directory);
-    const first = new RequestSigner(identityKey(path), Date.now).publicKey;
+    const first = new RequestSigner(loadIdentityKey(path), Date.now).publicKey;
     assert.equal(statSync(path).mode & 0o777, 0o600);
-    assert.equal(new RequestSigner(identityKey(path), Date.now).publicKey, first);
+    assert.equal(new RequestSigner(loadIdentityKey(path), Date.now).publicKey, first);
     assert.match(first, /^publickeyv1_[A-Za-z0-9_-]{43}$/);
   },
 );
@@ -29,11 +29,11 @@ test(
   { skip: needsPosix("file modes") },
   () => {
     const path = join(directory, "open.pem");
-    identityKey(path);
+    loadIdentityKey(path);
     for (const mode of [0o640, 0o604, 0o620, 0o666]) {
       chmodSync(path, mode);
       assert.throws(
-        () => identityKey(path),
+        () => loadIdentityKey(path),
         (error) => {
           assert.ok(error instanceof HoldfastError);
           assert.equal(error.code, "config-invalid");
@@ -55,7 +55,7 @@ test("a file that contains another kind of key, or no key, is rejected without q
     const path = join(directory, name);
     writeFileSync(path, text, { mode: 0o600 });
     assert.throws(
-      () => identityKey(path),
+      () => loadIdentityKey(path),
       (error) => {
         assert.ok(error instanceof HoldfastError);
         assert.match(error.message, /does not contain an Ed25519 private key/);

@@ -20,13 +20,13 @@ export function identityKeyPath(dataDirectory: string): string {
  * Reads the key, or creates it if the file is missing. Throws `config-invalid` if the file does not contain an Ed25519 key,
  * or if other users can read the file. Anyone with the key could invoke every handler that trusts this engine.
  */
-export function identityKey(path: string): KeyObject {
+export function loadIdentityKey(path: string): KeyObject {
   if (!existsSync(path)) makeKey(path);
   const fd = openSync(path, "r");
   try {
     const stats = fstatSync(fd);
     if (stats.isDirectory())
-      throw refused(
+      throw invalidKeyError(
         path,
         "it is a directory",
         "Remove the directory to generate a new key, or replace it with the key file.",
@@ -35,7 +35,7 @@ export function identityKey(path: string): KeyObject {
     // Windows has no permission bits.
     if (process.platform !== "win32" && (mode & GROUP_AND_OTHERS) !== 0) {
       const shown = (mode & 0o777).toString(8);
-      throw refused(
+      throw invalidKeyError(
         path,
         `other users can access it (mode ${shown})`,
         `Run: chmod 600 ${path}. If other users may have read the key, generate a new one.`,
@@ -55,7 +55,7 @@ function readKey(path: string, text: string): KeyObject {
     // Handled below. The parser's message is not used, because it might quote the file.
   }
   if (key?.asymmetricKeyType === "ed25519") return key;
-  throw refused(
+  throw invalidKeyError(
     path,
     "it does not contain an Ed25519 private key in PEM format",
     "Remove the file to generate a new key, or create one with: openssl genpkey -algorithm ed25519",
@@ -79,7 +79,7 @@ function makeKey(path: string): void {
   disk.syncDirectory(dirname(path));
 }
 
-function refused(path: string, reason: string, hint: string): HoldfastError {
+function invalidKeyError(path: string, reason: string, hint: string): HoldfastError {
   return new HoldfastError(
     "config-invalid",
     {},

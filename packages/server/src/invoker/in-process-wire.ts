@@ -5,16 +5,16 @@ import {
   decodeMessage,
   encodeMessage,
   MessageType,
-  STRICT_UNSUPPORTED,
+  STRICT_CANCEL_UNSUPPORTED,
   type EngineMessage,
   type HandlerEndpoint,
   type SdkMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { unsendableSession, type Session, type SessionListener, type Wire } from "./wire.ts";
+import { unsendableSession, type Session, type SessionListener, type Transport } from "./wire.ts";
 
-export class InProcessWire implements Wire {
+export class InProcessTransport implements Transport {
   readonly #endpoint: HandlerEndpoint;
   readonly #messageBytesMax: number;
   readonly isReachable = true;
@@ -31,7 +31,7 @@ export class InProcessWire implements Wire {
   open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): Session {
     // The services may come from an older copy of the package.
     if (start.isStrict === true && this.#endpoint.manifest.takesFailures !== true)
-      return unsendableSession(listener, "protocol-violation", STRICT_UNSUPPORTED.message);
+      return unsendableSession(listener, "protocol-violation", STRICT_CANCEL_UNSUPPORTED.message);
     let isOver = false;
     const sdk = this.#endpoint.open(start, {
       receive: (message) => {

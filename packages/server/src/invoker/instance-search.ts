@@ -22,7 +22,7 @@ const THOROUGHNESS = 4;
  * The result of a connection attempt. "new" is a process that was not connected yet, and "known" is one that already was.
  * "unnamed" is a process whose SDK sends no instance id, which makes a search pointless.
  */
-export type Found = "new" | "known" | "unnamed";
+export type DialResult = "new" | "known" | "unnamed";
 
 export type InstanceSearchOptions = {
   readonly clock: Clock;
@@ -30,7 +30,7 @@ export type InstanceSearchOptions = {
    * Opens a connection and asynchronously calls exactly one of the callbacks. The returned function cancels the connection
    * attempt.
    */
-  readonly dial: (found: (what: Found) => void, failed: (reason: string) => void) => () => void;
+  readonly dial: (found: (what: DialResult) => void, failed: (reason: string) => void) => () => void;
   /** Returns the number of connected processes. */
   readonly connected: () => number;
   /** The search ends when this many processes are connected. */
@@ -61,10 +61,10 @@ export class InstanceSearch {
     this.#misses = 0;
     this.#isThorough ||= isThorough;
     this.#isOver = false;
-    this.#goOn();
+    this.#advance();
   }
 
-  #goOn(): void {
+  #advance(): void {
     if (this.#isOver) return;
     const { connected, instancesMax } = this.#options;
     const dialsMax = connected() === 0 ? 1 : Math.min(DIALS_MAX, instancesMax - connected());
@@ -97,13 +97,13 @@ export class InstanceSearch {
         if (what === "unnamed") this.#end(undefined);
         else {
           this.#misses = what === "new" ? 0 : this.#misses + 1;
-          this.#goOn();
+          this.#advance();
         }
       },
       (reason) => {
         settled();
         this.#misses += 1;
-        if (connected() > 0) this.#goOn();
+        if (connected() > 0) this.#advance();
         else if (this.#dials.size === 0) this.#end(reason);
       },
     );

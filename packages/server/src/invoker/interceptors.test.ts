@@ -21,8 +21,8 @@ import { until } from "@holdfast/testkit";
 
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { listen } from "../http/testing/loopback.ts";
-import { endpointsOf } from "./own-endpoints.ts";
-import { quickRetries, SessionWorld, settle, type Reach } from "./testing/session-harness.ts";
+import { createEndpoints } from "./own-endpoints.ts";
+import { quickRetries, SessionWorld, settle, type HandlerConnection } from "./testing/session-harness.ts";
 
 const TRANSPORTS = ["in process", "serve", "fetchHandler"] as const;
 type Transport = (typeof TRANSPORTS)[number];
@@ -48,8 +48,8 @@ async function start(
     interceptors: [recorder, ...inner],
     log: ({ message }: LogEntry) => void logged.push(message),
   };
-  const reach = async (): Promise<Reach> => {
-    if (transport === "in process") return { endpoints: endpointsOf([app], options) };
+  const reach = async (): Promise<HandlerConnection> => {
+    if (transport === "in process") return { endpoints: createEndpoints([app], options) };
     if (transport === "serve")
       return await serve({ services: [app], port: 0, drainTimeout: "1ms", ...options });
     const handle = toNodeHandler(fetchHandler([app], options));

@@ -9,8 +9,8 @@ import type { EventBarrier } from "../partition/event-barrier.ts";
 import type { InvocationIds } from "../partition/invocation-ids.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import type { FailureListener } from "./attempt-failure.ts";
-import type { HadOtherCode } from "./unfit-code.ts";
-import type { NoWire, Wire } from "./wire.ts";
+import type { WasCodeReplaced } from "./unfit-code.ts";
+import type { NoTransport, Transport } from "./wire.ts";
 
 export type InvokerOptions = {
   readonly clock: EngineClock;
@@ -25,13 +25,13 @@ export type InvokerOptions = {
   /** Throws if the record cannot be encoded. */
   readonly submit: (body: RecordBody, done: () => void) => void;
   /** Requests a call to `flush` at the end of the current tick. */
-  readonly requestTurn: () => void;
+  readonly requestTick: () => void;
   /** Returns the position up to which the log is durable. */
   readonly position: () => number;
   /** Calls `act` once it is certain that no other process has taken over. Waits only if the log is shared. */
   readonly whenLeading: (act: () => void) => void;
   /** Returns the transport for a deployment, or the reason why there is none. */
-  readonly wireFor: (deployment: string) => Wire | NoWire;
+  readonly transportFor: (deployment: string) => Transport | NoTransport;
   /** Returns undefined if there is only one partition. */
   readonly eventBarrier?: () => EventBarrier | undefined;
   readonly onDeploymentsChanged: () => void;
@@ -41,5 +41,5 @@ export type InvokerOptions = {
   readonly tracer: InvocationTracer | undefined;
   /** Undefined if failures are not logged. */
   readonly failureLog: FailureListener | undefined;
-  readonly hadOtherCode?: HadOtherCode | undefined;
+  readonly hadOtherCode?: WasCodeReplaced | undefined;
 };

@@ -9,12 +9,12 @@ import {
   withListItems,
   DEPLOYMENT_UNAVAILABLE,
   isAnyWaitingForSlot,
-  isCancel,
+  isCancelSignal,
   isMetered,
   isUndoing,
   openSteps,
   usesRestateSdk,
-  waitingForCapacity,
+  countCapacityWaiters,
   type DeliverEffect,
   type Effect,
   type Invocation,
@@ -23,10 +23,10 @@ import {
 } from "@holdfast/engine";
 import {
   ABORT_TIMEOUT,
-  BusyMap,
+  HighChurnMap,
   errorMessage,
-  HANDED_OVER,
-  KILLED,
+  ABORT_HANDOVER,
+  ABORT_KILLED,
   MessageType,
   type AwaitingSet,
 } from "@holdfast/protocol";
@@ -38,32 +38,32 @@ import {
   isOnlyWaiting,
   LOSSES_PAUSE_MS,
   LOSSES_PER_TICK,
-  publicCodeOf,
+  publicLossCode,
   sessionLoss,
   timeoutLoss,
-  type Loss,
+  type AttemptLoss,
 } from "./attempt-loss.ts";
-import { AttemptSession, outcomeOf } from "./attempt-session.ts";
+import { AttemptSession, attemptOutcome } from "./attempt-session.ts";
 import { AttemptWatch } from "./attempt-watch.ts";
-import { AWAITED_SLOT_SILENCE_MS } from "./awaited-slot.ts";
-import { AwaitedAnswers } from "./awaited.ts";
-import { boundFailure, type Sent } from "./bounded-failure.ts";
+import { AWAITED_SLOT_IDLE_MS } from "./awaited-slot.ts";
+import { WaitQueries } from "./awaited.ts";
+import { truncateFailure, type EncodedMessage } from "./bounded-failure.ts";
 import { childIdOf } from "./child-id.ts";
 import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
 import { DigestingListener } from "./digesting-listener.ts";
-import { Capacity } from "./early-suspension.ts";
-import { inEngineTime } from "./engine-time.ts";
-import { logFailure, logSent } from "./failure-reports.ts";
+import { AttemptCapacity } from "./early-suspension.ts";
+import { toEngineTime } from "./engine-time.ts";
+import { logFailure, logHandlerFailure } from "./failure-reports.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { JournalBudget } from "./journal-budget.ts";
-import { isHeldByPause, mustRetryInTurn } from "./limited-attempts.ts";
+import { isHeldByPause, mustRequeueRetry } from "./limited-attempts.ts";
 import { waitForSteps } from "./quiesce.ts";
-import { RestingKeys } from "./resting-keys.ts";
+import { KeyCooldowns } from "./resting-keys.ts";
 import { SessionOpener } from "./session-opener.ts";
-import { silentIds } from "./silent-attempts.ts";
+import { idleAttemptIds } from "./silent-attempts.ts";
 import { TickQueue } from "./tick-queue.ts";
-import { replaceVerdict, waitIfUnfit } from "./unfit-code.ts";
-import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
+import { replaceVerdict, waitIfIncompatible } from "./unfit-code.ts";
+import type { NoTransport, Session, SessionListener, Transport } from "./wire.ts";
 
 /** The number of messages after which a tick proposes no further record. */
 const MESSAGES_PER_TICK = 250;
@@ -73,7 +73,7 @@ const MESSAGES_MS_PER_TICK = 8;
 const MESSAGES_PER_STORE_READ = 3;
 
 /** The interval at which draining attempts are polled. */
-const DRAIN_LOOK_MS = 10;
+const DRAIN_POLL_MS = 10;
 /** The idle time after which a drain stops waiting for an attempt that has no running step. */
 const DRAIN_SILENCE_MS = 500;
 
@@ -86,19 +86,19 @@ export type DrainTimes = {
 
 export class Invoker implements AttemptEffects {
   readonly #options: InvokerOptions;
-  readonly #attempts = new BusyMap<string, AttemptSession>();
+  readonly #attempts = new HighChurnMap<string, AttemptSession>();
   /** Attempts with messages or a loss to propose, grouped by the meter of their handler. */
   readonly #dirty: TickQueue<AttemptSession>;
   /** Attempts whose messages need several records. Each rejoins `#dirty` once its previous record is durable. */
   readonly #continued = new Set<AttemptSession>();
   /** The latest attempt of each invocation that has messages or a loss to propose. The attempt may have ended. */
-  readonly #unrecorded = new BusyMap<string, AttemptSession>();
+  readonly #unrecorded = new HighChurnMap<string, AttemptSession>();
   readonly #opener: SessionOpener;
   readonly #watch: AttemptWatch;
-  readonly #capacity: Capacity;
+  readonly #capacity: AttemptCapacity;
   /** The limits that apply to the attempts on each transport. */
-  readonly #capacities = new WeakMap<Wire, readonly Capacity[]>();
-  /** Attempts that are waiting because of `attemptsMax` or `RestingKeys`. */
+  readonly #capacities = new WeakMap<Transport, readonly AttemptCapacity[]>();
+  /** Attempts that are waiting because of `attemptsMax` or `KeyCooldowns`. */
   readonly #waiting = new DelayedAttempts();
   readonly #budget: JournalBudget;
   /** Attempts that are waiting for `#budget`. They are not in `#waiting`, which is searched whenever an attempt ends. */
@@ -109,28 +109,28 @@ export class Invoker implements AttemptEffects {
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
   #limits: Tables["limits"] | undefined;
   #closed = false;
-  readonly #awaited: AwaitedAnswers;
-  readonly #resting: RestingKeys;
+  readonly #awaited: WaitQueries;
+  readonly #cooldowns: KeyCooldowns;
   /** Lost sessions enter `#dirty` gradually, so that they do not delay the messages of other attempts. */
   readonly #losses: TickQueue<() => void>;
 
   constructor(options: InvokerOptions) {
     this.#options = options;
-    const { requestTurn } = options;
+    const { requestTick } = options;
     const submitNext = (attempt: AttemptSession): number =>
       this.#isHeld(attempt) ? 1 : this.#submitNext(attempt);
-    this.#dirty = new TickQueue(MESSAGES_PER_TICK, submitNext, requestTurn, (each) => each.fanOutCost);
+    this.#dirty = new TickQueue(MESSAGES_PER_TICK, submitNext, requestTick, (each) => each.fanOutCost);
     const handleLoss = (handle: () => void): number => {
       handle();
       return 1;
     };
-    this.#losses = new TickQueue(LOSSES_PER_TICK, handleLoss, requestTurn);
+    this.#losses = new TickQueue(LOSSES_PER_TICK, handleLoss, requestTick);
     this.#opener = new SessionOpener(options);
     this.#watch = new AttemptWatch(this.#attempts, {
       ...options,
       onTimeout: (attempt) => this.#abortOverdue(attempt),
     });
-    this.#capacity = new Capacity(() => options.attemptsMax);
+    this.#capacity = new AttemptCapacity(() => options.attemptsMax);
     this.#budget = new JournalBudget({
       clock: options.clock,
       tables: options.tables,
@@ -141,8 +141,8 @@ export class Invoker implements AttemptEffects {
         if (this.#waitingForBudget.size > 0) this.#budget.scheduleCheck();
       },
     });
-    this.#awaited = new AwaitedAnswers(options.clock);
-    this.#resting = new RestingKeys(options.clock, () => this.#makeRoom());
+    this.#awaited = new WaitQueries(options.clock);
+    this.#cooldowns = new KeyCooldowns(options.clock, () => this.#makeRoom());
   }
 
   get runningCount(): number {
@@ -161,7 +161,7 @@ export class Invoker implements AttemptEffects {
 
   /** See `EngineAccess.askWhatFor`. */
   awaited(
-    ids = silentIds(this.#attempts.values(), this.#options.clock.elapsed()),
+    ids = idleAttemptIds(this.#attempts.values(), this.#options.clock.elapsed()),
   ): Promise<ReadonlyMap<string, AwaitingSet>> {
     const { tables } = this.#options;
     const tellsIt = (id: string): boolean => {
@@ -179,7 +179,7 @@ export class Invoker implements AttemptEffects {
   /** The number of attempts held back by `attemptsMax`. It is 0 while fewer attempts than that are running. */
   get waitingCount(): number {
     return this.#attempts.size >= this.#options.attemptsMax
-      ? this.#waiting.size + waitingForCapacity(this.#options.tables)
+      ? this.#waiting.size + countCapacityWaiters(this.#options.tables)
       : 0;
   }
 
@@ -193,7 +193,7 @@ export class Invoker implements AttemptEffects {
     if (this.#closed) return;
     switch (effect.kind) {
       case "start-attempt":
-        if (!this.#hasRoom() || this.#isResting(effect.id)) this.#waiting.add(effect);
+        if (!this.#hasCapacity() || this.#isCoolingDown(effect.id)) this.#waiting.add(effect);
         else this.#start(effect);
         return;
       case "deliver":
@@ -226,7 +226,7 @@ export class Invoker implements AttemptEffects {
     else if (this.#attempts.get(effect.id)?.rowIn(tables) !== undefined)
       session?.deliver(withListItems(tables, effect.entry, true));
     // A cancel does not interrupt an undo that is running after a failure.
-    if (!isCancel(effect.entry)) return;
+    if (!isCancelSignal(effect.entry)) return;
     const row = tables.invocations.get(effect.id);
     if (row === undefined || !isUndoing(row)) session?.interrupt?.();
   }
@@ -234,7 +234,7 @@ export class Invoker implements AttemptEffects {
   #session(id: string, attempt: number): Session | undefined {
     const running = this.#attempts.get(id);
     if (running === undefined || running.attempt !== attempt) return undefined;
-    running.noteActivity(this.#options.clock.elapsed());
+    running.recordActivity(this.#options.clock.elapsed());
     return running.session;
   }
 
@@ -250,15 +250,15 @@ export class Invoker implements AttemptEffects {
       this.#budget.scheduleCheck();
       return;
     }
-    const wire = this.#wireTo(effect.deployment, row);
-    if ("isGone" in wire) {
+    const transport = this.#transportTo(effect.deployment, row);
+    if ("isGone" in transport) {
       meters.of(row.target).attempts.lost += 1;
-      this.#options.tracer?.attempt(row, tables.journal(row, 1)[0]).failed(wire.reason);
+      this.#options.tracer?.attempt(row, tables.journal(row, 1)[0]).failed(transport.reason);
       this.#lose(effect.id, effect.attempt, {
-        code: wire.isGone ? "deployment-not-found" : DEPLOYMENT_UNAVAILABLE,
-        message: wire.reason,
+        code: transport.isGone ? "deployment-not-found" : DEPLOYMENT_UNAVAILABLE,
+        message: transport.reason,
         counted: false,
-        pause: wire.isGone,
+        pause: transport.isGone,
       });
       return;
     }
@@ -267,16 +267,16 @@ export class Invoker implements AttemptEffects {
     attempt.barrier = this.#options.eventBarrier?.();
     attempt.barrier?.attemptStarted(row);
     this.#budget.reserve(attempt, row);
-    attempt.handsOver = wire.handsOver === true;
+    attempt.handsOver = transport.handsOver === true;
     this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt started");
     this.#attempts.set(effect.id, attempt);
-    attempt.capacities = this.#capacitiesOf(wire);
+    attempt.capacities = this.#capacitiesOf(transport);
     for (const capacity of attempt.capacities) capacity.used += 1;
     effect.start.fence = this.#options.position();
     attempt.isMetered = row.hasSlot && isMetered(tables, row.target);
     if (attempt.isMetered) effect.start.isMetered = true;
-    attempt.listener = new DigestingListener(this.#options, this.#listener(attempt, wire));
-    attempt.session = this.#opener.open(attempt, wire, row, effect, attempt.listener);
+    attempt.listener = new DigestingListener(this.#options, this.#listener(attempt, transport));
+    attempt.session = this.#opener.open(attempt, transport, row, effect, attempt.listener);
     // With a timeout of 0, the handler suspends at its first wait.
     if (timeouts.inactivityTimeoutMs === 0) attempt.session.requestSuspend();
     if (isHeldByPause(this.#options.tables, attempt.id)) attempt.session?.requestSuspend(true);
@@ -284,21 +284,21 @@ export class Invoker implements AttemptEffects {
     this.#watch.checkIfShort(attempt);
   }
 
-  #capacitiesOf(wire: Wire): readonly Capacity[] {
-    let capacities = this.#capacities.get(wire);
+  #capacitiesOf(transport: Transport): readonly AttemptCapacity[] {
+    let capacities = this.#capacities.get(transport);
     if (capacities === undefined) {
-      capacities = [this.#capacity, new Capacity(() => wire.sessionsMax)];
-      this.#capacities.set(wire, capacities);
+      capacities = [this.#capacity, new AttemptCapacity(() => transport.sessionsMax)];
+      this.#capacities.set(transport, capacities);
     }
     return capacities;
   }
 
-  #wireTo(deployment: string | undefined, { target }: Readonly<Invocation>): Wire | NoWire {
-    if (deployment !== undefined) return this.#options.wireFor(deployment);
+  #transportTo(deployment: string | undefined, { target }: Readonly<Invocation>): Transport | NoTransport {
+    if (deployment !== undefined) return this.#options.transportFor(deployment);
     return { isGone: false, reason: `No deployment serves ${target.service}/${target.handler}` };
   }
 
-  #listener(attempt: AttemptSession, wire: Wire): SessionListener {
+  #listener(attempt: AttemptSession, transport: Transport): SessionListener {
     return {
       onMessage: (message, body, bytes = body.length) => this.#receive(attempt, { message, body }, bytes),
       onLost: (...report) => {
@@ -306,7 +306,7 @@ export class Invoker implements AttemptEffects {
         const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id));
         this.#losses.add(() => {
           if (attempt.isOver) return;
-          const loss = sessionLoss(wasWaiting, wire, report);
+          const loss = sessionLoss(wasWaiting, transport, report);
           attempt.end();
           this.#count(attempt, "lost");
           attempt.span?.failed(loss.message);
@@ -318,7 +318,7 @@ export class Invoker implements AttemptEffects {
     };
   }
 
-  #receive(attempt: AttemptSession, { message, body }: Sent, bytes: number): void {
+  #receive(attempt: AttemptSession, { message, body }: EncodedMessage, bytes: number): void {
     if (attempt.isOver || this.#closed) return;
     if (message.type === MessageType.Awaiting) {
       this.#awaited.tell(attempt, message);
@@ -327,17 +327,17 @@ export class Invoker implements AttemptEffects {
     }
     const { clock, tables } = this.#options;
     attempt.meter.received(message);
-    const bounded = boundFailure(message, body);
-    const sent = waitIfUnfit(
+    const bounded = truncateFailure(message, body);
+    const sent = waitIfIncompatible(
       tables,
       this.#options.hadOtherCode,
       attempt.id,
-      inEngineTime(attempt.isStrict ? replaceVerdict(bounded) : bounded, clock),
+      toEngineTime(attempt.isStrict ? replaceVerdict(bounded) : bounded, clock),
     );
     if (attempt.add(sent, bytes, clock.elapsed())) this.#markDirty(attempt);
     if (!attempt.isOver) return;
-    if (message.type === MessageType.End && attempt.leavesSteps) this.#resting.add(attempt.target);
-    this.#count(attempt, outcomeOf(message));
+    if (message.type === MessageType.End && attempt.leavesSteps) this.#cooldowns.add(attempt.target);
+    this.#count(attempt, attemptOutcome(message));
     attempt.span?.ended(sent.message);
     this.#remove(attempt);
   }
@@ -376,7 +376,7 @@ export class Invoker implements AttemptEffects {
     if (this.#options.tables.limits !== this.#limits) this.#followRules();
     // An invocation may have started waiting for a concurrency slot in this tick, which requires more frequent checks.
     if (!this.#closed && isAnyWaitingForSlot(this.#options.tables))
-      this.#watch.checkWithin(AWAITED_SLOT_SILENCE_MS);
+      this.#watch.checkWithin(AWAITED_SLOT_IDLE_MS);
   }
 
   /** Asks the attempts that are affected by a pause to finish their running steps and start no new ones. */
@@ -428,17 +428,17 @@ export class Invoker implements AttemptEffects {
       if (continues) this.#continued.add(attempt);
       if (continues && attempt.rowIn(this.#options.tables) === undefined) attempt.discardPending();
       this.#watch.checkIfShort(attempt);
-      for (const failure of taken.failures) logSent(this.#options, attempt, failure);
-      if (!attempt.isMetered && mustRetryInTurn(this.#options.tables, attempt.id, taken.failures))
+      for (const failure of taken.failures) logHandlerFailure(this.#options, attempt, failure);
+      if (!attempt.isMetered && mustRequeueRetry(this.#options.tables, attempt.id, taken.failures))
         attempt.session?.requestSuspend(true);
     } catch (error) {
-      this.#giveUp(attempt, error);
+      this.#abortUnrecordable(attempt, error);
     }
     return taken.record.messages.length;
   }
 
   /** Aborts an attempt whose messages cannot be recorded, because its later messages would depend on them. */
-  #giveUp(attempt: AttemptSession, error: unknown): void {
+  #abortUnrecordable(attempt: AttemptSession, error: unknown): void {
     const message = `A message from the handler was rejected: ${errorMessage(error)}`;
     this.#cutOff(attempt, message);
     attempt.discardPending();
@@ -460,7 +460,7 @@ export class Invoker implements AttemptEffects {
     this.#waitingForBudget.remove(id, number);
     const attempt = this.#attempts.get(id);
     if (attempt === undefined || attempt.attempt !== number) return;
-    if (reason === KILLED && attempt.leavesSteps) this.#resting.add(attempt.target);
+    if (reason === ABORT_KILLED && attempt.leavesSteps) this.#cooldowns.add(attempt.target);
     this.#cutOff(attempt, reason);
   }
 
@@ -476,15 +476,21 @@ export class Invoker implements AttemptEffects {
   }
 
   /** The attempt's earlier messages are still valid and must be recorded before the loss. */
-  #loseAfterMessages(attempt: AttemptSession, loss: Loss, by?: "connection" | "engine"): void {
+  #loseAfterMessages(attempt: AttemptSession, loss: AttemptLoss, by?: "connection" | "engine"): void {
     attempt.proposeLoss = () => this.#lose(attempt.id, attempt.attempt, loss, by);
     if (!attempt.hasPending) this.#markDirty(attempt);
   }
 
-  #lose(id: string, attempt: number, loss: Loss, by: "connection" | "engine" = "engine"): void {
+  #lose(id: string, attempt: number, loss: AttemptLoss, by: "connection" | "engine" = "engine"): void {
     if (this.#closed) return;
     this.#options.submit({ kind: "attempt-lost", id, attempt, retryDelayMs: -1, ...loss }, () => {});
-    logFailure(this.#options, id, { attempt, by, code: publicCodeOf(loss), message: loss.message, step: "" });
+    logFailure(this.#options, id, {
+      attempt,
+      by,
+      code: publicLossCode(loss),
+      message: loss.message,
+      step: "",
+    });
   }
 
   #count({ meter, begun }: AttemptSession, outcome: AttemptOutcome): void {
@@ -501,9 +507,9 @@ export class Invoker implements AttemptEffects {
     this.#makeRoom();
   }
 
-  #isResting(id: string): boolean {
-    const row = this.#resting.isEmpty ? undefined : this.#options.tables.invocations.get(id);
-    return row !== undefined && this.#resting.has(row.target);
+  #isCoolingDown(id: string): boolean {
+    const row = this.#cooldowns.isEmpty ? undefined : this.#options.tables.invocations.get(id);
+    return row !== undefined && this.#cooldowns.has(row.target);
   }
 
   #makeRoom(): void {
@@ -514,19 +520,19 @@ export class Invoker implements AttemptEffects {
     if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());
   }
 
-  #hasRoom(): boolean {
+  #hasCapacity(): boolean {
     return this.#attempts.size < this.#options.attemptsMax && !this.#isQuiescing;
   }
 
   #startWaiting(): void {
-    const hasRoom = (): boolean => this.#hasRoom();
-    for (const delayed of this.#waiting.take(hasRoom, (id) => this.#isResting(id)))
+    const hasCapacity = (): boolean => this.#hasCapacity();
+    for (const delayed of this.#waiting.take(hasCapacity, (id) => this.#isCoolingDown(id)))
       this.#startDelayed(delayed);
   }
 
   #startWithinBudget(): void {
-    const hasRoom = (): boolean => this.#hasRoom() && !this.#budget.isExhausted;
-    for (const delayed of this.#waitingForBudget.take(hasRoom)) this.#startDelayed(delayed);
+    const hasCapacity = (): boolean => this.#hasCapacity() && !this.#budget.isExhausted;
+    for (const delayed of this.#waitingForBudget.take(hasCapacity)) this.#startDelayed(delayed);
   }
 
   #startDelayed({ effect, missed }: DelayedAttempt): void {
@@ -563,7 +569,7 @@ export class Invoker implements AttemptEffects {
     this.#isDraining = true;
     const began = clock.elapsed();
     for (const attempt of this.#attempts.values()) {
-      attempt.noteActivity(began);
+      attempt.recordActivity(began);
       attempt.session?.requestSuspend(true);
     }
     const isRecording = (): boolean => this.isRecording && clock.elapsed() - began < ms;
@@ -576,7 +582,7 @@ export class Invoker implements AttemptEffects {
       // A step's messages may be waiting for the digest of an earlier call.
       for (const attempt of this.#attempts.values()) attempt.listener?.flush();
       if (!isRecording() && !Array.from(this.#attempts.values()).some(isAwaited)) break;
-      await new Promise<void>((resolve) => void clock.after(DRAIN_LOOK_MS, resolve));
+      await new Promise<void>((resolve) => void clock.after(DRAIN_POLL_MS, resolve));
     }
     // The last attempt may have ended in this tick, and closing without a flush would drop its results.
     if (goesOn()) this.flush();
@@ -584,7 +590,7 @@ export class Invoker implements AttemptEffects {
 
   close(): void {
     this.#closed = true;
-    this.#resting.close();
+    this.#cooldowns.close();
     this.#budget.close();
     this.#waitingForBudget.clear();
     this.#watch.close();
@@ -592,7 +598,7 @@ export class Invoker implements AttemptEffects {
       attempt.end();
       attempt.span?.failed("The engine is shutting down");
       attempt.session?.abort(
-        this.#isDraining && attempt.handsOver ? HANDED_OVER : "The engine is shutting down",
+        this.#isDraining && attempt.handsOver ? ABORT_HANDOVER : "The engine is shutting down",
       );
     }
     this.#attempts.clear();

@@ -10,7 +10,7 @@ import { isMetered, replayBytes, type Invocation, type Tables } from "@holdfast/
 
 import type { EngineClock } from "../partition/engine-clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
-import { idleMsBefore } from "./early-suspension.ts";
+import { requiredIdleMs } from "./early-suspension.ts";
 
 /** A journal of at most this size does not count toward the budget. */
 const SMALL_JOURNAL_BYTES_MAX = 1024 * 1024;
@@ -79,7 +79,7 @@ export class JournalBudget {
     const { tables, isExecutingStep } = this.#options;
     if (attempt.earlyRequest !== undefined || attempt.hasPending || isExecutingStep(attempt)) return;
     const journalLength = attempt.rowIn(tables)?.journalLength ?? 0;
-    if (attempt.silentMs(now) < idleMsBefore("if-blocked", journalLength)) return;
+    if (attempt.silentMs(now) < requiredIdleMs("if-blocked", journalLength)) return;
     attempt.earlyRequest = "if-blocked";
     attempt.session?.suspendEarly?.("if-blocked");
   }

@@ -7,7 +7,7 @@ import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { checkTables } from "@holdfast/engine";
-import { completionIdOf, MessageType, type HandlerRef } from "@holdfast/protocol";
+import { getCompletionId, MessageType, type HandlerRef } from "@holdfast/protocol";
 import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { quickRetries, SessionWorld } from "./testing/session-harness.ts";
@@ -56,7 +56,7 @@ function recordedSteps(world: SessionWorld): Set<string> {
   const keys = new Set<string>();
   for (const [id] of Array.from(world.engine.tables.invocations.all())) {
     for (const message of world.journal(id)) {
-      if (message.type === MessageType.RunCompletion) keys.add(`${id}:${completionIdOf(message)}`);
+      if (message.type === MessageType.RunCompletion) keys.add(`${id}:${getCompletionId(message)}`);
     }
   }
   return keys;

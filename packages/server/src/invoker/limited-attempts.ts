@@ -1,5 +1,5 @@
 /** Finds attempts that must end early so that a rate limit or pause applies to the handler's next action. */
-import { isMetered, pausesOf, type Tables } from "@holdfast/engine";
+import { isMetered, findPauseRules, type Tables } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import type { FailureMessage } from "./attempt-session.ts";
@@ -9,7 +9,7 @@ import type { FailureMessage } from "./attempt-session.ts";
  * then drains the attempt, which defers the retry to the next attempt. This is needed only for attempts that started before
  * the rate limit was set, because later attempts start with `isMetered` set.
  */
-export function mustRetryInTurn(tables: Tables, id: string, failures: readonly FailureMessage[]): boolean {
+export function mustRequeueRetry(tables: Tables, id: string, failures: readonly FailureMessage[]): boolean {
   if (failures.length === 0 || failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;
   const row = tables.invocations.get(id);
   return row?.status === "running" && isMetered(tables, row.target);
@@ -17,5 +17,5 @@ export function mustRetryInTurn(tables: Tables, id: string, failures: readonly F
 
 export function isHeldByPause(tables: Tables, id: string): boolean {
   const row = tables.limits.hasPauses ? tables.invocations.get(id) : undefined;
-  return row !== undefined && pausesOf(tables, row.target).length > 0;
+  return row !== undefined && findPauseRules(tables, row.target).length > 0;
 }

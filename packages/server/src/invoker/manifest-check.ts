@@ -2,20 +2,20 @@
 
 import {
   BATCH_SIZE_MAX,
-  DURATIONS,
-  EVENT_NAME,
+  HANDLER_DURATIONS,
+  EVENT_NAME_PATTERN,
   FLAG_OPTIONS,
   FORMER_NAMES_MAX,
-  HANDLER_NAME,
-  HEADER_NAME,
-  isResponseType,
+  HANDLER_NAME_PATTERN,
+  HEADER_NAME_PATTERN,
+  isSafeContentType,
   HoldfastError,
   isReleaseName,
   RELEASE_NAME_RULE,
   isReservedName,
   parseJsonPath,
-  SERVICE_NAME,
-  TAG_NAME,
+  SERVICE_NAME_PATTERN,
+  TAG_NAME_PATTERN,
   TAGS_MAX,
   type EndpointManifest,
   type HandlerKind,
@@ -24,16 +24,16 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { declaredProblem } from "../schedules/schedule-check.ts";
-import { incompatible } from "./discovery-errors.ts";
+import { declaredScheduleProblem } from "../schedules/schedule-check.ts";
+import { incompatibleError } from "./discovery-errors.ts";
 
 const SERVICES_MAX = 1_000;
 const HANDLERS_MAX = 1_000;
-const SHOWN_LENGTH = 100;
+const DISPLAY_LENGTH = 100;
 /** The oldest Node version that the SDK supports. On older versions the SDK would hang instead of failing. */
 const NODE_MAJOR_MIN = 20;
 
-const OWN_WIRES: ReadonlySet<unknown> = new Set(["native", "in-process", "request-response"]);
+const OWN_TRANSPORTS: ReadonlySet<unknown> = new Set(["native", "in-process", "request-response"]);
 
 const HANDLER_KINDS: Readonly<Record<ServiceKind, readonly HandlerKind[]>> = {
   service: ["plain"],
@@ -41,9 +41,9 @@ const HANDLER_KINDS: Readonly<Record<ServiceKind, readonly HandlerKind[]>> = {
   workflow: ["run", "shared"],
 };
 
-export type Json = Readonly<Record<string, unknown>>;
+export type JsonObject = Readonly<Record<string, unknown>>;
 
-export function isObject(value: unknown): value is Json {
+export function isObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
@@ -51,15 +51,15 @@ export function isObject(value: unknown): value is Json {
  * Returns a truncated form of an unexpected value for error messages. Does not call `toString`, which untrusted objects may
  * override.
  */
-export function shown(value: unknown): string {
+export function formatValue(value: unknown): string {
   const text = typeof value === "string" ? value : (JSON.stringify(value) ?? "undefined");
-  return text.slice(0, SHOWN_LENGTH);
+  return text.slice(0, DISPLAY_LENGTH);
 }
 
 /** Validates a manifest. Also used for in-process endpoints. */
 export function checkManifest(url: string, value: unknown): EndpointManifest {
   const problem = manifestProblem(value);
-  if (problem !== undefined) throw incompatible(url, problem);
+  if (problem !== undefined) throw incompatibleError(url, problem);
   const manifest = value as EndpointManifest;
   checkRuntime(url, manifest.runtime);
   return manifest;
@@ -85,8 +85,8 @@ function manifestProblem(value: unknown): string | undefined {
   if (!Array.isArray(value["wires"]) || value["wires"].length === 0)
     return 'its manifest does not list any "wires"';
   const speaksRestate = isObject(value["restate"]) && value["wires"].includes("restate");
-  if (!speaksRestate && !value["wires"].some((wire) => OWN_WIRES.has(wire))) {
-    return `it offers the transports ${shown(value["wires"])}, but this version supports only "native" and "request-response"`;
+  if (!speaksRestate && !value["wires"].some((transport) => OWN_TRANSPORTS.has(transport))) {
+    return `it offers the transports ${formatValue(value["wires"])}, but this version supports only "native" and "request-response"`;
   }
   const services: unknown = value["services"];
   if (!Array.isArray(services) || services.length === 0) return "its manifest has no services";
@@ -106,11 +106,11 @@ function manifestProblem(value: unknown): string | undefined {
 function serviceProblem(service: unknown): string | undefined {
   if (!isObject(service)) return "a service entry is not a JSON object";
   const { name, kind, handlers } = service;
-  if (typeof name !== "string" || !SERVICE_NAME.test(name))
-    return `"${shown(name)}" is not a valid service name`;
+  if (typeof name !== "string" || !SERVICE_NAME_PATTERN.test(name))
+    return `"${formatValue(name)}" is not a valid service name`;
   if (isReservedName(name)) return `the service name "${name}" is reserved`;
   if (kind !== "service" && kind !== "object" && kind !== "workflow") {
-    return `service "${name}" has the unknown kind "${shown(kind)}"`;
+    return `service "${name}" has the unknown kind "${formatValue(kind)}"`;
   }
   if (!Array.isArray(handlers) || handlers.length === 0) return `service "${name}" has no handlers`;
   if (handlers.length > HANDLERS_MAX)
@@ -132,11 +132,11 @@ function serviceProblem(service: unknown): string | undefined {
 function handlerProblem(service: string, kind: ServiceKind, handler: unknown): string | undefined {
   if (!isObject(handler)) return `a handler entry of "${service}" is not a JSON object`;
   const { name } = handler;
-  if (typeof name !== "string" || !HANDLER_NAME.test(name)) {
-    return `"${shown(name)}" in service "${service}" is not a valid handler name`;
+  if (typeof name !== "string" || !HANDLER_NAME_PATTERN.test(name)) {
+    return `"${formatValue(name)}" in service "${service}" is not a valid handler name`;
   }
   if (!HANDLER_KINDS[kind].includes(handler["kind"] as HandlerKind)) {
-    return `handler "${service}/${name}" has the kind "${shown(handler["kind"])}", which is not valid for this ${kind}`;
+    return `handler "${service}/${name}" has the kind "${formatValue(handler["kind"])}", which is not valid for this ${kind}`;
   }
   const { since = [] } = handler;
   if (!Array.isArray(since) || since.some((each) => typeof each !== "string"))
@@ -150,19 +150,19 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
     timeoutProblem(owner, handler) ??
     onFailureProblem(owner, handler) ??
     optionsProblem(owner, handler) ??
-    declaredProblem(service, name, handler["kind"] as HandlerKind, handler["schedules"])
+    declaredScheduleProblem(service, name, handler["kind"] as HandlerKind, handler["schedules"])
   );
 }
 
-function webhookProblem(owner: string, handler: Json): string | undefined {
+function webhookProblem(owner: string, handler: JsonObject): string | undefined {
   const flag = ["isRaw", "verifies", "queuesUnverified"].find(
     (name) => handler[name] !== undefined && handler[name] !== true,
   );
   if (flag !== undefined) return `${flag} of ${owner} must be true or absent`;
   const { idempotencyHeader: header, secretHeaders = [], responseType } = handler;
-  if (responseType !== undefined && !isResponseType(responseType))
+  if (responseType !== undefined && !isSafeContentType(responseType))
     return `responseType of ${owner} must be a content type`;
-  const isHeaderName = (name: unknown): boolean => typeof name === "string" && HEADER_NAME.test(name);
+  const isHeaderName = (name: unknown): boolean => typeof name === "string" && HEADER_NAME_PATTERN.test(name);
   if (!Array.isArray(secretHeaders) || !secretHeaders.every(isHeaderName))
     return `secretHeaders of ${owner} must be a list of lowercase header names`;
   if (header === undefined || isHeaderName(header)) return undefined;
@@ -171,10 +171,13 @@ function webhookProblem(owner: string, handler: Json): string | undefined {
 
 function subscriptionProblem(
   owner: string,
-  { on = [], cancelOn = [], batch, kind }: Json,
+  { on = [], cancelOn = [], batch, kind }: JsonObject,
 ): string | undefined {
   for (const [option, names] of Object.entries({ on, cancelOn }))
-    if (!Array.isArray(names) || names.some((name) => typeof name !== "string" || !EVENT_NAME.test(name)))
+    if (
+      !Array.isArray(names) ||
+      names.some((name) => typeof name !== "string" || !EVENT_NAME_PATTERN.test(name))
+    )
       return `"${option}" of ${owner} must be a list of event names`;
   if (kind === "run" && (on as string[]).some((name) => (cancelOn as string[]).includes(name)))
     return `${owner} has the same event in "on" and "cancelOn", but a workflow runs once per key. Use a service or an object`;
@@ -184,30 +187,30 @@ function subscriptionProblem(
     Number.isInteger(value) && (value as number) >= min && (value as number) <= max;
   if (kind !== "run" && isCount(size, 1, BATCH_SIZE_MAX) && isCount(withinMs, 0, Number.MAX_SAFE_INTEGER))
     return undefined;
-  return `${owner} has the invalid batch ${shown(batch)}`;
+  return `${owner} has the invalid batch ${formatValue(batch)}`;
 }
 
-function formerNamesProblem(owner: string, { renamedFrom = [] }: Json): string | undefined {
+function formerNamesProblem(owner: string, { renamedFrom = [] }: JsonObject): string | undefined {
   const isName = (name: unknown): boolean => {
     const [service = "", handler = "", ...rest] = typeof name === "string" ? name.split("/") : [];
-    return SERVICE_NAME.test(service) && HANDLER_NAME.test(handler) && rest.length === 0;
+    return SERVICE_NAME_PATTERN.test(service) && HANDLER_NAME_PATTERN.test(handler) && rest.length === 0;
   };
   if (Array.isArray(renamedFrom) && renamedFrom.length <= FORMER_NAMES_MAX && renamedFrom.every(isName))
     return undefined;
   return `"renamedFrom" of ${owner} must be a list of at most ${FORMER_NAMES_MAX} names such as "service/handler"`;
 }
 
-function timeoutProblem(owner: string, { timeoutMs = 1 }: Json): string | undefined {
+function timeoutProblem(owner: string, { timeoutMs = 1 }: JsonObject): string | undefined {
   if (Number.isSafeInteger(timeoutMs) && (timeoutMs as number) > 0) return undefined;
-  return `timeoutMs of ${owner} must be a positive whole number of milliseconds, not ${shown(timeoutMs)}`;
+  return `timeoutMs of ${owner} must be a positive whole number of milliseconds, not ${formatValue(timeoutMs)}`;
 }
 
-function onFailureProblem(owner: string, { onFailure }: Json): string | undefined {
+function onFailureProblem(owner: string, { onFailure }: JsonObject): string | undefined {
   if (onFailure === undefined) return undefined;
   const { service, handler, kind } = isObject(onFailure) ? onFailure : {};
   const isKind = kind === "plain" || kind === "exclusive" || kind === "shared";
   if (isKind && typeof service === "string" && typeof handler === "string") return undefined;
-  return `${owner} has the invalid onFailure ${shown(onFailure)}`;
+  return `${owner} has the invalid onFailure ${formatValue(onFailure)}`;
 }
 
 function tagsProblem(owner: string, tags: unknown): string | undefined {
@@ -216,16 +219,16 @@ function tagsProblem(owner: string, tags: unknown): string | undefined {
     return `the tags of ${owner} must be an object with at most ${TAGS_MAX} names`;
   const isPath = (path: unknown): boolean => typeof path === "string" && parseJsonPath(path) !== undefined;
   const invalid = Object.entries(tags).find(
-    ([name, path]) => !TAG_NAME.test(name) || !(path === null || isPath(path)),
+    ([name, path]) => !TAG_NAME_PATTERN.test(name) || !(path === null || isPath(path)),
   );
-  return invalid === undefined ? undefined : `${owner} has the invalid tag ${shown(invalid)}`;
+  return invalid === undefined ? undefined : `${owner} has the invalid tag ${formatValue(invalid)}`;
 }
 
-function optionsProblem(owner: string, options: Json): string | undefined {
-  for (const { field: name } of DURATIONS) {
+function optionsProblem(owner: string, options: JsonObject): string | undefined {
+  for (const { field: name } of HANDLER_DURATIONS) {
     const value = options[name];
     if (value !== undefined && !(Number.isSafeInteger(value) && (value as number) >= 0)) {
-      return `${name} of ${owner} must be a whole number of milliseconds, not ${shown(value)}`;
+      return `${name} of ${owner} must be a whole number of milliseconds, not ${formatValue(value)}`;
     }
   }
   for (const name of FLAG_OPTIONS) {

@@ -5,11 +5,11 @@
 
 import type { JournalEntry } from "@holdfast/engine";
 import {
-  BusyMap,
-  decodeAtWork,
+  HighChurnMap,
+  decodeAtWorkFrame,
   decodeCredit,
   decodeMessage,
-  decodeReason,
+  decodeCloseReason,
   encodeMessage,
   errorMessage,
   FRAME_BODY_BYTES_MAX,
@@ -27,7 +27,7 @@ import {
 
 import type { ByteSocket } from "../base/byte-socket.ts";
 import type { Clock } from "../base/clock.ts";
-import { sendableStart } from "./sendable-start.ts";
+import { boundedStartMessage } from "./sendable-start.ts";
 import { lossCodeOf, type Session, type SessionListener } from "./wire.ts";
 
 const PING_INTERVAL_MS = 10_000;
@@ -101,7 +101,7 @@ export class NativeConnection {
   readonly #decoder: FrameDecoder;
   readonly #writer: FrameWriter;
   readonly #creditBytes: number;
-  readonly #sessions = new BusyMap<number, OpenSession>();
+  readonly #sessions = new HighChurnMap<number, OpenSession>();
   #nextSession = 1;
   /** The limit that the process has announced. An SDK that announces its limit also supports early suspension requests. */
   #announcedSessionsMax: number | undefined;
@@ -117,7 +117,7 @@ export class NativeConnection {
   #isClosed = false;
   #closesWhenIdle = false;
   /** When data last arrived. Uses the monotonic clock, so that a wall-clock jump does not close the connection. */
-  #lastHeard: number;
+  #lastReceivedAt: number;
   #stopPinging: () => void;
 
   constructor(options: NativeConnectionOptions) {
@@ -125,7 +125,7 @@ export class NativeConnection {
     this.#creditBytes = options.creditBytes ?? INITIAL_SESSION_CREDIT_BYTES;
     this.#decoder = new FrameDecoder({ maxBodyBytes: options.messageBytesMax, tooLarge: "skip" });
     this.#writer = new FrameWriter({ maxBodyBytes: Math.max(options.messageBytesMax, FRAME_BODY_BYTES_MAX) });
-    this.#lastHeard = options.clock.elapsed();
+    this.#lastReceivedAt = options.clock.elapsed();
     const { socket } = options;
     socket.setNoDelay(true);
     socket.on("data", (chunk: Uint8Array) => this.receive(chunk));
@@ -161,7 +161,7 @@ export class NativeConnection {
       isOver: false,
     };
     this.#sessions.set(number, session);
-    this.#begin(session, sendableStart(start, this.#options.messageBytesMax));
+    this.#begin(session, boundedStartMessage(start, this.#options.messageBytesMax));
     for (const entry of journal) this.#send(session, entry.type, entry.body);
     this.#scheduleWrite();
     return {
@@ -198,7 +198,7 @@ export class NativeConnection {
     try {
       session.credit -= this.#writer.appendMessage(session.number, start);
     } catch (error) {
-      this.#refuse(session, error);
+      this.#failUnsendable(session, error);
     }
   }
 
@@ -214,7 +214,7 @@ export class NativeConnection {
       session.credit -= this.#writer.append(type, session.number, body);
       this.#scheduleWrite();
     } catch (error) {
-      this.#refuse(session, error);
+      this.#failUnsendable(session, error);
     }
   }
 
@@ -222,7 +222,7 @@ export class NativeConnection {
    * Ends a session because one of its frames cannot be sent. This happens when a journal contains entries that exceed the
    * current limits, so a retry would also fail.
    */
-  #refuse(session: OpenSession, error: unknown): void {
+  #failUnsendable(session: OpenSession, error: unknown): void {
     const reason = errorMessage(error);
     this.#options.onBrokenOff(session.invocationId);
     this.#end(session);
@@ -276,7 +276,7 @@ export class NativeConnection {
 
   receive(chunk: Uint8Array): void {
     if (this.#isClosed) return;
-    this.#lastHeard = this.#options.clock.elapsed();
+    this.#lastReceivedAt = this.#options.clock.elapsed();
     let frames: readonly Frame[];
     try {
       frames = this.#decoder.push(chunk);
@@ -296,7 +296,7 @@ export class NativeConnection {
       } else if (frame.type === FrameType.GoAway) {
         this.#options.onGoAway();
       } else if (frame.type === FrameType.AtWork) {
-        this.#noteAtWork(frame.body);
+        this.#recordActivity(frame.body);
       }
       return;
     }
@@ -325,10 +325,10 @@ export class NativeConnection {
     }
   }
 
-  #noteAtWork(body: Uint8Array): void {
-    let told: ReturnType<typeof decodeAtWork>;
+  #recordActivity(body: Uint8Array): void {
+    let told: ReturnType<typeof decodeAtWorkFrame>;
     try {
-      told = decodeAtWork(body);
+      told = decodeAtWorkFrame(body);
     } catch {
       // Treat a malformed list as empty.
       told = { invocationIds: [], goesOn: false };
@@ -339,7 +339,7 @@ export class NativeConnection {
 
   #reason(body: Uint8Array): string {
     try {
-      return decodeReason(body) || "The handler's process closed the session";
+      return decodeCloseReason(body) || "The handler's process closed the session";
     } catch {
       // Treat a malformed reason as missing.
       return "The handler's process closed the session";
@@ -422,7 +422,7 @@ export class NativeConnection {
   }
 
   /** True if the connection has run out of session numbers. */
-  get isUsedUp(): boolean {
+  get isExhausted(): boolean {
     return this.#nextSession > (this.#options.sessionNumberMax ?? SESSION_NUMBER_MAX);
   }
 
@@ -439,7 +439,7 @@ export class NativeConnection {
 
   #ping(): void {
     if (this.#isClosed) return;
-    if (this.#options.clock.elapsed() - this.#lastHeard > SILENCE_MS_MAX) {
+    if (this.#options.clock.elapsed() - this.#lastReceivedAt > SILENCE_MS_MAX) {
       this.#lost(`The handler's process did not respond for ${SILENCE_MS_MAX} ms`);
       return;
     }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { TERM_HEADER } from "@holdfast/protocol";
+import { LEADER_TERM_HEADER } from "@holdfast/protocol";
 import { serve, service } from "@holdfast/sdk";
 
 import { dialOverHttp } from "./native-dial.ts";
@@ -17,7 +17,7 @@ it("the error for a leader that handlers reject explains what to do if its log w
   const outcomeOf = (epoch: number) =>
     new Promise<string>((resolve) => {
       dial(
-        { url: `http://127.0.0.1:${endpoint.port}`, headers: { [TERM_HEADER]: `log ${epoch}` } },
+        { url: `http://127.0.0.1:${endpoint.port}`, headers: { [LEADER_TERM_HEADER]: `log ${epoch}` } },
         { opened: (socket) => (socket.destroy(), resolve("opened")), failed: resolve },
       );
     });

@@ -11,9 +11,9 @@ import {
   errorMessage,
   HoldfastError,
   INSTANCE_HEADER,
-  NATIVE_WIRE_PATH,
-  NATIVE_WIRE_PROTOCOL,
-  tlsFault,
+  NATIVE_TRANSPORT_PATH,
+  NATIVE_UPGRADE_TOKEN,
+  explainTlsError,
 } from "@holdfast/protocol";
 
 import type { ByteSocket } from "../base/byte-socket.ts";
@@ -31,7 +31,7 @@ export type DialTarget = {
   readonly headers: Readonly<Record<string, string>>;
 };
 
-export type DialAnswer = {
+export type DialResponse = {
   /** Bytes that arrived with the response. */
   readonly head: Uint8Array;
   /** The id of the process that responded. Undefined if its SDK sends none. */
@@ -41,9 +41,9 @@ export type DialAnswer = {
 };
 
 export type DialListener = {
-  readonly opened: (socket: ByteSocket, answer: DialAnswer) => void;
-  /** `isRefusal` is true if the handler process is running but rejects this engine. */
-  readonly failed: (reason: string, isRefusal?: boolean) => void;
+  readonly opened: (socket: ByteSocket, answer: DialResponse) => void;
+  /** `isRejection` is true if the handler process is running but rejects this engine. */
+  readonly failed: (reason: string, isRejection?: boolean) => void;
 };
 
 /**
@@ -72,9 +72,9 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
       queueMicrotask(() => listener.failed(`${url} is unreachable: ${errorMessage(error)}`));
       return () => {};
     }
-    const fail = (reason: string, isRefusal = false): void => {
+    const fail = (reason: string, isRejection = false): void => {
       request.destroy();
-      listener.failed(reason, isRefusal);
+      listener.failed(reason, isRejection);
     };
     request.on("upgrade", (response, socket, head) => {
       let sealer: ChannelSealer | undefined;
@@ -86,7 +86,7 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
         return;
       }
       // The cast is safe: an HTTP/1.1 upgrade always provides a socket, with or without TLS.
-      listener.opened(socket as Socket, { head, instance: instanceIn(response), sealer });
+      listener.opened(socket as Socket, { head, instance: readInstanceId(response), sealer });
     });
     request.on("response", ({ statusCode }) => {
       const hint = hintFor(statusCode);
@@ -125,14 +125,14 @@ function upgradeRequest(
       ...signature,
       [INSTANCE_HEADER]: OWN_INSTANCE,
       connection: "Upgrade",
-      upgrade: NATIVE_WIRE_PROTOCOL,
+      upgrade: NATIVE_UPGRADE_TOKEN,
     },
     timeout: CONNECT_TIMEOUT_MS,
   });
 }
 
 function upgradePath(base: URL): string {
-  return base.pathname.replace(/\/$/, "") + NATIVE_WIRE_PATH + base.search;
+  return base.pathname.replace(/\/$/, "") + NATIVE_TRANSPORT_PATH + base.search;
 }
 
 function sealerFor(signed: SignedUpgrade | undefined, response: IncomingMessage): ChannelSealer | undefined {
@@ -140,7 +140,7 @@ function sealerFor(signed: SignedUpgrade | undefined, response: IncomingMessage)
   return signed === undefined || typeof share !== "string" ? undefined : signed.sealer(share);
 }
 
-function instanceIn({ headers }: IncomingMessage): string | undefined {
+function readInstanceId({ headers }: IncomingMessage): string | undefined {
   const instance = headers[INSTANCE_HEADER];
   return typeof instance === "string" && INSTANCE.test(instance) ? instance : undefined;
 }
@@ -155,6 +155,6 @@ function hintFor(status: number | undefined): string {
 function connectionFault(error: NodeJS.ErrnoException): string {
   if (error instanceof HoldfastError) return error.message;
   const { code = error.message } = error;
-  const fault = tlsFault(code);
+  const fault = explainTlsError(code);
   return fault === undefined ? code : `${fault.reason} (${code}). ${fault.hint}`;
 }

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { MessageType } from "@holdfast/protocol";
 
-import { idOf, inTurns, Replica, ReplicaWorld } from "./testing/replicas.ts";
+import { idOf, roundRobin, Replica, ReplicaWorld } from "./testing/replicas.ts";
 
 const MINUTE = 60_000;
 
@@ -15,7 +15,7 @@ function openMany(world: ReplicaWorld, first: number, count: number, attempt = 1
 
 /** Returns a world in which all replicas are connected and have no sessions. */
 async function connectedTo(...replicas: readonly Replica[]): Promise<ReplicaWorld> {
-  const world = new ReplicaWorld(inTurns(replicas));
+  const world = new ReplicaWorld(roundRobin(replicas));
   world.open(idOf(999));
   await world.pass(0);
   for (const replica of replicas) {
@@ -31,18 +31,18 @@ describe("the processes behind one address", () => {
     const world = new ReplicaWorld(() => "refused");
     world.open(idOf(1));
     await world.settle();
-    world.wire.lookAgain();
+    world.wire.rescan();
     await world.settle();
     assert.deepEqual([world.dials, world.wire.isReachable], [2, false]);
     const replica = new Replica("a");
     world.choose = () => replica;
     await world.pass(60 * MINUTE);
     assert.equal(world.dials, 2, "without work nobody is looked for");
-    world.wire.lookAgain();
+    world.wire.rescan();
     await world.settle();
     assert.equal(world.wire.isReachable, true);
     const { dials } = world;
-    world.wire.lookAgain();
+    world.wire.rescan();
     world.open(idOf(2));
     await world.settle();
     assert.deepEqual([replica.served, world.dials], [[idOf(2)], dials], "they are connected already");
@@ -50,7 +50,7 @@ describe("the processes behind one address", () => {
 
   it("share a burst of sessions, including the burst that opened the connections", async () => {
     const replicas = [new Replica("a"), new Replica("b"), new Replica("c")];
-    const world = new ReplicaWorld(inTurns(replicas));
+    const world = new ReplicaWorld(roundRobin(replicas));
     openMany(world, 0, 300);
     await world.pass(0);
     assert.deepEqual(
@@ -87,16 +87,16 @@ describe("the processes behind one address", () => {
 
   it("receive their share if they join while there is work, and are replaced if they leave", async () => {
     const [a, b, c] = [new Replica("a"), new Replica("b"), new Replica("c")];
-    const world = new ReplicaWorld(inTurns([a]));
+    const world = new ReplicaWorld(roundRobin([a]));
     world.open(idOf(0));
     await world.pass(20_000);
-    world.choose = inTurns([a, b]);
+    world.choose = roundRobin([a, b]);
     for (let number = 1; number <= 30; number++) {
       world.open(idOf(number));
       await world.pass(1_000);
     }
     assert.ok(b.served.length >= 10, `${b.served.length} of 30`);
-    world.choose = inTurns([b, c]);
+    world.choose = roundRobin([b, c]);
     a.cut();
     for (let number = 31; number <= 60; number++) {
       world.open(idOf(number));
@@ -106,7 +106,7 @@ describe("the processes behind one address", () => {
   });
 
   it("are not probed while there is no work", async () => {
-    const world = new ReplicaWorld(inTurns([new Replica("a"), new Replica("b")]));
+    const world = new ReplicaWorld(roundRobin([new Replica("a"), new Replica("b")]));
     world.open(idOf(0));
     await world.pass(MINUTE);
     const { dials } = world;
@@ -121,7 +121,7 @@ describe("the processes behind one address", () => {
 describe("a single process", () => {
   it("keeps one connection that carries all sessions", async () => {
     const alone = new Replica("a");
-    const world = new ReplicaWorld(inTurns([alone]));
+    const world = new ReplicaWorld(roundRobin([alone]));
     for (let number = 0; number < 100; number++) {
       world.open(idOf(number));
       await world.pass(1_000);
@@ -133,7 +133,7 @@ describe("a single process", () => {
 
   it("is dialed only once if its SDK sends no id", async () => {
     const alone = new Replica();
-    const world = new ReplicaWorld(inTurns([alone]));
+    const world = new ReplicaWorld(roundRobin([alone]));
     openMany(world, 0, 50);
     openMany(world, 50, 50, 2);
     await world.pass(0);
@@ -181,7 +181,7 @@ describe("a process that goes away", () => {
 
   it("and was the last one causes sessions to be reported as never started until a process is back", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
-    const world = new ReplicaWorld(inTurns([a]));
+    const world = new ReplicaWorld(roundRobin([a]));
     world.open(idOf(0));
     await world.pass(0);
     world.choose = () => "refused";
@@ -193,7 +193,7 @@ describe("a process that goes away", () => {
       assert.equal(world.lost.get(idOf(attempt)), false);
       assert.equal(world.wire.isReachable, false);
     }
-    world.choose = inTurns([b]);
+    world.choose = roundRobin([b]);
     openMany(world, 0, 3, 2);
     await world.pass(0);
     assert.equal(b.served.length, 3);
@@ -314,7 +314,7 @@ describe("an engine that starts while handlers are executing steps", () => {
     const ids = Array.from({ length: 100 }, (_, number) => idOf(number));
     b.atWork = ids.slice(0, 70);
     c.atWork = ids.slice(70);
-    const world = new ReplicaWorld(inTurns([a, b, c]));
+    const world = new ReplicaWorld(roundRobin([a, b, c]));
     openMany(world, 0, 100, 2);
     openMany(world, 100, 1);
     await world.pass(0);
@@ -324,7 +324,7 @@ describe("an engine that starts while handlers are executing steps", () => {
   it("does not wait indefinitely for a process that sends no report", async () => {
     const a = new Replica("a");
     a.atWork = undefined;
-    const world = new ReplicaWorld(inTurns([a]));
+    const world = new ReplicaWorld(roundRobin([a]));
     openMany(world, 0, 5, 2);
     openMany(world, 5, 5);
     await world.pass(0);
@@ -368,7 +368,7 @@ describe("a closed transport", () => {
 
 it("a connection that runs out of session numbers is replaced, and closes after its last session", async () => {
   const a = new Replica("a");
-  const world = new ReplicaWorld(inTurns([a]), { sessionNumberMax: 3 });
+  const world = new ReplicaWorld(roundRobin([a]), { sessionNumberMax: 3 });
   openMany(world, 0, 7);
   await world.pass(0);
   assert.equal(a.served.length, 7);

@@ -12,10 +12,10 @@ import type { StartMessage } from "@holdfast/protocol";
 
 import type { ByteSocket } from "../base/byte-socket.ts";
 import type { Clock } from "../base/clock.ts";
-import { InstanceSearch, type Found } from "./instance-search.ts";
+import { InstanceSearch, type DialResult } from "./instance-search.ts";
 import { NativeConnection } from "./native-connection.ts";
-import type { Dial, DialAnswer } from "./native-dial.ts";
-import type { Session, SessionListener, WhenLeading, Wire } from "./wire.ts";
+import type { Dial, DialResponse } from "./native-dial.ts";
+import type { Session, SessionListener, WhenLeading, Transport } from "./wire.ts";
 
 /** The interval between searches for new processes while there is work. */
 const SEARCH_AGAIN_MS = 10_000;
@@ -38,7 +38,7 @@ const PLACED_PER_TICK = 500;
 /** The id used for a process whose SDK sends none. */
 const UNNAMED = "";
 
-export type NativeWireOptions = {
+export type NativeTransportOptions = {
   readonly clock: Clock;
   readonly url: string;
   /** The headers to send with the upgrade request. */
@@ -63,10 +63,10 @@ type PendingSession = {
   readonly backlog: Array<(session: Session) => void>;
 };
 
-export class NativeWire implements Wire {
+export class NativeTransport implements Transport {
   readonly handsOver = true;
   readonly streamsJournal = true;
-  readonly #options: NativeWireOptions;
+  readonly #options: NativeTransportOptions;
   /** The connections by process id, with the most recently chosen last. */
   readonly #connections = new Map<string, NativeConnection>();
   /** Connections that accept no new sessions and are finishing their open ones. */
@@ -84,17 +84,17 @@ export class NativeWire implements Wire {
   #isSurveyed = false;
   #sessionsMax = UNSPREAD_SESSIONS_MAX;
   #stopSpreading: () => void = () => {};
-  #stopLooking: () => void = () => {};
+  #cancelRescan: () => void = () => {};
   /** True if a session has been opened since the last search started. */
   #isUsed = false;
   /** True if searching is suspended until the next session is opened. */
-  #isResting = false;
-  #isPlacingLater = false;
+  #isCoolingDown = false;
+  #isAssigningLater = false;
   #isReachable = true;
   #isClosed = false;
-  #refusal: string | undefined;
+  #rejection: string | undefined;
 
-  constructor(options: NativeWireOptions) {
+  constructor(options: NativeTransportOptions) {
     this.#options = options;
     this.#search = new InstanceSearch({
       clock: options.clock,
@@ -110,10 +110,10 @@ export class NativeWire implements Wire {
   }
 
   get refusal(): string | undefined {
-    return this.#refusal;
+    return this.#rejection;
   }
 
-  lookAgain(): void {
+  rescan(): void {
     if (!this.#isReachable && this.#search.isOver && !this.#isClosed) this.#search.begin(false);
   }
 
@@ -134,12 +134,12 @@ export class NativeWire implements Wire {
 
   open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): Session {
     this.#isUsed = true;
-    if (this.#isResting) this.#look();
+    if (this.#isCoolingDown) this.#rescan();
     const connection = this.#connectionFor(start);
     if (connection !== undefined) return this.#begin(connection, start, journal, listener);
     const pending: PendingSession = { start, journal, listener, session: undefined, backlog: [] };
     this.#pending.add(pending);
-    this.#seek();
+    this.#startSearch();
     return deferred(pending, () => this.#pending.delete(pending));
   }
 
@@ -175,7 +175,7 @@ export class NativeWire implements Wire {
   ): Session {
     const returnsHome = this.#homes.size > 0 && this.#homes.delete(start.invocationId);
     const session = connection.open(start, journal, listener, returnsHome);
-    if (connection.isUsedUp) this.#replace(connection);
+    if (connection.isExhausted) this.#replace(connection);
     return session;
   }
 
@@ -183,21 +183,21 @@ export class NativeWire implements Wire {
    * Assigns pending sessions to connections after confirming leadership. Handler processes cannot be relied on for fencing:
    * a process rejects a former leader only after the new leader has connected to it.
    */
-  #place(): void {
+  #assign(): void {
     const { whenLeading } = this.#options;
-    if (whenLeading === undefined || this.#pending.size === 0) this.#placePending();
-    else whenLeading(() => this.#isClosed || this.#placePending());
+    if (whenLeading === undefined || this.#pending.size === 0) this.#assignPending();
+    else whenLeading(() => this.#isClosed || this.#assignPending());
   }
 
-  #placePending(): void {
-    if (this.#isPlacingLater) return;
+  #assignPending(): void {
+    if (this.#isAssigningLater) return;
     let placed = 0;
     for (const pending of this.#pending) {
       const { start, journal, listener, backlog } = pending;
       const connection = this.#connectionFor(start);
       if (connection === undefined) continue;
       if (placed++ === PLACED_PER_TICK) {
-        this.#placeLater();
+        this.#assignLater();
         return;
       }
       this.#pending.delete(pending);
@@ -205,19 +205,19 @@ export class NativeWire implements Wire {
       pending.session = session;
       for (const call of backlog) call(session);
     }
-    if (this.#pending.size > 0) this.#seek();
+    if (this.#pending.size > 0) this.#startSearch();
   }
 
-  #placeLater(): void {
-    this.#isPlacingLater = true;
+  #assignLater(): void {
+    this.#isAssigningLater = true;
     this.#options.clock.soon(() => {
-      this.#isPlacingLater = false;
-      if (!this.#isClosed) this.#place();
+      this.#isAssigningLater = false;
+      if (!this.#isClosed) this.#assign();
     });
   }
 
   /** Starts a search for processes, and the timer that limits the wait. Call this when sessions are waiting for a connection. */
-  #seek(): void {
+  #startSearch(): void {
     if (this.#stopHomeWait !== undefined) return;
     this.#stopHomeWait = this.#options.clock.after(HOME_WAIT_MS, () => this.#endHomeWait());
     this.#search.begin(true);
@@ -234,7 +234,7 @@ export class NativeWire implements Wire {
     this.#stopHomeWait = undefined;
     for (const [invocationId, instance] of this.#homes)
       if (!this.#connections.has(instance)) this.#homes.delete(invocationId);
-    this.#place();
+    this.#assign();
   }
 
   #spread(): void {
@@ -247,48 +247,48 @@ export class NativeWire implements Wire {
       this.#isReachable = false;
       this.#stopHomeWait?.();
       this.#stopHomeWait = undefined;
-      this.#refusePending(failure);
+      this.#rejectPending(failure);
       return;
     }
     if (this.#unreported.size === 0) this.#endHomeWait();
-    if (!this.#connections.has(UNNAMED)) this.#lookLater();
+    if (!this.#connections.has(UNNAMED)) this.#scheduleRescan();
   }
 
-  #refusePending(reason: string): void {
+  #rejectPending(reason: string): void {
     const pending = [...this.#pending];
     this.#pending.clear();
     for (const { listener } of pending) listener.onLost("connection-lost", reason, false);
   }
 
-  #lookLater(): void {
-    this.#stopLooking();
-    this.#stopLooking = this.#options.clock.after(SEARCH_AGAIN_MS, () => this.#look());
+  #scheduleRescan(): void {
+    this.#cancelRescan();
+    this.#cancelRescan = this.#options.clock.after(SEARCH_AGAIN_MS, () => this.#rescan());
   }
 
   /** Searches for newly started processes, as long as there is work. */
-  #look(): void {
-    this.#isResting = !this.#isUsed;
+  #rescan(): void {
+    this.#isCoolingDown = !this.#isUsed;
     this.#isUsed = false;
-    if (!this.#isResting) this.#search.begin(false);
+    if (!this.#isCoolingDown) this.#search.begin(false);
   }
 
-  #dial(found: (what: Found) => void, failed: (reason: string) => void): () => void {
+  #dial(found: (what: DialResult) => void, failed: (reason: string) => void): () => void {
     let isSettled = false;
     return this.#options.dial(this.#options, {
-      opened: (socket, answer) => {
+      opened: (socket, response) => {
         if (isSettled || this.#isClosed) socket.destroy();
-        else found(this.#connected(socket, answer));
+        else found(this.#connected(socket, response));
         isSettled = true;
       },
-      failed: (reason, isRefusal) => {
-        if (!isSettled) this.#refusal = isRefusal === true ? reason : undefined;
+      failed: (reason, isRejection) => {
+        if (!isSettled) this.#rejection = isRejection === true ? reason : undefined;
         if (!isSettled && !this.#isClosed) failed(reason);
         isSettled = true;
       },
     });
   }
 
-  #connected(socket: ByteSocket, { head, instance = UNNAMED, sealer }: DialAnswer): Found {
+  #connected(socket: ByteSocket, { head, instance = UNNAMED, sealer }: DialResponse): DialResult {
     const isNamed = instance !== UNNAMED;
     if (this.#connections.has(instance)) {
       socket.destroy();
@@ -306,13 +306,13 @@ export class NativeWire implements Wire {
       onGoAway: () => this.#drain(connection),
       onAtWork: (invocationIds, goesOn) => {
         for (const invocationId of invocationIds) this.#remember(invocationId, instance);
-        if (!goesOn) this.#told(connection);
+        if (!goesOn) this.#onReported(connection);
       },
       onBrokenOff: (invocationId) => this.#remember(invocationId, instance),
       onClosed: () => {
         if (this.#connections.get(instance) === connection) this.#connections.delete(instance);
         this.#draining.delete(connection);
-        this.#told(connection);
+        this.#onReported(connection);
       },
     });
     this.#connections.set(instance, connection);
@@ -320,12 +320,12 @@ export class NativeWire implements Wire {
       this.#stopSpreading();
       this.#stopSpreading = clock.after(SPREAD_MS, () => {
         this.#spread();
-        this.#place();
+        this.#assign();
       });
     }
     if (isNamed) this.#unreported.add(connection);
     if (head.length > 0) connection.receive(head);
-    this.#place();
+    this.#assign();
     return isNamed ? "new" : "unnamed";
   }
 
@@ -339,10 +339,10 @@ export class NativeWire implements Wire {
     }
   }
 
-  #told(connection: NativeConnection): void {
+  #onReported(connection: NativeConnection): void {
     if (!this.#unreported.delete(connection) || this.#isClosed) return;
     if (this.#unreported.size === 0 && this.#search.isOver) this.#endHomeWait();
-    else this.#place();
+    else this.#assign();
   }
 
   #drain(connection: NativeConnection): void {
@@ -359,12 +359,12 @@ export class NativeWire implements Wire {
   close(): void {
     this.#isClosed = true;
     this.#search.close();
-    this.#stopLooking();
+    this.#cancelRescan();
     this.#stopSpreading();
     this.#stopHomeWait?.();
     const reason = "The engine is shutting down";
     for (const connection of [...this.#connections.values(), ...this.#draining]) connection.close(reason);
-    queueMicrotask(() => this.#refusePending(reason));
+    queueMicrotask(() => this.#rejectPending(reason));
   }
 }
 

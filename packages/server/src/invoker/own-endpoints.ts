@@ -1,9 +1,9 @@
 /** Turns the service definitions of this process into an endpoint for the engine. */
 
 import {
-  endpointOf,
-  logLine,
-  shownLine,
+  ENDPOINT_FACTORY,
+  formatLogLine,
+  formatLine,
   type EndpointHost,
   type HandlerEndpoint,
   type LogSink,
@@ -18,7 +18,7 @@ import type { FailureLogOptions } from "./failure-log.ts";
  */
 const EMBEDDED = "embedded";
 
-export function endpointsOf(
+export function createEndpoints(
   services: readonly Servable[],
   host?: EndpointHost,
 ): ReadonlyMap<string, HandlerEndpoint> {
@@ -26,21 +26,21 @@ export function endpointsOf(
     throw new TypeError("services must be an array of definitions, such as [mail].");
   if (services.length === 0) return new Map();
   const [first] = services as ReadonlyArray<Partial<Servable> | undefined>;
-  if (first?.[endpointOf] === undefined) {
+  if (first?.[ENDPOINT_FACTORY] === undefined) {
     throw new TypeError(
       "services[0] is not a definition: pass the return value of service(), object() or workflow().",
     );
   }
-  return new Map([[EMBEDDED, first[endpointOf](services, host)]]);
+  return new Map([[EMBEDDED, first[ENDPOINT_FACTORY](services, host)]]);
 }
 
 /**
  * Returns options that log engine-caused failures to the same place where the SDK logs handler failures. `log` is the user's
  * sink and defaults to the console.
  */
-export function embeddedFailures(log: LogSink | undefined): FailureLogOptions {
+export function embeddedLogOptions(log: LogSink | undefined): FailureLogOptions {
   return {
-    log: log ?? ((entry) => console[entry.level](shownLine(logLine(entry)))),
+    log: log ?? ((entry) => console[entry.level](formatLine(formatLogLine(entry)))),
     howToServe: "Add it to the engine's `services`, which must include every service that your handlers call",
   };
 }

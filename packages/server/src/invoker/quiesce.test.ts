@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { serve, service } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
@@ -19,7 +19,11 @@ it("an engine quiesces only between steps, and starts the delayed attempts if it
     build: (ctx, name) => ctx.run("build", () => (started.push(name), finish.promise)),
   });
   const { url } = opened.adopt(await serve({ services: [images], port: 0 }), (served) => served.close());
-  const log = await SharedLog.open({ store: new MemoryEntries(new EntryMemory()), writer: "", edition: 1 });
+  const log = await SharedLog.open({
+    store: new MemoryEntryStore(new EntryMemory()),
+    writer: "",
+    edition: 1,
+  });
   await log.lead();
   let elapsed = 0;
   const parts = { clock: { ...systemClock, elapsed: () => elapsed }, log, store: await MemoryStore.open() };

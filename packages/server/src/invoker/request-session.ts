@@ -17,9 +17,9 @@ import {
 } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
-import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./restate/exchange.ts";
-import { refusalOf } from "./restate/refused-attempt.ts";
-import type { LossCode, NextTry, Session, SessionListener } from "./wire.ts";
+import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./restate/exchange.ts";
+import { attemptRejection } from "./restate/refused-attempt.ts";
+import type { LossCode, RetryOverride, Session, SessionListener } from "./wire.ts";
 
 /** The maximum size of the messages that are waiting to be recorded. Above this, reading the response is paused. */
 const UNCONSUMED_BYTES_MAX: number = 1024 * 1024;
@@ -40,7 +40,7 @@ const WITHHELD_MS_MAX = 11 * 60_000;
 
 export type RequestSessionOptions = {
   readonly clock: Clock;
-  readonly transport: Transport;
+  readonly transport: HttpTransport;
   readonly request: ExchangeRequest;
   readonly body: Uint8Array;
   readonly messageBytesMax: number;
@@ -50,8 +50,8 @@ export class RequestSession implements Session, ExchangeListener {
   readonly #options: RequestSessionOptions;
   readonly #listener: SessionListener;
   readonly #decoder: FrameDecoder;
-  readonly #exchange: Exchange;
-  readonly #begunAt: number;
+  readonly #exchange: HttpExchange;
+  readonly #startedAt: number;
   #body: Uint8Array | undefined;
   #hasHead = false;
   #unconsumed = 0;
@@ -59,7 +59,7 @@ export class RequestSession implements Session, ExchangeListener {
   /** True once the session has ended and the listener is no longer called. The response may still be open. */
   #isOver = false;
   #stopWaiting: () => void;
-  #heardAt: number;
+  #lastReceivedAt: number;
   #hasPings = false;
   /** The completion ids of the steps that have written to a stream. */
   readonly #writingSteps = new Set<number>();
@@ -70,21 +70,21 @@ export class RequestSession implements Session, ExchangeListener {
     this.#listener = listener;
     this.#decoder = new FrameDecoder({ maxBodyBytes: options.messageBytesMax, tooLarge: "skip" });
     this.#body = options.body;
-    this.#begunAt = options.clock.elapsed();
-    this.#heardAt = this.#begunAt;
+    this.#startedAt = options.clock.elapsed();
+    this.#lastReceivedAt = this.#startedAt;
     this.#exchange = options.transport.open(options.request, this);
-    this.#stopWaiting = options.clock.after(SILENCE_MS_MAX, () => this.#checkSilence());
+    this.#stopWaiting = options.clock.after(SILENCE_MS_MAX, () => this.#checkIdle());
   }
 
-  #checkSilence(): void {
+  #checkIdle(): void {
     const { clock } = this.#options;
     const limitMs = this.#hasPings ? SILENCE_MS_MAX : WITHHELD_MS_MAX;
-    const silentMs = this.#isPaused ? 0 : clock.elapsed() - this.#heardAt;
+    const silentMs = this.#isPaused ? 0 : clock.elapsed() - this.#lastReceivedAt;
     if (silentMs >= limitMs) {
       this.#lose("connection-lost", `The endpoint did not respond for ${Math.round(silentMs / 1_000)} s`);
       return;
     }
-    this.#stopWaiting = clock.after(limitMs - silentMs, () => this.#checkSilence());
+    this.#stopWaiting = clock.after(limitMs - silentMs, () => this.#checkIdle());
   }
 
   // -- Calls from the engine. Once the request is sent, the engine can only close it. --
@@ -133,7 +133,7 @@ export class RequestSession implements Session, ExchangeListener {
     this.#unconsumed -= bytes;
     if (!this.#isPaused || this.#unconsumed > UNCONSUMED_BYTES_MAX / 2) return;
     this.#isPaused = false;
-    this.#heardAt = this.#options.clock.elapsed();
+    this.#lastReceivedAt = this.#options.clock.elapsed();
     this.#exchange.resume();
   }
 
@@ -149,9 +149,9 @@ export class RequestSession implements Session, ExchangeListener {
 
   onHead(status: number, headers: IncomingHttpHeaders): void {
     this.#hasHead = true;
-    const refusal = refusalOf(status, headers, FRAMES_MEDIA_TYPE, this.#options.clock.now());
-    if (refusal === undefined) return;
-    const { code, reason, next } = refusal;
+    const rejection = attemptRejection(status, headers, FRAMES_MEDIA_TYPE, this.#options.clock.now());
+    if (rejection === undefined) return;
+    const { code, reason, next } = rejection;
     if (status === 413) {
       // The request was too large, and a retry would send the same body.
       const size = `The request, which contains the journal, is too large for the endpoint: ${this.#options.body.length} bytes`;
@@ -172,7 +172,7 @@ export class RequestSession implements Session, ExchangeListener {
 
   onData(chunk: Uint8Array): void {
     if (this.#isOver) return;
-    this.#heardAt = this.#options.clock.elapsed();
+    this.#lastReceivedAt = this.#options.clock.elapsed();
     try {
       for (const frame of this.#decoder.push(chunk)) this.#take(frame);
     } catch (error) {
@@ -210,7 +210,7 @@ export class RequestSession implements Session, ExchangeListener {
     this.#listener.onMessage(message, body, bytes);
   }
 
-  #lose(code: LossCode, reason: string, next?: NextTry): void {
+  #lose(code: LossCode, reason: string, next?: RetryOverride): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#stopWaiting();
@@ -238,7 +238,7 @@ export class RequestSession implements Session, ExchangeListener {
 
   /** Formats the request's duration for error messages, because many platforms terminate requests after a fixed time. */
   #after(): string {
-    const seconds = Math.round((this.#options.clock.elapsed() - this.#begunAt) / 1_000);
+    const seconds = Math.round((this.#options.clock.elapsed() - this.#startedAt) / 1_000);
     return seconds === 0 ? "" : ` after ${seconds} s`;
   }
 }

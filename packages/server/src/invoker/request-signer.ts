@@ -12,7 +12,7 @@ import {
 } from "node:crypto";
 
 import {
-  channelInfo,
+  channelKeyInfo,
   decodeBase64Url,
   EMPTY_BODY_HASH,
   encodeBase64Url,
@@ -25,7 +25,7 @@ import {
   type SignedRequest,
 } from "@holdfast/protocol";
 
-import { trimmed } from "../base/header-names.ts";
+import { trimHeaderValue } from "../base/header-names.ts";
 import { ChannelSealer } from "./channel-sealer.ts";
 
 const NONCE_BYTES = 16;
@@ -93,7 +93,7 @@ function hashOf(body: Uint8Array | undefined): string {
 /** Returns the Host header for a request to `base`. The operator may override it in `headers`. */
 export function authorityOf(base: URL, headers: Readonly<Record<string, string>>): string {
   const own = Object.entries(headers).find(([name]) => name.toLowerCase() === "host");
-  return own === undefined ? base.host : trimmed(own[1]);
+  return own === undefined ? base.host : trimHeaderValue(own[1]);
 }
 
 /** Derives the channel key from the signed request and both key shares. */
@@ -106,7 +106,7 @@ function channelKey(own: KeyObject, endpointShare: string, text: string): Uint8A
   });
   const secret = diffieHellman({ privateKey: own, publicKey });
   const salt = createHash("sha256").update(text).digest();
-  return new Uint8Array(hkdfSync("sha256", secret, salt, channelInfo(endpointShare), CHANNEL_KEY_BYTES));
+  return new Uint8Array(hkdfSync("sha256", secret, salt, channelKeyInfo(endpointShare), CHANNEL_KEY_BYTES));
 }
 
 function rawPublicKey(key: KeyObject): Uint8Array {

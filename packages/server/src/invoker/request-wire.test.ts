@@ -8,7 +8,12 @@ import { until } from "@holdfast/testkit";
 import { Gate } from "../embedded/testing/semantics-harness.ts";
 import { listen } from "../http/testing/loopback.ts";
 import { sessionContract } from "./session.contract.ts";
-import { overRequests, quickRetries, SessionWorld, type Reach } from "./testing/session-harness.ts";
+import {
+  overRequests,
+  quickRetries,
+  SessionWorld,
+  type HandlerConnection,
+} from "./testing/session-harness.ts";
 
 sessionContract("by requests over HTTP/1.1", overRequests("1.1"), { endsAtWaits: true });
 sessionContract("by requests over HTTP/2", overRequests("2"), { endsAtWaits: true });
@@ -17,7 +22,7 @@ sessionContract("by requests over HTTP/2", overRequests("2"), { endsAtWaits: tru
 async function behind(
   services: readonly Servable[],
   between: (response: ServerResponse, attempt: number) => boolean,
-): Promise<Reach> {
+): Promise<HandlerConnection> {
   const handle = toNodeHandler(fetchHandler(services, { log: () => {} }));
   let attempts = 0;
   return listen(

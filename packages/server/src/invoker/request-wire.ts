@@ -13,14 +13,14 @@ import {
 } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
-import { lowerCased } from "../base/header-names.ts";
+import { normalizeHeaders } from "../base/header-names.ts";
 import type { EndpointAddresses } from "./endpoint-address.ts";
 import type { DialIdentity } from "./native-dial.ts";
 import { RequestSession } from "./request-session.ts";
 import { authorityOf } from "./request-signer.ts";
-import type { ExchangeRequest, Transport } from "./restate/exchange.ts";
-import { transportOver } from "./restate/leading-transport.ts";
-import { sendableStart } from "./sendable-start.ts";
+import type { ExchangeRequest, HttpTransport } from "./restate/exchange.ts";
+import { createHttpTransport } from "./restate/leading-transport.ts";
+import { boundedStartMessage } from "./sendable-start.ts";
 import {
   lossCodeOf,
   unsendableSession,
@@ -28,10 +28,10 @@ import {
   type Session,
   type SessionListener,
   type WhenLeading,
-  type Wire,
+  type Transport,
 } from "./wire.ts";
 
-export type RequestWireOptions = {
+export type RequestTransportOptions = {
   readonly clock: Clock;
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -47,16 +47,16 @@ export type RequestWireOptions = {
 /** Each request carries a single session. */
 const SESSION = 1;
 
-export class RequestWire implements Wire {
-  readonly #options: RequestWireOptions;
+export class RequestTransport implements Transport {
+  readonly #options: RequestTransportOptions;
   readonly #base: URL;
-  readonly #transport: Transport;
+  readonly #transport: HttpTransport;
 
-  constructor(options: RequestWireOptions) {
+  constructor(options: RequestTransportOptions) {
     const { clock, url, addresses, http, whenLeading } = options;
     this.#options = options;
     this.#base = new URL(url);
-    this.#transport = transportOver(http, { clock, addresses, base: this.#base, whenLeading });
+    this.#transport = createHttpTransport(http, { clock, addresses, base: this.#base, whenLeading });
   }
 
   get isReachable(): boolean {
@@ -90,7 +90,7 @@ export class RequestWire implements Wire {
   #bodyOf(start: StartMessage, journal: readonly JournalEntry[]): Uint8Array {
     const { messageBytesMax } = this.#options;
     const writer = new FrameWriter({ maxBodyBytes: Math.max(messageBytesMax, FRAME_BODY_BYTES_MAX) });
-    writer.appendMessage(SESSION, sendableStart(start, messageBytesMax));
+    writer.appendMessage(SESSION, boundedStartMessage(start, messageBytesMax));
     for (const { type, body } of journal) writer.append(type, SESSION, body);
     return writer.take();
   }
@@ -108,7 +108,7 @@ export class RequestWire implements Wire {
       method,
       path,
       headers: {
-        ...lowerCased(Object.entries(headers)),
+        ...normalizeHeaders(Object.entries(headers)),
         ...trace,
         host: authority,
         "content-type": FRAMES_MEDIA_TYPE,

@@ -6,13 +6,13 @@
  * key's next call. Holdfast's SDK does not need this delay, because it waits for the function to finish.
  */
 
-import { objectKeyOf, type Target } from "@holdfast/engine";
+import { toObjectKey, type HandlerTarget } from "@holdfast/engine";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
 
 const REST_MS = 1_000;
 
-export class RestingKeys {
+export class KeyCooldowns {
   readonly #clock: EngineClock;
   readonly #onRested: () => void;
   /** The function that cancels each key's timer. */
@@ -27,9 +27,9 @@ export class RestingKeys {
     return this.#timers.size === 0;
   }
 
-  add(target: Target): void {
+  add(target: HandlerTarget): void {
     if (target.kind !== "exclusive") return;
-    const key = objectKeyOf(target);
+    const key = toObjectKey(target);
     this.#timers.get(key)?.();
     const end = (): void => {
       this.#timers.delete(key);
@@ -38,8 +38,8 @@ export class RestingKeys {
     this.#timers.set(key, this.#clock.after(REST_MS, end));
   }
 
-  has(target: Target): boolean {
-    return target.kind === "exclusive" && this.#timers.has(objectKeyOf(target));
+  has(target: HandlerTarget): boolean {
+    return target.kind === "exclusive" && this.#timers.has(toObjectKey(target));
   }
 
   close(): void {

@@ -8,7 +8,7 @@ type Group<Item> = {
   next: Group<Item> | undefined;
 };
 
-export class Rotation<Item> {
+export class RoundRobinQueue<Item> {
   /** The groups that have items. */
   readonly #groups = new Map<unknown, Group<Item>>();
   /** The same groups as a list, least recently served first. Reordering the `Map` instead would reallocate it constantly. */

@@ -3,14 +3,14 @@
 import {
   isUnsupportedFailureHandler,
   withListItems,
-  tellOfPassed,
-  tellOfSchemas,
+  addAttemptProgress,
+  addSchemaInfo,
   type Invocation,
   type JournalEntry,
   type StartAttemptEffect,
   type Tables,
 } from "@holdfast/engine";
-import { isStrictJournal, MessageType } from "@holdfast/protocol";
+import { usesStrictCancellation, MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
 import { AttemptTraces } from "../tracing/attempt-traces.ts";
@@ -25,7 +25,7 @@ import {
   type Session,
   type SessionListener,
   type WhenLeading,
-  type Wire,
+  type Transport,
 } from "./wire.ts";
 
 /** The number of slices of long journals that are read or sent in one tick. */
@@ -36,7 +36,7 @@ export type SessionOpenerOptions = {
   readonly tables: Tables;
   readonly tracer: InvocationTracer | undefined;
   /** Requests a call to `flush` at the end of the current tick. */
-  readonly requestTurn: () => void;
+  readonly requestTick: () => void;
   readonly whenLeading: WhenLeading;
 };
 
@@ -50,7 +50,7 @@ export class SessionOpener {
   constructor(options: SessionOpenerOptions) {
     this.#options = options;
     const journalBudget = JOURNAL_SLICES_PER_TICK * JOURNAL_SLICE_COST;
-    this.#loading = new TickQueue(journalBudget, (item) => this.#loadSlice(...item), options.requestTurn);
+    this.#loading = new TickQueue(journalBudget, (item) => this.#loadSlice(...item), options.requestTick);
     this.#attemptTraces = new AttemptTraces(options.tables);
     this.#replacements = new CodeReplacements(options.tables, options.clock);
     this.#traces = new TraceContexts(options.tables);
@@ -58,7 +58,7 @@ export class SessionOpener {
 
   open(
     attempt: AttemptSession,
-    wire: Wire,
+    transport: Transport,
     row: Readonly<Invocation>,
     { start }: StartAttemptEffect,
     listener: SessionListener,
@@ -70,15 +70,15 @@ export class SessionOpener {
     }
     const open = (journal: readonly JournalEntry[], sent = journal): Session => {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
-      if (isStrictJournal(journal)) attempt.isStrict = start.isStrict = true;
+      if (usesStrictCancellation(journal)) attempt.isStrict = start.isStrict = true;
       const input = journal[0];
-      if (input !== undefined) tellOfSchemas(tables, start, input);
-      if (attempt.attempt > 1 && manifest?.takesPassed === true) tellOfPassed(start, row, journal);
+      if (input !== undefined) addSchemaInfo(tables, start, input);
+      if (attempt.attempt > 1 && manifest?.takesPassed === true) addAttemptProgress(start, row, journal);
       if (this.#replacements.mayBeReplaced(start, journal)) start.mayBeReplaced = true;
       const span = tracer?.attempt(row, input);
       attempt.span = span;
       if (manifest?.needsTrace === true) start.trace = this.#attemptTraces.of(row, input, span);
-      return wire.open(start, sent, listener, {
+      return transport.open(start, sent, listener, {
         version: row.restateVersion,
         trace: () => span?.headers() ?? this.#traces.of(row, input),
       });
@@ -96,14 +96,14 @@ export class SessionOpener {
       const end = hasLists ? part.findIndex(({ type }) => type === MessageType.ReadListCompletion) + 1 : 0;
       return end === 0 ? part : part.slice(0, end).map((entry) => withListItems(tables, entry));
     };
-    const session = new LoadingSession({ length, isStreamed: wire.streamsJournal === true, read, open });
+    const session = new LoadingSession({ length, isStreamed: transport.streamsJournal === true, read, open });
     this.#loading.add([attempt, session], attempt.meter);
     return session;
   }
 
   #loadSlice(attempt: AttemptSession, session: LoadingSession): number {
     if (attempt.isOver) return 1;
-    attempt.noteActivity(this.#options.clock.elapsed());
+    attempt.recordActivity(this.#options.clock.elapsed());
     const cost = session.loadSlice();
     if (session.isLoading) this.#loading.add([attempt, session], attempt.meter);
     return cost;

@@ -14,14 +14,14 @@ import {
   SessionWorld,
   settle,
   type CheckSession,
-  type ReachHandlers,
+  type ConnectHandlers,
 } from "./testing/session-harness.ts";
 
 /** `endsAtWaits` is true if each attempt is one request, so that every wait and every step ends the attempt. */
 export type WireTraits = { readonly endsAtWaits?: boolean };
 
 /** Each test gets its own engine and handlers. */
-export function sessionContract(name: string, reach: ReachHandlers, traits: WireTraits = {}): void {
+export function sessionContract(name: string, reach: ConnectHandlers, traits: WireTraits = {}): void {
   const check: CheckSession = (title, body) =>
     void it(title, (t) =>
       body(async (services, options) => {

@@ -48,7 +48,7 @@ for (const identity of [undefined, privateKey]) {
     const { go, who } = work(0);
     const known = new Set<number>();
     while (known.size < 2) known.add(await world.client.call(who));
-    const answers = Array.from({ length: CALLS }, (_, call) => world.client.call(go, call));
+    const responses = Array.from({ length: CALLS }, (_, call) => world.client.call(go, call));
     const total = (): number => begun.reduce((sum, count) => sum + count, 0);
     await until(() => total() === CALLS, "all steps");
     assert.deepEqual(begun, [CALLS / 2, CALLS / 2]);
@@ -57,8 +57,8 @@ for (const identity of [undefined, privateKey]) {
     await until(() => total() === CALLS * 1.5, "the steps of the replica that stopped");
     goOn();
     assert.deepEqual(
-      await Promise.all(answers),
-      answers.map((_, call) => call),
+      await Promise.all(responses),
+      responses.map((_, call) => call),
     );
     assert.deepEqual(begun, [CALLS / 2, CALLS]);
   });

@@ -10,8 +10,8 @@ import {
   encodeValue,
   FrameWriter,
   MessageType,
-  NATIVE_WIRE_PATH,
-  NATIVE_WIRE_PROTOCOL,
+  NATIVE_TRANSPORT_PATH,
+  NATIVE_UPGRADE_TOKEN,
   SIGNATURE_HEADER,
 } from "@holdfast/protocol";
 import { serve, service, type ServedEndpoint, type ServeOptions } from "@holdfast/sdk";
@@ -65,14 +65,14 @@ function forgedCall(amount: number): Uint8Array {
 function upgrade(
   url: string,
   headers: Readonly<Record<string, string>>,
-  path = NATIVE_WIRE_PATH,
+  path = NATIVE_TRANSPORT_PATH,
 ): Promise<number> {
   const { hostname, port } = new URL(url);
   const asked = request({
     hostname,
     port,
     path,
-    headers: { connection: "Upgrade", upgrade: NATIVE_WIRE_PROTOCOL, ...headers },
+    headers: { connection: "Upgrade", upgrade: NATIVE_UPGRADE_TOKEN, ...headers },
     agent: false,
   });
   asked.end();
@@ -89,7 +89,7 @@ function upgrade(
   });
 }
 
-function signedUpgrade(url: string, path = NATIVE_WIRE_PATH): Readonly<Record<string, string>> {
+function signedUpgrade(url: string, path = NATIVE_TRANSPORT_PATH): Readonly<Record<string, string>> {
   return signer.signUpgrade({ method: "GET", authority: new URL(url).host, path }, "dp_1").headers;
 }
 
@@ -97,9 +97,9 @@ test("unsigned requests can read the health check but cannot get the manifest or
   const { url } = await start(t);
   const discovery = await fetch(`${url}/discover`);
   assert.equal(discovery.status, 401);
-  const answer = await discovery.text();
-  assert.match(answer, /identityKeys: the request is not signed/);
-  assert.doesNotMatch(answer, /payments/);
+  const response = await discovery.text();
+  assert.match(response, /identityKeys: the request is not signed/);
+  assert.doesNotMatch(response, /payments/);
   assert.equal(await upgrade(url, {}), 401);
   assert.equal((await fetch(`${url}/health`)).status, 200);
 });
@@ -107,12 +107,12 @@ test("unsigned requests can read the health check but cannot get the manifest or
 test("a signed upgrade is valid only once, and only for its own path and authority", async (t) => {
   const { url } = await start(t, { basePath: "/app" });
   const other = await start(t);
-  const headers = signedUpgrade(url, `/app${NATIVE_WIRE_PATH}`);
-  assert.equal(await upgrade(url, headers, `/app${NATIVE_WIRE_PATH}?more`), 401);
+  const headers = signedUpgrade(url, `/app${NATIVE_TRANSPORT_PATH}`);
+  assert.equal(await upgrade(url, headers, `/app${NATIVE_TRANSPORT_PATH}?more`), 401);
   assert.equal(await upgrade(other.url, headers), 401);
-  assert.equal(await upgrade(other.url, headers, NATIVE_WIRE_PATH), 401);
-  assert.equal(await upgrade(url, headers, `/app${NATIVE_WIRE_PATH}`), 101);
-  assert.equal(await upgrade(url, headers, `/app${NATIVE_WIRE_PATH}`), 401);
+  assert.equal(await upgrade(other.url, headers, NATIVE_TRANSPORT_PATH), 401);
+  assert.equal(await upgrade(url, headers, `/app${NATIVE_TRANSPORT_PATH}`), 101);
+  assert.equal(await upgrade(url, headers, `/app${NATIVE_TRANSPORT_PATH}`), 401);
 });
 
 test("a signature for discovery cannot open a connection", async (t) => {
@@ -120,7 +120,7 @@ test("a signature for discovery cannot open a connection", async (t) => {
   const { host } = new URL(url);
   const forDiscovery = signer.sign({ method: "GET", authority: host, path: "/discover" });
   assert.equal(await upgrade(url, forDiscovery), 401);
-  const withoutChannel = signer.sign({ method: "GET", authority: host, path: NATIVE_WIRE_PATH });
+  const withoutChannel = signer.sign({ method: "GET", authority: host, path: NATIVE_TRANSPORT_PATH });
   assert.equal(await upgrade(url, withoutChannel), 401);
   assert.equal((await fetch(`${url}/discover`, { headers: forDiscovery })).status, 200);
   assert.equal((await fetch(`${url}/discover`, { headers: forDiscovery })).status, 401);
@@ -183,19 +183,19 @@ test("a recorded connection cannot be replayed to the endpoint, even after the e
 
 async function play(url: string, chunks: readonly Buffer[]): Promise<string> {
   const socket = connect(Number(new URL(url).port), "127.0.0.1");
-  let answer = "";
+  let response = "";
   socket.on("data", (chunk: Buffer) => {
-    answer += chunk.toString("latin1");
+    response += chunk.toString("latin1");
   });
   socket.on("error", () => {}); // A "close" event follows.
   const [upgraded, ...records] = chunks;
   socket.write(upgraded ?? "");
-  await until(() => answer !== "" || socket.destroyed, "an answer");
+  await until(() => response !== "" || socket.destroyed, "an answer");
   for (const chunk of records) if (!socket.destroyed) socket.write(chunk);
-  await until(() => socket.destroyed || !answer.startsWith("HTTP/1.1 101 "), "the end of the connection");
+  await until(() => socket.destroyed || !response.startsWith("HTTP/1.1 101 "), "the end of the connection");
   await settle();
   socket.destroy();
-  return answer;
+  return response;
 }
 
 test("stripping the endpoint's key share does not downgrade the channel: unsealed frames are not executed", async (t) => {

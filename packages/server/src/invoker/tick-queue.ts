@@ -5,33 +5,33 @@
  * An item that causes further work for this queue is *paced*. After a paced item, the next one waits until ordinary items of
  * that cost have been served, or until none are left.
  */
-import { Rotation } from "./rotation.ts";
+import { RoundRobinQueue } from "./rotation.ts";
 
 export class TickQueue<Item> {
   readonly #budget: number;
   readonly #serve: (item: Item) => number;
-  readonly #requestTurn: () => void;
+  readonly #requestTick: () => void;
   readonly #furtherCostOf: (item: Item) => number;
   /** New items. A paced item moves to `#paced` when its turn comes, because its cost can change while it waits. */
-  readonly #items = new Rotation<Item>();
-  readonly #paced = new Rotation<Item>();
+  readonly #items = new RoundRobinQueue<Item>();
+  readonly #paced = new RoundRobinQueue<Item>();
   /** Ordinary items take priority until this cost has been served. */
   #owed = 0;
 
   /**
    * @param serve Does a bounded amount of work, and returns its cost in the unit of `budget`.
-   * @param requestTurn Requests a call to `run` at the end of a tick.
+   * @param requestTick Requests a call to `run` at the end of a tick.
    * @param furtherCostOf Estimates the cost of the items that serving an item will cause. Returns 0 for an ordinary item.
    */
   constructor(
     budget: number,
     serve: (item: Item) => number,
-    requestTurn: () => void,
+    requestTick: () => void,
     furtherCostOf: (item: Item) => number = () => 0,
   ) {
     this.#budget = budget;
     this.#serve = serve;
-    this.#requestTurn = requestTurn;
+    this.#requestTick = requestTick;
     this.#furtherCostOf = furtherCostOf;
   }
 
@@ -41,13 +41,13 @@ export class TickQueue<Item> {
 
   add(item: Item, key: unknown): void {
     this.#items.push(item, key);
-    this.#requestTurn();
+    this.#requestTick();
   }
 
   /** Serves items until the budget is spent or `isLate` returns true. Serves at least one item. */
   run(isLate?: () => boolean): void {
     for (let cost = 0; !this.isEmpty;) {
-      if (cost >= this.#budget || (cost > 0 && isLate?.() === true)) return this.#requestTurn();
+      if (cost >= this.#budget || (cost > 0 && isLate?.() === true)) return this.#requestTick();
       const isPacedDue = !this.#paced.isEmpty && (this.#owed <= 0 || this.#items.isEmpty);
       cost += isPacedDue ? this.#servePaced() : this.#serveOrPace();
     }

@@ -1,24 +1,24 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { GOES_ON, verdictMessage } from "@holdfast/protocol";
+import { COMPATIBLE, verdictMessage } from "@holdfast/protocol";
 
 import { VirtualClock } from "../base/virtual-clock.ts";
-import { Trials } from "./trials.ts";
+import { ReplayChecker } from "./trials.ts";
 
 it("waits for a queued replay check while other verdicts arrive, and gives up when the code stops responding", async () => {
   const clock = new VirtualClock(0);
   const listeners = [];
   const open = (_start, _journal, listener) => (listeners.push(listener), { abort() {} });
-  const trials = new Trials({ open, isReachable: true }, clock);
+  const checker = new ReplayChecker({ open, isReachable: true }, clock);
   const pass = (ms) => {
     const until = clock.now() + ms;
     while (clock.step(until));
   };
-  const verdicts = Array.from({ length: 5 }, () => trials.judge({}, []));
+  const verdicts = Array.from({ length: 5 }, () => checker.judge({}, []));
   for (const listener of listeners.slice(0, 4)) {
     pass(10_000);
-    listener.onMessage(verdictMessage(GOES_ON));
+    listener.onMessage(verdictMessage(COMPATIBLE));
   }
   pass(30_000);
   const causes = (await Promise.all(verdicts)).map(({ kind, cause }) => cause ?? kind);

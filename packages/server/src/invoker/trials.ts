@@ -1,22 +1,22 @@
 /** Runs replay checks: sends journals to a deployment's code and collects the verdicts. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { noAnswer, verdictIn, type StartMessage, type Verdict } from "@holdfast/protocol";
+import { noResponseFinding, parseVerdict, type StartMessage, type Verdict } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
-import { InProcessWire } from "./in-process-wire.ts";
-import type { Wire } from "./wire.ts";
+import { InProcessTransport } from "./in-process-wire.ts";
+import type { Transport } from "./wire.ts";
 
 /**
  * The maximum time that may pass without any verdict from the deployment. An individual check can take longer, because the
  * SDK queues checks. The SDK's own timeout for a handler is much shorter, but cannot fire if the handler blocks the thread.
  */
-const ANSWER_MS_MAX = 15_000;
-const SILENT = `no response within ${ANSWER_MS_MAX / 1_000} s. A handler may be stuck in a synchronous loop: restart its process`;
+const RESPONSE_MS_MAX = 15_000;
+const SILENT = `no response within ${RESPONSE_MS_MAX / 1_000} s. A handler may be stuck in a synchronous loop: restart its process`;
 
 /** The retry limit for rejected checks. A process rejects a replay check while it is at its attempt limit. */
-const REFUSALS_MAX = 100;
-const REFUSAL_PAUSE_MS = 100;
+const REJECTIONS_MAX = 100;
+const REJECTION_PAUSE_MS = 100;
 
 /**
  * The maximum number of concurrent checks in a remote process. The number is limited because real calls queue behind the
@@ -28,8 +28,8 @@ const BUSY_MS = 10;
 
 const NOT_TRACED = { version: 0, trace: () => ({}) };
 
-export class Trials {
-  readonly #wire: Wire | undefined;
+export class ReplayChecker {
+  readonly #transport: Transport | undefined;
   readonly #clock: Pick<Clock, "after" | "soon">;
   /**
    * The failure that stopped further checks, if any. Without this, every further check would wait for the timeout and fail
@@ -40,17 +40,17 @@ export class Trials {
   readonly #busy = new Set<Promise<void>>();
 
   /**
-   * `wire` must be dedicated to replay checks, so that no attempt queues behind a journal. It is undefined if the
+   * `transport` must be dedicated to replay checks, so that no attempt queues behind a journal. It is undefined if the
    * deployment's code is not running in this process.
    */
-  constructor(wire: Wire | undefined, clock: Pick<Clock, "after" | "soon">) {
-    this.#wire = wire;
+  constructor(transport: Transport | undefined, clock: Pick<Clock, "after" | "soon">) {
+    this.#transport = transport;
     this.#clock = clock;
   }
 
   /** Runs one replay check. Never rejects. Await `room` before starting the next check. */
   judge(start: StartMessage, journal: readonly JournalEntry[]): Promise<Verdict> {
-    const verdict = this.#ask(start, journal, 0);
+    const verdict = this.#requestVerdict(start, journal, 0);
     const busy = new Promise<void>((resolve) => {
       const end = (): void => {
         stopTimer?.();
@@ -75,14 +75,18 @@ export class Trials {
   }
 
   get #isHere(): boolean {
-    return this.#wire instanceof InProcessWire;
+    return this.#transport instanceof InProcessTransport;
   }
 
-  #ask(start: StartMessage, journal: readonly JournalEntry[], refusals: number): Promise<Verdict> {
-    const wire = this.#wire;
-    if (wire === undefined || this.#givenUp !== undefined)
+  #requestVerdict(
+    start: StartMessage,
+    journal: readonly JournalEntry[],
+    rejections: number,
+  ): Promise<Verdict> {
+    const transport = this.#transport;
+    if (transport === undefined || this.#givenUp !== undefined)
       return Promise.resolve(
-        noAnswer(this.#givenUp ?? "the deployment's code is not running in this process"),
+        noResponseFinding(this.#givenUp ?? "the deployment's code is not running in this process"),
       );
     return new Promise((resolve) => {
       const end = (verdict: Verdict | Promise<Verdict>): void => {
@@ -91,23 +95,23 @@ export class Trials {
         resolve(verdict);
       };
       const watch = (verdictsBefore: number): (() => void) =>
-        this.#clock.after(ANSWER_MS_MAX, () => {
+        this.#clock.after(RESPONSE_MS_MAX, () => {
           if (this.#verdicts > verdictsBefore) stopTimer = watch(this.#verdicts);
-          else end(noAnswer((this.#givenUp = SILENT)));
+          else end(noResponseFinding((this.#givenUp = SILENT)));
         });
       let stopTimer = watch(this.#verdicts);
-      const session = wire.open(
+      const session = transport.open(
         start,
         journal,
         {
           onMessage: (message) => {
             this.#verdicts += 1;
-            end(verdictIn(message));
+            end(parseVerdict(message));
           },
           onLost: (_code, reason, reached) => {
-            if (!wire.isReachable || refusals === REFUSALS_MAX) this.#givenUp = reason;
-            if (reached || this.#givenUp !== undefined) end(noAnswer(reason));
-            else end(this.#pause().then(() => this.#ask(start, journal, refusals + 1)));
+            if (!transport.isReachable || rejections === REJECTIONS_MAX) this.#givenUp = reason;
+            if (reached || this.#givenUp !== undefined) end(noResponseFinding(reason));
+            else end(this.#pause().then(() => this.#requestVerdict(start, journal, rejections + 1)));
           },
         },
         NOT_TRACED,
@@ -116,10 +120,10 @@ export class Trials {
   }
 
   #pause(): Promise<void> {
-    return new Promise((resolve) => void this.#clock.after(REFUSAL_PAUSE_MS, resolve));
+    return new Promise((resolve) => void this.#clock.after(REJECTION_PAUSE_MS, resolve));
   }
 
   close(): void {
-    this.#wire?.close();
+    this.#transport?.close();
   }
 }

@@ -6,9 +6,9 @@ import { handler, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { hasStoppedAtCode } from "../admin/versions/unserved.ts";
+import { isBlockedByCode } from "../admin/versions/unserved.ts";
 import { createTestEngine } from "../embedded/test-engine.ts";
-import { LEGACY_INCOMPATIBLE_MESSAGE, waitIfUnfit } from "./unfit-code.ts";
+import { LEGACY_INCOMPATIBLE_MESSAGE, waitIfIncompatible } from "./unfit-code.ts";
 
 const tables = {
   invocations: new Map([["inv", { deployment: "dp", createdAt: 0 }]]),
@@ -17,7 +17,9 @@ const tables = {
 
 function isDelayed(code, message) {
   const error = { type: MessageType.Error, code, message, stacktrace: "", behavior: ErrorBehavior.Pause };
-  return waitIfUnfit(tables, () => true, "inv", { message: error }).message.nextRetryDelayMs !== undefined;
+  return (
+    waitIfIncompatible(tables, () => true, "inv", { message: error }).message.nextRetryDelayMs !== undefined
+  );
 }
 
 test("an attempt waits for compatible code because of its error code, or the message of a released SDK", () => {
@@ -28,7 +30,7 @@ test("an attempt waits for compatible code because of its error code, or the mes
 
 test("a stored failure counts as incompatible code because of its error code", () => {
   const failedWith = (code) =>
-    hasStoppedAtCode({ status: "backing-off", events: [], lastFailure: { code, message: "any" } });
+    isBlockedByCode({ status: "backing-off", events: [], lastFailure: { code, message: "any" } });
   assert.deepEqual([failedWith("incompatible-code"), failedWith("handler-error")], [true, false]);
 });
 

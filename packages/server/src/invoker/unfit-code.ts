@@ -10,14 +10,14 @@ import {
   encodeMessage,
   ErrorBehavior,
   MessageType,
-  STRICT_UNSUPPORTED,
+  STRICT_CANCEL_UNSUPPORTED,
   VERDICT_CODE,
 } from "@holdfast/protocol";
 
-import type { Sent } from "./bounded-failure.ts";
+import type { EncodedMessage } from "./bounded-failure.ts";
 
 /** Returns true if `url` served different code when the invocation was created than it does now. */
-export type HadOtherCode = (url: string, createdAt: number) => boolean;
+export type WasCodeReplaced = (url: string, createdAt: number) => boolean;
 
 /**
  * Matches the error messages of older SDKs, which did not send `INCOMPATIBLE_CODE`. Stored failures also have these
@@ -32,21 +32,21 @@ export const LEGACY_INCOMPATIBLE_MESSAGE: RegExp =
 const WAIT_MS = 3_600_000;
 
 /** Only an SDK without strict cancellation responds to an attempt with a verdict. */
-export function replaceVerdict(sent: Sent): Sent {
+export function replaceVerdict(sent: EncodedMessage): EncodedMessage {
   if (sent.message.type !== MessageType.Error || sent.message.code !== VERDICT_CODE) return sent;
-  return { message: STRICT_UNSUPPORTED, body: encodeMessage(STRICT_UNSUPPORTED) };
+  return { message: STRICT_CANCEL_UNSUPPORTED, body: encodeMessage(STRICT_CANCEL_UNSUPPORTED) };
 }
 
 /**
  * Returns the message to record. An incompatibility error gets an explicit retry delay, so that it does not count against
  * the retry policy. Other messages are unchanged.
  */
-export function waitIfUnfit(
+export function waitIfIncompatible(
   tables: Tables,
-  hadOtherCode: HadOtherCode | undefined,
+  hadOtherCode: WasCodeReplaced | undefined,
   id: string,
-  sent: Sent,
-): Sent {
+  sent: EncodedMessage,
+): EncodedMessage {
   const { message: error } = sent;
   if (error.type !== MessageType.Error || hadOtherCode === undefined) return sent;
   const hasCode = error.code === JOURNAL_MISMATCH || error.code === INCOMPATIBLE_CODE;

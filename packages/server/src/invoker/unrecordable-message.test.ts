@@ -12,10 +12,10 @@ import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
 import { registration } from "../partition/testing/partition-harness.ts";
 import { script, scriptedManifest } from "./testing/scripted-endpoint.ts";
-import type { Session, SessionListener, Wire } from "./wire.ts";
+import type { Session, SessionListener, Transport } from "./wire.ts";
 
 /** Simulates handlers that complete immediately. One of them sends a message whose type cannot be encoded. */
-class LeakyWire implements Wire {
+class LeakyWire implements Transport {
   readonly isReachable = true;
   readonly aborted: string[] = [];
 
@@ -45,12 +45,12 @@ class LeakyWire implements Wire {
 
 it("a message that cannot be recorded ends its attempt with the reason, and the partition keeps running", async () => {
   const failures: Error[] = [];
-  const wire = new LeakyWire();
+  const transport = new LeakyWire();
   const engine = await Engine.open({
     clock: systemClock,
     log: await MemoryLog.open(),
     store: await MemoryStore.open(),
-    outside: { connect: () => wire, discover: () => Promise.resolve(scriptedManifest) },
+    outside: { connect: () => transport, discover: () => Promise.resolve(scriptedManifest) },
     onFailed: (reason) => failures.push(reason),
     onWarning: (message) => failures.push(new Error(message)),
   });
@@ -60,7 +60,7 @@ it("a message that cannot be recorded ends its attempt with the reason, and the 
   const row = () => engine.tables.invocations.get(invocationId);
   await until(() => row()?.status === "paused", "the attempt's end");
   assert.match(row()?.events.at(-1)?.message ?? "", /cannot be recorded as "attempt-messages": uint out of/);
-  assert.equal(wire.aborted.length, 1);
+  assert.equal(transport.aborted.length, 1);
   assert.equal(await client.call(script.other), undefined);
   assert.deepEqual(failures, []);
   assert.equal(engine.health().runningAttempts, 0);

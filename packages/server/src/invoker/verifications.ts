@@ -11,7 +11,7 @@ import {
   SECOND,
   URL_HEADER,
   VERIFY_SUFFIX,
-  verificationIn,
+  parseVerification,
   type Header,
   type StartMessage,
   type Verification,
@@ -21,7 +21,7 @@ import { systemClock } from "../base/clock.ts";
 import { WebhookRejections } from "../metrics/webhook-rejections.ts";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
 import { isPermanentLoss } from "./attempt-loss.ts";
-import type { NoWire, SessionListener, Wire } from "./wire.ts";
+import type { NoTransport, SessionListener, Transport } from "./wire.ts";
 
 export type UnverifiedRequest = {
   readonly service: string;
@@ -51,7 +51,7 @@ type Host = {
   invocationIdFor(target: InvocationAddress): string;
 };
 
-type Occasion = { readonly invocationId: string; readonly deployment: string };
+type VerificationTarget = { readonly invocationId: string; readonly deployment: string };
 
 /** GitHub waits ten seconds for a response. */
 export const VERIFICATION_WAIT_MS: number = 8 * SECOND;
@@ -70,17 +70,17 @@ const REASONS: Readonly<Record<VerificationFailure, string>> = {
   timeout: "the handler's verifier did not respond in time",
 };
 
-export class Verifications {
+export class WebhookVerifications {
   readonly rejections: WebhookRejections = new WebhookRejections();
   readonly #host: Host;
-  readonly #wireFor: (deployment: string) => Wire | NoWire;
+  readonly #transportFor: (deployment: string) => Transport | NoTransport;
   #count = 0;
   #bytes = 0;
   #isClosed = false;
 
-  constructor(host: Host, wireFor: (deployment: string) => Wire | NoWire) {
+  constructor(host: Host, transportFor: (deployment: string) => Transport | NoTransport) {
     this.#host = host;
-    this.#wireFor = wireFor;
+    this.#transportFor = transportFor;
   }
 
   /**
@@ -115,12 +115,12 @@ export class Verifications {
     for (let delayMs = RETRY_MS_MIN; !this.#isClosed; delayMs = Math.min(2 * delayMs, RETRY_MS_MAX)) {
       // Look up the deployment for each attempt, because a release may have replaced it.
       const deployment = this.#host.tables.service(request.service)?.deployment ?? "";
-      const wire = this.#wireFor(deployment);
+      const transport = this.#transportFor(deployment);
       const invocationId = this.#host.invocationIdFor({ ...request, isRun: false });
       const result =
-        "isGone" in wire
+        "isGone" in transport
           ? "unreachable"
-          : await ask(wire, request, { invocationId, deployment }, left(timeoutMs));
+          : await requestVerification(transport, request, { invocationId, deployment }, left(timeoutMs));
       if (typeof result !== "string") return result;
       if (result !== "unreachable" || left(waitMs) <= 0) throw unavailable(result);
       await new Promise<void>((resolve) => void systemClock.after(Math.min(delayMs, left(waitMs)), resolve));
@@ -129,10 +129,10 @@ export class Verifications {
   }
 }
 
-function ask(
-  wire: Wire,
+function requestVerification(
+  transport: Transport,
   request: UnverifiedRequest,
-  occasion: Occasion,
+  occasion: VerificationTarget,
   timeoutMs: number,
 ): Promise<Verification | VerificationFailure> {
   const { receivedAt: at, url } = request;
@@ -148,7 +148,7 @@ function ask(
         if (!endsAttempt(message)) session.abort("the response is not a verification");
         // Any other response comes from a replica that did not run the verifier, for example because it is shutting down.
         resolve(
-          isVerificationResponse(message) ? (verificationIn(message) ?? "verifier-failed") : "unreachable",
+          isVerificationResponse(message) ? (parseVerification(message) ?? "verifier-failed") : "unreachable",
         );
       },
       onLost: (code, _reason, _reached, next) => {
@@ -156,7 +156,7 @@ function ask(
         resolve(isPermanentLoss(code, next) ? "unprocessable" : "unreachable");
       },
     };
-    const session = wire.open(startOf(request, occasion), journal, listener, NOT_TRACED);
+    const session = transport.open(startMessage(request, occasion), journal, listener, NOT_TRACED);
     const stopTimer = systemClock.after(timeoutMs, () => {
       session.abort("the verification timed out");
       resolve("timeout");
@@ -164,9 +164,9 @@ function ask(
   });
 }
 
-function startOf(
+function startMessage(
   { service, handler, key }: UnverifiedRequest,
-  { invocationId, deployment }: Occasion,
+  { invocationId, deployment }: VerificationTarget,
 ): StartMessage {
   return {
     type: MessageType.Start,

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { turns } from "../partition/testing/partition-harness.ts";
+import { waitTicks } from "../partition/testing/partition-harness.ts";
 import { ADDRESSED_COMMAND_COST, RECORD_MESSAGES_MAX } from "./attempt-session.ts";
 import { JOURNAL_SLICE_COST, LoadingSession } from "./loading-session.ts";
 import { inProcess, overRequests, overSocket, SessionWorld } from "./testing/session-harness.ts";
@@ -27,10 +27,10 @@ for (const [name, reach] of Object.entries({ inProcess, overSocket, overRequests
       await using world = await SessionWorld.open(await reach([wide, echo]));
       const { invocationId: id } = await world.client.send(wide.go);
       await until(() => world.row(id).commandCount > 1);
-      await turns(20);
+      await waitTicks(20);
       if (name === "inProcess") assert.equal(world.row(id).commandCount, 1 + RECORD_MESSAGES_MAX);
       world.log.resume();
-      while (world.row(id).commandCount < WIDTH / 2) await turns(1);
+      while (world.row(id).commandCount < WIDTH / 2) await waitTicks(1);
       await world.crash();
       await world.signal(id, "go", "late");
       await until(() => world.status(id) === "completed");
@@ -52,7 +52,7 @@ it("a record holds fewer signals than other messages", async () => {
   const { invocationId: target } = await world.client.send(signals.wait);
   const { invocationId: id } = await world.client.send(signals.send, target);
   await until(() => world.row(id).commandCount > 1);
-  await turns(20);
+  await waitTicks(20);
   assert.equal(world.row(id).commandCount, 1 + RECORD_MESSAGES_MAX / ADDRESSED_COMMAND_COST);
   world.log.resume();
   await until(() => world.status(id) === "completed");

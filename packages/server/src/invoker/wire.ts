@@ -16,13 +16,13 @@ export interface SessionListener {
    * Called when the session ends without Suspension, Error or End. `reached` is false if the session never reached the
    * handler's side. Called at most once, and never after `abort`.
    */
-  onLost(code: LossCode, reason: string, reached: boolean, next?: NextTry): void;
+  onLost(code: LossCode, reason: string, reached: boolean, next?: RetryOverride): void;
 }
 
 export type LossCode = "connection-lost" | "protocol-violation" | "message-too-large" | "endpoint-refused";
 
 /** Overrides the general rules for retrying a lost attempt. */
-export type NextTry = {
+export type RetryOverride = {
   /** True if the attempt counts against the retry policy, which eventually pauses the invocation. */
   readonly isCounted: boolean;
   /** Overrides the retry policy's delay. */
@@ -97,7 +97,7 @@ export type RestateAttempt = {
 export type WhenLeading = (act: () => void) => void;
 
 /** The connection to one deployment. */
-export interface Wire {
+export interface Transport {
   /**
    * Opens a session and sends `start`, followed by `journal` (exactly `start.knownEntries` entries). `restate` is for
    * handlers that use Restate's SDKs.
@@ -122,7 +122,7 @@ export interface Wire {
    * Tries to reconnect even though no attempt needs the deployment. Only transports with persistent connections implement
    * this.
    */
-  lookAgain?(): void;
+  rescan?(): void;
   /** The number of open connections to the deployment's processes. Only for transports with persistent connections. */
   readonly connectionCount?: number;
   /** True if step functions can keep running after this server stops, and can deliver their results to the next server. */
@@ -131,7 +131,7 @@ export interface Wire {
 }
 
 /** The reason why a deployment cannot be reached. */
-export type NoWire = {
+export type NoTransport = {
   /** True if the deployment is no longer registered. Otherwise it may become reachable again. */
   readonly isGone: boolean;
   readonly reason: string;

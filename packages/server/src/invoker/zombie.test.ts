@@ -6,13 +6,13 @@ import { describe, it } from "node:test";
 import { decodeRecords } from "@holdfast/engine";
 import {
   MessageType,
-  type EngineEnd,
+  type EngineSessionPort,
   type HandlerEndpoint,
   type SdkMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 import { inProcessEndpoint, service } from "@holdfast/sdk";
-import { LeftExecutions } from "@holdfast/sdk/internals";
+import { OrphanedExecutions } from "@holdfast/sdk/internals";
 import { LogMemory, MemoryLog, MemoryStore } from "@holdfast/storage";
 import { until } from "@holdfast/testkit";
 
@@ -25,10 +25,16 @@ import { SessionWorld, settle } from "./testing/session-harness.ts";
 /** In-process handlers whose sessions the test drives manually. */
 class Puppets implements HandlerEndpoint {
   readonly manifest = { ...scriptedManifest, wires: ["in-process"] as const };
-  readonly sessions: Array<{ readonly start: StartMessage; readonly engine: EngineEnd; aborted: string }> =
-    [];
+  readonly sessions: Array<{
+    readonly start: StartMessage;
+    readonly engine: EngineSessionPort;
+    aborted: string;
+  }> = [];
 
-  open(start: StartMessage, engine: EngineEnd): { receive: () => void; abort: (reason: string) => void } {
+  open(
+    start: StartMessage,
+    engine: EngineSessionPort,
+  ): { receive: () => void; abort: (reason: string) => void } {
     const session = { start, engine, aborted: "" };
     this.sessions.push(session);
     return {
@@ -39,10 +45,10 @@ class Puppets implements HandlerEndpoint {
     };
   }
 
-  async session(attempt: number): Promise<EngineEnd> {
+  async session(attempt: number): Promise<EngineSessionPort> {
     const find = () => this.sessions.find(({ start }) => start.attempt === attempt);
     await until(() => find() !== undefined, `attempt ${attempt}`);
-    return find()?.engine as EngineEnd;
+    return find()?.engine as EngineSessionPort;
   }
 }
 
@@ -133,7 +139,7 @@ describe("an engine that is unaware that it was replaced", () => {
         log: await MemoryLog.open({ memory }),
         store: await MemoryStore.open(),
         // Simulate a separate handler process for each engine.
-        endpoints: new Map([["embedded", inProcessEndpoint([flow], {}, { left: new LeftExecutions() })]]),
+        endpoints: new Map([["embedded", inProcessEndpoint([flow], {}, { left: new OrphanedExecutions() })]]),
         onFailed,
         onWarning: assert.fail,
       });

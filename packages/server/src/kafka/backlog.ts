@@ -1,9 +1,9 @@
 /** Counts the invocations of a subscription that are waiting, so that unread records stay in Kafka instead of in the log. */
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { readRemote } from "../engine/remote-invocations.ts";
+import { readRemoteInvocations } from "../engine/remote-invocations.ts";
 
-export class Backlog {
+export class SubscriptionBacklog {
   readonly #engine: EngineAccess;
   readonly #max: number;
   /**
@@ -42,7 +42,7 @@ export class Backlog {
   /** Must not overlap with `add`. */
   async count(): Promise<void> {
     const remote = new Map<string, string>();
-    for await (const { id, status } of readRemote(this.#engine, [...this.#ids.keys()], "status"))
+    for await (const { id, status } of readRemoteInvocations(this.#engine, [...this.#ids.keys()], "status"))
       remote.set(id, status);
     const waiting = new Map<number, number>();
     for (const [id, partition] of this.#ids) {

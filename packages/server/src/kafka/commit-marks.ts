@@ -5,10 +5,10 @@
 
 import type { Tables } from "@holdfast/engine";
 
-import { progressOf, START } from "./stored.ts";
-import type { Commit } from "./topic-client.ts";
+import { progressDocuments, START_DOCUMENT } from "./stored.ts";
+import type { OffsetCommit } from "./topic-client.ts";
 
-export type Mark = {
+export type CommitMetadata = {
   readonly subscriptionId: string;
   /** The offset at which the subscription started to read the partition, or -1 for the partition's start. */
   readonly origin: bigint;
@@ -17,13 +17,13 @@ export type Mark = {
 };
 
 /** Returns the commits for the next offset of each partition. */
-export function marked(
+export function buildCommits(
   tables: Tables,
   { id, readerId }: { readonly id: string; readonly readerId: string },
   topicId: string,
   offsets: readonly bigint[],
-): Commit[] {
-  const { origin } = progressOf(id).start.tryGet(tables, START) ?? {};
+): OffsetCommit[] {
+  const { origin } = progressDocuments(id).start.tryGet(tables, START_DOCUMENT) ?? {};
   const origins = origin?.topicId === topicId ? origin.offsets : [];
   return offsets.map((offset, partition) => ({
     offset,
@@ -32,7 +32,7 @@ export function marked(
 }
 
 /** Returns undefined if another consumer, or a reset of the group, has set the offset. */
-export function markOf({ metadata }: Commit): Mark | undefined {
+export function readCommitMetadata({ metadata }: OffsetCommit): CommitMetadata | undefined {
   const [, subscriptionId, origin, readerId] =
     /^holdfast\/(\w{1,64})\/(-1|\d{1,19})(?:\/(\w{1,64}))?$/.exec(metadata ?? "") ?? [];
   if (subscriptionId === undefined || origin === undefined) return undefined;
@@ -43,7 +43,7 @@ export function markOf({ metadata }: Commit): Mark | undefined {
  * Returns the offset at which a commit lets a subscription start. If the subscription finds its own commit, its data was
  * restored from a time before it had a position, so it starts where it started then.
  */
-export function startOffset(commit: Commit, id: string): bigint {
-  const mark = markOf(commit);
+export function startOffset(commit: OffsetCommit, id: string): bigint {
+  const mark = readCommitMetadata(commit);
   return mark?.subscriptionId === id ? mark.origin : commit.offset;
 }

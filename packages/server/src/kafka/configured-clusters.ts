@@ -2,7 +2,7 @@
 
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
-import { checkCluster } from "./properties.ts";
+import { checkKafkaCluster } from "./properties.ts";
 
 export type ConfiguredClusters = ReadonlyMap<string, KafkaProperties>;
 
@@ -46,7 +46,7 @@ export function readClusters(definitions: unknown): ConfiguredClusters {
     if (clusters.has(name)) throw invalid(`the cluster "${name}" is defined twice`);
     const properties = { ...rest, "bootstrap.servers": brokers.join(",") } as KafkaProperties;
     try {
-      checkCluster(name, properties);
+      checkKafkaCluster(name, properties);
     } catch (error) {
       throw error instanceof HoldfastError ? invalid(String(error.details["reason"])) : error;
     }

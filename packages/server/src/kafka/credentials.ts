@@ -5,15 +5,15 @@ import { readFile } from "node:fs/promises";
 import type { KafkaProperties } from "@holdfast/protocol";
 import type { ConnectionOptions, SASLOptions } from "@platformatic/kafka";
 
-import { connectionOf } from "./properties.ts";
+import { connectionConfig } from "./properties.ts";
 
 const TOKEN_REQUEST_MS = 10_000;
 
 /** Reads certificate files on every call, so that a new connection uses renewed certificates. */
-export async function credentialsOf(
+export async function loadKafkaCredentials(
   properties: KafkaProperties,
 ): Promise<Pick<ConnectionOptions, "tls" | "sasl">> {
-  const { protocol, mechanism } = connectionOf(properties);
+  const { protocol, mechanism } = connectionConfig(properties);
   return {
     ...(protocol.endsWith("SSL") ? { tls: await tlsOf(properties) } : {}),
     ...(protocol.startsWith("SASL_")

@@ -9,29 +9,29 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { hashBytes, type DocumentChange, type RecordBody } from "@holdfast/engine";
-import { HoldfastError, shortText, type RecordFailure } from "@holdfast/protocol";
+import { HoldfastError, truncateText, type RecordFailure } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
-import { documentsUnder, documentText } from "../engine/documents.ts";
+import { toIso } from "../base/shown-time.ts";
+import { listDocuments, documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { outcomeError } from "../engine/engine.ts";
-import { placeRecord, readRemote } from "../engine/remote-invocations.ts";
-import { Backlog } from "./backlog.ts";
-import type { Consumption } from "./properties.ts";
-import { findSink, prepareRecord, TEMPORARY_CODES, type RecordLimits } from "./record-call.ts";
+import { assignPartition, readRemoteInvocations } from "../engine/remote-invocations.ts";
+import { SubscriptionBacklog } from "./backlog.ts";
+import type { ConsumerConfig } from "./properties.ts";
+import { findSink, prepareRecord, TRANSIENT_ERROR_CODES, type RecordLimits } from "./record-call.ts";
 import type { KafkaRecord } from "./records.ts";
 import {
   conflictsPrefix,
-  FAILURES_KEPT,
-  NEWEST,
-  progressOf,
-  START,
-  type Progress,
+  STORED_FAILURES_MAX,
+  NEWEST_FAILURE,
+  progressDocuments,
+  START_DOCUMENT,
+  type ProgressDocuments,
   type StoredFailure,
   type StoredSubscription,
 } from "./stored.ts";
 
-export type DeliveryParts = {
+export type DeliveryDeps = {
   readonly engine: EngineAccess;
   readonly limits: RecordLimits;
   readonly subscription: StoredSubscription & { readonly id: string };
@@ -40,7 +40,7 @@ export type DeliveryParts = {
 };
 
 /** The reason why a subscription is not reading. `since` is in engine time. */
-export type Stall = {
+export type SubscriptionStall = {
   readonly status: "throttled" | "failing";
   readonly message: string;
   readonly since: number;
@@ -51,7 +51,7 @@ export type Stall = {
 };
 
 /** `isPartial` is true if the records of other partitions may be deliverable. */
-type Obstacle = Omit<Stall, "since">;
+type Blocker = Omit<SubscriptionStall, "since">;
 
 type DeliverOptions = {
   /** How long to wait for an obstacle that affects only the record's partition. Undefined if the topic has one partition. */
@@ -61,33 +61,33 @@ type DeliverOptions = {
 };
 
 /** The place of a record, or the offset at which a partition continues. */
-export type Place = { readonly topicId: string; readonly partition: number; readonly offset: bigint };
+export type TopicPosition = { readonly topicId: string; readonly partition: number; readonly offset: bigint };
 
 const [WAIT_MS_MIN, WAIT_MS_MAX] = [5, 1_000];
 const MESSAGE_LENGTH_MAX = 500;
 /** Ordered keys are hashed into this many groups, which bounds the number of documents. */
 const LANES = 256;
-/** The number of conflicts that one call of `noteConflicts` records. It exceeds the number of records between two calls. */
+/** The number of conflicts that one call of `recordConflicts` records. It exceeds the number of records between two calls. */
 const CONFLICTS_MAX = 1_000;
 const KEEP: RecordBody = { kind: "keep-documents" };
 
-export class Delivery {
+export class RecordDelivery {
   /** Set while the current record has to wait. */
-  stall: Stall | undefined;
+  stall: SubscriptionStall | undefined;
   /** The number of invocations that this object has started. */
   started = 0;
-  readonly #parts: DeliveryParts;
-  readonly #progress: Progress;
-  readonly #backlog: Backlog;
-  readonly #consumption: Consumption;
+  readonly #parts: DeliveryDeps;
+  readonly #progress: ProgressDocuments;
+  readonly #backlog: SubscriptionBacklog;
+  readonly #consumption: ConsumerConfig;
   /** The latest invocations of lanes that are known to have completed in other partitions. */
   readonly #completed = new Set<string>();
 
-  constructor(parts: DeliveryParts, consumption: Consumption) {
+  constructor(parts: DeliveryDeps, consumption: ConsumerConfig) {
     this.#parts = parts;
     this.#consumption = consumption;
-    this.#progress = progressOf(parts.subscription.id);
-    this.#backlog = new Backlog(parts.engine, consumption.backlogMax);
+    this.#progress = progressDocuments(parts.subscription.id);
+    this.#backlog = new SubscriptionBacklog(parts.engine, consumption.backlogMax);
   }
 
   /** Resolves when everything that was delivered is durable. */
@@ -99,7 +99,7 @@ export class Delivery {
 
   /** If another partition of the engine is unavailable, the previous count remains. */
   async countBacklog(): Promise<void> {
-    await this.#backlog.count().catch(obstacleOf);
+    await this.#backlog.count().catch(toBlocker);
   }
 
   /**
@@ -116,11 +116,11 @@ export class Delivery {
       let waitedMs = 0;
       for (let waitMs = WAIT_MS_MIN; ; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
         const partition = yieldAfterMs === undefined ? undefined : record.partition;
-        const obstacle = await this.#checkBacklog(partition, isCounted && waitedMs === 0)
+        const blocker = await this.#checkBacklog(partition, isCounted && waitedMs === 0)
           .then((full) => full ?? this.#attempt(topicId, record, signal))
-          .catch(obstacleOf);
-        if (obstacle === undefined) return undefined;
-        const { status, message, isPartial } = obstacle;
+          .catch(toBlocker);
+        if (blocker === undefined) return undefined;
+        const { status, message, isPartial } = blocker;
         if (isPartial === true && waitedMs >= (yieldAfterMs ?? Infinity)) return message;
         this.stall = { status, message, since: this.stall?.since ?? this.#parts.engine.now() };
         await sleep(waitMs, undefined, { signal });
@@ -132,22 +132,22 @@ export class Delivery {
   }
 
   /** `partition` is undefined if it may use the whole backlog. */
-  async #checkBacklog(partition: number | undefined, isCounted: boolean): Promise<Obstacle | undefined> {
+  async #checkBacklog(partition: number | undefined, isCounted: boolean): Promise<Blocker | undefined> {
     const backlog = this.#backlog;
-    const hasRoom = (): boolean =>
+    const hasCapacity = (): boolean =>
       !(partition === undefined ? backlog.isFull : backlog.hasUsedShare(partition));
-    if (!hasRoom() && !isCounted) await backlog.count();
-    if (hasRoom()) return undefined;
+    if (!hasCapacity() && !isCounted) await backlog.count();
+    if (hasCapacity()) return undefined;
     const { backlogMax } = this.#consumption;
     if (!backlog.isFull)
-      return partitionObstacle(
+      return partitionBlocker(
         `Its waiting invocations have used its share of the limit holdfast.backlog.max of ${backlogMax}`,
       );
     const message = `At least ${backlogMax} of its invocations are waiting, which is the limit holdfast.backlog.max`;
     return { status: "throttled", message };
   }
 
-  async #attempt(topicId: string, record: KafkaRecord, signal: AbortSignal): Promise<Obstacle | undefined> {
+  async #attempt(topicId: string, record: KafkaRecord, signal: AbortSignal): Promise<Blocker | undefined> {
     const { engine, limits, subscription } = this.#parts;
     const { isOrdered, headerNames } = this.#consumption;
     const { partition, offset, key } = record;
@@ -159,7 +159,7 @@ export class Delivery {
       earlier !== undefined &&
       !(await (isOrdered ? this.#hasCompleted(earlier) : this.#isDecided(earlier)))
     )
-      return partitionObstacle(`The next record must wait until ${earlier} has completed`);
+      return partitionBlocker(`The next record must wait until ${earlier} has completed`);
     const after = { topicId, partition, offset: offset + 1n };
     try {
       const { create, invalidReason } = await prepareRecord(
@@ -174,7 +174,7 @@ export class Delivery {
       // Deleting the subscription removes its positions, so a late conflict leaves no document.
       const reply = { replyTo, replyIf: position.key };
       // An ordered call stays in this partition if it can, because waiting for a remote one is slower.
-      const invoke = placeRecord(engine.tables, create(), reply, lane === undefined);
+      const invoke = assignPartition(engine.tables, create(), reply, lane === undefined);
       const documents = [position];
       // A workflow run with an invalid value occupies its key until it has failed. A valid record with that key must wait,
       // because it would be rejected as a duplicate.
@@ -185,13 +185,13 @@ export class Delivery {
         invalidReason === undefined ? undefined : this.#failure(partition, offset, invalidReason, invoke.id);
       const rejection = await this.#propose(invoke, documents, signal, failure);
       // The object's queue is full, or the handler has changed since the record was prepared.
-      if (rejection !== undefined) return partitionObstacle(rejection.message);
+      if (rejection !== undefined) return partitionBlocker(rejection.message);
       this.#backlog.add(invoke.id, partition);
       this.started += 1;
     } catch (error) {
-      if (!(error instanceof HoldfastError) || !isAboutRecord(error)) throw error;
+      if (!(error instanceof HoldfastError) || !isRecordError(error)) throw error;
       const changes = [this.#position(after), this.#skipped({ topicId, partition, offset })];
-      await this.noteFailure(partition, offset, error.message, signal, changes);
+      await this.recordFailure(partition, offset, error.message, signal, changes);
     }
     return undefined;
   }
@@ -200,7 +200,7 @@ export class Delivery {
   async #isDecided(id: string): Promise<boolean> {
     const { engine } = this.#parts;
     let row = engine.tables.invocations.get(id);
-    for await (const copy of readRemote(engine, [id], "rows")) if (copy.id === id) row = copy.row;
+    for await (const copy of readRemoteInvocations(engine, [id], "rows")) if (copy.id === id) row = copy.row;
     return (
       row === undefined || row.status === "completed" || (row.commandCount > 1 && row.output === undefined)
     );
@@ -217,56 +217,56 @@ export class Delivery {
       (_, lane) => this.#progress.lanes.tryGet(engine.tables, lane)?.id ?? "",
     );
     this.#completed.clear();
-    for await (const copy of readRemote(engine, ids, "status"))
+    for await (const copy of readRemoteInvocations(engine, ids, "status"))
       if (copy.status === "completed") this.#completed.add(copy.id);
     return this.#completed.delete(id);
   }
 
   /** Records the conflicts that other partitions have reported as failures. Calls may overlap. */
-  async noteConflicts(signal: AbortSignal): Promise<void> {
+  async recordConflicts(signal: AbortSignal): Promise<void> {
     const { engine, subscription } = this.#parts;
     if (engine.tables.partitions.placement === undefined) return;
     const prefix = conflictsPrefix(subscription.id);
-    for (const { key, text: id } of documentsUnder(engine.tables, prefix, CONFLICTS_MAX)) {
+    for (const { key, text: id } of listDocuments(engine.tables, prefix, CONFLICTS_MAX)) {
       await engine.pause("urgent");
       if (documentText(engine.tables, key) === undefined) continue;
       const [partition = "", offset = ""] = key.slice(prefix.length).split("/");
       const reason = `The workflow "${subscription.service}" was already started with this key, as ${id}`;
       const { topicId = "" } = this.#progress.positions.get(engine.tables, partition) ?? {};
-      const place = { topicId, partition: Number(partition), offset: BigInt(offset) };
-      const changes = [{ key, text: undefined }, this.#skipped(place)];
-      await this.noteFailure(place.partition, place.offset, reason, signal, changes);
+      const position = { topicId, partition: Number(partition), offset: BigInt(offset) };
+      const changes = [{ key, text: undefined }, this.#skipped(position)];
+      await this.recordFailure(position.partition, position.offset, reason, signal, changes);
     }
   }
 
   /** Stores positions and `changes` in one record. */
   async moveTo(
-    places: readonly Place[],
+    places: readonly TopicPosition[],
     signal: AbortSignal,
     changes: readonly DocumentChange[] = [],
   ): Promise<void> {
-    const positions = places.map((place) => this.#position(place));
+    const positions = places.map((position) => this.#position(position));
     const rejection = await this.#propose(KEEP, [...positions, ...changes], signal);
     if (rejection !== undefined) throw rejection;
   }
 
   /** Stores that the topic does not exist. Its future records are all newer than the subscription, whatever their timestamps. */
-  async noteMissingTopic(signal: AbortSignal): Promise<void> {
+  async recordMissingTopic(signal: AbortSignal): Promise<void> {
     const { start } = this.#progress;
-    const { since, ...rest } = start.get(this.#parts.engine.tables, START) ?? {};
+    const { since, ...rest } = start.get(this.#parts.engine.tables, START_DOCUMENT) ?? {};
     if (since === undefined) return;
-    const rejection = await this.#propose(KEEP, [start.change(START, rest)], signal);
+    const rejection = await this.#propose(KEEP, [start.change(START_DOCUMENT, rest)], signal);
     if (rejection !== undefined) throw rejection;
     await this.flush();
   }
 
   /** Stores a failure at `offset`, together with the position at which its partition continues. */
-  skip(offset: bigint, next: Place, reason: string, signal: AbortSignal): Promise<void> {
-    return this.noteFailure(next.partition, offset, reason, signal, [this.#position(next)]);
+  skip(offset: bigint, next: TopicPosition, reason: string, signal: AbortSignal): Promise<void> {
+    return this.recordFailure(next.partition, offset, reason, signal, [this.#position(next)]);
   }
 
   /** Stores a failure and `changes` in one record. */
-  async noteFailure(
+  async recordFailure(
     partition: number,
     offset: bigint,
     reason: string,
@@ -281,18 +281,18 @@ export class Delivery {
   #failure(partition: number, offset: bigint, reason: string, invocationId?: string): StoredFailure {
     const { engine, subscription } = this.#parts;
     return {
-      number: (this.#progress.failures.get(engine.tables, NEWEST)?.number ?? 0) + 1,
+      number: (this.#progress.failures.get(engine.tables, NEWEST_FAILURE)?.number ?? 0) + 1,
       topic: subscription.topic,
       partition,
       offset: String(offset),
-      at: iso(engine.now()),
-      message: shortText(reason, MESSAGE_LENGTH_MAX),
+      at: toIso(engine.now()),
+      message: truncateText(reason, MESSAGE_LENGTH_MAX),
       ...(invocationId === undefined ? {} : { invocationId }),
     };
   }
 
   /** Adds a record to its partition's range of skipped records. Conflicts are reported out of order. */
-  #skipped({ topicId, partition, offset }: Place): DocumentChange {
+  #skipped({ topicId, partition, offset }: TopicPosition): DocumentChange {
     const { skipped } = this.#progress;
     const stored = skipped.get(this.#parts.engine.tables, partition);
     const before = stored?.topicId === topicId ? stored : undefined;
@@ -305,7 +305,7 @@ export class Delivery {
     });
   }
 
-  #position({ topicId, partition, offset }: Place): DocumentChange {
+  #position({ topicId, partition, offset }: TopicPosition): DocumentChange {
     return this.#progress.positions.change(partition, { topicId, next: String(offset) });
   }
 
@@ -318,7 +318,7 @@ export class Delivery {
   ): Promise<HoldfastError | undefined> {
     signal.throwIfAborted();
     const { engine, onFailure } = this.#parts;
-    const names = failure === undefined ? [] : [failure.number % FAILURES_KEPT, NEWEST];
+    const names = failure === undefined ? [] : [failure.number % STORED_FAILURES_MAX, NEWEST_FAILURE];
     const documents = [...changes, ...names.map((name) => this.#progress.failures.change(name, failure))];
     const proposal = engine.propose(body, documents);
     proposal.catch(() => undefined);
@@ -337,17 +337,17 @@ export class Delivery {
   }
 }
 
-function partitionObstacle(message: string): Obstacle {
+function partitionBlocker(message: string): Blocker {
   return { status: "throttled", message, isPartial: true };
 }
 
 /** Rethrows the error unless it is temporary. */
-function obstacleOf(error: unknown): Obstacle {
-  if (!(error instanceof HoldfastError) || !TEMPORARY_CODES.has(error.code)) throw error;
+function toBlocker(error: unknown): Blocker {
+  if (!(error instanceof HoldfastError) || !TRANSIENT_ERROR_CODES.has(error.code)) throw error;
   return { status: error.code.endsWith("-not-found") ? "failing" : "throttled", message: error.message };
 }
 
 /** A server-side error is never a reason to skip a record. */
-function isAboutRecord({ code, status }: HoldfastError): boolean {
-  return status < 500 && !TEMPORARY_CODES.has(code);
+function isRecordError({ code, status }: HoldfastError): boolean {
+  return status < 500 && !TRANSIENT_ERROR_CODES.has(code);
 }

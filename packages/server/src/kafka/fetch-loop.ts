@@ -6,9 +6,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { PartitionStalls } from "./partition-stalls.ts";
-import { skipGap, type Session } from "./positions.ts";
+import { skipGap, type ReaderSession } from "./positions.ts";
 import type { FetchedPartition, KafkaRecord } from "./records.ts";
-import { describeError, isOutOfRange } from "./topic-client.ts";
+import { describeKafkaError, isOutOfRange } from "./topic-client.ts";
 
 /** The number of records after which the loop waits for durability, which also yields to the event loop. */
 const SLICE_RECORDS = 200;
@@ -20,7 +20,7 @@ const IDLE_MS = 250;
 const YIELD_AFTER_MS = 500;
 
 export class FetchLoop {
-  readonly #session: Session;
+  readonly #session: ReaderSession;
   readonly #offsets: bigint[];
   readonly #stalls: PartitionStalls;
   /** All partitions, in the order in which they are requested. A full response omits the last ones. */
@@ -33,7 +33,7 @@ export class FetchLoop {
   #count = 0;
 
   /** The loop advances `offsets`, which has the next offset of each partition. */
-  constructor(session: Session, offsets: bigint[], stalls: PartitionStalls) {
+  constructor(session: ReaderSession, offsets: bigint[], stalls: PartitionStalls) {
     this.#session = session;
     this.#offsets = offsets;
     this.#stalls = stalls;
@@ -50,7 +50,7 @@ export class FetchLoop {
       if (fetched.length > 0) onFetched();
       for (const each of fetched) await this.#consume(each);
       await this.#retryHeld();
-      await delivery.noteConflicts(signal);
+      await delivery.recordConflicts(signal);
       // Reinserting moves the broker to the end, so that a busy broker cannot starve the others.
       responses.delete(node);
       responses.set(node, this.#fetch(node));
@@ -105,7 +105,7 @@ export class FetchLoop {
       }
       this.#offsets[partition] = record.offset + 1n;
       if (++this.#count % SLICE_RECORDS !== 0) continue;
-      await delivery.noteConflicts(signal);
+      await delivery.recordConflicts(signal);
       await delivery.flush();
     }
     if (next > (this.#offsets[partition] ?? 0n)) {
@@ -115,7 +115,7 @@ export class FetchLoop {
     if (error === undefined) return;
     const afterGap = isOutOfRange(error) ? await skipGap(this.#session, partition, from) : undefined;
     if (afterGap === undefined) {
-      this.#stalls.set(partition, "failing", describeError(error));
+      this.#stalls.set(partition, "failing", describeKafkaError(error));
       this.#suspendedUntil.set(partition, performance.now() + SUSPENDED_MS);
     } else this.#offsets[partition] = afterGap;
   }

@@ -4,7 +4,7 @@
  * Resolves with the first successful result. The next candidate is tried when an attempt fails, or when `delayMs` has passed
  * since the latest attempt began. Rejects with all errors if every attempt fails. `candidates` must not be empty.
  */
-export function firstResponse<C, T>(
+export function firstSuccess<C, T>(
   candidates: readonly C[],
   delayMs: number,
   attempt: (candidate: C) => Promise<T>,

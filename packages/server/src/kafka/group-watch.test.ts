@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { GroupWatch } from "./group-watch.ts";
+import { ConsumerGroupWatch } from "./group-watch.ts";
 
 it("reports only repeated overwrites by another reader, and only while they continue", () => {
-  const watch = new GroupWatch();
+  const watch = new ConsumerGroupWatch();
   const see = (metadata: string | null, now: number, commits = true) => {
     watch.check([{ offset: 1n, metadata }], now);
     if (commits) watch.recordCommit();

@@ -4,13 +4,13 @@ import { randomBytes } from "node:crypto";
 
 import { MINUTE } from "@holdfast/protocol";
 
-import { markOf } from "./commit-marks.ts";
-import type { Commit } from "./topic-client.ts";
+import { readCommitMetadata } from "./commit-marks.ts";
+import type { OffsetCommit } from "./topic-client.ts";
 
 /** An idle reader commits about every ten seconds, so this period includes several of its commits. */
 const WINDOW_MS = MINUTE;
 
-export class GroupWatch {
+export class ConsumerGroupWatch {
   readonly readerId: string = randomBytes(8).toString("hex");
   #hasCommitted = false;
   /** `at` is in engine time. A single overwrite can be the last commit of a previous leader or reader. */
@@ -21,8 +21,10 @@ export class GroupWatch {
   }
 
   /** Call this with the group's offsets before each commit. */
-  check(commits: readonly Commit[], now: number): void {
-    const other = commits.map(markOf).find((mark) => mark !== undefined && mark.readerId !== this.readerId);
+  check(commits: readonly OffsetCommit[], now: number): void {
+    const other = commits
+      .map(readCommitMetadata)
+      .find((mark) => mark !== undefined && mark.readerId !== this.readerId);
     if (other !== undefined && this.#hasCommitted) {
       const isRepeated = now - (this.#overwrite?.at ?? -Infinity) < WINDOW_MS;
       this.#overwrite = { by: other.subscriptionId, at: now, isRepeated };

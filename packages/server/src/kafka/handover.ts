@@ -5,7 +5,14 @@
 
 import type { DocumentChange, Tables } from "@holdfast/engine";
 
-import { HANDOVERS, progressOf, sinkOf, START, type Start, type StoredSubscription } from "./stored.ts";
+import {
+  HANDOVERS,
+  progressDocuments,
+  sinkUri,
+  START_DOCUMENT,
+  type SubscriptionStart,
+  type StoredSubscription,
+} from "./stored.ts";
 
 /** Beyond this number, the oldest handover is removed. Committed ones are removed first, because the group has their offsets. */
 export const HANDOVERS_MAX = 200;
@@ -15,7 +22,7 @@ function nameOf({ cluster, topic }: StoredSubscription, groupId: string): string
   return `${cluster}/${topic}/${Buffer.from(groupId).toString("base64url")}`;
 }
 
-const isCommitted = ({ final }: Start): boolean => final?.isCommitted === true;
+const isCommitted = ({ final }: SubscriptionStart): boolean => final?.isCommitted === true;
 
 function newestFirst(tables: Tables) {
   return HANDOVERS.names(tables)
@@ -30,13 +37,13 @@ function newestFirst(tables: Tables) {
 export function previousGroup(tables: Tables, subscription: StoredSubscription): string | undefined {
   const prefix = nameOf(subscription, "");
   const previous = newestFirst(tables).find(
-    ({ name, sink }) => name.startsWith(prefix) && sink === sinkOf(subscription),
+    ({ name, sink }) => name.startsWith(prefix) && sink === sinkUri(subscription),
   );
   return previous && Buffer.from(previous.name.slice(prefix.length), "base64url").toString();
 }
 
 /** Returns the changes that store the start of a new subscription, and that remove the handover that it continues. */
-export function takeOver(
+export function takeOverOffsets(
   tables: Tables,
   id: string,
   subscription: StoredSubscription,
@@ -46,15 +53,18 @@ export function takeOver(
   const name = groupId === undefined ? undefined : nameOf(subscription, groupId);
   const inherited = name === undefined ? undefined : HANDOVERS.get(tables, name)?.start;
   const { since, final } = inherited ?? { since: createdAt };
-  const start = progressOf(id).start.change(START, { since: startsAtEnd ? since : undefined, final });
+  const start = progressDocuments(id).start.change(START_DOCUMENT, {
+    since: startsAtEnd ? since : undefined,
+    final,
+  });
   return name === undefined || inherited === undefined ? [start] : [start, HANDOVERS.change(name, undefined)];
 }
 
 /** Returns the changes that keep the start for the successor of a subscription that is being deleted. */
-export function handOver(
+export function handOverOffsets(
   tables: Tables,
   subscription: StoredSubscription,
-  handover: { readonly groupId: string; readonly start: Start; readonly deletedAt: number },
+  handover: { readonly groupId: string; readonly start: SubscriptionStart; readonly deletedAt: number },
 ): DocumentChange[] {
   const { groupId, start, deletedAt } = handover;
   const own = nameOf(subscription, groupId);
@@ -63,7 +73,7 @@ export function handOver(
     .toSorted((a, b) => Number(isCommitted(a.start)) - Number(isCommitted(b.start)))
     .slice(HANDOVERS_MAX - 1);
   return [
-    HANDOVERS.change(own, { start, deletedAt, sink: sinkOf(subscription) }),
+    HANDOVERS.change(own, { start, deletedAt, sink: sinkUri(subscription) }),
     ...evicted.map(({ name }) => HANDOVERS.change(name, undefined)),
   ];
 }

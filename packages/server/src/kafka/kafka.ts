@@ -17,27 +17,33 @@ import {
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { outcomeError } from "../engine/engine.ts";
-import type { Sample } from "../metrics/sample.ts";
+import type { MetricSample } from "../metrics/sample.ts";
 import type { ConfiguredClusters } from "./configured-clusters.ts";
-import { handOver, previousGroup, takeOver } from "./handover.ts";
-import { checkCluster, checkOptions, consumptionOf, HIDDEN, invalidKafka } from "./properties.ts";
-import { GroupAheadError, Reader } from "./reader.ts";
+import { handOverOffsets, previousGroup, takeOverOffsets } from "./handover.ts";
+import {
+  checkKafkaCluster,
+  checkKafkaOptions,
+  consumerConfig,
+  REDACTED,
+  invalidKafka,
+} from "./properties.ts";
+import { GroupAheadError, SubscriptionReader } from "./reader.ts";
 import { findSink, type RecordLimits } from "./record-call.ts";
 import * as reports from "./reports.ts";
 import {
   CLUSTERS,
-  progressOf,
-  removalOf,
-  sinkOf,
-  sourceOf,
-  START,
+  progressDocuments,
+  subscriptionRemoval,
+  sinkUri,
+  sourceUri,
+  START_DOCUMENT,
   storedOffsets,
   SUBSCRIPTIONS,
-  type Start,
+  type SubscriptionStart,
   type StoredCluster,
   type StoredSubscription,
 } from "./stored.ts";
-import { describeError, requireKafkaClient } from "./topic-client.ts";
+import { describeKafkaError, requireKafkaClient } from "./topic-client.ts";
 
 export type KafkaSettings = {
   readonly clusters: ConfiguredClusters;
@@ -47,7 +53,7 @@ export type KafkaSettings = {
 };
 
 /** Returns the documents that record a change in the audit log. They are stored atomically with the change. */
-export type Audit = (change: {
+export type AuditChange = (change: {
   readonly action: string;
   readonly target: string;
   readonly detail: string;
@@ -60,7 +66,7 @@ const START_OPTIONS = ["group.id", "auto.offset.reset"];
 export class Kafka {
   readonly #engine: EngineAccess;
   readonly #settings: KafkaSettings;
-  readonly #running = new Map<string, reports.Running>();
+  readonly #running = new Map<string, reports.RunningSubscription>();
   readonly #openedAt: number;
   /** The subscriptions that cannot run, because one of their documents is unreadable. */
   #unreadable: reports.KafkaProblem[] = [];
@@ -86,11 +92,11 @@ export class Kafka {
     return reports.clusterInfo(name, cluster);
   }
 
-  createCluster(name: string, properties: KafkaProperties, audit: Audit): Promise<KafkaClusterInfo> {
+  createCluster(name: string, properties: KafkaProperties, audit: AuditChange): Promise<KafkaClusterInfo> {
     return this.#change(async () => {
-      checkCluster(name, properties);
+      checkKafkaCluster(name, properties);
       if (this.#findCluster(name) !== undefined) throw conflict(`the cluster "${name}" already exists`);
-      requireRoom("clusters", this.#clusterNames().length);
+      requireCapacity("clusters", this.#clusterNames().length);
       const cluster = { properties, createdAt: this.#engine.now() };
       const entry = audit({ action: "create Kafka cluster", target: name, detail: namesOf(properties) });
       await this.#store([CLUSTERS.change(name, cluster), ...entry]);
@@ -99,16 +105,16 @@ export class Kafka {
   }
 
   /** Replaces the properties. A hidden value keeps the stored one, so that a client can send back what it has read. */
-  updateCluster(name: string, given: KafkaProperties, audit: Audit): Promise<KafkaClusterInfo> {
+  updateCluster(name: string, given: KafkaProperties, audit: AuditChange): Promise<KafkaClusterInfo> {
     return this.#change(async () => {
       const before = this.#changeableCluster(name);
       const properties = Object.fromEntries(
         Object.entries(given).map(([key, value]) => [
           key,
-          value === HIDDEN ? (before.properties[key] ?? value) : value,
+          value === REDACTED ? (before.properties[key] ?? value) : value,
         ]),
       );
-      checkCluster(name, properties);
+      checkKafkaCluster(name, properties);
       // The new group could be that of another subscription to the same topic.
       const dependent = [...this.#running.values()].find(
         ({ subscription }) => subscription.cluster === name && subscription.options["group.id"] === undefined,
@@ -125,7 +131,7 @@ export class Kafka {
   }
 
   /** With `force`, the cluster's subscriptions keep their positions, and resume if the cluster is created again. */
-  deleteCluster(name: string, force: boolean, audit: Audit): Promise<void> {
+  deleteCluster(name: string, force: boolean, audit: AuditChange): Promise<void> {
     return this.#change(async () => {
       this.#changeableCluster(name);
       const user = [...this.#running.values()].find(({ subscription }) => subscription.cluster === name);
@@ -152,18 +158,18 @@ export class Kafka {
 
   createSubscription(
     { source, sink, options = {} }: SubscriptionRequest,
-    audit: Audit,
+    audit: AuditChange,
   ): Promise<SubscriptionDetail> {
     return this.#change(async () => {
       const address = this.#resolve(source, sink);
-      checkOptions(options);
-      const { groupId, startsAtEnd } = consumptionOf({
+      checkKafkaOptions(options);
+      const { groupId, startsAtEnd } = consumerConfig({
         ...this.#findCluster(address.cluster)?.properties,
         ...options,
       });
       const subscription = { ...address, options: { ...options }, groupId, createdAt: this.#engine.now() };
-      const siblings = [...this.#running.values()].filter((each) => sourceOf(each.subscription) === source);
-      const same = siblings.find((each) => sinkOf(each.subscription) === sink);
+      const siblings = [...this.#running.values()].filter((each) => sourceUri(each.subscription) === source);
+      const same = siblings.find((each) => sinkUri(each.subscription) === sink);
       if (same !== undefined) {
         if (isDeepStrictEqual(same.subscription.options, subscription.options))
           return this.subscription(same.id);
@@ -177,13 +183,13 @@ export class Kafka {
         throw conflict(
           `subscription ${conflicting.id} reads the topic with the same group.id, so set a different one`,
         );
-      requireRoom("subscriptions", this.#running.size);
+      requireCapacity("subscriptions", this.#running.size);
       await requireKafkaClient();
       // Restate's tools expect the format of a deployment ID with another prefix.
       const id = this.#engine.deploymentId().replace(/^dp_/, "sub_");
       const entry = audit({ action: "create subscription", target: id, detail: `${source} to ${sink}` });
       const previous = previousGroup(this.#engine.tables, subscription);
-      const start = takeOver(this.#engine.tables, id, subscription, startsAtEnd);
+      const start = takeOverOffsets(this.#engine.tables, id, subscription, startsAtEnd);
       await this.#store([SUBSCRIPTIONS.change(id, subscription), ...start, ...entry]);
       this.#startReaders();
       await this.#running.get(id)?.reader.whenPositioned();
@@ -201,13 +207,17 @@ export class Kafka {
    * The positions belong to the subscription's ID, which does not change. The new reader starts only after the last proposal
    * of the previous reader was applied, so each record reaches exactly one of the two handlers.
    */
-  updateSubscription(id: string, update: SubscriptionUpdate, audit: Audit): Promise<SubscriptionDetail> {
+  updateSubscription(
+    id: string,
+    update: SubscriptionUpdate,
+    audit: AuditChange,
+  ): Promise<SubscriptionDetail> {
     return this.#change(async () => {
       const before = this.#find(id).subscription;
       if (update.sink === undefined && update.options === undefined)
         throw invalidKafka('an update requires "sink" or "options"');
       const options = { ...before.options, ...update.options };
-      checkOptions(options);
+      checkKafkaOptions(options);
       const fixed = START_OPTIONS.find((name) => options[name] !== before.options[name]);
       if (fixed !== undefined)
         throw invalidKafka(`"${fixed}" determines where a subscription starts, so it cannot be updated`);
@@ -216,10 +226,10 @@ export class Kafka {
         ...(update.sink === undefined ? {} : this.#resolveSink(update.sink)),
         options,
       };
-      const sink = sinkOf(after);
-      if (sink !== sinkOf(before)) this.#requireUnusedSink(after, id);
+      const sink = sinkUri(after);
+      if (sink !== sinkUri(before)) this.#requireUnusedSink(after, id);
       const changes = [
-        ...(sink === sinkOf(before) ? [] : [`sink from ${sinkOf(before)} to ${sink}`]),
+        ...(sink === sinkUri(before) ? [] : [`sink from ${sinkUri(before)} to ${sink}`]),
         ...(isDeepStrictEqual(options, before.options) ? [] : [namesOf(update.options ?? {})]),
       ];
       if (changes.length > 0) {
@@ -231,7 +241,7 @@ export class Kafka {
     });
   }
 
-  deleteSubscription(id: string, audit: Audit): Promise<DeletedSubscription> {
+  deleteSubscription(id: string, audit: AuditChange): Promise<DeletedSubscription> {
     return this.#change(async () => {
       const { subscription, reader } = this.#find(id);
       await reader.close();
@@ -242,10 +252,14 @@ export class Kafka {
       const handover =
         start === undefined
           ? []
-          : handOver(this.#engine.tables, subscription, { groupId, start, deletedAt: this.#engine.now() });
-      const detail = `${sourceOf(subscription)} to ${sinkOf(subscription)}`;
+          : handOverOffsets(this.#engine.tables, subscription, {
+              groupId,
+              start,
+              deletedAt: this.#engine.now(),
+            });
+      const detail = `${sourceUri(subscription)} to ${sinkUri(subscription)}`;
       const entry = audit({ action: "delete subscription", target: id, detail });
-      await this.#store([...removalOf(this.#engine.tables, id), ...handover, ...entry]);
+      await this.#store([...subscriptionRemoval(this.#engine.tables, id), ...handover, ...entry]);
       this.#running.delete(id);
       for (const warning of warnings) this.#settings.onWarning(warning);
       return { id, groupId, warnings };
@@ -256,32 +270,35 @@ export class Kafka {
     const [{ tables }, now] = [this.#engine, this.#engine.now()];
     const problems = [...this.#unreadable];
     for (const running of this.#running.values())
-      orUnreadable(problems, () => problems.push(...reports.problemsOf(tables, running, now)));
+      orUnreadable(problems, () => problems.push(...reports.subscriptionProblems(tables, running, now)));
     return problems;
   }
 
-  measure(): Sample[] {
-    const samples: Sample[] = [];
+  measure(): MetricSample[] {
+    const samples: MetricSample[] = [];
     for (const running of this.#running.values())
-      orUnreadable([], () => samples.push(...reports.samplesOf(this.#engine.tables, running)));
+      orUnreadable([], () => samples.push(...reports.measureSubscription(this.#engine.tables, running)));
     return samples;
   }
 
   /** With `isFinal`, the subscriptions commit their offsets. The engine must then still be open. */
   async close(isFinal: boolean): Promise<void> {
     this.#isClosed = true;
-    const close = ({ id, reader }: reports.Running): Promise<void> =>
+    const close = ({ id, reader }: reports.RunningSubscription): Promise<void> =>
       (isFinal ? reader.shutDown() : reader.close()).catch((error: unknown) =>
         this.#settings.onWarning(
-          `Subscription ${id} could not commit its final offsets during the shutdown: ${describeError(error)}`,
+          `Subscription ${id} could not commit its final offsets during the shutdown: ${describeKafkaError(error)}`,
         ),
       );
     await Promise.all([...this.#running.values()].map(close));
   }
 
   /** Tries to commit the final offsets of a closed reader. Returns the start for its successor, and the warnings. */
-  async #finish(id: string, reader: Reader): Promise<{ start: Start | undefined; warnings: string[] }> {
-    let start = progressOf(id).start.tryGet(this.#engine.tables, START);
+  async #finish(
+    id: string,
+    reader: SubscriptionReader,
+  ): Promise<{ start: SubscriptionStart | undefined; warnings: string[] }> {
+    let start = progressDocuments(id).start.tryGet(this.#engine.tables, START_DOCUMENT);
     const uncommitted = start?.final?.isCommitted === false ? start.final : undefined;
     const stored = storedOffsets(this.#engine.tables, id) ?? uncommitted;
     const warnings: string[] = [];
@@ -297,7 +314,7 @@ export class Kafka {
             ? `The group ${reader.groupId} is unchanged. To continue at its offsets in this installation, copy them to a new group`
             : `${exact}. Before a move, and only if no other installation has used the group since, make the broker reachable, stop any other consumer in the group, create the subscription again here with that group, and delete it again`;
         warnings.push(
-          `Subscription ${id} could not commit its final offsets (${stored.offsets.join(", ")}): ${describeError(error)}. ${advice}`,
+          `Subscription ${id} could not commit its final offsets (${stored.offsets.join(", ")}): ${describeKafkaError(error)}. ${advice}`,
         );
       }
       start = { final: { ...stored, isCommitted } };
@@ -311,7 +328,7 @@ export class Kafka {
     return { start, warnings };
   }
 
-  #find(id: string): reports.Running {
+  #find(id: string): reports.RunningSubscription {
     const running = this.#running.get(id);
     if (running === undefined) throw new HoldfastError("subscription-not-found", { id: id.slice(0, 100) });
     return running;
@@ -368,12 +385,12 @@ export class Kafka {
       const { renamedFrom = [] } = this.#engine.tables.service(service)?.handlers.get(handler) ?? {};
       return [`${service}/${handler}`, ...renamedFrom].includes(`${name.service}/${name.handler}`);
     };
-    const source = sourceOf(requested);
+    const source = sourceUri(requested);
     for (const { id, subscription: other } of this.#running.values()) {
-      if (id === ownId || sourceOf(other) !== source) continue;
+      if (id === ownId || sourceUri(other) !== source) continue;
       if (isNameOf(other, requested) || isNameOf(requested, other))
         throw conflict(
-          `subscription ${id} already sends ${source} to this handler as ${sinkOf(other)}, so update that subscription instead`,
+          `subscription ${id} already sends ${source} to this handler as ${sinkUri(other)}, so update that subscription instead`,
         );
     }
   }
@@ -405,9 +422,13 @@ export class Kafka {
         const isCurrent = isDeepStrictEqual([before, previous?.properties], [subscription, properties]);
         if (isCurrent && previous?.isClosed === false) return;
         const onFailure = (failure: RecordFailure): void =>
-          onWarning(`Subscription ${id} could not deliver a record. ${reports.failureText(failure)}`);
+          onWarning(`Subscription ${id} could not deliver a record. ${reports.formatRecordFailure(failure)}`);
         const parts = { engine, limits, subscription: { ...subscription, id }, onFailure };
-        this.#running.set(id, { id, subscription, reader: new Reader(parts, properties, previous) });
+        this.#running.set(id, {
+          id,
+          subscription,
+          reader: new SubscriptionReader(parts, properties, previous),
+        });
       });
   }
 }
@@ -416,7 +437,7 @@ function conflict(reason: string): HoldfastError {
   return new HoldfastError("subscription-conflict", { reason });
 }
 
-function requireRoom(what: string, count: number): void {
+function requireCapacity(what: string, count: number): void {
   if (count >= COUNT_MAX) throw conflict(`the limit of ${COUNT_MAX} ${what} has been reached`);
 }
 

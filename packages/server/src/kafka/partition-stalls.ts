@@ -1,19 +1,19 @@
 /** Tracks the partitions of a subscription that are not being read. It outlives sessions, so that it knows since when. */
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import type { Stall } from "./delivery.ts";
+import type { SubscriptionStall } from "./delivery.ts";
 
 export class PartitionStalls {
   readonly #engine: EngineAccess;
   readonly #onError: (message: string) => void;
-  readonly #stalls = new Map<number, Stall>();
+  readonly #stalls = new Map<number, SubscriptionStall>();
 
   constructor(engine: EngineAccess, onError: (message: string) => void) {
     this.#engine = engine;
     this.#onError = onError;
   }
 
-  set(partition: number, status: Stall["status"], reason: string): void {
+  set(partition: number, status: SubscriptionStall["status"], reason: string): void {
     const message = `Partition ${partition}: ${reason}`;
     const earlier = this.#stalls.get(partition);
     const observedAt = this.#engine.now();
@@ -32,7 +32,7 @@ export class PartitionStalls {
   }
 
   /** Returns the oldest error, or else the oldest other stall. `count` is the number of partitions of the topic. */
-  summary(count: number): Stall | undefined {
+  summary(count: number): SubscriptionStall | undefined {
     const [first] = [...this.#stalls.values()].toSorted(
       (a, b) => Number(b.status === "failing") - Number(a.status === "failing") || a.since - b.since,
     );

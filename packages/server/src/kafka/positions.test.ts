@@ -3,17 +3,17 @@ import { it } from "node:test";
 
 import { documentKey } from "@holdfast/engine";
 
-import { Delivery } from "./delivery.ts";
+import { RecordDelivery } from "./delivery.ts";
 import { loadPositions } from "./positions.ts";
-import { consumptionOf } from "./properties.ts";
-import { FAILURES_KEPT, progressOf, START } from "./stored.ts";
+import { consumerConfig } from "./properties.ts";
+import { STORED_FAILURES_MAX, progressDocuments, START_DOCUMENT } from "./stored.ts";
 
 /** The previous subscription stopped at offset 2 of two partitions. The topic now has three. */
 function prepare(topicId, committed, recordsBeforeCrash = -1, metadata = null) {
   const documents = new Map();
   const store = ({ key, text }) => documents.set(documentKey(key), { text });
-  const { start, failures } = progressOf("sub_1");
-  store(start.change(START, { final: { topicId: "t", offsets: ["2", "2"], isCommitted: true } }));
+  const { start, failures } = progressDocuments("sub_1");
+  store(start.change(START_DOCUMENT, { final: { topicId: "t", offsets: ["2", "2"], isCommitted: true } }));
   let records = 0;
   const engine = {
     tables: { documents },
@@ -25,7 +25,7 @@ function prepare(topicId, committed, recordsBeforeCrash = -1, metadata = null) {
       return Promise.resolve({ ok: true });
     },
   };
-  const consumption = consumptionOf({ "group.id": "g" });
+  const consumption = consumerConfig({ "group.id": "g" });
   const parts = { engine, subscription: { id: "sub_1", topic: "orders" }, onFailure() {} };
   const session = {
     ...parts,
@@ -34,11 +34,11 @@ function prepare(topicId, committed, recordsBeforeCrash = -1, metadata = null) {
       availableOffsets: async (_layout, _at, partitions) => new Map(partitions.map((each) => [each, 0n])),
     },
     layout: { id: topicId, leaders: [1, 1, 1] },
-    delivery: new Delivery(parts, consumption),
+    delivery: new RecordDelivery(parts, consumption),
     signal: new AbortController().signal,
   };
   const stored = () =>
-    Array.from({ length: FAILURES_KEPT }, (_, name) => failures.get(engine.tables, name) ?? []);
+    Array.from({ length: STORED_FAILURES_MAX }, (_, name) => failures.get(engine.tables, name) ?? []);
   return {
     load: () => loadPositions(session, consumption, () => false),
     failedPartitions: () =>

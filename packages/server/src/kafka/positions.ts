@@ -1,15 +1,15 @@
 /** Determines the offset at which each partition of a subscription continues, and records the gaps that Kafka has caused. */
 
-import { markOf, startOffset } from "./commit-marks.ts";
-import type { Delivery, DeliveryParts, Place } from "./delivery.ts";
-import type { Consumption } from "./properties.ts";
-import { progressOf, START, type Start } from "./stored.ts";
-import type { Commit, TopicClient, TopicLayout } from "./topic-client.ts";
+import { readCommitMetadata, startOffset } from "./commit-marks.ts";
+import type { RecordDelivery, DeliveryDeps, TopicPosition } from "./delivery.ts";
+import type { ConsumerConfig } from "./properties.ts";
+import { progressDocuments, START_DOCUMENT, type SubscriptionStart } from "./stored.ts";
+import type { OffsetCommit, TopicClient, TopicLayout } from "./topic-client.ts";
 
-export type Session = Pick<DeliveryParts, "engine" | "subscription"> & {
+export type ReaderSession = Pick<DeliveryDeps, "engine" | "subscription"> & {
   readonly client: TopicClient;
   readonly layout: TopicLayout;
-  readonly delivery: Delivery;
+  readonly delivery: RecordDelivery;
   readonly signal: AbortSignal;
 };
 
@@ -18,30 +18,30 @@ export type Session = Pick<DeliveryParts, "engine" | "subscription"> & {
  * request that created the subscription is still waiting for its response.
  */
 export async function loadPositions(
-  session: Session,
-  consumption: Consumption,
+  session: ReaderSession,
+  consumption: ConsumerConfig,
   isCreating: () => boolean,
 ): Promise<bigint[]> {
   const { engine, subscription, client, layout, delivery, signal } = session;
-  const { positions, start } = progressOf(subscription.id);
+  const { positions, start } = progressDocuments(subscription.id);
   if (positions.get(engine.tables, 0) === undefined) {
-    const { since, final } = start.get(engine.tables, START) ?? {};
-    const places =
+    const { since, final } = start.get(engine.tables, START_DOCUMENT) ?? {};
+    const positions =
       final === undefined
-        ? await firstPlaces(session, consumption, since, isCreating)
-        : await inheritedPlaces(session, final);
+        ? await initialPositions(session, consumption, since, isCreating)
+        : await inheritedPositions(session, final);
     const origin = {
       topicId: final?.topicId ?? layout.id,
-      offsets: places.map(({ offset }) => String(offset)),
+      offsets: positions.map(({ offset }) => String(offset)),
     };
-    await delivery.moveTo(places, signal, [start.change(START, { since, final, origin })]);
+    await delivery.moveTo(positions, signal, [start.change(START_DOCUMENT, { since, final, origin })]);
   }
   const stored = layout.leaders.map((_, partition) => positions.get(engine.tables, partition));
   // Everything in a later partition, or in a recreated topic, is newer than the subscription.
   const unknown = [...stored.keys()].filter((partition) => stored[partition]?.topicId !== layout.id);
   // An unavailable partition starts at offset 0. If Kafka has deleted that offset, `skipGap` reports it later.
   const earliest = await client.availableOffsets(layout, "earliest", unknown);
-  const added: Place[] = [];
+  const added: TopicPosition[] = [];
   const offsets: bigint[] = [];
   for (const [partition, position] of stored.entries()) {
     const first = { topicId: layout.id, partition, offset: earliest.get(partition) ?? 0n };
@@ -65,16 +65,16 @@ export async function loadPositions(
  * Other consumers can commit only some partitions, so `auto.offset.reset` decides for the rest. If that option is not set,
  * nothing is skipped, and a failure reports it.
  */
-async function firstPlaces(
-  session: Session,
-  { groupId, hasOffsetReset }: Consumption,
+async function initialPositions(
+  session: ReaderSession,
+  { groupId, hasOffsetReset }: ConsumerConfig,
   since: number | undefined,
   isCreating: () => boolean,
-): Promise<Place[]> {
+): Promise<TopicPosition[]> {
   const { client, layout, subscription, delivery, signal } = session;
   const commits = groupId === undefined ? [] : await client.committed(layout);
   const committed = await groupOffsets(session, commits);
-  const isOwnCommit = commits.some((commit) => markOf(commit) !== undefined);
+  const isOwnCommit = commits.some((commit) => readCommitMetadata(commit) !== undefined);
   const startsAtEnd =
     since !== undefined && (!committed.some((offset) => offset >= 0n) || (hasOffsetReset && !isOwnCommit));
   const bounds = await client.offsets(layout, startsAtEnd ? "latest" : "earliest");
@@ -83,16 +83,16 @@ async function firstPlaces(
   const byTime = startsAtEnd && isLate ? await client.offsets(layout, since) : [];
   const isAmbiguous = since !== undefined && !startsAtEnd && !isOwnCommit;
   const ends = isAmbiguous ? await client.offsets(layout, "latest") : bounds;
-  const places: Place[] = [];
+  const positions: TopicPosition[] = [];
   for (const [partition, bound] of bounds.entries()) {
     const known = [committed[partition] ?? -1n, byTime[partition] ?? -1n].find((each) => each >= 0n);
-    places.push({ topicId: layout.id, partition, offset: known ?? bound });
+    positions.push({ topicId: layout.id, partition, offset: known ?? bound });
     if (known !== undefined || ends[partition] === bound) continue;
     const reason =
       "The group has offsets for other partitions but not for this one, and auto.offset.reset is not set, so the existing records of this partition are delivered. To choose, set auto.offset.reset when you subscribe";
-    await delivery.noteFailure(partition, bound, reason, signal);
+    await delivery.recordFailure(partition, bound, reason, signal);
   }
-  return places;
+  return positions;
 }
 
 /**
@@ -101,18 +101,18 @@ async function firstPlaces(
  * a failure reports it.
  */
 async function groupOffsets(
-  { subscription, delivery, signal }: Session,
-  commits: readonly Commit[],
+  { subscription, delivery, signal }: ReaderSession,
+  commits: readonly OffsetCommit[],
 ): Promise<bigint[]> {
   const offsets: bigint[] = [];
   for (const [partition, commit] of commits.entries()) {
-    const mark = markOf(commit);
+    const mark = readCommitMetadata(commit);
     offsets.push(startOffset(commit, subscription.id));
     if (mark === undefined || mark.subscriptionId === subscription.id || commit.offset === 0n) continue;
     const reason =
       `The subscription ${mark.subscriptionId} committed this offset to the group, but this server has no position for it. ` +
       "Earlier records are skipped, and later ones are repeated if that subscription has delivered them. After a move from another installation, this is expected and no action is needed. If you have restored a backup and need the earlier records, delete this subscription, reset the group's offsets, and create the subscription again";
-    await delivery.noteFailure(partition, commit.offset, reason, signal);
+    await delivery.recordFailure(partition, commit.offset, reason, signal);
   }
   return offsets;
 }
@@ -123,26 +123,26 @@ async function groupOffsets(
  *
  * Each difference is stored as a failure before the caller stores the places, so a crash can repeat a failure but not lose it.
  */
-async function inheritedPlaces(
-  { client, layout, subscription, delivery, signal }: Session,
-  { topicId, offsets, isCommitted }: NonNullable<Start["final"]>,
-): Promise<Place[]> {
+async function inheritedPositions(
+  { client, layout, subscription, delivery, signal }: ReaderSession,
+  { topicId, offsets, isCommitted }: NonNullable<SubscriptionStart["final"]>,
+): Promise<TopicPosition[]> {
   const committed = topicId === layout.id ? await client.committed(layout) : [];
   const groupStarts = committed.map((commit) => startOffset(commit, subscription.id));
-  const places: Place[] = [];
+  const positions: TopicPosition[] = [];
   for (const [partition, text] of offsets.slice(0, layout.leaders.length).entries()) {
     const [stored, ofGroup = -1n] = [BigInt(text), groupStarts[partition]];
     // After a failed final commit, a reset cannot be distinguished from outdated offsets.
     const isReset = isCommitted && ofGroup >= 0n && ofGroup < stored;
-    places.push({ topicId, partition, offset: isReset ? ofGroup : stored });
+    positions.push({ topicId, partition, offset: isReset ? ofGroup : stored });
     if (!isReset && ofGroup <= stored) continue;
     const effect = isReset
       ? "are read again"
       : "are not skipped, even if another installation has delivered them. To avoid this, copy the offsets to a new group before you subscribe";
     const reason = `The previous subscription stopped at this offset, but the group's offset has changed to ${ofGroup}. The records in between ${effect}`;
-    await delivery.noteFailure(partition, stored, reason, signal);
+    await delivery.recordFailure(partition, stored, reason, signal);
   }
-  return places;
+  return positions;
 }
 
 /**
@@ -150,7 +150,7 @@ async function inheritedPlaces(
  * Returns undefined if the broker does not confirm the gap.
  */
 export async function skipGap(
-  session: Session,
+  session: ReaderSession,
   partition: number,
   offset: bigint,
 ): Promise<bigint | undefined> {

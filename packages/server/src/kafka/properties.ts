@@ -3,7 +3,7 @@
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
 /** Replaces a value that must not be shown. */
-export const HIDDEN = "***";
+export const REDACTED = "***";
 
 type Rule = { readonly pattern?: RegExp; readonly expected?: string; readonly isSecret?: true };
 
@@ -93,11 +93,11 @@ function checkValues(properties: KafkaProperties): void {
   }
 }
 
-export function checkCluster(name: string, properties: KafkaProperties): void {
+export function checkKafkaCluster(name: string, properties: KafkaProperties): void {
   if (!/^[a-z\d][\w.-]{0,252}$/i.test(name))
     throw invalidKafka("a cluster name must consist of letters, digits, dots, hyphens and underscores");
   checkValues(properties);
-  const { brokers, protocol, mechanism } = connectionOf(properties);
+  const { brokers, protocol, mechanism } = connectionConfig(properties);
   if (brokers.length === 0) throw invalidKafka('the property "bootstrap.servers" is required');
   if (!protocol.startsWith("SASL_")) {
     if (Object.keys(properties).some((each) => each.startsWith("sasl.")))
@@ -113,7 +113,7 @@ export function checkCluster(name: string, properties: KafkaProperties): void {
   if (missing !== undefined) throw invalidKafka(`${mechanism} requires the property "${missing}"`);
 }
 
-export function checkOptions(options: KafkaProperties): void {
+export function checkKafkaOptions(options: KafkaProperties): void {
   checkValues(options);
   const misplaced = Object.keys(options).find((name) => CONNECTION.has(name));
   if (misplaced !== undefined)
@@ -121,7 +121,7 @@ export function checkOptions(options: KafkaProperties): void {
 }
 
 /** Returns the broker addresses, and the protocol and SASL mechanism in upper case. A broker's scheme is the default protocol. */
-export function connectionOf(properties: KafkaProperties): {
+export function connectionConfig(properties: KafkaProperties): {
   readonly brokers: string[];
   readonly protocol: string;
   readonly mechanism: string | undefined;
@@ -135,7 +135,7 @@ export function connectionOf(properties: KafkaProperties): {
   };
 }
 
-export type Consumption = {
+export type ConsumerConfig = {
   readonly startsAtEnd: boolean;
   /** False if `startsAtEnd` is only the default. */
   readonly hasOffsetReset: boolean;
@@ -146,7 +146,7 @@ export type Consumption = {
   readonly headerNames: readonly string[];
 };
 
-export function consumptionOf(properties: KafkaProperties): Consumption {
+export function consumerConfig(properties: KafkaProperties): ConsumerConfig {
   return {
     startsAtEnd: !/^(earliest|smallest|beginning)$/i.test(properties["auto.offset.reset"] ?? ""),
     hasOffsetReset: properties["auto.offset.reset"] !== undefined,
@@ -158,14 +158,14 @@ export function consumptionOf(properties: KafkaProperties): Consumption {
 }
 
 /** Hides credentials, and also the values of unknown properties, which may be credentials. */
-export function shownProperties(properties: KafkaProperties): KafkaProperties {
+export function redactProperties(properties: KafkaProperties): KafkaProperties {
   const isShown = (name: string): boolean => (ruleOf(name) ?? SECRET).isSecret !== true;
   return Object.fromEntries(
-    Object.entries(properties).map(([name, value]) => [name, isShown(name) ? value : HIDDEN]),
+    Object.entries(properties).map(([name, value]) => [name, isShown(name) ? value : REDACTED]),
   );
 }
 
-export function warningsOf(properties: KafkaProperties): string[] {
+export function propertyWarnings(properties: KafkaProperties): string[] {
   const ignored = Object.keys(properties).filter((name) => ruleOf(name) === undefined);
   return ignored.length === 0 ? [] : [`These properties have no effect: ${ignored.join(", ")}`];
 }

@@ -9,16 +9,16 @@ import { isDeepStrictEqual } from "node:util";
 
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
-import { marked, markOf } from "./commit-marks.ts";
-import { Delivery, type DeliveryParts, type Stall } from "./delivery.ts";
+import { buildCommits, readCommitMetadata } from "./commit-marks.ts";
+import { RecordDelivery, type DeliveryDeps, type SubscriptionStall } from "./delivery.ts";
 import { FetchLoop } from "./fetch-loop.ts";
-import { GroupWatch } from "./group-watch.ts";
+import { ConsumerGroupWatch } from "./group-watch.ts";
 import { PartitionStalls } from "./partition-stalls.ts";
-import { loadPositions, type Session } from "./positions.ts";
-import { consumptionOf, type Consumption } from "./properties.ts";
+import { loadPositions, type ReaderSession } from "./positions.ts";
+import { consumerConfig, type ConsumerConfig } from "./properties.ts";
 import { findSink } from "./record-call.ts";
 import { storedOffsets, type TopicOffsets } from "./stored.ts";
-import { describeError, TopicClient, UnknownTopicError, type TopicLayout } from "./topic-client.ts";
+import { describeKafkaError, TopicClient, UnknownTopicError, type TopicLayout } from "./topic-client.ts";
 
 /** The minimum and maximum delay after a failed session. The delay doubles with each failure. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [100, 5_000];
@@ -36,36 +36,40 @@ export class GroupAheadError extends Error {
   }
 }
 
-export class Reader {
+export class SubscriptionReader {
   /** The cluster's properties, overridden by the subscription's options. Undefined if the cluster does not exist. */
   readonly properties: KafkaProperties | undefined;
   /** The consumer group. It defaults to the subscription's ID. */
   readonly groupId: string;
-  readonly delivery: Delivery;
-  readonly groupWatch: GroupWatch = new GroupWatch();
+  readonly delivery: RecordDelivery;
+  readonly groupWatch: ConsumerGroupWatch = new ConsumerGroupWatch();
   /** The end offset of each partition when it was last available. */
   ends: ReadonlyArray<bigint | undefined> | undefined;
   /** The most recent error of a session or of a commit, even if it has been resolved. `at` is in engine time. */
   lastError: { readonly at: number; readonly message: string } | undefined;
   /** Set while commits are failing. Reading continues, because it does not depend on committed offsets. */
-  commitStall: Stall | undefined;
-  readonly #parts: DeliveryParts;
-  readonly #consumption: Consumption;
+  commitStall: SubscriptionStall | undefined;
+  readonly #parts: DeliveryDeps;
+  readonly #consumption: ConsumerConfig;
   readonly #closing = new AbortController();
   readonly #positioned = Promise.withResolvers<void>();
   readonly #running: Promise<void>;
   readonly #partitionStalls: PartitionStalls;
-  #failing: Stall | undefined;
+  #failing: SubscriptionStall | undefined;
   #isCreating = false;
 
   /** Closes `previous`, and starts reading once that reader has no proposal left that the engine could still apply. */
-  constructor(parts: DeliveryParts, properties: KafkaProperties | undefined, previous: Reader | undefined) {
+  constructor(
+    parts: DeliveryDeps,
+    properties: KafkaProperties | undefined,
+    previous: SubscriptionReader | undefined,
+  ) {
     this.#parts = parts;
     this.properties = properties;
     const { id, groupId, options } = parts.subscription;
     this.groupId = (properties === undefined ? groupId : properties["group.id"]) ?? id;
-    this.#consumption = consumptionOf(properties ?? options);
-    this.delivery = new Delivery(parts, this.#consumption);
+    this.#consumption = consumerConfig(properties ?? options);
+    this.delivery = new RecordDelivery(parts, this.#consumption);
     this.#partitionStalls = new PartitionStalls(parts.engine, (message) => {
       this.lastError = { at: parts.engine.now(), message };
     });
@@ -74,7 +78,7 @@ export class Reader {
   }
 
   /** The stalls of the whole subscription come before that of its partitions. */
-  get stalls(): Stall[] {
+  get stalls(): SubscriptionStall[] {
     const ofPartitions = this.#partitionStalls.summary(this.ends?.length ?? 0);
     return [this.delivery.stall, this.#failing, ofPartitions].filter((stall) => stall !== undefined);
   }
@@ -86,14 +90,14 @@ export class Reader {
   /** Waits briefly until a new subscription has stored its positions or has failed, so that its creator can start producing. */
   async whenPositioned(): Promise<void> {
     this.#isCreating = true;
-    await within(RESPONSE_MS, this.#positioned.promise);
+    await finishesWithin(RESPONSE_MS, this.#positioned.promise);
     this.#isCreating = false;
   }
 
   /** No record is proposed after this call has begun. */
   async close(): Promise<void> {
     this.#closing.abort();
-    await within(CLOSE_MS, this.#running);
+    await finishesWithin(CLOSE_MS, this.#running);
   }
 
   /** Closes the reader and commits its final offsets. Rejects if that fails. The next start does not depend on the commit. */
@@ -104,7 +108,7 @@ export class Reader {
     const stored = storedOffsets(engine.tables, subscription.id);
     if (stored === undefined) return;
     if (failing !== undefined) throw new Error(failing.message);
-    if (!(await within(RESPONSE_MS, this.delivery.flush())))
+    if (!(await finishesWithin(RESPONSE_MS, this.delivery.flush())))
       throw new Error("The log was not written in time");
     await this.commitFinal(stored);
   }
@@ -122,14 +126,15 @@ export class Reader {
       if (layout.id !== topicId) throw new Error("The topic was recreated");
       const own = offsets.map(BigInt);
       for (const [partition, known] of (await client.committed(layout)).entries()) {
-        const { subscriptionId = id } = markOf(known) ?? {};
+        const { subscriptionId = id } = readCommitMetadata(known) ?? {};
         if (subscriptionId !== id && known.offset > (own[partition] ?? 0n))
           throw new GroupAheadError(subscriptionId);
       }
       await this.#commit(client, layout, own);
     };
     try {
-      if (!(await within(RESPONSE_MS, commit()))) throw new Error("The broker did not respond in time");
+      if (!(await finishesWithin(RESPONSE_MS, commit())))
+        throw new Error("The broker did not respond in time");
     } finally {
       void client.close();
     }
@@ -138,7 +143,7 @@ export class Reader {
   #commit(client: TopicClient, layout: TopicLayout, offsets: readonly bigint[]): Promise<void> {
     const { engine, subscription } = this.#parts;
     const committer = { id: subscription.id, readerId: this.groupWatch.readerId };
-    return client.commit(marked(engine.tables, committer, layout.id, offsets));
+    return client.commit(buildCommits(engine.tables, committer, layout.id, offsets));
   }
 
   async #connect(): Promise<TopicClient> {
@@ -155,14 +160,14 @@ export class Reader {
         await this.#session();
       } catch (error) {
         retryMs = this.#failing === undefined ? RETRY_MS_MIN : Math.min(2 * retryMs, RETRY_MS_MAX);
-        this.#failing = this.#noteError(this.#failing, describeError(error));
+        this.#failing = this.#recordError(this.#failing, describeKafkaError(error));
         this.#positioned.resolve();
         await sleep(retryMs, undefined, { signal }).catch(() => undefined);
       }
     }
   }
 
-  #noteError(earlier: Stall | undefined, message: string): Stall {
+  #recordError(earlier: SubscriptionStall | undefined, message: string): SubscriptionStall {
     const at = this.#parts.engine.now();
     this.lastError = { at, message };
     return { status: "failing", message, since: earlier?.since ?? at };
@@ -180,7 +185,7 @@ export class Reader {
     try {
       this.#closing.signal.throwIfAborted();
       const layout = await client.layout().catch(async (error: unknown) => {
-        if (error instanceof UnknownTopicError) await this.delivery.noteMissingTopic(signal);
+        if (error instanceof UnknownTopicError) await this.delivery.recordMissingTopic(signal);
         throw error;
       });
       const session = { engine, subscription, client, layout, delivery: this.delivery, signal };
@@ -204,13 +209,13 @@ export class Reader {
     findSink(engine.tables, subscription.service, subscription.handler);
   }
 
-  async #measureEnds({ client, layout }: Session): Promise<void> {
+  async #measureEnds({ client, layout }: ReaderSession): Promise<void> {
     const found = await client.availableOffsets(layout, "latest", [...layout.leaders.keys()]);
     this.ends = layout.leaders.map((_, partition) => found.get(partition) ?? this.ends?.[partition]);
   }
 
   /** Returns when the layout has changed. */
-  async #review(session: Session, applied: readonly bigint[]): Promise<void> {
+  async #review(session: ReaderSession, applied: readonly bigint[]): Promise<void> {
     const { client, layout, signal } = session;
     let committed: readonly bigint[] = [];
     for (let count = 1; ; count++) {
@@ -218,7 +223,7 @@ export class Reader {
       if (!isDeepStrictEqual(await client.layout(), layout)) return;
       await this.#measureEnds(session);
       this.#requireSink();
-      await this.delivery.noteConflicts(signal);
+      await this.delivery.recordConflicts(signal);
       const offsets = [...applied];
       try {
         if (count % RECOMMIT_REVIEWS === 0 || !isDeepStrictEqual(offsets, committed)) {
@@ -233,15 +238,15 @@ export class Reader {
       } catch (error) {
         signal.throwIfAborted();
         committed = [];
-        const message = `Offsets could not be committed to the consumer group: ${describeError(error)}`;
-        this.commitStall = this.#noteError(this.commitStall, message);
+        const message = `Offsets could not be committed to the consumer group: ${describeKafkaError(error)}`;
+        this.commitStall = this.#recordError(this.commitStall, message);
       }
     }
   }
 }
 
 /** Resolves with true if the work finishes in time. */
-async function within(ms: number, work: Promise<void>): Promise<boolean> {
+async function finishesWithin(ms: number, work: Promise<void>): Promise<boolean> {
   const late = Promise.withResolvers<boolean>();
   const timer = setTimeout(late.resolve, ms, false);
   return await Promise.race([work.then(() => true), late.promise]).finally(() => clearTimeout(timer));

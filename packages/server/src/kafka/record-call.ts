@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 
-import { hasBegun, hasReleasedKey, runOf, type Tables } from "@holdfast/engine";
+import { hasRunStarted, hasReleasedKey, latestWorkflowRun, type Tables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { PreparedInput } from "../bodies/call-input.ts";
@@ -18,7 +18,7 @@ import type { StoredSubscription } from "./stored.ts";
 export type RecordLimits = Pick<IngressSettings, "bodyBytesMax" | "keyBytesMax" | "jsonDepthMax">;
 
 /** The codes of errors that the record did not cause. The record is retried until they are resolved. */
-export const TEMPORARY_CODES: ReadonlySet<string> = new Set([
+export const TRANSIENT_ERROR_CODES: ReadonlySet<string> = new Set([
   "service-not-found",
   "handler-not-found",
   "overloaded",
@@ -98,11 +98,11 @@ export async function prepareRecord(
     prepared = await unchecked();
   }
   const create = (): InvokeRecord => {
-    const run = handler.kind === "run" ? runOf(engine.tables, { service, key }) : undefined;
+    const run = handler.kind === "run" ? latestWorkflowRun(engine.tables, { service, key }) : undefined;
     if (
       run !== undefined &&
       !hasReleasedKey(engine.tables, run) &&
-      (run.status !== "completed" || hasBegun(engine.tables, run))
+      (run.status !== "completed" || hasRunStarted(engine.tables, run))
     )
       throw new HoldfastError("workflow-already-started", { service, key, invocationId: run.id });
     const source = {

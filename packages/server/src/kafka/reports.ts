@@ -11,24 +11,24 @@ import {
   type SubscriptionInfo,
 } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
-import type { Stall } from "./delivery.ts";
-import { shownProperties, warningsOf } from "./properties.ts";
-import type { Reader } from "./reader.ts";
+import { toIso } from "../base/shown-time.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
+import type { SubscriptionStall } from "./delivery.ts";
+import { redactProperties, propertyWarnings } from "./properties.ts";
+import type { SubscriptionReader } from "./reader.ts";
 import {
-  NEWEST,
-  progressOf,
-  sinkOf,
-  sourceOf,
+  NEWEST_FAILURE,
+  progressDocuments,
+  sinkUri,
+  sourceUri,
   type StoredCluster,
   type StoredSubscription,
 } from "./stored.ts";
 
-export type Running = {
+export type RunningSubscription = {
   readonly id: string;
   readonly subscription: StoredSubscription;
-  readonly reader: Reader;
+  readonly reader: SubscriptionReader;
 };
 
 /** A stall is reported once it has lasted this long. Brief ones occur during leader elections and bursts. */
@@ -37,18 +37,24 @@ const REPORTED_AFTER_MS = { failing: 5_000, throttled: 60_000 } as const;
 const FAILURE_REPORTED_MS = HOUR;
 
 export function clusterInfo(name: string, { properties, createdAt }: StoredCluster): KafkaClusterInfo {
-  const info = warningsOf(properties).map((message) => ({ message }));
-  return { name, properties: shownProperties(properties), created_at: iso(createdAt), info };
+  const info = propertyWarnings(properties).map((message) => ({ message }));
+  return { name, properties: redactProperties(properties), created_at: toIso(createdAt), info };
 }
 
-export function failureText({ topic, partition, offset, message, invocationId }: RecordFailure): string {
+export function formatRecordFailure({
+  topic,
+  partition,
+  offset,
+  message,
+  invocationId,
+}: RecordFailure): string {
   const kept =
     invocationId === undefined ? "" : ` (kept as invocation ${invocationId}, which can be restarted)`;
   return `Topic ${topic}, partition ${partition}, offset ${offset}: ${message}${kept}`;
 }
 
-function partitionsOf(tables: Tables, { id, reader }: Running): SubscriptionDetail["partitions"] {
-  const { positions } = progressOf(id);
+function partitionsOf(tables: Tables, { id, reader }: RunningSubscription): SubscriptionDetail["partitions"] {
+  const { positions } = progressDocuments(id);
   const count = reader.ends?.length ?? positions.names(tables).length;
   return Array.from({ length: count }, (_, partition) => {
     const offset = positions.get(tables, partition)?.next ?? "0";
@@ -61,39 +67,39 @@ function partitionsOf(tables: Tables, { id, reader }: Running): SubscriptionDeta
   });
 }
 
-export function subscriptionInfo(tables: Tables, running: Running): SubscriptionInfo {
+export function subscriptionInfo(tables: Tables, running: RunningSubscription): SubscriptionInfo {
   const { id, subscription, reader } = running;
   const { ends } = reader;
   const [stall] = reader.stalls;
-  const failure = progressOf(id).failures.get(tables, NEWEST);
+  const failure = progressDocuments(id).failures.get(tables, NEWEST_FAILURE);
   const resolved = [
-    reader.lastError && { at: iso(reader.lastError.at), message: reader.lastError.message },
-    failure && { at: failure.at, message: failureText(failure) },
+    reader.lastError && { at: toIso(reader.lastError.at), message: reader.lastError.message },
+    failure && { at: failure.at, message: formatRecordFailure(failure) },
   ].filter((error) => error !== undefined);
   const lastError =
     stall === undefined
       ? resolved.toSorted((a, b) => a.at.localeCompare(b.at)).at(-1)
-      : { at: iso(stall.since), message: stall.message };
+      : { at: toIso(stall.since), message: stall.message };
   const lag = ends && partitionsOf(tables, running).reduce((sum, each) => sum + (each.lag ?? 0), 0);
   return {
     id,
-    source: sourceOf(subscription),
-    sink: sinkOf(subscription),
-    options: shownProperties(subscription.options),
+    source: sourceUri(subscription),
+    sink: sinkUri(subscription),
+    options: redactProperties(subscription.options),
     groupId: reader.groupId,
     status: stall?.status ?? (ends === undefined ? "starting" : "consuming"),
     ...(lag === undefined ? {} : { lag }),
     ...(lastError === undefined ? {} : { lastError }),
     failureCount: failure?.number ?? 0,
-    warnings: warningsOf(subscription.options),
+    warnings: propertyWarnings(subscription.options),
   };
 }
 
-export function subscriptionDetail(tables: Tables, running: Running): SubscriptionDetail {
-  const { failures: stored, skipped, positions } = progressOf(running.id);
+export function subscriptionDetail(tables: Tables, running: RunningSubscription): SubscriptionDetail {
+  const { failures: stored, skipped, positions } = progressDocuments(running.id);
   const failures = stored
     .names(tables)
-    .flatMap((name) => (name === NEWEST ? [] : (stored.get(tables, name) ?? [])))
+    .flatMap((name) => (name === NEWEST_FAILURE ? [] : (stored.get(tables, name) ?? [])))
     .toSorted((a, b) => b.number - a.number)
     .map(({ number: _number, ...failure }) => failure);
   const partitions = partitionsOf(tables, running).map((each) => {
@@ -107,13 +113,13 @@ export function subscriptionDetail(tables: Tables, running: Running): Subscripti
 
 export type KafkaProblem = HealthInfo["problems"][number];
 
-export function problemsOf(
+export function subscriptionProblems(
   tables: Tables,
-  { id, subscription, reader }: Running,
+  { id, subscription, reader }: RunningSubscription,
   now: number,
 ): KafkaProblem[] {
-  const name = `Subscription ${id} (${sourceOf(subscription)})`;
-  const isLong = (stall: Stall | undefined): stall is Stall =>
+  const name = `Subscription ${id} (${sourceUri(subscription)})`;
+  const isLong = (stall: SubscriptionStall | undefined): stall is SubscriptionStall =>
     stall !== undefined && (stall.observedAt ?? now) - stall.since >= REPORTED_AFTER_MS[stall.status];
   // The brief waits of busy partitions must not hide a partition that has stopped.
   const stall = reader.stalls.find(isLong);
@@ -136,15 +142,15 @@ export function problemsOf(
     const message = `${name} shares the group ${reader.groupId}: ${actor} also commits offsets, so every record is delivered twice. Delete one of the two subscriptions`;
     problems.push({ code: "subscription-group-shared", subscription: id, message });
   }
-  const failure = progressOf(id).failures.get(tables, NEWEST);
+  const failure = progressDocuments(id).failures.get(tables, NEWEST_FAILURE);
   if (failure !== undefined && now - Date.parse(failure.at) < FAILURE_REPORTED_MS) {
-    const message = `${name} could not deliver a record. ${failureText(failure)}. To list its failures, run: holdfast subscriptions describe ${id}`;
+    const message = `${name} could not deliver a record. ${formatRecordFailure(failure)}. To list its failures, run: holdfast subscriptions describe ${id}`;
     problems.push({ code: "subscription-records-failed", subscription: id, message });
   }
   return problems;
 }
 
-export function samplesOf(tables: Tables, running: Running): Sample[] {
+export function measureSubscription(tables: Tables, running: RunningSubscription): MetricSample[] {
   const { id, lag, failureCount } = subscriptionInfo(tables, running);
   const labels = [id, running.subscription.topic] as const;
   return [

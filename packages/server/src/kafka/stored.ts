@@ -7,15 +7,15 @@
 import type { DocumentChange, Tables } from "@holdfast/engine";
 import { HoldfastError, type KafkaProperties, type RecordFailure } from "@holdfast/protocol";
 
-import { shape, StoredDocument, type Shape } from "../base/stored-document.ts";
-import { documentsUnder, documentText } from "../engine/documents.ts";
+import { shape, StoredDocument, type ShapeCheck } from "../base/stored-document.ts";
+import { listDocuments, documentText } from "../engine/documents.ts";
 
 /** The documents of one type, under one key prefix. Reading throws `document-unreadable`. */
 export class DocumentSet<T extends object> {
   readonly #prefix: string;
   readonly #format: StoredDocument<T>;
 
-  constructor(prefix: string, name: string, fields: Shape<T>) {
+  constructor(prefix: string, name: string, fields: ShapeCheck<T>) {
     this.#prefix = prefix;
     this.#format = new StoredDocument({ name, shape: fields });
   }
@@ -44,7 +44,7 @@ export class DocumentSet<T extends object> {
 }
 
 function namesUnder(tables: Tables, prefix: string): string[] {
-  return documentsUnder(tables, prefix, Number.MAX_SAFE_INTEGER).map(({ key }) => key.slice(prefix.length));
+  return listDocuments(tables, prefix, Number.MAX_SAFE_INTEGER).map(({ key }) => key.slice(prefix.length));
 }
 
 export type StoredCluster = { readonly properties: KafkaProperties; readonly createdAt: number };
@@ -64,7 +64,7 @@ export type StoredSubscription = {
 export type TopicOffsets = { readonly topicId: string; readonly offsets: readonly string[] };
 
 /** Determines where a subscription starts. `since` and `final` apply only until the subscription has stored its positions. */
-export type Start = {
+export type SubscriptionStart = {
   /** If no offsets are known, reading starts at the topic's end at this time. Undefined means the topic's start. */
   readonly since?: number | undefined;
   /** Where the previous subscription of the group stopped, and whether the group accepted these offsets. */
@@ -73,7 +73,11 @@ export type Start = {
   readonly origin?: TopicOffsets | undefined;
 };
 
-type Handover = { readonly start: Start; readonly deletedAt: number; readonly sink?: string | undefined };
+type Handover = {
+  readonly start: SubscriptionStart;
+  readonly deletedAt: number;
+  readonly sink?: string | undefined;
+};
 
 /** `next` is the next offset to read, as a decimal string. It is valid only for the topic with this ID. */
 type Position = { readonly topicId: string; readonly next: string };
@@ -88,10 +92,14 @@ type Skipped = {
 export type StoredFailure = RecordFailure & { readonly number: number };
 
 const { string, number, boolean, array, object, optional, record } = shape;
-const START_SHAPE = object<Start>({
+const START_SHAPE = object<SubscriptionStart>({
   since: optional(number),
   final: optional(
-    object<NonNullable<Start["final"]>>({ topicId: string, offsets: array(string), isCommitted: boolean }),
+    object<NonNullable<SubscriptionStart["final"]>>({
+      topicId: string,
+      offsets: array(string),
+      isCommitted: boolean,
+    }),
   ),
   origin: optional(object<TopicOffsets>({ topicId: string, offsets: array(string) })),
 });
@@ -133,15 +141,15 @@ export const HANDOVERS: DocumentSet<Handover> = new DocumentSet(
   object<Handover>({ start: START_SHAPE, deletedAt: number, sink: optional(string) }),
 );
 
-/** The name of the only document in `Progress.start`. */
-export const START = "start";
+/** The name of the only document in `ProgressDocuments.start`. */
+export const START_DOCUMENT = "start";
 
-export const FAILURES_KEPT = 100;
-/** The name of the copy of the newest failure. The other names are failure numbers modulo `FAILURES_KEPT`. */
-export const NEWEST = "newest";
+export const STORED_FAILURES_MAX = 100;
+/** The name of the copy of the newest failure. The other names are failure numbers modulo `STORED_FAILURES_MAX`. */
+export const NEWEST_FAILURE = "newest";
 
-export type Progress = {
-  readonly start: DocumentSet<Start>;
+export type ProgressDocuments = {
+  readonly start: DocumentSet<SubscriptionStart>;
   /** By partition. */
   readonly positions: DocumentSet<Position>;
   /** By partition. */
@@ -156,7 +164,7 @@ const progressPrefix = (id: string): string => `kafka/progress/${id}/`;
 /** The prefix of the documents in which other partitions report a record whose workflow had already started. */
 export const conflictsPrefix = (id: string): string => `${progressPrefix(id)}conflict/`;
 
-export function progressOf(id: string): Progress {
+export function progressDocuments(id: string): ProgressDocuments {
   const prefix = progressPrefix(id);
   return {
     start: new DocumentSet(prefix, "Kafka start", START_SHAPE),
@@ -169,7 +177,7 @@ export function progressOf(id: string): Progress {
 
 /** Returns the next offset of each partition of the current topic. Unreadable positions end the list. */
 export function storedOffsets(tables: Tables, id: string): TopicOffsets | undefined {
-  const { positions } = progressOf(id);
+  const { positions } = progressDocuments(id);
   const offsets: string[] = [];
   const first = positions.tryGet(tables, 0);
   for (
@@ -182,16 +190,16 @@ export function storedOffsets(tables: Tables, id: string): TopicOffsets | undefi
 }
 
 /** Returns the changes that remove a subscription and all of its progress. */
-export function removalOf(tables: Tables, id: string): DocumentChange[] {
+export function subscriptionRemoval(tables: Tables, id: string): DocumentChange[] {
   const prefix = progressPrefix(id);
   const progress = namesUnder(tables, prefix).map((name) => ({ key: prefix + name, text: undefined }));
   return [SUBSCRIPTIONS.change(id, undefined), ...progress];
 }
 
-export function sourceOf({ cluster, topic }: StoredSubscription): string {
+export function sourceUri({ cluster, topic }: StoredSubscription): string {
   return `kafka://${cluster}/${topic}`;
 }
 
-export function sinkOf({ service, handler }: StoredSubscription): string {
+export function sinkUri({ service, handler }: StoredSubscription): string {
   return `service://${service}/${handler}`;
 }

@@ -9,17 +9,17 @@
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 import type * as KafkaClient from "@platformatic/kafka";
 
-import { credentialsOf } from "./credentials.ts";
+import { loadKafkaCredentials } from "./credentials.ts";
 import { decodePartition, parseFetchResponse, type RawPartition } from "./fetch-response.ts";
-import { firstResponse } from "./first-response.ts";
-import { connectionOf } from "./properties.ts";
+import { firstSuccess } from "./first-response.ts";
+import { connectionConfig } from "./properties.ts";
 import type { FetchedPartition } from "./records.ts";
 
 /** `id` changes if the topic is recreated. `leaders` has the node ID of each partition's leader, or -1 if it has none. */
 export type TopicLayout = { readonly id: string; readonly leaders: readonly number[] };
 
 /** A group's offset for one partition. It is -1 if the group has none. */
-export type Commit = { readonly offset: bigint; readonly metadata: string | null };
+export type OffsetCommit = { readonly offset: bigint; readonly metadata: string | null };
 
 /** A time in epoch milliseconds selects the first offset at or after that time, or -1 if there is none. */
 type OffsetQuery = "earliest" | "latest" | number;
@@ -84,20 +84,20 @@ export class TopicClient {
     this.#topic = topic;
     this.#groupId = groupId;
     this.#isolationLevel = properties["isolation.level"]?.toLowerCase() === "read_uncommitted" ? 0 : 1;
-    this.#addresses = connectionOf(properties).brokers.map((address) => kafka.parseBroker(address));
+    this.#addresses = connectionConfig(properties).brokers.map((address) => kafka.parseBroker(address));
   }
 
   /** Does not contact a broker. Call `layout` before any other method. */
   static async open(topic: string, groupId: string, properties: KafkaProperties): Promise<TopicClient> {
     const kafka = await loadKafka();
-    const options = { requestTimeout: REQUEST_MS, ...(await credentialsOf(properties)) };
+    const options = { requestTimeout: REQUEST_MS, ...(await loadKafkaCredentials(properties)) };
     const pool = new kafka.ConnectionPool(properties["client.id"] ?? "holdfast", options);
     return new TopicClient(kafka, pool, { topic, groupId, properties });
   }
 
   /** Rejects with `UnknownTopicError` if a broker reports that the topic does not exist. */
   async layout(): Promise<TopicLayout> {
-    const { brokers, topics } = await this.#askAnyBroker((connection) =>
+    const { brokers, topics } = await this.#callAnyBroker((connection) =>
       this.#withPartialErrors(this.#kafka.metadataV12.api.async(connection, [this.#topic], false, false)),
     );
     const [topic] = topics;
@@ -117,7 +117,7 @@ export class TopicClient {
     return layout.leaders.map((_, partition) => {
       const offset = found.get(partition);
       if (typeof offset === "bigint") return offset;
-      throw new Error(`Partition ${partition}: ${describeError(offset)}`);
+      throw new Error(`Partition ${partition}: ${describeKafkaError(offset)}`);
     });
   }
 
@@ -158,7 +158,7 @@ export class TopicClient {
   }
 
   /** Returns the group's offset for each partition. */
-  async committed(layout: TopicLayout): Promise<readonly Commit[]> {
+  async committed(layout: TopicLayout): Promise<readonly OffsetCommit[]> {
     const partitionIndexes = [...layout.leaders.keys()];
     const topics = [{ name: this.#topic, partitionIndexes }];
     const request = [{ groupId: this.#groupId, memberEpoch: -1, topics }];
@@ -170,7 +170,7 @@ export class TopicClient {
     });
   }
 
-  async commit(commits: readonly Commit[]): Promise<void> {
+  async commit(commits: readonly OffsetCommit[]): Promise<void> {
     const partitions = commits.map(({ offset, metadata }, partitionIndex) => ({
       partitionIndex,
       committedOffset: offset,
@@ -216,7 +216,7 @@ export class TopicClient {
         return from === undefined ? [] : [decodePartition(kafka, raw, from, raw === first)];
       });
     } catch (cause) {
-      const error = new Error(describeError(cause));
+      const error = new Error(describeKafkaError(cause));
       return [...offsets].map(([partition, next]) => ({ partition, records: [], next, error }));
     }
   }
@@ -228,7 +228,7 @@ export class TopicClient {
 
   /** Asks a broker for every request, because the group can move to another coordinator at any time. */
   async #coordinator(): Promise<KafkaClient.Connection> {
-    const { coordinators } = await this.#askAnyBroker((connection) =>
+    const { coordinators } = await this.#callAnyBroker((connection) =>
       this.#withPartialErrors(this.#kafka.findCoordinatorV4.api.async(connection, GROUP, [this.#groupId])),
     );
     const [found] = coordinators;
@@ -242,8 +242,8 @@ export class TopicClient {
     return await this.#pool.get(broker);
   }
 
-  async #askAnyBroker<T>(request: (connection: KafkaClient.Connection) => Promise<T>): Promise<T> {
-    const { candidate, result } = await firstResponse(this.#addresses, NEXT_BROKER_MS, async (address) =>
+  async #callAnyBroker<T>(request: (connection: KafkaClient.Connection) => Promise<T>): Promise<T> {
+    const { candidate, result } = await firstSuccess(this.#addresses, NEXT_BROKER_MS, async (address) =>
       request(await this.#pool.get(address)),
     );
     this.#addresses = distinct([candidate, ...this.#addresses]);
@@ -279,7 +279,7 @@ function causesOf(error: unknown): Cause[] {
 }
 
 /** Describes an error with messages only, because the client's error objects can refer to the credentials. */
-export function describeError(error: unknown): string {
+export function describeKafkaError(error: unknown): string {
   if (error instanceof HoldfastError) return `${error.message}. ${error.hint}`.replace(/[. ]+$/, "");
   const messages = causesOf(error).map(({ message }) => message.replace(/\.$/, ""));
   return [...new Set(messages)].slice(0, 3).join("; ") || String(error);

@@ -1,6 +1,6 @@
 /** Writes the server log to a stream whose reader may be slow or gone. */
 
-import { jsonLine, textLine, type LogLine } from "./log-line.ts";
+import { formatJsonLine, formatTextLine, type LogLine } from "./log-line.ts";
 
 export type LogStream = {
   write(text: string): unknown;
@@ -36,7 +36,7 @@ export function logTo(
   eventOf: (line: LogLine) => string | undefined = () => undefined,
 ): (line: LogLine) => void {
   const isText = format === "text" || (format === "auto" && stream.isTTY === true);
-  const shown = isText ? textLine : (line: LogLine): string => jsonLine(line, eventOf(line));
+  const shown = isText ? formatTextLine : (line: LogLine): string => formatJsonLine(line, eventOf(line));
   let left = 0;
   return (line) => {
     if ((stream.writableLength ?? 0) > WAITING_MAX) {

@@ -1,6 +1,6 @@
 /** Defines a line of the server log and formats it as text or JSON. docs/operations/logging.md lists the kinds. */
 
-import { shortText, shownLine } from "@holdfast/protocol";
+import { truncateText, formatLine } from "@holdfast/protocol";
 
 /** The log levels, most severe first. */
 export const LOG_LEVELS = ["error", "warn", "info"] as const;
@@ -23,20 +23,20 @@ export type LogLine = {
 const TEXT_LENGTH_MAX = 1_000;
 
 /** Truncates a string, because external input can have any length. */
-export function bounded(text: string): string {
-  return shortText(text, TEXT_LENGTH_MAX);
+export function truncateForLog(text: string): string {
+  return truncateText(text, TEXT_LENGTH_MAX);
 }
 
-export function textLine({ time, level, message }: LogLine): string {
+export function formatTextLine({ time, level, message }: LogLine): string {
   const at = new Date(time).toISOString().replace("T", " ").replace(/\.\d+/, "");
-  return `${at} ${level.padEnd(5)} ${shownLine(message)}`;
+  return `${at} ${level.padEnd(5)} ${formatLine(message)}`;
 }
 
 /**
- * Formats a line as JSON. `event` is the line's event name in a command's output. `shownLine` uses JSON escape sequences, so
+ * Formats a line as JSON. `event` is the line's event name in a command's output. `formatLine` uses JSON escape sequences, so
  * the line remains valid JSON and is safe to print on a terminal.
  */
-export function jsonLine({ time, level, kind, message, fields }: LogLine, event?: string): string {
+export function formatJsonLine({ time, level, kind, message, fields }: LogLine, event?: string): string {
   const line = { event, time: new Date(time).toISOString(), level, kind, message, ...fields };
-  return shownLine(JSON.stringify(line));
+  return formatLine(JSON.stringify(line));
 }

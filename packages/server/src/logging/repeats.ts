@@ -7,7 +7,7 @@
 import type { LogLine } from "./log-line.ts";
 
 /** The length of a counting period. */
-export const PERIOD_MS = 60_000;
+export const REPEAT_PERIOD_MS = 60_000;
 /**
  * The number of lines per group and period that are written immediately. If more than this many were suppressed in the
  * previous period, no lines are written immediately.
@@ -23,7 +23,7 @@ type Group = {
   newest: LogLine | undefined;
 };
 
-export class Repeats {
+export class LogRepeatFilter {
   readonly #pass: (line: LogLine) => void;
   readonly #groups = new Map<string, Group>();
   #timer: NodeJS.Timeout | undefined;
@@ -51,12 +51,12 @@ export class Repeats {
     const group: Group = { left: PASSED_MAX, counted: 0, newest: undefined };
     this.#groups.set(own, group);
     // The timer runs only while there are groups.
-    this.#timer ??= setInterval(() => this.look(), PERIOD_MS).unref();
+    this.#timer ??= setInterval(() => this.flush(), REPEAT_PERIOD_MS).unref();
     return group;
   }
 
   /** Ends a period: writes the counts of suppressed lines and removes idle groups. */
-  look(): void {
+  flush(): void {
     for (const [name, group] of this.#groups) {
       const { counted, newest, left } = group;
       if (newest !== undefined) this.#pass(counted === 1 ? newest : withCount(newest, counted));
@@ -72,7 +72,7 @@ export class Repeats {
 
   /** Writes the pending counts and stops the timer. */
   close(): void {
-    this.look();
+    this.flush();
     this.#groups.clear();
     clearInterval(this.#timer);
     this.#timer = undefined;

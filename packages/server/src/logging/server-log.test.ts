@@ -3,8 +3,8 @@ import { beforeEach, describe, it } from "node:test";
 
 import { logOperator } from "../server/log-events.ts";
 import { logTo } from "./line-writer.ts";
-import { jsonLine, textLine, type LogLine } from "./log-line.ts";
-import { PERIOD_MS } from "./repeats.ts";
+import { formatJsonLine, formatTextLine, type LogLine } from "./log-line.ts";
+import { REPEAT_PERIOD_MS } from "./repeats.ts";
 import { ServerLog } from "./server-log.ts";
 
 const HOSTILE = "a\nb\u001b[2J\u0085\u202e\u2028c";
@@ -41,14 +41,14 @@ describe("the server log", () => {
     };
     fail(1_000);
     assert.equal(lines.length, 5);
-    t.mock.timers.tick(PERIOD_MS);
+    t.mock.timers.tick(REPEAT_PERIOD_MS);
     assert.equal(lines.length, 6);
     assert.equal(lines.at(-1)?.fields["count"], 995);
     fail(1_000);
     assert.equal(lines.length, 6);
-    t.mock.timers.tick(PERIOD_MS);
+    t.mock.timers.tick(REPEAT_PERIOD_MS);
     assert.equal(lines.at(-1)?.fields["count"], 1_000);
-    t.mock.timers.tick(2 * PERIOD_MS);
+    t.mock.timers.tick(2 * REPEAT_PERIOD_MS);
     assert.equal(lines.length, 7);
     fail(1);
     assert.equal(lines.length, 8);
@@ -115,11 +115,11 @@ describe("the server log", () => {
     log.write("warn", "warning", HOSTILE, { key: HOSTILE, reason: "x".repeat(1e6) });
     const [line] = lines;
     assert.ok(line !== undefined);
-    for (const shown of [textLine(line), jsonLine(line)]) {
+    for (const shown of [formatTextLine(line), formatJsonLine(line)]) {
       assert.doesNotMatch(shown, /[\p{Cc}\u2028\u202e]/u);
       assert.ok(shown.length < 2_000);
     }
-    const { key, message } = JSON.parse(jsonLine(line)) as { key: string; message: string };
+    const { key, message } = JSON.parse(formatJsonLine(line)) as { key: string; message: string };
     assert.deepEqual([key, message], [HOSTILE, HOSTILE]);
   });
 });

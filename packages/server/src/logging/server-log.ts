@@ -1,23 +1,23 @@
 /** The server's diagnostic log. For the log of records, see `PartitionLog`. */
 
-import { HoldfastError, withoutValues } from "@holdfast/protocol";
+import { HoldfastError, maskMessageValues } from "@holdfast/protocol";
 
-import { bounded, LOG_LEVELS, type LogFields, type LogLevel, type LogLine } from "./log-line.ts";
-import { Repeats } from "./repeats.ts";
+import { truncateForLog, LOG_LEVELS, type LogFields, type LogLevel, type LogLine } from "./log-line.ts";
+import { LogRepeatFilter } from "./repeats.ts";
 
 /** The group for lines that are never suppressed as repeats. */
-export const NO_REPEATS = "";
+export const NEVER_SUPPRESSED = "";
 
 export class ServerLog {
   readonly #levels: ReadonlySet<LogLevel>;
   readonly #write: (line: LogLine) => void;
-  readonly #repeats: Repeats;
+  readonly #repeats: LogRepeatFilter;
 
   /** `level` is the least severe level that is written. */
   constructor(level: LogLevel, write: (line: LogLine) => void) {
     this.#levels = new Set(LOG_LEVELS.slice(0, LOG_LEVELS.indexOf(level) + 1));
     this.#write = write;
-    this.#repeats = new Repeats(write);
+    this.#repeats = new LogRepeatFilter(write);
   }
 
   /** Writes a line. Lines with the same `group` count as repeats. The default group is the message without ids and values. */
@@ -26,14 +26,14 @@ export class ServerLog {
     kind: string,
     message: string,
     fields: LogFields = {},
-    group: string = withoutValues(message),
+    group: string = maskMessageValues(message),
   ): void {
     if (!this.#levels.has(level)) return;
     const shown: Record<string, LogFields[string]> = {};
     for (const [name, value] of Object.entries(fields))
-      shown[name] = typeof value === "string" ? bounded(value) : value;
-    const line = { time: Date.now(), level, kind, message: bounded(message), fields: shown };
-    if (group === NO_REPEATS) this.#write(line);
+      shown[name] = typeof value === "string" ? truncateForLog(value) : value;
+    const line = { time: Date.now(), level, kind, message: truncateForLog(message), fields: shown };
+    if (group === NEVER_SUPPRESSED) this.#write(line);
     else this.#repeats.take(line, `${kind} ${group}`);
   }
 
@@ -49,7 +49,7 @@ export class ServerLog {
       "defect",
       `Internal error while handling a request: ${stack ?? message}`,
       {},
-      withoutValues(message),
+      maskMessageValues(message),
     );
   };
 

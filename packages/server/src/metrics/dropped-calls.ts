@@ -1,6 +1,6 @@
 /** Counts the calls that were dropped because of each running singleton. A restart resets the counts. */
 
-import { groupKeyOf, type Invocation } from "@holdfast/engine";
+import { callGroupKey, type Invocation } from "@holdfast/engine";
 
 /** The maximum number of groups that are counted. */
 const GROUPS_MAX = 10_000;
@@ -27,5 +27,5 @@ export class DroppedCalls {
 }
 
 function dropGroupOf(row: Readonly<Invocation>): string | undefined {
-  return row.extras?.queueing?.singleton === "drop" ? groupKeyOf(row) : undefined;
+  return row.extras?.queueing?.singleton === "drop" ? callGroupKey(row) : undefined;
 }

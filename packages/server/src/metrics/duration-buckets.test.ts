@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { DAY } from "@holdfast/protocol";
 import { seededRandom } from "@holdfast/testkit";
 
-import { DurationBuckets, mergeBuckets, percentileOf, type Buckets } from "./duration-buckets.ts";
+import { DurationBuckets, mergeBuckets, percentileOf, type BucketCounts } from "./duration-buckets.ts";
 
-function bucketsOf(values: readonly number[]): Buckets {
+function bucketsOf(values: readonly number[]): BucketCounts {
   const buckets = new DurationBuckets();
   for (const ms of values) buckets.add(ms);
   return buckets.take();

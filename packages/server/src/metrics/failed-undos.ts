@@ -3,11 +3,11 @@
  * retention could remove them before a search finds them.
  */
 
-import { isUndoOf, newestFailure, type Invocation } from "@holdfast/engine";
-import { shortText, skippedUndosOf, UNDO_PREFIX, type Tags } from "@holdfast/protocol";
+import { isNamedUndoStep, newestFailure, type Invocation } from "@holdfast/engine";
+import { truncateText, readSkippedUndos, UNDO_PREFIX, type Tags } from "@holdfast/protocol";
 
 /** The SDK lists the failed undo steps under this key in the metadata of the invocation's failure. */
-export const NOT_UNDONE = "holdfast.not-undone";
+export const FAILED_UNDOS_KEY = "holdfast.not-undone";
 /** The maximum number of entries per handler between two calls to `take`. Additional ones are only counted. */
 export const FAILED_UNDOS_MAX = 200;
 const CAUSE_LENGTH_MAX = 400;
@@ -58,7 +58,7 @@ export class FailedUndos {
     if (undos.listed.some((one) => one.id === id)) return;
     undos.lastAt = Math.max(undos.lastAt, at);
     if (undos.listed.length >= FAILED_UNDOS_MAX) undos.unlisted += 1;
-    else undos.listed.push({ id, at, cause: shortText(cause, CAUSE_LENGTH_MAX), tags: extras?.tags });
+    else undos.listed.push({ id, at, cause: truncateText(cause, CAUSE_LENGTH_MAX), tags: extras?.tags });
   }
 
   take(): readonly HandlerUndos[] {
@@ -69,7 +69,7 @@ export class FailedUndos {
 }
 
 export function skippedStepsOf({ result }: Readonly<Invocation>): readonly string[] {
-  return result?.kind === "failure" ? skippedUndosOf(result.failure) : [];
+  return result?.kind === "failure" ? readSkippedUndos(result.failure) : [];
 }
 
 export function skippedCauseOf(row: Readonly<Invocation>): string | undefined {
@@ -80,9 +80,9 @@ export function skippedCauseOf(row: Readonly<Invocation>): string | undefined {
 
 function causeOf(row: Readonly<Invocation>): string | undefined {
   if (row.result?.kind !== "failure") return undefined;
-  const listed = row.result.failure.metadata?.findLast(([key]) => key === NOT_UNDONE)?.[1];
+  const listed = row.result.failure.metadata?.findLast(([key]) => key === FAILED_UNDOS_KEY)?.[1];
   if (listed !== undefined) return listed;
   // An operator or `whenExhausted: "kill"` ended the invocation while an undo step was failing.
   const { relatedCommandName: step = "", message = "" } = newestFailure(row) ?? {};
-  return isUndoOf(row, step) ? `${step.slice(UNDO_PREFIX.length)}: ${message}` : undefined;
+  return isNamedUndoStep(row, step) ? `${step.slice(UNDO_PREFIX.length)}: ${message}` : undefined;
 }

@@ -3,10 +3,10 @@
  * this table. Names and labels are part of the public API, because users' dashboards depend on them.
  */
 
-export type FamilyKind = "counter" | "gauge" | "histogram";
+export type MetricKind = "counter" | "gauge" | "histogram";
 
-export type Family = {
-  readonly kind: FamilyKind;
+export type MetricFamily = {
+  readonly kind: MetricKind;
   readonly labels?: readonly string[];
   /** What the metric measures, as one sentence without a period. */
   readonly meaning: string;
@@ -45,7 +45,7 @@ const cluster = {
     advice:
       "The value drops every 100,000 entries. If it does not, the shared log is not being trimmed; check the server log for the reason",
   },
-} as const satisfies Record<string, Family>;
+} as const satisfies Record<string, MetricFamily>;
 
 const partitions = {
   holdfast_partition_up: {
@@ -68,7 +68,7 @@ const partitions = {
     advice:
       "Calls and results between the two partitions are delayed by this time. Run `holdfast health` to find the cause",
   },
-} as const satisfies Record<string, Family>;
+} as const satisfies Record<string, MetricFamily>;
 
 const invocations = {
   holdfast_invocations: {
@@ -123,7 +123,7 @@ const invocations = {
       "Number of suspensions, by the awaited event: `sleep`, `call`, `attach`, `promise`, `signal`, `step`, or `any` of several",
     advice: "Use this metric to break down the waiting reason `event`",
   },
-} as const satisfies Readonly<Record<string, Family>>;
+} as const satisfies Readonly<Record<string, MetricFamily>>;
 
 const attempts = {
   holdfast_attempts_total: {
@@ -155,7 +155,7 @@ const attempts = {
     advice:
       "If `retried` grows, a dependency of the steps is failing. `holdfast invocations describe ID` shows the step and its error",
   },
-} as const satisfies Readonly<Record<string, Family>>;
+} as const satisfies Readonly<Record<string, MetricFamily>>;
 
 const handlers = {
   holdfast_deployment_reachable: {
@@ -189,7 +189,7 @@ const handlers = {
       "Expect one connection per process. A lower value means that the server is not reaching one of your " +
       "[replicas](../operations/deploying-handlers.md)",
   },
-} as const satisfies Readonly<Record<string, Family>>;
+} as const satisfies Readonly<Record<string, MetricFamily>>;
 
 const callers = {
   holdfast_waiting_callers: {
@@ -235,7 +235,7 @@ const callers = {
     meaning: "Number of open connections to the ingress",
     advice: "At `ingress.connectionsMax`, further connections are rejected",
   },
-} as const satisfies Readonly<Record<string, Family>>;
+} as const satisfies Readonly<Record<string, MetricFamily>>;
 
 const storage = {
   holdfast_disk_full: {
@@ -324,7 +324,7 @@ const storage = {
     meaning: "Number of checkpoints that failed and were retried",
     advice: "Check the server log for the error. The usual cause is a full disk",
   },
-} as const satisfies Readonly<Record<string, Family>>;
+} as const satisfies Readonly<Record<string, MetricFamily>>;
 
 const schedules = {
   holdfast_schedules: {
@@ -346,7 +346,7 @@ const schedules = {
       "`holdfast schedules list --missed` lists the affected schedules. Use `schedules describe` to see the reason and " +
       "`schedules backfill` to run the missed occurrences",
   },
-} as const satisfies Readonly<Record<string, Family>>;
+} as const satisfies Readonly<Record<string, MetricFamily>>;
 
 const rules = {
   holdfast_rule_invocations: {
@@ -362,7 +362,7 @@ const rules = {
     meaning: "Number of pauses, which are rules with a limit of 0",
     advice: "`holdfast health` shows what is paused and why. To end a pause, run `holdfast services resume`",
   },
-} as const satisfies Readonly<Record<string, Family>>;
+} as const satisfies Readonly<Record<string, MetricFamily>>;
 
 const process = {
   holdfast_problems: {
@@ -483,10 +483,10 @@ const process = {
     advice:
       "Timers keep their duration, but displayed times are off by this amount. Correct the system clock and keep it synchronized with NTP",
   },
-} as const satisfies Readonly<Record<string, Family>>;
+} as const satisfies Readonly<Record<string, MetricFamily>>;
 
 /** The metric families by heading, in the order in which the documentation lists them. */
-export const FAMILY_GROUPS = {
+export const METRIC_GROUPS = {
   Invocations: invocations,
   "Attempts and steps": attempts,
   Schedules: schedules,
@@ -497,7 +497,7 @@ export const FAMILY_GROUPS = {
   Cluster: cluster,
   Partitions: partitions,
   Process: process,
-} as const satisfies Readonly<Record<string, Readonly<Record<string, Family>>>>;
+} as const satisfies Readonly<Record<string, Readonly<Record<string, MetricFamily>>>>;
 
 const all = {
   ...invocations,
@@ -512,6 +512,6 @@ const all = {
   ...process,
 };
 
-export type FamilyName = keyof typeof all;
+export type MetricName = keyof typeof all;
 
-export const families: Readonly<Record<FamilyName, Family>> = all;
+export const metricFamilies: Readonly<Record<MetricName, MetricFamily>> = all;

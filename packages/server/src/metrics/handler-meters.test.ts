@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { AdminHarness } from "../admin/testing/admin-harness.ts";
-import { HandlerMeters, OTHER } from "./handler-meters.ts";
+import { HandlerMeters, OTHER_LABEL } from "./handler-meters.ts";
 import { writeMetrics } from "./metrics-text.ts";
 import { readMetrics } from "./testing/read-metrics.ts";
 
@@ -21,7 +21,7 @@ test("ten thousand handlers are aggregated into a few series without losing any 
   );
   assert.equal(values.get('holdfast_invocations{service="wide",handler="busy",status="queued"}'), 500);
   assert.equal(
-    values.get(`holdfast_invocations{service="${OTHER}",handler="${OTHER}",status="queued"}`),
+    values.get(`holdfast_invocations{service="${OTHER_LABEL}",handler="${OTHER_LABEL}",status="queued"}`),
     9_901,
   );
   assert.equal(meters.count("queued"), 10_500);

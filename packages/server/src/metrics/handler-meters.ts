@@ -5,13 +5,13 @@
 
 import {
   hasTimedOut,
-  type FoldWatcher,
+  type ApplyObserver,
   type Invocation,
   type InvocationStatus,
   type NewEvent,
-  type Target,
+  type HandlerTarget,
 } from "@holdfast/engine";
-import { KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
+import { ABORT_KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
 import { ChangeSignal } from "./change-signal.ts";
@@ -19,16 +19,16 @@ import { DroppedCalls } from "./dropped-calls.ts";
 import { DurationBuckets } from "./duration-buckets.ts";
 import { FailedUndos } from "./failed-undos.ts";
 import { Histogram, WAIT_BOUNDS_MS } from "./histogram.ts";
-import { addLatest } from "./latest-durations.ts";
+import { addDuration } from "./latest-durations.ts";
 import { ALL_HANDLERS, RejectedRequests } from "./rejected-requests.ts";
-import { sample, type Sample } from "./sample.ts";
+import { sample, type MetricSample } from "./sample.ts";
 
 /** The maximum number of handlers with their own series. The rest are aggregated to keep `/metrics` short. */
 const HANDLERS_MAX = 100;
 /** The maximum number of services whose aggregated handlers are counted separately, for the history's totals by service. */
 const OVERFLOW_SERVICES_MAX = 200;
 /** The label for the aggregated series. No service, handler or deployment can have this name. */
-export const OTHER = "(other)";
+export const OTHER_LABEL = "(other)";
 
 /** The maximum number of step names per handler whose durations are tracked between two calls to `takeSteps`. */
 const STEP_NAMES_MAX = 50;
@@ -133,7 +133,7 @@ function addCounts<Name extends string>(
   for (const name of Object.keys(from) as Name[]) to[name] += from[name];
 }
 
-export class HandlerMeters implements FoldWatcher {
+export class HandlerMeters implements ApplyObserver {
   readonly failedUndos: FailedUndos = new FailedUndos();
   readonly dropped: DroppedCalls = new DroppedCalls();
   readonly rejected: RejectedRequests = new RejectedRequests(({ service, handler }) => {
@@ -146,14 +146,14 @@ export class HandlerMeters implements FoldWatcher {
   onAccepted: ((row: Readonly<Invocation>) => void) | undefined;
   /** Like `onCompleting`, for the record that accepts an event. */
   onEvent: ((event: NewEvent) => void) | undefined;
-  /** See `FoldWatcher.awaited`. */
+  /** See `ApplyObserver.awaited`. */
   onAwaited: ((target: Readonly<Invocation>) => void) | undefined;
   readonly signal: ChangeSignal = new ChangeSignal();
   readonly #meters = new Map<string, Map<string, HandlerMeter>>();
   /** One meter per service for its handlers beyond `HANDLERS_MAX`. */
   readonly #overflow = new Map<string, HandlerMeter>();
   /** Counts the services beyond `OVERFLOW_SERVICES_MAX`, and holds the step times and run times of all aggregated handlers. */
-  readonly #other = new HandlerMeter(OTHER, OTHER, this.signal);
+  readonly #other = new HandlerMeter(OTHER_LABEL, OTHER_LABEL, this.signal);
   readonly #suspensions: Record<EventKind, number> = {
     sleep: 0,
     call: 0,
@@ -179,7 +179,7 @@ export class HandlerMeters implements FoldWatcher {
     this.#isLive = true;
   }
 
-  of({ service, handler }: Pick<Target, "service" | "handler">): HandlerMeter {
+  of({ service, handler }: Pick<HandlerTarget, "service" | "handler">): HandlerMeter {
     return this.#meters.get(service)?.get(handler) ?? this.#add(service, handler);
   }
 
@@ -195,13 +195,13 @@ export class HandlerMeters implements FoldWatcher {
 
   #addOverflow(service: string): HandlerMeter {
     if (this.#overflow.size >= OVERFLOW_SERVICES_MAX) return this.#other;
-    const meter = new HandlerMeter(service, OTHER, this.signal);
+    const meter = new HandlerMeter(service, OTHER_LABEL, this.signal);
     this.#overflow.set(service, meter);
     return meter;
   }
 
   #timesOf(meter: HandlerMeter): HandlerMeter {
-    return meter.handler === OTHER ? this.#other : meter;
+    return meter.handler === OTHER_LABEL ? this.#other : meter;
   }
 
   created(row: Readonly<Invocation>): void {
@@ -235,9 +235,9 @@ export class HandlerMeters implements FoldWatcher {
       this.onCompleting?.(row);
       if (hasExpired(row)) meter.expired += 1;
       if (row.attempt === 1 && row.result?.kind !== "failure")
-        addLatest(this.#timesOf(meter).latest, row.completedAt - row.startedAt);
+        addDuration(this.#timesOf(meter).latest, row.completedAt - row.startedAt);
       // An invocation that is killed before it is due has a duration of 0, because histogram sums must not decrease.
-      const ms = Math.max(0, row.completedAt - acceptedAt(row));
+      const ms = Math.max(0, row.completedAt - waitStartedAt(row));
       meter.durations.add(ms);
       meter.recentDurations.add(ms);
     } else if (status === "suspended") this.#suspensions[eventOf(row)] += 1;
@@ -251,7 +251,7 @@ export class HandlerMeters implements FoldWatcher {
     if (time !== undefined) {
       time.count += 1;
       time.ms += ms;
-      addLatest(time.latest, ms);
+      addDuration(time.latest, ms);
     } else if (stepTimes.size < STEP_NAMES_MAX)
       stepTimes.set(step, { service, handler, step, count: 1, ms, latest: [ms] });
   }
@@ -280,7 +280,7 @@ export class HandlerMeters implements FoldWatcher {
   *all(): IterableIterator<HandlerMeter> {
     for (const handlers of this.#meters.values()) yield* handlers.values();
     if (this.#size < HANDLERS_MAX) return;
-    const sum = new HandlerMeter(OTHER, OTHER, this.signal);
+    const sum = new HandlerMeter(OTHER_LABEL, OTHER_LABEL, this.signal);
     for (const meter of [...this.#overflow.values(), this.#other]) sum.merge(meter);
     yield sum;
   }
@@ -292,7 +292,7 @@ export class HandlerMeters implements FoldWatcher {
     if (this.#size >= HANDLERS_MAX) yield this.#other;
   }
 
-  measure(): Sample[] {
+  measure(): MetricSample[] {
     const samples = Object.entries(this.#suspensions).map(([event, count]) =>
       sample("holdfast_suspensions_total", count, event),
     );
@@ -301,9 +301,9 @@ export class HandlerMeters implements FoldWatcher {
   }
 }
 
-function samplesOf(meter: HandlerMeter): Sample[] {
+function samplesOf(meter: HandlerMeter): MetricSample[] {
   const of = [meter.service, meter.handler];
-  const each = (name: Sample["name"], counts: Readonly<Record<string, number>>): Sample[] =>
+  const each = (name: MetricSample["name"], counts: Readonly<Record<string, number>>): MetricSample[] =>
     Object.entries(counts).map(([label, count]) => sample(name, count, ...of, label));
   return [
     ...each("holdfast_invocations", meter.byStatus),
@@ -317,7 +317,7 @@ function samplesOf(meter: HandlerMeter): Sample[] {
 }
 
 /** Returns the time at which an invocation started waiting. For a scheduled invocation, that is the time it became due. */
-export function acceptedAt({ createdAt, scheduledAt }: Readonly<Invocation>): number {
+export function waitStartedAt({ createdAt, scheduledAt }: Readonly<Invocation>): number {
   return Math.max(createdAt, scheduledAt);
 }
 
@@ -341,7 +341,7 @@ function outcomeOf(result: Result): keyof HandlerMeter["ended"] {
   if (result.kind !== "failure") return "succeeded";
   const { code, message, metadata = [] } = result.failure;
   if (code !== 409) return "failed";
-  if (message === KILLED) return "killed";
+  if (message === ABORT_KILLED) return "killed";
   const isCancel = CANCELLED.test(message) || metadata.some(([, value]) => CANCEL_NAMES.has(value));
   return isCancel ? "cancelled" : "failed";
 }

@@ -1,8 +1,8 @@
-import { FAMILY_GROUPS, type Family } from "./families.ts";
+import { METRIC_GROUPS, type MetricFamily } from "./families.ts";
 
 /** Generates the tables in docs/reference/metrics.md. */
-export function metricsDocument(): string {
-  return Object.entries(FAMILY_GROUPS as Readonly<Record<string, Readonly<Record<string, Family>>>>)
+export function generateMetricsDocs(): string {
+  return Object.entries(METRIC_GROUPS as Readonly<Record<string, Readonly<Record<string, MetricFamily>>>>)
     .map(([heading, group]) => {
       const rows = Object.entries(group).map(([name, { kind, labels = [], meaning, advice }]) => {
         const shown = labels.map((label) => `\`${label}\``).join(", ");

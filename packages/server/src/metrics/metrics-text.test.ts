@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Histogram } from "./histogram.ts";
-import { formatFor, writeMetrics } from "./metrics-text.ts";
+import { negotiateMetricsFormat, writeMetrics } from "./metrics-text.ts";
 import { sample } from "./sample.ts";
 
 test("clients get OpenMetrics if they explicitly accept it, and the Prometheus format otherwise", () => {
   const prometheus =
     "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.3,*/*;q=0.1";
-  assert.equal(formatFor(prometheus), "openmetrics");
+  assert.equal(negotiateMetricsFormat(prometheus), "openmetrics");
   for (const accept of [undefined, "", "*/*", "text/plain", "application/openmetrics-text; q=0, */*"])
-    assert.equal(formatFor(accept), "prometheus");
+    assert.equal(negotiateMetricsFormat(accept), "prometheus");
 });
 
 test("samples are grouped by family with help and type, and counter names differ between the formats", () => {

@@ -1,12 +1,12 @@
 /** Writes samples in the OpenMetrics and Prometheus text formats. */
 
-import { families, type FamilyName } from "./families.ts";
+import { metricFamilies, type MetricName } from "./families.ts";
 import type { HistogramReading } from "./histogram.ts";
-import type { Sample } from "./sample.ts";
+import type { MetricSample } from "./sample.ts";
 
 export type MetricsFormat = "openmetrics" | "prometheus";
 
-export const METRICS_TYPE: Readonly<Record<MetricsFormat, string>> = {
+export const METRICS_CONTENT_TYPE: Readonly<Record<MetricsFormat, string>> = {
   openmetrics: "application/openmetrics-text; version=1.0.0; charset=utf-8",
   prometheus: "text/plain; version=0.0.4; charset=utf-8",
 };
@@ -14,7 +14,7 @@ export const METRICS_TYPE: Readonly<Record<MetricsFormat, string>> = {
 const TOTAL = "_total";
 
 /** Returns OpenMetrics if the client explicitly accepts it, and the older Prometheus format otherwise. */
-export function formatFor(accept: string | undefined): MetricsFormat {
+export function negotiateMetricsFormat(accept: string | undefined): MetricsFormat {
   const isNamed = (accept ?? "").split(",").some((range) => {
     const [type = "", ...parameters] = range.split(";").map((part) => part.trim().toLowerCase());
     return type === "application/openmetrics-text" && !parameters.some((each) => /^q=0(\.0*)?$/.test(each));
@@ -22,14 +22,14 @@ export function formatFor(accept: string | undefined): MetricsFormat {
   return isNamed ? "openmetrics" : "prometheus";
 }
 
-/** Formats the samples, grouped by family as both formats require, in the order of `families`. */
-export function writeMetrics(samples: readonly Sample[], format: MetricsFormat): string {
+/** Formats the samples, grouped by family as both formats require, in the order of `metricFamilies`. */
+export function writeMetrics(samples: readonly MetricSample[], format: MetricsFormat): string {
   const byName = Map.groupBy(samples, ({ name }) => name);
   const lines: string[] = [];
-  for (const name of Object.keys(families) as FamilyName[]) {
+  for (const name of Object.keys(metricFamilies) as MetricName[]) {
     const present = byName.get(name);
     if (present === undefined) continue;
-    const { kind, meaning } = families[name];
+    const { kind, meaning } = metricFamilies[name];
     // In OpenMetrics, the family name of a counter omits the `_total` suffix of its samples.
     const family = format === "openmetrics" && kind === "counter" ? name.slice(0, -TOTAL.length) : name;
     lines.push(`# HELP ${family} ${escaped(meaning, format)}`, `# TYPE ${family} ${kind}`);
@@ -45,8 +45,8 @@ function escaped(text: string, format: MetricsFormat): string {
   return format === "openmetrics" ? plain.replaceAll('"', '\\"') : plain;
 }
 
-function writeSample(lines: string[], { name, labels, value, partition }: Sample): void {
-  const names = families[name].labels ?? [];
+function writeSample(lines: string[], { name, labels, value, partition }: MetricSample): void {
+  const names = metricFamilies[name].labels ?? [];
   const pairs = names.map((label, at) => `${label}="${escaped(labels[at] ?? "", "openmetrics")}"`);
   if (partition !== undefined) pairs.push(`partition="${partition}"`);
   if (typeof value === "number") lines.push(`${name}${inBraces(pairs)} ${numberText(value)}`);

@@ -6,17 +6,17 @@ import { test } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { families, type Family } from "./families.ts";
-import { metricsDocument } from "./metrics-document.ts";
+import { metricFamilies, type MetricFamily } from "./families.ts";
+import { generateMetricsDocs } from "./metrics-document.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
 
 test("docs/reference/metrics.md contains the current table of metrics", () => {
-  assertGenerated("docs/reference/metrics.md", metricsDocument(), "metrics");
+  assertGenerated("docs/reference/metrics.md", generateMetricsDocs(), "metrics");
 });
 
 test("metric names follow the naming conventions", () => {
-  for (const [name, { kind, labels = [] }] of Object.entries(families)) {
+  for (const [name, { kind, labels = [] }] of Object.entries(metricFamilies)) {
     assert.match(name, /^holdfast_[a-z]+(_[a-z]+)*$/);
     assert.equal(name.endsWith("_total"), kind === "counter", name);
     if (kind === "histogram") assert.match(name, /_seconds$/);
@@ -44,8 +44,8 @@ for (const file of [
   });
 }
 
-function familyOf(name: string): Family | undefined {
-  const all: Readonly<Record<string, Family>> = families;
+function familyOf(name: string): MetricFamily | undefined {
+  const all: Readonly<Record<string, MetricFamily>> = metricFamilies;
   const histogram = all[name.replace(/_(bucket|sum|count)$/, "")];
   return all[name] ?? (histogram?.kind === "histogram" ? histogram : undefined);
 }

@@ -4,7 +4,7 @@ import { getHeapStatistics } from "node:v8";
 
 import packageJson from "../../package.json" with { type: "json" };
 import { DELAY_BOUNDS_MS, Histogram } from "./histogram.ts";
-import { sample, type Sample } from "./sample.ts";
+import { sample, type MetricSample } from "./sample.ts";
 
 /** The interval between measurements of the event-loop delay. */
 const INTERVAL_MS = 100;
@@ -24,7 +24,7 @@ export class ProcessMeter {
     this.#due = now + INTERVAL_MS;
   }
 
-  measure(): Sample[] {
+  measure(): MetricSample[] {
     const { user, system } = process.cpuUsage();
     const { used_heap_size: heapUsed, heap_size_limit: heapLimit } = getHeapStatistics();
     return [

@@ -1,11 +1,11 @@
 /** Counts requests that the ingress rejects as incompatible with the registered code. They create no invocation. */
 
-import { HoldfastError, shortText } from "@holdfast/protocol";
+import { HoldfastError, truncateText } from "@holdfast/protocol";
 
 type Handler = { readonly service: string; readonly handler: string };
 
 /** `handler` is `ALL_HANDLERS` if the service is not registered. */
-export type Rejections = Handler & {
+export type HandlerRejections = Handler & {
   readonly count: number;
   readonly message: string;
   readonly samples: readonly RejectedBody[];
@@ -24,11 +24,11 @@ const MESSAGE_LENGTH_MAX = 400;
 const SAMPLES_MAX = 3;
 const SAMPLE_BYTES_MAX = 16 * 1024;
 const UNKNOWN_NAME = new Set(["service-not-found", "handler-not-found"]);
-const MISFIT = new Set(["input-invalid", "content-type-mismatch", "service-private"]);
+const MISMATCH_CODES = new Set(["input-invalid", "content-type-mismatch", "service-private"]);
 
 export class RejectedRequests {
   readonly #wasCalled: (name: Handler) => boolean;
-  #byHandler = new Map<string, Rejections>();
+  #byHandler = new Map<string, HandlerRejections>();
 
   /** `wasCalled` filters out names that never existed, such as those that a scanner probes. */
   constructor(wasCalled: (name: Handler) => boolean) {
@@ -41,12 +41,14 @@ export class RejectedRequests {
     const { service, handler = ALL_HANDLERS, promise, awakeable } = error.details;
     if (typeof service !== "string" || typeof handler !== "string" || (promise ?? awakeable) !== undefined)
       return;
-    if (UNKNOWN_NAME.has(error.code) ? !this.#wasCalled({ service, handler }) : !MISFIT.has(error.code))
+    if (
+      UNKNOWN_NAME.has(error.code) ? !this.#wasCalled({ service, handler }) : !MISMATCH_CODES.has(error.code)
+    )
       return;
     const key = `${service}/${handler}`;
     const { count = 0, samples = [] } = this.#byHandler.get(key) ?? {};
     if (count === 0 && this.#byHandler.size >= HANDLERS_MAX) return;
-    const message = shortText(error.message, MESSAGE_LENGTH_MAX);
+    const message = truncateText(error.message, MESSAGE_LENGTH_MAX);
     const isKept =
       request !== undefined && samples.length < SAMPLES_MAX && request.body.length <= SAMPLE_BYTES_MAX;
     // Copy the body, so that the connection's buffer can be released.
@@ -61,7 +63,7 @@ export class RejectedRequests {
   }
 
   /** Returns and resets the rejections since the last call, keyed by "service/handler". */
-  take(): ReadonlyMap<string, Rejections> {
+  take(): ReadonlyMap<string, HandlerRejections> {
     const taken = this.#byHandler;
     this.#byHandler = new Map();
     return taken;

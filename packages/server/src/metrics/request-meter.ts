@@ -1,29 +1,29 @@
 import { errorCatalogue } from "@holdfast/protocol";
 
-import { sample, type Sample } from "./sample.ts";
+import { sample, type MetricSample } from "./sample.ts";
 
 /** The rejection counters, initialized to zero because Prometheus misses the first increase of a new counter. */
-const REFUSALS = Object.entries(errorCatalogue)
+const REJECTIONS = Object.entries(errorCatalogue)
   .filter(([, { source }]) => source === "ingress")
   .map(([code]) => [code, 0] as const);
 
 /** Counts the responses of an HTTP server. The keys are bounded: HTTP status codes and codes from the error catalog. */
 export class RequestMeter {
   readonly #statuses = new Map<number, number>();
-  readonly #refusals = new Map<string, number>(REFUSALS);
+  readonly #rejections = new Map<string, number>(REJECTIONS);
 
-  /** Counts a response. `refusal` is the error code if the server itself rejected the request. */
-  answered(status: number, refusal: string | undefined): void {
+  /** Counts a response. `rejection` is the error code if the server itself rejected the request. */
+  answered(status: number, rejection: string | undefined): void {
     this.#statuses.set(status, (this.#statuses.get(status) ?? 0) + 1);
-    if (refusal !== undefined) this.#refusals.set(refusal, (this.#refusals.get(refusal) ?? 0) + 1);
+    if (rejection !== undefined) this.#rejections.set(rejection, (this.#rejections.get(rejection) ?? 0) + 1);
   }
 
-  measure(): Sample[] {
+  measure(): MetricSample[] {
     return [
       ...[...this.#statuses].map(([status, count]) =>
         sample("holdfast_ingress_requests_total", count, String(status)),
       ),
-      ...[...this.#refusals].map(([error, count]) =>
+      ...[...this.#rejections].map(([error, count]) =>
         sample("holdfast_ingress_refused_requests_total", count, error),
       ),
     ];

@@ -1,9 +1,9 @@
-import type { FamilyName } from "./families.ts";
+import type { MetricName } from "./families.ts";
 import type { HistogramReading } from "./histogram.ts";
 
 /** One measured value. `labels` holds the label values in the order that the family declares. */
-export type Sample = {
-  readonly name: FamilyName;
+export type MetricSample = {
+  readonly name: MetricName;
   readonly labels: readonly string[];
   readonly value: number | HistogramReading;
   /** The value of the label `partition`, which every sample has if there are several partitions. */
@@ -11,9 +11,9 @@ export type Sample = {
 };
 
 export function sample(
-  name: FamilyName,
+  name: MetricName,
   value: number | HistogramReading,
   ...labels: readonly string[]
-): Sample {
+): MetricSample {
   return { name, labels, value };
 }

@@ -3,7 +3,7 @@
  * request, so a single accepted delivery proves that the webhook works. The counts are kept in memory.
  */
 
-import { DAY, HoldfastError, MINUTE, shortText } from "@holdfast/protocol";
+import { DAY, HoldfastError, MINUTE, truncateText } from "@holdfast/protocol";
 
 type Handler = { readonly service: string; readonly handler: string };
 
@@ -37,7 +37,7 @@ export class WebhookRejections {
     const known = this.#series.get(name);
     const { count, firstAt } =
       known !== undefined && now - known.lastAt < IDLE_MS_MAX ? known : { count: 0, firstAt: now };
-    const message = shortText(error.message, MESSAGE_LENGTH_MAX);
+    const message = truncateText(error.message, MESSAGE_LENGTH_MAX);
     this.#series.set(name, { service, handler, count: count + 1, firstAt, lastAt: now, message });
   }
 

@@ -23,7 +23,7 @@ const RUNS = "outbox/run/";
 const DIGITS = 15;
 const NO_NUMBER = "0".repeat(DIGITS);
 
-export class Claims {
+export class OutboxClaims {
   readonly #engine: EngineAccess;
   readonly #run = randomUUID();
   #count = 0;
@@ -42,13 +42,13 @@ export class Claims {
   }
 
   async ensureEngineId(): Promise<void> {
-    if (this.claimant.engine === "") await this.#keep(ENGINE_ID, randomUUID());
+    if (this.claimant.engine === "") await this.#store(ENGINE_ID, randomUUID());
   }
 
   /** Resolves with a new claim once it is durable. */
   async next(): Promise<string> {
     const number = String(++this.#count).padStart(DIGITS, "0");
-    await this.#keep(RUNS + this.#run, number);
+    await this.#store(RUNS + this.#run, number);
     return `${this.claimant.engine}:${this.#run}:${number}`;
   }
 
@@ -73,7 +73,7 @@ export class Claims {
     return documentText(this.#engine.tables, RUNS + run) ?? NO_NUMBER;
   }
 
-  async #keep(key: string, text: string): Promise<void> {
+  async #store(key: string, text: string): Promise<void> {
     await this.#engine.propose({ kind: "keep-documents" }, [{ key, text }]);
   }
 }

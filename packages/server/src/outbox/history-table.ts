@@ -6,21 +6,21 @@
  * history covers a log only if that log contains the marker's batch.
  */
 
-import type { Dialect, OutboxAddress } from "./outbox-address.ts";
+import type { SqlDialect, OutboxAddress } from "./outbox-address.ts";
 import type { OutboxConnection } from "./outbox-connection.ts";
 import {
-  among,
+  idInSql,
   isMissingTable,
-  listedRow,
-  literal,
+  toListedRow,
+  claimLiteral,
   qualifiedName,
   ROWS_PER_ROUND,
-  SQL,
-  textOf,
-  TEXTS,
-  unlessBlank,
+  DIALECT_SQL,
+  columnText,
+  TEXT_COLUMNS,
+  nonBlankText,
   type OutboxRow,
-  type RowName,
+  type OutboxRowId,
 } from "./outbox-table.ts";
 
 const COPIED = "handler, object_key, scope, idempotency_key, delay, limit_key, queue";
@@ -28,13 +28,13 @@ const CLEARED =
   "handler = '', object_key = NULL, scope = NULL, idempotency_key = NULL, delay = NULL, limit_key = NULL, queue = NULL, input = NULL";
 
 /** IDs must not be reused, because the log refers to them. */
-const ID_COLUMN: Readonly<Record<Dialect, string>> = {
+const ID_COLUMN: Readonly<Record<SqlDialect, string>> = {
   postgres: "bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
   mysql: "bigint AUTO_INCREMENT PRIMARY KEY",
   sqlite: "integer PRIMARY KEY AUTOINCREMENT",
 };
 
-export type HistoryEntry = RowName & {
+export type HistoryEntry = OutboxRowId & {
   readonly historyId: string;
   readonly batch: number;
   readonly inputBytes: number;
@@ -42,7 +42,7 @@ export type HistoryEntry = RowName & {
 
 export class HistoryTable {
   readonly #connection: OutboxConnection;
-  readonly #dialect: Dialect;
+  readonly #dialect: SqlDialect;
   readonly #outbox: string;
   readonly #table: string;
 
@@ -61,7 +61,7 @@ export class HistoryTable {
       const [text, options] =
         this.#dialect === "mysql" ? ["longtext", " ENGINE=InnoDB CHARACTER SET utf8mb4"] : ["text", ""];
       await this.#connection.query(
-        `CREATE TABLE IF NOT EXISTS ${this.#table} (id ${ID_COLUMN[this.#dialect]}, ${TEXTS}, input ${text}, ` +
+        `CREATE TABLE IF NOT EXISTS ${this.#table} (id ${ID_COLUMN[this.#dialect]}, ${TEXT_COLUMNS}, input ${text}, ` +
           "row_id bigint, claim varchar(100), engine_id varchar(36), run_id varchar(36), batch bigint, created_ms bigint, started_ms bigint, " +
           `UNIQUE (row_id, claim), UNIQUE (engine_id, run_id, batch, id), UNIQUE (engine_id, started_ms, id))${options}`,
       );
@@ -71,14 +71,14 @@ export class HistoryTable {
   /** Copies at most `ROWS_PER_ROUND` rows that have the same claim. A row that already has a copy is skipped. */
   async add(ids: readonly string[], claim: string, batchClaim: string, now: number): Promise<void> {
     const [engine = "", run = "", batch] = batchClaim.split(":");
-    const { text, ageMs } = SQL[this.#dialect];
+    const { text, ageMs } = DIALECT_SQL[this.#dialect];
     const skip =
       this.#dialect === "mysql" ? `DUPLICATE KEY UPDATE batch = ${this.#table}.batch` : "CONFLICT DO NOTHING";
     await this.#connection.query(
       `INSERT INTO ${this.#table} (${COPIED}, input, row_id, claim, engine_id, run_id, batch, created_ms, started_ms) ` +
-        `SELECT ${COPIED}, CAST(input AS ${text}), id, claim, ${literal(engine)}, ${literal(run)}, ${Number(batch)}, ` +
+        `SELECT ${COPIED}, CAST(input AS ${text}), id, claim, ${claimLiteral(engine)}, ${claimLiteral(run)}, ${Number(batch)}, ` +
         `round(${now} - coalesce(${ageMs}, 0)), ${Math.round(now)} ` +
-        `FROM ${this.#outbox} WHERE ${among(ids)} AND claim = ${literal(claim)} ORDER BY id ON ${skip}`,
+        `FROM ${this.#outbox} WHERE ${idInSql(ids)} AND claim = ${claimLiteral(claim)} ORDER BY id ON ${skip}`,
     );
   }
 
@@ -86,7 +86,7 @@ export class HistoryTable {
     const [engine = "", run = "", batch] = batchClaim.split(":");
     await this.#connection.query(
       `INSERT INTO ${this.#table} (handler, row_id, claim, engine_id, run_id, batch, started_ms) ` +
-        `VALUES ('', 0, ${literal(batchClaim)}, ${literal(engine)}, ${literal(run)}, ${Number(batch)}, ${Math.round(now)})`,
+        `VALUES ('', 0, ${claimLiteral(batchClaim)}, ${claimLiteral(engine)}, ${claimLiteral(run)}, ${Number(batch)}, ${Math.round(now)})`,
     );
   }
 
@@ -94,26 +94,26 @@ export class HistoryTable {
   async *runs(engine: string): AsyncGenerator<string> {
     for (let after = ""; ;) {
       const [row = []] = await this.#connection.query(
-        `SELECT run_id FROM ${this.#table} WHERE engine_id = ${literal(engine)} ${after} ORDER BY run_id LIMIT 1`,
+        `SELECT run_id FROM ${this.#table} WHERE engine_id = ${claimLiteral(engine)} ${after} ORDER BY run_id LIMIT 1`,
       );
-      const run = textOf(row[0]);
+      const run = columnText(row[0]);
       if (run === undefined) return;
       yield run;
-      after = `AND run_id > ${literal(run)}`;
+      after = `AND run_id > ${claimLiteral(run)}`;
     }
   }
 
   /** Lists the rows of the next complete batches of a run. */
   async listAfter(engine: string, run: string, batch: number): Promise<HistoryEntry[]> {
-    const { text, inputBytes } = SQL[this.#dialect];
+    const { text, inputBytes } = DIALECT_SQL[this.#dialect];
     const rows = await this.#connection.query(
       `SELECT CAST(id AS ${text}) AS id_text, CAST(row_id AS ${text}), claim, batch, ${inputBytes} FROM ${this.#table} ` +
-        `WHERE engine_id = ${literal(engine)} AND run_id = ${literal(run)} AND batch > ${batch} ORDER BY batch, id LIMIT ${ROWS_PER_ROUND + 1}`,
+        `WHERE engine_id = ${claimLiteral(engine)} AND run_id = ${claimLiteral(run)} AND batch > ${batch} ORDER BY batch, id LIMIT ${ROWS_PER_ROUND + 1}`,
     );
     const entries = rows.map(([historyId, id, claim, number, bytes]) => ({
       historyId: String(historyId),
       id: String(id),
-      claim: textOf(claim) ?? "",
+      claim: columnText(claim) ?? "",
       batch: Number(number),
       inputBytes: Number(bytes),
     }));
@@ -126,14 +126,14 @@ export class HistoryTable {
     bytesMax: number,
     now: number,
   ): Promise<Array<OutboxRow & { readonly historyId: string }>> {
-    const { text, inputBytes } = SQL[this.#dialect];
+    const { text, inputBytes } = DIALECT_SQL[this.#dialect];
     const rows = await this.#connection.query(
       `SELECT CAST(row_id AS ${text}), ${inputBytes}, claim, NULL, ${COPIED}, CASE WHEN ${inputBytes} <= ${bytesMax} THEN input END, ` +
-        `created_ms, CAST(id AS ${text}) AS id_text FROM ${this.#table} WHERE ${among(historyIds)} ORDER BY id`,
+        `created_ms, CAST(id AS ${text}) AS id_text FROM ${this.#table} WHERE ${idInSql(historyIds)} ORDER BY id`,
     );
     return rows.map((values) => {
-      const row = listedRow(values);
-      const [delay, limitKey, queue, input, createdMs, historyId = ""] = values.slice(-6).map(unlessBlank);
+      const row = toListedRow(values);
+      const [delay, limitKey, queue, input, createdMs, historyId = ""] = values.slice(-6).map(nonBlankText);
       const ageMs = Math.max(0, now - Number(createdMs));
       return { ...row, claim: row.claim ?? "", delay, limitKey, queue, input, ageMs, historyId };
     });
@@ -145,14 +145,14 @@ export class HistoryTable {
    */
   async deleteBefore(engine: string, time: number): Promise<boolean> {
     const rows = await this.#connection.query(
-      `SELECT CAST(id AS ${SQL[this.#dialect].text}) AS id_text, handler FROM ${this.#table} ` +
-        `WHERE engine_id = ${literal(engine)} AND started_ms < ${Math.round(time)} ORDER BY started_ms, id LIMIT ${ROWS_PER_ROUND + 1}`,
+      `SELECT CAST(id AS ${DIALECT_SQL[this.#dialect].text}) AS id_text, handler FROM ${this.#table} ` +
+        `WHERE engine_id = ${claimLiteral(engine)} AND started_ms < ${Math.round(time)} ORDER BY started_ms, id LIMIT ${ROWS_PER_ROUND + 1}`,
     );
     const ids = rows.map(([id]) => String(id));
-    if (textOf(rows.at(-1)?.[1]) !== undefined)
-      await this.#connection.query(`UPDATE ${this.#table} SET ${CLEARED} WHERE ${among(ids.slice(-1))}`);
+    if (columnText(rows.at(-1)?.[1]) !== undefined)
+      await this.#connection.query(`UPDATE ${this.#table} SET ${CLEARED} WHERE ${idInSql(ids.slice(-1))}`);
     if (ids.length > 1)
-      await this.#connection.query(`DELETE FROM ${this.#table} WHERE ${among(ids.slice(0, -1))}`);
+      await this.#connection.query(`DELETE FROM ${this.#table} WHERE ${idInSql(ids.slice(0, -1))}`);
     return ids.length > ROWS_PER_ROUND;
   }
 }

@@ -19,8 +19,8 @@ function inTransaction(sql: string): string {
 
 /** Rejects if the address is invalid. The error explains the problem and does not include the password. */
 export async function mysqlConnection(url: string, timeout: number) {
-  const { loadDriver, openSession, readAddress, tlsWarning } = await import("@holdfast/log-mysql");
-  const { servers, options } = readAddress(url);
+  const { loadDriver, openSession, parseAddress, tlsWarning } = await import("@holdfast/log-mysql");
+  const { servers, options } = parseAddress(url);
   const [server, ...others] = servers;
   if (server === undefined || others.length > 0) throw new Error("a MySQL outbox must have exactly one host");
   const driver = await loadDriver();

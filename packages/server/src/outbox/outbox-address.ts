@@ -2,10 +2,10 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-export type Dialect = "postgres" | "mysql" | "sqlite";
+export type SqlDialect = "postgres" | "mysql" | "sqlite";
 
 export type OutboxAddress = {
-  readonly dialect: Dialect;
+  readonly dialect: SqlDialect;
   readonly url: string;
   /** The table name and the optional schema name. Both are safe to interpolate into SQL. */
   readonly table: string;
@@ -14,7 +14,7 @@ export type OutboxAddress = {
 
 export const OUTBOX_DEFAULTS = { table: "holdfast_outbox", intervalMs: 200 } as const;
 
-const SCHEMES: ReadonlyArray<readonly [RegExp, Dialect]> = [
+const SCHEMES: ReadonlyArray<readonly [RegExp, SqlDialect]> = [
   [/^postgres(ql)?:\/\//i, "postgres"],
   [/^(mysql|mariadb):\/\//i, "mysql"],
   [/^sqlite:./i, "sqlite"],

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 
-import { HoldfastError, reasonOf } from "@holdfast/protocol";
+import { HoldfastError, describeError } from "@holdfast/protocol";
 
 import { mysqlConnection } from "./mysql-connection.ts";
 import { invalidOutbox, type OutboxAddress } from "./outbox-address.ts";
@@ -16,17 +16,17 @@ export type OutboxConnection = {
   close(): Promise<void>;
 };
 
-const ANSWER_MS = 10_000;
+const RESPONSE_MS = 10_000;
 
 /** Rejects with `config-invalid` if the address is invalid or the driver is missing. Does not contact the database. */
 export async function outboxConnection({ dialect, url }: OutboxAddress): Promise<OutboxConnection> {
   try {
     if (dialect === "sqlite") return sqliteConnection(url.replace(/^sqlite:(\/\/)?/i, ""));
-    return await (dialect === "postgres" ? postgresConnection(url) : mysqlConnection(url, ANSWER_MS));
+    return await (dialect === "postgres" ? postgresConnection(url) : mysqlConnection(url, RESPONSE_MS));
   } catch (error) {
     if (error instanceof HoldfastError) throw error;
     if ((error as NodeJS.ErrnoException).code !== "ERR_MODULE_NOT_FOUND")
-      throw invalidOutbox(`outbox.url cannot be used: ${reasonOf(error)}`);
+      throw invalidOutbox(`outbox.url cannot be used: ${describeError(error)}`);
     const driver = dialect === "postgres" ? "pg" : "mysql2";
     throw invalidOutbox("The database driver for outbox.url is not installed", `Run: npm install ${driver}`);
   }
@@ -35,7 +35,7 @@ export async function outboxConnection({ dialect, url }: OutboxAddress): Promise
 async function postgresConnection(url: string): Promise<OutboxConnection> {
   const connection = await (await import("@holdfast/log-postgres")).openPostgresConnection(url);
   return {
-    query: (text) => connection.query(text, [], ANSWER_MS),
+    query: (text) => connection.query(text, [], RESPONSE_MS),
     close: () => connection.close(),
   };
 }

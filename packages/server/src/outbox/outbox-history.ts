@@ -10,15 +10,15 @@
 
 import type { DocumentChange } from "@holdfast/engine";
 
-import { documentsUnder, documentText } from "../engine/documents.ts";
+import { listDocuments, documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { refusalOf } from "../ingress/outcome.ts";
-import type { Claims } from "./claims.ts";
+import { rejectionError } from "../ingress/outcome.ts";
+import type { OutboxClaims } from "./claims.ts";
 import type { HistoryTable } from "./history-table.ts";
-import { ROWS_PER_ROUND, storedError, type OutboxTable, type RowName } from "./outbox-table.ts";
-import type { Rejection } from "./rejection.ts";
+import { ROWS_PER_ROUND, storedError, type OutboxTable, type OutboxRowId } from "./outbox-table.ts";
+import type { RowRejection } from "./rejection.ts";
 import { settleReplies } from "./remote-rows.ts";
-import { startInOrder, startRow, withinBytes, type RowLimits } from "./row-start.ts";
+import { startInOrder, startRow, limitRowsByBytes, type RowLimits } from "./row-start.ts";
 
 /** By run: the last batch whose missing rows have been recorded. */
 const SCANNED = "outbox/history/scanned/";
@@ -29,7 +29,7 @@ const RECOVERED = "outbox/history/recovered/";
 /** IDs in keys have a fixed width, so that they sort as numbers. */
 const ID_DIGITS = 19;
 /** The rejection of the history's marker. A log lacks the marker only if the history does not cover that log. */
-const NOT_COVERED: Rejection = {
+const NOT_COVERED: RowRejection = {
   message:
     "the backup is older than the history, so rows that started between the backup and this row's started_ms are lost. " +
     "Restore a newer backup, or insert those rows again and delete this row",
@@ -41,7 +41,7 @@ export type RejectedHistory = { readonly count: number; readonly firstId: string
 
 type Parts = HistoryOptions & {
   readonly engine: EngineAccess;
-  readonly claims: Claims;
+  readonly claims: OutboxClaims;
   readonly outbox: OutboxTable;
   readonly limits: RowLimits;
 };
@@ -58,11 +58,11 @@ export class OutboxHistory {
   }
 
   get hasMissingRows(): boolean {
-    return documentsUnder(this.#parts.engine.tables, MISSING, 1).length > 0;
+    return listDocuments(this.#parts.engine.tables, MISSING, 1).length > 0;
   }
 
   /** Call this when the receipts of the rows are durable, and before the rows are deleted. */
-  async add(rows: readonly RowName[]): Promise<void> {
+  async add(rows: readonly OutboxRowId[]): Promise<void> {
     const { engine, claims, table } = this.#parts;
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim))
       await table.add(
@@ -74,7 +74,7 @@ export class OutboxHistory {
   }
 
   /** Finds and starts the rows that the log lacks. Call this before any receipt is removed. */
-  async recover(hasReceipt: (row: RowName) => boolean): Promise<void> {
+  async recover(hasReceipt: (row: OutboxRowId) => boolean): Promise<void> {
     const { engine, claims, table } = this.#parts;
     await table.ensure();
     const runs: string[] = [];
@@ -93,7 +93,7 @@ export class OutboxHistory {
     return await table.deleteBefore(claims.claimant.engine, engine.now() - retentionMs);
   }
 
-  async #recordMissing(run: string, hasReceipt: (row: RowName) => boolean): Promise<void> {
+  async #recordMissing(run: string, hasReceipt: (row: OutboxRowId) => boolean): Promise<void> {
     const { engine, claims, table, outbox } = this.#parts;
     for (;;) {
       const after = Number(documentText(engine.tables, SCANNED + run) ?? claims.lastNumberOf(run));
@@ -112,8 +112,8 @@ export class OutboxHistory {
   /** Resolves with true if any row is no longer missing. That includes a row that an operator has deleted from the history. */
   async #startPage(): Promise<boolean> {
     const { engine, table, limits } = this.#parts;
-    const listed = documentsUnder(engine.tables, MISSING, ROWS_PER_ROUND, this.#pass?.after);
-    const page = withinBytes(
+    const listed = listDocuments(engine.tables, MISSING, ROWS_PER_ROUND, this.#pass?.after);
+    const page = limitRowsByBytes(
       listed.map(({ key, text }) => ({ key, inputBytes: Number(text) })),
       limits,
     );
@@ -141,7 +141,7 @@ export class OutboxHistory {
     const keys = [...ids].flatMap((id) => [keyOf(MISSING, id), keyOf(RECOVERED, id)]);
     if (keys.length > 0) await this.#record(keys.map((key) => ({ key, text: undefined })));
     const after = page.at(-1)?.key;
-    const hasMore = after !== undefined && documentsUnder(engine.tables, MISSING, 1, after).length > 0;
+    const hasMore = after !== undefined && listDocuments(engine.tables, MISSING, 1, after).length > 0;
     this.#pass = hasMore ? { after, rejected } : undefined;
     if (!hasMore) this.rejected = rejected;
     return ids.size > 0;
@@ -149,7 +149,7 @@ export class OutboxHistory {
 
   async #record(changes: readonly DocumentChange[]): Promise<void> {
     const outcome = await this.#parts.engine.propose({ kind: "keep-documents" }, changes);
-    if (!outcome.ok) throw refusalOf(outcome);
+    if (!outcome.ok) throw rejectionError(outcome);
   }
 }
 

@@ -7,12 +7,12 @@
 import { hash } from "node:crypto";
 
 import type { Claimant } from "./claims.ts";
-import type { Dialect, OutboxAddress } from "./outbox-address.ts";
+import type { SqlDialect, OutboxAddress } from "./outbox-address.ts";
 import type { OutboxConnection } from "./outbox-connection.ts";
-import { FINAL_CODES, type RowTarget } from "./rejection.ts";
+import { FINAL_ERROR_CODES, type RowTarget } from "./rejection.ts";
 
 /** Permanently identifies a row. An id can be reused after a TRUNCATE, but never with the same claim. */
-export type RowName = { readonly id: string; readonly claim: string };
+export type OutboxRowId = { readonly id: string; readonly claim: string };
 
 /** The columns that are read before a row is claimed. They are enough to decide which engine takes the row. */
 export type ListedRow = RowTarget & {
@@ -23,7 +23,7 @@ export type ListedRow = RowTarget & {
 };
 
 export type OutboxRow = ListedRow &
-  RowName & {
+  OutboxRowId & {
     /** Undefined if the input is blank or too large to read. */
     readonly input: string | undefined;
     readonly delay: string | undefined;
@@ -57,7 +57,7 @@ export type IdBounds = {
 };
 
 export const LOWEST_ID = -9223372036854775807n;
-export const WHOLE_TABLE: IdRange = { after: LOWEST_ID, until: undefined };
+export const FULL_ID_RANGE: IdRange = { after: LOWEST_ID, until: undefined };
 export const ROWS_PER_ROUND = 500;
 /**
  * The maximum number of rows that one statement reads, however many rejected rows the table has. The limit matters because
@@ -70,9 +70,9 @@ const SQLITE_ERROR = 1;
 
 const NO_ERROR = isBlank("error");
 const NO_CLAIM = isBlank("claim");
-const IS_FINAL = `(error IS NOT NULL AND (${FINAL_CODES.map((code) => `error LIKE '${code}:%'`).join(" OR ")}))`;
+const IS_FINAL = `(error IS NOT NULL AND (${FINAL_ERROR_CODES.map((code) => `error LIKE '${code}:%'`).join(" OR ")}))`;
 
-export const TEXTS =
+export const TEXT_COLUMNS =
   "handler text NOT NULL, object_key text, delay text, scope text, limit_key text, idempotency_key text, queue text";
 
 type Sql = {
@@ -87,7 +87,7 @@ type Sql = {
   readonly create: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => readonly string[];
 };
 
-export const SQL: Readonly<Record<Dialect, Sql>> = {
+export const DIALECT_SQL: Readonly<Record<SqlDialect, Sql>> = {
   postgres: {
     quote: '"',
     text: "text",
@@ -96,7 +96,7 @@ export const SQL: Readonly<Record<Dialect, Sql>> = {
     ageMs: "CASE WHEN isfinite(created_at) THEN 1000 * extract(epoch FROM now() - created_at) ELSE 0 END",
     identity: (table) => `SELECT CAST(CAST(CAST('${table}' AS regclass) AS oid) AS text)`,
     create: (table, address) => [
-      `CREATE TABLE IF NOT EXISTS ${table} (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, ${TEXTS}, input text, ` +
+      `CREATE TABLE IF NOT EXISTS ${table} (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, ${TEXT_COLUMNS}, input text, ` +
         "created_at timestamptz NOT NULL DEFAULT clock_timestamp(), claim text, error text)",
       `CREATE INDEX IF NOT EXISTS ${address.table}_waiting ON ${table} (id) WHERE error IS NULL`,
     ],
@@ -111,7 +111,7 @@ export const SQL: Readonly<Record<Dialect, Sql>> = {
       "SELECT CAST(create_time AS char) FROM information_schema.tables " +
       `WHERE table_schema = ${schema === undefined ? "DATABASE()" : `'${schema}'`} AND table_name = '${table}'`,
     create: (table) => [
-      `CREATE TABLE IF NOT EXISTS ${table} (id bigint AUTO_INCREMENT PRIMARY KEY, ${TEXTS}, input longtext, ` +
+      `CREATE TABLE IF NOT EXISTS ${table} (id bigint AUTO_INCREMENT PRIMARY KEY, ${TEXT_COLUMNS}, input longtext, ` +
         `created_at datetime(3) NOT NULL DEFAULT (utc_timestamp(3)), claim text, error varchar(${ERROR_LENGTH}), INDEX (error)) ` +
         "ENGINE=InnoDB CHARACTER SET utf8mb4",
     ],
@@ -125,7 +125,7 @@ export const SQL: Readonly<Record<Dialect, Sql>> = {
     identity: (_, { table }) =>
       `SELECT CAST(rootpage AS text) FROM sqlite_schema WHERE name = '${table}' COLLATE NOCASE`,
     create: (table, { table: name, schema }) => [
-      `CREATE TABLE IF NOT EXISTS ${table} (id integer PRIMARY KEY, ${TEXTS}, input text, ` +
+      `CREATE TABLE IF NOT EXISTS ${table} (id integer PRIMARY KEY, ${TEXT_COLUMNS}, input text, ` +
         "created_at text NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f')), claim text, error text)",
       `CREATE INDEX IF NOT EXISTS ${schema === undefined ? "" : `${schema}.`}${name}_waiting ON "${name}" (id) WHERE error IS NULL`,
     ],
@@ -145,7 +145,7 @@ export class OutboxTable {
   constructor(connection: OutboxConnection, address: OutboxAddress) {
     this.#connection = connection;
     this.#address = address;
-    this.#sql = SQL[address.dialect];
+    this.#sql = DIALECT_SQL[address.dialect];
     const { text } = this.#sql;
     this.#table = qualifiedName(address);
     // Read the id as text, because a JavaScript number cannot represent every id.
@@ -162,7 +162,7 @@ export class OutboxTable {
     }
     const place = this.#address.url.replace(/\/\/[^/]*@/, "//").replace(/\?.*/s, "");
     const [identity = []] = await this.#connection.query(this.#sql.identity(this.#table, this.#address));
-    this.fingerprint = hash("sha256", `${place} ${this.#table} ${textOf(identity[0])}`).slice(0, 16);
+    this.fingerprint = hash("sha256", `${place} ${this.#table} ${columnText(identity[0])}`).slice(0, 16);
   }
 
   /** Returns the bounds of the table and of the page that starts after the given id. */
@@ -174,8 +174,8 @@ export class OutboxTable {
     ].map((which) => `CAST((SELECT id FROM ${this.#table} ${which}) AS ${this.#sql.text})`);
     const [row = []] = await this.#connection.query(`SELECT ${ids.join(", ")}`);
     const [pageEnd, belowRecent, highest] = row
-      .map(textOf)
-      .map((id) => (id === undefined ? undefined : BigInt(whole(id))));
+      .map(columnText)
+      .map((id) => (id === undefined ? undefined : BigInt(requireInteger(id))));
     return { pageEnd, belowRecent, highest };
   }
 
@@ -196,7 +196,7 @@ export class OutboxTable {
 
   /** Lists the oldest waiting rows of a page. */
   listWaiting(claimant: Claimant, handlers: readonly string[], page: IdRange): Promise<ListedRow[]> {
-    return this.#list(claimant, `${within(page)} AND ${this.#isWaiting(handlers)}`);
+    return this.#list(claimant, `${idRangeSql(page)} AND ${this.#isWaiting(handlers)}`);
   }
 
   /**
@@ -210,7 +210,10 @@ export class OutboxTable {
     floor: bigint,
   ): Promise<ListedRow[]> {
     const isMissed = `(id <= ${floor} OR NOT ${this.#isWaiting(handlers)})`;
-    return this.#list(claimant, `${within(page)} AND error IS NOT NULL AND NOT ${IS_FINAL} AND ${isMissed}`);
+    return this.#list(
+      claimant,
+      `${idRangeSql(page)} AND error IS NOT NULL AND NOT ${IS_FINAL} AND ${isMissed}`,
+    );
   }
 
   /**
@@ -230,13 +233,13 @@ export class OutboxTable {
       `SELECT ${this.#listed} FROM ${this.#table} WHERE ${condition} AND (${NO_CLAIM} OR ${claimedBy(claimant)}) ` +
         `ORDER BY id LIMIT ${ROWS_PER_ROUND}`,
     );
-    return rows.map(listedRow);
+    return rows.map(toListedRow);
   }
 
   /** Claims the given rows if they are still unclaimed. */
   async claim(ids: readonly string[], claim: string): Promise<void> {
     await this.#connection.query(
-      `UPDATE ${this.#table} SET claim = ${literal(claim)} WHERE ${among(ids)} AND ${NO_CLAIM}`,
+      `UPDATE ${this.#table} SET claim = ${claimLiteral(claim)} WHERE ${idInSql(ids)} AND ${NO_CLAIM}`,
     );
   }
 
@@ -245,31 +248,31 @@ export class OutboxTable {
     const { inputBytes, ageMs, text } = this.#sql;
     const rows = await this.#connection.query(
       `SELECT ${this.#listed}, delay, limit_key, queue, CASE WHEN ${inputBytes} <= ${bytesMax} THEN CAST(input AS ${text}) END, ${ageMs} ` +
-        `FROM ${this.#table} WHERE ${among(ids)} AND ${claimedBy(claimant)} AND NOT ${IS_FINAL} ORDER BY id`,
+        `FROM ${this.#table} WHERE ${idInSql(ids)} AND ${claimedBy(claimant)} AND NOT ${IS_FINAL} ORDER BY id`,
     );
     return rows.map((values) => {
-      const row = listedRow(values);
-      const [delay, limitKey, queue, input] = values.slice(-5, -1).map(unlessBlank);
+      const row = toListedRow(values);
+      const [delay, limitKey, queue, input] = values.slice(-5, -1).map(nonBlankText);
       const age = Math.max(0, Math.floor(Number(values.at(-1))));
       return { ...row, claim: row.claim ?? "", delay, limitKey, queue, input, ageMs: age };
     });
   }
 
   /** Removes these claims, so that any engine can take the rows. */
-  async release(rows: readonly RowName[]): Promise<void> {
+  async release(rows: readonly OutboxRowId[]): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim))
       await this.#connection.query(
-        `UPDATE ${this.#table} SET claim = NULL WHERE ${among(same.map(({ id }) => id))} AND claim = ${literal(claim)}`,
+        `UPDATE ${this.#table} SET claim = NULL WHERE ${idInSql(same.map(({ id }) => id))} AND claim = ${claimLiteral(claim)}`,
       );
   }
 
-  async delete(rows: readonly RowName[]): Promise<void> {
+  async delete(rows: readonly OutboxRowId[]): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim)) {
-      const ids = same.map(({ id }) => whole(id));
-      const them = `FROM ${this.#table} WHERE ${among(ids)} AND claim = ${literal(claim)}`;
+      const ids = same.map(({ id }) => requireInteger(id));
+      const them = `FROM ${this.#table} WHERE ${idInSql(ids)} AND claim = ${claimLiteral(claim)}`;
       // With an IN list, MySQL and MariaDB may scan the whole table and block on every uncommitted insert.
       const wanted = ids.map((id) => `SELECT ${id} AS id`).join(" UNION ALL ");
-      const byKey = `t FROM (${wanted}) w STRAIGHT_JOIN ${this.#table} t FORCE INDEX (PRIMARY) WHERE t.id = w.id AND claim = ${literal(claim)}`;
+      const byKey = `t FROM (${wanted}) w STRAIGHT_JOIN ${this.#table} t FORCE INDEX (PRIMARY) WHERE t.id = w.id AND claim = ${claimLiteral(claim)}`;
       await this.#connection.query(`DELETE ${this.#address.dialect === "mysql" ? byKey : them}`);
       // Verify the delete. Rows that remain would otherwise be started repeatedly.
       if ((await this.#connection.query(`SELECT id ${them}`)).length > 0)
@@ -280,8 +283,8 @@ export class OutboxTable {
   /** Stores why these rows cannot be started, unless their claims have changed. A late write never overwrites a final error. */
   async reject(rows: ReadonlyArray<Pick<ListedRow, "id" | "claim">>, reason: string): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim)) {
-      const hasClaim = claim === undefined ? NO_CLAIM : `claim = ${literal(claim)}`;
-      const which = `${among(same.map(({ id }) => id))} AND ${hasClaim} AND NOT ${IS_FINAL}`;
+      const hasClaim = claim === undefined ? NO_CLAIM : `claim = ${claimLiteral(claim)}`;
+      const which = `${idInSql(same.map(({ id }) => id))} AND ${hasClaim} AND NOT ${IS_FINAL}`;
       const hex = Buffer.from(storedError(reason)).toString("hex");
       const error =
         this.#address.dialect === "postgres"
@@ -294,9 +297,9 @@ export class OutboxTable {
   /** Returns a sample of the claims on the waiting rows of a page. */
   async waitingClaims(page: IdRange): Promise<string[]> {
     const rows = await this.#connection.query(
-      `SELECT DISTINCT claim FROM ${this.#table} WHERE ${within(page)} AND ${NO_ERROR} AND NOT ${NO_CLAIM} ORDER BY claim LIMIT 10`,
+      `SELECT DISTINCT claim FROM ${this.#table} WHERE ${idRangeSql(page)} AND ${NO_ERROR} AND NOT ${NO_CLAIM} ORDER BY claim LIMIT 10`,
     );
-    return rows.map(([claim]) => textOf(claim) ?? "");
+    return rows.map(([claim]) => columnText(claim) ?? "");
   }
 
   async count(page: IdRange): Promise<OutboxCounts> {
@@ -304,7 +307,7 @@ export class OutboxTable {
     const counts = [NO_ERROR, IS_FINAL, isUnclaimed].map((is) => `count(CASE WHEN ${is} THEN 1 END)`);
     const [row = []] = await this.#connection.query(
       `SELECT count(*), ${counts.join(", ")}, max(CASE WHEN ${NO_ERROR} THEN ${this.#sql.ageMs} END) ` +
-        `FROM ${this.#table} WHERE ${within(page)}`,
+        `FROM ${this.#table} WHERE ${idRangeSql(page)}`,
     );
     const [all = 0, waiting = 0, final = 0, unclaimed = 0, oldestMs = 0] = row.map(Number);
     return { waiting, refused: all - waiting, final, unclaimed, oldestMs: Math.max(0, oldestMs) };
@@ -312,7 +315,7 @@ export class OutboxTable {
 }
 
 export function qualifiedName({ dialect, schema, table }: OutboxAddress): string {
-  const { quote } = SQL[dialect];
+  const { quote } = DIALECT_SQL[dialect];
   return (schema === undefined ? [table] : [schema, table]).map((name) => quote + name + quote).join(".");
 }
 
@@ -333,7 +336,7 @@ export function storedError(reason: string): string {
     .replaceAll(/[^ -~]/g, "?");
 }
 
-export function listedRow([
+export function toListedRow([
   id,
   bytes,
   claim,
@@ -346,25 +349,25 @@ export function listedRow([
   return {
     id: String(id),
     inputBytes: Number(bytes),
-    claim: unlessBlank(claim),
-    error: unlessBlank(error),
-    handler: textOf(handler) ?? "",
-    // Do not use `unlessBlank` here, because a string of spaces is a valid object key.
-    key: textOf(key),
-    scope: unlessBlank(scope),
-    idempotencyKey: unlessBlank(idempotencyKey),
+    claim: nonBlankText(claim),
+    error: nonBlankText(error),
+    handler: columnText(handler) ?? "",
+    // Do not use `nonBlankText` here, because a string of spaces is a valid object key.
+    key: columnText(key),
+    scope: nonBlankText(scope),
+    idempotencyKey: nonBlankText(idempotencyKey),
   };
 }
 
 /** Converts a column value to a string. An empty string counts as NULL, because some languages have no null string. */
-export function textOf(value: unknown): string | undefined {
+export function columnText(value: unknown): string | undefined {
   if (value === null || value === undefined) return undefined;
   return (value instanceof Uint8Array ? Buffer.from(value).toString() : `${value as string}`) || undefined;
 }
 
-/** Like `textOf`, but also returns undefined for a whitespace-only string. This must agree with the SQL in `isBlank`. */
-export function unlessBlank(value: unknown): string | undefined {
-  const text = textOf(value);
+/** Like `columnText`, but also returns undefined for a whitespace-only string. This must agree with the SQL in `isBlank`. */
+export function nonBlankText(value: unknown): string | undefined {
+  const text = columnText(value);
   return text !== undefined && /[^ \t\r\n]/.test(text) ? text : undefined;
 }
 
@@ -374,28 +377,29 @@ function isBlank(column: string): string {
   return `(${column} IS NULL OR (substr(${column}, 1, 1) IN ('', ' ', '\t', '\r', '\n') AND trim(${stripped}) = ''))`;
 }
 
-function within({ after, until }: IdRange): string {
+function idRangeSql({ after, until }: IdRange): string {
   return until === undefined ? `id > ${after}` : `id > ${after} AND id <= ${until}`;
 }
 
-export function among(ids: readonly string[]): string {
-  return `id IN (${ids.map(whole).join(", ")})`;
+export function idInSql(ids: readonly string[]): string {
+  return `id IN (${ids.map(requireInteger).join(", ")})`;
 }
 
 function claimedBy({ engine, copies }: Claimant): string {
-  const beginsWith = (prefix: string): string => `substr(claim, 1, ${prefix.length}) = ${literal(prefix)}`;
+  const beginsWith = (prefix: string): string =>
+    `substr(claim, 1, ${prefix.length}) = ${claimLiteral(prefix)}`;
   const notCopies = [...copies].map(
-    ([run, last]) => `NOT (${beginsWith(run)} AND substr(claim, ${run.length + 2}) > ${literal(last)})`,
+    ([run, last]) => `NOT (${beginsWith(run)} AND substr(claim, ${run.length + 2}) > ${claimLiteral(last)})`,
   );
   return `(${[beginsWith(engine), ...notCopies].join(" AND ")})`;
 }
 
-function whole(id: string): string {
+function requireInteger(id: string): string {
   if (/^-?\d+$/.test(id)) return id;
   throw new Error('the column "id" must be an integer');
 }
 
-export function literal(claim: string): string {
+export function claimLiteral(claim: string): string {
   if (/^[\w:-]+$/.test(claim)) return `'${claim}'`;
   throw new Error('the column "claim" contains a value that Holdfast did not write: set it to NULL');
 }

@@ -20,24 +20,24 @@
  * that committed below the floor and are not in the index.
  */
 
-import { documentsUnder, documentText } from "../engine/documents.ts";
+import { listDocuments, documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { Claims } from "./claims.ts";
+import { OutboxClaims } from "./claims.ts";
 import { OutboxHistory, type HistoryOptions } from "./outbox-history.ts";
 import {
   LOWEST_ID,
   ROWS_PER_ROUND,
   storedError,
-  WHOLE_TABLE,
+  FULL_ID_RANGE,
   type IdRange,
   type ListedRow,
   type OutboxRow,
   type OutboxTable,
-  type RowName,
+  type OutboxRowId,
 } from "./outbox-table.ts";
-import { errorOf, missingHandler, type Rejection } from "./rejection.ts";
+import { toErrorColumn, missingHandler, type RowRejection } from "./rejection.ts";
 import { keyOwnersOf, settleReplies } from "./remote-rows.ts";
-import { startInOrder, startRow, withinBytes, type RowLimits } from "./row-start.ts";
+import { startInOrder, startRow, limitRowsByBytes, type RowLimits } from "./row-start.ts";
 
 /** Key prefixes of receipts. `STARTED` means that the row must be deleted, and `RELEASED` that its claim must be released. */
 const [STARTED, RELEASED] = ["outbox/started/", "outbox/released/"];
@@ -49,12 +49,12 @@ const RECEIPTS_MAX = 2 ** 30;
 /** How long another engine has to take a row before this engine reports that it lacks the handler. */
 const FOREIGN_MS = 1_000;
 
-type Rejected = { readonly row: ListedRow; readonly rejection: Rejection };
+type Rejected = { readonly row: ListedRow; readonly rejection: RowRejection };
 
-export class OutboxTaker {
+export class OutboxConsumer {
   /** The number of rows that have been started. */
   started = 0;
-  readonly claims: Claims;
+  readonly claims: OutboxClaims;
   readonly history: OutboxHistory | undefined;
   readonly #engine: EngineAccess;
   readonly #table: OutboxTable;
@@ -76,7 +76,7 @@ export class OutboxTaker {
 
   constructor(engine: EngineAccess, table: OutboxTable, limits: RowLimits, history?: HistoryOptions) {
     this.#engine = engine;
-    this.claims = new Claims(engine);
+    this.claims = new OutboxClaims(engine);
     this.#table = table;
     this.#limits = limits;
     this.history =
@@ -102,7 +102,7 @@ export class OutboxTaker {
     await this.#durable();
     await this.history?.recover((row) => documentText(tables, receiptOf(STARTED, row)) !== undefined);
     for (const prefix of [STARTED, RELEASED]) {
-      const receipts = documentsUnder(tables, prefix, RECEIPTS_MAX);
+      const receipts = listDocuments(tables, prefix, RECEIPTS_MAX);
       for (let at = 0; at < receipts.length; at += ROWS_PER_ROUND) {
         // Keep receipts that were written for another address or table, because their rows may still exist there. Still
         // apply them to this table, because the table may have been moved here. Receipts from earlier versions have no
@@ -111,7 +111,8 @@ export class OutboxTaker {
           receipts.slice(at, at + ROWS_PER_ROUND),
           ({ text }) => (text === "" || text === this.#table.fingerprint ? "here" : "elsewhere"),
         );
-        const rowOf = ({ key }: { readonly key: string }): RowName => rowOfReceipt(key.slice(prefix.length));
+        const rowOf = ({ key }: { readonly key: string }): OutboxRowId =>
+          rowOfReceipt(key.slice(prefix.length));
         await this.#apply(prefix, elsewhere.map(rowOf));
         await this.#finish(prefix, here.map(rowOf));
       }
@@ -138,7 +139,7 @@ export class OutboxTaker {
     // Read this second, so that it includes every row that committed before any row of `above`.
     const indexed = floor === LOWEST_ID ? [] : await this.#table.listIndexed(this.claims.claimant);
     const listed = [...indexed.filter(({ id }) => BigInt(id) <= floor), ...above].slice(0, ROWS_PER_ROUND);
-    const rows = withinBytes(listed, this.#limits);
+    const rows = limitRowsByBytes(listed, this.#limits);
     const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
     const { own, foreign } = await this.#split(rows);
     this.#foreignSince = new Map(foreign.map(({ row: { id } }) => [id, this.#foreignSince.get(id) ?? now]));
@@ -148,7 +149,7 @@ export class OutboxTaker {
       ({ row }) => !isAll || now - (this.#foreignSince.get(row.id) ?? now) >= FOREIGN_MS,
     );
     await this.#start(own);
-    await this.#leave(overdue);
+    await this.#leaveUnclaimed(overdue);
     if (!isAll) return true;
     if (belowRecent !== undefined && belowRecent > floor) {
       this.#retryableCheckedAt ??= this.#waitingCheckedAt;
@@ -165,19 +166,19 @@ export class OutboxTaker {
    */
   async retryRejected(): Promise<"started" | "continue" | "pause"> {
     const before = this.started;
-    const { startedAt, rest } = this.#pass ?? { startedAt: this.#engine.now(), rest: WHOLE_TABLE };
+    const { startedAt, rest } = this.#pass ?? { startedAt: this.#engine.now(), rest: FULL_ID_RANGE };
     const { until, end } = await this.#table.firstPage(rest);
     const page = { after: rest.after, until };
     const listed = await this.#table.listRetryable(this.claims.claimant, this.#handlers(), page, this.#floor);
-    const rows = withinBytes(listed, this.#limits);
+    const rows = limitRowsByBytes(listed, this.#limits);
     const { own, foreign } = await this.#split(rows);
     await this.#start(own);
-    await this.#leave(foreign);
+    await this.#leaveUnclaimed(foreign);
     const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
     const after = isAll ? until : BigInt(rows.at(-1)?.id ?? until);
     this.#pass = after === end ? undefined : { startedAt, rest: { after, until: end } };
     if (after === end) {
-      const isNeedless = rest === WHOLE_TABLE && rows.length === 0 && this.#floor === LOWEST_ID;
+      const isNeedless = rest === FULL_ID_RANGE && rows.length === 0 && this.#floor === LOWEST_ID;
       this.#retryableCheckedAt = isNeedless ? undefined : startedAt;
     }
     this.#retried += rows.length;
@@ -257,7 +258,7 @@ export class OutboxTaker {
   }
 
   /** Reports the missing handler in the rows, and leaves them unclaimed for an engine that has it. */
-  async #leave(foreign: readonly Rejected[]): Promise<void> {
+  async #leaveUnclaimed(foreign: readonly Rejected[]): Promise<void> {
     const claimed = foreign.flatMap(({ row: { id, claim } }) => (claim === undefined ? [] : [{ id, claim }]));
     if (claimed.length > 0) {
       const receipts = claimed.map((row) => this.#receipt(RELEASED, row));
@@ -277,7 +278,7 @@ export class OutboxTaker {
       rejected.map(({ row }) => row),
     );
     const byError = Map.groupBy(rejected, ({ row, rejection }) =>
-      storedError(errorOf(ownerOf(row), rejection)),
+      storedError(toErrorColumn(ownerOf(row), rejection)),
     );
     // A final error names an invocation, so that invocation must be durable first.
     await this.#durable();
@@ -288,20 +289,20 @@ export class OutboxTaker {
       );
   }
 
-  async #finish(prefix: string, rows: readonly RowName[]): Promise<void> {
+  async #finish(prefix: string, rows: readonly OutboxRowId[]): Promise<void> {
     if (rows.length === 0) return;
     await this.#apply(prefix, rows);
     const removals = rows.map((row) => ({ key: receiptOf(prefix, row), text: undefined }));
     await this.#engine.propose({ kind: "keep-documents" }, removals);
   }
 
-  async #apply(prefix: string, rows: readonly RowName[]): Promise<void> {
+  async #apply(prefix: string, rows: readonly OutboxRowId[]): Promise<void> {
     if (prefix === RELEASED) return await this.#table.release(rows);
     await this.history?.add(rows);
     await this.#table.delete(rows);
   }
 
-  #receipt(prefix: string, row: RowName): { readonly key: string; readonly text: string } {
+  #receipt(prefix: string, row: OutboxRowId): { readonly key: string; readonly text: string } {
     return { key: receiptOf(prefix, row), text: this.#table.fingerprint };
   }
 
@@ -310,11 +311,11 @@ export class OutboxTaker {
   }
 }
 
-function receiptOf(prefix: string, { id, claim }: RowName): string {
+function receiptOf(prefix: string, { id, claim }: OutboxRowId): string {
   return `${prefix}${id}/${claim}`;
 }
 
-function rowOfReceipt(name: string): RowName {
+function rowOfReceipt(name: string): OutboxRowId {
   const at = name.indexOf("/");
   return { id: name.slice(0, at), claim: name.slice(at + 1) };
 }

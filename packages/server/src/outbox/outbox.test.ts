@@ -11,13 +11,13 @@ import { temporaryDirectory, until } from "@holdfast/testkit";
 import { systemClock } from "../base/clock.ts";
 import { BodyProcessor } from "../bodies/body-processor.ts";
 import { createTestEngine } from "../embedded/test-engine.ts";
-import { documentsUnder, documentText } from "../engine/documents.ts";
+import { listDocuments, documentText } from "../engine/documents.ts";
 import { defaultCallLimits } from "../ingress/ingress-settings.ts";
 import { readOutboxAddress } from "./outbox-address.ts";
 import { outboxConnection } from "./outbox-connection.ts";
 import { outboxProblems } from "./outbox-problems.ts";
 import { OutboxTable } from "./outbox-table.ts";
-import { OutboxTaker } from "./outbox-taker.ts";
+import { OutboxConsumer } from "./outbox-taker.ts";
 import { checkOutbox, Outbox } from "./outbox.ts";
 import { RowCounter } from "./row-counter.ts";
 
@@ -31,9 +31,9 @@ it("a row that was started but not deleted does not start again a year later, bu
   const calls = [];
   const mail = service("mail", { send: (ctx, n) => ctx.run("note", () => void calls.push(n)) });
   const takerOf = async ({ engine }) => {
-    const taker = new OutboxTaker(engine, new OutboxTable(connection, address), defaultCallLimits);
-    await taker.recover();
-    return taker;
+    const consumer = new OutboxConsumer(engine, new OutboxTable(connection, address), defaultCallLimits);
+    await consumer.recover();
+    return consumer;
   };
   const first = await createTestEngine({ services: [mail] });
   const taker = await takerOf(first);
@@ -61,9 +61,9 @@ async function manualOutbox(t, services, limits = {}) {
   t.after(() => connection.close().then(() => db.close()));
   const table = new OutboxTable(connection, address);
   const takerOf = async ({ engine }, from = table) => {
-    const taker = new OutboxTaker(engine, from, { ...defaultCallLimits, ...limits });
-    await taker.recover();
-    return taker;
+    const consumer = new OutboxConsumer(engine, from, { ...defaultCallLimits, ...limits });
+    await consumer.recover();
+    return consumer;
   };
   const tested = await createTestEngine({ services });
   t.after(() => tested.close());
@@ -74,8 +74,8 @@ async function manualOutbox(t, services, limits = {}) {
   return { path, connection, fill, db, table, tested, takerOf, taker: await takerOf(tested), rows };
 }
 
-async function drain(taker) {
-  while (await taker.takeNew());
+async function drain(consumer) {
+  while (await consumer.takeNew());
 }
 
 function shop() {
@@ -182,14 +182,14 @@ it("holds keys until a pass has found the row with a blank error among many fina
 
 it("keys expire while rows are rejected faster than they are retried", async (t) => {
   const { fill, tested, taker } = await manualOutbox(t, []);
-  const begunAt = tested.engine.now();
+  const startedAt = tested.engine.now();
   for (let round = 0; round < 3; round++) {
     fill(600, "handler, error", "'gone/send', 'service-not-found: gone'");
     await drain(taker);
     await taker.retryRejected();
     await tested.advance("5s");
   }
-  assert.equal(taker.checkedUntil, begunAt);
+  assert.equal(taker.checkedUntil, startedAt);
 });
 
 it("starts rows in order after another engine has rejected some, among many rejected rows", async (t) => {
@@ -240,7 +240,7 @@ it("a copy of the log skips rows that the running original claimed after the cop
   fill(1, "handler, input", "'mail/send', 0");
   await drain(taker);
   await using copy = await createTestEngine({ services: [mail] });
-  await copy.engine.propose({ kind: "keep-documents" }, documentsUnder(tested.engine.tables, "outbox/", 10));
+  await copy.engine.propose({ kind: "keep-documents" }, listDocuments(tested.engine.tables, "outbox/", 10));
   const copyTaker = await takerOf(copy);
 
   // The original has started a full page of rows but has not deleted them yet.
@@ -269,7 +269,7 @@ it("after a restart, starts the rows that it had claimed, but not those that it 
   const next = await takerOf(restarted);
   await drain(next);
   assert.deepEqual([next.started, rows()], [1, []]);
-  assert.deepEqual(documentsUnder(restarted.engine.tables, "outbox/started/", 1), []);
+  assert.deepEqual(listDocuments(restarted.engine.tables, "outbox/started/", 1), []);
 });
 
 it("does not start a row again if its table was renamed before the row was deleted", async (t) => {

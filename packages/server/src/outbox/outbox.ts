@@ -1,17 +1,17 @@
 /** Polls an outbox for rows while an engine is the leader, and reports the outbox's problems. */
 
-import { reasonOf, withShownAddresses, type HealthInfo } from "@holdfast/protocol";
+import { describeError, redactAddresses, type HealthInfo } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
 import { HistoryTable } from "./history-table.ts";
 import { readOutboxAddress } from "./outbox-address.ts";
 import { outboxConnection, type OutboxConnection } from "./outbox-connection.ts";
 import { outboxProblems } from "./outbox-problems.ts";
 import { OutboxTable } from "./outbox-table.ts";
-import { OutboxTaker } from "./outbox-taker.ts";
-import { CHECKED_AGO } from "./remote-rows.ts";
+import { OutboxConsumer } from "./outbox-taker.ts";
+import { OUTBOX_CHECK_AGE } from "./remote-rows.ts";
 import { RowCounter } from "./row-counter.ts";
 import type { RowLimits } from "./row-start.ts";
 
@@ -48,7 +48,7 @@ export class Outbox {
   readonly #settings: OutboxSettings;
   readonly #connection: OutboxConnection;
   readonly #counter: RowCounter;
-  readonly #taker: OutboxTaker;
+  readonly #consumer: OutboxConsumer;
   readonly #running: Promise<void>;
   /** The time at which the outbox was opened, in engine time. */
   readonly #openedAt: number;
@@ -70,10 +70,10 @@ export class Outbox {
     const { retentionMs = 0 } = settings;
     const history =
       retentionMs > 0 ? { table: new HistoryTable(connection, address), retentionMs } : undefined;
-    this.#taker = new OutboxTaker(engine, table, settings.limits, history);
+    this.#consumer = new OutboxConsumer(engine, table, settings.limits, history);
     this.#counter = new RowCounter(table);
     this.#openedAt = engine.now();
-    engine.partitions?.serve(CHECKED_AGO, () => engine.now() - this.#taker.checkedUntil);
+    engine.partitions?.serve(OUTBOX_CHECK_AGE, () => engine.now() - this.#consumer.checkedUntil);
     this.#running = this.#run();
   }
 
@@ -87,7 +87,7 @@ export class Outbox {
   async #run(): Promise<void> {
     let retryMs = RETRY_MS_MIN;
     while (!this.#isClosed) {
-      const begun = this.#clock.elapsed();
+      const startedAt = this.#clock.elapsed();
       let waitMs = retryMs;
       try {
         const hasMore = await this.#round();
@@ -96,8 +96,8 @@ export class Outbox {
         waitMs = hasMore ? 0 : this.#settings.intervalMs;
       } catch (error) {
         this.#isRecovered = false;
-        const reason = withShownAddresses(reasonOf(error));
-        this.#failing = { since: this.#failing?.since ?? begun, lastAt: this.#clock.elapsed(), reason };
+        const reason = redactAddresses(describeError(error));
+        this.#failing = { since: this.#failing?.since ?? startedAt, lastAt: this.#clock.elapsed(), reason };
         retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
       }
       if (!this.#isClosed) this.#settings.onProblems?.(this.problems());
@@ -106,20 +106,20 @@ export class Outbox {
   }
 
   async #round(): Promise<boolean> {
-    if (!this.#isRecovered) await this.#taker.recover();
+    if (!this.#isRecovered) await this.#consumer.recover();
     this.#isRecovered = true;
     const now = this.#clock.elapsed();
     // Take no rows while the engine is rejecting work. They stay in the table, and the engine reports its own problem.
     const takes = this.#engine.health().refusal === undefined;
-    let hasMore = takes && (await this.#taker.takeNew());
+    let hasMore = takes && (await this.#consumer.takeNew());
     if (takes && now >= this.#retryRefusedAt) {
-      const next = await this.#taker.retryRejected();
+      const next = await this.#consumer.retryRejected();
       if (next === "started") hasMore = true;
       if (next === "pause") this.#retryRefusedAt = now + REVIEW_MS;
     }
-    if (takes && now >= this.#maintainHistoryAt && (await this.#taker.history?.maintain()) !== true)
+    if (takes && now >= this.#maintainHistoryAt && (await this.#consumer.history?.maintain()) !== true)
       this.#maintainHistoryAt = now + REVIEW_MS;
-    this.#engine.releaseKeys(this.#taker.checkedUntil);
+    this.#engine.releaseKeys(this.#consumer.checkedUntil);
     if (now >= this.#countAt && (await this.#counter.step()))
       this.#countAt = this.#clock.elapsed() + REVIEW_MS;
     return hasMore;
@@ -141,20 +141,20 @@ export class Outbox {
     const { table, intervalMs } = this.#settings;
     const failing = this.#failing;
     const abandoned = [...this.#counter.claims].find(
-      ([claim, passes]) => passes > ABANDONED_MS / REVIEW_MS && !this.#taker.claims.isOwn(claim),
+      ([claim, passes]) => passes > ABANDONED_MS / REVIEW_MS && !this.#consumer.claims.isOwn(claim),
     );
     return outboxProblems({
       table,
       failing: failing && { forMs: failing.lastAt - failing.since, reason: failing.reason },
       counts: this.#counter.counts,
-      rejectedHistory: this.#taker.history?.rejected,
+      rejectedHistory: this.#consumer.history?.rejected,
       abandonedClaim: abandoned?.[0],
-      heldMs: this.#engine.now() - Math.max(this.#openedAt, this.#taker.checkedUntil) - 2 * intervalMs,
+      heldMs: this.#engine.now() - Math.max(this.#openedAt, this.#consumer.checkedUntil) - 2 * intervalMs,
     });
   }
 
-  measure(): Sample[] {
-    const started = sample("holdfast_outbox_started_total", this.#taker.started);
+  measure(): MetricSample[] {
+    const started = sample("holdfast_outbox_started_total", this.#consumer.started);
     if (this.#counter.counts === undefined) return [started];
     const { waiting, refused, oldestMs } = this.#counter.counts;
     return [

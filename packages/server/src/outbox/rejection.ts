@@ -6,7 +6,7 @@
  * safe to start it once the deployment, the settings, the queue or the row itself has changed.
  */
 
-import { isKeyFree, runOf, type Invocation, type Tables } from "@holdfast/engine";
+import { isKeyFree, latestWorkflowRun, type Invocation, type Tables } from "@holdfast/engine";
 import { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -22,19 +22,19 @@ export type RowTarget = {
 
 export type KeyOwner = Pick<Invocation, "id" | "target">;
 
-export type Rejection = { readonly code?: ErrorCode; readonly message: string };
+export type RowRejection = { readonly code?: ErrorCode; readonly message: string };
 
 /**
  * A row is final if its `error` column starts with one of these codes and a colon. This is a stored format, because users'
  * tables contain such rows.
  */
-export const FINAL_CODES = [
+export const FINAL_ERROR_CODES = [
   "idempotency-conflict",
   "workflow-already-started",
 ] as const satisfies ErrorCode[];
 
 /** Parses the `handler` column. Both names are empty unless it has the form SERVICE/HANDLER. */
-export function handlerOf(row: RowTarget): { readonly service: string; readonly handler: string } {
+export function parseHandlerColumn(row: RowTarget): { readonly service: string; readonly handler: string } {
   const [, service = "", handler = ""] = /^([^/]+)\/([^/]+)$/.exec(row.handler) ?? [];
   return { service, handler };
 }
@@ -45,9 +45,9 @@ export function eventNameOf(row: RowTarget): string | undefined {
 }
 
 /** Returns a rejection if the row's handler is not registered with this engine. An event needs no handler. */
-export function missingHandler(tables: Tables, row: RowTarget): Rejection | undefined {
+export function missingHandler(tables: Tables, row: RowTarget): RowRejection | undefined {
   if (eventNameOf(row) !== undefined) return undefined;
-  const { service, handler } = handlerOf(row);
+  const { service, handler } = parseHandlerColumn(row);
   if (service === "")
     return {
       message: 'handler must be "SERVICE/HANDLER". Put the key of an object or workflow in object_key',
@@ -65,10 +65,10 @@ export function missingHandler(tables: Tables, row: RowTarget): Rejection | unde
 export function keyOwner(engine: EngineAccess, row: RowTarget): KeyOwner | undefined {
   if (eventNameOf(row) !== undefined) return undefined;
   const { tables } = engine;
-  const { service, handler } = handlerOf(row);
+  const { service, handler } = parseHandlerColumn(row);
   const { key = "", idempotencyKey } = row;
   const scope = row.scope === undefined ? {} : { scope: row.scope };
-  const run = key === "" ? undefined : runOf(tables, { service, key, ...scope });
+  const run = key === "" ? undefined : latestWorkflowRun(tables, { service, key, ...scope });
   const byIdempotencyKey = (objectKey: string): Readonly<Invocation> | undefined =>
     idempotencyKey === undefined
       ? undefined
@@ -90,12 +90,12 @@ export function keyOwner(engine: EngineAccess, row: RowTarget): KeyOwner | undef
 }
 
 /** Returns the value for the `error` column. The instructions come first, because the value is truncated to 500 characters. */
-export function errorOf(owner: KeyOwner | undefined, { code, message }: Rejection): string {
+export function toErrorColumn(owner: KeyOwner | undefined, { code, message }: RowRejection): string {
   const cause = code === undefined ? message : `${code}: ${message}`;
   const advice = "This row is not retried. Delete it, or change its key and set error to NULL.";
   if (code === "idempotency-conflict") return `${code}: ${advice} ${message}`;
   if (owner === undefined) return cause;
-  const final: (typeof FINAL_CODES)[number] =
+  const final: (typeof FINAL_ERROR_CODES)[number] =
     owner.target.kind === "run" ? "workflow-already-started" : "idempotency-conflict";
   return `${final}: ${advice} Its key belongs to ${owner.id}, and it was rejected with: ${cause}`;
 }

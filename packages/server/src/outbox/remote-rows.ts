@@ -1,13 +1,19 @@
 /** The parts of the outbox that exist only with several partitions. The outbox itself runs in partition 0. */
 
-import { COORDINATOR, placeOf, type DocumentChange, type Outcome } from "@holdfast/engine";
+import { COORDINATOR, callRoutingKey, type DocumentChange, type ApplyOutcome } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
-import { documentsUnder, documentText } from "../engine/documents.ts";
+import { listDocuments, documentText } from "../engine/documents.ts";
 import type { EngineAccess, PartitionCalls, Procedure } from "../engine/engine-access.ts";
 import type { Engine } from "../engine/engine.ts";
-import { refusalOf } from "../ingress/outcome.ts";
-import { handlerOf, keyOwner, type KeyOwner, type Rejection, type RowTarget } from "./rejection.ts";
+import { rejectionError } from "../ingress/outcome.ts";
+import {
+  parseHandlerColumn,
+  keyOwner,
+  type KeyOwner,
+  type RowRejection,
+  type RowTarget,
+} from "./rejection.ts";
 
 const REPLIES = "outbox/replies/";
 /** How long a round waits for the other partitions, and how often it checks for their replies, in ms. */
@@ -15,8 +21,8 @@ const [REPLIED_MS, POLL_MS] = [10_000, 2];
 const RELEASE_MS = 1_000;
 
 const KEY_OWNERS: Procedure<RowTarget[], Array<KeyOwner | undefined>> = { name: "outbox-key-owners" };
-/** Returns how long ago `OutboxTaker.checkedUntil` was, in ms, because the clocks of two partitions can differ. */
-export const CHECKED_AGO: Procedure<undefined, number> = { name: "outbox-checked-ago" };
+/** Returns how long ago `OutboxConsumer.checkedUntil` was, in ms, because the clocks of two partitions can differ. */
+export const OUTBOX_CHECK_AGE: Procedure<undefined, number> = { name: "outbox-checked-ago" };
 
 export function replyKeyOf(receipt: string): string {
   return REPLIES + receipt;
@@ -26,28 +32,28 @@ export function replyKeyOf(receipt: string): string {
  * Waits until the other partitions have replied to all rows. Removes the receipts of the rejected rows, so that those rows are
  * not deleted, and returns the reasons by receipt. Throws if a reply is overdue, in which case a later call resumes the wait.
  */
-export async function settleReplies(engine: EngineAccess): Promise<ReadonlyMap<string, Rejection>> {
+export async function settleReplies(engine: EngineAccess): Promise<ReadonlyMap<string, RowRejection>> {
   const { tables } = engine;
-  const rejections = new Map<string, Rejection>();
+  const rejections = new Map<string, RowRejection>();
   const removals: DocumentChange[] = [];
   const until = engine.now() + REPLIED_MS;
   // One round leaves at most `ROWS_PER_ROUND` of these documents.
-  for (const { key } of documentsUnder(tables, REPLIES, 2 ** 30)) {
+  for (const { key } of listDocuments(tables, REPLIES, 2 ** 30)) {
     while (documentText(tables, key) === "") {
       if (engine.now() > until) throw new Error("Another partition has not yet accepted its rows");
       await engine.delay(POLL_MS);
     }
-    const outcome = JSON.parse(documentText(tables, key) ?? "") as Outcome;
+    const outcome = JSON.parse(documentText(tables, key) ?? "") as ApplyOutcome;
     removals.push({ key, text: undefined });
     if (outcome.ok) continue;
     const receipt = key.slice(REPLIES.length);
-    const { code, message } = refusalOf(outcome);
+    const { code, message } = rejectionError(outcome);
     rejections.set(receipt, { code, message });
     removals.push({ key: receipt, text: undefined });
   }
   if (removals.length === 0) return rejections;
   const outcome = await engine.propose({ kind: "keep-documents" }, removals);
-  if (!outcome.ok) throw refusalOf(outcome);
+  if (!outcome.ok) throw rejectionError(outcome);
   return rejections;
 }
 
@@ -62,8 +68,8 @@ export async function keyOwnersOf(
     const own = rows.filter((row) => {
       const { key = "", scope, idempotencyKey } = row;
       if (key === "" && idempotencyKey === undefined) return false;
-      const call = { service: handlerOf(row).service, scope, idempotencyKey };
-      const places = [key, ""].map((each) => placeOf(partitions.placement, { ...call, key: each }));
+      const call = { service: parseHandlerColumn(row).service, scope, idempotencyKey };
+      const places = [key, ""].map((each) => callRoutingKey(partitions.placement, { ...call, key: each }));
       return places.some((place) => partitions.remoteOwnerAt(place) === partition);
     });
     if (own.length === 0) continue;
@@ -86,7 +92,7 @@ export async function keyOwnersOf(
 export function followOutbox(
   engine: Engine,
   calls: PartitionCalls,
-  onDefect: (error: unknown) => void,
+  onInternalError: (error: unknown) => void,
 ): Disposable {
   calls.serve(KEY_OWNERS, async (rows) => {
     const owners = rows.map((row) => keyOwner(engine, row));
@@ -96,11 +102,12 @@ export function followOutbox(
   const release = async (): Promise<void> => {
     const askedAt = engine.now();
     engine.releaseKeys(
-      askedAt - (await calls.call(COORDINATOR, CHECKED_AGO, undefined, { timeoutMs: RELEASE_MS })),
+      askedAt - (await calls.call(COORDINATOR, OUTBOX_CHECK_AGE, undefined, { timeoutMs: RELEASE_MS })),
     );
   };
   // The keys stay while partition 0 is unavailable.
-  const report = (error: unknown): void => (error instanceof HoldfastError ? undefined : onDefect(error));
+  const report = (error: unknown): void =>
+    error instanceof HoldfastError ? undefined : onInternalError(error);
   const timer = setInterval(() => void release().catch(report), RELEASE_MS).unref();
   return { [Symbol.dispose]: () => clearInterval(timer) };
 }

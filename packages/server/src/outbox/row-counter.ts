@@ -1,6 +1,6 @@
 /** Counts the rows of an outbox one page at a time, so that no statement scans a large table. */
 
-import { WHOLE_TABLE, type OutboxCounts, type OutboxTable } from "./outbox-table.ts";
+import { FULL_ID_RANGE, type OutboxCounts, type OutboxTable } from "./outbox-table.ts";
 
 const NONE: OutboxCounts = { waiting: 0, refused: 0, final: 0, unclaimed: 0, oldestMs: 0 };
 
@@ -11,7 +11,7 @@ export class RowCounter {
   claims: ReadonlyMap<string, number> = new Map();
   readonly #table: OutboxTable;
   #found: readonly string[] = [];
-  #rest = WHOLE_TABLE;
+  #rest = FULL_ID_RANGE;
   #sum = NONE;
 
   constructor(table: OutboxTable) {
@@ -38,7 +38,7 @@ export class RowCounter {
     }
     this.#found = isLast ? [] : found;
     this.#sum = isLast ? NONE : sum;
-    this.#rest = isLast ? WHOLE_TABLE : { after: until, until: end };
+    this.#rest = isLast ? FULL_ID_RANGE : { after: until, until: end };
     return isLast;
   }
 }

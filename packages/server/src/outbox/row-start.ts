@@ -3,9 +3,9 @@
 import type { DocumentChange } from "@holdfast/engine";
 import {
   HoldfastError,
-  flowOf,
+  pickFlowControl,
   parseDuration,
-  roundedInteger,
+  findRoundedInteger,
   roundedIntegerMessage,
 } from "@holdfast/protocol";
 
@@ -15,7 +15,7 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 import type { IngressSettings } from "../ingress/ingress-settings.ts";
 import { operatorSend } from "../ingress/operator-send.ts";
 import type { OutboxRow } from "./outbox-table.ts";
-import { eventNameOf, handlerOf, missingHandler, type Rejection } from "./rejection.ts";
+import { eventNameOf, parseHandlerColumn, missingHandler, type RowRejection } from "./rejection.ts";
 import { replyKeyOf } from "./remote-rows.ts";
 import { sendRowEvent } from "./row-event.ts";
 
@@ -39,10 +39,10 @@ export async function startRow(
   limits: RowLimits,
   row: OutboxRow,
   receipt: DocumentChange,
-): Promise<Rejection | undefined> {
+): Promise<RowRejection | undefined> {
   const missing = missingHandler(engine.tables, row);
   if (missing !== undefined) return missing;
-  const { service, handler } = handlerOf(row);
+  const { service, handler } = parseHandlerColumn(row);
   const known = engine.tables.service(service);
   if (row.inputBytes > limits.bodyBytesMax)
     return {
@@ -54,7 +54,9 @@ export async function startRow(
   const body = Buffer.from(row.input ?? "");
   // The SDKs for other languages read 64-bit integers without rounding.
   const rounded =
-    limits.acceptsLargeIntegers === true || known?.usesRestateSdk === true ? undefined : roundedInteger(body);
+    limits.acceptsLargeIntegers === true || known?.usesRestateSdk === true
+      ? undefined
+      : findRoundedInteger(body);
   if (rounded !== undefined)
     return {
       message: `${roundedIntegerMessage("input", rounded)} To start the row as it is, set outbox.largeIntegers to accept.`,
@@ -66,10 +68,10 @@ export async function startRow(
     key,
     idempotencyKey,
     queue,
-    delay: restOfDelay(row),
+    delay: remainingDelay(row),
     body,
     contentType,
-    ...flowOf(row),
+    ...pickFlowControl(row),
   };
   const name = eventNameOf(row);
   try {
@@ -114,7 +116,7 @@ export async function startInOrder<Row extends OutboxRow, T>(
 }
 
 /** Returns the first rows, up to `BYTES_PER_ROUND`. */
-export function withinBytes<Row extends { readonly inputBytes: number }>(
+export function limitRowsByBytes<Row extends { readonly inputBytes: number }>(
   rows: readonly Row[],
   limits: RowLimits,
 ): readonly Row[] {
@@ -130,7 +132,7 @@ export function withinBytes<Row extends { readonly inputBytes: number }>(
  * Returns the remaining delay. A row's delay is measured from the time of its insert. An unparsable delay is passed on and
  * rejected later.
  */
-function restOfDelay({ delay, ageMs }: OutboxRow): string | undefined {
+function remainingDelay({ delay, ageMs }: OutboxRow): string | undefined {
   const ms = delay === undefined ? undefined : parseDuration(delay);
   return ms === undefined ? delay : `${Math.max(0, Math.ceil(ms - ageMs))}ms`;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { Batcher } from "./batcher.ts";
-import { turns } from "./testing/partition-harness.ts";
+import { waitTicks } from "./testing/partition-harness.ts";
 
 it("a backlog gets one end-of-tick callback, however many appends complete", async () => {
   const scheduled = [];
@@ -11,7 +11,7 @@ it("a backlog gets one end-of-tick callback, however many appends complete", asy
     clock: { elapsed: () => 0, soon: (run) => scheduled.push(run) },
     log: { tail: () => 0, append: async () => "ok" },
     batchBytesMax: Infinity,
-    beforeClose: () => batcher.requestTurn(),
+    beforeClose: () => batcher.requestTick(),
     onDurable: () => batcher.durablePosition % 2 === 1 && batcher.requestAppend(),
     onClosed: ignore,
     onFull: ignore,
@@ -20,7 +20,7 @@ it("a backlog gets one end-of-tick callback, however many appends complete", asy
   for (let tick = 1; tick <= 5; tick++) {
     batcher.requestAppend();
     for (const run of scheduled.splice(0)) run();
-    await turns(1);
+    await waitTicks(1);
     assert.deepEqual([batcher.durablePosition, scheduled.length], [2 * tick, 1]);
   }
 });

@@ -7,10 +7,10 @@
 import {
   BinaryWriter,
   encodeRecord,
-  type Applied,
+  type ApplyResult,
   type Effect,
   type LogRecord,
-  type Outcome,
+  type ApplyOutcome,
 } from "@holdfast/engine";
 import type { ByteParts } from "@holdfast/engine/byte-parts";
 import type { AppendOutcome, PartitionLog } from "@holdfast/storage";
@@ -46,12 +46,12 @@ const SLOW_APPEND_MS = 2_000;
 const UNCONTESTED_MS = 750;
 
 /** A batch of records, with the work to do once it is durable. Effects are performed before proposers are notified. */
-export type Batch = {
+export type RecordBatch = {
   readonly position: number;
   readonly effects: Effect[];
   /** The proposers' callbacks, which receive the outcomes of their records. */
-  readonly proposers: Array<(outcome: Outcome) => void>;
-  readonly outcomes: Outcome[];
+  readonly proposers: Array<(outcome: ApplyOutcome) => void>;
+  readonly outcomes: ApplyOutcome[];
   /** Holds the encoded records until they are durable. It refers to their large values, which never change. */
   readonly writer: BinaryWriter;
   bytes: number;
@@ -65,13 +65,13 @@ export type Batch = {
  * deferral, each queued call would trigger its own sync, and the completion of the running handler would have to wait for
  * that sync.
  */
-export type Urgency = "urgent" | "deferrable";
+export type RecordUrgency = "urgent" | "deferrable";
 
 /**
  * A `joining` record waits for the next records of running handlers if they are expected soon, and is otherwise urgent. A
  * call that starts in its own batch tends to need its own sync for each of its steps too.
  */
-export type Scheduling = Urgency | "joining";
+export type AppendScheduling = RecordUrgency | "joining";
 
 export type BatcherDeps = {
   readonly clock: Clock;
@@ -80,8 +80,8 @@ export type BatcherDeps = {
   /** Runs at the end of a tick, before the batch is closed. Records proposed here still join the batch. */
   readonly beforeClose: () => void;
   /** Called when a batch is durable, in position order. */
-  readonly onDurable: (batch: Batch) => void;
-  readonly onClosed: (batch: Batch) => void;
+  readonly onDurable: (batch: RecordBatch) => void;
+  readonly onClosed: (batch: RecordBatch) => void;
   /** Called each time an append is rejected because the log is out of space. */
   readonly onFull: () => void;
   /** Called when the log fails. Records that are not durable yet never will be, and this process must stop acting. */
@@ -91,13 +91,13 @@ export type BatcherDeps = {
 export class Batcher {
   readonly #deps: BatcherDeps;
   readonly #spareWriters: BinaryWriter[] = [];
-  #open: Batch;
+  #open: RecordBatch;
   #nextPosition: number;
   /** Closed batches that are waiting to be appended, oldest first. */
-  #waiting: Array<{ readonly batch: Batch; readonly payload: ByteParts }> = [];
+  #waiting: Array<{ readonly batch: RecordBatch; readonly payload: ByteParts }> = [];
   /** In-flight appends, oldest first. */
   readonly #appending: Array<{
-    readonly batch: Batch;
+    readonly batch: RecordBatch;
     /** The start time, from `Clock.elapsed`. */ readonly since: number;
   }> = [];
   /** The time from handing a batch to the log until it is durable. */
@@ -107,7 +107,7 @@ export class Batcher {
   #durable: number;
   /** When the latest successful append started, from `Clock.elapsed`. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
-  #turnScheduled = false;
+  #tickScheduled = false;
   /** True if a caller is waiting for a record in the open batch. */
   #isOpenUrgent = false;
   #isDeferring = false;
@@ -153,7 +153,7 @@ export class Batcher {
   }
 
   get isBusy(): boolean {
-    return this.#turnScheduled || this.#inFlightBytes > 0 || this.#isOpenUrgent;
+    return this.#tickScheduled || this.#inFlightBytes > 0 || this.#isOpenUrgent;
   }
 
   /** True if the log is out of space. Accepted records wait until space is available. */
@@ -183,12 +183,12 @@ export class Batcher {
   requestAppend(): number {
     this.#isAppendWanted = true;
     this.#isOpenUrgent = true;
-    this.requestTurn();
+    this.requestTick();
     return this.#nextPosition;
   }
 
   /** Removes and returns the proposers of all records that are not durable. */
-  takeProposers(): Array<(outcome: Outcome) => void> {
+  takeProposers(): Array<(outcome: ApplyOutcome) => void> {
     const batches = [...this.#appending, ...this.#waiting].map(({ batch }) => batch);
     return [...batches, this.#open].flatMap(({ proposers }) => proposers.splice(0));
   }
@@ -203,9 +203,9 @@ export class Batcher {
 
   /** Adds the outcome and effects of the most recently encoded record. */
   add(
-    { outcome, effects }: Applied,
-    done: ((outcome: Outcome) => void) | undefined,
-    scheduling: Scheduling,
+    { outcome, effects }: ApplyResult,
+    done: ((outcome: ApplyOutcome) => void) | undefined,
+    scheduling: AppendScheduling,
   ): void {
     const batch = this.#open;
     for (const effect of effects) {
@@ -235,7 +235,7 @@ export class Batcher {
   hurry(): void {
     if (this.#open.writer.length === 0) return;
     this.#isOpenUrgent = true;
-    this.requestTurn();
+    this.requestTick();
   }
 
   #wait(): void {
@@ -248,17 +248,17 @@ export class Batcher {
   }
 
   /** Schedules the end-of-tick work, which runs `beforeClose` and then closes the open batch. */
-  requestTurn(): void {
-    if (this.#turnScheduled || this.#failed) return;
-    this.#turnScheduled = true;
+  requestTick(): void {
+    if (this.#tickScheduled || this.#failed) return;
+    this.#tickScheduled = true;
     this.#deps.clock.soon(() => {
       // Only this callback may reset the flag. Otherwise, each append could add another callback to every later tick.
-      this.#turnScheduled = false;
-      this.#endTurn();
+      this.#tickScheduled = false;
+      this.#endTick();
     });
   }
 
-  #endTurn(): void {
+  #endTick(): void {
     this.#deps.beforeClose();
     // The batch stays open while the maximum number of appends is in flight. `#appended` calls this again.
     if (this.#isOpenUrgent && this.#appending.length < this.#appendsMax) this.close();
@@ -304,23 +304,23 @@ export class Batcher {
     }
   }
 
-  #appended(batch: Batch, payload: ByteParts, outcome: AppendOutcome): void {
+  #appended(batch: RecordBatch, payload: ByteParts, outcome: AppendOutcome): void {
     if (this.#failed) return;
-    const begun = this.#appending[0]?.since ?? 0;
+    const startedAt = this.#appending[0]?.since ?? 0;
     // After a failure, the batch stays in the list so that `takeProposers` can find it.
     if (outcome === "ok" || outcome === "full") this.#appending.shift();
     switch (outcome) {
       case "ok":
         this.#full = false;
         this.#durable = batch.position;
-        this.#confirmedAt = begun;
+        this.#confirmedAt = startedAt;
         this.#inFlightBytes -= batch.bytes;
         this.#appendedBytes += batch.bytes;
-        this.appends.add(this.#deps.clock.elapsed() - begun);
+        this.appends.add(this.#deps.clock.elapsed() - startedAt);
         if (batch.steps >= EXPECTED_STEPS_MIN) this.#expectedUntil = this.#deps.clock.elapsed() + EXPECTED_MS;
-        this.#keepWriter(batch.writer);
+        this.#recycleWriter(batch.writer);
         this.#deps.onDurable(batch);
-        if (this.#isOpenUrgent) this.#endTurn();
+        if (this.#isOpenUrgent) this.#endTick();
         this.#appendNext();
         return;
       case "full":
@@ -337,13 +337,13 @@ export class Batcher {
     }
   }
 
-  #keepWriter(writer: BinaryWriter): void {
+  #recycleWriter(writer: BinaryWriter): void {
     writer.clear();
     if (this.#spareWriters.length < WRITERS_KEPT_MAX) this.#spareWriters.push(writer);
   }
 
   /** Requeues a rejected append in position order for a retry. The log has also rejected every later append. */
-  #waitForSpace(batch: Batch, payload: ByteParts): void {
+  #waitForSpace(batch: RecordBatch, payload: ByteParts): void {
     const behind = this.#waiting.findIndex((waiting) => waiting.batch.position > batch.position);
     this.#waiting.splice(behind < 0 ? this.#waiting.length : behind, 0, { batch, payload });
     this.#full = true;
@@ -368,6 +368,6 @@ export class Batcher {
   }
 }
 
-function newBatch(position: number, writer: BinaryWriter): Batch {
+function newBatch(position: number, writer: BinaryWriter): RecordBatch {
   return { position, effects: [], proposers: [], outcomes: [], writer, bytes: 0, steps: 0 };
 }

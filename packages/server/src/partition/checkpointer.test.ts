@@ -1,12 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables, type Outcome } from "@holdfast/engine";
+import { checkTables, type ApplyOutcome } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import { StoreMemory } from "@holdfast/storage";
 
 import { defaultCheckpointThresholds } from "./checkpointer.ts";
-import { failingStore, PartitionHarness, slowStore, START_TIME, turns } from "./testing/partition-harness.ts";
+import {
+  failingStore,
+  PartitionHarness,
+  slowStore,
+  START_TIME,
+  waitTicks,
+} from "./testing/partition-harness.ts";
 
 const EVERYTHING = { dirtyRows: 1, logBytes: 1, intervalMs: 1_000 };
 const NEVER = { dirtyRows: 1e9, logBytes: 1e9, intervalMs: 1e9 };
@@ -34,7 +40,7 @@ describe("a checkpoint", () => {
       const harness = await PartitionHarness.open({ checkpoints });
       for (let i = 0; i < 20; i++) {
         harness.propose([harness.invoke({ bytes: 200 })]);
-        await turns();
+        await waitTicks();
       }
       await harness.advance(5_000);
       assert.ok(harness.storeMemory.appliedPosition > 1, JSON.stringify(checkpoints));
@@ -55,10 +61,10 @@ describe("a checkpoint", () => {
     harness.log.isHeld = true;
     const late = harness.invoke();
     harness.propose([harness.invoke()]);
-    await turns();
+    await waitTicks();
     const taken = harness.processor.checkpoint();
     harness.propose([late]);
-    await turns();
+    await waitTicks();
     harness.log.resume();
     await taken;
     await harness.advance(5_000);
@@ -74,7 +80,7 @@ describe("a checkpoint", () => {
     // Encoding takes several ticks. In each tick, change rows that have not been encoded yet.
     for (const { id } of bodies.slice(500)) {
       harness.propose([harness.end(id)]);
-      if (Number(id.slice(4)) % 50 === 0) await turns(1);
+      if (Number(id.slice(4)) % 50 === 0) await waitTicks(1);
     }
     await taken;
     const stored = await PartitionHarness.open({
@@ -83,7 +89,7 @@ describe("a checkpoint", () => {
       clock: harness.clock,
     });
     assert.equal(harness.storeMemory.appliedPosition, position);
-    while (stored.processor.isBusy) await turns();
+    while (stored.processor.isBusy) await waitTicks();
     for (const { id } of bodies) assert.equal(stored.processor.tables.invocations.get(id)?.attempt, 2);
     stored.processor.abandon();
   });
@@ -105,7 +111,7 @@ describe("a checkpoint", () => {
     harness.log.isHeld = true;
     harness.propose([harness.invoke()]);
     const taken = harness.processor.checkpoint();
-    await turns(10);
+    await waitTicks(10);
     assert.equal(harness.storeMemory.appliedPosition, 0);
     harness.log.resume();
     await taken;
@@ -120,10 +126,10 @@ describe("a failing store", () => {
     const store = await failingStore(storeMemory, failures);
     await using harness = await PartitionHarness.open({ storeMemory, store, checkpoints: EVERYTHING });
     let askedForRoom = 0;
-    Object.assign(harness.log, { makeRoom: () => void askedForRoom++ });
+    Object.assign(harness.log, { reclaimSpace: () => void askedForRoom++ });
     const bodies = [harness.invoke(), harness.invoke()];
     const told = harness.propose(bodies);
-    await turns();
+    await waitTicks();
     assert.equal(told.length, 2, "proposals do not wait for checkpoints");
     assert.equal(storeMemory.appliedPosition, 0);
     assert.equal(harness.log.head(), 1);
@@ -143,30 +149,30 @@ describe("a failing store", () => {
     await using harness = await PartitionHarness.open({ storeMemory, store, checkpoints: EVERYTHING });
     failures.left = 1_000_000;
     harness.propose([harness.invoke()]);
-    await turns();
+    await waitTicks();
     assert.match(harness.processor.checkpointFailure ?? "", /no space left/);
     // Propose more than is allowed to accumulate for the next checkpoint.
-    const told: Outcome[] = [];
+    const told: ApplyOutcome[] = [];
     const crowd = Array.from({ length: 1_500 }, () => harness.invoke());
-    let refused = 0;
+    let rejected = 0;
     for (const body of crowd) {
       try {
         harness.propose([body], told);
       } catch (error) {
         assert.ok(error instanceof HoldfastError && error.code === "overloaded", String(error));
         assert.match(error.message, /checkpoint cannot be written.*no space left/);
-        refused += 1;
+        rejected += 1;
       }
     }
-    await turns();
-    assert.ok(refused > 0, "all were accepted");
-    assert.equal(told.length + refused, crowd.length, "some wait for a store that fails");
+    await waitTicks();
+    assert.ok(rejected > 0, "all were accepted");
+    assert.equal(told.length + rejected, crowd.length, "some wait for a store that fails");
     failures.left = 0;
     await harness.advance(5_000);
     assert.equal(harness.processor.checkpointFailure, undefined);
     harness.propose([harness.invoke()], told);
-    await turns();
-    assert.equal(told.length + refused, crowd.length + 1);
+    await waitTicks();
+    assert.equal(told.length + rejected, crowd.length + 1);
   });
 
   it("is reported to the proposers that are already waiting for it", async () => {
@@ -174,15 +180,15 @@ describe("a failing store", () => {
     const slow = await slowStore(storeMemory);
     const harness = await PartitionHarness.open({ storeMemory, store: slow.store, checkpoints: EVERYTHING });
     slow.hold();
-    const told: Outcome[] = [];
+    const told: ApplyOutcome[] = [];
     for (let count = 0; count < 1_500; count++) {
       harness.propose([harness.invoke()], told);
-      if (count % 20 === 0) await turns();
+      if (count % 20 === 0) await waitTicks();
     }
-    await turns();
+    await waitTicks();
     assert.ok(told.length < 1_500, "nobody waits");
     slow.release(new Error("no space left on the device"));
-    await turns();
+    await waitTicks();
     assert.equal(told.length, 1_500);
     assert.ok(told.some((outcome) => !outcome.ok && outcome.code === "overloaded"));
     harness.processor.abandon();
@@ -193,7 +199,7 @@ describe("a failing store", () => {
     const store = await failingStore(storeMemory, { left: 1_000_000 });
     const harness = await PartitionHarness.open({ storeMemory, store, checkpoints: EVERYTHING });
     harness.propose([harness.invoke()]);
-    await turns();
+    await waitTicks();
     const closed = harness.processor.close();
     await harness.advance(5_000);
     await closed;
@@ -227,7 +233,7 @@ describe("memory", () => {
       harness.propose(
         Array.from({ length: 100 }, () => harness.invoke({ startAt: harness.clock.now() + 3_600_000 })),
       );
-      await turns();
+      await waitTicks();
     }
     await harness.processor.checkpoint();
     const { tables } = harness.processor;

@@ -144,7 +144,7 @@ export class Checkpointer {
   }
 
   /** Call this for each closed batch. Takes a checkpoint if a threshold is reached. */
-  noteBatch(bytes: number): void {
+  recordBatch(bytes: number): void {
     this.#bytesSince += bytes;
     if (bytes > 0) this.#changedAt ??= this.#deps.clock.elapsed();
     if (this.#running !== undefined || this.#closed) return;
@@ -169,7 +169,7 @@ export class Checkpointer {
     if (this.#running !== undefined) return this.#running;
     if (this.#closed) return Promise.resolve(false);
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    // Set this before calling `#run`, because closing the open batch calls `noteBatch`.
+    // Set this before calling `#run`, because closing the open batch calls `recordBatch`.
     this.#running = promise;
     void this.#run().then(resolve);
     return promise;
@@ -186,7 +186,7 @@ export class Checkpointer {
     // An abandoned checkpoint leaves the tables frozen, so no further checkpoint can run.
     if (!isDone) this.#closed = true;
     // Schedule the next checkpoint for rows that changed during this one. There may be no further batch to trigger it.
-    else if (this.#deps.tables.dirtyCount > 0) this.noteBatch(0);
+    else if (this.#deps.tables.dirtyCount > 0) this.recordBatch(0);
     this.#deps.onCaughtUp();
     return isDone;
   }
@@ -198,17 +198,17 @@ export class Checkpointer {
     tables.freeze();
     this.#coveredBytes = this.#bytesSince;
     this.#bytesSince = 0;
-    const begun = this.#deps.clock.elapsed();
+    const startedAt = this.#deps.clock.elapsed();
     this.#coveredAt = this.#changedAt;
     this.#changedAt = undefined;
-    while (!tables.encodeFrozen(ENCODE_ROWS, ENCODE_BYTES)) await this.#turn();
+    while (!tables.encodeFrozen(ENCODE_ROWS, ENCODE_BYTES)) await this.#nextTick();
     if (!(await whenDurable(position))) return false;
     if (!(await this.#commit(this.#writes(position), position))) return false;
     this.#position = position;
     this.#coveredBytes = 0;
     this.#coveredAt = undefined;
-    this.durations.add(this.#deps.clock.elapsed() - begun);
-    while (!tables.thaw(THAW_ROWS)) await this.#turn();
+    this.durations.add(this.#deps.clock.elapsed() - startedAt);
+    while (!tables.thaw(THAW_ROWS)) await this.#nextTick();
     await this.#trim(position);
     return true;
   }
@@ -241,7 +241,7 @@ export class Checkpointer {
         if (error instanceof StoreCorruptError) throw error;
         this.#commitFailure = String(error);
         this.#failures += 1;
-        this.#deps.log.makeRoom?.();
+        this.#deps.log.reclaimSpace?.();
         this.#deps.onCommitFailed(error);
         await new Promise<void>((resolve) => {
           this.#deps.clock.after(RETRY_MS, resolve);
@@ -250,7 +250,7 @@ export class Checkpointer {
     }
   }
 
-  #turn(): Promise<void> {
+  #nextTick(): Promise<void> {
     return new Promise((resolve) => {
       this.#deps.clock.soon(resolve);
     });

@@ -1,14 +1,14 @@
 /**
- * Tracks the callers that are waiting for invocations to complete. A `Completions` object outlives a partition, so this
+ * Tracks the callers that are waiting for invocations to complete. A `CompletionWaiters` object outlives a partition, so this
  * server's callers keep waiting when another server takes over.
  */
 
-import { BusyMap, type Result } from "@holdfast/protocol";
+import { HighChurnMap, type Result } from "@holdfast/protocol";
 
 export type CompletionListener = (result: Result) => void;
 
-export class Completions {
-  readonly #listeners = new BusyMap<string, Set<CompletionListener>>();
+export class CompletionWaiters {
+  readonly #listeners = new HighChurnMap<string, Set<CompletionListener>>();
   #count = 0;
 
   /** The total number of listeners across all invocations. */

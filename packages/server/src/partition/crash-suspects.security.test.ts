@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { planRestarts, runningOf, type CrashRules, type Running } from "./crash-suspects.ts";
-import { PartitionHarness, turns } from "./testing/partition-harness.ts";
+import { planCrashRestarts, toCrashSuspect, type CrashRules, type CrashSuspect } from "./crash-suspects.ts";
+import { PartitionHarness, waitTicks } from "./testing/partition-harness.ts";
 
 const RULES: CrashRules = { crashesMax: 5, holdMs: 30_000 };
 
@@ -21,7 +21,7 @@ function crashUntilPaused(
     const crashAfterMs = (all.find(({ id }) => id === culprit)?.waitMs ?? 0) + fuseMs;
     const running = all.filter(({ waitMs }) => waitMs <= crashAfterMs);
     for (const one of running) one.crashes += 1;
-    const plan = planRestarts(running, RULES);
+    const plan = planCrashRestarts(running, RULES);
     for (const one of all) one.waitMs = Math.max(0, one.waitMs - crashAfterMs);
     for (const one of running) {
       const restart = plan.get(one.id);
@@ -59,17 +59,17 @@ describe("the search for the invocation that crashes the process", () => {
   });
 
   it("suspects no invocation before the crash limit is reached", () => {
-    const plan = planRestarts([running("a", 4), running("b", 1)], RULES);
+    const plan = planCrashRestarts([running("a", 4), running("b", 1)], RULES);
     assert.deepEqual([...plan.values()], [{ kind: "go on" }, { kind: "go on" }]);
   });
 
   it("never delays a suspect for more than an hour", () => {
-    const plan = planRestarts([running("a", 5_000), running("b", 5_000)], RULES);
+    const plan = planCrashRestarts([running("a", 5_000), running("b", 5_000)], RULES);
     assert.deepEqual([...plan.values()], [{ kind: "go on" }, { kind: "wait", delayMs: 3_600_000 }]);
   });
 });
 
-function running(id: string, crashes: number): Running {
+function running(id: string, crashes: number): CrashSuspect {
   return { id, crashes, resumedLater: false };
 }
 
@@ -81,7 +81,7 @@ describe("an invocation that was running when the engine crashed", () => {
     afterCrash: CrashRules | undefined,
   ): Promise<PartitionHarness> {
     const harness = await crashed.reopen(afterCrash === undefined ? {} : { afterCrash });
-    await turns();
+    await waitTicks();
     return harness;
   }
 
@@ -89,7 +89,7 @@ describe("an invocation that was running when the engine crashed", () => {
     let harness = await PartitionHarness.open();
     const body = harness.invoke();
     harness.propose([body]);
-    await turns();
+    await waitTicks();
     const statuses: Array<string | undefined> = [];
     for (let crash = 1; crash <= 3; crash++) {
       harness = await reopen(harness, rules);
@@ -109,7 +109,7 @@ describe("an invocation that was running when the engine crashed", () => {
     let harness = await PartitionHarness.open();
     const body = harness.invoke();
     harness.propose([body]);
-    await turns();
+    await waitTicks();
     for (let crash = 1; crash <= 3; crash++) harness = await reopen(harness, rules);
     assert.ok((await harness.processor.propose({ kind: "resume", id: body.id, deployment: undefined })).ok);
     harness = await reopen(harness, rules);
@@ -121,7 +121,7 @@ describe("an invocation that was running when the engine crashed", () => {
     let harness = await PartitionHarness.open();
     const body = harness.invoke();
     harness.propose([body]);
-    await turns();
+    await waitTicks();
     for (let restart = 0; restart < 10; restart++) harness = await reopen(harness, undefined);
     assert.equal(harness.status(body.id), "running");
     await harness.processor.close();
@@ -130,7 +130,7 @@ describe("an invocation that was running when the engine crashed", () => {
 
 it("recognizes a suspect whose retry was delayed by an earlier release", () => {
   const wasDelayed = (message: string): boolean =>
-    runningOf({ id: "a", lastFailure: { code: "engine-crashed", count: 1, message } }).resumedLater;
+    toCrashSuspect({ id: "a", lastFailure: { code: "engine-crashed", count: 1, message } }).resumedLater;
   const crashed = "The engine crashed while this attempt ran";
   assert.equal(wasDelayed(crashed), false);
   assert.equal(

@@ -39,7 +39,7 @@ export type CrashRules = {
 };
 
 /** An invocation that was running when the process crashed. */
-export type Running = {
+export type CrashSuspect = {
   readonly id: string;
   /** The number of consecutive crashes, including the latest, in which the invocation was running and finished no step. */
   readonly crashes: number;
@@ -47,24 +47,24 @@ export type Running = {
   readonly resumedLater: boolean;
 };
 
-export type Restart =
+export type CrashRestart =
   | { readonly kind: "go on" }
   | { readonly kind: "wait"; readonly delayMs: number }
   | { readonly kind: "pause"; readonly crashes: number };
 
-const GO_ON: Restart = { kind: "go on" };
+const GO_ON: CrashRestart = { kind: "go on" };
 
-export function runningOf({ id, lastFailure }: Pick<Invocation, "id" | "lastFailure">): Running {
+export function toCrashSuspect({ id, lastFailure }: Pick<Invocation, "id" | "lastFailure">): CrashSuspect {
   if (lastFailure?.code !== ENGINE_CRASHED) return { id, crashes: 1, resumedLater: false };
   const resumedLater = lastFailure.message === DELAYED || lastFailure.message === LEGACY_DELAYED;
   return { id, crashes: lastFailure.count + 1, resumedLater };
 }
 
 /** Decides whether each invocation that was running during the crash resumes now, resumes later or is paused. */
-export function planRestarts(
-  running: readonly Running[],
+export function planCrashRestarts(
+  running: readonly CrashSuspect[],
   { crashesMax, holdMs }: CrashRules,
-): ReadonlyMap<string, Restart> {
+): ReadonlyMap<string, CrashRestart> {
   const plan = new Map(running.map(({ id }) => [id, GO_ON]));
   const suspects = running.filter(({ crashes }) => crashes >= crashesMax);
   const [only] = suspects;
@@ -78,14 +78,14 @@ export function planRestarts(
 }
 
 /** Returns the suspects that resume first: the group most likely to include the culprit, but never all suspects. */
-function resumingFirst(suspects: readonly Running[]): readonly Running[] {
+function resumingFirst(suspects: readonly CrashSuspect[]): readonly CrashSuspect[] {
   const resumed = suspects.filter(({ resumedLater }) => resumedLater);
   if (resumed.length > 0 && resumed.length < suspects.length) return resumed;
   const most = mostCrashes(suspects);
   return most.length < suspects.length ? most : suspects.slice(0, Math.ceil(suspects.length / 2));
 }
 
-function mostCrashes(of: readonly Running[]): readonly Running[] {
+function mostCrashes(of: readonly CrashSuspect[]): readonly CrashSuspect[] {
   let most = 0;
   for (const { crashes } of of) most = Math.max(most, crashes);
   return of.filter(({ crashes }) => crashes === most);
@@ -97,8 +97,8 @@ type AttemptLost = Extract<RecordBody, { readonly kind: "attempt-lost" }>;
  * Returns the fields of the `attempt-lost` record for an attempt of the previous process: why it ended and what happens
  * next. `restart` is undefined if that process shut down cleanly.
  */
-export function lossOf(
-  restart: Restart | undefined,
+export function crashLossFields(
+  restart: CrashRestart | undefined,
 ): Pick<AttemptLost, "code" | "message" | "pause" | "retryDelayMs"> {
   if (restart === undefined)
     return { code: ENGINE_RESTARTED, message: "The engine was restarted", pause: false, retryDelayMs: 0 };

@@ -5,7 +5,13 @@
  * takes at most half of the budget from them, so that its growth cannot erase all history before an operator has reacted.
  */
 
-import { isEvictable, isOverdue, type Outcome, type Tables, type TrimStreamsRecord } from "@holdfast/engine";
+import {
+  isEvictable,
+  isTrimOverdue,
+  type ApplyOutcome,
+  type Tables,
+  type TrimStreamsRecord,
+} from "@holdfast/engine";
 import type { DataUsage } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
@@ -26,7 +32,7 @@ export type DiskBudgetDeps = {
   readonly store: CheckpointStore;
   /** 0 means no budget. */
   readonly budgetBytes: number;
-  readonly propose: (record: TrimStreamsRecord) => Promise<Outcome>;
+  readonly propose: (record: TrimStreamsRecord) => Promise<ApplyOutcome>;
   readonly pause: () => Promise<void> | undefined;
 };
 
@@ -124,7 +130,7 @@ export class DiskBudget {
     for (const [key, row] of tables.sequences.streams.each("streams/", "streams0")) {
       const { bytes, pages } = row;
       streams.bytes += bytes;
-      if (isOverdue({ tables, at: clock.now() }, row)) overdue.push(key);
+      if (isTrimOverdue({ tables, at: clock.now() }, row)) overdue.push(key);
       if (isEvictable(row) && bytes > 0) {
         streams.evictableBytes += bytes;
         streams.candidates.push({ key, bytes, writtenAt: pages.at(-1)?.lastAt ?? 0 });

@@ -1,27 +1,27 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import type { Outcome } from "@holdfast/engine";
+import type { ApplyOutcome } from "@holdfast/engine";
 
-import { PartitionHarness, turns } from "./testing/partition-harness.ts";
+import { PartitionHarness, waitTicks } from "./testing/partition-harness.ts";
 
 /** Fills the disk and proposes two invocations in two batches. Both are accepted before the full disk is detected. */
 async function harnessOnFullDisk(): Promise<{
   harness: PartitionHarness;
   accepted: string[];
-  told: Outcome[];
+  told: ApplyOutcome[];
 }> {
   const harness = await PartitionHarness.open();
   harness.log.memory.capacityBytes = harness.log.memory.usedBytes;
   harness.log.isHeld = true;
   const first = harness.invoke();
   const told = harness.propose([first]);
-  await turns();
+  await waitTicks();
   const second = harness.invoke();
   harness.propose([second], told);
-  await turns();
+  await waitTicks();
   harness.log.resume();
-  await turns();
+  await waitTicks();
   return { harness, accepted: [first.id, second.id], told };
 }
 
@@ -46,7 +46,7 @@ describe("on a full disk", () => {
       harness.clock.step(harness.clock.now() + 250);
       assert.equal(harness.processor.isFull, true);
       harness.log.release();
-      await turns(2);
+      await waitTicks(2);
     }
     assert.deepEqual([told, harness.performed, harness.log.tail()], [[], [], tail]);
     harness.processor.abandon();
@@ -65,7 +65,7 @@ describe("on a full disk", () => {
     );
     const later = harness.invoke();
     harness.propose([later], told);
-    await turns();
+    await waitTicks();
     assert.equal(told.length, 3);
     const logged = (await harness.log.records()).flatMap(({ body }) =>
       body.kind === "invoke" ? [body.id] : [],
@@ -116,13 +116,13 @@ describe("readers of state that is not durable yet", () => {
     harness.log.isHeld = true;
     harness.propose([harness.invoke()]);
     const first = readerOf(harness);
-    await turns();
+    await waitTicks();
     harness.propose([harness.invoke()]);
     const second = readerOf(harness);
-    await turns();
+    await waitTicks();
     assert.deepEqual([first, second], [[], []]);
     harness.log.release();
-    await turns();
+    await waitTicks();
     assert.deepEqual([first, second], [["told"], ["told"]]);
     assert.deepEqual(readerOf(harness), ["told"]);
     assert.equal(harness.log.appended.length, 2);
@@ -133,7 +133,7 @@ describe("readers of state that is not durable yet", () => {
     harness.log.memory.capacityBytes = harness.log.memory.usedBytes;
     harness.propose([harness.invoke()]);
     const waiting = readerOf(harness);
-    await turns();
+    await waitTicks();
     assert.deepEqual(waiting, ["disk-full"]);
     assert.deepEqual(readerOf(harness), ["disk-full"]);
     harness.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
@@ -147,7 +147,7 @@ describe("readers of state that is not durable yet", () => {
     harness.propose([harness.invoke()]);
     const waiting = readerOf(harness);
     harness.log.verdict = () => "unknown";
-    await turns();
+    await waitTicks();
     harness.processor.abandon();
     assert.deepEqual(waiting, ["shutting-down"]);
   });

@@ -38,7 +38,7 @@ export type DiskReserveDeps = {
   /** The number of logged bytes that no durable checkpoint covers. */
   readonly uncommittedBytes: () => number;
   /** Takes a checkpoint and releases unused space. Called before the reserve is reached, and every `CHECK_MS` after that. */
-  readonly makeRoom: () => void;
+  readonly reclaimSpace: () => void;
   /** Called when attempts may continue. */
   readonly onResumed: () => void;
 };
@@ -70,7 +70,7 @@ export class DiskReserve {
   }
 
   /** Call this for each closed batch. */
-  noteBatch(bytes: number): void {
+  recordBatch(bytes: number): void {
     this.#bytesSince += bytes;
     if (this.#bytesSince >= CHECK_BYTES || this.#deps.clock.elapsed() - this.#checkedAt >= CHECK_MS)
       this.#check();
@@ -82,7 +82,7 @@ export class DiskReserve {
   }
 
   #check(): void {
-    const { clock, space, uncommittedBytes, makeRoom, onResumed } = this.#deps;
+    const { clock, space, uncommittedBytes, reclaimSpace, onResumed } = this.#deps;
     if (this.#closed) return;
     [this.#bytesSince, this.#checkedAt] = [0, clock.elapsed()];
     const { freeBytes, usedBytes } = space() ?? { freeBytes: Infinity, usedBytes: () => 0 };
@@ -106,7 +106,7 @@ export class DiskReserve {
     // Make room early, so that the log alone does not cause rejections on a disk that has space for the data.
     else if (left - checkpointBytes >= reserve * EARLY_FACTOR) return;
     // A batch is being closed, and a checkpoint would close the next one.
-    clock.soon(() => (this.#closed ? undefined : makeRoom()));
+    clock.soon(() => (this.#closed ? undefined : reclaimSpace()));
   }
 }
 

@@ -15,8 +15,8 @@ export class DurabilityWaits {
    */
   #waiters: Waiter[] = [];
 
-  add(position: number, tell: () => void, refuse: (error: HoldfastError) => void): void {
-    this.#waiters.push({ position, tell, refuse });
+  add(position: number, notify: () => void, reject: (error: HoldfastError) => void): void {
+    this.#waiters.push({ position, tell: notify, refuse: reject });
   }
 
   /** Notifies the waiters that the log is durable up to this position. */
@@ -28,9 +28,9 @@ export class DurabilityWaits {
     for (const { tell } of told) tell();
   }
 
-  refuseAll(error: HoldfastError): void {
-    const refused = this.#waiters;
+  rejectAll(error: HoldfastError): void {
+    const rejected = this.#waiters;
     this.#waiters = [];
-    for (const { refuse } of refused) refuse(error);
+    for (const { refuse } of rejected) refuse(error);
   }
 }

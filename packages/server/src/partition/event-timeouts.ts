@@ -3,7 +3,7 @@
  * end only after this partition has caught up with the coordinator. A postponed timer stays in its table, so it survives a crash.
  */
 
-import type { Outcome, RecordBody, Tables } from "@holdfast/engine";
+import type { ApplyOutcome, RecordBody, Tables } from "@holdfast/engine";
 
 import type { Clock } from "../base/clock.ts";
 import type { FlushQueue } from "./flush-queue.ts";
@@ -14,7 +14,7 @@ const RETRY_MS = 100;
 type Deps = {
   readonly tables: Tables;
   readonly clock: Clock;
-  readonly submit: (record: RecordBody, done: (outcome: Outcome) => void) => void;
+  readonly submit: (record: RecordBody, done: (outcome: ApplyOutcome) => void) => void;
 };
 /** The timers of one record, and their invocations. */
 type Group = { readonly keys: string[]; readonly ids: Set<string> };

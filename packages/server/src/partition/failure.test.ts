@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import type { Outcome } from "@holdfast/engine";
+import type { ApplyOutcome } from "@holdfast/engine";
 import {
   type AppendOutcome,
   MemoryStore,
-  storeDamage,
+  storeCorruptError,
   type CheckpointStore,
   type InvocationCount,
   type StoreCorruptError,
 } from "@holdfast/storage";
 
 import { HeldProposals } from "./held-proposals.ts";
-import { PartitionHarness, START_TIME, turns } from "./testing/partition-harness.ts";
+import { PartitionHarness, START_TIME, waitTicks } from "./testing/partition-harness.ts";
 
 const verdicts: ReadonlyArray<[name: string, verdict: AppendOutcome | Error, reason: RegExp]> = [
   ["an append that rejects", new Error("EIO: fdatasync"), /EIO: fdatasync/],
@@ -26,9 +26,9 @@ describe("a log that other servers can take over", () => {
     const { processor, log } = harness;
     const told: string[] = [];
     const ask = (): void => {
-      const refuse = ({ code }: { readonly code: string }): number => told.push(code);
-      processor.whenDurable(() => told.push("read"), refuse);
-      processor.whenLeading(() => told.push("not ready"), refuse);
+      const reject = ({ code }: { readonly code: string }): number => told.push(code);
+      processor.whenDurable(() => told.push("read"), reject);
+      processor.whenLeading(() => told.push("not ready"), reject);
       processor.whenLeading(() => told.push("attempt"));
     };
     ask();
@@ -39,15 +39,15 @@ describe("a log that other servers can take over", () => {
     const wait = (): boolean => harness.clock.step(harness.clock.now() + 1_000);
     wait();
     ask();
-    await turns();
+    await waitTicks();
     assert.deepEqual(told, []);
     log.release();
-    await turns();
+    await waitTicks();
     assert.deepEqual(new Set(told.splice(0)), new Set(["read", "not ready", "attempt"]));
     log.verdict = () => "fenced";
     wait();
     ask();
-    await turns();
+    await waitTicks();
     assert.deepEqual(told, ["shutting-down", "shutting-down"]);
     processor.abandon();
   });
@@ -59,22 +59,22 @@ for (const [name, verdict, reason] of verdicts) {
       await using harness = await PartitionHarness.open();
       harness.log.isHeld = true;
       const before = harness.propose([harness.invoke()]);
-      await turns();
+      await waitTicks();
       const failing = harness.log.tail() + 2;
       harness.log.verdict = (position) => (position === failing ? verdict : undefined);
       const lost = harness.propose([harness.invoke()]);
-      await turns();
+      await waitTicks();
       // The earlier batch was in flight when the log failed. It may have become durable, but this process must no longer
       // act.
       harness.log.resume();
-      await turns(10);
+      await waitTicks(10);
       assert.equal(harness.failures.length, 1);
       assert.match(harness.failures[0]?.message ?? "", reason);
       assert.deepEqual([before, lost, harness.performed], [[], [], []]);
       assert.equal(harness.processor.failure, harness.failures[0]);
       await assert.rejects(harness.processor.propose(harness.invoke()), { code: "shutting-down" });
       harness.processor.submit(harness.invoke(), () => assert.fail("told of something after the failure"));
-      await turns();
+      await waitTicks();
       assert.equal(harness.log.appended.length, 1);
       assert.equal(harness.failures.length, 1);
     });
@@ -93,7 +93,7 @@ for (const [name, verdict, reason] of verdicts) {
       const harness = await PartitionHarness.open();
       harness.log.verdict = () => verdict;
       const told = harness.propose([harness.invoke(), harness.invoke()]);
-      await turns();
+      await waitTicks();
       assert.deepEqual(told, []);
       harness.processor.dismiss();
       assert.deepEqual(
@@ -113,10 +113,10 @@ for (const [name, verdict, reason] of verdicts) {
     it("no more timers fire", async () => {
       await using harness = await PartitionHarness.open();
       harness.propose([harness.invoke({ startAt: harness.clock.now() + 1_000 })]);
-      await turns();
+      await waitTicks();
       harness.log.verdict = () => verdict;
       harness.propose([harness.invoke()]);
-      await turns();
+      await waitTicks();
       assert.equal(harness.failures.length, 1);
       await harness.advance(10_000);
       assert.equal(harness.failures.length, 1);
@@ -128,10 +128,10 @@ for (const [name, verdict, reason] of verdicts) {
       harness.log.isHeld = true;
       harness.propose([harness.invoke()]);
       const checkpoint = assert.rejects(harness.processor.checkpoint(), { code: "shutting-down" });
-      await turns();
+      await waitTicks();
       harness.log.verdict = () => verdict;
       harness.propose([harness.invoke()]);
-      await turns();
+      await waitTicks();
       assert.equal(harness.failures.length, 1);
       await checkpoint;
       await harness.processor.close();
@@ -153,7 +153,7 @@ for (const [name, verdict, reason] of verdicts) {
 async function damage(harness: PartitionHarness) {
   const scheduled = harness.invoke({ startAt: harness.clock.now() + 1 });
   harness.propose([scheduled]);
-  await turns();
+  await waitTicks();
   harness.processor.tables.invocations.edit(scheduled.id).status = "paused";
   return scheduled;
 }
@@ -165,7 +165,7 @@ describe("a record that violates an invariant of the state machine", () => {
     const durable = harness.log.tail();
     const told = harness.propose([harness.invoke()]);
     harness.clock.step(harness.clock.now() + 1);
-    await turns();
+    await waitTicks();
     assert.equal(harness.failures.length, 1);
     assert.match(harness.failures[0]?.message ?? "", /start timer of .* which is paused/);
     assert.equal(harness.log.tail(), durable);
@@ -193,7 +193,7 @@ describe("when the store is damaged", () => {
     const listeners: Array<(reason: StoreCorruptError) => void> = [];
     const store = await storeWith({ onDamaged: (listener) => void listeners.push(listener) });
     const harness = await PartitionHarness.open({ store });
-    const damage = storeDamage(
+    const damage = storeCorruptError(
       "checkpoint.db",
       { table: "objects", key: "a" },
       "it does not match its checksum",
@@ -205,7 +205,7 @@ describe("when the store is damaged", () => {
   });
 
   it("a commit that detects the damage is not retried, and the partition fails", async () => {
-    const damage = storeDamage("checkpoint.db", { table: "store" }, "it does not match its checksum");
+    const damage = storeCorruptError("checkpoint.db", { table: "store" }, "it does not match its checksum");
     const harness = await PartitionHarness.open({
       store: await storeWith({ commit: () => Promise.reject(damage) }),
     });
@@ -227,15 +227,15 @@ describe("a record that cannot be encoded", () => {
 
   it("is rejected without changing the tables, and the rest of its batch becomes durable", async () => {
     await using harness = await PartitionHarness.open();
-    const [before, after, refused] = [harness.invoke(), harness.invoke(), unwritable(harness)];
+    const [before, after, rejected] = [harness.invoke(), harness.invoke(), unwritable(harness)];
     const told = harness.propose([before]);
-    assert.throws(() => harness.propose([refused]), {
+    assert.throws(() => harness.propose([rejected]), {
       code: "request-invalid",
       message: /cannot be recorded as "invoke": uint out of range: 0\.5/,
     });
     harness.propose([after], told);
-    await turns();
-    assert.equal(harness.processor.tables.invocations.get(refused.id), undefined);
+    await waitTicks();
+    assert.equal(harness.processor.tables.invocations.get(rejected.id), undefined);
     assert.deepEqual(
       (await harness.log.records()).slice(-2).map(({ body }) => body.kind === "invoke" && body.id),
       [before.id, after.id],
@@ -252,8 +252,8 @@ describe("a record that cannot be encoded", () => {
   });
 
   it("is reported to its proposer on release if it had to wait for the store", async () => {
-    const outcomes: Outcome[] = [];
-    const done = (outcome: Outcome): number => outcomes.push(outcome);
+    const outcomes: ApplyOutcome[] = [];
+    const done = (outcome: ApplyOutcome): number => outcomes.push(outcome);
     let mustWait = true;
     await using harness = await PartitionHarness.open();
     const held = new HeldProposals({
@@ -266,7 +266,7 @@ describe("a record that cannot be encoded", () => {
     held.take(harness.invoke(), done);
     mustWait = false;
     held.release();
-    await turns();
+    await waitTicks();
     assert.deepEqual(
       outcomes.map((outcome) => outcome.ok || outcome.code),
       ["request-invalid", true],
@@ -276,11 +276,11 @@ describe("a record that cannot be encoded", () => {
   it("fails the partition if it is one of the engine's own records", async () => {
     await using harness = await PartitionHarness.open();
     harness.propose([harness.invoke({ startAt: harness.clock.now() + 1 })]);
-    await turns();
+    await waitTicks();
     // The broken clock represents anything that could make the engine's own records unencodable.
     harness.clock.now = () => Number.POSITIVE_INFINITY;
     harness.clock.step(START_TIME + 1);
-    await turns();
+    await waitTicks();
     assert.match(harness.failures[0]?.message ?? "", /cannot be recorded as "timers-fired"/);
   });
 });

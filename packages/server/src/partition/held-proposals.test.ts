@@ -1,24 +1,24 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import type { Outcome, RecordBody } from "@holdfast/engine";
+import type { ApplyOutcome, RecordBody } from "@holdfast/engine";
 
-import type { Urgency } from "./batcher.ts";
+import type { RecordUrgency } from "./batcher.ts";
 import { HeldProposals } from "./held-proposals.ts";
 
 const COUNT_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
-const RELEASED_PER_TURN = 200;
+const RELEASED_PER_TICK = 200;
 const MEBIBYTE = 1024 * 1024;
 const HEADROOM = 1.1;
 
-const done = (_outcome: Outcome): void => {};
+const done = (_outcome: ApplyOutcome): void => {};
 
 /** Simulates a store. The test controls whether it is falling behind. */
 class World {
   isBehind = true;
   readonly submitted: string[] = [];
-  readonly urgencies: Urgency[] = [];
+  readonly urgencies: RecordUrgency[] = [];
   /** The callbacks that were deferred to the next tick. */
   readonly soon: Array<() => void> = [];
   readonly held: HeldProposals;
@@ -157,15 +157,15 @@ describe("held proposals", () => {
 
   it("are released in small slices, one per tick", () => {
     const world = new World();
-    const ids = world.takeMany(2 * RELEASED_PER_TURN + 1);
+    const ids = world.takeMany(2 * RELEASED_PER_TICK + 1);
     world.isBehind = false;
     world.held.release();
-    assert.equal(world.submitted.length, RELEASED_PER_TURN);
+    assert.equal(world.submitted.length, RELEASED_PER_TICK);
     // A second call in the same tick releases nothing more.
     world.held.release();
-    assert.equal(world.submitted.length, RELEASED_PER_TURN);
+    assert.equal(world.submitted.length, RELEASED_PER_TICK);
     world.turn();
-    assert.equal(world.submitted.length, 2 * RELEASED_PER_TURN);
+    assert.equal(world.submitted.length, 2 * RELEASED_PER_TICK);
     world.turn();
     assert.deepEqual(world.submitted, ids);
     assert.deepEqual(world.soon, []);
@@ -173,7 +173,7 @@ describe("held proposals", () => {
 
   it("are held again if the store falls behind between two ticks", () => {
     const world = new World();
-    const ids = world.takeMany(RELEASED_PER_TURN + 1);
+    const ids = world.takeMany(RELEASED_PER_TICK + 1);
     world.isBehind = false;
     world.held.release();
     world.isBehind = true;

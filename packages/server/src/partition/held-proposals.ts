@@ -6,16 +6,16 @@
  * is therefore not held, so that light traffic does not wait for that work.
  */
 
-import type { DocumentChange, Outcome, RecordBody } from "@holdfast/engine";
+import type { DocumentChange, ApplyOutcome, RecordBody } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { Urgency } from "./batcher.ts";
+import type { RecordUrgency } from "./batcher.ts";
 import type { CheckpointThresholds } from "./checkpointer.ts";
 
 const COUNT_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
 /** The number of proposals submitted per tick once the wait is over. */
-const RELEASED_PER_TURN = 200;
+const RELEASED_PER_TICK = 200;
 /** The estimated memory overhead of a proposal, in bytes. It covers the proposal's objects and the caller's open request. */
 const BYTES_EACH = 500;
 /** The allowance, as a share of the checkpoint thresholds. By default, it covers about 700 small calls. */
@@ -28,15 +28,15 @@ export type HeldProposalsDeps = {
   /** Throws a `HoldfastError` if it rejects the record. */
   readonly submit: (
     body: RecordBody,
-    done: (outcome: Outcome) => void,
-    urgency: Urgency,
+    done: (outcome: ApplyOutcome) => void,
+    urgency: RecordUrgency,
     documents: readonly DocumentChange[] | undefined,
   ) => void;
 };
 
 type Held = {
   readonly body: RecordBody;
-  readonly done: (outcome: Outcome) => void;
+  readonly done: (outcome: ApplyOutcome) => void;
   readonly documents: readonly DocumentChange[] | undefined;
   readonly bytes: number;
 };
@@ -70,8 +70,8 @@ export class HeldProposals {
   /** Submits a proposal immediately, or queues it after those that are waiting. */
   take(
     body: RecordBody,
-    done: (outcome: Outcome) => void,
-    urgency: Urgency = "urgent",
+    done: (outcome: ApplyOutcome) => void,
+    urgency: RecordUrgency = "urgent",
     documents?: readonly DocumentChange[],
   ): void {
     if (this.count === 0 && !this.#deps.mustWait()) {
@@ -92,7 +92,7 @@ export class HeldProposals {
   release(): void {
     this.#allowanceUsedBytes = 0;
     if (this.#isReleasing || this.count === 0) return;
-    for (let left = RELEASED_PER_TURN; left > 0 && this.count > 0 && !this.#deps.mustWait(); left--)
+    for (let left = RELEASED_PER_TICK; left > 0 && this.count > 0 && !this.#deps.mustWait(); left--)
       this.#submitNext();
     // If the store is still behind, a later call releases the rest.
     if (this.count === 0 || this.#deps.mustWait()) return;
@@ -110,9 +110,9 @@ export class HeldProposals {
 
   /** Drops all proposals and reports the error to their callers. */
   refuse({ code, message }: HoldfastError): void {
-    const refused = this.#held.slice(this.#next);
+    const rejected = this.#held.slice(this.#next);
     this.drop();
-    for (const { done } of refused) done({ ok: false, code, message });
+    for (const { done } of rejected) done({ ok: false, code, message });
   }
 
   /** Drops all proposals without responding to their callers. */

@@ -35,9 +35,9 @@ export class IdSecret {
     const isLost = former.startsWith(LOST);
     this.current = current;
     this.former = former === "" || isLost ? undefined : former === NONE ? "" : former;
-    this.#mark = markOf(current);
+    this.#mark = secretFingerprint(current);
     if (isLost) this.#formerMark = former.slice(LOST.length);
-    else if (this.former !== undefined) this.#formerMark = markOf(this.former);
+    else if (this.former !== undefined) this.#formerMark = secretFingerprint(this.former);
   }
 
   /**
@@ -67,7 +67,7 @@ export class IdSecret {
 }
 
 /** Returns a fingerprint of the secret. It reveals no more about the secret than a derived id does. */
-function markOf(secret: string): string {
+function secretFingerprint(secret: string): string {
   if (secret === "") return NONE;
   return createHmac("sha256", secret).update(DOCUMENT).digest("hex").slice(0, MARK_LENGTH);
 }

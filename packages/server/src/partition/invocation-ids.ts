@@ -2,7 +2,13 @@
 
 import { createHmac, hash, randomFillSync } from "node:crypto";
 
-import { moveIntoPartition, placeOf, placeOfCall, reservationOf, type Tables } from "@holdfast/engine";
+import {
+  moveIntoPartition,
+  callRoutingKey,
+  groupedRoutingKey,
+  nextRunReservation,
+  type Tables,
+} from "@holdfast/engine";
 import {
   deterministicUuid,
   formatDeploymentId,
@@ -10,8 +16,8 @@ import {
   newRawInvocationId,
   newUlid,
   PARTITION_KEY_BYTES,
-  partitionKeyOf,
-  rawInvocationIdOf,
+  hashPartitionKey,
+  deriveRawInvocationId,
   type Queueing,
 } from "@holdfast/protocol";
 
@@ -89,15 +95,15 @@ export class InvocationIds {
     const within = scope === undefined ? [] : [scope];
     const place =
       tables === undefined || address.isUngrouped === true
-        ? placeOf(tables?.partitions.placement, address)
-        : placeOfCall(tables, address);
+        ? callRoutingKey(tables?.partitions.placement, address)
+        : groupedRoutingKey(tables, address);
     const partitionKey = this.#partitionKey(
       place,
       address.request,
       address.isSpread === true ? undefined : tables,
     );
     if (isRun && tables !== undefined) {
-      const reserved = reservationOf(
+      const reserved = nextRunReservation(
         tables,
         scope === undefined ? { service, key } : { service, key, scope },
       );
@@ -121,8 +127,8 @@ export class InvocationIds {
     request: string | undefined,
     tables: Tables | undefined,
   ): Uint8Array {
-    if (place !== undefined) return partitionKeyOf(place);
-    const key = request === undefined ? this.#partitionKeyOfNow() : partitionKeyOf(request);
+    if (place !== undefined) return hashPartitionKey(place);
+    const key = request === undefined ? this.#partitionKeyOfNow() : hashPartitionKey(request);
     const placement = tables?.partitions.placement;
     return placement === undefined ? key : moveIntoPartition(placement, key);
   }
@@ -152,7 +158,7 @@ export class InvocationIds {
 }
 
 function derive(partitionKey: Uint8Array, parts: string[], digest: Digest): string {
-  return formatInvocationId(rawInvocationIdOf(partitionKey, deterministicUuid(parts, digest)));
+  return formatInvocationId(deriveRawInvocationId(partitionKey, deterministicUuid(parts, digest)));
 }
 
 function digestWith(secret: string): Digest {

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { evenLayout } from "@holdfast/engine";
 import { encodeMessage, MessageType } from "@holdfast/protocol";
 
-import { PartitionHarness, turns } from "./testing/partition-harness.ts";
+import { PartitionHarness, waitTicks } from "./testing/partition-harness.ts";
 
 const STEP = [
   { type: MessageType.Run, completionId: 1 },
@@ -21,9 +21,9 @@ async function afterBatchOf(handlers, { isPartitioned = true } = {}) {
   if (isPartitioned) harness.processor.tables.partitions.setPlacement({ ...evenLayout(1), partition: 0 });
   const calls = Array.from({ length: handlers }, () => harness.invoke());
   harness.propose(calls);
-  await turns();
+  await waitTicks();
   harness.propose(calls.map(({ id }) => ({ ...harness.end(id), messages: STEP })));
-  await turns();
+  await waitTicks();
   assert.equal(harness.performed.filter(({ kind }) => kind === "ack-run").length, handlers);
   harness.log.appended.length = 0;
   return harness;
@@ -33,7 +33,7 @@ async function afterBatchOf(handlers, { isPartitioned = true } = {}) {
 async function call(harness) {
   const record = harness.invoke();
   harness.processor.submitFromOutside(record, () => {}, "deferrable");
-  await turns();
+  await waitTicks();
   return () => harness.performed.some((effect) => effect.kind === "start-attempt" && effect.id === record.id);
 }
 
@@ -43,7 +43,7 @@ describe("a new call in a partition whose handlers are about to respond", () => 
     const hasStarted = await call(harness);
     assert.equal(hasStarted(), false);
     harness.propose([harness.end(harness.performed[0].id)]);
-    await turns();
+    await waitTicks();
     assert.deepEqual([hasStarted(), harness.log.appended.length], [true, 1]);
   });
 
@@ -53,7 +53,7 @@ describe("a new call in a partition whose handlers are about to respond", () => 
     await harness.advance(2);
     const second = await call(harness);
     await harness.advance(1);
-    await turns();
+    await waitTicks();
     assert.deepEqual([first(), second(), harness.log.appended.length], [true, true, 1]);
   });
 
@@ -62,7 +62,7 @@ describe("a new call in a partition whose handlers are about to respond", () => 
     const record = { ...harness.invoke(), idempotencyKey: "key" };
     for (const appends of [0, 1]) {
       harness.processor.submitFromOutside(record, () => {}, "deferrable");
-      await turns();
+      await waitTicks();
       assert.deepEqual([harness.log.appended.length, harness.failures], [appends, []]);
     }
   });
@@ -84,7 +84,7 @@ describe("a new call starts immediately", () => {
   it("after a batch that only started handlers", async () => {
     await using harness = await afterBatchOf(4);
     harness.propose(Array.from({ length: 4 }, () => harness.invoke()));
-    await turns();
+    await waitTicks();
     assert.equal((await call(harness))(), true);
   });
 

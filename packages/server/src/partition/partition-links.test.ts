@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { decodePartitionMessage, sentAtOf } from "@holdfast/engine";
-import { REPLY_BYTES_MAX, sendMessage } from "@holdfast/engine/internals";
+import { decodePartitionMessage, readSentTime } from "@holdfast/engine";
+import { REPLY_BYTES_MAX, sendToPartition } from "@holdfast/engine/internals";
 
 import { emitKeyed, KEYED_SERVICES, sendKeyed } from "../../../engine/src/testing/business-keys.ts";
 import { object, service } from "../../../engine/src/testing/handlers.ts";
@@ -21,11 +21,11 @@ it("retries the removal of acknowledged messages if its record is rejected after
     clock,
     submit: (record, done) =>
       done(rejections-- > 0 ? { ok: false, code: "overloaded", message: "" } : sender.apply(record).outcome),
-    whenDurable: (tell) => tell(),
+    whenDurable: (notify) => notify(),
     reservedIdFor: () => undefined,
   });
   const received = tables.partitions.link(1).tail - 1;
-  const sentAt = sentAtOf(tables.partitions.message(1, received));
+  const sentAt = readSentTime(tables.partitions.message(1, received));
   links.openOutgoing(1, { send() {}, close() {} }).receive({ received, sentAt });
   while (clock.step(10_000));
   assert.equal(tables.partitions.link(1).head, received + 1);
@@ -42,10 +42,10 @@ function linksOf(world) {
       const { outcome } = world.apply(record);
       outcomes.push(() => done(outcome));
     },
-    whenDurable: (tell) => tell(),
+    whenDurable: (notify) => notify(),
     reservedIdFor: () => undefined,
   });
-  const commit = () => outcomes.splice(0).forEach((tell) => tell());
+  const commit = () => outcomes.splice(0).forEach((notify) => notify());
   return { links, clock, commit };
 }
 
@@ -55,7 +55,11 @@ it("keeps removing a backlog of acknowledged messages while further acknowledgem
   const { partitions } = sender.tables;
   // Bypass the records, because the tables are checked after each one.
   for (let count = 0; count < 1_100; count++)
-    sendMessage({ tables: sender.tables, at: 1, effects: [] }, 1, { kind: "stop-run", id: "", how: "kill" });
+    sendToPartition({ tables: sender.tables, at: 1, effects: [] }, 1, {
+      kind: "stop-run",
+      id: "",
+      how: "kill",
+    });
   const { links, clock, commit } = linksOf(sender);
   const progress = { received: partitions.link(1).tail - 1, sentAt: 1 };
   const endpoint = links.openOutgoing(1, { send() {}, close() {} });
@@ -152,6 +156,6 @@ it("sends no flush request to an older coordinator, and waits for its acknowledg
   const isHeld = () => links.barrier.holds(from, () => {});
   outbox.receive({ received: 0, sentAt: 0 });
   assert.equal(isHeld(), true);
-  outbox.receive({ received: 1, sentAt: sentAtOf(sender.tables.partitions.message(0, 1)) });
+  outbox.receive({ received: 1, sentAt: readSentTime(sender.tables.partitions.message(0, 1)) });
   assert.equal(isHeld(), false);
 });

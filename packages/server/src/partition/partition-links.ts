@@ -12,8 +12,8 @@
 import {
   COORDINATOR,
   decodePartitionMessage,
-  sentAtOf,
-  type Outcome,
+  readSentTime,
+  type ApplyOutcome,
   type ReceivedMessage,
   type RecordBody,
   type SendMessagesEffect,
@@ -63,7 +63,7 @@ export type MessageBatch = {
 };
 
 /** The number of the last message that the receiver has durably applied, and the time at which it was sent. */
-export type Progress = {
+export type LinkProgress = {
   readonly received: number;
   readonly sentAt: number;
   /** The ID of the flush that has ended, or 0. Absent before format 9. Such a receiver gets no flush requests. */
@@ -71,17 +71,17 @@ export type Progress = {
 };
 
 /** The transport's end of a connection. After `close`, the transport must report the connection as closed. */
-export type Channel<Sent> = { send(value: Sent): void; close(): void };
+export type LinkChannel<Sent> = { send(value: Sent): void; close(): void };
 /** This file's end of a connection. */
-export type Endpoint<Received> = { receive(value: Received): void; closed(): void };
+export type LinkEndpoint<Received> = { receive(value: Received): void; closed(): void };
 
 export type LinkDeps = {
   readonly tables: Tables;
   readonly clock: Clock;
   /** Throws if the partition currently accepts no records. */
-  readonly submit: (record: RecordBody, done: (outcome: Outcome) => void) => void;
+  readonly submit: (record: RecordBody, done: (outcome: ApplyOutcome) => void) => void;
   /** Also confirms that this process is still the leader. */
-  readonly whenDurable: (tell: () => void, refuse: () => void) => void;
+  readonly whenDurable: (notify: () => void, reject: () => void) => void;
   /** Prepares a message for its record. */
   readonly reservedIdFor: (message: NonNullable<ReceivedMessage["decoded"]>) => string | undefined;
 };
@@ -149,7 +149,7 @@ export class PartitionLinks {
   }
 
   /** Starts to send an outbox over a new connection, which replaces any earlier one. */
-  openOutgoing(to: number, channel: Channel<MessageBatch>): Endpoint<Progress> {
+  openOutgoing(to: number, channel: LinkChannel<MessageBatch>): LinkEndpoint<LinkProgress> {
     const outbox = this.#outbox(to);
     outbox.connect(channel);
     this.#counts.check();
@@ -162,7 +162,7 @@ export class PartitionLinks {
     };
   }
 
-  openIncoming(from: number, channel: Channel<Progress>): Endpoint<MessageBatch> {
+  openIncoming(from: number, channel: LinkChannel<LinkProgress>): LinkEndpoint<MessageBatch> {
     const outbox = this.#outbox(from);
     const submit: LinkDeps["submit"] = (record, done) =>
       this.#deps.submit(record, (outcome) => {
@@ -200,7 +200,7 @@ export class PartitionLinks {
   }
 
   /** The state of the outbox for each other partition. */
-  outboxes(): OutboxState[] {
+  outboxes(): LinkOutboxState[] {
     return [...this.#outboxes.values()].map((outbox) => outbox.state());
   }
 
@@ -243,7 +243,7 @@ export class PartitionLinks {
   }
 }
 
-export type OutboxState = {
+export type LinkOutboxState = {
   readonly to: number;
   /** The number of unacknowledged messages, and the time at which the oldest one was sent, or 0 if there is none. */
   readonly messages: number;
@@ -262,7 +262,7 @@ class Outbox {
   readonly #deps: LinkDeps;
   readonly #to: number;
   #acknowledged: number;
-  #channel: Channel<MessageBatch> | undefined;
+  #channel: LinkChannel<MessageBatch> | undefined;
   /** The number of the next message to send, or 0 until the receiver has reported its progress. */
   #next = 0;
   /** The unacknowledged batches of the current connection. */
@@ -287,7 +287,7 @@ class Outbox {
     return Math.min(this.#acknowledged, this.#deps.tables.partitions.link(this.#to).head + REMOVED_MAX - 1);
   }
 
-  connect(channel: Channel<MessageBatch>): void {
+  connect(channel: LinkChannel<MessageBatch>): void {
     const previous = this.#channel;
     this.#channel = channel;
     this.#next = 0;
@@ -296,11 +296,11 @@ class Outbox {
     previous?.close();
   }
 
-  disconnect(channel: Channel<MessageBatch>): void {
+  disconnect(channel: LinkChannel<MessageBatch>): void {
     if (this.#channel === channel) this.#channel = undefined;
   }
 
-  acknowledge(channel: Channel<MessageBatch>, progress: Progress): void {
+  acknowledge(channel: LinkChannel<MessageBatch>, progress: LinkProgress): void {
     if (this.#channel !== channel) return;
     if (!this.#isConsistentWith(progress)) {
       this.#channel = undefined;
@@ -348,12 +348,13 @@ class Outbox {
   }
 
   /** Returns false if one of the two partitions was restored without the other. */
-  #isConsistentWith({ received, sentAt }: Progress): boolean {
+  #isConsistentWith({ received, sentAt }: LinkProgress): boolean {
     const { partitions } = this.#deps.tables;
     if (received < this.#acknowledged || received >= this.#durableTail) return false;
     // A restored sender reuses message numbers, but at later times.
     return (
-      received < partitions.link(this.#to).head || sentAtOf(partitions.message(this.#to, received)) === sentAt
+      received < partitions.link(this.#to).head ||
+      readSentTime(partitions.message(this.#to, received)) === sentAt
     );
   }
 
@@ -400,19 +401,19 @@ class Outbox {
     if (this.#next < this.#durableTail) this.#deps.clock.soon(() => this.#sendBatch());
   }
 
-  /** The returned function ends the wait. `tell` can be called several times until then. */
-  whenDelivered(tell: () => void): () => void {
-    const waiter = { last: this.#deps.tables.partitions.link(this.#to).tail - 1, tell };
+  /** The returned function ends the wait. `notify` can be called several times until then. */
+  whenDelivered(notify: () => void): () => void {
+    const waiter = { last: this.#deps.tables.partitions.link(this.#to).tail - 1, tell: notify };
     this.#waiting.add(waiter);
-    if (waiter.last <= this.#acknowledged) tell();
+    if (waiter.last <= this.#acknowledged) notify();
     return () => this.#waiting.delete(waiter);
   }
 
-  state(): OutboxState {
+  state(): LinkOutboxState {
     const { partitions } = this.#deps.tables;
     const oldest = this.#acknowledged + 1;
     const messages = this.#durableTail - oldest;
-    const oldestSentAt = messages === 0 ? 0 : sentAtOf(partitions.message(this.#to, oldest));
+    const oldestSentAt = messages === 0 ? 0 : readSentTime(partitions.message(this.#to, oldest));
     return { to: this.#to, messages, oldestSentAt, hasDiverged: this.#hasDiverged };
   }
 }
@@ -422,10 +423,10 @@ type InboxDeps = LinkDeps & {
 };
 
 /** The receiving side of one connection. */
-class Inbox implements Endpoint<MessageBatch> {
+class Inbox implements LinkEndpoint<MessageBatch> {
   readonly #deps: InboxDeps;
   readonly #from: number;
-  readonly #channel: Channel<Progress>;
+  readonly #channel: LinkChannel<LinkProgress>;
   /** Returns undefined while `receive` records are postponed. */
   readonly #removable: () => number | undefined;
   /** The batches that are waiting for their configuration or events. The sender's window bounds them. */
@@ -434,7 +435,7 @@ class Inbox implements Endpoint<MessageBatch> {
   #submitted: MessageBatch[] = [];
   /** The requests whose messages are not durable yet. */
   readonly #flushes = new Set<FlushRequest>();
-  #progress: Progress;
+  #progress: LinkProgress;
   #unacknowledged = { messages: 0, bytes: 0 };
   #stopAcknowledging: (() => void) | undefined;
   #isClosed = false;
@@ -442,7 +443,7 @@ class Inbox implements Endpoint<MessageBatch> {
   constructor(
     deps: InboxDeps,
     from: number,
-    channel: Channel<Progress>,
+    channel: LinkChannel<LinkProgress>,
     removable: () => number | undefined,
   ) {
     this.#deps = deps;
@@ -530,7 +531,7 @@ class Inbox implements Endpoint<MessageBatch> {
   #acknowledge({ first, messages }: MessageBatch): void {
     const last = messages.at(-1);
     if (last === undefined || this.#isClosed) return;
-    this.#progress = { received: first + messages.length - 1, sentAt: sentAtOf(last) };
+    this.#progress = { received: first + messages.length - 1, sentAt: readSentTime(last) };
     const pending = this.#unacknowledged;
     pending.messages += messages.length;
     for (const { length } of messages) pending.bytes += length;

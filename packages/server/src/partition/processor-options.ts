@@ -1,11 +1,11 @@
 /** The options of a `PartitionProcessor`. */
 
-import type { FoldSettings } from "@holdfast/engine";
+import type { ApplySettings } from "@holdfast/engine";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
 import type { CheckpointThresholds } from "./checkpointer.ts";
-import type { Completions } from "./completions.ts";
+import type { CompletionWaiters } from "./completions.ts";
 import type { CrashRules } from "./crash-suspects.ts";
 import type { LocalSpace } from "./disk-reserve.ts";
 
@@ -13,7 +13,7 @@ export type ProcessorOptions = {
   readonly clock: Clock;
   readonly log: PartitionLog;
   readonly store: CheckpointStore;
-  readonly settings: FoldSettings;
+  readonly settings: ApplySettings;
   readonly checkpoints: CheckpointThresholds;
   /** A batch is closed early when it reaches this size. */
   readonly batchBytesMax: number;
@@ -26,7 +26,7 @@ export type ProcessorOptions = {
   /** The number of timers kept in memory. */
   readonly timerWindow?: number;
   /** Callers that were already waiting before this partition was opened. Defaults to none. */
-  readonly completions?: Completions;
+  readonly completions?: CompletionWaiters;
   /** Called once if the partition cannot continue. The process must exit, or the embedding program must drop the engine. */
   readonly onFailed: (reason: Error) => void;
   /** Reports a problem that the engine handles automatically but that the operator should know about. */

@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import type { Outcome } from "@holdfast/engine";
+import type { ApplyOutcome } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import { StoreMemory } from "@holdfast/storage";
 
-import { PartitionHarness, slowStore, START_TIME, turns } from "./testing/partition-harness.ts";
+import { PartitionHarness, slowStore, START_TIME, waitTicks } from "./testing/partition-harness.ts";
 
-const OK_CREATED = (id: string): Outcome => ({ ok: true, detail: { id, existed: false } });
+const OK_CREATED = (id: string): ApplyOutcome => ({ ok: true, detail: { id, existed: false } });
 
 describe("group commit", () => {
   it("puts all proposals of one tick into one batch", async () => {
     await using harness = await PartitionHarness.open();
     const bodies = Array.from({ length: 50 }, () => harness.invoke());
     const outcomes = harness.propose(bodies);
-    await turns();
+    await waitTicks();
     assert.equal(harness.log.appended.length, 1);
     assert.deepEqual(
       outcomes,
@@ -30,14 +30,14 @@ describe("group commit", () => {
       await using harness = await PartitionHarness.open();
       harness.log.isShared = isShared;
       harness.log.isHeld = true;
-      const outcomes: Outcome[] = [];
+      const outcomes: ApplyOutcome[] = [];
       for (let turn = 0; turn < 10; turn++) {
         harness.propose([harness.invoke()], outcomes);
-        await turns(2);
+        await waitTicks(2);
       }
       assert.equal(harness.log.appended.length, appends);
       harness.log.resume();
-      await turns();
+      await waitTicks();
       assert.equal(harness.log.appended.length, appends + 1);
       assert.equal(outcomes.length, 10);
     });
@@ -46,7 +46,7 @@ describe("group commit", () => {
   it("closes a batch early when it reaches its maximum size", async () => {
     await using harness = await PartitionHarness.open({ batchBytesMax: 10_000 });
     const outcomes = harness.propose(Array.from({ length: 10 }, () => harness.invoke({ bytes: 4_000 })));
-    await turns();
+    await waitTicks();
     assert.equal(harness.log.appended.length, 4);
     for (const { payload } of harness.log.appended) assert.ok(payload.length < 15_000, `${payload.length}`);
     assert.equal(outcomes.length, 10);
@@ -62,7 +62,7 @@ describe("group commit", () => {
       if (body !== undefined) harness.processor.submit(body, () => {});
     };
     harness.propose([harness.invoke()]);
-    await turns();
+    await waitTicks();
     assert.equal(harness.log.appended.length, 1);
     assert.ok(harness.processor.tables.invocations.get(handedOver.id));
   });
@@ -73,40 +73,40 @@ describe("a deferrable record", () => {
   async function harnessWithBusyObject(): Promise<PartitionHarness> {
     const harness = await PartitionHarness.open();
     harness.propose([harness.invoke({ key: "busy" })]);
-    await turns();
+    await waitTicks();
     harness.log.appended.length = 0;
     return harness;
   }
 
   it("that only queues a call joins the batch of the next record with a waiting caller", async () => {
     await using harness = await harnessWithBusyObject();
-    const outcomes: Outcome[] = [];
+    const outcomes: ApplyOutcome[] = [];
     const queued = harness.invoke({ key: "busy" });
     harness.processor.submitFromOutside(queued, (outcome) => outcomes.push(outcome), "deferrable");
-    await turns();
+    await waitTicks();
     assert.deepEqual([harness.log.appended.length, outcomes.length, harness.processor.isBusy], [0, 0, false]);
     harness.propose([harness.invoke()], outcomes);
-    await turns();
+    await waitTicks();
     assert.deepEqual([harness.log.appended.length, outcomes.length], [1, 2]);
     assert.deepEqual(outcomes[0], OK_CREATED(queued.id));
   });
 
   it("becomes durable automatically after a short delay", async () => {
     await using harness = await harnessWithBusyObject();
-    const outcomes: Outcome[] = [];
+    const outcomes: ApplyOutcome[] = [];
     for (let count = 0; count < 3; count++) {
-      const done = (outcome: Outcome): number => outcomes.push(outcome);
+      const done = (outcome: ApplyOutcome): number => outcomes.push(outcome);
       harness.processor.submitFromOutside(harness.invoke({ key: "busy" }), done, "deferrable");
     }
     await harness.advance(1);
-    await turns();
+    await waitTicks();
     assert.deepEqual([harness.log.appended.length, outcomes.length], [1, 3]);
   });
 
   it("becomes durable when the partition closes", async () => {
     const harness = await harnessWithBusyObject();
-    const outcomes: Outcome[] = [];
-    const done = (outcome: Outcome): number => outcomes.push(outcome);
+    const outcomes: ApplyOutcome[] = [];
+    const done = (outcome: ApplyOutcome): number => outcomes.push(outcome);
     harness.processor.submitFromOutside(harness.invoke({ key: "busy" }), done, "deferrable");
     await harness.processor.close();
     assert.equal(outcomes.length, 1);
@@ -114,10 +114,10 @@ describe("a deferrable record", () => {
 
   it("is not deferred if it has effects", async () => {
     await using harness = await harnessWithBusyObject();
-    const outcomes: Outcome[] = [];
-    const done = (outcome: Outcome): number => outcomes.push(outcome);
+    const outcomes: ApplyOutcome[] = [];
+    const done = (outcome: ApplyOutcome): number => outcomes.push(outcome);
     harness.processor.submitFromOutside(harness.invoke({ key: "idle" }), done, "deferrable");
-    await turns();
+    await waitTicks();
     assert.deepEqual([harness.log.appended.length, outcomes.length], [1, 1]);
   });
 });
@@ -131,10 +131,10 @@ describe("acting after durability", () => {
     harness.processor.onCompleted(body.id, () => completed.push(body.id));
     const outcomes = harness.propose([body, harness.end(body.id)]);
     assert.equal(harness.status(body.id), "completed");
-    await turns(10);
+    await waitTicks(10);
     assert.deepEqual([outcomes, harness.performed, completed], [[], [], []]);
     harness.log.release();
-    await turns();
+    await waitTicks();
     assert.equal(outcomes.length, 2);
     assert.deepEqual(
       harness.performed.map(({ kind }) => kind),
@@ -157,14 +157,14 @@ describe("acting after durability", () => {
     };
     for (const body of first)
       harness.processor.submitFromOutside(body, () => order.push(`outcome ${body.id}`));
-    await turns();
+    await waitTicks();
     for (const body of second)
       harness.processor.submitFromOutside(body, () => order.push(`outcome ${body.id}`));
-    await turns();
+    await waitTicks();
     harness.log.release();
-    await turns();
+    await waitTicks();
     harness.log.release();
-    await turns();
+    await waitTicks();
     assert.deepEqual(order, [
       ...first.map(({ id }) => `effect ${id}`),
       ...first.map(({ id }) => `outcome ${id}`),
@@ -183,7 +183,7 @@ describe("acting after durability", () => {
     stop();
     stop();
     harness.propose([body, harness.end(body.id)]);
-    await turns();
+    await waitTicks();
     assert.deepEqual(heard, ["listening"]);
   });
 });
@@ -195,7 +195,7 @@ describe("time", () => {
     for (const shift of stamps) {
       harness.clock.now = () => START_TIME + shift;
       harness.propose([harness.invoke()]);
-      await turns();
+      await waitTicks();
     }
     const times = (await harness.log.records()).map(({ at }) => at);
     assert.deepEqual(
@@ -212,13 +212,13 @@ describe("a disk that takes seconds for an append", () => {
     const { clock, log, processor } = harness;
     log.isHeld = true;
     harness.propose([harness.invoke()]);
-    await turns();
+    await waitTicks();
     clock.now = () => clock.elapsed() + 3_600_000;
     assert.equal(processor.isSlow, false);
     clock.step(clock.elapsed() + 2_001);
     assert.equal(processor.isSlow, true);
     log.resume();
-    await turns();
+    await waitTicks();
     assert.equal(processor.isSlow, false);
   });
 });
@@ -227,29 +227,29 @@ describe("overload", () => {
   it("rejects external proposals while too much is not yet durable, and accepts them again afterwards", async () => {
     await using harness = await PartitionHarness.open({ pendingBytesMax: 50_000, batchBytesMax: 10_000 });
     harness.log.isHeld = true;
-    const outcomes: Outcome[] = [];
-    let refusal: unknown;
+    const outcomes: ApplyOutcome[] = [];
+    let rejection: unknown;
     let accepted = 0;
-    for (; accepted < 1_000 && refusal === undefined; accepted++) {
+    for (; accepted < 1_000 && rejection === undefined; accepted++) {
       try {
         harness.propose([harness.invoke({ bytes: 1_000 })], outcomes);
       } catch (error) {
-        refusal = error;
+        rejection = error;
         break;
       }
     }
-    assert.ok(refusal instanceof HoldfastError);
-    assert.equal(refusal.code, "overloaded");
-    assert.doesNotMatch(refusal.message, /\?/, "the message names the reason");
+    assert.ok(rejection instanceof HoldfastError);
+    assert.equal(rejection.code, "overloaded");
+    assert.doesNotMatch(rejection.message, /\?/, "the message names the reason");
     assert.ok(accepted > 40 && accepted < 60, `${accepted}`);
     await assert.rejects(harness.processor.propose(harness.invoke()), { code: "overloaded" });
     // The engine's own records are never rejected.
     harness.processor.submit({ kind: "timers-fired", keys: [] }, () => {});
     harness.log.resume();
-    await turns(10);
+    await waitTicks(10);
     assert.equal(outcomes.length, accepted);
     harness.propose([harness.invoke()], outcomes);
-    await turns();
+    await waitTicks();
     assert.equal(outcomes.length, accepted + 1);
   });
 });
@@ -263,14 +263,14 @@ describe("a store that cannot keep up", () => {
     slow.hold();
     for (let count = 1; count <= 2_000; count++) {
       harness.processor.submit(harness.invoke(), () => {});
-      if (count % 100 === 0) await turns();
+      if (count % 100 === 0) await waitTicks();
     }
     const outcomes = harness.propose(Array.from({ length: 100 }, () => harness.invoke()));
-    await turns();
+    await waitTicks();
     assert.ok(outcomes.length > 10 && outcomes.length <= 25, `${outcomes.length}`);
     slow.release();
     await harness.advance(5_000);
-    await turns(200);
+    await waitTicks(200);
     assert.equal(outcomes.length, 100);
   });
 
@@ -282,13 +282,13 @@ describe("a store that cannot keep up", () => {
     await using harness = await PartitionHarness.open({ store, storeMemory, checkpoints });
     slow.hold();
     const outcomes = harness.propose([harness.invoke({ startAt: START_TIME + 5_000 })]);
-    await turns();
+    await waitTicks();
     const bodies = Array.from({ length: 1_500 }, () => harness.invoke());
     for (const [index, body] of bodies.entries()) {
       harness.propose([body], outcomes);
-      if (index % 20 === 0) await turns();
+      if (index % 20 === 0) await waitTicks();
     }
-    await turns();
+    await waitTicks();
     const accepted = outcomes.length;
     assert.ok(accepted >= 1_000 && accepted < 1_100, `${accepted}`);
     const proposed = harness.processor.propose(harness.invoke());
@@ -296,21 +296,21 @@ describe("a store that cannot keep up", () => {
     await harness.advance(10_000);
     assert.deepEqual([harness.performed, outcomes.length], [[], accepted]);
 
-    let refusal: unknown;
-    for (let i = 0; i < 10_000 && refusal === undefined; i++) {
+    let rejection: unknown;
+    for (let i = 0; i < 10_000 && rejection === undefined; i++) {
       try {
         harness.propose([harness.invoke()], outcomes);
       } catch (error) {
-        refusal = error;
+        rejection = error;
       }
     }
-    assert.ok(refusal instanceof HoldfastError);
-    assert.equal(refusal.code, "overloaded");
-    assert.match(refusal.message, /the checkpoint store cannot keep up/);
+    assert.ok(rejection instanceof HoldfastError);
+    assert.equal(rejection.code, "overloaded");
+    assert.match(rejection.message, /the checkpoint store cannot keep up/);
 
     slow.release();
     await harness.advance(5_000);
-    await turns(200);
+    await waitTicks(200);
     assert.equal((await proposed).ok, true);
     assert.ok(outcomes.length > 10_000, `${outcomes.length}`);
     assert.deepEqual(
@@ -326,10 +326,10 @@ describe("a store that cannot keep up", () => {
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
     const harness = await PartitionHarness.open({ store: slow.store, checkpoints });
     slow.hold();
-    const outcomes: Outcome[] = [];
+    const outcomes: ApplyOutcome[] = [];
     for (let count = 0; count < 1_500; count++) {
       harness.propose([harness.invoke()], outcomes);
-      if (count % 20 === 0) await turns();
+      if (count % 20 === 0) await waitTicks();
     }
     assert.ok(outcomes.length < 1_500);
     harness.processor.dismiss();
@@ -344,15 +344,15 @@ describe("a store that cannot keep up", () => {
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
     const harness = await PartitionHarness.open({ store, checkpoints });
     slow.hold();
-    const outcomes: Outcome[] = [];
+    const outcomes: ApplyOutcome[] = [];
     for (let i = 0; i < 1_500; i++) {
       harness.propose([harness.invoke()], outcomes);
-      if (i % 20 === 0) await turns();
+      if (i % 20 === 0) await waitTicks();
     }
-    await turns();
+    await waitTicks();
     assert.ok(outcomes.length < 1_500);
     const closed = harness.processor.close();
-    await turns();
+    await waitTicks();
     assert.equal(outcomes.length, 1_500);
     slow.release();
     await closed;
@@ -367,7 +367,7 @@ describe("closing", () => {
     const outcomes = harness.propose([body]);
     const closed = harness.processor.close();
     assert.throws(() => harness.propose([harness.invoke()]), { code: "shutting-down" });
-    await turns();
+    await waitTicks();
     harness.log.release();
     await closed;
     assert.deepEqual(outcomes, [OK_CREATED(body.id)]);
@@ -377,10 +377,10 @@ describe("closing", () => {
     const harness = await PartitionHarness.open();
     harness.log.isHeld = true;
     const outcomes = harness.propose([harness.invoke()]);
-    await turns();
+    await waitTicks();
     harness.processor.abandon();
     harness.log.release();
-    await turns(10);
+    await waitTicks(10);
     assert.deepEqual([outcomes, harness.performed, harness.failures], [[], [], []]);
   });
 });

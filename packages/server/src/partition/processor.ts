@@ -10,12 +10,12 @@
 
 import {
   decodeRecords,
-  Partition,
+  StateMachine,
   Tables,
   type DocumentChange,
   type Effect,
   type LogRecord,
-  type Outcome,
+  type ApplyOutcome,
   type RecordBody,
   type SendMessagesEffect,
 } from "@holdfast/engine";
@@ -23,19 +23,19 @@ import { HoldfastError, type Result } from "@holdfast/protocol";
 import { rowSource, type LogBatch } from "@holdfast/storage";
 
 import { HandlerMeters } from "../metrics/handler-meters.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
-import { Batcher, type Batch, type Urgency } from "./batcher.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
+import { Batcher, type RecordBatch, type RecordUrgency } from "./batcher.ts";
 import { Checkpointer } from "./checkpointer.ts";
-import { Completions, type CompletionListener } from "./completions.ts";
+import { CompletionWaiters, type CompletionListener } from "./completions.ts";
 import { DiskReserve } from "./disk-reserve.ts";
 import { DurabilityWaits } from "./durability-waits.ts";
 import { withEarlyRemoval } from "./early-removals.ts";
 import { EngineClock } from "./engine-clock.ts";
 import { HeldProposals } from "./held-proposals.ts";
 import type { ProcessorOptions } from "./processor-options.ts";
-import { asError, outcomeUnknown, unrecordable } from "./proposal-errors.ts";
+import { asError, outcomeUnknown, unrecordableError } from "./proposal-errors.ts";
 import { restartAttempts, runningInvocations } from "./running-invocations.ts";
-import { schedulingOf } from "./scheduling.ts";
+import { appendScheduling } from "./scheduling.ts";
 import { StreamWatchers } from "./stream-watchers.ts";
 import { TimerService } from "./timer-service.ts";
 
@@ -52,7 +52,7 @@ export interface AttemptEffects {
 }
 
 /** Creates the records for timers that are due. Schedule timers need a calendar for this. */
-type RecordsOfTimers = (keys: readonly string[]) => readonly RecordBody[];
+type TimerRecords = (keys: readonly string[]) => readonly RecordBody[];
 
 export type Recovery = {
   /** The number of log records that were replayed on top of the checkpoint. */
@@ -67,7 +67,7 @@ export class PartitionProcessor {
   readonly clock: EngineClock;
   readonly meters: HandlerMeters;
   readonly #options: ProcessorOptions;
-  readonly #partition: Partition;
+  readonly #partition: StateMachine;
   readonly #batcher: Batcher;
   readonly #checkpointer: Checkpointer;
   readonly #timers: TimerService;
@@ -75,7 +75,7 @@ export class PartitionProcessor {
   readonly #reserve: DiskReserve;
   readonly streams: StreamWatchers = new StreamWatchers();
   onMessages: ((effects: readonly SendMessagesEffect[]) => void) | undefined;
-  readonly #completions: Completions;
+  readonly #completions: CompletionWaiters;
   #everyCompletion: ((id: string, result: Result) => void) | undefined;
   /** The engine's own waits for durability. They have no time limit. */
   readonly #durabilityWaits = new DurabilityWaits();
@@ -89,17 +89,17 @@ export class PartitionProcessor {
   readonly #unanswered = new Set<(reason: Error) => void>();
   #recovery: Recovery = { records: 0, continued: 0 };
   #attempts: AttemptEffects | undefined;
-  #recordsOfTimers: RecordsOfTimers = (keys) => [{ kind: "timers-fired", keys }];
+  #recordsOfTimers: TimerRecords = (keys) => [{ kind: "timers-fired", keys }];
   #failure: Error | undefined;
   #closing = false;
 
   private constructor(options: ProcessorOptions, tables: Tables) {
     this.#options = options;
-    this.#completions = options.completions ?? new Completions();
+    this.#completions = options.completions ?? new CompletionWaiters();
     this.tables = tables;
     this.clock = new EngineClock(options.clock);
     this.meters = new HandlerMeters(options.store.countInvocations());
-    this.#partition = new Partition(tables, this.meters);
+    this.#partition = new StateMachine(tables, this.meters);
     this.#batcher = new Batcher({
       clock: options.clock,
       log: options.log,
@@ -107,11 +107,11 @@ export class PartitionProcessor {
       beforeClose: () => (this.#reserve.holdsAttempts ? undefined : this.#attempts?.flush()),
       onDurable: (batch) => this.#onDurable(batch),
       onClosed: ({ bytes }) => {
-        this.#checkpointer.noteBatch(bytes);
-        this.#reserve.noteBatch(bytes);
+        this.#checkpointer.recordBatch(bytes);
+        this.#reserve.recordBatch(bytes);
       },
       onFull: () => {
-        this.#durableReads.refuseAll(new HoldfastError("disk-full"));
+        this.#durableReads.rejectAll(new HoldfastError("disk-full"));
         // Closing does not wait for space, because records that are not durable were never acknowledged.
         if (this.#closing) this.#stopWaiting();
       },
@@ -128,7 +128,7 @@ export class PartitionProcessor {
       onCaughtUp: () => this.#held.release(),
       onCommitFailed: (error) => {
         options.onWarning(`Could not write the checkpoint, and will retry: ${String(error)}`);
-        this.#refuseHeld();
+        this.#rejectHeld();
       },
       onTrimFailed: (error) =>
         options.onWarning(`Could not trim the log, so it uses more space than needed: ${String(error)}`),
@@ -138,8 +138,8 @@ export class PartitionProcessor {
       clock: options.clock,
       space: () => options.diskSpace?.(),
       uncommittedBytes: () => this.#checkpointer.uncommittedBytes,
-      makeRoom: () => void this.#makeRoom(),
-      onResumed: () => this.#batcher.requestTurn(),
+      reclaimSpace: () => void this.#reclaimSpace(),
+      onResumed: () => this.#batcher.requestTick(),
     });
     this.#held = new HeldProposals({
       thresholds: options.checkpoints,
@@ -180,7 +180,7 @@ export class PartitionProcessor {
   follow(batch: LogBatch): void {
     this.#replay(batch);
     this.#batcher.skipTo(batch.position);
-    this.#checkpointer.noteBatch(batch.payload.length);
+    this.#checkpointer.recordBatch(batch.payload.length);
   }
 
   /** Prepares to append at the end of the log. Call this before the first proposal, because the log may have advanced. */
@@ -193,7 +193,7 @@ export class PartitionProcessor {
    * Starts the partition, or rejects if it fails first. Every invocation that was running when the last process exited gets
    * a new attempt, whose higher number fences off the old attempt's messages. Set `wasCrash` after an unclean shutdown.
    */
-  async start(attempts: AttemptEffects, wasCrash: boolean, recordsOfTimers?: RecordsOfTimers): Promise<void> {
+  async start(attempts: AttemptEffects, wasCrash: boolean, recordsOfTimers?: TimerRecords): Promise<void> {
     this.#attempts = attempts;
     this.#recordsOfTimers = recordsOfTimers ?? this.#recordsOfTimers;
     this.meters.start();
@@ -282,7 +282,7 @@ export class PartitionProcessor {
   }
 
   /** Returns metric samples for the log, checkpoints and waiting callers. */
-  measure(): Sample[] {
+  measure(): MetricSample[] {
     const { ageMs, pendingBytes, failures, durations } = this.#checkpointer;
     return [
       sample("holdfast_waiting_callers", this.waitingCallers),
@@ -304,22 +304,22 @@ export class PartitionProcessor {
   }
 
   /** Proposes an external record. Rejects under overload, on a full disk and while closing. */
-  propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {
-    const refusal = this.refusalOf(body);
-    return refusal === undefined
+  propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<ApplyOutcome> {
+    const rejection = this.refusalOf(body);
+    return rejection === undefined
       ? this.#proposeInternal(body, (done) => this.#held.take(body, done, "urgent", documents))
-      : Promise.reject(refusal);
+      : Promise.reject(rejection);
   }
 
   /** A callback-based version of `propose` for the hot path. Throws if the proposal is rejected. */
   submitFromOutside(
     body: RecordBody,
-    done: (outcome: Outcome) => void,
-    urgency?: Urgency,
+    done: (outcome: ApplyOutcome) => void,
+    urgency?: RecordUrgency,
     documents?: readonly DocumentChange[],
   ): void {
-    const refusal = this.refusalOf(body);
-    if (refusal !== undefined) throw refusal;
+    const rejection = this.refusalOf(body);
+    if (rejection !== undefined) throw rejection;
     this.#held.take(body, done, urgency, documents);
   }
 
@@ -340,11 +340,11 @@ export class PartitionProcessor {
         : this.#held.isFull
           ? "the checkpoint store cannot keep up, and the backlog of writes is full"
           : undefined;
-    return reason === undefined ? this.#storeRefusal() : new HoldfastError("overloaded", { reason });
+    return reason === undefined ? this.#storeRejection() : new HoldfastError("overloaded", { reason });
   }
 
   /** Rejects proposals if the store is behind and its commits are failing, because waiting would not help. */
-  #storeRefusal(): HoldfastError | undefined {
+  #storeRejection(): HoldfastError | undefined {
     const { commitFailure, isBehind } = this.#checkpointer;
     if (commitFailure === undefined || !isBehind) return undefined;
     const reason = `the checkpoint cannot be written (${commitFailure}), and the backlog of writes is full`;
@@ -352,21 +352,21 @@ export class PartitionProcessor {
   }
 
   /** Stores all deletions, and returns the space that the log and the store do not need. Never rejects. */
-  async #makeRoom(): Promise<void> {
+  async #reclaimSpace(): Promise<void> {
     if (this.#failure !== undefined || this.#checkpointer.commitFailure !== undefined) return;
-    this.#options.log.makeRoom?.();
-    if ((await this.#checkpointer.take()) && !this.#closing) this.#options.store.makeRoom?.();
+    this.#options.log.reclaimSpace?.();
+    if ((await this.#checkpointer.take()) && !this.#closing) this.#options.store.reclaimSpace?.();
   }
 
-  #refuseHeld(): void {
-    const refusal = this.#storeRefusal();
-    if (refusal !== undefined && !this.#closing) this.#held.refuse(refusal);
+  #rejectHeld(): void {
+    const rejection = this.#storeRejection();
+    if (rejection !== undefined && !this.#closing) this.#held.refuse(rejection);
   }
 
   #proposeInternal(
     body: RecordBody,
-    submit: (done: (outcome: Outcome) => void) => void = (done) => this.submit(body, done),
-  ): Promise<Outcome> {
+    submit: (done: (outcome: ApplyOutcome) => void) => void = (done) => this.submit(body, done),
+  ): Promise<ApplyOutcome> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) {
         reject(outcomeUnknown(this.#failure));
@@ -400,8 +400,8 @@ export class PartitionProcessor {
    */
   submit(
     body: RecordBody,
-    done: (outcome: Outcome) => void,
-    urgency: Urgency = "urgent",
+    done: (outcome: ApplyOutcome) => void,
+    urgency: RecordUrgency = "urgent",
     documents?: readonly DocumentChange[],
   ): void {
     if (this.#failure !== undefined) return;
@@ -410,11 +410,11 @@ export class PartitionProcessor {
     try {
       this.#batcher.encode(record);
     } catch (error) {
-      throw unrecordable(body, error);
+      throw unrecordableError(body, error);
     }
     try {
       const applied = this.#partition.apply(record);
-      const waits = schedulingOf(this.tables, applied, urgency);
+      const waits = appendScheduling(this.tables, applied, urgency);
       this.#batcher.add(applied, done === ignore ? undefined : done, waits);
     } catch (error) {
       // The tables may be partially updated. They are discarded with the process, as is the open batch with this record.
@@ -423,12 +423,12 @@ export class PartitionProcessor {
   }
 
   /** Requests a flush of the sessions at the end of this tick. */
-  requestTurn(): void {
-    this.#batcher.requestTurn();
+  requestTick(): void {
+    this.#batcher.requestTick();
   }
 
   /** Performs effects before responding to callers, so that handlers can work during the responses' system calls. */
-  #onDurable(batch: Batch): void {
+  #onDurable(batch: RecordBatch): void {
     let completed = 0;
     for (const effect of batch.effects) {
       if (effect.kind === "completed") completed += 1;
@@ -438,13 +438,13 @@ export class PartitionProcessor {
     if (completed + batch.proposers.length > 0) this.#attempts?.send();
     if (completed > 0) this.#announceAll(batch);
     for (let i = 0; i < batch.proposers.length; i++) {
-      batch.proposers[i]?.(batch.outcomes[i] as Outcome);
+      batch.proposers[i]?.(batch.outcomes[i] as ApplyOutcome);
     }
     this.#durableReads.reached(batch.position);
     this.#durabilityWaits.reached(batch.position);
   }
 
-  #announceAll({ effects }: Batch): void {
+  #announceAll({ effects }: RecordBatch): void {
     for (const effect of effects) if (effect.kind === "completed") this.#announce(effect.id, effect.result);
   }
 
@@ -484,30 +484,30 @@ export class PartitionProcessor {
   }
 
   /**
-   * Calls `tell` as soon as the current contents of the tables are durable. Calls `refuse` instead if that may never happen
+   * Calls `notify` as soon as the current contents of the tables are durable. Calls `reject` instead if that may never happen
    * ("disk-full", "shutting-down").
    */
-  whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void {
+  whenDurable(notify: () => void, reject: (error: HoldfastError) => void): void {
     const { appliedPosition, durablePosition, isFull } = this.#batcher;
     // With a shared log, only a successful append proves that no other process had taken over when the tables were read.
     const isShared = this.#options.log.isShared === true;
-    if (durablePosition >= appliedPosition && !isShared) tell();
-    else if (this.#failure !== undefined) refuse(new HoldfastError("shutting-down"));
-    else if (isFull) refuse(new HoldfastError("disk-full"));
-    else if (isShared) this.#durableReads.add(this.#batcher.requestAppend(), tell, refuse);
+    if (durablePosition >= appliedPosition && !isShared) notify();
+    else if (this.#failure !== undefined) reject(new HoldfastError("shutting-down"));
+    else if (isFull) reject(new HoldfastError("disk-full"));
+    else if (isShared) this.#durableReads.add(this.#batcher.requestAppend(), notify, reject);
     else {
-      this.#durableReads.add(appliedPosition, tell, refuse);
+      this.#durableReads.add(appliedPosition, notify, reject);
       this.#batcher.hurry();
     }
   }
 
   /**
    * Calls `act` once it is certain that no other process has taken over, which is immediate unless the log is shared.
-   * `refuse` works as in `whenDurable`. Without `refuse`, `act` waits indefinitely, and a recent append is sufficient proof.
+   * `reject` works as in `whenDurable`. Without `reject`, `act` waits indefinitely, and a recent append is sufficient proof.
    */
-  whenLeading(act: () => void, refuse?: (error: HoldfastError) => void): void {
-    if (this.#options.log.isShared !== true || (refuse === undefined && this.#batcher.isUncontested)) act();
-    else if (refuse !== undefined) this.whenDurable(act, refuse);
+  whenLeading(act: () => void, reject?: (error: HoldfastError) => void): void {
+    if (this.#options.log.isShared !== true || (reject === undefined && this.#batcher.isUncontested)) act();
+    else if (reject !== undefined) this.whenDurable(act, reject);
     else if (this.#failure === undefined)
       this.#durabilityWaits.add(this.#batcher.requestAppend(), act, () => undefined);
   }
@@ -532,8 +532,8 @@ export class PartitionProcessor {
 
   #stopWaiting(): void {
     const reason = new HoldfastError("shutting-down");
-    this.#durableReads.refuseAll(reason);
-    this.#durabilityWaits.refuseAll(reason);
+    this.#durableReads.rejectAll(reason);
+    this.#durabilityWaits.rejectAll(reason);
   }
 
   /** Takes checkpoints until the store reflects everything proposed so far. Rejects if the partition stops first. */
@@ -562,7 +562,7 @@ export class PartitionProcessor {
     const { code, message } = outcomeUnknown(this.#failure ?? new Error("another server has taken over"));
     this.#closing = true;
     this.#held.refuse(new HoldfastError("shutting-down"));
-    for (const tell of this.#batcher.takeProposers()) tell({ ok: false, code, message });
+    for (const notify of this.#batcher.takeProposers()) notify({ ok: false, code, message });
   }
 
   /** Stops immediately, as a crash would. */

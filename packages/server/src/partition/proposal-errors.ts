@@ -11,7 +11,7 @@ export function asError(thrown: unknown): Error {
  * Returns the error for a record that cannot be encoded. The proposer is at fault, because every record that conforms to the
  * engine's types can be encoded.
  */
-export function unrecordable({ kind }: RecordBody, cause: unknown): HoldfastError {
+export function unrecordableError({ kind }: RecordBody, cause: unknown): HoldfastError {
   const reason = `it cannot be recorded as "${kind}": ${asError(cause).message}`;
   return new HoldfastError("request-invalid", { reason }, { cause });
 }

@@ -7,8 +7,8 @@ import { MemoryStore, type RowWrite } from "@holdfast/storage";
 
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { createTestEngine, TestEngine } from "../embedded/test-engine.ts";
-import { Retention } from "./retention.ts";
-import { turns } from "./testing/partition-harness.ts";
+import { RetentionSweeper } from "./retention.ts";
+import { waitTicks } from "./testing/partition-harness.ts";
 
 const work = service("work", {
   go: async (ctx, size: number) => ctx.run("make", () => "x".repeat(size)),
@@ -61,7 +61,7 @@ describe("retention by time", () => {
     await store.commit(rows, 1);
     const did: Array<number | string> = [];
     const clock = new VirtualClock(100);
-    const retention = new Retention({
+    const retention = new RetentionSweeper({
       clock,
       store,
       budget: { invocationBytesMax: () => Infinity, scanIfDue: async () => {}, close: () => {} },
@@ -82,7 +82,7 @@ describe("retention by time", () => {
     retention.start();
     for (const time of [1_100, 2_100]) {
       clock.step(time);
-      await turns(1);
+      await waitTicks(1);
     }
     retention.close();
     assert.deepEqual(did, ["refused", 200, 200, 50, "checkpoint"]);

@@ -8,8 +8,8 @@
  * has been checked.
  */
 
-import type { Invocation, Outcome } from "@holdfast/engine";
-import { placeOf, type CheckpointStore, type InvocationPlace } from "@holdfast/storage";
+import type { Invocation, ApplyOutcome } from "@holdfast/engine";
+import { sortPosition, type CheckpointStore, type InvocationCursor } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
 import type { DiskBudget } from "./disk-budget.ts";
@@ -36,7 +36,7 @@ export type RetentionDeps = {
   /** If true, keys expire only up to the time passed to `releaseKeys`. */
   readonly holdsKeys: boolean;
   readonly invocation: (id: string) => Readonly<Invocation> | undefined;
-  readonly expire: (ids: readonly string[], budget: boolean) => Promise<Outcome>;
+  readonly expire: (ids: readonly string[], budget: boolean) => Promise<ApplyOutcome>;
   readonly checkpoint: () => Promise<void>;
   /** Runs at the end of each sweep, for data whose retention depends on the remaining invocations. */
   readonly afterSweep?: () => Promise<void>;
@@ -44,7 +44,7 @@ export type RetentionDeps = {
 
 type Candidate = { readonly id: string; readonly columns: { readonly size: number } };
 
-export class Retention {
+export class RetentionSweeper {
   readonly #deps: RetentionDeps;
   #stopWaiting: (() => void) | undefined;
   #closed = false;
@@ -54,14 +54,14 @@ export class Retention {
    * The position at which the sweep of invocations that expire after `#releasedUntil` resumes. This ensures that the sweep
    * reads each invocation with an unreleased key only once.
    */
-  #heldAfter: InvocationPlace | undefined;
+  #heldAfter: InvocationCursor | undefined;
   /**
    * The position at which the scan for the budget resumes. The invocations before it have nothing more to free until their
    * retention ends, except those that completed late. A new process starts at the beginning.
    */
-  #budgetAfter: InvocationPlace | undefined;
+  #budgetAfter: InvocationCursor | undefined;
   /** The position of the scan for old successes. The main scan finds those that complete after this scan has passed them. */
-  #successesAfter: InvocationPlace | undefined;
+  #successesAfter: InvocationCursor | undefined;
   /** The scan includes only invocations that were created by this time. */
   #horizon = -Infinity;
   /** The invocations that completed after the scan may have passed their position. */
@@ -81,7 +81,7 @@ export class Retention {
   }
 
   /** Call this while the record that completes the invocation is applied. */
-  noteCompletion({ id, createdAt, journalBytes }: Readonly<Invocation>): void {
+  recordCompletion({ id, createdAt, journalBytes }: Readonly<Invocation>): void {
     this.#hasCandidates = true;
     if (createdAt <= this.#horizon && this.#lateCompletions.length < LATE_COMPLETIONS_MAX)
       this.#lateCompletions.push({ id, createdAt, columns: { size: ROW_BYTES + journalBytes } });
@@ -124,7 +124,10 @@ export class Retention {
   }
 
   /** Expires invocations whose retention ended by `time`. Returns the position of the last one found. */
-  async #expireUntil(time: number, from: InvocationPlace | undefined): Promise<InvocationPlace | undefined> {
+  async #expireUntil(
+    time: number,
+    from: InvocationCursor | undefined,
+  ): Promise<InvocationCursor | undefined> {
     const { store, checkpoint } = this.#deps;
     let removed = 0;
     let after = from;
@@ -136,12 +139,12 @@ export class Retention {
         limit: this.#deps.stepRows,
         ...(after === undefined ? {} : { after }),
       });
-      const due = worthBytes(found, STEP_BYTES);
+      const due = takeBytes(found, STEP_BYTES);
       const last = due.at(-1);
       if (last === undefined) break;
       // Continue after the last row found. The store reflects removals only after a checkpoint, and one checkpoint per step
       // would cost more than the steps themselves.
-      after = placeOf("expiry", last.id, last.columns);
+      after = sortPosition("expiry", last.id, last.columns);
       removed += await this.#expire(due, false);
     }
     if (removed > 0) await checkpoint();
@@ -190,14 +193,14 @@ export class Retention {
         limit: stepRows,
         ...(after === undefined ? {} : { after }),
       });
-      const hits = worthBytes(found, Math.min(left, STEP_BYTES));
+      const hits = takeBytes(found, Math.min(left, STEP_BYTES));
       const last = hits.at(-1);
       if (last === undefined) break;
       const shrinkable = hits.filter(
         ({ id, columns: { completedAt = 0 } }) => completedAt < recentFrom && this.#canShrink(id),
       );
       await this.#expire(shrinkable, true);
-      this.#successesAfter = placeOf("oldest", last.id, last.columns);
+      this.#successesAfter = sortPosition("oldest", last.id, last.columns);
       for (const { columns } of shrinkable) left -= columns.size;
     }
     return left < bytes;
@@ -209,7 +212,7 @@ export class Retention {
     for (let left = bytes; left > 0 && !this.#closed;) {
       const after = this.#budgetAfter;
       const stepBytes = Math.min(left, STEP_BYTES);
-      const late = worthBytes(this.#passed.slice(0, stepRows), stepBytes);
+      const late = takeBytes(this.#passed.slice(0, stepRows), stepBytes);
       const found =
         late.length > 0
           ? []
@@ -220,14 +223,14 @@ export class Retention {
               limit: stepRows,
               ...(after === undefined ? {} : { after }),
             });
-      const hits = worthBytes(found, stepBytes);
+      const hits = takeBytes(found, stepBytes);
       const chosen = [...late, ...hits];
       if (chosen.length === 0) return true;
       const shrinkable = chosen.filter(({ id }) => this.#canShrink(id));
       await this.#expire(shrinkable, true);
       this.#passed.splice(0, late.length);
       const last = hits.at(-1);
-      if (last !== undefined) this.#budgetAfter = placeOf("oldest", last.id, last.columns);
+      if (last !== undefined) this.#budgetAfter = sortPosition("oldest", last.id, last.columns);
       for (const { columns } of shrinkable) left -= columns.size;
     }
     return false;
@@ -265,7 +268,7 @@ function hasKey(row: Readonly<Invocation>): boolean {
 }
 
 /** Returns the shortest prefix of `hits` whose total size reaches `bytes`, or all of them if they are smaller. */
-function worthBytes<Hit extends Candidate>(hits: readonly Hit[], bytes: number): readonly Hit[] {
+function takeBytes<Hit extends Candidate>(hits: readonly Hit[], bytes: number): readonly Hit[] {
   let sum = 0;
   const enough = hits.findIndex(({ columns }) => {
     sum += columns.size;

@@ -1,8 +1,19 @@
 /** Finds the invocations that were running when the last process exited, and gives them new attempts. */
-import type { RecordBody, Tables, Target } from "@holdfast/engine";
-import { placeOf, storeDamage, type CheckpointStore, type InvocationPlace } from "@holdfast/storage";
+import type { RecordBody, Tables, HandlerTarget } from "@holdfast/engine";
+import {
+  sortPosition,
+  storeCorruptError,
+  type CheckpointStore,
+  type InvocationCursor,
+} from "@holdfast/storage";
 
-import { lossOf, planRestarts, runningOf, type CrashRules, type Running } from "./crash-suspects.ts";
+import {
+  crashLossFields,
+  planCrashRestarts,
+  toCrashSuspect,
+  type CrashRules,
+  type CrashSuspect,
+} from "./crash-suspects.ts";
 
 /** The number of invocations to read from the store at a time. */
 const RECOVERY_PAGE = 1_000;
@@ -11,7 +22,7 @@ const RESTARTS_PER_TICK = 200;
 /** Lets other work run. Resolves with false if the partition has stopped. */
 type NextTick = () => Promise<boolean>;
 
-type Interrupted = Running & { readonly attempt: number; readonly target: Target };
+type Interrupted = CrashSuspect & { readonly attempt: number; readonly target: HandlerTarget };
 
 /** No record may be applied until the result is available. */
 export async function runningInvocations(
@@ -24,7 +35,7 @@ export async function runningInvocations(
   for (const id of candidates(tables, store)) {
     const row = tables.invocations.get(id);
     if (row?.status === "running")
-      running.push({ ...runningOf(row), attempt: row.attempt, target: row.target });
+      running.push({ ...toCrashSuspect(row), attempt: row.attempt, target: row.target });
     if (++read % RECOVERY_PAGE === 0) await nextTick();
   }
   return running;
@@ -46,11 +57,11 @@ export async function restartAttempts(
   running: readonly Interrupted[],
   { afterCrash, record, onWarning, nextTick }: RestartOptions,
 ): Promise<void> {
-  const plan = afterCrash === undefined ? undefined : planRestarts(running, afterCrash);
+  const plan = afterCrash === undefined ? undefined : planCrashRestarts(running, afterCrash);
   for (const [index, { id, attempt, target }] of running.entries()) {
     if (index > 0 && index % RESTARTS_PER_TICK === 0 && !(await nextTick())) return;
     const restart = plan?.get(id);
-    record({ kind: "attempt-lost", id, attempt, counted: false, ...lossOf(restart) });
+    record({ kind: "attempt-lost", id, attempt, counted: false, ...crashLossFields(restart) });
     if (restart?.kind !== "pause") continue;
     onWarning(
       `${id} (${target.service}/${target.handler}) was paused because it was running during each of the recent crashes: see its events`,
@@ -64,7 +75,7 @@ function candidates(tables: Tables, store: CheckpointStore): Set<string> {
   // Skip rows that are held in encoded form ("at rest"), because they are never running.
   for (const [id, row] of tables.invocations.loaded(() => false)) if (row?.status === "running") ids.add(id);
   let found = 0;
-  let after: InvocationPlace | undefined;
+  let after: InvocationCursor | undefined;
   for (;;) {
     const hits = store.findInvocations({
       status: ["running"],
@@ -76,7 +87,7 @@ function candidates(tables: Tables, store: CheckpointStore): Set<string> {
     found += hits.length;
     const last = hits.at(-1);
     if (last === undefined || hits.length < RECOVERY_PAGE) break;
-    after = placeOf("oldest", last.id, last.columns);
+    after = sortPosition("oldest", last.id, last.columns);
   }
   checkFound(store, found);
   return ids;
@@ -92,7 +103,7 @@ function checkFound(store: CheckpointStore, found: number): void {
     .filter(({ status }) => status === "running")
     .reduce((sum, { count }) => sum + count, 0);
   if (found === counted) return;
-  throw storeDamage(
+  throw storeCorruptError(
     "checkpoint.db",
     { table: "invocations" },
     `an index lists ${found} running invocations, but the stored count is ${counted}`,

@@ -1,14 +1,14 @@
 /** Decides how soon the batch that contains a record must be appended. */
 
-import type { Applied, Tables } from "@holdfast/engine";
+import type { ApplyResult, Tables } from "@holdfast/engine";
 
-import type { Scheduling, Urgency } from "./batcher.ts";
+import type { AppendScheduling, RecordUrgency } from "./batcher.ts";
 
-export function schedulingOf(
+export function appendScheduling(
   { partitions }: Tables,
-  { outcome, effects }: Applied,
-  urgency: Urgency,
-): Scheduling {
+  { outcome, effects }: ApplyResult,
+  urgency: RecordUrgency,
+): AppendScheduling {
   // The caller of a rejected or existing call is waiting for this outcome.
   if (urgency === "urgent" || !outcome.ok || outcome.detail?.existed !== false) return "urgent";
   // The record has only queued a call.

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { decodeRecords, type Effect } from "@holdfast/engine";
 
-import { PartitionHarness, turns } from "./testing/partition-harness.ts";
+import { PartitionHarness, waitTicks } from "./testing/partition-harness.ts";
 
 /** Returns the attempts that were started, in order, as "<id>#<attempt>". */
 function startsIn(effects: readonly Effect[]): string[] {
@@ -21,9 +21,9 @@ describe("starting after a crash", () => {
     const logged = crashed.invoke();
     const ended = crashed.invoke();
     crashed.propose([logged, ended, crashed.end(ended.id)]);
-    await turns();
+    await waitTicks();
     await using harness = await crashed.reopen();
-    await turns();
+    await waitTicks();
     assert.deepEqual(startsIn(harness.performed).toSorted(), [`${stored.id}#2`, `${logged.id}#2`].toSorted());
   });
 
@@ -33,7 +33,7 @@ describe("starting after a crash", () => {
     await crashed.processor.checkpoint();
     const before = crashed.processor.durablePosition;
     await using harness = await crashed.reopen();
-    while (harness.processor.isBusy) await turns();
+    while (harness.processor.isBusy) await waitTicks();
     assert.equal(new Set(startsIn(harness.performed)).size, 1_100);
     assert.equal(harness.processor.tables.backlog.running, 1_100);
     for await (const { payload } of harness.log.read(before + 1))
@@ -44,17 +44,17 @@ describe("starting after a crash", () => {
     const crashed = await PartitionHarness.open();
     const delayed = crashed.invoke({ startAt: crashed.clock.now() + 1_000 });
     crashed.propose([delayed]);
-    await turns();
+    await waitTicks();
     await using harness = await crashed.reopen({
       whileStarting: async (starting) => {
         starting.log.isHeld = true;
-        await turns();
+        await waitTicks();
         await starting.advance(2_000);
         assert.equal(starting.status(delayed.id), "running");
         starting.log.resume();
       },
     });
-    await turns();
+    await waitTicks();
     assert.deepEqual(startsIn(harness.performed), [`${delayed.id}#1`]);
   });
 
@@ -62,7 +62,7 @@ describe("starting after a crash", () => {
     const crashed = await PartitionHarness.open();
     const body = crashed.invoke();
     crashed.propose([body]);
-    await turns();
+    await waitTicks();
     await using harness = await crashed.reopen();
     const late = await harness.processor.propose(harness.end(body.id, 1));
     assert.equal(late.ok ? "accepted" : late.code, "stale-attempt");

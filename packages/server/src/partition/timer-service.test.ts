@@ -5,7 +5,7 @@ import { timerDue } from "@holdfast/engine";
 import fc from "fast-check";
 
 import { VirtualClock } from "../base/virtual-clock.ts";
-import { PartitionHarness, START_TIME, turns } from "./testing/partition-harness.ts";
+import { PartitionHarness, START_TIME, waitTicks } from "./testing/partition-harness.ts";
 import { TimerService } from "./timer-service.ts";
 
 const START = 1_000_000;
@@ -267,7 +267,7 @@ describe("timers of a partition", () => {
     const crashed = await PartitionHarness.open();
     const body = crashed.invoke({ startAt: START_TIME + 10_000 });
     crashed.propose([body]);
-    await turns();
+    await waitTicks();
     await using harness = await crashed.reopen({ clock: new VirtualClock(START_TIME - HOUR) });
     await harness.advance(9_999);
     assert.equal(harness.status(body.id), "scheduled");

@@ -7,7 +7,7 @@
  * outside of parentheses and CASE.
  */
 
-import { isSymbol, isWord, nameOf, tokensOf, type Token } from "./tokens.ts";
+import { isSymbol, isWord, identifierName, tokenize, type Token } from "./tokens.ts";
 
 const COMPARISONS: ReadonlySet<string> = new Set(["=", "==", "<>", "!=", "<", ">", "<=", ">="]);
 const CONDITIONS: ReadonlySet<string> = new Set(
@@ -31,12 +31,12 @@ const COLUMN_TOKENS_MAX = 5_000;
  * Returns the names of the columns that are conditions. Examines every SELECT in the statement, because an outer SELECT
  * often exposes the columns of an inner one.
  */
-export function conditionNames(sql: string): ReadonlySet<string> {
-  const tokens = tokensOf(sql);
+export function booleanColumnNames(sql: string): ReadonlySet<string> {
+  const tokens = tokenize(sql);
   const names = new Set<string>();
   for (const [index, token] of tokens.entries()) {
     if (!isWord(token, "select")) continue;
-    for (const column of columnsBehind(tokens, index + 1)) {
+    for (const column of columnsAfter(tokens, index + 1)) {
       const name = conditionName(sql, column);
       if (name !== undefined) names.add(name);
     }
@@ -45,10 +45,10 @@ export function conditionNames(sql: string): ReadonlySet<string> {
 }
 
 /** A token of a column expression. `isInside` is true within parentheses or a CASE. */
-type Placed = { readonly token: Token; readonly isInside: boolean };
+type ColumnToken = { readonly token: Token; readonly isInside: boolean };
 
-function columnsBehind(tokens: readonly Token[], start: number): ReadonlyArray<readonly Placed[]> {
-  const columns: Placed[][] = [[]];
+function columnsAfter(tokens: readonly Token[], start: number): ReadonlyArray<readonly ColumnToken[]> {
+  const columns: ColumnToken[][] = [[]];
   let depth = 0;
   for (const token of tokens.slice(start, start + COLUMN_TOKENS_MAX)) {
     const isEnd = isSymbol(token, ")") || isWord(token, "end");
@@ -61,7 +61,7 @@ function columnsBehind(tokens: readonly Token[], start: number): ReadonlyArray<r
   return columns;
 }
 
-function conditionName(sql: string, column: readonly Placed[]): string | undefined {
+function conditionName(sql: string, column: readonly ColumnToken[]): string | undefined {
   const isCondition = column.some(
     ({ token, isInside }) =>
       !isInside &&
@@ -71,6 +71,6 @@ function conditionName(sql: string, column: readonly Placed[]): string | undefin
   const first = column[0]?.token;
   const last = column.at(-1)?.token;
   if (!isCondition || first === undefined || last === undefined) return undefined;
-  if (isWord(column.at(-2)?.token, "as")) return last.kind === "word" ? last.text : nameOf(last);
+  if (isWord(column.at(-2)?.token, "as")) return last.kind === "word" ? last.text : identifierName(last);
   return sql.slice(first.at, last.at + last.text.length);
 }

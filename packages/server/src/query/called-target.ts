@@ -51,7 +51,10 @@ export const NO_SPAN = {
 };
 
 /** Returns the callee's current retention settings. */
-export function retention(tables: Tables, { service, handler, idempotencyKey }: CallMessage): Retention {
+export function calleeRetention(
+  tables: Tables,
+  { service, handler, idempotencyKey }: CallMessage,
+): Retention {
   const settings = tables.handlerSettings(undefined, service, handler);
   const completion =
     kindOf(tables, service, handler) === "run"

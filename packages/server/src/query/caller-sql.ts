@@ -4,7 +4,7 @@
  */
 
 import { decodeInvocation } from "@holdfast/engine";
-import { blobOf } from "@holdfast/storage/internals";
+import { readBlob } from "@holdfast/storage/internals";
 
 /** Returns SQL for the encoded size of a string, including the length prefix that `BinaryWriter.string` writes. */
 function sizeOf(column: string): string {
@@ -28,7 +28,7 @@ export const CALLER_SQL = `CASE
   THEN CAST(substr(i.value, ${AT} + 2, unicode(CAST(substr(i.value, ${AT} + 1, 1) AS TEXT))) AS TEXT) END`;
 
 /** The equivalent of `CALLER_SQL` for a compressed value. */
-export function callerIn(value: unknown): string | null {
-  const { source } = decodeInvocation(blobOf(value));
+export function decodeCallerId(value: unknown): string | null {
+  const { source } = decodeInvocation(readBlob(value));
   return source.kind === "invocation" ? source.id : null;
 }

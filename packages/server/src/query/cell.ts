@@ -1,6 +1,6 @@
 /** Defines row values as SQLite stores them, and the types of view columns. */
 
-import { detailed, DETAILED_LENGTH_MAX } from "../base/shown-length.ts";
+import { truncateForDetail, DETAILED_LENGTH_MAX } from "../base/shown-length.ts";
 
 /** A value as SQLite stores it. Integers are passed as bigints, so that SQLite does not store them as floats. */
 export type Cell = null | string | number | bigint | Uint8Array;
@@ -21,9 +21,9 @@ export type ColumnType =
   | "texts";
 
 /** The return value of a column's function. Undefined maps to NULL. */
-export type Readable = Cell | undefined | boolean;
+export type CellInput = Cell | undefined | boolean;
 
-export function cellOf(value: Readable): Cell {
+export function toCell(value: CellInput): Cell {
   if (value === undefined) return null;
   if (typeof value === "boolean") return value ? 1n : 0n;
   return typeof value === "number" && Number.isSafeInteger(value) ? BigInt(value) : value;
@@ -48,11 +48,13 @@ export function instantSql(column: string): string {
 
 /** Serializes a value as JSON and truncates long strings. */
 export function shortJson(value: unknown): string {
-  return JSON.stringify(value, (_name, part: unknown) => (typeof part === "string" ? detailed(part) : part));
+  return JSON.stringify(value, (_name, part: unknown) =>
+    typeof part === "string" ? truncateForDetail(part) : part,
+  );
 }
 
-/** Returns SQL that truncates a string in the same way as `detailed`. */
-export function detailedSql(column: string): string {
+/** Returns SQL that truncates a string in the same way as `truncateForDetail`. */
+export function truncateSql(column: string): string {
   const short = `substr(${column}, 1, ${DETAILED_LENGTH_MAX}) || '… (' || length(${column}) || ' characters)'`;
   return `CASE WHEN length(${column}) > ${DETAILED_LENGTH_MAX} THEN ${short} ELSE ${column} END`;
 }

@@ -5,7 +5,7 @@
 
 import { FIRST_OF_GROUP, isTimeUnit } from "./sql-functions.ts";
 import { timeComparisons } from "./time-comparisons.ts";
-import { isSymbol, isWord, nameOf, type Token } from "./tokens.ts";
+import { isSymbol, isWord, identifierName, type Token } from "./tokens.ts";
 
 const CATALOG = "restate";
 const SCHEMAS: ReadonlySet<string> = new Set(["public", "information_schema"]);
@@ -19,7 +19,7 @@ const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Rewrites a statement. All other text stays unchanged, because a column without an alias is named after its source text. */
-export function rewritten(sql: string, tokens: readonly Token[]): string {
+export function toSqliteDialect(sql: string, tokens: readonly Token[]): string {
   const { before, behind } = timeComparisons(tokens);
   let text = "";
   let end = 0;
@@ -30,8 +30,8 @@ export function rewritten(sql: string, tokens: readonly Token[]): string {
       castType(tokens, index) ??
       firstOfGroup(tokens, index) ??
       nameOfSubquery(tokens, index) ??
-      otherWord(tokens, index) ??
-      asItIs(tokens, index);
+      rewriteKeyword(tokens, index) ??
+      unchanged(tokens, index);
     const first = tokens[index];
     text += sql.slice(end, first?.at) + (before.get(index) ?? "") + step.text;
     index += step.length;
@@ -42,7 +42,7 @@ export function rewritten(sql: string, tokens: readonly Token[]): string {
   return text;
 }
 
-function asItIs(tokens: readonly Token[], index: number): Rewriting {
+function unchanged(tokens: readonly Token[], index: number): Rewriting {
   return { text: tokens[index]?.text ?? "", length: 1 };
 }
 
@@ -55,10 +55,14 @@ type Rewriting = { readonly text: string; readonly length: number };
 function qualifiedName(tokens: readonly Token[], start: number): Rewriting | undefined {
   if (isSymbol(tokens[start - 1], ".")) return undefined;
   let at = start;
-  if (nameOf(tokens[at]) === CATALOG && isSymbol(tokens[at + 1], ".") && isSymbol(tokens[at + 3], "."))
+  if (
+    identifierName(tokens[at]) === CATALOG &&
+    isSymbol(tokens[at + 1], ".") &&
+    isSymbol(tokens[at + 3], ".")
+  )
     at += 2;
-  const schema = nameOf(tokens[at]);
-  const name = nameOf(tokens[at + 2]);
+  const schema = identifierName(tokens[at]);
+  const name = identifierName(tokens[at + 2]);
   if (schema === undefined || !SCHEMAS.has(schema) || !isSymbol(tokens[at + 1], ".") || name === undefined)
     return undefined;
   const view = schema === "public" ? name : `${schema}_${name}`;
@@ -86,7 +90,7 @@ function castType(tokens: readonly Token[], at: number): Rewriting | undefined {
 /** Rewrites `first_value(x ORDER BY y)` without OVER, because SQLite has `first_value` only as a window function. */
 function firstOfGroup(tokens: readonly Token[], at: number): Rewriting | undefined {
   if (!isWord(tokens[at], "first_value") || !isSymbol(tokens[at + 1], "(")) return undefined;
-  const isOfWindow = isWord(tokens[partnerOf(tokens, at + 1) + 1], "over");
+  const isOfWindow = isWord(tokens[matchingParen(tokens, at + 1) + 1], "over");
   return isOfWindow ? undefined : { text: FIRST_OF_GROUP, length: 1 };
 }
 
@@ -96,7 +100,7 @@ function firstOfGroup(tokens: readonly Token[], at: number): Rewriting | undefin
  */
 function nameOfSubquery(tokens: readonly Token[], at: number): Rewriting | undefined {
   if (!isSymbol(tokens[at], ")") || !isWord(tokens[at + 1], "where")) return undefined;
-  const open = partnerOf(tokens, at);
+  const open = matchingParen(tokens, at);
   const [from, , select, all, innerFrom, , name] = tokens.slice(Math.max(0, open - 1), at);
   const isWhole = isWord(select, "select") && isSymbol(all, "*") && isWord(innerFrom, "from");
   if (!isWord(from, "from") || !isWhole || name?.kind !== "word") return undefined;
@@ -108,7 +112,7 @@ function nameOfSubquery(tokens: readonly Token[], at: number): Rewriting | undef
 }
 
 /** Returns the index of the matching parenthesis, or an out-of-range index if there is none. */
-function partnerOf(tokens: readonly Token[], at: number): number {
+function matchingParen(tokens: readonly Token[], at: number): number {
   const step = isSymbol(tokens[at], "(") ? 1 : -1;
   let depth = 0;
   let index = at;
@@ -121,7 +125,7 @@ function partnerOf(tokens: readonly Token[], at: number): number {
 }
 
 /** Rewrites words that are spelled differently in SQLite. */
-function otherWord(tokens: readonly Token[], at: number): Rewriting | undefined {
+function rewriteKeyword(tokens: readonly Token[], at: number): Rewriting | undefined {
   const token = tokens[at];
   const text = token?.kind === "word" ? OTHER_WORDS.get(token.text.toLowerCase()) : undefined;
   return text === undefined ? undefined : { text, length: 1 };

@@ -20,14 +20,14 @@ import {
   type NotificationResult,
 } from "@holdfast/protocol";
 
-import { calledTarget, NO_SPAN, retention } from "./called-target.ts";
+import { calledTarget, NO_SPAN, calleeRetention } from "./called-target.ts";
 import { shortJson } from "./cell.ts";
-import type { ReadEntry, ReadJournal } from "./journal-reader.ts";
+import type { DecodedEntry, LazyJournal } from "./journal-reader.ts";
 
 export type JsonForm = "whole" | "lite";
 type Fields = Readonly<Record<string, unknown>>;
 
-type Entry = ReadEntry & { readonly journal: ReadJournal; readonly tables: Tables };
+type Entry = DecodedEntry & { readonly journal: LazyJournal; readonly tables: Tables };
 
 /** Returns the kind of an entry, such as "Run". A command and its completion have the same kind. */
 export function entryKind(type: number): string {
@@ -195,7 +195,7 @@ function calleeFields({ journal, tables }: Entry, message: CallMessage, form: Js
     headers: headersOf(message.headers),
     idempotency_key: message.idempotencyKey ?? null,
     span_context: NO_SPAN,
-    ...retention(tables, message),
+    ...calleeRetention(tables, message),
   };
   return { request };
 }

@@ -4,11 +4,11 @@ import type { Invocation, InvocationEvent } from "@holdfast/engine";
 
 import { shortJson } from "./cell.ts";
 import { entryKind } from "./entry-json.ts";
-import type { ReadEntry } from "./journal-reader.ts";
+import type { DecodedEntry } from "./journal-reader.ts";
 import { documentationCode, failureStatus } from "./views/failure-columns.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
-type FindCommand = (commandIndex: number) => ReadEntry | undefined;
+type FindCommand = (commandIndex: number) => DecodedEntry | undefined;
 
 const TYPES: Readonly<Record<InvocationEvent["kind"], string>> = {
   "attempt-failed": "TransientError",

@@ -6,8 +6,8 @@
 import type { QueryParameter } from "./query-task.ts";
 import { CALLABLE_FUNCTIONS } from "./sql-functions.ts";
 import { TIME_FUNCTIONS } from "./time-comparisons.ts";
-import { isSymbol, isWord, nameOf, tokensOf, type Token } from "./tokens.ts";
-import type { View } from "./view.ts";
+import { isSymbol, isWord, identifierName, tokenize, type Token } from "./tokens.ts";
+import type { SqlView } from "./view.ts";
 import { partitionedViews } from "./views/views.ts";
 
 export type ViewExport = {
@@ -34,7 +34,7 @@ const UNFILTERED: Use = { conditions: [], rest: [] };
 
 /** `sql` is a valid statement in SQLite's dialect. */
 export function planExports(sql: string, parameters: readonly QueryParameter[]): ViewExport[] {
-  const tokens = tokensOf(sql);
+  const tokens = tokenize(sql);
   const names = new Set(tokens.map(lowerName));
   const needsAll =
     names.has("natural") || tokens.some((token, at) => isSymbol(token, "*") && startsColumn(tokens[at - 1]));
@@ -88,7 +88,7 @@ function endsClause(tokens: readonly Token[], at: number): boolean {
 }
 
 function lowerName(token: Token | undefined): string {
-  return nameOf(token)?.toLowerCase() ?? "";
+  return identifierName(token)?.toLowerCase() ?? "";
 }
 
 function isAmong(token: Token | undefined, known: ReadonlySet<string>): boolean {
@@ -105,7 +105,7 @@ function textOf(tokens: readonly Token[]): string {
   return tokens.map((token, at) => (touches(token, tokens[at - 1]) ? "" : " ") + token.text).join("");
 }
 
-function useAt(tokens: readonly Token[], at: number, view: View, names: ReadonlySet<string>): Use {
+function useAt(tokens: readonly Token[], at: number, view: SqlView, names: ReadonlySet<string>): Use {
   // A condition must not remove rows from the optional side of an outer join, because that would create rows of NULLs.
   const isRequired = isWord(tokens[at - 1], "from") || (isWord(tokens[at - 1], "join") && !names.has("left"));
   if (!isRequired || names.has("right") || names.has("full")) return UNFILTERED;
@@ -152,14 +152,14 @@ function conditionsAfter(tokens: readonly Token[], from: number) {
   };
 }
 
-function isColumn(token: Token | undefined, view: View): boolean {
+function isColumn(token: Token | undefined, view: SqlView): boolean {
   return view.columns.some(({ name }) => name === lowerName(token));
 }
 
 /** Returns a condition without its qualifiers, or undefined if it depends on anything except one row of the view. */
 function ownTokens(
   part: readonly Token[],
-  view: View,
+  view: SqlView,
   alias: string,
   needsQualifier: boolean,
 ): readonly Token[] | undefined {
@@ -179,13 +179,13 @@ function ownTokens(
 }
 
 /** Returns true if the arguments of a date function take the time from a column. */
-function isTimeOfColumn(name: string, [first, second, third]: readonly Token[], view: View): boolean {
+function isTimeOfColumn(name: string, [first, second, third]: readonly Token[], view: SqlView): boolean {
   if (name === "strftime") return isSymbol(second, ",") && isColumn(third, view);
   return name !== "timediff" && isColumn(first, view);
 }
 
 /** Returns true for `SELECT columns … [ORDER BY columns] LIMIT number`. */
-function isPlainList([select, ...list]: readonly Token[], rest: readonly Token[], view: View): boolean {
+function isPlainList([select, ...list]: readonly Token[], rest: readonly Token[], view: SqlView): boolean {
   const isItem = (token: Token | undefined) => isSymbol(token, "*") || isColumn(token, view);
   return (
     isWord(select, "select") &&

@@ -7,18 +7,18 @@ const JOURNALS_KEPT = 8;
 /** The size limit of the cache. A larger journal is still cached, but as the only entry. */
 const BYTES_KEPT = 16 * 1024 * 1024;
 
-export type ReadEntry = {
+export type DecodedEntry = {
   readonly entry: JournalEntry;
   /** Undefined if the entry cannot be decoded. */
   readonly message: JournalMessage | undefined;
 };
 
 /** A journal that is read one part at a time, because the whole journal might not fit in the process's memory. */
-export class ReadJournal {
+export class LazyJournal {
   readonly invocation: Readonly<Invocation>;
   readonly #tables: Tables;
   #part: JournalPart = { first: 0, entries: [] };
-  #last: (ReadEntry & { readonly index: number }) | undefined;
+  #last: (DecodedEntry & { readonly index: number }) | undefined;
   /** Maps the id of each completion in the journal to the invocation id that it contains, or to "" if it contains none. */
   #completed: Map<number, string> | undefined;
   #commands: number[] | undefined;
@@ -28,14 +28,14 @@ export class ReadJournal {
     this.#tables = tables;
   }
 
-  at(index: number): ReadEntry & { readonly index: number } {
+  at(index: number): DecodedEntry & { readonly index: number } {
     if (this.#last?.index === index) return this.#last;
     const entry = this.#entry(index);
     return (this.#last = { index, entry, message: decode(entry) });
   }
 
   /** Returns the entry of a command, given its index among the commands. */
-  command(commandIndex: number): (ReadEntry & { readonly index: number }) | undefined {
+  command(commandIndex: number): (DecodedEntry & { readonly index: number }) | undefined {
     this.#commands ??= this.#indexes().filter((index) => isCommandType(this.#entry(index).type));
     const index = this.#commands[commandIndex];
     return index === undefined ? undefined : this.at(index);
@@ -81,22 +81,22 @@ export class ReadJournal {
 
 export class JournalReader {
   readonly #tables: Tables;
-  readonly #kept = new Map<string, ReadJournal>();
+  readonly #cache = new Map<string, LazyJournal>();
   #bytes = 0;
 
   constructor(tables: Tables) {
     this.#tables = tables;
   }
 
-  read(row: Readonly<Invocation>): ReadJournal {
-    const known = this.#kept.get(row.id);
+  read(row: Readonly<Invocation>): LazyJournal {
+    const known = this.#cache.get(row.id);
     if (known !== undefined) return known;
-    if (this.#kept.size >= JOURNALS_KEPT || this.#bytes + row.journalBytes > BYTES_KEPT) {
-      this.#kept.clear();
+    if (this.#cache.size >= JOURNALS_KEPT || this.#bytes + row.journalBytes > BYTES_KEPT) {
+      this.#cache.clear();
       this.#bytes = 0;
     }
-    const journal = new ReadJournal(row, this.#tables);
-    this.#kept.set(row.id, journal);
+    const journal = new LazyJournal(row, this.#tables);
+    this.#cache.set(row.id, journal);
     this.#bytes += row.journalBytes;
     return journal;
   }

@@ -1,13 +1,13 @@
 /** Writes a result as JSON: one object per row for Restate's clients, and one array per row for Holdfast's clients. */
 
-import { textOf } from "./arrow/arrow-column.ts";
+import { cellText } from "./arrow/arrow-column.ts";
 import type { Cell } from "./cell.ts";
 import type { ResultColumn, ResultType } from "./result-column.ts";
 
 type Rows = ReadonlyArray<readonly Cell[]>;
 
 /** Writes `{"rows":[{"id":"inv_1…"}]}`. NULL values are omitted. */
-export function* jsonObjects(columns: readonly ResultColumn[], rows: Rows): Generator<string> {
+export function* writeJsonObjects(columns: readonly ResultColumn[], rows: Rows): Generator<string> {
   const keys = columns.map(({ name }) => JSON.stringify(name));
   yield '{"rows":[';
   let separator = "";
@@ -24,7 +24,7 @@ export function* jsonObjects(columns: readonly ResultColumn[], rows: Rows): Gene
 }
 
 /** Writes `{"columns":["id"],"rows":[["inv_1…"]]}`. This keeps the column order and lists the columns even without rows. */
-export function* jsonLists(columns: readonly ResultColumn[], rows: Rows): Generator<string> {
+export function* writeJsonArrays(columns: readonly ResultColumn[], rows: Rows): Generator<string> {
   yield `{"columns":${JSON.stringify(columns.map(({ name }) => name))},"rows":[`;
   let separator = "";
   for (const row of rows) {
@@ -55,6 +55,6 @@ function jsonOf(type: ResultType, cell: Cell): string {
     case "instant":
     case "duration":
     case "binary":
-      return JSON.stringify(textOf(cell));
+      return JSON.stringify(cellText(cell));
   }
 }

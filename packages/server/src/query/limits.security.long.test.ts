@@ -42,15 +42,15 @@ describe("a query that exceeds a limit", () => {
   ];
   for (const sql of TOO_LONG) {
     it(`is aborted on time while the engine keeps serving: ${sql.slice(0, 60)}…`, async () => {
-      const refused = harness.refusal(sql);
+      const rejected = harness.refusal(sql);
       let calls = 0;
       let isOver = false;
-      void refused.then(() => (isOver = true));
+      void rejected.then(() => (isOver = true));
       while (!isOver) {
         assert.equal(await harness.call("/greeter/greet", "Bo"), "hello Bo");
         calls += 1;
       }
-      const { error, message } = await refused;
+      const { error, message } = await rejected;
       assert.equal(error, "query-limit-exceeded", message);
       assert.match(message, /query\.timeLimit of 1500/);
       assert.ok(calls > 5, `${calls} calls were served`);

@@ -80,8 +80,8 @@ export class QueryAuthorizer {
       const table = first ?? "";
       if (isInside) this.#readInside.add(table);
       // If a view uses only the row number of a table, SQLite reports the access a second time without naming the view.
-      const isTold = second === "" && this.#readInside.has(table);
-      return isInside || isTold || this.#mayRead(table, place.schema) || this.#deny(`the table ${table}`);
+      const isReported = second === "" && this.#readInside.has(table);
+      return isInside || isReported || this.#mayRead(table, place.schema) || this.#deny(`the table ${table}`);
     }
     if (action === SQLITE_FUNCTION) {
       return (

@@ -24,9 +24,9 @@ export type QueryHostOptions = {
   readonly idleMs?: number;
 };
 
-export type QueryAnswer = { readonly chunks: readonly Uint8Array[]; readonly rows: number };
+export type QueryResponse = { readonly chunks: readonly Uint8Array[]; readonly rows: number };
 
-type Turn = { take(): void; refuse(reason: unknown): void };
+type SlotWaiter = { take(): void; refuse(reason: unknown): void };
 
 export class QueryHost {
   readonly #options: QueryHostOptions;
@@ -34,7 +34,7 @@ export class QueryHost {
   readonly #processes = new Set<QueryProcess>();
   readonly #idle: QueryProcess[] = [];
   /** Waiting queries, in order. */
-  readonly #turns: Turn[] = [];
+  readonly #slotWaiters: SlotWaiter[] = [];
   #running = 0;
   #isClosed = false;
 
@@ -59,8 +59,8 @@ export class QueryHost {
     signal: AbortSignal,
     freshen: () => Promise<void>,
     collect?: () => Promise<PartitionsTask>,
-  ): Promise<QueryAnswer> {
-    await this.#turn(signal);
+  ): Promise<QueryResponse> {
+    await this.#acquireSlot(signal);
     try {
       signal.throwIfAborted();
       const [, partitions] = await Promise.all([this.#freshen(freshen, signal), collect?.()]);
@@ -72,7 +72,7 @@ export class QueryHost {
       );
     } finally {
       this.#running -= 1;
-      this.#turns.shift()?.take();
+      this.#slotWaiters.shift()?.take();
     }
   }
 
@@ -80,21 +80,21 @@ export class QueryHost {
   close(): void {
     this.#isClosed = true;
     for (const process of this.#processes) process.kill();
-    for (const next of this.#turns.splice(0)) next.take();
+    for (const next of this.#slotWaiters.splice(0)) next.take();
   }
 
-  async #turn(signal: AbortSignal): Promise<void> {
+  async #acquireSlot(signal: AbortSignal): Promise<void> {
     const { runningMax, waitingMax } = this.#options;
     if (this.#running < runningMax) {
       this.#running += 1;
       return;
     }
-    if (this.#turns.length >= waitingMax) {
+    if (this.#slotWaiters.length >= waitingMax) {
       const reason = `${runningMax} queries are running and ${waitingMax} are waiting`;
       throw new HoldfastError("overloaded", { reason, name: "query.waitingMax", limit: waitingMax });
     }
     await new Promise<void>((resolve, reject) => {
-      const turn: Turn = {
+      const turn: SlotWaiter = {
         take: () => {
           signal.removeEventListener("abort", leave);
           this.#running += 1;
@@ -106,10 +106,10 @@ export class QueryHost {
         },
       };
       const leave = (): void => {
-        this.#turns.splice(this.#turns.indexOf(turn), 1);
+        this.#slotWaiters.splice(this.#slotWaiters.indexOf(turn), 1);
         reject(signal.reason as Error);
       };
-      this.#turns.push(turn);
+      this.#slotWaiters.push(turn);
       signal.addEventListener("abort", leave, { once: true });
     });
   }
@@ -118,19 +118,19 @@ export class QueryHost {
     try {
       await unlessAborted(freshen(), signal);
     } catch (error) {
-      if (!signal.aborted) for (const next of this.#turns.splice(0)) next.refuse(error);
+      if (!signal.aborted) for (const next of this.#slotWaiters.splice(0)) next.refuse(error);
       throw error;
     }
   }
 
-  async #run(task: QueryTask, signal: AbortSignal): Promise<QueryAnswer> {
+  async #run(task: QueryTask, signal: AbortSignal): Promise<QueryResponse> {
     const process = this.#idle.pop() ?? this.#start();
     const stop = (): void => process.kill();
     signal.addEventListener("abort", stop, { once: true });
     try {
-      const answer = await process.run(task);
+      const response = await process.run(task);
       this.#keep(process);
-      return answer;
+      return response;
     } catch (error) {
       // An invalid statement does not harm the process, so keep it.
       if (error instanceof QueryRefusal && error.failure.kind === "invalid") this.#keep(process);

@@ -18,7 +18,7 @@ const GRACE_MS = 30_000;
 
 type Waiting = {
   readonly chunks: Uint8Array[];
-  readonly resolve: (answer: { readonly chunks: readonly Uint8Array[]; readonly rows: number }) => void;
+  readonly resolve: (response: { readonly chunks: readonly Uint8Array[]; readonly rows: number }) => void;
   readonly reject: (reason: Error) => void;
   readonly late: NodeJS.Timeout;
 };

@@ -13,7 +13,7 @@ import { startWorker } from "@holdfast/storage/internals";
 import type { QueryFailure, QueryLimits, QueryReply, QueryTask } from "./query-task.ts";
 
 /** The interval between memory checks. A statement can allocate tens of megabytes between two checks. */
-const LOOK_MS = 20;
+const POLL_MS = 20;
 /** The fraction of the memory limit for the JavaScript heap. The rest is for the runtime and SQLite. */
 const HEAP_SHARE = 3 / 8;
 const MIB = 1024 * 1024;
@@ -63,7 +63,7 @@ class Supervisor {
       resourceLimits: { maxOldGenerationSizeMb: Math.floor((memoryBytesMax * HEAP_SHARE) / MIB) },
     });
     worker.on("message", (reply: QueryReply) => this.#onReply(reply));
-    worker.on("error", (error: Error) => this.#refuse(failureOf(error, memoryBytesMax)));
+    worker.on("error", (error: Error) => this.#failAndExit(failureOf(error, memoryBytesMax)));
     return worker;
   }
 
@@ -79,12 +79,12 @@ class Supervisor {
   #watch({ limits }: QueryTask): void {
     const { timeMs, memoryBytesMax } = limits;
     const late = setTimeout(() => {
-      this.#refuse({ kind: "limit", what: "The query", name: "query.timeLimit", limit: timeMs });
+      this.#failAndExit({ kind: "limit", what: "The query", name: "query.timeLimit", limit: timeMs });
     }, timeMs);
     const look = setInterval(() => {
       if (process.memoryUsage.rss() <= memoryBytesMax) return;
-      this.#refuse(memoryFailure(memoryBytesMax));
-    }, LOOK_MS);
+      this.#failAndExit(memoryFailure(memoryBytesMax));
+    }, POLL_MS);
     this.#stopWatching = (): void => {
       clearTimeout(late);
       clearInterval(look);
@@ -92,7 +92,7 @@ class Supervisor {
   }
 
   /** Reports the failure and kills the process, because the worker thread cannot be stopped. */
-  #refuse(failure: QueryFailure): void {
+  #failAndExit(failure: QueryFailure): void {
     this.#stopWatching?.();
     this.#send({ kind: "refused", failure }, die);
   }

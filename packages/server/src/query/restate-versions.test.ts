@@ -13,8 +13,8 @@ test("deployments and invocations report which Restate protocol versions they us
   t.after(() => endpoint.close());
   endpoint.manifest = { ...scriptedRestateManifest, minProtocolVersion: 4, maxProtocolVersion: 5 };
   const harness = await QueryHarness.start(t, [service("ours", { go: async () => 1 })]);
-  const answer = await harness.post({ uri: endpoint.url }, {}, "/deployments");
-  assert.equal(answer.status, 201, await answer.text());
+  const response = await harness.post({ uri: endpoint.url }, {}, "/deployments");
+  assert.equal(response.status, 201, await response.text());
   const theirs = await harness.send("/script/go");
   const ours = await harness.send("/ours/go");
   await harness.until(ours, "completed");
@@ -40,8 +40,8 @@ test("an invocation can be resumed only on a deployment that supports its Restat
   newer.manifest = { ...scriptedRestateManifest, minProtocolVersion: 6 };
   const harness = await QueryHarness.start(t);
   const register = async (uri: string): Promise<string> => {
-    const answer = await harness.post({ uri }, {}, "/deployments");
-    return ((await answer.json()) as { id: string }).id;
+    const response = await harness.post({ uri }, {}, "/deployments");
+    return ((await response.json()) as { id: string }).id;
   };
   await register(older.url);
   const id = await harness.send("/script/go");
@@ -49,10 +49,10 @@ test("an invocation can be resumed only on a deployment that supports its Restat
   const patch = (path: string): Promise<Response> =>
     fetch(`${harness.server.adminUrl}/v3/invocations/${id}/${path}`, { method: "PATCH" });
   assert.equal((await patch("pause")).status, 202);
-  const refused = await patch(`resume?deployment=${await register(newer.url)}`);
-  assert.equal(refused.status, 400);
+  const rejected = await patch(`resume?deployment=${await register(newer.url)}`);
+  assert.equal(rejected.status, 400);
   assert.match(
-    await refused.text(),
+    await rejected.text(),
     /supports Restate protocol versions 6 to 7, but the journal requires version 5/,
   );
   assert.equal((await patch("resume?deployment=keep")).status, 200);

@@ -3,15 +3,15 @@
 import type { StatementSync } from "node:sqlite";
 
 import { batchMessage, endOfStream, schemaMessage } from "./arrow/arrow-stream.ts";
-import { conditionNames } from "./boolean-columns.ts";
+import { booleanColumnNames } from "./boolean-columns.ts";
 import type { Cell } from "./cell.ts";
 import { exportRows, importRows } from "./exported-rows.ts";
-import { jsonLists, jsonObjects } from "./json-answer.ts";
+import { writeJsonArrays, writeJsonObjects } from "./json-answer.ts";
 import { QueryRefusal, type QueryLimits, type QueryTask } from "./query-task.ts";
 import { resultColumns, type ResultColumn } from "./result-column.ts";
 import { Snapshot } from "./snapshot.ts";
 import { runFailure } from "./statement-failure.ts";
-import { comparesColumn, literalsOf, readStatement, requireParameters } from "./statement.ts";
+import { comparesColumn, stringLiterals, readStatement, requireParameters } from "./statement.ts";
 import { withoutInsertions } from "./time-comparisons.ts";
 import { CALLER_COLUMN } from "./view-sql.ts";
 import { SEARCHED_STATUSES } from "./views/invocation-views.ts";
@@ -30,7 +30,7 @@ export function runQuery(task: QueryTask, send: (bytes: Uint8Array) => void): nu
   const snapshot = Snapshot.open(task.path, {
     valueBytesMax: Math.floor(task.limits.memoryBytesMax / 2),
     searched: {
-      byStatus: [...literalsOf(task.sql), ...task.parameters].some((text) =>
+      byStatus: [...stringLiterals(task.sql), ...task.parameters].some((text) =>
         SEARCHED_STATUSES.has(String(text)),
       ),
       byCaller: comparesColumn(task.sql, CALLER_COLUMN),
@@ -53,9 +53,9 @@ export function runQuery(task: QueryTask, send: (bytes: Uint8Array) => void): nu
     const names = statement.columns().map(({ name }) => withoutInsertions(name));
     const rows = collect(statement, task);
     const bounded = boundedSend(send, task.limits);
-    const columns = resultColumns(names, rows, conditionNames(task.sql));
+    const columns = resultColumns(names, rows, booleanColumnNames(task.sql));
     if (task.format === "arrow") sendArrow(columns, rows, bounded);
-    else sendText((task.format === "json" ? jsonObjects : jsonLists)(columns, rows), bounded);
+    else sendText((task.format === "json" ? writeJsonObjects : writeJsonArrays)(columns, rows), bounded);
     return rows.length;
   } finally {
     snapshot.close();
@@ -70,9 +70,9 @@ function collect(statement: StatementSync, { parameters, limits }: QueryTask): R
     statement.setReadBigInts(true);
     statement.setReturnArrays(true);
     for (const row of statement.iterate(...parameters) as unknown as Iterable<Cell[]>) {
-      if (rows.length === rowsMax) throw limitRefusal("The result", "query.rowsMax", rowsMax);
+      if (rows.length === rowsMax) throw limitError("The result", "query.rowsMax", rowsMax);
       for (const cell of row) bytes += CELL_BYTES + sizeOf(cell);
-      if (bytes > resultBytesMax) throw limitRefusal("The result", "query.resultBytesMax", resultBytesMax);
+      if (bytes > resultBytesMax) throw limitError("The result", "query.resultBytesMax", resultBytesMax);
       rows.push(row);
     }
   } catch (error) {
@@ -115,12 +115,12 @@ function boundedSend(send: (bytes: Uint8Array) => void, limits: QueryLimits): (b
   return (bytes) => {
     sent += bytes.length;
     if (sent > limits.resultBytesMax)
-      throw limitRefusal("The response", "query.resultBytesMax", limits.resultBytesMax);
+      throw limitError("The response", "query.resultBytesMax", limits.resultBytesMax);
     send(bytes);
   };
 }
 
-function limitRefusal(
+function limitError(
   what: string,
   name: "query.rowsMax" | "query.resultBytesMax",
   limit: number,

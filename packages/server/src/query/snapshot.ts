@@ -12,9 +12,9 @@ import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { decodeInvocation, Tables, type Invocation } from "@holdfast/engine";
 import { StoreRows } from "@holdfast/storage/internals";
 
-import { callerIn } from "./caller-sql.ts";
-import { cellOf, type Cell } from "./cell.ts";
-import { JournalReader, type ReadJournal } from "./journal-reader.ts";
+import { decodeCallerId } from "./caller-sql.ts";
+import { toCell, type Cell } from "./cell.ts";
+import { JournalReader, type LazyJournal } from "./journal-reader.ts";
 import { QueryAuthorizer } from "./query-authorizer.ts";
 import type { SnapshotRows } from "./snapshot-rows.ts";
 import { defineHelpers } from "./sql-functions.ts";
@@ -26,11 +26,11 @@ import {
   createViews,
   privatePrefix,
   viewFunctions,
-  type Searched,
+  type UsedFilters,
 } from "./view-sql.ts";
 import { numbersBelow } from "./views/journal-views.ts";
 import { isExclusive } from "./views/lock-views.ts";
-import { addressOf, namesOf } from "./views/object-views.ts";
+import { objectKeyPart, listEntryNames } from "./views/object-views.ts";
 
 /** The number of decoded rows to cache. Without the cache, each column would decode its row again. */
 const INVOCATIONS_KEPT = 256;
@@ -56,7 +56,7 @@ const STATEMENT_LIMITS = {
 export type SnapshotOptions = {
   /** The maximum size of a string or blob, whether stored or computed. */
   readonly valueBytesMax: number;
-  readonly searched: Searched;
+  readonly searched: UsedFilters;
   readonly hidesPayloads: boolean;
   /** The time for `now()` and `ago()`. Defaults to the current time. */
   readonly now?: number | undefined;
@@ -154,7 +154,7 @@ export class Snapshot implements SnapshotRows {
     return row;
   }
 
-  journal(number: number): ReadJournal {
+  journal(number: number): LazyJournal {
     return this.#journals.read(this.invocation(number));
   }
 
@@ -165,7 +165,7 @@ export class Snapshot implements SnapshotRows {
   #defineViewFunctions(): void {
     for (const { name, read } of viewFunctions()) {
       this.#database.function(name, { varargs: true, deterministic: true }, (index, ...row) =>
-        cellOf(read(this, Number(index), row.map(argumentOf))),
+        toCell(read(this, Number(index), row.map(argumentOf))),
       );
     }
     // These functions return lists that `json_each` expands into rows.
@@ -173,13 +173,13 @@ export class Snapshot implements SnapshotRows {
     this.#database.function("holdfast_entries", (given) => numbersBelow(number(given).journalLength));
     this.#database.function("holdfast_events", (given) => numbersBelow(number(given).events.length));
     this.#database.function("holdfast_address", { deterministic: true }, (part, rowKey) =>
-      cellOf(addressOf(String(part), String(argumentOf(rowKey)))),
+      toCell(objectKeyPart(String(part), String(argumentOf(rowKey)))),
     );
-    this.#database.function("holdfast_caller", (value) => callerIn(value));
-    this.#database.function("holdfast_is_exclusive", (given) => cellOf(isExclusive(number(given))));
-    this.#database.function("holdfast_has_begun", (given) => cellOf(number(given).attempt > 0));
+    this.#database.function("holdfast_caller", (value) => decodeCallerId(value));
+    this.#database.function("holdfast_is_exclusive", (given) => toCell(isExclusive(number(given))));
+    this.#database.function("holdfast_has_begun", (given) => toCell(number(given).attempt > 0));
     this.#database.function("holdfast_names", { varargs: true }, (what, key) =>
-      namesOf(this, String(what), String(argumentOf(key))),
+      listEntryNames(this, String(what), String(argumentOf(key))),
     );
   }
 }

@@ -3,13 +3,13 @@ import { test } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { sqlDocument } from "./sql-document.ts";
+import { generateSqlDocs } from "./sql-document.ts";
 import { QueryHarness, type Row } from "./testing/query-harness.ts";
 import { startWorld } from "./testing/query-world.ts";
 import { views } from "./views/views.ts";
 
 test("docs/reference/sql.md matches the view definitions", () => {
-  assertGenerated("docs/reference/sql.md", sqlDocument());
+  assertGenerated("docs/reference/sql.md", generateSqlDocs());
 });
 
 test("every column of every view can be selected on an empty server", async (t) => {
@@ -28,7 +28,7 @@ test("every example query in docs/reference/sql.md returns the rows that it desc
     ["'ada'", "'forwarded'"],
     ["ada@example.com", "Ada"],
   ] as const;
-  const examples = [...sqlDocument().matchAll(/```sql\n([^`]*)```/g)];
+  const examples = [...generateSqlDocs().matchAll(/```sql\n([^`]*)```/g)];
   assert.equal(examples.length, 8);
   const found: Row[][] = [];
   for (const [, query = ""] of examples)

@@ -2,7 +2,7 @@
 
 import { QUERY_EXAMPLES } from "@holdfast/protocol";
 
-import type { View } from "./view.ts";
+import type { SqlView } from "./view.ts";
 import { views } from "./views/views.ts";
 import { vqueueViews } from "./views/vqueue-views.ts";
 
@@ -99,7 +99,7 @@ These views exist because Restate's tools read them. They are always empty, beca
 |---|---|---|
 `;
 
-export function sqlDocument(): string {
+export function generateSqlDocs(): string {
   const filled = views.filter((view) => !vqueueViews.includes(view));
   const sections = filled.map((view, index) => viewSection(view, filled.slice(0, index)));
   const empty = vqueueViews.map(({ name, meaning, columns }) => {
@@ -111,8 +111,8 @@ export function sqlDocument(): string {
 }
 
 /** Describes a view. If it shares several columns with an earlier view, it only names them and links to that view. */
-function viewSection({ name, meaning, columns }: View, earlier: readonly View[]): string {
-  const sharedWith = (other: View): View["columns"] =>
+function viewSection({ name, meaning, columns }: SqlView, earlier: readonly SqlView[]): string {
+  const sharedWith = (other: SqlView): SqlView["columns"] =>
     columns.filter((column) => other.columns.map(columnRow).includes(columnRow(column)));
   const base = earlier.find((other) => sharedWith(other).length > 2);
   const shared = base === undefined ? [] : sharedWith(base);
@@ -123,6 +123,6 @@ function viewSection({ name, meaning, columns }: View, earlier: readonly View[])
   return `\n### ${name}\n\n${meaning}\n\n| Column | Type | Description |\n|---|---|---|\n${rows.join("")}${link}`;
 }
 
-function columnRow({ name, type, meaning, isPayload }: View["columns"][number]): string {
+function columnRow({ name, type, meaning, isPayload }: SqlView["columns"][number]): string {
   return `| \`${name}\` | ${type} | ${meaning}${isPayload === true ? " (payload)" : ""} |\n`;
 }

@@ -4,17 +4,17 @@ import { closestName, errorMessage } from "@holdfast/protocol";
 import { StoreCorruptError } from "@holdfast/storage";
 
 import { invalidQuery, QueryRefusal } from "./query-task.ts";
-import { nameOf, tokensOf } from "./tokens.ts";
+import { identifierName, tokenize } from "./tokens.ts";
 import { views } from "./views/views.ts";
 
 /** The maximum number of characters to quote, because an error may contain the whole statement. */
-const SHOWN_LENGTH = 200;
+const DISPLAY_LENGTH = 200;
 const NO_TABLE = /^no such table: (?:\w+\.)?(.+)$/;
 const NO_COLUMN =
   /^no such column: (?:.*\.)?(.+?)(?: - should this be a string literal in single-quotes\?)?$/;
 
 export function statementFailure(error: unknown, sql: string): QueryRefusal {
-  const message = shown(errorMessage(error));
+  const message = truncate(errorMessage(error));
   const table = NO_TABLE.exec(message)?.[1];
   if (table !== undefined) {
     const names = views.map(({ name }) => name);
@@ -22,7 +22,7 @@ export function statementFailure(error: unknown, sql: string): QueryRefusal {
   }
   const column = NO_COLUMN.exec(message)?.[1];
   if (column === undefined) return invalidQuery(message);
-  const named = viewsIn(sql);
+  const named = referencedViews(sql);
   const names = [...new Set(named.flatMap(({ columns }) => columns.map(({ name }) => name)))];
   const places = named.map(({ name }) => name).join(" and ");
   return invalidQuery(
@@ -31,8 +31,8 @@ export function statementFailure(error: unknown, sql: string): QueryRefusal {
   );
 }
 
-function shown(text: string): string {
-  return text.length > SHOWN_LENGTH ? `${text.slice(0, SHOWN_LENGTH)}…` : text;
+function truncate(text: string): string {
+  return text.length > DISPLAY_LENGTH ? `${text.slice(0, DISPLAY_LENGTH)}…` : text;
 }
 
 function hint(name: string, known: readonly string[], before: string): string | undefined {
@@ -41,8 +41,8 @@ function hint(name: string, known: readonly string[], before: string): string | 
   return [meant === undefined ? "" : `Did you mean "${meant}"?`, all].filter((text) => text !== "").join(" ");
 }
 
-function viewsIn(sql: string): typeof views {
-  const names = new Set(tokensOf(sql).map((token) => nameOf(token)));
+function referencedViews(sql: string): typeof views {
+  const names = new Set(tokenize(sql).map((token) => identifierName(token)));
   return views.filter(({ name }) => names.has(name));
 }
 
@@ -51,10 +51,10 @@ export function runFailure(error: unknown): QueryRefusal {
   if (error instanceof QueryRefusal) return error;
   if (error instanceof StoreCorruptError) return new QueryRefusal({ kind: "failed", message: error.message });
   // The statement failed on its data, such as invalid JSON, a numeric overflow or a value of the wrong type.
-  if (isOfSqlite(error)) return invalidQuery(shown(error.message));
+  if (isSqliteError(error)) return invalidQuery(truncate(error.message));
   throw error;
 }
 
-function isOfSqlite(error: unknown): error is Error {
+function isSqliteError(error: unknown): error is Error {
   return error instanceof Error && "code" in error && error.code === "ERR_SQLITE_ERROR";
 }

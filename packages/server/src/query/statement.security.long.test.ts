@@ -10,7 +10,7 @@ import fc from "fast-check";
 import { QueryRefusal } from "./query-task.ts";
 import { Snapshot } from "./snapshot.ts";
 import { readStatement, STATEMENT_LENGTH_MAX } from "./statement.ts";
-import { tokensOf } from "./tokens.ts";
+import { tokenize } from "./tokens.ts";
 
 const CANARY = "canary-of-a-closed-table";
 
@@ -69,7 +69,7 @@ test("random statements fail only with statement errors, and none reads a privat
 });
 
 test("any string can be tokenized, and the tokens plus the gaps between them reproduce the string", () => {
-  const pieces = fc.constantFrom(
+  const chunks = fc.constantFrom(
     "'",
     '"',
     "`",
@@ -88,13 +88,13 @@ test("any string can be tokenized, and the tokens plus the gaps between them rep
   );
   const text = fc.oneof(
     fc.string({ unit: "binary" }),
-    fc.array(pieces).map((each) => each.join("")),
+    fc.array(chunks).map((each) => each.join("")),
   );
   fc.assert(
     fc.property(text, (sql) => {
       let tokens;
       try {
-        tokens = tokensOf(sql);
+        tokens = tokenize(sql);
       } catch (error) {
         assert.ok(error instanceof QueryRefusal, String(error));
         return;
@@ -124,9 +124,9 @@ test("parsing time is linear in the statement length, and an oversized statement
     ";",
     "\n",
   ];
-  for (const piece of hostile) {
+  for (const chunk of hostile) {
     const took = (length: number, times: number): number => {
-      const sql = `SELECT ${piece.repeat((length - 10) / piece.length)}`;
+      const sql = `SELECT ${chunk.repeat((length - 10) / chunk.length)}`;
       // Measure only this thread, because the machine may be doing other work.
       const before = process.threadCpuUsage();
       for (let time = 0; time < times; time++) {
@@ -143,7 +143,7 @@ test("parsing time is linear in the statement length, and an oversized statement
     // CPU time is counted in ticks, and one short statement can take less than a tick.
     const [short, long] = [best(STATEMENT_LENGTH_MAX / 10, 10), best(STATEMENT_LENGTH_MAX, 1)];
     // Quadratic behavior would take a hundred times as long.
-    assert.ok(long < 30 * short + 50, `${JSON.stringify(piece)}: ${short} ms and ${long} ms`);
+    assert.ok(long < 30 * short + 50, `${JSON.stringify(chunk)}: ${short} ms and ${long} ms`);
   }
   const tooLong = `SELECT ${" ".repeat(STATEMENT_LENGTH_MAX)}1`;
   assert.throws(() => readStatement(tooLong), /longer than 100000 characters/);

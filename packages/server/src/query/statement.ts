@@ -3,9 +3,9 @@
  * authorizer decides what a statement may read and call. See `snapshot.ts`.
  */
 
-import { rewritten } from "./dialect.ts";
+import { toSqliteDialect } from "./dialect.ts";
 import { invalidQuery } from "./query-task.ts";
-import { isSymbol, isWord, nameOf, tokensOf, type Token } from "./tokens.ts";
+import { isSymbol, isWord, identifierName, tokenize, type Token } from "./tokens.ts";
 
 /** The maximum statement length in characters. It is enough for a list of a thousand ids. */
 export const STATEMENT_LENGTH_MAX = 100_000;
@@ -17,7 +17,7 @@ const BEGINNINGS: ReadonlySet<string> = new Set(["select", "with", "values", "("
 export function readStatement(sql: string): string {
   if (sql.length > STATEMENT_LENGTH_MAX)
     throw invalidQuery(`it is longer than ${STATEMENT_LENGTH_MAX} characters`);
-  const tokens = tokensOf(sql);
+  const tokens = tokenize(sql);
   while (isSymbol(tokens.at(-1), ";")) tokens.pop();
   if (tokens.some((token) => isSymbol(token, ";")))
     throw invalidQuery("it contains more than one statement", "Send one SELECT at a time.");
@@ -27,22 +27,22 @@ export function readStatement(sql: string): string {
   if (shown !== undefined) return shown;
   if (!BEGINNINGS.has(first.text.toLowerCase()))
     throw invalidQuery(`it starts with ${shortened(first.text)}, but only SELECT is supported`);
-  return rewritten(sql, tokens);
+  return toSqliteDialect(sql, tokens);
 }
 
 /** Returns the string literals of a statement. */
-export function literalsOf(sql: string): readonly string[] {
-  return tokensOf(sql)
+export function stringLiterals(sql: string): readonly string[] {
+  return tokenize(sql)
     .filter(({ kind }) => kind === "string")
     .map(({ text }) => text.slice(1, -1));
 }
 
 /** Returns true if the statement contains `column = x`, `x = v.column` or `column IN (…)`. */
 export function comparesColumn(sql: string, column: string): boolean {
-  const tokens = tokensOf(sql);
+  const tokens = tokenize(sql);
   const isEqual = (token: Token | undefined): boolean => isSymbol(token, "=") || isSymbol(token, "==");
   return tokens.some((token, index) => {
-    if (nameOf(token) !== column) return false;
+    if (identifierName(token) !== column) return false;
     const first = isSymbol(tokens[index - 1], ".") ? index - 2 : index;
     return isEqual(tokens[first - 1]) || isEqual(tokens[index + 1]) || isWord(tokens[index + 1], "in");
   });
@@ -50,7 +50,7 @@ export function comparesColumn(sql: string, column: string): boolean {
 
 /** Throws a `QueryRefusal` unless every `?` in a valid statement has a value. SQLite would use NULL for a missing value. */
 export function requireParameters(sql: string, given: number): void {
-  const tokens = withoutBrackets(tokensOf(sql));
+  const tokens = withoutBrackets(tokenize(sql));
   let count = 0;
   for (const [index, token] of tokens.entries()) {
     if (token.kind !== "symbol" || !"?:@$".includes(token.text)) continue;
@@ -91,9 +91,9 @@ function showStatement(tokens: readonly Token[]): string | undefined {
   if (isWord(first, "show") && isWord(second, "tables") && tokens.length === 2)
     return "SELECT table_catalog, table_schema, table_name, table_type FROM information_schema_tables";
   if (isWord(first, "show") && isWord(second, "columns") && isWord(third, "from") && tokens.length === 4)
-    return columns(nameOf(tokens[3]));
+    return columns(identifierName(tokens[3]));
   if ((isWord(first, "describe") || isWord(first, "desc")) && tokens.length === 2)
-    return columns(nameOf(second));
+    return columns(identifierName(second));
   return undefined;
 }
 

@@ -11,7 +11,7 @@ import type { DatabaseSync } from "node:sqlite";
 
 import { invalidQuery } from "./query-task.ts";
 import { isTimeUnit } from "./sql-functions.ts";
-import { isSymbol, isWord, nameOf, type Token } from "./tokens.ts";
+import { isSymbol, isWord, identifierName, type Token } from "./tokens.ts";
 import { views } from "./views/views.ts";
 
 /** The SQL function that wraps an operand compared with a time column. It rejects any value that is not a time. */
@@ -53,7 +53,7 @@ const TIME_OF_DAY = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d)?(\.\d{1,3})?\d*\s*
 const BEGINNING = /^(?:\d{4}(?:-\d\d(?:-\d\d(?:T\d\d)?)?)?)?$/;
 
 /** The strings to insert before and after tokens, by token index. */
-export type Insertions = {
+export type TokenInsertions = {
   readonly before: ReadonlyMap<number, string>;
   readonly behind: ReadonlyMap<number, string>;
 };
@@ -61,7 +61,7 @@ export type Insertions = {
 /** The indexes of an operand's first and last tokens. */
 type Operand = { readonly first: number; readonly last: number };
 
-export function timeComparisons(tokens: readonly Token[]): Insertions {
+export function timeComparisons(tokens: readonly Token[]): TokenInsertions {
   const before = new Map<number, string>();
   const behind = new Map<number, string>();
   const statement = new Operands(tokens);
@@ -136,7 +136,7 @@ class Operands {
   /** Returns the column name if the operand is a bare column, such as `created_at` or `i.created_at`. */
   columnIn({ first, last }: Operand): string | undefined {
     const isName = first === last || (last === first + 2 && isSymbol(this.#tokens[first + 1], "."));
-    return isName ? nameOf(this.#tokens[last]) : undefined;
+    return isName ? identifierName(this.#tokens[last]) : undefined;
   }
 
   #beginningAt(first: number): Operand | undefined {
@@ -197,7 +197,7 @@ class Operands {
 
 function isTimeToken(token: Token): boolean {
   if (token.kind === "string") return TIME_OF_DAY.test(token.text.slice(1, -1));
-  return TIME_WORDS.has(nameOf(token) ?? "");
+  return TIME_WORDS.has(identifierName(token) ?? "");
 }
 
 export function defineTimeFunctions(database: DatabaseSync): void {

@@ -27,7 +27,7 @@ const QUOTES: Readonly<Record<string, { readonly end: string; readonly kind: Tok
 };
 
 /** Splits a statement into tokens. Throws if a string, quoted name or comment is not terminated. */
-export function tokensOf(sql: string): Token[] {
+export function tokenize(sql: string): Token[] {
   const tokens: Token[] = [];
   let at = 0;
   const match = (pattern: RegExp): string | undefined => {
@@ -78,7 +78,7 @@ export function isSymbol(token: Token | undefined, symbol: string): boolean {
 }
 
 /** Returns the identifier in a token, without quotes. */
-export function nameOf(token: Token | undefined): string | undefined {
+export function identifierName(token: Token | undefined): string | undefined {
   if (token?.kind === "word") return token.text.toLowerCase();
   if (token?.kind !== "quoted") return undefined;
   const quote = token.text[0] ?? "";

@@ -4,9 +4,9 @@ import { randomBytes } from "node:crypto";
 import type { DatabaseSync } from "node:sqlite";
 
 import { CALLER_SQL } from "./caller-sql.ts";
-import type { ColumnType, Readable } from "./cell.ts";
+import type { ColumnType, CellInput } from "./cell.ts";
 import type { SnapshotRows } from "./snapshot-rows.ts";
-import type { Branch, View } from "./view.ts";
+import type { ViewBranch, SqlView } from "./view.ts";
 import { views } from "./views/views.ts";
 
 /** The names that Restate's query engine uses for these types. */
@@ -41,14 +41,14 @@ export function privatePrefix(): string {
 }
 
 /** The filters that a statement uses. Specialized view definitions answer these faster. */
-export type Searched = {
+export type UsedFilters = {
   /** True if the statement filters by a status that few invocations have. */
   readonly byStatus: boolean;
   /** True if the statement looks up invocations by their caller. */
   readonly byCaller: boolean;
 };
 
-type ViewOptions = { readonly searched: Searched; readonly hidesPayloads: boolean };
+type ViewOptions = { readonly searched: UsedFilters; readonly hidesPayloads: boolean };
 
 /**
  * Creates the views. The functions from `viewFunctions` must already be defined. Call this in the same transaction as the
@@ -82,7 +82,7 @@ const CALLERS = `
   WHERE caller IS NOT NULL;
   CREATE INDEX callers_by_caller ON callers (caller);`;
 
-function withCallers(view: View, branch: Branch): Branch {
+function withCallers(view: SqlView, branch: ViewBranch): ViewBranch {
   if (!view.columns.some(({ name }) => name === CALLER_COLUMN)) return branch;
   return {
     ...branch,
@@ -93,7 +93,7 @@ function withCallers(view: View, branch: Branch): Branch {
 
 export type ViewFunction = {
   readonly name: string;
-  readonly read: (snapshot: SnapshotRows, index: number, row: ReadonlyArray<string | number>) => Readable;
+  readonly read: (snapshot: SnapshotRows, index: number, row: ReadonlyArray<string | number>) => CellInput;
 };
 
 /** Returns one SQL function per view. Its arguments are the column index and the values that identify the row. */
@@ -101,11 +101,11 @@ export function viewFunctions(): readonly ViewFunction[] {
   return views.map((view) => ({ name: functionOf(view), read: view.read }));
 }
 
-function functionOf(view: View): string {
+function functionOf(view: SqlView): string {
   return `holdfast_${view.name}`;
 }
 
-function selectOf(view: View, branch: Branch, hidesPayloads: boolean): string {
+function selectOf(view: SqlView, branch: ViewBranch, hidesPayloads: boolean): string {
   const columns = view.columns.map(({ name, isPayload = false }, index) => {
     if (isPayload && hidesPayloads) return `NULL AS "${name}"`;
     const call = `${functionOf(view)}(${[index, ...view.row].join(", ")})`;

@@ -1,10 +1,10 @@
 /** Defines a view: its columns, their meaning and how each is computed. `docs/reference/sql.md` is generated from the definitions. */
 
-import { detailed } from "../base/shown-length.ts";
-import type { ColumnType, Readable } from "./cell.ts";
+import { truncateForDetail } from "../base/shown-length.ts";
+import type { ColumnType, CellInput } from "./cell.ts";
 import type { SnapshotRows } from "./snapshot-rows.ts";
 
-export type ColumnOf<Row> = {
+export type ViewColumn<Row> = {
   readonly name: string;
   readonly type: ColumnType;
   readonly meaning: string;
@@ -17,11 +17,11 @@ export type ColumnOf<Row> = {
     }
   | {
       /** Computes the value from the decoded row. Called only for rows and columns that the statement needs. */
-      readonly read: (row: Row, snapshot: SnapshotRows) => Readable;
+      readonly read: (row: Row, snapshot: SnapshotRows) => CellInput;
     }
 );
 
-export type Branch = {
+export type ViewBranch = {
   /** The contents of the FROM and WHERE clauses. */
   readonly from: string;
   readonly where?: string;
@@ -34,20 +34,20 @@ export type Branch = {
  * columns that appear only in the output. With `byStatus`, SQLite reads only the branches that can contain the requested
  * status.
  */
-export type Branches = { readonly whole: Branch; readonly byStatus?: readonly Branch[] };
+export type ViewBranches = { readonly whole: ViewBranch; readonly byStatus?: readonly ViewBranch[] };
 
-export type ViewOf<Row> = {
+export type ViewDefinition<Row> = {
   readonly name: string;
   readonly meaning: string;
-  readonly columns: ReadonlyArray<ColumnOf<Row>>;
-  readonly branches: Branches;
+  readonly columns: ReadonlyArray<ViewColumn<Row>>;
+  readonly branches: ViewBranches;
   /** SQL expressions that identify a row. Their values are passed to `find`. */
   readonly row: readonly string[];
   readonly find: (snapshot: SnapshotRows, ...row: ReadonlyArray<string | number>) => Row;
 };
 
 /** A view with its row type erased. */
-export type View = {
+export type SqlView = {
   readonly name: string;
   readonly meaning: string;
   readonly columns: ReadonlyArray<{
@@ -56,15 +56,15 @@ export type View = {
     readonly meaning: string;
     readonly isPayload?: boolean;
   }>;
-  readonly branches: Branches;
+  readonly branches: ViewBranches;
   readonly row: readonly string[];
   /** Returns the SQL for a column that needs no decoding, and undefined for other columns. */
   readonly sqlOf: (index: number) => string | undefined;
   /** Computes a column for the row with these identifying values. */
-  readonly read: (snapshot: SnapshotRows, index: number, row: ReadonlyArray<string | number>) => Readable;
+  readonly read: (snapshot: SnapshotRows, index: number, row: ReadonlyArray<string | number>) => CellInput;
 };
 
-export function defineView<Row>(view: ViewOf<Row>): View {
+export function defineView<Row>(view: ViewDefinition<Row>): SqlView {
   const { columns, find } = view;
   return {
     ...view,
@@ -80,7 +80,7 @@ export function defineView<Row>(view: ViewOf<Row>): View {
       // strings in it are already truncated.
       const isWhole =
         column.type !== "text" || column.isPayload === true || /_json$|^tags$/.test(column.name);
-      return typeof value === "string" && !isWhole ? detailed(value) : value;
+      return typeof value === "string" && !isWhole ? truncateForDetail(value) : value;
     },
   };
 }

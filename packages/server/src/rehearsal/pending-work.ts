@@ -1,11 +1,11 @@
 /** Summarizes the work that a server would resume from its tables. */
 
 import { timerDue, type Tables } from "@holdfast/engine";
-import { shownAddress } from "@holdfast/protocol";
+import { redactAddress } from "@holdfast/protocol";
 
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import type { ConfiguredClusters } from "../kafka/configured-clusters.ts";
-import { CLUSTERS, sinkOf, sourceOf, storedOffsets, SUBSCRIPTIONS } from "../kafka/stored.ts";
+import { CLUSTERS, sinkUri, sourceUri, storedOffsets, SUBSCRIPTIONS } from "../kafka/stored.ts";
 
 type InvocationCount = { readonly handler: string; readonly status: string; readonly count: number };
 
@@ -27,20 +27,20 @@ export type PendingWork = {
   }>;
 };
 
-export function pendingWorkOf(tables: Tables, clusters: ConfiguredClusters, now: number): PendingWork {
+export function findPendingWork(tables: Tables, clusters: ConfiguredClusters, now: number): PendingWork {
   let overdueTimers = 0;
   for (const [key] of tables.timers.all()) if (timerDue(key) <= now) overdueTimers += 1;
   return {
-    lastRecordAt: tables.meta.now === 0 ? undefined : iso(tables.meta.now),
+    lastRecordAt: tables.meta.now === 0 ? undefined : toIso(tables.meta.now),
     invocations: sumCounts(inFlight(tables)),
     overdueTimers,
     deployments: Array.from(tables.deployments.all(), ([, { url, revisions }]) => ({
-      url: shownAddress(url),
+      url: redactAddress(url),
       services: Object.keys(revisions),
     })),
     schedules: [...tables.schedules.all()]
       .filter(({ timer, paused }) => timer !== "" && paused === undefined)
-      .map(({ name, timer }) => ({ name, dueAt: iso(timerDue(timer)) })),
+      .map(({ name, timer }) => ({ name, dueAt: toIso(timerDue(timer)) })),
     subscriptions: SUBSCRIPTIONS.names(tables).flatMap((id) => {
       const stored = SUBSCRIPTIONS.get(tables, id);
       if (stored === undefined) return [];
@@ -48,13 +48,13 @@ export function pendingWorkOf(tables: Tables, clusters: ConfiguredClusters, now:
       const groupId =
         (cluster === undefined ? stored.groupId : { ...cluster, ...stored.options }["group.id"]) ?? id;
       const offsets = storedOffsets(tables, id)?.offsets ?? [];
-      return [{ source: sourceOf(stored), sink: sinkOf(stored), groupId, offsets }];
+      return [{ source: sourceUri(stored), sink: sinkUri(stored), groupId, offsets }];
     }),
   };
 }
 
 /** Partition 0 owns the deployments, schedules and subscriptions. */
-export function combinePartitions(partitions: readonly PendingWork[]): PendingWork {
+export function mergePendingWork(partitions: readonly PendingWork[]): PendingWork {
   const { deployments = [], schedules = [], subscriptions = [] } = partitions[0] ?? {};
   return {
     lastRecordAt: partitions

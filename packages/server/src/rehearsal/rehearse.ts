@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import type { Tables } from "@holdfast/engine";
-import { HoldfastError, shownAddress } from "@holdfast/protocol";
+import { HoldfastError, redactAddress } from "@holdfast/protocol";
 import { DirectoryLockedError, readLayout } from "@holdfast/storage/data-directory";
 import { inspectTables } from "@holdfast/storage/doctor";
 
@@ -16,13 +16,13 @@ import { parseClusters } from "../kafka/configured-clusters.ts";
 import { checkOutbox } from "../outbox/outbox.ts";
 import { IdSecret } from "../partition/id-secret.ts";
 import type { Config, LoadedConfig } from "../server/config.ts";
-import { invalid } from "../server/log-copy.ts";
-import { hasPartitions, layoutFor } from "../server/stored-layout.ts";
-import { combinePartitions, pendingWorkOf, type PendingWork } from "./pending-work.ts";
-import { replaySharedLog, type Replayed } from "./replay-shared-log.ts";
+import { invalidLogCopy } from "../server/log-copy.ts";
+import { hasPartitions, configuredLayout } from "../server/stored-layout.ts";
+import { mergePendingWork, findPendingWork, type PendingWork } from "./pending-work.ts";
+import { replaySharedLog, type LogReplayResult } from "./replay-shared-log.ts";
 
 export type Rehearsal = PendingWork &
-  Replayed & {
+  LogReplayResult & {
     /** The configured systems that a start would write to, without their credentials. */
     readonly destinations: ReadonlyArray<{ readonly setting: string; readonly address: string }>;
   };
@@ -48,7 +48,7 @@ export async function rehearse(config: LoadedConfig): Promise<Rehearsal> {
   const onTables = (tables: Tables): void => {
     try {
       secret.requireFor(tables);
-      work.push(pendingWorkOf(tables, clusters, Date.now()));
+      work.push(findPendingWork(tables, clusters, Date.now()));
     } catch (error) {
       // The inspection of a directory would report a wrong setting as damage.
       if (!(error instanceof HoldfastError)) throw error;
@@ -58,18 +58,21 @@ export async function rehearse(config: LoadedConfig): Promise<Rehearsal> {
   const replayed = await (values["log.url"] === "" ? replayDirectory : replaySharedLog)(config, onTables);
   if (failures[0] !== undefined) throw failures[0];
   const warnings = [...config.warnings, ...replayed.warnings];
-  return { ...replayed, warnings, ...combinePartitions(work), destinations };
+  return { ...replayed, warnings, ...mergePendingWork(work), destinations };
 }
 
-async function replayDirectory(config: LoadedConfig, onTables: (tables: Tables) => void): Promise<Replayed> {
+async function replayDirectory(
+  config: LoadedConfig,
+  onTables: (tables: Tables) => void,
+): Promise<LogReplayResult> {
   const { data } = config.values;
   if (
     readLayout(data) === undefined &&
     !["log", "checkpoint.db"].some((name) => existsSync(join(data, name)))
   )
-    throw invalid(`There is no data in ${data}`, "Restore a backup into the directory first.");
+    throw invalidLogCopy(`There is no data in ${data}`, "Restore a backup into the directory first.");
   // With existing data, this only compares the layout with the settings.
-  if (hasPartitions(config)) layoutFor(config);
+  if (hasPartitions(config)) configuredLayout(config);
   const { inUseBy, problems, partitions } = await inspectTables(data, onTables);
   if (inUseBy !== undefined) throw new DirectoryLockedError(data, undefined);
   return { partitions: partitions?.length ?? 1, problems, warnings: [] };
@@ -80,7 +83,7 @@ function destinationsOf(values: Config): Rehearsal["destinations"] {
   return [
     ...ADDRESS_SETTINGS.filter((setting) => values[setting] !== "").map((setting) => ({
       setting,
-      address: shownAddress(values[setting]),
+      address: redactAddress(values[setting]),
     })),
     // Any part of a receiver's URL can be a secret.
     ...receivers.map(({ name, format }) => ({

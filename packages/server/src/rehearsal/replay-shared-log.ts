@@ -8,16 +8,16 @@ import {
   checkLinks,
   checkTables,
   decodeRecords,
-  linkEndsOf,
-  Partition,
+  readLinkEnds,
+  StateMachine,
   Tables,
   type LinkEnds,
 } from "@holdfast/engine";
 import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
-import { reasonOf } from "@holdfast/protocol";
-import { type EntryStore, LogMovedError, readMarker, SharedLog } from "@holdfast/storage/shared";
+import { describeError } from "@holdfast/protocol";
+import { type EntryStore, LogMovedError, readPartitionMarker, SharedLog } from "@holdfast/storage/shared";
 
-import { backupFiles } from "../backup/backup-place.ts";
+import { openCheckpointFiles } from "../backup/backup-place.ts";
 import {
   checkpointOwner,
   CheckpointsUnavailableError,
@@ -25,13 +25,13 @@ import {
 } from "../cluster/checkpoint-storage.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
 import type { Config, LoadedConfig } from "../server/config.ts";
-import { invalid } from "../server/log-copy.ts";
+import { invalidLogCopy } from "../server/log-copy.ts";
 import { partitionConfig } from "../server/partition-config.ts";
-import { LogUnreachableError, openEntries, reporting } from "../server/shared-log-system.ts";
-import { otherCount, requireMatchingMarker } from "../server/shared-partitions.ts";
+import { LogUnreachableError, openEntryStore, wrapBackendErrors } from "../server/shared-log-system.ts";
+import { partitionCountError, requireMatchingMarker } from "../server/shared-partitions.ts";
 import { readOnlyEntries, readOnlyFiles } from "./read-only-storage.ts";
 
-export type Replayed = {
+export type LogReplayResult = {
   readonly partitions: number;
   /** Damage and inconsistencies in the data. */
   readonly problems: readonly string[];
@@ -42,17 +42,17 @@ export type Replayed = {
 export async function replaySharedLog(
   config: LoadedConfig,
   onTables: (tables: Tables) => void,
-): Promise<Replayed> {
+): Promise<LogReplayResult> {
   const { "log.url": url, "partitions.count": count } = config.values;
   await using opened = new AsyncDisposableStack();
   const open = async (partition?: number): Promise<EntryStore> => {
-    const entries = await openEntries(url, partition, { mustExist: true });
-    return opened.adopt(readOnlyEntries(reporting(entries)), (each) => each.close());
+    const entries = await openEntryStore(url, partition, { mustExist: true });
+    return opened.adopt(readOnlyEntries(wrapBackendErrors(entries)), (each) => each.close());
   };
   const main = await open();
-  const marker = await readMarker(main);
+  const marker = await readPartitionMarker(main);
   if (marker !== undefined) await requireMatchingMarker(main, marker, config);
-  else if (count > 1) throw otherCount(1, count);
+  else if (count > 1) throw partitionCountError(1, count);
   const problems: string[] = [];
   const warnings: string[] = [];
   const links = new Map<number, LinkEnds>();
@@ -65,7 +65,7 @@ export async function replaySharedLog(
     const { tables, tail } = await replay(entries, values, (text) => warnings.push(text), replica);
     onTables(tables);
     problems.push(...checkTables(tables).problems.map(({ subject, problem }) => `${subject} ${problem}`));
-    links.set(partition, linkEndsOf(tables));
+    links.set(partition, readLinkEnds(tables));
     tails.set(entries, tail);
   }
   const grown = await Promise.all(
@@ -86,20 +86,20 @@ async function replay(
 ): Promise<{ readonly tables: Tables; readonly tail: number }> {
   const log = await SharedLog.open({ store: entries, writer: "rehearsal", edition: SHARED_LOG_EDITION });
   if (log.end.kind === "moved") throw new LogMovedError(`The log has moved to ${log.end.writer}`);
-  if (log.tail() === 0) throw invalid("The shared log at this address is empty");
+  if (log.tail() === 0) throw invalidLogCopy("The shared log at this address is empty");
   const directory = mkdtempSync(join(tmpdir(), "holdfast-rehearsal-"));
   opened.defer(() => rmSync(directory, { recursive: true, force: true }));
-  const place = replicaDirectory(directory, onNotice);
+  const location = replicaDirectory(directory, onNotice);
   const storage = { backend: entries.files, bucket: bucketOf(values) };
-  const store = await openReplica({ place, log, storage, onNotice }).catch((error: unknown) => {
+  const store = await openReplica({ place: location, log, storage, onNotice }).catch((error: unknown) => {
     if (!(error instanceof CheckpointsUnavailableError)) throw error;
-    throw new LogUnreachableError(`The shared checkpoints cannot be read: ${reasonOf(error.cause)}`, {
+    throw new LogUnreachableError(`The shared checkpoints cannot be read: ${describeError(error.cause)}`, {
       cause: error,
     });
   });
   opened.defer(() => store.close());
   const tables = new Tables(store);
-  const partition = new Partition(tables);
+  const partition = new StateMachine(tables);
   for await (const { payload } of log.read(store.appliedPosition() + 1))
     for (const record of decodeRecords(payload)) partition.apply(record);
   return { tables, tail: log.tail() };
@@ -108,6 +108,6 @@ async function replay(
 function bucketOf(values: Config): CheckpointStorage["bucket"] {
   const { "cluster.checkpoints": address, "backup.endpoint": endpoint, "backup.region": region } = values;
   if (address === "") return undefined;
-  const files = readOnlyFiles(backupFiles(address, { endpoint, region, environment: process.env }));
+  const files = readOnlyFiles(openCheckpointFiles(address, { endpoint, region, environment: process.env }));
   return { files, owner: checkpointOwner(values["log.url"]) };
 }

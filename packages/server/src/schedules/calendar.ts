@@ -8,7 +8,7 @@ import { DAY, HOUR, parseInstant, parseStoredDuration, type ScheduleFields } fro
 import type { CronPattern } from "croner";
 
 import { cronRules, NEVER, nextWallTime, type CronRule } from "./cron-rules.ts";
-import { Zone } from "./zone.ts";
+import { TimeZone } from "./zone.ts";
 
 /** Returns the first instant after the given one, or infinity if there is none. */
 type Next = (after: number) => number;
@@ -23,7 +23,7 @@ export class Calendar {
   readonly #crons: readonly Cron[];
   /** The interval, or 0 if the schedule uses cron expressions. */
   readonly #everyMs: number;
-  readonly #zone: Zone;
+  readonly #zone: TimeZone;
   readonly #start: number;
   readonly #end: number;
 
@@ -34,7 +34,7 @@ export class Calendar {
     this.#everyMs = parseStoredDuration(every ?? "") ?? 0;
     if (every !== undefined && this.#everyMs === 0)
       throw new RangeError(`"${every}" is not a valid interval`);
-    this.#zone = new Zone(every === undefined ? zone : "UTC");
+    this.#zone = new TimeZone(every === undefined ? zone : "UTC");
     const rules = every === undefined ? [cron].flat().flatMap(cronRules) : [];
     this.#crons = rules.map((rule) => cronTimes(rule, this.#zone));
   }
@@ -112,15 +112,15 @@ function secondsInHour({ minute, second }: CronPattern): bigint {
   return minute.reduceRight((bits, matches) => (bits << 60n) | (matches === 1 ? inMinute : 0n), 0n);
 }
 
-function cronTimes(rule: CronRule, zone: Zone): Cron {
+function cronTimes(rule: CronRule, zone: TimeZone): Cron {
   const { pattern } = rule;
   const isEveryHour = pattern.hour.every((matches) => matches === 1);
   const nextWall: Next = (wall) => nextWallTime(rule, wall);
-  return { pattern, next: isEveryHour ? wheneverShown(nextWall, zone) : onceEach(nextWall, zone) };
+  return { pattern, next: isEveryHour ? onEveryMatch(nextWall, zone) : oncePerWallTime(nextWall, zone) };
 }
 
 /** Fires once for each wall-clock time, when the clock first reaches it or jumps past it. */
-function onceEach(nextWall: Next, zone: Zone): Next {
+function oncePerWallTime(nextWall: Next, zone: TimeZone): Next {
   return (after) => {
     for (let wall = nextWall(after + zone.offsetAt(after)); wall !== NEVER; wall = nextWall(wall)) {
       const instant = zone.firstReaching(wall);
@@ -131,7 +131,7 @@ function onceEach(nextWall: Next, zone: Zone): Next {
 }
 
 /** Fires whenever the clock shows a matching time: never in a skipped hour, and twice in a repeated hour. */
-function wheneverShown(nextWall: Next, zone: Zone): Next {
+function onEveryMatch(nextWall: Next, zone: TimeZone): Next {
   return (after) => {
     for (let from = after; ;) {
       // The UTC offset changes at most once per day, so advancing by at most one day cannot miss a change.

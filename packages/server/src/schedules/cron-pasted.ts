@@ -1,9 +1,9 @@
 /** Separates a cron expression from what is often copied with it: quotes, typographic characters, a time zone, a command. */
 
 import { withShortNames } from "./cron-rules.ts";
-import { isZone } from "./zone.ts";
+import { isTimeZone } from "./zone.ts";
 
-export type Pasted = {
+export type PastedCron = {
   /** The fields, or the words of a macro. */
   readonly parts: readonly string[];
   readonly zone?: string;
@@ -26,7 +26,7 @@ const FIELD = /^(?!#)[\d*?/,#LWH()~+-]*$/i;
 /** Matches trailing text that looks like a command or comment. A single plain word is more likely a misspelled weekday. */
 const COMMAND = /^#|[a-z][./_]|[./$][a-z]|\s/i;
 
-export function unpasted(expression: string): Pasted {
+export function cleanPastedCron(expression: string): PastedCron {
   const faults: string[] = [];
   const spaced = expression.replace(/\s+/g, " ");
   let text = spaced.normalize("NFKC");
@@ -41,7 +41,7 @@ export function unpasted(expression: string): Pasted {
   const words = (wrapped ?? rest).trim().split(/ +/);
   const parts = words.slice(0, fieldCount(words));
   const trailing = words.slice(parts.length).join(" ");
-  const zone = prefixed ?? (trailing !== "" && isZone(trailing) ? trailing : undefined);
+  const zone = prefixed ?? (trailing !== "" && isTimeZone(trailing) ? trailing : undefined);
   if (zone !== undefined) faults.push('the time zone belongs in the option "zone"');
   if (trailing !== "" && trailing !== zone) faults.push("it is followed by a command or a comment");
   return { parts, isAws: wrapped !== undefined, faults, ...(zone === undefined ? {} : { zone }) };
@@ -58,5 +58,5 @@ function fieldCount(words: readonly string[]): number {
   const isComplete = first.startsWith("@") || end >= 5;
   // A misspelled weekday before a year is not a command.
   const isTypo = end === 5 && /^\S+ [\d*][\d,/-]*$/.test(trailing) && !COMMAND.test(words[end] ?? "");
-  return isComplete && !isTypo && (COMMAND.test(trailing) || isZone(trailing)) ? end : words.length;
+  return isComplete && !isTypo && (COMMAND.test(trailing) || isTimeZone(trailing)) ? end : words.length;
 }

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import { Calendar } from "./calendar.ts";
-import { cronDefect, reviewCron } from "./cron-review.ts";
+import { cronProblem, reviewCron } from "./cron-review.ts";
 import { cronRules } from "./cron-rules.ts";
-import { cronWords } from "./cron-words.ts";
+import { describeCron } from "./cron-words.ts";
 import { EXPRESSIONS, timesIn, type Dialect } from "./testing/other-schedulers.ts";
 import { reviewZone } from "./zone-review.ts";
 
@@ -131,7 +131,7 @@ test("any string can be reviewed, and one that the calendar cannot use is reject
   fc.assert(
     fc.property(words, (parts) => {
       const { objection, equivalent } = reviewCron(parts.join(" "));
-      if (cronDefect(parts.join(" ")) !== undefined) assert.notEqual(objection, undefined);
+      if (cronProblem(parts.join(" ")) !== undefined) assert.notEqual(objection, undefined);
       if (equivalent?.cron !== undefined)
         assert.equal(reviewCron(String(equivalent.cron)).objection, undefined);
     }),
@@ -159,7 +159,7 @@ test("the English description matches what the calendar does", () => {
     ["0 6 L-3 1,7 *", "at 06:00 on the day 3 days before the last day of the month in January and July"],
     ["30 0 6 * * 5L 2030", "at 06:00:30 on the last Friday of the month in 2030"],
   ] as const)
-    assert.equal(cronWords(text), words);
+    assert.equal(describeCron(text), words);
 });
 
 test("L-n is one more day of the month, so a weekday without + adds its own days", () => {
@@ -179,7 +179,7 @@ test("the parts of a day field that never match are not searched", () => {
     ["0 0 L-1,30 2 *", "0 0 L-1 2 *"],
   ] as const) {
     assert.equal(cronRules(text).length, 1, text);
-    assert.equal(cronWords(text), cronWords(same));
+    assert.equal(describeCron(text), describeCron(same));
   }
 });
 

@@ -6,7 +6,7 @@
  * - An expression that is valid in several dialects keeps Holdfast's meaning, with a warning if the dialects disagree.
  */
 
-import { formatDuration, parseDuration, parseInstant, shortText } from "@holdfast/protocol";
+import { formatDuration, parseDuration, parseInstant, truncateText } from "@holdfast/protocol";
 
 import {
   cronFields,
@@ -20,22 +20,22 @@ import {
   hasWrappingRange,
   type CronFields,
 } from "./cron-dialects.ts";
-import { unpasted } from "./cron-pasted.ts";
+import { cleanPastedCron } from "./cron-pasted.ts";
 import { cronRules, everFires } from "./cron-rules.ts";
-import { cronWords } from "./cron-words.ts";
-import type { Equivalent, Review } from "./review.ts";
+import { describeCron } from "./cron-words.ts";
+import type { EquivalentOption, OptionReview } from "./review.ts";
 import { reviewZone } from "./zone-review.ts";
 
 /** A review before it is formatted as a message. `reason` and `advice` are set if the expression is rejected. */
 type Finding = {
   readonly reason?: string;
-  readonly equivalent?: Equivalent;
+  readonly equivalent?: EquivalentOption;
   readonly advice?: string;
   readonly warning?: string;
 };
 
 /** An expression in Holdfast's syntax, with its English description. */
-type Reading = { readonly cron: string; readonly words: string };
+type Interpretation = { readonly cron: string; readonly words: string };
 
 const REASON_LENGTH_MAX = 200;
 const FIELD_NAMES = ["second", "minute", "hour", "day", "month", "weekday", "year"];
@@ -48,8 +48,8 @@ const MACROS: ReadonlyMap<string, string> = new Map([
   ["@every_second", "* * * * * *"],
 ]);
 
-export function reviewCron(expression: string): Review {
-  const { parts, zone, isAws, faults } = unpasted(expression);
+export function reviewCron(expression: string): OptionReview {
+  const { parts, zone, isAws, faults } = cleanPastedCron(expression);
   const text = parts.join(" ");
   const found = nonCronFinding(text) ?? awsFinding(parts, isAws) ?? cronFinding(parts);
   if (found.reason === undefined && faults.length === 0)
@@ -66,12 +66,12 @@ export function reviewCron(expression: string): Review {
     zoneObjection === undefined ? undefined : `The time zone is also invalid: ${zoneObjection}`,
     found.warning,
   ];
-  const objection = sentences.filter((sentence) => sentence !== undefined).join(". ");
-  return { objection, ...(equivalent === undefined ? {} : { equivalent }) };
+  const rejection = sentences.filter((sentence) => sentence !== undefined).join(". ");
+  return { objection: rejection, ...(equivalent === undefined ? {} : { equivalent }) };
 }
 
 /** Returns why the calendar cannot use the expression, or undefined if it can. */
-export function cronDefect(expression: string): string | undefined {
+export function cronProblem(expression: string): string | undefined {
   try {
     const fires = cronRules(expression).some(everFires);
     return fires ? undefined : "it never fires, because no date matches its day, month, weekday and year";
@@ -80,7 +80,7 @@ export function cronDefect(expression: string): string | undefined {
       .replace(/^CronPattern: /, "")
       .replace(/^configuration entry (\d)/, (_, index: string) => `the ${FIELD_NAMES[Number(index)]} field`)
       .replace(/\.$/, "");
-    return shortText(message, REASON_LENGTH_MAX);
+    return truncateText(message, REASON_LENGTH_MAX);
   }
 }
 
@@ -109,7 +109,7 @@ function nonCronFinding(text: string): Finding | undefined {
       reason: "a schedule cannot run at startup",
       advice: "Call the handler when your program starts",
     };
-  if (text.startsWith("@") && cronDefect(text) !== undefined)
+  if (text.startsWith("@") && cronProblem(text) !== undefined)
     return {
       reason: "the supported macros are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually",
     };
@@ -137,7 +137,7 @@ function awsFinding(parts: readonly string[], isWrapped: boolean): Finding | und
 function cronFinding(parts: readonly string[]): Finding {
   const text = parts.join(" ");
   const fields = cronFields(parts);
-  const defect = cronDefect(text);
+  const defect = cronProblem(text);
   if (fields === undefined) {
     if (defect === undefined) return {};
     const advice = "Write minute, hour, day, month and weekday, optionally preceded by the second";
@@ -154,7 +154,7 @@ function cronFinding(parts: readonly string[]): Finding {
   const spring = parts.length === 6 && typeof cron === "string" ? springNote(fields, cron) : undefined;
   const notes = [found.warning, spring].filter((note) => note !== undefined);
   if (notes.length === 0) return found;
-  return { ...found, warning: [`It runs ${cronWords(String(cron))}`, ...notes].join(". ") };
+  return { ...found, warning: [`It runs ${describeCron(String(cron))}`, ...notes].join(". ") };
 }
 
 /** Quartz has a seconds field and requires "?" in exactly one of the day fields. */
@@ -164,11 +164,11 @@ function hasQuartzFormat(parts: readonly string[], { day, weekday }: CronFields)
 
 /** Reviews an expression that the calendar can use. */
 function supportedFinding(parts: readonly string[], fields: CronFields): Finding {
-  const words = cronWords(parts.join(" "));
+  const words = describeCron(parts.join(" "));
   const vixie = fromVixie(fields);
-  if (vixie !== fields && readingOf(vixie)?.words !== words) return starFinding(parts, fields);
+  if (vixie !== fields && interpret(vixie)?.words !== words) return starFinding(parts, fields);
   const isQuartz = hasQuartzFormat(parts, fields);
-  const quartz = isQuartz || fields.day === "?" ? readingOf(fromQuartz(fields)) : undefined;
+  const quartz = isQuartz || fields.day === "?" ? interpret(fromQuartz(fields)) : undefined;
   if (quartz !== undefined && quartz.words !== words) {
     // Spring also accepts "?" but has no year field, so seven fields can only come from Quartz.
     if (isQuartz && parts.length === 7) return rejected(quartzReason(fields), fromQuartz(fields));
@@ -183,12 +183,12 @@ function supportedFinding(parts: readonly string[], fields: CronFields): Finding
 function springNote(fields: CronFields, cron: string): string | undefined {
   const translated = fromSpring(fields);
   if (translated === undefined) return undefined;
-  const reading = readingOf(translated);
+  const reading = interpret(translated);
   if (reading === undefined) return "In Spring it would never run";
-  return reading.words === cronWords(cron) ? undefined : `In Spring ${alternative(reading)}`;
+  return reading.words === describeCron(cron) ? undefined : `In Spring ${alternative(reading)}`;
 }
 
-function alternative({ cron, words }: Reading): string {
+function alternative({ cron, words }: Interpretation): string {
   return `it would run ${words}; for that meaning, use "${cron}"`;
 }
 
@@ -227,14 +227,14 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
   const unix = fromUnix(fields);
   // Try Spring's dialect if the Unix reading fails. A range such as "7-1" wraps in Holdfast but not in Spring, and Spring's
   // steps can match dates that Unix steps never match.
-  const isSpring = parts.length === 6 && (hasWrappingRange(fields, false) || readingOf(unix) === undefined);
+  const isSpring = parts.length === 6 && (hasWrappingRange(fields, false) || interpret(unix) === undefined);
   const translated = isQuartzOnly
     ? fromQuartz(fields)
     : ((isSpring ? fromSpring(fields) : undefined) ?? unix);
-  const reading = readingOf(translated);
+  const reading = interpret(translated);
   if (reading === undefined) {
     // Report the defect that remains after ranges and steps are expanded.
-    const reason = (translated && cronDefect(cronText(translated))) ?? defect;
+    const reason = (translated && cronProblem(cronText(translated))) ?? defect;
     const names = FIELD_NAMES.slice(0, parts.length).join(", ");
     return parts.length === 5
       ? { reason }
@@ -277,7 +277,7 @@ function hashedFinding(fields: CronFields): Finding {
   const clock = { minute: fixed(minute, "0"), hour: fixed(hour, "0") };
   const date = { day: fixed(day, "1"), month: fixed(month, "1"), weekday: fixed(weekday, "0") };
   // Jenkins requires both day fields to match.
-  const example = readingOf(
+  const example = interpret(
     fromSpring({ ...fields, ...clock, ...date, weekday: date.weekday.replace("*/", "0-6/") }),
   );
   return {
@@ -289,11 +289,13 @@ function hashedFinding(fields: CronFields): Finding {
 function rejected(reason: string, translated: CronFields | undefined): Finding {
   if (translated === undefined) return { reason: `${reason}; its weekday is invalid in that format` };
   const cron = cronText(translated);
-  const defect = cronDefect(cron);
+  const defect = cronProblem(cron);
   return defect === undefined ? { reason, equivalent: { cron } } : { reason: `${reason}; ${defect}` };
 }
 
-function readingOf(fields: CronFields | undefined): Reading | undefined {
+function interpret(fields: CronFields | undefined): Interpretation | undefined {
   const cron = fields === undefined ? undefined : cronText(fields);
-  return cron === undefined || cronDefect(cron) !== undefined ? undefined : { cron, words: cronWords(cron) };
+  return cron === undefined || cronProblem(cron) !== undefined
+    ? undefined
+    : { cron, words: describeCron(cron) };
 }

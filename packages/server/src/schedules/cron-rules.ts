@@ -9,13 +9,13 @@ import { DAY } from "@holdfast/protocol";
 import { CronDate, CronPattern } from "croner";
 
 /** A day such as "L-3", or "L-3W" for the nearest weekday (Monday to Friday). The library supports neither. */
-export type BeforeLast = { readonly days: number; readonly isNearestWeekday: boolean };
+export type LastDayOffset = { readonly days: number; readonly isNearestWeekday: boolean };
 
 /**
  * One rule of an expression. The expression fires whenever any of its rules matches. If `beforeLast` is set, a time must
  * fall on that day and also match `pattern`.
  */
-export type CronRule = { readonly pattern: CronPattern; readonly beforeLast?: BeforeLast };
+export type CronRule = { readonly pattern: CronPattern; readonly beforeLast?: LastDayOffset };
 
 export const NEVER: number = Number.POSITIVE_INFINITY;
 
@@ -76,7 +76,7 @@ function patternOf(fields: readonly string[]): CronPattern {
   return new CronPattern(fields.join(" "), undefined, { sloppyRanges: true });
 }
 
-function beforeLastOf(item: string): BeforeLast {
+function beforeLastOf(item: string): LastDayOffset {
   const [, days, suffix] = BEFORE_LAST.exec(item) ?? [];
   if (Number(days) > DAYS_BEFORE_LAST_MAX)
     throw new RangeError(`the offset in "${item}" can be at most ${DAYS_BEFORE_LAST_MAX}`);
@@ -115,7 +115,11 @@ function nextOfPattern(pattern: CronPattern, wall: number): number {
  * Returns the start of the given month's "L-n" day, or undefined if the month is too short. The adjustment to the nearest
  * weekday never leaves the month.
  */
-function startOfDay({ days, isNearestWeekday }: BeforeLast, year: number, month: number): number | undefined {
+function startOfDay(
+  { days, isNearestWeekday }: LastDayOffset,
+  year: number,
+  month: number,
+): number | undefined {
   const day = new Date(Date.UTC(year, month + 1, -days));
   if (day.getUTCMonth() !== month) return undefined;
   let shift = 0;

@@ -5,7 +5,7 @@
 
 import type { CronPattern } from "croner";
 
-import { cronRules, type BeforeLast, type CronRule } from "./cron-rules.ts";
+import { cronRules, type LastDayOffset, type CronRule } from "./cron-rules.ts";
 
 const WEEKDAYS = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday".split(" ");
 const MONTHS = "January February March April May June July August September October November December".split(
@@ -21,18 +21,18 @@ const CLOCK_TIMES_MAX = 6;
 const LIST_ITEMS_MAX = 60;
 
 /** Returns a description such as "at 02:00 on Monday through Friday". Throws if the expression is invalid. */
-export function cronWords(expression: string): string {
-  return cronRules(expression).map(ruleWords).join(", and ");
+export function describeCron(expression: string): string {
+  return cronRules(expression).map(describeRule).join(", and ");
 }
 
-function ruleWords(rule: CronRule): string {
+function describeRule(rule: CronRule): string {
   const { pattern } = rule;
-  const time = timeWords(pattern);
-  const days = dayWords(rule) ?? (/^at \d/.test(time) ? "every day" : undefined);
+  const time = describeTime(pattern);
+  const days = describeDays(rule) ?? (/^at \d/.test(time) ? "every day" : undefined);
   const months = pattern.month.includes(0)
     ? `in ${listed(valuesOf(pattern.month), (month) => MONTHS[month] ?? "")}`
     : undefined;
-  const limits = [months, yearWords(pattern)].filter((part) => part !== undefined);
+  const limits = [months, describeYears(pattern)].filter((part) => part !== undefined);
   // If the days are joined with "and also", use "but only" to show that the months and years restrict both parts.
   if (days !== undefined && limits.length > 0 && !needsBothDays(pattern))
     return `${time} ${days}, but only ${limits.join(" ")}`;
@@ -43,7 +43,7 @@ function needsBothDays({ useAndLogic, starDOM, starDOW }: CronPattern): boolean 
   return useAndLogic || starDOM || starDOW;
 }
 
-function timeWords({ second, minute, hour }: CronPattern): string {
+function describeTime({ second, minute, hour }: CronPattern): string {
   const [seconds, minutes, hours] = [valuesOf(second), valuesOf(minute), valuesOf(hour)];
   const isOnTheMinute = seconds.length === 1 && seconds[0] === 0;
   if (seconds.length * minutes.length * hours.length <= CLOCK_TIMES_MAX) {
@@ -53,7 +53,7 @@ function timeWords({ second, minute, hour }: CronPattern): string {
     return `at ${joined(times.map((parts) => parts.map(twoDigits).join(":")))}`;
   }
   const [smallest, unit] = isOnTheMinute ? [minutes, "minute"] : [seconds, "second"];
-  const interval = intervalWords(smallest, unit);
+  const interval = describeInterval(smallest, unit);
   const parts = [interval ?? `at ${numbered(unit, smallest)}`];
   if (!isOnTheMinute && minutes.length < 60) parts.push(numbered("minute", minutes));
   else if (!isOnTheMinute && interval === undefined) parts.push("every minute");
@@ -66,24 +66,24 @@ function timeWords({ second, minute, hour }: CronPattern): string {
  * Describes the values as an interval if they start at 0 and are evenly spaced, including the gap from the last value to the
  * next minute or hour. For example, a step of 45 is not an interval.
  */
-function intervalWords(values: readonly number[], unit: string): string | undefined {
+function describeInterval(values: readonly number[], unit: string): string | undefined {
   const step = 60 / values.length;
   if (values.length === 1 || values.some((value, index) => value !== index * step)) return undefined;
   return step === 1 ? `every ${unit}` : `every ${step} ${unit}s`;
 }
 
 /** Returns undefined if every day matches. */
-function dayWords({ pattern, beforeLast }: CronRule): string | undefined {
-  const days = beforeLast === undefined ? monthDayWords(pattern) : beforeLastWords(beforeLast);
+function describeDays({ pattern, beforeLast }: CronRule): string | undefined {
+  const days = beforeLast === undefined ? describeMonthDays(pattern) : describeLastDay(beforeLast);
   const needsBoth = needsBothDays(pattern);
-  const weekdays = weekdayWords(pattern, days !== undefined && needsBoth ? "or" : "and");
+  const weekdays = describeWeekdays(pattern, days !== undefined && needsBoth ? "or" : "and");
   if (days !== undefined && weekdays !== undefined)
     return needsBoth ? `on ${days} if that day is ${weekdays}` : `on ${days} and also on ${weekdays}`;
   const only = days ?? weekdays;
   return needsBoth && only !== undefined ? `on ${only}` : undefined;
 }
 
-function monthDayWords({
+function describeMonthDays({
   day,
   nearestWeekdays,
   lastDayOfMonth,
@@ -101,12 +101,12 @@ function monthDayWords({
   return `${joined(items)} of the month`;
 }
 
-function beforeLastWords({ days, isNearestWeekday }: BeforeLast): string {
+function describeLastDay({ days, isNearestWeekday }: LastDayOffset): string {
   const distance = ["", "the day before "][days] ?? `the day ${days} days before `;
   return `${isNearestWeekday ? "the weekday nearest to " : ""}${distance}the last day of the month`;
 }
 
-function weekdayWords({ dayOfWeek }: CronPattern, conjunction: string): string | undefined {
+function describeWeekdays({ dayOfWeek }: CronPattern, conjunction: string): string | undefined {
   const weekly = valuesOf(dayOfWeek.map((weeks) => Number((weeks & EVERY_WEEK) === EVERY_WEEK)));
   if (weekly.length === WEEKDAYS.length) return undefined;
   const monthly = dayOfWeek.flatMap((weeks, day) => {
@@ -117,7 +117,7 @@ function weekdayWords({ dayOfWeek }: CronPattern, conjunction: string): string |
   return joined([...runs(weekly, (day) => WEEKDAYS[day] ?? ""), ...monthly], conjunction);
 }
 
-function yearWords({ year, starYear }: CronPattern): string | undefined {
+function describeYears({ year, starYear }: CronPattern): string | undefined {
   if (starYear || !year.includes(0, FIRST_YEAR)) return undefined;
   const years = valuesOf(year).filter((value) => value >= FIRST_YEAR);
   return years.length === 0 ? `before ${FIRST_YEAR}` : `in ${numberList(years)}`;

@@ -2,7 +2,7 @@
 
 import type { ScheduleRow, ScheduleTiming } from "@holdfast/engine";
 
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import { Calendar } from "./calendar.ts";
 import { calendarId } from "./schedule-plan.ts";
 
@@ -23,7 +23,7 @@ export function earlyRunWarning(
   }
   if (next === undefined || next >= last.until) return undefined;
   return (
-    `The schedule ${row.name} runs next at ${iso(next)}, although its previous timing has already run and was not due again until ${iso(last.until)}. ` +
+    `The schedule ${row.name} runs next at ${toIso(next)}, although its previous timing has already run and was not due again until ${toIso(last.until)}. ` +
     "To avoid the additional run, pause the schedule until it has passed."
   );
 }

@@ -2,13 +2,13 @@
 
 import type { ScheduleFields } from "@holdfast/protocol";
 
-export type Equivalent = Pick<ScheduleFields, "cron" | "every" | "zone">;
+export type EquivalentOption = Pick<ScheduleFields, "cron" | "every" | "zone">;
 
-export type Review = {
+export type OptionReview = {
   /** Why a new schedule cannot use the value, and what to write instead. A schedule that already has the value keeps it. */
   readonly objection?: string;
   /** The Holdfast options that match the meaning of the rejected value in the scheduler it was written for. */
-  readonly equivalent?: Equivalent;
+  readonly equivalent?: EquivalentOption;
   /** Set if the value is accepted but another scheduler reads it differently. */
   readonly warning?: string;
 };

@@ -5,19 +5,27 @@
 
 import {
   declaredScheduleName,
-  flowProblem,
+  flowControlProblem,
   FORMER_NAMES_MAX,
   HoldfastError,
-  OVERLAPS,
+  OVERLAP_POLICIES,
   parseInstant,
   parseStoredDuration,
   type HandlerKind,
   type ScheduleFields,
 } from "@holdfast/protocol";
 
-import { boolean, list, oneOf, readFields, storable, text, type Field } from "../http/json-request.ts";
-import { cronDefect } from "./cron-review.ts";
-import { newObjection, objectionTo, type Objection } from "./schedule-review.ts";
+import {
+  boolean,
+  list,
+  oneOf,
+  readFields,
+  storableValue,
+  text,
+  type FieldParser,
+} from "../http/json-request.ts";
+import { cronProblem } from "./cron-review.ts";
+import { newValueRejection, valueRejection, type ScheduleRejection } from "./schedule-review.ts";
 import { isUsableZone } from "./zone-review.ts";
 
 const NAME = /^[a-zA-Z0-9][\w.:@-]{0,199}$/;
@@ -33,22 +41,22 @@ export function scheduleInvalid(reason: string, field?: string): HoldfastError {
   return new HoldfastError("schedule-invalid", { reason, ...(field === undefined ? {} : { field }) });
 }
 
-export const scheduleName: Field<string> = (value, path) => {
+export const scheduleName: FieldParser<string> = (value, path) => {
   if (NAME.test(text(value, path))) return value as string;
   const reason =
     'its name must start with a letter or digit, and contain at most 200 letters, digits, "_", ".", ":", "@" and "-"';
   throw scheduleInvalid(reason, path);
 };
 
-export const shortField: Field<string> = (value, path) => {
+export const shortField: FieldParser<string> = (value, path) => {
   if (text(value, path).length <= TEXT_LENGTH_MAX) return value as string;
   throw scheduleInvalid(`"${path}" is longer than ${TEXT_LENGTH_MAX} characters`, path);
 };
 
 /** Validates a point in time and normalizes it to ISO 8601 in UTC. */
-export const moment: Field<string> = (value, path) => {
-  const given = shortField(value, path);
-  const at = WITH_ZONE.test(given) ? parseInstant(given) : undefined;
+export const instantField: FieldParser<string> = (value, path) => {
+  const input = shortField(value, path);
+  const at = WITH_ZONE.test(input) ? parseInstant(input) : undefined;
   if (at !== undefined && at >= 0) return new Date(at).toISOString();
   throw scheduleInvalid(
     `"${path}" must be a date, or a time with a UTC offset, such as 2030-01-31T08:00:00Z`,
@@ -56,7 +64,7 @@ export const moment: Field<string> = (value, path) => {
   );
 };
 
-const duration: Field<string> = (value, path) => {
+const duration: FieldParser<string> = (value, path) => {
   if ((parseStoredDuration(text(value, path)) ?? 0) >= SHORTEST_MS) return value as string;
   const advice = path.endsWith("every")
     ? '. For calendar months or years, use "cron", such as "@monthly"'
@@ -67,7 +75,7 @@ const duration: Field<string> = (value, path) => {
   );
 };
 
-function rejection({ reason, field, equivalent }: Objection, path: string = field): HoldfastError {
+function rejection({ reason, field, equivalent }: ScheduleRejection, path: string = field): HoldfastError {
   return new HoldfastError("schedule-invalid", {
     reason,
     field: path,
@@ -75,23 +83,26 @@ function rejection({ reason, field, equivalent }: Objection, path: string = fiel
   });
 }
 
-const expression: Field<string> = (value, path) => {
+const expression: FieldParser<string> = (value, path) => {
   const cron = shortField(value, path);
-  const reason = cronDefect(cron);
+  const reason = cronProblem(cron);
   if (reason === undefined) return cron;
-  throw rejection(objectionTo("cron", cron) ?? { field: "cron", reason }, path);
+  throw rejection(valueRejection("cron", cron) ?? { field: "cron", reason }, path);
 };
 
-const cron: Field<string | readonly string[]> = (value, path) => {
+const cron: FieldParser<string | readonly string[]> = (value, path) => {
   if (!Array.isArray(value)) return expression(value, path);
   if (value.length >= 1 && value.length <= EXPRESSIONS_MAX) return list(expression)(value, path);
   throw scheduleInvalid(`"${path}" must have 1 to ${EXPRESSIONS_MAX} expressions`, path);
 };
 
-const zone: Field<string> = (value, path) => {
+const zone: FieldParser<string> = (value, path) => {
   const name = shortField(value, path);
   if (isUsableZone(name)) return name;
-  throw rejection(objectionTo("zone", name) ?? { field: "zone", reason: "its time zone is unknown" }, path);
+  throw rejection(
+    valueRejection("zone", name) ?? { field: "zone", reason: "its time zone is unknown" },
+    path,
+  );
 };
 
 export function checkInputSize(bytes: number, path: string): void {
@@ -99,8 +110,8 @@ export function checkInputSize(bytes: number, path: string): void {
     throw scheduleInvalid(`its input is larger than ${INPUT_BYTES_MAX} bytes`, path);
 }
 
-const input: Field<unknown> = (value, path) => {
-  checkInputSize(Buffer.byteLength(JSON.stringify(storable(value, path))), path);
+const input: FieldParser<unknown> = (value, path) => {
+  checkInputSize(Buffer.byteLength(JSON.stringify(storableValue(value, path))), path);
   return value;
 };
 
@@ -108,10 +119,10 @@ export const SCHEDULE_FIELDS = {
   cron,
   every: duration,
   zone,
-  start: moment,
-  end: moment,
+  start: instantField,
+  end: instantField,
   jitter: duration,
-  overlap: oneOf(...OVERLAPS),
+  overlap: oneOf(...OVERLAP_POLICIES),
   catchUp: duration,
   pauseOnFailure: boolean,
   input,
@@ -119,19 +130,19 @@ export const SCHEDULE_FIELDS = {
   scope: text,
   limitKey: text,
   description: shortField,
-} as const satisfies Record<keyof ScheduleFields, Field<unknown>>;
+} as const satisfies Record<keyof ScheduleFields, FieldParser<unknown>>;
 
 /** Rejects a value that is easily misread, unless one of the `earlier` versions of the same schedule already has it. */
 export function requireUnambiguous(
   fields: ScheduleFields,
   ...earlier: ReadonlyArray<ScheduleFields | undefined>
 ): void {
-  const objection = newObjection(fields, () => earlier);
+  const objection = newValueRejection(fields, () => earlier);
   if (objection !== undefined) throw rejection(objection);
 }
 
 /** Checks that the options are consistent with each other and with this kind of handler. */
-export function checkTogether(fields: ScheduleFields, kind: HandlerKind): void {
+export function checkScheduleOptions(fields: ScheduleFields, kind: HandlerKind): void {
   const { every, start, end, key = "" } = fields;
   if ((fields.cron === undefined) === (every === undefined))
     throw scheduleInvalid('exactly one of "cron" and "every" is required');
@@ -142,7 +153,7 @@ export function checkTogether(fields: ScheduleFields, kind: HandlerKind): void {
     );
   if (start !== undefined && end !== undefined && end < start)
     throw scheduleInvalid('"end" is before "start"', "end");
-  const problem = flowProblem(fields);
+  const problem = flowControlProblem(fields);
   if (problem !== undefined) throw scheduleInvalid(problem, "scope");
   if (kind === "plain" && fields.key !== undefined)
     throw scheduleInvalid('a plain service does not accept a "key"', "key");
@@ -151,15 +162,15 @@ export function checkTogether(fields: ScheduleFields, kind: HandlerKind): void {
 }
 
 /** Returns the problem with the schedules in a handler's manifest, or undefined if they are valid. */
-export function declaredProblem(
+export function declaredScheduleProblem(
   service: string,
   handler: string,
   kind: HandlerKind,
-  given: unknown,
+  input: unknown,
 ): string | undefined {
-  if (given === undefined) return undefined;
+  if (input === undefined) return undefined;
   const names = new Set<string>();
-  const declared: Field<void> = (value) => {
+  const declared: FieldParser<void> = (value) => {
     const {
       name,
       renamedFrom: _renamedFrom,
@@ -167,14 +178,14 @@ export function declaredProblem(
     } = readFields(value, { name: scheduleName, renamedFrom: formerNames, ...SCHEDULE_FIELDS });
     // `readFields` would drop null options, but the state machine uses the manifest unchanged.
     if (Object.values(value ?? {}).includes(null)) throw scheduleInvalid("options must not be null");
-    checkTogether(fields, kind);
+    checkScheduleOptions(fields, kind);
     const whole = declaredScheduleName(service, handler, name);
     if (names.has(whole))
       throw scheduleInvalid(`two schedules are named "${whole}". Give each a unique "name"`);
     names.add(whole);
   };
   try {
-    list(declared)(given, "schedules");
+    list(declared)(input, "schedules");
     return undefined;
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
@@ -182,7 +193,7 @@ export function declaredProblem(
   }
 }
 
-const formerNames: Field<true> = (value) => {
+const formerNames: FieldParser<true> = (value) => {
   const names = [value].flat();
   if (
     names.length <= FORMER_NAMES_MAX &&

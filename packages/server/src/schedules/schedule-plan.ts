@@ -2,9 +2,9 @@
 
 import {
   hashText,
-  settingsOfSchedule,
-  type DueTime,
-  type PlannedTime,
+  scheduleSettings,
+  type DueOccurrence,
+  type PlannedOccurrence,
   type ScheduleRow,
   type ScheduleTick,
   type ScheduleTiming,
@@ -23,11 +23,11 @@ const LATE_HOURS_MAX = 200;
 const FOREVER = Number.POSITIVE_INFINITY;
 
 type PlannedRow = Pick<ScheduleRow, "name" | "declared" | "set" | "since" | "next" | "earlier" | "ended">;
-type Several = NonNullable<ScheduleTick["late"]>;
-type Covers = NonNullable<DueTime["covers"]>;
+type OccurrenceRange = NonNullable<ScheduleTick["late"]>;
+type Covers = NonNullable<DueOccurrence["covers"]>;
 
 /** A timing that applies from `after` (exclusive) to `until` (inclusive). */
-type Stretch = {
+type TimingPeriod = {
   readonly timing: ScheduleTiming;
   readonly calendar: Calendar;
   readonly after: number;
@@ -35,7 +35,7 @@ type Stretch = {
 };
 
 /** Returns the period that an occurrence covers. */
-export function coversOf(timing: ScheduleTiming, calendar: Calendar, due: number): Covers {
+export function coveredPeriod(timing: ScheduleTiming, calendar: Calendar, due: number): Covers {
   return { calendar: calendarId(timing), until: calendar.next(due) ?? due + 1 };
 }
 
@@ -52,13 +52,13 @@ export function calendarId({ cron, every, zone = "UTC", start }: ScheduleTiming)
 export class SchedulePlan {
   readonly #row: PlannedRow;
   readonly #catchUpMs: number | undefined;
-  readonly #current: Stretch;
+  readonly #current: TimingPeriod;
   /** The timings, oldest first and without overlaps. A schedule that is no longer declared has only its earlier timings. */
-  readonly #stretches: Stretch[] = [];
+  readonly #stretches: TimingPeriod[] = [];
 
   /** Throws if the current settings contain an invalid expression or an unknown time zone. */
   constructor(row: PlannedRow) {
-    const settings = settingsOfSchedule(row);
+    const settings = scheduleSettings(row);
     this.#row = row;
     this.#catchUpMs = parseStoredDuration(settings.catchUp ?? "");
     this.#current = { timing: settings, calendar: new Calendar(settings), after: row.since, until: FOREVER };
@@ -76,7 +76,7 @@ export class SchedulePlan {
    * Returns the next occurrence. A stored occurrence is returned unchanged, even if this machine's time zone data would give
    * a different time.
    */
-  first(): PlannedTime | undefined {
+  first(): PlannedOccurrence | undefined {
     return this.#row.next ?? this.after(0);
   }
 
@@ -84,7 +84,7 @@ export class SchedulePlan {
    * Returns the first occurrence after `time`. The jitter is derived from the schedule name and the due time. It never
    * delays a run past the next occurrence, so occurrences keep their order.
    */
-  after(time: number): PlannedTime | undefined {
+  after(time: number): PlannedOccurrence | undefined {
     for (const { timing, calendar, after, until } of this.#stretches) {
       const due = calendar.next(Math.max(time, after));
       if (due === undefined || due > until) continue;
@@ -98,11 +98,11 @@ export class SchedulePlan {
 
   covers(due: number): Covers {
     const { timing, calendar } = this.#stretches.find(({ until }) => due <= until) ?? this.#current;
-    return coversOf(timing, calendar, due);
+    return coveredPeriod(timing, calendar, due);
   }
 
   /** Returns the occurrences from `first` on that are too late to run now. Jitter does not make an occurrence late. */
-  late(first: PlannedTime, now: number): Several | undefined {
+  late(first: PlannedOccurrence, now: number): OccurrenceRange | undefined {
     const oldest = now - (this.#catchUpMs ?? CATCH_UP_DEFAULT_MS);
     if (first.at >= oldest) return undefined;
     // Without `catchUp`, the most recent occurrence runs however late it is.
@@ -110,16 +110,16 @@ export class SchedulePlan {
     if (until < first.due) return undefined;
     let last = this.#last(first, until);
     if (last > first.due && (this.after(last - 1)?.at ?? 0) >= oldest) last = this.#last(first, last - 1);
-    return this.#several(first, last);
+    return this.#occurrenceRange(first, last);
   }
 
   /** Returns all occurrences from `first` on, for a schedule that is no longer declared. */
-  remaining(first: PlannedTime): Several {
-    return this.#several(first, this.#last(first, this.#stretches.at(-1)?.until ?? first.due));
+  remaining(first: PlannedOccurrence): OccurrenceRange {
+    return this.#occurrenceRange(first, this.#last(first, this.#stretches.at(-1)?.until ?? first.due));
   }
 
   /** Returns the last occurrence between `first` and `limit`, inclusive. */
-  #last(first: PlannedTime, limit: number): number {
+  #last(first: PlannedOccurrence, limit: number): number {
     for (const { calendar, after, until } of this.#stretches.toReversed()) {
       const last = calendar.last(Math.max(first.due, after), Math.min(limit, until));
       if (last !== undefined) return last;
@@ -127,7 +127,7 @@ export class SchedulePlan {
     return first.due;
   }
 
-  #several(first: PlannedTime, last: number): Several {
+  #occurrenceRange(first: PlannedOccurrence, last: number): OccurrenceRange {
     const several = { first: first.due, last, count: 1, isMore: false };
     for (const { calendar, after, until } of this.#stretches) {
       const { count, isMore } = calendar.count(

@@ -12,30 +12,30 @@ import {
   durationAmbiguity,
   formatDuration,
   parseStoredDuration,
-  shortText,
+  truncateText,
   type ScheduleFields,
   type ServiceManifest,
 } from "@holdfast/protocol";
 
 import { reviewCron } from "./cron-review.ts";
-import { cronWords } from "./cron-words.ts";
+import { describeCron } from "./cron-words.ts";
 import { dateWarnings } from "./date-bounds.ts";
-import type { Review } from "./review.ts";
+import type { OptionReview } from "./review.ts";
 import { reviewZone } from "./zone-review.ts";
 
 const REVIEWED = ["cron", "zone", "every", "jitter", "catchUp"] as const;
 export type ReviewedField = (typeof REVIEWED)[number];
 
-export type Objection = Pick<Review, "equivalent"> & {
+export type ScheduleRejection = Pick<OptionReview, "equivalent"> & {
   readonly field: ReviewedField;
   readonly reason: string;
 };
 
-const SHOWN_LENGTH = 100;
+const DISPLAY_LENGTH = 100;
 const CACHED_MAX = 5_000;
 
 /** Memoizes a function, because many schedules share a few expressions and listing schedules reviews each one. */
-function cached<Result>(compute: (expression: string) => Result): (expression: string) => Result {
+function memoize<Result>(compute: (expression: string) => Result): (expression: string) => Result {
   const results = new Map<string, Result>();
   return (expression) => {
     if (results.size >= CACHED_MAX) results.clear();
@@ -45,10 +45,10 @@ function cached<Result>(compute: (expression: string) => Result): (expression: s
   };
 }
 
-const cachedReview = cached(reviewCron);
-const cachedWords = cached(cronWords);
+const cachedReview = memoize(reviewCron);
+const cachedDescription = memoize(describeCron);
 
-function reviewOf(field: ReviewedField, value: string): Review {
+function reviewOf(field: ReviewedField, value: string): OptionReview {
   if (field === "cron") return cachedReview(value);
   if (field === "zone") return reviewZone(value);
   const ambiguity = durationAmbiguity(value);
@@ -63,11 +63,11 @@ function valuesOf(fields: ScheduleFields, field: ReviewedField): string[] {
 }
 
 function subject(field: ReviewedField, value: string): string {
-  return `${field === "cron" ? "cron expression" : field} "${shortText(value, SHOWN_LENGTH)}"`;
+  return `${field === "cron" ? "cron expression" : field} "${truncateText(value, DISPLAY_LENGTH)}"`;
 }
 
 /** Returns why a new schedule cannot use this value, or undefined if it can. */
-export function objectionTo(field: ReviewedField, value: string): Objection | undefined {
+export function valueRejection(field: ReviewedField, value: string): ScheduleRejection | undefined {
   const { objection, equivalent } = reviewOf(field, value);
   if (objection === undefined) return undefined;
   const reason = `${subject(field, value)} cannot be used: ${objection}`;
@@ -78,15 +78,15 @@ export function objectionTo(field: ReviewedField, value: string): Objection | un
  * Returns the objection to the first rejected value. Values that an `earlier` version of the same schedule already has are
  * exempt.
  */
-export function newObjection(
+export function newValueRejection(
   fields: ScheduleFields,
   earlier: () => ReadonlyArray<ScheduleFields | undefined>,
-): Objection | undefined {
+): ScheduleRejection | undefined {
   for (const field of REVIEWED)
     for (const value of valuesOf(fields, field)) {
-      const objection = objectionTo(field, value);
-      if (objection !== undefined && !earlier().some((known) => valuesOf(known ?? {}, field).includes(value)))
-        return objection;
+      const rejection = valueRejection(field, value);
+      if (rejection !== undefined && !earlier().some((known) => valuesOf(known ?? {}, field).includes(value)))
+        return rejection;
     }
   return undefined;
 }
@@ -95,15 +95,15 @@ export function newObjection(
  * Returns an error message if a service declares a schedule with a rejected value. Values that registered code already
  * declares for the same schedule are exempt.
  */
-export function declaredObjection(tables: Tables, services: readonly ServiceManifest[]): string | undefined {
+export function declaredRejection(tables: Tables, services: readonly ServiceManifest[]): string | undefined {
   for (const { name, fields } of declaredBy(services)) {
-    const objection = newObjection(fields, () => [
+    const rejection = newValueRejection(fields, () => [
       tables.schedules.get(name)?.declared,
       ...[...tables.deployments.loaded()]
         .flatMap(([, row]) => declaredBy(row?.manifest.services ?? []))
         .flatMap((known) => (known.name === name ? known.fields : [])),
     ]);
-    if (objection !== undefined) return `the schedule "${name}" is invalid: ${objection.reason}`;
+    if (rejection !== undefined) return `the schedule "${name}" is invalid: ${rejection.reason}`;
   }
   return undefined;
 }
@@ -129,7 +129,7 @@ export function scheduleWarnings(fields: ScheduleFields): string[] {
 
 function keptMeaning(field: ReviewedField, value: string): string {
   const length = formatDuration(parseStoredDuration(value) ?? 0);
-  const words = field === "zone" ? undefined : field === "cron" ? wordsOf(value) : length;
+  const words = field === "zone" ? undefined : field === "cron" ? tryDescribeCron(value) : length;
   return `Until you change it, it keeps its current meaning${words === undefined ? "" : `: ${words}`}.`;
 }
 
@@ -150,7 +150,7 @@ export function declaredWarnings(services: readonly ServiceManifest[]): string[]
  * Returns a description such as "At 02:00 every day (Europe/Berlin)". Returns undefined if the options are invalid, which
  * never happens for a validated schedule.
  */
-export function scheduleMeaning({
+export function describeSchedule({
   cron = [],
   every,
   zone = "UTC",
@@ -158,14 +158,14 @@ export function scheduleMeaning({
 }: ScheduleFields): string | undefined {
   const ms = parseStoredDuration(every ?? "");
   if (ms !== undefined) return `Every ${formatDuration(ms)}, counted from ${start ?? "1970-01-01T00:00:00Z"}`;
-  const parts = [cron].flat().map(wordsOf);
+  const parts = [cron].flat().map(tryDescribeCron);
   if (parts.length === 0 || parts.includes(undefined)) return undefined;
   return `${parts.join(", and ").replace(/^./, (letter) => letter.toUpperCase())} (${zone})`;
 }
 
-function wordsOf(expression: string): string | undefined {
+function tryDescribeCron(expression: string): string | undefined {
   try {
-    return cachedWords(expression);
+    return cachedDescription(expression);
   } catch {
     // Versions that predate schedules stored manifests without validating them. A schedule with an invalid expression has
     // ended, and its status gives the reason.

@@ -1,8 +1,8 @@
 /** Logs the warnings of stored schedules at startup, so that an operator sees them without inspecting each schedule. */
 
-import { settingsOfSchedule, type Tables } from "@holdfast/engine";
+import { scheduleSettings, type Tables } from "@holdfast/engine";
 
-import { namedWarning, newObjection, scheduleWarnings } from "./schedule-review.ts";
+import { namedWarning, newValueRejection, scheduleWarnings } from "./schedule-review.ts";
 
 const LOGGED_MAX = 10;
 /**
@@ -23,8 +23,8 @@ export function warnOfStoredSchedules(engine: Source, warn: (message: string) =>
   const scan = async (): Promise<void> => {
     let [checked, found] = [0, 0];
     for (const row of engine.tables.schedules.all()) {
-      const settings = settingsOfSchedule(row);
-      const isCovered = row.declared !== undefined || newObjection(settings, () => []) !== undefined;
+      const settings = scheduleSettings(row);
+      const isCovered = row.declared !== undefined || newValueRejection(settings, () => []) !== undefined;
       const warnings = isCovered && row.ended === undefined ? scheduleWarnings(settings) : [];
       if (warnings.length > 0 && ++found <= LOGGED_MAX)
         for (const warning of warnings) warn(namedWarning(row.name, warning));

@@ -4,10 +4,10 @@
  */
 
 import {
-  keyOfRun,
-  settingsOfSchedule,
-  type DueTime,
-  type PlannedTime,
+  scheduledRunKey,
+  scheduleSettings,
+  type DueOccurrence,
+  type PlannedOccurrence,
   type RecordBody,
   type ScheduleRow,
   type ScheduleTick,
@@ -28,7 +28,7 @@ export type TickSource = {
 };
 
 /** Returns the records for timers that are due. The records must be applied before anything else changes the tables. */
-export function recordsOfTimers(source: TickSource, keys: readonly string[]): RecordBody[] {
+export function dueTimerRecords(source: TickSource, keys: readonly string[]): RecordBody[] {
   const { timers, schedules } = source.tables;
   const others: string[] = [];
   const ticks: ScheduleTick[] = [];
@@ -60,7 +60,7 @@ function tickOf(source: TickSource, row: Readonly<ScheduleRow>): ScheduleTick {
     return { timer, times: [], ...(next === undefined ? {} : { late: plan.remaining(next) }) };
   const late = next === undefined ? undefined : plan.late(next, now);
   if (late !== undefined) next = plan.after(late.last);
-  const times: DueTime[] = [];
+  const times: DueOccurrence[] = [];
   while (next !== undefined && next.at <= now && times.length < TIMES_MAX) {
     times.push({ ...dueTime(source, row, next.due), covers: plan.covers(next.due) });
     next = plan.after(next.due);
@@ -80,7 +80,7 @@ function tickOf(source: TickSource, row: Readonly<ScheduleRow>): ScheduleTick {
  * occurrence.
  */
 function isLate(
-  { due, at }: PlannedTime,
+  { due, at }: PlannedOccurrence,
   following: { readonly due: number } | undefined,
   now: number,
 ): boolean {
@@ -88,10 +88,10 @@ function isLate(
   return now - at > Math.min(MINUTE, intervalMs / 2);
 }
 
-export function dueTime(source: TickSource, row: Readonly<ScheduleRow>, due: number): DueTime {
-  const settings = settingsOfSchedule(row);
+export function dueTime(source: TickSource, row: Readonly<ScheduleRow>, due: number): DueOccurrence {
+  const settings = scheduleSettings(row);
   const { service, handler, scope } = settings;
   const isRun = source.tables.service(service)?.handlers.get(handler)?.kind === "run";
-  const key = keyOfRun(source.tables, row.name, settings, due);
+  const key = scheduledRunKey(source.tables, row.name, settings, due);
   return { due, id: source.invocationIdFor({ service, handler, key, scope, isRun }) };
 }

@@ -1,11 +1,11 @@
 /** Decides whether a new schedule may use a time zone name. */
 
-import { shortText } from "@holdfast/protocol";
+import { truncateText } from "@holdfast/protocol";
 
-import type { Review } from "./review.ts";
-import { isZone } from "./zone.ts";
+import type { OptionReview } from "./review.ts";
+import { isTimeZone } from "./zone.ts";
 
-const SHOWN_LENGTH = 100;
+const DISPLAY_LENGTH = 100;
 
 /**
  * Matches abbreviations that Node accepts although they are not in the tz database. Their meanings can be surprising: Node
@@ -29,10 +29,10 @@ const PLACES: ReadonlyMap<string, readonly [place: string, offset: string]> = ne
 
 /** Returns false if the calendar cannot use the zone at all. */
 export function isUsableZone(name: string): boolean {
-  return !ABBREVIATION.test(name) && isZone(name);
+  return !ABBREVIATION.test(name) && isTimeZone(name);
 }
 
-export function reviewZone(name: string): Review {
+export function reviewZone(name: string): OptionReview {
   const [place, offset] = PLACES.get(name.toUpperCase()) ?? [];
   if (place !== undefined)
     return {
@@ -42,9 +42,9 @@ export function reviewZone(name: string): Review {
     return {
       objection: 'an abbreviation can refer to several time zones. Use a name such as "Europe/London"',
     };
-  if (!isZone(name))
+  if (!isTimeZone(name))
     return {
-      objection: `"${shortText(name, SHOWN_LENGTH)}" is not a time zone. Use a name such as "Europe/Berlin", an offset such as "+02:00", or "UTC"`,
+      objection: `"${truncateText(name, DISPLAY_LENGTH)}" is not a time zone. Use a name such as "Europe/Berlin", an offset such as "+02:00", or "UTC"`,
     };
   const [, sign, hours = ""] = /^Etc\/GMT([+-])([1-9]\d?)$/i.exec(name) ?? [];
   if (sign === undefined) return {};

@@ -10,7 +10,7 @@ const OFFSET = /GMT(?:([+-])(\d\d):(\d\d)(?::(\d\d))?)?$/;
 /** Formatters, cached by lowercase zone name. Creating one takes a hundred times as long as using it. */
 const formats = new Map<string, Intl.DateTimeFormat>();
 
-export class Zone {
+export class TimeZone {
   readonly #format: Intl.DateTimeFormat | undefined;
 
   /** Throws a `RangeError` if the zone is unknown on this machine. */
@@ -57,9 +57,9 @@ export class Zone {
 }
 
 /** Returns true if the zone is known on this machine. */
-export function isZone(name: string): boolean {
+export function isTimeZone(name: string): boolean {
   try {
-    return Number.isFinite(new Zone(name).offsetAt(0));
+    return Number.isFinite(new TimeZone(name).offsetAt(0));
   } catch {
     return false;
   }

@@ -1,27 +1,27 @@
 /** Writes a line to the server log for each failed attempt and each failed step. */
 
-import { formatDuration, withoutValues } from "@holdfast/protocol";
+import { formatDuration, maskMessageValues } from "@holdfast/protocol";
 
 import type { AttemptFailure, FailureListener } from "../invoker/attempt-failure.ts";
-import { bounded } from "../logging/log-line.ts";
+import { truncateForLog } from "../logging/log-line.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 
 const HOW_TO_SERVE =
   "Export it from the file that holdfast dev runs, or register its deployment: holdfast deployments register <url>";
 
-export function attemptLines(log: ServerLog): FailureListener {
+export function attemptFailureLogger(log: ServerLog): FailureListener {
   return {
     write(failure) {
       const { invocation, attempt, by, code, step, executions, nextTryMs } = failure;
       const { id, target } = invocation;
       const { service, handler, key } = target;
-      const address = key === "" ? `${service}/${handler}` : `${service}/${bounded(key)}/${handler}`;
-      const reason = bounded(failure.message);
+      const address = key === "" ? `${service}/${handler}` : `${service}/${truncateForLog(key)}/${handler}`;
+      const reason = truncateForLog(failure.message);
       const hint = code === "service-not-found" ? `. ${HOW_TO_SERVE}` : "";
       log.write(
         nextTryMs === undefined ? "error" : "warn",
         executions === undefined ? "attempt-failed" : "step-failed",
-        `[${address} ${id}] ${what(failure, reason)}: ${reason}${hint}; ${next(failure)}`,
+        `[${address} ${id}] ${describeFailure(failure, reason)}: ${reason}${hint}; ${describeNextStep(failure)}`,
         {
           invocation: id,
           service,
@@ -39,20 +39,20 @@ export function attemptLines(log: ServerLog): FailureListener {
         // Group by deployment. While a handler process is down, all of its invocations fail for the same reason.
         by === "connection"
           ? `connection ${invocation.deployment}`
-          : `${service}/${handler} ${code} ${withoutValues(`${step} ${reason}`)}`,
+          : `${service}/${handler} ${code} ${maskMessageValues(`${step} ${reason}`)}`,
       );
     },
   };
 }
 
-function what({ attempt, step, executions }: AttemptFailure, reason: string): string {
-  const name = JSON.stringify(bounded(step));
+function describeFailure({ attempt, step, executions }: AttemptFailure, reason: string): string {
+  const name = JSON.stringify(truncateForLog(step));
   if (executions !== undefined) return `step ${name} failed on execution ${executions}`;
   // Messages from Holdfast's SDK already start with the step name.
   return `attempt ${attempt} failed${step === "" || reason.includes(name) ? "" : ` in step ${name}`}`;
 }
 
-function next({ invocation: { id, status }, nextTryMs }: AttemptFailure): string {
+function describeNextStep({ invocation: { id, status }, nextTryMs }: AttemptFailure): string {
   if (nextTryMs !== undefined)
     return nextTryMs <= 0 ? "retrying immediately" : `retrying in ${formatDuration(nextTryMs, 1)}`;
   return status === "paused"

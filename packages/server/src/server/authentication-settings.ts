@@ -2,31 +2,31 @@
 
 import type { Clock } from "../base/clock.ts";
 import { isLoopbackAddress } from "../http/access.ts";
-import { authenticator, type Authenticate } from "../ingress/auth/authenticator.ts";
+import { createAuthenticator, type Authenticate } from "../ingress/auth/authenticator.ts";
 import { callerAddress } from "../ingress/auth/caller-address.ts";
 import { fetchJson } from "../ingress/auth/fetch-keys.ts";
 import { JwtVerifier } from "../ingress/auth/jwt-verifier.ts";
 import { jwtAlgorithm, jwtAlgorithms, type JwtAlgorithm, type JwtRules } from "../ingress/auth/jwt.ts";
 import { KeySet } from "../ingress/auth/key-set.ts";
 import type { TokenVerifier } from "../ingress/auth/principal.ts";
-import { refusalLog } from "../ingress/auth/refusal-log.ts";
+import { createRejectionLog } from "../ingress/auth/refusal-log.ts";
 import { StaticTokens } from "../ingress/auth/static-tokens.ts";
 import { networkCheck } from "../invoker/network-rules.ts";
 import { invalidSetting, type Config } from "./config.ts";
 
 /** Returns undefined if authentication is off. Throws `config-invalid`. */
-export function authenticationOf(
+export function createAuthentication(
   values: Config,
   clock: Pick<Clock, "now" | "elapsed">,
   onWarning: (message: string) => void,
 ): Authenticate | undefined {
   if (values["ingress.auth"] === "off") return undefined;
-  const onRefused = refusalLog(() => clock.elapsed(), onWarning);
+  const onRejected = createRejectionLog(() => clock.elapsed(), onWarning);
   const verifier: TokenVerifier =
     values["ingress.auth"] === "token"
-      ? new StaticTokens(values["ingress.tokens"], onRefused)
-      : jwtVerifier(values, clock, { onWarning, onRefused });
-  return authenticator({
+      ? new StaticTokens(values["ingress.tokens"], onRejected)
+      : jwtVerifier(values, clock, { onWarning, onRejected });
+  return createAuthenticator({
     verifier,
     principalRateMax: values["ingress.principalRateMax"],
     failuresMax: values["ingress.authFailuresMax"],
@@ -36,7 +36,7 @@ export function authenticationOf(
 }
 
 /** Static tokens belong to the operator's own programs by default, whereas an issuer also gives JWTs to end users. */
-export function backendsOf(values: Config): (principal: string) => boolean {
+export function trustedBackends(values: Config): (principal: string) => boolean {
   const listed = values["ingress.backends"];
   return (principal) =>
     listed.length === 0 ? values["ingress.auth"] === "token" : listed.includes(principal);
@@ -45,7 +45,7 @@ export function backendsOf(values: Config): (principal: string) => boolean {
 function jwtVerifier(
   values: Config,
   clock: Pick<Clock, "now" | "elapsed">,
-  told: { readonly onWarning: (message: string) => void; readonly onRefused: (reason: string) => void },
+  told: { readonly onWarning: (message: string) => void; readonly onRejected: (reason: string) => void },
 ): JwtVerifier {
   const url = keysUrl(values["ingress.jwt.jwksUrl"]);
   const rules: JwtRules = {
@@ -63,9 +63,9 @@ function jwtVerifier(
     );
   if (rules.algorithms.length === 0)
     throw invalidSetting("ingress.jwt.algorithms", "at least one algorithm is required");
-  const { onWarning, onRefused } = told;
+  const { onWarning, onRejected } = told;
   const keys = new KeySet({ fetchKeys: () => fetchJson(url), elapsed: () => clock.elapsed(), onWarning });
-  return new JwtVerifier(rules, keys, () => clock.now(), onRefused);
+  return new JwtVerifier(rules, keys, () => clock.now(), onRejected);
 }
 
 /**

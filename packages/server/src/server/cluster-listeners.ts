@@ -2,7 +2,7 @@
 
 import type { PartitionPeers } from "../cluster/partition-peers.ts";
 import { Listeners } from "./listeners.ts";
-import type { Prepared } from "./running-server.ts";
+import type { PreparedServer } from "./running-server.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { ListenerTls } from "./tls-settings.ts";
  * instead.
  */
 export async function openListeners(
-  { config, log }: Prepared,
+  { config, log }: PreparedServer,
   tls: ListenerTls,
   peers: PartitionPeers | undefined,
 ): Promise<Listeners> {

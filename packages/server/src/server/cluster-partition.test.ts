@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 
 import { ClusterPartition } from "./cluster-partition.ts";
 
 test("a follower is no rebalancing target while the leader has an older edition", async () => {
   const memory = new EntryMemory();
-  const open = (edition) => SharedLog.open({ store: new MemoryEntries(memory), writer: "", edition });
+  const open = (edition) => SharedLog.open({ store: new MemoryEntryStore(memory), writer: "", edition });
   const log = await open(5);
   using partition = ClusterPartition.of(
     { peers: { placement: { partition: 1 } }, shared: { onRest() {}, tell() {} } },

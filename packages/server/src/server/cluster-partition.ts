@@ -5,12 +5,17 @@ import type { IncomingHttpHeaders } from "node:http";
 import { MINUTE, type ClusterInfo, type ClusterPartitionInfo } from "@holdfast/protocol";
 
 import { systemClock } from "../base/clock.ts";
-import { planMoves, SteadyMove } from "../cluster/leader-balance.ts";
-import type { Member } from "../cluster/member.ts";
-import type { Node } from "../cluster/node.ts";
+import { planLeaderMoves, LeaderMoveDebounce } from "../cluster/leader-balance.ts";
+import type { ClusterMember } from "../cluster/member.ts";
+import type { ClusterNode } from "../cluster/node.ts";
 import type { PartitionLeader } from "../cluster/partition-peers.ts";
-import { isForPartition, MISDIRECTED, PARTITION_HEADER, type PeerHandler } from "../cluster/peer-link.ts";
-import { REPORT_HEADER, type Roster } from "../cluster/roster.ts";
+import {
+  isForPartition,
+  MISDIRECTED_STATUS,
+  PARTITION_HEADER,
+  type PeerHandler,
+} from "../cluster/peer-link.ts";
+import { REPORT_HEADER, type FollowerRoster } from "../cluster/roster.ts";
 import type { Procedure } from "../engine/engine-access.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ServerLog } from "../logging/server-log.ts";
@@ -29,23 +34,23 @@ const [POSTPONE_MS_MIN, POSTPONE_MS_MAX] = [2_000, MINUTE];
 const INFO_MS = 2_000;
 const INFO: Procedure<undefined, ClusterInfo> = { name: "cluster-info" };
 
-export type ClusterPartitionParts = {
+export type ClusterPartitionDeps = {
   readonly host: PartitionHost;
   readonly shared: SharedLogHost;
-  readonly node: Node;
-  readonly member: Member;
-  readonly roster: Roster;
+  readonly node: ClusterNode;
+  readonly member: ClusterMember;
+  readonly roster: FollowerRoster;
   readonly isFit: () => boolean;
   readonly takeOverMs: number;
   readonly log: ServerLog;
 };
 
 export class ClusterPartition implements Disposable {
-  readonly #parts: ClusterPartitionParts;
+  readonly #parts: ClusterPartitionDeps;
   readonly number: number;
-  readonly #move: SteadyMove;
+  readonly #move: LeaderMoveDebounce;
   readonly #timer: NodeJS.Timeout;
-  #restUntil = 0;
+  #cooldownUntil = 0;
   #engine: Engine | undefined;
   #moveAt = 0;
   #postponeMs = POSTPONE_MS_MIN;
@@ -54,20 +59,20 @@ export class ClusterPartition implements Disposable {
   /** Returns undefined if the server has one partition. */
   static of(
     host: PartitionHost | undefined,
-    parts: Omit<ClusterPartitionParts, "host" | "shared">,
+    parts: Omit<ClusterPartitionDeps, "host" | "shared">,
   ): ClusterPartition | undefined {
     return host?.shared && new ClusterPartition({ ...parts, host, shared: host.shared });
   }
 
-  private constructor(parts: ClusterPartitionParts) {
+  private constructor(parts: ClusterPartitionDeps) {
     this.#parts = parts;
     this.number = parts.host.peers.placement.partition;
-    this.#move = new SteadyMove(systemClock, STEADY_TAKE_OVERS * parts.takeOverMs);
+    this.#move = new LeaderMoveDebounce(systemClock, STEADY_TAKE_OVERS * parts.takeOverMs);
     this.#timer = setInterval(() => {
       this.#reportProgress();
       void this.#balance();
     }, BALANCE_MS).unref();
-    parts.shared.onRest(() => this.#rest());
+    parts.shared.onRest(() => this.#startCooldown());
     parts.shared.tell({ kind: "address", node: parts.node });
   }
 
@@ -77,11 +82,11 @@ export class ClusterPartition implements Disposable {
    */
   get isCandidate(): boolean {
     const { member } = this.#parts;
-    return !this.#isResting && member.isStandingBy && member.log?.followsOlderEdition !== true;
+    return !this.#isCoolingDown && member.isStandingBy && member.log?.followsOlderEdition !== true;
   }
 
-  get #isResting(): boolean {
-    return systemClock.elapsed() < this.#restUntil;
+  get #isCoolingDown(): boolean {
+    return systemClock.elapsed() < this.#cooldownUntil;
   }
 
   /**
@@ -107,7 +112,7 @@ export class ClusterPartition implements Disposable {
     const next = this.#parts.host.peers.requests(others);
     return (req, res) => {
       if (req.headers[LEADERS_HEADER] !== undefined && req.headers[REPORT_HEADER] !== undefined) {
-        if (!isForPartition(req.headers, this.number)) return void res.writeHead(MISDIRECTED).end();
+        if (!isForPartition(req.headers, this.number)) return void res.writeHead(MISDIRECTED_STATUS).end();
         this.learn(req.headers);
         res.setHeaders(new Map(Object.entries(this.headers())));
       }
@@ -135,8 +140,8 @@ export class ClusterPartition implements Disposable {
     this.#parts.shared.tell({ kind: "rest" });
   }
 
-  #rest(): void {
-    this.#restUntil = systemClock.elapsed() + REST_MS;
+  #startCooldown(): void {
+    this.#cooldownUntil = systemClock.elapsed() + REST_MS;
     const { member, roster } = this.#parts;
     // If all other servers are resting too, any of them takes over.
     if (roster.hasSuccessor) void member.handOver(this.#successor());
@@ -149,10 +154,10 @@ export class ClusterPartition implements Disposable {
 
   #successor(): string | undefined {
     const { node, roster, isFit } = this.#parts;
-    const moves = planMoves({
+    const moves = planLeaderMoves({
       leaders: this.#leads().map((lead) => lead?.node.name),
       candidates: [...roster.candidates, ...(isFit() ? [node.name] : [])],
-      leaving: this.#isResting ? node.name : undefined,
+      leaving: this.#isCoolingDown ? node.name : undefined,
     });
     return moves.get(this.number);
   }
@@ -174,7 +179,7 @@ export class ClusterPartition implements Disposable {
     if (to === undefined || engine === undefined || systemClock.elapsed() < this.#moveAt) return;
     this.#moveAt = Infinity;
     // An even spread is no reason to interrupt a step, but an operator's handover is.
-    if (await member.handOver(to, async () => this.#isResting || (await engine.quiesce(QUIESCE_MS)))) {
+    if (await member.handOver(to, async () => this.#isCoolingDown || (await engine.quiesce(QUIESCE_MS)))) {
       this.#moveAt = 0;
       log.write("info", "rebalancing", `Handing over to ${to}, to spread the leaders evenly`, { to });
       return;

@@ -9,92 +9,98 @@ import { type EntryStore, SharedLog } from "@holdfast/storage/shared";
 
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterAccess } from "../admin/admin-settings.ts";
-import { asksForConsole, sendConsole } from "../admin/console-page.ts";
-import { innerFetch } from "../admin/inner-fetch.ts";
-import { identifier, readAdminTokens } from "../admin/operators.ts";
-import { SAMPLES } from "../admin/partitions/server-status.ts";
-import type { Problem } from "../admin/problems.ts";
+import { isConsoleRequest, sendConsole } from "../admin/console-page.ts";
+import { inProcessFetch } from "../admin/inner-fetch.ts";
+import { adminAuthenticator, readAdminTokens } from "../admin/operators.ts";
+import { READ_METRICS } from "../admin/partitions/server-status.ts";
+import type { ServerProblem } from "../admin/problems.ts";
 import { sendMetrics } from "../admin/server-info.ts";
-import { backupFiles } from "../backup/backup-place.ts";
-import { backUp, paced } from "../backup/engine-backup.ts";
+import { openCheckpointFiles } from "../backup/backup-place.ts";
+import { backUp, throttleChunks } from "../backup/engine-backup.ts";
 import { BUILD_ID } from "../base/build-id.ts";
 import { systemClock } from "../base/clock.ts";
 import { diskSpace } from "../base/disk-use.ts";
-import { iso } from "../base/shown-time.ts";
+import { toIso } from "../base/shown-time.ts";
 import { BucketHealth } from "../cluster/bucket-health.ts";
 import { checkpointOwner, verifyCheckpoint, type CheckpointStorage } from "../cluster/checkpoint-storage.ts";
-import { Fitness, processorMs } from "../cluster/fitness.ts";
-import { forwarding, receiveForwarded, routePeerRequests } from "../cluster/forwarding.ts";
+import { LeaderEligibility, cpuTimeMs } from "../cluster/fitness.ts";
+import { createForwarder, receiveForwarded, routePeerRequests } from "../cluster/forwarding.ts";
 import { checkBeforeHandover, type HandoverRisk } from "../cluster/handover-check.ts";
-import { noteEntry, requireLastEntry } from "../cluster/last-entry.ts";
+import { recordLastEntry, requireLastEntry } from "../cluster/last-entry.ts";
 import { LeaderWatch } from "../cluster/leader-watch.ts";
 import { receiveCalls } from "../cluster/linked-calls.ts";
 import { LogRepair } from "../cluster/log-repair.ts";
-import { DAMAGE_ADVICE, healthOf, isLogDamage } from "../cluster/member-status.ts";
-import { Member, type Standby } from "../cluster/member.ts";
-import { outOfReach, writerOf, type Node } from "../cluster/node.ts";
+import { LOG_DAMAGE_ADVICE, memberHealth, isLogDamage } from "../cluster/member-status.ts";
+import { ClusterMember, type Standby } from "../cluster/member.ts";
+import { unreachableLeaderText, toWriterId, type ClusterNode } from "../cluster/node.ts";
 import { PeerClient, PeerServer, type PeerHandler } from "../cluster/peer-link.ts";
 import { fetchPendingBytes, servePendingBytes } from "../cluster/pending-append.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
-import { keepReporting, receiveReports, Roster, unfitProblem, type Report } from "../cluster/roster.ts";
-import { defaultDueLimits, SharedCheckpoints } from "../cluster/shared-checkpoints.ts";
-import { standbyOf } from "../cluster/standby.ts";
+import {
+  startFollowerReports,
+  receiveReports,
+  FollowerRoster,
+  ineligibleProblem,
+  type FollowerReport,
+} from "../cluster/roster.ts";
+import { defaultCheckpointTriggers, SharedCheckpoints } from "../cluster/shared-checkpoints.ts";
+import { createStandby } from "../cluster/standby.ts";
 import { Engine } from "../engine/engine.ts";
 import { checkAccess } from "../http/access.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError } from "../http/response.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
-import { Completions } from "../partition/completions.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
+import { CompletionWaiters } from "../partition/completions.ts";
 import { openListeners } from "./cluster-listeners.ts";
 import { ClusterPartition } from "./cluster-partition.ts";
 import { isNearlyFull } from "./disk-watch.ts";
-import { endFailed, engineOptions } from "./engine-options.ts";
+import { handleEngineFailure, engineOptions } from "./engine-options.ts";
 import type { Listeners } from "./listeners.ts";
-import { logStarted, roleLines } from "./log-events.ts";
-import { openOwnDirectory, type OwnDirectory } from "./own-directory.ts";
+import { logStarted, roleChangeLogger } from "./log-events.ts";
+import { openMemberDirectory, type MemberDirectory } from "./own-directory.ts";
 import { drainWithSiblings } from "./partition-shutdown.ts";
 import {
   closeServer,
   type ClusterPart,
-  type Prepared,
+  type PreparedServer,
   type RunningServer,
   type ServerOptions,
 } from "./running-server.ts";
-import { accessRules, adminHosts, serveEngine, type Handlers } from "./served-engine.ts";
+import { accessRules, adminHosts, serveEngine, type ApiHandlers } from "./served-engine.ts";
 import {
   agreedValues,
   agreeOnSecret,
   fencingIdOf,
   joinUnpartitioned,
-  openPatiently,
+  openLogWithRetries,
   partitionConflict,
 } from "./shared-partitions.ts";
-import { samplesOfServer, serveSamples } from "./sibling-samples.ts";
+import { collectServerMetrics, serveProcessMetrics } from "./sibling-samples.ts";
 import { openTls, type ListenerTls } from "./tls-settings.ts";
-import { spanExporterOf } from "./tracing-settings.ts";
+import { createSpanExporter } from "./tracing-settings.ts";
 
 /** How often a server records how far it has read the log. */
-const NOTE_MS = 1_000;
+const RECORD_ENTRY_MS = 1_000;
 /** How long a starting server waits to learn who the leader is. */
 const LEADER_MS = 5_000;
 
-export async function startInCluster(options: ServerOptions, given: Prepared): Promise<RunningServer> {
-  const begun = performance.now();
-  const { log } = given;
-  const { values } = given.config;
+export async function startInCluster(options: ServerOptions, input: PreparedServer): Promise<RunningServer> {
+  const startedAt = performance.now();
+  const { log } = input;
+  const { values } = input.config;
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
   const tls = await openTls(values, opened);
   const { partition } = options;
-  const directory = await openOwnDirectory(given.config, partition?.shared?.name);
+  const directory = await openMemberDirectory(input.config, partition?.shared?.name);
   opened.defer(() => directory.lock.release());
   // Put the directory that was actually opened into the configuration, where components such as the disk watcher read it. It
   // differs from the configured directory if that one was already in use.
-  const prepared = { ...given, config: { ...given.config, values: { ...values, data: directory.path } } };
+  const prepared = { ...input, config: { ...input.config, values: { ...values, data: directory.path } } };
   const address = { url: values["log.url"], partition: partition?.peers.placement.partition, log };
   // The supervisor of a partition has already checked the layout and agreed on the keys.
-  const [entries] = await openPatiently(
+  const [entries] = await openLogWithRetries(
     address,
     async (store) => partition ?? joinUnpartitioned(store, directory.path),
   );
@@ -110,13 +116,13 @@ export async function startInCluster(options: ServerOptions, given: Prepared): P
   const running = opened.move();
   const { ingress, admin } = listeners;
   const where = { ingressUrl: ingress.server.url, adminUrl: admin.server.url, data: directory.path };
-  logStarted(log, { ...server.engine.recovery, ...where, ms: performance.now() - begun });
+  logStarted(log, { ...server.engine.recovery, ...where, ms: performance.now() - startedAt });
   return {
     ...where,
     get cluster() {
       return server.part;
     },
-    adminFetch: innerFetch(admin.reception.handle, adminHosts(values)[0] ?? "localhost"),
+    adminFetch: inProcessFetch(admin.reception.handle, adminHosts(values)[0] ?? "localhost"),
     get engine() {
       return server.engine;
     },
@@ -126,9 +132,9 @@ export async function startInCluster(options: ServerOptions, given: Prepared): P
 
 type Parts = {
   readonly options: ServerOptions;
-  readonly prepared: Prepared;
+  readonly prepared: PreparedServer;
   readonly tls: ListenerTls;
-  readonly directory: OwnDirectory;
+  readonly directory: MemberDirectory;
   readonly entries: EntryStore;
   readonly listeners: Listeners;
 };
@@ -138,34 +144,34 @@ type Agreed = { readonly logId: string; readonly agreed: ReadonlyMap<string, Uin
 
 class ClusterServer implements ClusterAccess {
   readonly #parts: Parts & Agreed;
-  readonly #node: Node;
+  readonly #node: ClusterNode;
   readonly fencingId: string;
   readonly #storage: CheckpointStorage;
   readonly #bucket: BucketHealth | undefined;
   /** Aborts requests to the checkpoint store, which would otherwise be retried for minutes. */
   readonly #closing = new AbortController();
   readonly #checkpoints: SharedCheckpoints;
-  readonly #completions = new Completions();
-  readonly roster: Roster = new Roster(systemClock, () => this.#member.state.position);
+  readonly #completions = new CompletionWaiters();
+  readonly roster: FollowerRoster = new FollowerRoster(systemClock, () => this.#member.state.position);
   readonly #watch = new LeaderWatch(systemClock);
   readonly #processMeter = new ProcessMeter();
-  readonly #spans: ReturnType<typeof spanExporterOf>;
-  readonly #member: Member;
-  readonly #fitness: Fitness;
+  readonly #spans: ReturnType<typeof createSpanExporter>;
+  readonly #member: ClusterMember;
+  readonly #eligibility: LeaderEligibility;
   /** Set if this server is one partition of several. */
   readonly partition: ClusterPartition | undefined;
   /** The HTTP handlers that are used while this server is the leader. */
-  #serving: Handlers | undefined;
-  #forwarding: Handlers | undefined;
+  #serving: ApiHandlers | undefined;
+  #forwarding: ApiHandlers | undefined;
   #engine: Engine | undefined;
   /** Belongs to this server's most recent term as the leader. */
   #repair: LogRepair | undefined;
   /** The current leader if this server cannot reach it, and otherwise undefined. */
-  #silent: Node | undefined;
-  /** The last log position that `#noteEntry` recorded. */
+  #silent: ClusterNode | undefined;
+  /** The last log position that `#recordLastEntry` recorded. */
   #noted = 0;
-  /** The backend's warning when `#noteCaution` last ran. */
-  #caution: string | undefined;
+  /** The backend's warning when `#logBackendWarning` last ran. */
+  #backendWarning: string | undefined;
   /** Makes `open` reject. Undefined once the server has started. */
   #rejectStart: ((reason: Error) => void) | undefined;
 
@@ -180,9 +186,13 @@ class ClusterServer implements ClusterAccess {
     const host = values["cluster.host"] || entries.localAddress;
     /** Set once the server's address is known. */
     const holder: { server?: ClusterServer } = {};
-    const onDefect = prepared.log.defect;
-    const forwarded = receiveForwarded((source) => holder.server?.handlerFor(source), onDefect, number);
-    const calls = receiveCalls(() => holder.server?.handlerFor("ingress"), onDefect, number);
+    const onInternalError = prepared.log.defect;
+    const forwarded = receiveForwarded(
+      (source) => holder.server?.handlerFor(source),
+      onInternalError,
+      number,
+    );
+    const calls = receiveCalls(() => holder.server?.handlerFor("ingress"), onInternalError, number);
     const listener = await PeerServer.listen(
       { host, port: values["cluster.port"], secret: peers?.secret ?? secret, name: directory.name },
       routePeerRequests(forwarded, (req, res) =>
@@ -197,11 +207,11 @@ class ClusterServer implements ClusterAccess {
     holder.server = made;
     opened.defer(() => made.#spans?.close());
     opened.defer(() => made.#processMeter.close());
-    opened.defer(() => made.#fitness.close());
+    opened.defer(() => made.#eligibility.close());
     opened.use(made.partition);
     made.#forward(client);
     opened.defer(() => made.#member.close(() => made.#closing.abort()));
-    const stopReporting = keepReporting({
+    const stopReporting = startFollowerReports({
       node,
       version: packageJson.version,
       watch: made.#watch,
@@ -213,16 +223,16 @@ class ClusterServer implements ClusterAccess {
         made.#silent = leader;
         if (leader === undefined) return;
         prepared.log.warn(
-          `Requests to this server are waiting: ${outOfReach(leader)}. If the leader is running, set its cluster.host to an address that the other servers can reach`,
+          `Requests to this server are waiting: ${unreachableLeaderText(leader)}. If the leader is running, set its cluster.host to an address that the other servers can reach`,
         );
       },
     });
     opened.defer(stopReporting);
-    made.#noteCaution();
+    made.#logBackendWarning();
     const noting = setInterval(() => {
-      made.#noteEntry();
-      made.#noteCaution();
-    }, NOTE_MS).unref();
+      made.#recordLastEntry();
+      made.#logBackendWarning();
+    }, RECORD_ENTRY_MS).unref();
     opened.defer(() => clearInterval(noting));
     await made.#member.start().catch(async (error: unknown) => {
       throw (await made.#lostRace()) ?? error;
@@ -234,49 +244,50 @@ class ClusterServer implements ClusterAccess {
     return made;
   }
 
-  private constructor(parts: Parts & Agreed, node: Node, client: PeerClient) {
+  private constructor(parts: Parts & Agreed, node: ClusterNode, client: PeerClient) {
     this.#parts = parts;
     this.#node = node;
     this.fencingId = fencingIdOf(parts.logId, parts.entries);
     const { prepared, entries, options } = parts;
     const { values } = prepared.config;
     const { log } = prepared;
-    const { "cluster.checkpoints": place, "backup.endpoint": endpoint, "backup.region": region } = values;
+    const { "cluster.checkpoints": location, "backup.endpoint": endpoint, "backup.region": region } = values;
     const s3 = { endpoint, region, environment: process.env, signal: this.#closing.signal };
     const owner = checkpointOwner(values["log.url"]);
-    this.#bucket = place === "" ? undefined : new BucketHealth(systemClock, backupFiles(place, s3));
+    this.#bucket =
+      location === "" ? undefined : new BucketHealth(systemClock, openCheckpointFiles(location, s3));
     this.#storage = { backend: entries.files, bucket: this.#bucket && { files: this.#bucket.files, owner } };
     this.#checkpoints = new SharedCheckpoints({
       clock: systemClock,
       storage: this.#storage,
-      verify: (contents) => verifyCheckpoint(paced(contents, values["backup.rateMax"])),
+      verify: (contents) => verifyCheckpoint(throttleChunks(contents, values["backup.rateMax"])),
       logBytesMax: entries.bytesMax,
-      limits: { ...defaultDueLimits, entries: values["cluster.checkpointEntries"] },
+      limits: { ...defaultCheckpointTriggers, entries: values["cluster.checkpointEntries"] },
       onWarning: log.warn,
     });
-    this.#spans = spanExporterOf(values, systemClock, log.warn);
-    const writeRole = roleLines(log);
+    this.#spans = createSpanExporter(values, systemClock, log.warn);
+    const writeRole = roleChangeLogger(log);
     const takeOverMs = values["cluster.takeOverAfter"];
-    this.#fitness = new Fitness({
+    this.#eligibility = new LeaderEligibility({
       clock: systemClock,
       takeOverMs,
-      usedMs: processorMs,
+      usedMs: cpuTimeMs,
       freeBytes: () => diskSpace(parts.directory.path)?.freeBytes,
       engine: () => this.#engine,
     });
-    this.#member = new Member({
+    this.#member = new ClusterMember({
       clock: systemClock,
       node,
       openLog: () =>
         SharedLog.open({
           store: entries,
-          writer: writerOf(node),
+          writer: toWriterId(node),
           edition: SHARED_LOG_EDITION,
           trimMax: () => this.#checkpoints.trimMax,
         }),
       openStandby: (shared) => this.#openStandby(shared),
       takeOverMs,
-      whyUnfit: () => this.#fitness.whyUnfit(),
+      whyIneligible: () => this.#eligibility.whyIneligible(),
       hasSuccessor: () => this.roster.hasSuccessor,
       askLeader: (leader, epoch) => fetchPendingBytes(client, leader, epoch),
       checkLog: (isUrgent) => this.checkLog(isUrgent),
@@ -289,10 +300,10 @@ class ClusterServer implements ClusterAccess {
       onWarning: log.warn,
       onFailed: (reason) => void this.#fail(reason),
     });
-    const isFit = (): boolean => this.#fitness.whyUnfit() === undefined;
+    const isFit = (): boolean => this.#eligibility.whyIneligible() === undefined;
     const own = { node, member: this.#member, roster: this.roster, isFit, takeOverMs, log };
     this.partition = ClusterPartition.of(options.partition, own);
-    parts.listeners.engine = { health: () => healthOf(this.#member, this.#engine, this.#silent) };
+    parts.listeners.engine = { health: () => memberHealth(this.#member, this.#engine, this.#silent) };
   }
 
   /**
@@ -307,9 +318,9 @@ class ClusterServer implements ClusterAccess {
     const { options, prepared } = this.#parts;
     // A server that has seen a leader cannot have lost the race, and must stop without a delay.
     const conflict = this.#member.state.epoch === 0 ? await this.#lostRace() : undefined;
-    if (isLogDamage(reason)) prepared.log.warn(DAMAGE_ADVICE);
+    if (isLogDamage(reason)) prepared.log.warn(LOG_DAMAGE_ADVICE);
     if (conflict !== undefined && this.#rejectStart !== undefined) this.#rejectStart(conflict);
-    else endFailed(options, prepared.log, conflict ?? reason);
+    else handleEngineFailure(options, prepared.log, conflict ?? reason);
   }
 
   get part(): ClusterPart {
@@ -326,17 +337,18 @@ class ClusterServer implements ClusterAccess {
     const others = servePendingBytes(this.#member.log, receiveReports(this.roster, forwarded));
     const { partition } = this;
     if (partition === undefined) return others;
-    const measure = async (): Promise<readonly Sample[]> =>
-      (this.#serving && (await this.#engine?.partitions?.call(partition.number, SAMPLES, undefined))) ??
+    const measure = async (): Promise<readonly MetricSample[]> =>
+      (this.#serving && (await this.#engine?.partitions?.call(partition.number, READ_METRICS, undefined))) ??
       this.#followerSamples();
-    return serveSamples(partition.number, measure, partition.requests(others));
+    return serveProcessMetrics(partition.number, measure, partition.requests(others));
   }
 
   /** Returns the status that this follower reports to the leader. Returns undefined while this server is the leader. */
-  #report(): Omit<Report, "name" | "address" | "version"> | undefined {
+  #report(): Omit<FollowerReport, "name" | "address" | "version"> | undefined {
     const { role, since, position, trouble } = this.#member.state;
     if (role === "leading") return undefined;
-    const unfit = this.#fitness.whyUnfit() ?? (trouble && `it cannot read the shared log (${trouble})`);
+    const unfit =
+      this.#eligibility.whyIneligible() ?? (trouble && `it cannot read the shared log (${trouble})`);
     const disk = diskSpace(this.#parts.directory.path);
     return {
       since,
@@ -350,17 +362,17 @@ class ClusterServer implements ClusterAccess {
   }
 
   /** Logs the backend's warning whenever it changes, for example after a failover of the database. */
-  #noteCaution(): void {
+  #logBackendWarning(): void {
     const { caution } = this.#parts.entries;
-    if (caution !== undefined && caution !== this.#caution) this.#parts.prepared.log.warn(caution);
-    this.#caution = caution;
+    if (caution !== undefined && caution !== this.#backendWarning) this.#parts.prepared.log.warn(caution);
+    this.#backendWarning = caution;
   }
 
-  #noteEntry(): void {
+  #recordLastEntry(): void {
     const { log } = this.#member;
     if (log === undefined || log.tail() === this.#noted) return;
     try {
-      noteEntry(this.#parts.directory.path, log);
+      recordLastEntry(this.#parts.directory.path, log);
       this.#noted = log.tail();
     } catch {
       // Ignore the error: the disk might be full, and the write is retried in a second. The recorded entry is used only to
@@ -377,10 +389,10 @@ class ClusterServer implements ClusterAccess {
   #forward(client: PeerClient): void {
     const { prepared, listeners } = this.#parts;
     const { values } = prepared.config;
-    const { defect: onDefect } = prepared.log;
+    const { defect: onInternalError } = prepared.log;
     const rules = accessRules(values);
     const handlerFor = (source: "ingress" | "admin"): HttpHandler =>
-      forwarding({
+      createForwarder({
         source,
         clock: systemClock,
         watch: this.#watch,
@@ -393,16 +405,16 @@ class ClusterServer implements ClusterAccess {
           name: `${source}.bodyBytesMax`,
           budget: listeners.budget,
         },
-        onDefect,
+        onInternalError,
       });
     const admin = handlerFor("admin");
     this.#forwarding = {
       ingress: handlerFor("ingress"),
       admin: (req, res) => {
-        if (asksForMetrics(req)) void this.#sendMetrics(req, res);
-        else if (asksForConsole(req))
+        if (isMetricsRequest(req)) void this.#sendMetrics(req, res);
+        else if (isConsoleRequest(req))
           sendConsole(rules.admin, req, res).catch((error: unknown) =>
-            sendError(res, error, "admin", onDefect),
+            sendError(res, error, "admin", onInternalError),
           );
         else admin(req, res);
       },
@@ -416,7 +428,7 @@ class ClusterServer implements ClusterAccess {
     const { values } = config;
     try {
       checkAccess(accessRules(values).admin, req);
-      const identify = identifier(
+      const identify = adminAuthenticator(
         values["admin.token"] || undefined,
         readAdminTokens(values["admin.tokens"]),
       );
@@ -425,18 +437,18 @@ class ClusterServer implements ClusterAccess {
       sendMetrics(
         req,
         res,
-        partition === undefined ? this.#followerSamples() : await samplesOfServer(partition),
+        partition === undefined ? this.#followerSamples() : await collectServerMetrics(partition),
       );
     } catch (error) {
       sendError(res, error, "admin", log.defect);
     }
   }
 
-  #followerSamples(): readonly Sample[] {
+  #followerSamples(): readonly MetricSample[] {
     return [this, this.#parts.listeners, this.#processMeter].flatMap((meter) => meter.measure());
   }
 
-  #receive(handlers: Handlers | undefined): void {
+  #receive(handlers: ApiHandlers | undefined): void {
     const { listeners } = this.#parts;
     // Do not install handlers during shutdown, because the ports are closed first.
     if (handlers === undefined || listeners.closing.aborted) return;
@@ -444,7 +456,7 @@ class ClusterServer implements ClusterAccess {
     ingress.reception.open(handlers.ingress);
     // The leader's own route would report the leaders of all partitions, wherever they run.
     const withOwnMetrics: HttpHandler = (req, res) =>
-      asksForMetrics(req) ? void this.#sendMetrics(req, res) : handlers.admin(req, res);
+      isMetricsRequest(req) ? void this.#sendMetrics(req, res) : handlers.admin(req, res);
     admin.reception.open(this.partition === undefined ? handlers.admin : withOwnMetrics);
   }
 
@@ -453,9 +465,9 @@ class ClusterServer implements ClusterAccess {
     const { log: serverLog } = prepared;
     await using opened = new AsyncDisposableStack();
     const onNotice = serverLog.warn;
-    const place = replicaDirectory(directory.path, onNotice);
+    const location = replicaDirectory(directory.path, onNotice);
     await requireLastEntry(directory.path, log);
-    const store = await openReplica({ place, log, storage: this.#storage, onNotice });
+    const store = await openReplica({ place: location, log, storage: this.#storage, onNotice });
     opened.defer(() => store.close());
     const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
     // The engine watches for damage only while it leads. A damaged follower must stop before it takes over.
@@ -474,7 +486,7 @@ class ClusterServer implements ClusterAccess {
     });
     this.#engine = engine;
     const end = opened.move();
-    return standbyOf({
+    return createStandby({
       engine,
       failed,
       opened: end,
@@ -493,7 +505,7 @@ class ClusterServer implements ClusterAccess {
     });
   }
 
-  #serve(engine: Engine, store: Engine["store"], opened: AsyncDisposableStack): Promise<Handlers> {
+  #serve(engine: Engine, store: Engine["store"], opened: AsyncDisposableStack): Promise<ApiHandlers> {
     const { prepared, listeners, tls, options } = this.#parts;
     const parts = { ...prepared, store, listeners, tls, processMeter: this.#processMeter, cluster: this };
     return serveEngine(engine, { ...parts, peers: options.partition?.peers }, opened);
@@ -542,7 +554,7 @@ class ClusterServer implements ClusterAccess {
       name,
       address,
       role: "leading",
-      since: iso(since),
+      since: toIso(since),
       position,
       behind: 0,
       version,
@@ -551,9 +563,9 @@ class ClusterServer implements ClusterAccess {
     const others = this.roster.present.map((follower) => ({
       ...follower,
       role: "following" as const,
-      since: iso(follower.since),
+      since: toIso(follower.since),
     }));
-    const unfit = this.#fitness.whyUnfit();
+    const unfit = this.#eligibility.whyIneligible();
     const servers = [unfit === undefined ? own : { ...own, unfit }, ...others];
     return { epoch, position, checkpointPosition: this.#checkpoints.newest, servers };
   }
@@ -567,18 +579,18 @@ class ClusterServer implements ClusterAccess {
     this.#member.retire();
   }
 
-  problems(): readonly Problem[] {
+  problems(): readonly ServerProblem[] {
     const { name } = this.#node;
-    const unfit = this.#fitness.whyUnfit();
+    const unfit = this.#eligibility.whyIneligible();
     return [
-      ...(unfit === undefined ? [] : [unfitProblem(name, unfit)]),
+      ...(unfit === undefined ? [] : [ineligibleProblem(name, unfit)]),
       ...this.roster.problems(name),
       ...(this.#bucket?.problems() ?? []),
       ...(this.#repair?.problems() ?? []),
     ];
   }
 
-  measure(): readonly Sample[] {
+  measure(): readonly MetricSample[] {
     if (this.#serving === undefined) return [sample("holdfast_cluster_leading", 0)];
     const { servers, epoch, position, checkpointPosition } = this.info();
     return [
@@ -591,6 +603,6 @@ class ClusterServer implements ClusterAccess {
   }
 }
 
-function asksForMetrics({ method, url = "" }: HttpRequest): boolean {
+function isMetricsRequest({ method, url = "" }: HttpRequest): boolean {
   return method === "GET" && /^\/metrics(\?|$)/.test(url);
 }

@@ -6,9 +6,9 @@ import { test, type TestContext } from "node:test";
 import { HoldfastError } from "@holdfast/protocol";
 import { assertGenerated, TemporaryDirectory } from "@holdfast/testkit";
 
-import { SERVER_KEYS } from "../engine/engine-settings.ts";
+import { SERVER_SETTING_KEYS } from "../engine/engine-settings.ts";
 import { loadConfig, type ConfigInput } from "./config.ts";
-import { configurationDocument } from "./configuration-document.ts";
+import { generateConfigDocs } from "./configuration-document.ts";
 import { environmentName, settings } from "./settings.ts";
 
 function configFile(t: TestContext, content: unknown): string {
@@ -19,7 +19,7 @@ function configFile(t: TestContext, content: unknown): string {
   return path;
 }
 
-function refusal(input: ConfigInput): HoldfastError {
+function rejection(input: ConfigInput): HoldfastError {
   try {
     loadConfig(input);
   } catch (error) {
@@ -116,10 +116,10 @@ test("a trailing newline after a token or a choice is dropped, and a file may st
 
 test("an unknown setting is an error that suggests the closest match", (t) => {
   const file = configFile(t, { ingress: { bodyByteMax: 5 } });
-  const inFile = refusal({ file });
+  const inFile = rejection({ file });
   assert.match(inFile.message, /holdfast\.json sets the unknown setting "ingress\.bodyByteMax"/);
   assert.match(inFile.hint, /ingress\.bodyBytesMax/);
-  const inEnvironment = refusal({ environment: { HOLDFAST_INGRES_PORT: "1" } });
+  const inEnvironment = rejection({ environment: { HOLDFAST_INGRES_PORT: "1" } });
   assert.match(inEnvironment.message, /HOLDFAST_INGRES_PORT/);
   assert.match(inEnvironment.hint, /HOLDFAST_INGRESS_PORT/);
 });
@@ -134,7 +134,7 @@ for (const [what, key, value, expected] of [
   ["an object for a list", "ingress.corsOrigins", {}, /expected a list of strings/],
 ] as const) {
   test(`${what} is rejected with the key, the value and what was expected`, () => {
-    const { message } = refusal({ arguments: { [key]: value } });
+    const { message } = rejection({ arguments: { [key]: value } });
     assert.match(message, expected);
     assert.ok(message.includes(key));
     assert.ok(message.includes(JSON.stringify(value)));
@@ -145,17 +145,17 @@ test("a file can set an on/off setting with a boolean, and an error does not cha
   const read = (sign: boolean) =>
     loadConfig({ file: configFile(t, { identity: { sign } }) }).values["identity.sign"];
   assert.deepEqual([read(true), read(false)], ["on", "off"]);
-  assert.match(refusal({ file: configFile(t, { logging: { level: true } }) }).message, /expected one of/);
-  assert.match(refusal({ file: "missing.json" }).message, /^The file missing\.json cannot be read/);
+  assert.match(rejection({ file: configFile(t, { logging: { level: true } }) }).message, /expected one of/);
+  assert.match(rejection({ file: "missing.json" }).message, /^The file missing\.json cannot be read/);
 });
 
 test("the error for a missing or non-JSON file includes the path and the reason", (t) => {
   assert.match(
-    refusal({ file: "/nowhere/holdfast.json" }).message,
+    rejection({ file: "/nowhere/holdfast.json" }).message,
     /\/nowhere\/holdfast\.json cannot be read/,
   );
-  assert.match(refusal({ file: configFile(t, "{") }).message, /is not valid JSON/);
-  assert.match(refusal({ file: configFile(t, []) }).message, /must contain a JSON object/);
+  assert.match(rejection({ file: configFile(t, "{") }).message, /is not valid JSON/);
+  assert.match(rejection({ file: configFile(t, []) }).message, /must contain a JSON object/);
 });
 
 test("a file that is nested too deeply is rejected like any other invalid file", (t) => {
@@ -164,19 +164,19 @@ test("a file that is nested too deeply is rejected like any other invalid file",
     ["[", "]"],
   ] as const) {
     const nested = `{"data":${open.repeat(50_000)}1${close.repeat(50_000)}}`;
-    assert.match(refusal({ file: configFile(t, nested) }).message, /nested deeper than 64 levels/);
+    assert.match(rejection({ file: configFile(t, nested) }).message, /nested deeper than 64 levels/);
   }
 });
 
 test("a file that exceeds the depth or size limits is rejected before parsing, with the specific reason", (t) => {
   const brackets = "[".repeat(200);
-  assert.match(refusal({ file: configFile(t, brackets) }).message, /nested deeper than 64 levels/);
+  assert.match(rejection({ file: configFile(t, brackets) }).message, /nested deeper than 64 levels/);
   const keys = `[${'{"a":1},'.repeat(250_001)}1]`;
-  assert.match(refusal({ file: configFile(t, keys) }).message, /has more than 250000 keys/);
+  assert.match(rejection({ file: configFile(t, keys) }).message, /has more than 250000 keys/);
 });
 
 test("the error for an invalid secret does not include its value", () => {
-  assert.doesNotMatch(refusal({ arguments: { "admin.token": 12_345 } }).message, /12345/);
+  assert.doesNotMatch(rejection({ arguments: { "admin.token": 12_345 } }).message, /12345/);
 });
 
 test("every setting is read by the server", () => {
@@ -191,7 +191,7 @@ test("every setting is read by the server", () => {
     `values.${key}`,
   ];
   const unread = Object.keys(settings)
-    .filter((key) => !JSON.stringify(SERVER_KEYS).includes(`"${key}"`))
+    .filter((key) => !JSON.stringify(SERVER_SETTING_KEYS).includes(`"${key}"`))
     .filter((key) => !forms(key).some((form) => sources.includes(form)));
   assert.deepEqual(unread, [], 'no file in packages/server/src/server reads values["KEY"] of these');
 });
@@ -224,7 +224,7 @@ test("another program's variable is ignored with a warning, but a misspelled var
     ["INGRES_AUHT", "INGRESS_AUTH"],
   ]) {
     assert.equal(
-      refusal({ environment: { [`HOLDFAST_${word}`]: "x" } }).hint,
+      rejection({ environment: { [`HOLDFAST_${word}`]: "x" } }).hint,
       `Did you mean HOLDFAST_${meant}?`,
     );
   }
@@ -236,5 +236,5 @@ test("every environment variable name maps to exactly one setting", () => {
 });
 
 test("docs/reference/configuration.md matches the table of settings", () => {
-  assertGenerated("docs/reference/configuration.md", configurationDocument());
+  assertGenerated("docs/reference/configuration.md", generateConfigDocs());
 });

@@ -7,12 +7,12 @@
 import { readFileSync } from "node:fs";
 
 import {
-  capitalized,
+  capitalize,
   closestName,
-  decodeText,
+  decodeTextFile,
   errorMessage,
   HoldfastError,
-  expectedNumber,
+  describeNumberRule,
   formatInvalid,
   readNumber,
   warnOfUnknownOptions,
@@ -21,12 +21,12 @@ import {
 } from "@holdfast/protocol";
 
 import { readHttpUrl, readReceivers } from "../alerts/receivers.ts";
-import { excessReason } from "../base/strict-json.ts";
-import { missingUnit } from "../engine/engine-settings.ts";
+import { jsonLimitReason } from "../base/strict-json.ts";
+import { missingUnitWarning } from "../engine/engine-settings.ts";
 import { readRestateEnvironment } from "./restate-environment.ts";
 import type { Setting } from "./setting-kinds.ts";
 import { environmentName, settings, type SettingKey } from "./settings.ts";
-import { hostOf, originOf } from "./written-names.ts";
+import { normalizeHost, normalizeOrigin } from "./written-names.ts";
 
 type ValueOf<S extends Setting> = S["type"] extends "number"
   ? number
@@ -97,7 +97,7 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
     sources[key] = source;
     // Do not warn about a missing unit if a program passes the value as a number.
     const isComputed = source === "argument" && typeof raw === "number";
-    const warning = isComputed ? undefined : doubtIn(setting, raw);
+    const warning = isComputed ? undefined : valueWarning(setting, raw);
     if (warning !== undefined) warnings.push(`${where} sets "${key}" to ${warning}`);
   };
   if (input.file !== undefined) {
@@ -135,7 +135,7 @@ function settingEntries(): Array<[SettingKey, Setting]> {
 }
 
 function invalid(reason: string, hint?: string): HoldfastError {
-  const message = capitalized(reason);
+  const message = capitalize(reason);
   return new HoldfastError("config-invalid", {}, hint === undefined ? { message } : { message, hint });
 }
 
@@ -158,13 +158,13 @@ function settingFor(key: string, where: string): Setting {
 function readFile(path: string): Array<[string, unknown]> {
   let text: string | undefined;
   try {
-    text = decodeText(readFileSync(path));
+    text = decodeTextFile(readFileSync(path));
   } catch (cause) {
     throw invalid(`the file ${path} cannot be read: ${errorMessage(cause)}`);
   }
   if (text === undefined) throw invalid(`the file ${path} is neither UTF-8 nor UTF-16`, "Save it as UTF-8.");
   // Keys have at most three parts. Much deeper nesting could overflow the stack.
-  const excess = excessReason(text, FILE_DEPTH_MAX);
+  const excess = jsonLimitReason(text, FILE_DEPTH_MAX);
   if (excess !== undefined) throw invalid(`the file ${path} ${excess}`);
   let value: unknown;
   try {
@@ -199,7 +199,7 @@ function environmentValues(
     if (!name.startsWith(PREFIX) || OTHER_VARIABLES.has(name) || value === undefined) continue;
     if (KUBERNETES_NAME.test(name) || KUBERNETES_VALUE.test(value)) continue;
     const key = keys.get(name);
-    if (key === undefined) warnings.push(warningOfUnknown(name, [...keys.keys()]));
+    if (key === undefined) warnings.push(unknownVariableWarning(name, [...keys.keys()]));
     else found.push([key, value]);
   }
   return found;
@@ -210,7 +210,7 @@ function environmentValues(
  * have their own variables, such as HOLDFAST_URL. Throws if the name is a likely typo, because without the intended token or
  * directory, the server would be open to everyone or start with no data.
  */
-function warningOfUnknown(name: string, known: readonly string[]): string {
+function unknownVariableWarning(name: string, known: readonly string[]): string {
   const word = name.slice(PREFIX.length);
   const words = known.map((each) => each.slice(PREFIX.length));
   const text = `the environment variable ${name} is not a known setting`;
@@ -231,8 +231,8 @@ function readValue(setting: Setting, key: string, raw: unknown, where: string): 
       // A value that was read from a file, such as a token, often ends with a newline.
       return raw.replace(/[\r\n]+$/, "");
     case "choice": {
-      const given = typeof raw === "boolean" ? (raw ? "on" : "off") : raw;
-      const choice = typeof given === "string" ? given.trim().toLowerCase() : undefined;
+      const input = typeof raw === "boolean" ? (raw ? "on" : "off") : raw;
+      const choice = typeof input === "string" ? input.trim().toLowerCase() : undefined;
       if (choice === undefined || !setting.choices.includes(choice))
         throw expected(`one of ${setting.choices.join(", ")}`);
       return choice;
@@ -246,12 +246,12 @@ function readValue(setting: Setting, key: string, raw: unknown, where: string): 
     case "number": {
       const value = readNumber(setting, raw);
       if (value !== undefined) return value;
-      throw expected(expectedNumber(setting, raw));
+      throw expected(describeNumberRule(setting, raw));
     }
   }
 }
 
-const READERS = { text: (item: string) => item, host: hostOf, origin: originOf };
+const READERS = { text: (item: string) => item, host: normalizeHost, origin: normalizeOrigin };
 
 /** Parses a comma-separated list ("a, b") or a JSON array. */
 function itemsOf(raw: unknown): readonly string[] | undefined {
@@ -272,8 +272,8 @@ function itemsOf(raw: unknown): readonly string[] | undefined {
 }
 
 /** Returns a warning for a value that is accepted but is probably not what the operator meant. */
-function doubtIn(setting: Setting, raw: unknown): string | undefined {
-  if (setting.type === "number" && setting.unit === "ms") return missingUnit(raw);
+function valueWarning(setting: Setting, raw: unknown): string | undefined {
+  if (setting.type === "number" && setting.unit === "ms") return missingUnitWarning(raw);
   if (setting.type !== "list" || setting.of === undefined) return undefined;
   const read = READERS[setting.of];
   const unread = itemsOf(raw)?.find((item) => read(item) === undefined);
@@ -283,7 +283,7 @@ function doubtIn(setting: Setting, raw: unknown): string | undefined {
 }
 
 /** Returns the response of `GET /limits`: every setting that imposes a limit. */
-export function limitsOf(config: LoadedConfig): LimitInfo[] {
+export function configuredLimits(config: LoadedConfig): LimitInfo[] {
   const limits: LimitInfo[] = [];
   for (const [key, setting] of settingEntries()) {
     if (setting.type !== "number" || setting.code === undefined) continue;

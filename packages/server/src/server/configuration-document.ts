@@ -1,6 +1,6 @@
 /** Generates `docs/reference/configuration.md` from the table of settings. */
 
-import { shownSetting } from "@holdfast/protocol";
+import { formatSetting } from "@holdfast/protocol";
 
 import type { Setting } from "./setting-kinds.ts";
 import { environmentName, settings } from "./settings.ts";
@@ -38,7 +38,7 @@ This page is generated from \`packages/server/src/server/settings.ts\`.
 const TABLE = "| Setting | Default | Description | Environment variable |\n|---|---|---|---|\n";
 
 /** Returns the document, with one section for each top-level key prefix. */
-export function configurationDocument(): string {
+export function generateConfigDocs(): string {
   let text = HEADER;
   let section = "";
   for (const [key, setting] of Object.entries(settings as Record<string, Setting>)) {
@@ -51,12 +51,12 @@ export function configurationDocument(): string {
         : "";
     const meaning = setting.meaning.replaceAll(/docs\/([\w/#.-]+\w)/g, "[$&](../$1)");
     const unlimited = "unlimited" in setting ? " Accepts `Infinity`." : "";
-    text += `| \`${key}\` | ${showDefault(setting)} | ${meaning}.${unlimited}${error} | \`${environmentName(key)}\` |\n`;
+    text += `| \`${key}\` | ${formatDefault(setting)} | ${meaning}.${unlimited}${error} | \`${environmentName(key)}\` |\n`;
   }
   return text;
 }
 
-function showDefault(setting: Setting): string {
+function formatDefault(setting: Setting): string {
   switch (setting.type) {
     case "text":
     case "choice":
@@ -64,6 +64,6 @@ function showDefault(setting: Setting): string {
     case "list":
       return setting.default.map((item) => `\`${item}\``).join(" ");
     case "number":
-      return shownSetting(String(setting.default), setting.unit);
+      return formatSetting(String(setting.default), setting.unit);
   }
 }

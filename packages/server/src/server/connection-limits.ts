@@ -6,11 +6,11 @@
 
 import { readFileSync } from "node:fs";
 
-import { REFUSED_MAX, refusedConnections } from "../http/refused-connections.ts";
+import { OVERFLOW_CONNECTIONS_MAX, overflowConnections } from "../http/refused-connections.ts";
 import type { LoadedConfig } from "./config.ts";
 
 /** The descriptors reserved for the log, the checkpoint, handlers and Node itself. An idle server uses about 40. */
-const FILES_KEPT = 64;
+const RESERVED_FILES = 64;
 /** The minimum number of connections, even if the open file limit is lower. */
 const CONNECTIONS_MIN = 16;
 /** The fraction of the available connections that is reserved for the admin API. */
@@ -35,22 +35,22 @@ export function parseOpenFilesMax(limits: string): number | undefined {
   return soft === undefined ? undefined : Number(soft);
 }
 
-export type FittedConnections = {
+export type ConnectionLimits = {
   /** The configuration, with its connection limits lowered if necessary to fit the open file limit. */
   readonly config: LoadedConfig;
   /** A warning for the operator if the limits were lowered. */
   readonly warning: string | undefined;
 };
 
-export function fitConnections(config: LoadedConfig, filesMax: number | undefined): FittedConnections {
+export function capConnections(config: LoadedConfig, filesMax: number | undefined): ConnectionLimits {
   const { "ingress.connectionsMax": ingress, "admin.connectionsMax": admin } = config.values;
-  const room = Math.max(CONNECTIONS_MIN, (filesMax ?? Number.POSITIVE_INFINITY) - FILES_KEPT);
-  const adminWanted = admin + refusedConnections(admin);
-  if (room >= ingress + refusedConnections(ingress) + adminWanted) return { config, warning: undefined };
-  const adminRoom = Math.min(adminWanted, Math.floor(room * ADMIN_PART));
+  const capacity = Math.max(CONNECTIONS_MIN, (filesMax ?? Number.POSITIVE_INFINITY) - RESERVED_FILES);
+  const adminWanted = admin + overflowConnections(admin);
+  if (capacity >= ingress + overflowConnections(ingress) + adminWanted) return { config, warning: undefined };
+  const adminRoom = Math.min(adminWanted, Math.floor(capacity * ADMIN_PART));
   const fitted = {
-    "ingress.connectionsMax": Math.min(ingress, servedOf(room - adminRoom)),
-    "admin.connectionsMax": Math.min(admin, servedOf(adminRoom)),
+    "ingress.connectionsMax": Math.min(ingress, servableConnections(capacity - adminRoom)),
+    "admin.connectionsMax": Math.min(admin, servableConnections(adminRoom)),
   };
   const numbers = Object.entries(fitted).map(([key, value]) => `${key} is ${value}`);
   return {
@@ -60,9 +60,9 @@ export function fitConnections(config: LoadedConfig, filesMax: number | undefine
 }
 
 /**
- * Returns how many connections can be served with `room` descriptors. Some descriptors are reserved for connections that are
+ * Returns how many connections can be served with `capacity` descriptors. Some descriptors are reserved for connections that are
  * accepted only to be rejected.
  */
-function servedOf(room: number): number {
-  return room - Math.min(REFUSED_MAX, Math.ceil(room / 4));
+function servableConnections(capacity: number): number {
+  return capacity - Math.min(OVERFLOW_CONNECTIONS_MAX, Math.ceil(capacity / 4));
 }

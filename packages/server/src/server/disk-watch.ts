@@ -1,9 +1,9 @@
 /** Monitors the disk that holds the data directory: how full it is and how much of it the data uses. */
 
-import { shownBytes } from "@holdfast/protocol";
+import { formatBytes } from "@holdfast/protocol";
 
-import type { Problem } from "../admin/problems.ts";
-import { diskUse, type DiskSpace, type DiskUse } from "../base/disk-use.ts";
+import type { ServerProblem } from "../admin/problems.ts";
+import { readDiskUsage, type DiskSpace, type DiskUsage } from "../base/disk-use.ts";
 
 /** The interval between checks. A check reads the names and sizes of a few dozen files, off the engine's thread. */
 const INTERVAL_MS = 10_000;
@@ -15,36 +15,36 @@ const FREE_BYTES_MIN = 5 * 1024 ** 3;
 export class DiskWatch {
   readonly #directory: string;
   readonly #timer: NodeJS.Timeout;
-  #use: DiskUse | undefined;
+  #usage: DiskUsage | undefined;
 
   private constructor(directory: string) {
     this.#directory = directory;
-    this.#timer = setInterval(() => void this.#look(), INTERVAL_MS).unref();
+    this.#timer = setInterval(() => void this.#refresh(), INTERVAL_MS).unref();
   }
 
   /** Starts monitoring, and resolves once the first check has finished. */
   static async start(directory: string): Promise<DiskWatch> {
     const watch = new DiskWatch(directory);
-    await watch.#look();
+    await watch.#refresh();
     return watch;
   }
 
   /** The disk usage as of the latest check. Undefined if the system does not report it. */
-  get use(): DiskUse | undefined {
-    return this.#use;
+  get use(): DiskUsage | undefined {
+    return this.#usage;
   }
 
-  problems(): readonly Problem[] {
-    const use = this.#use;
-    return use === undefined || !isNearlyFull(use) ? [] : [nearlyFull(this.#directory, use)];
+  problems(): readonly ServerProblem[] {
+    const usage = this.#usage;
+    return usage === undefined || !isNearlyFull(usage) ? [] : [nearlyFull(this.#directory, usage)];
   }
 
   close(): void {
     clearInterval(this.#timer);
   }
 
-  async #look(): Promise<void> {
-    this.#use = await diskUse(this.#directory);
+  async #refresh(): Promise<void> {
+    this.#usage = await readDiskUsage(this.#directory);
   }
 }
 
@@ -52,11 +52,11 @@ export function isNearlyFull({ totalBytes, freeBytes }: DiskSpace): boolean {
   return freeBytes < Math.min(FREE_BYTES_MIN, totalBytes * FREE_PART_MIN);
 }
 
-function nearlyFull(directory: string, { totalBytes, freeBytes, usedBytes }: DiskUse): Problem {
+function nearlyFull(directory: string, { totalBytes, freeBytes, usedBytes }: DiskUsage): ServerProblem {
   return {
     code: "disk-nearly-full",
     message:
-      `The disk that contains ${directory} has ${shownBytes(freeBytes)} of ${shownBytes(totalBytes)} free, and Holdfast uses ` +
-      `${shownBytes(usedBytes)}. When the disk is full, new calls are rejected: free some space. holdfast health shows which data uses it`,
+      `The disk that contains ${directory} has ${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free, and Holdfast uses ` +
+      `${formatBytes(usedBytes)}. When the disk is full, new calls are rejected: free some space. holdfast health shows which data uses it`,
   };
 }

@@ -5,21 +5,18 @@ import { RETENTION_NAMES } from "@holdfast/engine";
 import { checkStart } from "../admin/versions/unstarted-calls.ts";
 import { systemClock } from "../base/clock.ts";
 import { EXIT_SOFTWARE_ERROR } from "../base/process-life.ts";
-import { readEngineSettings, SERVER_KEYS } from "../engine/engine-settings.ts";
+import { readEngineSettings, SERVER_SETTING_KEYS } from "../engine/engine-settings.ts";
 import type { EngineOptions } from "../engine/engine.ts";
-import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
-import { endpointsOf } from "../invoker/own-endpoints.ts";
+import { loadIdentityKey, identityKeyPath } from "../invoker/identity-key.ts";
+import { createEndpoints } from "../invoker/own-endpoints.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import { IdSecret } from "../partition/id-secret.ts";
 import type { SpanSink } from "../tracing/invocation-tracer.ts";
-import { attemptLines } from "./attempt-lines.ts";
+import { attemptFailureLogger } from "./attempt-lines.ts";
 import type { Config } from "./config.ts";
 import type { ServerOptions } from "./running-server.ts";
 
-export type EngineParts = Pick<
-  EngineOptions,
-  "log" | "store" | "wasCrash" | "completions" | "sharedLogId"
-> & {
+export type EngineDeps = Pick<EngineOptions, "log" | "store" | "wasCrash" | "completions" | "sharedLogId"> & {
   /** The directory that contains the key for signing requests to handlers. */
   readonly directory: string;
   readonly spans: SpanSink | undefined;
@@ -28,19 +25,19 @@ export type EngineParts = Pick<
 
 export function engineOptions(
   options: ServerOptions,
-  { directory, spans, serverLog, ...parts }: EngineParts,
+  { directory, spans, serverLog, ...parts }: EngineDeps,
 ): EngineOptions {
   const { values, sources } = options.config;
-  const given = lookUp(SERVER_KEYS, values) as { readonly settings: object };
+  const input = lookUp(SERVER_SETTING_KEYS, values) as { readonly settings: object };
   const explicitRetentions = RETENTION_NAMES.filter(
-    (name) => sources[SERVER_KEYS.settings[name]] !== "default",
+    (name) => sources[SERVER_SETTING_KEYS.settings[name]] !== "default",
   );
   return {
     clock: systemClock,
     usesBodyThreads: true,
     bodyQueueBytesMax: values["ingress.receivingBytesMax"],
     ...parts,
-    ...readEngineSettings({ ...given, settings: { ...given.settings, explicitRetentions } }),
+    ...readEngineSettings({ ...input, settings: { ...input.settings, explicitRetentions } }),
     placement: options.partition?.peers.placement,
     drainMs: values["session.drainTimeout"],
     idSecret: new IdSecret(values["ids.secret"], values["ids.formerSecret"]),
@@ -50,21 +47,21 @@ export function engineOptions(
     },
     retentionIntervalMs: values["retention.interval"],
     hasOutbox: values["outbox.url"] !== "",
-    endpoints: endpointsOf(options.services ?? []),
+    endpoints: createEndpoints(options.services ?? []),
     ...(values["identity.sign"] === "on"
-      ? { identity: identityKey(values["identity.keyFile"] || identityKeyPath(directory)) }
+      ? { identity: loadIdentityKey(values["identity.keyFile"] || identityKeyPath(directory)) }
       : {}),
     ...(spans === undefined ? {} : { spans }),
     checkStart,
     hadOtherCode: options.hadOtherCode,
-    failures: attemptLines(serverLog),
-    onFailed: (reason) => endFailed(options, serverLog, reason),
+    failures: attemptFailureLogger(serverLog),
+    onFailed: (reason) => handleEngineFailure(options, serverLog, reason),
     onWarning: serverLog.warn,
   };
 }
 
 /** Logs an engine failure and exits, or calls `onFailed` if it is set. Nothing may be acknowledged after this point. */
-export function endFailed({ onFailed }: ServerOptions, log: ServerLog, reason: Error): void {
+export function handleEngineFailure({ onFailed }: ServerOptions, log: ServerLog, reason: Error): void {
   log.write("error", "failed", `The engine has failed and is stopping: ${reason.message}`);
   log.close();
   if (onFailed === undefined) process.exit(EXIT_SOFTWARE_ERROR);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { service } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
@@ -90,7 +90,7 @@ test("data without a recorded secret adopts the secret of the first server", asy
 test("a follower stops when it discovers that the leader uses a different secret", async () => {
   const memory = new EntryMemory();
   const recover = async (secret) => {
-    const log = await SharedLog.open({ store: new MemoryEntries(memory), writer: secret, edition: 1 });
+    const log = await SharedLog.open({ store: new MemoryEntryStore(memory), writer: secret, edition: 1 });
     const parts = {
       clock: systemClock,
       log,

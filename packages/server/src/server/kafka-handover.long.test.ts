@@ -7,7 +7,7 @@ import { freePort, makeCertificate, TemporaryDirectory, until } from "@holdfast/
 import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
 
 import { HANDOVERS_MAX } from "../kafka/handover.ts";
-import { GroupAheadError, Reader } from "../kafka/reader.ts";
+import { GroupAheadError, SubscriptionReader } from "../kafka/reader.ts";
 import { HANDOVERS, storedOffsets } from "../kafka/stored.ts";
 import { serveKafka } from "./testing/kafka-server.ts";
 
@@ -150,7 +150,11 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     await first.produce(3);
     await first.inputs(3);
     await first.remove({ id });
-    const reader = new Reader({ engine: second.server.engine, subscription }, undefined, undefined);
+    const reader = new SubscriptionReader(
+      { engine: second.server.engine, subscription },
+      undefined,
+      undefined,
+    );
     await reader.close();
     Object.assign(reader, { properties: first.properties, groupId: first.topic });
     await assert.rejects(reader.commitFinal(stored), GroupAheadError);
@@ -219,7 +223,7 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
   it("does not commit the final offsets of a topic to its recreated successor", async (t) => {
     const { server, topic, properties } = await prepare(t);
     const subscription = { id: "sub_1", cluster: "own", topic, options: {} };
-    const reader = new Reader({ engine: server.engine, subscription }, properties, undefined);
+    const reader = new SubscriptionReader({ engine: server.engine, subscription }, properties, undefined);
     await reader.close();
     await assert.rejects(reader.commitFinal({ topicId: "old", offsets: ["2"] }), /recreated/);
     assert.equal(await committed(topic), -1);

@@ -1,13 +1,13 @@
 /** Reports limits that are nearly reached, so that an operator is warned before anything is rejected or removed. */
 
-import { shownBytes, type DataUsage } from "@holdfast/protocol";
+import { formatBytes, type DataUsage } from "@holdfast/protocol";
 
-import type { Problem } from "../admin/problems.ts";
+import type { ServerProblem } from "../admin/problems.ts";
 
 /** The fraction of a limit at which it counts as nearly reached. */
 const NEARLY = 0.9;
 
-export type ConnectionUse = {
+export type ConnectionUsage = {
   readonly source: string;
   readonly connections: number;
   readonly connectionsMax: number;
@@ -17,7 +17,7 @@ export function connectionProblem({
   source,
   connections,
   connectionsMax,
-}: ConnectionUse): readonly Problem[] {
+}: ConnectionUsage): readonly ServerProblem[] {
   if (connections < connectionsMax * NEARLY) return [];
   const setting = `${source}.connectionsMax`;
   return [
@@ -28,7 +28,7 @@ export function connectionProblem({
   ];
 }
 
-export function waitingCallersProblem(waiting: number, max: number): readonly Problem[] {
+export function waitingCallersProblem(waiting: number, max: number): readonly ServerProblem[] {
   if (waiting < max * NEARLY) return [];
   const message =
     `${waiting} callers are waiting for results. Calls beyond ${max} are rejected: increase ingress.waitingCallsMax, or start ` +
@@ -36,15 +36,15 @@ export function waitingCallersProblem(waiting: number, max: number): readonly Pr
   return [{ code: "waiting-callers-nearly-used", message }];
 }
 
-export function budgetProblem(usage: DataUsage, budgetBytes: number): readonly Problem[] {
+export function budgetProblem(usage: DataUsage, budgetBytes: number): readonly ServerProblem[] {
   const { invocationBytes, stateBytes, listBytes, streamBytes, eventBytes, protectedBytes } = usage;
   const total = invocationBytes + stateBytes + listBytes + streamBytes + eventBytes;
   if (budgetBytes === 0 || total < budgetBytes * NEARLY) return [];
-  const used = `Stored data uses ${shownBytes(total)} of the ${shownBytes(budgetBytes)} budget`;
+  const used = `Stored data uses ${formatBytes(total)} of the ${formatBytes(budgetBytes)} budget`;
   // The budget cannot make up for more protected data than this. See `DiskBudget`.
   if (total > budgetBytes && protectedBytes > budgetBytes / 2) {
     const message =
-      `${used}, including ${shownBytes(protectedBytes)} of state, lists, events and streams that the budget never deletes. ` +
+      `${used}, including ${formatBytes(protectedBytes)} of state, lists, events and streams that the budget never deletes. ` +
       "Delete data that you no longer need, or increase retention.diskBudgetBytes";
     return [{ code: "disk-budget-exceeded", message }];
   }

@@ -2,17 +2,17 @@
 
 import { formatDuration } from "@holdfast/protocol";
 
-import type { Problem } from "../admin/problems.ts";
+import type { ServerProblem } from "../admin/problems.ts";
 import type { Engine } from "../engine/engine.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
-import type { OutboxState } from "../partition/partition-links.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
+import type { LinkOutboxState } from "../partition/partition-links.ts";
 
 /** An outbox is stuck if its oldest message has waited this long, in ms. A restart or failover takes less time. */
 const STUCK_MS = 30_000;
 
-export function linkProblems(engine: Engine): readonly Problem[] {
+export function linkProblems(engine: Engine): readonly ServerProblem[] {
   const from = engine.tables.partitions.placement?.partition;
-  return (engine.links?.outboxes() ?? []).flatMap((outbox): Problem[] => {
+  return (engine.links?.outboxes() ?? []).flatMap((outbox): ServerProblem[] => {
     const { to: partition, hasDiverged } = outbox;
     if (hasDiverged) {
       const message =
@@ -29,13 +29,13 @@ export function linkProblems(engine: Engine): readonly Problem[] {
   });
 }
 
-export function measureLinks(engine: Engine): readonly Sample[] {
+export function measureLinks(engine: Engine): readonly MetricSample[] {
   return (engine.links?.outboxes() ?? []).flatMap((outbox) => [
     sample("holdfast_partition_outbox_messages", outbox.messages, String(outbox.to)),
     sample("holdfast_partition_outbox_oldest_seconds", waitOf(engine, outbox) / 1_000, String(outbox.to)),
   ]);
 }
 
-function waitOf(engine: Engine, { oldestSentAt }: OutboxState): number {
+function waitOf(engine: Engine, { oldestSentAt }: LinkOutboxState): number {
   return oldestSentAt === 0 ? 0 : Math.max(0, engine.now() - oldestSentAt);
 }

@@ -7,9 +7,9 @@ import type { PartitionPeers } from "../cluster/partition-peers.ts";
 import type { EngineHealth } from "../engine/engine-access.ts";
 import { HttpServer, type HttpServerOptions } from "../http/http-server.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
-import { Reception, type ServerState } from "../http/reception.ts";
+import { ReadinessGate, type ServerState } from "../http/reception.ts";
 import { RequestMeter } from "../metrics/request-meter.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
 import type { Config } from "./config.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
@@ -18,36 +18,40 @@ const CLOSE_GRACE_MS = 1_000;
 
 type Source = "ingress" | "admin";
 
-export type Listener = { readonly server: HttpServer; readonly reception: Reception };
+export type Listener = { readonly server: HttpServer; readonly reception: ReadinessGate };
 
 export class Listeners implements ServerState {
   /** Set once the data has been loaded. */
   engine: { health(): Pick<EngineHealth, "status" | "reason" | "refusal"> } | undefined;
   readonly budget: ReceiveBudget;
   readonly #requests = new RequestMeter();
-  readonly #onDefect: (error: unknown) => void;
+  readonly #onInternalError: (error: unknown) => void;
   readonly #closing = new AbortController();
   readonly #open = new Map<Source, Listener>();
   readonly #peers: PartitionPeers | undefined;
 
-  private constructor(values: Config, onDefect: (error: unknown) => void, peers: PartitionPeers | undefined) {
+  private constructor(
+    values: Config,
+    onInternalError: (error: unknown) => void,
+    peers: PartitionPeers | undefined,
+  ) {
     this.#peers = peers;
-    this.#onDefect = onDefect;
+    this.#onInternalError = onInternalError;
     this.budget = new ReceiveBudget(values["ingress.receivingBytesMax"], "ingress.receivingBytesMax");
   }
 
   /**
-   * Opens the ports. Requests wait until a handler is installed in their port's `Reception`. With `peers`, the supervisor
+   * Opens the ports. Requests wait until a handler is installed in their port's `ReadinessGate`. With `peers`, the supervisor
    * owns the ports, and the connections arrive through `adopt`.
    */
   static async open(
     values: Config,
     tls: ListenerTls,
-    onDefect: (error: unknown) => void,
+    onInternalError: (error: unknown) => void,
     sources: readonly Source[] = ["ingress", "admin"],
     peers?: PartitionPeers,
   ): Promise<Listeners> {
-    const listeners = new Listeners(values, onDefect, peers);
+    const listeners = new Listeners(values, onInternalError, peers);
     try {
       for (const source of sources) listeners.#open.set(source, await listeners.#listen(source, values, tls));
     } catch (error) {
@@ -107,9 +111,9 @@ export class Listeners implements ServerState {
   }
 
   async #listen(source: Source, values: Config, tls: ListenerTls): Promise<Listener> {
-    const reception = new Reception(source, this, this.#onDefect);
+    const gate = new ReadinessGate(source, this, this.#onInternalError);
     const options: HttpServerOptions = {
-      handler: reception.handle,
+      handler: gate.handle,
       source,
       host: values[`${source}.host`],
       port: values[`${source}.port`],
@@ -125,14 +129,14 @@ export class Listeners implements ServerState {
       urlBytesMax: values["ingress.urlBytesMax"],
       requestTimeoutMs: values["ingress.requestTimeout"],
       idleTimeoutMs: values["ingress.idleTimeout"],
-      onDefect: this.#onDefect,
+      onInternalError: this.#onInternalError,
     };
     const server =
       this.#peers === undefined ? await HttpServer.listen(options) : HttpServer.adopting(options);
-    return { server, reception };
+    return { server, reception: gate };
   }
 
-  measure(): Sample[] {
+  measure(): MetricSample[] {
     const connections = this.#open.get("ingress")?.server.use.connections ?? 0;
     return [sample("holdfast_ingress_connections", connections), ...this.#requests.measure()];
   }

@@ -12,14 +12,19 @@ import { join } from "node:path";
 
 import type { Placement } from "@holdfast/engine";
 import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
-import { HoldfastError, shownAddress } from "@holdfast/protocol";
+import { HoldfastError, redactAddress } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
-import { beginLog, forgetMoved, hasMoved as isMarkedMoved, noteMoved } from "@holdfast/storage/backup";
+import {
+  createEmptyLog,
+  clearMovedMarker,
+  isDirectoryMoved as isMarkedMoved,
+  markDirectoryMoved,
+} from "@holdfast/storage/backup";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
-import { type EntryStore, LogMovedError, NO_MARK_BYTES, SharedLog } from "@holdfast/storage/shared";
+import { type EntryStore, LogMovedError, NO_HASH_BYTES, SharedLog } from "@holdfast/storage/shared";
 
-import { backupFiles } from "../backup/backup-place.ts";
+import { openCheckpointFiles } from "../backup/backup-place.ts";
 import { backUp } from "../backup/engine-backup.ts";
 import type { S3Options } from "../backup/s3-address.ts";
 import { systemClock } from "../base/clock.ts";
@@ -33,8 +38,8 @@ import { openReplica, replicaDirectory } from "../cluster/replica.ts";
 import { Engine } from "../engine/engine.ts";
 import { identityKeyPath } from "../invoker/identity-key.ts";
 import { LOG_MARK_KEY } from "../partition/checkpointer.ts";
-import { openEntries, reporting } from "./shared-log-system.ts";
-import { IDENTITY } from "./shared-partitions.ts";
+import { openEntryStore, wrapBackendErrors } from "./shared-log-system.ts";
+import { IDENTITY_KEY_NAME } from "./shared-partitions.ts";
 
 const FILE_MODE = 0o600;
 /** Contains the position at which this copy tries to store its `moved` entry. It is removed when the copy is complete. */
@@ -62,7 +67,7 @@ export type CopyOptions = {
   /** The `cluster.checkpoints` of the source. The copy only reads from it. */
   readonly checkpoints?: (S3Options & { readonly address: string }) | undefined;
   /** Replaces the connection to the backend in tests. */
-  readonly open?: typeof openEntries;
+  readonly open?: typeof openEntryStore;
 };
 
 /** The additional fields are set if the log is one partition of several. */
@@ -83,33 +88,33 @@ export async function copyLogToShared({
   onNotice,
   placement,
   copyId,
-  open = openEntries,
+  open = openEntryStore,
 }: LogCopyOptions): Promise<Copied> {
-  if (!existsSync(join(directory, "log"))) throw invalid(`There is no data in ${directory}`);
+  if (!existsSync(join(directory, "log"))) throw invalidLogCopy(`There is no data in ${directory}`);
   await using opened = new AsyncDisposableStack();
   const data = await openDataDirectory(directory, { onWarning: onNotice });
   opened.defer(() => data.close());
-  const entries = reporting(await open(url, placement?.partition));
+  const entries = wrapBackendErrors(await open(url, placement?.partition));
   opened.defer(() => entries.close());
   await claimEmpty(entries, copyId);
   const engine = await recover(data.log, data.store, placement, opened);
   await engine.checkpoint();
   const position = data.store.appliedPosition();
-  await data.store.commit([{ table: "meta", key: LOG_MARK_KEY, value: NO_MARK_BYTES }], position);
+  await data.store.commit([{ table: "meta", key: LOG_MARK_KEY, value: NO_HASH_BYTES }], position);
   await entries.beginAt(position + 1);
   const key = identityKeyPath(directory);
-  if (existsSync(key)) await entries.agree(IDENTITY, readFileSync(key));
+  if (existsSync(key)) await entries.agree(IDENTITY_KEY_NAME, readFileSync(key));
   await using backup = await backUp(engine, { rateMax: RATE_MAX });
   // The log becomes usable after the last byte. The directory is marked before that, so the two are never both usable.
   const contents = async function* (): AsyncGenerator<Uint8Array> {
     let remaining = backup.bytes;
-    for await (const piece of backup.contents) {
-      remaining -= piece.length;
-      if (remaining <= 0 && placement === undefined) noteMoved(directory, shownAddress(url));
-      yield piece;
+    for await (const chunk of backup.contents) {
+      remaining -= chunk.length;
+      if (remaining <= 0 && placement === undefined) markDirectoryMoved(directory, redactAddress(url));
+      yield chunk;
     }
   };
-  await entries.files.write(checkpointName(position, NO_MARK_BYTES), contents(), backup.bytes);
+  await entries.files.write(checkpointName(position, NO_HASH_BYTES), contents(), backup.bytes);
   return { position, bytes: backup.bytes };
 }
 
@@ -119,13 +124,13 @@ async function claimEmpty(entries: EntryStore, copyId: string | undefined): Prom
   const files = await entries.files.list();
   const isResumed =
     copyId !== undefined && Buffer.from((await entries.recall(COPY_ID)) ?? []).toString() === copyId;
-  if (last >= first || (files.length > 0 && !isResumed)) throw logExists();
+  if (last >= first || (files.length > 0 && !isResumed)) throw logExistsError();
   for (const name of files) await entries.files.remove(name);
   if (copyId !== undefined) await entries.agree(COPY_ID, Buffer.from(copyId));
 }
 
-export function logExists(): HoldfastError {
-  return invalid(
+export function logExistsError(): HoldfastError {
+  return invalidLogCopy(
     "A log already exists at this address",
     "Use a different schema, prefix or name in the address.",
   );
@@ -134,10 +139,10 @@ export function logExists(): HoldfastError {
 /** Copies one log while its servers keep running, and then marks it as moved. */
 export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copied> {
   const { directory, url, onNotice, placement, beforeMove } = options;
-  const { destination = directory, force = false, open = openEntries } = options;
+  const { destination = directory, force = false, open = openEntryStore } = options;
   const bucket = bucketOf(options);
   await using opened = new AsyncDisposableStack();
-  const entries = reporting(await open(url, placement?.partition));
+  const entries = wrapBackendErrors(await open(url, placement?.partition));
   opened.defer(() => entries.close());
   new NodeDisk().makeDirectory(directory);
   const lock = await lockDirectory(directory);
@@ -147,7 +152,7 @@ export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copie
     writer: `copy ${directory}`,
     edition: SHARED_LOG_EDITION,
   });
-  if (log.tail() < log.head()) throw invalid("No log exists at this address");
+  if (log.tail() < log.head()) throw invalidLogCopy("No log exists at this address");
   // A second copy would repeat the work that was in flight. The path alone could be that of another machine.
   const claim = join(directory, CLAIM_FILE);
   const isResumed =
@@ -159,11 +164,11 @@ export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copie
   requireUnmoved();
   // The interrupted copy may have created the local log. It is empty, because no server starts on a marked directory.
   if (isResumed && isMarkedMoved(directory)) rmSync(join(directory, "log"), { recursive: true, force: true });
-  const place = replicaDirectory(directory, onNotice);
+  const location = replicaDirectory(directory, onNotice);
   // Until the copy is complete, a server must not start on this directory.
-  if (!isMarkedMoved(directory)) noteMoved(directory, shownAddress(url));
+  if (!isMarkedMoved(directory)) markDirectoryMoved(directory, redactAddress(url));
   const store = await openReplica({
-    place,
+    place: location,
     log,
     storage: { backend: entries.files, bucket },
     onNotice,
@@ -186,10 +191,10 @@ export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copie
   engine.follow({ position: log.tail(), payload: new Uint8Array(0) });
   await engine.checkpoint();
   const position = store.appliedPosition();
-  const key = await entries.recall(IDENTITY);
+  const key = await entries.recall(IDENTITY_KEY_NAME);
   if (key !== undefined) writeFileSync(identityKeyPath(directory), key, { mode: FILE_MODE });
-  beginLog(join(directory, "log"), position + 1);
-  forgetMoved(directory);
+  createEmptyLog(join(directory, "log"), position + 1);
+  clearMovedMarker(directory);
   rmSync(claim, { force: true });
   return { position, bytes: 0 };
 }
@@ -198,7 +203,7 @@ function bucketOf({ checkpoints, placement, url }: LogCopyOptions): CheckpointSt
   if (checkpoints === undefined) return undefined;
   const { address, ...s3 } = checkpoints;
   const location = placement === undefined ? address : partitionCheckpoints(address, placement.partition);
-  return { files: backupFiles(location, s3), owner: checkpointOwner(url) };
+  return { files: openCheckpointFiles(location, s3), owner: checkpointOwner(url) };
 }
 
 function hasMoved({ end }: SharedLog): boolean {
@@ -227,6 +232,6 @@ async function recover(
   return engine;
 }
 
-export function invalid(message: string, hint = "Nothing was changed."): HoldfastError {
+export function invalidLogCopy(message: string, hint = "Nothing was changed."): HoldfastError {
   return new HoldfastError("config-invalid", {}, { message, hint });
 }

@@ -99,10 +99,10 @@ it("logs an operator's action, how many invocations it affected, and the client 
   );
   await post(`${server.adminUrl}/query`, { query: "SELECT 1" });
   await post(`${server.adminUrl}/invocations/inv_1nothing/cancel`, {});
-  const refused = await logged("operator", "POST /invocations/inv_1nothing/cancel");
-  assert.match(String(refused.fields["outcome"]), /invocation-(not-found|id-invalid)|request-invalid/);
+  const rejected = await logged("operator", "POST /invocations/inv_1nothing/cancel");
+  assert.match(String(rejected.fields["outcome"]), /invocation-(not-found|id-invalid)|request-invalid/);
   assert.match(
-    refused.message,
+    rejected.message,
     /^The admin API rejected the request POST \S+ from 127\.0\.0\.1 \([a-z-]+\)$/,
   );
   assert.equal(lines.filter(({ kind }) => kind === "operator").length, 2);

@@ -4,9 +4,9 @@ import { auditActionText, errorCatalogue, formatDuration, isErrorCode } from "@h
 
 import packageJson from "../../package.json" with { type: "json" };
 import type { OperatorAction } from "../admin/operator-actions.ts";
-import { identityOf, type Problem } from "../admin/problems.ts";
+import { problemKey, type ServerProblem } from "../admin/problems.ts";
 import type { MemberState } from "../cluster/member.ts";
-import { NO_REPEATS, type ServerLog } from "../logging/server-log.ts";
+import { NEVER_SUPPRESSED, type ServerLog } from "../logging/server-log.ts";
 import type { Recovery } from "../partition/processor.ts";
 
 export function logStarted(
@@ -34,7 +34,7 @@ export function logStarted(
 }
 
 /** Returns a listener that logs a line when the leader changes and when the shared log becomes reachable again. */
-export function roleLines(log: ServerLog): (state: MemberState) => void {
+export function roleChangeLogger(log: ServerLog): (state: MemberState) => void {
   let known = "";
   let wasTroubled = false;
   return ({ role, leader, epoch, trouble }) => {
@@ -50,7 +50,7 @@ export function roleLines(log: ServerLog): (state: MemberState) => void {
       ? "This server is now the leader"
       : `${leader.name} is now the leader, and this server is a follower`;
     const message = isOver ? `The shared log is reachable again. ${who}` : who;
-    log.write("info", "cluster", message, { role, leader: leader.name, epoch }, NO_REPEATS);
+    log.write("info", "cluster", message, { role, leader: leader.name, epoch }, NEVER_SUPPRESSED);
   };
 }
 
@@ -67,10 +67,10 @@ export function logStopped(log: ServerLog): void {
 }
 
 /** Logs the start or the resolution of a problem. `lastedMs` is its duration if it has been resolved. */
-export function logProblem(log: ServerLog, problem: Problem, lastedMs: number | undefined): void {
+export function logProblem(log: ServerLog, problem: ServerProblem, lastedMs: number | undefined): void {
   const { code, message, deployment, certificate } = problem;
   const fields = { code, deployment, certificate };
-  const group = identityOf(problem);
+  const group = problemKey(problem);
   if (lastedMs === undefined)
     log.write(code === "failed" ? "error" : "warn", "problem", message, fields, group);
   else
@@ -88,7 +88,7 @@ export function logOperator(log: ServerLog, did: OperatorAction): void {
   const isDone = outcome === "done";
   // Suppress repeats of rejected actions, because any client can send any number of them. Log every completed action,
   // because operators need the ID of each affected invocation.
-  const group = isDone || filter !== undefined ? NO_REPEATS : `${from} ${outcome}`;
+  const group = isDone || filter !== undefined ? NEVER_SUPPRESSED : `${from} ${outcome}`;
   const why = reason === undefined ? "" : `, reason: ${reason}`;
   log.write("info", "operator", `${operatorText(did)}${isDone ? "" : ` (${outcome})`}${why}`, did, group);
 }

@@ -8,7 +8,7 @@ import { object, serve, service, TerminalError } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { Holdfast } from "../embedded/holdfast.ts";
-import { families } from "../metrics/families.ts";
+import { metricFamilies } from "../metrics/families.ts";
 import { readMetrics } from "../metrics/testing/read-metrics.ts";
 import { loadConfig } from "./config.ts";
 import { startServer, type RunningServer } from "./server.ts";
@@ -112,13 +112,13 @@ test("events are counted per handler, and invocation counts survive a restart", 
 
 test("rejected requests are counted by error code, including requests that cannot be parsed", async (t) => {
   const server = await start(t, new TemporaryDirectory().path);
-  const refused = 'holdfast_ingress_refused_requests_total{error="service-not-found"}';
-  assert.equal((await scrape(server))(refused), 0);
+  const rejected = 'holdfast_ingress_refused_requests_total{error="service-not-found"}';
+  assert.equal((await scrape(server))(rejected), 0);
   assert.equal(await call(server, "/nothing/here"), 404);
   assert.equal(await call(server, "/shop/refuse"), 500);
   assert.equal((await fetch(`${server.ingressUrl}/shop/pay`, { method: "PROPFIND" })).status, 405);
   const value = await scrape(server);
-  assert.equal(value(refused), 1);
+  assert.equal(value(rejected), 1);
   assert.equal(value('holdfast_ingress_refused_requests_total{error="method-not-allowed"}'), 1);
   assert.equal(value('holdfast_ingress_requests_total{status="404"}'), 1);
   // A handler failure is not a rejection.
@@ -194,7 +194,7 @@ test("every defined metric is reported", async (t) => {
   // These need a shared log, a backup or an incident. `prometheus.long.test.ts` covers them.
   // `merged-routes.test.ts` covers the metrics of partitions.
   const elsewhere = /^holdfast_(cluster_|partition_|kafka_|outbox_|backup_|incident$)/;
-  const expected = Object.keys(families).filter((name) => !elsewhere.test(name));
+  const expected = Object.keys(metricFamilies).filter((name) => !elsewhere.test(name));
   const missing = expected.filter((name) => !text.includes(`# TYPE ${name} `));
   assert.deepEqual(missing, [], "no sample() has these names");
 });

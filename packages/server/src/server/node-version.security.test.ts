@@ -18,10 +18,10 @@ describe("the server's Node version", () => {
     ["25.10.0", undefined],
     ["26.0.0", undefined],
   ];
-  for (const [version, refusal] of rows) {
-    it(`${version} is ${refusal === undefined ? "accepted" : "refused"}`, () => {
-      if (refusal === undefined) requireSafeNode(version);
-      else assert.throws(() => requireSafeNode(version), { code: "runtime-unsupported", message: refusal });
+  for (const [version, rejection] of rows) {
+    it(`${version} is ${rejection === undefined ? "accepted" : "refused"}`, () => {
+      if (rejection === undefined) requireSafeNode(version);
+      else assert.throws(() => requireSafeNode(version), { code: "runtime-unsupported", message: rejection });
     });
   }
 

@@ -5,13 +5,13 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-type Mended = {
+type SecurityFix = {
   /** The first fixed version of each release line. Release lines that are not listed were never affected. */
   readonly since: readonly string[];
   readonly what: string;
 };
 
-const HOLES: readonly Mended[] = [
+const SECURITY_FIXES: readonly SecurityFix[] = [
   {
     since: ["24.13.0", "25.3.0"],
     what: "CVE-2025-59466: a stack overflow caused by a caller's input crashes the process even if it is caught",
@@ -29,7 +29,7 @@ export function requireSafeNode(version: string): void {
   const [major = 0] = numbersOf(version);
   if (major < MAJOR_MIN) throw unsupported(version, `Node ${MAJOR_MIN} or newer is required`);
   // A pre-release or custom build is treated as the version in its name.
-  const hole = HOLES.findLast(({ since }) =>
+  const hole = SECURITY_FIXES.findLast(({ since }) =>
     since.some((fixed) => numbersOf(fixed)[0] === major && isBefore(version, fixed)),
   );
   if (hole !== undefined) throw unsupported(version, `this version has a known vulnerability (${hole.what})`);

@@ -2,18 +2,18 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { it } from "node:test";
 
-import { noteMoved } from "@holdfast/storage/backup";
+import { markDirectoryMoved } from "@holdfast/storage/backup";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { loadConfig } from "./config.ts";
-import { openOwnDirectory, requireCopyOf } from "./own-directory.ts";
+import { openMemberDirectory, requireSameLog } from "./own-directory.ts";
 
 it("the default directory is skipped if it is in use or was copied into a shared log", async () => {
   using folder = new TemporaryDirectory();
   const data = folder.file("data");
   const config = loadConfig();
   const open = (source: "default" | "argument") =>
-    openOwnDirectory({
+    openMemberDirectory({
       ...config,
       values: { ...config.values, data, "log.url": "postgres://db/holdfast" },
       sources: { ...config.sources, data: source },
@@ -22,7 +22,7 @@ it("the default directory is skipped if it is in use or was copied into a shared
   const paths = [];
   await using held = new AsyncDisposableStack();
   for (const isMoved of [false, true, true]) {
-    if (isMoved) noteMoved(data, "postgres://db/holdfast");
+    if (isMoved) markDirectoryMoved(data, "postgres://db/holdfast");
     const { path, lock } = await open("default");
     paths.push(path);
     if (!isMoved || paths.length === 3) await lock.release();
@@ -36,11 +36,11 @@ it("the default directory is skipped if it is in use or was copied into a shared
 
 it("a copy of one shared log cannot be used with another", () => {
   using folder = new TemporaryDirectory();
-  requireCopyOf("one", folder.path);
-  requireCopyOf("one", folder.path);
-  assert.throws(() => requireCopyOf("two", folder.path), {
+  requireSameLog("one", folder.path);
+  requireSameLog("one", folder.path);
+  assert.throws(() => requireSameLog("two", folder.path), {
     code: "config-invalid",
     message: /a different shared log/,
   });
-  requireCopyOf("one", folder.path);
+  requireSameLog("one", folder.path);
 });

@@ -8,9 +8,9 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 
-import { HoldfastError, shownAddress } from "@holdfast/protocol";
-import { hasMoved, noteMoved } from "@holdfast/storage/backup";
-import { DirectoryLockedError, readLayout, requireNoObstacle } from "@holdfast/storage/data-directory";
+import { HoldfastError, redactAddress } from "@holdfast/protocol";
+import { isDirectoryMoved, markDirectoryMoved } from "@holdfast/storage/backup";
+import { DirectoryLockedError, readLayout, requireFileTypes } from "@holdfast/storage/data-directory";
 import { lockDirectory, type DirectoryLock, NodeDisk } from "@holdfast/storage/internals";
 
 import type { LoadedConfig } from "./config.ts";
@@ -21,7 +21,7 @@ const NAME_FILE = "server-name";
 const LOG_FILE = "shared-log";
 const FILE_MODE = 0o600;
 
-export type OwnDirectory = {
+export type MemberDirectory = {
   readonly path: string;
   readonly lock: DirectoryLock;
   /** The server's name, which is unique to this directory. */
@@ -33,23 +33,23 @@ export type OwnDirectory = {
  * the default directory if its data was copied into a shared log. `name` is set for a partition, which has the name of its
  * server and never uses another directory.
  */
-export async function openOwnDirectory(
+export async function openMemberDirectory(
   { values, sources }: LoadedConfig,
   name?: string,
-): Promise<OwnDirectory> {
+): Promise<MemberDirectory> {
   const isDefault = sources.data === "default" && name === undefined;
   for (let number = 1; ; number++) {
     const path = number === 1 ? values.data : `${values.data}-${number}`;
-    requireNoObstacle(path);
+    requireFileTypes(path);
     new NodeDisk().makeDirectory(path);
     try {
       const lock = await lockDirectory(path);
       const hasOwnLog = existsSync(join(path, "log")) || readLayout(path) !== undefined;
-      if (hasOwnLog && hasMoved(path) && isDefault) {
+      if (hasOwnLog && isDirectoryMoved(path) && isDefault) {
         await lock.release();
         continue;
       }
-      if (!hasOwnLog) noteMoved(path, shownAddress(values["log.url"]));
+      if (!hasOwnLog) markDirectoryMoved(path, redactAddress(values["log.url"]));
       return { path, lock, name: name ?? nameOf(path, values["cluster.name"]) };
     } catch (error) {
       const mayMove = error instanceof DirectoryLockedError && isDefault;
@@ -63,7 +63,7 @@ export async function openOwnDirectory(
  * would appear to have lost entries. The copy is not overwritten, because it might be the only remaining copy if the
  * database was lost.
  */
-export function requireCopyOf(logId: string, directory: string): void {
+export function requireSameLog(logId: string, directory: string): void {
   const path = join(directory, LOG_FILE);
   if (!existsSync(path)) writeFileSync(path, logId, { mode: FILE_MODE });
   if (readFileSync(path, "utf8") === logId) return;
@@ -73,9 +73,9 @@ export function requireCopyOf(logId: string, directory: string): void {
 }
 
 /** Returns the server's name. A random suffix distinguishes two servers that were given the same name. */
-function nameOf(directory: string, given: string): string {
+function nameOf(directory: string, input: string): string {
   const path = join(directory, NAME_FILE);
   if (!existsSync(path)) writeFileSync(path, randomBytes(2).toString("hex"), { mode: FILE_MODE });
-  const name = (given || hostname()).replaceAll(/[^\w.-]/g, "-").slice(0, 50);
+  const name = (input || hostname()).replaceAll(/[^\w.-]/g, "-").slice(0, 50);
   return `${name}-${readFileSync(path, "utf8").trim()}`;
 }

@@ -40,6 +40,6 @@ export function partitionConfig(
 }
 
 /** Returns the settings that operators see, which are those of the whole server. */
-export function shownConfig(config: LoadedConfig): LoadedConfig {
+export function serverWideConfig(config: LoadedConfig): LoadedConfig {
   return { ...config, values: config.serverValues ?? config.values };
 }

@@ -2,12 +2,12 @@
 
 import { receiveForwarded, routePeerRequests } from "../cluster/forwarding.ts";
 import { receiveCalls } from "../cluster/linked-calls.ts";
-import { LocalServer } from "../cluster/local-socket.ts";
-import type { Node } from "../cluster/node.ts";
+import { LocalSocketServer } from "../cluster/local-socket.ts";
+import type { ClusterNode } from "../cluster/node.ts";
 import type { PartitionLeader, PartitionPeers } from "../cluster/partition-peers.ts";
 import { PeerServer } from "../cluster/peer-link.ts";
 import type { Listeners } from "./listeners.ts";
-import type { Handlers } from "./served-engine.ts";
+import type { ApiHandlers } from "./served-engine.ts";
 
 export type PartitionHost = {
   /** Ends a phase of the shutdown. Resolves when the server's other partitions have also ended it, or after `ms`. */
@@ -24,9 +24,9 @@ export type PartitionHost = {
 };
 
 /** What a process on a shared log tells the other processes of its server. */
-export type Notice =
+export type SiblingNotice =
   /** The address of this process. */
-  | { readonly kind: "address"; readonly node: Node }
+  | { readonly kind: "address"; readonly node: ClusterNode }
   /** Another server has named the leader of a partition. */
   | ({ readonly kind: "heard"; readonly partition: number } & PartitionLeader)
   /** The result of `Member.whyBehind` has changed. */
@@ -40,29 +40,29 @@ export type SharedLogHost = {
   /** The name of the server, which all of its processes use. */
   readonly name: string;
   /** The addresses of the server's processes, by partition. */
-  readonly siblings: ReadonlyMap<number, Node>;
-  readonly tell: (notice: Notice) => void;
+  readonly siblings: ReadonlyMap<number, ClusterNode>;
+  readonly tell: (notice: SiblingNotice) => void;
   readonly onRest: (listener: () => void) => void;
 };
 
 /** Opens the port and the socket on which a partition that has its own log serves the other processes of this machine. */
 export async function servePeers(
   { peers, epoch, onLeader }: PartitionHost,
-  handlers: Handlers,
-  onDefect: (error: unknown) => void,
+  handlers: ApiHandlers,
+  onInternalError: (error: unknown) => void,
   opened: AsyncDisposableStack,
 ): Promise<void> {
   const host = "127.0.0.1";
   const { partition } = peers.placement;
-  const upgrades = peers.upgrades(receiveCalls(() => handlers.ingress, onDefect, partition));
-  const forwarded = receiveForwarded((source) => handlers[source], onDefect, partition);
+  const upgrades = peers.upgrades(receiveCalls(() => handlers.ingress, onInternalError, partition));
+  const forwarded = receiveForwarded((source) => handlers[source], onInternalError, partition);
   const server = await PeerServer.listen(
     { host, port: 0, secret: peers.secret },
     routePeerRequests(forwarded, peers.requests(forwarded)),
     upgrades,
   );
   opened.defer(() => server.close());
-  const local = await LocalServer.listen(peers.secret, upgrades);
+  const local = await LocalSocketServer.listen(peers.secret, upgrades);
   opened.defer(() => local?.close());
   onLeader({
     leader: { name: `partition-${partition}`, host, port: server.port, socketName: local?.name },

@@ -6,11 +6,11 @@ import { it } from "node:test";
 import { event, handler, object, service, workflow } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
-import { documentsUnder } from "../engine/documents.ts";
+import { listDocuments } from "../engine/documents.ts";
 import { defaultCallLimits } from "../ingress/ingress-settings.ts";
-import { Delivery } from "../kafka/delivery.ts";
-import { consumptionOf } from "../kafka/properties.ts";
-import { removalOf } from "../kafka/stored.ts";
+import { RecordDelivery } from "../kafka/delivery.ts";
+import { consumerConfig } from "../kafka/properties.ts";
+import { subscriptionRemoval } from "../kafka/stored.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
 const post = async (url: string, body?: unknown, headers = {}) => {
@@ -111,9 +111,9 @@ it("delivers Kafka records in order, with back-pressure, and records conflicts",
   const subscribe = (name: string, sink: string, consumption) => {
     const subscription = { id: `sub_${name}`, topic: "t", service: name, handler: sink };
     const parts = { engine: servers[0].engine, limits: defaultCallLimits, subscription };
-    const delivery = new Delivery(
+    const delivery = new RecordDelivery(
       { ...parts, onFailure: (one) => failures.push(one) },
-      { ...consumptionOf({}), ...consumption },
+      { ...consumerConfig({}), ...consumption },
     );
     const deliver = async (...offsets: number[]) => {
       for (const offset of offsets) {
@@ -145,7 +145,7 @@ it("delivers Kafka records in order, with back-pressure, and records conflicts",
   }
   const { delivery, deliver } = subscribe("order", "run", { backlogMax: 100, isOrdered: false });
   await deliver(7, 8);
-  await until(() => delivery.noteConflicts(signal).then(() => failures.length > 0 && notes.length > 0));
+  await until(() => delivery.recordConflicts(signal).then(() => failures.length > 0 && notes.length > 0));
   assert.deepEqual([failures.map(({ offset }) => offset), notes], [["8"], [7]]);
 });
 
@@ -154,7 +154,10 @@ it("does not let an invalid Kafka record take the key of a workflow in another p
   const failures = [];
   const subscription = { id: "sub_1", topic: "t", service: "order", handler: "run" };
   const parts = { engine: servers[0].engine, limits: defaultCallLimits, subscription };
-  const delivery = new Delivery({ ...parts, onFailure: (one) => failures.push(one) }, consumptionOf({}));
+  const delivery = new RecordDelivery(
+    { ...parts, onFailure: (one) => failures.push(one) },
+    consumerConfig({}),
+  );
   const common = { partition: 0, timestamp: 0n, key: Buffer.from(keyIn(1)), headers: [] };
   for (const [offset, text] of ["{", "2", "3"].entries())
     await delivery.deliver(
@@ -163,7 +166,7 @@ it("does not let an invalid Kafka record take the key of a workflow in another p
       t.signal,
       {},
     );
-  await until(() => delivery.noteConflicts(t.signal).then(() => failures.length > 1));
+  await until(() => delivery.recordConflicts(t.signal).then(() => failures.length > 1));
   assert.deepEqual(
     failures.map(({ offset }) => offset),
     ["0", "2"],
@@ -177,16 +180,16 @@ it("discards a conflict that arrives after its subscription was deleted", async 
   const { engine } = servers[0];
   const subscription = { id: "sub_1", topic: "t", service: "order", handler: "run" };
   const parts = { engine, limits: defaultCallLimits, subscription, onFailure: () => {} };
-  const delivery = new Delivery(parts, consumptionOf({}));
+  const delivery = new RecordDelivery(parts, consumerConfig({}));
   const record = { partition: 0, timestamp: 0n, key: Buffer.from(keyIn(1)), value: Buffer.from("1") };
   await stop(1);
   for (const offset of [0n, 1n])
     await delivery.deliver("topic", { ...record, offset, headers: [] }, t.signal, {});
-  await engine.propose({ kind: "keep-documents" }, removalOf(engine.tables, subscription.id));
+  await engine.propose({ kind: "keep-documents" }, subscriptionRemoval(engine.tables, subscription.id));
   const { received } = engine.tables.partitions.link(1);
   await start(1);
   await until(() => engine.tables.partitions.link(1).received > received);
-  assert.deepEqual(documentsUnder(engine.tables, "kafka/", 10), []);
+  assert.deepEqual(listDocuments(engine.tables, "kafka/", 10), []);
 });
 
 it("sends the event of an outbox row once, to a subscriber whose partition is unavailable", async (t) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { JOURNALS_END } from "@holdfast/protocol";
+import { JOURNAL_EXPORT_END } from "@holdfast/protocol";
 import { object, serve, TerminalError } from "@holdfast/sdk";
 import { freePort, until } from "@holdfast/testkit";
 
@@ -63,7 +63,7 @@ it("counts, checks and protects the invocations of all partitions, and never rep
   assert.deepEqual([report.total, report.incompatible, report.groups.map(({ count }) => count)], [3, 3, [3]]);
   assert.equal((await ok("POST", "/check", { url, filter: { ids: [ids[1].slice(0, 30)] } })).total, 1);
   const lines = (await ok("POST", "/journals", {})).trim().split("\n");
-  assert.equal(lines.pop(), JOURNALS_END);
+  assert.equal(lines.pop(), JOURNAL_EXPORT_END);
   assert.deepEqual(lines.map((line) => JSON.parse(line).id).toSorted(), ids.toSorted());
 
   await register(url);

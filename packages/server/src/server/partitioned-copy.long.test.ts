@@ -4,13 +4,13 @@ import { it } from "node:test";
 
 import { evenLayout } from "@holdfast/engine";
 import { service } from "@holdfast/sdk";
-import { hasMoved } from "@holdfast/storage/backup";
+import { isDirectoryMoved } from "@holdfast/storage/backup";
 import { createLayout } from "@holdfast/storage/data-directory";
-import { EntryMemory, MemoryEntries } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore } from "@holdfast/storage/shared";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { copyToShared } from "./partitioned-copy.ts";
-import { COPIED } from "./shared-partitions.ts";
+import { COPY_COMPLETE_NAME } from "./shared-partitions.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
 it("completes a copy into a shared log that crashed before or after any request", async (t) => {
@@ -30,7 +30,7 @@ it("completes a copy into a shared log that crashed before or after any request"
     const options = (carry?) => ({
       directory,
       url: "postgres://db/shop",
-      open: async (_url, partition) => new MemoryEntries(logs[partition] ?? base, carry),
+      open: async (_url, partition) => new MemoryEntryStore(logs[partition] ?? base, carry),
       onNotice() {},
     });
     let remaining = step;
@@ -45,7 +45,7 @@ it("completes a copy into a shared log that crashed before or after any request"
     hasCrashed = remaining < 0;
     if (hasCrashed) await assert.doesNotReject(copyToShared(options()), `step ${step}`);
     assert.deepEqual(
-      [hasMoved(directory), base.values.has(COPIED), logs.map(({ files }) => files.size)],
+      [isDirectoryMoved(directory), base.values.has(COPY_COMPLETE_NAME), logs.map(({ files }) => files.size)],
       [true, true, [1, 1]],
     );
     rmSync(directory, { recursive: true });

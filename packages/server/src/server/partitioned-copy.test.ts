@@ -8,9 +8,9 @@ import { it } from "node:test";
 import { evenLayout } from "@holdfast/engine";
 import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
 import { object } from "@holdfast/sdk";
-import { hasMoved, noteMoved, replaceStore } from "@holdfast/storage/backup";
+import { isDirectoryMoved, markDirectoryMoved, replaceStore } from "@holdfast/storage/backup";
 import { createLayout, partitionDirectory } from "@holdfast/storage/data-directory";
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { copyLogToDirectory } from "./log-copy.ts";
@@ -52,12 +52,12 @@ async function prepare(t) {
   createLayout(source, { ...evenLayout(2), generation: 1 });
   await increment(t, source);
   const [base, logs] = [new EntryMemory(), [new EntryMemory(), new EntryMemory()]];
-  const open = async (_url: string, partition?: number) => new MemoryEntries(logs[partition] ?? base);
+  const open = async (_url: string, partition?: number) => new MemoryEntryStore(logs[partition] ?? base);
   const options = (directory: string) => ({ directory, url: "postgres://db/shop", open, onNotice() {} });
   const openLogs = () =>
     Promise.all(
       logs.map((log) =>
-        SharedLog.open({ store: new MemoryEntries(log), writer: "server", edition: SHARED_LOG_EDITION }),
+        SharedLog.open({ store: new MemoryEntryStore(log), writer: "server", edition: SHARED_LOG_EDITION }),
       ),
     );
   const lead = async (): Promise<void> => {
@@ -75,7 +75,7 @@ it("repeats an interrupted copy into a shared log, with the changes made since t
   const snapshot = folder.file("snapshot");
   cpSync(source, snapshot, { recursive: true });
   await copyToShared(options(source));
-  assert.deepEqual([hasMoved(source), logs[0].files.size], [true, 1]);
+  assert.deepEqual([isDirectoryMoved(source), logs[0].files.size], [true, 1]);
   await assert.rejects(copyToShared(options(snapshot)), /already exists/);
   await lead();
   await assert.rejects(copyToDirectory(options(snapshot)), /already contains data/);
@@ -89,14 +89,14 @@ it("completes a copy whose claim arrives late, even after an attempt at another 
   const delaying = async (url, partition) =>
     Object.assign(await options(source).open(url, partition), {
       async put(...entry) {
-        deliver = () => MemoryEntries.prototype.put.apply(this, entry);
+        deliver = () => MemoryEntryStore.prototype.put.apply(this, entry);
         throw new Error("timed out");
       },
     });
   await assert.rejects(copyToShared({ ...options(source), open: delaying }), /timed out/);
   const other = new EntryMemory();
   const openOther = async (_url, partition) =>
-    partition === undefined ? new MemoryEntries(other) : assert.fail("interrupted");
+    partition === undefined ? new MemoryEntryStore(other) : assert.fail("interrupted");
   await assert.rejects(copyToShared({ ...options(source), open: openOther }), /interrupted/);
   assert.equal(await deliver(), "stored");
   await copyToShared(options(source));
@@ -110,8 +110,8 @@ it("does not finish an abandoned copy after the directory has moved to another a
   logs[1].isStandbyAway = true;
   await assert.rejects(copyToShared(options(source)), { name: "LogUnreachableError" });
   const others = [new EntryMemory(), new EntryMemory(), new EntryMemory()];
-  const crashing = async (request) => (hasMoved(source) ? assert.fail("crashed") : request());
-  const open = async (_url, partition = 2) => new MemoryEntries(others[partition], crashing);
+  const crashing = async (request) => (isDirectoryMoved(source) ? assert.fail("crashed") : request());
+  const open = async (_url, partition = 2) => new MemoryEntryStore(others[partition], crashing);
   await assert.rejects(copyToShared({ ...options(source), open }), /crashed/);
   await assert.rejects(copyToShared(options(source)), { name: "DirectoryMovedError" });
 });
@@ -131,7 +131,7 @@ it("moves no log unless all can be loaded, and uses the replicas of a stopped se
   for (const [partition, log] of logs.entries()) {
     const path = partitionDirectory(server, SHARED_GENERATION, partition);
     mkdirSync(path, { recursive: true });
-    await replaceStore(new MemoryEntries(log).files.read([...log.files.keys()][0]), path);
+    await replaceStore(new MemoryEntryStore(log).files.read([...log.files.keys()][0]), path);
   }
   // With `cluster.checkpoints`, the backend has no checkpoints.
   logs[1].files.clear();
@@ -193,7 +193,7 @@ it("repeats a copy that was interrupted after it had created the local log", asy
     // A directory that a server may have used keeps its log.
     writeFileSync(join(directory, "copying"), String(position));
     await assert.rejects(copy(), /already contains data/);
-    noteMoved(directory, "postgres://db/shop");
+    markDirectoryMoved(directory, "postgres://db/shop");
     assert.equal((await copy()).position, position);
   }
   assert.deepEqual(await increment(t, back), [2, 2]);
@@ -220,10 +220,10 @@ it("does not claim an address whose main log is missing", async (t) => {
   const empty = new EntryMemory();
   const openMain = async (inspect) => {
     inspect(["", "_p0", "_p1"]);
-    return new MemoryEntries(empty);
+    return new MemoryEntryStore(empty);
   };
   const open = async (_url, partition) =>
-    partition === undefined ? openMainLog(openMain) : new MemoryEntries(logs[partition]);
+    partition === undefined ? openMainLog(openMain) : new MemoryEntryStore(logs[partition]);
   await assert.rejects(copyToShared({ ...options(folder.file("other")), open }), /main log .* is missing/);
-  assert.deepEqual(await new MemoryEntries(empty).read(1), []);
+  assert.deepEqual(await new MemoryEntryStore(empty).read(1), []);
 });

@@ -7,9 +7,14 @@ import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 
-import type { Layout } from "@holdfast/engine";
-import { shownAddress } from "@holdfast/protocol";
-import { forgetMoved, hasMoved, noteMoved, requireNotMoved } from "@holdfast/storage/backup";
+import type { PartitionLayout } from "@holdfast/engine";
+import { redactAddress } from "@holdfast/protocol";
+import {
+  clearMovedMarker,
+  isDirectoryMoved,
+  markDirectoryMoved,
+  requireNotMoved,
+} from "@holdfast/storage/backup";
 import {
   partitionDirectories,
   partitionDirectory,
@@ -22,21 +27,26 @@ import {
   type EntryStore,
   newMarkerId,
   type PartitionMarker,
-  putMarker,
-  readMarker,
+  putPartitionMarker,
+  readPartitionMarker,
 } from "@holdfast/storage/shared";
 
 import { identityKeyPath } from "../invoker/identity-key.ts";
 import {
   copyLogToDirectory,
   copyLogToShared,
-  invalid,
-  logExists,
+  invalidLogCopy,
+  logExistsError,
   type Copied,
   type CopyOptions,
 } from "./log-copy.ts";
-import { openEntries, reporting } from "./shared-log-system.ts";
-import { COPIED, IDENTITY, requirePartitionLogs, SHARED_GENERATION } from "./shared-partitions.ts";
+import { openEntryStore, wrapBackendErrors } from "./shared-log-system.ts";
+import {
+  COPY_COMPLETE_NAME,
+  IDENTITY_KEY_NAME,
+  requirePartitionLogs,
+  SHARED_GENERATION,
+} from "./shared-partitions.ts";
 
 export type { Copied, CopyOptions };
 
@@ -53,28 +63,31 @@ const GENERATION = 1;
  * and with `config-invalid` if a log already exists at the address.
  */
 export async function copyToShared(options: CopyOptions): Promise<Copied> {
-  const { directory, url, open = openEntries } = options;
+  const { directory, url, open = openEntryStore } = options;
   if (readLayout(directory) === undefined) return await copyLogToShared(options);
   await using opened = new AsyncDisposableStack();
   opened.adopt(await lockDirectory(directory), (lock) => lock.release());
   const { generation, ...layout } = readLayout(directory) as StoredLayout;
-  const base = opened.adopt(reporting(await open(url)), (entries) => entries.close());
+  const base = opened.adopt(wrapBackendErrors(await open(url)), (entries) => entries.close());
   const places = Array.from({ length: layout.count }, (_, partition) => ({
     directory: partitionDirectory(directory, generation, partition),
     placement: { ...layout, partition },
   }));
   const copies: Copied[] = [];
   // The directory is marked only when all partitions have arrived, so a copy that finds the mark has only to finish.
-  if (!hasMoved(directory) || !isClaimed(join(directory, EXPORT_FILE), await readMarker(base))) {
+  if (
+    !isDirectoryMoved(directory) ||
+    !isClaimed(join(directory, EXPORT_FILE), await readPartitionMarker(base))
+  ) {
     requireNotMoved(directory);
     const copyId = await claimAddress(base, directory, layout);
     for (const place of places) copies.push(await copyLogToShared({ ...options, ...place, copyId }));
     await requirePartitionLogs(base, options, layout.count);
     const key = identityKeyPath(directory);
-    if (existsSync(key)) await base.agree(IDENTITY, readFileSync(key));
+    if (existsSync(key)) await base.agree(IDENTITY_KEY_NAME, readFileSync(key));
   }
-  for (const each of [{ directory }, ...places]) noteMoved(each.directory, shownAddress(url));
-  await base.agree(COPIED, Buffer.from("yes"));
+  for (const each of [{ directory }, ...places]) markDirectoryMoved(each.directory, redactAddress(url));
+  await base.agree(COPY_COMPLETE_NAME, Buffer.from("yes"));
   rmSync(join(directory, EXPORT_FILE));
   return sumOf(copies, layout.count);
 }
@@ -83,7 +96,7 @@ export async function copyToShared(options: CopyOptions): Promise<Copied> {
  * Returns the ID of the new shared log, or of the one that an interrupted copy of this directory has left incomplete. The ID
  * is recorded in the directory before the backend can store it, so a repeated copy always recognizes its own marker.
  */
-async function claimAddress(base: EntryStore, directory: string, layout: Layout): Promise<string> {
+async function claimAddress(base: EntryStore, directory: string, layout: PartitionLayout): Promise<string> {
   const path = join(directory, EXPORT_FILE);
   const record = (id: string): string => {
     appendFileSync(path, `\n${id}`, FILE);
@@ -91,16 +104,16 @@ async function claimAddress(base: EntryStore, directory: string, layout: Layout)
     return id;
   };
   const marker =
-    (await readMarker(base)) ??
-    (await putMarker(base, layout, true, record(newMarkerId()))) ??
-    (await readMarker(base));
+    (await readPartitionMarker(base)) ??
+    (await putPartitionMarker(base, layout, true, record(newMarkerId()))) ??
+    (await readPartitionMarker(base));
   if (
     marker?.isCopy !== true ||
     !claimsIn(path).includes(marker.id) ||
     !isDeepStrictEqual(marker.layout, layout) ||
-    (await base.recall(COPIED)) !== undefined
+    (await base.recall(COPY_COMPLETE_NAME)) !== undefined
   )
-    throw logExists();
+    throw logExistsError();
   return record(marker.id);
 }
 
@@ -110,13 +123,14 @@ async function claimAddress(base: EntryStore, directory: string, layout: Layout)
  */
 export async function copyToDirectory(options: CopyOptions): Promise<Copied> {
   await using opened = new AsyncDisposableStack();
-  const base = opened.adopt(reporting(await (options.open ?? openEntries)(options.url)), (entries) =>
-    entries.close(),
+  const base = opened.adopt(
+    wrapBackendErrors(await (options.open ?? openEntryStore)(options.url)),
+    (entries) => entries.close(),
   );
-  const marker = await readMarker(base);
+  const marker = await readPartitionMarker(base);
   if (marker === undefined) return await copyLogToDirectory(options);
-  if (marker.isCopy && (await base.recall(COPIED)) === undefined)
-    throw invalid(
+  if (marker.isCopy && (await base.recall(COPY_COMPLETE_NAME)) === undefined)
+    throw invalidLogCopy(
       "The copy into this shared log is incomplete",
       "Use the directory from which it was copied.",
     );
@@ -147,11 +161,11 @@ async function copyPartitions(
       ...paths.map((path) => join(path, "log")),
     ].some((path) => existsSync(path));
   if (hasData && !isClaimed(join(directory, IMPORT_FILE), marker))
-    throw invalid(`${directory} already contains data`, "Choose an empty directory.");
+    throw invalidLogCopy(`${directory} already contains data`, "Choose an empty directory.");
   writeFileSync(join(directory, IMPORT_FILE), marker.id, FILE);
-  noteMoved(directory, shownAddress(url));
+  markDirectoryMoved(directory, redactAddress(url));
   const remaining = [...paths.entries()].filter(
-    ([, path]) => !existsSync(join(path, "log")) || hasMoved(path),
+    ([, path]) => !existsSync(join(path, "log")) || isDirectoryMoved(path),
   );
   // The servers stop for good when the first log has moved, so no log moves until all partitions have been loaded.
   const loaded = Promise.withResolvers<void>();
@@ -179,10 +193,10 @@ async function copyPartitions(
     if (result.status === "rejected") throw result.reason;
     return result.value;
   });
-  const key = await base.recall(IDENTITY);
+  const key = await base.recall(IDENTITY_KEY_NAME);
   if (key !== undefined) writeFileSync(identityKeyPath(directory), key, FILE);
   writeLayout(directory, { ...layout, generation });
-  forgetMoved(directory);
+  clearMovedMarker(directory);
   rmSync(join(directory, IMPORT_FILE));
   return sumOf(copies, layout.count);
 }

@@ -1,38 +1,38 @@
 /** Logs each server problem once when it starts and once when it is resolved. */
 
-import { identityOf, type Problem } from "../admin/problems.ts";
+import { problemKey, type ServerProblem } from "../admin/problems.ts";
 
 /** The interval between checks. */
 const INTERVAL_MS = 1_000;
 
-type Tell = (problem: Problem, lastedMs: number | undefined) => void;
+type ProblemListener = (problem: ServerProblem, lastedMs: number | undefined) => void;
 
 export class ProblemLog {
-  readonly #find: () => readonly Problem[];
-  readonly #tell: Tell;
+  readonly #find: () => readonly ServerProblem[];
+  readonly #notify: ProblemListener;
   readonly #timer: NodeJS.Timeout;
-  /** The problems found by the last check and when each was first seen, keyed by `identityOf`. */
-  readonly #known = new Map<string, { readonly problem: Problem; readonly since: number }>();
+  /** The problems found by the last check and when each was first seen, keyed by `problemKey`. */
+  readonly #known = new Map<string, { readonly problem: ServerProblem; readonly since: number }>();
 
-  /** `tell` is called when a problem starts, and again with its duration when it is resolved. */
-  constructor(find: () => readonly Problem[], tell: Tell) {
+  /** `notify` is called when a problem starts, and again with its duration when it is resolved. */
+  constructor(find: () => readonly ServerProblem[], notify: ProblemListener) {
     this.#find = find;
-    this.#tell = tell;
-    this.#timer = setInterval(() => this.look(), INTERVAL_MS).unref();
+    this.#notify = notify;
+    this.#timer = setInterval(() => this.poll(), INTERVAL_MS).unref();
   }
 
-  look(): void {
+  poll(): void {
     const now = performance.now();
-    const found = new Map(this.#find().map((problem) => [identityOf(problem), problem]));
+    const found = new Map(this.#find().map((problem) => [problemKey(problem), problem]));
     for (const [identity, problem] of found) {
       const since = this.#known.get(identity)?.since;
-      if (since === undefined) this.#tell(problem, undefined);
+      if (since === undefined) this.#notify(problem, undefined);
       this.#known.set(identity, { problem, since: since ?? now });
     }
     for (const [identity, { problem, since }] of this.#known) {
       if (found.has(identity)) continue;
       this.#known.delete(identity);
-      this.#tell(problem, Math.round(now - since));
+      this.#notify(problem, Math.round(now - since));
     }
   }
 

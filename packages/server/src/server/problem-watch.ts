@@ -1,7 +1,7 @@
 /** Collects all problems of a server and its environment. The health endpoint, the log and the metrics report them. */
 
 import type { ClusterAccess } from "../admin/admin-settings.ts";
-import { problemsOf, type Problem } from "../admin/problems.ts";
+import { serverProblems, type ServerProblem } from "../admin/problems.ts";
 import type { VersionWatch } from "../admin/versions/version-watch.ts";
 import { webhookQueueProblems } from "../admin/webhook-queue-health.ts";
 import type { Alerts } from "../alerts/alerts.ts";
@@ -21,9 +21,9 @@ import type { ServerBackups } from "./server-backups.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
 /** The interval between reconnection checks for unreachable handlers. */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 
-export type WatchedParts = {
+export type ProblemWatchDeps = {
   readonly engine: Engine;
   readonly listeners: Listeners;
   readonly tls: ListenerTls;
@@ -37,13 +37,24 @@ export type WatchedParts = {
 };
 
 export type ProblemWatch = {
-  readonly problems: () => readonly Problem[];
+  readonly problems: () => readonly ServerProblem[];
   readonly disk: () => DiskWatch["use"];
 };
 
 /** Watches for problems until `opened` is disposed. */
 export async function watchProblems(
-  { engine, listeners, tls, backups, outbox, kafka, webhookQueue, versions, alerts, cluster }: WatchedParts,
+  {
+    engine,
+    listeners,
+    tls,
+    backups,
+    outbox,
+    kafka,
+    webhookQueue,
+    versions,
+    alerts,
+    cluster,
+  }: ProblemWatchDeps,
   {
     values,
     log,
@@ -53,8 +64,8 @@ export async function watchProblems(
   const disk = await DiskWatch.start(values.data);
   opened.defer(() => disk.close());
   // Every component that can report problems is listed here.
-  const problems = (): readonly Problem[] => [
-    ...problemsOf(engine, tls.certificates),
+  const problems = (): readonly ServerProblem[] => [
+    ...serverProblems(engine, tls.certificates),
     ...linkProblems(engine),
     ...versions.problems(),
     ...disk.problems(),
@@ -70,7 +81,7 @@ export async function watchProblems(
   ];
   const told = new ProblemLog(problems, (problem, lastedMs) => logProblem(log, problem, lastedMs));
   opened.defer(() => told.close());
-  const looking = setInterval(() => engine.lookForHandlers(), LOOK_MS).unref();
+  const looking = setInterval(() => engine.lookForHandlers(), POLL_MS).unref();
   opened.defer(() => clearInterval(looking));
   return { problems, disk: () => disk.use };
 }

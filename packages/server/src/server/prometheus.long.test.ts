@@ -18,7 +18,7 @@ import {
 } from "@holdfast/testkit";
 import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
 
-import { families } from "../metrics/families.ts";
+import { metricFamilies } from "../metrics/families.ts";
 import { loadConfig } from "./config.ts";
 import { startServer } from "./server.ts";
 import { clusterAt } from "./testing/kafka-server.ts";
@@ -152,7 +152,7 @@ describe("Prometheus", { skip: needs }, () => {
       async () => (await resultOf('up{job="holdfast"} == 1')).length === 1,
       "a scrape that succeeds",
     );
-    for (const [name, { kind }] of Object.entries(families)) {
+    for (const [name, { kind }] of Object.entries(metricFamilies)) {
       if (!isTried(name)) continue;
       const shown = kind === "histogram" ? `${name}_bucket` : name;
       await until(

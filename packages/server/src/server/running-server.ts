@@ -5,7 +5,7 @@ import type { Servable } from "@holdfast/protocol";
 import { keepProcessAlive } from "../base/process-life.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
-import type { HadOtherCode } from "../invoker/unfit-code.ts";
+import type { WasCodeReplaced } from "../invoker/unfit-code.ts";
 import type { LogLine } from "../logging/log-line.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { LoadedConfig } from "./config.ts";
@@ -20,7 +20,7 @@ export type ServerOptions = {
    * Identifies the invocations that were created under earlier code, for programs such as `holdfast dev` that replace code
    * in place. If the current code is incompatible with such an invocation, the invocation waits for compatible code.
    */
-  readonly hadOtherCode?: HadOtherCode;
+  readonly hadOtherCode?: WasCodeReplaced;
   /** Set in the processes that a supervisor starts. @internal */
   readonly partition?: PartitionHost;
   /** Called after the engine's failure has been logged. The default is to exit with status 70. */
@@ -67,7 +67,7 @@ export async function closeServer(log: ServerLog, running: AsyncDisposableStack)
 }
 
 /** The results of the validation that runs before anything is opened. */
-export type Prepared = {
+export type PreparedServer = {
   readonly config: LoadedConfig;
   readonly log: ServerLog;
   readonly authenticate: Authenticate | undefined;

@@ -2,7 +2,7 @@
 
 import { addAbortListener } from "node:events";
 
-import { HOUR, withShownAddresses, type ConfigEntryInfo, type VersionInfo } from "@holdfast/protocol";
+import { HOUR, redactAddresses, type ConfigEntryInfo, type VersionInfo } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
 import packageJson from "../../package.json" with { type: "json" };
@@ -23,7 +23,7 @@ import { allowedHosts, isLoopbackAddress, type AccessRules } from "../http/acces
 import type { HttpHandler } from "../http/exchange.ts";
 import { IncidentWatch, type IncidentSources } from "../incidents/incident-watch.ts";
 import { PartitionFindings } from "../incidents/partition-findings.ts";
-import { Admission } from "../ingress/admission.ts";
+import { AdmissionControl } from "../ingress/admission.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
 import { createIngress } from "../ingress/ingress.ts";
 import { StreamReaders } from "../ingress/stream-readers.ts";
@@ -38,12 +38,12 @@ import { Outbox } from "../outbox/outbox.ts";
 import { followOutbox } from "../outbox/remote-rows.ts";
 import { QueryHost } from "../query/query-host.ts";
 import { warnOfStoredSchedules } from "../schedules/stored-warnings.ts";
-import { backendsOf } from "./authentication-settings.ts";
-import { limitsOf, type Config, type LoadedConfig } from "./config.ts";
+import { trustedBackends } from "./authentication-settings.ts";
+import { configuredLimits, type Config, type LoadedConfig } from "./config.ts";
 import { measureLinks } from "./link-watch.ts";
 import type { Listeners } from "./listeners.ts";
 import { logOperator } from "./log-events.ts";
-import { shownConfig } from "./partition-config.ts";
+import { serverWideConfig } from "./partition-config.ts";
 import { watchProblems } from "./problem-watch.ts";
 import { ServerBackups } from "./server-backups.ts";
 import type { Setting } from "./setting-kinds.ts";
@@ -51,7 +51,7 @@ import { settings } from "./settings.ts";
 import { serveStreamProcedures } from "./stream-procedures.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
-export type ServedParts = {
+export type ServeEngineDeps = {
   readonly config: LoadedConfig;
   readonly store: CheckpointStore;
   readonly listeners: Listeners;
@@ -63,7 +63,7 @@ export type ServedParts = {
   readonly peers?: PartitionPeers | undefined;
 } & Pick<AdminSettings, "cluster">;
 
-type OperatedParts = Omit<ServedParts, "authenticate"> & {
+type AdminApiDeps = Omit<ServeEngineDeps, "authenticate"> & {
   readonly outbox: Outbox | undefined;
   readonly kafka: Kafka;
   readonly versions: VersionWatch;
@@ -71,14 +71,14 @@ type OperatedParts = Omit<ServedParts, "authenticate"> & {
   readonly streamReaders?: StreamReaders;
 };
 
-export type Handlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
+export type ApiHandlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
 
 /** Creates the ingress and admin handlers. Disposing `opened` closes all of their resources. */
 export async function serveEngine(
   engine: Engine,
-  parts: ServedParts,
+  parts: ServeEngineDeps,
   opened: AsyncDisposableStack,
-): Promise<Handlers> {
+): Promise<ApiHandlers> {
   const { config, listeners, log, authenticate, peers } = parts;
   if (peers !== undefined && engine.links !== undefined)
     engine.partitions = opened.use(peers.lead(engine.links, log.defect)).calls;
@@ -86,7 +86,7 @@ export async function serveEngine(
   serveStreamProcedures(engine);
   const versions = new VersionWatch(engine, {
     listedBy: "holdfast deployments unserved",
-    onDefect: log.defect,
+    onInternalError: log.defect,
   });
   opened.defer(() => versions.close());
   opened.use(warnOfStoredSchedules(engine, log.warn));
@@ -110,9 +110,9 @@ export async function serveEngine(
   opened.defer(() => streamReaders.close());
   const webhookQueue = webhookQueueOf(engine, parts, opened);
   const operated = { ...parts, outbox, kafka, versions, streamReaders, webhookQueue };
-  const admin = await serveOperators(engine, operated, opened);
+  const admin = await serveAdminApi(engine, operated, opened);
   const { budget } = listeners;
-  const admission = new Admission(systemClock, budget, config.values["ingress.queuedRequestsMax"]);
+  const admission = new AdmissionControl(systemClock, budget, config.values["ingress.queuedRequestsMax"]);
   opened.defer(() => admission.close());
   const ingress = createIngress(
     engine,
@@ -123,7 +123,7 @@ export async function serveEngine(
       admission,
       streamReaders,
       webhookQueue,
-      isBackend: backendsOf(config.values),
+      isBackend: trustedBackends(config.values),
       partitions: forwardersOf(parts, "ingress"),
       hasLeader: (partition) => parts.peers?.watchOf(partition).lead !== undefined,
     },
@@ -136,9 +136,9 @@ export async function serveEngine(
  * Creates the admin API and its dependencies. `shows` selects the settings that the API lists. Disposing `opened` closes all
  * of the resources.
  */
-export async function serveOperators(
+export async function serveAdminApi(
   engine: Engine,
-  parts: OperatedParts,
+  parts: AdminApiDeps,
   opened: AsyncDisposableStack,
   shows: (key: string) => boolean = () => true,
 ): Promise<HttpHandler> {
@@ -154,7 +154,7 @@ export async function serveOperators(
     ? readReceivers(values["incidents.webhook"], values["incidents.receivers"])
     : [];
   const alerts = opened.adopt(
-    new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onDefect: log.defect }),
+    new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onInternalError: log.defect }),
     (part) => part.close(),
   );
   const watch = await watchProblems({ ...parts, engine, backups, alerts, cluster }, { values, log, opened });
@@ -174,15 +174,15 @@ export async function serveOperators(
     unserved: () => versions.known(),
     consoleUrl,
     alerts,
-    onDefect: log.defect,
+    onInternalError: log.defect,
   });
 
   return createAdmin(
     engine,
     {
       ...adminSettings(engine, config, listeners.ingressUrl),
-      limits: limitsOf(shownConfig(config)).filter(({ configKey }) => shows(configKey)),
-      config: configEntries(shownConfig(config)).filter(({ key }) => shows(key)),
+      limits: configuredLimits(serverWideConfig(config)).filter(({ configKey }) => shows(configKey)),
+      config: configEntries(serverWideConfig(config)).filter(({ key }) => shows(key)),
       forwarders: forwardersOf(parts, "admin"),
       budget,
       queries,
@@ -217,8 +217,8 @@ function watchIncidents(
 
 /** Returns the handlers that forward a request to each partition, or undefined if there is only one. */
 function forwardersOf(
-  { peers, config: { values }, listeners: { closing, budget }, log }: Omit<ServedParts, "authenticate">,
-  source: keyof Handlers,
+  { peers, config: { values }, listeners: { closing, budget }, log }: Omit<ServeEngineDeps, "authenticate">,
+  source: keyof ApiHandlers,
 ): readonly HttpHandler[] | undefined {
   const name = `${source}.bodyBytesMax` as const;
   const limit = { bytesMax: values[name], name, budget };
@@ -227,7 +227,7 @@ function forwardersOf(
     rules: accessRules(values)[source],
     closing,
     limit,
-    onDefect: log.defect,
+    onInternalError: log.defect,
   });
 }
 
@@ -240,7 +240,7 @@ function metersOf({
   cluster,
   streamReaders,
   webhookQueue,
-}: OperatedParts) {
+}: AdminApiDeps) {
   const webhooks = { measure: () => measureWebhookQueue(webhookQueue) };
   return [listeners, processMeter, outbox, kafka, versions, cluster, streamReaders, webhooks].filter(
     (part) => part !== undefined,
@@ -249,14 +249,14 @@ function metersOf({
 
 function webhookQueueOf(
   engine: Engine,
-  { config: { values }, log }: ServedParts,
+  { config: { values }, log }: ServeEngineDeps,
   opened: AsyncDisposableStack,
 ): WebhookQueue {
   const queue = new WebhookQueue(engine, values["ingress.webhookQueueBytesMax"]);
   opened.use(
     new WebhookQueueWorker(engine, queue, {
       jsonDepthMax: values["ingress.jsonDepthMax"],
-      onDefect: log.defect,
+      onInternalError: log.defect,
     }),
   );
   return queue;
@@ -264,7 +264,7 @@ function webhookQueueOf(
 
 async function outboxOf(
   engine: Engine,
-  { config: { values }, log }: ServedParts,
+  { config: { values }, log }: ServeEngineDeps,
   opened: AsyncDisposableStack,
 ): Promise<Outbox | undefined> {
   const { "outbox.url": url, "outbox.table": table, "outbox.interval": intervalMs } = values;
@@ -368,7 +368,7 @@ export function versionInfo(
 function configEntries({ values, sources }: LoadedConfig): ConfigEntryInfo[] {
   return (Object.entries(settings) as Array<[keyof Config, Setting]>).map(([key, setting]) => ({
     key,
-    value: setting.isSecret === true ? "(secret)" : withShownAddresses(String(values[key])),
+    value: setting.isSecret === true ? "(secret)" : redactAddresses(String(values[key])),
     default: String(setting.default),
     ...(setting.type === "number" ? { unit: setting.unit } : {}),
     source: sources[key],

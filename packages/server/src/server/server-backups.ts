@@ -4,15 +4,15 @@ import { COORDINATOR } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 
-import type { Problem } from "../admin/problems.ts";
-import { backupPlace } from "../backup/backup-place.ts";
+import type { ServerProblem } from "../admin/problems.ts";
+import { openBackupLocation } from "../backup/backup-place.ts";
 import { backUp } from "../backup/engine-backup.ts";
 import { directoryOwner, ownedBackups, type RecordingEngine } from "../backup/owned-backups.ts";
 import { PartitionBackups, type BackedUpPartition } from "../backup/partition-backup.ts";
 import { ScheduledBackups, type BackupState } from "../backup/scheduled-backups.ts";
 import type { Clock } from "../base/clock.ts";
 import { identityKeyPath } from "../invoker/identity-key.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
 import type { Config, LoadedConfig } from "./config.ts";
 
 export class ServerBackups {
@@ -43,11 +43,11 @@ export class ServerBackups {
     const { "backup.to": address, "backup.endpoint": endpoint, "backup.region": region } = values;
     if (address === "" || (partitions?.placement.partition ?? COORDINATOR) !== COORDINATOR) return;
     const { signal } = this.#closing;
-    const place = backupPlace(address, { endpoint, region, environment: process.env, signal });
+    const location = openBackupLocation(address, { endpoint, region, environment: process.env, signal });
     const getOwner = (): string => fencingId ?? directoryOwner(values.data);
     this.#scheduled = new ScheduledBackups({
       clock,
-      place,
+      place: location,
       address,
       intervalMs: values["backup.interval"],
       keep: values["backup.keep"],
@@ -83,12 +83,12 @@ export class ServerBackups {
     return this.#scheduled?.state;
   }
 
-  measure(): Sample[] {
+  measure(): MetricSample[] {
     const lastAt = this.state?.lastAt;
     return lastAt === undefined ? [] : [sample("holdfast_backup_time_seconds", lastAt / 1_000)];
   }
 
-  problems(): readonly Problem[] {
+  problems(): readonly ServerProblem[] {
     const message = this.state?.failure;
     return message === undefined ? [] : [{ code: "backup-failed", message }];
   }

@@ -4,7 +4,7 @@ import { HoldfastError, warnOfUnknownOptions, type OptionNames } from "@holdfast
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { probeDisk } from "@holdfast/storage/internals";
 
-import { innerFetch } from "../admin/inner-fetch.ts";
+import { inProcessFetch } from "../admin/inner-fetch.ts";
 import { readAdminTokens } from "../admin/operators.ts";
 import { systemClock } from "../base/clock.ts";
 import { Engine } from "../engine/engine.ts";
@@ -16,20 +16,25 @@ import type { LogLevel, LogLine } from "../logging/log-line.ts";
 import { ServerLog } from "../logging/server-log.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
 import { checkOutbox } from "../outbox/outbox.ts";
-import { authenticationOf } from "./authentication-settings.ts";
+import { createAuthentication } from "./authentication-settings.ts";
 import { startInCluster } from "./cluster-server.ts";
 import type { Config } from "./config.ts";
-import { fitConnections, openFilesMax } from "./connection-limits.ts";
+import { capConnections, openFilesMax } from "./connection-limits.ts";
 import { engineOptions } from "./engine-options.ts";
 import { Listeners } from "./listeners.ts";
 import { logStarted } from "./log-events.ts";
 import { requireSafeNode } from "./node-version.ts";
 import { servePeers } from "./partition-host.ts";
 import { drainWithSiblings } from "./partition-shutdown.ts";
-import { closeServer, type Prepared, type RunningServer, type ServerOptions } from "./running-server.ts";
+import {
+  closeServer,
+  type PreparedServer,
+  type RunningServer,
+  type ServerOptions,
+} from "./running-server.ts";
 import { adminHosts, serveEngine } from "./served-engine.ts";
 import { openTls } from "./tls-settings.ts";
-import { spanExporterOf } from "./tracing-settings.ts";
+import { createSpanExporter } from "./tracing-settings.ts";
 
 const SERVER_OPTIONS: OptionNames<ServerOptions> = {
   config: true,
@@ -55,18 +60,18 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   // leader.
   if (url !== "") await checkOutbox({ url, table });
   if (parseClusters(options.config.values["kafka.clusters"]).size > 0) await requireKafkaClient();
-  return await (log === "" ? startAlone(options) : startInCluster(options, prepare(options)));
+  return await (log === "" ? startStandalone(options) : startInCluster(options, prepareServer(options)));
 }
 
-async function startAlone(options: ServerOptions): Promise<RunningServer> {
-  const begun = performance.now();
-  const { config, log, authenticate } = prepare(options);
+async function startStandalone(options: ServerOptions): Promise<RunningServer> {
+  const startedAt = performance.now();
+  const { config, log, authenticate } = prepareServer(options);
   const { values } = config;
   // Resources are closed in reverse order, both on shutdown and if a later component fails to start.
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
   const tls = await openTls(values, opened);
-  const spans = spanExporterOf(values, systemClock, log.warn);
+  const spans = createSpanExporter(values, systemClock, log.warn);
   // The span exporter is closed after the data directory, so that releasing the directory does not wait for a trace
   // collector.
   opened.defer(() => spans?.close());
@@ -115,25 +120,25 @@ async function startAlone(options: ServerOptions): Promise<RunningServer> {
     ...engine.recovery,
     ...where,
     wasCrash,
-    ms: performance.now() - begun,
+    ms: performance.now() - startedAt,
     data: values.data,
   });
   return {
     ...where,
     data: values.data,
     cluster: undefined,
-    adminFetch: innerFetch(admin.reception.handle, adminHosts(values)[0] ?? "localhost"),
+    adminFetch: inProcessFetch(admin.reception.handle, adminHosts(values)[0] ?? "localhost"),
     engine,
     close: () => closeServer(log, running),
   };
 }
 
 /** Runs every check that is possible before anything is opened. */
-export function prepare(options: ServerOptions): Prepared {
-  const { config, warning } = fitConnections(options.config, openFilesMax());
+export function prepareServer(options: ServerOptions): PreparedServer {
+  const { config, warning } = capConnections(options.config, openFilesMax());
   const { values } = config;
   requireSafeNode(process.versions.node);
-  const log = new ServerLog(values["logging.level"] as LogLevel, sinkOf(options));
+  const log = new ServerLog(values["logging.level"] as LogLevel, createLogSink(options));
   readAdminTokens(values["admin.tokens"]);
   // The supervisor of a partition has logged the warnings about the settings.
   const warn = options.partition === undefined ? log.warn : (): void => undefined;
@@ -141,12 +146,12 @@ export function prepare(options: ServerOptions): Prepared {
   warnOfUnknownOptions(options, SERVER_OPTIONS, "startServer", warn);
   for (const text of config.warnings) warn(text);
   if (warning !== undefined) warn(warning);
-  const authenticate = authenticationOf(values, systemClock, log.warn);
+  const authenticate = createAuthentication(values, systemClock, log.warn);
   if (authenticate === undefined) warnOfOpenIngress(values, warn);
   return { config, log, authenticate };
 }
 
-export function sinkOf({ onLog, onWarning, config }: ServerOptions): (line: LogLine) => void {
+export function createLogSink({ onLog, onWarning, config }: ServerOptions): (line: LogLine) => void {
   if (onLog !== undefined) return onLog;
   if (onWarning === undefined) return logTo(standardError, config.values["logging.format"]);
   return ({ level, message }) => {

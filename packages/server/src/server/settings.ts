@@ -4,13 +4,13 @@
  * same defaults, so the defaults of engine settings are imported from the engine.
  */
 
-import { defaultFoldSettings as fold, PARTITIONS_MAX } from "@holdfast/engine";
+import { defaultApplySettings as fold, PARTITIONS_MAX } from "@holdfast/engine";
 import { STREAM_BYTES_MAX, STREAM_RETENTION_MS_MIN, DAY, MINUTE, SECOND } from "@holdfast/protocol";
 import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
 
-import { defaultDueLimits } from "../cluster/shared-checkpoints.ts";
+import { defaultCheckpointTriggers } from "../cluster/shared-checkpoints.ts";
 import { defaultEngineLimits as engine, RETENTION_INTERVAL_MS } from "../engine/engine.ts";
-import { SECRET_BY_DEFAULT } from "../http/stored-headers.ts";
+import { SECRET_HEADER_PATTERNS } from "../http/stored-headers.ts";
 import { jwtAlgorithms } from "../ingress/auth/jwt.ts";
 import { defaultCallLimits as call } from "../ingress/ingress-settings.ts";
 import { STREAM_READERS_MAX } from "../ingress/stream-readers.ts";
@@ -144,7 +144,7 @@ export const settings = {
       "svix-*",
       "!x-forwarded-*",
       "!x-real-ip",
-      ...SECRET_BY_DEFAULT.map((pattern) => `!${pattern}`),
+      ...SECRET_HEADER_PATTERNS.map((pattern) => `!${pattern}`),
     ],
     "Request headers that are stored in the journal and passed to handlers. Never includes authorization, cookies or the secretHeaders of a verifier",
   ),
@@ -386,7 +386,7 @@ export const settings = {
       "stored in the system that holds the shared log",
   ),
   "cluster.checkpointEntries": count(
-    defaultDueLimits.entries,
+    defaultCheckpointTriggers.entries,
     "Number of entries in the shared log that triggers a shared checkpoint. A lower value shortens the log that a new server reads",
   ),
 

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { HoldfastError } from "@holdfast/protocol";
 import { PgBouncer, pgBouncerProgram } from "@holdfast/testkit";
 
-import { hintOn, isUnreachable, LogUnreachableError, openEntries } from "./shared-log-system.ts";
+import { backendErrorHint, isUnreachable, LogUnreachableError, openEntryStore } from "./shared-log-system.ts";
 
 test("a rejection by the log's backend comes with a suggested fix", () => {
   for (const [error, hint] of [
@@ -17,13 +17,13 @@ test("a rejection by the log's backend comes with a suggested fix", () => {
     [{ code: "ERR_TLS_CERT_ALTNAME_INVALID" }, /must match the server's certificate/],
     [{ code: "28P01", message: 'password authentication failed for user "certificates"' }, /the password/],
   ] as const)
-    assert.match(hintOn(error), hint);
+    assert.match(backendErrorHint(error), hint);
 });
 
 test("an address with an unknown scheme is rejected without being shown", async () => {
   for (const address of ["me:secret@db/holdfast", "redis://me:secret@db/holdfast", "./data"])
     await assert.rejects(
-      openEntries(address),
+      openEntryStore(address),
       ({ message }: HoldfastError) => message === "log.url must start with postgres://, mysql:// or nats://",
     );
 });
@@ -45,7 +45,7 @@ test("a backend that closes, ignores or rejects connections is unreachable", asy
     await once(server, "listening");
     const address = `${scheme}://user:password@127.0.0.1:${server.address().port}/log`;
     if (fault === "rejects") server.close();
-    await assert.rejects(openEntries(address), LogUnreachableError, `${scheme} ${fault}`);
+    await assert.rejects(openEntryStore(address), LogUnreachableError, `${scheme} ${fault}`);
   };
   await Promise.all(
     ["postgres", "mysql", "nats"].flatMap((scheme) =>
@@ -63,7 +63,7 @@ test(
     await once(database, "listening");
     const pooler = await PgBouncer.start(database.address().port, 1, "correct");
     t.after(() => pooler.stop());
-    await assert.rejects(openEntries(pooler.url("postgres://postgres:wrong@127.0.0.1/log")), {
+    await assert.rejects(openEntryStore(pooler.url("postgres://postgres:wrong@127.0.0.1/log")), {
       code: "config-invalid",
       hint: /password/,
     });

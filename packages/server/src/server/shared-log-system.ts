@@ -1,9 +1,9 @@
 /** Connects to the backend that stores the shared log of a cluster. */
 
-import { HoldfastError, reasonOf } from "@holdfast/protocol";
+import { HoldfastError, describeError } from "@holdfast/protocol";
 import type { EntryStore, InspectLogs } from "@holdfast/storage/shared";
 
-type System = {
+type Backend = {
   /** The URL schemes that select this backend. */
   readonly schemes: readonly string[];
   readonly name: string;
@@ -12,7 +12,7 @@ type System = {
   readonly open: (address: string, suffix: string, inspect?: InspectLogs) => Promise<EntryStore>;
 };
 
-const SYSTEMS: readonly System[] = [
+const SYSTEMS: readonly Backend[] = [
   {
     schemes: ["postgres:", "postgresql:"],
     name: "PostgreSQL",
@@ -92,43 +92,43 @@ const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
 ];
 
 /** Returns a suggested fix for a backend's error, or for its cause. */
-export function hintOn(error: unknown): string {
+export function backendErrorHint(error: unknown): string {
   const { code = "", cause } = Object(error) as NodeJS.ErrnoException;
   const [, hint] = HINTS.find(([codes]) => codes.test(code)) ?? [];
-  if (hint === undefined && cause !== undefined) return hintOn(cause);
+  if (hint === undefined && cause !== undefined) return backendErrorHint(cause);
   return hint ?? "Check the address and the password. Nothing was changed.";
 }
 
 /** Awaits a backend request during startup and converts any failure to a `LogUnreachableError`. */
-export async function reached<Answer>(asking: Promise<Answer>): Promise<Answer> {
+export async function awaitBackend<Answer>(asking: Promise<Answer>): Promise<Answer> {
   try {
     return await asking;
   } catch (error) {
-    const reason = reasonOf(error);
+    const reason = describeError(error);
     throw new LogUnreachableError(`The shared log did not respond: ${reason}`, { cause: error });
   }
 }
 
 /** Returns a store whose failures are `LogUnreachableError`s, for a command that does not retry. */
-export function reporting(entries: EntryStore): EntryStore {
+export function wrapBackendErrors(entries: EntryStore): EntryStore {
   const { files } = entries;
   return {
     localAddress: entries.localAddress,
     location: entries.location,
-    range: () => reached(entries.range()),
-    hasGaps: () => reached(entries.hasGaps()),
-    beginAt: (position) => reached(entries.beginAt(position)),
-    put: (position, bytes) => reached(entries.put(position, bytes)),
-    read: (from) => reached(entries.read(from)),
+    range: () => awaitBackend(entries.range()),
+    hasGaps: () => awaitBackend(entries.hasGaps()),
+    beginAt: (position) => awaitBackend(entries.beginAt(position)),
+    put: (position, bytes) => awaitBackend(entries.put(position, bytes)),
+    read: (from) => awaitBackend(entries.read(from)),
     ...(entries.readElsewhere && { readElsewhere: entries.readElsewhere.bind(entries) }),
-    trim: (upTo) => reached(entries.trim(upTo)),
-    agree: (name, value) => reached(entries.agree(name, value)),
-    recall: (name) => reached(entries.recall(name)),
+    trim: (upTo) => awaitBackend(entries.trim(upTo)),
+    agree: (name, value) => awaitBackend(entries.agree(name, value)),
+    recall: (name) => awaitBackend(entries.recall(name)),
     files: {
-      list: () => reached(files.list()),
-      write: (...file) => reached(files.write(...file)),
+      list: () => awaitBackend(files.list()),
+      write: (...file) => awaitBackend(files.write(...file)),
       read: (name) => files.read(name),
-      remove: (name) => reached(files.remove(name)),
+      remove: (name) => awaitBackend(files.remove(name)),
     },
     close: () => entries.close(),
   };
@@ -138,7 +138,7 @@ export function reporting(entries: EntryStore): EntryStore {
  * Connects to the shared log at `address`, or to the log of one of its partitions. Rejects with `LogUnreachableError`, or
  * with `config-invalid` and a suggested fix. A missing log is created unless `mustExist` is set.
  */
-export async function openEntries(
+export async function openEntryStore(
   address: string,
   partition?: number,
   { mustExist = false }: { readonly mustExist?: boolean } = {},
@@ -165,7 +165,7 @@ export async function openEntries(
     if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND")
       throw invalid(`The driver for ${system.name} is not installed`, `Run: npm install ${system.packages}`);
     if (error instanceof HoldfastError || error instanceof LogUnreachableError) throw error;
-    const reason = reasonOf(error);
+    const reason = describeError(error);
     const { name, hint = "" } = error as NodeJS.ErrnoException & { readonly hint?: string };
     const message = `The shared log in ${system.name} cannot be opened: ${reason}`;
     if (name === SETUP) throw invalid(message, hint);
@@ -173,7 +173,7 @@ export async function openEntries(
       throw new LogUnreachableError(`The shared log in ${system.name} is unreachable: ${reason}`, {
         cause: error,
       });
-    throw invalid(message, hintOn(error));
+    throw invalid(message, backendErrorHint(error));
   }
 }
 
@@ -193,7 +193,7 @@ export async function openMainLog(open: (inspect: InspectLogs) => Promise<EntryS
     if (!suffixes.includes("")) throw orphaned;
   });
   try {
-    if (orphaned !== undefined && (await hasNoEntry(reporting(entries)))) throw orphaned;
+    if (orphaned !== undefined && (await hasNoEntry(wrapBackendErrors(entries)))) throw orphaned;
     return entries;
   } catch (error) {
     await entries.close();

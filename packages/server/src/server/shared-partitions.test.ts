@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 
 import { agreedValues } from "./shared-partitions.ts";
 
 test("a log whose values were repaired is not mistaken for a new log if it later loses its entries", async () => {
-  const store = new MemoryEntries(new EntryMemory());
+  const store = new MemoryEntryStore(new EntryMemory());
   for (const [name, value] of await agreedValues(store, Uint8Array.of(1))) await store.agree(name, value);
   await assert.rejects(SharedLog.open({ store, writer: "", edition: 1 }), { name: "LogCorruptError" });
 });

@@ -4,36 +4,48 @@ import { hash, randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 
-import { evenLayout, type Layout } from "@holdfast/engine";
+import { evenLayout, type PartitionLayout } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
-import { type EntryStore, type PartitionMarker, putMarker, readMarker, USED } from "@holdfast/storage/shared";
+import {
+  type EntryStore,
+  type PartitionMarker,
+  putPartitionMarker,
+  readPartitionMarker,
+  LOG_USED_KEY,
+} from "@holdfast/storage/shared";
 
-import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
+import { loadIdentityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { LoadedConfig } from "./config.ts";
-import { requireCopyOf } from "./own-directory.ts";
-import { LogUnreachableError, openEntries, reached, reporting, RESTORE_HINT } from "./shared-log-system.ts";
+import { requireSameLog } from "./own-directory.ts";
+import {
+  LogUnreachableError,
+  openEntryStore,
+  awaitBackend,
+  wrapBackendErrors,
+  RESTORE_HINT,
+} from "./shared-log-system.ts";
 
 const FILE_MODE = 0o600;
 /** How long startup waits for the shared log's backend, and the retry interval. */
-const PATIENCE_MS = 10_000;
+const RETRY_TIMEOUT_MS = 10_000;
 const RETRY_MS = 500;
 /** The name of the agreed value that `log copy` sets when all partitions have arrived. */
-export const COPIED = "is copied";
+export const COPY_COMPLETE_NAME = "is copied";
 const SECRET = "secret of the servers";
 /** The name of the agreed value that contains the identity key. */
-export const IDENTITY = "identity.pem";
+export const IDENTITY_KEY_NAME = "identity.pem";
 /** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
 export const SHARED_GENERATION = 0;
 
 /** `open` replaces the connection to the backend in tests. */
-type LogAddress = { readonly url: string; readonly open?: typeof openEntries };
+type LogAddress = { readonly url: string; readonly open?: typeof openEntryStore };
 
 /**
  * Opens a shared log and runs `check`, retrying briefly if the backend is unreachable. The backend may still be starting, or
  * several servers may be creating the log concurrently.
  */
-export async function openPatiently<Result>(
+export async function openLogWithRetries<Result>(
   {
     url,
     partition,
@@ -41,17 +53,17 @@ export async function openPatiently<Result>(
   }: { readonly url: string; readonly partition?: number | undefined; readonly log: ServerLog },
   check: (entries: EntryStore) => Promise<Result>,
 ): Promise<readonly [EntryStore, Result]> {
-  const until = performance.now() + PATIENCE_MS;
-  for (let isTold = false; ;) {
+  const until = performance.now() + RETRY_TIMEOUT_MS;
+  for (let isReported = false; ;) {
     let entries: EntryStore | undefined;
     try {
-      entries = await openEntries(url, partition);
-      return [entries, await check(reporting(entries))];
+      entries = await openEntryStore(url, partition);
+      return [entries, await check(wrapBackendErrors(entries))];
     } catch (error) {
       await entries?.close();
       if (!(error instanceof LogUnreachableError) || performance.now() > until) throw error;
-      if (!isTold) log.warn(`${error.message}. Retrying for up to ${PATIENCE_MS / 1_000} seconds`);
-      isTold = true;
+      if (!isReported) log.warn(`${error.message}. Retrying for up to ${RETRY_TIMEOUT_MS / 1_000} seconds`);
+      isReported = true;
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }
@@ -60,9 +72,9 @@ export async function openPatiently<Result>(
 /** Ensures that all servers sign their requests to handlers with the same key. */
 async function agreeOnIdentity(entries: EntryStore, directory: string): Promise<void> {
   const path = identityKeyPath(directory);
-  identityKey(path); // Creates the key if it is missing.
+  loadIdentityKey(path); // Creates the key if it is missing.
   const own = readFileSync(path);
-  const agreed = await entries.agree(IDENTITY, own);
+  const agreed = await entries.agree(IDENTITY_KEY_NAME, own);
   if (!own.equals(agreed)) writeFileSync(path, agreed, { mode: FILE_MODE });
 }
 
@@ -71,9 +83,9 @@ export async function agreeOnSecret(
   entries: EntryStore,
   directory: string,
 ): Promise<{ readonly secret: Uint8Array; readonly logId: string }> {
-  const secret = await reached(entries.agree(SECRET, randomBytes(32)));
+  const secret = await awaitBackend(entries.agree(SECRET, randomBytes(32)));
   const logId = idOf(secret);
-  requireCopyOf(logId, directory);
+  requireSameLog(logId, directory);
   return { secret, logId };
 }
 
@@ -82,9 +94,9 @@ export async function agreedValues(
   entries: EntryStore,
   secret: Uint8Array,
 ): Promise<Map<string, Uint8Array>> {
-  const values = new Map([[SECRET, secret]]).set(USED, new Uint8Array(0));
-  const identity = await reached(entries.recall(IDENTITY));
-  return identity === undefined ? values : values.set(IDENTITY, identity);
+  const values = new Map([[SECRET, secret]]).set(LOG_USED_KEY, new Uint8Array(0));
+  const identity = await awaitBackend(entries.recall(IDENTITY_KEY_NAME));
+  return identity === undefined ? values : values.set(IDENTITY_KEY_NAME, identity);
 }
 
 /**
@@ -105,12 +117,12 @@ function idOf(secret: Uint8Array): string {
  */
 export async function requirePartitionLogs(
   base: EntryStore,
-  { url, open = openEntries }: LogAddress,
+  { url, open = openEntryStore }: LogAddress,
   count: number,
 ): Promise<void> {
   for (let partition = 0; partition < count; partition++) {
     await using opened = new AsyncDisposableStack();
-    const entries = opened.adopt(reporting(await open(url, partition)), (each) => each.close());
+    const entries = opened.adopt(wrapBackendErrors(await open(url, partition)), (each) => each.close());
     const id = Buffer.from(idOf(await entries.agree(SECRET, randomBytes(32))));
     if (!id.equals(await base.agree(`log of partition ${partition}`, id)))
       throw invalid(
@@ -129,24 +141,24 @@ export async function joinUnpartitioned(entries: EntryStore, directory: string):
 
 /** Returns the error for a server with one partition, if the log has several. */
 export async function partitionConflict(entries: EntryStore): Promise<HoldfastError | undefined> {
-  const marker = await readMarker(entries);
-  return marker && otherCount(marker.layout.count, 1);
+  const marker = await readPartitionMarker(entries);
+  return marker && partitionCountError(marker.layout.count, 1);
 }
 
 /** Prepares a server that has several partitions. The first server determines the layout. */
 export async function joinPartitioned(
   { values, sources }: LoadedConfig,
   log: ServerLog,
-): Promise<{ readonly layout: Layout; readonly secret: Uint8Array }> {
+): Promise<{ readonly layout: PartitionLayout; readonly secret: Uint8Array }> {
   const { data, "partitions.count": count } = values;
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
   const address = { url: values["log.url"], log };
-  const [opened, joined] = await openPatiently(address, async (entries) => {
+  const [opened, joined] = await openLogWithRetries(address, async (entries) => {
     const marker =
-      (await readMarker(entries)) ??
-      (await putMarker(entries, evenLayout(count, pinned), false)) ??
-      (await readMarker(entries));
-    if (marker === undefined) throw otherCount(1, count);
+      (await readPartitionMarker(entries)) ??
+      (await putPartitionMarker(entries, evenLayout(count, pinned), false)) ??
+      (await readPartitionMarker(entries));
+    if (marker === undefined) throw partitionCountError(1, count);
     const { layout } = marker;
     await requireMatchingMarker(entries, marker, { values, sources });
     const { secret } = await agreeOnSecret(entries, data);
@@ -166,19 +178,19 @@ export async function requireMatchingMarker(
 ): Promise<void> {
   const count = values["partitions.count"];
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
-  if (layout.count !== count) throw otherCount(layout.count, count);
+  if (layout.count !== count) throw partitionCountError(layout.count, count);
   if (sources["partitions.pinned"] !== "default" && !isDeepStrictEqual(layout.pinned, pinned))
     throw invalid(
       `The shared log has the pinned services [${layout.pinned.join(", ")}], but the settings specify [${pinned.join(", ")}]`,
       "Remove partitions.pinned.",
     );
-  if (isCopy && (await entries.recall(COPIED)) === undefined)
+  if (isCopy && (await entries.recall(COPY_COMPLETE_NAME)) === undefined)
     throw invalid("The copy into this shared log is incomplete", "Wait for holdfast log copy, or repeat it.");
 }
 
-export function otherCount(stored: number, wanted: number): HoldfastError {
+export function partitionCountError(stored: number, requested: number): HoldfastError {
   return invalid(
-    `The shared log has ${stored} ${stored === 1 ? "partition" : "partitions"}, but the settings specify ${wanted}`,
+    `The shared log has ${stored} ${stored === 1 ? "partition" : "partitions"}, but the settings specify ${requested}`,
     `Start the server with --partitions ${stored}. To add partitions, see docs/operations/partitions.md.`,
   );
 }

@@ -4,16 +4,19 @@ import type { IncomingMessage } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { deserialize, serialize } from "node:v8";
 
-import type { Node } from "../cluster/node.ts";
+import type { ClusterNode } from "../cluster/node.ts";
 import { isForPartition, PARTITION_HEADER, type PeerClient, type PeerHandler } from "../cluster/peer-link.ts";
-import { sample, type Sample } from "../metrics/sample.ts";
+import { sample, type MetricSample } from "../metrics/sample.ts";
 import type { PartitionHost } from "./partition-host.ts";
 
 const SAMPLES_HEADER = "x-holdfast-samples";
 const SAMPLES_MS = 2_000;
 
 /** Omits the metrics of a process that does not respond. */
-export async function samplesOfServer({ peers, shared }: PartitionHost): Promise<readonly Sample[]> {
+export async function collectServerMetrics({
+  peers,
+  shared,
+}: PartitionHost): Promise<readonly MetricSample[]> {
   const all = Array.from({ length: peers.placement.count }, async (_, partition) => {
     const node = shared?.siblings.get(partition);
     const own = node && (await samplesOf(peers.client, node, partition).catch(() => undefined));
@@ -25,19 +28,23 @@ export async function samplesOfServer({ peers, shared }: PartitionHost): Promise
   return (await Promise.all(all)).flat();
 }
 
-async function samplesOf(client: PeerClient, node: Node, partition: number): Promise<readonly Sample[]> {
+async function samplesOf(
+  client: PeerClient,
+  node: ClusterNode,
+  partition: number,
+): Promise<readonly MetricSample[]> {
   const headers = { [SAMPLES_HEADER]: "all", [PARTITION_HEADER]: partition };
   const request = client.request(node, { headers, signal: AbortSignal.timeout(SAMPLES_MS) });
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request.on("response", resolve).on("error", reject).end();
   });
-  return deserialize(await buffer(response)) as readonly Sample[];
+  return deserialize(await buffer(response)) as readonly MetricSample[];
 }
 
 /** Serves the metrics of this process, and passes all other requests to `others`. */
-export function serveSamples(
+export function serveProcessMetrics(
   partition: number,
-  measure: () => Promise<readonly Sample[]>,
+  measure: () => Promise<readonly MetricSample[]>,
   others: PeerHandler,
 ): PeerHandler {
   return (req, res) => {

@@ -16,9 +16,9 @@ const directory = new TemporaryDirectory().path;
 
 const TOKENS = [`ada=${createHash("sha256").update("of-ada").digest("hex")}`];
 
-async function start(given: Record<string, unknown>): Promise<{ server: RunningServer; warnings: string[] }> {
+async function start(input: Record<string, unknown>): Promise<{ server: RunningServer; warnings: string[] }> {
   const data = mkdtempSync(join(directory, "data-"));
-  const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0, ...given } });
+  const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0, ...input } });
   const warnings: string[] = [];
   return { server: await startServer({ config, onWarning: (text) => warnings.push(text) }), warnings };
 }
@@ -47,8 +47,8 @@ describe("the admin API", () => {
         return;
       }
       const { server } = await starting;
-      const answer = await send(`${server.adminUrl}/health`, { method: "GET" });
-      assert.equal(answer.status, token === "" ? 200 : 401);
+      const response = await send(`${server.adminUrl}/health`, { method: "GET" });
+      assert.equal(response.status, token === "" ? 200 : 401);
       await server.close();
     });
   }
@@ -61,8 +61,8 @@ describe("the admin API", () => {
   });
 
   it("requires its token if one is set, even if admin.open is on", async () => {
-    const given = { "admin.host": "0.0.0.0", "admin.open": "on", "admin.token": "secret" };
-    const { server, warnings } = await start(given);
+    const input = { "admin.host": "0.0.0.0", "admin.open": "on", "admin.token": "secret" };
+    const { server, warnings } = await start(input);
     assert.equal((await send(`${server.adminUrl}/health`, { method: "GET" })).status, 401);
     assert.doesNotMatch(warnings.join("\n"), /admin\.open/);
     await server.close();

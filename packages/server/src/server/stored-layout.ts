@@ -12,7 +12,7 @@ import {
   readLayout,
   requireLayoutFile,
   requirePartitionData,
-  writePlaceholder,
+  writePlaceholderStore,
   type StoredLayout,
 } from "@holdfast/storage/data-directory";
 
@@ -29,27 +29,27 @@ export function hasPartitions({ values }: LoadedConfig): boolean {
 export function openLayout(config: LoadedConfig): StoredLayout {
   const { data } = config.values;
   requireLayoutFile(data);
-  const layout = layoutFor(config);
+  const layout = configuredLayout(config);
   for (const path of partitionDirectories(data, layout)) requirePartitionData(path);
-  if (!existsSync(join(data, "checkpoint.db"))) writePlaceholder(data);
+  if (!existsSync(join(data, "checkpoint.db"))) writePlaceholderStore(data);
   return layout;
 }
 
-export function layoutFor({ values, sources }: LoadedConfig): StoredLayout {
+export function configuredLayout({ values, sources }: LoadedConfig): StoredLayout {
   const { data, "partitions.count": count } = values;
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
   const stored = readLayout(data);
   if (stored === undefined) {
     if (["log", "checkpoint.db"].some((name) => existsSync(join(data, name))))
-      throw differs(data, "1 partition", `${count}`);
+      throw layoutMismatchError(data, "1 partition", `${count}`);
     const layout = { ...evenLayout(count, pinned), generation: 1 };
     createLayout(data, layout);
     return layout;
   }
   if (sources["partitions.count"] !== "default" && stored.count !== count)
-    throw differs(data, `${stored.count} partitions`, `${count}`);
+    throw layoutMismatchError(data, `${stored.count} partitions`, `${count}`);
   if (sources["partitions.pinned"] !== "default" && !isDeepStrictEqual(stored.pinned, pinned))
-    throw differs(
+    throw layoutMismatchError(
       data,
       `the pinned services [${stored.pinned.join(", ")}]`,
       `[${pinned.join(", ")}]`,
@@ -58,7 +58,7 @@ export function layoutFor({ values, sources }: LoadedConfig): StoredLayout {
   return stored;
 }
 
-function differs(
+function layoutMismatchError(
   data: string,
   stored: string,
   wanted: string,

@@ -1,4 +1,4 @@
-import { CANCEL_WRITERS, cancelOwnWriters } from "../engine/cancel-writers.ts";
+import { CANCEL_WRITERS, cancelLocalWriters } from "../engine/cancel-writers.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import {
   CONFIRM_RECEIPT,
@@ -12,7 +12,7 @@ import { AWAIT_WRITER, awaitWriter, DESCRIBE_WRITER, describeWriter } from "../e
 export function serveStreamProcedures(engine: EngineAccess): void {
   engine.partitions?.serve(DESCRIBE_WRITER, (input) => describeWriter(engine, input));
   engine.partitions?.serve(AWAIT_WRITER, (input) => awaitWriter(engine, input));
-  engine.partitions?.serve(CANCEL_WRITERS, (input) => cancelOwnWriters(engine, input));
+  engine.partitions?.serve(CANCEL_WRITERS, (input) => cancelLocalWriters(engine, input));
   engine.partitions?.serve(CONFIRM_RECEIPT, (input) => confirmReceipt(engine, input));
   engine.partitions?.serve(FIND_SUBSCRIBERS, (input) => findSubscribers(engine, input));
 }

@@ -2,7 +2,7 @@
 
 import type { SecureVersion } from "node:tls";
 
-import { RenewedCertificate } from "../http/renewed-certificate.ts";
+import { ReloadingCertificate } from "../http/renewed-certificate.ts";
 import type { TlsOptions } from "../http/tls-front.ts";
 import { invalidSetting, type Config } from "./config.ts";
 
@@ -11,12 +11,12 @@ export type ListenerTls = {
   readonly ingress: TlsOptions | undefined;
   readonly admin: TlsOptions | undefined;
   /** One entry per certificate file, even if both listeners use it. */
-  readonly certificates: readonly RenewedCertificate[];
+  readonly certificates: readonly ReloadingCertificate[];
 };
 
 /** Opens the certificates and keeps reloading them until `opened` is disposed. Rejects with `config-invalid`. */
 export async function openTls(values: Config, opened: AsyncDisposableStack): Promise<ListenerTls> {
-  const certificates: RenewedCertificate[] = [];
+  const certificates: ReloadingCertificate[] = [];
   const tlsOf = async (listener: "ingress" | "admin"): Promise<TlsOptions | undefined> => {
     const [certKey, keyKey] = [`${listener}.tls.certFile`, `${listener}.tls.keyFile`] as const;
     const files = { certFile: values[certKey], keyFile: values[keyKey] };
@@ -24,11 +24,11 @@ export async function openTls(values: Config, opened: AsyncDisposableStack): Pro
       if (files.keyFile === "") return undefined;
       throw invalidSetting(certKey, `it is empty, but ${keyKey} is set`);
     }
-    const isSame = ({ files: { certFile, keyFile } }: RenewedCertificate): boolean =>
+    const isSame = ({ files: { certFile, keyFile } }: ReloadingCertificate): boolean =>
       certFile === files.certFile && keyFile === files.keyFile;
     let certificate = certificates.find(isSame);
     if (certificate === undefined) {
-      certificate = await RenewedCertificate.open(files).catch((error: Error) => {
+      certificate = await ReloadingCertificate.open(files).catch((error: Error) => {
         throw invalidSetting(certKey, error.message);
       });
       opened.use(certificate);

@@ -5,11 +5,11 @@ import { test } from "node:test";
 
 import { systemClock } from "../base/clock.ts";
 import { loadConfig } from "./config.ts";
-import { spanExporterOf } from "./tracing-settings.ts";
+import { createSpanExporter } from "./tracing-settings.ts";
 
 function open(endpoint: string, headers: readonly string[] = []): unknown {
-  const given = { "tracing.endpoint": endpoint, "tracing.headers": headers };
-  return spanExporterOf(loadConfig({ arguments: given }).values, systemClock, assert.fail);
+  const input = { "tracing.endpoint": endpoint, "tracing.headers": headers };
+  return createSpanExporter(loadConfig({ arguments: input }).values, systemClock, assert.fail);
 }
 
 test("without an endpoint there is no exporter", () => {

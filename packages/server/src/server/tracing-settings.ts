@@ -13,20 +13,20 @@ const OVER_HTTP = /^otlp\+(?=https?:)/;
 const PATH = "/v1/traces";
 
 /** Returns undefined if tracing is off. Throws `config-invalid`. */
-export function spanExporterOf(
+export function createSpanExporter(
   values: Config,
   clock: Clock,
   onWarning: (message: string) => void,
 ): SpanExporter | undefined {
   const endpoint = values["tracing.endpoint"];
   if (endpoint === "") return undefined;
-  const sender = senderTo(endpoint, headersOf(values["tracing.headers"]));
+  const sender = createSender(endpoint, headersOf(values["tracing.headers"]));
   const service = { name: values["tracing.serviceName"], version: packageJson.version };
   return new SpanExporter({ clock, service, sender, onWarning });
 }
 
 /** Uses HTTP if the address has a path or an `otlp+http(s)` scheme, and gRPC otherwise. */
-function senderTo(endpoint: string, headers: Readonly<Record<string, string>>): SpanSender {
+function createSender(endpoint: string, headers: Readonly<Record<string, string>>): SpanSender {
   const url = URL.parse(endpoint.replace(OVER_HTTP, ""));
   if (url === null || !["http:", "https:"].includes(url.protocol))
     throw invalidSetting(

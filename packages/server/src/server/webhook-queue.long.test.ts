@@ -20,7 +20,7 @@ import {
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { Holdfast } from "../embedded/holdfast.ts";
-import { documentsUnder } from "../engine/documents.ts";
+import { listDocuments } from "../engine/documents.ts";
 import { listen } from "../http/testing/loopback.ts";
 import { servePartitions } from "./testing/partitions.ts";
 import { request, signedByGitHub, startWebhookServer } from "./testing/webhook-server.ts";
@@ -52,7 +52,7 @@ function withHeaders(init, headers) {
   return { ...init, headers: { ...init.headers, ...headers } };
 }
 
-const stored = ({ engine }) => documentsUnder(engine.tables, "webhook-queue/", 1_000);
+const stored = ({ engine }) => listDocuments(engine.tables, "webhook-queue/", 1_000);
 const statuses = async (app) => (await app.get("/webhook-queue")).items.map(({ status }) => status);
 const problems = async (app) => (await app.get("/health")).problems.map(({ code }) => code);
 

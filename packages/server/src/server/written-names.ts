@@ -3,7 +3,7 @@
  * functions return undefined for a value that no request can match.
  */
 
-import { AUTHORITY } from "../http/access.ts";
+import { AUTHORITY_PATTERN } from "../http/access.ts";
 
 const SCHEME = /^[a-z][a-z\d+.-]*:\/\//i;
 /**
@@ -13,15 +13,15 @@ const SCHEME = /^[a-z][a-z\d+.-]*:\/\//i;
 const UNSAID_PORTS = new Set(["80", "443"]);
 
 /** Normalizes a host. For example, "https://Jobs.example.com/" becomes "jobs.example.com". */
-export function hostOf(written: string): string | undefined {
+export function normalizeHost(written: string): string | undefined {
   const url = parsed(written);
   if (url === null || url.pathname !== "/" || url.search !== "" || url.hash !== "") return undefined;
   const host = UNSAID_PORTS.has(url.port) ? url.hostname : url.host;
-  return AUTHORITY.test(host) ? host : undefined;
+  return AUTHORITY_PATTERN.test(host) ? host : undefined;
 }
 
 /** Normalizes an origin. For example, "https://App.example.com/" becomes "https://app.example.com". */
-export function originOf(written: string): string | undefined {
+export function normalizeOrigin(written: string): string | undefined {
   if (written === "*" || written === "null") return written;
   const url = SCHEME.test(written) ? URL.parse(written) : null;
   if (url === null || url.pathname.length > 1 || url.search !== "" || url.hash !== "") return undefined;

@@ -2,17 +2,17 @@
 
 import { randomBytes } from "node:crypto";
 
-import type { Layout } from "@holdfast/engine";
+import type { PartitionLayout } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import { requireNotMoved } from "@holdfast/storage/backup";
-import { requireNoObstacle } from "@holdfast/storage/data-directory";
+import { requireFileTypes } from "@holdfast/storage/data-directory";
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
 
 import { requireNoOwnLog } from "../cluster/replica.ts";
-import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
+import { loadIdentityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { LoadedConfig } from "../server/config.ts";
-import { openOwnDirectory } from "../server/own-directory.ts";
+import { openMemberDirectory } from "../server/own-directory.ts";
 import { joinPartitioned, SHARED_GENERATION } from "../server/shared-partitions.ts";
 import { openLayout } from "../server/stored-layout.ts";
 
@@ -21,7 +21,7 @@ const PORT_MAX = 65_535;
 export type Installation = {
   /** Names the directory that was actually opened. */
   readonly config: LoadedConfig;
-  readonly layout: Layout;
+  readonly layout: PartitionLayout;
   readonly generation: number;
   /** The key of the connections between the processes. */
   readonly secret: Uint8Array;
@@ -39,14 +39,14 @@ export function openInstallation(
 
 async function openLocal(config: LoadedConfig, opened: AsyncDisposableStack): Promise<Installation> {
   const { values } = config;
-  requireNoObstacle(values.data);
+  requireFileTypes(values.data);
   new NodeDisk().makeDirectory(values.data);
   opened.adopt(await lockDirectory(values.data), (lock) => lock.release());
   requireNotMoved(values.data);
   const { generation, ...layout } = openLayout(config);
   // Create the key now, because the processes would race to create different ones.
   if (values["identity.sign"] === "on")
-    identityKey(values["identity.keyFile"] || identityKeyPath(values.data));
+    loadIdentityKey(values["identity.keyFile"] || identityKeyPath(values.data));
   return { config, layout, generation, secret: randomBytes(32) };
 }
 
@@ -60,7 +60,7 @@ async function openShared(
     const message = `${count} partitions need the ports ${port} to ${port + count - 1}`;
     throw new HoldfastError("config-invalid", {}, { message, hint: "Choose a lower cluster.port." });
   }
-  const { path, lock, name } = await openOwnDirectory(given);
+  const { path, lock, name } = await openMemberDirectory(given);
   opened.defer(() => lock.release());
   requireNoOwnLog(path);
   const config = { ...given, values: { ...given.values, data: path } };

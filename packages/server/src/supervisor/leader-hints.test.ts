@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 
 import { LeaderHints } from "./leader-hints.ts";
 
 it("a reported leader counts only if the log names it, and its address comes from the log", async () => {
-  const store = new MemoryEntries(new EntryMemory());
+  const store = new MemoryEntryStore(new EntryMemory());
   await (await SharedLog.open({ store, writer: "live 10.0.0.1:1", edition: 1 })).lead();
   const confirmed = [];
   const hints = new LeaderHints({

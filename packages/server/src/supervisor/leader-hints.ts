@@ -7,7 +7,7 @@
 import { decodeEntry, type EntryStore } from "@holdfast/storage/shared";
 
 import type { Clock } from "../base/clock.ts";
-import { leaderOf } from "../cluster/node.ts";
+import { leaderAfterEntry } from "../cluster/node.ts";
 import type { PartitionLeader } from "../cluster/partition-peers.ts";
 
 /** The time in which a healthy process reports a new leader, which saves a connection to the log, in ms. */
@@ -40,7 +40,7 @@ export class LeaderHints {
       const entries = opened.adopt(await openLog(), (each) => each.close());
       const stored = (await entries.read((await entries.range()).last)).at(-1);
       const entry = stored && decodeEntry(stored.bytes, stored.position);
-      const leader = entry?.epoch === epoch ? leaderOf(entry) : undefined;
+      const leader = entry?.epoch === epoch ? leaderAfterEntry(entry) : undefined;
       if (leader !== undefined && leader.name === hinted?.name && epoch > knownEpoch())
         onConfirmed({ leader, epoch });
     } catch {

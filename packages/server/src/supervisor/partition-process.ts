@@ -6,13 +6,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DirectoryLockedError, requirePartitionData } from "@holdfast/storage/data-directory";
 
 import { systemClock } from "../base/clock.ts";
-import type { Node } from "../cluster/node.ts";
+import type { ClusterNode } from "../cluster/node.ts";
 import { PartitionPeers } from "../cluster/partition-peers.ts";
 import type { Listeners } from "../server/listeners.ts";
-import type { Notice } from "../server/partition-host.ts";
+import type { SiblingNotice } from "../server/partition-host.ts";
 import type { RunningServer, ServerOptions } from "../server/running-server.ts";
 import { startServer } from "../server/server.ts";
-import type { FromProcess, ProcessFailure, StartMessage, ToProcess } from "./process-messages.ts";
+import type {
+  MessageFromProcess,
+  ProcessFailure,
+  StartMessage,
+  MessageToProcess,
+} from "./process-messages.ts";
 
 /** How long a start waits for the process of a previous supervisor to exit, and the retry interval, in ms. */
 const [LOCKED_MS, LOCKED_RETRY_MS] = [5_000, 50];
@@ -22,7 +27,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
   let peers: PartitionPeers | undefined;
   let listeners: Listeners | undefined;
   let rest: (() => void) | undefined;
-  const siblings = new Map<number, Node>();
+  const siblings = new Map<number, ClusterNode>();
   const onRest = (listener: () => void): void => void (rest = listener);
   const stopping = Promise.withResolvers<void>();
   const phases: Array<() => void> = [];
@@ -36,20 +41,20 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
       const server = await startWhenUnlocked({
         config,
         onFailed: fail,
-        onLog: (line) => tell({ kind: "log", line }),
+        onLog: (line) => sendToSupervisor({ kind: "log", line }),
         partition: {
           peers,
           epoch,
           onListening: (opened) => {
             listeners = opened;
-            tell({ kind: "listening" });
+            sendToSupervisor({ kind: "listening" });
           },
           waitForSiblings: (ms) => endStopPhase(phases, ms),
-          onLeader: (leader) => tell({ kind: "leader", ...leader }),
+          onLeader: (leader) => sendToSupervisor({ kind: "leader", ...leader }),
           shared: name === undefined ? undefined : { name, siblings, tell: notify, onRest },
         },
       });
-      tell({ kind: "ready", recovery: server.engine.recovery });
+      sendToSupervisor({ kind: "ready", recovery: server.engine.recovery });
       await stopping.promise;
       await server.close();
       process.exit(0);
@@ -58,12 +63,12 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
     }
   };
 
-  process.on("message", (message: ToProcess, handle) => {
+  process.on("message", (message: MessageToProcess, handle) => {
     switch (message.kind) {
       case "start":
         return void run(message);
       case "connection":
-        tell({ kind: "accepted" });
+        sendToSupervisor({ kind: "accepted" });
         // The handle is missing if the process has no free file descriptor.
         return handle ? listeners?.adopt(message.port, handle as Socket) : undefined;
       case "leader":
@@ -78,24 +83,24 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
       case "rest":
         return rest?.();
       case "ping":
-        return tell({ kind: "pong" });
+        return sendToSupervisor({ kind: "pong" });
       case "stop-phases":
         return phases[message.count - 1]?.();
       case "stop":
         return stopping.resolve();
     }
   });
-  tell({ kind: "loaded" });
+  sendToSupervisor({ kind: "loaded" });
 }
 
 function exitWith(failure: ProcessFailure): never {
-  tell({ kind: "failed", failure });
+  sendToSupervisor({ kind: "failed", failure });
   process.exit(failure.exitCode);
 }
 
 /** Adds the function that ends the wait to `phases`. */
 function endStopPhase(phases: Array<() => void>, ms: number): Promise<void> {
-  tell({ kind: "stop-phase-ended" });
+  sendToSupervisor({ kind: "stop-phase-ended" });
   return Promise.race([new Promise<void>((resolve) => void phases.push(resolve)), sleep(ms)]);
 }
 
@@ -116,11 +121,11 @@ async function startWhenUnlocked(options: ServerOptions): Promise<RunningServer>
   }
 }
 
-function notify(notice: Notice): void {
-  tell({ kind: "notice", notice });
+function notify(notice: SiblingNotice): void {
+  sendToSupervisor({ kind: "notice", notice });
 }
 
-function tell(message: FromProcess): void {
+function sendToSupervisor(message: MessageFromProcess): void {
   // The send fails only if the supervisor has exited, in which case "disconnect" follows.
   process.send?.(message, undefined, {}, () => undefined);
 }

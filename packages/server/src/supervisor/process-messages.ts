@@ -2,12 +2,12 @@
 
 import type { Placement } from "@holdfast/engine";
 
-import type { Node } from "../cluster/node.ts";
+import type { ClusterNode } from "../cluster/node.ts";
 import type { PartitionLeader } from "../cluster/partition-peers.ts";
 import type { LogLine } from "../logging/log-line.ts";
 import type { Recovery } from "../partition/processor.ts";
 import type { LoadedConfig } from "../server/config.ts";
-import type { Notice } from "../server/partition-host.ts";
+import type { SiblingNotice } from "../server/partition-host.ts";
 
 export type Port = "ingress" | "admin";
 
@@ -22,12 +22,12 @@ export type StartMessage = {
   readonly epoch: number;
 };
 
-export type ToProcess =
+export type MessageToProcess =
   | StartMessage
   /** Comes with a socket. The process responds with `accepted`. */
   | { readonly kind: "connection"; readonly port: Port }
   | ({ readonly kind: "leader"; readonly partition: number } & PartitionLeader)
-  | { readonly kind: "address"; readonly partition: number; readonly node: Node }
+  | { readonly kind: "address"; readonly partition: number; readonly node: ClusterNode }
   | { readonly kind: "silent"; readonly partition: number }
   | { readonly kind: "rest" }
   /** `reason` is undefined if all processes are ready. */
@@ -46,7 +46,7 @@ export type ProcessFailure = {
   readonly exitCode: number;
 };
 
-export type FromProcess =
+export type MessageFromProcess =
   /** The process can receive messages. */
   | { readonly kind: "loaded" }
   /** The process can take connections. It holds their requests until it is ready. */
@@ -56,6 +56,6 @@ export type FromProcess =
   | { readonly kind: "pong" }
   | { readonly kind: "stop-phase-ended" }
   | ({ readonly kind: "leader" } & PartitionLeader)
-  | { readonly kind: "notice"; readonly notice: Notice }
+  | { readonly kind: "notice"; readonly notice: SiblingNotice }
   | { readonly kind: "log"; readonly line: LogLine }
   | { readonly kind: "failed"; readonly failure: ProcessFailure };

@@ -32,11 +32,11 @@ export class SharedPort {
     name: Port,
     { host, port }: { readonly host: string; readonly port: number },
     candidates: () => readonly SupervisedPartition[],
-    onDefect: (error: unknown) => void,
+    onInternalError: (error: unknown) => void,
   ): Promise<SharedPort> {
     const shared = new SharedPort(name, candidates);
     await once(shared.#server.listen(port, host), "listening");
-    shared.#server.on("error", onDefect);
+    shared.#server.on("error", onInternalError);
     return shared;
   }
 

@@ -88,8 +88,8 @@ it("ends a shutdown phase when every process has ended it or has exited", option
     return partition;
   };
   const [early, late] = [await start('process.send({ kind: "stop-phase-ended" })'), await start("")];
-  const tell = t.mock.method(early, "tell");
-  const counts = () => tell.mock.calls.flatMap(({ arguments: [{ count }] }) => count ?? []);
+  const notify = t.mock.method(early, "tell");
+  const counts = () => notify.mock.calls.flatMap(({ arguments: [{ count }] }) => count ?? []);
   const stopping = SupervisedPartition.stopAll([early, late], 30_000);
   await until(() => counts().length > 0);
   assert.deepEqual(counts(), [0]);

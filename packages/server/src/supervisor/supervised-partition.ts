@@ -5,16 +5,22 @@ import type { Socket } from "node:net";
 
 import { systemClock } from "../base/clock.ts";
 import { EXIT_SOFTWARE_ERROR } from "../base/process-life.ts";
-import type { Node } from "../cluster/node.ts";
+import type { ClusterNode } from "../cluster/node.ts";
 import type { PartitionLeader } from "../cluster/partition-peers.ts";
 import type { LogLine } from "../logging/log-line.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { Recovery } from "../partition/processor.ts";
-import type { Notice } from "../server/partition-host.ts";
+import type { SiblingNotice } from "../server/partition-host.ts";
 import { PartitionStartError } from "./partition-start-error.ts";
 import { MISSED_PINGS_MAX, PingWatch } from "./ping-watch.ts";
 import { watchActivity } from "./process-activity.ts";
-import type { FromProcess, Port, ProcessFailure, StartMessage, ToProcess } from "./process-messages.ts";
+import type {
+  MessageFromProcess,
+  Port,
+  ProcessFailure,
+  StartMessage,
+  MessageToProcess,
+} from "./process-messages.ts";
 
 /** The delay before a restart doubles from the first value to the second, until a process has run for the third, in ms. */
 const [RESTART_MS_MIN, RESTART_MS_MAX, STABLE_MS] = [50, 10_000, 60_000];
@@ -24,7 +30,7 @@ const LOADING = "it is loading its data";
 /** The command that calls `runPartitionProcess`. */
 export type PartitionProgram = { readonly file: string; readonly args: readonly string[] };
 
-export type SupervisedParts = {
+export type SupervisionDeps = {
   readonly program: PartitionProgram;
   readonly start: Omit<StartMessage, "kind" | "epoch">;
   readonly log: ServerLog;
@@ -34,7 +40,7 @@ export type SupervisedParts = {
   readonly onLeader: () => void;
   /** Called when `whyNotReady` has changed. */
   readonly onReadiness: () => void;
-  readonly onNotice: (notice: Notice) => void;
+  readonly onNotice: (notice: SiblingNotice) => void;
   /** Called instead of a restart if the shared log has moved to a directory. */
   readonly onMoved: (error: PartitionStartError) => void;
   /** Called when `canAccept` has become true. */
@@ -47,11 +53,11 @@ export class SupervisedPartition {
   readonly started: Promise<Recovery>;
   leader: PartitionLeader = { leader: undefined, epoch: 0 };
   /** The address of the process, if its log is shared. */
-  address: Node | undefined;
+  address: ClusterNode | undefined;
   /** The reason why the process is not ready, as a sentence fragment. */
   whyNotReady: string | undefined = LOADING;
   #whyBehind: string | undefined;
-  readonly #parts: SupervisedParts;
+  readonly #parts: SupervisionDeps;
   readonly #starting = Promise.withResolvers<Recovery>();
   #child: ChildProcess | undefined;
   #exited: Promise<void> = Promise.resolve();
@@ -70,7 +76,7 @@ export class SupervisedPartition {
   /** Ends the handover of a connection. Only one is in progress, so that a frozen process holds up only one client. */
   #endHandover: ((isAccepted: boolean) => void) | undefined;
 
-  constructor(parts: SupervisedParts) {
+  constructor(parts: SupervisionDeps) {
     this.#parts = parts;
     this.number = parts.start.placement.partition;
     this.started = this.#starting.promise;
@@ -112,14 +118,14 @@ export class SupervisedPartition {
       else giveBack();
     };
     this.#child?.send(
-      { kind: "connection", port } satisfies ToProcess,
+      { kind: "connection", port } satisfies MessageToProcess,
       socket,
       { keepOpen: true },
       () => undefined,
     );
   }
 
-  tell(message: ToProcess): void {
+  tell(message: MessageToProcess): void {
     // The send fails only if the process has exited.
     if (this.#phase !== "spawned") this.#child?.send(message, () => undefined);
   }
@@ -166,7 +172,7 @@ export class SupervisedPartition {
       this.#updateReadiness();
     };
     this.#pings = new PingWatch(systemClock, ping, () => this.#killUnresponsive());
-    child.on("message", (message: FromProcess) => {
+    child.on("message", (message: MessageFromProcess) => {
       if (message.kind === "failed") failure = message.failure;
       else this.#receive(message);
     });
@@ -178,7 +184,7 @@ export class SupervisedPartition {
     });
   }
 
-  #receive(message: Exclude<FromProcess, { readonly kind: "failed" }>): void {
+  #receive(message: Exclude<MessageFromProcess, { readonly kind: "failed" }>): void {
     const parts = this.#parts;
     switch (message.kind) {
       case "loaded":

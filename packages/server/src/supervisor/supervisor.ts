@@ -4,29 +4,29 @@ import { COORDINATOR } from "@holdfast/engine";
 import { HoldfastError, MINUTE } from "@holdfast/protocol";
 import { partitionDirectory } from "@holdfast/storage/data-directory";
 
-import { innerFetch } from "../admin/inner-fetch.ts";
+import { inProcessFetch } from "../admin/inner-fetch.ts";
 import { systemClock } from "../base/clock.ts";
-import { forwarding } from "../cluster/forwarding.ts";
+import { createForwarder } from "../cluster/forwarding.ts";
 import { LeaderWatch } from "../cluster/leader-watch.ts";
 import { PeerClient } from "../cluster/peer-link.ts";
-import { urlOf } from "../http/http-server.ts";
+import { listenerUrl } from "../http/http-server.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
 import type { LogLine } from "../logging/log-line.ts";
 import type { Recovery } from "../partition/processor.ts";
 import type { Config, LoadedConfig } from "../server/config.ts";
-import { endFailed } from "../server/engine-options.ts";
+import { handleEngineFailure } from "../server/engine-options.ts";
 import { logStarted } from "../server/log-events.ts";
 import { partitionConfig } from "../server/partition-config.ts";
-import type { Notice } from "../server/partition-host.ts";
+import type { SiblingNotice } from "../server/partition-host.ts";
 import { closeServer, type RunningServer, type ServerOptions } from "../server/running-server.ts";
 import { accessRules, adminHosts } from "../server/served-engine.ts";
-import { prepare, sinkOf } from "../server/server.ts";
-import { openEntries } from "../server/shared-log-system.ts";
+import { prepareServer, createLogSink } from "../server/server.ts";
+import { openEntryStore } from "../server/shared-log-system.ts";
 import { openInstallation } from "./installation.ts";
 import { LeaderHints } from "./leader-hints.ts";
-import type { Port, ToProcess } from "./process-messages.ts";
+import type { Port, MessageToProcess } from "./process-messages.ts";
 import { SharedPort } from "./shared-port.ts";
-import { SupervisedPartition, type PartitionProgram, type SupervisedParts } from "./supervised-partition.ts";
+import { SupervisedPartition, type PartitionProgram, type SupervisionDeps } from "./supervised-partition.ts";
 
 /** The supervisor logs these events once for the whole server. */
 const SERVER_EVENTS: ReadonlySet<string> = new Set(["started", "stopping", "stopped"]);
@@ -47,9 +47,9 @@ export async function startSupervisor({
   program,
   ...options
 }: SupervisorOptions): Promise<RunningSupervisor> {
-  const begun = performance.now();
-  const { config: given, log } = prepare(options);
-  refuseUnsupported(given.values);
+  const startedAt = performance.now();
+  const { config: given, log } = prepareServer(options);
+  rejectUnsupported(given.values);
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
   const { config, layout, generation, secret, name } = await openInstallation(given, log, opened);
@@ -61,8 +61,8 @@ export async function startSupervisor({
   const ingress = await listen("ingress", () => preferLeading(partitions));
   const admin = await listen("admin", () => partitions.slice(COORDINATOR, COORDINATOR + 1));
   const coordinator = new LeaderWatch(systemClock);
-  const write = sinkOf(options);
-  const onMoved = (error: Error): void => endFailed(options, log, error);
+  const write = createLogSink(options);
+  const onMoved = (error: Error): void => handleEngineFailure(options, log, error);
   const server = {
     program,
     log,
@@ -87,13 +87,13 @@ export async function startSupervisor({
   const client = opened.adopt(new PeerClient(secret), (part) => part.close());
   const running = opened.move();
   const urlFor = (api: Port, { port }: SharedPort): string =>
-    urlOf(values[`${api}.host`], port, values[`${api}.tls.certFile`] !== "");
+    listenerUrl(values[`${api}.host`], port, values[`${api}.tls.certFile`] !== "");
   const where = {
     ingressUrl: urlFor("ingress", ingress),
     adminUrl: urlFor("admin", admin),
     data: values.data,
   };
-  logStarted(log, { ...recovery, ...where, ms: performance.now() - begun });
+  logStarted(log, { ...recovery, ...where, ms: performance.now() - startedAt });
   return {
     ...where,
     recovery,
@@ -104,12 +104,12 @@ export async function startSupervisor({
     get pids() {
       return partitions.map(({ pid }) => pid);
     },
-    adminFetch: coordinatorFetch(values, { watch: coordinator, client, onDefect: log.defect }),
+    adminFetch: coordinatorFetch(values, { watch: coordinator, client, onInternalError: log.defect }),
     close: () => closeServer(log, running),
   };
 }
 
-type Server = Pick<SupervisedParts, "program" | "log" | "onMoved"> & {
+type Server = Pick<SupervisionDeps, "program" | "log" | "onMoved"> & {
   readonly write: (line: LogLine) => void;
   readonly partitions: readonly SupervisedPartition[];
   readonly hints: Map<number, LeaderHints>;
@@ -118,7 +118,7 @@ type Server = Pick<SupervisedParts, "program" | "log" | "onMoved"> & {
 };
 
 /** Starts a partition, and connects it to the rest of the server. */
-function supervise(start: SupervisedParts["start"], server: Server): SupervisedPartition {
+function supervise(start: SupervisionDeps["start"], server: Server): SupervisedPartition {
   const { program, log, partitions } = server;
   const number = start.placement.partition;
   const partition: SupervisedPartition = new SupervisedPartition({
@@ -128,7 +128,7 @@ function supervise(start: SupervisedParts["start"], server: Server): SupervisedP
     onMoved: server.onMoved,
     onNotice: (notice) => relay(notice, partition, server),
     onLog: (line) => {
-      if (!SERVER_EVENTS.has(line.kind)) server.write(ofPartition(line, number));
+      if (!SERVER_EVENTS.has(line.kind)) server.write(withPartitionPrefix(line, number));
     },
     onReadiness: () => shareReadiness(partitions),
     onLoaded: () => {
@@ -148,7 +148,7 @@ function supervise(start: SupervisedParts["start"], server: Server): SupervisedP
   });
   const hints = new LeaderHints({
     clock: systemClock,
-    openLog: () => openEntries(start.config.values["log.url"], number),
+    openLog: () => openEntryStore(start.config.values["log.url"], number),
     knownEpoch: () => partition.leader.epoch,
     onConfirmed: (leader) => partition.learn(leader),
   });
@@ -163,11 +163,15 @@ function shareReadiness(partitions: readonly SupervisedPartition[]): void {
   for (const each of partitions) each.tell({ kind: "readiness", reason });
 }
 
-function relay(notice: Notice, from: SupervisedPartition, { partitions, hints, coordinator }: Server): void {
+function relay(
+  notice: SiblingNotice,
+  from: SupervisedPartition,
+  { partitions, hints, coordinator }: Server,
+): void {
   if (notice.kind === "heard") return void hints.get(notice.partition)?.check(notice);
   if (notice.kind === "address") from.address = notice.node;
   if (notice.kind === "silent" && from.number === COORDINATOR) coordinator.interrupt();
-  for (const other of partitions) other.tell({ ...notice, partition: from.number } as ToProcess);
+  for (const other of partitions) other.tell({ ...notice, partition: from.number } as MessageToProcess);
 }
 
 /** On a shared log, a default port that is in use is replaced by a free one, as it is with one partition. */
@@ -175,10 +179,10 @@ function openPort(
   { values, sources }: LoadedConfig,
   name: Port,
   candidates: () => readonly SupervisedPartition[],
-  onDefect: (error: unknown) => void,
+  onInternalError: (error: unknown) => void,
 ): Promise<SharedPort> {
   const listen = (port: number): Promise<SharedPort> =>
-    SharedPort.listen(name, { host: values[`${name}.host`], port }, candidates, onDefect);
+    SharedPort.listen(name, { host: values[`${name}.host`], port }, candidates, onInternalError);
   const mayMove = values["log.url"] !== "" && sources[`${name}.port`] === "default";
   return listen(values[`${name}.port`]).catch((error: unknown) => {
     if (mayMove && (error as NodeJS.ErrnoException).code === "EADDRINUSE") return listen(0);
@@ -186,7 +190,7 @@ function openPort(
   });
 }
 
-function refuseUnsupported(values: Config): void {
+function rejectUnsupported(values: Config): void {
   if (values["ids.formerSecret"] === "") return;
   const message = "ids.formerSecret cannot be used with several partitions";
   const hint = "Remove ids.formerSecret, or use one partition.";
@@ -203,7 +207,7 @@ function preferLeading(partitions: readonly SupervisedPartition[]): readonly Sup
   return [leading, ready].find(({ length }) => length > 0) ?? partitions;
 }
 
-function ofPartition(line: LogLine, partition: number): LogLine {
+function withPartitionPrefix(line: LogLine, partition: number): LogLine {
   return {
     ...line,
     message: `Partition ${partition}: ${line.message}`,
@@ -213,12 +217,12 @@ function ofPartition(line: LogLine, partition: number): LogLine {
 
 function coordinatorFetch(
   values: Config,
-  parts: Pick<Parameters<typeof forwarding>[0], "watch" | "client" | "onDefect">,
+  parts: Pick<Parameters<typeof createForwarder>[0], "watch" | "client" | "onInternalError">,
 ): typeof fetch {
   const name = "admin.bodyBytesMax";
   const limit = { bytesMax: values[name], name, budget: new ReceiveBudget(values[name], name) };
   const rules = accessRules(values).admin;
-  const forward = forwarding({
+  const forward = createForwarder({
     ...parts,
     source: "admin",
     partition: COORDINATOR,
@@ -226,5 +230,5 @@ function coordinatorFetch(
     rules,
     limit,
   });
-  return innerFetch(forward, adminHosts(values)[0] ?? "localhost");
+  return inProcessFetch(forward, adminHosts(values)[0] ?? "localhost");
 }

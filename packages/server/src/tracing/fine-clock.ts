@@ -1,7 +1,7 @@
 import type { Clock } from "../base/clock.ts";
 
 /** A wall clock with sub-millisecond resolution, because most attempts take less than a millisecond. */
-export class FineClock {
+export class PreciseClock {
   readonly #clock: Clock;
   /** The offset between `elapsed` and the wall clock. */
   #offset = 0;

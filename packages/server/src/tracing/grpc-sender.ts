@@ -53,17 +53,17 @@ export class GrpcSender implements SpanSender {
         },
         { signal },
       );
-      let answer: IncomingHttpHeaders = {};
+      let response: IncomingHttpHeaders = {};
       const note = (headers: IncomingHttpHeaders): void => {
-        answer = { ...answer, ...headers };
+        response = { ...response, ...headers };
       };
       // A call that fails immediately has its status in the headers and sends no trailers.
       request.on("response", note);
       request.on("trailers", note);
       request.on("error", reject);
       request.on("close", () => {
-        if (answer["grpc-status"] === OK) resolve();
-        else reject(new Error(`${this.#origin.host} ${refusal(answer)}`));
+        if (response["grpc-status"] === OK) resolve();
+        else reject(new Error(`${this.#origin.host} ${rejectionReason(response)}`));
       });
       request.resume();
       request.end(framed(message));
@@ -82,10 +82,10 @@ function framed(message: Uint8Array): Uint8Array {
   return frame;
 }
 
-function refusal(answer: IncomingHttpHeaders): string {
-  const status = answer["grpc-status"];
+function rejectionReason(response: IncomingHttpHeaders): string {
+  const status = response["grpc-status"];
   if (status !== undefined) return `returned gRPC status ${String(status)}`;
-  return answer[":status"] === undefined
+  return response[":status"] === undefined
     ? "did not respond"
-    : `returned HTTP status ${answer[":status"]} instead of a gRPC response`;
+    : `returned HTTP status ${response[":status"]} instead of a gRPC response`;
 }

@@ -10,15 +10,22 @@
  * persisted, so an attempt that ends when this process dies has no span.
  */
 
-import type { Invocation, JournalEntry, Outcome, RecordBody, Tables } from "@holdfast/engine";
-import { MessageType, shortText, type Result, type SdkMessage } from "@holdfast/protocol";
+import type { Invocation, JournalEntry, ApplyOutcome, RecordBody, Tables } from "@holdfast/engine";
+import { MessageType, truncateText, type Result, type SdkMessage } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import type { EngineClock } from "../partition/engine-clock.ts";
-import { FineClock } from "./fine-clock.ts";
+import { PreciseClock } from "./fine-clock.ts";
 import { SpanKind, type Span } from "./span.ts";
-import { traceIn, TraceContexts, type TraceHeaders } from "./trace-contexts.ts";
-import { isSampled, readTraceParent, spanIdOf, traceParentOf, within, type SpanOf } from "./trace-ids.ts";
+import { readTraceHeaders, TraceContexts, type TraceHeaders } from "./trace-contexts.ts";
+import {
+  isSampled,
+  readTraceParent,
+  spanIdOf,
+  traceParentOf,
+  withParentSpan,
+  type SpanSelector,
+} from "./trace-ids.ts";
 
 /** Receives spans. An implementation never throws, and is responsible for reporting the spans that it drops. */
 export interface SpanSink {
@@ -38,7 +45,7 @@ export interface AttemptSpan {
 }
 
 type Row = Readonly<Invocation>;
-type Facts = Pick<Span, "kind" | "start" | "attributes" | "failure"> & { readonly parentId?: string };
+type SpanFields = Pick<Span, "kind" | "start" | "attributes" | "failure"> & { readonly parentId?: string };
 
 /** The maximum length of a handler- or caller-supplied string in a span, in characters. */
 const TEXT_LENGTH_MAX = 1_024;
@@ -48,7 +55,7 @@ const NAMES = { start: "invocation-start", end: "invocation-end" } as const;
 export class InvocationTracer {
   readonly #tables: Tables;
   readonly #engineClock: EngineClock;
-  readonly #clock: FineClock;
+  readonly #clock: PreciseClock;
   readonly #spans: SpanSink;
   readonly #contexts: TraceContexts;
 
@@ -60,19 +67,19 @@ export class InvocationTracer {
   ) {
     this.#tables = tables;
     this.#engineClock = clocks.engine;
-    this.#clock = new FineClock(clocks.wall);
+    this.#clock = new PreciseClock(clocks.wall);
     this.#spans = spans;
     this.#contexts = new TraceContexts(tables, (root) => ({ traceparent: traceParentOf(root) }));
   }
 
   /** Call this when an external record is durable. */
-  proposed({ kind }: RecordBody, outcome: Outcome): void {
+  proposed({ kind }: RecordBody, outcome: ApplyOutcome): void {
     if ((kind !== "invoke" && kind !== "restart") || !outcome.ok) return;
     const { id, existed = false } = outcome.detail ?? {};
     if (id !== undefined && !existed) this.#accepted(id);
   }
 
-  async proposing(body: RecordBody, outcome: Promise<Outcome>): Promise<Outcome> {
+  async proposing(body: RecordBody, outcome: Promise<ApplyOutcome>): Promise<ApplyOutcome> {
     this.proposed(body, await outcome);
     return outcome;
   }
@@ -83,9 +90,9 @@ export class InvocationTracer {
     if (row === undefined) return;
     const input = this.#tables.journal(row, 1)[0];
     const context = this.#contexts.of(row, input);
-    const { traceparent } = traceIn(input);
+    const { traceparent } = readTraceHeaders(input);
     const parentId = traceparent === undefined ? caller : readTraceParent(traceparent).spanId;
-    this.#tell(row, context, "start", {
+    this.#emitSpan(row, context, "start", {
       kind: SpanKind.Server,
       start: this.#wallTime(row.createdAt),
       attributes: [],
@@ -100,7 +107,7 @@ export class InvocationTracer {
     const { attempt: number, deployment } = row;
     const start = this.#clock.now();
     const end = (how: string, failure?: string): void =>
-      this.#tell(row, context, number, {
+      this.#emitSpan(row, context, number, {
         kind: SpanKind.Client,
         start,
         attributes: [
@@ -111,7 +118,10 @@ export class InvocationTracer {
         failure,
       });
     return {
-      headers: () => ({ ...context, traceparent: within(context.traceparent, spanIdOf(row, number)) }),
+      headers: () => ({
+        ...context,
+        traceparent: withParentSpan(context.traceparent, spanIdOf(row, number)),
+      }),
       ended: (by) => {
         if (by.type === MessageType.Error) end("failed", `${by.code}: ${by.message}`);
         else end(by.type === MessageType.Suspension ? "suspended" : "completed");
@@ -140,7 +150,7 @@ export class InvocationTracer {
     if (row === undefined) return;
     const context = this.#contexts.recall(id) ?? this.#contexts.of(row, this.#tables.journal(row, 1)[0]);
     const failure = result.kind === "failure" ? result.failure : undefined;
-    this.#tell(row, context, "end", {
+    this.#emitSpan(row, context, "end", {
       kind: SpanKind.Internal,
       start: this.#wallTime(row.createdAt),
       attributes: [
@@ -156,7 +166,7 @@ export class InvocationTracer {
     return at - this.#engineClock.aheadOfWall;
   }
 
-  #tell(row: Row, context: TraceHeaders, what: SpanOf, facts: Facts): void {
+  #emitSpan(row: Row, context: TraceHeaders, what: SpanSelector, facts: SpanFields): void {
     const parent = readTraceParent(context.traceparent);
     // The trace is not sampled.
     if (!isSampled(parent)) return;
@@ -174,10 +184,10 @@ export class InvocationTracer {
       end: Math.max(facts.start, this.#clock.now()),
       attributes: [
         ["restate.invocation.id", row.id],
-        ["restate.invocation.target", shortText(target, TARGET_LENGTH_MAX)],
+        ["restate.invocation.target", truncateText(target, TARGET_LENGTH_MAX)],
         ...facts.attributes,
       ],
-      failure: facts.failure === undefined ? undefined : shortText(facts.failure, TEXT_LENGTH_MAX),
+      failure: facts.failure === undefined ? undefined : truncateText(facts.failure, TEXT_LENGTH_MAX),
     });
   }
 }

@@ -32,16 +32,16 @@ class Harness {
   readonly warnings: string[] = [];
   /** The span names in each batch. */
   readonly batches: string[][] = [];
-  #answer: PromiseWithResolvers<void> | undefined;
+  #response: PromiseWithResolvers<void> | undefined;
   readonly exporter = new SpanExporter({
     clock: this.clock,
     service: { name: "shop", version: "1" },
     sender: {
       send: (request) => {
-        assert.equal(this.#answer, undefined, "two requests at a time");
+        assert.equal(this.#response, undefined, "two requests at a time");
         this.batches.push(decodeSpans(request).map(({ name }) => name));
-        this.#answer = Promise.withResolvers();
-        return this.#answer.promise;
+        this.#response = Promise.withResolvers();
+        return this.#response.promise;
       },
       close: () => {},
     },
@@ -58,11 +58,11 @@ class Harness {
   }
 
   async answer(failure?: string): Promise<void> {
-    const answer = this.#answer;
-    assert.ok(answer !== undefined, "nothing was asked");
-    this.#answer = undefined;
-    if (failure === undefined) answer.resolve();
-    else answer.reject(new Error(failure));
+    const response = this.#response;
+    assert.ok(response !== undefined, "nothing was asked");
+    this.#response = undefined;
+    if (failure === undefined) response.resolve();
+    else response.reject(new Error(failure));
     await setImmediate();
   }
 }

@@ -3,7 +3,7 @@
  * spans when the queue is full and does not retry failed batches. Both kinds of loss are counted and logged periodically.
  */
 
-import { reasonOf } from "@holdfast/protocol";
+import { describeError } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import type { SpanSink } from "./invocation-tracer.ts";
@@ -48,7 +48,7 @@ export class SpanExporter implements SpanSink {
   #reason = "";
   /** The error of the last request, or undefined if that request succeeded. */
   #failure: string | undefined;
-  #toldAt = Number.NEGATIVE_INFINITY;
+  #reportedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: SpanExporterOptions) {
     this.#options = options;
@@ -92,7 +92,7 @@ export class SpanExporter implements SpanSink {
       this.#failure = undefined;
       return true;
     } catch (error) {
-      this.#failure = signal.aborted ? "the request timed out" : reasonOf(error) || "the request failed";
+      this.#failure = signal.aborted ? "the request timed out" : describeError(error) || "the request failed";
       this.#lose(batch.length, this.#failure);
       return false;
     }
@@ -101,11 +101,11 @@ export class SpanExporter implements SpanSink {
   #lose(count: number, reason: string): void {
     this.#lost += count;
     this.#reason = reason;
-    if (this.#options.clock.elapsed() - this.#toldAt >= WARNING_INTERVAL_MS) this.#tell();
+    if (this.#options.clock.elapsed() - this.#reportedAt >= WARNING_INTERVAL_MS) this.#report();
   }
 
-  #tell(): void {
-    this.#toldAt = this.#options.clock.elapsed();
+  #report(): void {
+    this.#reportedAt = this.#options.clock.elapsed();
     this.#options.onWarning(
       `Dropped ${this.#lost} ${this.#lost === 1 ? "span" : "spans"} for tracing.endpoint: ${this.#reason}`,
     );
@@ -129,7 +129,7 @@ export class SpanExporter implements SpanSink {
     if (this.#waiting.length > 0) this.#reason = this.#failure ?? "the shutdown timeout expired";
     this.#lost += this.#waiting.length;
     this.#waiting = [];
-    if (this.#lost > 0) this.#tell();
+    if (this.#lost > 0) this.#report();
   }
 
   async #sendRest(): Promise<void> {

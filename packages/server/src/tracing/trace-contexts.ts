@@ -55,7 +55,7 @@ export class TraceContexts<Row extends Caller = Readonly<Invocation>> {
 
   /** Returns an invocation's trace context. `input` is the first entry of its journal. */
   of(row: Row, input: JournalEntry | undefined): TraceHeaders {
-    const own = traceIn(input);
+    const own = readTraceHeaders(input);
     const found = own === NONE ? this.#ofCallers(row) : own;
     this.#remember(row.id, found);
     return found;
@@ -83,7 +83,7 @@ export class TraceContexts<Row extends Caller = Readonly<Invocation>> {
       const caller = this.#tables.invocations.get(id);
       if (caller === undefined) break; // The caller is no longer stored.
       passed.push(id);
-      const own = traceIn(this.#tables.journal(caller, 1)[0]);
+      const own = readTraceHeaders(this.#tables.journal(caller, 1)[0]);
       if (own !== NONE) return own;
       ({ source } = caller);
     }
@@ -100,7 +100,7 @@ export class TraceContexts<Row extends Caller = Readonly<Invocation>> {
 }
 
 /** Returns the trace context in an input's headers, if it is valid. */
-export function traceIn(entry: JournalEntry | undefined): TraceHeaders {
+export function readTraceHeaders(entry: JournalEntry | undefined): TraceHeaders {
   if (entry?.type !== MessageType.Input) return NONE;
   const input = decodeMessage(entry.type, entry.body);
   if (input.type !== MessageType.Input) return NONE;

@@ -14,7 +14,7 @@ const KNOWN_FLAGS = 3;
 const SAMPLED = 1;
 
 /** Identifies a span of an invocation: its start, an attempt by number, or its end. */
-export type SpanOf = "start" | "end" | number;
+export type SpanSelector = "start" | "end" | number;
 
 export type TraceParent = { readonly traceId: string; readonly spanId: string; readonly flags: number };
 
@@ -26,7 +26,10 @@ export function traceIdOf(invocation: string): string {
   return hash("sha256", `trace ${invocation}`, "hex").slice(0, TRACE_ID_LENGTH);
 }
 
-export function spanIdOf({ id, createdAt }: Pick<Invocation, "id" | "createdAt">, what: SpanOf): string {
+export function spanIdOf(
+  { id, createdAt }: Pick<Invocation, "id" | "createdAt">,
+  what: SpanSelector,
+): string {
   return hash("sha256", `span ${what} ${createdAt} ${id}`, "hex").slice(0, SPAN_ID_LENGTH);
 }
 
@@ -41,7 +44,7 @@ function writeTraceParent({ traceId, spanId, flags }: TraceParent): string {
 }
 
 /** Replaces the parent span in a header, within the same trace. */
-export function within(header: string | undefined, spanId: string): string {
+export function withParentSpan(header: string | undefined, spanId: string): string {
   return writeTraceParent({ ...readTraceParent(header), spanId });
 }
 

@@ -187,9 +187,9 @@ it("reports why attempts and invocations failed", async (t) => {
   await call(server, "Greeter/stumble");
   await server.close();
   const { spans } = collector;
-  const refused = only(spans, "invocation-end Greeter/refuse");
-  assert.deepEqual({ ...refused.status }, { code: 2, message: "no such person" });
-  assert.equal(refused.attributes["restate.invocation.error.code"], "404");
+  const rejected = only(spans, "invocation-end Greeter/refuse");
+  assert.deepEqual({ ...rejected.status }, { code: 2, message: "no such person" });
+  assert.equal(rejected.attributes["restate.invocation.error.code"], "404");
   // The attempt itself completed normally. The failure belongs to the invocation.
   assert.equal(only(spans, "invocation-attempt Greeter/refuse").status, null);
   const stumbles = named(spans, "invocation-attempt Greeter/stumble");

@@ -9,7 +9,7 @@ import {
   type FoundFailure,
   type PlainReport,
 } from "./seed-report.ts";
-import type { Share } from "./worker.ts";
+import type { SeedShard } from "./worker.ts";
 
 export type BatchOptions = {
   /** The program that runs one share of the batch. See `main.ts`. */
@@ -32,7 +32,7 @@ export type WorkerLine = { readonly failure: FoundFailure } | { readonly report:
 
 export async function runBatch(options: BatchOptions): Promise<BatchReport> {
   const { first = 0 } = options;
-  const shares = Array.from({ length: options.jobs }, (_, job): Share => ({
+  const shares = Array.from({ length: options.jobs }, (_, job): SeedShard => ({
     base: options.base,
     first: first + job,
     step: options.jobs,
@@ -47,7 +47,7 @@ export async function runBatch(options: BatchOptions): Promise<BatchReport> {
   return whole;
 }
 
-async function runWorker(share: Share, { main, mutant, onFailure }: BatchOptions): Promise<PlainReport> {
+async function runWorker(share: SeedShard, { main, mutant, onFailure }: BatchOptions): Promise<PlainReport> {
   const seededBug = mutant === undefined ? [] : ["--mutant", mutant];
   const args = [main, "--worker", JSON.stringify(share), ...seededBug];
   await using worker = new Child({ command: process.execPath, args });

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { readNumber, writeSection } from "@holdfast/testkit";
 
 import { themeOf } from "../themes.ts";
-import { CLUSTER } from "../world/cluster/cluster-plan.ts";
+import { CLUSTER_PREFIX } from "../world/cluster/cluster-plan.ts";
 import { runBatch } from "./batch.ts";
 import { addReports, plainReport, type BatchReport } from "./seed-report.ts";
 import { problemsOf, summaryOf, type Summary } from "./summary.ts";
@@ -51,10 +51,10 @@ export async function simulate(options: SimulateOptions): Promise<number> {
         console.log(`FAILED ${message}\n  to reproduce: npm run sim -- --seed ${seed}`);
       },
     });
-  const isOfOneKind = base.startsWith(CLUSTER) || themeOf(`${base}-`) !== undefined;
+  const isOfOneKind = base.startsWith(CLUSTER_PREFIX) || themeOf(`${base}-`) !== undefined;
   const report = await run({ base, share: isOfOneKind ? 1 : 1 - CLUSTER_SHARE });
   if (!isOfOneKind)
-    addReports(report, plainReport(await run({ base: `${CLUSTER}${base}`, share: CLUSTER_SHARE })));
+    addReports(report, plainReport(await run({ base: `${CLUSTER_PREFIX}${base}`, share: CLUSTER_SHARE })));
   const summary = summaryOf(report, base);
   for (const [name, what] of summary) console.log(`${name.padEnd(NAME_WIDTH)}${what}`);
   if (options.write) writeSection("simulator", tableOf(summary));

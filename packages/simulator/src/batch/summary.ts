@@ -34,7 +34,7 @@ export function summaryOf(report: BatchReport, base: string): Summary {
     ...(unreached.length === 0 ? [] : [["not reached", unreached.join("; ")] as const]),
     ["verbs", `${coverage.verbsSeen} of ${verbs}`],
     ["pairs", pairs],
-    ...(report.seeds < SEEDS_FOR_COVERAGE ? [["not checked", unjudged(report)] as const] : []),
+    ...(report.seeds < SEEDS_FOR_COVERAGE ? [["not checked", describeUnchecked(report)] as const] : []),
     ["violations", String(report.failures.length)],
   ];
 }
@@ -63,7 +63,7 @@ export function problemsOf(report: BatchReport): string[] {
   return problems;
 }
 
-function unjudged({ seeds }: BatchReport): string {
+function describeUnchecked({ seeds }: BatchReport): string {
   return `marker and pair coverage, which requires at least ${SEEDS_FOR_COVERAGE} seeds (${seeds} were run)`;
 }
 

@@ -11,7 +11,7 @@ import {
   type PlainReport,
 } from "./seed-report.ts";
 
-export type Share = {
+export type SeedShard = {
   /** The seed prefix. Each seed is this prefix followed by a number. */
   readonly base: string;
   readonly first: number;
@@ -31,8 +31,8 @@ export type Share = {
  */
 const REPEAT_EVERY = 100;
 
-export async function runShare(
-  share: Share,
+export async function runShard(
+  share: SeedShard,
   onFailure: (found: ReturnType<typeof failureOf>) => void,
 ): Promise<PlainReport> {
   const report = emptyReport();

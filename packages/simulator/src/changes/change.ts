@@ -97,7 +97,7 @@ const EDITS: Readonly<Record<Exclude<Change, "other schema">, Edit>> = {
  * Returns the body with one change applied at a random position, or undefined if it cannot be applied anywhere. `name` must
  * be unique to this change.
  */
-export function changed(
+export function applyRandomChange(
   random: Random,
   { target, body }: { readonly target: Target; readonly body: Body },
   change: keyof typeof EDITS,

@@ -12,7 +12,7 @@ import {
   decodeValue,
   MessageType,
   isUndoStep,
-  roleOf,
+  stepRole,
   type HandlerEndpoint,
   type InputCommand,
   type LogEntry,
@@ -20,7 +20,7 @@ import {
   type Verdict,
 } from "@holdfast/protocol";
 import { inProcessEndpoint } from "@holdfast/sdk";
-import { LeftExecutions } from "@holdfast/sdk/internals";
+import { OrphanedExecutions } from "@holdfast/sdk/internals";
 import {
   checkInvocations,
   Engine,
@@ -36,7 +36,7 @@ import { PlainHost } from "../programs/plain-host.ts";
 import type { Program } from "../programs/program.ts";
 import { programServices } from "../programs/services.ts";
 import type { Random } from "../random.ts";
-import { changeableProgram, changed, CHANGES, type Body, type Change } from "./change.ts";
+import { changeableProgram, applyRandomChange, CHANGES, type Body, type Change } from "./change.ts";
 import { changedSchema, SCHEMA_CHANGES, type SchemaChange } from "./schema.ts";
 
 /** The check's verdict for one changed program, and what then actually happened in the engine. */
@@ -67,7 +67,7 @@ const TICKS = 6;
  * The timers for replay checks. A check uses a timer only to wait before it reports a mismatch. Nothing in these programs
  * takes real time, so short timers fire after one tick.
  */
-const TRIAL_TIMERS = {
+const REPLAY_TIMERS = {
   set(ms: number, callback: () => void): () => void {
     const timer = { isSet: ms < 1_000 };
     setImmediate(() => timer.isSet && callback());
@@ -92,7 +92,7 @@ type Changed = Pick<Comparison, "change" | "before" | "after"> & {
 };
 
 function isBeyondLookAhead(message: Message): boolean {
-  if (message.type === MessageType.Run) return roleOf(message) !== "clock" && !isUndoStep(message);
+  if (message.type === MessageType.Run) return stepRole(message) !== "clock" && !isUndoStep(message);
   if (message.type === MessageType.Signal) return message.note === undefined;
   return UNKNOWN_RESULTS.has(message.type);
 }
@@ -156,8 +156,8 @@ export class Deploys extends PlainHost {
       now: () => clock.now(),
       elapsed: () => clock.elapsed(),
       timers: { set: (ms: number, wake: () => void) => clock.after(ms, wake) },
-      trialTimers: TRIAL_TIMERS,
-      left: new LeftExecutions(),
+      trialTimers: REPLAY_TIMERS,
+      left: new OrphanedExecutions(),
     };
     const name = `version-${this.#version}`;
     // If a cancelled invocation does not match its journal, it completes instead of failing its attempt. The mismatch is
@@ -258,7 +258,7 @@ export class Deploys extends PlainHost {
         schemas.set(JSON.stringify(input), random.pick(SCHEMA_CHANGES));
         return { change, before, after: before, name, checked };
       }
-      const after = change === "other schema" ? undefined : changed(random, program, change, name);
+      const after = change === "other schema" ? undefined : applyRandomChange(random, program, change, name);
       if (after !== undefined) return { change, before, after, name, checked };
     }
   }

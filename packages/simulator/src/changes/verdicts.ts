@@ -21,13 +21,13 @@ const RESULTS = [
 ] as const;
 type Result = (typeof RESULTS)[number];
 
-export type Tally = {
+export type VerdictCounts = {
   readonly counts: ReadonlyMap<Change, Readonly<Record<Result, number>>>;
   readonly wrong: readonly string[];
 };
 
 /** Changes at least `count` programs. The worlds use the seeds `base`-0, `base`-1 and so on. */
-export async function compareVerdicts(base: string, count: number): Promise<Tally> {
+export async function compareVerdicts(base: string, count: number): Promise<VerdictCounts> {
   const counts = new Map(
     CHANGES.map((change) => [
       change,
@@ -59,11 +59,11 @@ function resultOf({ verdict, stop, hasFailed, isOpen, before, after }: Compariso
   return isOpen && (verdict.outlook?.failure?.timers ?? 0) > 0 ? "not reached" : 'needless "incompatible"';
 }
 
-export function totalOf({ counts }: Tally, result: Result): number {
+export function totalOf({ counts }: VerdictCounts, result: Result): number {
   return [...counts.values()].reduce((sum, row) => sum + row[result], 0);
 }
 
-export function problemsOf(tally: Tally): readonly string[] {
+export function problemsOf(tally: VerdictCounts): readonly string[] {
   const needless = totalOf(tally, 'needless "incompatible"');
   const stops = needless + totalOf(tally, "incompatible");
   return [
@@ -75,7 +75,7 @@ export function problemsOf(tally: Tally): readonly string[] {
 }
 
 /** Formats the tally as a Markdown table. */
-export function tableOf(tally: Tally): string {
+export function formatVerdicts(tally: VerdictCounts): string {
   const rows = [
     ["change", ...RESULTS],
     ["---", ...RESULTS.map(() => "--:")],

@@ -6,16 +6,16 @@
  * be performed, because the process that proposed those records has exited.
  */
 
-import { isCancel, type JournalEntry } from "@holdfast/engine";
+import { isCancelSignal, type JournalEntry } from "@holdfast/engine";
 
 import { describeEntry } from "../../../engine/src/testing/describe.ts";
-import type { DurableFold, Step } from "./durable-fold.ts";
+import type { DurableState, AppliedRecord } from "./durable-fold.ts";
 import { isSameEntry } from "./entries.ts";
 import type { LogShadow } from "./log-shadow.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
-type Told = { readonly entry: JournalEntry } | { readonly completionId: number };
+type Delivery = { readonly entry: JournalEntry } | { readonly completionId: number };
 
 /** The messages that the engine is permitted to send to one attempt. */
 type Allowance = {
@@ -23,27 +23,27 @@ type Allowance = {
     | { readonly deployment: string; readonly knownEntries: number; readonly position: number }
     | undefined;
   /** The pending messages, in the order in which they must be sent. */
-  readonly ahead: Told[];
+  readonly ahead: Delivery[];
 };
 
 const RESULT_VERBS = new Set(["call", "attach", "output"]);
 const SUBMIT_VERBS = new Set(["call", "send"]);
 
-export class ActMonitor implements Monitor {
+export class EffectMonitor implements Monitor {
   readonly ids = ["LOG-4", "LOG-9", "INV-10", "CFG-1"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   readonly #log: LogShadow;
   readonly #allowances = new Map<string, Allowance>();
   readonly #verbs = new Map<number, string>();
 
-  constructor(judge: Judge, fold: DurableFold, log: LogShadow) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState, log: LogShadow) {
+    this.#checker = checker;
+    this.#durable = durable;
     this.#log = log;
   }
 
-  follow({ isLive, effects, position, created }: Step): void {
+  follow({ isLive, effects, position, created }: AppliedRecord): void {
     if (!isLive) return;
     for (const { id } of created) this.#forget(id);
     for (const effect of effects) {
@@ -84,11 +84,11 @@ export class ActMonitor implements Monitor {
         return;
       case "delivered":
         this.#checkLife(event);
-        this.#checkTold(event, { entry: event.entry });
+        this.#checkDelivery(event, { entry: event.entry });
         return;
       case "run-acked":
         this.#checkLife(event);
-        this.#checkTold(event, { completionId: event.completionId });
+        this.#checkDelivery(event, { completionId: event.completionId });
         return;
       case "client-sent":
         this.#verbs.set(event.operation, event.verb);
@@ -101,7 +101,7 @@ export class ActMonitor implements Monitor {
   }
 
   #checkLife({ kind, life, invocation }: EventOf<"attempt-started" | "delivered" | "run-acked">): void {
-    this.#judge.holds(
+    this.#checker.holds(
       "LOG-9",
       life === this.#log.life,
       () =>
@@ -115,14 +115,14 @@ export class ActMonitor implements Monitor {
     // The initial journal of a delayed attempt also has the durable entries up to a cancel.
     const added = allowance?.ahead.splice(0, Math.max(0, knownEntries - (start?.knownEntries ?? 0))) ?? [];
     const last = added.at(-1);
-    const endsWithCancel = last === undefined || ("entry" in last && isCancel(last.entry));
-    this.#judge.holds(
+    const endsWithCancel = last === undefined || ("entry" in last && isCancelSignal(last.entry));
+    this.#checker.holds(
       "LOG-4",
       start !== undefined && start.knownEntries + added.length === knownEntries && endsWithCancel,
       () =>
         `attempt ${attempt} of ${invocation} started with ${knownEntries} entries; ${start === undefined ? "no durable record starts it" : `position ${start.position} starts it with ${start.knownEntries}`} (durable up to ${this.#log.durableTo})`,
     );
-    this.#judge.holds(
+    this.#checker.holds(
       "CFG-1",
       start.deployment === deployment,
       () =>
@@ -132,19 +132,19 @@ export class ActMonitor implements Monitor {
     this.#allowances.delete(`${invocation}#${attempt - 1}`);
   }
 
-  #checkTold({ invocation, attempt }: EventOf<"delivered" | "run-acked">, told: Told): void {
+  #checkDelivery({ invocation, attempt }: EventOf<"delivered" | "run-acked">, delivery: Delivery): void {
     const ahead = this.#allowances.get(`${invocation}#${attempt}`)?.ahead ?? [];
-    const place = ahead.findIndex((each) => isSameTold(each, told));
-    const what = (): string => `attempt ${attempt} of ${invocation} received ${describeTold(told)}`;
-    this.#judge.holds(
+    const index = ahead.findIndex((each) => isSameDelivery(each, delivery));
+    const what = (): string => `attempt ${attempt} of ${invocation} received ${describeDelivery(delivery)}`;
+    this.#checker.holds(
       "LOG-4",
-      place >= 0,
+      index >= 0,
       () => `${what()}, which no durable record produces (durable up to ${this.#log.durableTo})`,
     );
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-10",
-      place === 0,
-      () => `${what()} before ${ahead.slice(0, place).map(describeTold).join(", ")}`,
+      index === 0,
+      () => `${what()} before ${ahead.slice(0, index).map(describeDelivery).join(", ")}`,
     );
     ahead.shift();
   }
@@ -153,9 +153,9 @@ export class ActMonitor implements Monitor {
     const verb = this.#verbs.get(operation) ?? "";
     this.#verbs.delete(operation);
     if (invocation === undefined || (outcome !== "ok" && outcome !== "failed")) return;
-    const account = this.#fold.account(invocation);
+    const account = this.#durable.account(invocation);
     if (SUBMIT_VERBS.has(verb)) {
-      this.#judge.holds(
+      this.#checker.holds(
         "LOG-4",
         account !== undefined,
         () =>
@@ -163,7 +163,7 @@ export class ActMonitor implements Monitor {
       );
     }
     if (RESULT_VERBS.has(verb)) {
-      this.#judge.holds(
+      this.#checker.holds(
         "LOG-4",
         account?.outcome !== undefined,
         () =>
@@ -173,11 +173,11 @@ export class ActMonitor implements Monitor {
   }
 }
 
-function isSameTold(a: Told, b: Told): boolean {
+function isSameDelivery(a: Delivery, b: Delivery): boolean {
   if ("entry" in a) return "entry" in b && isSameEntry(a.entry, b.entry);
   return "completionId" in b && a.completionId === b.completionId;
 }
 
-function describeTold(told: Told): string {
-  return "entry" in told ? describeEntry(told.entry) : `the result of step ${told.completionId}`;
+function describeDelivery(delivery: Delivery): string {
+  return "entry" in delivery ? describeEntry(delivery.entry) : `the result of step ${delivery.completionId}`;
 }

@@ -8,9 +8,9 @@
 
 import { isCommandType, MessageType, type Result } from "@holdfast/protocol";
 
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
-import { endOf, messageOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import { findEndMessage, messageOf } from "./entries.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 
 /** The name prefix of an undo step. The name of the step that it undoes follows. */
 const UNDO = "undo ";
@@ -23,7 +23,7 @@ const IRREVERSIBLE = "cannot undo";
 
 /** The progress of one invocation in undoing its steps. */
 type Undoing = {
-  readonly account: Account;
+  readonly account: InvocationHistory;
   /** The number of journal entries that have been read. */
   read: number;
   /** The journal index at which each step started, by name. */
@@ -34,32 +34,32 @@ type Undoing = {
 
 export class AgreementMonitor implements Monitor {
   readonly ids = ["SDK-1", "SDK-2"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   readonly #impossible: readonly string[];
   readonly #accidents: RegExp;
   readonly #undoing = new Map<string, Undoing>();
 
-  constructor(judge: Judge, fold: DurableFold, impossible: readonly string[], accidents: RegExp) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState, impossible: readonly string[], accidents: RegExp) {
+    this.#checker = checker;
+    this.#durable = durable;
     this.#impossible = impossible;
     this.#accidents = accidents;
   }
 
-  follow({ record: { body }, outcome, created, appended }: Step): void {
+  follow({ record: { body }, outcome, created, appended }: AppliedRecord): void {
     for (const { id } of created) this.#undoing.delete(id);
     for (const account of new Set(appended.map((each) => each.account))) this.#read(account);
     if (!outcome.ok || (body.kind !== "attempt-messages" && body.kind !== "attempt-lost")) return;
-    const failure = this.#fold.tables.invocations.get(body.id)?.lastFailure;
-    this.#judge.holds(
+    const failure = this.#durable.tables.invocations.get(body.id)?.lastFailure;
+    this.#checker.holds(
       "SDK-1",
       failure === undefined || !this.#impossible.includes(failure.code),
       () => `attempt ${body.attempt} of ${body.id} ended with ${failure?.code}: ${failure?.message}`,
     );
-    const end = body.kind === "attempt-messages" ? endOf(body) : undefined;
+    const end = body.kind === "attempt-messages" ? findEndMessage(body) : undefined;
     if (end?.type !== MessageType.Error || !THROWN.has(end.code)) return;
-    this.#judge.holds(
+    this.#checker.holds(
       "SDK-1",
       this.#accidents.test(end.message),
       () =>
@@ -67,7 +67,7 @@ export class AgreementMonitor implements Monitor {
     );
   }
 
-  #read(account: Account): void {
+  #read(account: InvocationHistory): void {
     const { id, entries } = account;
     const known = this.#undoing.get(id);
     const undoing = known ?? { account, read: 0, started: new Map<string, number>(), last: Infinity };
@@ -89,7 +89,7 @@ export class AgreementMonitor implements Monitor {
     const metadata = result.kind === "failure" ? result.failure.metadata : undefined;
     const left = metadata?.find(([name]) => name === NOT_UNDONE)?.[1].split("\n") ?? [];
     for (const line of left)
-      this.#judge.holds("SDK-2", line.includes(IRREVERSIBLE), () => `${id} did not undo a step: ${line}`);
+      this.#checker.holds("SDK-2", line.includes(IRREVERSIBLE), () => `${id} did not undo a step: ${line}`);
   }
 
   #note(undoing: Undoing, name: string): void {
@@ -99,7 +99,7 @@ export class AgreementMonitor implements Monitor {
       started.set(name, undoing.read);
       return;
     }
-    this.#judge.holds(
+    this.#checker.holds(
       "SDK-2",
       step < last,
       () => `${account.id} ran "${name}" out of order: its step started after the previously undone step`,

@@ -10,9 +10,9 @@
 import type { RecordBody } from "@holdfast/engine";
 import { decodeMessage, isCommandType, MessageType, type RunAttemptFailedMessage } from "@holdfast/protocol";
 
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
-import { endOf, nameOf, notificationNames, notificationOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import { findEndMessage, notificationName, notificationNames, notificationOf } from "./entries.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
 /** The error code that the SDK reports when the code no longer matches the journal. */
@@ -25,44 +25,44 @@ type Messages = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
 
 export class AttemptMonitor implements Monitor {
   readonly ids = ["INV-6", "INV-7", "INV-8", "INV-10"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   readonly #sessions = new Map<string, Session>();
   /** The number of failures that handlers have reported for each step, by completion id. */
-  readonly #failures = new Map<Account, Map<number, number>>();
+  readonly #failures = new Map<InvocationHistory, Map<number, number>>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow({ record: { body }, outcome, effects, created }: Step): void {
+  follow({ record: { body }, outcome, effects, created }: AppliedRecord): void {
     for (const { id } of created) this.#sessions.delete(id);
     if (body.kind !== "attempt-messages" || !outcome.ok) return;
-    const account = this.#fold.account(body.id);
-    const isRefused = effects.some((effect) => effect.kind === "abort-attempt" && effect.id === body.id);
-    if (account === undefined || isRefused) return;
+    const account = this.#durable.account(body.id);
+    const isRejected = effects.some((effect) => effect.kind === "abort-attempt" && effect.id === body.id);
+    if (account === undefined || isRejected) return;
     this.#checkMismatch(account, body);
     this.#checkFailures(account, body);
   }
 
-  #checkMismatch({ id, entries }: Account, body: Messages): void {
-    const end = endOf(body);
+  #checkMismatch({ id, entries }: InvocationHistory, body: Messages): void {
+    const end = findEndMessage(body);
     if (end?.type !== MessageType.Error || end.code !== JOURNAL_MISMATCH) return;
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-7",
       !entries.some(({ type, attempt }) => attempt === body.attempt && isCommandType(type)),
       () => `attempt ${body.attempt} of ${id} recorded a command despite a journal mismatch`,
     );
   }
 
-  #checkFailures(account: Account, { id, attempt, messages }: Messages): void {
+  #checkFailures(account: InvocationHistory, { id, attempt, messages }: Messages): void {
     for (const { type, body } of messages) {
       if (type !== MessageType.RunAttemptFailed) continue;
       const { completionId, failures } = decodeMessage(type, body) as RunAttemptFailedMessage;
       const steps = this.#failures.get(account) ?? new Map<number, number>();
       const before = steps.get(completionId) ?? 0;
-      this.#judge.holds(
+      this.#checker.holds(
         "INV-8",
         failures > before,
         () =>
@@ -74,10 +74,10 @@ export class AttemptMonitor implements Monitor {
 
   observe(event: WorldEvent): void {
     if (event.kind === "attempt-started") this.#start(event);
-    if (event.kind === "run-acked") this.#tell(event, `completion ${event.completionId}`);
+    if (event.kind === "run-acked") this.#checkDelivery(event, `completion ${event.completionId}`);
     if (event.kind !== "delivered") return;
     const notification = notificationOf(event.entry);
-    if (notification !== undefined) this.#tell(event, nameOf(notification));
+    if (notification !== undefined) this.#checkDelivery(event, notificationName(notification));
   }
 
   /** A new attempt must receive the previous attempt's notifications again, in the same order and from the same position. */
@@ -85,7 +85,7 @@ export class AttemptMonitor implements Monitor {
     const before = this.#sessions.get(invocation);
     this.#sessions.set(invocation, { attempt, knownEntries, told: [] });
     if (before === undefined) return;
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-6",
       attempt > before.attempt,
       () => `attempt ${attempt} of ${invocation} was sent after attempt ${before.attempt}`,
@@ -94,7 +94,7 @@ export class AttemptMonitor implements Monitor {
     // INV-4 covers missing notifications. This checks only the order of those that are present.
     const present = new Set(replayed);
     const told = before.told.filter((name) => present.has(name));
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-10",
       told.every((name, index) => replayed[index] === name),
       () =>
@@ -102,10 +102,10 @@ export class AttemptMonitor implements Monitor {
     );
   }
 
-  #tell({ kind, invocation, attempt }: EventOf<"delivered" | "run-acked">, name: string): void {
+  #checkDelivery({ kind, invocation, attempt }: EventOf<"delivered" | "run-acked">, name: string): void {
     const session = this.#sessions.get(invocation);
     if (session === undefined) return;
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-6",
       attempt === session.attempt,
       () => `${kind} to attempt ${attempt} of ${invocation}, after attempt ${session.attempt} was sent`,

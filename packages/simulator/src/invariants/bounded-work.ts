@@ -1,9 +1,9 @@
 /** WORK-1: The work of a record depends on the record's own size, and not on the size of a backlog or a call tree. */
 
-import { budgetOf, type RecordBody } from "@holdfast/engine";
+import { recordBudget, type RecordBody } from "@holdfast/engine";
 
-import type { DurableFold, Step } from "./durable-fold.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 
 const ID = "WORK-1";
 /** The row accesses allowed for each unit of the budget and each item in the record. Repeated accesses to a row all count. */
@@ -11,17 +11,17 @@ const ACCESSES_PER_UNIT = 150;
 
 export class BoundedWorkMonitor implements Monitor {
   readonly ids: readonly string[] = [ID];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow({ record: { body }, rowAccesses }: Step): void {
-    const limit = ACCESSES_PER_UNIT * (budgetOf(this.#fold.tables.settings) + itemsIn(body));
-    this.#judge.holds(
+  follow({ record: { body }, rowAccesses }: AppliedRecord): void {
+    const limit = ACCESSES_PER_UNIT * (recordBudget(this.#durable.tables.settings) + itemsIn(body));
+    this.#checker.holds(
       ID,
       rowAccesses <= limit,
       () => `a ${body.kind} record made ${rowAccesses} row accesses, and the limit is ${limit}`,

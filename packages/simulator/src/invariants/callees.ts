@@ -3,30 +3,30 @@
  * has ended the wait. No invocation waits forever for a cancelled callee that needs its key.
  */
 
-import { isWaitingForCallees, objectKeyOf } from "@holdfast/engine";
+import { isWaitingForCallees, toObjectKey } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
 import { messageOf } from "./entries.ts";
-import type { Judge, Monitor, RestFacts } from "./monitor.ts";
+import type { Checker, Monitor, FinalState } from "./monitor.ts";
 
 const ID = "CAN-6";
 
 export class CalleeMonitor implements Monitor {
   readonly ids = [ID];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   /** The completion ids of the calls without a result. */
-  readonly #open = new Map<Account, Set<number>>();
+  readonly #open = new Map<InvocationHistory, Set<number>>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow({ appended, record: { body }, outcome }: Step): void {
+  follow({ appended, record: { body }, outcome }: AppliedRecord): void {
     const isAbandoned = body.kind === "abandon-calls" && outcome.ok && outcome.detail?.unchanged !== true;
-    const abandoned = isAbandoned ? this.#fold.account(body.id) : undefined;
+    const abandoned = isAbandoned ? this.#durable.account(body.id) : undefined;
     if (abandoned !== undefined) this.#open.delete(abandoned);
     for (const { account, entry } of appended) {
       const open = this.#open.get(account);
@@ -40,17 +40,17 @@ export class CalleeMonitor implements Monitor {
         (message.type === MessageType.Output && message.result.kind === "failure");
       // A restart and a growth copy entries that were checked when they were recorded.
       if (isEnding && body.kind === "attempt-messages")
-        this.#judge.holds(ID, open?.size === 0, () => `${account.id} failed without waiting for its calls`);
+        this.#checker.holds(ID, open?.size === 0, () => `${account.id} failed without waiting for its calls`);
     }
   }
 
-  atRest({ tables }: RestFacts): void {
+  atRest({ tables }: FinalState): void {
     for (const [, { status, target, source }] of tables.invocations.all()) {
-      const id = status === "queued" ? tables.objects.get(objectKeyOf(target))?.holder : undefined;
+      const id = status === "queued" ? tables.objects.get(toObjectKey(target))?.holder : undefined;
       const holder = tables.invocations.get(id ?? "");
       if (holder === undefined || !isWaitingForCallees(holder)) continue;
       if ([...holder.open.values()].some(({ detail }) => detail === source.id))
-        this.#judge.breaks(ID, `${holder.id} is waiting for ${source.id}, which needs its key`);
+        this.#checker.breaks(ID, `${holder.id} is waiting for ${source.id}, which needs its key`);
     }
   }
 }

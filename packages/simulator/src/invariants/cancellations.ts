@@ -4,35 +4,35 @@
  * to undo every step that needs it.
  */
 
-import { isCancel } from "@holdfast/engine";
+import { isCancelSignal } from "@holdfast/engine";
 import { isCommandType, isUndoStep, MessageType, UNDO_PREFIX, type Failure } from "@holdfast/protocol";
 
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
-import { endOf, messageOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import { findEndMessage, messageOf } from "./entries.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 
 /** The error code of an attempt that ended because the handler or one of its steps threw. */
 const THROWN: ReadonlySet<number> = new Set([500, 690]);
 
 export class CancellationMonitor implements Monitor {
   readonly ids = ["CAN-4"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   readonly #accidents: RegExp | undefined;
 
   /** `accidents` matches the errors that programs throw. It is undefined if programs may also diverge from their journals. */
-  constructor(judge: Judge, fold: DurableFold, accidents: RegExp | undefined) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState, accidents: RegExp | undefined) {
+    this.#checker = checker;
+    this.#durable = durable;
     this.#accidents = accidents;
   }
 
-  follow({ record: { body }, outcome }: Step): void {
+  follow({ record: { body }, outcome }: AppliedRecord): void {
     if (body.kind !== "attempt-messages" || !outcome.ok) return;
-    const account = this.#fold.account(body.id);
-    const end = endOf(body);
+    const account = this.#durable.account(body.id);
+    const end = findEndMessage(body);
     if (account === undefined || end === undefined) return;
-    const cancel = account.entries.find(isCancel);
+    const cancel = account.entries.find(isCancelSignal);
     if (cancel === undefined) return;
     const result = account.outcome?.result;
     if (end.type === MessageType.End && result?.kind === "failure") this.#checkEnd(account, result.failure);
@@ -41,14 +41,14 @@ export class CancellationMonitor implements Monitor {
     // An error from the simulated library is no reason to retry. The library fails only after the cancellation, and a replay
     // always reaches the recorded steps before it delivers the cancellation.
     const isBlocked = end.message.includes("may have to be undone") && !end.message.includes("the library");
-    this.#judge.holds(
+    this.#checker.holds(
       "CAN-4",
       end.relatedCommandType === MessageType.Run || isBlocked,
       () => `${body.id} was cancelled, but attempt ${body.attempt} is retried after: ${end.message}`,
     );
   }
 
-  #checkEnd({ id, entries }: Account, { metadata }: Failure): void {
+  #checkEnd({ id, entries }: InvocationHistory, { metadata }: Failure): void {
     const fields = new Map(metadata);
     if (fields.get("holdfast.name") !== "CancelledError") return;
     // A cancelled invocation also ends as cancelled if its replay diverges from the journal. Check the cause, so that such a
@@ -57,7 +57,7 @@ export class CancellationMonitor implements Monitor {
     // Allow one kind of mismatch. If an earlier attempt failed and started to undo, a replay that succeeds at that point
     // encounters the recorded undo step.
     const meetsUndo = cause?.includes(`recorded: run \\"${UNDO_PREFIX}`) === true;
-    this.#judge.holds(
+    this.#checker.holds(
       "CAN-4",
       cause === undefined || meetsUndo || this.#accidents?.test(cause) !== false,
       () => `${id} ended as cancelled after an error that its program never throws: ${cause}`,
@@ -75,7 +75,7 @@ export class CancellationMonitor implements Monitor {
       else if (hasNoUndo !== true) left.set(completionId, name);
     }
     for (const name of left.values())
-      this.#judge.holds(
+      this.#checker.holds(
         "CAN-4",
         undone.has(name),
         () => `${id} ended as cancelled without undoing "${name}"`,

@@ -4,21 +4,27 @@
  */
 
 import {
-  Partition,
-  runOf,
+  StateMachine,
+  latestWorkflowRun,
   type ObjectName,
   Tables,
   type Effect,
   type LogRecord,
-  type Outcome,
+  type ApplyOutcome,
   type RecordBody,
   type RowSource,
 } from "@holdfast/engine";
-import type { Invocation, InvocationSource, JournalEntry, SessionMessage, Target } from "@holdfast/engine";
+import type {
+  Invocation,
+  InvocationSource,
+  JournalEntry,
+  SessionMessage,
+  HandlerTarget,
+} from "@holdfast/engine";
 import {
   decodeMessage,
   isCommandType,
-  KILLED,
+  ABORT_KILLED,
   MessageType,
   parseAwakeableId,
   type Result,
@@ -27,9 +33,9 @@ import {
 import { MemoryRows } from "../../../engine/src/testing/memory-rows.ts";
 
 /** The history of an invocation since its creation. It is kept even after the invocation's row is removed. */
-export type Account = {
+export type InvocationHistory = {
   readonly id: string;
-  readonly target: Target;
+  readonly target: HandlerTarget;
   readonly source: InvocationSource;
   readonly idempotencyKey: string | undefined;
   /** The whole journal, even if retention has removed it. */
@@ -41,18 +47,18 @@ export type Account = {
 };
 
 /** One durable record and the result of applying it. */
-export type Step = {
+export type AppliedRecord = {
   /** For a `kill` record, the ids in the call tree of its target. */
   readonly killed: readonly string[];
   readonly position: number;
   readonly record: LogRecord;
-  readonly outcome: Outcome;
+  readonly outcome: ApplyOutcome;
   readonly effects: readonly Effect[];
   readonly rowAccesses: number;
-  readonly created: readonly Account[];
-  readonly removed: readonly Account[];
+  readonly created: readonly InvocationHistory[];
+  readonly removed: readonly InvocationHistory[];
   /** The entries appended to the journals of the affected invocations since those journals were last read. */
-  readonly appended: ReadonlyArray<{ readonly account: Account; readonly entry: JournalEntry }>;
+  readonly appended: ReadonlyArray<{ readonly account: InvocationHistory; readonly entry: JournalEntry }>;
   /**
    * True if the batch became durable while its engine was running, in which case the engine performs the effects. False if
    * the batch was found during recovery.
@@ -73,18 +79,18 @@ const NAMING: ReadonlySet<number> = new Set([
   MessageType.CompleteAwakeable,
 ]);
 
-export class DurableFold {
+export class DurableState {
   /** The invocations that the current record created. The same record might also complete and remove them. */
   readonly #born = new Map<string, Readonly<Invocation>>();
   #partition = this.#open(new MemoryRows());
-  readonly #accounts = new Map<string, Account>();
+  readonly #accounts = new Map<string, InvocationHistory>();
 
   get tables(): Tables {
     return this.#partition.tables;
   }
 
-  #open(rows: RowSource): Partition {
-    return new Partition(new Tables(rows), {
+  #open(rows: RowSource): StateMachine {
+    return new StateMachine(new Tables(rows), {
       created: (row) => this.#born.set(row.id, row),
       entering() {},
       stepSucceeded() {},
@@ -93,12 +99,12 @@ export class DurableFold {
   }
 
   /** Continues with the rows that a growth has produced. Returns their changes as the step of an empty record. */
-  adopt(rows: RowSource, position: number): Step {
+  adopt(rows: RowSource, position: number): AppliedRecord {
     this.#partition = this.#open(rows);
     const { invocations, meta } = this.tables;
-    const created: Account[] = [];
-    const removed: Account[] = [];
-    const appended: Array<{ readonly account: Account; readonly entry: JournalEntry }> = [];
+    const created: InvocationHistory[] = [];
+    const removed: InvocationHistory[] = [];
+    const appended: Array<{ readonly account: InvocationHistory; readonly entry: JournalEntry }> = [];
     for (const id of new Set([...this.#accounts.keys(), ...[...invocations.all()].map(([each]) => each)])) {
       const account = this.#follow(id, created, removed);
       if (account !== undefined) this.#readJournal(account, appended);
@@ -126,15 +132,15 @@ export class DurableFold {
     };
   }
 
-  account(id: string): Account | undefined {
+  account(id: string): InvocationHistory | undefined {
     return this.#accounts.get(id);
   }
 
-  accounts(): IterableIterator<Account> {
+  accounts(): IterableIterator<InvocationHistory> {
     return this.#accounts.values();
   }
 
-  apply(record: LogRecord, position: number, isLive: boolean): Step {
+  apply(record: LogRecord, position: number, isLive: boolean): AppliedRecord {
     const before = this.#namedBefore(record);
     this.#born.clear();
     const deployment =
@@ -147,9 +153,9 @@ export class DurableFold {
       source.kind === "event" || record.body.kind === "receive" ? [id] : [],
     );
     const touched = [...new Set([...unnamed, ...before, ...namedAfter(record, outcome, effects)])];
-    const created: Account[] = [];
-    const removed: Account[] = [];
-    const appended: Array<{ readonly account: Account; readonly entry: JournalEntry }> = [];
+    const created: InvocationHistory[] = [];
+    const removed: InvocationHistory[] = [];
+    const appended: Array<{ readonly account: InvocationHistory; readonly entry: JournalEntry }> = [];
     const now = this.tables.meta.now;
     for (const id of touched) {
       const isGoneAtOnce = this.#born.has(id) && this.tables.invocations.get(id) === undefined;
@@ -158,7 +164,9 @@ export class DurableFold {
       if (account !== undefined) this.#readJournal(account, appended);
     }
     // A record of messages kills only its own sender, whose ancestor was killed. The messages are then discarded.
-    const isDiscarded = effects.some((effect) => effect.kind === "abort-attempt" && effect.reason === KILLED);
+    const isDiscarded = effects.some(
+      (effect) => effect.kind === "abort-attempt" && effect.reason === ABORT_KILLED,
+    );
     for (const effect of effects) {
       this.#followEffect(effect, position, now);
       if (effect.kind === "completed" && !isDiscarded)
@@ -204,7 +212,7 @@ export class DurableFold {
    * removes it. The new call has a different id, so the old run must be looked up separately.
    */
   #runOf(workflow: ObjectName): string[] {
-    const run = runOf(this.tables, workflow);
+    const run = latestWorkflowRun(this.tables, workflow);
     return run === undefined ? [] : [run.id];
   }
 
@@ -249,10 +257,10 @@ export class DurableFold {
 
   #follow(
     id: string,
-    created: Account[],
-    removed: Account[],
+    created: InvocationHistory[],
+    removed: InvocationHistory[],
     row = this.tables.invocations.get(id),
-  ): Account | undefined {
+  ): InvocationHistory | undefined {
     const known = this.#accounts.get(id);
     if (row === undefined) {
       if (known !== undefined && !known.isRemoved) {
@@ -268,7 +276,7 @@ export class DurableFold {
       removed.push(known);
     }
     const { target, source, idempotencyKey } = row;
-    const account: Account = {
+    const account: InvocationHistory = {
       id,
       target,
       source,
@@ -284,15 +292,15 @@ export class DurableFold {
   }
 
   #readJournal(
-    account: Account,
-    appended: Array<{ readonly account: Account; readonly entry: JournalEntry }>,
+    account: InvocationHistory,
+    appended: Array<{ readonly account: InvocationHistory; readonly entry: JournalEntry }>,
   ): void {
     const row = this.tables.invocations.get(account.id);
     if (row === undefined || row.journalLength <= account.entries.length) return;
     // These tables are never checkpointed, so the whole journal is in the row, unless the row comes from a growth.
     const journal = row.chunks.length === 0 ? row.tail : this.tables.journal(row);
-    for (let place = account.entries.length; place < journal.length; place++) {
-      const entry = journal[place] as JournalEntry;
+    for (let index = account.entries.length; index < journal.length; index++) {
+      const entry = journal[index] as JournalEntry;
       account.entries.push(entry);
       appended.push({ account, entry });
     }
@@ -306,7 +314,7 @@ export class DurableFold {
     { body, at }: LogRecord,
     id: string,
     deployment: string,
-    appended: Array<{ readonly account: Account; readonly entry: JournalEntry }>,
+    appended: Array<{ readonly account: InvocationHistory; readonly entry: JournalEntry }>,
   ): void {
     const account = this.#accounts.get(id);
     if (body.kind !== "attempt-messages" || body.id !== id || account === undefined) return;
@@ -335,7 +343,7 @@ export class DurableFold {
  * attempt, the next call with the same key reuses its id. One record both removes the old row and creates the new one, so
  * the row never appears to be missing.
  */
-function isAnother({ outcome }: Account, { status, completedAt }: Readonly<Invocation>): boolean {
+function isAnother({ outcome }: InvocationHistory, { status, completedAt }: Readonly<Invocation>): boolean {
   return outcome !== undefined && (status !== "completed" || completedAt !== outcome.at);
 }
 
@@ -344,7 +352,7 @@ function isOfDeployment({ kind }: RecordBody): boolean {
   return kind.endsWith("-deployment");
 }
 
-function namedAfter({ body }: LogRecord, outcome: Outcome, effects: readonly Effect[]): string[] {
+function namedAfter({ body }: LogRecord, outcome: ApplyOutcome, effects: readonly Effect[]): string[] {
   const ids: string[] = [];
   if (body.kind === "expire") ids.push(...body.ids);
   else if (body.kind === "restart") ids.push(body.newId);

@@ -39,7 +39,7 @@ export function notificationOf(entry: JournalEntry): Notification | undefined {
 }
 
 /** Returns a short name that distinguishes the notifications of a journal. */
-export function nameOf(notification: Notification): string {
+export function notificationName(notification: Notification): string {
   if (notification.type !== MessageType.Signal) return `completion ${notification.completionId}`;
   return `signal ${notification.index ?? notification.signalName ?? ""}`;
 }
@@ -47,13 +47,15 @@ export function nameOf(notification: Notification): string {
 /** Returns the names of the notifications among the entries, in order. */
 export function notificationNames(entries: readonly JournalEntry[]): string[] {
   const notifications = entries.map(notificationOf).filter((each) => each !== undefined);
-  return notifications.map(nameOf);
+  return notifications.map(notificationName);
 }
 
 const ENDS: ReadonlySet<number> = new Set([MessageType.Suspension, MessageType.Error, MessageType.End]);
 
 /** Returns the message that ended the attempt in this record, if any. Anything after the first such message is ignored. */
-export function endOf({ messages }: RecordBody & { readonly kind: "attempt-messages" }): Message | undefined {
+export function findEndMessage({
+  messages,
+}: RecordBody & { readonly kind: "attempt-messages" }): Message | undefined {
   const end = messages.find(({ type }) => ENDS.has(type));
   return end === undefined ? undefined : (end.message ?? decodeMessage(end.type, end.body));
 }

@@ -7,18 +7,18 @@
  *   repetition, in every attempt.
  */
 
-import { decodeValue, isKeptEffect, MessageType } from "@holdfast/protocol";
+import { decodeValue, isInheritedEffect, MessageType } from "@holdfast/protocol";
 
 import { SUBSCRIBERS } from "../programs/subscribers.ts";
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
 import { messageOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 export class EventMonitor implements Monitor {
   readonly ids = ["EVT-1", "EVT-2"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   readonly #accepted: Array<{ readonly topic: string; readonly payload: unknown }> = [];
   readonly #eventIds = new Set<string>();
   /** The payloads that have yet to start each subscriber, by service, handler and key. */
@@ -26,12 +26,12 @@ export class EventMonitor implements Monitor {
   /** The number of events that were accepted before each invocation was created. A restart has the number of its source. */
   readonly #earlier = new Map<string, number>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow({ record: { body }, outcome, created, appended }: Step): void {
+  follow({ record: { body }, outcome, created, appended }: AppliedRecord): void {
     for (const { id, source } of created) {
       const inherited = source.kind === "restart" ? this.#earlier.get(source.id) : undefined;
       this.#earlier.set(id, inherited ?? this.#accepted.length);
@@ -44,7 +44,7 @@ export class EventMonitor implements Monitor {
       // A restart sends neither the events of the entries that it copies as attempt 0, nor the events that it keeps.
       const message =
         entry.type === MessageType.EmitEvent && entry.attempt > 0 ? messageOf(entry) : undefined;
-      if (message?.type === MessageType.EmitEvent && !isKeptEffect(message))
+      if (message?.type === MessageType.EmitEvent && !isInheritedEffect(message))
         this.#accept(message.event, message.key, message.id, message.value);
     }
     for (const account of created) if (account.source.kind === "event") this.#checkStart(account);
@@ -56,19 +56,19 @@ export class EventMonitor implements Monitor {
     const payload = decodeValue(value);
     this.#accepted.push({ topic: `${name} ${key}`, payload });
     // Nothing subscribes until the first deployment is registered.
-    if (this.#fold.tables.service("hear") === undefined) return;
+    if (this.#durable.tables.service("hear") === undefined) return;
     for (const handler of SUBSCRIBERS[name] ?? []) {
       const subscriber = `${handler}/${handler.startsWith("tally/") ? key : ""}`;
       this.#owed.set(subscriber, [...(this.#owed.get(subscriber) ?? []), payload]);
     }
   }
 
-  #checkStart({ id, target: { service, handler, key }, entries: [first] }: Account): void {
+  #checkStart({ id, target: { service, handler, key }, entries: [first] }: InvocationHistory): void {
     const input = first === undefined ? undefined : messageOf(first);
     const payloads = input?.type === MessageType.Input ? [decodeValue(input.value)].flat() : [];
     const subscriber = `${service}/${handler}/${key}`;
     const expected = this.#owed.get(subscriber)?.splice(0, payloads.length) ?? [];
-    this.#judge.holds(
+    this.#checker.holds(
       "EVT-1",
       payloads.length > 0 && expected.join() === payloads.join(),
       () => `${id} of ${subscriber} was started with [${payloads.join()}], expected [${expected.join()}]`,
@@ -80,7 +80,7 @@ export class EventMonitor implements Monitor {
     const { invocation, topic, looksBack, index, payload } = event;
     const visible = this.#accepted.slice(looksBack ? 0 : this.#earlier.get(invocation));
     const expected = visible.filter((each) => each.topic === topic)[index]?.payload;
-    this.#judge.holds(
+    this.#checker.holds(
       "EVT-2",
       payload === expected,
       () =>
@@ -90,7 +90,7 @@ export class EventMonitor implements Monitor {
 
   atRest(): void {
     for (const [subscriber, payloads] of this.#owed)
-      this.#judge.holds(
+      this.#checker.holds(
         "EVT-1",
         payloads.length === 0,
         () => `${subscriber} never received [${payloads.join()}]`,

@@ -10,38 +10,38 @@
 import {
   decodePartitionMessage,
   partitionOfId,
-  partitionOfPlace,
-  placeOf,
-  type Layout,
+  routeToPartition,
+  callRoutingKey,
+  type PartitionLayout,
   type ReceiveRecord,
   type Tables,
 } from "@holdfast/engine";
 
-import type { Step } from "./durable-fold.ts";
+import type { AppliedRecord } from "./durable-fold.ts";
 import { isSameBytes } from "./entries.ts";
 import type { Monitor } from "./monitor.ts";
-import { RemoteCalls, type Side } from "./remote-calls.ts";
+import { RemoteCalls, type MonitoredPartition } from "./remote-calls.ts";
 import { SharedLimits } from "./shared-limits.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 /** All durable messages of one direction, and the number of them that the receiver has durably applied. */
 type Link = { readonly messages: Uint8Array[]; applied: number };
 
-export class Exchange {
-  readonly #layout: Layout;
+export class PartitionExchange {
+  readonly #layout: PartitionLayout;
   readonly #links = new Map<string, Link>();
   readonly #calls = new RemoteCalls((from, to) => this.#link(from, to));
   readonly #limits = new SharedLimits();
   #configuration: string | undefined;
 
-  constructor(layout: Layout) {
+  constructor(layout: PartitionLayout) {
     this.#layout = layout;
   }
 
-  monitorOf(side: Side): Monitor {
+  monitorOf(side: MonitoredPartition): Monitor {
     this.#limits.add(side);
     // A growth can leave messages in the new outboxes.
-    const { partitions } = side.fold.tables;
+    const { partitions } = side.durable.tables;
     for (const to of partitions.others)
       for (let number = 1; number < partitions.link(to).tail; number++)
         this.#link(side.partition, to).messages.push(partitions.message(to, number));
@@ -59,14 +59,14 @@ export class Exchange {
     return link;
   }
 
-  #observe(side: Side, event: WorldEvent): void {
+  #observe(side: MonitoredPartition, event: WorldEvent): void {
     if (!("other" in event)) return;
     const { partition } = side;
     const { kind, other, last } = event;
     const link =
       kind === "messages-acknowledged" ? this.#link(other, partition) : this.#link(partition, other);
     const limit = kind === "messages-sent" ? link.messages.length : link.applied;
-    side.judge.holds(
+    side.checker.holds(
       kind === "messages-resumed" ? "PAR-2" : "PAR-1",
       last <= limit,
       () =>
@@ -74,21 +74,21 @@ export class Exchange {
     );
   }
 
-  #follow(side: Side, step: Step): void {
+  #follow(side: MonitoredPartition, step: AppliedRecord): void {
     const { body } = step.record;
     const applied = body.kind === "receive" ? this.#receive(side, body, step) : [];
     const sent = step.effects.flatMap((effect) => {
       if (effect.kind !== "send-messages") return [];
-      const bytes = new Uint8Array(side.fold.tables.partitions.message(effect.to, effect.tail - 1));
+      const bytes = new Uint8Array(side.durable.tables.partitions.message(effect.to, effect.tail - 1));
       this.#link(side.partition, effect.to).messages.push(bytes);
       return [{ to: effect.to, message: decodePartitionMessage(bytes) }];
     });
     this.#calls.follow(side, step, { applied: applied.map(decodePartitionMessage), sent });
     this.#limits.follow(side, step);
     for (const { id, target, idempotencyKey } of step.created) {
-      const place = placeOf(this.#layout, { ...target, idempotencyKey });
-      const owner = place === undefined ? side.partition : partitionOfPlace(this.#layout, place);
-      side.judge.holds(
+      const place = callRoutingKey(this.#layout, { ...target, idempotencyKey });
+      const owner = place === undefined ? side.partition : routeToPartition(this.#layout, place);
+      side.checker.holds(
         "PAR-5",
         owner === side.partition && partitionOfId(this.#layout, id) === side.partition,
         () => `partition ${side.partition} created ${id}, which belongs to another partition`,
@@ -97,30 +97,38 @@ export class Exchange {
   }
 
   /** Returns the messages that the record must apply. */
-  #receive(side: Side, { from, first, messages }: ReceiveRecord, { outcome, effects }: Step): Uint8Array[] {
+  #receive(
+    side: MonitoredPartition,
+    { from, first, messages }: ReceiveRecord,
+    { outcome, effects }: AppliedRecord,
+  ): Uint8Array[] {
     const { partition } = side;
     const link = this.#link(from, partition);
-    const { head, received } = side.fold.tables.partitions.link(from);
+    const { head, received } = side.durable.tables.partitions.link(from);
     const name = `partition ${partition} received message ${first} of partition ${from}`;
     const before = link.applied;
-    side.judge.holds(
+    side.checker.holds(
       "PAR-1",
       head - 1 <= this.#link(partition, from).applied,
       () => `partition ${partition} removed message ${head - 1}, which partition ${from} has not applied`,
     );
     // A late batch can repeat messages, but it never skips any unless an earlier batch was rejected before it reached the log.
     if (first > before + 1) {
-      side.judge.holds("PAR-2", !outcome.ok && received === before, () => `${name} after message ${before}`);
+      side.checker.holds(
+        "PAR-2",
+        !outcome.ok && received === before,
+        () => `${name} after message ${before}`,
+      );
       return [];
     }
     const fresh = messages.slice(before + 1 - first).map(({ bytes }) => bytes);
     link.applied += fresh.length;
-    side.judge.holds(
+    side.checker.holds(
       "PAR-2",
       fresh.every((bytes, index) => isSameBytes(bytes, link.messages[before + index] ?? new Uint8Array(0))),
       () => `${name}, but the batch differs from the messages in the sender's log`,
     );
-    side.judge.holds(
+    side.checker.holds(
       "PAR-2",
       outcome.ok && received === link.applied && (fresh.length > 0 || effects.length === 0),
       () =>
@@ -129,14 +137,14 @@ export class Exchange {
     return fresh;
   }
 
-  #checkConfiguration(side: Side, { deployments, limitRules, partitions }: Tables): void {
+  #checkConfiguration(side: MonitoredPartition, { deployments, limitRules, partitions }: Tables): void {
     const own = JSON.stringify([
       partitions.configVersion,
       [...deployments.all()].map(([id, { url }]) => `${id} ${url}`).sort(),
       [...limitRules].map(([pattern, { version }]) => `${pattern} ${version}`).sort(),
     ]);
     this.#configuration ??= own;
-    side.judge.holds(
+    side.checker.holds(
       "PAR-5",
       own === this.#configuration,
       () =>

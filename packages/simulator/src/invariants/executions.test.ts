@@ -9,8 +9,8 @@ test("the steps of a failed call block the steps of the key's next call, but not
   const target = { kind: "exclusive", service: "cart", key: "ada" };
   const accounts = { failed: { target, outcome: { result: { kind: "failure" } } }, next: { target } };
   const broken = [];
-  const judge = { holds: (id, isTrue) => isTrue || broken.push(id) };
-  const monitor = new ExecutionMonitor(judge, { account: (id) => accounts[id] });
+  const checker = { holds: (id, isTrue) => isTrue || broken.push(id) };
+  const monitor = new ExecutionMonitor(checker, { account: (id) => accounts[id] });
   const body = {
     kind: "attempt-messages",
     id: "failed",

@@ -14,9 +14,9 @@
 import { MessageType } from "@holdfast/protocol";
 
 import { objectName } from "../object-name.ts";
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
-import { endOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import { findEndMessage } from "./entries.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import { TokenOrder } from "./token-order.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
@@ -38,15 +38,15 @@ type Moment = { readonly elapsed: number; readonly at: number };
 type Execution = {
   readonly begun: EventOf<"step-began">;
   /** The invocation that the execution belongs to. The id alone is not enough, because it may be reused later. */
-  readonly account: Account | undefined;
+  readonly account: InvocationHistory | undefined;
   stopped: (EventOf<"step-stopped"> & Moment) | undefined;
   end: "open" | "done" | "failed";
 };
 
 export class ExecutionMonitor implements Monitor {
   readonly ids = ["INV-5", "EXT-1", "SDK-4", "SDK-5", "SDK-6"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   readonly #tokens = new TokenOrder();
   /** The executions in live processes, by execution number. */
   readonly #executions = new Map<number, Execution>();
@@ -63,19 +63,19 @@ export class ExecutionMonitor implements Monitor {
   /** The executions that are currently running. */
   readonly #open = new Set<Execution>();
   /** The attempts that ended because the handler or a step threw, by invocation. */
-  readonly #failed = new Map<Account, Set<number>>();
+  readonly #failed = new Map<InvocationHistory, Set<number>>();
   /** The invocations whose handler completed with a failure. */
-  readonly #refused = new Set<Account>();
+  readonly #refused = new Set<InvocationHistory>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow({ record: { body }, outcome, effects }: Step): void {
+  follow({ record: { body }, outcome, effects }: AppliedRecord): void {
     if (body.kind !== "attempt-messages" || !outcome.ok) return;
-    const account = this.#fold.account(body.id);
-    const end = endOf(body);
+    const account = this.#durable.account(body.id);
+    const end = findEndMessage(body);
     if (account === undefined || effects.some(({ kind }) => kind === "abort-attempt")) return;
     if (end?.type === MessageType.Error && THROWN.has(end.code)) {
       const attempts = this.#failed.get(account) ?? new Set();
@@ -123,25 +123,25 @@ export class ExecutionMonitor implements Monitor {
   }
 
   #begin(begun: EventOf<"step-began">, at: number): void {
-    const account = this.#fold.account(begun.invocation);
+    const account = this.#durable.account(begun.invocation);
     const execution: Execution = { begun, account, stopped: undefined, end: "open" };
     const place = `${begun.process} ${begun.key}`;
     const last = this.#newest.get(place);
-    this.#judge.holds(
+    this.#checker.holds(
       "SDK-6",
       !this.#stopping.has(begun.process),
       () => `a process that is shutting down started ${describe(begun)}`,
     );
-    this.#checkBeside(execution, { elapsed: begun.elapsed, at });
+    this.#checkOverlap(execution, { elapsed: begun.elapsed, at });
     if (last !== undefined && last.account === account) this.#checkReason(execution, last);
     const wrong = this.#tokens.note(this.#rowOf(begun.invocation), begun);
-    this.#judge.holds("SDK-5", wrong === undefined, () => wrong ?? "");
+    this.#checker.holds("SDK-5", wrong === undefined, () => wrong ?? "");
     this.#executions.set(begun.execution, execution);
     this.#newest.set(place, execution);
     this.#open.add(execution);
   }
 
-  #checkBeside({ begun, account }: Execution, now: Moment): void {
+  #checkOverlap({ begun, account }: Execution, now: Moment): void {
     const elsewhere = [...this.#open].find(
       ({ begun: other, account: whose }) =>
         whose === account && other.key === begun.key && other.process !== begun.process,
@@ -150,17 +150,19 @@ export class ExecutionMonitor implements Monitor {
       elsewhere === undefined ||
       this.#isDivided ||
       this.#unreachable.has(elsewhere) ||
-      hasHadItsTime(elsewhere, now);
-    this.#judge.holds("INV-5", isExcused, () => `across processes, ${together(begun, elsewhere)}`);
-    const beside = [...this.#open].filter((other) => other.begun.process === begun.process);
-    const own = beside.filter((other) => other.account === account);
-    const repeated = own.find((other) => other.begun.key === begun.key && !hasHadItsTime(other, now));
-    this.#judge.holds("INV-5", repeated === undefined, () => together(begun, repeated));
+      isPastStopTimeout(elsewhere, now);
+    this.#checker.holds("INV-5", isExcused, () => `across processes, ${together(begun, elsewhere)}`);
+    const concurrent = [...this.#open].filter((other) => other.begun.process === begun.process);
+    const own = concurrent.filter((other) => other.account === account);
+    const repeated = own.find((other) => other.begun.key === begun.key && !isPastStopTimeout(other, now));
+    this.#checker.holds("INV-5", repeated === undefined, () => together(begun, repeated));
     const undone = own.find((other) => begun.name === `${UNDO}${other.begun.name}`);
-    this.#judge.holds("SDK-4", undone === undefined, () => together(begun, undone));
+    this.#checker.holds("SDK-4", undone === undefined, () => together(begun, undone));
     if (account?.target.kind !== "exclusive") return;
-    const earlier = beside.find((other) => this.#isOfLastCall(other, account) && !hasHadItsTime(other, now));
-    this.#judge.holds("SDK-4", earlier === undefined, () => together(begun, earlier));
+    const earlier = concurrent.find(
+      (other) => this.#isOfLastCall(other, account) && !isPastStopTimeout(other, now),
+    );
+    this.#checker.holds("SDK-4", earlier === undefined, () => together(begun, earlier));
   }
 
   #hasLostItsAttempt({ account, begun }: Execution): boolean {
@@ -172,7 +174,7 @@ export class ExecutionMonitor implements Monitor {
    * invocations never delay another execution. Executions of the same invocation are excluded, because a lost attempt may
    * arrive after its invocation has failed.
    */
-  #isOfLastCall(other: Execution, account: Account): boolean {
+  #isOfLastCall(other: Execution, account: InvocationHistory): boolean {
     if (other.account === undefined || other.account === account || !this.#refused.has(other.account))
       return false;
     const { target } = account;
@@ -194,7 +196,7 @@ export class ExecutionMonitor implements Monitor {
     let isLost = begun.attempt > execution.begun.attempt;
     for (let attempt = begun.attempt; attempt < execution.begun.attempt; attempt++)
       if (failed?.has(attempt) !== true) isLost = true;
-    this.#judge.holds(
+    this.#checker.holds(
       "EXT-1",
       isOwn || isLost,
       () =>
@@ -207,7 +209,7 @@ export class ExecutionMonitor implements Monitor {
    * exclusive, and otherwise a row of its own.
    */
   #rowOf(invocation: string): string {
-    const account = this.#fold.account(invocation);
+    const account = this.#durable.account(invocation);
     return account?.target.kind === "exclusive" ? objectName(account.target) : invocation;
   }
 
@@ -225,7 +227,7 @@ export class ExecutionMonitor implements Monitor {
  * Returns true if a later step may start while this execution is still running, because the execution was stopped and did
  * not finish within its stop timeout.
  */
-function hasHadItsTime({ begun, stopped }: Execution, { elapsed, at }: Moment): boolean {
+function isPastStopTimeout({ begun, stopped }: Execution, { elapsed, at }: Moment): boolean {
   if (stopped === undefined) return false;
   const { stopTimeoutMs, timeoutMs = 0 } = begun;
   const ms = stopped.hasTimedOut ? Math.min(stopTimeoutMs, timeoutMs) : stopTimeoutMs;

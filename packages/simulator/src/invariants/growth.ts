@@ -3,23 +3,27 @@
 import {
   decodePartitionMessage,
   partitionOfId,
-  partitionOfPlace,
-  placeOf,
+  routeToPartition,
+  callRoutingKey,
   splitObjectKey,
   Tables,
-  type Layout,
+  type PartitionLayout,
   type RowSource,
 } from "@holdfast/engine";
 
 import { isSameEntry } from "./entries.ts";
-import type { Side } from "./remote-calls.ts";
+import type { MonitoredPartition } from "./remote-calls.ts";
 import { isSameValue } from "./same-value.ts";
 
-export function checkGrowth(old: readonly Side[], layout: Layout, rows: readonly RowSource[]): void {
+export function checkGrowth(
+  old: readonly MonitoredPartition[],
+  layout: PartitionLayout,
+  rows: readonly RowSource[],
+): void {
   const grown = rows.map((each) => new Tables(each));
   const ownerOf = (id: string): Tables | undefined => grown[partitionOfId(layout, id) ?? 0];
   for (const side of old) {
-    const { tables } = side.fold;
+    const { tables } = side.durable;
     for (const [id, row] of tables.invocations.all()) {
       // A call in an outbox can replace an invocation that was stopped before its first attempt.
       if (row.attempt === 0 && (row.idempotencyKey !== undefined || row.target.kind === "run")) continue;
@@ -29,7 +33,7 @@ export function checkGrowth(old: readonly Side[], layout: Layout, rows: readonly
       const isKept = tables
         .journal(row)
         .every((entry, index) => journal[index] !== undefined && isSameEntry(entry, journal[index]));
-      side.judge.holds(
+      side.checker.holds(
         "PAR-7",
         kept !== undefined &&
           copies === 1 &&
@@ -40,12 +44,12 @@ export function checkGrowth(old: readonly Side[], layout: Layout, rows: readonly
       );
     }
     for (const [key, { state }] of tables.objects.all()) {
-      const owner = grown[partitionOfPlace(layout, placeOf(layout, splitObjectKey(key)) ?? "")];
+      const owner = grown[routeToPartition(layout, callRoutingKey(layout, splitObjectKey(key)) ?? "")];
       const isKept = isSameValue(state, owner?.objects.get(key)?.state ?? new Map());
-      side.judge.holds("PAR-7", isKept, () => `the growth changed the state of ${JSON.stringify(key)}`);
+      side.checker.holds("PAR-7", isKept, () => `the growth changed the state of ${JSON.stringify(key)}`);
     }
     for (const id of callsInFlight(side, old))
-      side.judge.holds(
+      side.checker.holds(
         "PAR-7",
         ownerOf(id)?.invocations.get(id) !== undefined,
         () => `the growth lost the call ${id}`,
@@ -54,10 +58,13 @@ export function checkGrowth(old: readonly Side[], layout: Layout, rows: readonly
 }
 
 /** Returns the IDs of the calls that their receivers have not applied. A workflow run can get another ID. */
-function* callsInFlight({ partition, fold }: Side, all: readonly Side[]): Generator<string, void, void> {
-  const { partitions } = fold.tables;
+function* callsInFlight(
+  { partition, durable }: MonitoredPartition,
+  all: readonly MonitoredPartition[],
+): Generator<string, void, void> {
+  const { partitions } = durable.tables;
   for (const to of partitions.others) {
-    const received = all[to]?.fold.tables.partitions.link(partition).received ?? 0;
+    const received = all[to]?.durable.tables.partitions.link(partition).received ?? 0;
     for (let number = received + 1; number < partitions.link(to).tail; number++) {
       const message = decodePartitionMessage(partitions.message(to, number));
       if (message.kind === "invoke" && message.target.kind !== "run") yield message.id;

@@ -10,22 +10,22 @@ import type { RowSource } from "@holdfast/engine";
 
 import { ModelMonitor } from "../model/model-monitor.ts";
 import type { ModelState } from "../model/model-state.ts";
-import { ActMonitor } from "./acts.ts";
+import { EffectMonitor } from "./acts.ts";
 import { AgreementMonitor } from "./agreement.ts";
 import { AttemptMonitor } from "./attempts.ts";
 import { BoundedWorkMonitor } from "./bounded-work.ts";
 import { CalleeMonitor } from "./callees.ts";
 import { CancellationMonitor } from "./cancellations.ts";
-import { type Account, DurableFold } from "./durable-fold.ts";
+import { type InvocationHistory, DurableState } from "./durable-fold.ts";
 import { EventMonitor } from "./events.ts";
 import { ExecutionMonitor } from "./executions.ts";
 import { KillMonitor } from "./kills.ts";
 import { ListMonitor } from "./lists.ts";
 import { LogMonitor } from "./log.ts";
-import { Tally, type Judge, type Monitor, type RestFacts } from "./monitor.ts";
+import { CountingChecker, type Checker, type Monitor, type FinalState } from "./monitor.ts";
 import { OperatorMonitor } from "./operators.ts";
 import { OutcomeMonitor } from "./outcomes.ts";
-import { OutsideMonitor } from "./outside.ts";
+import { ClientViewMonitor } from "./outside.ts";
 import { RecoveryMonitor } from "./recovery.ts";
 import { ScheduleMonitor } from "./schedules.ts";
 import { StateReadMonitor } from "./state-reads.ts";
@@ -45,51 +45,55 @@ export type InvariantsOptions = {
   /** True if the run uses streams, lists and events. */
   readonly hasStreams: boolean;
   /** Creates additional monitors that see the same events. */
-  readonly further: (fold: DurableFold, judge: Judge) => readonly Monitor[];
+  readonly further: (durable: DurableState, checker: Checker) => readonly Monitor[];
 };
 
 export class Invariants {
-  readonly #tally: Tally;
+  readonly #tally: CountingChecker;
   readonly #log: LogMonitor;
-  readonly #fold: DurableFold;
+  readonly #durable: DurableState;
   readonly #model: ModelMonitor | undefined;
   /** The monitors, most specific first. One fault can violate several invariants, and only the first violation is reported. */
   readonly #monitors: readonly Monitor[];
   #sequence = 0;
 
   constructor({ further, impossible, accidents, usesModel, hasStreams }: InvariantsOptions) {
-    this.#tally = new Tally();
-    const judge = this.#tally;
-    this.#fold = new DurableFold();
-    this.#log = new LogMonitor(judge);
-    this.#model = usesModel ? new ModelMonitor(judge, this.#fold) : undefined;
+    this.#tally = new CountingChecker();
+    const checker = this.#tally;
+    this.#durable = new DurableState();
+    this.#log = new LogMonitor(checker);
+    this.#model = usesModel ? new ModelMonitor(checker, this.#durable) : undefined;
     this.#monitors = [
-      new TimerMonitor(judge),
-      new ScheduleMonitor(judge, this.#fold),
-      new StateReadMonitor(judge, this.#fold),
-      new AttemptMonitor(judge, this.#fold),
-      new StepMonitor(judge, this.#fold),
-      new ExecutionMonitor(judge, this.#fold),
-      new OutcomeMonitor(judge, this.#fold),
-      new OutsideMonitor(judge, this.#fold),
-      new ActMonitor(judge, this.#fold, this.#log.shadow),
-      new RecoveryMonitor(judge, this.#fold),
-      new AgreementMonitor(judge, this.#fold, impossible, accidents),
-      new CalleeMonitor(judge, this.#fold),
-      new KillMonitor(judge, this.#fold),
+      new TimerMonitor(checker),
+      new ScheduleMonitor(checker, this.#durable),
+      new StateReadMonitor(checker, this.#durable),
+      new AttemptMonitor(checker, this.#durable),
+      new StepMonitor(checker, this.#durable),
+      new ExecutionMonitor(checker, this.#durable),
+      new OutcomeMonitor(checker, this.#durable),
+      new ClientViewMonitor(checker, this.#durable),
+      new EffectMonitor(checker, this.#durable, this.#log.shadow),
+      new RecoveryMonitor(checker, this.#durable),
+      new AgreementMonitor(checker, this.#durable, impossible, accidents),
+      new CalleeMonitor(checker, this.#durable),
+      new KillMonitor(checker, this.#durable),
       new CancellationMonitor(
-        judge,
-        this.#fold,
+        checker,
+        this.#durable,
         impossible.includes("journal-mismatch") ? accidents : undefined,
       ),
-      new OperatorMonitor(judge, this.#fold),
-      new StepKeyMonitor(judge, this.#fold),
-      new BoundedWorkMonitor(judge, this.#fold),
+      new OperatorMonitor(checker, this.#durable),
+      new StepKeyMonitor(checker, this.#durable),
+      new BoundedWorkMonitor(checker, this.#durable),
       ...(hasStreams
-        ? [new StreamMonitor(judge, this.#fold), new EventMonitor(judge, this.#fold), new ListMonitor(judge)]
+        ? [
+            new StreamMonitor(checker, this.#durable),
+            new EventMonitor(checker, this.#durable),
+            new ListMonitor(checker),
+          ]
         : []),
       ...(this.#model === undefined ? [] : [this.#model]),
-      ...further(this.#fold, judge),
+      ...further(this.#durable, checker),
     ];
     for (const { ids } of [this.#log, ...this.#monitors]) this.#tally.add(ids);
   }
@@ -105,13 +109,13 @@ export class Invariants {
   }
 
   /** Returns the newest invocation with this id in the durable log. */
-  account(id: string): Account | undefined {
-    return this.#fold.account(id);
+  account(id: string): InvocationHistory | undefined {
+    return this.#durable.account(id);
   }
 
   /** Continues with the rows of a new partition. The model does not read them, because it predicts the growth itself. */
   adopt(rows: RowSource, position: number): void {
-    const step = this.#fold.adopt(rows, position);
+    const step = this.#durable.adopt(rows, position);
     for (const monitor of this.#monitors) if (monitor !== this.#model) monitor.follow?.(step);
   }
 
@@ -123,7 +127,7 @@ export class Invariants {
     const isLive = event.kind !== "recovered";
     for (const { position, records } of this.#log.shadow.takeDurable()) {
       for (const record of records) {
-        const step = this.#fold.apply(record, position, isLive);
+        const step = this.#durable.apply(record, position, isLive);
         for (const monitor of this.#monitors) monitor.follow?.(step);
       }
     }
@@ -134,9 +138,9 @@ export class Invariants {
    * Runs the final checks, once all faults are resolved, time has passed and no work is left. Throws an
    * `InvariantViolation`.
    */
-  atRest(facts: RestFacts): void {
+  atRest(finalState: FinalState): void {
     this.#sequence += 1;
     this.#tally.sequence = this.#sequence;
-    for (const monitor of this.#monitors) monitor.atRest?.(facts);
+    for (const monitor of this.#monitors) monitor.atRest?.(finalState);
   }
 }

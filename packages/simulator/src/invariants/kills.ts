@@ -2,35 +2,35 @@
 
 import { isCommandType } from "@holdfast/protocol";
 
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 
 const ID = "CAN-5";
 
 export class KillMonitor implements Monitor {
   readonly ids = [ID];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   /** The descendants of killed invocations that are still in flight, with their attempt at the time of the kill. */
-  readonly #remaining = new Map<Account, number>();
+  readonly #remaining = new Map<InvocationHistory, number>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow({ killed, appended }: Step): void {
+  follow({ killed, appended }: AppliedRecord): void {
     for (const { account, entry } of appended) {
       if (this.#remaining.has(account) && isCommandType(entry.type))
-        this.#judge.breaks(ID, `${account.id} recorded a command after its ancestor was killed`);
+        this.#checker.breaks(ID, `${account.id} recorded a command after its ancestor was killed`);
     }
     for (const id of killed) {
-      const account = this.#fold.account(id);
+      const account = this.#durable.account(id);
       if (account !== undefined) this.#remaining.set(account, account.attempt);
     }
     for (const [account, attempt] of this.#remaining) {
       const hasEnded = account.outcome !== undefined;
-      this.#judge.holds(
+      this.#checker.holds(
         ID,
         hasEnded || account.attempt === attempt,
         () => `${account.id} started an attempt after its ancestor was killed`,
@@ -41,6 +41,6 @@ export class KillMonitor implements Monitor {
 
   atRest(): void {
     for (const { id } of this.#remaining.keys())
-      this.#judge.breaks(ID, `${id} survived the kill of its ancestor`);
+      this.#checker.breaks(ID, `${id} survived the kill of its ancestor`);
   }
 }

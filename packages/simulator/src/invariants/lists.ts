@@ -3,24 +3,24 @@
 import { decodeValue, MessageType } from "@holdfast/protocol";
 
 import { objectName } from "../object-name.ts";
-import type { Step } from "./durable-fold.ts";
+import type { AppliedRecord } from "./durable-fold.ts";
 import { messageOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 export class ListMonitor implements Monitor {
   readonly ids = ["LST-1"];
-  readonly #judge: Judge;
+  readonly #checker: Checker;
   /** The lists of each object, by name. */
   readonly #objects = new Map<string, Map<string, readonly unknown[]>>();
   /** The results of the reads of each invocation, in journal order. */
   readonly #reads = new Map<string, unknown[][]>();
 
-  constructor(judge: Judge) {
-    this.#judge = judge;
+  constructor(checker: Checker) {
+    this.#checker = checker;
   }
 
-  follow({ created, appended }: Step): void {
+  follow({ created, appended }: AppliedRecord): void {
     for (const { id } of created) this.#reads.set(id, []);
     for (const { account, entry } of appended) {
       const message = messageOf(entry);
@@ -52,7 +52,7 @@ export class ListMonitor implements Monitor {
     const [found, expected] = [items, this.#reads.get(invocation)?.[index]].map((each) =>
       JSON.stringify(each),
     );
-    this.#judge.holds(
+    this.#checker.holds(
       "LST-1",
       found === expected,
       () => `read ${index} of ${invocation} returned ${found}, expected ${expected}`,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { LogMonitor } from "./log.ts";
-import { Tally } from "./monitor.ts";
+import { CountingChecker } from "./monitor.ts";
 
 const batch = (position, hash = `batch ${position}`) => ({ position, hash, records: [] });
 const appended = (life, ...what) => ({ kind: "appended", life, epoch: life, ...batch(...what) });
@@ -34,7 +34,7 @@ const BROKEN = [
 
 for (const [id, when, events] of BROKEN) {
   test(`${id} is violated when ${when}`, () => {
-    const monitor = new LogMonitor(new Tally());
+    const monitor = new LogMonitor(new CountingChecker());
     for (const event of events.slice(0, -1)) monitor.observe(event);
     assert.throws(() => monitor.observe(events.at(-1)), { message: new RegExp(`^${id}: `) });
   });

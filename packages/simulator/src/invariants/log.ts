@@ -13,21 +13,21 @@
  */
 
 import { kindsOf, LogShadow } from "./log-shadow.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import type { EventOf, LoggedBatch, WorldEvent } from "./world-event.ts";
 
 export class LogMonitor implements Monitor {
   readonly ids = ["LOG-1", "LOG-2", "LOG-3", "LOG-7", "LOG-8", "LOG-9", "LOG-11"];
   readonly shadow = new LogShadow();
-  readonly #judge: Judge;
+  readonly #checker: Checker;
   /** The position that the newest checkpoint reflects, and the position up to which the log was trimmed. */
   #checkpointed = 0;
   #trimmed = 0;
   /** The newest incarnation that has appended anything. */
   #appending = 0;
 
-  constructor(judge: Judge) {
-    this.#judge = judge;
+  constructor(checker: Checker) {
+    this.#checker = checker;
   }
 
   /** Checks the event against the prior state, and then records it. */
@@ -66,14 +66,14 @@ export class LogMonitor implements Monitor {
       shadow.epoch = epoch;
     }
     if (life !== shadow.life || epoch !== shadow.epoch) {
-      this.#judge.breaks(
+      this.#checker.breaks(
         "LOG-9",
         `incarnation ${life} appended position ${position} with epoch ${epoch} while incarnation ${shadow.life} was writing with epoch ${shadow.epoch}`,
       );
     }
     for (const { body } of records) {
       if (body.kind !== "engine-started") continue;
-      this.#judge.holds(
+      this.#checker.holds(
         "LOG-9",
         body.epoch === epoch,
         () => `position ${position} starts epoch ${body.epoch} but was written with epoch ${epoch}`,
@@ -82,7 +82,7 @@ export class LogMonitor implements Monitor {
     const known = shadow.at(position);
     if (position <= shadow.tail && known?.life === life) {
       // The outcome of the first append is unknown, so a retry must contain exactly the same batch.
-      this.#judge.holds(
+      this.#checker.holds(
         "LOG-11",
         known.hash === hash,
         () =>
@@ -90,13 +90,13 @@ export class LogMonitor implements Monitor {
       );
       return;
     }
-    const goesOn = position === shadow.tail + 1;
+    const isContiguous = position === shadow.tail + 1;
     const what = (): string =>
       `incarnation ${life} appended position ${position}, but the log ends at ${shadow.tail}`;
     // After recovery, every append with an unknown outcome is known to be either stored or lost. The first append of a new
     // incarnation must directly follow the last recovered batch.
-    if (this.#appending !== life) this.#judge.holds("LOG-11", goesOn, what);
-    else if (!goesOn) this.#judge.breaks("LOG-11", what());
+    if (this.#appending !== life) this.#checker.holds("LOG-11", isContiguous, what);
+    else if (!isContiguous) this.#checker.breaks("LOG-11", what());
     this.#appending = life;
     shadow.append(event);
   }
@@ -104,20 +104,20 @@ export class LogMonitor implements Monitor {
   #acknowledge({ life, position }: EventOf<"durable">): void {
     const { shadow } = this;
     if (life !== shadow.life) {
-      this.#judge.breaks(
+      this.#checker.breaks(
         "LOG-9",
         `the log acknowledged position ${position} from incarnation ${life} after incarnation ${shadow.life} started`,
       );
     }
     if (shadow.at(position) === undefined) {
-      this.#judge.breaks("LOG-1", `the log acknowledged position ${position}, which was never appended`);
+      this.#checker.breaks("LOG-1", `the log acknowledged position ${position}, which was never appended`);
     }
     shadow.markDurable(position);
   }
 
   #recover(event: EventOf<"recovered">): void {
     const { shadow } = this;
-    this.#judge.holds(
+    this.#checker.holds(
       "LOG-9",
       event.life > shadow.life && (event.epoch > shadow.epoch || shadow.life === 0),
       () =>
@@ -126,7 +126,7 @@ export class LogMonitor implements Monitor {
     this.#checkContiguous(event);
     for (const batch of event.batches) this.#checkFound(batch);
     this.#checkNothingLost(event);
-    this.#judge.holds(
+    this.#checker.holds(
       "LOG-7",
       event.checkpointPosition >= Math.max(this.#checkpointed, this.#trimmed),
       () =>
@@ -138,7 +138,7 @@ export class LogMonitor implements Monitor {
 
   #checkContiguous({ batches, checkpointPosition, life }: EventOf<"recovered">): void {
     let last = Math.min(checkpointPosition, (batches[0]?.position ?? checkpointPosition + 1) - 1);
-    this.#judge.holds(
+    this.#checker.holds(
       "LOG-2",
       batches.length === 0 || batches[0]?.position === last + 1,
       () =>
@@ -146,7 +146,7 @@ export class LogMonitor implements Monitor {
     );
     for (const { position } of batches) {
       const before = last;
-      this.#judge.holds(
+      this.#checker.holds(
         "LOG-2",
         position === before + 1,
         () => `incarnation ${life} found position ${position} directly after ${before}`,
@@ -163,14 +163,14 @@ export class LogMonitor implements Monitor {
     const lost = shadow.lostAt(position);
     const back = lost.find((each) => each.hash === hash);
     if (lost.length > 0) {
-      this.#judge.holds(
+      this.#checker.holds(
         "LOG-3",
         isKnown || back === undefined || !shadow.hasAcknowledgedSince(back.missedBy),
         () =>
           `position ${position} (${kindsOf(records)}) reappeared, although incarnation ${back?.missedBy} did not find it and later writes were acknowledged`,
       );
     }
-    this.#judge.holds(
+    this.#checker.holds(
       "LOG-8",
       isKnown || back !== undefined,
       () => `position ${position} was read as ${hash} (${kindsOf(records)}) but written as ${known?.hash}`,
@@ -183,7 +183,7 @@ export class LogMonitor implements Monitor {
     for (let position = checkpointPosition + 1; position <= shadow.tail; position++) {
       const batch = shadow.at(position);
       if (batch?.isDurable !== true) continue;
-      this.#judge.holds(
+      this.#checker.holds(
         "LOG-1",
         found.has(position),
         () =>
@@ -193,7 +193,7 @@ export class LogMonitor implements Monitor {
   }
 
   #checkpoint({ position, life }: EventOf<"checkpointed">): void {
-    this.#judge.holds(
+    this.#checker.holds(
       "LOG-7",
       position <= this.shadow.durableTo && position >= this.#checkpointed,
       () =>
@@ -203,7 +203,7 @@ export class LogMonitor implements Monitor {
   }
 
   #trim({ upTo, head, life }: EventOf<"trimmed">): void {
-    this.#judge.holds(
+    this.#checker.holds(
       "LOG-7",
       upTo <= this.#checkpointed && head <= this.#checkpointed + 1,
       () =>

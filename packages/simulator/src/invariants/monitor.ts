@@ -2,7 +2,7 @@
 
 import type { Tables } from "@holdfast/engine";
 
-import type { Step } from "./durable-fold.ts";
+import type { AppliedRecord } from "./durable-fold.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 /**
@@ -18,7 +18,7 @@ class InvariantViolation extends Error {
 }
 
 /** Checks an observation against an invariant. Counts each check, and throws an `InvariantViolation` if it fails. */
-export interface Judge {
+export interface Checker {
   holds(id: string, condition: boolean, otherwise: () => string): asserts condition;
   /**
    * Reports a violation without counting a check. Use it for conditions that are checked so often that a count is
@@ -28,7 +28,7 @@ export interface Judge {
 }
 
 /** The state of the world once all faults are resolved, time has passed and no work is left. */
-export type RestFacts = {
+export type FinalState = {
   /** The tables of the running engine. */
   readonly tables: Tables;
   /** The engine's time, in epoch milliseconds. */
@@ -48,12 +48,12 @@ export interface Monitor {
    */
   observe?(event: WorldEvent, at: number, sequence: number): void;
   /** Called once for each durable record and its result, in log order. */
-  follow?(step: Step): void;
-  atRest?(facts: RestFacts): void;
+  follow?(step: AppliedRecord): void;
+  atRest?(finalState: FinalState): void;
 }
 
 /** Counts how often each invariant was checked. */
-export class Tally implements Judge {
+export class CountingChecker implements Checker {
   readonly checks = new Map<string, number>();
   /** The sequence number of the event that is being checked. */
   sequence = 0;

@@ -10,36 +10,36 @@
 import type { JournalEntry } from "@holdfast/engine";
 import { isCommandType, MessageType, type BulkProgress, type Failure } from "@holdfast/protocol";
 
-import type { DurableFold, Step } from "./durable-fold.ts";
+import type { DurableState, AppliedRecord } from "./durable-fold.ts";
 import { messageOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 export class OperatorMonitor implements Monitor {
   readonly ids = ["OPS-1", "OPS-2", "OPS-4"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   /** The client operations that request a bulk action or its progress. */
   readonly #asked = new Set<number>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
   /**
    * Checks restarts from the failed step. Simulated operators never specify a command index, so any restart that keeps
    * commands and supplies no result is a restart from the failed step.
    */
-  follow({ record: { body }, outcome }: Step): void {
+  follow({ record: { body }, outcome }: AppliedRecord): void {
     if (body.kind !== "restart" || !outcome.ok || body.fromCommand === 0 || body.result !== undefined) return;
-    const account = this.#fold.account(body.id);
+    const account = this.#durable.account(body.id);
     const ended = account?.outcome?.result;
     if (account === undefined || ended?.kind !== "failure") return;
     const steps = stepsOf(account.entries);
-    const kept = stepsOf(this.#fold.account(body.newId)?.entries ?? []);
+    const kept = stepsOf(this.#durable.account(body.newId)?.entries ?? []);
     const last = steps.findLastIndex(({ name }) => !name.startsWith("undo "));
-    this.#judge.holds(
+    this.#checker.holds(
       "OPS-2",
       kept[last]?.failure?.message !== ended.failure.message,
       () => `${body.newId} keeps the failure of ${steps[last]?.name} that ended ${body.id}`,
@@ -50,7 +50,7 @@ export class OperatorMonitor implements Monitor {
     for (const { name } of undos) {
       const isOf = (each: RunStep): boolean => `undo ${each.name}` === name && each.hasSucceeded;
       const undone = undos.filter((each) => each.name === name).length;
-      this.#judge.holds(
+      this.#checker.holds(
         "OPS-2",
         kept.filter(isOf).length <= Math.max(0, steps.filter(isOf).length - undone),
         () => `${body.newId} keeps a step result that ${body.id} undid with "${name}"`,
@@ -65,17 +65,17 @@ export class OperatorMonitor implements Monitor {
     const { restarted = [] } = JSON.parse(event.body) as BulkProgress;
     const ids = new Set(restarted.map(({ id }) => id));
     for (const id of ids) {
-      const { source, target, outcome } = this.#fold.account(id) ?? {};
+      const { source, target, outcome } = this.#durable.account(id) ?? {};
       const ending = outcome?.result.kind === "failure" ? outcome.result.failure.message : "";
-      this.#judge.holds(
+      this.#checker.holds(
         "OPS-4",
         !["cancelled", "killed"].includes(ending),
         () => `${id} was ${ending}, but a bulk restart included it`,
       );
       const caller = source?.kind === "invocation" && target?.kind !== "run" ? source.id : undefined;
-      this.#judge.holds(
+      this.#checker.holds(
         "OPS-1",
-        caller === undefined || !ids.has(caller) || wasSent(this.#fold.account(caller)?.entries ?? [], id),
+        caller === undefined || !ids.has(caller) || wasSent(this.#durable.account(caller)?.entries ?? [], id),
         () => `${id} was restarted together with ${caller}, which calls it again`,
       );
     }

@@ -11,9 +11,9 @@
 import { decodeMessage, MessageType, type CompletionResponse } from "@holdfast/protocol";
 
 import { describeResult } from "../../../engine/src/testing/describe.ts";
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
 import { isSameBytes } from "./entries.ts";
-import type { Judge, Monitor, RestFacts } from "./monitor.ts";
+import type { Checker, Monitor, FinalState } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
 const SUBMIT_VERBS = new Set(["call", "send"]);
@@ -25,32 +25,36 @@ const IGNORED = JSON.stringify({ status: "ignored" } satisfies CompletionRespons
 
 type Sent = Pick<EventOf<"client-sent">, "verb" | "idempotencyKey" | "invocation">;
 /** The outcome that the first client received. */
-type ToldOutcome = { readonly account: Account; readonly outcome: string; readonly body: string };
+type ReportedOutcome = {
+  readonly account: InvocationHistory;
+  readonly outcome: string;
+  readonly body: string;
+};
 
 export class OutcomeMonitor implements Monitor {
   readonly ids = ["INV-1", "INV-2", "INV-3", "INV-11", "CAN-3", "SIG-2"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   readonly #sent = new Map<number, Sent>();
   /** The invocations whose acceptance was reported to a client. */
   readonly #accepted = new Set<string>();
-  readonly #told = new Map<string, ToldOutcome>();
+  readonly #reported = new Map<string, ReportedOutcome>();
   /**
-   * The invocation for each target and idempotency key. `#byKey` holds the one that was created, and `#toldByKey` the one
+   * The invocation for each target and idempotency key. `#byKey` holds the one that was created, and `#reportedByKey` the one
    * that was reported to clients.
    */
-  readonly #byKey = new Map<string, Account>();
-  readonly #toldByKey = new Map<string, Account>();
+  readonly #byKey = new Map<string, InvocationHistory>();
+  readonly #reportedByKey = new Map<string, InvocationHistory>();
   /** The ids of completed and of killed invocations. An id may be reused before a client receives its response. */
   readonly #ended = new Set<string>();
   readonly #killed = new Set<string>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow(step: Step): void {
+  follow(step: AppliedRecord): void {
     for (const account of step.created) this.#create(account);
     this.#checkSameRequest(step);
     for (const effect of step.effects) {
@@ -61,12 +65,12 @@ export class OutcomeMonitor implements Monitor {
     }
   }
 
-  #create(account: Account): void {
+  #create(account: InvocationHistory): void {
     const { idempotencyKey, id } = account;
     if (idempotencyKey === undefined) return;
     const key = keyOf(account, idempotencyKey);
     const known = this.#byKey.get(key);
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-3",
       known === undefined || known.isRemoved || known === account,
       () => `the idempotency key ${key} belongs to ${known?.id}, but it also created ${id}`,
@@ -75,12 +79,12 @@ export class OutcomeMonitor implements Monitor {
   }
 
   /** An idempotency key belongs to one request. A different request with the same key must not get the first one's outcome. */
-  #checkSameRequest({ record: { body }, outcome }: Step): void {
+  #checkSameRequest({ record: { body }, outcome }: AppliedRecord): void {
     if (body.kind !== "invoke" || body.idempotencyKey === undefined || !outcome.ok) return;
     const { id = "", existed } = outcome.detail ?? {};
-    const [first] = this.#fold.account(id)?.entries ?? [];
+    const [first] = this.#durable.account(id)?.entries ?? [];
     if (existed !== true || first?.type !== MessageType.Input) return;
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-3",
       isSameBytes(inputOf(first.body), inputOf(body.input)),
       () => `a request that reused the idempotency key of ${id} with a different input was accepted`,
@@ -94,49 +98,52 @@ export class OutcomeMonitor implements Monitor {
       const sent = this.#sent.get(event.operation);
       this.#sent.delete(event.operation);
       if (sent === undefined || event.outcome === "unknown") return;
-      this.#hear(event, sent);
-      if (sent.invocation !== undefined) this.#hearAnswer(event, sent.verb, sent.invocation);
+      this.#observeReport(event, sent);
+      if (sent.invocation !== undefined) this.#onResponse(event, sent.verb, sent.invocation);
     }
   }
 
-  #hearAnswer({ outcome, status, body }: EventOf<"client-told">, verb: string, id: string): void {
+  #onResponse({ outcome, status, body }: EventOf<"client-told">, verb: string, id: string): void {
     const untrue = (): string =>
       `the ${verb} request for ${id} received an incorrect response: ${status} ${body}`;
-    if (verb === "kill" && outcome === "ok") this.#judge.holds("CAN-3", this.#killed.has(id), untrue);
+    if (verb === "kill" && outcome === "ok") this.#checker.holds("CAN-3", this.#killed.has(id), untrue);
     if ((verb === "kill" || verb === "cancel") && outcome === "refused" && status === HAS_COMPLETED)
-      this.#judge.holds("CAN-3", this.#ended.has(id), untrue);
+      this.#checker.holds("CAN-3", this.#ended.has(id), untrue);
     if (verb === "signal" && outcome === "ok")
-      this.#judge.holds("SIG-2", body === IGNORED || this.#fold.account(id) !== undefined, untrue);
+      this.#checker.holds("SIG-2", body === IGNORED || this.#durable.account(id) !== undefined, untrue);
   }
 
-  #hear({ invocation, outcome, body }: EventOf<"client-told">, { verb, idempotencyKey }: Sent): void {
-    const account = invocation === undefined ? undefined : this.#fold.account(invocation);
+  #observeReport(
+    { invocation, outcome, body }: EventOf<"client-told">,
+    { verb, idempotencyKey }: Sent,
+  ): void {
+    const account = invocation === undefined ? undefined : this.#durable.account(invocation);
     if (account === undefined || outcome === "refused") return;
     if (SUBMIT_VERBS.has(verb)) {
       this.#accepted.add(account.id);
-      if (idempotencyKey !== undefined) this.#hearOfKey(account, idempotencyKey);
+      if (idempotencyKey !== undefined) this.#observeKey(account, idempotencyKey);
     }
-    if (RESULT_VERBS.has(verb)) this.#hearOutcome(account, outcome, body);
+    if (RESULT_VERBS.has(verb)) this.#observeOutcome(account, outcome, body);
   }
 
-  #hearOfKey(account: Account, idempotencyKey: string): void {
+  #observeKey(account: InvocationHistory, idempotencyKey: string): void {
     const key = keyOf(account, idempotencyKey);
-    const known = this.#toldByKey.get(key);
-    this.#judge.holds(
+    const known = this.#reportedByKey.get(key);
+    this.#checker.holds(
       "INV-3",
       known === undefined || known.isRemoved || known === account,
       () =>
         `clients received two invocation ids for the idempotency key ${key}: ${known?.id} and ${account.id}`,
     );
-    this.#toldByKey.set(key, account);
+    this.#reportedByKey.set(key, account);
   }
 
   /** Every client must get the recorded outcome. */
-  #hearOutcome(account: Account, outcome: string, body: string): void {
+  #observeOutcome(account: InvocationHistory, outcome: string, body: string): void {
     const recorded = account.outcome?.result;
     if (recorded === undefined) return;
     const isFailure = recorded.kind === "failure";
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-2",
       isFailure === (outcome === "failed"),
       () =>
@@ -144,33 +151,33 @@ export class OutcomeMonitor implements Monitor {
     );
     if (recorded.kind === "value") {
       const value = new TextDecoder().decode(recorded.value);
-      this.#judge.holds(
+      this.#checker.holds(
         "INV-2",
         value === body,
         () => `a client received ${body} for ${account.id}, but the recorded outcome is ${value}`,
       );
     }
-    const first = this.#told.get(account.id);
+    const first = this.#reported.get(account.id);
     if (first?.account !== account) {
-      this.#told.set(account.id, { account, outcome, body });
+      this.#reported.set(account.id, { account, outcome, body });
       return;
     }
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-2",
       first.body === body,
       () => `clients received different outcomes for ${account.id}: ${first.body} and ${body}`,
     );
   }
 
-  atRest(facts: RestFacts): void {
-    for (const id of this.#accepted) this.#checkEnded(id, facts);
-    for (const [id, row] of facts.tables.invocations.all()) {
-      this.#checkEnded(id, facts);
+  atRest(finalState: FinalState): void {
+    for (const id of this.#accepted) this.#checkEnded(id, finalState);
+    for (const [id, row] of finalState.tables.invocations.all()) {
+      this.#checkEnded(id, finalState);
       if (row.status !== "completed") continue;
-      this.#judge.holds(
+      this.#checker.holds(
         "INV-11",
-        row.nextRemovalAt === 0 || row.nextRemovalAt + facts.retentionSlackMs >= facts.now,
-        () => `${id} was due for removal at ${row.nextRemovalAt}, but still exists at ${facts.now}`,
+        row.nextRemovalAt === 0 || row.nextRemovalAt + finalState.retentionSlackMs >= finalState.now,
+        () => `${id} was due for removal at ${row.nextRemovalAt}, but still exists at ${finalState.now}`,
       );
     }
   }
@@ -179,10 +186,10 @@ export class OutcomeMonitor implements Monitor {
    * Checks that an accepted invocation either has an outcome or is waiting for an external event: a timer, an operator, a
    * signal, a promise or another invocation.
    */
-  #checkEnded(id: string, { tables }: RestFacts): void {
-    const account = this.#fold.account(id);
+  #checkEnded(id: string, { tables }: FinalState): void {
+    const account = this.#durable.account(id);
     const row = tables.invocations.get(id);
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-1",
       account?.outcome !== undefined ||
         (row !== undefined &&
@@ -199,6 +206,6 @@ function inputOf(body: Uint8Array): Uint8Array {
   return input.type === MessageType.Input ? input.value : body;
 }
 
-function keyOf({ target }: Account, idempotencyKey: string): string {
+function keyOf({ target }: InvocationHistory, idempotencyKey: string): string {
   return JSON.stringify([target.scope, target.service, target.handler, target.key, idempotencyKey]);
 }

@@ -6,7 +6,7 @@
  * are all equal. INV-3 already requires that, so it is not checked again here.
  */
 
-import type { Account, DurableFold } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState } from "./durable-fold.ts";
 import {
   checkLinearizable,
   objectModel,
@@ -14,7 +14,7 @@ import {
   type ObjectOperation,
   type Operation,
 } from "./linearizability.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
 const SUBMIT_VERBS = new Set(["call", "send"]);
@@ -31,33 +31,33 @@ type Sent = {
    * The invocation that the request refers to, if it was already acknowledged. `ended` is true if a client had already seen
    * it complete.
    */
-  readonly acknowledged: Account | undefined;
+  readonly acknowledged: InvocationHistory | undefined;
   readonly ended: boolean;
 };
 
-type Answered = {
+type CompletedRequest = {
   readonly sent: Sent;
   readonly told: EventOf<"client-told"> | undefined;
   readonly returned: number;
 };
 
-export class OutsideMonitor implements Monitor {
+export class ClientViewMonitor implements Monitor {
   readonly ids = ["EXT-2", "EXT-3"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   readonly #sent = new Map<number, Sent>();
-  readonly #acknowledged = new Map<string, Account>();
-  readonly #ended = new Set<Account>();
-  readonly #objects = new Map<string, Answered[]>();
+  readonly #acknowledged = new Map<string, InvocationHistory>();
+  readonly #ended = new Set<InvocationHistory>();
+  readonly #objects = new Map<string, CompletedRequest[]>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
   observe(event: WorldEvent, _at: number, sequence: number): void {
     if (event.kind === "client-sent") this.#send(event, sequence);
-    else if (event.kind === "client-told") this.#hear(event, sequence);
+    else if (event.kind === "client-told") this.#onResponse(event, sequence);
   }
 
   #send(event: EventOf<"client-sent">, called: number): void {
@@ -66,13 +66,13 @@ export class OutsideMonitor implements Monitor {
     this.#sent.set(event.operation, { event, called, acknowledged: known, ended });
   }
 
-  #hear(told: EventOf<"client-told">, returned: number): void {
+  #onResponse(told: EventOf<"client-told">, returned: number): void {
     const sent = this.#sent.get(told.operation);
     if (sent === undefined) return;
     this.#sent.delete(told.operation);
     const { verb, detail } = sent.event;
     if (QUERY_VERBS.has(verb)) this.#checkStays(sent, told);
-    const account = told.invocation === undefined ? undefined : this.#fold.account(told.invocation);
+    const account = told.invocation === undefined ? undefined : this.#durable.account(told.invocation);
     const isKnown = told.outcome === "ok" || told.outcome === "failed";
     if (account !== undefined && isKnown) {
       if (SUBMIT_VERBS.has(verb)) this.#acknowledged.set(account.id, account);
@@ -94,14 +94,14 @@ export class OutsideMonitor implements Monitor {
     { outcome, status, body }: EventOf<"client-told">,
   ): void {
     if (account === undefined || account.isRemoved || outcome === "unknown") return;
-    this.#judge.holds(
+    this.#checker.holds(
       "EXT-2",
       // An outcome can also have status 404, if the handler requested something that does not exist.
       outcome !== "refused" || status !== 404,
       () => `${account.id} was acknowledged, but a later ${verb} request returned 404`,
     );
     const isUnfinished = (verb === "status" && body !== "completed") || (verb === "output" && status === 470);
-    this.#judge.holds(
+    this.#checker.holds(
       "EXT-2",
       !ended || !isUnfinished,
       () => `a client saw ${account.id} as completed, but a later request returned ${body}`,
@@ -109,7 +109,7 @@ export class OutsideMonitor implements Monitor {
   }
 
   atRest(): void {
-    const unanswered = new Map<string, Answered[]>();
+    const unanswered = new Map<string, CompletedRequest[]>();
     for (const sent of this.#sent.values()) {
       const operation = parseObjectOperation(sent.event.detail);
       if (operation === undefined) continue;
@@ -128,12 +128,12 @@ export class OutsideMonitor implements Monitor {
   #check(object: string, history: ReadonlyArray<Operation<ObjectOperation>>): void {
     const verdict = checkLinearizable(objectModel, history);
     if (verdict === "undecided") return;
-    this.#judge.holds("EXT-3", verdict === "linearizable", () => {
-      const shown = history.map(
+    this.#checker.holds("EXT-3", verdict === "linearizable", () => {
+      const formatted = history.map(
         ({ op, called, returned, result }) =>
           `${called}-${returned} ${JSON.stringify(op)} → ${result ?? "?"}`,
       );
-      return `the history of ${object} is not linearizable: ${shown.join("; ")}`;
+      return `the history of ${object} is not linearizable: ${formatted.join("; ")}`;
     });
   }
 }
@@ -147,7 +147,7 @@ function listIn<Value>(lists: Map<string, Value[]>, name: string): Value[] {
 }
 
 /** An operation without a successful response may have taken effect at any later time, or never. */
-function operationOf({ sent, told, returned }: Answered): Operation<ObjectOperation> {
+function operationOf({ sent, told, returned }: CompletedRequest): Operation<ObjectOperation> {
   const op = parseObjectOperation(sent.event.detail);
   if (op === undefined) throw new Error(`not an object operation: ${sent.event.detail}`);
   const isAnswer = told?.outcome === "ok" && sent.event.verb === "call";

@@ -1,27 +1,27 @@
 /**
  * Checks a world with several partitions. Each partition has all the monitors of a single engine, including its own reference
- * model. `Exchange` checks what happens between the partitions.
+ * model. `PartitionExchange` checks what happens between the partitions.
  */
 
-import { partitionOfId, type Layout } from "@holdfast/engine";
+import { partitionOfId, type PartitionLayout } from "@holdfast/engine";
 
 import { grow } from "../model/growth.ts";
 import { layoutOf } from "../world/partitions/partition-network.ts";
 import type { PartitionTuning } from "../world/tuning.ts";
-import type { Account } from "./durable-fold.ts";
-import { Exchange } from "./exchange.ts";
+import type { InvocationHistory } from "./durable-fold.ts";
+import { PartitionExchange } from "./exchange.ts";
 import { checkGrowth } from "./growth.ts";
 import { Invariants, type InvariantsOptions } from "./invariants.ts";
-import type { Monitor, RestFacts } from "./monitor.ts";
+import type { Monitor, FinalState } from "./monitor.ts";
 import { PredictionMonitor } from "./predictions.ts";
-import type { Side } from "./remote-calls.ts";
+import type { MonitoredPartition } from "./remote-calls.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
 export class PartitionedInvariants {
-  #layout: Layout;
+  #layout: PartitionLayout;
   /** Before a growth, the monitors of a future partition follow the partition from which it will take its rows. */
   readonly #partitions: readonly Invariants[];
-  readonly #sides: Side[] = [];
+  readonly #sides: MonitoredPartition[] = [];
   /** The exchange's monitor for each partition that exists. */
   #exchange: readonly Monitor[];
 
@@ -31,16 +31,16 @@ export class PartitionedInvariants {
       (_, partition) =>
         new Invariants({
           ...options,
-          further: (fold, judge) => {
-            this.#sides.push({ partition, fold, judge });
+          further: (durable, checker) => {
+            this.#sides.push({ partition, durable, checker });
             const exchange: Monitor = {
               ids: ["PAR-1", "PAR-2", "PAR-3", "PAR-4", "PAR-5", "PAR-8"],
               follow: (step) => this.#exchange[partition]?.follow?.(step),
               observe: (...told) => this.#exchange[partition]?.observe?.(...told),
-              atRest: (facts) => this.#exchange[partition]?.atRest?.(facts),
+              atRest: (finalState) => this.#exchange[partition]?.atRest?.(finalState),
             };
-            const predictions = tuning.isPredictable ? [new PredictionMonitor(judge, fold)] : [];
-            return [exchange, ...predictions, ...options.further(fold, judge)];
+            const predictions = tuning.isPredictable ? [new PredictionMonitor(checker, durable)] : [];
+            return [exchange, ...predictions, ...options.further(durable, checker)];
           },
         }),
     );
@@ -48,7 +48,7 @@ export class PartitionedInvariants {
   }
 
   #newExchange(): Monitor[] {
-    const exchange = new Exchange(this.#layout);
+    const exchange = new PartitionExchange(this.#layout);
     return this.#sides.slice(0, this.#layout.count).map((side) => exchange.monitorOf(side));
   }
 
@@ -69,7 +69,7 @@ export class PartitionedInvariants {
     return sums;
   }
 
-  account(id: string): Account | undefined {
+  account(id: string): InvocationHistory | undefined {
     return this.#partitions[partitionOfId(this.#layout, id) ?? 0]?.account(id);
   }
 
@@ -82,7 +82,7 @@ export class PartitionedInvariants {
       if (owner === undefined || owner === each % this.#layout.count) invariants.observe(event, at);
   }
 
-  atRest(facts: RestFacts, partition: number): void {
-    this.#partitions[partition]?.atRest(facts);
+  atRest(finalState: FinalState, partition: number): void {
+    this.#partitions[partition]?.atRest(finalState);
   }
 }

@@ -9,22 +9,22 @@ import {
   withoutSkippedUndos,
 } from "../programs/expected-outcome.ts";
 import type { Program } from "../programs/program.ts";
-import type { DurableFold } from "./durable-fold.ts";
+import type { DurableState } from "./durable-fold.ts";
 import { messageOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 
 export class PredictionMonitor implements Monitor {
   readonly ids = ["PAR-6"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
   atRest(): void {
-    for (const { id, source, target, entries, outcome, isRemoved } of this.#fold.accounts()) {
+    for (const { id, source, target, entries, outcome, isRemoved } of this.#durable.accounts()) {
       if (isRemoved) continue;
       const input = entries[0] === undefined ? undefined : messageOf(entries[0]);
       if (source.kind !== "ingress" || target.service === "cell" || input?.type !== MessageType.Input)
@@ -36,7 +36,7 @@ export class PredictionMonitor implements Monitor {
       const expected = expectedOutcome(program);
       if (expected === undefined) continue;
       const actual = outcome === undefined ? undefined : outcomeOf(outcome.result);
-      this.#judge.holds(
+      this.#checker.holds(
         "PAR-6",
         actual !== undefined && isExpected(expected, withoutSkippedUndos(program, actual)),
         () =>

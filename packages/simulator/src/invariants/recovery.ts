@@ -13,8 +13,8 @@ import {
   releaseRows,
   taskRows,
 } from "../../../engine/src/testing/dump.ts";
-import type { DurableFold } from "./durable-fold.ts";
-import type { Judge, Monitor, RestFacts } from "./monitor.ts";
+import type { DurableState } from "./durable-fold.ts";
+import type { Checker, Monitor, FinalState } from "./monitor.ts";
 import { isSameValue } from "./same-value.ts";
 import type { WorldEvent } from "./world-event.ts";
 
@@ -25,13 +25,13 @@ const SHOWN_MAX = 5;
 
 export class RecoveryMonitor implements Monitor {
   readonly ids = ["LOG-5", "LOG-6", "INV-9"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   #recoveries = 0;
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
   observe(event: WorldEvent): void {
@@ -43,26 +43,26 @@ export class RecoveryMonitor implements Monitor {
     this.#recoveries += 1;
   }
 
-  atRest({ tables }: RestFacts): void {
+  atRest({ tables }: FinalState): void {
     this.#checkSame("LOG-5", tables, "the engine at the end of the run");
     this.#checkConsistent(tables);
   }
 
   #checkSame(id: string, tables: Tables, who: string): void {
-    const found = isSame(this.#fold.tables, tables)
+    const found = isSame(this.#durable.tables, tables)
       ? []
-      : differences(dumpTables(this.#fold.tables), dumpTables(tables));
-    this.#judge.holds(id, found.length === 0, () => {
-      const shown = found
+      : differences(dumpTables(this.#durable.tables), dumpTables(tables));
+    this.#checker.holds(id, found.length === 0, () => {
+      const formatted = found
         .slice(0, SHOWN_MAX)
         .map(({ row, field, before, after }) => `${row} ${field}: ${before} became ${after}`);
-      return `${who} differs from a replay of the whole log in ${found.length} fields: ${shown.join("; ")}`;
+      return `${who} differs from a replay of the whole log in ${found.length} fields: ${formatted.join("; ")}`;
     });
   }
 
   #checkConsistent(tables: Tables): void {
     const { problems } = checkTables(tables);
-    this.#judge.holds("INV-9", problems.length === 0, () =>
+    this.#checker.holds("INV-9", problems.length === 0, () =>
       problems
         .slice(0, SHOWN_MAX)
         .map(({ subject, problem }) => `${subject} ${problem}`)

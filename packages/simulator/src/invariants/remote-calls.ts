@@ -6,17 +6,21 @@
  * - PAR-4: A cancellation or kill of the caller reaches the callee. A cancellation can release the call instead.
  */
 
-import { isCancel, type PartitionMessage } from "@holdfast/engine";
-import { cancelReasonOf, MessageType, type NotificationResult, type Result } from "@holdfast/protocol";
+import { isCancelSignal, type PartitionMessage } from "@holdfast/engine";
+import { readCancelReason, MessageType, type NotificationResult, type Result } from "@holdfast/protocol";
 
 import { describeResult } from "../../../engine/src/testing/describe.ts";
 import { objectName } from "../object-name.ts";
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
 import { messageOf, notificationOf } from "./entries.ts";
-import type { Judge } from "./monitor.ts";
+import type { Checker } from "./monitor.ts";
 
 /** One partition, as the monitors see it. */
-export type Side = { readonly partition: number; readonly fold: DurableFold; readonly judge: Judge };
+export type MonitoredPartition = {
+  readonly partition: number;
+  readonly durable: DurableState;
+  readonly checker: Checker;
+};
 
 type Reply = Extract<PartitionMessage, { readonly kind: "reply" }>;
 
@@ -48,12 +52,12 @@ export class RemoteCalls {
   readonly #linkOf: LinkOf;
   readonly #requests = new Map<string, Request>();
   /** The requests whose completions an invocation is waiting for, by completion ID. */
-  readonly #open = new Map<Account, Map<number, Request>>();
+  readonly #open = new Map<InvocationHistory, Map<number, Request>>();
   /** The outcomes of all invocations that have had an ID. */
   readonly #outcomes = new Map<string, Result[]>();
   readonly #stops = new Set<Stop>();
   /** The calls that have yet to start, with their sender and object, and their position in the order of arrival. */
-  readonly #queued = new Map<Account, { readonly queue: string; readonly position: number }>();
+  readonly #queued = new Map<InvocationHistory, { readonly queue: string; readonly position: number }>();
   readonly #started = new Map<string, number>();
   #arrivals = 0;
 
@@ -61,23 +65,27 @@ export class RemoteCalls {
     this.#linkOf = linkOf;
   }
 
-  follow(side: Side, step: Step, { applied, sent }: Traffic): void {
+  follow(side: MonitoredPartition, step: AppliedRecord, { applied, sent }: Traffic): void {
     for (const message of applied) {
       const request = message.kind === "reply" ? this.#requests.get(keyOf(message.requester)) : undefined;
       if (request !== undefined) request.hasArrived = true;
     }
     this.#checkReplies(side, { applied, sent });
     this.#followJournals(side, step);
-    for (const { to, message } of sent) this.#noteRequest(side, to, message);
-    this.#noteCancelled(side);
+    for (const { to, message } of sent) this.#recordRequest(side, to, message);
+    this.#recordCancelled(side);
     this.#followOutcomes(side, step);
     this.#checkOrder(side, step, applied);
     this.#checkStops(side);
   }
 
-  #noteRequest({ partition: from, fold }: Side, to: number, message: PartitionMessage): void {
+  #recordRequest(
+    { partition: from, durable }: MonitoredPartition,
+    to: number,
+    message: PartitionMessage,
+  ): void {
     const requester = requesterOf(message);
-    const caller = requester === undefined ? undefined : fold.account(requester.id);
+    const caller = requester === undefined ? undefined : durable.account(requester.id);
     if (requester === undefined || caller === undefined) return;
     const request: Request = { from, to, requester, hasArrived: false, isCancelled: false };
     this.#requests.set(keyOf(requester), request);
@@ -86,12 +94,12 @@ export class RemoteCalls {
     if (requester.resultId !== undefined) open.set(requester.resultId, request);
   }
 
-  #checkReplies(side: Side, { applied, sent }: Traffic): void {
+  #checkReplies(side: MonitoredPartition, { applied, sent }: Traffic): void {
     const asked = applied.flatMap((message) => requesterOf(message) ?? []).map(keyOf);
     const replies = sent.flatMap(({ message }) => (message.kind === "reply" ? [message] : []));
     const replied = replies.map(({ requester }) => keyOf(requester));
     if (asked.length + replied.length === 0) return;
-    side.judge.holds(
+    side.checker.holds(
       "PAR-3",
       asked.join() === replied.join(),
       () => `the requests [${asked.join()}] got the replies [${replied.join()}]`,
@@ -103,18 +111,18 @@ export class RemoteCalls {
     }
   }
 
-  #followJournals(side: Side, { appended }: Step): void {
+  #followJournals(side: MonitoredPartition, { appended }: AppliedRecord): void {
     for (const { account, entry } of appended) {
       const open = this.#open.get(account);
       if (open === undefined) continue;
-      if (isCancel(entry)) this.#noteStop(account, "cancel");
+      if (isCancelSignal(entry)) this.#recordStop(account, "cancel");
       const notification = notificationOf(entry);
       if (notification === undefined || notification.type === MessageType.Signal) continue;
       const { completionId, result } = notification;
       const request = open.get(completionId);
       if (request === undefined) continue;
       open.delete(completionId);
-      side.judge.holds(
+      side.checker.holds(
         "PAR-3",
         this.#isResultOf(request, result),
         () =>
@@ -123,37 +131,39 @@ export class RemoteCalls {
     }
   }
 
-  #noteCancelled({ fold }: Side): void {
+  #recordCancelled({ durable }: MonitoredPartition): void {
     for (const [{ id }, open] of this.#open)
       for (const [completionId, request] of open)
-        request.isCancelled ||= fold.tables.invocations.get(id)?.open.get(completionId)?.mode === "cancelled";
+        request.isCancelled ||=
+          durable.tables.invocations.get(id)?.open.get(completionId)?.mode === "cancelled";
   }
 
   #isResultOf({ reply, hasArrived, isCancelled }: Request, result: NotificationResult): boolean {
     if (reply === undefined || !hasArrived) return false;
     if (result.kind === "invocation-id") return result.id === reply.id;
-    if (isCancelled && result.kind === "failure" && cancelReasonOf(result.failure) === "caller") return true;
+    if (isCancelled && result.kind === "failure" && readCancelReason(result.failure) === "caller")
+      return true;
     const possible =
       reply.result === undefined ? (this.#outcomes.get(reply.id) ?? []).slice(reply.earlier) : [reply.result];
     return possible.some((each) => describeResult(each) === describeResult(result as Result));
   }
 
-  #followOutcomes({ fold }: Side, { record: { body }, effects }: Step): void {
+  #followOutcomes({ durable }: MonitoredPartition, { record: { body }, effects }: AppliedRecord): void {
     for (const effect of effects) {
       if (effect.kind !== "completed") continue;
       const { id, result } = effect;
       this.#outcomes.set(id, [...(this.#outcomes.get(id) ?? []), result]);
-      const account = fold.account(id);
+      const account = durable.account(id);
       if (account === undefined) continue;
       // A handler can also fail with the error of a callee that was killed.
       const isOwnResult = body.kind === "attempt-messages" && body.id === id;
       if (!isOwnResult && result.kind === "failure" && result.failure.message === "killed")
-        this.#noteStop(account, "kill");
+        this.#recordStop(account, "kill");
       this.#open.delete(account);
     }
   }
 
-  #noteStop(caller: Account, kind: Stop["kind"]): void {
+  #recordStop(caller: InvocationHistory, kind: Stop["kind"]): void {
     for (const [completionId, request] of this.#open.get(caller) ?? [])
       if (
         completionId === request.requester.resultId &&
@@ -163,8 +173,8 @@ export class RemoteCalls {
   }
 
   /** A stop must have taken effect once the receiver has applied all messages that the sender's slices have produced. */
-  #checkStops(side: Side): void {
-    const { tables } = side.fold;
+  #checkStops(side: MonitoredPartition): void {
+    const { tables } = side.durable;
     for (const stop of this.#stops) {
       const { from, to, reply, requester } = stop.request;
       const link = this.#linkOf(from, to);
@@ -180,7 +190,7 @@ export class RemoteCalls {
       const isShareable = callee?.idempotencyKey !== undefined || callee?.target.kind === "run";
       if (stop.request.isCancelled && isReleased && (isShareable || callee?.cancelledInAttempt !== 0))
         continue;
-      side.judge.holds(
+      side.checker.holds(
         "PAR-4",
         hasEnded || (stop.kind === "cancel" && tables.invocations.get(reply.id)?.cancelledInAttempt !== 0),
         () => `the ${stop.kind} of ${requester.id} did not reach its callee ${reply.id}`,
@@ -189,8 +199,8 @@ export class RemoteCalls {
   }
 
   #checkOrder(
-    side: Side,
-    { record: { body }, created, effects }: Step,
+    side: MonitoredPartition,
+    { record: { body }, created, effects }: AppliedRecord,
     applied: readonly PartitionMessage[],
   ): void {
     for (const message of applied) {
@@ -205,12 +215,12 @@ export class RemoteCalls {
       });
     }
     for (const effect of effects) {
-      const account = effect.kind === "start-attempt" ? side.fold.account(effect.id) : undefined;
+      const account = effect.kind === "start-attempt" ? side.durable.account(effect.id) : undefined;
       const queued = account === undefined ? undefined : this.#queued.get(account);
       if (account === undefined || queued === undefined) continue;
       this.#queued.delete(account);
       const isInOrder = queued.position > (this.#started.get(queued.queue) ?? 0);
-      side.judge.holds(
+      side.checker.holds(
         "PAR-3",
         isInOrder,
         () => `${account.id} started after a later call of the same partition`,
@@ -220,7 +230,7 @@ export class RemoteCalls {
   }
 }
 
-function isCleanup({ entries }: Account, completionId: number): boolean {
+function isCleanup({ entries }: InvocationHistory, completionId: number): boolean {
   return entries
     .map(messageOf)
     .some(

@@ -7,12 +7,17 @@
  * - SCH-4: No occurrence starts two runs.
  */
 
-import { settingsOfSchedule, type PlannedTime, type ScheduleRow, type ScheduleTick } from "@holdfast/engine";
+import {
+  scheduleSettings,
+  type PlannedOccurrence,
+  type ScheduleRow,
+  type ScheduleTick,
+} from "@holdfast/engine";
 import { MINUTE, parseDuration, type ScheduleSettings } from "@holdfast/protocol";
 
 import { periodOf } from "../world/plan-schedules.ts";
-import type { DurableFold, Step } from "./durable-fold.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 
 /** The state of a schedule before a record is applied. */
 type Before = {
@@ -21,14 +26,14 @@ type Before = {
   readonly since: number;
   /** The occurrences that have no outcome yet. The monitor keeps this list itself, across changes of the settings. */
   readonly owed: readonly number[];
-  readonly next: PlannedTime | undefined;
+  readonly next: PlannedOccurrence | undefined;
 };
 
 export class ScheduleMonitor implements Monitor {
   /** Empty, because only the seeds of the schedules theme exercise these invariants. */
   readonly ids = [];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   /** The schedules, by timer key. */
   #schedules = new Map<string, Before>();
   /** The last occurrence that became due, by schedule name. */
@@ -39,14 +44,14 @@ export class ScheduleMonitor implements Monitor {
    */
   readonly #runs = new Map<string, string>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow({ record: { body } }: Step): void {
+  follow({ record: { body } }: AppliedRecord): void {
     if (body.kind !== "change-schedule" && this.#schedules.size === 0) return;
-    const { schedules, meta } = this.#fold.tables;
+    const { schedules, meta } = this.#durable.tables;
     for (const tick of body.kind === "schedules-due" ? body.ticks : []) {
       const before = this.#schedules.get(tick.timer);
       if (before !== undefined) this.#check(before, tick, meta.now);
@@ -57,7 +62,7 @@ export class ScheduleMonitor implements Monitor {
       this.#checkRuns(row);
       if (row.ended !== undefined) continue;
       const { name, since, next } = row;
-      const settings = settingsOfSchedule(row);
+      const settings = scheduleSettings(row);
       const earlier = known.get(name)?.owed.filter((due) => due <= since) ?? [];
       const owed = [...earlier, ...timesOf(settings, since)].filter(
         (due) => due > (this.#last.get(name) ?? 0),
@@ -71,7 +76,7 @@ export class ScheduleMonitor implements Monitor {
       if (covers === undefined) continue;
       const first = this.#runs.get(`${name} ${due}`) ?? id;
       this.#runs.set(`${name} ${due}`, first);
-      this.#judge.holds("SCH-4", first === id, () => `${name} started ${first} and ${id} for ${due}`);
+      this.#checker.holds("SCH-4", first === id, () => `${name} started ${first} and ${id} for ${due}`);
     }
   }
 
@@ -81,7 +86,7 @@ export class ScheduleMonitor implements Monitor {
     const told = (): string =>
       `${name} (${JSON.stringify({ ...before, settings: { ...settings, input: undefined } })}) at ${now}: ${JSON.stringify(tick)}`;
     const first = late?.first ?? times[0]?.due;
-    if (first !== undefined) this.#judge.holds("SCH-1", first > (this.#last.get(name) ?? 0), told);
+    if (first !== undefined) this.#checker.holds("SCH-1", first > (this.#last.get(name) ?? 0), told);
     const last = times.at(-1)?.due ?? late?.last;
     if (last !== undefined) this.#last.set(name, last);
 
@@ -98,7 +103,7 @@ export class ScheduleMonitor implements Monitor {
       next.due === before.next?.due ||
       next.due === owed.at(-1) ||
       next.at - next.due < jitterMs;
-    this.#judge.holds("SCH-2", isWhole && (last ?? 0) <= now && isInTime && hasItsJitter, told);
+    this.#checker.holds("SCH-2", isWhole && (last ?? 0) <= now && isInTime && hasItsJitter, told);
 
     const oldest = now - (parseDuration(settings.catchUp ?? "1m") ?? 0);
     const newest = settings.catchUp === undefined ? owed.findLast((due) => due <= now) : undefined;
@@ -107,7 +112,7 @@ export class ScheduleMonitor implements Monitor {
     const areInTime = times.every(({ due }) => due + mostJitter >= oldest || due === newest);
     const delay = now - (before.next?.at ?? now);
     const reportsOutage = tick.afterOutage === true || (late === undefined && delay <= MINUTE);
-    this.#judge.holds("SCH-3", areLate && areInTime && reportsOutage, told);
+    this.#checker.holds("SCH-3", areLate && areInTime && reportsOutage, told);
   }
 }
 

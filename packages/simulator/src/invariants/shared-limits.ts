@@ -6,24 +6,24 @@
  * configuration is the same as at its first attempt.
  */
 
-import type { Account, Step } from "./durable-fold.ts";
-import type { Side } from "./remote-calls.ts";
+import type { InvocationHistory, AppliedRecord } from "./durable-fold.ts";
+import type { MonitoredPartition } from "./remote-calls.ts";
 
 export class SharedLimits {
   /** The number of configuration changes that each partition had applied before its current record. */
-  readonly #versions = new Map<Side, number>();
+  readonly #versions = new Map<MonitoredPartition, number>();
   /** That number at the first attempt of each invocation. */
-  readonly #firstVersions = new Map<Account, number | undefined>();
+  readonly #firstVersions = new Map<InvocationHistory, number | undefined>();
 
-  add(side: Side): void {
-    this.#versions.set(side, side.fold.tables.partitions.configVersion);
+  add(side: MonitoredPartition): void {
+    this.#versions.set(side, side.durable.tables.partitions.configVersion);
   }
 
-  follow(side: Side, step: Step): void {
+  follow(side: MonitoredPartition, step: AppliedRecord): void {
     const { effects } = step;
     const configVersion = this.#versionAfter(side, step);
     for (const effect of effects) {
-      const account = effect.kind === "start-attempt" ? side.fold.account(effect.id) : undefined;
+      const account = effect.kind === "start-attempt" ? side.durable.account(effect.id) : undefined;
       if (account === undefined) continue;
       // One record can start an attempt under the old rules and then change them.
       if (!this.#firstVersions.has(account)) this.#firstVersions.set(account, this.#versions.get(side));
@@ -32,8 +32,8 @@ export class SharedLimits {
     this.#versions.set(side, configVersion);
   }
 
-  #versionAfter(side: Side, { record: { body }, outcome }: Step): number {
-    const { placement, configVersion } = side.fold.tables.partitions;
+  #versionAfter(side: MonitoredPartition, { record: { body }, outcome }: AppliedRecord): number {
+    const { placement, configVersion } = side.durable.tables.partitions;
     if (placement !== undefined) return configVersion;
     // Data without partitions does not count its configuration changes.
     const isChange =
@@ -41,13 +41,13 @@ export class SharedLimits {
     return (this.#versions.get(side) ?? 0) + (isChange ? 1 : 0);
   }
 
-  #check(side: Side, { id, target: { service, handler } }: Account): void {
+  #check(side: MonitoredPartition, { id, target: { service, handler } }: InvocationHistory): void {
     for (const name of ["*", handler]) {
       const pattern = `handler:${service}/${name}`;
-      const { concurrency = 0, disabled } = side.fold.tables.limitRules.get(pattern) ?? {};
+      const { concurrency = 0, disabled } = side.durable.tables.limitRules.get(pattern) ?? {};
       if (concurrency === 0 || disabled === true) continue;
       const running = this.#countRunning(service, name);
-      side.judge.holds(
+      side.checker.holds(
         "PAR-8",
         running <= concurrency,
         () =>
@@ -58,7 +58,7 @@ export class SharedLimits {
 
   #countRunning(service: string, handler: string): number {
     return [...this.#versions.keys()]
-      .flatMap(({ fold }) => [...fold.tables.invocations.all()])
+      .flatMap(({ durable }) => [...durable.tables.invocations.all()])
       .filter(([, { status, target }]) => status === "running" && target.service === service)
       .filter(([, { target }]) => handler === "*" || target.handler === handler).length;
   }

@@ -3,41 +3,41 @@
  * The engine trusts the handler's result for such a read, so the reference model cannot check it.
  */
 
-import { objectKeyOf, type JournalEntry } from "@holdfast/engine";
+import { toObjectKey, type JournalEntry } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import { describeValue } from "../../../engine/src/testing/describe.ts";
 import { objectName } from "../object-name.ts";
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
 import { messageOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import { isSameValue } from "./same-value.ts";
 
 export class StateReadMonitor implements Monitor {
   readonly ids = ["KEY-3"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   /** The state that the newest attempt of each invocation must see. */
-  readonly #states = new Map<Account, Map<string, Uint8Array>>();
+  readonly #states = new Map<InvocationHistory, Map<string, Uint8Array>>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow({ appended, effects }: Step): void {
+  follow({ appended, effects }: AppliedRecord): void {
     for (const { account, entry } of appended) this.#followEntry(account, entry);
     for (const effect of effects) {
-      const account = effect.kind === "start-attempt" ? this.#fold.account(effect.id) : undefined;
+      const account = effect.kind === "start-attempt" ? this.#durable.account(effect.id) : undefined;
       if (account === undefined) continue;
       this.#states.set(account, this.#stateAtStart(account));
     }
   }
 
   /** A restart reads an unchanged entry as its original did, until it writes that entry (docs/reference/restarts.md). */
-  #stateAtStart({ id, target }: Account): Map<string, Uint8Array> {
-    const { objects, invocations } = this.#fold.tables;
-    const state = new Map(objects.get(objectKeyOf(target))?.state);
+  #stateAtStart({ id, target }: InvocationHistory): Map<string, Uint8Array> {
+    const { objects, invocations } = this.#durable.tables;
+    const state = new Map(objects.get(toObjectKey(target))?.state);
     const { earlier = [], changed = [] } = invocations.get(id)?.inherited?.state ?? {};
     for (const { name, value } of earlier) {
       if (changed.includes(name)) continue;
@@ -47,7 +47,7 @@ export class StateReadMonitor implements Monitor {
     return state;
   }
 
-  #followEntry(account: Account, entry: JournalEntry): void {
+  #followEntry(account: InvocationHistory, entry: JournalEntry): void {
     const state = this.#states.get(account);
     // Entries of attempt 0 were copied from another journal, and their effects have already been applied.
     if (state === undefined || entry.attempt === 0) return;
@@ -57,7 +57,7 @@ export class StateReadMonitor implements Monitor {
     if (message.type === MessageType.ClearAllState) state.clear();
     if (message.type !== MessageType.GetEagerState) return;
     const { key, value } = message;
-    this.#judge.holds(
+    this.#checker.holds(
       "KEY-3",
       isSameValue(state.get(key), value),
       () =>

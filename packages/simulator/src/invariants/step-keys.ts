@@ -10,52 +10,52 @@
 import type { RestartRecord } from "@holdfast/engine";
 import { MessageType, type NotificationResult } from "@holdfast/protocol";
 
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
 import { messageOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 /** Maps a step name to the idempotency key that the first step with that name must receive. */
-type Owed = Map<string, string>;
+type ExpectedKeys = Map<string, string>;
 
 export class StepKeyMonitor implements Monitor {
   readonly ids = ["EXT-1", "EXT-4", "OPS-3"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   /** Idempotency keys by invocation and step. */
-  readonly #given = new Map<Account, Map<string, string>>();
-  readonly #owners = new Map<string, Account>();
-  readonly #heirs = new Set<Account>();
-  readonly #owed = new Map<Account, Owed>();
+  readonly #given = new Map<InvocationHistory, Map<string, string>>();
+  readonly #owners = new Map<string, InvocationHistory>();
+  readonly #heirs = new Set<InvocationHistory>();
+  readonly #owed = new Map<InvocationHistory, ExpectedKeys>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow({ record: { body }, outcome, created }: Step): void {
+  follow({ record: { body }, outcome, created }: AppliedRecord): void {
     for (const account of created)
-      if (this.#fold.tables.invocations.get(account.id)?.inherited !== undefined) this.#heirs.add(account);
+      if (this.#durable.tables.invocations.get(account.id)?.inherited !== undefined) this.#heirs.add(account);
     if (!outcome.ok) return;
-    if (body.kind === "restart") this.#noteRestart(body);
-    if (body.kind === "restart-slice") for (const { record } of body.restarts) this.#noteRestart(record);
+    if (body.kind === "restart") this.#recordRestart(body);
+    if (body.kind === "restart-slice") for (const { record } of body.restarts) this.#recordRestart(record);
   }
 
-  #noteRestart(body: RestartRecord): void {
-    const [old, restart] = [this.#fold.account(body.id), this.#fold.account(body.newId)];
+  #recordRestart(body: RestartRecord): void {
+    const [old, restart] = [this.#durable.account(body.id), this.#durable.account(body.newId)];
     const isFromFailed = body.fromCommand > 0 && body.result === undefined;
     if (old !== undefined && restart !== undefined)
-      this.#owed.set(restart, this.#owedAfter(old, isFromFailed));
+      this.#owed.set(restart, this.#expectedAfter(old, isFromFailed));
   }
 
-  #owedAfter(old: Account, isFromFailed: boolean): Owed {
+  #expectedAfter(old: InvocationHistory, isFromFailed: boolean): ExpectedKeys {
     const messages = old.entries.map(messageOf);
     const steps = messages.filter((message) => message.type === MessageType.Run);
     const results = new Map<number, NotificationResult>();
     for (const message of messages)
       if (message.type === MessageType.RunCompletion) results.set(message.completionId, message.result);
     const byName = Map.groupBy(steps, ({ name = "" }) => name);
-    const owed: Owed = new Map();
+    const owed: ExpectedKeys = new Map();
     for (const [name, [step, twin]] of byName) {
       if (step === undefined || twin !== undefined || name.startsWith("undo ") || byName.has(`undo ${name}`))
         continue;
@@ -71,13 +71,13 @@ export class StepKeyMonitor implements Monitor {
   }
 
   observe(event: WorldEvent): void {
-    const account = event.kind === "step-began" ? this.#fold.account(event.invocation) : undefined;
+    const account = event.kind === "step-began" ? this.#durable.account(event.invocation) : undefined;
     // An execution of a removed invocation may start after its id has been reused.
     if (event.kind !== "step-began" || account === undefined || event.attempt > account.attempt) return;
     const { key: step, name, idempotencyKey: key } = event;
     const given = this.#given.get(account) ?? new Map<string, string>();
     const known = given.get(step);
-    this.#judge.holds(
+    this.#checker.holds(
       "EXT-1",
       known === undefined || known === key,
       () => `the idempotency key of step ${step} changed from ${known} to ${key}`,
@@ -85,7 +85,7 @@ export class StepKeyMonitor implements Monitor {
     this.#given.set(account, given.set(step, key));
     const owner = this.#owners.get(key) ?? account;
     this.#owners.set(key, owner);
-    this.#judge.holds(
+    this.#checker.holds(
       "EXT-4",
       owner === account ||
         this.#heirs.has(account) ||
@@ -94,13 +94,13 @@ export class StepKeyMonitor implements Monitor {
         `the idempotency key ${key} of a step of ${owner.id} was reused by the later invocation ${account.id}`,
     );
     const owed = this.#owed.get(account);
-    const wanted = known === undefined ? owed?.get(name) : undefined;
+    const expected = known === undefined ? owed?.get(name) : undefined;
     owed?.delete(name);
-    this.#judge.holds(
+    this.#checker.holds(
       "OPS-3",
-      wanted === undefined || wanted === key,
+      expected === undefined || expected === key,
       () =>
-        `the idempotency key of step "${name}" changed from ${wanted} to ${key} in the restart ${account.id}`,
+        `the idempotency key of step "${name}" changed from ${expected} to ${key} in the restart ${account.id}`,
     );
   }
 }

@@ -7,20 +7,24 @@
  */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { MessageType, roleOf } from "@holdfast/protocol";
+import { MessageType, stepRole } from "@holdfast/protocol";
 
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
 import { isSameEntry, messageOf, notificationNames, notificationOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
 /** The completions in one invocation's journal. */
-type Completions = { readonly account: Account; readonly places: Map<number, number>; read: number };
+type Completions = {
+  readonly account: InvocationHistory;
+  readonly places: Map<number, number>;
+  read: number;
+};
 
 export class StepMonitor implements Monitor {
   readonly ids = ["INV-4", "INV-5", "EXT-1"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   readonly #completions = new Map<string, Completions>();
   /** The number of journal entries that each attempt started with, by invocation and attempt. */
   readonly #known = new Map<string, Map<number, number>>();
@@ -29,17 +33,17 @@ export class StepMonitor implements Monitor {
   /** The owner of each key: invocation and step name. */
   readonly #owners = new Map<string, string>();
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
-  follow({ appended, created }: Step): void {
-    for (const account of created) this.#beginAnew(account);
+  follow({ appended, created }: AppliedRecord): void {
+    for (const account of created) this.#reset(account);
     for (const { account } of appended) this.#readCompletions(account);
   }
 
-  #readCompletions(account: Account): Completions {
+  #readCompletions(account: InvocationHistory): Completions {
     let known = this.#completions.get(account.id);
     // A new invocation that reuses the id of a removed one starts with no completions.
     if (known === undefined || known.account !== account) {
@@ -50,39 +54,39 @@ export class StepMonitor implements Monitor {
     return known;
   }
 
-  #readEntry({ account, places }: Completions, place: number): void {
-    const entry = account.entries[place];
-    if (entry?.type === MessageType.Run) this.#noteOwnStep(account, entry);
+  #readEntry({ account, places }: Completions, index: number): void {
+    const entry = account.entries[index];
+    if (entry?.type === MessageType.Run) this.#recordOwnStep(account, entry);
     const notification = entry === undefined ? undefined : notificationOf(entry);
     if (entry === undefined || notification === undefined || notification.type === MessageType.Signal) return;
     const { completionId, result } = notification;
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-4",
       !places.has(completionId),
       () =>
-        `${account.id} has completion ${completionId} twice, at entries ${places.get(completionId)} and ${place}`,
+        `${account.id} has completion ${completionId} twice, at entries ${places.get(completionId)} and ${index}`,
     );
-    places.set(completionId, place);
+    places.set(completionId, index);
     // Entries of attempt 0 were copied from another invocation's journal. An operator may also supply the result of any
     // step.
     if (notification.type !== MessageType.RunCompletion || entry.attempt === 0 || entry.cause === "admin")
       return;
     if (result.kind === "failure" || this.#ownSteps.has(`${account.id}:${completionId}`)) return;
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-5",
       this.#owners.has(`${account.id}:${completionId}`) || hadNothingToUndo(account, completionId),
       () => `${account.id} has a result for step ${completionId}, which was never executed`,
     );
   }
 
-  #noteOwnStep({ id }: Account, entry: JournalEntry): void {
+  #recordOwnStep({ id }: InvocationHistory, entry: JournalEntry): void {
     const command = messageOf(entry);
-    if (command.type === MessageType.Run && (roleOf(command) === "clock" || command.isKept === true))
+    if (command.type === MessageType.Run && (stepRole(command) === "clock" || command.isKept === true))
       this.#ownSteps.add(`${id}:${command.completionId}`);
   }
 
   /** Clears the state for an id. Ids derived from an idempotency key are reused once retention has removed their invocation. */
-  #beginAnew({ id }: Account): void {
+  #reset({ id }: InvocationHistory): void {
     this.#known.delete(id);
     for (const keys of [this.#owners, this.#ownSteps]) {
       for (const key of keys.keys()) if (key.startsWith(`${id}:`)) keys.delete(key);
@@ -105,14 +109,14 @@ export class StepMonitor implements Monitor {
   #checkJournal({ invocation, attempt, knownEntries, journal }: EventOf<"attempt-started">): void {
     const attempts = this.#known.get(invocation) ?? new Map<number, number>();
     this.#known.set(invocation, attempts.set(attempt, knownEntries));
-    const account = this.#fold.account(invocation);
+    const account = this.#durable.account(invocation);
     if (account === undefined) return;
     const recorded = account.entries.slice(0, knownEntries);
     const differsAt = recorded.findIndex((entry, index) => {
       const sent = journal[index];
       return sent === undefined || !isSameEntry(entry, sent);
     });
-    this.#judge.holds(
+    this.#checker.holds(
       "INV-4",
       differsAt < 0 && journal.length === knownEntries,
       () =>
@@ -123,7 +127,7 @@ export class StepMonitor implements Monitor {
   #begin({ invocation, attempt, name, key }: EventOf<"step-began">): void {
     const owner = `${invocation} ${JSON.stringify(name)}`;
     const known = this.#owners.get(key);
-    this.#judge.holds(
+    this.#checker.holds(
       "EXT-1",
       known === undefined || known === owner,
       () => `the key ${key} was assigned to both step ${known} and step ${owner}`,
@@ -133,16 +137,16 @@ export class StepMonitor implements Monitor {
   }
 
   #checkNotRecorded(invocation: string, attempt: number, key: string): void {
-    const account = this.#fold.account(invocation);
+    const account = this.#durable.account(invocation);
     const known = this.#known.get(invocation)?.get(attempt);
     if (account === undefined || known === undefined) return;
     const completionId = Number(key.slice(key.lastIndexOf(":") + 1));
-    const place = this.#readCompletions(account).places.get(completionId);
-    this.#judge.holds(
+    const index = this.#readCompletions(account).places.get(completionId);
+    this.#checker.holds(
       "INV-4",
-      place === undefined || place >= known,
+      index === undefined || index >= known,
       () =>
-        `attempt ${attempt} of ${invocation} executed step ${completionId}, although its result is entry ${place} of the ${known} entries that the attempt started with`,
+        `attempt ${attempt} of ${invocation} executed step ${completionId}, although its result is entry ${index} of the ${known} entries that the attempt started with`,
     );
   }
 
@@ -153,7 +157,7 @@ export class StepMonitor implements Monitor {
   atRest(): void {
     const keys = new Map<string, number>();
     for (const owner of this.#owners.values()) keys.set(owner, (keys.get(owner) ?? 0) + 1);
-    for (const account of this.#fold.accounts()) {
+    for (const account of this.#durable.accounts()) {
       // A killed invocation may have executed a step whose command was never recorded.
       if (account.outcome?.result.kind !== "value") continue;
       const steps = new Map<string, number>();
@@ -164,7 +168,7 @@ export class StepMonitor implements Monitor {
       }
       for (const [name, count] of steps) {
         const used = keys.get(`${account.id} ${JSON.stringify(name)}`) ?? 0;
-        this.#judge.holds(
+        this.#checker.holds(
           "EXT-1",
           used <= count,
           () =>
@@ -179,7 +183,7 @@ export class StepMonitor implements Monitor {
  * Returns true if `completionId` belongs to the undo of a step that failed. The step's failure can arrive after the undo has
  * started. In that case there is nothing to undo, and the undo function is not called.
  */
-function hadNothingToUndo({ entries }: Account, completionId: number): boolean {
+function hadNothingToUndo({ entries }: InvocationHistory, completionId: number): boolean {
   const names = new Map<number, string>();
   const failed = new Set<number>();
   for (const entry of entries) {

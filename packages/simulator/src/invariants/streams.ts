@@ -7,20 +7,20 @@
  * - STR-3: A reader receives the end of every writer, unless retention has overtaken it.
  */
 
-import { defaultFoldSettings, isCancel, streamKey, type SequenceEntry } from "@holdfast/engine";
+import { defaultApplySettings, isCancelSignal, streamKey, type SequenceEntry } from "@holdfast/engine";
 import { decodeValue, MessageType, type StreamEvent } from "@holdfast/protocol";
 
 import { BRIEF_STREAM, type StreamedResult } from "../programs/interpret-streams.ts";
-import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
 import { messageOf } from "./entries.ts";
-import type { Judge, Monitor } from "./monitor.ts";
+import type { Checker, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
 /** A stream can be removed and created again, so a position includes the creation time. */
 type Position = readonly [createdAt: number, offset: number];
 
 /** An invocation that has written to a stream, and the position before its first entry. */
-type Writer = { readonly account: Account | undefined; readonly start: Position };
+type Writer = { readonly account: InvocationHistory | undefined; readonly start: Position };
 
 type Stream = {
   /** All durable entries, by the creation time of the stream. */
@@ -42,21 +42,21 @@ type Reader = {
   last: Position;
   /** The output of each invocation, by execution. The items that were written outside steps are under 0. */
   readonly outputs: Map<string, Map<number, Execution>>;
-  readonly ended: Set<Account | undefined>;
+  readonly ended: Set<InvocationHistory | undefined>;
 };
 
 export class StreamMonitor implements Monitor {
   readonly ids = ["STR-1", "STR-2", "STR-3"];
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
   readonly #streams = new Map<string, Stream>();
   readonly #readers = new Map<number, Reader>();
   /** The latest time on any clock of the run. */
   #latest = 0;
 
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
   #stream(key: string): Stream {
@@ -65,8 +65,8 @@ export class StreamMonitor implements Monitor {
     return stream;
   }
 
-  follow({ effects }: Step): void {
-    const { sequences } = this.#fold.tables;
+  follow({ effects }: AppliedRecord): void {
+    const { sequences } = this.#durable.tables;
     for (const effect of effects) {
       const row = effect.kind === "stream-written" ? sequences.streams.get(effect.key) : undefined;
       if (effect.kind !== "stream-written" || row === undefined) continue;
@@ -76,7 +76,7 @@ export class StreamMonitor implements Monitor {
       while (entries.length < row.next) {
         for (const entry of sequences.read(row, entries.length, row.next)) {
           const start = [row.createdAt, entries.length] as const;
-          const of = inFlight.get(entry.writer) ?? { account: this.#fold.account(entry.writer), start };
+          const of = inFlight.get(entry.writer) ?? { account: this.#durable.account(entry.writer), start };
           entries.push({ ...entry, of });
           inFlight.set(entry.writer, of);
           if (!["succeeded", "failed", "cancelled"].includes(entry.kind)) continue;
@@ -88,7 +88,7 @@ export class StreamMonitor implements Monitor {
   }
 
   observe(event: WorldEvent, at: number): void {
-    this.#latest = Math.max(this.#latest, at, this.#fold.tables.meta.now);
+    this.#latest = Math.max(this.#latest, at, this.#durable.tables.meta.now);
     if (event.kind === "reader-opened") this.#open(event);
     if (event.kind === "reader-rejected") this.#reject(event);
     if (event.kind === "reader-received") this.#receive(event);
@@ -119,9 +119,9 @@ export class StreamMonitor implements Monitor {
 
   #requireRetention(reader: number, name: string): void {
     const [createdAt = Infinity] = this.#stream(streamKey({ name })).entries.keys();
-    this.#judge.holds(
+    this.#checker.holds(
       "STR-3",
-      name === BRIEF_STREAM || this.#latest >= createdAt + defaultFoldSettings.streamRetentionMs,
+      name === BRIEF_STREAM || this.#latest >= createdAt + defaultApplySettings.streamRetentionMs,
       () =>
         `reader ${reader} was told that ${name} was trimmed, but all of its entries are within their retention`,
     );
@@ -146,8 +146,8 @@ export class StreamMonitor implements Monitor {
       else execution.state = event.type;
       return;
     }
-    const account = writer === undefined ? this.#fold.account(event.invocationId) : writer.account;
-    this.#judge.holds(
+    const account = writer === undefined ? this.#durable.account(event.invocationId) : writer.account;
+    this.#checker.holds(
       "STR-1",
       account?.outcome !== undefined &&
         (account.outcome.result.kind === "failure") === (event.outcome !== "succeeded"),
@@ -160,7 +160,7 @@ export class StreamMonitor implements Monitor {
     if (start === undefined || owes(reader, start)) this.#checkKept(number, reader.stream, account, output);
   }
 
-  #startOf({ stream }: Reader, account: Account): Position | undefined {
+  #startOf({ stream }: Reader, account: InvocationHistory): Position | undefined {
     return this.#stream(streamKey({ name: stream })).ended.find((each) => each.account === account)?.start;
   }
 
@@ -171,25 +171,30 @@ export class StreamMonitor implements Monitor {
     ];
     const what = (): string =>
       `reader ${number} of ${reader.stream} received ${JSON.stringify(event).slice(0, 200)}`;
-    this.#judge.holds(
+    this.#checker.holds(
       "STR-1",
       entry?.writer === event.invocationId &&
         entry.kind === (event.type === "end" ? event.outcome : event.type) &&
         (event.type !== "item" || decodeValue(entry.value) === event.value),
       () => `${what()}, which is not durable`,
     );
-    this.#judge.holds("STR-1", compare(reader.last, position) < 0, () => `${what()} again or out of order`);
+    this.#checker.holds("STR-1", compare(reader.last, position) < 0, () => `${what()} again or out of order`);
     reader.last = position;
     return entry.of;
   }
 
-  #checkKept(number: number, stream: string, account: Account, output: Map<number, Execution>): void {
+  #checkKept(
+    number: number,
+    stream: string,
+    account: InvocationHistory,
+    output: Map<number, Execution>,
+  ): void {
     const { direct, steps, isCancelled } = outputOf(account, stream);
     const executions = [...output].flatMap(([tag, execution]) => (tag === 0 ? [] : [execution]));
     const itemsOf = (state: Execution["state"]): unknown[][] =>
       executions.flatMap((each) => (each.state === state ? [each.items] : []));
     const holds = (condition: boolean, problem: string): void =>
-      this.#judge.holds(
+      this.#checker.holds(
         "STR-2",
         condition,
         () => `at the end of ${account.id}, reader ${number} of ${stream} ${problem}`,
@@ -209,7 +214,7 @@ export class StreamMonitor implements Monitor {
     for (const [number, reader] of this.#readers) {
       const { invocationId, stream, start, ended } = reader;
       if (invocationId !== undefined) {
-        this.#judge.holds(
+        this.#checker.holds(
           "STR-3",
           start === undefined || ended.size === 1,
           () => `reader ${number} never received the end of ${invocationId}`,
@@ -217,7 +222,7 @@ export class StreamMonitor implements Monitor {
         continue;
       }
       for (const writer of this.#stream(streamKey({ name: stream })).ended) {
-        this.#judge.holds(
+        this.#checker.holds(
           "STR-3",
           !owes(reader, writer.start) || ended.has(writer.account),
           () => `reader ${number} of ${stream} never received the end of ${writer.account?.id}`,
@@ -242,7 +247,7 @@ function owes({ start }: Reader, position: Position): boolean {
 }
 
 /** Returns the items that a journal shows for a stream: those of the handler, and those of each step that succeeded. */
-function outputOf({ entries }: Account, stream: string) {
+function outputOf({ entries }: InvocationHistory, stream: string) {
   // A restart copies entries as attempt 0, and does not write their items again.
   const messages = entries.filter(({ attempt }) => attempt > 0).map(messageOf);
   const direct = messages.flatMap((message) =>
@@ -255,7 +260,7 @@ function outputOf({ entries }: Account, stream: string) {
     const result = decodeValue(message.result.value) as Partial<StreamedResult> | undefined;
     return result?.stream === stream ? [result.wrote ?? []] : [];
   });
-  return { direct, steps, isCancelled: entries.some(isCancel) };
+  return { direct, steps, isCancelled: entries.some(isCancelSignal) };
 }
 
 /** Steps run concurrently, so their order is ignored. The padding of items is omitted. */

@@ -5,20 +5,20 @@
 
 import { timerDue } from "@holdfast/engine";
 
-import type { Step } from "./durable-fold.ts";
-import type { Judge, Monitor, RestFacts } from "./monitor.ts";
+import type { AppliedRecord } from "./durable-fold.ts";
+import type { Checker, Monitor, FinalState } from "./monitor.ts";
 
 export class TimerMonitor implements Monitor {
   readonly ids = ["TIM-1", "TIM-2", "TIM-3"];
-  readonly #judge: Judge;
+  readonly #checker: Checker;
   #lastAt = 0;
 
-  constructor(judge: Judge) {
-    this.#judge = judge;
+  constructor(checker: Checker) {
+    this.#checker = checker;
   }
 
-  follow({ record: { at, body }, position }: Step): void {
-    this.#judge.holds(
+  follow({ record: { at, body }, position }: AppliedRecord): void {
+    this.#checker.holds(
       "TIM-1",
       at >= this.#lastAt,
       () =>
@@ -26,16 +26,16 @@ export class TimerMonitor implements Monitor {
     );
     this.#lastAt = at;
     if (body.kind !== "timers-fired") return;
-    this.#judge.holds(
+    this.#checker.holds(
       "TIM-3",
       body.keys.every((key, index) => key > (body.keys[index - 1] ?? "")),
       () => `position ${position} fires timers out of order: ${body.keys.join(", ")}`,
     );
   }
 
-  atRest({ tables, now, timerSlackMs }: RestFacts): void {
+  atRest({ tables, now, timerSlackMs }: FinalState): void {
     const overdue = [...tables.timers.all()].find(([key]) => timerDue(key) + timerSlackMs < now);
-    this.#judge.holds(
+    this.#checker.holds(
       "TIM-2",
       overdue === undefined,
       () => `the timer ${overdue?.[0]} is overdue and has not fired by ${now}`,

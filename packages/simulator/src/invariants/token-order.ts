@@ -7,11 +7,11 @@
 import type { EventOf } from "./world-event.ts";
 
 /** The range of tokens that one attempt has used. */
-type Given = { readonly attempt: string; least: number; greatest: number };
+type TokenRange = { readonly attempt: string; least: number; greatest: number };
 
 export class TokenOrder {
   /** The attempts for each row, in the order in which the engine sent them. */
-  readonly #rows = new Map<string, Given[]>();
+  readonly #rows = new Map<string, TokenRange[]>();
 
   attemptStarted(row: string, { invocation, attempt }: EventOf<"attempt-started">): void {
     const attempts = this.#rows.get(row) ?? [];
@@ -24,7 +24,7 @@ export class TokenOrder {
   /** Records a token. Returns a description of the violation, if there is one. */
   note(row: string, { invocation, attempt, fencingToken, name }: EventOf<"step-began">): string | undefined {
     const attempts = this.#rows.get(row) ?? [];
-    const index = attempts.findLastIndex((given) => given.attempt === `${invocation}#${attempt}`);
+    const index = attempts.findLastIndex((range) => range.attempt === `${invocation}#${attempt}`);
     const own = attempts[index];
     if (own === undefined) return undefined;
     const before = Math.max(own.greatest, attempts[index - 1]?.greatest ?? 0);

@@ -4,10 +4,10 @@
  * what the product did, not what it reports.
  */
 
-import type { JournalEntry, Layout, LogRecord, RowSource, Tables } from "@holdfast/engine";
+import type { JournalEntry, PartitionLayout, LogRecord, RowSource, Tables } from "@holdfast/engine";
 import type { SdkMessage, StreamEvent } from "@holdfast/protocol";
 
-import type { Seen, StepExecution } from "../programs/host.ts";
+import type { ObservedRead, StepExecution } from "../programs/host.ts";
 
 /** A batch as the log stores it. `hash` is the hash of the payload bytes. */
 export type LoggedBatch = {
@@ -113,7 +113,7 @@ export type WorldEvent =
       readonly ok: boolean;
     }
   /** A handler read a list or received an event. */
-  | Seen
+  | ObservedRead
   /** A reader has connected. `after` is the position that it requested, and `position` is where its feed starts. */
   | {
       readonly kind: "reader-opened";
@@ -143,7 +143,7 @@ export type WorldEvent =
   /** All partitions were replaced. `rows` has the store of each new partition, whose log continues after `position`. */
   | {
       readonly kind: "grown";
-      readonly layout: Layout;
+      readonly layout: PartitionLayout;
       readonly position: number;
       readonly rows: readonly RowSource[];
     }

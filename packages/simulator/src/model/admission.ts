@@ -5,7 +5,7 @@
 
 import { setDeadline } from "./deadlines.ts";
 import { cancel, complete, start } from "./lifecycle.ts";
-import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { clampDueTime, findGroupMember, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { engineFailure } from "./texts.ts";
 
 /**
@@ -15,7 +15,7 @@ import { engineFailure } from "./texts.ts";
 export function debounced(state: ModelState, invocation: ModelInvocation, startAt: number): number {
   const { debounceMs = 0, debounceMaxMs = Infinity } = invocation.queueing;
   if (debounceMs === 0) return startAt;
-  let older = memberOf(state, invocation, "debounced");
+  let older = findGroupMember(state, invocation, "debounced");
   // Once the series has lasted `debounceMax`, a call with a delay starts a new series. The call that is already waiting
   // keeps its start time.
   if (older !== undefined && startAt > state.now && state.now - (older.seriesSince ?? 0) >= debounceMaxMs) {
@@ -34,11 +34,12 @@ export function supersedeIfObsolete(
   invocation: ModelInvocation,
   startAt: number,
 ): boolean {
-  const sender = memberOf(state, invocation, "active");
+  const sender = findGroupMember(state, invocation, "active");
   if (sender?.id !== invocation.source.id || sender.cancel === "none") return false;
   const isDelayed = startAt > state.now && (invocation.queueing.debounceMs ?? 0) === 0;
   const waiting =
-    memberOf(state, invocation, "delayed") ?? (isDelayed ? memberOf(state, invocation, "next") : undefined);
+    findGroupMember(state, invocation, "delayed") ??
+    (isDelayed ? findGroupMember(state, invocation, "next") : undefined);
   if (waiting === undefined || waiting.source.id === sender.id) return false;
   complete(state, invocation, engineFailure(409, "superseded"));
   return true;
@@ -48,12 +49,12 @@ export function supersedeIfObsolete(
 export function replaceEarlier(state: ModelState, invocation: ModelInvocation, isDelayed: boolean): void {
   invocation.isDelayedReplacement = isDelayed;
   for (const role of isDelayed ? (["delayed", "debounced", "next"] as const) : (["delayed"] as const)) {
-    const older = memberOf(state, invocation, role);
+    const older = findGroupMember(state, invocation, role);
     if (older === undefined) continue;
     older.isReplaced = true;
     complete(state, older, engineFailure(409, "superseded"));
   }
-  const active = memberOf(state, invocation, "active");
+  const active = findGroupMember(state, invocation, "active");
   if (!isDelayed || active === undefined || active.id === invocation.source.id) return;
   const { expireAfterMs: _, ...unexpiring } = invocation.queueing;
   if (active.expiresAt === undefined) invocation.queueing = unexpiring;
@@ -64,8 +65,8 @@ export function replaceEarlier(state: ModelState, invocation: ModelInvocation, i
 export function becomeDue(state: ModelState, invocation: ModelInvocation): void {
   setDeadline(state, invocation, invocation.queueing.timeoutMs);
   const { singleton, expireAfterMs } = invocation.queueing;
-  const active = memberOf(state, invocation, "active");
-  const next = memberOf(state, invocation, "next");
+  const active = findGroupMember(state, invocation, "active");
+  const next = findGroupMember(state, invocation, "next");
   const isExempt = singleton === "replace" && active !== undefined && active.expiresAt === undefined;
   invocation.role = undefined;
   if (singleton === undefined || active === undefined) {
@@ -81,7 +82,7 @@ export function becomeDue(state: ModelState, invocation: ModelInvocation): void 
   if (expireAfterMs === undefined || isExempt || invocation.attempt > 0 || invocation.status === "completed")
     return;
   if (expireAfterMs === 0) return expireWaiting(state, invocation);
-  const due = latest(state.now + expireAfterMs);
+  const due = clampDueTime(state.now + expireAfterMs);
   invocation.expiresAt = due;
   state.setTimer({ kind: "expiry", id: invocation.id, completionId: 0, due: [due, due] });
 }

@@ -29,17 +29,17 @@ import {
 } from "@holdfast/protocol";
 
 import { failAfterCallees } from "./callees.ts";
-import { applyCommand, type RecordFacts } from "./commands.ts";
+import { applyCommand, type RecordContext } from "./commands.ts";
 import { killEarly } from "./deferred-stops.ts";
 import { hasOpenStep, isOverfull } from "./journal-limits.ts";
-import { entryOf, hasSignal, isCompleted, openOf, signalsNamed } from "./journal.ts";
-import { abort, cancel, complete, startAttempt, stopRunning, tellHeldCancel } from "./lifecycle.ts";
+import { entryOf, hasSignal, isCompleted, pendingCommands, signalsNamed } from "./journal.ts";
+import { abort, cancel, complete, startAttempt, stopRunning, deliverHeldCancel } from "./lifecycle.ts";
 import { Refused, Unacceptable, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { failAttempt, madeProgress } from "./retry.ts";
-import { noteSchema } from "./schemas.ts";
+import { recordSchemaResult } from "./schemas.ts";
 import { closeExecutions, write } from "./streams.ts";
 import { pendingStop } from "./tasks.ts";
-import { ANY_WORDS } from "./texts.ts";
+import { ANY_TEXT } from "./texts.ts";
 
 type AttemptMessages = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
 type AttemptLost = Extract<RecordBody, { readonly kind: "attempt-lost" }>;
@@ -56,17 +56,17 @@ export function attemptMessages(state: ModelState, record: AttemptMessages): voi
   const ids = [...record.childIds];
   const takeId = (): string => ids.shift() ?? "";
   const hasStep = record.messages.some(({ type }) => type === MessageType.Run);
-  const facts = { takeId, hasStep, hasOverfilled: false };
-  const goesOn = (): boolean => invocation.status === "running" && invocation.attempt === record.attempt;
+  const context = { takeId, hasStep, hasOverfilled: false };
+  const isRunning = (): boolean => invocation.status === "running" && invocation.attempt === record.attempt;
   for (const [index, sent] of record.messages.entries()) {
     try {
-      applyMessage(state, invocation, read(sent), facts);
+      applyMessage(state, invocation, read(sent), context);
       const isLast = index === record.messages.length - 1;
-      if (isLast && goesOn() && facts.hasOverfilled && !hasOpenStep(invocation)) throw tooLong();
+      if (isLast && isRunning() && context.hasOverfilled && !hasOpenStep(invocation)) throw tooLong();
     } catch (error) {
       if (!(error instanceof Unacceptable)) throw error;
       abort(state, invocation);
-      const failure = { code: 500, message: ANY_WORDS };
+      const failure = { code: 500, message: ANY_TEXT };
       const as = error.pause ? "pause" : "counted";
       failAttempt(state, invocation, {
         code: error.code,
@@ -76,7 +76,7 @@ export function attemptMessages(state: ModelState, record: AttemptMessages): voi
         mayMissCancel: true,
       });
     }
-    if (!goesOn()) return;
+    if (!isRunning()) return;
   }
 }
 
@@ -97,32 +97,34 @@ function applyMessage(
   state: ModelState,
   invocation: ModelInvocation,
   message: Message,
-  facts: RecordFacts,
+  context: RecordContext,
 ): void {
   switch (message.type) {
     case MessageType.ProposeRunCompletion:
-      facts.hasOverfilled ||= openOf(invocation).has(message.completionId) && isOverfull(state, invocation);
+      context.hasOverfilled ||=
+        pendingCommands(invocation).has(message.completionId) && isOverfull(state, invocation);
       return proposeResult(state, invocation, message);
     case MessageType.ProposeSchemaNote:
-      return noteSchema(state, invocation, message);
+      return recordSchemaResult(state, invocation, message);
     case MessageType.SetTags:
       return;
     case MessageType.StepOutput:
-      if (openOf(invocation).get(message.completionId)?.type !== MessageType.Run) return;
+      if (pendingCommands(invocation).get(message.completionId)?.type !== MessageType.Run) return;
       return write(state, invocation, message, message.completionId);
     case MessageType.StepStopped:
       return closeExecutions(state, invocation, "stopped", message.completionId);
     case MessageType.RunAttemptFailed:
       return stepFailed(state, invocation, message);
     case MessageType.Suspension:
-      if (facts.hasOverfilled || (hasOpenStep(invocation) && isOverfull(state, invocation))) throw tooLong();
+      if (context.hasOverfilled || (hasOpenStep(invocation) && isOverfull(state, invocation)))
+        throw tooLong();
       return suspend(state, invocation, message);
     case MessageType.Error:
       return failed(state, invocation, message);
     case MessageType.End:
       return complete(state, invocation, outputOf(invocation));
     default:
-      return applyCommand(state, invocation, message, facts);
+      return applyCommand(state, invocation, message, context);
   }
 }
 
@@ -139,7 +141,7 @@ function proposeResult(
   invocation: ModelInvocation,
   { completionId, result }: ProposeRunCompletionMessage,
 ): void {
-  const open = openOf(invocation).get(completionId);
+  const open = pendingCommands(invocation).get(completionId);
   const message = { type: MessageType.RunCompletion, completionId, result } as const;
   if (open?.type === MessageType.Run) {
     const failures = invocation.stepFailures.get(completionId)?.failures ?? 0;
@@ -153,12 +155,12 @@ function proposeResult(
   ) {
     throw violation();
   }
-  state.tell(invocation.id, `ack ${invocation.attempt} ${completionId}`);
+  state.addEffect(invocation.id, `ack ${invocation.attempt} ${completionId}`);
 }
 
 /** Counts a step's failed executions across attempts. A failure of a step that is not open is ignored. */
 function stepFailed(state: ModelState, invocation: ModelInvocation, message: RunAttemptFailedMessage): void {
-  const command = openOf(invocation).get(message.completionId);
+  const command = pendingCommands(invocation).get(message.completionId);
   if (command === undefined) return;
   if (command.type !== MessageType.Run) throw violation();
   closeExecutions(state, invocation, "withdrawn", message.completionId);
@@ -188,7 +190,7 @@ function suspend(state: ModelState, invocation: ModelInvocation, message: Suspen
     ] as const;
     state.setTimer({ kind: "retry", id: invocation.id, completionId: 0, due });
   }
-  tellHeldCancel(state, invocation);
+  deliverHeldCancel(state, invocation);
 }
 
 /**
@@ -198,7 +200,7 @@ function suspend(state: ModelState, invocation: ModelInvocation, message: Suspen
  */
 function hasArrived(invocation: ModelInvocation, awaiting: AwaitingSet): boolean {
   const { journal, knownEntries } = invocation;
-  const open = openOf(invocation);
+  const open = pendingCommands(invocation);
   return (
     awaiting.completions.some((id) => !open.has(id)) ||
     awaiting.signals.some((index) =>

@@ -2,7 +2,7 @@
 
 import { CANCEL_REASON_KEY, MessageType, type CancelReason, type Result } from "@holdfast/protocol";
 
-import { openOf } from "./journal.ts";
+import { pendingCommands } from "./journal.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import type { ModelTask } from "./partition-state.ts";
 
@@ -15,14 +15,14 @@ export function cancelled(reason: CancelReason): Result {
 }
 
 export function openCalls(caller: ModelInvocation): number[] {
-  const open = openOf(caller);
+  const open = pendingCommands(caller);
   return [...open.keys()].filter((id) => open.get(id)?.type === MessageType.Call && caller.targets.has(id));
 }
 
 /** A "plain" call has no cancellation rule, so it cancels its callee unconditionally. */
 export function modeOf(caller: ModelInvocation, id: number): "plain" | "owned" | "cleanup" | "cancelled" {
   if (caller.cancelledCalls?.has(id) === true) return "cancelled";
-  const command = openOf(caller).get(id);
+  const command = pendingCommands(caller).get(id);
   if (command?.type !== MessageType.Call || command.cancellation === undefined) return "plain";
   return command.isCleanup === true ? "cleanup" : "owned";
 }
@@ -69,7 +69,7 @@ export function setEndingTimer(state: ModelState, { id }: ModelInvocation, delay
 /** Returns the completion ids of the calls and attaches for which an invocation is waiting. */
 export function waitsOf(invocation: ModelInvocation): number[] {
   if (invocation.ending !== undefined) return openCalls(invocation);
-  return [...openOf(invocation).keys()].filter((id) => invocation.targets.has(id));
+  return [...pendingCommands(invocation).keys()].filter((id) => invocation.targets.has(id));
 }
 
 /** Omits the cancelled calls to `origin`. */

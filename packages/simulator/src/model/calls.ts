@@ -10,7 +10,7 @@
  * - A command whose target is in another partition becomes a request (`requests.ts`).
  */
 
-import { hashBytes, hashJson, type InheritedCall, isHashOf } from "@holdfast/engine";
+import { hashBytes, hashJson, type InheritedCall, matchesJsonHash } from "@holdfast/engine";
 import {
   type AttachInvocationCommand,
   type CallCommand,
@@ -30,14 +30,14 @@ import { breakChain, cancelCall } from "./callees.ts";
 import { cancelKeyOfCallee } from "./cancel-keys.ts";
 import { queueingOfCallee, setCallDeadline } from "./deadlines.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
-import { inheritedCall, useUp } from "./inheritance.ts";
-import { entryOf, openOf } from "./journal.ts";
-import { answer, cancel, complete } from "./lifecycle.ts";
+import { inheritedCall, consumeInherited } from "./inheritance.ts";
+import { entryOf, pendingCommands } from "./journal.ts";
+import { completeCommand, cancel, complete } from "./lifecycle.ts";
 import { remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { sendRequest } from "./requests.ts";
 import { isStrict, schemaStamp, usesRestateSdk } from "./services.ts";
-import { existing, requirePlace, resolve, schedule, submit } from "./submit.ts";
+import { existing, requireCapacity, resolve, schedule, submit } from "./submit.ts";
 import { pendingStop } from "./tasks.ts";
 import { engineFailure, failure } from "./texts.ts";
 
@@ -58,15 +58,15 @@ export function call(
   const earlier = inheritedCall(caller, command);
   if (earlier?.isKept === true) {
     record();
-    return answerKept(state, caller, command, earlier);
+    return completeInherited(state, caller, command, earlier);
   }
   try {
     submitCall(state, caller, command, id, record);
   } catch (error) {
     if (!isBadKey(error) || command.type !== MessageType.Call) throw error;
     record();
-    answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id });
-    answer(state, caller, command.completionId, engineFailure(400, error.code));
+    completeCommand(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id });
+    completeCommand(state, caller, command.completionId, engineFailure(400, error.code));
   }
 }
 
@@ -80,19 +80,24 @@ function precedesCancel(caller: ModelInvocation, { type, cancelsBefore = Infinit
 }
 
 /** Answers a kept call or send. Like all inherited calls, it is modeled only within one partition. */
-function answerKept(state: ModelState, caller: ModelInvocation, command: Calling, kept: InheritedCall): void {
+function completeInherited(
+  state: ModelState,
+  caller: ModelInvocation,
+  command: Calling,
+  kept: InheritedCall,
+): void {
   const { callee: id = "", result } = kept;
-  useUp(caller, kept);
-  answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id });
+  consumeInherited(caller, kept);
+  completeCommand(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id });
   if (command.type === MessageType.OneWayCall) return;
   const { completionId } = command;
   const callee = state.invocations.get(id);
   const value = decodeBase64(result?.value ?? "") ?? new Uint8Array(0);
   if (result?.failure !== undefined)
-    answer(state, caller, completionId, { kind: "failure", failure: result.failure });
-  else if (result !== undefined) answer(state, caller, completionId, { kind: "value", value });
+    completeCommand(state, caller, completionId, { kind: "failure", failure: result.failure });
+  else if (result !== undefined) completeCommand(state, caller, completionId, { kind: "value", value });
   else if (callee === undefined)
-    answer(state, caller, completionId, engineFailure(404, "invocation-not-found"));
+    completeCommand(state, caller, completionId, engineFailure(404, "invocation-not-found"));
   else waitFor(state, caller, completionId, callee);
   if (command.isCleanup !== true && precedesCancel(caller, command))
     cancelCall(state, caller, completionId, "caller");
@@ -139,9 +144,9 @@ function submitCall(
   const known = joined ?? existing(state, id, target);
   // With several partitions, the inbox limit does not apply to calls from handlers.
   if (known === undefined && state.placement === undefined)
-    requirePlace(state, target, (holder) => closesCircle(state, caller, holder));
+    requireCapacity(state, target, (holder) => closesCycle(state, caller, holder));
   const journal = [entryOf(input, 0, { cause: schemaStamp(state, target) })];
-  useUp(caller, earlier);
+  consumeInherited(caller, earlier);
   if (command.type === MessageType.Call) state.newCall = { caller: caller.id, callee: id, isCleanup };
   const callee = known ?? submit(state, { ...submission, ...own, journal, inherited: earlier?.inherited });
   state.newCall = undefined;
@@ -149,7 +154,7 @@ function submitCall(
   // Record the command after submitting the call. If the new call superseded or cancelled other calls, their notifications
   // precede the command in the journal, like any notification that arrives while a command is in transit.
   record();
-  answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id: callee.id });
+  completeCommand(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id: callee.id });
   if (command.type === MessageType.OneWayCall) return;
   const { completionId } = command;
   if (known === undefined) {
@@ -162,10 +167,10 @@ function submitCall(
     const isRepeat = target.kind === "run" && repeats(state, caller, known);
     const conflict = isRepeat ? undefined : conflictOf(state, { ...known, target }, parameter);
     if (conflict === undefined) waitForKnown(state, caller, completionId, known);
-    else answer(state, caller, completionId, conflict);
+    else completeCommand(state, caller, completionId, conflict);
   }
   if (isCancelled && hasRule) cancelCall(state, caller, completionId, "caller");
-  else if (isCancelled && openOf(caller).has(completionId)) cancel(state, callee);
+  else if (isCancelled && pendingCommands(caller).has(completionId)) cancel(state, callee);
 }
 
 /** Returns the fields of an `invoke` message whose call is already cancelled. */
@@ -200,7 +205,7 @@ export function conflictOf(
 ): Result | undefined {
   if (target.kind === "run")
     return failure(409, `The workflow ${target.service}/${target.key} was already started`);
-  if (isHashOf(inputHash, parameter) || !isStrict(state, target)) return undefined;
+  if (matchesJsonHash(inputHash, parameter) || !isStrict(state, target)) return undefined;
   return failure(409, `The idempotency key was used for ${id} with a different input`);
 }
 
@@ -231,7 +236,7 @@ export function attach(
     return sendRequest(state, caller, { to, kind, completionId }, { kind: "lookup", id, workflow });
   const target = state.invocations.get((workflow && state.object(workflow).runId) ?? id);
   if (target !== undefined && kind === "attach") waitForKnown(state, caller, completionId, target);
-  else answer(state, caller, completionId, outputOf(target));
+  else completeCommand(state, caller, completionId, outputOf(target));
 }
 
 /** Returns the outcome of an invocation, a void result if it is in flight, or a failure if it does not exist. */
@@ -247,7 +252,7 @@ function waitForKnown(
   target: ModelInvocation,
 ): void {
   if (target.result === undefined && isDeadlock(state, caller, target))
-    answer(state, caller, completionId, engineFailure(409, "deadlock"));
+    completeCommand(state, caller, completionId, engineFailure(409, "deadlock"));
   else waitFor(state, caller, completionId, target);
 }
 
@@ -259,19 +264,19 @@ export function waitFor(
   target: ModelInvocation,
 ): void {
   caller.targets.set(completionId, target.id);
-  const kind = openOf(caller).get(completionId)?.type === MessageType.Call ? "call" : "attach";
+  const kind = pendingCommands(caller).get(completionId)?.type === MessageType.Call ? "call" : "attach";
   if (target.result === undefined) target.waiters.push({ kind, id: caller.id, completionId });
-  else answer(state, caller, completionId, target.result);
+  else completeCommand(state, caller, completionId, target.result);
   setCallDeadline(state, caller, completionId);
 }
 
-export function closesCircle(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {
-  return circleOf(state, waiter, target) !== undefined;
+export function closesCycle(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {
+  return findCycle(state, waiter, target) !== undefined;
 }
 
 /** Breaks the cycles that contain a cancelled call, and returns true if another cycle remains. */
 function isDeadlock(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {
-  const chain = circleOf(state, waiter, target);
+  const chain = findCycle(state, waiter, target);
   return chain !== undefined && (!breakChain(state, chain) || isDeadlock(state, waiter, target));
 }
 
@@ -279,7 +284,11 @@ function isDeadlock(state: ModelState, waiter: ModelInvocation, target: ModelInv
  * Returns a chain of waits from `target` to `waiter`, if there is one. The resulting cycle counts only if at least one of its
  * handlers does not use a Restate SDK. If all of them use a Restate SDK, they are allowed to wait.
  */
-function circleOf(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): string[] | undefined {
+function findCycle(
+  state: ModelState,
+  waiter: ModelInvocation,
+  target: ModelInvocation,
+): string[] | undefined {
   const seen = new Set<string>();
   const todo: Array<{ invocation: ModelInvocation; isBreakable: boolean; chain: string[] }> = [];
   // If there are several cycles, the order of the search decides which cancelled call is released.
@@ -316,7 +325,7 @@ export function reschedule(state: ModelState, invocation: ModelInvocation, start
 export function moveStart(state: ModelState, caller: ModelInvocation, command: RescheduleCommand): void {
   const { target: id, invokeAt: startAt, completionId } = command;
   const to = remoteOwnerOf(state, id);
-  if (to === undefined) answer(state, caller, completionId, rescheduleResult(state, id, startAt));
+  if (to === undefined) completeCommand(state, caller, completionId, rescheduleResult(state, id, startAt));
   else sendRequest(state, caller, { to, kind: "reschedule", completionId }, { kind: "lookup", id, startAt });
 }
 

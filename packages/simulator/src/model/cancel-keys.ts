@@ -1,6 +1,6 @@
 /** Models which events cancel an invocation (docs/reference/stopping.md#business-keys). */
 
-import type { CancelKey, Cutoff, Predecessor, Target } from "@holdfast/engine";
+import type { CancelKey, CancelCutoff, Predecessor, HandlerTarget } from "@holdfast/engine";
 import { CANCEL_SIGNAL, MessageType, type Command } from "@holdfast/protocol";
 
 import type { ModelInvocation, ModelState } from "./model-state.ts";
@@ -9,7 +9,7 @@ import type { ModelEvent } from "./stream-state.ts";
 
 export function cancelOnOf(
   state: ModelState,
-  { service, handler }: Pick<Target, "service" | "handler">,
+  { service, handler }: Pick<HandlerTarget, "service" | "handler">,
 ): readonly string[] {
   return handlerOf(serviceOf(state, service)?.manifest, handler)?.cancelOn ?? [];
 }
@@ -37,10 +37,10 @@ export function predecessorOf(
 /** `startedBy` describes the event or the batch that starts the invocation, if any. */
 export function cancelKeyFor(
   state: ModelState,
-  target: Target,
+  target: HandlerTarget,
   group: string | undefined,
   predecessor?: Predecessor,
-  startedBy?: Partial<ModelEvent> & { readonly clock?: Cutoff["clock"] },
+  startedBy?: Partial<ModelEvent> & { readonly clock?: CancelCutoff["clock"] },
 ): CancelKey | undefined {
   const names = cancelOnOf(state, target);
   const sharedCutoff = (name: string) =>
@@ -52,7 +52,7 @@ export function cancelKeyFor(
   const isSuccessor =
     predecessor?.hasReceivedCancel === false && predecessor.key === key && predecessor.scope === target.scope;
   const clock = startedBy === undefined ? state.cancelClock : startedBy.clock;
-  const now: Cutoff = { after: state.eventPosition, ...(clock && { clock }) };
+  const now: CancelCutoff = { after: state.eventPosition, ...(clock && { clock }) };
   return {
     key,
     events: names.map((name) => (isSuccessor ? sharedCutoff(name) : undefined) ?? { name, ...now }),
@@ -62,7 +62,7 @@ export function cancelKeyFor(
 /** No event cancels the callee of a cleanup call. */
 export function cancelKeyOfCallee(
   state: ModelState,
-  target: Target,
+  target: HandlerTarget,
   group: string | undefined,
   caller: ModelInvocation,
   command: Command,
@@ -88,12 +88,12 @@ export function hasCancelEvent(
 
 function follows(
   { position, origin: [partition, sequence] = [0, position] }: ModelEvent,
-  { after, clock = {} }: Cutoff,
+  { after, clock = {} }: CancelCutoff,
 ): boolean {
   return position > Math.max(after, clock[0] ?? 0) && sequence > (clock[partition] ?? 0);
 }
 
-export function advanceClock(state: ModelState, clock: NonNullable<Cutoff["clock"]>): void {
+export function advanceClock(state: ModelState, clock: NonNullable<CancelCutoff["clock"]>): void {
   for (const [partition, value] of Object.entries(clock)) {
     if (value <= (state.cancelClock?.[Number(partition)] ?? 0)) continue;
     state.cancelClock = { ...state.cancelClock, [partition]: value };

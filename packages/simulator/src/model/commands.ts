@@ -12,7 +12,7 @@
 import {
   FIRST_AWAKEABLE_SIGNAL,
   isCommandType,
-  isKeptEffect,
+  isInheritedEffect,
   MessageType,
   parseAwakeableId,
   type Command,
@@ -24,11 +24,11 @@ import { modeOf } from "./call-state.ts";
 import { beginEnding, cancelCalls } from "./callees.ts";
 import { attach, call, isBadKey, moveStart } from "./calls.ts";
 import { emitCommand, requestEvent } from "./events.ts";
-import { hasOpenStep, roomOf } from "./journal-limits.ts";
-import { ENTRY_OVERHEAD_BYTES, entryOf, idsOf, openOf } from "./journal.ts";
+import { hasOpenStep, remainingCapacity } from "./journal-limits.ts";
+import { ENTRY_OVERHEAD_BYTES, entryOf, claimedIds, pendingCommands } from "./journal.ts";
 import { appendList, readList } from "./lists.ts";
 import {
-  latest,
+  clampDueTime,
   Refused,
   Unacceptable,
   violation,
@@ -43,7 +43,7 @@ import { write } from "./streams.ts";
 
 type HandlerCommand = Exclude<Command, InputCommand>;
 
-export type RecordFacts = {
+export type RecordContext = {
   /** Returns the next of the invocation ids that the record carries. */
   readonly takeId: () => string;
   readonly hasStep: boolean;
@@ -56,16 +56,19 @@ export function applyCommand(
   state: ModelState,
   invocation: ModelInvocation,
   message: Message,
-  { takeId, hasStep }: RecordFacts,
+  { takeId, hasStep }: RecordContext,
 ): void {
   if (!isHandlerCommand(message)) throw violation();
   const entry = entryOf(message, invocation.attempt, { deployment: invocation.deployment ?? "" });
-  const room = roomOf(state, invocation, { next: message, hasMargin: hasStep || hasOpenStep(invocation) });
-  const isFull = room.entries <= 0 || room.bytes < entry.bytes - ENTRY_OVERHEAD_BYTES;
+  const capacity = remainingCapacity(state, invocation, {
+    next: message,
+    hasMargin: hasStep || hasOpenStep(invocation),
+  });
+  const isFull = capacity.entries <= 0 || capacity.bytes < entry.bytes - ENTRY_OVERHEAD_BYTES;
   if (isFull && message.type !== MessageType.Output) throw new Unacceptable("journal-too-long", true);
-  if (!isKeptEffect(message)) requireState(invocation, message);
-  const ids = idsOf(message);
-  const open = openOf(invocation);
+  if (!isInheritedEffect(message)) requireState(invocation, message);
+  const ids = claimedIds(message);
+  const open = pendingCommands(invocation);
   if (ids.some((id) => id === 0 || open.has(id)) || new Set(ids).size < ids.length) throw violation();
   const changesCalls = message.type === MessageType.Call || message.type === MessageType.EndCalls;
   if (changesCalls && invocation.ending?.isWaiting === true) throw violation();
@@ -94,15 +97,15 @@ function perform(
   record: () => void,
   takeId: () => string,
 ): void {
-  if (isKeptEffect(command) && command.type === MessageType.EmitEvent) takeId();
-  if (isKeptEffect(command)) return record();
+  if (isInheritedEffect(command) && command.type === MessageType.EmitEvent) takeId();
+  if (isInheritedEffect(command)) return record();
   switch (command.type) {
     case MessageType.Output:
     case MessageType.Run:
       return record();
     case MessageType.Sleep: {
       record();
-      const due = latest(command.wakeUpAt);
+      const due = clampDueTime(command.wakeUpAt);
       const { completionId } = command;
       return state.setTimer({ kind: "sleep", id: invocation.id, completionId, due: [due, due] });
     }

@@ -1,6 +1,6 @@
 /** Describes the differences between the model and the product, using readable names. */
 
-import { objectKeyOf, type Effect, type ObjectName, type Outcome, type Tables } from "@holdfast/engine";
+import { toObjectKey, type Effect, type ObjectName, type ApplyOutcome, type Tables } from "@holdfast/engine";
 
 import { objectName } from "../object-name.ts";
 import type { ModelEffect } from "./model-state.ts";
@@ -9,7 +9,7 @@ import type { ModelMessage } from "./partition-state.ts";
 import { readMessage } from "./receive.ts";
 import { startedText } from "./start-text.ts";
 import { inputOf } from "./submit.ts";
-import { ANY_WORDS, resultText, textOf } from "./texts.ts";
+import { ANY_TEXT, resultText, textOf } from "./texts.ts";
 import {
   entryText,
   viewInvocation,
@@ -58,7 +58,7 @@ export function compareInvocation(model: Model, tables: Tables, id: string): Dif
 }
 
 export function compareObject(model: Model, tables: Tables, address: ObjectName): Difference[] {
-  const [name, key] = [objectName(address), objectKeyOf(address)];
+  const [name, key] = [objectName(address), toObjectKey(address)];
   const expected = model.state.objects.get(name);
   const row = tables.objects.get(key);
   return compareFields(
@@ -115,7 +115,7 @@ function isSame(expected: Field, found: Field): boolean {
 /** Compares two strings. Where the model does not know the exact wording, it compares only the prefix and the suffix. */
 function isSameText(expected: Field, found: Field): boolean {
   if (typeof expected !== "string" || typeof found !== "string") return expected === found;
-  const [before = "", behind] = expected.split(ANY_WORDS);
+  const [before = "", behind] = expected.split(ANY_TEXT);
   if (behind === undefined) return expected === found;
   return found.startsWith(before) && found.slice(before.length).endsWith(behind);
 }
@@ -126,13 +126,13 @@ function show(field: Field): string {
   return field[0] === field[1] ? String(field[0]) : `${field[0]} to ${field[1]}`;
 }
 
-export function compareOutcomes(kind: string, expected: ModelOutcome, found: Outcome): Difference[] {
+export function compareOutcomes(kind: string, expected: ModelOutcome, found: ApplyOutcome): Difference[] {
   const model = outcomeText(expected);
   const product = outcomeText(found);
   return isSameText(model, product) ? [] : [{ of: `outcome of ${kind}`, field: "answer", model, product }];
 }
 
-function outcomeText(outcome: ModelOutcome | Outcome): string {
+function outcomeText(outcome: ModelOutcome | ApplyOutcome): string {
   if (!outcome.ok) return `refused ${outcome.code}`;
   const { detail } = outcome;
   if (detail === undefined) return "ok";
@@ -148,7 +148,7 @@ function outcomeText(outcome: ModelOutcome | Outcome): string {
  */
 export function compareEffects(expected: readonly ModelEffect[], found: readonly Effect[]): Difference[] {
   const model = byInvocation(expected);
-  const product = byInvocation(found.flatMap(toldBy));
+  const product = byInvocation(found.flatMap(toModelEffects));
   return [...new Set([...model.keys(), ...product.keys()])].flatMap((id) => {
     const [ours, theirs] = [model.get(id) ?? [], product.get(id) ?? []];
     const at = ours.findIndex((told, index) => !isSameText(told, theirs[index]));
@@ -165,7 +165,7 @@ function byInvocation(effects: readonly ModelEffect[]): Map<string, string[]> {
   return told;
 }
 
-function toldBy(effect: Effect): ModelEffect[] {
+function toModelEffects(effect: Effect): ModelEffect[] {
   if (effect.kind === "stream-written")
     return [{ id: effect.key, told: `written ${effect.createdAt} ${effect.next}` }];
   const told = effectText(effect);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { cancelReasonOf, MessageType } from "@holdfast/protocol";
+import { readCancelReason, MessageType } from "@holdfast/protocol";
 
 import { sessionMessage } from "../../../engine/src/testing/attempt.ts";
 import { object, parseAddress, RESTATE, service } from "../../../engine/src/testing/handlers.ts";
@@ -103,7 +103,7 @@ function play(seed, count, seen) {
     for (const { source, result, extras } of rows) {
       if (source.kind === "failure")
         seen.add((partitions?.ownerOf(source.id) ?? world) === world ? "local handler" : "remote handler");
-      if (result?.kind === "failure") seen.add(cancelReasonOf(result.failure));
+      if (result?.kind === "failure") seen.add(readCancelReason(result.failure));
       if (extras?.isPastDeadline && extras.cancels > 1) seen.add("deadline after cancellation");
     }
   }

@@ -15,9 +15,9 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import { openOf } from "./journal.ts";
+import { pendingCommands } from "./journal.ts";
 import { queueingFor } from "./limit-rules.ts";
-import { latest, type ModelInvocation, type ModelState, type ModelTimer } from "./model-state.ts";
+import { clampDueTime, type ModelInvocation, type ModelState, type ModelTimer } from "./model-state.ts";
 import { usesRestateSdk } from "./services.ts";
 
 export function isDeadlineOf({ id }: ModelInvocation, completionId: number): (timer: ModelTimer) => boolean {
@@ -32,7 +32,7 @@ export function setDeadline(
   completionId = 0,
 ): void {
   if (ms === undefined) return;
-  const due = latest(state.now + ms);
+  const due = clampDueTime(state.now + ms);
   const matches = isDeadlineOf(invocation, completionId);
   if ([...state.timers.values()].some((timer) => matches(timer) && timer.due[0] <= due)) return;
   state.clearTimers(matches);
@@ -40,7 +40,7 @@ export function setDeadline(
 }
 
 export function setCallDeadline(state: ModelState, caller: ModelInvocation, completionId: number): void {
-  const command = openOf(caller).get(completionId);
+  const command = pendingCommands(caller).get(completionId);
   if (command?.type !== MessageType.Call || command.queueing?.timeoutMs === undefined) return;
   const target = { ...command, kind: command.key === "" ? "plain" : "exclusive" } as const;
   const { debounceMs = 0, timeoutMs = 0 } = queueingFor(state, target, command.queueing);

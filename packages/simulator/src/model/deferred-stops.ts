@@ -5,7 +5,7 @@
 
 import { reasonOf } from "./call-state.ts";
 import { probe } from "./callees.ts";
-import { calleeToCancel, cancel, cancelOnly, hasBegun, killAndPush } from "./lifecycle.ts";
+import { calleeToCancel, cancel, cancelOnly, hasStarted, killAndPush } from "./lifecycle.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import type { ModelTask } from "./partition-state.ts";
 import { callersOf, forward, taskFor, pendingStop, push, runLater, withdraw, type Stack } from "./tasks.ts";
@@ -53,7 +53,7 @@ export function killEarly(state: ModelState, invocation: ModelInvocation): void 
 
 /** Ends an invocation that has not started and is about to be stopped, so that a new call can use its key. */
 export function stopUnstarted(state: ModelState, invocation: ModelInvocation | undefined): void {
-  if (invocation === undefined || invocation.status === "completed" || hasBegun(invocation)) return;
+  if (invocation === undefined || invocation.status === "completed" || hasStarted(invocation)) return;
   if (pendingStop(state, invocation) === "kill") return killEarly(state, invocation);
   const task = taskFor(state, "cancel", invocation);
   if (task !== undefined) cancel(state, invocation, "", reasonOf(task));

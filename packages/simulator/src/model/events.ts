@@ -12,11 +12,11 @@
  */
 
 import {
-  defaultFoldSettings,
+  defaultApplySettings,
   type CancelKey,
   type NewEvent,
   type Predecessor,
-  type Recipient,
+  type EventRecipient,
 } from "@holdfast/engine";
 import {
   encodeMessage,
@@ -24,7 +24,7 @@ import {
   eventProblem,
   EVENTS_HEADER,
   expiredEventFailure,
-  flowProblem,
+  flowControlProblem,
   joinBatch,
   MessageType,
   type BatchRule,
@@ -32,17 +32,17 @@ import {
   type RequestEventCommand,
 } from "@holdfast/protocol";
 
-import { closesCircle } from "./calls.ts";
+import { closesCycle } from "./calls.ts";
 import { advanceClock, cancelKeyFor, hasCancelEvent, isCancelEvent, predecessorOf } from "./cancel-keys.ts";
 import { applyCancelEvent } from "./cancel-on.ts";
 import { entryOf } from "./journal.ts";
-import { answer } from "./lifecycle.ts";
+import { completeCommand } from "./lifecycle.ts";
 import { otherPartitions, remoteOwnerOf, send } from "./links.ts";
-import { latest, Refused, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { clampDueTime, Refused, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
 import type { MessageOf } from "./partition-state.ts";
 import { handlerOf, schemaStamp, serviceOf } from "./services.ts";
 import { POSITIONS_PER_MS, topicName, type ModelBatch, type ModelEvent } from "./stream-state.ts";
-import { existing, requirePlace, submit } from "./submit.ts";
+import { existing, requireCapacity, submit } from "./submit.ts";
 
 const DAY_MS = 24 * 3_600_000;
 
@@ -62,13 +62,18 @@ export function emitCommand(
 ): void {
   const { event: name, key, scope, id, value } = command;
   const event = { name, key, scope: scope || undefined, id: id || undefined, value };
-  emit(state, event, JSON.parse(recipients) as Recipient[], {
+  emit(state, event, JSON.parse(recipients) as EventRecipient[], {
     ...sender,
     predecessor: predecessorOf(sender.invocation, command),
   });
 }
 
-export function emit(state: ModelState, sent: NewEvent, recipients: readonly Recipient[], sender?: Sender) {
+export function emit(
+  state: ModelState,
+  sent: NewEvent,
+  recipients: readonly EventRecipient[],
+  sender?: Sender,
+) {
   if (!isValid(sent, sent.value.length)) throw new Refused("event-invalid");
   const { name, id } = sent;
   const isDuplicate = isRetained(state, sent);
@@ -133,14 +138,16 @@ function publish(state: ModelState, event: ModelEvent, subscribers: readonly Sub
 
 function isValid(address: Omit<NewEvent, "value">, bytes = 0): boolean {
   const { scope } = address;
-  return (eventProblem(address, bytes) ?? flowProblem(scope === undefined ? {} : { scope })) === undefined;
+  return (
+    (eventProblem(address, bytes) ?? flowControlProblem(scope === undefined ? {} : { scope })) === undefined
+  );
 }
 
 /** Returns nothing if the recipient no longer subscribes to the event. */
 function resolve(
   state: ModelState,
   { name, key, scope }: NewEvent,
-  { service, handler, id }: Recipient,
+  { service, handler, id }: EventRecipient,
   sender: Sender | undefined,
 ): Subscriber[] {
   const manifest = handlerOf(serviceOf(state, service)?.manifest, handler);
@@ -149,10 +156,10 @@ function resolve(
   if (kind !== "plain" && key === "") throw new Refused("event-invalid");
   const flow = scope === undefined ? {} : { scope };
   const target = { service, handler, kind, key: kind === "plain" ? "" : key, ...flow };
-  requirePlace(
+  requireCapacity(
     state,
     target,
-    (holder) => sender !== undefined && closesCircle(state, sender.invocation, holder),
+    (holder) => sender !== undefined && closesCycle(state, sender.invocation, holder),
   );
   return [
     {
@@ -178,8 +185,8 @@ function store(
   const identity = { id: id ?? `evt_${position.toString(36)}`, hasOwnId: id !== undefined };
   const event = { topic, name, key, scope, position, ...identity, origin, value };
   state.events.push(event);
-  const retentionMs = state.settings.eventRetentionMs ?? defaultFoldSettings.eventRetentionMs;
-  const due = latest(state.now + Math.max(retentionMs, isCancelEvent(state, name) ? DAY_MS : 0));
+  const retentionMs = state.settings.eventRetentionMs ?? defaultApplySettings.eventRetentionMs;
+  const due = clampDueTime(state.now + Math.max(retentionMs, isCancelEvent(state, name) ? DAY_MS : 0));
   state.setTimer({ kind: "event", id: topic, completionId: 0, due: [due, due] });
   return event;
 }
@@ -202,7 +209,7 @@ function collect(state: ModelState, { id, target }: Subscriber, rule: BatchRule,
   // The batch can be full already if a new deployment has lowered the size.
   if (isFull()) startBatch(state, name);
   if (!state.batches.has(name)) {
-    const due = latest(state.now + rule.withinMs);
+    const due = clampDueTime(state.now + rule.withinMs);
     state.setTimer({ kind: "batch", id: name, completionId: 0, due: [due, due] });
     state.batches.set(name, { id, target, events: [] });
   }
@@ -274,7 +281,7 @@ export function requestEvent(
   const topic = topicName(name, key, scope);
   const expired = state.expiredEvents.get(topic) ?? 0;
   if (reportsExpiry === true && expired > Math.max(after, invocation.eventsAfter))
-    return answer(state, invocation, completionId, {
+    return completeCommand(state, invocation, completionId, {
       kind: "failure",
       failure: expiredEventFailure(name, expired),
     });
@@ -286,5 +293,5 @@ export function requestEvent(
 }
 
 function deliver(state: ModelState, to: ModelInvocation, completionId: number, event: ModelEvent): void {
-  answer(state, to, completionId, { kind: "value", value: encodeReceivedEvent(event) });
+  completeCommand(state, to, completionId, { kind: "value", value: encodeReceivedEvent(event) });
 }

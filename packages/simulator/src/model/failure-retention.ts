@@ -1,9 +1,9 @@
 /** Models the longer retention of failures (docs/concepts/invocation-lifecycle.md). */
 
 import { hasFailedPermanently } from "@holdfast/engine";
-import { CANCEL_SIGNAL, cancelReasonOf, MessageType } from "@holdfast/protocol";
+import { CANCEL_SIGNAL, readCancelReason, MessageType } from "@holdfast/protocol";
 
-import { heirOf } from "./inheritance.ts";
+import { findSuccessor } from "./inheritance.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 
 /** Failures, the callees that their callers cancelled, and the restarts of anything but a workflow are kept for a week. */
@@ -11,7 +11,7 @@ export function isNeededForRestart(invocation: ModelInvocation): boolean {
   const { source, target, result, cancelReason, journal } = invocation;
   if (source.kind === "restart" && target.kind !== "run") return true;
   if (result?.kind !== "failure") return false;
-  if ((cancelReasonOf(result.failure) ?? cancelReason) === "caller") return true;
+  if ((readCancelReason(result.failure) ?? cancelReason) === "caller") return true;
   const isCancelled = journal
     .slice(invocation.copiedEntries ?? 0)
     .some(({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL);
@@ -22,5 +22,5 @@ export function isNeededForRestart(invocation: ModelInvocation): boolean {
 
 /** Returns true if a failure is kept only until its key is used again. */
 export function hasReleasedKey(state: ModelState, invocation: ModelInvocation): boolean {
-  return invocation.isKeyReleased === true && heirOf(state, invocation) === undefined;
+  return invocation.isKeyReleased === true && findSuccessor(state, invocation) === undefined;
 }

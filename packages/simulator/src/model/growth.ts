@@ -7,7 +7,7 @@
  * - Running and waiting invocations lose their slots, and are admitted again in order.
  */
 
-import { must, type Layout } from "@holdfast/engine";
+import { must, type PartitionLayout } from "@holdfast/engine";
 
 import { scheduleProbe } from "./callees.ts";
 import { runStack } from "./deferred-stops.ts";
@@ -22,7 +22,7 @@ const SHARED_DOCUMENTS = new Set(["ids-secret", "stream-tokens/secret", "inciden
  * Converts `states[n]` into the state of the new partition `n`. Before the call, `states[n]` must equal the state of the old
  * partition `n % oldCount`. Each group of `oldCount` states is therefore a complete installation, and delivers its own messages.
  */
-export function grow(states: readonly ModelState[], oldCount: number, layout: Layout): void {
+export function grow(states: readonly ModelState[], oldCount: number, layout: PartitionLayout): void {
   for (let first = 0; first < states.length; first += oldCount) settle(states.slice(first, first + oldCount));
   for (const [partition, state] of states.entries()) {
     const wasSingle = state.placement === undefined;

@@ -13,12 +13,12 @@ const NUMBERS = 1_500;
 
 /** Returns a watcher that throws at the first record after which the model and the product differ. */
 export function modelWatcher(): WorldWatcher {
-  const beside = new ModelDifferential();
+  const differential = new ModelDifferential();
   let records = 0;
   return {
     applied(record, { outcome, effects }, tables) {
-      const differences = beside.apply(record, outcome, effects, tables);
-      if (records++ % COMPARE_ALL_EVERY === 0) differences.push(...beside.compareAll(tables));
+      const differences = differential.apply(record, outcome, effects, tables);
+      if (records++ % COMPARE_ALL_EVERY === 0) differences.push(...differential.compareAll(tables));
       if (differences.length === 0) return;
       const texts = differences.map(describeDifference).join("\n");
       throw new Error(`MODEL-1: model and product differ at ${record.body.kind}: ${texts}`);

@@ -4,7 +4,7 @@
  */
 
 import { timerDue, type ScheduleChange, type ScheduleTick } from "@holdfast/engine";
-import { OVERLAPS, type ScheduleFields } from "@holdfast/protocol";
+import { OVERLAP_POLICIES, type ScheduleFields } from "@holdfast/protocol";
 
 import { object, service } from "../../../engine/src/testing/handlers.ts";
 import type { Draws, HistoryTheme } from "../../../engine/src/testing/history-theme.ts";
@@ -34,7 +34,7 @@ export const scheduleHistories: HistoryTheme = {
 function drawFields(draws: Draws): ScheduleFields {
   return {
     ...draws.oneOf([{ every: "1s" }, { cron: "* * * * *" }, { cron: "* * * * *", zone: "UTC" }]),
-    overlap: draws.oneOf(["skip", ...OVERLAPS]),
+    overlap: draws.oneOf(["skip", ...OVERLAP_POLICIES]),
     ...draws.oneOf([{}, { pauseOnFailure: true }, { input: 7 }, { catchUp: "1d" }]),
   };
 }
@@ -86,11 +86,15 @@ function drawChange(world: World, draws: Draws): ScheduleChange {
       return {
         op,
         times: drawTimes(world, draws),
-        overlap: draws.oneOf(["queue", draws.oneOf(OVERLAPS)]),
+        overlap: draws.oneOf(["queue", draws.oneOf(OVERLAP_POLICIES)]),
         ...draws.oneOf([{}, { once: true }] as const),
       };
     case "run":
-      return { op, times: drawTimes(world, draws), ...draws.oneOf([{}, { overlap: draws.oneOf(OVERLAPS) }]) };
+      return {
+        op,
+        times: drawTimes(world, draws),
+        ...draws.oneOf([{}, { overlap: draws.oneOf(OVERLAP_POLICIES) }]),
+      };
     case "resume":
     case "delete":
       return { op };

@@ -6,23 +6,26 @@
  * - Signals for the earlier invocation reach the restart that continues its work.
  */
 import {
-  fingerprintOf,
+  callFingerprint,
   hashText,
-  neutralFingerprintOf,
-  type CarryOver,
+  stableFingerprint,
+  type RestartCarryOver,
   type InheritedCall,
 } from "@holdfast/engine";
-import { completionIdOf, MessageType, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
+import { getCompletionId, MessageType, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
 
 import { entryOf, isNotification } from "./journal.ts";
 import type { ModelEntry, ModelInvocation, ModelState } from "./model-state.ts";
 import { serviceOf } from "./services.ts";
 
-type Asked = Pick<ModelInvocation, "id" | "target" | "idempotencyKey" | "inputHash"> & {
+type SeedInput = Pick<ModelInvocation, "id" | "target" | "idempotencyKey" | "inputHash"> & {
   readonly sentBy?: string | undefined;
 };
 
-export function seedOf(state: ModelState, { id, target, idempotencyKey, inputHash, sentBy }: Asked): string {
+export function seedOf(
+  state: ModelState,
+  { id, target, idempotencyKey, inputHash, sentBy }: SeedInput,
+): string {
   const manifest = state.deployments.get(serviceOf(state, target.service)?.deployment ?? "")?.manifest;
   if (idempotencyKey === undefined || target.kind === "run") return id;
   if (sentBy !== undefined && (manifest?.keepsKeys === true || manifest?.restate !== undefined))
@@ -30,7 +33,10 @@ export function seedOf(state: ModelState, { id, target, idempotencyKey, inputHas
   return manifest?.keepsKeys === true ? `${id}.${inputHash.toString(36)}` : id;
 }
 
-export function carriedOver(journal: readonly ModelEntry[], carryOver: CarryOver | undefined): ModelEntry[] {
+export function carriedOver(
+  journal: readonly ModelEntry[],
+  carryOver: RestartCarryOver | undefined,
+): ModelEntry[] {
   return journal.flatMap((entry, at) => {
     const { message } = entry;
     if (isNotification(entry) && carryOver?.dropped.includes(at) === true) return [];
@@ -38,7 +44,7 @@ export function carriedOver(journal: readonly ModelEntry[], carryOver: CarryOver
       return [entry];
     const old = message.result.id;
     const [, id = old] = carryOver?.callees.findLast(([callee]) => callee === old) ?? [];
-    const completionId = completionIdOf(message) ?? 0;
+    const completionId = getCompletionId(message) ?? 0;
     return [entryOf({ type: message.type, completionId, result: { kind: "invocation-id", id } }, 0, entry)];
   });
 }
@@ -47,9 +53,9 @@ export function inheritedCall(
   { id, seedId, inherited }: ModelInvocation,
   command: CallCommand | OneWayCallCommand,
 ): InheritedCall | undefined {
-  const { target, input } = fingerprintOf(command);
+  const { target, input } = callFingerprint(command);
   const hasIds = inherited?.calls.some((each) => each.neutral !== undefined) === true;
-  const neutral = (hasIds ? neutralFingerprintOf(command, { id, seedId }) : undefined) ?? {
+  const neutral = (hasIds ? stableFingerprint(command, { id, seedId }) : undefined) ?? {
     target: NaN,
     input: NaN,
   };
@@ -62,18 +68,18 @@ export function inheritedCall(
   return command.idempotencyKey === undefined || call?.isKept === true ? call : undefined;
 }
 
-export function useUp(caller: ModelInvocation, call: InheritedCall | undefined): void {
+export function consumeInherited(caller: ModelInvocation, call: InheritedCall | undefined): void {
   const { inherited } = caller;
   if (inherited !== undefined)
     caller.inherited = { ...inherited, calls: inherited.calls.filter((each) => each !== call) };
 }
 
 /** Returns the unfinished restart that receives the signals of a completed invocation, if there is one. */
-export function heirOf(
+export function findSuccessor(
   state: ModelState,
   { status, restartedAs = "" }: ModelInvocation,
 ): ModelInvocation | undefined {
   const next = state.invocations.get(restartedAs);
   if (status !== "completed" || next?.inherited?.takesSignals !== true) return undefined;
-  return next.status === "completed" ? heirOf(state, next) : next;
+  return next.status === "completed" ? findSuccessor(state, next) : next;
 }

@@ -6,23 +6,23 @@
 
 import { isUndoStep, MessageType, type JournalMessage } from "@holdfast/protocol";
 
-import { bytesOf, openOf } from "./journal.ts";
+import { bytesOf, pendingCommands } from "./journal.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 
 const MARGIN_ENTRIES = 1_000;
 const MARGIN_BYTES = 64 * 1024 * 1024;
 
 export function hasOpenStep(invocation: ModelInvocation): boolean {
-  return [...openOf(invocation).values()].some(({ type }) => type === MessageType.Run);
+  return [...pendingCommands(invocation).values()].some(({ type }) => type === MessageType.Run);
 }
 
 /** Returns the remaining capacity, which is negative if a limit is exceeded. `next` is the command to be added. */
-export function roomOf(
+export function remainingCapacity(
   { settings }: ModelState,
   invocation: ModelInvocation,
   { next, hasMargin = false }: { readonly next?: JournalMessage; readonly hasMargin?: boolean } = {},
 ): { readonly entries: number; readonly bytes: number } {
-  const isUndoing = [...openOf(invocation).values(), next].some(
+  const isUndoing = [...pendingCommands(invocation).values(), next].some(
     (command) => command?.type === MessageType.Run && isUndoStep(command),
   );
   const isEnding =
@@ -39,6 +39,6 @@ export function roomOf(
 }
 
 export function isOverfull(state: ModelState, invocation: ModelInvocation): boolean {
-  const { entries, bytes } = roomOf(state, invocation);
+  const { entries, bytes } = remainingCapacity(state, invocation);
   return entries < 0 || bytes < 0;
 }

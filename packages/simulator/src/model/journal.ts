@@ -5,8 +5,8 @@
 
 import {
   CANCEL_SIGNAL,
-  completionIdOf,
-  completionTypeOf,
+  getCompletionId,
+  getCompletionType,
   encodeMessage,
   isNotificationType,
   MessageType,
@@ -33,7 +33,7 @@ export function isNotification({ message }: ModelEntry): boolean {
 }
 
 /** Returns the completion ids that a command claims. A call claims two, the first of which is for the callee's id. */
-export function idsOf(message: JournalMessage): number[] {
+export function claimedIds(message: JournalMessage): number[] {
   const ids: number[] = [];
   if (isNotificationType(message.type)) return ids;
   if ("invocationIdCompletionId" in message) ids.push(message.invocationIdCompletionId);
@@ -46,18 +46,18 @@ export function isCompleted(journal: readonly ModelEntry[], completionId: number
   return journal.some(
     (entry) =>
       isNotification(entry) &&
-      completionIdOf(entry.message) === completionId &&
+      getCompletionId(entry.message) === completionId &&
       (type === undefined || entry.message.type === type),
   );
 }
 
 /** Returns the commands of an unfinished invocation that have no completion yet, by completion id. */
-export function openOf(invocation: ModelInvocation): Map<number, JournalMessage> {
+export function pendingCommands(invocation: ModelInvocation): Map<number, JournalMessage> {
   const open = new Map<number, JournalMessage>();
   if (invocation.status === "completed") return open;
   for (const entry of invocation.journal) {
-    for (const id of idsOf(entry.message)) open.set(id, entry.message);
-    const answered = isNotification(entry) ? completionIdOf(entry.message) : undefined;
+    for (const id of claimedIds(entry.message)) open.set(id, entry.message);
+    const answered = isNotification(entry) ? getCompletionId(entry.message) : undefined;
     if (answered !== undefined) open.delete(answered);
   }
   return open;
@@ -76,12 +76,12 @@ const EDITABLE: ReadonlySet<number> = new Set([
  */
 export function withResult({ entries, unanswered }: Prefix, result: Result): Prefix | undefined {
   const command = entries.findLast((entry) => !isNotification(entry))?.message;
-  const type = command === undefined ? undefined : completionTypeOf(command.type);
+  const type = command === undefined ? undefined : getCompletionType(command.type);
   if (command === undefined || type === undefined || !EDITABLE.has(command.type)) return undefined;
-  const completionId = completionIdOf(command) ?? 0;
+  const completionId = getCompletionId(command) ?? 0;
   const told = entryOf({ type, completionId, result }, 0, { cause: "admin" });
   const at = entries.findLastIndex(
-    ({ message }) => message.type === type && completionIdOf(message) === completionId,
+    ({ message }) => message.type === type && getCompletionId(message) === completionId,
   );
   const isAnswered = !unanswered.has(completionId);
   return {
@@ -97,7 +97,7 @@ export function calleeOf(journal: readonly ModelEntry[], command: JournalMessage
   const told = journal
     .slice(at)
     .find(
-      (entry) => isNotification(entry) && completionIdOf(entry.message) === command.invocationIdCompletionId,
+      (entry) => isNotification(entry) && getCompletionId(entry.message) === command.invocationIdCompletionId,
     )?.message;
   return told !== undefined && "result" in told && told.result.kind === "invocation-id"
     ? told.result.id
@@ -105,10 +105,10 @@ export function calleeOf(journal: readonly ModelEntry[], command: JournalMessage
 }
 
 /** Returns the type of the completion that a command expects under this id. */
-export function answerType(command: JournalMessage, completionId: number) {
+export function completionType(command: JournalMessage, completionId: number) {
   const isCalleeId =
     "invocationIdCompletionId" in command && command.invocationIdCompletionId === completionId;
-  return isCalleeId ? MessageType.CallInvocationIdCompletion : completionTypeOf(command.type);
+  return isCalleeId ? MessageType.CallInvocationIdCompletion : getCompletionType(command.type);
 }
 
 export function hasSignal(invocation: ModelInvocation, index: number, from = 0): boolean {
@@ -160,10 +160,10 @@ export function prefixOf(
   const unanswered = new Map<number, JournalMessage>();
   const entries = journal.filter((entry, index) => {
     if (!isNotification(entry)) {
-      if (kept.has(entry)) for (const id of idsOf(entry.message)) unanswered.set(id, entry.message);
+      if (kept.has(entry)) for (const id of claimedIds(entry.message)) unanswered.set(id, entry.message);
       return kept.has(entry);
     }
-    const answered = completionIdOf(entry.message);
+    const answered = getCompletionId(entry.message);
     if (answered !== undefined) return unanswered.delete(answered);
     const isCancel = entry.message.type === MessageType.Signal && entry.message.index === CANCEL_SIGNAL;
     const isNote = entry.message.type === MessageType.Signal && entry.message.note !== undefined;

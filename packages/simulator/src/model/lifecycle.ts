@@ -10,10 +10,10 @@
  * - If the call tree spans partitions, a cancel or kill stops only the root immediately. Tasks stop the callees (`tasks.ts`).
  */
 
-import { isInputRefusal, type InvocationStatus } from "@holdfast/engine";
+import { isInputRejection, type InvocationStatus } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
-  completionIdOf,
+  getCompletionId,
   DAY,
   isCommandType,
   MessageType,
@@ -37,12 +37,12 @@ import {
 import { isDeadlineOf, setDeadline, withTimeoutReason } from "./deadlines.ts";
 import { createFailureHandler, takePosition } from "./failure-handlers.ts";
 import { isNeededForRestart } from "./failure-retention.ts";
-import { answerType, entryOf, openOf, signalsNamed } from "./journal.ts";
+import { completionType, entryOf, pendingCommands, signalsNamed } from "./journal.ts";
 import { allowsStart, areOpen, bucketsOf, countStart, setTimers, takesSlot } from "./limit-buckets.ts";
 import { handlerBucketFor } from "./limit-rules.ts";
 import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-turns.ts";
 import { remoteOwnerOf, send } from "./links.ts";
-import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { clampDueTime, findGroupMember, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { endRun } from "./schedule-state.ts";
 import {
   durationFor,
@@ -126,7 +126,7 @@ function run(state: ModelState, invocation: ModelInvocation): void {
     setDeadline(state, invocation, manifestOf(state, invocation)?.timeoutMs);
   invocation.status = "running";
   invocation.knownEntries = invocation.journal.length;
-  state.tell(invocation.id, `start ${startText(state, invocation)}`);
+  state.addEffect(invocation.id, `start ${startText(state, invocation)}`);
 }
 
 /** Postpones the attempt of an invocation that is about to be stopped. The invocation keeps its lock and its slots. */
@@ -182,7 +182,7 @@ export function notify(
 ): void {
   invocation.journal.push(entryOf(message, invocation.attempt, { cause }));
   if (invocation.status === "running")
-    state.tell(invocation.id, `deliver ${invocation.attempt} ${messageText(message)}`);
+    state.addEffect(invocation.id, `deliver ${invocation.attempt} ${messageText(message)}`);
   else if (isAwaited(invocation, message)) startAttempt(state, invocation);
 }
 
@@ -196,15 +196,15 @@ function isAwaited({ awaiting, journal }: ModelInvocation, message: Notification
 }
 
 /** Completes the command that is waiting under this completion id, if there still is one. */
-export function answer(
+export function completeCommand(
   state: ModelState,
   invocation: ModelInvocation,
   completionId: number,
   result: NotificationResult,
   cause = "",
 ): void {
-  const command = openOf(invocation).get(completionId);
-  const type = command === undefined ? undefined : answerType(command, completionId);
+  const command = pendingCommands(invocation).get(completionId);
+  const type = command === undefined ? undefined : completionType(command, completionId);
   if (type === undefined) return;
   invocation.targets.delete(completionId);
   state.clearTimers(isDeadlineOf(invocation, completionId));
@@ -243,13 +243,13 @@ function recordOutcome(state: ModelState, invocation: ModelInvocation, result: R
   if (target.kind === "exclusive") releaseLock(state, invocation);
   leaveGroup(state, invocation);
   if (target.kind === "run") closePromises(state, invocation);
-  state.tell(id, `completed ${resultText(result)}`);
+  state.addEffect(id, `completed ${resultText(result)}`);
   for (const { kind, id: subject, completionId: number } of invocation.waiters.splice(0)) {
     const to = remoteOwnerOf(state, subject);
     const waiting = state.invocations.get(subject);
     if (to !== undefined)
       send(state, to, { kind: "task", task: { kind, subject, source: id, number }, result });
-    else if (waiting?.targets.get(number) === id) answer(state, waiting, number, result, id);
+    else if (waiting?.targets.get(number) === id) completeCommand(state, waiting, number, result, id);
   }
   endRun(state, invocation);
   retain(state, invocation);
@@ -264,7 +264,7 @@ function startFailureHandler(state: ModelState, failed: ModelInvocation, cause: 
 
 /** Removes a completed invocation from its singleton group, and starts the call that replaces it. */
 function leaveGroup(state: ModelState, invocation: ModelInvocation): void {
-  const next = invocation.role === "active" ? memberOf(state, invocation, "next") : undefined;
+  const next = invocation.role === "active" ? findGroupMember(state, invocation, "next") : undefined;
   invocation.role = undefined;
   if (next === undefined) return;
   next.role = "active";
@@ -290,7 +290,7 @@ function closePromises(state: ModelState, { target }: ModelInvocation): void {
     const closed = promisesClosed(target);
     for (const { id, completionId } of promise.waiters.splice(0)) {
       const waiting = state.invocations.get(id);
-      if (waiting !== undefined) answer(state, waiting, completionId, closed, `promise ${name}`);
+      if (waiting !== undefined) completeCommand(state, waiting, completionId, closed, `promise ${name}`);
     }
   }
 }
@@ -306,9 +306,9 @@ export function promisesClosed({ service, key }: { readonly service: string; rea
  */
 function retain(state: ModelState, invocation: ModelInvocation): void {
   const until = (name: Parameters<typeof durationFor>[2]): number =>
-    latest(state.now + durationFor(state, invocation, name));
+    clampDueTime(state.now + durationFor(state, invocation, name));
   const isExtended = isNeededForRestart(invocation) && !isSet(state, invocation, "journalRetentionMs");
-  invocation.journalUntil = isExtended ? latest(state.now + 7 * DAY) : until("journalRetentionMs");
+  invocation.journalUntil = isExtended ? clampDueTime(state.now + 7 * DAY) : until("journalRetentionMs");
   const keyPeriod =
     invocation.target.kind === "run"
       ? "workflowRetentionMs"
@@ -335,10 +335,10 @@ export function expire(state: ModelState, invocation: ModelInvocation): boolean 
  * Returns true if the invocation has started any work. A restart counts as started, because it continues an earlier run. An
  * invocation whose input was rejected does not count.
  */
-export function hasBegun({ attempt, source, journal, result, restateVersion }: ModelInvocation): boolean {
+export function hasStarted({ attempt, source, journal, result, restateVersion }: ModelInvocation): boolean {
   const commands = journal.filter(({ message }) => isCommandType(message.type));
-  const isRefused = commands.length === 2 && isInputRefusal(result, restateVersion !== 0);
-  return (attempt > 0 && !isRefused) || source.kind === "restart";
+  const isRejected = commands.length === 2 && isInputRejection(result, restateVersion !== 0);
+  return (attempt > 0 && !isRejected) || source.kind === "restart";
 }
 
 /**
@@ -361,7 +361,7 @@ export function forgetInvocation(state: ModelState, invocation: ModelInvocation)
     return;
   }
   state.objects.delete(objectName(target));
-  if (hasBegun(invocation)) return;
+  if (hasStarted(invocation)) return;
   const object = state.object(target);
   for (const [name, promise] of promises)
     if (promise.result !== undefined) object.promises.set(name, { ...promise, waiters: [] });
@@ -372,7 +372,7 @@ export function forgetInvocation(state: ModelState, invocation: ModelInvocation)
 
 /** Returns the callees whose outcome the invocation is waiting for. */
 function callees(invocation: ModelInvocation): string[] {
-  const open = [...openOf(invocation)].filter(([, { type }]) => type === MessageType.Call);
+  const open = [...pendingCommands(invocation)].filter(([, { type }]) => type === MessageType.Call);
   return open.flatMap(([completionId]) => invocation.targets.get(completionId) ?? []);
 }
 
@@ -426,7 +426,9 @@ export function cancelOnly(
   const isDeadline = reason === "timeout" && invocation.isPastDeadline !== true;
   if (isDeadline) invocation.isPastDeadline = true;
   const isRepeated =
-    !isDeadline && invocation.cancel !== "none" && (invocation.id === by || !hasGoneOn(state, invocation));
+    !isDeadline &&
+    invocation.cancel !== "none" &&
+    (invocation.id === by || !hasOutlivedCancel(state, invocation));
   if (!isRepeated) {
     if (invocation.cancel === "none") invocation.cancel = "told";
     invocation.cancelledAt = state.now;
@@ -434,7 +436,7 @@ export function cancelOnly(
     notify(state, invocation, hasReason ? { ...CANCEL, reason } : CANCEL, "cancel");
   } else if (isRoot && usesRestateSdk(invocation)) {
     invocation.cancel = "held";
-    tellHeldCancel(state, invocation);
+    deliverHeldCancel(state, invocation);
   }
   if (invocation.status === "backing-off" || invocation.status === "paused") startAttempt(state, invocation);
   // Restate's SDKs cancel their callees themselves.
@@ -445,12 +447,12 @@ export function cancelOnly(
  * Delivers a deferred cancellation if possible. A Restate SDK handler receives a repeated cancellation only while it is
  * suspended and is not waiting for anything that could be part of its cleanup.
  */
-export function tellHeldCancel(state: ModelState, invocation: ModelInvocation): void {
+export function deliverHeldCancel(state: ModelState, invocation: ModelInvocation): void {
   const { awaiting, journal } = invocation;
   if (invocation.cancel !== "held" || invocation.status !== "suspended" || awaiting === undefined) return;
   const cleanUp = journal
     .slice(journal.findLastIndex(({ cause }) => cause === "cancel"))
-    .flatMap(({ message }) => (isCommandType(message.type) ? [completionIdOf(message)] : []));
+    .flatMap(({ message }) => (isCommandType(message.type) ? [getCompletionId(message)] : []));
   const isCleaningUp =
     awaiting.completions.some((id) => cleanUp.includes(id)) ||
     awaiting.signals.some((index) => index !== CANCEL_SIGNAL) ||
@@ -508,7 +510,7 @@ function killOnly(state: ModelState, invocation: ModelInvocation): void {
 }
 
 export function abort(state: ModelState, { id, status, attempt }: ModelInvocation): void {
-  if (status === "running") state.tell(id, `abort ${attempt}`);
+  if (status === "running") state.addEffect(id, `abort ${attempt}`);
 }
 
 const HOUR_MS = 3_600_000;
@@ -518,13 +520,13 @@ const HOUR_MS = 3_600_000;
  * the cancellation is at least an hour old, the invocation is running or suspended, and no step or call that it started
  * since the cancellation is still in flight.
  */
-function hasGoneOn({ now }: ModelState, invocation: ModelInvocation): boolean {
+function hasOutlivedCancel({ now }: ModelState, invocation: ModelInvocation): boolean {
   const { status, journal, cancelledAt = now } = invocation;
   if (!["suspended", "running"].includes(status) || now - cancelledAt < HOUR_MS) return false;
   const since = journal
     .slice(journal.findLastIndex(({ cause }) => cause === "cancel"))
     .map(({ message }) => message);
-  return ![...openOf(invocation).values()].some(
+  return ![...pendingCommands(invocation).values()].some(
     (command) =>
       since.includes(command) && (command.type === MessageType.Run || command.type === MessageType.Call),
   );
@@ -544,7 +546,7 @@ export function calleeToCancel(
   if (!isSpared(state, callee, task))
     return callee.cancel === "none" ||
       (reason === "timeout" && callee.isPastDeadline !== true) ||
-      hasGoneOn(state, callee)
+      hasOutlivedCancel(state, callee)
       ? callee
       : undefined;
   release(state, task, reason);
@@ -567,7 +569,7 @@ export function release(
       task: { kind: "call", subject: source, source: subject, number },
       result,
     });
-  else if (caller?.targets.get(number) === subject) answer(state, caller, number, result, subject);
+  else if (caller?.targets.get(number) === subject) completeCommand(state, caller, number, result, subject);
   if (forward(state, { task: { kind: "leave", subject, source, number } })) return;
   const waiters = state.invocations.get(subject)?.waiters ?? [];
   const index = waiters.findIndex(({ id, completionId }) => id === source && completionId === number);
@@ -584,6 +586,6 @@ export function endWait(state: ModelState, caller: ModelInvocation): void {
   if (ending?.isWaiting !== true) return;
   ending.isWaiting = false;
   state.clearTimers(({ id, kind }) => id === caller.id && kind === "ending");
-  if (typeof ending.next === "number") answer(state, caller, ending.next, { kind: "void" });
+  if (typeof ending.next === "number") completeCommand(state, caller, ending.next, { kind: "void" });
   else setEndingTimer(state, caller, 0);
 }

@@ -95,10 +95,13 @@ export function setTimers(state: ModelState, buckets: Iterable<string>): void {
     if (debt === undefined) continue;
     const rate = limitsOf(state, bucket).rate ?? debt.rate;
     const amount = owed(debt, rate);
-    const room = Math.max(0, rate.burst - 1 - holdersIn(state, bucket)) * rate.periodMs;
+    const capacity = Math.max(0, rate.burst - 1 - holdersIn(state, bucket)) * rate.periodMs;
     if (amount <= 0) state.debts.delete(bucket);
     else
-      debt.due = Math.min(debt.due, debt.at + Math.ceil((amount - (amount > room ? room : 0)) / rate.limit));
+      debt.due = Math.min(
+        debt.due,
+        debt.at + Math.ceil((amount - (amount > capacity ? capacity : 0)) / rate.limit),
+      );
   }
 }
 

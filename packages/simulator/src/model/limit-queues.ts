@@ -74,9 +74,9 @@ function weightOf(state: ModelState, place: string): number {
  * Updates the round-robin order. Call this whenever the tickets change. A place moves to the back when it gets its first
  * ticket or has used up its turn.
  */
-export function noteTurns(state: ModelState, served?: Ticket): void {
+export function updateRoundRobin(state: ModelState, served?: Ticket): void {
   const hadTurn = served?.places ?? [];
-  noteStreaks(state, served);
+  recordStreaks(state, served);
   const live = new Set(ticketsIn(state).flatMap((ticket) => livePlaces(state, ticket)));
   for (const place of state.turns.keys()) if (!live.has(place)) state.turns.delete(place);
   state.turnsTaken += 1;
@@ -88,7 +88,7 @@ export function noteTurns(state: ModelState, served?: Ticket): void {
   }
 }
 
-function noteStreaks(state: ModelState, served: Ticket | undefined): void {
+function recordStreaks(state: ModelState, served: Ticket | undefined): void {
   const { streaks } = state;
   const last = served?.places.at(-1);
   if (last !== undefined)

@@ -3,7 +3,7 @@
  * product's rows.
  */
 
-import type { LimitRule, LimitRuleChange, RecordBody, Target } from "@holdfast/engine";
+import type { LimitRule, LimitRuleChange, RecordBody, HandlerTarget } from "@holdfast/engine";
 import type { Queueing } from "@holdfast/protocol";
 
 import { Refused, type ModelState } from "./model-state.ts";
@@ -73,7 +73,10 @@ export function limitsOf(state: ModelState, bucket: string) {
 }
 
 /** Returns a call's most specific bucket under the handler rules, or undefined if none of those rules sets a limit. */
-export function handlerBucketFor(state: ModelState, { service, handler, key }: Target): string | undefined {
+export function handlerBucketFor(
+  state: ModelState,
+  { service, handler, key }: HandlerTarget,
+): string | undefined {
   const limiting = (bucket: string) =>
     rulesOf(state, bucket).find((rule) =>
       [rule.concurrency, rule.rate, rule.weight].some((each) => each !== undefined),
@@ -90,7 +93,7 @@ export function handlerBucketFor(state: ModelState, { service, handler, key }: T
  * Returns the queueing options of a call. Each option comes from the call itself, or else from the most specific rule that
  * sets it.
  */
-export function queueingFor(state: ModelState, target: Target, own: Queueing | undefined): Queueing {
+export function queueingFor(state: ModelState, target: HandlerTarget, own: Queueing | undefined): Queueing {
   const top = `${SERVICES}/${target.service}`;
   const buckets = [...scopeBuckets(target), top, `${top}/${target.handler}`, `${top}/=${target.key}`];
   const rules = buckets.flatMap((bucket) => rulesOf(state, bucket).reverse());

@@ -8,7 +8,7 @@ import {
   claimTicket,
   isAtHandler,
   nextTicket,
-  noteTurns,
+  updateRoundRobin,
   ownTicket,
   ticketsIn,
   type Ticket,
@@ -27,7 +27,7 @@ export function joinQueue(state: ModelState, invocation: ModelInvocation): void 
   invocation.status = "ready";
   invocation.linePosition = countArrival(state, ownTicket(invocation));
   invocation.readySince = state.turnsTaken;
-  noteTurns(state);
+  updateRoundRobin(state);
 }
 
 function countArrival(state: ModelState, ticket: Ticket): number {
@@ -42,7 +42,7 @@ export function leaveQueue(state: ModelState, invocation: ModelInvocation, hadTu
   endClaim(state, invocation, false);
   const ticket = ownTicket(invocation);
   invocation.readySince = undefined;
-  noteTurns(state, hadTurn ? ticket : undefined);
+  updateRoundRobin(state, hadTurn ? ticket : undefined);
 }
 
 /** Removes an invocation's claim from its queue, and then lets the place that the claim had parked rejoin the round-robin. */
@@ -51,9 +51,9 @@ function endClaim(state: ModelState, invocation: ModelInvocation, hadTurn: boole
   const [ticket] = claimTicket(invocation);
   if (claim === undefined || ticket === undefined) return;
   claim.isOver = true;
-  noteTurns(state, hadTurn && !claim.holdsSlots ? ticket : undefined);
+  updateRoundRobin(state, hadTurn && !claim.holdsSlots ? ticket : undefined);
   invocation.claim = undefined;
-  noteTurns(state);
+  updateRoundRobin(state);
   if (claim.holdsSlots) setTimers(state, scopeBuckets(target));
 }
 
@@ -77,13 +77,13 @@ function takeTurn(state: ModelState, ticket: Ticket): boolean {
       since: state.turnsTaken,
       isOver: false,
     };
-    noteTurns(state, ticket);
+    updateRoundRobin(state, ticket);
     setTimers(state, scopeBuckets(target));
     return false;
   }
   if (!isLate && claim !== undefined && !areOpen(state, prefixes(handlerBucket))) {
     invocation.claim = { ...claim, holdsSlots: true, since: state.turnsTaken };
-    noteTurns(state, ticket);
+    updateRoundRobin(state, ticket);
     setTimers(state, scopeBuckets(target));
     return false;
   }

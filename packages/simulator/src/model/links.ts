@@ -1,6 +1,6 @@
 /** Finds the partition that owns an invocation or a key, and sends messages to it. */
 
-import { partitionOfId, partitionOfPlace } from "@holdfast/engine";
+import { partitionOfId, routeToPartition } from "@holdfast/engine";
 
 import type { ObjectAddress } from "../object-name.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
@@ -18,7 +18,7 @@ export function remoteOwnerOfKey(
   { service, key, scope }: ObjectAddress,
 ): number | undefined {
   if (placement === undefined) return undefined;
-  const owner = partitionOfPlace(placement, scope ?? (placement.pinned.includes(service) ? service : key));
+  const owner = routeToPartition(placement, scope ?? (placement.pinned.includes(service) ? service : key));
   return owner === placement.partition ? undefined : owner;
 }
 

@@ -5,7 +5,7 @@
 
 import { encodeListRange, type AppendListCommand, type ReadListCommand } from "@holdfast/protocol";
 
-import { answer } from "./lifecycle.ts";
+import { completeCommand } from "./lifecycle.ts";
 import { Unacceptable, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { storedBytes, type ModelList } from "./stream-state.ts";
 
@@ -40,7 +40,7 @@ export function readList(state: ModelState, invocation: ModelInvocation, command
     !isEmpty && from >= command.cachedFrom && from < command.cachedTo && command.cachedTo <= length;
   const { cachedTo, cachedHash } = usesCache ? command : { cachedTo: 0, cachedHash: 0 };
   const range = { list: list?.id ?? 0, length, from, to, cachedTo, cachedHash, items: [], hash: 0 };
-  answer(state, invocation, command.completionId, { kind: "value", value: encodeListRange(range) });
+  completeCommand(state, invocation, command.completionId, { kind: "value", value: encodeListRange(range) });
 }
 
 /** Returns the lists that must be stored. */

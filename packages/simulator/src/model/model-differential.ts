@@ -1,6 +1,6 @@
 /** Runs the model and the product on the same records, and reports the first difference. */
 
-import type { Effect, LogRecord, Outcome, Tables } from "@holdfast/engine";
+import type { Effect, LogRecord, ApplyOutcome, Tables } from "@holdfast/engine";
 
 import {
   compare,
@@ -22,7 +22,12 @@ export class ModelDifferential {
    * given. Neither is available during a log replay. If `tables` is given, the affected invocations and objects are compared
    * too. `tables` must already reflect this record.
    */
-  apply(record: LogRecord, outcome?: Outcome, effects?: readonly Effect[], tables?: Tables): Difference[] {
+  apply(
+    record: LogRecord,
+    outcome?: ApplyOutcome,
+    effects?: readonly Effect[],
+    tables?: Tables,
+  ): Difference[] {
     const applied = this.model.apply(record);
     const differences: Difference[] = [];
     if (outcome !== undefined)

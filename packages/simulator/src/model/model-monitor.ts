@@ -3,8 +3,8 @@
  * tables.
  */
 
-import type { DurableFold, Step } from "../invariants/durable-fold.ts";
-import type { Judge, Monitor, RestFacts } from "../invariants/monitor.ts";
+import type { DurableState, AppliedRecord } from "../invariants/durable-fold.ts";
+import type { Checker, Monitor, FinalState } from "../invariants/monitor.ts";
 import type { WorldEvent } from "../invariants/world-event.ts";
 import { describeDifference, type Difference } from "./compare.ts";
 import { ModelDifferential } from "./model-differential.ts";
@@ -20,13 +20,13 @@ const SHOWN_MAX = 5;
 export class ModelMonitor implements Monitor {
   readonly ids: readonly string[] = [ID];
   readonly #differential = new ModelDifferential();
-  readonly #judge: Judge;
-  readonly #fold: DurableFold;
+  readonly #checker: Checker;
+  readonly #durable: DurableState;
 
-  /** `fold` is the state machine whose steps this monitor follows. */
-  constructor(judge: Judge, fold: DurableFold) {
-    this.#judge = judge;
-    this.#fold = fold;
+  /** `durable` is the state machine whose steps this monitor follows. */
+  constructor(checker: Checker, durable: DurableState) {
+    this.#checker = checker;
+    this.#durable = durable;
   }
 
   get state(): ModelState {
@@ -40,21 +40,28 @@ export class ModelMonitor implements Monitor {
   observe({ kind }: WorldEvent): void {
     if (kind !== "recovered" && kind !== "grown") return;
     this.#mustAgree(
-      this.#differential.compareAll(this.#fold.tables),
+      this.#differential.compareAll(this.#durable.tables),
       kind === "grown" ? "growth" : "startup",
     );
   }
 
-  follow({ record, outcome, effects }: Step): void {
-    this.#mustAgree(this.#differential.apply(record, outcome, effects, this.#fold.tables), record.body.kind);
+  follow({ record, outcome, effects }: AppliedRecord): void {
+    this.#mustAgree(
+      this.#differential.apply(record, outcome, effects, this.#durable.tables),
+      record.body.kind,
+    );
   }
 
-  atRest({ tables }: RestFacts): void {
+  atRest({ tables }: FinalState): void {
     this.#mustAgree(this.#differential.compareAll(tables), "the end of the run");
   }
 
   #mustAgree(differences: readonly Difference[], where: string): void {
-    const shown = (): string => differences.slice(0, SHOWN_MAX).map(describeDifference).join("; ");
-    this.#judge.holds(ID, differences.length === 0, () => `model and product differ at ${where}: ${shown()}`);
+    const formatted = (): string => differences.slice(0, SHOWN_MAX).map(describeDifference).join("; ");
+    this.#checker.holds(
+      ID,
+      differences.length === 0,
+      () => `model and product differ at ${where}: ${formatted()}`,
+    );
   }
 }

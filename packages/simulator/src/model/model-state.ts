@@ -5,17 +5,17 @@
 
 import {
   type CancelKey,
-  defaultFoldSettings,
+  defaultApplySettings,
   type AwaitingSet,
-  type FoldSettings,
-  type Inheritance,
+  type ApplySettings,
+  type RestartInheritance,
   type InvocationSource,
   type InvocationStatus,
   type LimitRule,
-  type NotRun,
+  type NotRunReason,
   type Placement,
-  type PlannedTime,
-  type Target,
+  type PlannedOccurrence,
+  type HandlerTarget,
 } from "@holdfast/engine";
 import type {
   CancelReason,
@@ -46,12 +46,12 @@ export type ModelEntry = {
 
 export type ModelInvocation = {
   readonly id: string;
-  readonly target: Target;
+  readonly target: HandlerTarget;
   readonly source: InvocationSource;
   readonly idempotencyKey: string | undefined;
   readonly inputHash: number;
   readonly seedId: string;
-  inherited: Inheritance | undefined;
+  inherited: RestartInheritance | undefined;
   isOutdated?: true;
   /** The number of entries that a restart copied from its original. */
   copiedEntries?: number;
@@ -216,7 +216,7 @@ export type ModelSchedule = {
   pause: { readonly reason: string | undefined } | undefined;
   ended: "over" | "undeclared" | "unreadable" | undefined;
   since: number;
-  next: PlannedTime | undefined;
+  next: PlannedOccurrence | undefined;
   /** The end times of earlier timings that still have occurrences that the server has not reported. */
   unsettled: number[];
   /** The time zone that the operator set. It is stored here while the schedule uses an interval instead of a cron expression. */
@@ -230,7 +230,7 @@ export type ModelTime = {
   readonly id?: string;
   readonly calendar?: number | undefined;
   kind?: "backfill" | "delayed" | "catch-up" | undefined;
-  state: "waiting" | "running" | "succeeded" | "failed" | "cancelled" | NotRun;
+  state: "waiting" | "running" | "succeeded" | "failed" | "cancelled" | NotRunReason;
 };
 
 /** An inclusive time range. */
@@ -285,7 +285,7 @@ export class ModelState {
   /** The partition's clock: the latest timestamp of any record. */
   now = 0;
   epoch = 0;
-  settings: FoldSettings = defaultFoldSettings;
+  settings: ApplySettings = defaultApplySettings;
   readonly invocations = new Map<string, ModelInvocation>();
   readonly objects = new Map<string, ModelObject>();
   readonly deployments = new Map<string, ModelDeployment>();
@@ -388,18 +388,18 @@ export class ModelState {
     for (const [number, timer] of this.timers) if (isMeant(timer)) this.timers.delete(number);
   }
 
-  tell(id: string, told: string): void {
+  addEffect(id: string, told: string): void {
     this.effects.push({ id, told });
   }
 }
 
 /** Clamps a due time to the representable range. */
-export function latest(at: number): number {
+export function clampDueTime(at: number): number {
   return Math.max(0, Math.min(at, Number.MAX_SAFE_INTEGER));
 }
 
 /** Returns the other call with this role that has the same handler, key, scope, limit key and group. */
-export function memberOf(
+export function findGroupMember(
   state: ModelState,
   invocation: ModelInvocation,
   role: ModelInvocation["role"] | "delayed",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ACTION_KINDS, defaultFoldSettings, objectKeyOf, type RecordBody } from "@holdfast/engine";
+import { ACTION_KINDS, defaultApplySettings, toObjectKey, type RecordBody } from "@holdfast/engine";
 import { MessageType, messageTypeName } from "@holdfast/protocol";
 import fc from "fast-check";
 
@@ -64,7 +64,7 @@ function sdkMessages(): string[] {
 }
 
 test("the model and the engine agree on rare cases: long outages, a propagated cancellation and a reused id", () => {
-  const settings = { retryPolicy: { ...defaultFoldSettings.retryPolicy, initialIntervalMs: 6_000 } };
+  const settings = { retryPolicy: { ...defaultApplySettings.retryPolicy, initialIntervalMs: 6_000 } };
   const w = new World({
     settings,
     services: [service("mail", ["send"]), workflow("flow", [])],
@@ -135,7 +135,7 @@ test("removing a run keeps the state of an idle key after the workflow has becom
   attempt.set("balance", "7");
   attempt.return("done");
   for (const id of runs) w.must({ kind: "purge", id, journalOnly: false });
-  const stateOf = (key) => w.tables.objects.get(objectKeyOf({ service: "flow", key }))?.state;
+  const stateOf = (key) => w.tables.objects.get(toObjectKey({ service: "flow", key }))?.state;
   assert.equal(stateOf("used")?.has("balance"), true);
   assert.equal(stateOf("unused"), undefined);
 });

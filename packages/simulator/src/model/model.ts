@@ -16,14 +16,14 @@ import { fireEnding, cancelCall } from "./callees.ts";
 import { changeConfiguration, type Detail } from "./configuration.ts";
 import { runStack } from "./deferred-stops.ts";
 import { emit, expireEvent, startBatch } from "./events.ts";
-import { answer, cancel, complete, startAttempt, startReady } from "./lifecycle.ts";
+import { completeCommand, cancel, complete, startAttempt, startReady } from "./lifecycle.ts";
 import { payDebt, setTimers } from "./limit-buckets.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
 import { patchState } from "./object-state.ts";
-import { act, expireAll, move } from "./operators.ts";
+import { applyAction, expireAll, move } from "./operators.ts";
 import { completePromise } from "./promises.ts";
 import { receive } from "./receive.ts";
-import { changeSchedule, followCode, tick } from "./schedules.ts";
+import { changeSchedule, syncDeclaredSchedules, tick } from "./schedules.ts";
 import { signal } from "./signals.ts";
 import { checkOutdated } from "./state-validation.ts";
 import { trim, trimStreams } from "./streams.ts";
@@ -48,7 +48,7 @@ export class Model {
     state.affected = new Set();
     try {
       const detail = applyBody(state, body) ?? undefined;
-      if (body.kind.endsWith("-deployment")) followCode(state);
+      if (body.kind.endsWith("-deployment")) syncDeclaredSchedules(state);
       if (detail?.unchanged !== true) keep(state, documents);
       return { outcome: { ok: true, detail }, effects: state.effects };
     } catch (error) {
@@ -120,7 +120,7 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "restart-slice":
       throw new Error("The model covers only restarts that fit into one slice");
     default:
-      return act(state, body);
+      return applyAction(state, body);
   }
 }
 
@@ -149,7 +149,8 @@ function fire(state: ModelState, key: string): void {
   if (timer.kind === "tasks") return runStack(state, { name: timer.id });
   const invocation = state.invocations.get(timer.id);
   if (invocation === undefined) return;
-  if (timer.kind === "sleep") answer(state, invocation, timer.completionId, { kind: "void" }, "timer");
+  if (timer.kind === "sleep")
+    completeCommand(state, invocation, timer.completionId, { kind: "void" }, "timer");
   else if (timer.kind === "ending") fireEnding(state, invocation);
   else if (timer.kind === "start") becomeDue(state, invocation);
   else if (timer.kind === "deadline" && timer.completionId === 0) cancel(state, invocation, "", "timeout");

@@ -1,6 +1,6 @@
 /** Builds the model's state of a new invocation. */
 
-import type { Inheritance, InvocationSource } from "@holdfast/engine";
+import type { RestartInheritance, InvocationSource } from "@holdfast/engine";
 import type { Queueing } from "@holdfast/protocol";
 
 import { seedOf } from "./inheritance.ts";
@@ -20,7 +20,7 @@ export type Submission = {
   readonly cancelKey?: ModelInvocation["cancelKey"];
   readonly seedId?: string;
   readonly sentBy?: string | undefined;
-  readonly inherited?: Inheritance | undefined;
+  readonly inherited?: RestartInheritance | undefined;
   readonly restateVersion?: number;
   readonly deployment?: string | undefined;
   readonly eventsAfter?: number;

@@ -7,7 +7,7 @@
 import type { RecordBody } from "@holdfast/engine";
 import { MessageType, type Command } from "@holdfast/protocol";
 
-import { answer } from "./lifecycle.ts";
+import { completeCommand } from "./lifecycle.ts";
 import {
   Refused,
   Unacceptable,
@@ -16,7 +16,7 @@ import {
   type ModelState,
 } from "./model-state.ts";
 import { serviceOf } from "./services.ts";
-import { noteWrite, stateFor } from "./state-validation.ts";
+import { recordWrite, stateFor } from "./state-validation.ts";
 
 type PatchState = Extract<RecordBody, { readonly kind: "patch-state" }>;
 type StateCommand = Extract<
@@ -49,8 +49,8 @@ const WRITES: ReadonlySet<number> = new Set([
 
 /** Rejects a state command that the handler's kind does not allow. */
 export function requireState({ target: { kind } }: ModelInvocation, { type }: Command): void {
-  const isRefused = (WRITES.has(type) && kind === "shared") || kind === "plain";
-  if (isRefused && (WRITES.has(type) || READS.has(type))) throw new Unacceptable("state-not-allowed", true);
+  const isRejected = (WRITES.has(type) && kind === "shared") || kind === "plain";
+  if (isRejected && (WRITES.has(type) || READS.has(type))) throw new Unacceptable("state-not-allowed", true);
 }
 
 export function accessState(
@@ -68,16 +68,16 @@ export function accessState(
       record();
       const value = stateFor(state, invocation).get(command.key);
       const result = value === undefined ? ({ kind: "void" } as const) : ({ kind: "value", value } as const);
-      return answer(state, invocation, command.completionId, result);
+      return completeCommand(state, invocation, command.completionId, result);
     }
     case MessageType.GetLazyStateKeys: {
       record();
       const keys = [...stateFor(state, invocation).keys()].sort();
-      return answer(state, invocation, command.completionId, { kind: "state-keys", keys });
+      return completeCommand(state, invocation, command.completionId, { kind: "state-keys", keys });
     }
     default:
       write(state, object, command, record);
-      return noteWrite(invocation, "key" in command ? command.key : undefined);
+      return recordWrite(invocation, "key" in command ? command.key : undefined);
   }
 }
 

@@ -7,10 +7,18 @@ import { isDetached } from "./call-state.ts";
 import { reschedule, waitFor } from "./calls.ts";
 import { cancelKeyFor } from "./cancel-keys.ts";
 import { requestEvent } from "./events.ts";
-import { carriedOver, heirOf } from "./inheritance.ts";
-import { calleeOf, isNotification, openOf, prefixOf, withResult } from "./journal.ts";
-import { abort, answer, endWait, expire, forgetInvocation, kill, startAttempt } from "./lifecycle.ts";
-import { latest, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { carriedOver, findSuccessor } from "./inheritance.ts";
+import { calleeOf, isNotification, pendingCommands, prefixOf, withResult } from "./journal.ts";
+import {
+  abort,
+  completeCommand,
+  endWait,
+  expire,
+  forgetInvocation,
+  kill,
+  startAttempt,
+} from "./lifecycle.ts";
+import { clampDueTime, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { awaitPromise } from "./promises.ts";
 import { madeProgress, pause as hold } from "./retry.ts";
 import { deploymentServing, requireVersion, serviceOf } from "./services.ts";
@@ -22,7 +30,7 @@ type RecordOf<Kind extends RecordBody["kind"]> = Extract<RecordBody, { readonly 
 const DAY_MS = 24 * 3_600_000;
 
 /** Applies an action record. */
-export function act(state: ModelState, record: ActionRecord) {
+export function applyAction(state: ModelState, record: ActionRecord) {
   switch (record.kind) {
     case "cancel":
       return cancelOne(state, record.id);
@@ -52,14 +60,14 @@ export function act(state: ModelState, record: ActionRecord) {
 }
 
 /** Returns an invocation that has started and not completed. Throws `Refused` otherwise. */
-function begun(state: ModelState, id: string): ModelInvocation {
+function requireStarted(state: ModelState, id: string): ModelInvocation {
   const invocation = state.live(id);
   if (invocation.attempt === 0) throw new Refused("invocation-not-started");
   return invocation;
 }
 
 function pause(state: ModelState, { id }: RecordOf<"pause">) {
-  const invocation = begun(state, id);
+  const invocation = requireStarted(state, id);
   if (invocation.status === "paused") return { unchanged: true };
   abort(state, invocation);
   hold(state, invocation);
@@ -68,7 +76,7 @@ function pause(state: ModelState, { id }: RecordOf<"pause">) {
 
 /** Resumes an invocation immediately and resets its failure counts. */
 function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
-  const invocation = begun(state, id);
+  const invocation = requireStarted(state, id);
   if (invocation.status === "running" || invocation.status === "ready") {
     if (deployment === undefined || deployment === invocation.deployment) return { unchanged: true };
     throw new Refused("invocation-runs-elsewhere");
@@ -117,9 +125,10 @@ function completeStep(
 ) {
   const invocation = state.live(id);
   if (invocation.status !== "paused") throw new Refused("invocation-not-paused");
-  if (openOf(invocation).get(completionId)?.type !== MessageType.Run) throw new Refused("step-not-open");
+  if (pendingCommands(invocation).get(completionId)?.type !== MessageType.Run)
+    throw new Refused("step-not-open");
   invocation.awaiting = undefined;
-  answer(state, invocation, completionId, result, "admin");
+  completeCommand(state, invocation, completionId, result, "admin");
   if (staysPaused) return undefined;
   madeProgress(invocation);
   return resume(state, { kind: "resume", id, deployment: undefined });
@@ -183,7 +192,8 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
       invocation.isSent = isDetached(old);
       invocation.copiedEntries = entries.length;
       invocation.hasRequestedDeployment = deployment !== undefined;
-      for (const [completionId, command] of unanswered) askAgain(state, invocation, completionId, command);
+      for (const [completionId, command] of unanswered)
+        reissueCommand(state, invocation, completionId, command);
     },
     deployment,
     restateVersion,
@@ -204,14 +214,14 @@ const WAITS_AGAIN: ReadonlySet<number> = new Set([
   MessageType.RequestEvent,
 ]);
 
-function askAgain(
+function reissueCommand(
   state: ModelState,
   invocation: ModelInvocation,
   completionId: number,
   command: JournalMessage,
 ): void {
   if (command.type === MessageType.Sleep) {
-    const due = latest(command.wakeUpAt);
+    const due = clampDueTime(command.wakeUpAt);
     state.setTimer({ kind: "sleep", id: invocation.id, completionId, due: [due, due] });
   } else if (command.type === MessageType.GetPromise) awaitPromise(state, invocation, command);
   else if (command.type === MessageType.RequestEvent) requestEvent(state, invocation, command);
@@ -260,18 +270,18 @@ export function expireAll(state: ModelState, { ids, budget }: RecordOf<"expire">
 }
 
 function removes(state: ModelState, invocation: ModelInvocation, budget: boolean): boolean {
-  const hasHeir = heirOf(state, invocation) !== undefined;
+  const hasSuccessor = findSuccessor(state, invocation) !== undefined;
   const { outlivesKey = false, journal, journalUntil, keptUntil } = invocation;
   if (outlivesKey && journal.length > 0 && journalUntil > state.now && !budget) {
     if (keptUntil > state.now || invocation.isKeyReleased === true) return false;
-    if (hasHeir) invocation.keptUntil = latest(state.now + DAY_MS);
+    if (hasSuccessor) invocation.keptUntil = clampDueTime(state.now + DAY_MS);
     else invocation.isKeyReleased = true;
     return false;
   }
   // A failure whose journal was purged after it had released its key is not due before its journal would have been.
   if (invocation.isKeyReleased === true && journalUntil > state.now && !budget) return false;
-  if (hasHeir && invocation.keptUntil <= state.now) {
-    invocation.keptUntil = latest(state.now + DAY_MS);
+  if (hasSuccessor && invocation.keptUntil <= state.now) {
+    invocation.keptUntil = clampDueTime(state.now + DAY_MS);
     invocation.journalUntil = invocation.keptUntil;
     const hadJournal = invocation.journal.length > 0;
     invocation.journal = [];
@@ -279,7 +289,8 @@ function removes(state: ModelState, invocation: ModelInvocation, budget: boolean
   }
   if (expire(state, invocation)) return true;
   if (!budget) return false;
-  const isStoodFor = hasHeir || invocation.idempotencyKey !== undefined || invocation.target.kind === "run";
+  const isStoodFor =
+    hasSuccessor || invocation.idempotencyKey !== undefined || invocation.target.kind === "run";
   if (!isStoodFor) forgetInvocation(state, invocation);
   else if (invocation.journal.length === 0) return false;
   invocation.journal = [];

@@ -15,7 +15,7 @@ import {
 
 import type { ObjectAddress } from "../object-name.ts";
 import { hasReleasedKey } from "./failure-retention.ts";
-import { answer, forgetInvocation, hasBegun, promisesClosed } from "./lifecycle.ts";
+import { completeCommand, forgetInvocation, hasStarted, promisesClosed } from "./lifecycle.ts";
 import { Refused, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { usesRestateSdk, serviceOf } from "./services.ts";
 import { engineFailure } from "./texts.ts";
@@ -39,18 +39,23 @@ export function accessPromise(
   const result = state.object(target).promises.get(name)?.result;
   const run = state.invocations.get(state.object(target).runId ?? "");
   // A run that was cancelled before it started has released its key.
-  const isClosed = run?.status === "completed" && hasBegun(run);
+  const isClosed = run?.status === "completed" && hasStarted(run);
   if (command.type === MessageType.CompletePromise) {
     if (result !== undefined)
-      return answer(state, invocation, completionId, engineFailure(409, "promise-already-completed"));
+      return completeCommand(
+        state,
+        invocation,
+        completionId,
+        engineFailure(409, "promise-already-completed"),
+      );
     // With Restate's SDKs, settling a promise after the workflow has completed is not an error.
     if (isClosed && !usesRestateSdk(invocation))
-      return answer(state, invocation, completionId, engineFailure(409, "workflow-completed"));
+      return completeCommand(state, invocation, completionId, engineFailure(409, "workflow-completed"));
     settle(state, target, name, command.result);
-    return answer(state, invocation, completionId, { kind: "void" });
+    return completeCommand(state, invocation, completionId, { kind: "void" });
   }
   if (command.type === MessageType.GetPromise) return awaitPromise(state, invocation, command);
-  answer(state, invocation, completionId, result ?? { kind: "void" });
+  completeCommand(state, invocation, completionId, result ?? { kind: "void" });
 }
 
 /** Completes the command with the promise's outcome, either immediately or when the promise is settled. */
@@ -61,8 +66,9 @@ export function awaitPromise(
 ): void {
   const { id, target } = invocation;
   const result = state.object(target).promises.get(name)?.result;
-  if (result !== undefined) answer(state, invocation, completionId, result);
-  else if (hasCompleted(state, target)) answer(state, invocation, completionId, promisesClosed(target));
+  if (result !== undefined) completeCommand(state, invocation, completionId, result);
+  else if (hasCompleted(state, target))
+    completeCommand(state, invocation, completionId, promisesClosed(target));
   else promiseOf(state, target, name).waiters.push({ id, completionId });
 }
 
@@ -92,7 +98,7 @@ function settle(state: ModelState, workflow: ObjectAddress, name: string, result
   promise.settledAt = state.now;
   for (const { id, completionId } of promise.waiters.splice(0)) {
     const waiting = state.invocations.get(id);
-    if (waiting !== undefined) answer(state, waiting, completionId, result, `promise ${name}`);
+    if (waiting !== undefined) completeCommand(state, waiting, completionId, result, `promise ${name}`);
   }
   const object = state.object(workflow);
   if (settledOf(object).length === 1) limitUnclaimed(state, object);
@@ -111,7 +117,7 @@ export function completePromise(state: ModelState, workflow: CompletePromise) {
   if (settled !== undefined) return { existed: true, unchanged: true, result: settled };
   // A run that was cancelled before it started has released its key.
   const run = state.invocations.get(runId ?? "");
-  if (run?.status === "completed" && hasBegun(run)) throw new Refused("workflow-completed");
+  if (run?.status === "completed" && hasStarted(run)) throw new Refused("workflow-completed");
   settle(state, workflow, name, result);
   return { existed: false, result };
 }

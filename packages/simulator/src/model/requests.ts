@@ -10,8 +10,8 @@
 import { MessageType, type Result } from "@holdfast/protocol";
 
 import { setCallDeadline } from "./deadlines.ts";
-import { entryOf, openOf } from "./journal.ts";
-import { answer } from "./lifecycle.ts";
+import { entryOf, pendingCommands } from "./journal.ts";
+import { completeCommand } from "./lifecycle.ts";
 import { requestOf, send } from "./links.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import type { MessageOf, Requester } from "./partition-state.ts";
@@ -38,11 +38,11 @@ export function applyReply(state: ModelState, { requester, id, alias, result }: 
   if (alias !== undefined) forwardStopsOf(state, alias);
   const sender = takeRequest(state, requester);
   if (sender !== undefined && (kind === "call" || kind === "send"))
-    noteCallee(state, sender, completionId, id);
+    recordCallee(state, sender, completionId, id);
   if (kind === "send") return;
   if (sender !== undefined && sender.status !== "completed") {
     if (result === undefined) sender.targets.set(resultId, id);
-    else answer(state, sender, resultId, result);
+    else completeCommand(state, sender, resultId, result);
   } else if (result === undefined) {
     forward(state, { task: { kind: "leave", subject: id, source: requester.id, number: resultId } });
   }
@@ -57,10 +57,10 @@ function takeRequest(state: ModelState, { id, request }: Requester): ModelInvoca
   return sender;
 }
 
-function noteCallee(state: ModelState, sender: ModelInvocation, completionId: number, id: string): void {
+function recordCallee(state: ModelState, sender: ModelInvocation, completionId: number, id: string): void {
   const result = { kind: "invocation-id", id } as const;
   const type = MessageType.CallInvocationIdCompletion;
-  if (sender.status !== "completed") answer(state, sender, completionId, result);
+  if (sender.status !== "completed") completeCommand(state, sender, completionId, result);
   else if (sender.journal.length > 0)
     sender.journal.push(entryOf({ type, completionId, result }, sender.attempt));
 }
@@ -73,6 +73,6 @@ export function applyResult(
 ): void {
   const waiter = state.invocations.get(subject);
   if (waiter?.targets.get(number) !== source || requestOf(waiter, number) !== undefined) return;
-  const isCall = openOf(waiter).get(number)?.type === MessageType.Call;
-  if (isCall === (kind === "call")) answer(state, waiter, number, result, source);
+  const isCall = pendingCommands(waiter).get(number)?.type === MessageType.Call;
+  if (isCall === (kind === "call")) completeCommand(state, waiter, number, result, source);
 }

@@ -10,7 +10,7 @@ import { CANCEL_SIGNAL, type AwaitingSet, type Failure, type RetryPolicy } from 
 import { failAfterCallees } from "./callees.ts";
 import { hasSignal } from "./journal.ts";
 import { startAttempt, stopRunning, stopWaiting } from "./lifecycle.ts";
-import { latest, type ModelInvocation, type ModelState, type Window } from "./model-state.ts";
+import { clampDueTime, type ModelInvocation, type ModelState, type Window } from "./model-state.ts";
 import { policyFor } from "./services.ts";
 import { closeExecutions } from "./streams.ts";
 
@@ -101,7 +101,7 @@ function retryAfter(
   invocation.isRetriedSoon = from <= SLOT_KEPT_MS;
   stopRunning(state, invocation, "backing-off");
   invocation.awaiting = awaiting;
-  const due: Window = [latest(state.now + from), latest(state.now + to)];
+  const due: Window = [clampDueTime(state.now + from), clampDueTime(state.now + to)];
   state.setTimer({ kind: "retry", id: invocation.id, completionId: 0, due });
 }
 

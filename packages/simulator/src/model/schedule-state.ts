@@ -25,13 +25,13 @@ export function overlay(settings: Record<string, unknown>, set: Partial<Schedule
   Object.assign(settings, set);
 }
 
-export function timesThat({ times }: ModelSchedule, state: ModelTime["state"]): ModelTime[] {
+export function timesInState({ times }: ModelSchedule, state: ModelTime["state"]): ModelTime[] {
   return times.filter((time) => time.state === state);
 }
 
 /** Returns the waiting occurrences in start order, with backfills last. */
 export function queueOf(schedule: ModelSchedule): ModelTime[] {
-  return timesThat(schedule, "waiting").toSorted(
+  return timesInState(schedule, "waiting").toSorted(
     (a, b) => Number(a.kind === "backfill") - Number(b.kind === "backfill"),
   );
 }
@@ -43,7 +43,7 @@ export function outcomeOf({ state }: ModelTime): "ran" | "waiting" | "skipped" |
 }
 
 export function dropWaiting(schedule: ModelSchedule, why: ModelTime["state"]): void {
-  for (const time of timesThat(schedule, "waiting")) time.state = why;
+  for (const time of timesInState(schedule, "waiting")) time.state = why;
 }
 
 /**
@@ -52,7 +52,8 @@ export function dropWaiting(schedule: ModelSchedule, why: ModelTime["state"]): v
  */
 export function arm(state: ModelState, schedule: ModelSchedule): void {
   const { name, next, ended } = schedule;
-  const isFree = timesThat(schedule, "waiting").length > 0 && timesThat(schedule, "running").length === 0;
+  const isFree =
+    timesInState(schedule, "waiting").length > 0 && timesInState(schedule, "running").length === 0;
   const due =
     isFree || (next === undefined && (ended === undefined || schedule.unsettled.length > 0))
       ? state.now

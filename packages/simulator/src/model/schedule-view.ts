@@ -1,9 +1,9 @@
 /** Converts schedules from the model and from the product's tables to comparable fields. */
 
-import { settingsOfSchedule, type ScheduleRow, type Tables } from "@holdfast/engine";
+import { scheduleSettings, type ScheduleRow, type Tables } from "@holdfast/engine";
 
 import type { ModelSchedule } from "./model-state.ts";
-import { outcomeOf, queueOf, settingsOf, timesThat } from "./schedule-state.ts";
+import { outcomeOf, queueOf, settingsOf, timesInState } from "./schedule-state.ts";
 
 type Parts = Readonly<Record<string, string | number | undefined>>;
 
@@ -18,7 +18,7 @@ export function modelScheduleParts(schedule: ModelSchedule): Parts {
     unsettled: schedule.unsettled.join(),
     ended: schedule.ended,
     paused: String(schedule.pause !== undefined),
-    running: timesThat(schedule, "running")
+    running: timesInState(schedule, "running")
       .map(({ id = "" }) => id)
       .toSorted()
       .join(),
@@ -45,7 +45,7 @@ export function scheduleRowParts({ schedules }: Tables, row: Readonly<ScheduleRo
       ),
     );
   return {
-    settings: sortedText(settingsOfSchedule(row)),
+    settings: sortedText(scheduleSettings(row)),
     since: row.since,
     next: row.next?.at,
     unsettled: (row.earlier ?? []).map(({ until }) => until).join(),

@@ -3,10 +3,10 @@
  * all times from the records.
  */
 
-import type { DueTime, RecordBody, ScheduleTick } from "@holdfast/engine";
+import type { DueOccurrence, RecordBody, ScheduleTick } from "@holdfast/engine";
 import {
   encodeValue,
-  flowOf,
+  pickFlowControl,
   MessageType,
   type Header,
   type Overlap,
@@ -16,9 +16,9 @@ import {
 import { entryOf } from "./journal.ts";
 import { cancel, kill } from "./lifecycle.ts";
 import { Refused, type ModelSchedule, type ModelState, type ModelTime } from "./model-state.ts";
-import { arm, dropWaiting, outcomeOf, overlay, queueOf, settingsOf, timesThat } from "./schedule-state.ts";
+import { arm, dropWaiting, outcomeOf, overlay, queueOf, settingsOf, timesInState } from "./schedule-state.ts";
 import { handlerOf, schemaStamp, serviceOf } from "./services.ts";
-import { existing, requirePlace, resolve, submit } from "./submit.ts";
+import { existing, requireCapacity, resolve, submit } from "./submit.ts";
 
 type Change = Extract<RecordBody, { readonly kind: "change-schedule" }>;
 type Unchanged = { readonly unchanged: true } | undefined;
@@ -59,7 +59,7 @@ export function changeSchedule(
       return setByOperator(state, schedule, set);
     }
     case "pause":
-      if (schedule.pause?.reason === change.reason && timesThat(schedule, "waiting").length === 0)
+      if (schedule.pause?.reason === change.reason && timesInState(schedule, "waiting").length === 0)
         return { unchanged: true };
       schedule.pause = { reason: change.reason };
       dropWaiting(schedule, "paused");
@@ -68,7 +68,7 @@ export function changeSchedule(
       if (schedule.pause === undefined && schedule.ended !== "unreadable") return { unchanged: true };
       if (schedule.pause !== undefined) schedule.resumedAt = state.now;
       schedule.pause = undefined;
-      if (schedule.ended === "unreadable") beginAnew(state, schedule);
+      if (schedule.ended === "unreadable") restartTiming(state, schedule);
       return undefined;
     case "delete":
       if (schedule.code !== undefined && schedule.ended !== "undeclared")
@@ -79,7 +79,7 @@ export function changeSchedule(
     case "run":
     case "backfill": {
       const leftOut: number[] = [];
-      const waiting = timesThat(schedule, "waiting").map(({ due }) => due);
+      const waiting = timesInState(schedule, "waiting").map(({ due }) => due);
       for (const time of change.times) {
         if (change.once === true && (waiting.includes(time.due) || hasRun(schedule, time)))
           leftOut.push(time.due);
@@ -93,7 +93,7 @@ export function changeSchedule(
   return undefined;
 }
 
-function hasRun({ times }: ModelSchedule, { due, covers }: DueTime): boolean {
+function hasRun({ times }: ModelSchedule, { due, covers }: DueOccurrence): boolean {
   if (covers === undefined) return false;
   return times.some(
     (time) => time.due === due && time.calendar === covers.calendar && outcomeOf(time) === "ran",
@@ -147,7 +147,7 @@ function change(state: ModelState, schedule: ModelSchedule, changed: Partial<Mod
   const hasOtherTimes = TIMING.some(
     (option) => JSON.stringify(before[option]) !== JSON.stringify(after[option]),
   );
-  if (hasOtherTimes && schedule.ended !== "undeclared") beginAnew(state, schedule);
+  if (hasOtherTimes && schedule.ended !== "undeclared") restartTiming(state, schedule);
 }
 
 /**
@@ -162,7 +162,7 @@ function endTiming({ now }: ModelState, schedule: ModelSchedule): void {
 }
 
 /** Starts new timing settings. An occurrence that is already due is kept. */
-function beginAnew(state: ModelState, schedule: ModelSchedule): void {
+function restartTiming(state: ModelState, schedule: ModelSchedule): void {
   endTiming(state, schedule);
   schedule.since = state.now;
   schedule.ended = undefined;
@@ -174,7 +174,7 @@ function beginAnew(state: ModelState, schedule: ModelSchedule): void {
  * Updates the declared schedules after a deployment change. Creates or updates those that the newest code declares, and ends
  * the others.
  */
-export function followCode(state: ModelState): void {
+export function syncDeclaredSchedules(state: ModelState): void {
   const declared = new Map<string, ScheduleSettings>();
   for (const { manifest } of state.deployments.values())
     for (const { name: service } of manifest.services)
@@ -185,7 +185,7 @@ export function followCode(state: ModelState): void {
     const [schedule, code] = [state.schedules.get(name), declared.get(name)];
     if (schedule === undefined) add(state, name, { code });
     else change(state, schedule, { code });
-    if (schedule?.ended === "undeclared") beginAnew(state, schedule);
+    if (schedule?.ended === "undeclared") restartTiming(state, schedule);
   }
   for (const name of [...state.schedules.keys()].toSorted()) {
     const schedule = state.schedules.get(name);
@@ -214,7 +214,7 @@ export function tick(state: ModelState, given: ScheduleTick): void {
   schedule.unsettled = schedule.unsettled.filter(
     (end) => schedule.next !== undefined && schedule.next.due <= end,
   );
-  letIn(state, schedule);
+  admitWaiting(state, schedule);
   if (problem !== undefined) schedule.times.push({ due: owed, state: "unreadable" });
   const excuse = (due: number): ModelTime["state"] | undefined => {
     if (schedule.ended === "undeclared") return "undeclared";
@@ -222,7 +222,7 @@ export function tick(state: ModelState, given: ScheduleTick): void {
   };
   for (let count = late?.count ?? 0; count > 0; count--)
     schedule.times.push({ due: late?.first ?? 0, state: excuse(late?.last ?? 0) ?? "late" });
-  if (afterOutage) for (const run of timesThat(schedule, "running")) run.kind ??= "delayed";
+  if (afterOutage) for (const run of timesInState(schedule, "running")) run.kind ??= "delayed";
   for (const time of times) {
     const why = excuse(time.due);
     if (why !== undefined) schedule.times.push({ due: time.due, state: why });
@@ -236,14 +236,14 @@ type Origin = "timer" | "outage" | "run" | "backfill";
 function offer(
   state: ModelState,
   schedule: ModelSchedule,
-  { due, id, covers }: DueTime,
+  { due, id, covers }: DueOccurrence,
   policy: Overlap | undefined,
   origin: Origin,
 ): void {
   const overlap = policy ?? "skip";
   const skips = overlap === "skip" || overlap === "queue-one";
   const rivals = (of: ModelTime["state"]): ModelTime[] =>
-    timesThat(schedule, of).filter(({ kind }) => {
+    timesInState(schedule, of).filter(({ kind }) => {
       if (origin === "run" || origin === "backfill") return true;
       return skips ? origin === "timer" && kind === undefined : kind !== "backfill";
     });
@@ -256,26 +256,26 @@ function offer(
   }
   const isRegularSkip = overlap === "skip" && origin === "timer";
   if (isRegularSkip && rivals("running").length > 0)
-    for (const time of timesThat(schedule, "waiting")) if (time.kind === "delayed") time.state = "overlap";
+    for (const time of timesInState(schedule, "waiting")) if (time.kind === "delayed") time.state = "overlap";
   const isInTheWay =
     skips && rivals("waiting").length + (overlap === "skip" ? rivals("running").length : 0) > 0;
   const kind = kindOf(schedule, overlap, origin);
   const isFull = (): boolean =>
-    timesThat(schedule, overlap === "allow" ? "running" : "waiting").filter(
+    timesInState(schedule, overlap === "allow" ? "running" : "waiting").filter(
       (other) => (other.kind === "backfill") === (kind === "backfill"),
     ).length >= RUNS_MAX;
   if (!isInTheWay && overlap !== "allow" && (origin === "timer" || origin === "outage") && isFull()) {
-    const oldest = timesThat(schedule, "waiting").find((other) => other.kind === "catch-up");
+    const oldest = timesInState(schedule, "waiting").find((other) => other.kind === "catch-up");
     if (oldest !== undefined) oldest.state = "backlog";
   }
   const outcome = isInTheWay ? "overlap" : isFull() ? "backlog" : "waiting";
   const time: ModelTime = { due, id, kind, calendar: covers?.calendar, state: outcome };
   schedule.times.push(time);
   if (time.state === "waiting" && overlap === "allow") begin(state, schedule, time);
-  else if (time.state === "waiting") letIn(state, schedule);
+  else if (time.state === "waiting") admitWaiting(state, schedule);
   // Only one regular occurrence waits for a delayed run. Later occurrences treat that run as an ordinary overlap.
   if (isRegularSkip)
-    for (const run of timesThat(schedule, "running")) if (run.kind !== "backfill") run.kind = undefined;
+    for (const run of timesInState(schedule, "running")) if (run.kind !== "backfill") run.kind = undefined;
 }
 
 function kindOf(schedule: ModelSchedule, overlap: Overlap, origin: Origin): ModelTime["kind"] {
@@ -292,9 +292,10 @@ function kindOf(schedule: ModelSchedule, overlap: Overlap, origin: Origin): Mode
 }
 
 /** Starts waiting occurrences as long as none is running. */
-function letIn(state: ModelState, schedule: ModelSchedule): void {
+function admitWaiting(state: ModelState, schedule: ModelSchedule): void {
   for (const time of queueOf(schedule))
-    if (time.state === "waiting" && timesThat(schedule, "running").length === 0) begin(state, schedule, time);
+    if (time.state === "waiting" && timesInState(schedule, "running").length === 0)
+      begin(state, schedule, time);
 }
 
 function begin(state: ModelState, schedule: ModelSchedule, time: ModelTime): void {
@@ -310,12 +311,12 @@ function begin(state: ModelState, schedule: ModelSchedule, time: ModelTime): voi
     const address = { service, handler, key };
     const target = {
       ...address,
-      kind: resolve(state, { ...address, ...flowOf(settings) }),
-      ...flowOf(settings),
+      kind: resolve(state, { ...address, ...pickFlowControl(settings) }),
+      ...pickFlowControl(settings),
     };
     time.state = existing(state, id, target) === undefined ? "running" : "exists";
     if (time.state === "exists") return;
-    requirePlace(state, target);
+    requireCapacity(state, target);
     const headers: Header[] = [
       ["x-holdfast-schedule", schedule.name],
       ["x-holdfast-due", iso],

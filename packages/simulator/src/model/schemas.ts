@@ -5,17 +5,17 @@
 
 import { MessageType, SCHEMA_SIGNAL, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
 
-import { roomOf } from "./journal-limits.ts";
+import { remainingCapacity } from "./journal-limits.ts";
 import { notify } from "./lifecycle.ts";
 import { Unacceptable, type ModelInvocation, type ModelState } from "./model-state.ts";
 
-export function noteSchema(
+export function recordSchemaResult(
   state: ModelState,
   invocation: ModelInvocation,
   { note, result }: ProposeSchemaNoteMessage,
 ): void {
   const undo = { type: MessageType.Run, completionId: 1, role: "undo" } as const;
-  const { entries, bytes } = roomOf(state, invocation, { next: undo, hasMargin: true });
+  const { entries, bytes } = remainingCapacity(state, invocation, { next: undo, hasMargin: true });
   if (entries <= 0 || bytes <= 0) throw new Unacceptable("journal-too-long", true);
   notify(state, invocation, { type: MessageType.Signal, index: SCHEMA_SIGNAL, note, result }, "handler");
 }

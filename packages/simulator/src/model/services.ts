@@ -52,7 +52,7 @@ export function schemaStamp(state: ModelState, target: ModelInvocation["target"]
 }
 
 /** Counts the in-flight invocations that are assigned to this deployment, whether or not they are pinned. */
-export function liveOn(state: ModelState, deployment: string): number {
+export function countInFlight(state: ModelState, deployment: string): number {
   return [...state.invocations.values()].filter(
     (each) => each.deployment === deployment && each.status !== "completed",
   ).length;
@@ -288,6 +288,6 @@ export function remove(state: ModelState, { id, force }: Remove): void {
   const isServing = [...newest(state.deployments.values()).values()].some(
     ({ deployment }) => deployment === id,
   );
-  if (!force && (isServing || liveOn(state, id) > 0)) throw new Refused("deployment-in-use");
+  if (!force && (isServing || countInFlight(state, id) > 0)) throw new Refused("deployment-in-use");
   state.deployments.delete(id);
 }

@@ -7,8 +7,8 @@
 import type { RecordBody } from "@holdfast/engine";
 import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
 
-import { heirOf } from "./inheritance.ts";
-import { roomOf } from "./journal-limits.ts";
+import { findSuccessor } from "./inheritance.ts";
+import { remainingCapacity } from "./journal-limits.ts";
 import { hasSignal } from "./journal.ts";
 import { cancel, notify } from "./lifecycle.ts";
 import { remoteOwnerOf, send } from "./links.ts";
@@ -57,7 +57,7 @@ export function passSignalsOn(state: ModelState, outdated: ModelInvocation, id: 
 
 function receiverOf(state: ModelState, id: string): string {
   const addressed = state.invocations.get(id);
-  return addressed === undefined ? id : (heirOf(state, addressed)?.id ?? id);
+  return addressed === undefined ? id : (findSuccessor(state, addressed)?.id ?? id);
 }
 
 /**
@@ -65,7 +65,7 @@ function receiverOf(state: ModelState, id: string): string {
  * send an unlimited number of them.
  */
 function isFull(state: ModelState, invocation: ModelInvocation): boolean {
-  const { entries, bytes } = roomOf(state, invocation);
+  const { entries, bytes } = remainingCapacity(state, invocation);
   return entries <= 0 || bytes <= 0;
 }
 

@@ -1,6 +1,6 @@
 /** Describes the start of an attempt, for comparison with the product. */
 
-import { openOf, recordedOn } from "./journal.ts";
+import { pendingCommands, recordedOn } from "./journal.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import { hasLazyState } from "./services.ts";
 import { stateFor } from "./state-validation.ts";
@@ -11,7 +11,7 @@ export function startText(state: ModelState, invocation: ModelInvocation): strin
   const { target, journal, attempt, deployment, failuresSinceCommand, stepFailures } = invocation;
   const isPlain = target.kind === "plain";
   const isPartial = isPlain || hasLazyState(state, invocation);
-  const steps = [...openOf(invocation)]
+  const steps = [...pendingCommands(invocation)]
     .map(([id]) => [id, stepFailures.get(id)?.failures ?? 0] as const)
     .filter(([, failures]) => failures > 0);
   const recorded = recordedOn(invocation);

@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { digestOf, digestOfKeys, endedByRequest, fingerprintOf, isAbortedRestart } from "@holdfast/engine";
+import {
+  digestStateValue,
+  digestStateKeys,
+  endedByRequest,
+  callFingerprint,
+  isAbortedRestart,
+} from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import { bytesOf, object, parseAddress, service, workflow } from "../../../engine/src/testing/handlers.ts";
@@ -23,7 +29,11 @@ const PAY = "account/ada/pay";
 
 const newWorld = () => new World({ services, historic: true, watcher: modelWatcher() });
 const rowOf = (world, id) => world.tables.invocations.get(id);
-const balance = (text) => ({ kind: "value", name: "balance", digest: digestOf(text && bytesOf(text)) });
+const balance = (text) => ({
+  kind: "value",
+  name: "balance",
+  digest: digestStateValue(text && bytesOf(text)),
+});
 const expecting = (expected, rereads = false, earlier = []) => ({
   ...NOTHING,
   state: { expected: [expected], rereads, earlier },
@@ -43,7 +53,7 @@ function restart(world, id, newId, inherited) {
 
 function inheritedCall(address, fields, command = {}) {
   const call = { type: MessageType.Call, ...parseAddress(address), parameter: bytesOf("before"), ...command };
-  return { ...fingerprintOf(call), takesAnyInput: false, inherited: NOTHING, ...fields };
+  return { ...callFingerprint(call), takesAnyInput: false, inherited: NOTHING, ...fields };
 }
 
 const append = (attempt) => attempt.send({ type: MessageType.AppendList, key: "log", items: [bytesOf("1")] });
@@ -51,7 +61,7 @@ const append = (attempt) => attempt.send({ type: MessageType.AppendList, key: "l
 for (const [expected, change, name] of [
   [balance(undefined), (attempt) => attempt.set("balance", "10"), '"balance"'],
   [
-    { kind: "keys", name: "", digest: digestOfKeys([]) },
+    { kind: "keys", name: "", digest: digestStateKeys([]) },
     (attempt) => attempt.set("a", "1"),
     "the set of keys",
   ],

@@ -1,6 +1,6 @@
 /** Models the validation of inherited state at the lock (docs/reference/restarts.md). */
 
-import { digestOf, digestOfKeys, type ExpectedState } from "@holdfast/engine";
+import { digestStateValue, digestStateKeys, type ExpectedState } from "@holdfast/engine";
 
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 
@@ -10,9 +10,10 @@ export function checkOutdated(state: ModelState, invocation: ModelInvocation): b
   if (inherited?.state === undefined || attempt > 0) return false;
   const object = state.object(target);
   const differs = (expected: ExpectedState): boolean => {
-    if (expected.kind === "keys") return expected.digest !== digestOfKeys(object.state.keys());
+    if (expected.kind === "keys") return expected.digest !== digestStateKeys(object.state.keys());
     if (expected.kind === "value" && expected.digest === "" && object.lists.has(expected.name)) return true;
-    if (expected.kind === "value") return expected.digest !== digestOf(object.state.get(expected.name));
+    if (expected.kind === "value")
+      return expected.digest !== digestStateValue(object.state.get(expected.name));
     const list = object.lists.get(expected.name);
     return expected.length !== (list?.items.length ?? 0) || ![0, list?.id].includes(expected.id);
   };
@@ -37,7 +38,7 @@ export function stateFor(state: ModelState, { inherited, target }: ModelInvocati
   return new Map([...current, ...restored]);
 }
 
-export function noteWrite(invocation: ModelInvocation, key: string | undefined): void {
+export function recordWrite(invocation: ModelInvocation, key: string | undefined): void {
   const { inherited } = invocation;
   if (inherited?.state?.earlier === undefined) return;
   const earlier = key === undefined ? [] : inherited.state.earlier.filter(({ name }) => name !== key);

@@ -1,6 +1,6 @@
 /** The model's state of streams, lists and events. */
 
-import type { NewEvent, SequenceEntry, Target } from "@holdfast/engine";
+import type { NewEvent, SequenceEntry, HandlerTarget } from "@holdfast/engine";
 
 export type ModelStreamEntry = SequenceEntry & { readonly at: number };
 
@@ -33,7 +33,11 @@ export type ModelEvent = {
 
 export type ModelEventWait = { readonly topic: string; readonly id: string; readonly completionId: number };
 
-export type ModelBatch = { readonly id: string; readonly target: Target; readonly events: ModelEvent[] };
+export type ModelBatch = {
+  readonly id: string;
+  readonly target: HandlerTarget;
+  readonly events: ModelEvent[];
+};
 
 /** The number of event positions in one millisecond. */
 export const POSITIONS_PER_MS = 256;

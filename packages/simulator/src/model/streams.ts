@@ -10,10 +10,10 @@
  * The limits on the number of streams and writers are not modeled.
  */
 
-import { defaultFoldSettings, streamKey, type RecordBody, type SequenceEntry } from "@holdfast/engine";
+import { defaultApplySettings, streamKey, type RecordBody, type SequenceEntry } from "@holdfast/engine";
 import {
-  cancelReasonOf,
-  flowProblem,
+  readCancelReason,
+  flowControlProblem,
   STREAM_ITEM_BYTES_MAX,
   STREAM_RETENTION_MS_MIN,
   streamNameProblem,
@@ -21,7 +21,13 @@ import {
   type StreamWrite,
 } from "@holdfast/protocol";
 
-import { latest, Unacceptable, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
+import {
+  clampDueTime,
+  Unacceptable,
+  violation,
+  type ModelInvocation,
+  type ModelState,
+} from "./model-state.ts";
 import { storedBytes, type ModelStream, type ModelStreamEntry } from "./stream-state.ts";
 
 const PAGE_ENTRIES = 256;
@@ -38,7 +44,7 @@ export function write(
 ): void {
   if (items.some(({ length }) => length > STREAM_ITEM_BYTES_MAX))
     throw new Unacceptable("message-too-large", true);
-  if ((streamNameProblem(name) ?? flowProblem(scope === "" ? {} : { scope })) !== undefined)
+  if ((streamNameProblem(name) ?? flowControlProblem(scope === "" ? {} : { scope })) !== undefined)
     throw violation();
   record();
   if (items.length === 0) return;
@@ -105,7 +111,7 @@ export function endStreams(state: ModelState, invocation: ModelInvocation, resul
 
 function outcomeOf({ cancel }: ModelInvocation, result: Result): SequenceEntry["kind"] {
   if (result.kind !== "failure") return "succeeded";
-  const reason = cancelReasonOf(result.failure);
+  const reason = readCancelReason(result.failure);
   if (reason !== undefined) return ["request", "caller", "callee"].includes(reason) ? "cancelled" : "failed";
   const { code, message } = result.failure;
   const isRequested =
@@ -129,7 +135,7 @@ function append(
     else stream.pages.push([entry]);
     stream.entries.push(entry);
   }
-  state.tell(key, `written ${stream.createdAt} ${stream.entries.length}`);
+  state.addEffect(key, `written ${stream.createdAt} ${stream.entries.length}`);
   const timer = [...state.timers.values()].find(({ id }) => id === key);
   if (timer !== undefined && (timer.due[0] <= state.now || !isTooLarge(state, stream))) return;
   state.clearTimers(({ id }) => id === key);
@@ -170,7 +176,7 @@ export function trimStreams(
 }
 
 function setTimer(state: ModelState, key: string, stream: ModelStream): void {
-  const due = latest(removalTime(state, stream));
+  const due = clampDueTime(removalTime(state, stream));
   state.setTimer({ kind: "stream", id: key, completionId: 0, due: [due, due] });
 }
 
@@ -180,12 +186,12 @@ function removalTime(state: ModelState, stream: ModelStream): number {
 }
 
 function retentionOf({ settings }: ModelState, { retentionMs }: ModelStream): number {
-  const { streamRetentionMs } = { ...defaultFoldSettings, ...settings };
+  const { streamRetentionMs } = { ...defaultApplySettings, ...settings };
   return Math.max(retentionMs || streamRetentionMs, STREAM_RETENTION_MS_MIN);
 }
 
 function isTooLarge({ settings }: ModelState, { pages, bytesMax }: ModelStream): boolean {
-  const { streamBytesMax } = { ...defaultFoldSettings, ...settings };
+  const { streamBytesMax } = { ...defaultApplySettings, ...settings };
   return pages.length > 1 && sizeOf(pages.flat()) > (bytesMax || streamBytesMax);
 }
 

@@ -4,7 +4,7 @@
  * a size limit. The corresponding engine tests are `workflow.test.ts` and `locks.test.ts` in `rules/`.
  */
 
-import { isHashOf, type RecordBody } from "@holdfast/engine";
+import { matchesJsonHash, type RecordBody } from "@holdfast/engine";
 import { decodeMessage, MessageType, ProtocolError, type InputCommand } from "@holdfast/protocol";
 
 import type { ObjectAddress } from "../object-name.ts";
@@ -14,8 +14,8 @@ import { cancelIfMatched } from "./cancel-on.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { hasReleasedKey } from "./failure-retention.ts";
 import { entryOf } from "./journal.ts";
-import { forgetInvocation, hasBegun } from "./lifecycle.ts";
-import { latest, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { forgetInvocation, hasStarted } from "./lifecycle.ts";
+import { clampDueTime, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { newInvocation, type Submission } from "./new-invocation.ts";
 import { handlerOf, isStrict, schemaStamp, serviceOf } from "./services.ts";
 
@@ -52,7 +52,7 @@ export function existing(
   const known = withKeyOf(state, id, target);
   if (known !== undefined && hasReleasedKey(state, known)) return undefined;
   if (known?.restartedAs !== undefined && state.settings.edition >= 8) return known;
-  return known?.status === "completed" && !hasBegun(known) && known.isReplaced !== true ? undefined : known;
+  return known?.status === "completed" && !hasStarted(known) && known.isReplaced !== true ? undefined : known;
 }
 
 function withKeyOf(state: ModelState, id: string, target: Invoke["target"]): ModelInvocation | undefined {
@@ -80,12 +80,12 @@ export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
   stopUnstarted(state, existing(state, id, target));
   const known = existing(state, id, target);
   if (known !== undefined) {
-    const isSameInput = known.inputHash === inputHash || isHashOf(known.inputHash, input.value);
+    const isSameInput = known.inputHash === inputHash || matchesJsonHash(known.inputHash, input.value);
     if (idempotencyKey !== undefined && !isSameInput && isStrict(state, target))
       throw new Refused("idempotency-conflict");
     return { id: known.id, existed: true, result: known.result };
   }
-  requirePlace(state, target);
+  requireCapacity(state, target);
   const journal = [entryOf(input, 0, { cause: schemaStamp(state, target) })];
   submit(state, {
     id,
@@ -124,7 +124,7 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
 
 export function schedule(state: ModelState, invocation: ModelInvocation, startAt: number): void {
   const { id } = invocation;
-  const due = latest(startAt);
+  const due = clampDueTime(startAt);
   invocation.dueAt = startAt;
   state.setTimer({ kind: "start", id, completionId: 0, due: [due, due] });
 }
@@ -133,7 +133,7 @@ export function schedule(state: ModelState, invocation: ModelInvocation, startAt
  * Rejects a new call, even a delayed one, if the inbox is full. The limit does not apply to invocations that were already
  * accepted, to restarts, or to calls from the lock holder or from an invocation that the lock holder is waiting for.
  */
-export function requirePlace(
+export function requireCapacity(
   state: ModelState,
   target: Invoke["target"],
   isAwaitedBy: (holder: ModelInvocation) => boolean = () => false,

@@ -5,7 +5,7 @@
 
 import { isSpared, modeOf } from "./call-state.ts";
 import { hasCancelEvent } from "./cancel-keys.ts";
-import { openOf } from "./journal.ts";
+import { pendingCommands } from "./journal.ts";
 import { remoteOwnerOf, requestOf, send } from "./links.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import type { MessageOf, ModelTask } from "./partition-state.ts";
@@ -57,7 +57,7 @@ export function stopsOf(kind: Stop, caller: ModelInvocation, callees: readonly s
  */
 export function leavesOf(state: ModelState, waiter: ModelInvocation): Task[] {
   if (state.placement === undefined) return [];
-  return [...openOf(waiter).keys()].flatMap((number) => {
+  return [...pendingCommands(waiter).keys()].flatMap((number) => {
     const subject = waiter.targets.get(number);
     if (subject === undefined || remoteOwnerOf(state, subject) === undefined) return [];
     return requestOf(waiter, number) === undefined

@@ -9,7 +9,7 @@ import {
 } from "@holdfast/protocol";
 
 /** A placeholder for message text whose wording the model does not predict. */
-export const ANY_WORDS = "…";
+export const ANY_TEXT = "…";
 
 const decoder = new TextDecoder();
 

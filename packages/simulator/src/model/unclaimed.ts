@@ -4,7 +4,7 @@
  */
 
 import { objectName } from "../object-name.ts";
-import { latest, type ModelObject, type ModelPromise, type ModelState } from "./model-state.ts";
+import { clampDueTime, type ModelObject, type ModelPromise, type ModelState } from "./model-state.ts";
 import { workflowRetention } from "./services.ts";
 
 export function settledOf({ promises }: ModelObject) {
@@ -19,7 +19,7 @@ const DAY_MS = 86_400_000;
  */
 function expiresAt(state: ModelState, { address }: ModelObject, { settledAt }: ModelPromise): number {
   const retention = workflowRetention(state, address.service);
-  return latest(settledAt + (retention === 0 ? DAY_MS : retention));
+  return clampDueTime(settledAt + (retention === 0 ? DAY_MS : retention));
 }
 
 /** Sets a timer for the earliest expiry among the unclaimed promises. */

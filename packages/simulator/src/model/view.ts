@@ -19,7 +19,7 @@ import { decodeMessage, MessageType, type JournalMessage } from "@holdfast/proto
 
 import { documentRows } from "../../../engine/src/testing/dump.ts";
 import { objectName } from "../object-name.ts";
-import { openOf, recordedOn } from "./journal.ts";
+import { pendingCommands, recordedOn } from "./journal.ts";
 import { bucketsOf, slotsTakenIn } from "./limit-buckets.ts";
 import { ticketsIn } from "./limit-queues.ts";
 import { SCOPES, SERVICES } from "./limit-rules.ts";
@@ -33,7 +33,7 @@ import {
 } from "./model-state.ts";
 import { modelPartitionParts, partitionRowParts } from "./partition-view.ts";
 import { modelScheduleParts, scheduleRowParts } from "./schedule-view.ts";
-import { liveOn } from "./services.ts";
+import { countInFlight } from "./services.ts";
 import { topicName } from "./stream-state.ts";
 import { modelStreamParts, streamRowParts } from "./stream-view.ts";
 import { messageText, resultText, textOf } from "./texts.ts";
@@ -76,7 +76,7 @@ const KINDS: ReadonlyMap<number, string> = new Map([
 export function viewInvocation(state: ModelState, invocation: ModelInvocation): Fields {
   const { id, status, result, journal, seedId } = invocation;
   const isLive = status !== "completed";
-  const open = [...openOf(invocation)].map(([completionId, command]) => {
+  const open = [...pendingCommands(invocation)].map(([completionId, command]) => {
     const request = requestOf(invocation, completionId);
     if (request?.completionId === completionId) return `${completionId} remote ${request.target} 0`;
     const failures = invocation.stepFailures.get(completionId)?.failures ?? 0;
@@ -282,7 +282,7 @@ export function viewModel(state: ModelState): View {
   for (const [number, timer] of state.timers)
     view.set(...timerView(timer.kind === "tasks" ? { ...timer, id: String(number) } : timer));
   for (const { id, url, revisions, overrides } of state.deployments.values())
-    view.set(`deployment ${id}`, deploymentView(url, revisions, overrides, liveOn(state, id)));
+    view.set(`deployment ${id}`, deploymentView(url, revisions, overrides, countInFlight(state, id)));
   for (const [pattern, rule] of state.limitRules) view.set(`limit rule ${pattern}`, ruleView(rule));
   for (const [name, schedule] of state.schedules)
     view.set(`schedule ${name}`, fields(modelScheduleParts(schedule)));

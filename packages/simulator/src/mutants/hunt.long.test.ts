@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { SHARD, SHARDS } from "../testing/shard.ts";
-import { hunt, isRare } from "./hunt.ts";
+import { detectMutant, isRare } from "./hunt.ts";
 import { mutants } from "./mutants.ts";
 
 // Rare bugs are skipped here. `npm run sim:mutants` includes them.
 for (const [index, mutant] of mutants.filter((each) => !isRare(each)).entries()) {
   if (index % SHARDS !== SHARD - 1) continue;
   it(`the simulator finds the seeded bug ${mutant.name}`, async () => {
-    assert.ok(await hunt(mutant), `no seed fails. ${mutant.breaks}`);
+    assert.ok(await detectMutant(mutant), `no seed fails. ${mutant.breaks}`);
   });
 }

@@ -16,7 +16,7 @@ import { runBatch } from "../batch/batch.ts";
 import { MAIN } from "../batch/simulate.ts";
 import { runTrapped } from "../batch/worker.ts";
 import { failureOfHistory } from "../model/histories.ts";
-import { CLUSTER } from "../world/cluster/cluster-plan.ts";
+import { CLUSTER_PREFIX } from "../world/cluster/cluster-plan.ts";
 import type { Mutant } from "./mutant.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { mutants } from "./mutants.ts";
@@ -26,40 +26,40 @@ const SEEDS_MAX = 500;
 /** A bug counts as rare if detecting it took more seeds than this. */
 const SEEDS_OF_COMMON_MAX = 20;
 const HISTORIES_MAX = 200;
-const FOLD = /^packages\/engine\/src\/(rules|records)\//;
+const STATE_MACHINE = /^packages\/engine\/src\/(rules|records)\//;
 const VERDICT = /^(?:all invariants held|FAILED (.*))$/;
 const FIRST_SEEDS = new URL("first-seeds.json", import.meta.url);
 const REGRESSIONS = new URL("../../regressions/", import.meta.url);
 
-export type HuntOptions = {
+export type MutationOptions = {
   /** Selects only the bugs whose name contains this string. */
   readonly only?: string | undefined;
   /** If true, records the seed that detected each bug in `first-seeds.json`. */
   readonly write?: boolean;
 };
 
-export type Found = {
+export type Detection = {
   /** The number of the seed, or `undefined` if a plan or a history detected the bug. */
   readonly number: number | undefined;
   /** The failing run and the first line of its message. */
   readonly text: string;
 };
 
-export async function huntMutants({ only = "", write = false }: HuntOptions): Promise<number> {
+export async function testMutants({ only = "", write = false }: MutationOptions): Promise<number> {
   const chosen = mutants.filter(({ name }) => name.includes(only));
   if (chosen.length === 0) throw new OptionError(`No mutant has a name that contains "${only}"`);
   let count = 0;
   for (const mutant of chosen) {
-    const found = await hunt(mutant);
+    const found = await detectMutant(mutant);
     console.log(`${mutant.name}: ${found?.text ?? `NOT FOUND. ${mutant.breaks}`}`);
     if (found !== undefined) count += 1;
-    if (write && found?.number !== undefined) noteFirstSeed(mutant, found.number);
+    if (write && found?.number !== undefined) recordFirstSeed(mutant, found.number);
   }
   console.log(`${count} of ${chosen.length} found`);
   return count === chosen.length ? 0 : 1;
 }
 
-export async function hunt(mutant: Mutant): Promise<Found | undefined> {
+export async function detectMutant(mutant: Mutant): Promise<Detection | undefined> {
   return (await byPlan(mutant)) ?? (await byHistories(mutant)) ?? (await bySeeds(mutant));
 }
 
@@ -72,15 +72,15 @@ export function isRare({ name }: Mutant): boolean {
 }
 
 /** Tries to detect a bug with its regression plan. `simulator.process.test.ts` checks that the plans pass without their bugs. */
-async function byPlan({ name }: Mutant): Promise<Found | undefined> {
+async function byPlan({ name }: Mutant): Promise<Detection | undefined> {
   const file = fileURLToPath(new URL(`${name}.json`, REGRESSIONS));
   if (!existsSync(file)) return undefined;
   const message = await failureWith(name, ["--plan", file, "--trace"]);
   return message === undefined ? undefined : { number: undefined, text: `regression plan: ${message}` };
 }
 
-async function byHistories({ name, file, theme }: Mutant): Promise<Found | undefined> {
-  if (!FOLD.test(file) || name in firstSeeds()) return undefined;
+async function byHistories({ name, file, theme }: Mutant): Promise<Detection | undefined> {
+  if (!STATE_MACHINE.test(file) || name in firstSeeds()) return undefined;
   // Histories have one partition, and are compared with the model, which has no slices.
   if (["slices", "backlog", "partitions"].includes(theme ?? "")) return undefined;
   const themed = theme === undefined ? [] : ["--theme", theme];
@@ -99,10 +99,10 @@ async function failureWith(name: string, options: readonly string[]): Promise<st
   return message;
 }
 
-async function bySeeds(mutant: Mutant): Promise<Found | undefined> {
+async function bySeeds(mutant: Mutant): Promise<Detection | undefined> {
   // Cluster bugs can be detected only by seeds with several servers.
   const themed = mutant.theme === undefined ? "mutants" : `${mutant.theme}-mutants`;
-  const base = clusterMutants.includes(mutant) ? `${CLUSTER}mutants` : themed;
+  const base = clusterMutants.includes(mutant) ? `${CLUSTER_PREFIX}mutants` : themed;
   const first = firstSeeds()[mutant.name] ?? 0;
   const share = { main: MAIN, base, seeds: first + SEEDS_MAX, seconds: Number.MAX_SAFE_INTEGER, jobs: 1 };
   const { failures } = await runBatch({
@@ -135,7 +135,7 @@ function firstSeeds(): Record<string, number> {
   return JSON.parse(readFileSync(FIRST_SEEDS, "utf8")) as Record<string, number>;
 }
 
-function noteFirstSeed(mutant: Mutant, number: number): void {
+function recordFirstSeed(mutant: Mutant, number: number): void {
   const seeds = { ...firstSeeds(), [mutant.name]: number };
   const inOrder = Object.fromEntries(mutants.map(({ name }) => [name, seeds[name]]));
   writeFileSync(FIRST_SEEDS, `${JSON.stringify(inOrder, undefined, 2)}\n`);

@@ -8,7 +8,7 @@ export const backlogMutants: readonly Mutant[] = [
     theme: "backlog",
     breaks: "The backlog keeps the key of a timer that has fired, so no further slice is scheduled.",
     file: "packages/engine/src/rules/backlog-drain.ts",
-    find: 'fold.tables.editBacklog().timer = "";',
+    find: 'context.tables.editBacklog().timer = "";',
     replace: "",
   },
   {
@@ -16,7 +16,7 @@ export const backlogMutants: readonly Mutant[] = [
     theme: "backlog",
     breaks: "An invocation that leaves the backlog keeps its reserved start, which blocks a rate limit.",
     file: "packages/engine/src/rules/backlog.ts",
-    find: "promiseStart(fold, slotsOf(row), -1);",
+    find: "reserveStart(context, heldSlotBuckets(row), -1);",
     replace: "",
   },
 ];

@@ -76,7 +76,7 @@ export const cancelMutants: readonly Mutant[] = [
     theme: "cancels",
     breaks: "An invocation backs off or pauses although its cancellation arrived during the failed attempt.",
     file: "packages/engine/src/rules/attempt-end.ts",
-    find: "if (missedCancel(fold, row, failure)) {",
+    find: "if (missedCancel(context, row, failure)) {",
     replace: "if (false) {",
   },
 ];

@@ -16,8 +16,8 @@ export const clusterMutants: readonly Mutant[] = [
     find: `      if (outcome === "refused") await this.#requireTail();`,
     replace: `      if (outcome === "refused") {
         await this.#requireTail();
-        const [newest] = await readWhole(this.#store, (await this.#store.range()).last);
-        if (newest !== undefined) this.#last = this.#end = endOf(newest);
+        const [newest] = await readVerifiedEntries(this.#store, (await this.#store.range()).last);
+        if (newest !== undefined) this.#last = this.#end = toLogEnd(newest);
       }`,
   },
   {
@@ -25,7 +25,7 @@ export const clusterMutants: readonly Mutant[] = [
     breaks: "A retried append does not send identical bytes.",
     file: LOG,
     find: "        outcome = await this.#store.put(append.position, append.bytes);",
-    replace: `        const [entry] = await readWhole(this.#store, append.position, undefined, [append]);
+    replace: `        const [entry] = await readVerifiedEntries(this.#store, append.position, undefined, [append]);
         const again = { ...entry, writer: "again 10.0.0.9:1" };
         outcome = await this.#store.put(append.position, encodeEntry(again).bytes);`,
   },
@@ -68,15 +68,15 @@ export const clusterMutants: readonly Mutant[] = [
     name: "lost-end-not-noticed",
     breaks: "A server whose log has lost its newest entries waits for entries that never arrive.",
     file: LOG,
-    find: "    if (last < this.tail()) throw damaged(this.tail(), `it now ends at ${last}`);",
-    replace: "    if (last < 0) throw damaged(this.tail(), `it now ends at ${last}`);",
+    find: "    if (last < this.tail()) throw sharedLogCorruption(this.tail(), `it now ends at ${last}`);",
+    replace: "    if (last < 0) throw sharedLogCorruption(this.tail(), `it now ends at ${last}`);",
   },
   {
     name: "store-of-another-history",
     breaks: "A server resumes from its own checkpoint, although the log has a different history.",
     file: LOG,
     find: `    if ((entry?.previous ?? this.#end.mark) !== mark)
-      throw damaged(position, "its history does not match the checkpoint");
+      throw sharedLogCorruption(position, "its history does not match the checkpoint");
     this.#marks.set(position, mark);`,
     replace: "    this.#marks.set(position, entry?.previous ?? this.#end.mark);",
   },
@@ -100,8 +100,8 @@ export const clusterMutants: readonly Mutant[] = [
     breaks:
       "A replaced leader reports that an outcome is not ready, although the new leader may have recorded it.",
     file: "packages/server/src/ingress/attach.ts",
-    find: "  context.engine.whenLeading(() => refuse(notReady), refuse);",
-    replace: "  refuse(notReady);",
+    find: "  context.engine.whenLeading(() => reject(notReady), reject);",
+    replace: "  reject(notReady);",
   },
   {
     name: "attempt-after-a-freeze",
@@ -114,8 +114,8 @@ export const clusterMutants: readonly Mutant[] = [
     name: "connected-after-a-freeze",
     breaks: "A leader that was frozen and replaced sends attempts that were waiting for a connection.",
     file: "packages/server/src/invoker/native-wire.ts",
-    find: "    if (whenLeading === undefined || this.#pending.size === 0) this.#placePending();",
-    replace: "    if (this.#pending.size >= 0) this.#placePending();",
+    find: "    if (whenLeading === undefined || this.#pending.size === 0) this.#assignPending();",
+    replace: "    if (this.#pending.size >= 0) this.#assignPending();",
   },
   {
     name: "leads-with-a-full-disk",
@@ -159,6 +159,6 @@ export const clusterMutants: readonly Mutant[] = [
     breaks: "A server becomes leader before it has applied the last entries that it read.",
     file: MEMBER,
     find: "          standby.follow(batch);",
-    replace: "          if (index < APPLIED_PER_TURN) standby.follow(batch);",
+    replace: "          if (index < APPLIED_PER_TICK) standby.follow(batch);",
   },
 ];

@@ -13,7 +13,7 @@ const COMPLETION = `${RULES}completion.ts`;
 const LOCKS = `${RULES}locks.ts`;
 const COMMANDS = `${RECORDS}attempt-messages/`;
 
-export const foldMutants: readonly Mutant[] = [
+export const stateMachineMutants: readonly Mutant[] = [
   {
     name: "old-attempt-accepted",
     breaks: "Messages from an old attempt are accepted after a newer attempt has started.",
@@ -25,15 +25,15 @@ export const foldMutants: readonly Mutant[] = [
     name: "sleep-ends-early",
     breaks: "A sleep ends half a second early.",
     file: `${COMMANDS}steps.ts`,
-    find: "setTimer(fold, command.wakeUpAt, {",
-    replace: "setTimer(fold, command.wakeUpAt - 500, {",
+    find: "setTimer(context, command.wakeUpAt, {",
+    replace: "setTimer(context, command.wakeUpAt - 500, {",
   },
   {
     name: "retry-at-once",
     breaks: "A failed attempt is retried without a delay.",
     file: END,
-    find: "scheduleRetry(fold, row, retryDelay(row, failure, retryPolicy), awaiting);",
-    replace: "scheduleRetry(fold, row, { baseMs: 1, spreadMs: 1 }, awaiting);",
+    find: "scheduleRetry(context, row, retryDelay(row, failure, retryPolicy), awaiting);",
+    replace: "scheduleRetry(context, row, { baseMs: 1, spreadMs: 1 }, awaiting);",
   },
   {
     name: "given-up-for-a-lost-race",
@@ -54,8 +54,8 @@ export const foldMutants: readonly Mutant[] = [
     name: "lock-kept-by-failure",
     breaks: "A failed or killed invocation keeps its lock.",
     file: COMPLETION,
-    find: "else releaseLock(fold, row);",
-    replace: 'else if (result.kind !== "failure") releaseLock(fold, row);',
+    find: "else releaseLock(context, row);",
+    replace: 'else if (result.kind !== "failure") releaseLock(context, row);',
   },
   {
     name: "newest-waiter-first",
@@ -63,7 +63,7 @@ export const foldMutants: readonly Mutant[] = [
     file: LOCKS,
     find: "const entryKey = inboxKey(key, seq);\n    object.inboxHead = seq + 1;",
     replace:
-      "let entryKey; do entryKey = inboxKey(key, --object.inboxTail); while (!fold.tables.inbox.get(entryKey));",
+      "let entryKey; do entryKey = inboxKey(key, --object.inboxTail); while (!context.tables.inbox.get(entryKey));",
   },
   {
     name: "queue-lost-behind-a-gap",
@@ -76,7 +76,7 @@ export const foldMutants: readonly Mutant[] = [
     name: "wakeup-lost-at-suspension",
     breaks: "A notification that arrives during a suspension does not wake the invocation.",
     file: END,
-    find: "if (hasArrived(row, awaiting)) {",
+    find: "if (hasAwaitedNotification(row, awaiting)) {",
     replace: "if (false as boolean) {",
   },
   {
@@ -90,8 +90,8 @@ export const foldMutants: readonly Mutant[] = [
     name: "operation-stays-open",
     breaks: "An operation stays open after it has completed.",
     file: JOURNAL,
-    find: "removeOperation(fold, row, completionId);\n  notify(",
-    replace: "notify(",
+    find: "removeOperation(context, row, completionId);\n  appendNotification(",
+    replace: "appendNotification(",
   },
   {
     name: "idempotent-input-not-compared",
@@ -111,8 +111,8 @@ export const foldMutants: readonly Mutant[] = [
     name: "second-cancel-delivered",
     breaks: "A second cancellation interrupts the cleanup after the first.",
     file: `${RULES}cancel-tree.ts`,
-    find: "if (!isRepeated) deliverCancel(fold, row, reason);",
-    replace: "if (row.attempt > 0) deliverCancel(fold, row, reason);",
+    find: "if (!isRepeated) deliverCancel(context, row, reason);",
+    replace: "if (row.attempt > 0) deliverCancel(context, row, reason);",
   },
   {
     name: "full-journal-drops-a-step",
@@ -133,8 +133,8 @@ export const foldMutants: readonly Mutant[] = [
     breaks:
       "A cancellation also propagates to other callers' invocations that the handler is only attached to.",
     file: `${RULES}call-tree.ts`,
-    find: "awaitedBy(tables, row, false, limit)",
-    replace: "awaitedBy(tables, row, true, limit)",
+    find: "awaitedInvocations(tables, row, false, limit)",
+    replace: "awaitedInvocations(tables, row, true, limit)",
   },
   {
     name: "promise-settled-again",
@@ -147,7 +147,7 @@ export const foldMutants: readonly Mutant[] = [
     name: "restarted-workflow-forgotten",
     breaks: "Looking up a restarted workflow by its key returns the old run.",
     file: `${RECORDS}restart.ts`,
-    find: 'if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;',
+    find: 'if (row.target.kind === "run") editObject(context.tables, row.target).runId = row.id;',
     replace: "",
   },
   {
@@ -161,7 +161,7 @@ export const foldMutants: readonly Mutant[] = [
     name: "wait-lost-in-a-restart",
     breaks: "A restart keeps a command without its result, and nothing completes it.",
     file: `${RECORDS}restart.ts`,
-    find: "for (const command of kept.unanswered.values()) waitAgain(fold, row, command);",
+    find: "for (const command of kept.unanswered.values()) reopenWait(context, row, command);",
     replace: "",
   },
   {
@@ -176,7 +176,7 @@ export const foldMutants: readonly Mutant[] = [
     breaks: "A promise cannot be settled externally until its workflow has been called.",
     file: `${RECORDS}complete-promise.ts`,
     find: "if (declared === undefined || declared.has(name)) return undefined;",
-    replace: "if (runOf(tables, promise) !== undefined) return undefined;",
+    replace: "if (latestWorkflowRun(tables, promise) !== undefined) return undefined;",
   },
   {
     name: "unclaimed-promise-kept",
@@ -203,37 +203,37 @@ export const foldMutants: readonly Mutant[] = [
     name: "removed-too-early",
     breaks: "An outcome is removed with the journal although its idempotency key still needs it.",
     file: COMPLETION,
-    find: "row.keptUntil = timeAfter(fold, keptMs);",
-    replace: "row.keptUntil = timeAfter(fold, Math.min(keptMs, journalMs));",
+    find: "row.keptUntil = timeAfter(context, keptMs);",
+    replace: "row.keptUntil = timeAfter(context, Math.min(keptMs, journalMs));",
   },
   {
     name: "attempt-moves-to-newest-deployment",
     breaks: "An attempt runs on the newest deployment instead of the one that its invocation started on.",
     file: `${RULES}attempt-start.ts`,
-    find: "if (row.deployment === undefined) pin(",
-    replace: "pin(",
+    find: "if (row.deployment === undefined)\n    pinToDeployment(",
+    replace: "pinToDeployment(",
   },
   {
     name: "full-queue-refuses-its-holder",
     breaks:
       "An object's full queue rejects calls from the invocations that must complete before the queue can advance.",
     file: `${RULES}submit.ts`,
-    find: "holder !== undefined && isBlockedBy(fold, holder, source.id)",
-    replace: 'holder === "" && isBlockedBy(fold, holder, source.id)',
+    find: "holder !== undefined && isBlockedBy(context, holder, source.id)",
+    replace: 'holder === "" && isBlockedBy(context, holder, source.id)',
   },
   {
     name: "attached-not-told",
     breaks: "An attached caller does not get the invocation's outcome.",
     file: COMPLETION,
-    find: "deliverToAll(fold, deliveries, result);",
-    replace: 'deliverToAll(fold, deliveries.filter(({ kind }) => kind !== "attach"), result);',
+    find: "deliverToWaiters(context, deliveries, result);",
+    replace: 'deliverToWaiters(context, deliveries.filter(({ kind }) => kind !== "attach"), result);',
   },
   {
     name: "output-not-the-outcome",
     breaks: "An invocation completes without its handler's output.",
     file: `${COMMANDS}attempt-messages.ts`,
-    find: 'completeInvocation(fold, row, row.output ?? { kind: "void" });',
-    replace: 'completeInvocation(fold, row, { kind: "void" });',
+    find: 'completeInvocation(context, row, row.output ?? { kind: "void" });',
+    replace: 'completeInvocation(context, row, { kind: "void" });',
   },
   {
     name: "named-signal-counted-twice",

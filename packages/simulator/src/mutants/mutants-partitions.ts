@@ -52,7 +52,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "partitions",
     breaks: "An invocation gets the result that was meant for a previous invocation with its ID.",
     file: "packages/engine/src/rules/remote-tasks.ts",
-    find: "operation === undefined || isUnconfirmed(operation) ?",
+    find: "operation === undefined || isUnconfirmedCall(operation) ?",
     replace: "operation === undefined ?",
   },
   {
@@ -68,7 +68,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "partitions",
     breaks: "A cancellation or kill does not leave its partition.",
     file: "packages/engine/src/rules/run-tasks.ts",
-    find: '(isStop(task) || task.kind === "leave") && forwardTask',
+    find: '(isStopTask(task) || task.kind === "leave") && forwardTask',
     replace: 'task.kind === "leave" && forwardTask',
   },
   {
@@ -84,8 +84,8 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "partitions",
     breaks: "A delayed send to another partition starts immediately.",
     file: "packages/engine/src/records/remote-requests.ts",
-    find: "fold.at + 1 : message.startAt,",
-    replace: "fold.at + 1 : 0,",
+    find: "context.at + 1 : message.startAt,",
+    replace: "context.at + 1 : 0,",
   },
   {
     name: "permits-ignore-used-slots",
@@ -133,7 +133,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "growth",
     breaks: "An object stays in its old partition, although its key now selects another one.",
     file: "packages/engine/src/growth/split.ts",
-    find: 'return partitionOfPlace(layout, placeOf(layout, splitObjectKey(key)) ?? "");',
+    find: 'return routeToPartition(layout, callRoutingKey(layout, splitObjectKey(key)) ?? "");',
     replace: "return this.#old.partition;",
   },
   {
@@ -141,7 +141,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "growth",
     breaks: "An invocation that was running never gets another attempt after a growth.",
     file: "packages/engine/src/growth/grow.ts",
-    find: "change(tables, (fold) => startAttempt(fold, tables.invocations.edit(id)));",
+    find: "changeTables(tables, (context) => startAttempt(context, tables.invocations.edit(id)));",
     replace: "",
   },
 ];

@@ -32,15 +32,15 @@ export const sdkMutants: readonly Mutant[] = [
     theme: "since",
     breaks: "ctx.since returns false for a new invocation if its note was lost in a crash.",
     file: "packages/sdk/src/context/since.ts",
-    find: "mayFollowOtherCode(session.start) &&",
+    find: "mayHaveCodeChanged(session.start) &&",
     replace: "",
   },
   {
     name: "changed-schema-draws-again",
     breaks: "A changed schema replaces the recorded value with its own output.",
     file: "packages/sdk/src/context/schema-value.ts",
-    find: "complete(recorded, checked.value, ",
-    replace: "complete(checked.value, recorded, ",
+    find: "addNewFields(recorded, checked.value, ",
+    replace: "addNewFields(checked.value, recorded, ",
   },
   {
     name: "step-before-its-default-is-durable",
@@ -67,21 +67,21 @@ export const sdkMutants: readonly Mutant[] = [
     name: "step-failures-forgotten",
     breaks: "A step's failure count is reset in each attempt, so its retries never run out.",
     file: `${REPLAY}run-step.ts`,
-    find: "this.failures = valueFor(steps.start.stepFailures, step.completionId);",
+    find: "this.failures = stepStartValue(steps.start.stepFailures, step.completionId);",
     replace: "this.failures = 0;",
   },
   {
     name: "undo-beside-its-step",
     breaks: "A step is undone while its aborted function is still running.",
     file: `${REPLAY}run-step.ts`,
-    find: "const undone = this.#undoes === undefined ? [] : this.#undoes.#left.filter(isExecuting);",
+    find: "const undone = this.#undoes === undefined ? [] : this.#undoes.#orphans.filter(isExecuting);",
     replace: "const undone: Execution[] = [];",
   },
   {
     name: "step-repeated-beside-itself",
     breaks: "A step is executed again while an abandoned execution is still running.",
     file: `${REPLAY}run-step.ts`,
-    find: "return [...this.#left, ...earlierCalls].filter(",
+    find: "return [...this.#orphans, ...earlierCalls].filter(",
     replace: "return earlierCalls.filter(",
   },
   {
@@ -89,8 +89,8 @@ export const sdkMutants: readonly Mutant[] = [
     breaks:
       "An object's next call executes a step while a step of the previous, failed call is still running.",
     file: `${REPLAY}run-step.ts`,
-    find: "return [...this.#left, ...earlierCalls].filter(",
-    replace: "return this.#left.filter(",
+    find: "return [...this.#orphans, ...earlierCalls].filter(",
+    replace: "return this.#orphans.filter(",
   },
   {
     name: "steps-repeated-for-another",
@@ -111,7 +111,7 @@ export const sdkMutants: readonly Mutant[] = [
     breaks:
       "A wait that lost a race suspends the attempt before the handler has processed the last notification.",
     file: `${REPLAY}session.ts`,
-    find: "if (this.#isInMotion) this.#decideWhenQuiet();\n      else if",
+    find: "if (this.#hasPendingTasks) this.#decideWhenQuiet();\n      else if",
     replace: "if",
   },
   {
@@ -132,8 +132,8 @@ export const sdkMutants: readonly Mutant[] = [
     name: "wait-that-is-over-refused",
     breaks: "Waiting until a time in the past pauses the invocation.",
     file: "packages/sdk/src/definition/durations.ts",
-    find: "return ms === undefined || Number.isNaN(ms) ? refuse(given, what) : wholeMs(ms);",
-    replace: "return ms === undefined || !(ms >= 0) ? refuse(given, what) : wholeMs(ms);",
+    find: "return ms === undefined || Number.isNaN(ms) ? throwInvalid(input, what) : roundUpMs(ms);",
+    replace: "return ms === undefined || !(ms >= 0) ? throwInvalid(input, what) : roundUpMs(ms);",
   },
   {
     name: "fraction-of-a-millisecond",
@@ -153,8 +153,8 @@ export const sdkMutants: readonly Mutant[] = [
     name: "randomness-of-the-attempt",
     breaks: "A handler gets different random numbers in each attempt.",
     file: "packages/engine/src/rules/attempt-start.ts",
-    find: "randomSeed: randomSeedOf(row.seedId),",
-    replace: "randomSeed: randomSeedOf(`${row.seedId}${row.attempt}`),",
+    find: "randomSeed: deriveRandomSeed(row.seedId),",
+    replace: "randomSeed: deriveRandomSeed(`${row.seedId}${row.attempt}`),",
   },
   {
     name: "lazy-state-taken-for-empty",

@@ -38,8 +38,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "result-read-before-durable",
     breaks: "A request for an outcome is served from the tables, even if they are ahead of the log.",
     file: PROCESSOR,
-    find: "if (durablePosition >= appliedPosition && !isShared) tell();",
-    replace: "if ((durablePosition >= 0 || appliedPosition >= 0) && !isShared) tell();",
+    find: "if (durablePosition >= appliedPosition && !isShared) notify();",
+    replace: "if ((durablePosition >= 0 || appliedPosition >= 0) && !isShared) notify();",
   },
   {
     name: "recovery-skips-a-batch",
@@ -80,8 +80,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "attempt-sent-to-newest-deployment",
     breaks: "An attempt is sent to the newest deployment instead of the one that its record specifies.",
     file: INVOKER,
-    find: "this.#wireTo(effect.deployment, row)",
-    replace: "this.#wireTo(tables.service(row.target.service)?.deployment, row)",
+    find: "this.#transportTo(effect.deployment, row)",
+    replace: "this.#transportTo(tables.service(row.target.service)?.deployment, row)",
   },
   {
     name: "clock-goes-back",

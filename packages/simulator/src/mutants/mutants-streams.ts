@@ -10,7 +10,7 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "streams-keep-a-failed-attempt",
     breaks: "The output of a step is not withdrawn when its attempt fails, so readers keep it twice.",
     file: `${ENGINE}rules/attempt-end.ts`,
-    find: 'closeExecutions(fold, row, "withdrawn");\n  const event',
+    find: 'closeStepOutput(context, row, "withdrawn");\n  const event',
     replace: "const event",
   },
   {
@@ -38,7 +38,7 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "lists-are-released-too-early",
     breaks: "A list is removed when it is cleared, although a journal still contains a read of it.",
     file: `${ENGINE}records/attempt-messages/list.ts`,
-    find: "holdList(context.fold, context.row, list.id);",
+    find: "retainList(attempt.context, attempt.row, list.id);",
     replace: "",
   },
   {
@@ -59,7 +59,7 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "events-before-the-wait-are-lost",
     breaks: "A wait does not see an event that arrived between the creation of its invocation and the wait.",
     file: `${ENGINE}rules/event-waits.ts`,
-    find: "const since = startPosition(row) -",
+    find: "const since = eventStartPosition(row) -",
     replace: "const since = tables.events.log.position -",
   },
   {
@@ -73,21 +73,22 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "events-lose-a-slice-of-starts",
     breaks: "The subscribers that do not fit in one record are not started until another event arrives.",
     file: `${ENGINE}rules/event-starts.ts`,
-    find: "fold.tables.events.editLog().isStarting = false;",
+    find: "context.tables.events.editLog().isStarting = false;",
     replace: "",
   },
   {
     name: "events-skip-to-the-newest",
     breaks: "A waiter that a later slice reaches receives a newer event, and misses its own.",
     file: `${ENGINE}rules/event-waits.ts`,
-    find: "eventAt(tables, tables.events.topics.edit(topic), offset);",
-    replace: "eventAt(tables, tables.events.topics.edit(topic), tables.events.topics.edit(topic).next - 1);",
+    find: "eventAtOffset(tables, tables.events.topics.edit(topic), offset);",
+    replace:
+      "eventAtOffset(tables, tables.events.topics.edit(topic), tables.events.topics.edit(topic).next - 1);",
   },
   {
     name: "events-ignore-the-budget",
     breaks: "The record that accepts an event wakes all of its waiters.",
     file: `${ENGINE}rules/event-waits.ts`,
-    find: " && fold.budget > 0",
+    find: " && context.budget > 0",
     replace: "",
   },
 ];

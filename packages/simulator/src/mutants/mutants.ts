@@ -5,7 +5,7 @@ import { backlogMutants } from "./mutants-backlog.ts";
 import { bucketMutants } from "./mutants-buckets.ts";
 import { cancelMutants } from "./mutants-cancels.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
-import { foldMutants } from "./mutants-fold.ts";
+import { stateMachineMutants } from "./mutants-fold.ts";
 import { logMutants } from "./mutants-log.ts";
 import { PARTITION_MUTANTS } from "./mutants-partitions.ts";
 import { rateMutants } from "./mutants-rates.ts";
@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   ...logMutants,
   ...clusterMutants,
   ...serverMutants,
-  ...foldMutants,
+  ...stateMachineMutants,
   ...bucketMutants,
   ...rateMutants,
   ...scheduleMutants,

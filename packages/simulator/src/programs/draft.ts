@@ -19,7 +19,7 @@ export type ProgramOptions = {
 };
 
 /** The context of a node, which determines the features that it may use. */
-export type Surroundings = {
+export type NodeContext = {
   readonly handler: "plain" | "exclusive" | "shared" | "run" | "aside";
   /** The index of the first key in `THING_KEYS` whose lock the node may wait for. Locks are acquired in order. */
   readonly firstLock: number;
@@ -47,13 +47,13 @@ export type Family = (typeof FAMILIES)[number];
 export type Recipe = {
   readonly family: Family;
   /** Returns true if the node is allowed in this context. By default it is allowed anywhere. */
-  readonly fits?: (around: Surroundings, options: Required<ProgramOptions>) => boolean;
+  readonly fits?: (around: NodeContext, options: Required<ProgramOptions>) => boolean;
   /** Whether the node contains other nodes. */
   readonly nests?: boolean;
-  readonly make: (draft: Draft, around: Surroundings) => Node;
+  readonly make: (builder: ProgramBuilder, around: NodeContext) => Node;
 };
 
-export class Draft {
+export class ProgramBuilder {
   readonly random: Random;
   readonly options: Required<ProgramOptions>;
   /** The remaining node budget. */
@@ -70,13 +70,13 @@ export class Draft {
   }
 
   /** Generates a sequence of at most `length` nodes for this context. Returns fewer if the budget runs out. */
-  body(length: number, around: Surroundings): Node[] {
+  body(length: number, around: NodeContext): Node[] {
     const nodes: Node[] = [];
     while (nodes.length < length && this.#left > 0) nodes.push(this.node(around));
     return nodes;
   }
 
-  node(around: Surroundings): Node {
+  node(around: NodeContext): Node {
     this.#left -= 1;
     const fitting = this.#recipes.filter((recipe) => this.#fits(recipe, around));
     const total = fitting.reduce((sum, { family }) => sum + this.#weight(family), 0);
@@ -90,7 +90,7 @@ export class Draft {
   }
 
   /** Generates up to four nodes for a nested block or branch. */
-  block(around: Surroundings, changes: Partial<Surroundings> = {}): Node[] {
+  block(around: NodeContext, changes: Partial<NodeContext> = {}): Node[] {
     return this.body(this.random.between(1, 4), { ...around, ...changes, depth: around.depth + 1 });
   }
 
@@ -98,11 +98,11 @@ export class Draft {
   program(target: Target, firstLock: number, depth: number): Program {
     return {
       target,
-      body: this.body(this.random.between(1, 4), surroundingsIn(target, firstLock, depth + 1)),
+      body: this.body(this.random.between(1, 4), handlerContext(target, firstLock, depth + 1)),
     };
   }
 
-  #fits({ fits, nests }: Recipe, around: Surroundings): boolean {
+  #fits({ fits, nests }: Recipe, around: NodeContext): boolean {
     if (nests === true && (around.depth >= this.options.depthMax || this.#left < 1)) return false;
     return fits === undefined || fits(around, this.options);
   }
@@ -116,7 +116,7 @@ export class Draft {
  * Returns the context of a handler that is called with this target. An exclusive handler already holds its own lock, so it
  * may wait only for later locks.
  */
-export function surroundingsIn(target: Target, firstLock: number, depth: number): Surroundings {
+export function handlerContext(target: Target, firstLock: number, depth: number): NodeContext {
   const common = { isParallel: false, depth };
   switch (target.service) {
     case "plain":

@@ -4,11 +4,11 @@
  * the pattern has both a value and a failure.
  */
 
-import { fault, refusal, stepName } from "./interpret-steps.ts";
+import { retryableErrorText, terminalErrorText, stepName } from "./interpret-steps.ts";
 import { AWAKENED, REJECTED } from "./interpret-waits.ts";
-import { ALTERNATIVE, SLEPT, thrown, within } from "./interpret.ts";
+import { ALTERNATIVE, SLEPT, thrownMessage, childPath } from "./interpret.ts";
 import {
-  isBroken,
+  isAlwaysRejected,
   type BranchesNode,
   type Node,
   type Program,
@@ -23,24 +23,24 @@ export const ANY: unique symbol = Symbol("any");
  * The possible outcomes of a node or program: a value that matches `value`, a failure with the message `failure`, or either.
  * An absent field means that this outcome is impossible. If both are absent, the node or program never completes.
  */
-export type Ending = { readonly value?: unknown; readonly failure?: string | typeof ANY };
+export type PossibleOutcomes = { readonly value?: unknown; readonly failure?: string | typeof ANY };
 
 /** The actual outcome of an invocation. */
 export type Outcome = { readonly value: unknown } | { readonly failure: string };
 
-const EITHER: Ending = { value: ANY, failure: ANY };
+const EITHER: PossibleOutcomes = { value: ANY, failure: ANY };
 
 /**
  * Returns the possible outcomes of a program that no external client cancels or kills, or `undefined` if any outcome is
  * possible.
  */
-export function expectedOutcome(program: Program): Ending | undefined {
+export function expectedOutcome(program: Program): PossibleOutcomes | undefined {
   const ending = endingOfProgram(program);
   return ending.value === ANY && ending.failure === ANY ? undefined : ending;
 }
 
 /** Returns true if the outcome matches the prediction. */
-export function isExpected(ending: Ending, outcome: Outcome): boolean {
+export function isExpected(ending: PossibleOutcomes, outcome: Outcome): boolean {
   if ("failure" in outcome) return "failure" in ending && matches(ending.failure, outcome.failure);
   return "value" in ending && matches(ending.value, outcome.value);
 }
@@ -55,7 +55,7 @@ function matches(pattern: unknown, value: unknown): boolean {
  * Predicts a program's outcome. Once a handler has cancelled itself, any error outside a step completes the invocation as
  * cancelled, even if the program has a `catch`.
  */
-function endingOfProgram({ body }: Program): Ending {
+function endingOfProgram({ body }: Program): PossibleOutcomes {
   const ending = endingOf(body, "");
   const nodes = ownNodes(body, "").map(({ node }) => node);
   const mayFail = (node: Node): boolean =>
@@ -67,21 +67,21 @@ function endingOfProgram({ body }: Program): Ending {
 type PlacedNode = { readonly node: Node; readonly place: string };
 
 /** Returns the nodes that one invocation runs, excluding those of its callees. */
-function ownNodes(body: readonly Node[], place: string): PlacedNode[] {
-  return body.flatMap((node, index) => leavesOf(node, within(place, index)));
+function ownNodes(body: readonly Node[], path: string): PlacedNode[] {
+  return body.flatMap((node, index) => leavesOf(node, childPath(path, index)));
 }
 
-function leavesOf(node: Node, place: string): PlacedNode[] {
+function leavesOf(node: Node, path: string): PlacedNode[] {
   const part = (body: readonly Node[] | undefined, name: string | number): PlacedNode[] =>
-    ownNodes(body ?? [], within(place, name));
+    ownNodes(body ?? [], childPath(path, name));
   if (node.kind === "branches") return node.branches.flatMap(part);
   if (node.kind === "overlap")
-    return [...leavesOf(node.first, within(place, "first")), ...ownNodes(node.meanwhile, place)];
+    return [...leavesOf(node.first, childPath(path, "first")), ...ownNodes(node.meanwhile, path)];
   if (node.kind === "loop")
     return Array.from({ length: node.times }, (_, round) => part(node.body, `r${round}`)).flat();
   if (node.kind === "try")
     return [...part(node.body, "try"), ...part(node.rescue, "catch"), ...part(node.always, "always")];
-  return [{ node, place }];
+  return [{ node, place: path }];
 }
 
 const SKIPPED_UNDOS =
@@ -113,14 +113,14 @@ function failingStepsWithUndo({ body }: Program): string[] {
   });
 }
 
-function endingOf(body: readonly Node[], place: string): Ending {
-  return inSequence(body.map((node, index) => endingOfNode(node, within(place, index))));
+function endingOf(body: readonly Node[], path: string): PossibleOutcomes {
+  return inSequence(body.map((node, index) => endingOfNode(node, childPath(path, index))));
 }
 
 /** Combines sequential nodes. The result is either the list of all values or the first failure. */
-function inSequence(endings: readonly Ending[]): Ending {
+function inSequence(endings: readonly PossibleOutcomes[]): PossibleOutcomes {
   const values: unknown[] = [];
-  let failure: Ending["failure"];
+  let failure: PossibleOutcomes["failure"];
   for (const ending of endings) {
     failure = eitherFailure(failure, ending.failure);
     if (!("value" in ending)) return failure === undefined ? {} : { failure };
@@ -129,15 +129,18 @@ function inSequence(endings: readonly Ending[]): Ending {
   return failure === undefined ? { value: values } : { value: values, failure };
 }
 
-function eitherFailure(one: Ending["failure"], other: Ending["failure"]): Ending["failure"] {
+function eitherFailure(
+  one: PossibleOutcomes["failure"],
+  other: PossibleOutcomes["failure"],
+): PossibleOutcomes["failure"] {
   if (one === undefined || other === undefined) return one ?? other;
   return one === other ? one : ANY;
 }
 
-function endingOfNode(node: Node, place: string): Ending {
+function endingOfNode(node: Node, path: string): PossibleOutcomes {
   switch (node.kind) {
     case "run":
-      return endingOfRun(node, place);
+      return endingOfRun(node, path);
     case "sleep":
       return { value: SLEPT };
     case "call":
@@ -160,24 +163,24 @@ function endingOfNode(node: Node, place: string): Ending {
     case "signal-race":
       return { value: node.order.map((_, index) => index) };
     case "promise-wait":
-      if (node.timeoutMs !== 0) return isBroken(node.name) ? EITHER : { value: ANY };
-      return isBroken(node.name) ? { failure: REJECTED } : { value: node.name };
+      if (node.timeoutMs !== 0) return isAlwaysRejected(node.name) ? EITHER : { value: ANY };
+      return isAlwaysRejected(node.name) ? { failure: REJECTED } : { value: node.name };
     case "branches":
-      return endingOfBranches(node, place);
+      return endingOfBranches(node, path);
     case "overlap": {
-      const first = endingOfNode(node.first, within(place, "first"));
-      const meanwhile = endingOf(node.meanwhile, place);
+      const first = endingOfNode(node.first, childPath(path, "first"));
+      const meanwhile = endingOf(node.meanwhile, path);
       const { value, ...rest } = inSequence([meanwhile, first]);
       return Array.isArray(value) ? { ...rest, value: value.toReversed() } : rest;
     }
     case "loop": {
-      const rounds = Array.from({ length: node.times }, (_, round) => within(place, `r${round}`));
+      const rounds = Array.from({ length: node.times }, (_, round) => childPath(path, `r${round}`));
       return inSequence(rounds.map((round) => endingOf(node.body, round)));
     }
     case "try":
-      return endingOfTry(node, place);
+      return endingOfTry(node, path);
     case "throw":
-      return node.error === "terminal" ? { failure: thrown(place) } : { value: "passed" };
+      return node.error === "terminal" ? { failure: thrownMessage(path) } : { value: "passed" };
     case "broken":
       return { failure: ANY };
     case "stream":
@@ -190,7 +193,7 @@ function endingOfNode(node: Node, place: string): Ending {
     case "recorded-race":
     case "library":
     case "unstable":
-      return { value: place };
+      return { value: path };
     case "settle-awakeable":
     case "send-signal":
     case "promise-touch":
@@ -201,15 +204,15 @@ function endingOfNode(node: Node, place: string): Ending {
   }
 }
 
-function endingOfRun(node: RunNode, place: string): Ending {
+function endingOfRun(node: RunNode, path: string): PossibleOutcomes {
   const { plan, times, ms } = node;
   if (plan === "hopeless") return {};
-  if (plan === "terminal") return { failure: refusal(place) };
+  if (plan === "terminal") return { failure: terminalErrorText(path) };
   if (plan === "large") return { value: ms };
-  if (plan !== "exhausted") return { value: place };
+  if (plan !== "exhausted") return { value: path };
   const attempts = times === 1 ? "1 attempt" : `${times} attempts`;
   return {
-    failure: `step ${JSON.stringify(stepName(node, place).toWellFormed())} failed after ${attempts}: Error: ${fault(place)}`,
+    failure: `step ${JSON.stringify(stepName(node, path).toWellFormed())} failed after ${attempts}: Error: ${retryableErrorText(path)}`,
   };
 }
 
@@ -218,10 +221,10 @@ function isPool({ target }: Program): boolean {
   return target.service === "flow" && target.handler === "run" && target.key.startsWith("pool");
 }
 
-function endingOfSend(node: Extract<Node, { kind: "send" }>): Ending {
+function endingOfSend(node: Extract<Node, { kind: "send" }>): PossibleOutcomes {
   const own = node.id !== undefined || isPool(node.program) ? EITHER : endingOfProgram(node.program);
   const isCancelled = node.after.some((after) => after === "cancel" || after === "cancel-by-id");
-  const uses = node.after.map((after): Ending => {
+  const uses = node.after.map((after): PossibleOutcomes => {
     if (after === "attach" || after === "attach-address") return isCancelled ? EITHER : own;
     if (after === "output") return EITHER;
     return { value: ANY };
@@ -229,8 +232,8 @@ function endingOfSend(node: Extract<Node, { kind: "send" }>): Ending {
   return inSequence([{ value: "sent" }, ...uses]);
 }
 
-function endingOfBranches({ join, branches }: BranchesNode, place: string): Ending {
-  const endings = branches.map((body, index) => endingOf(body, within(place, index)));
+function endingOfBranches({ join, branches }: BranchesNode, path: string): PossibleOutcomes {
+  const endings = branches.map((body, index) => endingOf(body, childPath(path, index)));
   const failures = endings.filter((ending) => "failure" in ending);
   switch (join) {
     case "all":
@@ -248,38 +251,39 @@ function endingOfBranches({ join, branches }: BranchesNode, place: string): Endi
   }
 }
 
-function alternatives(endings: readonly Ending[]): string | typeof ANY {
+function alternatives(endings: readonly PossibleOutcomes[]): string | typeof ANY {
   const messages = endings.map(({ failure }) => failure);
   return messages.includes(ANY) ? ANY : messages.join(ALTERNATIVE);
 }
 
-function oneOf(endings: readonly Ending[]): Ending {
+function oneOf(endings: readonly PossibleOutcomes[]): PossibleOutcomes {
   return {
     ...(endings.some((ending) => "value" in ending) ? { value: ANY } : {}),
     ...(endings.some((ending) => "failure" in ending) ? { failure: ANY } : {}),
   };
 }
 
-function settledPattern(ending: Ending): unknown {
+function settledPattern(ending: PossibleOutcomes): unknown {
   if (!("failure" in ending)) return ["ok", ending.value];
   return "value" in ending ? ANY : ["failed", ending.failure];
 }
 
-function endingOfTry({ body, rescue, always }: TryNode, place: string): Ending {
-  const tried = endingOf(body, within(place, "try"));
-  const result = rescue === undefined ? tried : rescued(tried, endingOf(rescue, within(place, "catch")));
+function endingOfTry({ body, rescue, always }: TryNode, path: string): PossibleOutcomes {
+  const tried = endingOf(body, childPath(path, "try"));
+  const result = rescue === undefined ? tried : rescued(tried, endingOf(rescue, childPath(path, "catch")));
   if (always === undefined) return inSequence([result]);
-  const after = endingOf(always, within(place, "always"));
+  const after = endingOf(always, childPath(path, "always"));
   // A failure in the `always` block replaces the earlier outcome.
   const whole = inSequence([result, after]);
   return "failure" in after && "failure" in result ? { ...whole, failure: ANY } : whole;
 }
 
-function rescued(tried: Ending, rescue: Ending): Ending {
+function rescued(tried: PossibleOutcomes, rescue: PossibleOutcomes): PossibleOutcomes {
   if (!("failure" in tried)) return tried;
   const { failure } = tried;
   const caught = failure === ANY ? ANY : `caught ${failure ?? ""}`;
-  const inRescue: Ending = "value" in rescue ? { ...rescue, value: [caught, rescue.value] } : rescue;
+  const inRescue: PossibleOutcomes =
+    "value" in rescue ? { ...rescue, value: [caught, rescue.value] } : rescue;
   if (!("value" in tried)) return inRescue;
   return {
     ...("failure" in inRescue ? { failure: inRescue.failure } : {}),

@@ -4,7 +4,7 @@
  */
 
 import type { Random } from "../random.ts";
-import { Draft, surroundingsIn, type ProgramOptions } from "./draft.ts";
+import { ProgramBuilder, handlerContext, type ProgramOptions } from "./draft.ts";
 import { FRESH_KEY, THING_KEYS, type Program, type Target } from "./program.ts";
 import { blockRecipes } from "./recipes-blocks.ts";
 import { callRecipes } from "./recipes-calls.ts";
@@ -31,9 +31,9 @@ const FAILING_FIRST = 0.05;
  * key `FRESH_KEY`, the client substitutes its own key.
  */
 export function generateProgram(random: Random, options: ProgramOptions = {}, given?: Target): Program {
-  const draft = new Draft(random, { ...DEFAULTS, ...options }, RECIPES);
+  const builder = new ProgramBuilder(random, { ...DEFAULTS, ...options }, RECIPES);
   const target = given ?? drawTarget(random);
-  const body = draft.body(draft.options.nodesMax, surroundingsIn(target, 0, 0));
+  const body = builder.body(builder.options.nodesMax, handlerContext(target, 0, 0));
   if (random.chance(FAILING_FIRST))
     body.unshift({ kind: "throw", error: "ordinary", times: random.between(1, 2), first: true });
   if (random.chance(FAILING)) body.push({ kind: "throw", error: "terminal", times: 1 });

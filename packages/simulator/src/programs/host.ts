@@ -41,11 +41,11 @@ export interface ProgramHost {
   /** Waits inside a step for `ms` of simulated time. If `signal` aborts, the promise resolves or rejects early. */
   sleepInStep(ms: number, signal?: AbortSignal): Promise<void>;
   /** Returns true for the first `times` calls for this place, and false afterward. */
-  fails(invocation: string, place: string, times: number): boolean;
+  fails(invocation: string, path: string, times: number): boolean;
   /** Returns a different string on every call, like a clock or a random number generator. */
   draw(): string;
   /** Returns the value that the first execution of this step reported to the outside world. */
-  firstTold(invocation: string, place: string, told: string): string;
+  firstReported(invocation: string, place: string, reported: string): string;
   /**
    * Reports that a handler observed an invariant violation: state that differs from its own writes, signals out of order, or
    * a changed default.
@@ -55,13 +55,13 @@ export interface ProgramHost {
    * Asks an external client to settle an awakeable or promise. This is called from a step, so it can be repeated. Settling
    * twice is harmless. The client might never respond, so the handler waits with a timeout.
    */
-  handOver(what: HandedOver): void;
+  handOver(what: ExternalWait): void;
   /** Called whenever a handler has read a list or received an event, including during a replay. */
-  saw(what: Seen): void;
+  saw(what: ObservedRead): void;
 }
 
 /** `index` is the number of earlier list reads, or of earlier events of the topic, in the same attempt. */
-export type Seen = { readonly invocation: string; readonly index: number } & (
+export type ObservedRead = { readonly invocation: string; readonly index: number } & (
   | { readonly kind: "list-read"; readonly items: readonly string[] }
   | {
       readonly kind: "event-received";
@@ -71,6 +71,6 @@ export type Seen = { readonly invocation: string; readonly index: number } & (
     }
 );
 
-export type HandedOver =
+export type ExternalWait =
   | { readonly kind: "awakeable"; readonly id: string; readonly reject: boolean }
   | { readonly kind: "promise"; readonly key: string; readonly name: string; readonly reject: boolean };

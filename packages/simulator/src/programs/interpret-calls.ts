@@ -1,6 +1,6 @@
 /** Interprets calls, sends and queries about other invocations. */
 
-import { flowOf } from "@holdfast/protocol";
+import { pickFlowControl } from "@holdfast/protocol";
 import type { SendHandle } from "@holdfast/sdk";
 
 import type {
@@ -11,28 +11,28 @@ import type {
   RecordedRaceNode,
   SendNode,
 } from "./program.ts";
-import { addressOf, cut, duration, ledgerStep, type Address, type Scope } from "./scope.ts";
+import { addressOf, withLoneSurrogate, duration, ledgerStep, type Address, type Scope } from "./scope.ts";
 
 /** A well-formed id that belongs to no invocation. */
 const NOBODY = "inv_11111111111111111111111111111111";
-const HEADERS = { "x-program": cut("call") } as const;
+const HEADERS = { "x-program": withLoneSurrogate("call") } as const;
 const RESCHEDULED = "90s";
 
-export async function interpretCall(scope: Scope, node: CallNode, place: string): Promise<unknown> {
+export async function interpretCall(scope: Scope, node: CallNode, path: string): Promise<unknown> {
   const { ctx } = scope;
-  const { ref, key } = addressOf(scope, node.program.target, place);
+  const { ref, key } = addressOf(scope, node.program.target, path);
   const options = {
-    ...flowOf(node),
+    ...pickFlowControl(node),
     ...(node.headers ? { headers: HEADERS } : {}),
     ...(node.idempotencyKey === undefined ? {} : { idempotencyKey: node.idempotencyKey }),
   };
   const outcome = ctx.call(ref, ...key, node.program, options);
   if (!node.askId && !node.cancel) return outcome;
-  const told = outcome.invocationId.then((id) => {
+  const reported = outcome.invocationId.then((id) => {
     if (node.cancel) ctx.cancel(id);
   });
   // Await both promises. Otherwise a branch that awaited only the id would leave the call itself unawaited.
-  const [value] = await Promise.all([outcome, told]);
+  const [value] = await Promise.all([outcome, reported]);
   return value;
 }
 
@@ -40,30 +40,30 @@ export async function interpretCall(scope: Scope, node: CallNode, place: string)
 export async function interpretRace(
   scope: Scope,
   { program, ms, stepMs }: RecordedRaceNode,
-  place: string,
+  path: string,
 ): Promise<string> {
   const { ctx, host } = scope;
-  const { ref, key } = addressOf(scope, program.target, place);
-  const step = ledgerStep(scope, place, (signal) => host.sleepInStep(stepMs, signal));
+  const { ref, key } = addressOf(scope, program.target, path);
+  const step = ledgerStep(scope, path, (signal) => host.sleepInStep(stepMs, signal));
   const winner = await ctx.race(
     [
       ctx.call(ref, ...key, program).then(() => "call"),
       ctx.sleep(duration(ms)).then(() => "sleep"),
-      ctx.run(place, step).then(() => "step"),
+      ctx.run(path, step).then(() => "step"),
     ],
     { cancelLosers: true },
   );
-  await ctx.sleep(duration(1), `${winner} won at ${place}`);
-  return place;
+  await ctx.sleep(duration(1), `${winner} won at ${path}`);
+  return path;
 }
 
 /** Sends a call, and returns the results of the follow-up operations in `node.after`. */
-export async function interpretSend(scope: Scope, node: SendNode, place: string): Promise<unknown[]> {
-  const address = addressOf(scope, node.program.target, place);
+export async function interpretSend(scope: Scope, node: SendNode, path: string): Promise<unknown[]> {
+  const address = addressOf(scope, node.program.target, path);
   const options = {
     ...(node.delayMs !== 0 ? { delay: duration(node.delayMs) } : {}),
     ...(node.id === undefined ? {} : { id: node.id }),
-    ...flowOf(node),
+    ...pickFlowControl(node),
     ...(node.headers ? { headers: HEADERS } : {}),
   };
   const handle = await scope.ctx.send(address.ref, ...address.key, node.program, options);
@@ -106,10 +106,10 @@ export async function interpretForeign({ ctx }: Scope, { ask }: ForeignNode): Pr
   return output === undefined ? "open" : "ended";
 }
 
-export async function interpretDeadlock(scope: Scope, { by }: DeadlockNode, place: string): Promise<unknown> {
+export async function interpretDeadlock(scope: Scope, { by }: DeadlockNode, path: string): Promise<unknown> {
   const { ctx } = scope;
   if (by === "attach") return ctx.attach(ctx.invocationId);
   const target = { service: "thing", key: ctx.key, handler: "go" } as const;
-  const { ref, key } = addressOf(scope, target, place);
+  const { ref, key } = addressOf(scope, target, path);
   return ctx.call(ref, ...key, { target, body: [] });
 }

@@ -1,7 +1,7 @@
 /** Interprets state reads and writes. Every read is checked against the earlier writes of the same invocation. */
 
 import { COUNTER, type StateNode } from "./program.ts";
-import { needed, type Scope } from "./scope.ts";
+import { requireFeature, type Scope } from "./scope.ts";
 
 export async function touchState(scope: Scope, { op, key, size }: StateNode): Promise<unknown> {
   switch (op) {
@@ -9,7 +9,7 @@ export async function touchState(scope: Scope, { op, key, size }: StateNode): Pr
       return (await read<string>(scope, key))?.length ?? "absent";
     case "keys": {
       const check = scope.writes?.keysCheck();
-      const keys = await needed(scope, "view").keys();
+      const keys = await requireFeature(scope, "view").keys();
       report(scope, check?.(keys));
       return keys;
     }
@@ -17,11 +17,11 @@ export async function touchState(scope: Scope, { op, key, size }: StateNode): Pr
       write(scope, key, "s".repeat(size));
       return "set";
     case "clear":
-      needed(scope, "state").clear(key);
+      requireFeature(scope, "state").clear(key);
       scope.writes?.clear(key);
       return "cleared";
     case "clear-all":
-      needed(scope, "state").clearAll();
+      requireFeature(scope, "state").clearAll();
       scope.writes?.clearAll();
       return "cleared";
   }
@@ -36,7 +36,7 @@ export async function increment(scope: Scope): Promise<number> {
 async function read<Value>(scope: Scope, key: string): Promise<Value | undefined> {
   // Capture the expected value now. A write from a concurrent branch during the read comes after the read in the journal.
   const own = scope.writes?.read(key);
-  const value = await needed(scope, "view").get<Value>(key);
+  const value = await requireFeature(scope, "view").get<Value>(key);
   if (own !== undefined && own.json !== JSON.stringify(value))
     report(
       scope,
@@ -46,7 +46,7 @@ async function read<Value>(scope: Scope, key: string): Promise<Value | undefined
 }
 
 function write(scope: Scope, key: string, value: unknown): void {
-  needed(scope, "state").set(key, value);
+  requireFeature(scope, "state").set(key, value);
   scope.writes?.set(key, value);
 }
 

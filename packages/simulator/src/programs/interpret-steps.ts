@@ -5,7 +5,7 @@ import { RetryableError, TerminalError, type RunOptions } from "@holdfast/sdk";
 import type { StepLimits } from "./host.ts";
 import { withOutput, type StreamedResult } from "./interpret-streams.ts";
 import type { RunNode } from "./program.ts";
-import { cut, duration, ledgerStep, note, type Scope } from "./scope.ts";
+import { withLoneSurrogate, duration, ledgerStep, recordVerb, type Scope } from "./scope.ts";
 
 /**
  * The factor by which a step exceeds its timeout. The factor is smaller for steps that ignore their abort signal, because
@@ -15,16 +15,16 @@ const TOO_LONG = { heeding: 10, deaf: 2 };
 
 type StepResult = string | StreamedResult;
 
-export async function interpretRun(scope: Scope, node: RunNode, place: string): Promise<string | number> {
-  const name = stepName(node, place);
+export async function interpretRun(scope: Scope, node: RunNode, path: string): Promise<string | number> {
+  const name = stepName(node, path);
   const work = ledgerStep(
     scope,
     name.toWellFormed(),
-    (signal) => execute(scope, node, place, signal),
+    (signal) => execute(scope, node, path, signal),
     limitsOf(node),
   );
-  const step = node.writes === undefined ? work : withOutput(scope, node.writes, place, work);
-  const stored = await scope.ctx.run<StepResult>(name, step, optionsOf(scope, node, place));
+  const step = node.writes === undefined ? work : withOutput(scope, node.writes, path, work);
+  const stored = await scope.ctx.run<StepResult>(name, step, optionsOf(scope, node, path));
   const result = typeof stored === "string" ? stored : stored.result;
   return node.plan === "large" ? result.length : result;
 }
@@ -44,43 +44,43 @@ function limitsOf({ plan, ms, undo, stopTimeoutMs }: RunNode): Partial<StepLimit
 const UNDO_MS_MAX = 4_000;
 
 /** Returns a step's name. Names are compared on replay, so they must depend only on the program. */
-export function stepName({ isCut }: RunNode, place: string): string {
-  return isCut === true ? cut(`step ${place}`) : `step ${place}`;
+export function stepName({ isCut }: RunNode, path: string): string {
+  return isCut === true ? withLoneSurrogate(`step ${path}`) : `step ${path}`;
 }
 
 /** Returns the error message of a step that fails terminally. */
-export function refusal(place: string): string {
-  return `refused at ${place}`;
+export function terminalErrorText(path: string): string {
+  return `refused at ${path}`;
 }
 
-async function execute(scope: Scope, node: RunNode, place: string, signal: AbortSignal): Promise<string> {
+async function execute(scope: Scope, node: RunNode, path: string, signal: AbortSignal): Promise<string> {
   const { host, ctx } = scope;
   const { plan, ms, times, deaf } = node;
   switch (plan) {
     case "value":
-      return place;
+      return path;
     case "large":
       return "x".repeat(ms);
     case "slow":
       await takeTime(scope, node, ms, signal);
-      return place;
+      return path;
     case "timeout":
-      if (host.fails(ctx.invocationId, place, times))
+      if (host.fails(ctx.invocationId, path, times))
         await takeTime(scope, node, ms * (deaf === true ? TOO_LONG.deaf : TOO_LONG.heeding), signal);
-      return place;
+      return path;
     case "terminal":
-      throw new TerminalError(refusal(place), { code: "refused", data: { place } });
+      throw new TerminalError(terminalErrorText(path), { code: "refused", data: { place: path } });
     case "exhausted":
     case "hopeless":
-      throw new Error(fault(place));
+      throw new Error(retryableErrorText(path));
     case "flaky":
     case "retried":
-      if (host.fails(ctx.invocationId, place, times)) throw new Error(fault(place));
-      return place;
+      if (host.fails(ctx.invocationId, path, times)) throw new Error(retryableErrorText(path));
+      return path;
     case "retry-after":
-      if (host.fails(ctx.invocationId, place, times))
-        throw new RetryableError(fault(place), { retryAfter: retryAfterOf(node) });
-      return place;
+      if (host.fails(ctx.invocationId, path, times))
+        throw new RetryableError(retryableErrorText(path), { retryAfter: retryAfterOf(node) });
+      return path;
   }
 }
 
@@ -98,15 +98,15 @@ async function takeTime({ host }: Scope, { deaf }: RunNode, ms: number, signal: 
 }
 
 /** Returns the error message of a step that fails with a retryable error. */
-export function fault(place: string): string {
-  return `fault at ${place}`;
+export function retryableErrorText(path: string): string {
+  return `fault at ${path}`;
 }
 
-function optionsOf(scope: Scope, node: RunNode, place: string): RunOptions<StepResult> {
+function optionsOf(scope: Scope, node: RunNode, path: string): RunOptions<StepResult> {
   return {
     ...retryOf(node),
     ...stopOf(node),
-    ...(node.undo === undefined ? {} : { undo: undoOf(scope, node, place) }),
+    ...(node.undo === undefined ? {} : { undo: undoOf(scope, node, path) }),
   };
 }
 
@@ -147,18 +147,19 @@ function stopOf({ stopTimeoutMs }: RunNode): Pick<RunOptions<StepResult>, "stopT
 }
 
 /** Returns the error message of an undo that fails terminally. */
-function irreversible(place: string): string {
-  return `cannot undo ${place}`;
+function irreversible(path: string): string {
+  return `cannot undo ${path}`;
 }
 
-function undoOf(scope: Scope, node: RunNode, place: string): NonNullable<RunOptions<StepResult>["undo"]> {
+function undoOf(scope: Scope, node: RunNode, path: string): NonNullable<RunOptions<StepResult>["undo"]> {
   const { undo: how, ms, stopTimeoutMs } = node;
-  const name = `undo ${stepName(node, place)}`.toWellFormed();
+  const name = `undo ${stepName(node, path)}`.toWellFormed();
   const undo = async (signal: AbortSignal): Promise<string> => {
-    note(scope, "undo");
-    if (how === "refused") throw new TerminalError(irreversible(place));
+    recordVerb(scope, "undo");
+    if (how === "refused") throw new TerminalError(irreversible(path));
     if (how === "slow") await takeTime(scope, node, Math.min(ms, UNDO_MS_MAX), signal);
-    if (how === "flaky" && scope.host.fails(scope.ctx.invocationId, name, 1)) throw new Error(fault(name));
+    if (how === "flaky" && scope.host.fails(scope.ctx.invocationId, name, 1))
+      throw new Error(retryableErrorText(name));
     return name;
   };
   const work = ledgerStep(scope, name, undo, stopTimeoutMs === undefined ? {} : { stopTimeoutMs });

@@ -3,7 +3,7 @@
 import { event, type StepContext, type StreamOptions } from "@holdfast/sdk";
 
 import type { EmitNode, ListNode, RunNode, StreamNode, WaitForNode } from "./program.ts";
-import { duration, needed, type Scope } from "./scope.ts";
+import { duration, requireFeature, type Scope } from "./scope.ts";
 
 /** A stream whose limits are so small that retention often overtakes its readers. */
 export const BRIEF_STREAM = "brief";
@@ -15,10 +15,9 @@ function optionsOf(stream: string): StreamOptions {
   return stream === BRIEF_STREAM ? { scope: "", retention: "2s", bytesMax: 1_000 } : { scope: "" };
 }
 
-export function writeStream({ ctx }: Scope, { stream, items }: StreamNode, place: string): string {
-  for (let index = 0; index < items; index++)
-    ctx.stream(stream, optionsOf(stream)).write(`${place}/${index}`);
-  return place;
+export function writeStream({ ctx }: Scope, { stream, items }: StreamNode, path: string): string {
+  for (let index = 0; index < items; index++) ctx.stream(stream, optionsOf(stream)).write(`${path}/${index}`);
+  return path;
 }
 
 /** The recorded result of a step that writes to a stream. It lists the items, so the journal shows what readers must keep. */
@@ -31,14 +30,14 @@ export type StreamedResult = { readonly result: string; readonly stream: string;
 export function withOutput(
   { host }: Scope,
   { stream, items, size }: NonNullable<RunNode["writes"]>,
-  place: string,
+  path: string,
   work: (step: StepContext) => Promise<string>,
 ): (step: StepContext) => Promise<StreamedResult> {
   return async (step) => {
     const execution = host.draw();
     const wrote: string[] = [];
     const write = (): void => {
-      const item = `${place} ${wrote.length} ${execution} `.padEnd(size, "x");
+      const item = `${path} ${wrote.length} ${execution} `.padEnd(size, "x");
       wrote.push(item);
       step.stream(stream, optionsOf(stream)).write(item);
     };
@@ -51,29 +50,29 @@ export function withOutput(
   };
 }
 
-export async function touchList(scope: Scope, { op, name, read }: ListNode, place: string): Promise<string> {
+export async function touchList(scope: Scope, { op, name, read }: ListNode, path: string): Promise<string> {
   const { ctx, host } = scope;
-  if (op === "append") needed(scope, "state").list(name).append(`${place} ${ctx.invocationId}`, place);
-  if (op === "clear") needed(scope, "state").list(name).clear();
-  if (op !== "read") return place;
+  if (op === "append") requireFeature(scope, "state").list(name).append(`${path} ${ctx.invocationId}`, path);
+  if (op === "clear") requireFeature(scope, "state").list(name).clear();
+  if (op !== "read") return path;
   const index = scope.listReads ?? 0;
   scope.listReads = index + 1;
-  const items = await needed(scope, "view").list<string>(name).read(read);
+  const items = await requireFeature(scope, "view").list<string>(name).read(read);
   host.saw({ kind: "list-read", invocation: ctx.invocationId, index, items });
-  return place;
+  return path;
 }
 
-export function emitEvent({ ctx }: Scope, { name, key, id }: EmitNode, place: string): string {
-  ctx.emit(event(name), `${place} ${ctx.invocationId}`, {
+export function emitEvent({ ctx }: Scope, { name, key, id }: EmitNode, path: string): string {
+  ctx.emit(event(name), `${path} ${ctx.invocationId}`, {
     key,
     scope: "",
     ...(id === undefined ? {} : { id }),
   });
-  return place;
+  return path;
 }
 
 /** Concurrent waits for one topic must all have a timeout, so that they report their events in the order of arrival. */
-export async function waitForEvent(scope: Scope, node: WaitForNode, place: string): Promise<string> {
+export async function waitForEvent(scope: Scope, node: WaitForNode, path: string): Promise<string> {
   const { ctx, host } = scope;
   const { name, key, timeoutMs, looksBack } = node;
   const options = { scope: "", ...(looksBack ? ({ lookBack: LOOK_BACK } as const) : {}) };
@@ -82,7 +81,7 @@ export async function waitForEvent(scope: Scope, node: WaitForNode, place: strin
       ? { ok: true, value: await ctx.waitFor(event<string>(name), key, options) }
       : await ctx.waitFor(event<string>(name), key, { ...options, timeout: duration(timeoutMs) });
   if (!wait.ok) {
-    return place;
+    return path;
   }
   const topic = `${name} ${key}`;
   const received = (scope.events ??= new Map<string, number>());
@@ -96,5 +95,5 @@ export async function waitForEvent(scope: Scope, node: WaitForNode, place: strin
     index,
     payload: wait.value,
   });
-  return place;
+  return path;
 }

@@ -3,10 +3,10 @@
 import { TerminalError, type Wait } from "@holdfast/sdk";
 
 import {
-  isBroken,
+  isAlwaysRejected,
   OWN_KEY,
   type AwakeableNode,
-  type Given,
+  type RuntimeIds,
   type Node,
   type Program,
   type PromiseTouchNode,
@@ -16,28 +16,28 @@ import {
   type SignalRaceNode,
   type Target,
 } from "./program.ts";
-import { addressOf, duration, ledgerStep, needed, withGiven, type Scope } from "./scope.ts";
+import { addressOf, duration, ledgerStep, requireFeature, withRuntimeIds, type Scope } from "./scope.ts";
 
 export const AWAKENED = "awakened";
 export const TIMED_OUT = "timed out";
 /** The error message of rejected awakeables and promises. */
 export const REJECTED = "rejected by another";
 
-export async function interpretAwakeable(scope: Scope, node: AwakeableNode, place: string): Promise<unknown> {
+export async function interpretAwakeable(scope: Scope, node: AwakeableNode, path: string): Promise<unknown> {
   const { ctx } = scope;
   const { id, promise } = ctx.awakeable<string>();
   const outcome =
     node.timeoutMs === 0
       ? promise
-      : Promise.race([promise, ctx.sleep(duration(node.timeoutMs), `limit ${place}`).then(() => TIMED_OUT)]);
+      : Promise.race([promise, ctx.sleep(duration(node.timeoutMs), `limit ${path}`).then(() => TIMED_OUT)]);
   // `outcome` may reject while `settleAwakeable` is still running, so it needs a rejection handler from the start.
-  const [ended, asked] = await Promise.allSettled([outcome, settleAwakeable(scope, node, id, place)]);
+  const [ended, asked] = await Promise.allSettled([outcome, settleAwakeable(scope, node, id, path)]);
   if (ended.status === "rejected") throw ended.reason;
   if (asked.status === "rejected") throw asked.reason;
   return ended.value;
 }
 
-async function settleAwakeable(scope: Scope, node: AwakeableNode, id: string, place: string): Promise<void> {
+async function settleAwakeable(scope: Scope, node: AwakeableNode, id: string, path: string): Promise<void> {
   const { reject } = node;
   switch (node.by) {
     case "nobody":
@@ -46,11 +46,11 @@ async function settleAwakeable(scope: Scope, node: AwakeableNode, id: string, pl
       complete(scope, id, reject);
       return;
     case "outside":
-      await handOver(scope, place, () => scope.host.handOver({ kind: "awakeable", id, reject }));
+      await handOver(scope, path, () => scope.host.handOver({ kind: "awakeable", id, reject }));
       return;
     case "sent":
     case "called":
-      await pass(scope, node.by, { kind: "settle-awakeable", reject }, { awakeable: id }, place);
+      await pass(scope, node.by, { kind: "settle-awakeable", reject }, { awakeable: id }, path);
   }
 }
 
@@ -63,8 +63,8 @@ function complete({ ctx }: Scope, id: string, reject: boolean): void {
  * Asks an external client to settle an awakeable or promise. The client might never do so, so the wait must be able to end
  * without it.
  */
-async function handOver(scope: Scope, place: string, ask: () => void): Promise<void> {
-  const name = `hand over ${place}`;
+async function handOver(scope: Scope, path: string, ask: () => void): Promise<void> {
+  const name = `hand over ${path}`;
   await scope.ctx.run(name, ledgerStep(scope, name, ask));
 }
 
@@ -76,15 +76,15 @@ async function pass(
   scope: Scope,
   by: "sent" | "called",
   node: Node,
-  given: Given,
-  place: string,
+  given: RuntimeIds,
+  path: string,
 ): Promise<void> {
-  const program: Program = withGiven({ target: { service: "plain" }, body: [node] }, given);
-  await ask(scope, by, program, place);
+  const program: Program = withRuntimeIds({ target: { service: "plain" }, body: [node] }, given);
+  await ask(scope, by, program, path);
 }
 
-async function ask(scope: Scope, by: "sent" | "called", program: Program, place: string): Promise<void> {
-  const { ref, key } = addressOf(scope, program.target, place);
+async function ask(scope: Scope, by: "sent" | "called", program: Program, path: string): Promise<void> {
+  const { ref, key } = addressOf(scope, program.target, path);
   if (by === "called") await scope.ctx.call(ref, ...key, program);
   else await scope.ctx.send(ref, ...key, program);
 }
@@ -94,16 +94,16 @@ export function interpretSettleAwakeable(scope: Scope, { reject }: SettleAwakeab
   return "settled";
 }
 
-export async function interpretSignal(scope: Scope, node: SignalNode, place: string): Promise<unknown[]> {
+export async function interpretSignal(scope: Scope, node: SignalNode, path: string): Promise<unknown[]> {
   const { ctx } = scope;
   // Include the place to make the name unique. Two waits for the same name would consume each other's values.
-  const name = `signal ${place}`;
+  const name = `signal ${path}`;
   if (node.by !== "nobody")
     await haveSent(
       scope,
       node.by,
       Array.from({ length: node.times }, () => name),
-      place,
+      path,
     );
   const values: unknown[] = [];
   for (let round = 0; round < node.times; round++) {
@@ -117,14 +117,14 @@ export async function interpretSignal(scope: Scope, node: SignalNode, place: str
 export async function interpretSignalRace(
   scope: Scope,
   { by, order }: SignalRaceNode,
-  place: string,
+  path: string,
 ): Promise<unknown[]> {
-  const names = [0, 1].map((which) => `signal ${place} ${which}`);
+  const names = [0, 1].map((which) => `signal ${path} ${which}`);
   await haveSent(
     scope,
     by,
     order.map((which) => names[which] ?? ""),
-    place,
+    path,
   );
   const values: number[] = [];
   while (values.length < order.length)
@@ -149,11 +149,11 @@ async function haveSent(
   scope: Scope,
   by: "self" | "sent" | "called",
   names: readonly string[],
-  place: string,
+  path: string,
 ): Promise<void> {
   const signals = { invocation: scope.ctx.invocationId, names };
   if (by === "self") sendSignals(scope, signals);
-  else await pass(scope, by, { kind: "send-signal" }, { signals }, place);
+  else await pass(scope, by, { kind: "send-signal" }, { signals }, path);
 }
 
 function valueOf(wait: Wait<unknown>): unknown {
@@ -163,7 +163,7 @@ function valueOf(wait: Wait<unknown>): unknown {
 }
 
 /** Sends the signals with sequential values, so that the receiver can check their order. */
-function sendSignals({ ctx }: Scope, { invocation, names }: NonNullable<Given["signals"]>): void {
+function sendSignals({ ctx }: Scope, { invocation, names }: NonNullable<RuntimeIds["signals"]>): void {
   for (const [index, name] of names.entries()) ctx.sendSignal(invocation, name, index);
 }
 
@@ -176,15 +176,15 @@ export function interpretSendSignal(scope: Scope): string {
 export async function interpretPromiseWait(
   scope: Scope,
   node: PromiseWaitNode,
-  place: string,
+  path: string,
 ): Promise<unknown> {
-  await settlePromiseBy(scope, node, place);
-  const promise = needed(scope, "promise")(node.name);
+  await settlePromiseBy(scope, node, path);
+  const promise = requireFeature(scope, "promise")(node.name);
   if (node.how === "await") return await promise;
   return valueOf(await promise.get(node.timeoutMs === 0 ? {} : { timeout: duration(node.timeoutMs) }));
 }
 
-async function settlePromiseBy(scope: Scope, { by, name }: PromiseWaitNode, place: string): Promise<void> {
+async function settlePromiseBy(scope: Scope, { by, name }: PromiseWaitNode, path: string): Promise<void> {
   switch (by) {
     case "nobody":
       return;
@@ -192,26 +192,26 @@ async function settlePromiseBy(scope: Scope, { by, name }: PromiseWaitNode, plac
       await settle(scope, name);
       return;
     case "outside": {
-      const what = { kind: "promise", key: scope.ctx.key, name, reject: isBroken(name) } as const;
-      await handOver(scope, place, () => scope.host.handOver(what));
+      const what = { kind: "promise", key: scope.ctx.key, name, reject: isAlwaysRejected(name) } as const;
+      await handOver(scope, path, () => scope.host.handOver(what));
       return;
     }
     case "sent":
     case "called": {
       const target: Target = { service: "flow", key: OWN_KEY, handler: "aside" };
-      await ask(scope, by, { target, body: [{ kind: "promise-touch", name, touch: "settle" }] }, place);
+      await ask(scope, by, { target, body: [{ kind: "promise-touch", name, touch: "settle" }] }, path);
     }
   }
 }
 
 async function settle(scope: Scope, name: string): Promise<boolean> {
-  const promise = needed(scope, "promise")(name);
-  const { first } = isBroken(name) ? await promise.reject(REJECTED) : await promise.resolve(name);
+  const promise = requireFeature(scope, "promise")(name);
+  const { first } = isAlwaysRejected(name) ? await promise.reject(REJECTED) : await promise.resolve(name);
   return first;
 }
 
 export async function interpretPromiseTouch(scope: Scope, node: PromiseTouchNode): Promise<unknown> {
   if (node.touch === "settle") return (await settle(scope, node.name)) ? "first" : "late";
-  const seen = await needed(scope, "promise")(node.name).peek();
+  const seen = await requireFeature(scope, "promise")(node.name).peek();
   return seen.ok ? seen.value : seen.reason;
 }

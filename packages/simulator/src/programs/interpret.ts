@@ -40,7 +40,7 @@ import {
   type TryNode,
 } from "./program.ts";
 import { useDefaults } from "./schemas.ts";
-import { cut, duration, ledgerStep, note, type Scope } from "./scope.ts";
+import { withLoneSurrogate, duration, ledgerStep, recordVerb, type Scope } from "./scope.ts";
 import { verbsOf } from "./verbs.ts";
 
 export const SLEPT = "slept";
@@ -49,10 +49,10 @@ const CANCELLED_WAIT = "1d";
 const RETRY_AFTER_MS = 3_000;
 
 /** Runs nodes sequentially and returns their results. */
-export async function interpretBody(scope: Scope, body: readonly Node[], place: string): Promise<unknown[]> {
+export async function interpretBody(scope: Scope, body: readonly Node[], path: string): Promise<unknown[]> {
   const results: unknown[] = [];
   for (const [index, node] of body.entries()) {
-    const own = node.place ?? within(place, index);
+    const own = node.place ?? childPath(path, index);
     if (node.asks !== undefined && !scope.ctx.since(node.asks))
       throw new Error(`ctx.since("${node.asks}") is false in code that has never changed`);
     if (node.since === undefined) results.push(await interpret(scope, node, own));
@@ -61,43 +61,43 @@ export async function interpretBody(scope: Scope, body: readonly Node[], place: 
   return results;
 }
 
-export function within(place: string, index: number | string): string {
-  return place === "" ? String(index) : `${place}.${index}`;
+export function childPath(path: string, index: number | string): string {
+  return path === "" ? String(index) : `${path}.${index}`;
 }
 
-function interpret(scope: Scope, node: Node, place: string): Promise<unknown> {
-  for (const verb of verbsOf(node)) note(scope, verb);
-  return perform(scope, node, place);
+function interpret(scope: Scope, node: Node, path: string): Promise<unknown> {
+  for (const verb of verbsOf(node)) recordVerb(scope, verb);
+  return perform(scope, node, path);
 }
 
-async function perform(scope: Scope, node: Node, place: string): Promise<unknown> {
+async function perform(scope: Scope, node: Node, path: string): Promise<unknown> {
   switch (node.kind) {
     case "run":
-      return interpretRun(scope, node, place);
+      return interpretRun(scope, node, path);
     case "sleep":
-      return sleep(scope, node, place);
+      return sleep(scope, node, path);
     case "call":
-      return interpretCall(scope, node, place);
+      return interpretCall(scope, node, path);
     case "send":
-      return interpretSend(scope, node, place);
+      return interpretSend(scope, node, path);
     case "foreign":
       return interpretForeign(scope, node);
     case "deadlock":
-      return interpretDeadlock(scope, node, place);
+      return interpretDeadlock(scope, node, path);
     case "cancel-self":
       return cancelSelf(scope);
     case "awakeable":
-      return interpretAwakeable(scope, node, place);
+      return interpretAwakeable(scope, node, path);
     case "settle-awakeable":
       return interpretSettleAwakeable(scope, node);
     case "signal":
-      return interpretSignal(scope, node, place);
+      return interpretSignal(scope, node, path);
     case "signal-race":
-      return interpretSignalRace(scope, node, place);
+      return interpretSignalRace(scope, node, path);
     case "send-signal":
       return interpretSendSignal(scope);
     case "promise-wait":
-      return interpretPromiseWait(scope, node, place);
+      return interpretPromiseWait(scope, node, path);
     case "promise-touch":
       return interpretPromiseTouch(scope, node);
     case "state":
@@ -105,44 +105,44 @@ async function perform(scope: Scope, node: Node, place: string): Promise<unknown
     case "increment":
       return increment(scope);
     case "read":
-      return read(scope, node, place);
+      return read(scope, node, path);
     case "branches":
-      return branch(scope, node, place);
+      return branch(scope, node, path);
     case "overlap":
-      return overlap(scope, node, place);
+      return overlap(scope, node, path);
     case "loop":
-      return loop(scope, node, place);
+      return loop(scope, node, path);
     case "try":
-      return attempt(scope, node, place);
+      return attempt(scope, node, path);
     case "cleanup":
-      return scope.ctx.cleanup((ctx) => interpretBody({ ...scope, ctx }, node.body, place));
+      return scope.ctx.cleanup((ctx) => interpretBody({ ...scope, ctx }, node.body, path));
     case "recorded-race":
-      return interpretRace(scope, node, place);
+      return interpretRace(scope, node, path);
     case "throw":
-      return fail(scope, node, place);
+      return fail(scope, node, path);
     case "broken":
-      return interpretBroken(scope, node, place);
+      return interpretBroken(scope, node, path);
     case "flicker":
-      return interpretFlicker(scope, place);
+      return interpretFlicker(scope, path);
     case "library":
-      return interpretLibrary(scope, node, place);
+      return interpretLibrary(scope, node, path);
     case "late-wait":
-      return interpretLateWait(scope, node, place);
+      return interpretLateWait(scope, node, path);
     case "stream":
-      return writeStream(scope, node, place);
+      return writeStream(scope, node, path);
     case "list":
-      return touchList(scope, node, place);
+      return touchList(scope, node, path);
     case "emit":
-      return emitEvent(scope, node, place);
+      return emitEvent(scope, node, path);
     case "wait-for":
-      return waitForEvent(scope, node, place);
+      return waitForEvent(scope, node, path);
     case "unstable":
-      return unstable(scope, place);
+      return unstable(scope, path);
   }
 }
 
-async function sleep({ ctx }: Scope, { ms, named, until, isCut }: SleepNode, place: string): Promise<string> {
-  const name = isCut === true ? cut(`sleep ${place}`) : `sleep ${place}`;
+async function sleep({ ctx }: Scope, { ms, named, until, isCut }: SleepNode, path: string): Promise<string> {
+  const name = isCut === true ? withLoneSurrogate(`sleep ${path}`) : `sleep ${path}`;
   const given = named ? [name] : [];
   if (until === true) await ctx.sleepUntil(new Date((await ctx.date.now()) + ms), ...given);
   else await ctx.sleep(duration(ms), ...given);
@@ -162,19 +162,19 @@ async function cancelSelf(scope: Scope): Promise<string> {
   return SLEPT;
 }
 
-async function read(scope: Scope, { what }: ReadNode, place: string): Promise<unknown> {
+async function read(scope: Scope, { what }: ReadNode, path: string): Promise<unknown> {
   const { ctx } = scope;
   switch (what) {
     case "date":
       return ctx.date.now();
     case "random":
-      return drawn(scope, ctx.random(), place);
+      return drawn(scope, ctx.random(), path);
     case "uuid":
-      return drawn(scope, ctx.uuid(), place);
+      return drawn(scope, ctx.uuid(), path);
     case "default":
-      return useDefaults(scope, place);
+      return useDefaults(scope, path);
     case "log":
-      ctx.log.info(`at ${place}`, { place });
+      ctx.log.info(`at ${path}`, { place: path });
       return "logged";
     case "about":
       return [ctx.key, ctx.idempotencyKey ?? "", ctx.headers.get("x-program") ?? "", ctx.abortSignal.aborted];
@@ -182,13 +182,13 @@ async function read(scope: Scope, { what }: ReadNode, place: string): Promise<un
 }
 
 /** Records a random value in the name of a sleep, so that a replay with a different value is detected. */
-async function drawn<Value>({ ctx }: Scope, value: Value, place: string): Promise<Value> {
-  await ctx.sleep(duration(1), `drew ${String(value)} at ${place}`);
+async function drawn<Value>({ ctx }: Scope, value: Value, path: string): Promise<Value> {
+  await ctx.sleep(duration(1), `drew ${String(value)} at ${path}`);
   return value;
 }
 
-function branch(scope: Scope, { join, branches }: BranchesNode, place: string): Promise<unknown> {
-  const running = branches.map((body, index) => interpretBody(scope, body, within(place, index)));
+function branch(scope: Scope, { join, branches }: BranchesNode, path: string): Promise<unknown> {
+  const running = branches.map((body, index) => interpretBody(scope, body, childPath(path, index)));
   switch (join) {
     case "all":
       return Promise.all(running);
@@ -208,11 +208,11 @@ async function allSettled(running: ReadonlyArray<Promise<unknown>>): Promise<unk
   });
 }
 
-async function overlap(scope: Scope, { first, meanwhile }: OverlapNode, place: string): Promise<unknown> {
+async function overlap(scope: Scope, { first, meanwhile }: OverlapNode, path: string): Promise<unknown> {
   // Handle the promise immediately. It may reject before it is awaited, and an unhandled rejection terminates Node.
-  const begun = Promise.allSettled([interpret(scope, first, within(place, "first"))]);
-  const between = await interpretBody(scope, meanwhile, place);
-  const [ended] = await begun;
+  const started = Promise.allSettled([interpret(scope, first, childPath(path, "first"))]);
+  const between = await interpretBody(scope, meanwhile, path);
+  const [ended] = await started;
   if (ended.status === "rejected") throw ended.reason;
   return [ended.value, between];
 }
@@ -220,33 +220,33 @@ async function overlap(scope: Scope, { first, meanwhile }: OverlapNode, place: s
 async function loop(
   scope: Scope,
   { times, body }: { readonly times: number; readonly body: readonly Node[] },
-  place: string,
+  path: string,
 ): Promise<unknown[]> {
   const rounds: unknown[] = [];
   for (let round = 0; round < times; round++)
-    rounds.push(await interpretBody(scope, body, within(place, `r${round}`)));
+    rounds.push(await interpretBody(scope, body, childPath(path, `r${round}`)));
   return rounds;
 }
 
-async function attempt(scope: Scope, node: TryNode, place: string): Promise<unknown> {
-  const outcome = await Promise.allSettled([rescued(scope, node, place)]);
+async function attempt(scope: Scope, node: TryNode, path: string): Promise<unknown> {
+  const outcome = await Promise.allSettled([rescued(scope, node, path)]);
   const [ended] = outcome;
   // Rethrow a retryable error before running `always`. Otherwise the commands of `always` would be journaled, and the next
   // attempt would not issue them.
   if (ended.status === "rejected") terminalMessage(ended.reason);
   const after =
-    node.always === undefined ? [] : [await interpretBody(scope, node.always, within(place, "always"))];
+    node.always === undefined ? [] : [await interpretBody(scope, node.always, childPath(path, "always"))];
   if (ended.status === "rejected") throw ended.reason;
   return [ended.value, ...after];
 }
 
-async function rescued(scope: Scope, node: TryNode, place: string): Promise<unknown> {
+async function rescued(scope: Scope, node: TryNode, path: string): Promise<unknown> {
   try {
-    return await interpretBody(scope, node.body, within(place, "try"));
+    return await interpretBody(scope, node.body, childPath(path, "try"));
   } catch (error) {
     if (node.rescue === undefined) throw error;
     const message = terminalMessage(error);
-    return [`caught ${message}`, await interpretBody(scope, node.rescue, within(place, "catch"))];
+    return [`caught ${message}`, await interpretBody(scope, node.rescue, childPath(path, "catch"))];
   }
 }
 
@@ -264,37 +264,37 @@ function terminalMessage(error: unknown): string {
 /** Separates the failure messages of the branches of a `Promise.any`. */
 export const ALTERNATIVE = "; ";
 
-async function fail(scope: Scope, node: ThrowNode, place: string): Promise<string> {
+async function fail(scope: Scope, node: ThrowNode, path: string): Promise<string> {
   const { ctx, host } = scope;
   const { error, times } = node;
-  const message = thrown(place);
+  const message = thrownMessage(path);
   if (error === "terminal") throw new TerminalError(message, { code: "thrown", status: 418 });
-  const name = `before ${place}`;
+  const name = `before ${path}`;
   if (node.first !== true)
     await ctx.run(
       name,
-      ledgerStep(scope, name, () => place),
+      ledgerStep(scope, name, () => path),
     );
-  if (!host.fails(ctx.invocationId, place, times)) return "passed";
+  if (!host.fails(ctx.invocationId, path, times)) return "passed";
   if (error === "ordinary") throw new Error(message);
   if (error === "retryable") throw new RetryableError(message, { retryAfter: RETRY_AFTER_MS });
   throw new PauseError(message);
 }
 
 /** Returns the error message of a `throw` node. */
-export function thrown(place: string): string {
-  return `thrown at ${place}`;
+export function thrownMessage(path: string): string {
+  return `thrown at ${path}`;
 }
 
 /**
  * Runs a step whose name differs between even and odd attempts. Whichever name is in the journal, every second attempt
  * matches it.
  */
-async function unstable(scope: Scope, place: string): Promise<string> {
-  const name = `${scope.ctx.attempt % 2 === 0 ? "even" : "odd"} ${place}`;
+async function unstable(scope: Scope, path: string): Promise<string> {
+  const name = `${scope.ctx.attempt % 2 === 0 ? "even" : "odd"} ${path}`;
   // The ledger sees a single step, regardless of the name that the handler uses.
   return scope.ctx.run(
     name,
-    ledgerStep(scope, place, () => place),
+    ledgerStep(scope, path, () => path),
   );
 }

@@ -7,7 +7,7 @@ import type { AnyHandlerRef } from "@holdfast/protocol";
 import type { Clock, LocalClient } from "@holdfast/server/internals";
 
 import { DrawnDefaults } from "./drawn-defaults.ts";
-import type { ExecutionObserver, HandedOver, ProgramHost } from "./host.ts";
+import type { ExecutionObserver, ExternalWait, ProgramHost } from "./host.ts";
 import { FRESH_KEY, type Program } from "./program.ts";
 
 /** The engine client operations that programs need. */
@@ -19,7 +19,7 @@ export abstract class PlainHost implements ProgramHost {
   executions = 0;
   readonly #defaults = new DrawnDefaults();
   readonly #failures = new Map<string, number>();
-  readonly #handedOver: HandedOver[] = [];
+  readonly #handedOver: ExternalWait[] = [];
   #keys = 0;
 
   protected abstract get clock(): Pick<Clock, "after">;
@@ -44,8 +44,8 @@ export abstract class PlainHost implements ProgramHost {
     });
   }
 
-  fails(invocation: string, place: string, times: number): boolean {
-    const key = `${invocation} ${place}`;
+  fails(invocation: string, path: string, times: number): boolean {
+    const key = `${invocation} ${path}`;
     const failed = this.#failures.get(key) ?? 0;
     if (failed >= times) return false;
     this.#failures.set(key, failed + 1);
@@ -56,15 +56,15 @@ export abstract class PlainHost implements ProgramHost {
     return this.#defaults.draw();
   }
 
-  firstTold(invocation: string, place: string, told: string): string {
-    return this.#defaults.firstTold(invocation, place, told);
+  firstReported(invocation: string, path: string, reported: string): string {
+    return this.#defaults.firstReported(invocation, path, reported);
   }
 
   violated(id: string, invocation: string, problem: string): void {
     this.violations.push(`${id}: ${invocation}: ${problem}`);
   }
 
-  handOver(what: HandedOver): void {
+  handOver(what: ExternalWait): void {
     this.#handedOver.push(what);
   }
 
@@ -97,7 +97,7 @@ export abstract class PlainHost implements ProgramHost {
     await Promise.all(this.#handedOver.splice(0).map((what) => this.#settleFromOutside(what)));
   }
 
-  async #settleFromOutside(what: HandedOver): Promise<void> {
+  async #settleFromOutside(what: ExternalWait): Promise<void> {
     // The waiting invocation may have completed in the meantime. The engine then rejects the request, which can be ignored.
     const done =
       what.kind === "awakeable"
@@ -108,7 +108,7 @@ export abstract class PlainHost implements ProgramHost {
     await Promise.allSettled([done]);
   }
 
-  #settlePromise({ key, name, reject }: Extract<HandedOver, { kind: "promise" }>): Promise<boolean> {
+  #settlePromise({ key, name, reject }: Extract<ExternalWait, { kind: "promise" }>): Promise<boolean> {
     const flow = { service: "flow", handler: "run", kind: "run" } as AnyHandlerRef;
     const promise = this.client.promise(flow, key, name);
     return reject ? promise.reject("rejected by another") : promise.resolve(name);

@@ -15,10 +15,10 @@ export type Program = {
   readonly target: Target;
   readonly body: readonly Node[];
   /** Ids that are known only at run time. The caller's interpreter supplies them to the programs that need them. */
-  readonly given?: Given;
+  readonly given?: RuntimeIds;
 };
 
-export type Given = {
+export type RuntimeIds = {
   /** The awakeable that `settle-awakeable` settles. */
   readonly awakeable?: string;
   /** The recipient and the signal names for `send-signal`, which sends one signal per name, in order. */
@@ -388,7 +388,7 @@ export const COUNTER = "count";
 export const PROMISE_NAMES = ["kept-0", "kept-1", "kept-2", "broken-0", "broken-1", "broken-2"] as const;
 
 /** Returns true if the promise with this name is always rejected. Any other promise is always resolved with its name. */
-export function isBroken(promiseName: string): boolean {
+export function isAlwaysRejected(promiseName: string): boolean {
   return promiseName.startsWith("broken");
 }
 

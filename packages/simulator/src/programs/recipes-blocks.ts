@@ -1,6 +1,6 @@
 /** Recipes for nodes that contain other nodes: branches, loops and blocks. */
 
-import type { Draft, Recipe, Surroundings } from "./draft.ts";
+import type { ProgramBuilder, Recipe, NodeContext } from "./draft.ts";
 import type { BranchesNode, Node } from "./program.ts";
 import { caughtIf } from "./recipes-leaves.ts";
 
@@ -10,14 +10,14 @@ function branches(join: BranchesNode["join"]): Recipe {
   return {
     family: "blocks",
     nests: true,
-    make: (draft, around) =>
-      caughtIf(true, draft, { kind: "branches", join, branches: drawBranches(draft, around) }),
+    make: (builder, around) =>
+      caughtIf(true, builder, { kind: "branches", join, branches: drawBranches(builder, around) }),
   };
 }
 
-function drawBranches(draft: Draft, around: Surroundings): Node[][] {
-  const count = draft.random.between(2, BRANCHES_MAX);
-  const drawn = Array.from({ length: count }, () => draft.block(around, { isParallel: true }));
+function drawBranches(builder: ProgramBuilder, around: NodeContext): Node[][] {
+  const count = builder.random.between(2, BRANCHES_MAX);
+  const drawn = Array.from({ length: count }, () => builder.block(around, { isParallel: true }));
   return drawn.filter((body, index) => index === 0 || body.length > 0);
 }
 
@@ -29,52 +29,52 @@ export const blockRecipes: readonly Recipe[] = [
   // A `Promise.any` whose branches all fail terminally produces a terminal outcome for the handler.
   {
     family: "blocks",
-    make: (draft) => {
+    make: (builder) => {
       const refused: Node = { kind: "run", plan: "terminal", times: 1, ms: 1 };
       const exhausted: Node = { kind: "run", plan: "exhausted", times: 2, ms: 1 };
-      return caughtIf(true, draft, { kind: "branches", join: "any", branches: [[refused], [exhausted]] });
+      return caughtIf(true, builder, { kind: "branches", join: "any", branches: [[refused], [exhausted]] });
     },
   },
   {
     family: "blocks",
     nests: true,
-    make: (draft, around) => ({
+    make: (builder, around) => ({
       kind: "overlap",
-      first: draft.node({ ...around, isParallel: true, depth: around.depth + 1 }),
-      meanwhile: draft.block(around, { isParallel: true }),
+      first: builder.node({ ...around, isParallel: true, depth: around.depth + 1 }),
+      meanwhile: builder.block(around, { isParallel: true }),
     }),
   },
   {
     family: "blocks",
     nests: true,
-    make: (draft, around) => ({
+    make: (builder, around) => ({
       kind: "loop",
-      times: draft.random.between(2, 3),
-      body: draft.block(around, { depth: around.depth + 1 }),
+      times: builder.random.between(2, 3),
+      body: builder.block(around, { depth: around.depth + 1 }),
     }),
   },
   {
     family: "blocks",
     nests: true,
-    make: (draft, around) => ({
+    make: (builder, around) => ({
       kind: "try",
-      body: [...draft.block(around), ...failing(draft)],
-      rescue: draft.block(around),
+      body: [...builder.block(around), ...failing(builder)],
+      rescue: builder.block(around),
     }),
   },
   {
     family: "blocks",
     nests: true,
-    make: (draft, around) => ({
+    make: (builder, around) => ({
       kind: "try",
-      body: [...draft.block(around), ...failing(draft)],
-      ...(draft.random.chance(0.85) ? { rescue: draft.block(around) } : {}),
-      always: draft.block(around),
+      body: [...builder.block(around), ...failing(builder)],
+      ...(builder.random.chance(0.85) ? { rescue: builder.block(around) } : {}),
+      always: builder.block(around),
     }),
   },
 ];
 
 /** Ends half of the blocks with a failure, so that the catch path is exercised. */
-function failing({ random }: Draft): Node[] {
+function failing({ random }: ProgramBuilder): Node[] {
   return random.chance(0.5) ? [{ kind: "throw", error: "terminal", times: 1 }] : [];
 }

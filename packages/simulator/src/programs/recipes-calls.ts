@@ -1,6 +1,6 @@
 /** Recipes for nodes that involve other invocations: calls, sends and queries. */
 
-import type { Draft, Recipe, Surroundings } from "./draft.ts";
+import type { ProgramBuilder, Recipe, NodeContext } from "./draft.ts";
 import { FRESH_KEY, OWN_KEY, THING_KEYS, type AfterSend, type Program, type Target } from "./program.ts";
 import { caught, caughtIf } from "./recipes-leaves.ts";
 import { POOL_KEYS, poolProgram, SHARED_BY_ID } from "./shared-programs.ts";
@@ -8,19 +8,19 @@ import { POOL_KEYS, poolProgram, SHARED_BY_ID } from "./shared-programs.ts";
 const HOUR_MS = 3_600_000;
 const DELAY_HOURS_MAX = 72;
 
-type Asked = "plain" | "go" | "pull" | "look" | "run" | "aside";
+type HandlerName = "plain" | "go" | "pull" | "look" | "run" | "aside";
 
-function call(asked: Asked): Recipe {
+function call(asked: HandlerName): Recipe {
   return {
     family: "calls",
     nests: true,
     fits: (around) => mayWaitFor(asked, around),
-    make: (draft, around) => {
-      const { random } = draft;
-      const program = awaitedProgram(draft, asked, around);
+    make: (builder, around) => {
+      const { random } = builder;
+      const program = awaitedProgram(builder, asked, around);
       const headers = random.chance(0.2);
       const askId = random.chance(0.2);
-      return caughtIf(true, draft, { kind: "call", program, headers, askId, cancel: false });
+      return caughtIf(true, builder, { kind: "call", program, headers, askId, cancel: false });
     },
   };
 }
@@ -32,10 +32,10 @@ function call(asked: Asked): Recipe {
 const cancelledCall: Recipe = {
   family: "calls",
   nests: true,
-  make: (draft, around) =>
+  make: (builder, around) =>
     caught({
       kind: "call",
-      program: awaitedProgram(draft, "plain", around),
+      program: awaitedProgram(builder, "plain", around),
       headers: false,
       askId: true,
       cancel: true,
@@ -89,32 +89,32 @@ const outputUnknown: Recipe = {
 };
 
 /** A send that is never awaited, so its callee may take any lock. */
-function send(asked: Asked, isDelayed: boolean, after: readonly AfterSend[]): Recipe {
+function send(asked: HandlerName, isDelayed: boolean, after: readonly AfterSend[]): Recipe {
   return {
     family: "sends",
     nests: true,
     fits: (around) => (asked === "aside" ? around.handler === "run" : true),
-    make: (draft, around) => ({
+    make: (builder, around) => ({
       kind: "send",
-      program: draft.program(targetOf(draft, asked, 0), 0, around.depth),
-      delayMs: isDelayed ? delay(draft) : 0,
-      headers: draft.random.chance(0.2),
+      program: builder.program(targetOf(builder, asked, 0), 0, around.depth),
+      delayMs: isDelayed ? delay(builder) : 0,
+      headers: builder.random.chance(0.2),
       after,
     }),
   };
 }
 
 /** A send whose result is awaited later. */
-function awaitedSend(asked: Asked, isDelayed: boolean, after: readonly AfterSend[]): Recipe {
+function awaitedSend(asked: HandlerName, isDelayed: boolean, after: readonly AfterSend[]): Recipe {
   return {
     family: "sends",
     nests: true,
     fits: (around) => mayWaitFor(asked, around),
-    make: (draft, around) => {
-      const program = awaitedProgram(draft, asked, around);
-      const delayMs = isDelayed ? delay(draft) : 0;
-      const headers = draft.random.chance(0.2);
-      return caughtIf(true, draft, { kind: "send", program, delayMs, headers, after });
+    make: (builder, around) => {
+      const program = awaitedProgram(builder, asked, around);
+      const delayMs = isDelayed ? delay(builder) : 0;
+      const headers = builder.random.chance(0.2);
+      return caughtIf(true, builder, { kind: "send", program, delayMs, headers, after });
     },
   };
 }
@@ -123,10 +123,10 @@ function sharedSend(after: readonly AfterSend[]): Recipe {
   return {
     family: "sends",
     fits: ({ firstLock }) => firstLock < THING_KEYS.length,
-    make: (draft) => {
-      const [id, program] = draft.random.pick(Object.entries(SHARED_BY_ID));
-      const delayMs = draft.random.chance(0.2) ? delay(draft) : 0;
-      return caught({ kind: "send", program, id, delayMs, headers: draft.random.chance(0.2), after });
+    make: (builder) => {
+      const [id, program] = builder.random.pick(Object.entries(SHARED_BY_ID));
+      const delayMs = builder.random.chance(0.2) ? delay(builder) : 0;
+      return caught({ kind: "send", program, id, delayMs, headers: builder.random.chance(0.2), after });
     },
   };
 }
@@ -139,16 +139,20 @@ const poolSend: Recipe = {
   },
 };
 
-function mayWaitFor(asked: Asked, { handler, firstLock }: Surroundings): boolean {
+function mayWaitFor(asked: HandlerName, { handler, firstLock }: NodeContext): boolean {
   if (asked === "go" || asked === "pull") return firstLock < THING_KEYS.length;
   return asked !== "aside" || handler === "run";
 }
 
-function awaitedProgram(draft: Draft, asked: Asked, { firstLock, depth }: Surroundings): Program {
-  return draft.program(targetOf(draft, asked, firstLock), firstLock, depth);
+function awaitedProgram(
+  builder: ProgramBuilder,
+  asked: HandlerName,
+  { firstLock, depth }: NodeContext,
+): Program {
+  return builder.program(targetOf(builder, asked, firstLock), firstLock, depth);
 }
 
-function targetOf({ random }: Draft, asked: Asked, firstLock: number): Target {
+function targetOf({ random }: ProgramBuilder, asked: HandlerName, firstLock: number): Target {
   switch (asked) {
     case "plain":
       return { service: "plain" };
@@ -164,7 +168,7 @@ function targetOf({ random }: Draft, asked: Asked, firstLock: number): Target {
   }
 }
 
-function delay({ random }: Draft): number {
+function delay({ random }: ProgramBuilder): number {
   if (random.chance(0.1)) return -random.between(1, HOUR_MS);
   return random.chance(0.6) ? random.between(1, 120_000) : HOUR_MS * random.between(1, DELAY_HOURS_MAX);
 }

@@ -1,7 +1,14 @@
 /** Recipes for nodes that contain no other program: steps, sleeps, waits, state operations and failures. */
 
-import type { Draft, Family, Recipe, Surroundings } from "./draft.ts";
-import { isBroken, PROMISE_NAMES, RETRY_AFTERS, type Node, type RunNode, type Settler } from "./program.ts";
+import type { ProgramBuilder, Family, Recipe, NodeContext } from "./draft.ts";
+import {
+  isAlwaysRejected,
+  PROMISE_NAMES,
+  RETRY_AFTERS,
+  type Node,
+  type RunNode,
+  type Settler,
+} from "./program.ts";
 
 const SHORT_MS_MAX = 4_000;
 const HOUR_MS = 3_600_000;
@@ -51,7 +58,7 @@ function step(plan: RunNode["plan"]): Recipe {
 const DEAF_MS_MAX = 8_000;
 
 /** A step that keeps running after it is stopped, sometimes for longer than its stop timeout. */
-function deafStep(plan: "slow" | "timeout"): Recipe {
+function unstoppableStep(plan: "slow" | "timeout"): Recipe {
   return {
     family: "steps",
     make: ({ random, options }) => ({
@@ -73,14 +80,14 @@ function deafStep(plan: "slow" | "timeout"): Recipe {
 function lostRace(loser: Recipe): Recipe {
   return {
     family: "steps",
-    make: (draft, around) => {
-      const winner: Node = { kind: "sleep", ms: draft.random.between(1, SHORT_MS_MAX), named: false };
-      return { kind: "branches", join: "race", branches: [[loser.make(draft, around)], [winner]] };
+    make: (builder, around) => {
+      const winner: Node = { kind: "sleep", ms: builder.random.between(1, SHORT_MS_MAX), named: false };
+      return { kind: "branches", join: "race", branches: [[loser.make(builder, around)], [winner]] };
     },
   };
 }
 
-function sleep(drawMs: (random: Draft["random"]) => number, until?: true): Recipe {
+function sleep(drawMs: (random: ProgramBuilder["random"]) => number, until?: true): Recipe {
   return {
     family: "sleeps",
     make: ({ random }) => ({
@@ -97,13 +104,13 @@ function sleep(drawMs: (random: Draft["random"]) => number, until?: true): Recip
 function awakeable(by: Settler, isTimed: boolean): Recipe {
   return {
     family: "awakeables",
-    make: (draft) => {
-      const reject = draft.random.chance(0.5);
-      return caughtIf(reject, draft, {
+    make: (builder) => {
+      const reject = builder.random.chance(0.5);
+      return caughtIf(reject, builder, {
         kind: "awakeable",
         by,
         reject,
-        timeoutMs: isTimed ? limit(draft) : 0,
+        timeoutMs: isTimed ? limit(builder) : 0,
       });
     },
   };
@@ -112,11 +119,11 @@ function awakeable(by: Settler, isTimed: boolean): Recipe {
 function signal(by: "self" | "sent" | "called" | "nobody", isTimed: boolean): Recipe {
   return {
     family: "signals",
-    make: (draft) => ({
+    make: (builder) => ({
       kind: "signal",
       by,
-      times: draft.random.between(1, 3),
-      timeoutMs: isTimed ? limit(draft) : 0,
+      times: builder.random.between(1, 3),
+      timeoutMs: isTimed ? limit(builder) : 0,
     }),
   };
 }
@@ -140,10 +147,10 @@ function promiseWait(by: Settler, how: "await" | "get", isTimed: boolean): Recip
   return {
     family: "promises",
     fits: ({ handler }) => handler === "run" || (handler === "aside" && isTimed),
-    make: (draft) => {
-      const name = draft.random.pick(PROMISE_NAMES);
-      const timeoutMs = isTimed ? limit(draft) : 0;
-      return caughtIf(isBroken(name), draft, { kind: "promise-wait", name, by, how, timeoutMs });
+    make: (builder) => {
+      const name = builder.random.pick(PROMISE_NAMES);
+      const timeoutMs = isTimed ? limit(builder) : 0;
+      return caughtIf(isAlwaysRejected(name), builder, { kind: "promise-wait", name, by, how, timeoutMs });
     },
   };
 }
@@ -156,14 +163,14 @@ function promiseTouch(touch: "peek" | "settle"): Recipe {
   };
 }
 
-function limit({ random }: Draft): number {
+function limit({ random }: ProgramBuilder): number {
   if (random.chance(OVER)) return -random.between(1, HOUR_MS);
   return random.chance(0.8) ? random.between(1_000, 60_000) : HOUR_MS * random.between(1, 48);
 }
 
-const READERS: ReadonlyArray<Surroundings["handler"]> = ["exclusive", "shared", "run", "aside"];
+const READERS: ReadonlyArray<NodeContext["handler"]> = ["exclusive", "shared", "run", "aside"];
 
-function isWriter({ handler }: Surroundings): boolean {
+function isWriter({ handler }: NodeContext): boolean {
   return handler === "exclusive" || handler === "run";
 }
 
@@ -196,7 +203,7 @@ const increment: Recipe = {
 };
 
 /** A transient error. It must end the attempt, so it is not allowed in a branch, where a combinator could swallow it. */
-function accident(error: "ordinary" | "retryable" | "pause"): Recipe {
+function transientError(error: "ordinary" | "retryable" | "pause"): Recipe {
   return {
     family: "failures",
     fits: ({ isParallel }, { pauses }) => !isParallel && (error !== "pause" || pauses),
@@ -218,7 +225,7 @@ const cancelSelf: Recipe = {
 };
 
 /** If the node can fail, wraps it in a catch block with probability `CAUGHT`. Programs that end early cover few verb pairs. */
-export function caughtIf(mayFail: boolean, { random }: Draft, node: Node): Node {
+export function caughtIf(mayFail: boolean, { random }: ProgramBuilder, node: Node): Node {
   return mayFail && random.chance(CAUGHT) ? caught(node) : node;
 }
 
@@ -244,14 +251,14 @@ export const leafRecipes: readonly Recipe[] = [
   step("retry-after"),
   step("timeout"),
   step("slow"),
-  deafStep("slow"),
-  deafStep("timeout"),
+  unstoppableStep("slow"),
+  unstoppableStep("timeout"),
   lostRace(step("hopeless")),
-  lostRace(deafStep("slow")),
+  lostRace(unstoppableStep("slow")),
   // Steps that fail permanently.
   ...(["exhausted", "terminal"] as const).map((plan): Recipe => ({
     family: "steps",
-    make: (draft, around) => caught(step(plan).make(draft, around)),
+    make: (builder, around) => caught(step(plan).make(builder, around)),
   })),
   sleep((random) => random.between(1, SHORT_MS_MAX * 3)),
   sleep((random) => HOUR_MS * random.between(1, 24 * DAYS_MAX)),
@@ -293,9 +300,9 @@ export const leafRecipes: readonly Recipe[] = [
   constant("reads", { kind: "read", what: "log" }),
   constant("reads", { kind: "read", what: "about" }),
   constant("reads", { kind: "read", what: "default" }),
-  accident("ordinary"),
-  accident("retryable"),
-  accident("pause"),
+  transientError("ordinary"),
+  transientError("retryable"),
+  transientError("pause"),
   caughtThrow,
   cancelSelf,
   unstable,

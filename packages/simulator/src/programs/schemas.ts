@@ -26,10 +26,10 @@ export function programSchema(host: ProgramHost, version: number): StandardSchem
 const SIGNAL_WAIT_MS = 1_000;
 
 /** Reports the defaults of the input and of a signal to the host, and records both in the journal. */
-export async function useDefaults(scope: Scope, place: string): Promise<string> {
+export async function useDefaults(scope: Scope, path: string): Promise<string> {
   const { ctx, host, drawn = "none" } = scope;
-  await tell(scope, `input default ${place}`, drawn);
-  const name = `default ${place}`;
+  await reportDefault(scope, `input default ${path}`, drawn);
+  const name = `default ${path}`;
   // This schema is asynchronous and has no JSON Schema, so it is run again whenever a different process replays the
   // invocation.
   const schema: StandardSchema<unknown, string> = {
@@ -38,15 +38,15 @@ export async function useDefaults(scope: Scope, place: string): Promise<string> 
   ctx.sendSignal(ctx.invocationId, name);
   const signal = await ctx.signal(name, { schema, timeout: duration(SIGNAL_WAIT_MS) });
   const value = signal.ok ? signal.value : signal.reason;
-  if (signal.ok) await tell(scope, `signal default ${place}`, value);
-  await ctx.sleep(duration(1), `defaults ${drawn} and ${value} at ${place}`);
+  if (signal.ok) await reportDefault(scope, `signal default ${path}`, value);
+  await ctx.sleep(duration(1), `defaults ${drawn} and ${value} at ${path}`);
   return "used";
 }
 
-async function tell(scope: Scope, name: string, value: string): Promise<void> {
+async function reportDefault(scope: Scope, name: string, value: string): Promise<void> {
   const { ctx, host } = scope;
   const work = (): void => {
-    const first = host.firstTold(ctx.invocationId, name, value);
+    const first = host.firstReported(ctx.invocationId, name, value);
     if (first !== value)
       host.violated("SDK-1", ctx.invocationId, `${name} changed from ${first} to ${value}`);
   };

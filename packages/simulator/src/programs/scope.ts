@@ -5,13 +5,13 @@ import type { Context, NamedPromise, OpenState, OpenStateView, StepContext } fro
 
 import type { ProgramHost, StepLimits } from "./host.ts";
 import type { OwnWrites } from "./own-writes.ts";
-import { FRESH_KEY, OWN_KEY, type Given, type Program, type Target } from "./program.ts";
+import { FRESH_KEY, OWN_KEY, type RuntimeIds, type Program, type Target } from "./program.ts";
 import type { Verb } from "./verbs.ts";
 
 export type Scope = {
   readonly ctx: Context;
   readonly host: ProgramHost;
-  readonly given: Given;
+  readonly given: RuntimeIds;
   /** The default value that the input schema generated, if the handler has a schema. */
   readonly drawn?: string | undefined;
   hasCancelledItself?: boolean;
@@ -28,7 +28,7 @@ export type Scope = {
   readonly promise?: (name: string) => NamedPromise<string, string>;
 };
 
-export function note({ ctx, host }: Scope, verb: Verb): void {
+export function recordVerb({ ctx, host }: Scope, verb: Verb): void {
   host.verb(ctx.invocationId, ctx.attempt, verb);
 }
 
@@ -36,7 +36,7 @@ export function note({ ctx, host }: Scope, verb: Verb): void {
  * Returns a part of the scope that only some kinds of handler have. Throws if it is missing, which indicates a bug in the
  * generator.
  */
-export function needed<Part extends "view" | "state" | "promise">(
+export function requireFeature<Part extends "view" | "state" | "promise">(
   scope: Scope,
   part: Part,
 ): NonNullable<Scope[Part]> {
@@ -50,7 +50,7 @@ export function needed<Part extends "view" | "state" | "promise">(
 const HALF = "\ud83d";
 
 /** Returns the name as if it had been truncated in the middle of an emoji. */
-export function cut(name: string): string {
+export function withLoneSurrogate(name: string): string {
   return `${name} ${HALF}`;
 }
 
@@ -101,7 +101,7 @@ export type Address = {
   readonly key: readonly [] | readonly [string];
 };
 
-export function addressOf(scope: Scope, target: Target, place: string): Address {
+export function addressOf(scope: Scope, target: Target, path: string): Address {
   if (target.service === "plain") return { ref: reference("plain", "go", "plain"), key: [] };
   const { service, handler } = target;
   if (service === "thing")
@@ -109,13 +109,13 @@ export function addressOf(scope: Scope, target: Target, place: string): Address 
       ref: reference(service, handler, handler === "look" ? "shared" : "exclusive"),
       key: [target.key],
     };
-  const key = workflowKey(scope, target.key, place);
+  const key = workflowKey(scope, target.key, path);
   return { ref: reference(service, handler, handler === "run" ? "run" : "shared"), key: [key] };
 }
 
-function workflowKey({ ctx }: Scope, key: string, place: string): string {
+function workflowKey({ ctx }: Scope, key: string, path: string): string {
   if (key === OWN_KEY) return ctx.key;
-  return key === FRESH_KEY ? `${ctx.invocationId}:${place}` : key;
+  return key === FRESH_KEY ? `${ctx.invocationId}:${path}` : key;
 }
 
 /**
@@ -127,6 +127,6 @@ function reference(service: string, handler: string, kind: AnyHandlerRef["kind"]
 }
 
 /** Returns the program with the run-time ids that it needs. */
-export function withGiven(program: Program, given: Given): Program {
+export function withRuntimeIds(program: Program, given: RuntimeIds): Program {
   return { ...program, given };
 }

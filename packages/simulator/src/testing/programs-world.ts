@@ -14,7 +14,7 @@ import { programServices, type ServicesVersion } from "../programs/services.ts";
 /** The number of event-loop ticks without a durable write after which the engine is considered idle until the clock advances. */
 const IDLE_ROUNDS = 4;
 /** The virtual time after which an unfinished batch is considered stuck. */
-const PATIENCE_MS = 200 * 86_400_000;
+const WAIT_MS_MAX = 200 * 86_400_000;
 /** The interval between the operator's checks, in virtual milliseconds. Each check reads all invocations. */
 const OPERATOR_INTERVAL_MS = 6 * 3_600_000;
 /** The retention period, which is long enough that no invocation expires while a batch is running. */
@@ -68,7 +68,7 @@ export class World extends PlainHost {
   /** Runs until all invocations have completed. Resumes paused ones, as an operator would. */
   async runToEnd(): Promise<void> {
     const { clock } = this.#engine;
-    const end = clock.now() + PATIENCE_MS;
+    const end = clock.now() + WAIT_MS_MAX;
     let lookAt = 0;
     while (clock.now() < end) {
       await this.#settle();

@@ -18,13 +18,13 @@ import {
 
 import { describeObjectOperation, type ObjectOperation } from "../invariants/linearizability.ts";
 import type { WorldEvent } from "../invariants/world-event.ts";
-import type { HandedOver } from "../programs/host.ts";
-import { isBroken, type Program, type Target } from "../programs/program.ts";
+import type { ExternalWait } from "../programs/host.ts";
+import { isAlwaysRejected, type Program, type Target } from "../programs/program.ts";
 import { ADMIN, INGRESS } from "./engine-process.ts";
-import { callHttp, type HttpAnswer, type HttpCall } from "./http-caller.ts";
+import { callHttp, type HttpResponse, type HttpCall } from "./http-caller.ts";
 import type { Lifetime } from "./lifetime.ts";
 import type { Network } from "./network.ts";
-import { keyFor, type Operation, type ActionHow } from "./plan.ts";
+import { keyFor, type Operation, type ActionVariant } from "./plan.ts";
 import type { StreamClients } from "./stream-clients.ts";
 
 const TIMEOUT_MS = 120_000;
@@ -33,7 +33,7 @@ const AGAIN_MS = 700;
 const AGAIN_MAX = 200;
 
 /** The request bodies for the variants of an action. Many programs start with a step, which is command 1. */
-const BODIES: Readonly<Record<ActionHow, string>> = {
+const BODIES: Readonly<Record<ActionVariant, string>> = {
   "from the failed step": '{"fromCommand":"failed"}',
   "with another result": '{"result":{"command":1,"value":"another"}}',
   "on the latest deployment": '{"deployment":"latest"}',
@@ -41,7 +41,7 @@ const BODIES: Readonly<Record<ActionHow, string>> = {
 
 type Submit = Operation & { readonly kind: "submit" };
 
-type Asked = {
+type ClientRequest = {
   readonly verb: string;
   readonly to: typeof INGRESS | typeof ADMIN;
   readonly call: Omit<HttpCall, "timeoutMs">;
@@ -100,14 +100,14 @@ export class Clients {
       case "output":
         this.#about(operation.of, (id) => {
           const path = `/restate/invocation/${id}/${operation.kind}`;
-          this.#ask({ verb: operation.kind, to: INGRESS, call: get(path), invocation: id });
+          this.#request({ verb: operation.kind, to: INGRESS, call: get(path), invocation: id });
         });
         return;
       case "status":
         this.#about(operation.of, (id) => {
           // Use the verb "view", which is not checked, because the admin API may show state that is not durable yet. See
           // docs/internals/decisions/log.md#reads-wait-for-durability.
-          this.#ask({ verb: "view", to: ADMIN, call: get(`/invocations/${id}`), invocation: id });
+          this.#request({ verb: "view", to: ADMIN, call: get(`/invocations/${id}`), invocation: id });
         });
         return;
       case "patch-state":
@@ -132,24 +132,24 @@ export class Clients {
       }
       case "settle": {
         const { key, name } = operation;
-        this.settle({ kind: "promise", key, name, reject: isBroken(name) }, false);
+        this.settle({ kind: "promise", key, name, reject: isAlwaysRejected(name) }, false);
         return;
       }
       case "restart-failed": {
         const from = operation.fromFailed === true ? { fromCommand: "failed" } : {};
         const body = JSON.stringify({ action: "restart", filter: { result: "failure" }, ...from });
-        this.#askBulk({ method: "POST", path: "/invocations/bulk", body });
+        this.#pollBulk({ method: "POST", path: "/invocations/bulk", body });
         return;
       }
       case "schedule":
-        this.#ask({ verb: "schedule", to: ADMIN, call: { ...operation, method: "POST" } });
+        this.#request({ verb: "schedule", to: ADMIN, call: { ...operation, method: "POST" } });
         return;
       case "read":
         return this.#read(operation);
       case "emit":
         return this.#options.streams.send(operation.id, operation);
       case "list":
-        this.#ask({ verb: "view", to: ADMIN, call: get("/invocations?limit=50") });
+        this.#request({ verb: "view", to: ADMIN, call: get("/invocations?limit=50") });
         return;
       default:
         this.#about(operation.of, (id) => this.act(id, operation.kind, operation.how));
@@ -163,19 +163,19 @@ export class Clients {
   }
 
   /** Polls until the bulk action has finished or the server no longer recognizes it. */
-  #askBulk(call: Omit<HttpCall, "timeoutMs">): void {
-    this.#ask({ verb: "bulk", to: ADMIN, call }, ({ status, body }) => {
+  #pollBulk(call: Omit<HttpCall, "timeoutMs">): void {
+    this.#request({ verb: "bulk", to: ADMIN, call }, ({ status, body }) => {
       if (status >= 400) return;
       const { id, finished } = JSON.parse(body.toString()) as BulkProgress;
       if (!finished)
-        this.#options.lifetime.after(AGAIN_MS, () => this.#askBulk(get(`/invocations/bulk/${id}`)));
+        this.#options.lifetime.after(AGAIN_MS, () => this.#pollBulk(get(`/invocations/bulk/${id}`)));
     });
   }
 
   /** Performs an operator action on an invocation. */
-  act(id: string, verb: InvocationAction, how?: ActionHow): void {
+  act(id: string, verb: InvocationAction, how?: ActionVariant): void {
     const body = how === undefined ? JSON.stringify(actionInfo(verb).sample) : BODIES[how];
-    this.#ask({
+    this.#request({
       verb,
       to: ADMIN,
       call: { method: "POST", path: `/invocations/${id}/${verb}`, body },
@@ -185,7 +185,7 @@ export class Clients {
 
   register(version: number): void {
     const body = JSON.stringify({ url: `http://handlers-${version}:9080` });
-    this.#ask({
+    this.#request({
       verb: "register",
       to: ADMIN,
       call: { method: "POST", path: "/deployments", body },
@@ -194,7 +194,7 @@ export class Clients {
   }
 
   /** Settles an awakeable or promise on behalf of a handler, as an external client. */
-  settle(what: HandedOver, insists = true): void {
+  settle(what: ExternalWait, insists = true): void {
     const verb = what.reject ? "reject" : "resolve";
     const path =
       what.kind === "awakeable"
@@ -202,7 +202,7 @@ export class Clients {
         : `/restate/promises/flow/${what.key}/${what.name}/${verb}`;
     const value = what.kind === "awakeable" ? "settled" : what.name;
     const body = what.reject ? JSON.stringify({ message: this.#options.rejection }) : JSON.stringify(value);
-    this.#ask({
+    this.#request({
       verb: what.kind === "awakeable" ? "signal" : "promise",
       to: INGRESS,
       call: { method: "POST", path, body },
@@ -226,9 +226,9 @@ export class Clients {
   }
 
   #pause(pattern: string, ms: number): void {
-    const ask = (verb: string, body: object, told?: (answer: HttpAnswer) => void): void => {
+    const ask = (verb: string, body: object, told?: (response: HttpResponse) => void): void => {
       const call = { method: "POST", path: `/limits/rules/${verb}`, body: JSON.stringify(body) };
-      this.#ask({ verb: "rule", to: ADMIN, call, insists: true }, told);
+      this.#request({ verb: "rule", to: ADMIN, call, insists: true }, told);
     };
     // Accept any response, because an earlier request whose response was lost might already have started the pause.
     ask("pause", { pattern, because: "a test" }, () => {
@@ -248,7 +248,7 @@ export class Clients {
         : does === "add"
           ? { object, kind: "add", amount: value }
           : { object, kind: "set", value: String(value) };
-    this.#ask({
+    this.#request({
       verb: "call",
       to: INGRESS,
       call: {
@@ -269,7 +269,7 @@ export class Clients {
     const { mode, program, idempotencyKey, queue } = submit;
     const path = `/restate/${scopeOf(submit)}${mode}/${pathOf(program.target, id)}${queryOf(submit)}`;
     const isRepeatable = idempotencyKey !== undefined;
-    this.#ask(
+    this.#request(
       {
         verb: mode,
         to: INGRESS,
@@ -286,30 +286,30 @@ export class Clients {
         detail: path,
         insists: isRepeatable,
       },
-      (answer) => {
-        const invocation = answer.headers[IngressHeader.invocationId];
+      (response) => {
+        const invocation = response.headers[IngressHeader.invocationId];
         if (invocation !== undefined) this.#invocations.set(id, invocation);
       },
     );
   }
 
-  #ask(
-    asked: Pick<Asked, "verb" | "to" | "call"> & Partial<Asked>,
-    told: (answer: HttpAnswer) => void = () => {},
+  #request(
+    request: Pick<ClientRequest, "verb" | "to" | "call"> & Partial<ClientRequest>,
+    told: (response: HttpResponse) => void = () => {},
     attempt = 1,
   ): void {
     const { network, lifetime, emit } = this.#options;
-    const { verb, to, call, invocation, idempotencyKey, detail = call.path, insists = false } = asked;
+    const { verb, to, call, invocation, idempotencyKey, detail = call.path, insists = false } = request;
     const operation = this.#operations++;
     this.#pending += 1;
     emit({ kind: "client-sent", operation, verb, invocation, idempotencyKey, detail });
-    callHttp(network, lifetime, to, { ...call, timeoutMs: TIMEOUT_MS }, (answer) => {
+    callHttp(network, lifetime, to, { ...call, timeoutMs: TIMEOUT_MS }, (response) => {
       this.#pending -= 1;
-      emit(toldOf(operation, answer, invocation));
-      if (answer !== undefined) told(answer);
-      const isAnswered = answer !== undefined && answer.status < 500 && answer.status !== 429;
+      emit(toResponseEvent(operation, response, invocation));
+      if (response !== undefined) told(response);
+      const isAnswered = response !== undefined && response.status < 500 && response.status !== 429;
       if (insists && !isAnswered && attempt < AGAIN_MAX)
-        lifetime.after(AGAIN_MS, () => this.#ask(asked, told, attempt + 1));
+        lifetime.after(AGAIN_MS, () => this.#request(request, told, attempt + 1));
     });
   }
 }
@@ -318,18 +318,18 @@ export class Clients {
  * Creates the event for a client's response. A failed invocation and a rejected request both have an error status, so a
  * header distinguishes them.
  */
-function toldOf(
+function toResponseEvent(
   operation: number,
-  answer: HttpAnswer | undefined,
+  response: HttpResponse | undefined,
   about: string | undefined,
 ): WorldEvent & { readonly kind: "client-told" } {
-  if (answer === undefined)
+  if (response === undefined)
     return { kind: "client-told", operation, outcome: "unknown", status: 0, invocation: about, body: "" };
-  const { status, headers } = answer;
+  const { status, headers } = response;
   const invocation = headers[IngressHeader.invocationId] ?? about;
   const isFailure = headers[IngressHeader.errorSource] === "invocation";
   const outcome = status < 400 ? "ok" : isFailure ? "failed" : "refused";
-  return { kind: "client-told", operation, outcome, status, invocation, body: answer.body.toString() };
+  return { kind: "client-told", operation, outcome, status, invocation, body: response.body.toString() };
 }
 
 function get(path: string): Omit<HttpCall, "timeoutMs"> {

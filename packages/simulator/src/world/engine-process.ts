@@ -9,8 +9,8 @@ import type { CheckpointStore, EngineOptions, HttpHandler } from "@holdfast/serv
 
 import type { WorldEvent } from "../invariants/world-event.ts";
 import type { EngineMachine } from "./engine-machine.ts";
-import { EngineSurroundings } from "./engine-surroundings.ts";
-import { Lane, Lifetime } from "./lifetime.ts";
+import { EngineEnvironment } from "./engine-surroundings.ts";
+import { DelayQueue, Lifetime } from "./lifetime.ts";
 import { batchesOf, ObservedLog } from "./observed-log.ts";
 import { processClock } from "./process-clock.ts";
 import type { SimSocket } from "./sim-socket.ts";
@@ -40,7 +40,7 @@ export class EngineProcess {
   readonly lifetime: Lifetime;
   readonly #machine: EngineMachine;
   readonly #events: EngineProcessEvents;
-  readonly #surroundings: EngineSurroundings;
+  readonly #environment: EngineEnvironment;
   #engine: Engine | undefined;
   #tables: Tables | undefined;
   #isSealing = false;
@@ -57,7 +57,7 @@ export class EngineProcess {
     const { emit, defect } = events;
     const { lifetime } = this;
     const clock = processClock(machine.scheduler, machine.wall, lifetime);
-    this.#surroundings = new EngineSurroundings({ machine, lifetime, clock, emit, defect });
+    this.#environment = new EngineEnvironment({ machine, lifetime, clock, emit, defect });
   }
 
   get engine(): Engine | undefined {
@@ -78,10 +78,10 @@ export class EngineProcess {
 
   async #open(): Promise<void> {
     const { disk, random, tuning, latency } = this.#machine;
-    const commits = new Lane(this.lifetime, () => latency.commitMs());
+    const commits = new DelayQueue(this.lifetime, () => latency.commitMs());
     const store = await MemoryStore.open({ memory: this.#machine.storeMemory, defer: commits.run });
     const nonces = random.fork(`nonce ${this.life}`);
-    const turns = new Lane(this.lifetime, () => latency.diskMs());
+    const turns = new DelayQueue(this.lifetime, () => latency.diskMs());
     const log = await EmbeddedLog.open({
       dir: LOG_DIRECTORY,
       disk,
@@ -109,7 +109,7 @@ export class EngineProcess {
     batches: Awaited<ReturnType<typeof batchesOf>>,
   ): EngineOptions {
     return {
-      ...this.#surroundings.engineOptions(
+      ...this.#environment.engineOptions(
         this.life,
         () => this.life,
         () => this.#tables,
@@ -157,8 +157,8 @@ export class EngineProcess {
 
   #listen(engine: Engine): void {
     const { network, partition } = this.#machine;
-    const serve = (handle: HttpHandler) => (socket: SimSocket) => this.#surroundings.serve(socket, handle);
-    const own = this.#surroundings.handlersOf(engine, partition?.forwarders);
+    const serve = (handle: HttpHandler) => (socket: SimSocket) => this.#environment.serve(socket, handle);
+    const own = this.#environment.handlersOf(engine, partition?.forwarders);
     const { ingress, admin } = partition?.join({ engine, lifetime: this.lifetime, ...own }) ?? own;
     network.listen(INGRESS, this.lifetime, serve(ingress));
     network.listen(ADMIN, this.lifetime, serve(admin));

@@ -8,7 +8,7 @@ import {
   type Engine,
   type EngineOptions,
   type HttpHandler,
-  NativeWire,
+  NativeTransport,
   PlainConnection,
   type WhenLeading,
 } from "@holdfast/server/internals";
@@ -17,29 +17,29 @@ import type { Effect } from "../invariants/world-event.ts";
 import type { EngineMachine } from "./engine-machine.ts";
 import { httpSettings } from "./http-settings.ts";
 import type { Lifetime } from "./lifetime.ts";
-import { ObservedWire } from "./observed-wire.ts";
+import { ObservedTransport } from "./observed-wire.ts";
 import type { SimSocket } from "./sim-socket.ts";
 
 const PLAIN_LIMITS = { headBytesMax: 64 * 1024, bodyBytesMax: 1024 * 1024 };
 
-export type SurroundingsOptions = {
+export type EnvironmentOptions = {
   readonly machine: Pick<EngineMachine, "network" | "random" | "tuning" | "discover">;
   readonly lifetime: Lifetime;
   readonly clock: Clock;
   readonly emit: (event: Effect) => void;
   /** Called when the engine starts connecting to handlers. */
   readonly dialing?: () => void;
-  /** See `ObservedWire`. */
+  /** See `ObservedTransport`. */
   readonly sending?: (life: number, invocation: string) => void;
   /** Reports an error that indicates a bug. */
   readonly defect: (error: unknown) => void;
 };
 
-export class EngineSurroundings {
-  readonly #options: SurroundingsOptions;
+export class EngineEnvironment {
+  readonly #options: EnvironmentOptions;
   readonly #http = httpSettings();
 
-  constructor(options: SurroundingsOptions) {
+  constructor(options: EnvironmentOptions) {
     this.#options = options;
   }
 
@@ -78,10 +78,10 @@ export class EngineSurroundings {
     whenLeading: WhenLeading | undefined,
     life: number,
     tables: () => Tables | undefined,
-  ): ObservedWire {
+  ): ObservedTransport {
     const { machine, clock, lifetime, emit, dialing, sending } = this.#options;
     const { network, tuning } = machine;
-    const wire = new NativeWire({
+    const transport = new NativeTransport({
       clock,
       url,
       headers: {},
@@ -101,7 +101,7 @@ export class EngineSurroundings {
         return () => {};
       },
     });
-    return new ObservedWire(wire, {
+    return new ObservedTransport(transport, {
       deployment,
       life,
       emit,
@@ -136,18 +136,18 @@ export class EngineSurroundings {
       now: () => this.#options.clock.now(),
       handle,
       handOver: (bytes) => {
-        const begun = Buffer.from(bytes);
-        if (begun.includes("\r\n\r\n"))
+        const head = Buffer.from(bytes);
+        if (head.includes("\r\n\r\n"))
           this.#options.defect(
             new Error(
               "The simulated client sent a request that PlainConnection cannot handle: " +
-                JSON.stringify(begun.toString().slice(0, 400)),
+                JSON.stringify(head.toString().slice(0, 400)),
             ),
           );
         const goOn = (chunk: Buffer): void => {
           socket.off("data", goOn);
           this.serve(socket, handle);
-          socket.received(Buffer.concat([begun, chunk]));
+          socket.received(Buffer.concat([head, chunk]));
         };
         socket.on("data", goOn);
       },

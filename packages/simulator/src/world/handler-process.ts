@@ -2,15 +2,15 @@
 
 import type { EndpointManifest, Servable } from "@holdfast/protocol";
 import {
-  createTurns,
-  definitionsIn,
+  createDrainTracker,
+  toDefinitions,
   endpointManifest,
   NativeConnection,
-  ProgramTable,
+  HandlerTable,
   systemDefer,
-  LeftExecutions,
+  OrphanedExecutions,
   systemEnvironment,
-  Terms,
+  LeaderTerms,
 } from "@holdfast/sdk/internals";
 
 import type { Lifetime } from "./lifetime.ts";
@@ -41,10 +41,10 @@ export type HandlerMachine = {
 };
 
 /**
- * A `LeftExecutions` variant for a process without replicas. Its shutdown does not need to wait for leftover executions,
+ * A `OrphanedExecutions` variant for a process without replicas. Its shutdown does not need to wait for leftover executions,
  * because its successor starts only after it has exited. Not waiting also keeps the runs of existing seeds unchanged.
  */
-class LeftAlone extends LeftExecutions {
+class NonBlockingExecutions extends OrphanedExecutions {
   override blocking(): [] {
     return [];
   }
@@ -58,10 +58,10 @@ export class HandlerProcess {
   readonly number: number;
   readonly manifest: EndpointManifest;
   readonly #machine: HandlerMachine;
-  readonly #programs: ProgramTable;
+  readonly #programs: HandlerTable;
   readonly #connections = new Map<NativeConnection, Peer>();
   #isStopping = false;
-  readonly #terms = new Terms();
+  readonly #terms = new LeaderTerms();
   readonly #environment: ReturnType<typeof systemEnvironment>;
 
   constructor(machine: HandlerMachine) {
@@ -69,12 +69,12 @@ export class HandlerProcess {
     this.number = number;
     this.#machine = machine;
     this.lifetime = machine.lifetime;
-    const definitions = definitionsIn(services);
+    const definitions = toDefinitions(services);
     // Enable `takesPassed` only on request. A longer Start message would be split at different offsets, which would change
     // the runs of seeds that do not use `ctx.since`. No simulated handler needs `takesFailures`.
     const { takesPassed: _, takesFailures: _unused, ...manifest } = endpointManifest(definitions, ["native"]);
     this.manifest = machine.takesPassed ? { ...manifest, takesPassed: true } : manifest;
-    this.#programs = new ProgramTable(definitions);
+    this.#programs = new HandlerTable(definitions);
     const clock = processClock(scheduler, wall, this.lifetime);
     this.#environment = systemEnvironment(
       { log: () => {} },
@@ -83,8 +83,8 @@ export class HandlerProcess {
         elapsed: () => Math.floor(clock.elapsed()),
         // Like `setTimeout`, these timers are unaffected by the wall clock.
         timers: { set: (ms, callback) => this.lifetime.after(ms, callback) },
-        turns: createTurns(systemDefer()),
-        left: machine.hasReplicas ? new LeftExecutions() : new LeftAlone(),
+        turns: createDrainTracker(systemDefer()),
+        left: machine.hasReplicas ? new OrphanedExecutions() : new NonBlockingExecutions(),
       },
     );
     network.listen(

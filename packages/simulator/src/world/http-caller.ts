@@ -4,7 +4,7 @@ import type { Lifetime } from "./lifetime.ts";
 import type { Network } from "./network.ts";
 import type { SimSocket } from "./sim-socket.ts";
 
-export type HttpAnswer = {
+export type HttpResponse = {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer;
@@ -27,13 +27,13 @@ export function callHttp(
   lifetime: Lifetime,
   address: string,
   call: HttpCall,
-  told: (answer: HttpAnswer | undefined) => void,
+  told: (response: HttpResponse | undefined) => void,
 ): void {
   let isOver = false;
-  const finish = (answer: HttpAnswer | undefined): void => {
+  const finish = (response: HttpResponse | undefined): void => {
     if (isOver) return;
     isOver = true;
-    told(answer);
+    told(response);
   };
   network.connect(address, lifetime, {
     failed: () => finish(undefined),
@@ -41,9 +41,9 @@ export function callHttp(
       let received = Buffer.alloc(0);
       socket.on("data", (chunk: Buffer) => {
         received = Buffer.concat([received, chunk]);
-        const answer = parseAnswer(received);
-        if (answer === undefined) return;
-        finish(answer);
+        const response = parseResponse(received);
+        if (response === undefined) return;
+        finish(response);
         socket.destroySoon();
       });
       socket.on("close", () => finish(undefined));
@@ -70,7 +70,7 @@ function send(socket: SimSocket, { method, path, headers = {}, body }: HttpCall)
 }
 
 /** Parses a response. Returns `undefined` if it is incomplete. */
-function parseAnswer(received: Buffer): HttpAnswer | undefined {
+function parseResponse(received: Buffer): HttpResponse | undefined {
   const end = received.indexOf(HEAD_END);
   if (end < 0) return undefined;
   const [first = "", ...lines] = received.toString("latin1", 0, end).split("\r\n");

@@ -63,7 +63,7 @@ export class Lifetime {
 }
 
 /** Runs each function after its own delay, but always in the order in which the functions were submitted. */
-export class Lane {
+export class DelayQueue {
   readonly #lifetime: Lifetime;
   readonly #delay: () => number;
   readonly #waiting: Array<() => void> = [];

@@ -99,7 +99,7 @@ export class Network {
       lifetime.after(CONNECT_TIMEOUT_MS, () => listener.failed("ETIMEDOUT"));
       return;
     }
-    const connection = new Connection(address, this.#scheduler, () => this.#delay(), this.#pieces);
+    const connection = new Connection(address, this.#scheduler, () => this.#delay(), this.#chunks);
     const socket = connection.join(lifetime);
     // The peer's first data may arrive before this end is notified that it is connected.
     socket.pause();
@@ -132,7 +132,7 @@ export class Network {
   }
 
   /** Randomly splits a write into two chunks. */
-  readonly #pieces = (bytes: Buffer | undefined): ReadonlyArray<Buffer | undefined> => {
+  readonly #chunks = (bytes: Buffer | undefined): ReadonlyArray<Buffer | undefined> => {
     if (bytes === undefined || bytes.length < 2 || !this.#random.chance(this.#options.cutChance))
       return [bytes];
     const cut = this.#random.between(1, bytes.length - 1);
@@ -196,7 +196,7 @@ class Connection implements Carrier {
   onOver: () => void = () => {};
   readonly #scheduler: Scheduler;
   readonly #delay: () => number;
-  readonly #pieces: (bytes: Buffer | undefined) => ReadonlyArray<Buffer | undefined>;
+  readonly #chunks: (bytes: Buffer | undefined) => ReadonlyArray<Buffer | undefined>;
   /** The connecting end, followed by the listening end. */
   readonly #ends: SimSocket[] = [];
   readonly #directions: readonly [Direction, Direction] = [
@@ -210,12 +210,12 @@ class Connection implements Carrier {
     address: string,
     scheduler: Scheduler,
     delay: () => number,
-    pieces: (bytes: Buffer | undefined) => ReadonlyArray<Buffer | undefined>,
+    chunks: (bytes: Buffer | undefined) => ReadonlyArray<Buffer | undefined>,
   ) {
     this.address = address;
     this.#scheduler = scheduler;
     this.#delay = delay;
-    this.#pieces = pieces;
+    this.#chunks = chunks;
   }
 
   join(lifetime: Lifetime): SimSocket {
@@ -227,8 +227,8 @@ class Connection implements Carrier {
   carry(from: SimSocket, bytes: Buffer | undefined): void {
     if (this.#isOver || this.#isSilent) return;
     const side = this.#ends.indexOf(from);
-    for (const piece of this.#pieces(bytes)) {
-      this.#directions[side === 0 ? 0 : 1].queue.push(piece);
+    for (const chunk of this.#chunks(bytes)) {
+      this.#directions[side === 0 ? 0 : 1].queue.push(chunk);
       this.#scheduleDelivery(side, this.#delay());
     }
   }

@@ -48,8 +48,8 @@ export class ObservedLog implements PartitionLog {
     this.#emit({ kind: "trimmed", life: this.#life, upTo, head: this.#log.head() });
   }
 
-  makeRoom(): void {
-    this.#log.makeRoom?.();
+  reclaimSpace(): void {
+    this.#log.reclaimSpace?.();
   }
 
   onFailed(listener: (reason: Error) => void): void {

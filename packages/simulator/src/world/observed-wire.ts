@@ -2,14 +2,14 @@
 
 import type { JournalEntry } from "@holdfast/engine";
 import type { StartMessage } from "@holdfast/protocol";
-import type { RestateAttempt, Session, SessionListener, Wire } from "@holdfast/server/internals";
+import type { RestateAttempt, Session, SessionListener, Transport } from "@holdfast/server/internals";
 
 import type { Effect } from "../invariants/world-event.ts";
 
-export class ObservedWire implements Wire {
+export class ObservedTransport implements Transport {
   /** Only the native transport is simulated. */
   readonly handsOver = true;
-  readonly #wire: Wire;
+  readonly #transport: Transport;
   readonly #deployment: string;
   readonly #life: number;
   readonly #emit: (event: Effect) => void;
@@ -17,7 +17,7 @@ export class ObservedWire implements Wire {
   readonly #attemptOf: (invocation: string) => number;
 
   constructor(
-    wire: Wire,
+    transport: Transport,
     context: {
       readonly deployment: string;
       readonly life: number;
@@ -31,7 +31,7 @@ export class ObservedWire implements Wire {
       readonly attemptOf: (invocation: string) => number;
     },
   ) {
-    this.#wire = wire;
+    this.#transport = transport;
     this.#deployment = context.deployment;
     this.#life = context.life;
     this.#emit = context.emit;
@@ -70,7 +70,7 @@ export class ObservedWire implements Wire {
         return journal.values();
       },
     });
-    const session = this.#wire.open(start, watched, observed, restate);
+    const session = this.#transport.open(start, watched, observed, restate);
     return {
       deliver: (entry) => {
         this.#emit({ kind: "delivered", ...of, entry });
@@ -89,18 +89,18 @@ export class ObservedWire implements Wire {
   }
 
   send(): void {
-    this.#wire.send();
+    this.#transport.send();
   }
 
   get isReachable(): boolean {
-    return this.#wire.isReachable;
+    return this.#transport.isReachable;
   }
 
   get sessionsMax(): number | undefined {
-    return this.#wire.sessionsMax;
+    return this.#transport.sessionsMax;
   }
 
   close(): void {
-    this.#wire.close();
+    this.#transport.close();
   }
 }

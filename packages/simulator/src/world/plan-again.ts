@@ -6,7 +6,7 @@ import type { Program } from "../programs/program.ts";
 import type { Random } from "../random.ts";
 
 /** The plan operations that this module generates. */
-type Again =
+type RepeatOperation =
   | { readonly kind: "submit"; readonly mode: "send"; readonly program: Program; readonly delayMs: number }
   | { readonly kind: "again"; readonly of: number }
   | {
@@ -16,13 +16,13 @@ type Again =
     }
   | { readonly kind: "restart-failed"; readonly fromFailed: true };
 
-type Add = (at: number, body: Again) => number;
+type Add = (at: number, body: RepeatOperation) => number;
 
 const STEP = { kind: "run", plan: "value", times: 1, ms: 1 } as const;
 const PLAIN = { service: "plain" } as const;
 
 /** Adds the repeated work to one third of the runs. */
-export function drawAgain(random: Random, span: number, add: Add): void {
+export function drawRepeats(random: Random, span: number, add: Add): void {
   if (random.chance(2 / 3)) return;
   const at = random.below(span);
   const send = (program: Program, delayMs = 0): number =>
@@ -48,7 +48,7 @@ export function drawAgain(random: Random, span: number, add: Add): void {
   });
   add(at + 1_000, { kind: "cancel", of: send({ target: PLAIN, body: [STEP] }, 3_600_000) });
   for (let turn = 1; turn <= 4; turn++) {
-    const action = random.pick<Again>([
+    const action = random.pick<RepeatOperation>([
       { kind: "restart", of: payments, how: "from the failed step" },
       { kind: "restart", of: payments },
       { kind: "restart-failed", fromFailed: true },

@@ -1,7 +1,7 @@
 /** Adds schedules to a plan. Each runs one of the plan's programs at most a dozen times, while operators interfere with it. */
 
 import { SCHEDULE_ENTRIES_MAX } from "@holdfast/engine";
-import { OVERLAPS, scheduleJson } from "@holdfast/protocol";
+import { OVERLAP_POLICIES, scheduleJson } from "@holdfast/protocol";
 
 import type { Random } from "../random.ts";
 import type { Operation, OperationBody, Plan } from "./plan.ts";
@@ -69,7 +69,7 @@ function drawSchedule(
     scope,
     limitKey,
     end: iso(span),
-    overlap: random.pick(OVERLAPS),
+    overlap: random.pick(OVERLAP_POLICIES),
     jitter: random.pick([undefined, undefined, "1s", "1h"]),
     catchUp: random.pick([undefined, undefined, "1s", "1d"]),
     pauseOnFailure: random.chance(0.2),

@@ -11,7 +11,7 @@ import type { Random } from "../random.ts";
 import type { ClusterFault } from "./cluster/cluster-fault.ts";
 import type { LinkFault } from "./partitions/link-connection.ts";
 import { drawActions, DRAWN_ACTIONS } from "./plan-actions.ts";
-import { drawAgain } from "./plan-again.ts";
+import { drawRepeats } from "./plan-again.ts";
 import type { EmitOperation, ReadOperation } from "./stream-clients.ts";
 import { drawTuning, SMALL_JOURNAL_ENTRIES, type Tuning } from "./tuning.ts";
 
@@ -38,7 +38,7 @@ export type OperationBody =
   | {
       readonly kind: InvocationAction;
       readonly of: number;
-      readonly how?: ActionHow;
+      readonly how?: ActionVariant;
     }
   | { readonly kind: "patch-state"; readonly key: string }
   /** Sets the concurrency limit of each bucket that matches the pattern. 0 means unlimited. */
@@ -73,7 +73,7 @@ export type OperationBody =
  * A variant of an action. It selects the part of an invocation that a restart repeats, or the deployment on which an
  * invocation resumes. By default, a restart repeats the whole invocation.
  */
-export type ActionHow = "from the failed step" | "with another result" | "on the latest deployment";
+export type ActionVariant = "from the failed step" | "with another result" | "on the latest deployment";
 
 /** `partition` selects the engine, the disk or the incoming links that the fault affects. It defaults to 0. */
 export type Fault = { readonly id: number; readonly at: number; readonly partition?: number } & FaultBody;
@@ -237,7 +237,7 @@ function drawOperations(random: Random, span: number, drawProgram: ProgramSource
   drawCells(random, span, add);
   drawFailures(random.fork("failures"), span, add);
   drawEnds(random.fork("ends"), span, add);
-  drawAgain(random.fork("again"), span, add);
+  drawRepeats(random.fork("again"), span, add);
   if (random.chance(0.2)) add(random.below(span), { kind: "stray", bytes: [...random.bytes(RAW_ID_BYTES)] });
   drawBounces(random.fork("bounces"), span, add);
   drawSagas(random.fork("sagas"), span, add);

@@ -1,6 +1,6 @@
 /** The clocks of a simulated process: a wall clock that may jump, and the product's clock logic on top of it. */
 
-import { clockFrom, type Clock } from "@holdfast/server/internals";
+import { createClock, type Clock } from "@holdfast/server/internals";
 
 import type { Lifetime } from "./lifetime.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -28,7 +28,7 @@ export class WallClock {
 
 export function processClock(scheduler: Scheduler, wall: Pick<WallClock, "now">, lifetime: Lifetime): Clock {
   return {
-    ...clockFrom({
+    ...createClock({
       now: () => wall.now(),
       elapsed: () => scheduler.now,
       setTimer: (ms, wake) => lifetime.after(ms, wake),

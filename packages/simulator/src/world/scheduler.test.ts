@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { createRandom } from "../random.ts";
-import { Lane, Lifetime } from "./lifetime.ts";
+import { DelayQueue, Lifetime } from "./lifetime.ts";
 import { Scheduler } from "./scheduler.ts";
 
 const FOREVER = Number.MAX_SAFE_INTEGER;
@@ -88,7 +88,7 @@ describe("a process lifetime", () => {
   it("keeps the order of a lane, regardless of the individual delays", async () => {
     const scheduler = newScheduler();
     const delays = createRandom("delays");
-    const lane = new Lane(new Lifetime(scheduler), () => delays.below(100));
+    const lane = new DelayQueue(new Lifetime(scheduler), () => delays.below(100));
     const seen: number[] = [];
     for (let n = 0; n < 30; n++) lane.run(() => seen.push(n));
     await scheduler.run(FOREVER, 100);

@@ -104,11 +104,11 @@ export class SimSocket implements ByteSocket {
   resume(): this {
     if (!this.#isPaused) return this;
     this.#isPaused = false;
-    this.lifetime.after(0, () => this.#goOn());
+    this.lifetime.after(0, () => this.#drain());
     return this;
   }
 
-  #goOn(): void {
+  #drain(): void {
     while (!this.#isPaused && this.#buffered.length > 0) this.#take(this.#buffered.shift());
   }
 

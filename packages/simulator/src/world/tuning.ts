@@ -3,7 +3,7 @@
  * events become frequent: segment rollovers, checkpoints, evictions, exhausted counters and full queues.
  */
 
-import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
+import { defaultApplySettings, type ApplySettings } from "@holdfast/engine";
 import { INITIAL_SESSION_CREDIT_BYTES } from "@holdfast/protocol";
 import {
   defaultEngineLimits,
@@ -32,7 +32,7 @@ export type Tuning = {
   /** The number of handler processes at each address. Defaults to 1. */
   readonly replicas?: number;
   readonly retentionIntervalMs: number;
-  readonly fold: FoldSettings;
+  readonly fold: ApplySettings;
   readonly limits: EngineLimits;
   readonly checkpoints: CheckpointThresholds;
   /** The maximum durations of a disk write with its sync (`diskMs`) and of a store commit (`commitMs`). */
@@ -75,8 +75,8 @@ export const SMALL_JOURNAL_ENTRIES = 40;
 export const DRAIN_MS = 2_000;
 
 /** The default settings without circuit breakers, which the reference model lacks. The theme `backlog` tests them. */
-export const MODELED_FOLD_SETTINGS: FoldSettings = {
-  ...defaultFoldSettings,
+export const MODELED_SETTINGS: ApplySettings = {
+  ...defaultApplySettings,
   rejectionsMax: Number.MAX_SAFE_INTEGER,
 };
 
@@ -95,7 +95,7 @@ export function drawTuning(random: Random): Tuning {
     sessionsMax: rarely(10_000, random.between(2, 6)),
     retentionIntervalMs: random.pick([10 * 60_000, HOUR]),
     fold: {
-      ...MODELED_FOLD_SETTINGS,
+      ...MODELED_SETTINGS,
       retryPolicy: {
         initialIntervalMs: random.pick([50, 500, 5_000]),
         factor: random.pick([1, 2, 10]),
@@ -110,8 +110,8 @@ export function drawTuning(random: Random): Tuning {
       workflowRetentionMs: random.pick([HOUR, DAY, 30 * DAY]),
       journalEntriesMax: random.fork("journal").chance(0.15)
         ? SMALL_JOURNAL_ENTRIES
-        : defaultFoldSettings.journalEntriesMax,
-      inboxMax: rarely(defaultFoldSettings.inboxMax, random.between(1, 3), 0.3),
+        : defaultApplySettings.journalEntriesMax,
+      inboxMax: rarely(defaultApplySettings.inboxMax, random.between(1, 3), 0.3),
     },
     limits: {
       ...defaultEngineLimits,

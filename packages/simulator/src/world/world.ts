@@ -3,7 +3,7 @@
  * randomness are simulated. Everything else is the product's own code, and the whole run is determined by one seed.
  */
 
-import type { Layout } from "@holdfast/engine";
+import type { PartitionLayout } from "@holdfast/engine";
 import { HoldfastError, type EndpointManifest } from "@holdfast/protocol";
 import { TimeoutError, type Servable } from "@holdfast/sdk";
 import { parseManifest } from "@holdfast/server/internals";
@@ -128,7 +128,7 @@ export class World {
   }
 
   /** Replaces the hosts with empty ones, which have not started yet. */
-  createPartitions(layout: Layout, { aheadMs, linkMs }: PartitionTuning): void {
+  createPartitions(layout: PartitionLayout, { aheadMs, linkMs }: PartitionTuning): void {
     const { random } = this.#options;
     // The hosts after a growth must not repeat the IDs of the earlier ones.
     const own = this.hosts.length === 0 ? random : random.fork("grown");
@@ -309,8 +309,8 @@ export class World {
       },
       saw: tell,
       draw: () => this.#defaults.draw(),
-      firstTold: (invocation, place, told) =>
-        this.#defaults.firstTold(this.#options.accountOf?.(invocation) ?? invocation, place, told),
+      firstReported: (invocation, place, told) =>
+        this.#defaults.firstReported(this.#options.accountOf?.(invocation) ?? invocation, place, told),
       violated: (id, invocation, problem) => {
         // An operator's change to an object's state legitimately changes what its handlers read.
         if (id === "KEY-3" && this.clients.hasPatchedState) return;

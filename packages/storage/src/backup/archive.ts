@@ -15,7 +15,7 @@
 
 import { createHash, type Hash } from "node:crypto";
 
-import type { Layout } from "@holdfast/engine";
+import type { PartitionLayout } from "@holdfast/engine";
 
 import { readTarHeader, TAR_BLOCK_BYTES, tarHeader, tarPadding, type TarEntry } from "./tar.ts";
 
@@ -45,7 +45,7 @@ export type BackupManifest = {
   /** The total size of all files, in bytes. */
   readonly bytes: number;
   /** Set if the data has several partitions. */
-  readonly layout?: Layout;
+  readonly layout?: PartitionLayout;
   /** Identifies the data directory or shared log that scheduled the backup. Absent in a manual backup. */
   readonly installation?: string | undefined;
 };
@@ -85,7 +85,7 @@ export function packBackup(
   release: () => Promise<void> | void = () => undefined,
 ): PackedBackup {
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-  const manifest: BackupManifest = { format: formatOf(about), ...about, bytes };
+  const manifest: BackupManifest = { format: backupFormat(about), ...about, bytes };
   const all = [textFile(MANIFEST_FILE, `${JSON.stringify(manifest, undefined, 2)}\n`), ...files];
   const hashesBytes = all.reduce((sum, { name }) => sum + hashLine("0".repeat(HASH_LENGTH), name).length, 0);
   const entries = [...all, { bytes: hashesBytes }];
@@ -99,7 +99,7 @@ export function packBackup(
   };
 }
 
-function formatOf({ layout }: Pick<BackupManifest, "layout">): number {
+function backupFormat({ layout }: Pick<BackupManifest, "layout">): number {
   return layout === undefined ? BACKUP_FORMAT : PARTITIONED_FORMAT;
 }
 
@@ -112,10 +112,10 @@ async function* pack(
     yield tarHeader(file, modifiedAtS);
     const hash = file.sha256 === undefined ? createHash("sha256") : undefined;
     let sent = 0;
-    for await (const piece of file.contents) {
-      hash?.update(piece);
-      sent += piece.length;
-      yield piece;
+    for await (const chunk of file.contents) {
+      hash?.update(chunk);
+      sent += chunk.length;
+      yield chunk;
     }
     if (sent !== file.bytes) throw new Error(`${file.name} has ${sent} bytes, expected ${file.bytes}`);
     yield new Uint8Array(tarPadding(sent));
@@ -153,10 +153,10 @@ export async function unpackBackup(
   const manifest = await takeManifest(reader, hashes);
   sink.onManifest(manifest);
   for (;;) {
-    const entry = await entryOf(reader);
+    const entry = await readEntry(reader);
     if (entry === undefined) throw new BackupDamagedError("The backup is damaged: its hashes are missing");
     if (entry.name === HASHES_FILE) {
-      requireHashes(await textOf(reader, entry, new Map()), hashes);
+      requireHashes(await readText(reader, entry, new Map()), hashes);
       return manifest;
     }
     // An unexpected name could escape the target directory.
@@ -166,9 +166,9 @@ export async function unpackBackup(
       );
     const write = sink.onFile(entry);
     const hash = createHash("sha256");
-    await reader.pass(entry.bytes, (piece) => {
-      hash.update(piece);
-      write(piece);
+    await reader.pass(entry.bytes, (chunk) => {
+      hash.update(chunk);
+      write(chunk);
     });
     write(undefined);
     await finish(reader, entry, hash, hashes);
@@ -182,18 +182,18 @@ export async function readManifest(stream: AsyncIterable<Uint8Array>): Promise<B
 }
 
 async function takeManifest(reader: Reader, hashes: Map<string, string>): Promise<BackupManifest> {
-  const head = await entryOf(reader);
+  const head = await readEntry(reader);
   if (head?.name !== MANIFEST_FILE) throw new BackupDamagedError("The file is not a Holdfast backup");
-  return manifestOf(await textOf(reader, head, hashes));
+  return parseManifest(await readText(reader, head, hashes));
 }
 
-async function entryOf(reader: Reader): Promise<TarEntry | undefined> {
+async function readEntry(reader: Reader): Promise<TarEntry | undefined> {
   const entry = readTarHeader(await reader.take(TAR_BLOCK_BYTES));
   if (entry === undefined) throw new BackupDamagedError("The file is not a Holdfast backup, or is damaged");
   return entry === "end" ? undefined : entry;
 }
 
-async function textOf(reader: Reader, entry: TarEntry, hashes: Map<string, string>): Promise<string> {
+async function readText(reader: Reader, entry: TarEntry, hashes: Map<string, string>): Promise<string> {
   if (entry.bytes > TEXT_BYTES_MAX)
     throw new BackupDamagedError(`The backup is damaged: ${entry.name} is too large`);
   const bytes = await reader.take(entry.bytes);
@@ -213,13 +213,13 @@ async function finish(
 
 function requireHashes(text: string, hashes: ReadonlyMap<string, string>): void {
   const lines = [...hashes].map(([name, hash]) => hashLine(hash, name).trimEnd());
-  const given = text.trimEnd().split("\n");
-  const [changed] = [...hashes.keys()].filter((_, index) => lines[index] !== given[index]);
-  if (changed !== undefined || given.length !== lines.length)
+  const listed = text.trimEnd().split("\n");
+  const [changed] = [...hashes.keys()].filter((_, index) => lines[index] !== listed[index]);
+  if (changed !== undefined || listed.length !== lines.length)
     throw new BackupDamagedError(`The backup is damaged: ${changed ?? "a file"} does not match its hash`);
 }
 
-function manifestOf(text: string): BackupManifest {
+function parseManifest(text: string): BackupManifest {
   let manifest: Partial<BackupManifest> | null;
   try {
     manifest = JSON.parse(text) as Partial<BackupManifest> | null;
@@ -233,7 +233,7 @@ function manifestOf(text: string): BackupManifest {
     );
   }
   const isWhole =
-    format === formatOf(manifest ?? {}) &&
+    format === backupFormat(manifest ?? {}) &&
     typeof version === "string" &&
     typeof time === "string" &&
     !Number.isNaN(Date.parse(time)) &&
@@ -245,39 +245,39 @@ function manifestOf(text: string): BackupManifest {
 
 /** Reads exact numbers of bytes from a stream. */
 class Reader {
-  readonly #pieces: AsyncIterator<Uint8Array>;
+  readonly #chunks: AsyncIterator<Uint8Array>;
   #rest: Uint8Array = new Uint8Array(0);
 
   constructor(stream: AsyncIterable<Uint8Array>) {
-    this.#pieces = stream[Symbol.asyncIterator]();
+    this.#chunks = stream[Symbol.asyncIterator]();
   }
 
   /** Passes the next `bytes` bytes to `give` in chunks. */
-  async pass(bytes: number, give: (piece: Uint8Array) => void): Promise<void> {
+  async pass(bytes: number, give: (chunk: Uint8Array) => void): Promise<void> {
     let missing = bytes;
     while (missing > 0) {
       if (this.#rest.length === 0) {
-        const next = await this.#pieces.next();
+        const next = await this.#chunks.next();
         if (next.done === true) throw new BackupDamagedError("The backup is truncated");
         this.#rest = next.value;
       }
-      const piece = this.#rest.subarray(0, missing);
-      this.#rest = this.#rest.subarray(piece.length);
-      missing -= piece.length;
-      if (piece.length > 0) give(piece);
+      const chunk = this.#rest.subarray(0, missing);
+      this.#rest = this.#rest.subarray(chunk.length);
+      missing -= chunk.length;
+      if (chunk.length > 0) give(chunk);
     }
   }
 
   async close(): Promise<void> {
-    await this.#pieces.return?.();
+    await this.#chunks.return?.();
   }
 
   async take(bytes: number): Promise<Uint8Array> {
     const taken = new Uint8Array(bytes);
     let at = 0;
-    await this.pass(bytes, (piece) => {
-      taken.set(piece, at);
-      at += piece.length;
+    await this.pass(bytes, (chunk) => {
+      taken.set(chunk, at);
+      at += chunk.length;
     });
     return taken;
   }

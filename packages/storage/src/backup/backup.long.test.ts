@@ -30,7 +30,7 @@ import {
   type PackedBackup,
 } from "./archive.ts";
 import { DirectoryNotEmptyError, restoreBackup } from "./restore.ts";
-import { backUpStopped } from "./stopped-directory.ts";
+import { backUpOffline } from "./stopped-directory.ts";
 import { readTarHeader, tarHeader } from "./tar.ts";
 
 type Bytes = Uint8Array<ArrayBufferLike>;
@@ -43,8 +43,8 @@ async function all(backup: PackedBackup): Promise<Buffer> {
   return packed;
 }
 
-async function* streamOf(...pieces: readonly Bytes[]): AsyncGenerator<Bytes> {
-  yield* pieces;
+async function* streamOf(...chunks: readonly Bytes[]): AsyncGenerator<Bytes> {
+  yield* chunks;
 }
 
 type Cleaning = { after(run: () => void): void };
@@ -58,7 +58,7 @@ function directoryOf(t: Cleaning, fixture: string): string {
 }
 
 async function backupOf(t: Cleaning, fixture: string): Promise<Buffer> {
-  return all(await backUpStopped(directoryOf(t, fixture), "1.2.3"));
+  return all(await backUpOffline(directoryOf(t, fixture), "1.2.3"));
 }
 
 for (const fixture of [
@@ -200,7 +200,7 @@ test("a directory that is in use cannot be backed up from its files", async (t) 
   const directory = directoryOf(t, "4");
   const lock = await lockDirectory(directory);
   t.after(() => lock.release());
-  await assert.rejects(backUpStopped(directory, "1"), { name: "DirectoryLockedError" });
+  await assert.rejects(backUpOffline(directory, "1"), { name: "DirectoryLockedError" });
 });
 
 for (const [what, damage] of Object.entries({
@@ -218,7 +218,7 @@ for (const [what, damage] of Object.entries({
   test(`a directory that ${what} is not backed up`, async (t) => {
     const directory = directoryOf(t, "9");
     await damage(directory);
-    await assert.rejects(backUpStopped(directory, "1"), { name: "DirectoryDamagedError" });
+    await assert.rejects(backUpOffline(directory, "1"), { name: "DirectoryDamagedError" });
   });
 
 const about = { version: "9.9.9", time: "2030-01-01T00:00:00.000Z", position: 1 };

@@ -23,7 +23,7 @@ import {
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 
-import { giveToOwner, lockDirectory } from "../directory-lock.ts";
+import { chownToDirectoryOwner, lockDirectory } from "../directory-lock.ts";
 import { EmbeddedLog } from "../log/embedded-log.ts";
 import { NONCE_BYTES } from "../log/frame.ts";
 import { NodeDisk } from "../log/node-disk.ts";
@@ -53,7 +53,7 @@ const LOCK_FILES = ["lock.db", "lock.json"];
 /** Entries that do not count as data, because an interrupted restore created them. */
 const NO_DATA = new Set([WORK, ...LOCK_FILES]);
 /** Written data is synced in chunks of this size, so that a server on the same disk never waits for a large sync. */
-export const SYNCED_BYTES = 8 * 1024 * 1024;
+export const SYNC_CHUNK_BYTES = 8 * 1024 * 1024;
 
 /**
  * After a restore, the log skips as many positions as the server could have used since the backup, plus a margin for clock
@@ -98,12 +98,12 @@ export async function restoreBackup(
     mkdirSync(work, { mode: DIRECTORY_MODE });
     const manifest = await unpackInto(work, stream, options);
     const skipped = options.keepPositions === true ? 0 : skippedSince(Date.parse(manifest.time));
-    for (const path of layOut(work, manifest)) {
+    for (const path of restoreLayout(work, manifest)) {
       await skipPositions(path, skipped, options);
       syncPartition(path);
     }
     for (const name of readdirSync(work, { recursive: true, encoding: "utf8" }))
-      giveToOwner(join(work, name), directory);
+      chownToDirectoryOwner(join(work, name), directory);
     for (const part of PARTS.filter((name) => existsSync(join(work, name))))
       disk.rename(join(work, part), join(directory, part));
     disk.syncDirectory(directory);
@@ -122,7 +122,7 @@ export async function restoreBackup(
 }
 
 /** Writes the layout, if the backup has one. Returns the directory of each partition. */
-function layOut(work: string, { layout }: BackupManifest): string[] {
+function restoreLayout(work: string, { layout }: BackupManifest): string[] {
   if (layout === undefined) return [work];
   const stored = { ...layout, generation: BACKUP_GENERATION };
   const paths = partitionDirectories(work, stored);
@@ -167,7 +167,7 @@ function unpackInto(
 ): Promise<BackupManifest> {
   return unpackBackup(stream, {
     onManifest: (manifest) => {
-      requireSpace(dirname(work), manifest.bytes);
+      requireDiskSpace(dirname(work), manifest.bytes);
       onManifest?.(manifest);
     },
     onFile: ({ name }) => {
@@ -181,7 +181,7 @@ function unpackInto(
  * Throws if the directory's disk has fewer than `bytes` free. The check is skipped if the file system does not report its
  * size, which shows as zero blocks.
  */
-export function requireSpace(directory: string, bytes: number): void {
+export function requireDiskSpace(directory: string, bytes: number): void {
   const { blocks, bavail, bsize } = statfsSync(directory);
   const free = bavail * bsize;
   if (blocks > 0 && free < bytes)
@@ -191,16 +191,16 @@ export function requireSpace(directory: string, bytes: number): void {
 }
 
 /** Returns a function that writes to a new file. Calling it with undefined syncs and closes the file. */
-function fileWriter(path: string): (piece: Uint8Array | undefined) => void {
+function fileWriter(path: string): (chunk: Uint8Array | undefined) => void {
   const file = openSync(path, "wx", FILE_MODE);
   let unsynced = 0;
-  return (piece) => {
-    for (let at = 0; piece !== undefined && at < piece.length;) at += writeSync(file, piece, at);
-    unsynced += piece?.length ?? 0;
-    if (piece !== undefined && unsynced < SYNCED_BYTES) return;
+  return (chunk) => {
+    for (let at = 0; chunk !== undefined && at < chunk.length;) at += writeSync(file, chunk, at);
+    unsynced += chunk?.length ?? 0;
+    if (chunk !== undefined && unsynced < SYNC_CHUNK_BYTES) return;
     fdatasyncSync(file);
     unsynced = 0;
-    if (piece === undefined) closeSync(file);
+    if (chunk === undefined) closeSync(file);
   };
 }
 
@@ -217,7 +217,7 @@ async function skipPositions(work: string, skipped: number, { onNotice }: Restor
   const from = store.appliedPosition();
   const old = join(work, "log");
   const moved = join(work, "log-moved");
-  beginLog(moved, from + skipped + 1);
+  createEmptyLog(moved, from + skipped + 1);
   await using log = await EmbeddedLog.open({ dir: moved, minimumTail: from + skipped });
   if (existsSync(old)) {
     await using behind = await EmbeddedLog.open({ dir: old, minimumTail: from });
@@ -240,7 +240,7 @@ async function skipPositions(work: string, skipped: number, { onNotice }: Restor
 }
 
 /** Creates an empty log that starts at `firstPosition`. */
-export function beginLog(directory: string, firstPosition: number): void {
+export function createEmptyLog(directory: string, firstPosition: number): void {
   mkdirSync(directory, { mode: DIRECTORY_MODE });
   const header = {
     sequence: 1,

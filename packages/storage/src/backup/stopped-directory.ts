@@ -6,7 +6,7 @@
 import { createReadStream, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
-import type { Layout } from "@holdfast/engine";
+import type { PartitionLayout } from "@holdfast/engine";
 
 import { lockDirectory } from "../directory-lock.ts";
 import { inspectDataDirectory, type DataDirectoryReport } from "../doctor.ts";
@@ -32,7 +32,7 @@ export class DirectoryDamagedError extends Error {
  * server can start in the meantime. Throws `DirectoryLockedError` if a server is using the directory, and
  * `DirectoryDamagedError` if the log or checkpoint is damaged.
  */
-export async function backUpStopped(directory: string, version: string): Promise<PackedBackup> {
+export async function backUpOffline(directory: string, version: string): Promise<PackedBackup> {
   requireLayoutFile(directory);
   if (readLayout(directory) === undefined && !existsSync(join(directory, "log")))
     throw new Error(`There is no Holdfast data in ${directory}: log/ is missing`);
@@ -46,7 +46,7 @@ export async function backUpStopped(directory: string, version: string): Promise
     void locks.adopt(await lockDirectory(path), (each) => each.release());
   await lock(directory);
   const stored = readLayout(directory);
-  const files = fileOf(directory, "identity.pem");
+  const files = toBackupFile(directory, "identity.pem");
   let position = 0;
   for (const [partition, path] of (stored
     ? partitionDirectories(directory, stored)
@@ -58,7 +58,7 @@ export async function backUpStopped(directory: string, version: string): Promise
     position = Math.max(position, inspectLog({ dir: log }).lastPosition);
     const segments = readdirSync(log).filter((name) => parseSegmentFileName(name) !== undefined);
     const names = ["checkpoint.db", "checkpoint.db-wal", ...segments.map((name) => `log/${name}`)];
-    for (const file of names.flatMap((name) => fileOf(path, name)))
+    for (const file of names.flatMap((name) => toBackupFile(path, name)))
       files.push(stored === undefined ? file : { ...file, name: partitionFileName(partition, file.name) });
   }
   const about = { version, time: new Date().toISOString(), position };
@@ -68,7 +68,7 @@ export async function backUpStopped(directory: string, version: string): Promise
   );
 }
 
-function withoutGeneration({ generation: _generation, ...layout }: StoredLayout): Layout {
+function withoutGeneration({ generation: _generation, ...layout }: StoredLayout): PartitionLayout {
   return layout;
 }
 
@@ -76,14 +76,14 @@ function isDamaged({ store, log }: DataDirectoryReport): boolean {
   return store.damage.length > 0 || log === undefined || log.corruption !== undefined;
 }
 
-function fileOf(directory: string, name: string): BackupFile[] {
+function toBackupFile(directory: string, name: string): BackupFile[] {
   const path = join(directory, name);
   const bytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
   if (bytes === 0) return [];
-  return [{ name, bytes, contents: piecesOf(path) }];
+  return [{ name, bytes, contents: readChunks(path) }];
 }
 
 /** Streams a file. The file is not opened until its first chunk is requested. */
-async function* piecesOf(path: string): AsyncGenerator<Uint8Array, void, undefined> {
+async function* readChunks(path: string): AsyncGenerator<Uint8Array, void, undefined> {
   yield* createReadStream(path, { highWaterMark: PIECE_BYTES }) as AsyncIterable<Buffer>;
 }

@@ -35,7 +35,7 @@ export function tarHeader({ name, bytes }: TarEntry, modifiedAtS: number): Uint8
   header.write("0", TYPE_AT);
   header.write("ustar\0", MAGIC_AT);
   header.write("00", 263);
-  header.write(`${checksumOf(header).toString(8).padStart(6, "0")}\0 `, CHECKSUM_AT);
+  header.write(`${headerChecksum(header).toString(8).padStart(6, "0")}\0 `, CHECKSUM_AT);
   return header;
 }
 
@@ -47,7 +47,7 @@ export function readTarHeader(block: Uint8Array): TarEntry | "end" | undefined {
   const header = Buffer.from(block.buffer, block.byteOffset, block.length);
   if (header.every((byte) => byte === 0)) return "end";
   const isOurs = header.toString("latin1", MAGIC_AT, MAGIC_AT + 5) === "ustar" && header[TYPE_AT] === 0x30;
-  if (!isOurs || octal(header, CHECKSUM_AT, CHECKSUM_BYTES) !== checksumOf(header)) return undefined;
+  if (!isOurs || octal(header, CHECKSUM_AT, CHECKSUM_BYTES) !== headerChecksum(header)) return undefined;
   const nameEnd = header.indexOf(0);
   const name = header.toString("utf8", 0, Math.min(nameEnd < 0 ? NAME_BYTES : nameEnd, NAME_BYTES));
   const bytes =
@@ -68,7 +68,7 @@ function octal(header: Buffer, at: number, length: number): number {
 }
 
 /** Returns the sum of all header bytes, counting the checksum field itself as spaces. */
-function checksumOf(header: Uint8Array): number {
+function headerChecksum(header: Uint8Array): number {
   let sum = CHECKSUM_BYTES * 0x20;
   for (const [at, byte] of header.entries())
     if (at < CHECKSUM_AT || at >= CHECKSUM_AT + CHECKSUM_BYTES) sum += byte;

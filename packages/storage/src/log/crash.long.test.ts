@@ -10,7 +10,7 @@ import { sequence } from "./log.contract.ts";
 import type { LogBatch } from "./log.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
 import { FaultDisk, STOPPED } from "./testing/fault-disk.ts";
-import { newLab, readLog } from "./testing/log-lab.ts";
+import { newLogFixture, readLog } from "./testing/log-lab.ts";
 
 /**
  * Tracks what the log is allowed to contain. Every submitted payload is unique, so a payload that reappears from an
@@ -94,7 +94,7 @@ function work(writer: LogWriter, ledger: Ledger, random: () => number, steps: nu
     } else if (dice < 0.93) {
       writer.prepare();
     } else if (dice < 0.95) {
-      writer.giveBack();
+      writer.shrink();
     } else {
       const upTo = ledger.trimmed + Math.floor(random() * (ledger.tail - ledger.trimmed));
       // Update the ledger before the call, because the batches may be gone even if the trim is interrupted.
@@ -119,7 +119,7 @@ describe("a log whose machine stops", () => {
     let cutInOpen = 0;
     let cutInWork = 0;
     for (let seed = 1; seed <= 80; seed++) {
-      const { disk, options, random } = newLab(seed, 1536 + 512 * (seed % 20));
+      const { disk, options, random } = newLogFixture(seed, 1536 + 512 * (seed % 20));
       const ledger = new Ledger();
       for (let life = 0; life < 12; life++) {
         const what = `seed ${seed}, life ${life}`;
@@ -141,14 +141,14 @@ describe("a log whose machine stops", () => {
 
   it("keeps its guarantees when it stops inside any single disk call, while working or while opening", () => {
     const script = (writer: LogWriter, ledger: Ledger): void => work(writer, ledger, seededRandom(9), 25);
-    const rehearsal = newLab(1, 4096);
+    const rehearsal = newLogFixture(1, 4096);
     script(openAndCheck(rehearsal.disk, rehearsal.options, new Ledger(), "rehearsal"), new Ledger());
     const operations = rehearsal.disk.operations;
     assert.ok(operations > 50);
 
     for (let stop = 1; stop <= operations; stop++) {
       for (let again = 1; again <= 9; again += 3) {
-        const { disk, options, random } = newLab(stop * 100 + again, 4096);
+        const { disk, options, random } = newLogFixture(stop * 100 + again, 4096);
         const ledger = new Ledger();
         disk.stopAfter(stop);
         untilStopped(() => script(openAndCheck(disk, options, ledger, "first life"), ledger));
@@ -166,7 +166,7 @@ describe("a log whose machine stops", () => {
   it("keeps its guarantees when the disk also fills up and syncs fail", () => {
     let fulls = 0;
     for (let seed = 1; seed <= 80; seed++) {
-      const { disk, options, random } = newLab(seed, 4096);
+      const { disk, options, random } = newLogFixture(seed, 4096);
       const ledger = new Ledger();
       for (let life = 0; life < 8; life++) {
         disk.setCapacity(Number.POSITIVE_INFINITY);

@@ -15,9 +15,9 @@ import { LogWriter } from "./log-writer.ts";
 import { batchOf, logContract, readAll, sequence } from "./log.contract.ts";
 import { LogCorruptError, LogFailedError, LogTrimmedError, type AppendOutcome } from "./log.ts";
 import { NodeDisk } from "./node-disk.ts";
-import { surveyLog } from "./recover.ts";
+import { scanLog } from "./recover.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
-import { newLab } from "./testing/log-lab.ts";
+import { newLogFixture } from "./testing/log-lab.ts";
 import { WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
 
 logContract(
@@ -73,7 +73,7 @@ describe("the embedded log", () => {
   });
 
   it("stores requests that queued while a sync was in flight with one write and one sync", () => {
-    const { disk, options } = newLab(1, 65_536);
+    const { disk, options } = newLogFixture(1, 65_536);
     const replies: WriterReply[] = [];
     const host = new WriterHost(LogWriter.open(options), (reply) => replies.push(reply));
     const [writes, syncs] = [disk.writes, disk.syncs];
@@ -159,7 +159,7 @@ describe("the embedded log", () => {
     for (const position of sequence(1, 9)) await log.append(batchOf(position, 400), position - 1);
     await log.trim(9);
     assert.equal(disk.usedBytes(), 3 * 2048);
-    log.makeRoom();
+    log.reclaimSpace();
     await log.seal();
     assert.equal(disk.usedBytes(), 2048);
   });
@@ -193,7 +193,7 @@ describe("the embedded log's thread", () => {
   it("seals the last batch every time the log becomes idle", async () => {
     await using log = await EmbeddedLog.open({ dir });
     const durable = (): number => {
-      const [segment] = surveyLog(new NodeDisk(), dir, crc32).segments;
+      const [segment] = scanLog(new NodeDisk(), dir, crc32).segments;
       return segment?.contents.kind === "scanned" ? segment.contents.scan.durable : 0;
     };
     for (const position of [1, 2, 3]) {

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 
-import { lengthOf } from "@holdfast/engine/byte-parts";
+import { partsLength } from "@holdfast/engine/byte-parts";
 
 import type { Disk } from "./disk.ts";
 import { NONCE_BYTES, PAYLOAD_BYTES_MAX, alignUp } from "./frame.ts";
@@ -17,10 +17,10 @@ import {
 import { queueMicrotask } from "./microtask.ts";
 import { NodeDisk } from "./node-disk.ts";
 import type { LogOpenReport } from "./open-log-directory.ts";
-import type { TailWitness } from "./recover.ts";
+import type { DurableTailRecord } from "./recover.ts";
 import { SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN } from "./segment.ts";
 import { failureToError, type WriterReply } from "./writer-host.ts";
-import { LocalLink, ThreadLink, type Defer, type WriterLink } from "./writer-link.ts";
+import { LocalWriterLink, ThreadWriterLink, type Defer, type WriterLink } from "./writer-link.ts";
 
 /** The maximum payload bytes in one request. A larger batch is sent in a request of its own. */
 const REQUEST_BYTES_MAX = 1024 * 1024;
@@ -31,7 +31,7 @@ export type EmbeddedLogOptions = {
   readonly segmentBytes?: number;
   /** The position that the newest checkpoint reflects. The log is damaged if it cannot continue from this position. */
   readonly minimumTail?: number;
-  readonly tailWitness?: TailWitness | undefined;
+  readonly tailWitness?: DurableTailRecord | undefined;
   /** Receives each new tail once it is durable. */
   readonly onDurable?: (tail: number) => void;
   /**
@@ -141,8 +141,8 @@ export class EmbeddedLog implements PartitionLog {
   }
 
   append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
-    const refusal = this.#refusal(batch, expectedTail);
-    if (refusal !== undefined) return Promise.reject(refusal);
+    const rejection = this.#rejection(batch, expectedTail);
+    if (rejection !== undefined) return Promise.reject(rejection);
     this.#next += 1;
     const { promise, resolve, reject } = Promise.withResolvers<AppendOutcome>();
     this.#gathered.push({ batch, resolve, reject });
@@ -172,7 +172,7 @@ export class EmbeddedLog implements PartitionLog {
     return this.#request({ kind: "trim", upTo });
   }
 
-  makeRoom(): void {
+  reclaimSpace(): void {
     if (this.#failure === undefined && this.#closing === undefined) this.#link.post({ kind: "make-room" });
   }
 
@@ -213,7 +213,7 @@ export class EmbeddedLog implements PartitionLog {
     await this.close();
   }
 
-  #refusal(batch: NewBatch, expectedTail: number): Error | undefined {
+  #rejection(batch: NewBatch, expectedTail: number): Error | undefined {
     if (this.#closing !== undefined) return new LogFailedError("Cannot append to the log: it is closed");
     if (this.#failure !== undefined) return this.#failure;
     const { position, payload } = batch;
@@ -222,9 +222,9 @@ export class EmbeddedLog implements PartitionLog {
         `Cannot append position ${position} after ${expectedTail} to the log: the next position is ${this.#next}`,
       );
     }
-    if (lengthOf(payload) > PAYLOAD_BYTES_MAX) {
+    if (partsLength(payload) > PAYLOAD_BYTES_MAX) {
       return new Error(
-        `Cannot append ${lengthOf(payload)} bytes to the log: the maximum batch size is ${PAYLOAD_BYTES_MAX}`,
+        `Cannot append ${partsLength(payload)} bytes to the log: the maximum batch size is ${PAYLOAD_BYTES_MAX}`,
       );
     }
     return undefined;
@@ -258,18 +258,18 @@ export class EmbeddedLog implements PartitionLog {
    */
   #flush(): void {
     while (this.#gathered.length > 0 && this.#link.canAppend) {
-      const appends = this.#takeGathered();
+      const appends = this.#takeBuffered();
       this.#posted.push(appends);
       this.#link.append(appends.map(({ batch }) => batch));
     }
     this.#holdWhileBusy();
   }
 
-  #takeGathered(): Outstanding[] {
+  #takeBuffered(): Outstanding[] {
     let bytes = 0;
     let count = 0;
     for (const { batch } of this.#gathered) {
-      bytes += lengthOf(batch.payload);
+      bytes += partsLength(batch.payload);
       if (count > 0 && bytes > REQUEST_BYTES_MAX) break;
       count += 1;
     }
@@ -376,9 +376,9 @@ function createLink(options: EmbeddedLogOptions, onReply: (reply: WriterReply) =
     );
   }
   if (disk === undefined)
-    return new ThreadLink({ directory, segmentBytes, minimumTail, tailWitness }, onReply);
+    return new ThreadWriterLink({ directory, segmentBytes, minimumTail, tailWitness }, onReply);
   const nonce = options.nonce ?? ((): Uint8Array => randomBytes(NONCE_BYTES));
-  return new LocalLink(
+  return new LocalWriterLink(
     { disk, directory, segmentBytes, minimumTail, tailWitness, crc32, nonce },
     onReply,
     options.defer,

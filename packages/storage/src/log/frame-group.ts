@@ -1,4 +1,4 @@
-import { lengthOf, partsOf, type ByteParts } from "@holdfast/engine/byte-parts";
+import { partsLength, toByteParts, type ByteParts } from "@holdfast/engine/byte-parts";
 
 import { FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
 import type { NewBatch } from "./log.ts";
@@ -27,13 +27,13 @@ export function groupBytes(payloadBytes: readonly number[]): number {
 export function packGroup(batches: readonly NewBatch[], reuse?: Uint8Array): FrameGroup {
   const [first] = batches;
   if (first === undefined) throw new Error("Cannot write a group without batches");
-  const payloadBytes = batches.map(({ payload }) => lengthOf(payload));
+  const payloadBytes = batches.map(({ payload }) => partsLength(payload));
   const total = groupBytes(payloadBytes);
   const bytes = reuse !== undefined && reuse.length >= total ? reuse : new Uint8Array(total);
 
   let offset = 0;
   for (const { payload } of batches) {
-    const length = lengthOf(payload);
+    const length = partsLength(payload);
     const next = offset + frameBytes(length);
     const start = offset + FRAME_HEADER_BYTES;
     copyPayload(payload, bytes, start);
@@ -49,7 +49,7 @@ export function packGroup(batches: readonly NewBatch[], reuse?: Uint8Array): Fra
  */
 function copyPayload(payload: ByteParts, target: Uint8Array, offset: number): void {
   let at = offset;
-  for (const part of partsOf(payload)) {
+  for (const part of toByteParts(payload)) {
     if (part.length < LARGE_PART_BYTES) target.set(part, at);
     else Buffer.from(target.buffer, target.byteOffset + at, part.length).fill(part);
     at += part.length;

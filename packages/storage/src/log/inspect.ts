@@ -5,11 +5,11 @@ import { LogCorruptError, type LogCorruptionReport } from "./log.ts";
 import { NodeDisk } from "./node-disk.ts";
 import {
   recoverLog,
-  surveyLog,
-  type Recovery,
-  type SurveyedSegment,
+  scanLog,
+  type LogRecovery,
+  type ScannedSegment,
   type TornTail,
-  type TailWitness,
+  type DurableTailRecord,
 } from "./recover.ts";
 import { parseSegmentFileName } from "./segment.ts";
 
@@ -45,7 +45,7 @@ export type InspectOptions = {
   readonly dir: string;
   /** The position that the checkpoint reflects, if it is known. */
   readonly minimumTail?: number;
-  readonly tailWitness?: TailWitness | undefined;
+  readonly tailWitness?: DurableTailRecord | undefined;
   readonly disk?: Disk;
 };
 
@@ -55,16 +55,16 @@ export type InspectOptions = {
  */
 export function inspectLog(options: InspectOptions): LogInspection {
   const { dir, minimumTail } = options;
-  const survey = surveyLog(options.disk ?? new NodeDisk(), dir, crc32);
-  const segments = survey.segments.map(describeSegment);
+  const logScan = scanLog(options.disk ?? new NodeDisk(), dir, crc32);
+  const segments = logScan.segments.map(describeSegment);
   const epoch = Math.max(0, ...segments.map((segment) => segment.epoch ?? 0));
   const firstPosition = Math.min(...segments.map((segment) => segment.firstPosition));
-  const { ignoredFiles, spares } = survey;
+  const { ignoredFiles, spares } = logScan;
   try {
-    const recovery = recoverLog(survey, dir, minimumTail, options.tailWitness);
+    const recovery = recoverLog(logScan, dir, minimumTail, options.tailWitness);
     return {
       segments,
-      firstPosition: headOf(recovery),
+      firstPosition: headPosition(recovery),
       lastPosition: recovery.tail,
       epoch,
       tornTail: recovery.tornTail,
@@ -89,11 +89,11 @@ export function inspectLog(options: InspectOptions): LogInspection {
   }
 }
 
-function headOf(recovery: Recovery): number {
+function headPosition(recovery: LogRecovery): number {
   return recovery.segments[0]?.header.firstPosition ?? 1;
 }
 
-function describeSegment({ fileName, contents }: SurveyedSegment): InspectedSegment {
+function describeSegment({ fileName, contents }: ScannedSegment): InspectedSegment {
   const firstPosition = parseSegmentFileName(fileName)?.firstPosition ?? 0;
   const unread = {
     fileName,

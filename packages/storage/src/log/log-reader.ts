@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { errorCode, preadAll, type Disk, type DiskFile } from "./disk.ts";
 import { frameBytes, type Crc32 } from "./frame.ts";
 import { LogTrimmedError, type LogBatch } from "./log.ts";
-import { corrupt } from "./recover.ts";
+import { logCorruptError } from "./recover.ts";
 import { SegmentCursor } from "./segment-scan.ts";
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
 
@@ -66,7 +66,7 @@ function* readSegment(read: SegmentRead): Generator<LogBatch, void, undefined> {
   const { file, path, crc32, from, firstPosition, lastPosition } = read;
   const header = readHeader(file, path, crc32, from);
   // The file may have been reused for another segment since it was opened.
-  if (header.firstPosition !== firstPosition) throw damaged(path, 0, from);
+  if (header.firstPosition !== firstPosition) throw corruptionError(path, 0, from);
   const cursor = new SegmentCursor(file, header.capacity);
   let position = header.firstPosition - 1;
   let offset = SEGMENT_HEADER_BYTES;
@@ -74,7 +74,7 @@ function* readSegment(read: SegmentRead): Generator<LogBatch, void, undefined> {
     const result = cursor.frame(offset, header.nonce, crc32);
     const expected = result.kind === "frame" && result.header.kind === "seal" ? position : position + 1;
     if (result.kind !== "frame" || result.header.position !== expected) {
-      throw damaged(path, offset, position + 1);
+      throw corruptionError(path, offset, position + 1);
     }
     offset += frameBytes(result.header.payloadBytes);
     if (result.header.kind === "seal") continue;
@@ -87,11 +87,11 @@ function readHeader(file: DiskFile, path: string, crc32: Crc32, from: number): S
   const bytes = new Uint8Array(SEGMENT_HEADER_BYTES);
   const length = preadAll(file, bytes, 0);
   const result = decodeSegmentHeader(bytes.subarray(0, length), crc32);
-  if (result.kind !== "header") throw damaged(path, 0, from);
+  if (result.kind !== "header") throw corruptionError(path, 0, from);
   return result.header;
 }
 
-function damaged(file: string, offset: number, position: number): Error {
+function corruptionError(file: string, offset: number, position: number): Error {
   const witness = "this process read or wrote it after opening the log";
-  return corrupt("a batch cannot be read", { file, offset, position, witness });
+  return logCorruptError("a batch cannot be read", { file, offset, position, witness });
 }

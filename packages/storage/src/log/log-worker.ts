@@ -11,7 +11,7 @@ import { crc32 } from "node:zlib";
 
 import { NONCE_BYTES } from "./frame.ts";
 import { LogWriter } from "./log-writer.ts";
-import { MailboxTaker } from "./mailbox.ts";
+import { MailboxReceiver } from "./mailbox.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { describeFailure, WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
 import type { WorkerMessage, WorkerOptions } from "./writer-link.ts";
@@ -30,13 +30,13 @@ function main(): void {
 
   const options = workerData as WorkerOptions;
   const disk = new NodeDisk();
-  const host = openHost(disk, options, (reply) => port.postMessage(messageOf(reply)));
-  if (host !== undefined) serve(host, port, new MailboxTaker(options.mailbox));
+  const host = openHost(disk, options, (reply) => port.postMessage(toWorkerMessage(reply)));
+  if (host !== undefined) serve(host, port, new MailboxReceiver(options.mailbox));
   disk.close();
   port.close();
 }
 
-function serve(host: WriterHost, port: MessagePort, mailbox: MailboxTaker): void {
+function serve(host: WriterHost, port: MessagePort, mailbox: MailboxReceiver): void {
   const incoming = new Requests(port, mailbox);
   let hasToPrepare = false;
   let hasToSeal = true;
@@ -57,7 +57,7 @@ function serve(host: WriterHost, port: MessagePort, mailbox: MailboxTaker): void
       host.seal();
       hasToSeal = false;
     } else if (!mailbox.wait(hasToGiveBack ? GIVE_BACK_AFTER_MS : Number.POSITIVE_INFINITY)) {
-      host.giveBack();
+      host.shrink();
       hasToGiveBack = false;
     }
   }
@@ -70,11 +70,11 @@ function serve(host: WriterHost, port: MessagePort, mailbox: MailboxTaker): void
  */
 class Requests {
   readonly #port: MessagePort;
-  readonly #mailbox: MailboxTaker;
+  readonly #mailbox: MailboxReceiver;
   readonly #early: WriterRequest[] = [];
   #others: WriterRequest[] = [];
 
-  constructor(port: MessagePort, mailbox: MailboxTaker) {
+  constructor(port: MessagePort, mailbox: MailboxReceiver) {
     this.#port = port;
     this.#mailbox = mailbox;
   }
@@ -110,7 +110,7 @@ class Requests {
   }
 }
 
-function messageOf(reply: WriterReply): WorkerMessage {
+function toWorkerMessage(reply: WriterReply): WorkerMessage {
   const isPlain = reply.kind === "appended" && reply.outcome === "ok" && reply.segments === undefined;
   return isPlain ? reply.groups : reply;
 }

@@ -7,19 +7,19 @@ import { encodeFrame, FRAME_ALIGNMENT, FRAME_HEADER_BYTES, FRAME_VERSION, frameB
 import { LogWriter } from "./log-writer.ts";
 import { batchOf, sequence } from "./log.contract.ts";
 import { LogFailedError, LogTrimmedError } from "./log.ts";
-import { surveyLog } from "./recover.ts";
+import { scanLog } from "./recover.ts";
 import { decodeSegmentHeader, type SegmentHeader } from "./segment.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
-import { append, DIRECTORY, newLab, readLog, type Lab } from "./testing/log-lab.ts";
+import { append, DIRECTORY, newLogFixture, readLog, type LogFixture } from "./testing/log-lab.ts";
 
-function openLog(segmentBytes = 8192, seed = 1): Lab & { readonly writer: LogWriter } {
-  const lab = newLab(seed, segmentBytes);
-  return { ...lab, writer: LogWriter.open(lab.options) };
+function openLog(segmentBytes = 8192, seed = 1): LogFixture & { readonly writer: LogWriter } {
+  const fixture = newLogFixture(seed, segmentBytes);
+  return { ...fixture, writer: LogWriter.open(fixture.options) };
 }
 
 /** Returns the headers of the segment files, in creation order. */
 function headersOf(disk: FaultDisk): SegmentHeader[] {
-  return surveyLog(disk, DIRECTORY, crc32).segments.map(({ fileName }) => {
+  return scanLog(disk, DIRECTORY, crc32).segments.map(({ fileName }) => {
     const result = decodeSegmentHeader(disk.contents(`${DIRECTORY}/${fileName}`), crc32);
     assert.ok(result.kind === "header");
     return result.header;
@@ -38,7 +38,7 @@ function laterHeader(): Uint8Array {
 
 describe("the log writer", () => {
   it("completes a write that the disk accepts only in pieces", () => {
-    const { disk, options } = newLab(1, 8192);
+    const { disk, options } = newLogFixture(1, 8192);
     disk.writeBytesMax = 100;
     const writer = LogWriter.open(options);
     append(writer, 10, 2000);
@@ -49,7 +49,7 @@ describe("the log writer", () => {
   });
 
   it("durably starts a new epoch on every open, and records it in the segments", () => {
-    const { disk, options } = newLab(1, 8192);
+    const { disk, options } = newLogFixture(1, 8192);
     for (const epoch of sequence(1, 5)) {
       assert.equal(LogWriter.open(options).epoch, epoch);
       disk.cutPower({ survival: 0 });
@@ -188,7 +188,7 @@ describe("the log writer", () => {
   });
 
   it("starts with a small segment, so that restarting in a loop does not fill the disk", () => {
-    const { disk, options } = newLab(1, 64 * 1024 * 1024);
+    const { disk, options } = newLogFixture(1, 64 * 1024 * 1024);
     for (let round = 0; round < 10; round++) {
       LogWriter.open(options);
       disk.killProcess();
@@ -308,9 +308,9 @@ describe("the log writer", () => {
     for (let count = 1; count <= 60; count++) append(writer, 1000);
     writer.trim(writer.tail);
     assert.equal(disk.usedBytes(), 3 * 8192);
-    writer.giveBack();
+    writer.shrink();
     assert.equal(disk.usedBytes(), 2 * 8192);
-    writer.giveBack();
+    writer.shrink();
     assert.equal(disk.usedBytes(), 2 * 8192);
   });
 
@@ -323,10 +323,10 @@ describe("the log writer", () => {
     }
     const { tail } = writer;
     writer.trim(tail - 1);
-    writer.giveBack();
+    writer.shrink();
     assert.equal(readLog(disk, writer).at(-1)?.position, tail);
     writer.trim(tail);
-    writer.giveBack();
+    writer.shrink();
     assert.equal(disk.usedBytes(), MIB);
     append(writer, 1000);
     disk.cutPower({ survival: 0 });
@@ -341,7 +341,7 @@ describe("the log writer", () => {
       const before = disk.operations;
       fault(disk);
       try {
-        writer.giveBack();
+        writer.shrink();
         assert.equal(append(writer, 10), "ok");
       } catch (error) {
         if (!(error instanceof LogFailedError)) throw error;
@@ -367,12 +367,12 @@ describe("the log writer", () => {
     writer.trim(writer.tail);
     const unlink = disk.unlink.bind(disk);
     disk.unlink = (path): never => assert.fail(`EPERM: ${path}`);
-    writer.giveBack();
+    writer.shrink();
     assert.equal(append(writer, 1000), "ok");
     Object.assign(disk, { unlink });
     disk.killProcess();
     LogWriter.open(options);
-    assert.deepEqual(surveyLog(disk, DIRECTORY, crc32).spares, []);
+    assert.deepEqual(scanLog(disk, DIRECTORY, crc32).spares, []);
   });
 
   it("frees all space that its batches do not use when a checkpoint needs it", () => {
@@ -382,7 +382,7 @@ describe("the log writer", () => {
     append(writer, 6600);
     writer.trim(writer.tail);
     assert.equal(disk.usedBytes(), 3 * 8192);
-    writer.makeRoom();
+    writer.reclaimSpace();
     writer.prepare();
     assert.equal(disk.usedBytes(), 8192);
     assert.equal(append(writer, 1000), "ok");

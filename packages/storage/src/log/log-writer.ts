@@ -12,7 +12,7 @@ import {
   type LogOpenReport,
   type LogWriterOptions,
 } from "./open-log-directory.ts";
-import { OPENING_BYTES, SEGMENT_HEADER_BYTES } from "./segment.ts";
+import { FIRST_SEGMENT_BYTES, SEGMENT_HEADER_BYTES } from "./segment.ts";
 import { SpareSegment } from "./spare-segment.ts";
 
 /**
@@ -182,9 +182,9 @@ export class LogWriter {
    * Frees disk space. Called when the log has been idle for a while. If the log needs none of its batches, it continues in a
    * segment of the opening size, as it does after a start. Otherwise it deletes all spare files but one.
    */
-  giveBack(): void {
+  shrink(): void {
     this.#requireUsable();
-    if (this.#trimmed === this.#tail && this.#active.header.capacity > OPENING_BYTES) {
+    if (this.#trimmed === this.#tail && this.#active.header.capacity > FIRST_SEGMENT_BYTES) {
       this.#discardSpares();
       if (this.#roll(0)) this.#trimIfPossible();
       this.#discardSpares();
@@ -204,7 +204,7 @@ export class LogWriter {
   }
 
   /** Deletes all spare files, and prepares no new ones until the log rolls over to a new file or is trimmed. */
-  makeRoom(): void {
+  reclaimSpace(): void {
     this.#requireUsable();
     this.#spaceIsShort = true;
     this.#discardSpares();
@@ -266,7 +266,7 @@ export class LogWriter {
   #roll(length: number): boolean {
     const { segmentBytes, directory, disk, crc32 } = this.#options;
     const needed = SEGMENT_HEADER_BYTES + length + SEAL_BYTES;
-    const size = Math.max(this.#spare?.filled ?? 0, needed, Math.min(segmentBytes, OPENING_BYTES));
+    const size = Math.max(this.#spare?.filled ?? 0, needed, Math.min(segmentBytes, FIRST_SEGMENT_BYTES));
 
     // 1. Use a trimmed segment or a zero-filled file. The file may be smaller than desired if the disk is nearly full.
     const reused = needed <= segmentBytes ? this.#reusable[0] : undefined;

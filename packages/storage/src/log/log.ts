@@ -68,7 +68,7 @@ export interface PartitionLog {
    * Frees the space that is reserved for later batches. Call this if a checkpoint cannot be written, because the disk may be
    * full.
    */
-  makeRoom?(): void;
+  reclaimSpace?(): void;
   /**
    * Calls `listener` once when the log fails, or immediately if it has already failed. The log can fail without an append,
    * because it also syncs when it prepares the next file or writes a seal.

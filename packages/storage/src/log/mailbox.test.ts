@@ -3,15 +3,15 @@ import { describe, it } from "node:test";
 
 import { FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
 import type { LogBatch } from "./log.ts";
-import { MAILBOX_SLOTS, MailboxSender, MailboxTaker } from "./mailbox.ts";
+import { MAILBOX_SLOTS, MailboxSender, MailboxReceiver } from "./mailbox.ts";
 
 function batchOf(position: number, bytes: number): LogBatch {
   return { position, payload: new Uint8Array(bytes).fill(position % 251) };
 }
 
-function mailbox(): { sender: MailboxSender; taker: MailboxTaker } {
+function mailbox(): { sender: MailboxSender; taker: MailboxReceiver } {
   const sender = new MailboxSender();
-  return { sender, taker: new MailboxTaker(sender.memory) };
+  return { sender, taker: new MailboxReceiver(sender.memory) };
 }
 
 describe("the mailbox of the log's thread", () => {

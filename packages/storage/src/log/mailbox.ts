@@ -3,7 +3,7 @@
  * more than the write itself. The sender lays out the frames in shared memory, and the writer completes them there and
  * passes them to the kernel. The writer sleeps on the futex instead of in an event loop.
  *
- * There is one producer (`MailboxSender`) and one consumer (`MailboxTaker`). A slot belongs to the producer until it is
+ * There is one producer (`MailboxSender`) and one consumer (`MailboxReceiver`). A slot belongs to the producer until it is
  * sent. It then belongs to the consumer until the producer receives the response and calls `freed`. Words that both threads
  * write or wait on are accessed only with Atomics. The producer writes the other words of a slot first, and then publishes
  * them with an atomic store to the `SENT` counter.
@@ -12,7 +12,7 @@
  * messages. The consumer must read this counter (`listen`) before it checks for requests. It then cannot miss a wake-up.
  */
 
-import { lengthOf } from "@holdfast/engine/byte-parts";
+import { partsLength } from "@holdfast/engine/byte-parts";
 
 import { groupBytes, packGroup, type FrameGroup } from "./frame-group.ts";
 import type { NewBatch } from "./log.ts";
@@ -90,7 +90,7 @@ export class MailboxSender {
   }
 
   #memoryFor(batches: readonly NewBatch[], slot: number): Uint8Array | undefined {
-    if (fitsSlot(batches.map(({ payload }) => lengthOf(payload)))) return this.#slots[slot];
+    if (fitsSlot(batches.map(({ payload }) => partsLength(payload)))) return this.#slots[slot];
     return this.#freed >= this.#overflowFreeAt ? this.#overflow : undefined;
   }
 
@@ -107,7 +107,7 @@ export class MailboxSender {
   }
 }
 
-export class MailboxTaker {
+export class MailboxReceiver {
   readonly #words: Int32Array;
   readonly #slots: Uint8Array[] = [];
   readonly #overflow: Uint8Array;

@@ -1,4 +1,4 @@
-import { joinParts, lengthOf } from "@holdfast/engine/byte-parts";
+import { joinParts, partsLength } from "@holdfast/engine/byte-parts";
 
 import {
   LogFailedError,
@@ -125,10 +125,10 @@ export class MemoryLog implements PartitionLog {
     }
     let full = false;
     for (const { batch, resolve } of waiting) {
-      full ||= memory.usedBytes + lengthOf(batch.payload) > memory.capacityBytes;
+      full ||= memory.usedBytes + partsLength(batch.payload) > memory.capacityBytes;
       if (!full) {
         memory.payloads.push(joinParts(batch.payload).slice());
-        memory.usedBytes += lengthOf(batch.payload);
+        memory.usedBytes += partsLength(batch.payload);
       }
       resolve(full ? "full" : "ok");
     }

@@ -5,8 +5,8 @@ import { packGroup } from "./frame-group.ts";
 import { alignUp, encodeFrame, frameBytes, SEAL_BYTES, type Crc32 } from "./frame.ts";
 import { readBatches, type SegmentEntry } from "./log-reader.ts";
 import type { LogBatch } from "./log.ts";
-import { recoverLog, surveyLog, type Recovery, type TornTail, type TailWitness } from "./recover.ts";
-import { OPENING_BYTES, SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
+import { recoverLog, scanLog, type LogRecovery, type TornTail, type DurableTailRecord } from "./recover.ts";
+import { FIRST_SEGMENT_BYTES, SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
 import { SpareSegment } from "./spare-segment.ts";
 
 export type LogWriterOptions = {
@@ -15,7 +15,7 @@ export type LogWriterOptions = {
   readonly segmentBytes: number;
   /** A position known to have been durable, usually the one that the checkpoint reflects. */
   readonly minimumTail: number | undefined;
-  readonly tailWitness?: TailWitness | undefined;
+  readonly tailWitness?: DurableTailRecord | undefined;
   readonly crc32: Crc32;
   /** Returns 8 new random bytes on each call. */
   readonly nonce: () => Uint8Array;
@@ -67,11 +67,11 @@ export function openLogDirectory(options: LogWriterOptions): OpenedDirectory {
   disk.makeDirectory(directory);
 
   // 1. Read the directory. If this throws, nothing was written.
-  const survey = surveyLog(disk, directory, crc32);
-  const recovery = recoverLog(survey, directory, minimumTail, options.tailWitness);
+  const logScan = scanLog(disk, directory, crc32);
+  const recovery = recoverLog(logScan, directory, minimumTail, options.tailWitness);
 
   // 2. Remove the spare files of an earlier process.
-  for (const fileName of survey.spares) disk.unlink(join(directory, fileName));
+  for (const fileName of logScan.spares) disk.unlink(join(directory, fileName));
 
   // 3. Start the segment of the new epoch, with the unproven batches in it. Its header refers to the previous segment, whose
   //    name must be durable first. A process that was killed before it appended to that segment may not have synced the name.
@@ -99,12 +99,17 @@ export function openLogDirectory(options: LogWriterOptions): OpenedDirectory {
     tail: recovery.tail,
     tornTail: recovery.tornTail,
     rewrittenBatches: unproven.length,
-    ignoredFiles: survey.ignoredFiles,
+    ignoredFiles: logScan.ignoredFiles,
   };
   return { segments, active, tail: recovery.tail, report };
 }
 
-function readUnproven(disk: Disk, directory: string, crc32: Crc32, recovery: Recovery): Iterable<LogBatch> {
+function readUnproven(
+  disk: Disk,
+  directory: string,
+  crc32: Crc32,
+  recovery: LogRecovery,
+): Iterable<LogBatch> {
   const segments = recovery.segments.map(({ fileName, header }) => ({
     fileName,
     firstPosition: header.firstPosition,
@@ -116,7 +121,7 @@ function readUnproven(disk: Disk, directory: string, crc32: Crc32, recovery: Rec
 
 function startSegment(
   options: LogWriterOptions,
-  recovery: Recovery,
+  recovery: LogRecovery,
   unproven: readonly LogBatch[],
 ): { active: ActiveSegment; fileName: string } {
   const { disk, directory, crc32, segmentBytes } = options;
@@ -130,7 +135,7 @@ function startSegment(
 
   // 2. Create a zero-filled file. Keep it small, so that a process that restarts in a loop does not fill the disk.
   const needed = SEGMENT_HEADER_BYTES + frames.length + SEAL_BYTES;
-  const wanted = Math.max(alignUp(Math.min(segmentBytes, OPENING_BYTES)), needed);
+  const wanted = Math.max(alignUp(Math.min(segmentBytes, FIRST_SEGMENT_BYTES)), needed);
   const sequence = recovery.lastSequence + 1;
   const spare = createSpare(disk, directory, sequence, { wanted, needed });
 

@@ -63,10 +63,10 @@ export function probeDisk(options: ProbeOptions): DiskProbe {
         "may be lost in a power failure",
     );
   }
-  const fileSystem = fileSystemOf(dir, options.mounts ?? readMounts());
-  const doubt = fileSystem === undefined ? undefined : DOUBTFUL_FILE_SYSTEMS[fileSystem];
-  if (doubt !== undefined)
-    warnings.push(`${dir} is on a file system of type ${String(fileSystem)}: ${doubt}`);
+  const fileSystem = detectFileSystem(dir, options.mounts ?? readMounts());
+  const warning = fileSystem === undefined ? undefined : DOUBTFUL_FILE_SYSTEMS[fileSystem];
+  if (warning !== undefined)
+    warnings.push(`${dir} is on a file system of type ${String(fileSystem)}: ${warning}`);
   return { p50Micros, warnings };
 }
 
@@ -117,8 +117,8 @@ function readMounts(): string {
  * Returns the file system type of the mount that contains the directory. The longest matching mount point wins, and the last
  * one wins a tie.
  */
-function fileSystemOf(directory: string, mounts: string): string | undefined {
-  const path = realPathOf(directory);
+function detectFileSystem(directory: string, mounts: string): string | undefined {
+  const path = resolveRealPath(directory);
   let found: { point: string; type: string } | undefined;
   for (const line of mounts.split("\n")) {
     const [, escaped, type] = line.split(" ");
@@ -133,7 +133,7 @@ function fileSystemOf(directory: string, mounts: string): string | undefined {
   return found?.type;
 }
 
-function realPathOf(directory: string): string {
+function resolveRealPath(directory: string): string {
   try {
     return realpathSync(directory);
   } catch {

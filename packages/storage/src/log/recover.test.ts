@@ -10,10 +10,10 @@ import { encodeFrame, FRAME_VERSION } from "./frame.ts";
 import { LogWriter } from "./log-writer.ts";
 import { batchOf, sequence } from "./log.contract.ts";
 import { LogCorruptError, LogVersionError, type LogBatch, type LogCorruptionReport } from "./log.ts";
-import { recoverLog, surveyLog, type Recovery } from "./recover.ts";
+import { recoverLog, scanLog, type LogRecovery } from "./recover.ts";
 import { SEGMENT_VERSION } from "./segment.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
-import { append, DIRECTORY, newLab, readLog } from "./testing/log-lab.ts";
+import { append, DIRECTORY, newLogFixture, readLog } from "./testing/log-lab.ts";
 
 const SEGMENT_BYTES = 2560;
 
@@ -21,11 +21,11 @@ function appendTo(writer: LogWriter, ...sizes: number[]): void {
   assert.equal(append(writer, ...sizes), "ok");
 }
 
-function recover(disk: FaultDisk, minimumTail?: number): Recovery {
-  return recoverLog(surveyLog(disk, DIRECTORY, crc32), DIRECTORY, minimumTail);
+function recover(disk: FaultDisk, minimumTail?: number): LogRecovery {
+  return recoverLog(scanLog(disk, DIRECTORY, crc32), DIRECTORY, minimumTail);
 }
 
-function readRecovered(disk: FaultDisk, recovery: Recovery): LogBatch[] {
+function readRecovered(disk: FaultDisk, recovery: LogRecovery): LogBatch[] {
   const segments = recovery.segments.map(({ fileName, header }) => ({
     fileName,
     firstPosition: header.firstPosition,
@@ -35,7 +35,7 @@ function readRecovered(disk: FaultDisk, recovery: Recovery): LogBatch[] {
 
 /** Writes a log with two epochs, segments of several sizes, seals, and a last batch that has no witness. */
 function writeSample(): { disk: FaultDisk; sizes: Map<number, number>; proven: number } {
-  const { disk, options } = newLab(3, SEGMENT_BYTES);
+  const { disk, options } = newLogFixture(3, SEGMENT_BYTES);
   const sizes = new Map<number, number>();
   const write = (writer: LogWriter, ...group: number[]): void => {
     for (const [index, size] of group.entries()) sizes.set(writer.tail + 1 + index, size);
@@ -123,7 +123,7 @@ describe("recovery", () => {
 
   it("treats an unfinished group as a torn tail, whichever of its sectors were written", () => {
     for (let seed = 1; seed <= 60; seed++) {
-      const { disk, options } = newLab(seed, SEGMENT_BYTES);
+      const { disk, options } = newLogFixture(seed, SEGMENT_BYTES);
       const writer = LogWriter.open({ ...options, segmentBytes: 16_384 });
       appendTo(writer, 100, 700);
       disk.stopAfter(2);
@@ -137,7 +137,7 @@ describe("recovery", () => {
   });
 
   it("an intact frame after a torn frame of the same group is not evidence of damage", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     const writer = LogWriter.open({ ...options, segmentBytes: 8192 });
     appendTo(writer, 10);
     appendTo(writer, 20, 30, 40);
@@ -148,7 +148,7 @@ describe("recovery", () => {
   });
 
   it("an unreadable frame is damage when a frame of a later group follows", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     const writer = LogWriter.open({ ...options, segmentBytes: 8192 });
     appendTo(writer, 10);
     appendTo(writer, 20, 30);
@@ -163,7 +163,7 @@ describe("recovery", () => {
   });
 
   it("an unreadable last frame is a torn tail before the idle seal, and damage after it", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
     appendTo(writer, 20);
@@ -179,7 +179,7 @@ describe("recovery", () => {
   });
 
   it("an unreadable batch that was rewritten on open is damage, even without a later frame", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
     disk.killProcess();
@@ -191,19 +191,19 @@ describe("recovery", () => {
   });
 
   it("a truncated segment file is damage, even if only zeros were cut off", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     appendTo(LogWriter.open(options), 10);
     disk.place(onlyFile(disk), disk.contents(onlyFile(disk)).slice(0, -1));
     assert.match(corruption(() => recover(disk)).message, /2559 bytes but was created with 2560/);
   });
 
   it("a frame from an older file or epoch is ignored, even if it otherwise matches", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10, 20);
     const old = disk.contents(onlyFile(disk));
     disk.killProcess();
-    const other = newLab(3, SEGMENT_BYTES);
+    const other = newLogFixture(3, SEGMENT_BYTES);
     const otherWriter = LogWriter.open(other.options);
     appendTo(otherWriter, 10);
     const path = onlyFile(other.disk);
@@ -223,7 +223,7 @@ describe("recovery", () => {
   });
 
   it("an intact frame at another frame's offset is rejected by both recovery and readers", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     appendTo(LogWriter.open({ ...options, segmentBytes: 8192 }), 10, 20, 30);
     const before = recover(disk);
     const bytes = disk.contents(onlyFile(disk));
@@ -234,7 +234,7 @@ describe("recovery", () => {
   });
 
   it("the checkpoint is a witness for the batches that it contains", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
     appendTo(writer, 20);
@@ -248,7 +248,7 @@ describe("recovery", () => {
   });
 
   it("a log that is missing or starts after the checkpoint is damage", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     disk.makeDirectory(DIRECTORY);
     assert.equal(recover(disk, 0).tail, 0);
     assert.match(corruption(() => recover(disk, 5)).message, /there are no segment files/);
@@ -276,7 +276,7 @@ describe("recovery", () => {
   });
 
   it("a frame of an unknown version stops recovery and is not discarded, even at the end", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
     appendTo(writer, 20);
@@ -288,7 +288,7 @@ describe("recovery", () => {
   });
 
   it("files that do not belong to the log are reported and left untouched", () => {
-    const { disk, options } = newLab(2, SEGMENT_BYTES);
+    const { disk, options } = newLogFixture(2, SEGMENT_BYTES);
     disk.makeDirectory(DIRECTORY);
     for (const name of ["notes.txt", "0000000000000001.segment", "00000001-1.segment"]) {
       disk.place(join(DIRECTORY, name), new Uint8Array(5));
@@ -310,7 +310,7 @@ function checkDamaged(
   proven: number,
   what: string,
 ): "whole" | "shorter" | "stopped" {
-  let recovery: Recovery;
+  let recovery: LogRecovery;
   try {
     recovery = recover(disk);
   } catch (error) {

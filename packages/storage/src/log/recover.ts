@@ -11,7 +11,7 @@
  * - a later segment file, because a segment gets its name only once everything before it is durable;
  * - the header of the segment itself, for batches that were rewritten into it when the log was opened;
  * - the checkpoint, because it includes `minimumTail` and only durable batches are applied;
- * - a `TailWitness`, which is a file outside the log that survives damage to the last frames and their seal.
+ * - a `DurableTailRecord`, which is a file outside the log that survives damage to the last frames and their seal.
  *
  * If there is a witness, the region is damaged, and recovery stops, changes nothing and reports it. Otherwise the region is
  * a torn tail. The frames of a group are written together and reach the disk in any order, so an intact frame after a torn
@@ -32,7 +32,7 @@ import {
   type SegmentHeader,
 } from "./segment.ts";
 
-export type SurveyedSegment = {
+export type ScannedSegment = {
   readonly fileName: string;
   readonly contents:
     | { readonly kind: "scanned"; readonly header: SegmentHeader; readonly scan: SegmentScan }
@@ -40,9 +40,9 @@ export type SurveyedSegment = {
     | { readonly kind: "unsupported"; readonly version: number };
 };
 
-export type LogSurvey = {
+export type LogScan = {
   /** The segments, in creation order. */
-  readonly segments: readonly SurveyedSegment[];
+  readonly segments: readonly ScannedSegment[];
   readonly spares: readonly string[];
   /** Files that do not belong to the log. They are left untouched. */
   readonly ignoredFiles: readonly string[];
@@ -56,11 +56,11 @@ export type RecoveredSegment = {
 };
 
 /** A file that records that the log was durable up to `position`. */
-export type TailWitness = { readonly file: string; readonly position: number };
+export type DurableTailRecord = { readonly file: string; readonly position: number };
 
 export type TornTail = { readonly file: string; readonly offset: number; readonly position: number };
 
-export type Recovery = {
+export type LogRecovery = {
   /** The last epoch, or 0 if there is no log yet. */
   readonly epoch: number;
   readonly tail: number;
@@ -73,9 +73,9 @@ export type Recovery = {
   readonly tornTail: TornTail | undefined;
 };
 
-export function surveyLog(disk: Disk, directory: string, crc32: Crc32): LogSurvey {
+export function scanLog(disk: Disk, directory: string, crc32: Crc32): LogScan {
   const names = disk.list(directory).toSorted();
-  const segments: Array<SurveyedSegment & { sequence: number }> = [];
+  const segments: Array<ScannedSegment & { sequence: number }> = [];
   const spares: string[] = [];
   const ignoredFiles: string[] = [];
   for (const fileName of names) {
@@ -84,7 +84,7 @@ export function surveyLog(disk: Disk, directory: string, crc32: Crc32): LogSurve
       segments.push({
         fileName,
         sequence: name.sequence,
-        contents: surveySegment(disk, directory, fileName, crc32),
+        contents: scanSegmentFile(disk, directory, fileName, crc32),
       });
     } else if (isSpareFileName(fileName)) {
       spares.push(fileName);
@@ -99,12 +99,12 @@ export function surveyLog(disk: Disk, directory: string, crc32: Crc32): LogSurve
   return { segments: present.toSorted((a, b) => a.sequence - b.sequence), spares, ignoredFiles };
 }
 
-function surveySegment(
+function scanSegmentFile(
   disk: Disk,
   directory: string,
   fileName: string,
   crc32: Crc32,
-): SurveyedSegment["contents"] {
+): ScannedSegment["contents"] {
   let file: DiskFile;
   try {
     file = disk.open(join(directory, fileName), "read");
@@ -146,19 +146,19 @@ function surveySegment(
  * caller knows to have been durable, usually the one that its checkpoint reflects.
  */
 export function recoverLog(
-  survey: LogSurvey,
+  logScan: LogScan,
   directory: string,
   minimumTail: number | undefined,
-  tailWitness?: TailWitness,
-): Recovery {
-  const scanned = survey.segments.map((segment) => requireScanned(segment, directory));
+  tailWitness?: DurableTailRecord,
+): LogRecovery {
+  const scanned = logScan.segments.map((segment) => requireScanned(segment, directory));
   const { kept, redundantFiles } = dropSuperseded(scanned);
   requireChain(kept, directory);
   requireHead(kept, directory, minimumTail);
 
   const last = kept.at(-1);
   if (last !== undefined) requireTail(last, directory, minimumTail);
-  if (tailWitness !== undefined) requireWitnessed(last, directory, tailWitness);
+  if (tailWitness !== undefined) requireDurableTail(last, directory, tailWitness);
   if (last === undefined) {
     return {
       epoch: 0,
@@ -187,12 +187,12 @@ export function recoverLog(
 
 type Scanned = { readonly fileName: string; readonly header: SegmentHeader; readonly scan: SegmentScan };
 
-function requireScanned(segment: SurveyedSegment, directory: string): Scanned {
+function requireScanned(segment: ScannedSegment, directory: string): Scanned {
   const { fileName, contents } = segment;
-  if (contents.kind === "unsupported") throw unsupported(join(directory, fileName), contents.version);
+  if (contents.kind === "unsupported") throw versionError(join(directory, fileName), contents.version);
   if (contents.kind === "damaged") {
     const name = parseSegmentFileName(fileName);
-    throw corrupt(`the segment file cannot be used: ${contents.reason}`, {
+    throw logCorruptError(`the segment file cannot be used: ${contents.reason}`, {
       file: join(directory, fileName),
       offset: 0,
       position: name?.firstPosition ?? 0,
@@ -228,9 +228,9 @@ function requireChain(kept: readonly Scanned[], directory: string): void {
     const { lastPosition, endOffset, unsupportedVersion } = segment.scan;
     const file = join(directory, segment.fileName);
     const reached = lastPosition >= next.header.firstPosition - 1;
-    if (!reached && unsupportedVersion !== undefined) throw unsupported(file, unsupportedVersion);
+    if (!reached && unsupportedVersion !== undefined) throw versionError(file, unsupportedVersion);
     if (next.header.previous !== segment.header.sequence) {
-      throw corrupt(`segment number ${next.header.previous} is missing`, {
+      throw logCorruptError(`segment number ${next.header.previous} is missing`, {
         file,
         offset: endOffset,
         position: lastPosition + 1,
@@ -238,7 +238,7 @@ function requireChain(kept: readonly Scanned[], directory: string): void {
       });
     }
     if (!reached || next.header.epoch < segment.header.epoch) {
-      throw corrupt(reached ? "the segment epochs are out of order" : "a batch cannot be read", {
+      throw logCorruptError(reached ? "the segment epochs are out of order" : "a batch cannot be read", {
         file,
         offset: endOffset,
         position: lastPosition + 1,
@@ -253,54 +253,60 @@ function requireHead(kept: readonly Scanned[], directory: string, minimumTail: n
   const first = kept[0];
   const head = first?.header.firstPosition ?? 1;
   if (first === undefined ? minimumTail === 0 : head <= minimumTail + 1) return;
-  throw corrupt(first === undefined ? "there are no segment files" : `the log starts at position ${head}`, {
-    file: first === undefined ? directory : join(directory, first.fileName),
-    offset: 0,
-    position: first === undefined ? 1 : minimumTail + 1,
-    witness: `the checkpoint covers the log up to position ${minimumTail} and requires all later positions`,
-  });
+  throw logCorruptError(
+    first === undefined ? "there are no segment files" : `the log starts at position ${head}`,
+    {
+      file: first === undefined ? directory : join(directory, first.fileName),
+      offset: 0,
+      position: first === undefined ? 1 : minimumTail + 1,
+      witness: `the checkpoint covers the log up to position ${minimumTail} and requires all later positions`,
+    },
+  );
 }
 
 function requireTail(last: Scanned, directory: string, minimumTail: number | undefined): void {
   const { lastPosition, endOffset, unsupportedVersion, laterFrame } = last.scan;
   const file = join(directory, last.fileName);
-  if (unsupportedVersion !== undefined) throw unsupported(file, unsupportedVersion);
+  if (unsupportedVersion !== undefined) throw versionError(file, unsupportedVersion);
 
   const report = { file, offset: endOffset, position: lastPosition + 1 };
   if (laterFrame !== undefined && laterFrame.durable > lastPosition) {
     const { position, offset, durable } = laterFrame;
     const witness = `the frame for position ${position} at offset ${offset} records that position ${durable} was already durable`;
-    throw corrupt("a batch cannot be read", { ...report, witness });
+    throw logCorruptError("a batch cannot be read", { ...report, witness });
   }
   if (last.header.durable > lastPosition) {
     const witness = `the file header records that position ${last.header.durable} was durable when the file was created`;
-    throw corrupt("a batch cannot be read", { ...report, witness });
+    throw logCorruptError("a batch cannot be read", { ...report, witness });
   }
   if (minimumTail !== undefined && minimumTail > lastPosition) {
     const witness = `the checkpoint covers the log up to position ${minimumTail}`;
-    throw corrupt("a batch cannot be read", { ...report, witness });
+    throw logCorruptError("a batch cannot be read", { ...report, witness });
   }
 }
 
-function requireWitnessed(last: Scanned | undefined, directory: string, witness: TailWitness): void {
+function requireDurableTail(last: Scanned | undefined, directory: string, witness: DurableTailRecord): void {
   const tail = last?.scan.lastPosition ?? 0;
   if (witness.position <= tail) return;
-  throw corrupt(last === undefined ? "there are no segment files" : "its end is unreadable or missing", {
-    file: last === undefined ? directory : join(directory, last.fileName),
-    offset: last?.scan.endOffset ?? 0,
-    position: tail + 1,
-    witness: `${witness.file} states that the log had reached position ${witness.position}`,
-  });
+  throw logCorruptError(
+    last === undefined ? "there are no segment files" : "its end is unreadable or missing",
+    {
+      file: last === undefined ? directory : join(directory, last.fileName),
+      offset: last?.scan.endOffset ?? 0,
+      position: tail + 1,
+      witness: `${witness.file} states that the log had reached position ${witness.position}`,
+    },
+  );
 }
 
-function unsupported(file: string, version: number): LogVersionError {
+function versionError(file: string, version: number): LogVersionError {
   return new LogVersionError(
     `Cannot open the log: ${file} uses format ${version}, which this version of Holdfast does not support. ` +
       "Use the version that wrote it, or a newer one",
   );
 }
 
-export function corrupt(what: string, report: LogCorruptionReport): LogCorruptError {
+export function logCorruptError(what: string, report: LogCorruptionReport): LogCorruptError {
   const { file, offset, position, witness } = report;
   return new LogCorruptError(
     `The log is damaged at position ${position}: ${what} (${file}, offset ${offset}). This data was previously durable: ${witness}. ` +

@@ -32,10 +32,11 @@ export class SegmentCursor {
 
   /** Returns `length` bytes from `offset`, or fewer at the end of the file. */
   view(offset: number, length: number): Uint8Array {
-    const wanted = Math.max(0, Math.min(length, this.#capacity - offset));
-    if (offset < this.#start || offset + wanted > this.#start + this.#length) this.#load(offset, wanted);
+    const requested = Math.max(0, Math.min(length, this.#capacity - offset));
+    if (offset < this.#start || offset + requested > this.#start + this.#length)
+      this.#load(offset, requested);
     const from = offset - this.#start;
-    return this.#window.subarray(from, Math.min(from + wanted, this.#length));
+    return this.#window.subarray(from, Math.min(from + requested, this.#length));
   }
 
   /** Reads the frame at `offset`. Checks its length against the file before it reads the body. */
@@ -47,8 +48,8 @@ export class SegmentCursor {
     return decodeFrame(this.view(offset, length), 0, nonce, crc32);
   }
 
-  #load(offset: number, wanted: number): void {
-    const length = Math.min(Math.max(wanted, WINDOW_BYTES), this.#capacity - offset);
+  #load(offset: number, requested: number): void {
+    const length = Math.min(Math.max(requested, WINDOW_BYTES), this.#capacity - offset);
     if (this.#window.length < length) this.#window = new Uint8Array(length);
     this.#start = offset;
     this.#length = preadAll(this.#file, this.#window.subarray(0, length), offset);
@@ -56,7 +57,7 @@ export class SegmentCursor {
 }
 
 /** An intact frame after an unreadable region. It proves that everything up to its `durable` position was durable. */
-export type LaterFrame = { readonly offset: number; readonly position: number; readonly durable: number };
+export type FrameAfterGap = { readonly offset: number; readonly position: number; readonly durable: number };
 
 export type SegmentScan = {
   /** The position of the last batch in the initial run of intact frames, or `firstPosition - 1` if there is none. */
@@ -71,7 +72,7 @@ export type SegmentScan = {
    */
   readonly isTorn: boolean;
   /** The intact frame after the run that records the highest durable position. */
-  readonly laterFrame: LaterFrame | undefined;
+  readonly laterFrame: FrameAfterGap | undefined;
   /** The version of the frame at which the run ends, if that version is unsupported. */
   readonly unsupportedVersion: number | undefined;
 };
@@ -94,7 +95,7 @@ export function scanSegment(file: DiskFile, segment: SegmentHeader, crc32: Crc32
     endOffset += frameBytes(result.header.payloadBytes);
   }
 
-  const { isBlank, laterFrame } = scanBehind(cursor, endOffset, segment, crc32);
+  const { isBlank, laterFrame } = scanRemainder(cursor, endOffset, segment, crc32);
   const isTorn = segment.isReused ? laterFrame !== undefined : !isBlank;
   return { lastPosition, endOffset, durable, unsupportedVersion, isTorn, laterFrame };
 }
@@ -109,14 +110,14 @@ function continues(frame: FrameHeader, segment: SegmentHeader, lastPosition: num
  * Searches for frames after the intact run. Frames start at multiples of 512, and only those with this segment's nonce
  * count, so payload bytes cannot be mistaken for a frame.
  */
-function scanBehind(
+function scanRemainder(
   cursor: SegmentCursor,
   from: number,
   segment: SegmentHeader,
   crc32: Crc32,
-): { isBlank: boolean; laterFrame: LaterFrame | undefined } {
+): { isBlank: boolean; laterFrame: FrameAfterGap | undefined } {
   let isBlank = true;
-  let laterFrame: LaterFrame | undefined;
+  let laterFrame: FrameAfterGap | undefined;
   for (let start = from; start < segment.capacity; start += ZEROS.length) {
     const bytes = cursor.view(start, ZEROS.length);
     if (isZero(bytes)) continue;

@@ -30,7 +30,7 @@ export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
  * The size of the first segment that is created when the log is opened. It is small because startup waits for it to be
  * zero-filled, and because every restart creates one.
  */
-export const OPENING_BYTES: number = 1024 * 1024;
+export const FIRST_SEGMENT_BYTES: number = 1024 * 1024;
 
 const MAGIC = 0x47534648;
 const ENCODED_BYTES = 72;

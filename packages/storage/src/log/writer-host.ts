@@ -89,8 +89,8 @@ export class WriterHost {
     this.#guard(() => this.#writer.seal());
   }
 
-  giveBack(): void {
-    this.#guard(() => this.#writer.giveBack());
+  shrink(): void {
+    this.#guard(() => this.#writer.shrink());
     if (this.#writer.segments === this.#knownSegments) return;
     this.#knownSegments = this.#writer.segments;
     this.#reply({ kind: "shrunk", segments: this.#knownSegments });
@@ -122,7 +122,7 @@ export class WriterHost {
         this.#reply({ kind: "sealed" });
         return;
       case "make-room":
-        this.#writer.makeRoom();
+        this.#writer.reclaimSpace();
         return;
       case "close":
         this.#writer.close();

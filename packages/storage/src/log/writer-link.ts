@@ -8,7 +8,7 @@ import { LogFailedError, type NewBatch } from "./log.ts";
 import { MAILBOX_SLOTS, MailboxSender } from "./mailbox.ts";
 import { queueMicrotask } from "./microtask.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
-import type { TailWitness } from "./recover.ts";
+import type { DurableTailRecord } from "./recover.ts";
 import { describeFailure, WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
 
 /** The connection to the writer, which replies to requests in order. */
@@ -37,12 +37,12 @@ export type WorkerOptions = {
   readonly directory: string;
   readonly segmentBytes: number;
   readonly minimumTail: number | undefined;
-  readonly tailWitness: TailWitness | undefined;
+  readonly tailWitness: DurableTailRecord | undefined;
   readonly mailbox: SharedArrayBuffer;
 };
 
 /** Runs the writer in its own thread, so that a slow disk blocks only the log. */
-export class ThreadLink implements WriterLink {
+export class ThreadWriterLink implements WriterLink {
   readonly #worker: Worker;
   readonly #mailbox = new MailboxSender();
   readonly #exited: Promise<unknown>;
@@ -113,14 +113,14 @@ export class ThreadLink implements WriterLink {
 /** Schedules a function to run later. Functions run in the order in which they were scheduled. */
 export type Defer = (run: () => void) => void;
 
-/** The maximum number of requests in flight. It matches `ThreadLink`, so that both links behave alike. */
+/** The maximum number of requests in flight. It matches `ThreadWriterLink`, so that both links behave alike. */
 const LOCAL_REQUESTS_MAX = MAILBOX_SLOTS;
 
 /**
  * Runs the writer in the caller's thread, for determinism and for a disk that cannot be sent to another thread. `defer`
  * schedules the requests and the replies.
  */
-export class LocalLink implements WriterLink {
+export class LocalWriterLink implements WriterLink {
   readonly #host: WriterHost | undefined;
   readonly #defer: Defer;
   #requests: WriterRequest[] = [];

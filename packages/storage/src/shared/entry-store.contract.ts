@@ -170,18 +170,18 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
 
     check("a file is visible to all clients only once it is complete", async (system, store) => {
       const other = await system.open();
-      const pieces = [bytesOf(3_000_000), bytesOf(10), bytesOf(700_000)];
+      const chunks = [bytesOf(3_000_000), bytesOf(10), bytesOf(700_000)];
       const cut = async function* (): AsyncGenerator<Uint8Array> {
         yield bytesOf(2_000_000);
         throw new Error("the writer has died");
       };
       await assert.rejects(store.files.write("b", cut(), 3_000_000), /the writer has died/);
       assert.deepEqual(await store.files.list(), []);
-      await store.files.write("b", streamOf(pieces), 3_700_010);
+      await store.files.write("b", streamOf(chunks), 3_700_010);
       await store.files.write("a", streamOf([]), 0);
       assert.deepEqual(await other.files.list(), ["a", "b"]);
       const read = Buffer.concat(await Array.fromAsync(other.files.read("b")));
-      assert.ok(read.equals(Buffer.concat(pieces)));
+      assert.ok(read.equals(Buffer.concat(chunks)));
       assert.deepEqual(await Array.fromAsync(other.files.read("a")), []);
       await other.files.remove("b");
       assert.deepEqual(await store.files.list(), ["a"]);
@@ -195,8 +195,8 @@ async function positionsFrom(store: EntryStore, from: number): Promise<number[]>
   return (await store.read(from)).map(({ position }) => position);
 }
 
-async function* streamOf(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  yield* pieces;
+async function* streamOf(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield* chunks;
 }
 
 function bytesOf(size: number): Buffer {

@@ -18,7 +18,7 @@
 
 import { hash } from "node:crypto";
 
-import { copyParts, lengthOf, type ByteParts } from "@holdfast/engine/byte-parts";
+import { copyParts, partsLength, type ByteParts } from "@holdfast/engine/byte-parts";
 
 import { LogCorruptError, LogVersionError, SHARED_LOG } from "../log/log.ts";
 
@@ -32,7 +32,7 @@ import { LogCorruptError, LogVersionError, SHARED_LOG } from "../log/log.ts";
 export const ENTRY_KINDS = ["records", "begin", "end", "moved"] as const;
 export type EntryKind = (typeof ENTRY_KINDS)[number];
 
-export type Entry<Payload = Uint8Array> = {
+export type SharedLogEntry<Payload = Uint8Array> = {
   readonly kind: EntryKind;
   /** The edition of the records. A program that supports only lower editions would compute different results from them. */
   readonly edition: number;
@@ -46,21 +46,24 @@ export type Entry<Payload = Uint8Array> = {
 };
 
 /** A 16-byte hash as a Latin-1 string, which is faster to compare than a buffer. */
-export type Mark = string;
+export type EntryHash = string;
 
-export const NO_MARK: Mark = "\0".repeat(16);
+export const NO_HASH: EntryHash = "\0".repeat(16);
 const MARK_BYTES = 16;
 /** The mark stored in a checkpoint that precedes the first entry. */
-export const NO_MARK_BYTES: Uint8Array = new Uint8Array(MARK_BYTES);
+export const NO_HASH_BYTES: Uint8Array = new Uint8Array(MARK_BYTES);
 const HEADER_BYTES = 40;
 const MAGIC = 0x48464501;
 const WRITER_BYTES_MAX = 255;
 
-export function encodeEntry(entry: Entry<ByteParts>): { readonly bytes: Uint8Array; readonly mark: Mark } {
+export function encodeEntry(entry: SharedLogEntry<ByteParts>): {
+  readonly bytes: Uint8Array;
+  readonly mark: EntryHash;
+} {
   const writer = Buffer.from(entry.writer);
   if (writer.length > WRITER_BYTES_MAX) throw new Error(`The writer's name is too long: ${entry.writer}`);
   const payloadAt = HEADER_BYTES + writer.length;
-  const markAt = payloadAt + lengthOf(entry.payload);
+  const markAt = payloadAt + partsLength(entry.payload);
   const bytes = Buffer.allocUnsafe(markAt + MARK_BYTES);
   bytes.writeUInt32BE(MAGIC, 0);
   bytes[4] = ENTRY_KINDS.indexOf(entry.kind);
@@ -71,13 +74,16 @@ export function encodeEntry(entry: Entry<ByteParts>): { readonly bytes: Uint8Arr
   bytes.write(entry.previous, 24, "latin1");
   bytes.set(writer, HEADER_BYTES);
   copyParts(entry.payload, bytes, payloadAt);
-  const mark = markOf(bytes.subarray(0, markAt));
+  const mark = hashEntry(bytes.subarray(0, markAt));
   bytes.write(mark, markAt, "latin1");
   return { bytes, mark };
 }
 
 /** Decodes the entry that was found at `position`. Throws `LogCorruptError`, or `LogVersionError` for a newer format. */
-export function decodeEntry(stored: Uint8Array, position: number): Entry & { readonly mark: Mark } {
+export function decodeEntry(
+  stored: Uint8Array,
+  position: number,
+): SharedLogEntry & { readonly mark: EntryHash } {
   const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.length);
   const markAt = bytes.length - MARK_BYTES;
   const isEntry = markAt >= HEADER_BYTES && bytes.readUInt32BE(0) >>> 8 === MAGIC >>> 8;
@@ -86,8 +92,8 @@ export function decodeEntry(stored: Uint8Array, position: number): Entry & { rea
       `Entry ${position} of the shared log uses format ${bytes[3]}, which requires a newer version of Holdfast`,
     );
   const mark = isEntry ? bytes.toString("latin1", markAt) : "";
-  if (!isEntry || mark !== markOf(bytes.subarray(0, markAt)) || bytes.readDoubleBE(16) !== position)
-    throw damaged(position, "the entry does not match its checksum");
+  if (!isEntry || mark !== hashEntry(bytes.subarray(0, markAt)) || bytes.readDoubleBE(16) !== position)
+    throw sharedLogCorruption(position, "the entry does not match its checksum");
   const kind = ENTRY_KINDS[bytes[4] ?? 0];
   if (kind === undefined)
     throw new LogVersionError(
@@ -107,7 +113,7 @@ export function decodeEntry(stored: Uint8Array, position: number): Entry & { rea
 }
 
 /** Creates the error for a shared log that has violated its guarantees. */
-export function damaged(position: number, what: string): LogCorruptError {
+export function sharedLogCorruption(position: number, what: string): LogCorruptError {
   return new LogCorruptError(`The shared log is damaged at position ${position}: ${what}`, {
     file: SHARED_LOG,
     offset: 0,
@@ -116,6 +122,6 @@ export function damaged(position: number, what: string): LogCorruptError {
   });
 }
 
-function markOf(bytes: Uint8Array): Mark {
+function hashEntry(bytes: Uint8Array): EntryHash {
   return hash("sha256", bytes, "binary").slice(0, MARK_BYTES);
 }

@@ -8,9 +8,14 @@ export type {
   StoredEntry,
 } from "./entry-store.ts";
 export { FileIncompleteError } from "./entry-store.ts";
-export { decodeEntry, NO_MARK_BYTES } from "./entry.ts";
-export { EntryMemory, MemoryEntries, type Carry } from "./memory-entries.ts";
-export { newMarkerId, putMarker, readMarker, type PartitionMarker } from "./partition-marker.ts";
-export { partsOf } from "./parts-of.ts";
+export { decodeEntry, NO_HASH_BYTES } from "./entry.ts";
+export { EntryMemory, MemoryEntryStore, type RequestTransport } from "./memory-entries.ts";
+export {
+  newMarkerId,
+  putPartitionMarker,
+  readPartitionMarker,
+  type PartitionMarker,
+} from "./partition-marker.ts";
+export { rechunk } from "./parts-of.ts";
 export { scanForGaps } from "./scan-for-gaps.ts";
-export { LogMovedError, SharedLog, USED } from "./shared-log.ts";
+export { LogMovedError, SharedLog, LOG_USED_KEY } from "./shared-log.ts";

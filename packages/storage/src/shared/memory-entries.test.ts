@@ -1,16 +1,19 @@
 import { logContract } from "../log/log.contract.ts";
 import { leading, testEntryStore } from "./entry-store.contract.ts";
-import { EntryMemory, MemoryEntries } from "./memory-entries.ts";
+import { EntryMemory, MemoryEntryStore } from "./memory-entries.ts";
 
 testEntryStore("the system in memory", () => {
   const memory = new EntryMemory();
-  return Promise.resolve({ open: () => Promise.resolve(new MemoryEntries(memory)), dispose: async () => {} });
+  return Promise.resolve({
+    open: () => Promise.resolve(new MemoryEntryStore(memory)),
+    dispose: async () => {},
+  });
 });
 
 logContract("the shared log", () => {
   const memory = new EntryMemory();
   return Promise.resolve({
-    open: () => leading(new MemoryEntries(memory)),
+    open: () => leading(new MemoryEntryStore(memory)),
     crash: () => Promise.resolve(),
     fill: () => {
       memory.capacityBytes = memory.usedBytes;

@@ -8,7 +8,7 @@ import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } fro
 /** The maximum number of entries in one response. */
 const READ_MAX = 64;
 
-/** The stored data. Each server has its own `MemoryEntries` on the same `EntryMemory`. */
+/** The stored data. Each server has its own `MemoryEntryStore` on the same `EntryMemory`. */
 export class EntryMemory {
   first: number;
   readonly entries = new Map<number, Uint8Array>();
@@ -55,19 +55,19 @@ export class EntryMemory {
  * Delivers a request to the backend and returns its response. The request can be delivered late, twice or never. The promise
  * rejects if no response arrives or if the request throws. The default implementation delivers immediately.
  */
-export type Carry = <T>(request: () => T) => Promise<T>;
+export type RequestTransport = <T>(request: () => T) => Promise<T>;
 
-export class MemoryEntries implements EntryStore {
+export class MemoryEntryStore implements EntryStore {
   readonly localAddress = "127.0.0.1";
   readonly location = "memory";
   readonly files: SharedFiles;
   readonly #memory: EntryMemory;
-  readonly #carry: Carry;
+  readonly #carry: RequestTransport;
 
-  constructor(memory: EntryMemory, carry: Carry = async (request) => request()) {
+  constructor(memory: EntryMemory, carry: RequestTransport = async (request) => request()) {
     this.#memory = memory;
     this.#carry = carry;
-    this.files = filesIn(memory, carry);
+    this.files = createSharedFiles(memory, carry);
   }
 
   range(): Promise<EntryRange> {
@@ -144,18 +144,18 @@ export class MemoryEntries implements EntryStore {
   }
 }
 
-function filesIn({ files }: EntryMemory, carry: Carry): SharedFiles {
+function createSharedFiles({ files }: EntryMemory, carry: RequestTransport): SharedFiles {
   return {
     list: () => carry(() => [...files.keys()].toSorted()),
     write: async (name, contents) => {
-      const pieces: Uint8Array[] = [];
-      for await (const piece of contents) pieces.push(piece.slice());
-      await carry(() => files.set(name, pieces));
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of contents) chunks.push(chunk.slice());
+      await carry(() => files.set(name, chunks));
     },
     read: async function* (name) {
-      const pieces = await carry(() => files.get(name));
-      if (pieces === undefined) throw new Error(`There is no file ${name}`);
-      yield* pieces;
+      const chunks = await carry(() => files.get(name));
+      if (chunks === undefined) throw new Error(`There is no file ${name}`);
+      yield* chunks;
     },
     remove: (name) => carry(() => void files.delete(name)),
   };

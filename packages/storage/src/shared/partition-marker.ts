@@ -5,10 +5,10 @@
 
 import { randomBytes } from "node:crypto";
 
-import type { Layout } from "@holdfast/engine";
+import type { PartitionLayout } from "@holdfast/engine";
 
 import type { EntryStore } from "./entry-store.ts";
-import { decodeEntry, encodeEntry, NO_MARK } from "./entry.ts";
+import { decodeEntry, encodeEntry, NO_HASH } from "./entry.ts";
 
 /** No program supports this edition, so servers from before partitions reject the log. */
 const EDITION = 0xffff;
@@ -16,13 +16,13 @@ const EDITION = 0xffff;
 export type PartitionMarker = {
   /** Distinguishes this log from all others. */
   readonly id: string;
-  readonly layout: Layout;
+  readonly layout: PartitionLayout;
   /** True if the partitions start with the data of a directory, and are unusable until all of it has arrived. */
   readonly isCopy: boolean;
 };
 
 /** Returns undefined if the log is empty or has one partition. */
-export async function readMarker(store: EntryStore): Promise<PartitionMarker | undefined> {
+export async function readPartitionMarker(store: EntryStore): Promise<PartitionMarker | undefined> {
   const { first, last } = await store.range();
   const [stored] = first === 1 && last === 1 ? await store.read(1) : [];
   if (stored?.position !== 1) return undefined;
@@ -35,9 +35,9 @@ export function newMarkerId(): string {
 }
 
 /** Returns the stored marker, or undefined if the log already had an entry. */
-export async function putMarker(
+export async function putPartitionMarker(
   store: EntryStore,
-  layout: Layout,
+  layout: PartitionLayout,
   isCopy: boolean,
   id: string = newMarkerId(),
 ): Promise<PartitionMarker | undefined> {
@@ -47,7 +47,7 @@ export async function putMarker(
     edition: EDITION,
     epoch: 0,
     position: 1,
-    previous: NO_MARK,
+    previous: NO_HASH,
     writer: `the logs of ${layout.count} partitions`,
     payload: Buffer.from(JSON.stringify(marker)),
   });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { partsOf } from "./parts-of.ts";
+import { rechunk } from "./parts-of.ts";
 
 /** Yields chunks like a producer that reuses a single buffer. */
 async function* inPieces(lengths: readonly number[]): AsyncGenerator<Uint8Array, void, undefined> {
@@ -14,7 +14,7 @@ async function* inPieces(lengths: readonly number[]): AsyncGenerator<Uint8Array,
 }
 
 test("contents are split into equal parts, regardless of the chunk sizes", async () => {
-  for (const [pieces, parts] of [
+  for (const [chunks, parts] of [
     [[], []],
     [[0], []],
     [[3], [3]],
@@ -28,7 +28,7 @@ test("contents are split into equal parts, regardless of the chunk sizes", async
       [4, 4, 4],
     ],
   ]) {
-    const found = await Array.fromAsync(partsOf(inPieces(pieces ?? []), 4));
+    const found = await Array.fromAsync(rechunk(inPieces(chunks ?? []), 4));
     assert.deepEqual(
       found.map(({ length }) => length),
       parts,

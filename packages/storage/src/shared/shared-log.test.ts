@@ -6,16 +6,16 @@ import { seededRandom } from "@holdfast/testkit";
 import { batchOf, readAll } from "../log/log.contract.ts";
 import { LogCorruptError, LogTrimmedError, LogVersionError } from "../log/log.ts";
 import { encodeEntry } from "./entry.ts";
-import { EntryMemory, MemoryEntries, type Carry } from "./memory-entries.ts";
+import { EntryMemory, MemoryEntryStore, type RequestTransport } from "./memory-entries.ts";
 import { LogMovedError, SharedLog } from "./shared-log.ts";
 
 const soon = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-function openLog(memory: EntryMemory, writer = "one", carry?: Carry): Promise<SharedLog> {
-  return SharedLog.open({ store: new MemoryEntries(memory, carry), writer, edition: 1, wait: soon });
+function openLog(memory: EntryMemory, writer = "one", carry?: RequestTransport): Promise<SharedLog> {
+  return SharedLog.open({ store: new MemoryEntryStore(memory, carry), writer, edition: 1, wait: soon });
 }
 
-async function leading(memory: EntryMemory, writer?: string, carry?: Carry): Promise<SharedLog> {
+async function leading(memory: EntryMemory, writer?: string, carry?: RequestTransport): Promise<SharedLog> {
   const log = await openLog(memory, writer, carry);
   assert.equal(await log.lead(), true);
   return log;
@@ -74,7 +74,7 @@ test("a frozen leader detects from a late response that another server leads", a
   const memory = new EntryMemory();
   let now = 0;
   let answered = Promise.resolve();
-  const store = new MemoryEntries(memory, async (request) => {
+  const store = new MemoryEntryStore(memory, async (request) => {
     const answer = request();
     await answered;
     return answer;
@@ -95,14 +95,14 @@ test("a leader that was frozen while resending an entry detects that another ser
   const memory = new EntryMemory();
   let now = 0;
   let puts = 0;
-  const store = new MemoryEntries(memory);
+  const store = new MemoryEntryStore(memory);
   const frozen = await SharedLog.open({
     store: Object.assign(store, {
       put: async (position: number, bytes: Uint8Array) => {
         puts += 1;
         // The first attempt is lost. The process is frozen when the response to the second arrives.
         if (puts === 2) throw new Error("lost");
-        const outcome = await new MemoryEntries(memory).put(position, bytes);
+        const outcome = await new MemoryEntryStore(memory).put(position, bytes);
         if (puts === 3) {
           await leading(memory, "two");
           now += 5_000;
@@ -125,7 +125,7 @@ for (const isUnderWay of [false, true]) {
     const memory = new EntryMemory();
     let now = 0;
     let thawed = Promise.resolve();
-    const store = new MemoryEntries(memory, (request) => thawed.then(request));
+    const store = new MemoryEntryStore(memory, (request) => thawed.then(request));
     const frozen = await SharedLog.open({ store, writer: "one", edition: 1, now: () => now });
     await frozen.lead();
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -199,8 +199,8 @@ test("a damaged replica is skipped if another one is intact", async () => {
   const memory = new EntryMemory();
   const log = await leading(memory);
   for (let count = 0; count < 5; count++) await append(log);
-  const intact = new MemoryEntries(memory);
-  const rotten = Object.assign(new MemoryEntries(memory), {
+  const intact = new MemoryEntryStore(memory);
+  const rotten = Object.assign(new MemoryEntryStore(memory), {
     read: async (from: number) => (await intact.read(from)).filter(({ position }) => position !== 3),
     readElsewhere: (from: number) => intact.read(from),
   });
@@ -248,7 +248,7 @@ test("a log whose first leader died immediately does not start over when its ent
 test("only the leader trims, and it keeps the entries that other servers still need", async () => {
   const memory = new EntryMemory();
   let needed = 0;
-  const store = new MemoryEntries(memory);
+  const store = new MemoryEntryStore(memory);
   const log = await SharedLog.open({ store, writer: "one", edition: 1, trimMax: () => needed });
   await log.lead();
   for (let count = 0; count < 20; count++) await append(log);
@@ -278,7 +278,7 @@ for (let seed = SEED; seed < SEED + 20; seed++) {
     const random = seededRandom(seed);
     const memory = new EntryMemory();
     /** Drops, delays and duplicates requests and responses. The standby is occasionally unavailable. */
-    const carry: Carry = async (request) => {
+    const carry: RequestTransport = async (request) => {
       const luck = random();
       if (random() < 0.02) memory.isStandbyAway = true;
       else if (random() < 0.2) memory.standbyReturns(random() < 0.5 ? "catches up" : "is promoted");
@@ -339,7 +339,7 @@ test("a leader that was frozen during a restore neither appends to the restored 
   const memory = new EntryMemory();
   let now = 0;
   const frozen = await SharedLog.open({
-    store: new MemoryEntries(memory),
+    store: new MemoryEntryStore(memory),
     writer: "one",
     edition: 1,
     now: () => now,
@@ -360,7 +360,7 @@ test("a leader that was frozen during a restore neither appends to the restored 
 test("an append succeeds although every transfer of its entry is late", async () => {
   let now = 0;
   const size = 1_000_000;
-  const store = new MemoryEntries(new EntryMemory(), async (request) => {
+  const store = new MemoryEntryStore(new EntryMemory(), async (request) => {
     const result = request();
     if (result === "stored" || (Array.isArray(result) && result.some(({ bytes }) => bytes.length > size)))
       now += 4_000;

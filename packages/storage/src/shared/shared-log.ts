@@ -31,8 +31,15 @@ import {
   type PartitionLog,
 } from "../log/log.ts";
 import type { EntryStore, StoredEntry } from "./entry-store.ts";
-import { damaged, encodeEntry, NO_MARK, type Entry, type EntryKind, type Mark } from "./entry.ts";
-import { readWhole } from "./verified-read.ts";
+import {
+  sharedLogCorruption,
+  encodeEntry,
+  NO_HASH,
+  type SharedLogEntry,
+  type EntryKind,
+  type EntryHash,
+} from "./entry.ts";
+import { readVerifiedEntries } from "./verified-read.ts";
 
 /** The range of delays before an unknown outcome is looked up again, in milliseconds. */
 const RETRY_MS_MIN = 10;
@@ -48,7 +55,7 @@ const LOOKED_LATE_MS = 3 * LATE_MS;
 const LARGE_BYTES = 256 * 1024;
 const EMPTY = new Uint8Array(0);
 /** The name of an empty agreed value that is set once the log has its first entry. */
-export const USED = "is used";
+export const LOG_USED_KEY = "is used";
 
 export type SharedLogOptions = {
   readonly store: EntryStore;
@@ -65,7 +72,9 @@ export type SharedLogOptions = {
 };
 
 /** The newest entry that this process has seen, which identifies the leader. */
-export type LogEnd = Pick<Entry, "kind" | "epoch" | "position" | "writer"> & { readonly mark: Mark };
+export type LogEnd = Pick<SharedLogEntry, "kind" | "epoch" | "position" | "writer"> & {
+  readonly mark: EntryHash;
+};
 
 type Append = {
   readonly position: number;
@@ -90,7 +99,7 @@ export class SharedLog implements PartitionLog {
   #end: LogEnd;
   #followsOlderEdition = false;
   /** The marks of the entries that a checkpoint may still need. */
-  readonly #marks = new Map<number, Mark>();
+  readonly #marks = new Map<number, EntryHash>();
   #epoch = 0;
   #isLeading = false;
   #isFenced = false;
@@ -117,20 +126,20 @@ export class SharedLog implements PartitionLog {
   static async open(options: SharedLogOptions): Promise<SharedLog> {
     const { store } = options;
     // Read the flag before the range, because another server may write the first entry in between.
-    const isUsed = (await store.recall(USED)) !== undefined;
+    const isUsed = (await store.recall(LOG_USED_KEY)) !== undefined;
     const { first, last } = await store.range();
     if (last >= first) {
-      const [entry] = await readWhole(store, last);
-      if (entry === undefined) throw damaged(last, "the newest entry cannot be read");
-      return new SharedLog(options, first, endOf(entry));
+      const [entry] = await readVerifiedEntries(store, last);
+      if (entry === undefined) throw sharedLogCorruption(last, "the newest entry cannot be read");
+      return new SharedLog(options, first, toLogEnd(entry));
     }
-    if (isUsed) throw damaged(first, "it previously had entries, but is now empty");
+    if (isUsed) throw sharedLogCorruption(first, "it previously had entries, but is now empty");
     return new SharedLog(options, first, {
       kind: "end",
       epoch: 0,
       position: last,
       writer: "",
-      mark: NO_MARK,
+      mark: NO_HASH,
     });
   }
 
@@ -216,16 +225,16 @@ export class SharedLog implements PartitionLog {
     // Other servers may have appended entries and taken the checkpoint since this log was opened.
     while (position > this.tail()) {
       if ((await this.next()).length === 0)
-        throw damaged(position, `it ends at ${this.tail()}, before the position of a checkpoint`);
+        throw sharedLogCorruption(position, `it ends at ${this.tail()}, before the position of a checkpoint`);
     }
     const isEnd = position === this.tail();
-    const [entry] = isEnd ? [] : await readWhole(this.#store, position + 1);
+    const [entry] = isEnd ? [] : await readVerifiedEntries(this.#store, position + 1);
     if (!isEnd && entry === undefined) {
       await this.#requireTrimmed(position + 1);
       return false;
     }
     if ((entry?.previous ?? this.#end.mark) !== mark)
-      throw damaged(position, "its history does not match the checkpoint");
+      throw sharedLogCorruption(position, "its history does not match the checkpoint");
     this.#marks.set(position, mark);
     return true;
   }
@@ -238,7 +247,7 @@ export class SharedLog implements PartitionLog {
     const expected = Buffer.from(mark).toString("latin1");
     const { end } = this;
     if (position > end.position || position + 1 < this.#first) return false;
-    const [next] = await readWhole(this.#store, position + 1);
+    const [next] = await readVerifiedEntries(this.#store, position + 1);
     // A leader that was frozen during a restore would otherwise adopt the restored log's checkpoints, and remove them as outdated.
     if (this.#epoch > 0 && !(await this.#requireOwnHistory())) await this.#requireTail();
     if (next !== undefined) return next.previous === expected;
@@ -247,7 +256,7 @@ export class SharedLog implements PartitionLog {
       return false;
     }
     // A log that starts after a copied checkpoint has no entry until it has a leader.
-    const [last] = end.epoch === 0 ? [end] : await readWhole(this.#store, position);
+    const [last] = end.epoch === 0 ? [end] : await readVerifiedEntries(this.#store, position);
     return last?.mark === expected;
   }
 
@@ -265,7 +274,7 @@ export class SharedLog implements PartitionLog {
     const tail = this.tail();
     const at = Math.max(from, (await this.#store.range()).first);
     if (at > tail) return 0;
-    const last = (await readWhole(this.#store, at)).at(-1)?.position;
+    const last = (await readVerifiedEntries(this.#store, at)).at(-1)?.position;
     if (last === undefined) return await this.#requireTrimmed(at);
     return last < tail ? last + 1 : 0;
   }
@@ -275,43 +284,43 @@ export class SharedLog implements PartitionLog {
     const to = this.tail();
     let previous = this.#marks.get(from - 1);
     for (let at = from; at <= to;) {
-      for (const entry of await this.#entriesAt(at, previous)) {
+      for (const entry of await this.#readEntries(at, previous)) {
         if (entry.position > to) return;
         this.#marks.set(entry.position, entry.mark);
         previous = entry.mark;
         at = entry.position + 1;
-        yield batchOf(entry);
+        yield toBatch(entry);
       }
     }
   }
 
   /** Throws if the log has moved, because nothing can follow a `moved` entry. */
-  #requireHere(): void {
+  #requireNotMoved(): void {
     if (this.#end.kind === "moved") throw new LogMovedError(`The log has moved to ${this.#end.writer}`);
   }
 
   /** Returns the entries that other servers have stored since the last read, if any. Only a follower may call this. */
   async next(): Promise<readonly LogBatch[]> {
-    this.#requireHere();
+    this.#requireNotMoved();
     const stored = await this.#store.read(this.tail() + 1);
     if (stored.length === 0) return [];
-    const entries = await this.#entriesAt(this.tail() + 1, this.#end.mark, stored);
+    const entries = await this.#readEntries(this.tail() + 1, this.#end.mark, stored);
     for (const entry of entries) {
       this.#marks.set(entry.position, entry.mark);
-      this.#end = endOf(entry);
+      this.#end = toLogEnd(entry);
       this.#followsOlderEdition = entry.edition < this.#options.edition;
     }
     this.#last = this.#end;
-    return entries.map(batchOf);
+    return entries.map(toBatch);
   }
 
   /** Reads and verifies at least one entry, starting at `at`. `stored` holds the entries if they were already read. */
-  async #entriesAt(
+  async #readEntries(
     at: number,
-    previous: Mark | undefined,
+    previous: EntryHash | undefined,
     stored?: readonly StoredEntry[],
-  ): Promise<ReadonlyArray<Entry & { readonly mark: Mark }>> {
-    const entries = await readWhole(this.#store, at, previous, stored);
+  ): Promise<ReadonlyArray<SharedLogEntry & { readonly mark: EntryHash }>> {
+    const entries = await readVerifiedEntries(this.#store, at, previous, stored);
     const newest = entries.find(({ edition }) => edition > this.#options.edition);
     if (newest !== undefined) {
       throw new LogVersionError(
@@ -326,7 +335,7 @@ export class SharedLog implements PartitionLog {
   /** Checks that an entry that cannot be found was trimmed, and fails otherwise. Returns the first remaining position. */
   async #requireTrimmed(position: number): Promise<number> {
     const { first } = await this.#store.range();
-    if (first <= position) throw damaged(position, "an entry is missing");
+    if (first <= position) throw sharedLogCorruption(position, "an entry is missing");
     return first;
   }
 
@@ -336,7 +345,7 @@ export class SharedLog implements PartitionLog {
    * process has read.
    */
   async lead(): Promise<boolean> {
-    this.#requireHere();
+    this.#requireNotMoved();
     const begin = this.#entry("begin", this.#nonce(), this.#end.epoch + 1, this.#end);
     this.#putAt = this.#now();
     const outcome = await this.#store.put(begin.end.position, begin.bytes);
@@ -348,10 +357,10 @@ export class SharedLog implements PartitionLog {
     // Verify the chain. A backend that has lost entries may hold different entries at the same positions, and would still
     // have accepted the put.
     this.#unproved ??= this.tail();
-    if (this.#unproved >= this.#first) await readWhole(this.#store, this.#unproved);
+    if (this.#unproved >= this.#first) await readVerifiedEntries(this.#store, this.#unproved);
     this.#unproved = undefined;
     // Set the flag on every takeover, because the first leader may have died before setting it.
-    await this.#store.agree(USED, EMPTY);
+    await this.#store.agree(LOG_USED_KEY, EMPTY);
     this.#epoch = begin.end.epoch;
     this.#isLeading = true;
     this.#advance(begin.end);
@@ -433,7 +442,7 @@ export class SharedLog implements PartitionLog {
           this.#appendedBytes = append.bytes.length;
           this.#advance(append.end);
           append.resolve("ok");
-        } else this.#giveBack(outcome);
+        } else this.#resolvePending(outcome);
       }
     } catch (error) {
       this.#fail(error instanceof Error ? error : new Error(String(error)));
@@ -442,40 +451,40 @@ export class SharedLog implements PartitionLog {
   }
 
   /** Resolves all pending appends with this outcome. After "full", they may be retried. */
-  #giveBack(outcome: Exclude<AppendOutcome, "ok">): void {
-    const given = this.#appends;
+  #resolvePending(outcome: Exclude<AppendOutcome, "ok">): void {
+    const pending = this.#appends;
     this.#appends = [];
     this.#last = this.#end;
     if (outcome !== "full") this.#isLeading = false;
     if (outcome === "fenced") this.#isFenced = true;
-    for (const { resolve } of given) resolve(outcome);
+    for (const { resolve } of pending) resolve(outcome);
   }
 
   async #settle(append: Append): Promise<AppendOutcome> {
-    let asked = this.#now();
+    let requestedAt = this.#now();
     // Check the log first if this leader has not written for a while. The backend might have been restored, and have accepted the
     // same number of entries from another leader. It would then store this entry, which would break that leader's chain.
-    const wasSilent = asked - this.#putAt >= LATE_MS;
-    this.#putAt = asked;
-    const isLate = (ms: number): boolean => this.#now() - asked >= ms;
+    const wasSilent = requestedAt - this.#putAt >= LATE_MS;
+    this.#putAt = requestedAt;
+    const isLate = (ms: number): boolean => this.#now() - requestedAt >= ms;
     let outcome = wasSilent
       ? "unknown"
       : await this.#store.put(append.position, append.bytes).catch(() => "unknown" as const);
     if (outcome === "stored" && !isLate(LATE_MS)) return "ok";
     for (let pauseMs = RETRY_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS_MAX)) {
       try {
-        asked = this.#now();
+        requestedAt = this.#now();
         const found = await this.#find(append);
         if (found !== "fenced" && isLate(LOOKED_LATE_MS)) {
           if ((this.pendingBytes ?? 0) < LARGE_BYTES) continue;
           // A takeover since the lookup would have extended the log.
-          asked = this.#now();
+          requestedAt = this.#now();
           const { last } = await this.#store.range();
           if (last !== (found === "ok" ? append.position : this.tail()) || isLate(LATE_MS)) continue;
         }
         if (found !== "absent") return found;
         if (outcome === "full") return "full";
-        asked = this.#putAt = this.#now();
+        requestedAt = this.#putAt = this.#now();
         outcome = await this.#store.put(append.position, append.bytes);
         if (outcome === "stored") {
           if (isLate(LATE_MS)) continue;
@@ -495,14 +504,15 @@ export class SharedLog implements PartitionLog {
   async #find({ position, end }: Append): Promise<"ok" | "fenced" | "absent"> {
     const { first, last } = await this.#store.range();
     if (last < position) {
-      if (last < position - 1) throw damaged(position - 1, `it now ends at ${last}`);
+      if (last < position - 1) throw sharedLogCorruption(position - 1, `it now ends at ${last}`);
       await this.#requireOwnHistory();
       return "absent";
     }
     // One read usually returns all entries that are needed, so that a large entry is transferred only once.
-    const fetched = last === position && position > first ? await readWhole(this.#store, position - 1) : [];
+    const fetched =
+      last === position && position > first ? await readVerifiedEntries(this.#store, position - 1) : [];
     const entryAt = async (at: number): Promise<(typeof fetched)[number] | undefined> =>
-      fetched.find((entry) => entry.position === at) ?? (await readWhole(this.#store, at))[0];
+      fetched.find((entry) => entry.position === at) ?? (await readVerifiedEntries(this.#store, at))[0];
     const newest = await entryAt(last);
     const isLed = newest?.epoch === end.epoch && newest.kind !== "end";
     if (!isLed || first > position) return "fenced";
@@ -513,13 +523,13 @@ export class SharedLog implements PartitionLog {
       return "fenced";
     }
     if (stored.mark !== end.mark)
-      throw damaged(
+      throw sharedLogCorruption(
         position,
         "it contains an entry that is attributed to this server, but that this server did not write",
       );
     const before = position > first ? await entryAt(position - 1) : undefined;
     if (before !== undefined && before.mark !== stored.previous)
-      throw damaged(position, "the entry does not follow from the previous entry");
+      throw sharedLogCorruption(position, "the entry does not follow from the previous entry");
     return "ok";
   }
 
@@ -528,19 +538,19 @@ export class SharedLog implements PartitionLog {
     const { position, mark } = this.#end;
     const [stored] = await this.#store.read(position);
     if (stored?.position !== position) return false;
-    const [entry] = await readWhole(this.#store, position, undefined, [stored]);
+    const [entry] = await readVerifiedEntries(this.#store, position, undefined, [stored]);
     if (entry !== undefined && entry.mark !== mark)
-      throw damaged(position, "its history does not match the entries that this server wrote");
+      throw sharedLogCorruption(position, "its history does not match the entries that this server wrote");
     return entry !== undefined;
   }
 
   /** Fails if the log has lost entries that this process has seen, or if its next entry exists but cannot be read. */
   async #requireTail(): Promise<void> {
     const { last } = await this.#store.range();
-    if (last < this.tail()) throw damaged(this.tail(), `it now ends at ${last}`);
+    if (last < this.tail()) throw sharedLogCorruption(this.tail(), `it now ends at ${last}`);
     const next = this.tail() + 1;
     // The entry is not applied here, so its edition does not matter.
-    if (last >= next && (await readWhole(this.#store, next, this.#end.mark)).length === 0)
+    if (last >= next && (await readVerifiedEntries(this.#store, next, this.#end.mark)).length === 0)
       throw new LogTrimmedError(next, await this.#requireTrimmed(next));
   }
 
@@ -584,10 +594,16 @@ export class SharedLog implements PartitionLog {
   }
 }
 
-function endOf({ kind, epoch, position, writer, mark }: Entry & { readonly mark: Mark }): LogEnd {
+function toLogEnd({
+  kind,
+  epoch,
+  position,
+  writer,
+  mark,
+}: SharedLogEntry & { readonly mark: EntryHash }): LogEnd {
   return { kind, epoch, position, writer, mark };
 }
 
-function batchOf({ kind, position, payload }: Entry): LogBatch {
+function toBatch({ kind, position, payload }: SharedLogEntry): LogBatch {
   return { position, payload: kind === "records" ? payload : EMPTY };
 }

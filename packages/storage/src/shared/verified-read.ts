@@ -1,7 +1,7 @@
 /** Reads entries of a shared log, and verifies their checksums and their chain. */
 
 import type { EntryStore, StoredEntry } from "./entry-store.ts";
-import { damaged, decodeEntry, type Entry, type Mark } from "./entry.ts";
+import { sharedLogCorruption, decodeEntry, type SharedLogEntry, type EntryHash } from "./entry.ts";
 
 /** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
 const ELSEWHERE_MAX = 10;
@@ -10,16 +10,16 @@ const ELSEWHERE_MAX = 10;
  * Reads entries starting at `at`, and verifies them and their chain. Returns an empty array if that entry was trimmed or
  * does not exist yet.
  */
-export async function readWhole(
+export async function readVerifiedEntries(
   store: EntryStore,
   at: number,
-  previous?: Mark,
+  previous?: EntryHash,
   stored?: readonly StoredEntry[],
-): Promise<ReadonlyArray<Entry & { readonly mark: Mark }>> {
+): Promise<ReadonlyArray<SharedLogEntry & { readonly mark: EntryHash }>> {
   let found = stored ?? (await store.read(at));
   for (let elsewhere = 0; ; elsewhere++) {
     try {
-      return checked(found, at, previous);
+      return verifyEntries(found, at, previous);
     } catch (error) {
       const { first } = await store.range();
       if (first > at) return [];
@@ -30,18 +30,19 @@ export async function readWhole(
   }
 }
 
-function checked(
+function verifyEntries(
   stored: readonly StoredEntry[],
   from: number,
-  before?: Mark,
-): ReadonlyArray<Entry & { readonly mark: Mark }> {
-  const entries: Array<Entry & { readonly mark: Mark }> = [];
+  before?: EntryHash,
+): ReadonlyArray<SharedLogEntry & { readonly mark: EntryHash }> {
+  const entries: Array<SharedLogEntry & { readonly mark: EntryHash }> = [];
   let previous = before;
   for (const { position, bytes } of stored) {
-    if (position !== from + entries.length) throw damaged(from + entries.length, "an entry is missing");
+    if (position !== from + entries.length)
+      throw sharedLogCorruption(from + entries.length, "an entry is missing");
     const entry = decodeEntry(bytes, position);
     if (previous !== undefined && entry.previous !== previous)
-      throw damaged(position, "the entry does not follow from the previous entry");
+      throw sharedLogCorruption(position, "the entry does not follow from the previous entry");
     entries.push(entry);
     previous = entry.mark;
   }

@@ -1,16 +1,16 @@
-/** Groups failed invocations by cause. `failureGroupOf` in the engine decides which failures share a cause. */
+/** Groups failed invocations by cause. `failureGroupId` in the engine decides which failures share a cause. */
 
 import {
   decodeInvocation,
   entriesFromEnd,
-  failureGroupOf,
-  failureSeen,
+  failureGroupId,
+  observedFailure,
   type Invocation,
 } from "@holdfast/engine";
 import { hasTags, type Tags } from "@holdfast/engine";
 
 import type { FailureGroup, FailureQuery } from "./store.ts";
-import { TagTally } from "./tag-counts.ts";
+import { TagValueCounter } from "./tag-counts.ts";
 
 /**
  * The maximum number of groups in a response, largest first. There can be very many if every failure has a unique message,
@@ -18,7 +18,7 @@ import { TagTally } from "./tag-counts.ts";
  */
 const GROUPS_MAX = 500;
 /** The maximum number of values that a group lists for each tag. */
-export const VALUES_MAX = 5;
+export const TAG_VALUES_MAX = 5;
 
 /** The attributes that the failures in a group share. `message` and `at` come from the newest failure that was read. */
 export type FailureCause = Pick<FailureGroup, "id" | "service" | "handler" | "where" | "byRequest"> & {
@@ -26,7 +26,7 @@ export type FailureCause = Pick<FailureGroup, "id" | "service" | "handler" | "wh
   at: number;
 };
 
-export type ReadFailure = {
+export type StoredFailure = {
   readonly cause: FailureCause;
   /** The times of the first (`since`) and newest (`at`) of the consecutive failed attempts. */
   readonly since: number;
@@ -39,17 +39,17 @@ export type ReadFailure = {
 };
 
 /** Reads the failure of a stored invocation, if it has one. `chunkAt` reads a chunk of the invocation's journal. */
-export function readFailure(
+export function readStoredFailure(
   value: Uint8Array,
   chunkAt: (id: string, first: number) => Uint8Array | undefined,
-): ReadFailure | undefined {
+): StoredFailure | undefined {
   const row = decodeInvocation(value);
-  const seen = failureSeen(row, () => entriesFromEnd(row, (first) => chunkAt(row.id, first)));
+  const seen = observedFailure(row, () => entriesFromEnd(row, (first) => chunkAt(row.id, first)));
   if (seen === undefined) return undefined;
   const { service, handler } = row.target;
   const isOpen = row.result === undefined;
   return {
-    cause: { id: failureGroupOf(row, seen), service, handler, ...seen },
+    cause: { id: failureGroupId(row, seen), service, handler, ...seen },
     since: isOpen ? Math.min(seen.at, failingSince(row)) : seen.at,
     at: seen.at,
     isOpen,
@@ -77,11 +77,11 @@ type Counted = {
   newest: number;
   readonly parts: number[];
   readonly deployments: Map<string, Deployment>;
-  readonly tags: Map<string, TagTally>;
+  readonly tags: Map<string, TagValueCounter>;
 };
 
 /** Returns the groups that have failures in the query's time range, largest first. */
-export function largestGroups<Group extends Pick<FailureGroup, "count" | "newest">>(
+export function largestFailureGroups<Group extends Pick<FailureGroup, "count" | "newest">>(
   groups: readonly Group[],
 ): Group[] {
   return groups
@@ -90,7 +90,7 @@ export function largestGroups<Group extends Pick<FailureGroup, "count" | "newest
     .slice(0, GROUPS_MAX);
 }
 
-export class FailureTally {
+export class FailureGrouper {
   readonly #query: FailureQuery;
   readonly #groups = new Map<string, Counted>();
 
@@ -98,7 +98,7 @@ export class FailureTally {
     this.#query = query;
   }
 
-  add({ cause, since, at, isOpen, isRepeated, tags }: ReadFailure, deployment: string): void {
+  add({ cause, since, at, isOpen, isRepeated, tags }: StoredFailure, deployment: string): void {
     if (!hasTags(tags, this.#query.tags ?? {})) return;
     const group = this.#groupOf(cause);
     group.first = Math.min(group.first, since);
@@ -111,7 +111,7 @@ export class FailureTally {
     if (at < after || at > until) return;
     group.count += 1;
     for (const [name, value] of Object.entries(tags ?? {})) {
-      const tally = group.tags.get(name) ?? new TagTally();
+      const tally = group.tags.get(name) ?? new TagValueCounter();
       group.tags.set(name, tally);
       tally.add(value, at);
     }
@@ -124,9 +124,9 @@ export class FailureTally {
   groups(): readonly FailureGroup[] {
     const { isWhole = false } = this.#query;
     const all = [...this.#groups.values()];
-    const valuesOf = ([name, tally]: readonly [string, TagTally]) =>
-      [name, tally.top(isWhole ? Infinity : VALUES_MAX)] as const;
-    return (isWhole ? all : largestGroups(all)).map(
+    const valuesOf = ([name, tally]: readonly [string, TagValueCounter]) =>
+      [name, tally.top(isWhole ? Infinity : TAG_VALUES_MAX)] as const;
+    return (isWhole ? all : largestFailureGroups(all)).map(
       ({ cause: { at: _at, ...cause }, deployments, tags, ...group }) => ({
         ...cause,
         ...group,
@@ -151,7 +151,7 @@ export class FailureTally {
       newest: 0,
       parts: Array.from({ length: this.#query.parts }, () => 0),
       deployments: new Map<string, Deployment>(),
-      tags: new Map<string, TagTally>(),
+      tags: new Map<string, TagValueCounter>(),
     };
     this.#groups.set(cause.id, group);
     return group;

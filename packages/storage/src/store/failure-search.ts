@@ -5,10 +5,15 @@
 
 import type { DatabaseSync } from "node:sqlite";
 
-import { chunkKey, mayHaveFailed } from "@holdfast/engine";
+import { journalChunkKey, mayHaveFailed } from "@holdfast/engine";
 
-import { FailureTally, readFailure, type FailureCause, type ReadFailure } from "./failure-groups.ts";
-import { FAILURE_GROUP } from "./invocation-search.ts";
+import {
+  FailureGrouper,
+  readStoredFailure,
+  type FailureCause,
+  type StoredFailure,
+} from "./failure-groups.ts";
+import { FAILURE_GROUP_FUNCTION } from "./invocation-search.ts";
 import type { StoreRows } from "./store-rows.ts";
 import type { StoredGroup } from "./store-state.ts";
 import type { FailureQuery, FoundFailures } from "./store.ts";
@@ -35,19 +40,19 @@ const SELECT_NEWEST = `
   ORDER BY duration IS NULL DESC, ended DESC`;
 
 /** A cached failure. `checksum` is the row's checksum, which changes when the row does. */
-type Remembered = { readonly checksum: number; readonly failure: ReadFailure | undefined };
+type CachedFailure = { readonly checksum: number; readonly failure: StoredFailure | undefined };
 
 export class FailureSearch {
   readonly #database: DatabaseSync;
   readonly #rows: StoreRows;
-  readonly #remembered = new Map<number, Remembered>();
+  readonly #remembered = new Map<number, CachedFailure>();
   /** One shared cause object for all failures in a group. */
   readonly #causes = new Map<string, FailureCause>();
 
   constructor(database: DatabaseSync, rows: StoreRows) {
     this.#database = database;
     this.#rows = rows;
-    database.function(FAILURE_GROUP, (number, checksum) => {
+    database.function(FAILURE_GROUP_FUNCTION, (number, checksum) => {
       return this.#read(Number(number), Number(checksum))?.cause.id ?? null;
     });
   }
@@ -62,7 +67,7 @@ export class FailureSearch {
     );
     const deployments = new Map(groups.map(({ id, deployment }) => [id, deployment]));
     const found = this.#database.prepare(SELECT_NEWEST).all(JSON.stringify([...deployments.keys()]), limit);
-    const tally = new FailureTally(query);
+    const tally = new FailureGrouper(query);
     const until = performance.now() + READING_MS_MAX;
     let oldest = query.until;
     let looked = 0;
@@ -82,14 +87,14 @@ export class FailureSearch {
     };
   }
 
-  #read(number: number, checksum: number): ReadFailure | undefined {
+  #read(number: number, checksum: number): StoredFailure | undefined {
     const known = this.#remembered.get(number);
     if (known?.checksum === checksum) return known.failure;
     const value = this.#rows.invocationByNumber(number);
     const read =
       value === undefined
         ? undefined
-        : readFailure(value, (id, first) => this.#rows.get("journal", chunkKey(id, first)));
+        : readStoredFailure(value, (id, first) => this.#rows.get("journal", journalChunkKey(id, first)));
     const failure = read === undefined ? undefined : { ...read, cause: this.#shared(read.cause) };
     if (this.#remembered.size >= REMEMBERED_MAX || this.#causes.size >= CAUSES_MAX) {
       this.#remembered.clear();

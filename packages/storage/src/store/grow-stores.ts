@@ -1,6 +1,6 @@
 /** Performs the I/O of a growth: reads the logs of the old partitions, and commits the rows of the new ones. */
 
-import { Partition, Tables, type Layout, type LogRecord, type RowSource } from "@holdfast/engine";
+import { StateMachine, Tables, type PartitionLayout, type LogRecord, type RowSource } from "@holdfast/engine";
 import { dividePartitions, type ReplayedPartition } from "@holdfast/engine/growth";
 import type { CheckpointWrite } from "@holdfast/engine/packed-writes";
 
@@ -18,13 +18,13 @@ export type NewPartition = {
 
 /** Fills and verifies the new stores, and returns their layout. Never writes to the old ones. */
 export async function growPartitions(
-  old: Layout,
+  old: PartitionLayout,
   sources: readonly OldPartition[],
   targets: readonly NewPartition[],
-): Promise<Layout> {
+): Promise<PartitionLayout> {
   const replayed: ReplayedPartition[] = [];
   for (const { rows, records } of sources) {
-    const partition = new Partition(new Tables(rows));
+    const partition = new StateMachine(new Tables(rows));
     for await (const record of records) partition.apply(record);
     replayed.push({ rows, tables: partition.tables });
   }

@@ -2,11 +2,11 @@
 
 import type { StatementSync } from "node:sqlite";
 
-import { contains, rangesOf } from "./invocation-search.ts";
+import { containsCondition, indexRanges } from "./invocation-search.ts";
 import type { StoreRows } from "./store-rows.ts";
 import type { StoredGroup } from "./store-state.ts";
 import type { CountedConditions, MatchingCount, TagCounts, TagQuery } from "./store.ts";
-import { TagTally, textsOfTags } from "./tag-counts.ts";
+import { TagValueCounter, tagSearchStrings } from "./tag-counts.ts";
 
 /** Counts the matches using an index, without reading rows. A million entries take about 100 ms. */
 export function countMatching(
@@ -18,7 +18,7 @@ export function countMatching(
   const order = isByDuration ? "shortest" : "oldest";
   return groups.flatMap((stored) => {
     const { id: _id, ...group } = stored;
-    const [range] = rangesOf({ ...conditions, order, limit: 1 }, [stored]);
+    const [range] = indexRanges({ ...conditions, order, limit: 1 }, [stored]);
     if (range === undefined) return [];
     const where = range.conditions.map(({ sql }) => sql).join(" AND ");
     // If the group is the only condition, skip counting. The group's size is already known, and its first index entry is the
@@ -40,18 +40,18 @@ export function countByTag(
   groups: readonly StoredGroup[],
   query: TagQuery,
 ): TagCounts {
-  const tally = new TagTally();
-  const wanted = textsOfTags(query.tags).map(contains);
-  const named = contains(`${JSON.stringify(query.name)}:"`);
-  for (const range of rangesOf({ ...query, order: "oldest", limit: 1 }, groups)) {
-    const conditions = [...range.conditions, ...wanted];
+  const tally = new TagValueCounter();
+  const requested = tagSearchStrings(query.tags).map(containsCondition);
+  const named = containsCondition(`${JSON.stringify(query.name)}:"`);
+  for (const range of indexRanges({ ...query, order: "oldest", limit: 1 }, groups)) {
+    const conditions = [...range.conditions, ...requested];
     const sql = `
       SELECT number, created_at, ${named.sql} AS is_named FROM invocations INDEXED BY ${range.index}
       WHERE ${conditions.map((each) => each.sql).join(" AND ")}`;
     const parameters = [named, ...conditions].flatMap((each) => each.parameters);
     for (const { number, created_at, is_named } of prepare(sql).iterate(...parameters)) {
       const stored =
-        is_named === 0 && wanted.length === 0 ? undefined : rows.invocationByNumber(Number(number));
+        is_named === 0 && requested.length === 0 ? undefined : rows.invocationByNumber(Number(number));
       if (stored === undefined) tally.add(undefined, Number(created_at));
       else tally.addRow(query, stored);
     }

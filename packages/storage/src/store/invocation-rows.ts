@@ -2,27 +2,27 @@
 
 import { UnreadableValueError } from "./store-damage.ts";
 import type { InvocationColumns } from "./store.ts";
-import { keyOf, selectKey } from "./stored-key.ts";
-import { givenForm } from "./stored-value.ts";
+import { readStoredKey, selectKeySql } from "./stored-key.ts";
+import { decompressValue } from "./stored-value.ts";
 
 /**
- * Selects the columns that `columnsOf` reads, plus id, number, value and checksum. Callers append a condition on `i`. A row
+ * Selects the columns that `readColumns` reads, plus id, number, value and checksum. Callers append a condition on `i`. A row
  * whose group is missing is also returned, and its checksum then reveals the damage.
  */
 export const SELECT_INVOCATIONS = `
-  SELECT i.number, i.id, service, handler, status, deployment, result, reason, ${selectKey()}, created_at, modified_at, duration, expires_at, size,
+  SELECT i.number, i.id, service, handler, status, deployment, result, reason, ${selectKeySql()}, created_at, modified_at, duration, expires_at, size,
     value, checksum
   FROM main.invocations AS i LEFT JOIN main.invocation_groups AS g ON g.id = i.group_id`;
 
 type Row = Readonly<Record<string, unknown>>;
 
-export function columnsOf(row: Row): InvocationColumns {
+export function readColumns(row: Row): InvocationColumns {
   const createdAt = Number(row["created_at"]);
   return {
     status: String(row["status"]),
     service: String(row["service"]),
     handler: String(row["handler"]),
-    key: keyOf(row),
+    key: readStoredKey(row),
     deployment: String(row["deployment"]),
     result: String(row["result"]),
     reason: String(row["reason"]),
@@ -35,7 +35,7 @@ export function columnsOf(row: Row): InvocationColumns {
 }
 
 /** Returns a stored value in the form in which it was written. node:sqlite gives every blob its own buffer. */
-export function blobOf(value: unknown): Uint8Array {
-  if (value instanceof Uint8Array) return givenForm(value);
+export function readBlob(value: unknown): Uint8Array {
+  if (value instanceof Uint8Array) return decompressValue(value);
   throw new UnreadableValueError(`its value is ${value === null ? "missing" : `of type ${typeof value}`}`);
 }

@@ -12,21 +12,21 @@ import type { StatementSync } from "node:sqlite";
 import { mayHaveFailed } from "@holdfast/engine";
 
 import {
-  comparePlaces,
-  compareValues,
-  groupOrderOf,
+  comparePositions,
+  compareSortValues,
+  groupSortColumn,
   isDescending,
-  isOfGroup,
-  matches,
-  placeOf,
-  present,
+  groupMatches,
+  matchesQuery,
+  sortPosition,
+  withCurrentReason,
 } from "./invocation-order.ts";
-import { blobOf, columnsOf, SELECT_INVOCATIONS } from "./invocation-rows.ts";
+import { readBlob, readColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
-import { storeDamage } from "./store-damage.ts";
+import { storeCorruptError } from "./store-damage.ts";
 import type { StoredGroup } from "./store-state.ts";
-import type { GroupOrder, InvocationHit, InvocationOrder, InvocationPlace, SearchQuery } from "./store.ts";
-import { IS_COMPRESSED } from "./stored-value.ts";
+import type { GroupOrder, InvocationHit, InvocationOrder, InvocationCursor, SearchQuery } from "./store.ts";
+import { IS_COMPRESSED_SQL } from "./stored-value.ts";
 
 const SELECT_BY_ID = `${SELECT_INVOCATIONS} WHERE i.id = ?`;
 
@@ -34,7 +34,7 @@ const SELECT_BY_ID = `${SELECT_INVOCATIONS} WHERE i.id = ?`;
 const PREFIX_LENGTH_MIN = 8;
 
 /** The SQL function, defined by `FailureSearch`, that returns a row's failure group from its number and checksum. */
-export const FAILURE_GROUP = "failure_group";
+export const FAILURE_GROUP_FUNCTION = "failure_group";
 
 /**
  * The maximum number of matching rows that a text search collects before it scans the index. If more rows match, the search
@@ -56,16 +56,16 @@ const SORT_COLUMN: Readonly<Record<IndexOrder, "created_at" | "duration" | "expi
 
 type Parameter = string | number | Uint8Array;
 type Condition = { readonly sql: string; readonly parameters: readonly Parameter[] };
-export type Range = {
+export type IndexRange = {
   readonly index: string;
   readonly conditions: readonly Condition[];
   /**
    * An alternative index, with the conditions that limit its range. It is faster if few entries match, even though the rows
    * must then be sorted.
    */
-  readonly other?: Range | undefined;
+  readonly other?: IndexRange | undefined;
 };
-type Candidate = InvocationPlace & { readonly number: number };
+type Candidate = InvocationCursor & { readonly number: number };
 
 export type InvocationSearchOptions = {
   readonly prepare: (sql: string) => StatementSync;
@@ -90,11 +90,11 @@ export class InvocationSearch {
   find(query: SearchQuery): InvocationHit[] {
     if (query.limit <= 0) return [];
     const { order } = query;
-    const text = groupOrderOf(order);
+    const text = groupSortColumn(order);
     const { containing, failureGroup } = query;
     const contents = containing === undefined ? [] : [...this.#containing(query, containing)];
     if (failureGroup !== undefined)
-      contents.push(condition(`${FAILURE_GROUP}(number, checksum) = ?`, failureGroup));
+      contents.push(condition(`${FAILURE_GROUP_FUNCTION}(number, checksum) = ?`, failureGroup));
     if (text !== undefined) return this.#inGroups(query, text, contents);
     return this.#inOrder({ ...query, order: order as IndexOrder }, contents);
   }
@@ -103,16 +103,16 @@ export class InvocationSearch {
   #inGroups(query: SearchQuery, name: GroupOrder, contents: readonly Condition[]): InvocationHit[] {
     const { order, after, limit, ...conditions } = query;
     const direction = isDescending(order) ? -1 : 1;
-    const groups = this.#options.groups().filter((group) => isOfGroup(query, group));
-    const texts = new Set(groups.map((group) => present(group, query.reachable)[name]));
+    const groups = this.#options.groups().filter((group) => groupMatches(query, group));
+    const texts = new Set(groups.map((group) => withCurrentReason(group, query.reachable)[name]));
     const found: InvocationHit[] = [];
-    for (const text of [...texts].sort((a, b) => direction * compareValues(a, b))) {
-      const place = after === undefined ? 1 : direction * compareValues(text, after.sortValue);
-      if (place < 0) continue;
+    for (const text of [...texts].sort((a, b) => direction * compareSortValues(a, b))) {
+      const position = after === undefined ? 1 : direction * compareSortValues(text, after.sortValue);
+      if (position < 0) continue;
       if (found.length >= limit) break;
       const ofText = { [name]: name === "status" || name === "reason" ? [text] : text };
       const rest =
-        after === undefined || place > 0 ? {} : { after: { ...after, sortValue: after.createdAt } };
+        after === undefined || position > 0 ? {} : { after: { ...after, sortValue: after.createdAt } };
       const left = limit - found.length;
       const ofGroups = { ...conditions, ...ofText, ...rest, order: "newest", limit: left } as const;
       found.push(...this.#inOrder(ofGroups, contents));
@@ -122,7 +122,7 @@ export class InvocationSearch {
 
   #inOrder(query: IndexQuery, contents: readonly Condition[]): InvocationHit[] {
     const all = this.#options.groups();
-    const ranges = rangesOf(query, query.failureGroup === undefined ? all : all.filter(mayHaveFailed))
+    const ranges = indexRanges(query, query.failureGroup === undefined ? all : all.filter(mayHaveFailed))
       .map((range) => this.#narrower(range, query.limit))
       .map((range) => ({ ...range, conditions: [...range.conditions, ...contents] }));
     return this.#first(query, ranges).map((each) => this.#hit(query, each));
@@ -135,11 +135,11 @@ export class InvocationSearch {
    * takes most of the time.
    */
   #containing(query: SearchQuery, texts: readonly string[]): readonly Condition[] {
-    const contents = texts.map(contains);
+    const contents = texts.map(containsCondition);
     const all = this.#options.groups();
     const conditions = [
       ...ofGroups(
-        all.filter((group) => isOfGroup(query, group)),
+        all.filter((group) => groupMatches(query, group)),
         all,
       ),
       ...contents,
@@ -157,7 +157,7 @@ export class InvocationSearch {
    * Switches to the alternative index if that index has at most `limit` matching entries. Sorting so few entries is faster
    * than finding them in the main index.
    */
-  #narrower(range: Range, limit: number): Range {
+  #narrower(range: IndexRange, limit: number): IndexRange {
     const { other } = range;
     if (other === undefined) return range;
     const sql = `
@@ -172,23 +172,23 @@ export class InvocationSearch {
    * Returns the first rows across all ranges. Ranges are read in the order of their first rows. Once the result is full, any
    * range that starts after the last row of the result is skipped.
    */
-  #first(query: IndexQuery, ranges: readonly Range[]): readonly Candidate[] {
+  #first(query: IndexQuery, ranges: readonly IndexRange[]): readonly Candidate[] {
     const { order, limit } = query;
     const [only] = ranges;
     if (only !== undefined && ranges.length === 1) return this.#read(query, only, limit);
     const starts = ranges.flatMap((range) => this.#read(query, range, 1).map((first) => ({ range, first })));
-    starts.sort((a, b) => comparePlaces(order, a.first, b.first));
+    starts.sort((a, b) => comparePositions(order, a.first, b.first));
     let found: Candidate[] = [];
     for (const { range, first } of starts) {
       const last = found[limit - 1];
-      if (last !== undefined && comparePlaces(order, first, last) > 0) break;
+      if (last !== undefined && comparePositions(order, first, last) > 0) break;
       found.push(...this.#read(query, last === undefined ? range : upTo(query, range, last), limit));
-      found = found.sort((a, b) => comparePlaces(order, a, b)).slice(0, limit);
+      found = found.sort((a, b) => comparePositions(order, a, b)).slice(0, limit);
     }
     return found;
   }
 
-  #read(query: IndexQuery, { index, conditions }: Range, limit: number): Candidate[] {
+  #read(query: IndexQuery, { index, conditions }: IndexRange, limit: number): Candidate[] {
     const column = SORT_COLUMN[query.order];
     const direction = isDescending(query.order) ? "DESC" : "ASC";
     const time = column === "created_at" ? "" : `created_at ${direction},`;
@@ -211,9 +211,13 @@ export class InvocationSearch {
     const row = this.#options.prepare(`${SELECT_INVOCATIONS} WHERE i.number = ?`).get(found.number);
     if (row === undefined) throw this.#damage(found.id, "it is in an index, but not in the table");
     const hit = { id: found.id, columns: this.#checked(found.id, row).columns };
-    const place = placeOf(query.order, hit.id, hit.columns);
-    if (place !== undefined && comparePlaces(query.order, place, found) === 0 && matches(query, hit))
-      return { ...hit, columns: present(hit.columns, query.reachable) };
+    const position = sortPosition(query.order, hit.id, hit.columns);
+    if (
+      position !== undefined &&
+      comparePositions(query.order, position, found) === 0 &&
+      matchesQuery(query, hit)
+    )
+      return { ...hit, columns: withCurrentReason(hit.columns, query.reachable) };
     throw this.#damage(found.id, "it does not match its index entry");
   }
 
@@ -221,21 +225,21 @@ export class InvocationSearch {
     id: string,
     row: Readonly<Record<string, unknown>>,
   ): InvocationHit & { readonly value: Uint8Array } {
-    const columns = columnsOf(row);
-    const value = blobOf(row["value"]);
+    const columns = readColumns(row);
+    const value = readBlob(row["value"]);
     if (row["checksum"] === invocationChecksum(id, columns, value)) return { id, value, columns };
     throw this.#damage(id, "it does not match its checksum");
   }
 
   #damage(key: string, what: string): Error {
-    return storeDamage(this.#options.path, { table: "invocations", key }, what);
+    return storeCorruptError(this.#options.path, { table: "invocations", key }, what);
   }
 }
 
 /** Returns the index ranges that together contain all matches. */
-export function rangesOf(query: IndexQuery, all: readonly StoredGroup[]): readonly Range[] {
+export function indexRanges(query: IndexQuery, all: readonly StoredGroup[]): readonly IndexRange[] {
   const { key, idPrefix, order } = query;
-  const groups = all.filter((group) => isOfGroup(query, group));
+  const groups = all.filter((group) => groupMatches(query, group));
   if (groups.length === 0) return [];
   const conditions = [...conditionsOn(query), ...continuation(query)];
   if (order === "expiry" || (idPrefix !== undefined && idPrefix.length >= PREFIX_LENGTH_MIN)) {
@@ -255,7 +259,7 @@ export function rangesOf(query: IndexQuery, all: readonly StoredGroup[]): readon
 }
 
 /** Returns the alternative range for a list that is sorted by time and filtered by duration, or vice versa. */
-function otherRange(query: IndexQuery, index: string, ofGroup: Condition): Range | undefined {
+function otherRange(query: IndexQuery, index: string, ofGroup: Condition): IndexRange | undefined {
   const { createdBefore, createdAfter, shorterThan, longerThan, order, limit } = query;
   const [other, limits] =
     index === "invocations_by_time"
@@ -289,7 +293,7 @@ function conditionsOn(query: IndexQuery): readonly Condition[] {
   if (query.longerThan !== undefined) found.push(condition("duration > ?", query.longerThan));
   if (query.expiredAt !== undefined) found.push(condition("expires_at <= ?", query.expiredAt));
   if (query.idPrefix !== undefined && query.idPrefix !== "") {
-    found.push(condition("id >= ? AND id < ?", query.idPrefix, behindPrefix(query.idPrefix)));
+    found.push(condition("id >= ? AND id < ?", query.idPrefix, prefixUpperBound(query.idPrefix)));
   }
   return found;
 }
@@ -301,13 +305,13 @@ function continuation({ order, after }: IndexQuery): readonly Condition[] {
   const column = SORT_COLUMN[order];
   // A row value comparison lets both columns of the index limit the range.
   const [columns, values] = column === "created_at" ? [column, "?"] : [`(${column}, created_at)`, "(?, ?)"];
-  const place = column === "created_at" ? [sortValue] : [sortValue, createdAt];
+  const position = column === "created_at" ? [sortValue] : [sortValue, createdAt];
   const sql = `${columns} ${behind}= ${values} AND (${columns} ${behind} ${values} OR id > ?)`;
-  return [condition(sql, ...place, ...place, id)];
+  return [condition(sql, ...position, ...position, id)];
 }
 
 /** Restricts a range to the rows that do not sort after the given sort value. */
-function upTo({ order }: IndexQuery, range: Range, { sortValue }: InvocationPlace): Range {
+function upTo({ order }: IndexQuery, range: IndexRange, { sortValue }: InvocationCursor): IndexRange {
   const limit = condition(`${SORT_COLUMN[order]} ${isDescending(order) ? ">=" : "<="} ?`, sortValue);
   return { ...range, conditions: [...range.conditions, limit] };
 }
@@ -316,8 +320,8 @@ function upTo({ order }: IndexQuery, range: Range, { sortValue }: InvocationPlac
  * Returns a SQL condition that selects the values that might contain `text`. It compares UTF-8 bytes, and always selects
  * compressed values.
  */
-export function contains(text: string): Condition {
-  return condition(`(instr(value, ?) > 0 OR ${IS_COMPRESSED})`, new TextEncoder().encode(text));
+export function containsCondition(text: string): Condition {
+  return condition(`(instr(value, ?) > 0 OR ${IS_COMPRESSED_SQL})`, new TextEncoder().encode(text));
 }
 
 function condition(sql: string, ...parameters: Parameter[]): Condition {
@@ -325,6 +329,6 @@ function condition(sql: string, ...parameters: Parameter[]): Condition {
 }
 
 /** Returns an upper bound for the strings that start with the prefix. */
-export function behindPrefix(prefix: string): string {
+export function prefixUpperBound(prefix: string): string {
   return `${prefix}\u{10FFFF}`;
 }

@@ -17,7 +17,7 @@ type Layer = {
   free: number;
 };
 
-export class KeyFilter {
+export class BloomFilter {
   readonly #layers: Layer[] = [newLayer(FIRST_CAPACITY)];
   #newest = this.#layers[0] as Layer;
   #count = 0;
@@ -33,7 +33,7 @@ export class KeyFilter {
       this.#layers.push(this.#newest);
     }
     const { words, bits } = this.#newest;
-    const [first, step] = hashesOf(key);
+    const [first, step] = hashKey(key);
     let isNew = false;
     for (let probe = 0; probe < PROBES; probe++) {
       const bit = ((first + probe * step) >>> 0) % bits;
@@ -49,8 +49,8 @@ export class KeyFilter {
     this.#count += 1;
   }
 
-  mayHold(key: string): boolean {
-    const [first, step] = hashesOf(key);
+  mayContain(key: string): boolean {
+    const [first, step] = hashKey(key);
     return this.#layers.some((layer) => hasAllBits(layer, first, step));
   }
 
@@ -75,7 +75,7 @@ function hasAllBits({ words, bits }: Layer, first: number, step: number): boolea
 }
 
 /** Returns two independent 32-bit hashes: FNV-1a with two different primes, each with a final mixing step. */
-function hashesOf(key: string): readonly [number, number] {
+function hashKey(key: string): readonly [number, number] {
   let first = 0x811c9dc5;
   let second = 0x01000193;
   for (let at = 0; at < key.length; at++) {
@@ -83,10 +83,10 @@ function hashesOf(key: string): readonly [number, number] {
     first = Math.imul(first ^ unit, 0x01000193);
     second = Math.imul(second ^ unit, 0x85ebca6b);
   }
-  return [stir(first), stir(second)];
+  return [mixHash(first), mixHash(second)];
 }
 
-function stir(hash: number): number {
+function mixHash(hash: number): number {
   let mixed = hash ^ (hash >>> 16);
   mixed = Math.imul(mixed, 0x7feb352d);
   mixed ^= mixed >>> 15;

@@ -20,10 +20,10 @@ const AFFECTED = /[\xee-\xf6]/;
 
 export function scanByCodeUnit(read: ReadRange, from: string, to: string, limit: number): Entry[] {
   const rows: Entry[] = [];
-  const end = positionOf(bytesOf(to));
+  const end = positionOf(keyBytes(to));
   // The orders agree on the part of the bound that precedes its first affected character.
   const upper = Buffer.from(end.replace(/[\xf0-\xf6].*/s, "\xff"), "latin1");
-  for (let start = positionOf(bytesOf(from)); start < end && limit > 0;) {
+  for (let start = positionOf(keyBytes(from)); start < end && limit > 0;) {
     let next = "\xff";
     const index = start.search(AFFECTED);
     if (index >= 0) {
@@ -32,7 +32,7 @@ export function scanByCodeUnit(read: ReadRange, from: string, to: string, limit:
       next = `${prefix}\xff`;
     } else {
       for (const row of read(Buffer.from(start, "latin1"), upper, "ASC")) {
-        const bytes = bytesOf(row[0]);
+        const bytes = keyBytes(row[0]);
         const affected = bytes.search(AFFECTED);
         if (affected >= 0) {
           next = `${bytes.slice(0, affected)}\xf0`;
@@ -52,9 +52,9 @@ export function scanByCodeUnit(read: ReadRange, from: string, to: string, limit:
  * at the first byte in which its keys differ, so both halves contain a row.
  */
 function* bisect(read: ReadRange, prefix: string, start: string, end: string): Generator<Entry> {
-  const lowest = edge(read, `${prefix}\xee`, `${prefix}\xff`, "ASC");
+  const lowest = boundaryRow(read, `${prefix}\xee`, `${prefix}\xff`, "ASC");
   if (lowest === undefined) return;
-  const spans: Span[] = [[lowest, edge(read, lowest.bytes, `${prefix}\xff`, "DESC") ?? lowest]];
+  const spans: Span[] = [[lowest, boundaryRow(read, lowest.bytes, `${prefix}\xff`, "DESC") ?? lowest]];
   for (let span = spans.pop(); span !== undefined; span = spans.pop()) {
     const [first, last] = span;
     let length = 0;
@@ -71,8 +71,8 @@ function* bisect(read: ReadRange, prefix: string, start: string, end: string): G
     const high = last.bytes.charCodeAt(length);
     const byte = [0xee, 0xf0].find((one) => low < one && one <= high) ?? (low + high + 1) >> 1;
     const middle = shared + String.fromCharCode(byte);
-    const before = edge(read, first.bytes, middle, "DESC");
-    const after = edge(read, middle, `${shared}\xff`, "ASC");
+    const before = boundaryRow(read, first.bytes, middle, "DESC");
+    const after = boundaryRow(read, middle, `${shared}\xff`, "ASC");
     if (before === undefined || after === undefined) throw outOfOrder();
     // The half that is pushed last is read first.
     if (byte === 0xf0) spans.push([first, before], [after, last]);
@@ -81,15 +81,15 @@ function* bisect(read: ReadRange, prefix: string, start: string, end: string): G
 }
 
 /** Returns the first or the last row of a byte range. */
-function edge(read: ReadRange, from: string, to: string, order: "ASC" | "DESC"): Found | undefined {
+function boundaryRow(read: ReadRange, from: string, to: string, order: "ASC" | "DESC"): Found | undefined {
   const [row] = read(Buffer.from(from, "latin1"), Buffer.from(to, "latin1"), order);
   if (row === undefined) return undefined;
-  const bytes = bytesOf(row[0]);
+  const bytes = keyBytes(row[0]);
   if (bytes < from || bytes >= to) throw outOfOrder();
   return { row, bytes };
 }
 
-function bytesOf(key: string): string {
+function keyBytes(key: string): string {
   return Buffer.byteLength(key) === key.length ? key : Buffer.from(key).toString("latin1");
 }
 

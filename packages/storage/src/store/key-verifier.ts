@@ -6,11 +6,11 @@
 
 import type { StatementSync } from "node:sqlite";
 
-import { blobOf } from "./invocation-rows.ts";
+import { readBlob } from "./invocation-rows.ts";
 import { rowChecksum } from "./row-checksum.ts";
-import { storeDamage } from "./store-damage.ts";
+import { storeCorruptError } from "./store-damage.ts";
 import type { StoreTable } from "./store.ts";
-import { keyOf, selectKey } from "./stored-key.ts";
+import { readStoredKey, selectKeySql } from "./stored-key.ts";
 
 type KeyedTable = Exclude<StoreTable, "journal">;
 type Row = Readonly<Record<string, unknown>>;
@@ -60,13 +60,13 @@ export class KeyVerifier {
   }
 
   #verifiedKey(table: KeyedTable, row: Row): string {
-    const key = keyOf(row);
+    const key = readStoredKey(row);
     if (table === "invocations") {
       if (row["is_intact"] === 1) return key;
-      throw storeDamage(this.#path, { table, key }, "it does not match its index entry");
+      throw storeCorruptError(this.#path, { table, key }, "it does not match its index entry");
     }
-    if (row["checksum"] === rowChecksum(table, key, blobOf(row["value"]))) return key;
-    throw storeDamage(this.#path, { table, key }, "it does not match its checksum");
+    if (row["checksum"] === rowChecksum(table, key, readBlob(row["value"]))) return key;
+    throw storeCorruptError(this.#path, { table, key }, "it does not match its checksum");
   }
 }
 
@@ -76,6 +76,6 @@ function selectFrom(table: KeyedTable, operator: "<" | ">" | ">="): string {
     table === "invocations"
       ? ["id", "id IS (SELECT id FROM main.invocations WHERE number = entry.number) AS is_intact"]
       : ["key", "value, checksum"];
-  return `SELECT ${selectKey(column)}, ${evidence} FROM main.${table} AS entry
+  return `SELECT ${selectKeySql(column)}, ${evidence} FROM main.${table} AS entry
     WHERE ${column} ${operator} ? ORDER BY ${column} ${operator === "<" ? "DESC" : "ASC"}`;
 }

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { KnownKeys, type ReadKeys } from "./known-keys.ts";
+import { TableKeyFilters, type ReadKeys } from "./known-keys.ts";
 
 function reader(keys: () => readonly string[]): ReadKeys {
   return (table, after, limit) =>
@@ -18,7 +18,7 @@ function reader(keys: () => readonly string[]): ReadKeys {
 describe("the known keys", () => {
   it("report a key as absent only after all keys were read", async () => {
     const keys = Array.from({ length: 2_500 }, (_, index) => `key-${index}`);
-    const known = new KnownKeys({ readKeys: reader(() => keys) });
+    const known = new TableKeyFilters({ readKeys: reader(() => keys) });
     assert.ok(!known.lacks("objects", "other"));
     await until(() => known.lacks("objects", "other"));
     assert.ok(keys.every((key) => !known.lacks("objects", key)));
@@ -27,7 +27,7 @@ describe("the known keys", () => {
 
   it("include keys that are written before and after all keys were read", async () => {
     const keys = Array.from({ length: 2_500 }, (_, index) => `key-${index}`);
-    const known = new KnownKeys({ readKeys: reader(() => keys) });
+    const known = new TableKeyFilters({ readKeys: reader(() => keys) });
     // This key sorts before the keys that have already been read.
     known.add("objects", "a");
     await until(() => known.lacks("objects", "other"));
@@ -37,13 +37,13 @@ describe("the known keys", () => {
   });
 
   it("never report a key as absent for a table without a filter", () => {
-    const known = new KnownKeys({ readKeys: reader(() => []) });
+    const known = new TableKeyFilters({ readKeys: reader(() => []) });
     assert.deepEqual([known.lacks("timers", "x"), known.lacks("objects", "x")], [false, true]);
   });
 
   it("disable the filter for a table whose keys cannot be read", () => {
     const failures: unknown[] = [];
-    const known = new KnownKeys({
+    const known = new TableKeyFilters({
       readKeys: () => {
         throw new Error("disk I/O error");
       },
@@ -57,7 +57,7 @@ describe("the known keys", () => {
   it("drop the keys of deleted rows after many keys were added", (t) => {
     t.mock.timers.enable({ apis: ["setTimeout"] });
     let keys: string[] = [];
-    const known = new KnownKeys({ readKeys: reader(() => keys), keysBeforeRefill: 1_000 });
+    const known = new TableKeyFilters({ readKeys: reader(() => keys), keysBeforeRefill: 1_000 });
     for (let index = 0; index < 999; index++) known.add("objects", `old-${index}`);
     assert.ok(!known.lacks("objects", "old-7"));
     keys = ["kept"];
@@ -76,7 +76,7 @@ describe("the known keys", () => {
   });
 
   it("normalize a key in the same way as the file", async () => {
-    const known = new KnownKeys({ readKeys: reader(() => ["svc\ufffd"]) });
+    const known = new TableKeyFilters({ readKeys: reader(() => ["svc\ufffd"]) });
     await until(() => known.lacks("objects", "other"));
     assert.ok(!known.lacks("objects", "svc\ud800"));
   });

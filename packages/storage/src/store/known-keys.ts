@@ -8,7 +8,7 @@
  * the existing keys. The filter is rebuilt once it holds far more keys than the table had rows when the filter was loaded.
  */
 
-import { KeyFilter } from "./key-filter.ts";
+import { BloomFilter } from "./key-filter.ts";
 import type { StoreTable } from "./store.ts";
 
 export type FilteredTable = Extract<StoreTable, "invocations" | "objects">;
@@ -31,18 +31,18 @@ const KEYS_BEFORE_REFILL = 2_000_000;
 /** Reads up to `limit` keys of a table that sort after `after`, in order. An empty result marks the end. */
 export type ReadKeys = (table: FilteredTable, after: string, limit: number) => readonly string[];
 
-export type KnownKeysOptions = {
+export type KeyFilterOptions = {
   readonly readKeys: ReadKeys;
   /** Called when keys cannot be read. Every lookup in that table then goes to the file. */
   readonly onFailed?: (error: unknown) => void;
   readonly keysBeforeRefill?: number;
 };
 
-export class KnownKeys {
-  readonly #options: KnownKeysOptions;
+export class TableKeyFilters {
+  readonly #options: KeyFilterOptions;
   readonly #tables = new Map<StoreTable, TableKeys>();
 
-  constructor(options: KnownKeysOptions) {
+  constructor(options: KeyFilterOptions) {
     this.#options = options;
     for (const table of FILTERED_TABLES) this.#tables.set(table, new TableKeys(table, this.#options));
   }
@@ -73,24 +73,24 @@ export class KnownKeys {
 
 class TableKeys {
   readonly #table: FilteredTable;
-  readonly #options: KnownKeysOptions;
-  #filter = new KeyFilter();
+  readonly #options: KeyFilterOptions;
+  #filter = new BloomFilter();
   #isComplete = false;
   #refillAt = Number.POSITIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(table: FilteredTable, options: KnownKeysOptions) {
+  constructor(table: FilteredTable, options: KeyFilterOptions) {
     this.#table = table;
     this.#options = options;
     this.#load("");
   }
 
   lacks(key: string): boolean {
-    return this.#isComplete && !this.#filter.mayHold(stored(key));
+    return this.#isComplete && !this.#filter.mayContain(toStoredKey(key));
   }
 
   add(key: string): void {
-    this.#filter.add(stored(key));
+    this.#filter.add(toStoredKey(key));
   }
 
   /**
@@ -99,7 +99,7 @@ class TableKeys {
    */
   refillIfDue(): void {
     if (this.#filter.count < this.#refillAt) return;
-    this.#filter = new KeyFilter();
+    this.#filter = new BloomFilter();
     this.#isComplete = false;
     this.#refillAt = Number.POSITIVE_INFINITY;
     this.#loadSoon("");
@@ -135,6 +135,6 @@ class TableKeys {
 }
 
 /** Returns the key as the file would return it. A lone surrogate is stored as U+FFFD. */
-function stored(key: string): string {
+function toStoredKey(key: string): string {
   return key.toWellFormed();
 }

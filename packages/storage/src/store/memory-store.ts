@@ -1,8 +1,14 @@
-import { chunkKey, decodeInvocation, mayHaveFailed } from "@holdfast/engine";
+import { journalChunkKey, decodeInvocation, mayHaveFailed } from "@holdfast/engine";
 
 import { queueMicrotask } from "../log/microtask.ts";
-import { FailureTally, readFailure, type ReadFailure } from "./failure-groups.ts";
-import { compare, compareValues, matches, meets, present } from "./invocation-order.ts";
+import { FailureGrouper, readStoredFailure, type StoredFailure } from "./failure-groups.ts";
+import {
+  compareInvocations,
+  compareSortValues,
+  matchesQuery,
+  meetsConditions,
+  withCurrentReason,
+} from "./invocation-order.ts";
 import { LabelMatches } from "./label-matches.ts";
 import type {
   CheckpointStore,
@@ -23,7 +29,7 @@ import type {
   TagCounts,
   TagQuery,
 } from "./store.ts";
-import { TagTally } from "./tag-counts.ts";
+import { TagValueCounter } from "./tag-counts.ts";
 
 type Row = { readonly value: Uint8Array; readonly columns: InvocationColumns | undefined };
 
@@ -94,10 +100,10 @@ export class MemoryStore implements CheckpointStore {
   findInvocations(query: InvocationQuery): InvocationHit[] {
     const all = this.#invocations().map(({ id, columns }) => ({
       id,
-      columns: present(columns, query.reachable),
+      columns: withCurrentReason(columns, query.reachable),
     }));
-    const hits = all.filter((hit) => matches(query, hit));
-    hits.sort((a, b) => compare(query.order, a, b));
+    const hits = all.filter((hit) => matchesQuery(query, hit));
+    hits.sort((a, b) => compareInvocations(query.order, a, b));
     return hits.slice(0, Math.max(0, query.limit));
   }
 
@@ -122,9 +128,9 @@ export class MemoryStore implements CheckpointStore {
   }
 
   countByTag(query: TagQuery): Promise<TagCounts> {
-    const tally = new TagTally();
+    const tally = new TagValueCounter();
     for (const [id, { columns, value }] of this.#memory.tables.get("invocations") ?? [])
-      if (columns !== undefined && meets(query, id, columns)) tally.addRow(query, value);
+      if (columns !== undefined && meetsConditions(query, id, columns)) tally.addRow(query, value);
     return Promise.resolve(tally.counts(query.valuesMax));
   }
 
@@ -132,7 +138,7 @@ export class MemoryStore implements CheckpointStore {
     const hits = this.#invocations()
       .filter(({ columns }) => columns.key !== "" && columns.key.startsWith(prefix))
       .filter(({ columns }) => columns.service === (service ?? columns.service))
-      .sort((a, b) => compareValues(a.columns.key, b.columns.key));
+      .sort((a, b) => compareSortValues(a.columns.key, b.columns.key));
     const ids = new Map(hits.map(({ id, columns }) => [`${columns.service}/${columns.key}`, id]));
     return Promise.resolve([...ids.values()].slice(0, limit));
   }
@@ -146,7 +152,7 @@ export class MemoryStore implements CheckpointStore {
 
   findFailures(query: FailureQuery): Promise<FoundFailures> {
     const { service, handler } = query;
-    const tally = new FailureTally(query);
+    const tally = new FailureGrouper(query);
     const failed = this.#invocations().filter(
       ({ columns }) =>
         mayHaveFailed(columns) &&
@@ -161,16 +167,16 @@ export class MemoryStore implements CheckpointStore {
     return Promise.resolve({ groups: tally.groups(), looked, total: looked, completeFrom: 0 });
   }
 
-  #failureOf(hit: InvocationHit): ReadFailure | undefined {
+  #failureOf(hit: InvocationHit): StoredFailure | undefined {
     const value = this.get("invocations", hit.id);
     if (value === undefined) return undefined;
-    return readFailure(value, (id, first) => this.get("journal", chunkKey(id, first)));
+    return readStoredFailure(value, (id, first) => this.get("journal", journalChunkKey(id, first)));
   }
 
   #counted(conditions: CountedConditions): MatchingCount[] {
     const counts = new Map<string, MatchingCount>();
     for (const { id, columns } of this.#invocations()) {
-      if (!meets(conditions, id, columns)) continue;
+      if (!meetsConditions(conditions, id, columns)) continue;
       const { service, handler, status, deployment, result, reason, createdAt } = columns;
       const name = JSON.stringify([service, handler, status, deployment, result, reason]);
       const known = counts.get(name);
@@ -190,8 +196,8 @@ export class MemoryStore implements CheckpointStore {
   }
 
   commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void> {
-    const refusal = this.#refusal(writes, appliedPosition);
-    if (refusal !== undefined) return Promise.reject(refusal);
+    const rejection = this.#rejection(writes, appliedPosition);
+    if (rejection !== undefined) return Promise.reject(rejection);
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#committing = promise;
     this.#defer(() => {
@@ -212,7 +218,7 @@ export class MemoryStore implements CheckpointStore {
     await this.close();
   }
 
-  #refusal(writes: Iterable<RowWrite>, appliedPosition: number): Error | undefined {
+  #rejection(writes: Iterable<RowWrite>, appliedPosition: number): Error | undefined {
     if (this.#closed) return new Error("Cannot commit to the store: it is closed");
     if (this.#committing !== undefined)
       return new Error("Cannot commit to the store: another commit is in progress");

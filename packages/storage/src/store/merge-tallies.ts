@@ -2,12 +2,12 @@
 
 import type { TagValues } from "@holdfast/engine";
 
-import { largestGroups, VALUES_MAX as TOP_MAX } from "./failure-groups.ts";
+import { largestFailureGroups, TAG_VALUES_MAX as TOP_MAX } from "./failure-groups.ts";
 import type { FailureGroup, FoundFailures, TagCounts } from "./store.ts";
-import { TagTally } from "./tag-counts.ts";
+import { TagValueCounter } from "./tag-counts.ts";
 
 export function mergeTagCounts(all: readonly TagCounts[]): TagCounts {
-  const tally = new TagTally();
+  const tally = new TagValueCounter();
   for (const { values, without } of all) {
     for (const { value, oldest, count } of values) tally.add(value, oldest, count);
     if (without !== undefined) tally.add(undefined, without.oldest, without.count);
@@ -22,7 +22,7 @@ export function mergeFailures(all: readonly FoundFailures[]): FoundFailures {
     ({ id }) => id,
   );
   return {
-    groups: largestGroups([...byCause.values()].map(mergeGroups)),
+    groups: largestFailureGroups([...byCause.values()].map(mergeGroups)),
     looked: all.reduce((sum, { looked }) => sum + looked, 0),
     total: all.reduce((sum, { total }) => sum + total, 0),
     completeFrom: Math.max(...all.map(({ completeFrom }) => completeFrom)),
@@ -40,7 +40,7 @@ function mergeGroups(groups: readonly FailureGroup[]): FailureGroup {
   }
   const names = new Set(groups.flatMap(({ tags = {} }) => Object.keys(tags)));
   const valuesOf = (name: string): readonly [string, TagValues] => {
-    const tally = new TagTally();
+    const tally = new TagValueCounter();
     for (const { value, count } of groups.flatMap(({ tags }) => tags?.[name]?.top ?? []))
       tally.add(value, 0, count);
     return [name, tally.top(TOP_MAX)];

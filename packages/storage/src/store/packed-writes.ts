@@ -1,4 +1,4 @@
-import { writesIn, type WriteBlock } from "@holdfast/engine/packed-writes";
+import { readBlockWrites, type WriteBlock } from "@holdfast/engine/packed-writes";
 
 import type { RowWrite, StoreTable } from "./store.ts";
 
@@ -17,7 +17,7 @@ const NAMES: ReadonlySet<string> = new Set(STORE_TABLES);
 
 /** Yields the writes in a block. The values are views into the block. */
 export function* unpackWrites(block: WriteBlock): Generator<RowWrite, void, undefined> {
-  for (const write of writesIn(block)) {
+  for (const write of readBlockWrites(block)) {
     if (!isStoreWrite(write)) throw new Error(`Cannot store ${write.key}: there is no table ${write.table}`);
     yield write;
   }

@@ -3,11 +3,11 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
 import { findKeys, SELECT_LABELED, SELECT_NEXT_KEY } from "./prefix-search.ts";
-import { INVOCATION_INDEXES, TABLES } from "./store-tables.ts";
+import { INVOCATION_INDEXES, TABLES_SQL } from "./store-tables.ts";
 
 function openEmpty(): DatabaseSync {
   const database = new DatabaseSync(":memory:");
-  database.exec(`${TABLES}; ${INVOCATION_INDEXES}`);
+  database.exec(`${TABLES_SQL}; ${INVOCATION_INDEXES}`);
   return database;
 }
 

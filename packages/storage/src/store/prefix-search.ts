@@ -7,13 +7,13 @@ import type { StatementSync } from "node:sqlite";
 
 import { decodeInvocation } from "@holdfast/engine";
 
-import { behindPrefix } from "./invocation-search.ts";
+import { prefixUpperBound } from "./invocation-search.ts";
 import { LabelMatches } from "./label-matches.ts";
 import type { StoreRows } from "./store-rows.ts";
 import type { StoredGroup } from "./store-state.ts";
 import type { FoundLabels, KeyQuery } from "./store.ts";
-import { keyOf, selectKey } from "./stored-key.ts";
-import { IS_COMPRESSED } from "./stored-value.ts";
+import { readStoredKey, selectKeySql } from "./stored-key.ts";
+import { IS_COMPRESSED_SQL } from "./stored-value.ts";
 
 type Prepare = (sql: string) => StatementSync;
 
@@ -29,12 +29,12 @@ const DECODED_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Each lookup skips all other invocations with the same key and group, however many there are. */
 export const SELECT_NEXT_KEY: string = `
-  SELECT id, group_id, ${selectKey()} FROM invocations INDEXED BY invocations_by_key
+  SELECT id, group_id, ${selectKeySql()} FROM invocations INDEXED BY invocations_by_key
   WHERE key <> '' AND (key, group_id) >= (?, ?) AND key < ? ORDER BY key, group_id LIMIT 1`;
 
 /** The parameters are the group and its row limit, two strings for tags, and a string for the idempotency key. */
 export const SELECT_LABELED: string = `
-  SELECT number, (instr(value, ?3) > 0 OR instr(value, ?4) > 0 OR ${IS_COMPRESSED}) AS is_tagged
+  SELECT number, (instr(value, ?3) > 0 OR instr(value, ?4) > 0 OR ${IS_COMPRESSED_SQL}) AS is_tagged
   FROM (
     SELECT number AS recent FROM invocations INDEXED BY invocations_by_time
     WHERE group_id = ?1 ORDER BY created_at DESC LIMIT ?2
@@ -46,10 +46,10 @@ export function findKeys(prepare: Prepare, groups: readonly StoredGroup[], query
   const found = new Map<string, string>();
   let [key, group] = [query.prefix, 0];
   for (let lookups = 0; lookups < KEY_LOOKUPS_MAX && found.size < query.limit; lookups++) {
-    const row = prepare(SELECT_NEXT_KEY).get(key, group, behindPrefix(query.prefix));
+    const row = prepare(SELECT_NEXT_KEY).get(key, group, prefixUpperBound(query.prefix));
     if (row === undefined) break;
     const service = services.get(Number(row["group_id"]));
-    [key, group] = [keyOf(row), Number(row["group_id"]) + 1];
+    [key, group] = [readStoredKey(row), Number(row["group_id"]) + 1];
     if (service === (query.service ?? service)) found.set(`${service}/${key}`, String(row["id"]));
   }
   return [...found.values()];

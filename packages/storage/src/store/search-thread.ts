@@ -35,42 +35,42 @@ export class SearchThread {
   }
 
   async find(query: SearchQuery): Promise<readonly InvocationHit[]> {
-    const reply = await this.#ask({ kind: "find", query });
+    const reply = await this.#request({ kind: "find", query });
     return reply.kind === "found" ? reply.hits : [];
   }
 
   async count(conditions: CountedConditions): Promise<readonly MatchingCount[]> {
-    const reply = await this.#ask({ kind: "count", conditions });
+    const reply = await this.#request({ kind: "count", conditions });
     return reply.kind === "counted" ? reply.counts : [];
   }
 
   async failures(query: FailureQuery): Promise<FoundFailures> {
-    const reply = await this.#ask({ kind: "failures", query });
+    const reply = await this.#request({ kind: "failures", query });
     if (reply.kind !== "failures") throw this.#failure(`unexpected reply "${reply.kind}"`);
     return reply.found;
   }
 
   async countByTag(query: TagQuery): Promise<TagCounts> {
-    const reply = await this.#ask({ kind: "tag", query });
+    const reply = await this.#request({ kind: "tag", query });
     if (reply.kind !== "tag") throw this.#failure(`unexpected reply "${reply.kind}"`);
     return reply.counts;
   }
 
   async keys(query: KeyQuery): Promise<readonly string[]> {
-    const reply = await this.#ask({ kind: "keys", query });
+    const reply = await this.#request({ kind: "keys", query });
     if (reply.kind !== "keys") throw this.#failure(`unexpected reply "${reply.kind}"`);
     return reply.ids;
   }
 
   async labels(text: string): Promise<FoundLabels> {
-    const reply = await this.#ask({ kind: "labels", text });
+    const reply = await this.#request({ kind: "labels", text });
     if (reply.kind !== "labels") throw this.#failure(`unexpected reply "${reply.kind}"`);
     return reply.found;
   }
 
   /** Runs the next slice of this thread's scrub. Returns true when the whole store has been checked. */
   async scrub(file: number, sliceMs: number): Promise<boolean> {
-    const reply = await this.#ask({ kind: "scrub", file, sliceMs });
+    const reply = await this.#request({ kind: "scrub", file, sliceMs });
     return reply.kind === "scrubbed" && reply.isComplete;
   }
 
@@ -84,7 +84,7 @@ export class SearchThread {
     await exited;
   }
 
-  #ask(request: SearchRequest): Promise<SearchReply> {
+  #request(request: SearchRequest): Promise<SearchReply> {
     if (this.#isClosed) return Promise.reject(new Error("Cannot search the store: it is closed"));
     const { worker, waiting } = (this.#running ??= this.#start());
     const { promise, resolve, reject } = Promise.withResolvers<SearchReply>();

@@ -8,12 +8,12 @@ import { FailureSearch } from "./failure-search.ts";
 import { countByTag, countMatching } from "./invocation-count.ts";
 import { InvocationSearch } from "./invocation-search.ts";
 import { findKeys, findLabels } from "./prefix-search.ts";
-import { asDamage, UnreadableValueError } from "./store-damage.ts";
-import { statementsOf } from "./store-file.ts";
+import { toCorruptError, UnreadableValueError } from "./store-damage.ts";
+import { statementCache } from "./store-file.ts";
 import { StoreRows } from "./store-rows.ts";
 import { openForReading } from "./store-schema.ts";
-import { scrub } from "./store-scrub.ts";
-import { SELECT_STATE, stateOf, type StoreState } from "./store-state.ts";
+import { scrubStore } from "./store-scrub.ts";
+import { SELECT_STATE, parseStoreState, type StoreState } from "./store-state.ts";
 import {
   StoreCorruptError,
   type CountedConditions,
@@ -66,7 +66,7 @@ class Searcher {
   constructor(path: string) {
     this.#path = path;
     this.#database = openForReading(path);
-    this.#statement = statementsOf(this.#database);
+    this.#statement = statementCache(this.#database);
     this.#search = new InvocationSearch({
       path,
       prepare: this.#statement,
@@ -84,7 +84,7 @@ class Searcher {
       if (request.kind === "find") return { kind: "found", hits: this.#search.find(request.query) };
       const { groups } = this.#currentState();
       if (request.kind === "scrub") {
-        this.#scrub ??= scrub({ ...request, database: this.#database, path: this.#path });
+        this.#scrub ??= scrubStore({ ...request, database: this.#database, path: this.#path });
         return { kind: "scrubbed", isComplete: this.#scrub.next().done === true };
       }
       if (request.kind === "failures")
@@ -97,7 +97,7 @@ class Searcher {
         return { kind: "labels", found: findLabels(this.#statement, this.#rows, groups, request.text) };
       return { kind: "counted", counts: countMatching(this.#statement, groups, request.conditions) };
     } catch (error) {
-      throw asDamage(error, this.#path, { table: "invocations" });
+      throw toCorruptError(error, this.#path, { table: "invocations" });
     } finally {
       this.#database.exec("COMMIT");
     }
@@ -108,7 +108,7 @@ class Searcher {
   }
 
   #currentState(): StoreState {
-    this.#state ??= stateOf(this.#statement(SELECT_STATE).all());
+    this.#state ??= parseStoreState(this.#statement(SELECT_STATE).all());
     if (this.#state === undefined) throw new UnreadableValueError("its counts do not match their checksum");
     return this.#state;
   }

@@ -3,20 +3,20 @@ import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { setImmediate } from "node:timers";
 
-import { keysIn, PackedWrites } from "@holdfast/engine/packed-writes";
+import { readBlockKeys, PackedWrites } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
 import { InvocationSearch } from "./invocation-search.ts";
 import { KeyVerifier } from "./key-verifier.ts";
-import { FILTERED_TABLES, KnownKeys } from "./known-keys.ts";
+import { FILTERED_TABLES, TableKeyFilters } from "./known-keys.ts";
 import { ScrubSchedule } from "./scrub-schedule.ts";
 import { SearchThread } from "./search-thread.ts";
-import { asDamage, storeDamage, type DamagedPlace } from "./store-damage.ts";
-import { statementsOf } from "./store-file.ts";
+import { toCorruptError, storeCorruptError, type DamageLocation } from "./store-damage.ts";
+import { statementCache } from "./store-file.ts";
 import { markDamaged, prepareStoreFile } from "./store-preparation.ts";
 import { StoreRows } from "./store-rows.ts";
 import { openForReading } from "./store-schema.ts";
-import { SELECT_STATE, stateOf, type StoreState } from "./store-state.ts";
+import { SELECT_STATE, parseStoreState, type StoreState } from "./store-state.ts";
 import { StoreThread } from "./store-thread.ts";
 import {
   StoreCorruptError,
@@ -38,7 +38,7 @@ import {
   type TagCounts,
   type TagQuery,
 } from "./store.ts";
-import { keyOf, selectKey } from "./stored-key.ts";
+import { readStoredKey, selectKeySql } from "./stored-key.ts";
 
 const FILE_NAME = "checkpoint.db";
 const DIRECTORY_MODE = 0o700;
@@ -75,7 +75,7 @@ export class SqliteStore implements CheckpointStore {
   readonly #longSearches: SearchThread;
   readonly #scrubs: ScrubSchedule;
   readonly #keys: KeyVerifier;
-  readonly #known: KnownKeys;
+  readonly #known: TableKeyFilters;
   /** The state as of the last commit. It is reloaded on the first use after each commit. */
   #state: StoreState | undefined;
   #appliedPosition: number;
@@ -108,7 +108,7 @@ export class SqliteStore implements CheckpointStore {
     this.#path = path;
     this.#fileBytesMax = options.fileBytesMax;
     this.#reader = reader;
-    this.#statement = statementsOf(reader);
+    this.#statement = statementCache(reader);
     this.#searches = new SearchThread({ path });
     this.#longSearches = new SearchThread({ path });
     this.#search = new InvocationSearch({
@@ -120,7 +120,7 @@ export class SqliteStore implements CheckpointStore {
     this.#rows = this.#reading({ table: "store" }, () => new StoreRows(reader, path));
     this.#keys = new KeyVerifier(this.#statement, path);
     // With a damaged key in the filter, a lookup would report the row as missing without reading the file.
-    this.#known = new KnownKeys({
+    this.#known = new TableKeyFilters({
       readKeys: (table, after, limit) =>
         this.#reading({ table }, () => this.#keys.keysAfter(table, after, limit)),
     });
@@ -129,7 +129,7 @@ export class SqliteStore implements CheckpointStore {
       file: () => this.#descriptor(),
       firstMs: options.firstScrubMs,
       onError: (error) => {
-        if (error instanceof StoreCorruptError) this.#noted(error);
+        if (error instanceof StoreCorruptError) this.#recordDamage(error);
         else options.onNotice?.(`The background check of ${path} could not run: ${errorMessage(error)}`);
       },
     });
@@ -181,13 +181,13 @@ export class SqliteStore implements CheckpointStore {
     to: string,
     limit: number,
   ): Array<readonly [string, number]> {
-    const sql = `SELECT ${selectKey()}, length(value) AS bytes FROM ${table} WHERE key > ? AND key < ? ORDER BY key LIMIT ?`;
+    const sql = `SELECT ${selectKeySql()}, length(value) AS bytes FROM ${table} WHERE key > ? AND key < ? ORDER BY key LIMIT ?`;
     const rows = this.#reading({ table }, () => this.#statement(sql).all(after, to, limit));
-    return rows.map((row) => [keyOf(row), Number(row["bytes"])]);
+    return rows.map((row) => [readStoredKey(row), Number(row["bytes"])]);
   }
 
-  makeRoom(): void {
-    this.#thread?.makeRoom();
+  reclaimSpace(): void {
+    this.#thread?.reclaimSpace();
   }
 
   #scanInvocations(from: string, to: string, limit: number): Array<readonly [string, Uint8Array]> {
@@ -197,7 +197,7 @@ export class SqliteStore implements CheckpointStore {
       const id = String(row["id"]);
       const value = this.#search.get(id);
       if (value === undefined)
-        throw storeDamage(
+        throw storeCorruptError(
           this.#path,
           { table: "invocations", key: id },
           "a scan returns it, but a lookup does not",
@@ -251,7 +251,7 @@ export class SqliteStore implements CheckpointStore {
     try {
       return await search;
     } catch (error) {
-      throw this.#noted(error);
+      throw this.#recordDamage(error);
     }
   }
 
@@ -265,8 +265,8 @@ export class SqliteStore implements CheckpointStore {
   }
 
   commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void> {
-    const refusal = this.#refusal(appliedPosition);
-    if (refusal !== undefined) return Promise.reject(refusal);
+    const rejection = this.#rejection(appliedPosition);
+    if (rejection !== undefined) return Promise.reject(rejection);
     const committing = this.#commit(writes, appliedPosition).finally(() => {
       this.#committing = undefined;
     });
@@ -298,7 +298,7 @@ export class SqliteStore implements CheckpointStore {
       return await this.#beginCopy(this.#descriptor());
     } catch (error) {
       this.#isCopying = false;
-      throw this.#noted(error);
+      throw this.#recordDamage(error);
     }
   }
 
@@ -357,7 +357,7 @@ export class SqliteStore implements CheckpointStore {
     return this.#thread;
   }
 
-  #refusal(appliedPosition: number): Error | undefined {
+  #rejection(appliedPosition: number): Error | undefined {
     if (this.#closed) return new Error("Cannot commit to the store: it is closed");
     if (this.#committing !== undefined)
       return new Error("Cannot commit to the store: another commit is in progress");
@@ -385,11 +385,11 @@ export class SqliteStore implements CheckpointStore {
       let sentBytes = 0;
       for (const block of PackedWrites.of(writes).blocks()) {
         for (const table of FILTERED_TABLES)
-          for (const key of keysIn(block, table)) this.#known.add(table, key);
+          for (const key of readBlockKeys(block, table)) this.#known.add(table, key);
         sentBytes += await thread.write(block);
         if (sentBytes < SLICE_BYTES) continue;
         sentBytes = 0;
-        await nextTurn();
+        await nextTick();
       }
 
       // 4. Commit them in one transaction. It is durable when the thread responds.
@@ -397,7 +397,7 @@ export class SqliteStore implements CheckpointStore {
       this.#appliedPosition = appliedPosition;
     } catch (error) {
       thread.abandon();
-      throw this.#noted(error);
+      throw this.#recordDamage(error);
     } finally {
       // 5. Let reads see the new rows, and move the write-ahead log into the database in the background.
       this.#reader.exec("COMMIT");
@@ -410,22 +410,22 @@ export class SqliteStore implements CheckpointStore {
   }
 
   #currentState(): StoreState {
-    this.#state ??= stateOf(this.#statement(SELECT_STATE).all());
+    this.#state ??= parseStoreState(this.#statement(SELECT_STATE).all());
     if (this.#state === undefined)
-      throw storeDamage(this.#path, { table: "store" }, "it does not match its checksum");
+      throw storeCorruptError(this.#path, { table: "store" }, "it does not match its checksum");
     return this.#state;
   }
 
   /** Wraps every read, so that damage found by SQLite produces the same error as a wrong checksum. */
-  #reading<T>(place: DamagedPlace, read: () => T): T {
+  #reading<T>(location: DamageLocation, read: () => T): T {
     try {
       return read();
     } catch (error) {
-      throw this.#noted(asDamage(error, this.#path, place));
+      throw this.#recordDamage(toCorruptError(error, this.#path, location));
     }
   }
 
-  #noted(error: unknown): unknown {
+  #recordDamage(error: unknown): unknown {
     if (error instanceof StoreCorruptError && this.#damage === undefined) {
       this.#damage = error;
       markDamaged(this.#path);
@@ -435,6 +435,6 @@ export class SqliteStore implements CheckpointStore {
   }
 }
 
-function nextTurn(): Promise<void> {
+function nextTick(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -68,12 +68,12 @@ export class StoreCopy {
     const end = Math.min(pages, first + Math.max(1, Math.floor(BLOCK_BYTES / pageBytes)));
     if (first === end) return undefined;
     const block = new Uint8Array((end - first) * pageBytes);
-    readWhole(file, block, first * pageBytes);
+    readFully(file, block, first * pageBytes);
     for (let page = first; page < end; page++) {
       const at = this.#saved.get(page);
       if (at === undefined || this.#savedFile === undefined) continue;
       const place = (page - first) * pageBytes;
-      readWhole(this.#savedFile, block.subarray(place, place + pageBytes), at * pageBytes);
+      readFully(this.#savedFile, block.subarray(place, place + pageBytes), at * pageBytes);
       this.#saved.delete(page);
     }
     this.#copied = end;
@@ -109,7 +109,7 @@ export class StoreCopy {
       const number = Buffer.alloc(4);
       const frameBytes = FRAME_HEADER_BYTES + pageBytes;
       for (let at = LOG_HEADER_BYTES; at + frameBytes <= size; at += frameBytes) {
-        readWhole(log, number, at);
+        readFully(log, number, at);
         yield number.readUInt32BE() - 1;
       }
     } finally {
@@ -127,7 +127,7 @@ export class StoreCopy {
       rmSync(name);
     }
     const bytes = new Uint8Array(pageBytes);
-    readWhole(file, bytes, page * pageBytes);
+    readFully(file, bytes, page * pageBytes);
     let written = 0;
     while (written < pageBytes) {
       const rest = bytes.subarray(written);
@@ -138,7 +138,7 @@ export class StoreCopy {
   }
 }
 
-function readWhole(file: number, into: Uint8Array, position: number): void {
+function readFully(file: number, into: Uint8Array, position: number): void {
   let length = 0;
   while (length < into.length) {
     const read = readSync(file, into, length, into.length - length, position + length);

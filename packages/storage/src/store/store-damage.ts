@@ -22,17 +22,17 @@ export class UnreadableValueError extends Error {
   override readonly name = "UnreadableValueError";
 }
 
-export type DamagedPlace = { readonly table: string; readonly key?: string };
+export type DamageLocation = { readonly table: string; readonly key?: string };
 
-export function storeDamage(
+export function storeCorruptError(
   file: string,
-  { table, key }: DamagedPlace,
+  { table, key }: DamageLocation,
   what: string,
   cause?: unknown,
 ): StoreCorruptError {
-  const place = key === undefined ? `table ${table}` : `row ${JSON.stringify(key)} of table ${table}`;
+  const location = key === undefined ? `table ${table}` : `row ${JSON.stringify(key)} of table ${table}`;
   return new StoreCorruptError(
-    `The checkpoint store ${file} is damaged: ${place}: ${what}. Keep a copy of the directory, run \`holdfast doctor\` on ` +
+    `The checkpoint store ${file} is damaged: ${location}: ${what}. Keep a copy of the directory, run \`holdfast doctor\` on ` +
       "it, and restore it from a backup",
     { file, table, ...(key === undefined ? {} : { key }) },
     { cause },
@@ -40,11 +40,11 @@ export function storeDamage(
 }
 
 /** Converts an error that indicates damage to a `StoreCorruptError`. Returns other errors unchanged. */
-export function asDamage(error: unknown, file: string, place: DamagedPlace): unknown {
-  return isDamage(error) ? storeDamage(file, place, errorMessage(error), error) : error;
+export function toCorruptError(error: unknown, file: string, location: DamageLocation): unknown {
+  return isCorruptionError(error) ? storeCorruptError(file, location, errorMessage(error), error) : error;
 }
 
-export function isDamage(error: unknown): boolean {
+export function isCorruptionError(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   if (error instanceof UnreadableValueError) return true;
   if ("errcode" in error && typeof error.errcode === "number") return DAMAGE.includes(error.errcode & 0xff);

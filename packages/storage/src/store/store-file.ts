@@ -20,13 +20,13 @@ export function syncFile(path: string): void {
 }
 
 /** Makes SQLite report a full disk when the file would grow beyond `bytesMax`. */
-export function limitSize(database: DatabaseSync, bytesMax: number): void {
+export function limitFileSize(database: DatabaseSync, bytesMax: number): void {
   const pageBytes = Number(database.prepare("PRAGMA page_size").get()?.["page_size"]);
   database.exec(`PRAGMA max_page_count = ${Math.max(1, Math.floor(bytesMax / pageBytes))}`);
 }
 
 /** Returns a function that prepares and caches the statements of a connection. */
-export function statementsOf(database: DatabaseSync): (sql: string) => StatementSync {
+export function statementCache(database: DatabaseSync): (sql: string) => StatementSync {
   const statements = new Map<string, StatementSync>();
   return (sql) => {
     const known = statements.get(sql);

@@ -5,15 +5,17 @@ import { crc32 } from "node:zlib";
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
-import { SELECT_STATE, stateOf } from "./store-state.ts";
-import { SCHEMA } from "./store-tables.ts";
+import { SELECT_STATE, parseStoreState } from "./store-state.ts";
+import { SCHEMA_SQL } from "./store-tables.ts";
 import type { InvocationGroup } from "./store.ts";
-import { selectKey } from "./stored-key.ts";
+import { selectKeySql } from "./stored-key.ts";
 
 type StateRow = Readonly<Record<string, unknown>>;
 
 /** The number of invocations per service, handler and status. Format 3 did not count by any other column. */
-export type OldCount = Pick<InvocationGroup, "service" | "handler" | "status"> & { readonly count: number };
+export type OldFormatCount = Pick<InvocationGroup, "service" | "handler" | "status"> & {
+  readonly count: number;
+};
 
 type Summary = { readonly appliedPosition: number; readonly completedBytes: number };
 
@@ -31,20 +33,20 @@ export type StoreFormat = {
 export type OldFormat = Omit<StoreFormat, "summaryOf"> & {
   readonly summaryOf: (
     rows: readonly StateRow[],
-  ) => (Summary & { readonly counts: readonly OldCount[] }) | undefined;
+  ) => (Summary & { readonly counts: readonly OldFormatCount[] }) | undefined;
 };
 
-export const PRESENT_FORMAT: StoreFormat = {
+export const CURRENT_FORMAT: StoreFormat = {
   version: STORE_VERSION,
-  schema: SCHEMA,
+  schema: SCHEMA_SQL,
   selectInvocations: SELECT_INVOCATIONS,
   selectState: SELECT_STATE,
-  summaryOf: stateOf,
+  summaryOf: parseStoreState,
 };
 
 /** Older formats whose tables match the current format. Upgrading such a store only changes its format number. */
 export const RENUMBERED_FORMATS: readonly StoreFormat[] = [5, 6, 7, 8].map((version) => ({
-  ...PRESENT_FORMAT,
+  ...CURRENT_FORMAT,
   version,
 }));
 
@@ -98,7 +100,7 @@ export const FORMAT_3: OldFormat = {
     )
     .join("\n")}`,
   selectInvocations: `
-    SELECT number, id, service, handler, status, deployment, '' AS result, '' AS reason, ${selectKey()}, created_at, modified_at,
+    SELECT number, id, service, handler, status, deployment, '' AS result, '' AS reason, ${selectKeySql()}, created_at, modified_at,
       completed_at - created_at AS duration, expires_at, size, value, checksum
     FROM main.invocations AS i`,
   selectState: `
@@ -126,7 +128,7 @@ export const FORMAT_3: OldFormat = {
 /** Like format 5, but groups have no `reason` column. */
 const FORMAT_4: OldFormat = {
   version: 4,
-  schema: SCHEMA.replace(/ +reason TEXT NOT NULL,\n/, ""),
+  schema: SCHEMA_SQL.replace(/ +reason TEXT NOT NULL,\n/, ""),
   selectInvocations: SELECT_INVOCATIONS.replace("reason,", "'' AS reason,"),
   selectState: SELECT_STATE.replace("reason,", ""),
   summaryOf(rows) {

@@ -9,13 +9,13 @@ import type { DatabaseSync } from "node:sqlite";
 
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
-import { asDamage, storeDamage } from "./store-damage.ts";
+import { toCorruptError, storeCorruptError } from "./store-damage.ts";
 import { syncFile } from "./store-file.ts";
-import { OLD_FORMATS, PRESENT_FORMAT, RENUMBERED_FORMATS } from "./store-format.ts";
+import { OLD_FORMATS, CURRENT_FORMAT, RENUMBERED_FORMATS } from "./store-format.ts";
 import { openForWriting, pragma, requireFormat } from "./store-schema.ts";
-import { SCHEMA } from "./store-tables.ts";
+import { SCHEMA_SQL } from "./store-tables.ts";
 import { upgradedNotice, upgradeStore } from "./store-upgrade.ts";
-import { damageIn, schemaDamage } from "./store-verification.ts";
+import { findDamage, schemaDamage } from "./store-verification.ts";
 
 /** The rows contain caller data, so only the server's own user may read them. */
 const FILE_MODE = 0o600;
@@ -51,7 +51,7 @@ export async function prepareStoreFile(path: string, options: PrepareOptions): P
   closeSync(openSync(path, "a", FILE_MODE));
   let database = openForWriting(path);
   try {
-    if (isBlank(database)) database.exec(`BEGIN IMMEDIATE; ${SCHEMA} COMMIT;`);
+    if (isBlank(database)) database.exec(`BEGIN IMMEDIATE; ${SCHEMA_SQL} COMMIT;`);
     const format = requireFormat(database, path);
     const old = OLD_FORMATS.find((each) => each === format);
     if (old !== undefined) {
@@ -61,8 +61,10 @@ export async function prepareStoreFile(path: string, options: PrepareOptions): P
     // A small store is fully checked now. In a larger store, each row is checked when it is read, and by `scrub`.
     const isMarked = existsSync(path + DAMAGED);
     const isChecked = isMarked || statSync(path).size <= (options.checkedBytesMax ?? CHECKED_BYTES_MAX);
-    const [found] = isChecked ? damageIn(database, PRESENT_FORMAT) : [schemaDamage(database, PRESENT_FORMAT)];
-    if (found !== undefined) throw storeDamage(path, found, found.what);
+    const [found] = isChecked
+      ? findDamage(database, CURRENT_FORMAT)
+      : [schemaDamage(database, CURRENT_FORMAT)];
+    if (found !== undefined) throw storeCorruptError(path, found, found.what);
     // An empty store may be replaced by a shared checkpoint that was copied from the damaged store.
     if (isMarked && hasAppliedEntries(database)) rmSync(path + DAMAGED);
     if (RENUMBERED_FORMATS.includes(format)) {
@@ -73,7 +75,7 @@ export async function prepareStoreFile(path: string, options: PrepareOptions): P
     }
     syncFile(dirname(path));
   } catch (error) {
-    throw asDamage(error, path, { table: "(pages)" });
+    throw toCorruptError(error, path, { table: "(pages)" });
   } finally {
     if (database.isOpen) database.close();
   }

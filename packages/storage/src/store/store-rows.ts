@@ -4,14 +4,14 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 
 import type { RowSource } from "@holdfast/engine";
 
-import { blobOf, columnsOf, SELECT_INVOCATIONS } from "./invocation-rows.ts";
-import { chunkName, placeOf } from "./journal-place.ts";
+import { readBlob, readColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
+import { parseChunkKey, chunkKeySql } from "./journal-place.ts";
 import { scanByCodeUnit } from "./key-range.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
-import { storeDamage } from "./store-damage.ts";
-import { statementsOf } from "./store-file.ts";
+import { storeCorruptError } from "./store-damage.ts";
+import { statementCache } from "./store-file.ts";
 import { KEY_VALUE_TABLES } from "./store-tables.ts";
-import { keyOf, selectKey } from "./stored-key.ts";
+import { readStoredKey, selectKeySql } from "./stored-key.ts";
 
 type Row = Readonly<Record<string, unknown>>;
 type KeyValueTable = (typeof KEY_VALUE_TABLES)[number];
@@ -27,14 +27,14 @@ export class StoreRows implements RowSource {
 
   /** `selectInvocations` must match the store's format. */
   constructor(database: DatabaseSync, path: string, selectInvocations = SELECT_INVOCATIONS) {
-    this.#statement = statementsOf(database);
+    this.#statement = statementCache(database);
     this.#path = path;
     this.#selectInvocations = selectInvocations;
     this.#byNumber = database.prepare(`${selectInvocations} WHERE i.number = ?`);
     this.#byId = database.prepare(`${selectInvocations} WHERE i.id = ?`);
     this.#chunk = database.prepare(
       `SELECT value, checksum FROM main.journal
-       WHERE place = (SELECT ${placeOf("number", "?")} FROM main.invocations WHERE id = ?)`,
+       WHERE place = (SELECT ${chunkKeySql("number", "?")} FROM main.invocations WHERE id = ?)`,
     );
     for (const table of KEY_VALUE_TABLES)
       this.#byKey.set(table, database.prepare(`SELECT value, checksum FROM main.${table} WHERE key = ?`));
@@ -75,11 +75,11 @@ export class StoreRows implements RowSource {
     to: Uint8Array,
     order: "ASC" | "DESC",
   ): Generator<readonly [string, Uint8Array]> {
-    const sql = `SELECT ${selectKey()}, value, checksum FROM main.${table}
+    const sql = `SELECT ${selectKeySql()}, value, checksum FROM main.${table}
       WHERE key >= CAST(? AS TEXT) AND key < CAST(? AS TEXT) ORDER BY key ${order}`;
     // node:sqlite can bind an empty buffer as NULL.
     for (const row of this.#statement(sql).iterate(from.length === 0 ? "" : from, to)) {
-      const key = keyOf(row);
+      const key = readStoredKey(row);
       yield [key, this.#checked(table, key, row)];
     }
   }
@@ -94,27 +94,27 @@ export class StoreRows implements RowSource {
 
   #checkedInvocation(row: Row): Uint8Array {
     const id = String(row["id"]);
-    const value = blobOf(row["value"]);
-    if (row["checksum"] === invocationChecksum(id, columnsOf(row), value)) return value;
+    const value = readBlob(row["value"]);
+    if (row["checksum"] === invocationChecksum(id, readColumns(row), value)) return value;
     throw this.#damage("invocations", id);
   }
 
   #journalChunk(key: string): Uint8Array | undefined {
-    const { id, first } = chunkName(key);
+    const { id, first } = parseChunkKey(key);
     const row = this.#chunk.get(first, id);
     if (row === undefined) return undefined;
-    const value = blobOf(row["value"]);
+    const value = readBlob(row["value"]);
     if (row["checksum"] === chunkChecksum(id, first, value)) return value;
     throw this.#damage("journal", key);
   }
 
   #checked(table: KeyValueTable, key: string, row: Row): Uint8Array {
-    const value = blobOf(row["value"]);
+    const value = readBlob(row["value"]);
     if (row["checksum"] === rowChecksum(table, key, value)) return value;
     throw this.#damage(table, key);
   }
 
   #damage(table: string, key: string): Error {
-    return storeDamage(this.#path, { table, key }, "it does not match its checksum");
+    return storeCorruptError(this.#path, { table, key }, "it does not match its checksum");
   }
 }

@@ -1,7 +1,7 @@
 import { DatabaseSync } from "node:sqlite";
 
-import { asDamage } from "./store-damage.ts";
-import { OLD_FORMATS, PRESENT_FORMAT, RENUMBERED_FORMATS, type StoreFormat } from "./store-format.ts";
+import { toCorruptError } from "./store-damage.ts";
+import { OLD_FORMATS, CURRENT_FORMAT, RENUMBERED_FORMATS, type StoreFormat } from "./store-format.ts";
 import { APPLICATION_ID } from "./store-tables.ts";
 import { StoreFormatError } from "./store.ts";
 
@@ -57,7 +57,7 @@ function open(path: string, readOnly: boolean): DatabaseSync {
 export function requireFormat(database: DatabaseSync, path: string): StoreFormat {
   if (pragma(database, "application_id") !== APPLICATION_ID) throw notAStore(path, undefined);
   const version = Number(pragma(database, "user_version"));
-  const format = [PRESENT_FORMAT, ...RENUMBERED_FORMATS, ...OLD_FORMATS].find(
+  const format = [CURRENT_FORMAT, ...RENUMBERED_FORMATS, ...OLD_FORMATS].find(
     (each) => each.version === version,
   );
   if (format !== undefined) return format;
@@ -73,7 +73,7 @@ export function pragma(database: DatabaseSync, name: string): unknown {
 
 function asOpenError(error: unknown, path: string): unknown {
   const code = error instanceof Error && "errcode" in error ? error.errcode : undefined;
-  return code === NOT_A_DATABASE ? notAStore(path, error) : asDamage(error, path, { table: "(pages)" });
+  return code === NOT_A_DATABASE ? notAStore(path, error) : toCorruptError(error, path, { table: "(pages)" });
 }
 
 function notAStore(path: string, cause: unknown): StoreFormatError {

@@ -8,7 +8,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { checkPageGroup } from "./page-accounting.ts";
 import { SqliteStore } from "./sqlite-store.ts";
-import { scrub } from "./store-scrub.ts";
+import { scrubStore } from "./store-scrub.ts";
 import { put, row } from "./store.contract.ts";
 import { StoreCorruptError } from "./store.ts";
 
@@ -57,7 +57,7 @@ describe("a scrub", () => {
     using opened = new DisposableStack();
     const file = opened.adopt(openSync(path, "r"), closeSync);
     const database = opened.use(new DatabaseSync(path));
-    const slices = [...scrub({ database, path, file, sliceMs })].length;
+    const slices = [...scrubStore({ database, path, file, sliceMs })].length;
     return { slices, pages: checkPageGroup(file, PAGE_BYTES, 0) };
   }
 

@@ -10,18 +10,18 @@ import type { DatabaseSync } from "node:sqlite";
 
 import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { checkPageGroup } from "./page-accounting.ts";
-import { asDamage, storeDamage } from "./store-damage.ts";
+import { toCorruptError, storeCorruptError } from "./store-damage.ts";
 import { pragma } from "./store-schema.ts";
 import { KEY_VALUE_TABLES } from "./store-tables.ts";
 import {
-  CHANGED,
+  CHECKSUM_MISMATCH,
   chunkDamage,
   isInvocationIntact,
   isRowIntact,
   pageDamage,
   SELECT_UNORDERED_CHUNKS,
 } from "./store-verification.ts";
-import { selectKey } from "./stored-key.ts";
+import { selectKeySql } from "./stored-key.ts";
 
 /** The number of consecutive slices in which pages must look damaged before SQLite checks the file. */
 const SUSPECT_SLICES = 5;
@@ -57,7 +57,7 @@ const TABLE_CHECKS: readonly TableCheck[] = [
   ...KEY_VALUE_TABLES.map((table): TableCheck => ({
     table,
     column: "key",
-    lookup: `SELECT ${selectKey()}, value, checksum FROM ${table} WHERE key = CAST(? AS TEXT)`,
+    lookup: `SELECT ${selectKeySql()}, value, checksum FROM ${table} WHERE key = CAST(? AS TEXT)`,
     isIntact: (row) => isRowIntact(table, row),
   })),
   {
@@ -83,7 +83,7 @@ export type ScrubOptions = {
 };
 
 /** Checks the whole store, and yields after each slice. No snapshot is held between slices. Throws `StoreCorruptError`. */
-export function* scrub(options: ScrubOptions): Generator<void, void, undefined> {
+export function* scrubStore(options: ScrubOptions): Generator<void, void, undefined> {
   let table = "(pages)";
   try {
     yield* scrubPages(options);
@@ -94,7 +94,7 @@ export function* scrub(options: ScrubOptions): Generator<void, void, undefined> 
       yield;
     }
   } catch (error) {
-    throw asDamage(error, options.path, { table });
+    throw toCorruptError(error, options.path, { table });
   }
 }
 
@@ -109,7 +109,7 @@ function* scrubPages({ database, path, file }: ScrubOptions): Generator<void, vo
   }
   // Only SQLite can decide, because the write-ahead log may have a newer version of the page.
   const [found] = pageDamage(database, "quick_check");
-  if (found !== undefined) throw storeDamage(path, found, found.what);
+  if (found !== undefined) throw storeCorruptError(path, found, found.what);
 }
 
 /** Checks one slice of rows. Returns the last key, or undefined at the end of the table. */
@@ -131,10 +131,12 @@ function scrubRows(
     const key = scanned as Key;
     // node:sqlite can bind an empty blob as NULL.
     const row = lookup.get(key instanceof Uint8Array && key.length === 0 ? "" : key);
-    if (row === undefined) throw storeDamage(path, { table }, "a scan returns a row, but a lookup does not");
-    if (!check.isIntact(row)) throw storeDamage(path, { table, key: formatKey(key) }, CHANGED);
+    if (row === undefined)
+      throw storeCorruptError(path, { table }, "a scan returns a row, but a lookup does not");
+    if (!check.isIntact(row))
+      throw storeCorruptError(path, { table, key: formatKey(key) }, CHECKSUM_MISMATCH);
     if (previous !== undefined && !isAscending(previous, key))
-      throw storeDamage(path, { table }, "its rows are out of order");
+      throw storeCorruptError(path, { table }, "its rows are out of order");
     if (performance.now() >= deadline && formatKey(key) !== "") return key;
     previous = key;
   }

@@ -40,18 +40,18 @@ export function stateChecksum({ appliedPosition, completedBytes, groups }: Store
 }
 
 /** Parses the rows of `SELECT_STATE`. Returns undefined if they are damaged. */
-export function stateOf(rows: readonly StateRow[]): StoreState | undefined {
+export function parseStoreState(rows: readonly StateRow[]): StoreState | undefined {
   const [first] = rows;
   if (first === undefined) return undefined;
   const state: StoreState = {
     appliedPosition: Number(first["applied_position"]),
     completedBytes: Number(first["completed_bytes"]),
-    groups: rows.flatMap((row) => (row["group_id"] === null ? [] : [groupOf(row)])),
+    groups: rows.flatMap((row) => (row["group_id"] === null ? [] : [parseGroup(row)])),
   };
   return first["checksum"] === stateChecksum(state) ? state : undefined;
 }
 
-function groupOf(row: StateRow): StoredGroup {
+function parseGroup(row: StateRow): StoredGroup {
   return {
     id: Number(row["group_id"]),
     service: String(row["service"]),

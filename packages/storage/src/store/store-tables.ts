@@ -86,7 +86,7 @@ function keyValueTable(name: string): string {
 const EMPTY = { appliedPosition: 0, completedBytes: 0, groups: [] };
 
 /** The schema without the indexes of `invocations`, which are faster to build after the rows have been inserted. */
-export const TABLES = `
+export const TABLES_SQL = `
   ${STATE_TABLE}
   INSERT INTO store VALUES (0, 0, 0, ${stateChecksum(EMPTY)});
   ${INVOCATION_TABLES}
@@ -95,4 +95,4 @@ export const TABLES = `
   PRAGMA user_version = ${STORE_VERSION};
 `;
 
-export const SCHEMA = `${TABLES} ${INVOCATION_INDEXES}`;
+export const SCHEMA_SQL = `${TABLES_SQL} ${INVOCATION_INDEXES}`;

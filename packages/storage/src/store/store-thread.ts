@@ -60,7 +60,7 @@ export class StoreThread {
   }
 
   async commit(appliedPosition: number): Promise<void> {
-    await this.#ask({ kind: "commit", appliedPosition }, "commit to");
+    await this.#request({ kind: "commit", appliedPosition }, "commit to");
   }
 
   abandon(): void {
@@ -69,21 +69,21 @@ export class StoreThread {
 
   /** Moves the write-ahead log into the database if that is due. Never rejects. */
   async settle(): Promise<void> {
-    await this.#ask({ kind: "settle" }, "commit to").catch(() => undefined);
+    await this.#request({ kind: "settle" }, "commit to").catch(() => undefined);
   }
 
-  makeRoom(): void {
+  reclaimSpace(): void {
     this.#post({ kind: "make-room" });
   }
 
   /** Starts a copy. Resolves with undefined if a query currently prevents it. */
   async beginCopy(file: number): Promise<ReplyOf<"copy">["begun"]> {
-    return ((await this.#ask({ kind: "copy", file }, "copy")) as ReplyOf<"copy">).begun;
+    return ((await this.#request({ kind: "copy", file }, "copy")) as ReplyOf<"copy">).begun;
   }
 
   /** Returns the next block of the copy, or the hash of the whole copy at the end. */
   async copyNext(): Promise<ReplyOf<"copied">["next"]> {
-    return ((await this.#ask({ kind: "copy-next" }, "copy")) as ReplyOf<"copied">).next;
+    return ((await this.#request({ kind: "copy-next" }, "copy")) as ReplyOf<"copied">).next;
   }
 
   endCopy(): void {
@@ -102,7 +102,7 @@ export class StoreThread {
     this.#worker.postMessage(request, transfer);
   }
 
-  #ask(request: StoreRequest, what: string): Promise<StoreReply> {
+  #request(request: StoreRequest, what: string): Promise<StoreReply> {
     if (this.#hasEnded) return Promise.reject(this.#failure(what, "its thread has exited"));
     const { promise, resolve, reject } = Promise.withResolvers<StoreReply>();
     this.#waiting.push({ resolve, reject, what });

@@ -14,22 +14,22 @@ import { closeSync, openSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 
-import { columnsOf as columnsIn, decodeInvocation } from "@holdfast/engine";
+import { invocationColumns as columnsIn, decodeInvocation } from "@holdfast/engine";
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { errorMessage } from "../error-message.ts";
 import { NodeDisk } from "../log/node-disk.ts";
-import { blobOf, columnsOf } from "./invocation-rows.ts";
+import { readBlob, readColumns } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
-import { asDamage, storeDamage } from "./store-damage.ts";
-import { limitSize, syncFile } from "./store-file.ts";
-import type { OldCount, OldFormat } from "./store-format.ts";
+import { toCorruptError, storeCorruptError } from "./store-damage.ts";
+import { limitFileSize, syncFile } from "./store-file.ts";
+import type { OldFormatCount, OldFormat } from "./store-format.ts";
 import { stateChecksum, type StoredGroup } from "./store-state.ts";
-import { INVOCATION_INDEXES, KEY_VALUE_TABLES, TABLES } from "./store-tables.ts";
+import { INVOCATION_INDEXES, KEY_VALUE_TABLES, TABLES_SQL } from "./store-tables.ts";
 import {
-  CHANGED,
+  CHECKSUM_MISMATCH,
   chunkDamage,
-  chunkOf,
+  describeChunk,
   isInvocationIntact,
   isRowIntact,
   pageDamage,
@@ -38,7 +38,7 @@ import {
   type FoundDamage,
 } from "./store-verification.ts";
 import { StoreCorruptError, StoreUpgradeError } from "./store.ts";
-import { keyOf, selectKey } from "./stored-key.ts";
+import { readStoredKey, selectKeySql } from "./stored-key.ts";
 
 const FILE_MODE = 0o600;
 const PROGRESS_MS = 5_000;
@@ -70,18 +70,18 @@ export async function upgradeStore(
   const failure = `Cannot upgrade the store ${path} from format ${format.version} to format ${STORE_VERSION}`;
   try {
     removeFile(next);
-    requireAlone(old, failure);
+    requireExclusive(old, failure);
     closeSync(openSync(next, "wx", FILE_MODE));
     const made = new DatabaseSync(next);
     try {
-      sortIn(made, dirname(path));
+      setSortDirectory(made, dirname(path));
       onNotice(
         `Upgrading ${path} from format ${format.version} to format ${STORE_VERSION}, which requires ${mebibytes(bytes)} of free space`,
       );
-      if (fileBytesMax !== undefined) limitSize(made, fileBytesMax);
+      if (fileBytesMax !== undefined) limitFileSize(made, fileBytesMax);
       await new Copy(old, made, { path, format, onNotice }).run();
     } finally {
-      sortIn(made, "");
+      setSortDirectory(made, "");
       made.close();
     }
     syncFile(next);
@@ -91,7 +91,7 @@ export async function upgradeStore(
     syncFile(dirname(path));
   } catch (cause) {
     removeFile(next);
-    const error = asDamage(cause, path, { table: "(pages)" });
+    const error = toCorruptError(cause, path, { table: "(pages)" });
     if (error instanceof StoreCorruptError || error instanceof StoreUpgradeError) throw error;
     throw new StoreUpgradeError(
       `${failure}: ${isFull(error) ? `the disk is full. The upgrade requires ${mebibytes(bytes)} of free space` : errorMessage(error)}`,
@@ -112,12 +112,12 @@ export function upgradedNotice(path: string): string {
  * read-only or too small, so the upgrade uses the data directory. The setting applies to all connections in the process. An
  * empty string restores the default.
  */
-function sortIn(database: DatabaseSync, directory: string): void {
+function setSortDirectory(database: DatabaseSync, directory: string): void {
   database.exec(`PRAGMA temp_store_directory = '${directory.replaceAll("'", "''")}'`);
 }
 
 /** Removes the write-ahead log and locks the file until the connection is closed. */
-function requireAlone(old: DatabaseSync, failure: string): void {
+function requireExclusive(old: DatabaseSync, failure: string): void {
   try {
     old.exec("PRAGMA wal_checkpoint(TRUNCATE)");
     const mode = old.prepare("PRAGMA journal_mode = DELETE").get()?.["journal_mode"];
@@ -159,12 +159,12 @@ class Copy {
     );
     if (damage !== undefined) throw this.#damage(damage);
     const summary = format.summaryOf(this.#old.prepare(format.selectState).all());
-    if (summary === undefined) throw this.#damage({ table: "store", what: CHANGED });
+    if (summary === undefined) throw this.#damage({ table: "store", what: CHECKSUM_MISMATCH });
 
     // An unfinished file is discarded anyway, so it needs no journal. It is synced once at the end.
     this.#made.exec(`
       PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -32000;
-      BEGIN; ${TABLES}`);
+      BEGIN; ${TABLES_SQL}`);
     await this.#copyInvocations();
     this.#requireCounts(summary);
     await this.#copyJournals();
@@ -178,10 +178,11 @@ class Copy {
     const insert = this.#made.prepare("INSERT INTO invocations VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
     await this.#each(`${this.#options.format.selectInvocations} ORDER BY i.number`, "invocations", (row) => {
       const id = String(row["id"]);
-      if (!isInvocationIntact(row)) throw this.#damage({ table: "invocations", key: id, what: CHANGED });
-      const content = blobOf(row["value"]);
+      if (!isInvocationIntact(row))
+        throw this.#damage({ table: "invocations", key: id, what: CHECKSUM_MISMATCH });
+      const content = readBlob(row["value"]);
       const { result, reason } = columnsIn(decodeInvocation(content));
-      const columns = { ...columnsOf(row), result, reason };
+      const columns = { ...readColumns(row), result, reason };
       const group = this.#count(columns);
       if (columns.completedAt !== undefined) this.#completedBytes += columns.size;
       const { key } = columns;
@@ -211,7 +212,7 @@ class Copy {
   /** Checks that the copied rows match the old store's counts, because a damaged page can hide rows. */
   #requireCounts({ counts, completedBytes }: NonNullable<ReturnType<OldFormat["summaryOf"]>>): void {
     const left = new Map<string, number>();
-    const add = (of: OldCount, sign: 1 | -1): void => {
+    const add = (of: OldFormatCount, sign: 1 | -1): void => {
       const name = `${of.service}/${of.handler}, ${of.status}`;
       left.set(name, (left.get(name) ?? 0) + sign * of.count);
     };
@@ -228,16 +229,17 @@ class Copy {
     const insert = this.#made.prepare("INSERT INTO journal VALUES (?, ?, ?)");
     await this.#each(SELECT_CHUNKS, "journal chunks", (row) => {
       const what = chunkDamage(row);
-      if (what !== undefined) throw this.#damage({ table: "journal", key: chunkOf(row), what });
+      if (what !== undefined) throw this.#damage({ table: "journal", key: describeChunk(row), what });
       insertRow(insert, row, "storage_key", "value", "checksum");
     });
   }
 
   async #copyTable(table: (typeof KEY_VALUE_TABLES)[number]): Promise<void> {
     const insert = this.#made.prepare(`INSERT INTO ${table} VALUES (?, ?, ?)`);
-    await this.#each(`SELECT ${selectKey()}, value, checksum FROM ${table} ORDER BY key`, table, (row) => {
-      if (!isRowIntact(table, row)) throw this.#damage({ table, key: keyOf(row), what: CHANGED });
-      insertRow(insert, { ...row, key: keyOf(row) }, "key", "value", "checksum");
+    await this.#each(`SELECT ${selectKeySql()}, value, checksum FROM ${table} ORDER BY key`, table, (row) => {
+      if (!isRowIntact(table, row))
+        throw this.#damage({ table, key: readStoredKey(row), what: CHECKSUM_MISMATCH });
+      insertRow(insert, { ...row, key: readStoredKey(row) }, "key", "value", "checksum");
     });
   }
 
@@ -266,7 +268,7 @@ class Copy {
   }
 
   #damage({ table, key, what }: FoundDamage): Error {
-    return storeDamage(this.#options.path, { table, ...(key === undefined ? {} : { key }) }, what);
+    return storeCorruptError(this.#options.path, { table, ...(key === undefined ? {} : { key }) }, what);
   }
 }
 

@@ -6,27 +6,27 @@
 import { DatabaseSync } from "node:sqlite";
 
 import { errorMessage } from "../error-message.ts";
-import { blobOf, columnsOf } from "./invocation-rows.ts";
-import { PLACE_BITS } from "./journal-place.ts";
+import { readBlob, readColumns } from "./invocation-rows.ts";
+import { ENTRY_INDEX_BITS } from "./journal-place.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import type { StoreFormat } from "./store-format.ts";
 import { KEY_VALUE_TABLES } from "./store-tables.ts";
-import { keyOf, selectKey } from "./stored-key.ts";
+import { readStoredKey, selectKeySql } from "./stored-key.ts";
 
 export type FoundDamage = { readonly table: string; readonly key?: string; readonly what: string };
 
-export const CHANGED = "it does not match its checksum";
+export const CHECKSUM_MISMATCH = "it does not match its checksum";
 const SELECT_SCHEMA = "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY type, name";
 /** Selects all journal chunks, with the ids of their invocations. The storage key is text, because it can exceed 2^53. */
 export const SELECT_UNORDERED_CHUNKS = `
-  SELECT CAST(place AS TEXT) AS storage_key, id, place & ${2 ** PLACE_BITS - 1} AS first, journal.value, journal.checksum
-  FROM journal LEFT JOIN invocations ON number = place >> ${PLACE_BITS}`;
+  SELECT CAST(place AS TEXT) AS storage_key, id, place & ${2 ** ENTRY_INDEX_BITS - 1} AS first, journal.value, journal.checksum
+  FROM journal LEFT JOIN invocations ON number = place >> ${ENTRY_INDEX_BITS}`;
 export const SELECT_CHUNKS = `${SELECT_UNORDERED_CHUNKS} ORDER BY place`;
 
 type Row = Readonly<Record<string, unknown>>;
 
 /** Yields all damage in the store. Stops early if SQLite cannot read any further. */
-export function* damageIn(
+export function* findDamage(
   database: DatabaseSync,
   format: StoreFormat,
 ): Generator<FoundDamage, void, undefined> {
@@ -48,7 +48,7 @@ export function schemaDamage(database: DatabaseSync, format: StoreFormat): Found
   const blank = new DatabaseSync(":memory:");
   try {
     blank.exec(format.schema);
-    if (schemaOf(database) === schemaOf(blank)) return undefined;
+    if (readSchema(database) === readSchema(blank)) return undefined;
     return { table: "sqlite_schema", what: `it does not match the schema of format ${format.version}` };
   } finally {
     blank.close();
@@ -66,7 +66,7 @@ export function* pageDamage(
   }
 }
 
-function schemaOf(database: DatabaseSync): string {
+function readSchema(database: DatabaseSync): string {
   const rows = database.prepare(SELECT_SCHEMA).all();
   return JSON.stringify(rows.map((row) => Object.values(row)));
 }
@@ -75,37 +75,39 @@ function* changedRows(
   database: DatabaseSync,
   { selectInvocations, selectState, summaryOf }: StoreFormat,
 ): Generator<FoundDamage, void, undefined> {
-  if (summaryOf(database.prepare(selectState).all()) === undefined) yield { table: "store", what: CHANGED };
+  if (summaryOf(database.prepare(selectState).all()) === undefined)
+    yield { table: "store", what: CHECKSUM_MISMATCH };
   for (const row of database.prepare(selectInvocations).iterate()) {
-    if (!isInvocationIntact(row)) yield { table: "invocations", key: String(row["id"]), what: CHANGED };
+    if (!isInvocationIntact(row))
+      yield { table: "invocations", key: String(row["id"]), what: CHECKSUM_MISMATCH };
   }
   for (const row of database.prepare(SELECT_CHUNKS).iterate()) {
     const what = chunkDamage(row);
-    if (what !== undefined) yield { table: "journal", key: chunkOf(row), what };
+    if (what !== undefined) yield { table: "journal", key: describeChunk(row), what };
   }
   for (const table of KEY_VALUE_TABLES) {
-    for (const row of database.prepare(`SELECT ${selectKey()}, value, checksum FROM ${table}`).iterate()) {
-      if (!isRowIntact(table, row)) yield { table, key: keyOf(row), what: CHANGED };
+    for (const row of database.prepare(`SELECT ${selectKeySql()}, value, checksum FROM ${table}`).iterate()) {
+      if (!isRowIntact(table, row)) yield { table, key: readStoredKey(row), what: CHECKSUM_MISMATCH };
     }
   }
 }
 
 export function isInvocationIntact(row: Row): boolean {
-  return row["checksum"] === invocationChecksum(String(row["id"]), columnsOf(row), blobOf(row["value"]));
+  return row["checksum"] === invocationChecksum(String(row["id"]), readColumns(row), readBlob(row["value"]));
 }
 
 /** Describes the damage in a row of `SELECT_CHUNKS`, or returns undefined if the row is intact. */
 export function chunkDamage(row: Row): string | undefined {
   const id = String(row["id"]);
   if (row["id"] === null) return "it does not belong to any invocation";
-  const checksum = chunkChecksum(id, Number(row["first"]), blobOf(row["value"]));
-  return row["checksum"] === checksum ? undefined : CHANGED;
+  const checksum = chunkChecksum(id, Number(row["first"]), readBlob(row["value"]));
+  return row["checksum"] === checksum ? undefined : CHECKSUM_MISMATCH;
 }
 
-export function chunkOf(row: Row): string {
+export function describeChunk(row: Row): string {
   return `${String(row["id"])}/${Number(row["first"])}`;
 }
 
 export function isRowIntact(table: (typeof KEY_VALUE_TABLES)[number], row: Row): boolean {
-  return row["checksum"] === rowChecksum(table, keyOf(row), blobOf(row["value"]));
+  return row["checksum"] === rowChecksum(table, readStoredKey(row), readBlob(row["value"]));
 }

@@ -5,7 +5,7 @@ import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 import type { WriteBlock } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
-import { asDamage } from "./store-damage.ts";
+import { toCorruptError } from "./store-damage.ts";
 import { StoreWriter } from "./store-writer.ts";
 import { StoreCorruptError, type StoreDamageReport } from "./store.ts";
 
@@ -57,7 +57,7 @@ function main(options: StoreWorkerOptions): void {
     try {
       step(opened());
     } catch (error) {
-      failure = failureOf(error, options.path);
+      failure = toFailureReply(error, options.path);
       writer?.rollback();
     }
   };
@@ -96,11 +96,11 @@ function main(options: StoreWorkerOptions): void {
         port.postMessage({ kind: "settled" } satisfies StoreReply);
         return shrinkSoon();
       case "make-room":
-        writer?.requestRoom();
+        writer?.requestShrink();
         return shrinkSoon();
       case "copy":
       case "copy-next":
-        return answerCopy(port, request, opened, options.path);
+        return handleCopy(port, request, opened, options.path);
       case "copy-end":
         writer?.endCopy();
         // Resume shrinking, which was suspended during the copy.
@@ -114,7 +114,7 @@ function main(options: StoreWorkerOptions): void {
 }
 
 /** Handles a copy request. A failed copy does not fail the commit in progress. */
-function answerCopy(
+function handleCopy(
   port: MessagePort,
   request: Extract<StoreRequest, { readonly kind: "copy" | "copy-next" }>,
   opened: () => StoreWriter,
@@ -127,7 +127,7 @@ function answerCopy(
         ? { kind: "copy", begun: opened().beginCopy(request.file) }
         : { kind: "copied", next: opened().copyNext() };
   } catch (error) {
-    reply = failureOf(error, path);
+    reply = toFailureReply(error, path);
   }
   port.postMessage(
     reply,
@@ -135,8 +135,8 @@ function answerCopy(
   );
 }
 
-function failureOf(error: unknown, path: string): Extract<StoreReply, { kind: "failed" }> {
-  const reason = asDamage(error, path, { table: "(pages)" });
+function toFailureReply(error: unknown, path: string): Extract<StoreReply, { kind: "failed" }> {
+  const reason = toCorruptError(error, path, { table: "(pages)" });
   const message = errorMessage(reason);
   return reason instanceof StoreCorruptError
     ? { kind: "failed", message, damage: reason.report }

@@ -2,16 +2,16 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 
 import type { WriteBlock } from "@holdfast/engine/packed-writes";
 
-import { chunkName, placeOf } from "./journal-place.ts";
+import { parseChunkKey, chunkKeySql } from "./journal-place.ts";
 import { unpackWrites } from "./packed-writes.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { StoreCopy } from "./store-copy.ts";
-import { storeDamage } from "./store-damage.ts";
-import { limitSize, statementsOf } from "./store-file.ts";
+import { storeCorruptError } from "./store-damage.ts";
+import { limitFileSize, statementCache } from "./store-file.ts";
 import { BUSY_TIMEOUT_MS, openForWriting } from "./store-schema.ts";
-import { SELECT_STATE, stateChecksum, stateOf, type StoredGroup } from "./store-state.ts";
+import { SELECT_STATE, stateChecksum, parseStoreState, type StoredGroup } from "./store-state.ts";
 import type { InvocationGroup, RowWrite, StoreTable } from "./store.ts";
-import { storedForm } from "./stored-value.ts";
+import { compressValue } from "./stored-value.ts";
 
 /** The size in pages (16 MiB) at which the write-ahead log is moved into the database. */
 const CHECKPOINT_PAGES = 4096;
@@ -37,13 +37,13 @@ const UPDATE_INVOCATION = `
   SET group_id = ?, key = ?, created_at = ?, modified_at = ?, duration = ?, expires_at = ?, size = ?, value = ?, checksum = ?
   WHERE number = ?`;
 const SELECT_COUNTED = "SELECT number, group_id, duration, size FROM invocations WHERE id = ?";
-const INSERT_CHUNK = `INSERT OR REPLACE INTO journal VALUES (${placeOf("?", "?")}, ?, ?)`;
+const INSERT_CHUNK = `INSERT OR REPLACE INTO journal VALUES (${chunkKeySql("?", "?")}, ?, ?)`;
 const INSERT_CHUNK_BY_ID = `
-  INSERT OR REPLACE INTO journal SELECT ${placeOf("number", "?")}, ?, ? FROM invocations WHERE id = ?`;
+  INSERT OR REPLACE INTO journal SELECT ${chunkKeySql("number", "?")}, ?, ? FROM invocations WHERE id = ?`;
 const DELETE_CHUNK = `
-  DELETE FROM journal WHERE place = (SELECT ${placeOf("number", "?")} FROM invocations WHERE id = ?)`;
+  DELETE FROM journal WHERE place = (SELECT ${chunkKeySql("number", "?")} FROM invocations WHERE id = ?)`;
 /** Deletes all chunks of an invocation, because SQLite may reuse the row's number. */
-const DELETE_JOURNAL = `DELETE FROM journal WHERE place >= ${placeOf("?1", "0")} AND place < ${placeOf("?1 + 1", "0")}`;
+const DELETE_JOURNAL = `DELETE FROM journal WHERE place >= ${chunkKeySql("?1", "0")} AND place < ${chunkKeySql("?1 + 1", "0")}`;
 const WRITE_GROUP = "INSERT OR REPLACE INTO invocation_groups VALUES (?, ?, ?, ?, ?, ?, ?, ?)";
 
 type KeyValueTable = Exclude<StoreTable, "invocations" | "journal">;
@@ -72,7 +72,7 @@ class Groups {
   }
 
   of(columns: InvocationGroup): Group {
-    return this.#byName.get(nameOf(columns)) ?? this.#add(newGroup(this.#lastId + 1, columns));
+    return this.#byName.get(groupKey(columns)) ?? this.#add(newGroup(this.#lastId + 1, columns));
   }
 
   /** Returns the groups in their stored order. */
@@ -82,19 +82,19 @@ class Groups {
 
   #add(group: Group): Group {
     this.#byId.set(group.id, group);
-    this.#byName.set(nameOf(group), group);
+    this.#byName.set(groupKey(group), group);
     this.#lastId = group.id;
     return group;
   }
 }
 
 /** Returns a group's lookup key. A lone surrogate is stored as U+FFFD, and must map to the same group when it is read back. */
-function nameOf({ service, handler, status, deployment, result, reason }: InvocationGroup): string {
+function groupKey({ service, handler, status, deployment, result, reason }: InvocationGroup): string {
   return `${service}\0${handler}\0${status}\0${deployment}\0${result}\0${reason}`.toWellFormed();
 }
 
 function newGroup(id: number, columns: InvocationGroup): Group {
-  const [service = "", handler = "", status = "", deployment = "", ...rest] = nameOf(columns).split("\0");
+  const [service = "", handler = "", status = "", deployment = "", ...rest] = groupKey(columns).split("\0");
   const [result = "", reason = ""] = rest;
   return { id, service, handler, status, deployment, result, reason, count: 0, isChanged: true };
 }
@@ -120,8 +120,8 @@ export class StoreWriter {
   constructor(path: string, fileBytesMax: number | undefined) {
     this.#path = path;
     this.#database = openForWriting(path);
-    this.#statement = statementsOf(this.#database);
-    if (fileBytesMax !== undefined) limitSize(this.#database, fileBytesMax);
+    this.#statement = statementCache(this.#database);
+    if (fileBytesMax !== undefined) limitFileSize(this.#database, fileBytesMax);
   }
 
   /** Adds rows to the transaction. If this throws, the caller must roll back the whole transaction. */
@@ -210,7 +210,7 @@ export class StoreWriter {
       isWhole = state.log === state.checkpointed;
     });
     if (!isWhole) return undefined;
-    const state = stateOf(this.#statement(SELECT_STATE).all());
+    const state = parseStoreState(this.#statement(SELECT_STATE).all());
     if (state === undefined) throw this.#damage("store");
     const pages = this.#pages("page_count");
     const pageBytes = Number(this.#statement("PRAGMA page_size").get()?.["page_size"]);
@@ -230,7 +230,7 @@ export class StoreWriter {
   }
 
   /** Makes the next steps of `shrink` return all free pages, and keep the write-ahead log short. For a nearly full disk. */
-  requestRoom(): void {
+  requestShrink(): void {
     this.#needsRoom = true;
   }
 
@@ -292,7 +292,7 @@ export class StoreWriter {
     if (this.#groups !== undefined) return this.#groups;
     this.#database.exec("BEGIN IMMEDIATE");
     // Verify the stored state first, so that damaged values never get a new checksum.
-    const state = stateOf(this.#statement(SELECT_STATE).all());
+    const state = parseStoreState(this.#statement(SELECT_STATE).all());
     if (state === undefined) throw this.#damage("store");
     this.#completedBytes = state.completedBytes;
     return (this.#groups = new Groups(state.groups));
@@ -304,23 +304,23 @@ export class StoreWriter {
   }
 
   #damage(table: string, key?: string): Error {
-    const place = { table, ...(key === undefined ? {} : { key }) };
-    return storeDamage(this.#path, place, "it does not match its checksum");
+    const location = { table, ...(key === undefined ? {} : { key }) };
+    return storeCorruptError(this.#path, location, "it does not match its checksum");
   }
 
   #writeRow(table: KeyValueTable, { key, value }: RowWrite): void {
     if (value === undefined) this.#run(`DELETE FROM ${table} WHERE key = ?`, key);
     else {
       const checksum = rowChecksum(table, key, value);
-      this.#run(`INSERT OR REPLACE INTO ${table} VALUES (?, ?, ?)`, key, storedForm(value), checksum);
+      this.#run(`INSERT OR REPLACE INTO ${table} VALUES (?, ?, ?)`, key, compressValue(value), checksum);
     }
   }
 
   #writeChunk({ key, value }: RowWrite): void {
-    const { id, first } = chunkName(key);
+    const { id, first } = parseChunkKey(key);
     const waiting = this.#chunks.get(id) ?? [];
     if (value !== undefined) {
-      waiting.push({ first, value: storedForm(value), checksum: chunkChecksum(id, first, value) });
+      waiting.push({ first, value: compressValue(value), checksum: chunkChecksum(id, first, value) });
       this.#chunks.set(id, waiting);
       return;
     }
@@ -367,7 +367,7 @@ export class StoreWriter {
       completedAt === undefined ? null : completedAt - createdAt,
       nextRemovalAt ?? null,
       size,
-      storedForm(value),
+      compressValue(value),
       invocationChecksum(id, columns, value),
     ];
     // Try to insert first. Most rows are new, because an invocation that started and completed since the last checkpoint is

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { seededRandom } from "@holdfast/testkit";
 
-import { placeOf } from "./invocation-order.ts";
+import { sortPosition } from "./invocation-order.ts";
 import type {
   CheckpointStore,
   InvocationColumns,
@@ -19,18 +19,18 @@ export interface StoreUnderTest {
   dispose(): Promise<void>;
 }
 
-type Check = (title: string, body: (place: StoreUnderTest) => Promise<void>) => void;
+type Check = (title: string, body: (fixture: StoreUnderTest) => Promise<void>) => void;
 
 /** Defines the tests that every store implementation must pass. Each test gets its own storage. */
 export function storeContract(name: string, factory: () => Promise<StoreUnderTest>): void {
   describe(`${name} keeps the store contract:`, () => {
     const check: Check = (title, body) => {
       it(title, async () => {
-        const place = await factory();
+        const fixture = await factory();
         try {
-          await body(place);
+          await body(fixture);
         } finally {
-          await place.dispose();
+          await fixture.dispose();
         }
       });
     };
@@ -42,8 +42,8 @@ export function storeContract(name: string, factory: () => Promise<StoreUnderTes
 }
 
 function checkRows(check: Check): void {
-  check("a new store is empty", async (place) => {
-    const store = await place.open();
+  check("a new store is empty", async (fixture) => {
+    const store = await fixture.open();
     assert.equal(store.appliedPosition(), 0);
     assert.equal(store.get("objects", "a"), undefined);
     assert.deepEqual(store.scan("inbox", "", "~", 10), []);
@@ -53,8 +53,8 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
-  check("the sizes of a key range are returned in pages", async (place) => {
-    const store = await place.open();
+  check("the sizes of a key range are returned in pages", async (fixture) => {
+    const store = await fixture.open();
     const keys = ["a", "b\u0000x", "b\u0000y", "b\u{1F600}", "c"];
     await store.commit(
       keys.map((key, index) => ({ table: "meta", key, value: new Uint8Array(index + 1).fill(1) })),
@@ -68,9 +68,9 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
-  check("rows of every table are read back byte for byte, even after reopening", async (place) => {
+  check("rows of every table are read back byte for byte, even after reopening", async (fixture) => {
     const tables: StoreTable[] = ["objects", "inbox", "promises", "timers", "deployments", "meta"];
-    const store = await place.open();
+    const store = await fixture.open();
     const writes = tables.flatMap((table, index): RowWrite[] => [
       { table, key: "empty", value: new Uint8Array(0) },
       { table, key: "large", value: new Uint8Array(600_000).fill(index + 1) },
@@ -85,13 +85,13 @@ function checkRows(check: Check): void {
     };
     expectAll(store);
     await store.close();
-    const reopened = await place.open();
+    const reopened = await fixture.open();
     expectAll(reopened);
     await reopened.close();
   });
 
-  check("the last write to a row wins, and a delete removes the row", async (place) => {
-    const store = await place.open();
+  check("the last write to a row wins, and a delete removes the row", async (fixture) => {
+    const store = await fixture.open();
     await store.commit([put("objects", "a", "1"), put("objects", "b", "1"), put("objects", "a", "2")], 1);
     assert.deepEqual(store.get("objects", "a"), bytes("2"));
     await store.commit([put("objects", "a", "3"), remove("objects", "b"), remove("objects", "never")], 2);
@@ -106,8 +106,8 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
-  check("journal chunks are stored per invocation", async (place) => {
-    const store = await place.open();
+  check("journal chunks are stored per invocation", async (fixture) => {
+    const store = await fixture.open();
     const chunk = (id: string, first: number, value?: string): RowWrite => ({
       table: "journal",
       key: `${id}/${String(first).padStart(9, "0")}`,
@@ -144,8 +144,8 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
-  check("a scan yields the rows of its range in order, up to its limit", async (place) => {
-    const store = await place.open();
+  check("a scan yields the rows of its range in order, up to its limit", async (fixture) => {
+    const store = await fixture.open();
     const keys = ["b/9", "a/1", "b/10", "c", "b", "b/", "b/1\u0000x", "b/1", "B/1", "b0", "b/2"];
     await store.commit(
       keys.map((key) => put("timers", key, key)),
@@ -166,8 +166,8 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
-  check("returned bytes are stable, and modifying them does not change the store", async (place) => {
-    const store = await place.open();
+  check("returned bytes are stable, and modifying them does not change the store", async (fixture) => {
+    const store = await fixture.open();
     await store.commit([put("objects", "a", "first"), put("objects", "b", "second")], 1);
     const first = store.get("objects", "a");
     const second = store.get("objects", "b");
@@ -178,8 +178,8 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
-  check("invocations are scanned by id", async (place) => {
-    const store = await place.open();
+  check("invocations are scanned by id", async (fixture) => {
+    const store = await fixture.open();
     await store.commit([row("inv_2", {}), row("inv_1", {}), row("inv_3", {})], 1);
     assert.deepEqual(
       store.scan("invocations", "inv_1", "inv_3", 10).map(([key]) => key),
@@ -190,8 +190,8 @@ function checkRows(check: Check): void {
 }
 
 function checkCommits(check: Check): void {
-  check("a commit copies the caller's bytes and leaves them usable", async (place) => {
-    const store = await place.open();
+  check("a commit copies the caller's bytes and leaves them usable", async (fixture) => {
+    const store = await fixture.open();
     const buffer = new Uint8Array(100).fill(5);
     await store.commit([{ table: "objects", key: "a", value: buffer.subarray(10, 20) }], 1);
     assert.deepEqual(store.get("objects", "a"), new Uint8Array(10).fill(5));
@@ -201,8 +201,8 @@ function checkCommits(check: Check): void {
     await store.close();
   });
 
-  check("reads see exactly the last resolved commit while another is in flight", async (place) => {
-    const store = await place.open();
+  check("reads see exactly the last resolved commit while another is in flight", async (fixture) => {
+    const store = await fixture.open();
     await store.commit([put("objects", "a", "old"), row("inv_1", { status: "running" })], 1);
     const writes: RowWrite[] = [
       put("objects", "a", "new"),
@@ -230,18 +230,18 @@ function checkCommits(check: Check): void {
     await store.close();
   });
 
-  check("a commit without rows advances the position", async (place) => {
-    const store = await place.open();
+  check("a commit without rows advances the position", async (fixture) => {
+    const store = await fixture.open();
     await store.commit([], 12);
     assert.equal(store.appliedPosition(), 12);
     await store.close();
-    const reopened = await place.open();
+    const reopened = await fixture.open();
     assert.equal(reopened.appliedPosition(), 12);
     await reopened.close();
   });
 
-  check("an invalid commit is rejected and leaves the store unchanged", async (place) => {
-    const store = await place.open();
+  check("an invalid commit is rejected and leaves the store unchanged", async (fixture) => {
+    const store = await fixture.open();
     await store.commit([put("objects", "a", "1")], 5);
     const incomplete: RowWrite = { table: "invocations", key: "inv_1", value: bytes("x") };
     await assert.rejects(store.commit([put("objects", "a", "2"), incomplete], 6), /columns are missing/);
@@ -259,8 +259,8 @@ function checkCommits(check: Check): void {
 }
 
 function checkSearch(check: Check): void {
-  check("searches with combined filters match a linear scan of the rows", async (place) => {
-    const store = await place.open();
+  check("searches with combined filters match a linear scan of the rows", async (fixture) => {
+    const store = await fixture.open();
     const rows = sampleRows();
     await store.commit(rows, 1);
     for (const [index, query] of sampleQueries().entries()) {
@@ -272,8 +272,8 @@ function checkSearch(check: Check): void {
         JSON.stringify(query),
       );
       for (const { id, columns } of found) {
-        const given = rows.find(({ key }) => key === id)?.columns;
-        assert.deepEqual(columns, given && { ...given, reason: reasonIn(query, given) });
+        const input = rows.find(({ key }) => key === id)?.columns;
+        assert.deepEqual(columns, input && { ...input, reason: reasonIn(query, input) });
       }
       // A background search builds the same statements, so a sample is enough.
       if (index % 5 !== 0) continue;
@@ -286,8 +286,8 @@ function checkSearch(check: Check): void {
     await store.close();
   });
 
-  check("counts with combined filters match a linear scan of the rows", async (place) => {
-    const store = await place.open();
+  check("counts with combined filters match a linear scan of the rows", async (fixture) => {
+    const store = await fixture.open();
     const rows = sampleRows();
     await store.commit(rows, 1);
     for (const { order, limit: _limit, idPrefix, expiredAt, ...conditions } of sampleQueries()) {
@@ -310,8 +310,8 @@ function checkSearch(check: Check): void {
   });
 
   for (const order of ORDERS) {
-    check(`pagination in ${order} order returns every row once`, async (place) => {
-      const store = await place.open();
+    check(`pagination in ${order} order returns every row once`, async (fixture) => {
+      const store = await fixture.open();
       const rows = sampleRows();
       await store.commit(rows, 1);
       const ids: string[] = [];
@@ -322,7 +322,7 @@ function checkSearch(check: Check): void {
         ids.push(...hits.map(({ id }) => id));
         const last = hits.at(-1);
         if (last === undefined) break;
-        after = placeOf(order, last.id, last.columns);
+        after = sortPosition(order, last.id, last.columns);
       }
       assert.deepEqual(ids, expectedIds(rows, { order, limit: 1000 }));
       await store.close();
@@ -331,8 +331,8 @@ function checkSearch(check: Check): void {
 }
 
 function checkCounts(check: Check): void {
-  check("counts and total completed bytes reflect every row change", async (place) => {
-    const store = await place.open();
+  check("counts and total completed bytes reflect every row change", async (fixture) => {
+    const store = await fixture.open();
     const model = new Map<string, InvocationColumns>();
     const random = seededRandom(11);
     for (let round = 1; round <= 12; round++) {
@@ -353,7 +353,7 @@ function checkCounts(check: Check): void {
       assert.equal(store.completedBytes(), completedBytesOf(model.values()));
     }
     await store.close();
-    const reopened = await place.open();
+    const reopened = await fixture.open();
     assert.deepEqual(sorted(reopened.countInvocations()), countsOf(model.values()));
     assert.equal(reopened.completedBytes(), completedBytesOf(model.values()));
     await reopened.close();

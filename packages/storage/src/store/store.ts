@@ -100,7 +100,7 @@ export type InvocationOrder =
   | `${GroupOrder} ${"asc" | "desc"}`;
 
 /** A row's position in an order. See `placeOf`. */
-export type InvocationPlace = {
+export type InvocationCursor = {
   readonly sortValue: number | string;
   readonly createdAt: number;
   readonly id: string;
@@ -109,7 +109,7 @@ export type InvocationPlace = {
 export type InvocationQuery = InvocationConditions & {
   readonly order: InvocationOrder;
   /** Only rows after this position. */
-  readonly after?: InvocationPlace;
+  readonly after?: InvocationCursor;
   readonly limit: number;
 };
 
@@ -299,7 +299,7 @@ export interface CheckpointStore {
   /** Checks the whole store at full speed in another thread, while commits continue. Absent if the store cannot be damaged. */
   verify?(signal: AbortSignal): Promise<void>;
   /** Starts returning all unused space in the file to the file system. Absent if there is no file. */
-  makeRoom?(): void;
+  reclaimSpace?(): void;
   /** Returns the sum of `size` over all completed invocations, in bytes. */
   completedBytes(): number;
   /**

@@ -10,10 +10,10 @@ import fc from "fast-check";
 
 import { inspectDataDirectory } from "../doctor.ts";
 import { SqliteStore } from "./sqlite-store.ts";
-import { PRESENT_FORMAT } from "./store-format.ts";
-import { damageIn } from "./store-verification.ts";
+import { CURRENT_FORMAT } from "./store-format.ts";
+import { findDamage } from "./store-verification.ts";
 import { StoreCorruptError } from "./store.ts";
-import { COMPRESSED_BYTES_MIN, givenForm, storedForm } from "./stored-value.ts";
+import { COMPRESSED_BYTES_MIN, decompressValue, compressValue } from "./stored-value.ts";
 
 const MIN = COMPRESSED_BYTES_MIN;
 
@@ -52,8 +52,8 @@ describe("a stored value", () => {
     fc.assert(
       fc.property(anyShape, (shape) => {
         const value = valueOf(shape);
-        const stored = storedForm(value);
-        assert.ok(Buffer.from(givenForm(stored)).equals(value));
+        const stored = compressValue(value);
+        assert.ok(Buffer.from(decompressValue(stored)).equals(value));
         assert.ok(stored.length <= value.length + (value[0] === 0xff ? 100 : 0));
       }),
       { numRuns: 200 },
@@ -62,26 +62,26 @@ describe("a stored value", () => {
 
   it("is compressed if that saves an eighth", () => {
     const text = new Uint8Array(Buffer.from(JSON.stringify({ status: "paid" }).repeat(4_000)));
-    assert.ok(storedForm(text).length < text.length / 20);
+    assert.ok(compressValue(text).length < text.length / 20);
     const random = valueOf({ size: MIN, randomPart: 1, first: 1, seed: 7 });
-    assert.equal(storedForm(random), random);
-    assert.equal(storedForm(text.subarray(0, MIN - 1)).length, MIN - 1);
+    assert.equal(compressValue(random), random);
+    assert.equal(compressValue(text.subarray(0, MIN - 1)).length, MIN - 1);
   });
 
   it("is not compressed on a Node without Zstandard, where reading a compressed one fails with the reason", (t) => {
     const value = valueOf({ size: MIN, randomPart: 0, first: 1, seed: 1 });
-    const compressed = storedForm(value);
+    const compressed = compressValue(value);
     assert.notEqual(compressed, value);
     t.mock.property(zlib, "zstdCompressSync", null as never);
-    assert.equal(storedForm(value), value);
-    assert.equal(givenForm(value), value);
-    assert.throws(() => givenForm(compressed), /Use Node 22\.15 or newer/);
+    assert.equal(compressValue(value), value);
+    assert.equal(decompressValue(value), value);
+    assert.throws(() => decompressValue(compressed), /Use Node 22\.15 or newer/);
   });
 
   it("that is damaged in its compressed form is reported by reads and by doctor", async () => {
     const dir = new TemporaryDirectory().path;
     const value = new Uint8Array(Buffer.from("0123456789".repeat(3_000)));
-    const stored = storedForm(value);
+    const stored = compressValue(value);
     {
       await using store = await SqliteStore.open({ dir });
       await store.commit([{ table: "objects", key: "a", value }], 1);
@@ -95,13 +95,13 @@ describe("a stored value", () => {
       damaged[at + index] = (damaged[at + index] ?? 0) ^ (1 << (index % 8));
       writeFileSync(path, damaged);
       const database = new DatabaseSync(path, { readOnly: true });
-      const found = [...damageIn(database, PRESENT_FORMAT)];
+      const found = [...findDamage(database, CURRENT_FORMAT)];
       database.close();
       // Some bits of the frame have no effect on the result.
       if (found.length === 0) {
         const changed = Uint8Array.from(stored);
         changed[index] = damaged[at + index] ?? 0;
-        assert.ok(Buffer.from(givenForm(changed)).equals(value), `byte ${index}`);
+        assert.ok(Buffer.from(decompressValue(changed)).equals(value), `byte ${index}`);
         continue;
       }
       assert.deepEqual(found, [{ table: "objects", key: "a", what: "it does not match its checksum" }]);

@@ -13,7 +13,7 @@ import zlib from "node:zlib";
 const MARK = 0xff;
 const HEADER_BYTES = 5;
 /** A SQL condition that is true if a value is compressed. */
-export const IS_COMPRESSED = "substr(value, 1, 1) = x'ff'";
+export const IS_COMPRESSED_SQL = "substr(value, 1, 1) = x'ff'";
 
 /** The minimum size for compression. Compressing smaller values would take longer than writing them and save few bytes. */
 export const COMPRESSED_BYTES_MIN = 16 * 1024;
@@ -32,9 +32,9 @@ const PIECE_BYTES_MIN = 64;
 const PIECE_BYTES_MAX = 1024 * 1024;
 
 /** Returns the form in which the value is written to the file. */
-export function storedForm(value: Uint8Array): Uint8Array {
+export function compressValue(value: Uint8Array): Uint8Array {
   if (!hasZstandard()) return value;
-  if (value[0] !== MARK && (value.length < COMPRESSED_BYTES_MIN || !seemsWorthIt(value))) return value;
+  if (value[0] !== MARK && (value.length < COMPRESSED_BYTES_MIN || !seemsCompressible(value))) return value;
   const frame = compress(value);
   if (value[0] !== MARK && frame.length > value.length * SHRUNK_TO_MAX) return value;
   const stored = new Uint8Array(HEADER_BYTES + frame.length);
@@ -44,7 +44,7 @@ export function storedForm(value: Uint8Array): Uint8Array {
   return stored;
 }
 
-function seemsWorthIt(value: Uint8Array): boolean {
+function seemsCompressible(value: Uint8Array): boolean {
   if (value.length < 16 * SAMPLE_BYTES) return true;
   const from = (value.length - SAMPLE_BYTES) >>> 1;
   return compress(value.subarray(from, from + SAMPLE_BYTES)).length <= SAMPLE_BYTES * SHRUNK_TO_MAX;
@@ -62,7 +62,7 @@ function compress(value: Uint8Array): Uint8Array {
  * Returns the original value. All readers of the file use this: the store, queries and doctor. A value that cannot be
  * decompressed is returned as is, and the reader's checksum comparison then detects the damage.
  */
-export function givenForm(stored: Uint8Array): Uint8Array {
+export function decompressValue(stored: Uint8Array): Uint8Array {
   if (stored[0] !== MARK || stored.length < HEADER_BYTES) return stored;
   if (!hasZstandard()) {
     throw new Error(

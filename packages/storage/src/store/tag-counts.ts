@@ -1,7 +1,7 @@
 /** Counts invocations by the values of their tags. Tags have no column in the store, so they are read from the rows. */
 
 import { decodeInvocation } from "@holdfast/engine";
-import { hasTags, tagOf, type Tags, type TagValues } from "@holdfast/engine";
+import { hasTags, getTag, type Tags, type TagValues } from "@holdfast/engine";
 
 import type { TagCounts, TagQuery } from "./store.ts";
 
@@ -12,11 +12,11 @@ import type { TagCounts, TagQuery } from "./store.ts";
 const VALUES_MAX = 1_000;
 
 /** Returns the strings that the row of an invocation with these tags must contain. */
-export function textsOfTags(tags: Tags = {}): string[] {
+export function tagSearchStrings(tags: Tags = {}): string[] {
   return Object.entries(tags).map(([name, value]) => `${JSON.stringify(name)}:${JSON.stringify(value)}`);
 }
 
-export class TagTally {
+export class TagValueCounter {
   readonly #values = new Map<string | undefined, { count: number; oldest: number }>();
   #total = 0;
 
@@ -32,7 +32,7 @@ export class TagTally {
   /** Counts a stored row if it has the query's tags. */
   addRow({ name, tags = {} }: TagQuery, stored: Uint8Array): void {
     const { extras, createdAt } = decodeInvocation(stored);
-    if (hasTags(extras?.tags, tags)) this.add(tagOf(extras?.tags, name), createdAt);
+    if (hasTags(extras?.tags, tags)) this.add(getTag(extras?.tags, name), createdAt);
   }
 
   top(valuesMax: number): TagValues {

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { axisTicks } from "./axis-ticks.ts";
-import { valueText } from "./chart-spec.ts";
+import { formatChartValue } from "./chart-spec.ts";
 
 const labels = (quantity, values) =>
   axisTicks(quantity, values)
-    .values.map((value) => valueText({ quantity }, value))
+    .values.map((value) => formatChartValue({ quantity }, value))
     .join(", ");
 
 test("ticks are round in the unit that is shown", () => {

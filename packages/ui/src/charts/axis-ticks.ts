@@ -2,9 +2,9 @@
 import { DAY, HOUR, MINUTE, SECOND } from "@holdfast/protocol";
 
 /** The kind of value on an axis. A duration is in milliseconds, and a share is between 0 and 1. */
-export type Quantity = "rate" | "count" | "share" | "duration" | "bytes";
+export type AxisQuantity = "rate" | "count" | "share" | "duration" | "bytes";
 
-export type Ticks = { readonly values: readonly number[]; readonly isLogarithmic: boolean };
+export type AxisTicks = { readonly values: readonly number[]; readonly isLogarithmic: boolean };
 
 const STEPS_MAX = 4;
 /** A duration axis is logarithmic if the largest value exceeds the smallest by this factor. */
@@ -46,18 +46,18 @@ function roundNumber(value: number): number {
 }
 
 /** Returns ascending ticks that enclose all values. A linear axis starts at zero. */
-export function axisTicks(quantity: Quantity, values: readonly number[]): Ticks {
+export function axisTicks(quantity: AxisQuantity, values: readonly number[]): AxisTicks {
   const max = Math.max(0, ...values);
   const min = Math.max(1, Math.min(...values));
   if (quantity === "duration" && max > LOGARITHMIC_FROM * min)
     return { values: decadesAround(Math.min(...values), max), isLogarithmic: true };
-  const step = stepOf(quantity, max);
+  const step = tickStep(quantity, max);
   // The tolerance keeps a rounding error from adding a step.
   const steps = Math.max(1, Math.ceil(max / step - 1e-9));
   return { values: Array.from({ length: steps + 1 }, (_, index) => index * step), isLogarithmic: false };
 }
 
-function stepOf(quantity: Quantity, max: number): number {
+function tickStep(quantity: AxisQuantity, max: number): number {
   const least = max / STEPS_MAX;
   switch (quantity) {
     case "duration":

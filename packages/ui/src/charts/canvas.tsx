@@ -5,13 +5,13 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 
 import { useTheme } from "../layout/theme.tsx";
-import { shownClock, shownDay } from "../text/shown-time.ts";
+import { formatClock, formatDay } from "../text/shown-time.ts";
 import { axisTicks } from "./axis-ticks.ts";
-import { valueText, type ChartLine, type ChartSpec } from "./chart-spec.ts";
-import { intervalCount, unfinishedShare, type Intervals, type Values } from "./intervals.ts";
+import { formatChartValue, type ChartLine, type ChartSpec } from "./chart-spec.ts";
+import { intervalCount, unfinishedShare, type Intervals, type IntervalValues } from "./intervals.ts";
 
 /** The space around the plot area, in pixels. */
-export const INSET = { top: 20, right: 8, bottom: 24, left: 62 } as const;
+export const PLOT_INSET = { top: 20, right: 8, bottom: 24, left: 62 } as const;
 
 type CanvasProps = {
   readonly spec: ChartSpec;
@@ -20,7 +20,7 @@ type CanvasProps = {
   readonly width: number;
 };
 
-export function Canvas({ spec, intervals, width }: CanvasProps): JSX.Element {
+export function ChartCanvas({ spec, intervals, width }: CanvasProps): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const theme = useTheme();
   const { from, to, stepMs } = intervals;
@@ -33,7 +33,7 @@ export function Canvas({ spec, intervals, width }: CanvasProps): JSX.Element {
 }
 
 /** Resolves a CSS variable to "rgb(…)", because a canvas cannot use variables. */
-function colorOf(box: HTMLElement, variable: string): string {
+function resolveColor(box: HTMLElement, variable: string): string {
   box.style.color = `var(--${variable})`;
   return getComputedStyle(box).color;
 }
@@ -48,7 +48,7 @@ function draw(box: HTMLElement, spec: ChartSpec, intervals: Intervals): uPlot {
   );
   const [low = 0, high = 1] = [ticks.values[0], ticks.values.at(-1)];
   const axis = {
-    stroke: colorOf(box, "soft"),
+    stroke: resolveColor(box, "soft"),
     font: `11px ${getComputedStyle(box).fontFamily}`,
     ticks: { show: false },
     gap: 6,
@@ -56,12 +56,12 @@ function draw(box: HTMLElement, spec: ChartSpec, intervals: Intervals): uPlot {
   // The first line is the most important one, so it is drawn last.
   const parts = lines
     .toReversed()
-    .flatMap((line) => partsOf(line, colorOf(box, strokeOf(line)), unfinishedShare(intervals) > 0));
+    .flatMap((line) => splitLine(line, resolveColor(box, strokeColor(line)), unfinishedShare(intervals) > 0));
   const options: uPlot.Options = {
     width: box.clientWidth,
     height: box.clientHeight,
     ms: 1,
-    padding: [INSET.top, INSET.right, 0, 0],
+    padding: [PLOT_INSET.top, PLOT_INSET.right, 0, 0],
     legend: { show: false },
     cursor: { show: false },
     scales: {
@@ -69,14 +69,14 @@ function draw(box: HTMLElement, spec: ChartSpec, intervals: Intervals): uPlot {
       y: { range: () => [low, high], ...(ticks.isLogarithmic ? { distr: 3 } : {}) },
     },
     axes: [
-      { ...axis, size: INSET.bottom, space: 64, grid: { show: false }, values: timeLabels },
+      { ...axis, size: PLOT_INSET.bottom, space: 64, grid: { show: false }, values: timeLabels },
       {
         ...axis,
-        size: INSET.left,
-        grid: { stroke: colorOf(box, "line"), width: 1 },
+        size: PLOT_INSET.left,
+        grid: { stroke: resolveColor(box, "line"), width: 1 },
         splits: () => [...ticks.values],
         filter: (_, values) => values,
-        values: (_, values) => values.map((value) => (value === 0 ? "0" : valueText(spec, value))),
+        values: (_, values) => values.map((value) => (value === 0 ? "0" : formatChartValue(spec, value))),
       },
     ],
     series: [{}, ...parts.map(({ series }) => series)],
@@ -89,15 +89,19 @@ function draw(box: HTMLElement, spec: ChartSpec, intervals: Intervals): uPlot {
   return new uPlot(options, [times, ...data], box);
 }
 
-type Part = { readonly series: uPlot.Series; readonly values: Values };
+type Segment = { readonly series: uPlot.Series; readonly values: IntervalValues };
 
 /** A line that is zero throughout is gray, so that the absence of failures is not red. */
-function strokeOf({ color, values }: ChartLine): string {
+function strokeColor({ color, values }: ChartLine): string {
   return color !== "blue" && values.every((value = 0) => value === 0) ? "chart-gray" : `chart-${color}`;
 }
 
 /** Splits a line into a solid part and, if the last interval is unfinished, a dashed segment that leads to it. */
-function partsOf({ values, isFilled }: ChartLine, stroke: string, isUnfinished: boolean): readonly Part[] {
+function splitLine(
+  { values, isFilled }: ChartLine,
+  stroke: string,
+  isUnfinished: boolean,
+): readonly Segment[] {
   const last = values.length - 1;
   const fill = isFilled === true ? { fill: stroke.replace(/^rgb\((.*)\)$/, "rgba($1, 0.12)") } : {};
   // A line ends at an interval without a value. A dot shows the value at each such end, and a value that has no neighbors.
@@ -126,11 +130,11 @@ const LABEL_REACH = 22;
 
 function timeLabels(plot: uPlot, times: number[], _axis: number, _space: number, stepMs: number): string[] {
   const { min = 0, max = 1 } = plot.scales["x"] ?? {};
-  const msPerPixel = (max - min) / (plot.width - INSET.left - INSET.right);
+  const msPerPixel = (max - min) / (plot.width - PLOT_INSET.left - PLOT_INSET.right);
   return times.map((time) => {
     // The edge of the canvas would cut off this label.
-    if ((max - time) / msPerPixel + INSET.right < LABEL_REACH) return "";
-    const clock = shownClock(time, stepMs < MINUTE);
-    return stepMs >= DAY || clock === "00:00" ? shownDay(time) : clock;
+    if ((max - time) / msPerPixel + PLOT_INSET.right < LABEL_REACH) return "";
+    const clock = formatClock(time, stepMs < MINUTE);
+    return stepMs >= DAY || clock === "00:00" ? formatDay(time) : clock;
   });
 }

@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { PHONE, useMedia } from "../layout/use-media.ts";
+import { PHONE_MEDIA_QUERY, useMediaQuery } from "../layout/use-media.ts";
 import type { ChartMarker, ChartSpec } from "./chart-spec.ts";
 import { Chart, ChartSummary } from "./chart.tsx";
 import { intervalCount, type Intervals } from "./intervals.ts";
@@ -24,7 +24,7 @@ export function ChartGroup({
 }: ChartGroupProps): JSX.Element {
   const [pointed, setPointed] = useState<number>();
   const [selected, setSelected] = useState(0);
-  const showsTiles = useMedia(PHONE) && hasTiles && charts.length > 1;
+  const showsTiles = useMediaQuery(PHONE_MEDIA_QUERY) && hasTiles && charts.length > 1;
   const cursor = pointed !== undefined && pointed < intervalCount(intervals) ? pointed : undefined;
   const common = { intervals, markers, cursor, onCursor: setPointed, onZoom: zoomTo };
   return (

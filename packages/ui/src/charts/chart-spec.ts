@@ -1,25 +1,25 @@
 /** The description of a chart, which the pages build from their data. */
-import { shownBytes } from "@holdfast/protocol";
+import { formatBytes } from "@holdfast/protocol";
 
-import type { Tone } from "../components/state-mark.tsx";
+import type { StatusTone } from "../components/state-mark.tsx";
 import { compactNumber, compactPercent } from "../text/compact.ts";
-import { shownDuration } from "../text/shown-time.ts";
-import type { Quantity } from "./axis-ticks.ts";
-import type { Values } from "./intervals.ts";
+import { formatElapsed } from "../text/shown-time.ts";
+import type { AxisQuantity } from "./axis-ticks.ts";
+import type { IntervalValues } from "./intervals.ts";
 
 export type ChartColor = "blue" | "amber" | "red" | "violet" | "gray";
 
 export type ChartLine = {
   readonly name: string;
   readonly color: ChartColor;
-  readonly values: Values;
+  readonly values: IntervalValues;
   /** If true, the area under the line is shaded. */
   readonly isFilled?: boolean;
 };
 
 export type ChartSpec = {
   readonly title: string;
-  readonly quantity: Quantity;
+  readonly quantity: AxisQuantity;
   /** A suffix for the values on the axis and in the tooltip, such as "/min". */
   readonly unit?: string;
   readonly lines: readonly ChartLine[];
@@ -28,7 +28,7 @@ export type ChartSpec = {
   /** The unit or the meaning of the figure, such as "per minute". */
   readonly caption: string;
   /** The color of the figure, if it needs attention. */
-  readonly tone?: Tone | undefined;
+  readonly tone?: StatusTone | undefined;
   /** A link to the details behind the chart. */
   readonly link?: { readonly name: string; readonly href: string };
 };
@@ -36,19 +36,19 @@ export type ChartSpec = {
 /** A named point in time, such as a release. */
 export type ChartMarker = { readonly at: number; readonly name: string };
 
-const FORMATS: Readonly<Record<Quantity, (value: number) => string>> = {
+const FORMATS: Readonly<Record<AxisQuantity, (value: number) => string>> = {
   rate: compactNumber,
   count: compactNumber,
   share: compactPercent,
-  duration: shownDuration,
-  bytes: (value) => shownBytes(Math.round(value)),
+  duration: formatElapsed,
+  bytes: (value) => formatBytes(Math.round(value)),
 };
 
-export function valueText({ quantity, unit = "" }: ChartSpec, value: number): string {
+export function formatChartValue({ quantity, unit = "" }: ChartSpec, value: number): string {
   return `${FORMATS[quantity](value)}${unit}`;
 }
 
 /** Returns the color of a failure rate: amber from 1%, and red from 5%. */
-export function failureTone(share = 0): Tone | undefined {
+export function failureRateColor(share = 0): StatusTone | undefined {
   return share >= 0.05 ? "stop" : share >= 0.01 ? "retry" : undefined;
 }

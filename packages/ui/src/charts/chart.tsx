@@ -1,13 +1,13 @@
 /** A time series chart with a summary, a legend, named markers and a tooltip. */
-import { shownLine } from "@holdfast/protocol";
+import { formatLine } from "@holdfast/protocol";
 import type { JSX, RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { Icon } from "../components/icon.tsx";
-import { Name } from "../components/name.tsx";
-import { shownSpan } from "../text/shown-time.ts";
-import { Canvas, INSET } from "./canvas.tsx";
-import { valueText, type ChartMarker, type ChartSpec } from "./chart-spec.ts";
+import { UserText } from "../components/name.tsx";
+import { formatTimeRange } from "../text/shown-time.ts";
+import { ChartCanvas, PLOT_INSET } from "./canvas.tsx";
+import { formatChartValue, type ChartMarker, type ChartSpec } from "./chart-spec.ts";
 import { intervalCount, unfinishedShare, type Intervals } from "./intervals.ts";
 import { markerLabels, type PlacedMarker } from "./marker-labels.ts";
 import { useCursor, type CursorProps } from "./use-cursor.ts";
@@ -22,9 +22,9 @@ export function Chart(props: ChartProps): JSX.Element {
   const count = intervalCount(intervals);
   const percent = (index: number): string => `${(index / count) * 100}%`;
   const reading = readingAt(props, cursor ?? count - 1);
-  const { top, right, bottom, left } = INSET;
+  const { top, right, bottom, left } = PLOT_INSET;
   return (
-    <figure class="chart" aria-label={shownLine(title)}>
+    <figure class="chart" aria-label={formatLine(title)}>
       <div class="chart-head">
         <ChartSummary spec={spec} />
         {link !== undefined && (
@@ -34,17 +34,17 @@ export function Chart(props: ChartProps): JSX.Element {
         )}
       </div>
       <div class="chart-body" ref={body}>
-        <Canvas spec={spec} intervals={intervals} width={width} />
+        <ChartCanvas spec={spec} intervals={intervals} width={width} />
         <div
           class="plot-area"
           style={{ inset: `${top}px ${right}px ${bottom}px ${left}px` }}
           role="slider"
           tabIndex={0}
-          aria-label={shownLine(title)}
+          aria-label={formatLine(title)}
           aria-valuemin={0}
           aria-valuemax={count - 1}
           aria-valuenow={cursor ?? count - 1}
-          aria-valuetext={spokenText(reading)}
+          aria-valuetext={screenReaderText(reading)}
           {...handlers}
         >
           <Markers placed={markerLabels(intervals, markers, width - left - right)} />
@@ -79,7 +79,7 @@ export function ChartSummary({
 }): JSX.Element {
   return (
     <span class="chart-summary">
-      <Name>{title}</Name> <b class={tone}>{figure}</b> <small>{caption}</small>
+      <UserText>{title}</UserText> <b class={tone}>{figure}</b> <small>{caption}</small>
     </span>
   );
 }
@@ -105,7 +105,7 @@ function Markers({ placed }: { readonly placed: readonly PlacedMarker[] }): JSX.
         <i key={index} class="marker" style={{ left: `${x}px` }}>
           {label !== undefined && (
             <span class={side} style={{ maxWidth: `${room}px` }}>
-              <Name>{label}</Name>
+              <UserText>{label}</UserText>
             </span>
           )}
         </i>
@@ -128,10 +128,10 @@ function readingAt({ spec, intervals, markers }: ChartProps, index: number): Rea
   const to = from + intervals.stepMs;
   const names = markers.filter(({ at }) => at >= from && at < to).map(({ name }) => name);
   return {
-    time: shownSpan(from, to, Date.now()),
+    time: formatTimeRange(from, to, Date.now()),
     values: spec.lines.map(({ name, color, values }) => {
       const value = values[index];
-      return { name, color, text: value === undefined ? "no data" : valueText(spec, value) };
+      return { name, color, text: value === undefined ? "no data" : formatChartValue(spec, value) };
     }),
     notes: [
       ...names.slice(0, MARKERS_NAMED_MAX),
@@ -147,8 +147,10 @@ function isUnfinished(intervals: Intervals, index: number): boolean {
   return index === intervalCount(intervals) - 1 && unfinishedShare(intervals) > 0;
 }
 
-function spokenText({ time, values, notes }: Reading): string {
-  return shownLine(`${time}: ${[...values.map(({ name, text }) => `${name} ${text}`), ...notes].join(", ")}`);
+function screenReaderText({ time, values, notes }: Reading): string {
+  return formatLine(
+    `${time}: ${[...values.map(({ name, text }) => `${name} ${text}`), ...notes].join(", ")}`,
+  );
 }
 
 /** @param share The position of the cursor, from 0 to 1. The tooltip appears on the side that has more room. */
@@ -156,7 +158,7 @@ function Tooltip({ reading, share }: { readonly reading: Reading; readonly share
   const style =
     share < 0.5
       ? { left: `min(${share * 100}% + 12px, 100% - var(--width))` }
-      : { right: `min(${(1 - share) * 100}% + 12px, 100% + ${INSET.left}px - var(--width))` };
+      : { right: `min(${(1 - share) * 100}% + 12px, 100% + ${PLOT_INSET.left}px - var(--width))` };
   return (
     <div class="tooltip" style={style} aria-hidden="true">
       <time>{reading.time}</time>
@@ -167,7 +169,7 @@ function Tooltip({ reading, share }: { readonly reading: Reading; readonly share
       ))}
       {reading.notes.map((note, index) => (
         <small key={index}>
-          <Name>{note}</Name>
+          <UserText>{note}</UserText>
         </small>
       ))}
     </div>

@@ -5,7 +5,7 @@ import { HOUR, MINUTE, SECOND } from "@holdfast/protocol";
 export type Intervals = { readonly from: number; readonly to: number; readonly stepMs: number };
 
 /** One value for each interval. A value is undefined if it is unknown. */
-export type Values = ReadonlyArray<number | undefined>;
+export type IntervalValues = ReadonlyArray<number | undefined>;
 
 export function intervalCount({ from, to, stepMs }: Intervals): number {
   return Math.max(1, Math.ceil((to - from) / stepMs));
@@ -18,10 +18,10 @@ export function unfinishedShare(intervals: Intervals): number {
 }
 
 /** Assigns each point to its interval. The values of points in the same interval are added. */
-export function valuesOf(
+export function bucketPoints(
   intervals: Intervals,
   points: Iterable<readonly [at: number, value: number | undefined, ...unknown[]]>,
-): Values {
+): IntervalValues {
   const values = Array.from<number | undefined>({ length: intervalCount(intervals) });
   for (const [at, value] of points) {
     // A point that starts exactly at `to` belongs to no interval yet.
@@ -36,17 +36,17 @@ export function valuesOf(
  * Returns a count for each interval. The part of the last interval that has not happened yet is assumed to have the rate of
  * the previous interval, so that steady traffic does not appear to drop.
  */
-export function estimatedCounts(intervals: Intervals, counts: Values): readonly number[] {
+export function estimatedCounts(intervals: Intervals, counts: IntervalValues): readonly number[] {
   const expected = (counts.at(-2) ?? 0) * unfinishedShare(intervals);
   return counts.map((count = 0, index) => (index === counts.length - 1 ? count + expected : count));
 }
 
-export function totalOf(values: Values): number {
+export function sumValues(values: IntervalValues): number {
   return values.reduce<number>((total, value = 0) => total + value, 0);
 }
 
 /** Divides each part by its whole. The share is unknown in an interval whose whole is zero. */
-export function sharesOf(parts: Values, wholes: Values): Values {
+export function toRatios(parts: IntervalValues, wholes: IntervalValues): IntervalValues {
   return wholes.map((whole = 0, index) => (whole === 0 ? undefined : (parts[index] ?? 0) / whole));
 }
 
@@ -59,11 +59,11 @@ const RATE_UNITS: readonly RateUnit[] = [
 ];
 
 /** Returns the shortest unit of time in which at least one event happens on average, up to an hour. */
-export function rateUnitOf({ from, to }: Intervals, total: number): RateUnit {
+export function chooseRateUnit({ from, to }: Intervals, total: number): RateUnit {
   return RATE_UNITS.find(({ ms }) => total * ms >= to - from) ?? PER_HOUR;
 }
 
 /** Converts counts per interval to rates. */
-export function ratesOf(intervals: Intervals, counts: Values, unit: RateUnit): Values {
+export function toRates(intervals: Intervals, counts: IntervalValues, unit: RateUnit): IntervalValues {
   return estimatedCounts(intervals, counts).map((count) => (count * unit.ms) / intervals.stepMs);
 }

@@ -37,19 +37,19 @@ export function markerLabels(
   width: number,
 ): readonly PlacedMarker[] {
   const length = intervalCount(intervals) * intervals.stepMs;
-  const shown = markers
+  const visible = markers
     .map(({ at, name }) => ({ x: ((at - intervals.from) / length) * width, name }))
     .filter(({ x }) => x >= 0 && x <= width)
     .toSorted((a, b) => a.x - b.x)
     .toReversed();
   const groups: Group[] = [];
-  for (const { x, name } of shown) {
+  for (const { x, name } of visible) {
     const newer = groups.at(-1);
     const limit = newer === undefined ? width : newer.side === "after" ? newer.x : newer.x - newer.room;
-    const room = Math.min(width / 2, pixelsOf(name));
+    const room = Math.min(width / 2, labelWidth(name));
     const side = x + room <= limit ? "after" : x <= limit && x >= room ? "before" : undefined;
     if (side !== undefined) groups.push({ x, label: name, names: [name], side, room, limit, others: [] });
-    else if (newer !== undefined) groups[groups.length - 1] = joined(newer, x, name, width);
+    else if (newer !== undefined) groups[groups.length - 1] = addToGroup(newer, x, name, width);
   }
   return groups.flatMap(({ x, label, side, room, others }) => [
     { x, label, side, room },
@@ -57,14 +57,20 @@ export function markerLabels(
   ]);
 }
 
-function pixelsOf(label: string): number {
+function labelWidth(label: string): number {
   return label.length * CHARACTER_PIXELS + PADDING_PIXELS;
 }
 
 /** Adds an older marker to a group. If the names do not all fit, the label counts them, and the tooltip names them. */
-function joined(group: Group, x: number, name: string, width: number): Group {
+function addToGroup(group: Group, x: number, name: string, width: number): Group {
   const names = [name, ...group.names];
   const available = Math.min(width / 2, group.side === "after" ? group.limit - group.x : group.x);
-  const label = pixelsOf(names.join(", ")) <= available ? names.join(", ") : `${names.length} changes`;
-  return { ...group, label, names, room: Math.min(pixelsOf(label), available), others: [...group.others, x] };
+  const label = labelWidth(names.join(", ")) <= available ? names.join(", ") : `${names.length} changes`;
+  return {
+    ...group,
+    label,
+    names,
+    room: Math.min(labelWidth(label), available),
+    others: [...group.others, x],
+  };
 }

@@ -3,32 +3,32 @@ import { MINUTE, parseDuration, SECOND } from "@holdfast/protocol";
 import type { ComponentChildren, JSX } from "preact";
 
 import { Icon } from "../components/icon.tsx";
-import { linkTo, placeOf, type Place } from "../layout/place.ts";
-import { shownSpan } from "../text/shown-time.ts";
+import { linkTo, parseRoute, type Route } from "../layout/place.ts";
+import { formatTimeRange } from "../text/shown-time.ts";
 
-export const PRESETS = ["15m", "1h", "6h", "24h", "7d", "30d"] as const;
-export type Preset = (typeof PRESETS)[number];
+export const RANGE_PRESETS = ["15m", "1h", "6h", "24h", "7d", "30d"] as const;
+export type RangePreset = (typeof RANGE_PRESETS)[number];
 
-export type TimeRange = { readonly last: Preset } | { readonly from: number; readonly to: number };
+export type TimeRange = { readonly last: RangePreset } | { readonly from: number; readonly to: number };
 
 /** The latest time that a `Date` can represent. */
 const TIME_MAX = 8.64e15;
 
 /** Reads the range from a URL query. An invalid range yields the fallback, which the picker then shows as selected. */
-export function timeRangeOf(query: Place["query"], fallback: Preset): TimeRange {
+export function parseTimeRange(query: Route["query"], fallback: RangePreset): TimeRange {
   const [from, to] = [Number(query["from"]), Number(query["to"])];
   if (Number.isInteger(from) && Number.isInteger(to) && from > 0 && from < to && to < TIME_MAX)
     return { from, to };
-  return { last: PRESETS.find((preset) => preset === query["last"]) ?? fallback };
+  return { last: RANGE_PRESETS.find((preset) => preset === query["last"]) ?? fallback };
 }
 
 /** Returns the URL query for a range. */
-export function queryOf(range: TimeRange): Readonly<Record<string, string>> {
+export function rangeToQuery(range: TimeRange): Readonly<Record<string, string>> {
   return "last" in range ? range : { from: String(range.from), to: String(range.to) };
 }
 
 /** Returns the length of a range in milliseconds. */
-export function lengthOf(range: TimeRange): number {
+export function rangeLengthMs(range: TimeRange): number {
   return "last" in range ? (parseDuration(range.last) ?? 0) : range.to - range.from;
 }
 
@@ -36,31 +36,31 @@ export function lengthOf(range: TimeRange): number {
  * Returns how often the data of a range is fetched again, or undefined if the range has ended. A longer range changes more
  * slowly and costs the server more.
  */
-export function refreshMsOf(range: TimeRange): number | undefined {
+export function refreshIntervalMs(range: TimeRange): number | undefined {
   if ("to" in range && range.to < Date.now()) return undefined;
-  return Math.min(5 * MINUTE, Math.max(10 * SECOND, lengthOf(range) / 1_000));
+  return Math.min(5 * MINUTE, Math.max(10 * SECOND, rangeLengthMs(range) / 1_000));
 }
 
 /** Returns a link to the current page with a different range. */
-function linkWith(range: Readonly<Record<string, string | undefined>>): string {
-  const { path, query } = placeOf(location.hash);
+function rangeLink(range: Readonly<Record<string, string | undefined>>): string {
+  const { path, query } = parseRoute(location.hash);
   return linkTo(path, { ...query, from: undefined, to: undefined, ...range });
 }
 
 /** Shows a fixed range. The URL keeps `last`, so that resetting the zoom returns to it. */
 export function zoomTo(from: number, to: number): void {
-  location.hash = linkWith({ from: String(from), to: String(to) });
+  location.hash = rangeLink({ from: String(from), to: String(to) });
 }
 
-type PickerProps = { readonly range: TimeRange; readonly presets?: readonly Preset[] };
+type PickerProps = { readonly range: TimeRange; readonly presets?: readonly RangePreset[] };
 
-export function TimeRangePicker({ range, presets = PRESETS }: PickerProps): JSX.Element {
+export function TimeRangePicker({ range, presets = RANGE_PRESETS }: PickerProps): JSX.Element {
   return (
     <ul class="segments" aria-label="Time range">
       {presets.map((last) => (
         <li key={last}>
           <a
-            href={linkWith({ last })}
+            href={rangeLink({ last })}
             aria-current={"last" in range && range.last === last ? "true" : undefined}
           >
             {last}
@@ -83,10 +83,10 @@ export function ZoomBar({ range, children }: ZoomBarProps): JSX.Element | null {
   return (
     <div class="zoom-bar" role="group" aria-label="Selected range">
       <b>
-        <Icon name="clock" /> {shownSpan(range.from, range.to, Date.now())}
+        <Icon name="clock" /> {formatTimeRange(range.from, range.to, Date.now())}
       </b>
       {children}
-      <a class="button" href={linkWith({})}>
+      <a class="button" href={rangeLink({})}>
         Reset zoom
       </a>
     </div>

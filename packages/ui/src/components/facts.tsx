@@ -1,13 +1,13 @@
 import type { ComponentChildren, JSX } from "preact";
 
-export type Fact = readonly [name: string, value: ComponentChildren];
+export type DetailRow = readonly [name: string, value: ComponentChildren];
 
 /** Shows a list of names and values. Facts without a value are omitted. */
-export function Facts({ facts }: { readonly facts: readonly Fact[] }): JSX.Element {
-  const given = facts.filter(([, value]) => value !== undefined);
+export function DetailList({ facts }: { readonly facts: readonly DetailRow[] }): JSX.Element {
+  const provided = facts.filter(([, value]) => value !== undefined);
   return (
     <dl class="fact-grid">
-      {given.map(([name, value]) => (
+      {provided.map(([name, value]) => (
         <div key={name}>
           <dt>{name}</dt>
           <dd>{value}</dd>

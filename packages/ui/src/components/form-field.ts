@@ -1,5 +1,5 @@
 /** Returns the value of a field of the form in which the event occurred. Text that the user has entered is trimmed. */
-export function fieldOf(event: Event, name: string): string {
+export function fieldValue(event: Event, name: string): string {
   const form = (event.target as Element).closest("form") ?? undefined;
   const value = new FormData(form).get(name);
   if (typeof value !== "string") return "";

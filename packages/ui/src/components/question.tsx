@@ -3,11 +3,11 @@ import type { ComponentChildren, JSX } from "preact";
 import { useId } from "preact/hooks";
 
 import { Dialog, DismissButton } from "./dialog.tsx";
-import { fieldOf } from "./form-field.ts";
+import { fieldValue } from "./form-field.ts";
 import { Form } from "./form.tsx";
 import { REASON_FIELD, ReasonField } from "./reason-field.tsx";
 
-type QuestionProps = {
+type ConfirmDialogProps = {
   readonly title: string;
   readonly yes: string;
   readonly no: string;
@@ -21,18 +21,18 @@ type QuestionProps = {
   readonly children: ComponentChildren;
 };
 
-export function Question(props: QuestionProps): JSX.Element {
+export function ConfirmDialog(props: ConfirmDialogProps): JSX.Element {
   const { title, yes, no, isFinal = false, isPossible = true, takesReason = false } = props;
   const { onYes, onEnd, children } = props;
   const heading = useId();
-  const answer = (event: SubmitEvent): void => {
-    const reason = fieldOf(event, REASON_FIELD);
+  const submit = (event: SubmitEvent): void => {
+    const reason = fieldValue(event, REASON_FIELD);
     onYes(reason === "" ? undefined : reason);
     onEnd();
   };
   return (
     <Dialog isFinal={isFinal} aria-labelledby={heading} onClose={onEnd}>
-      <Form onSubmit={answer}>
+      <Form onSubmit={submit}>
         <h2 id={heading}>{title}</h2>
         {children}
         {takesReason && <ReasonField />}

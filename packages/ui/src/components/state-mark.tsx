@@ -6,7 +6,7 @@ import type { JSX } from "preact";
 
 import { Icon, type IconName } from "./icon.tsx";
 
-export type Tone = "ok" | "run" | "retry" | "stop" | "ask" | "calm";
+export type StatusTone = "ok" | "run" | "retry" | "stop" | "ask" | "calm";
 
 const MARKS = {
   done: ["check", "ok"],
@@ -25,20 +25,20 @@ const MARKS = {
   stopped: ["stop", "calm"],
   cancelled: ["ban", "calm"],
   note: ["info", "calm"],
-} as const satisfies Record<string, readonly [IconName, Tone]>;
+} as const satisfies Record<string, readonly [IconName, StatusTone]>;
 
-export type Mark = keyof typeof MARKS;
-export type State = { readonly word: string; readonly mark: Mark };
+export type StatusIconName = keyof typeof MARKS;
+export type BadgeState = { readonly word: string; readonly mark: StatusIconName };
 
-export function StateMark({ mark }: { readonly mark: Mark }): JSX.Element {
+export function StatusIcon({ mark }: { readonly mark: StatusIconName }): JSX.Element {
   const [icon, tone] = MARKS[mark];
   return <Icon name={icon} class={`mark ${tone}`} />;
 }
 
-export function Badge({ word, mark }: State): JSX.Element {
+export function Badge({ word, mark }: BadgeState): JSX.Element {
   return (
     <span class={`badge ${MARKS[mark][1]}`}>
-      <StateMark mark={mark} />
+      <StatusIcon mark={mark} />
       <span>{word}</span>
     </span>
   );

@@ -2,13 +2,13 @@
 import type { ComponentChildren, JSX } from "preact";
 
 import { roundDuration } from "../charts/axis-ticks.ts";
-import { shownDuration } from "../text/shown-time.ts";
+import { formatElapsed } from "../text/shown-time.ts";
 
 /** The time range of a timeline, in epoch milliseconds. `to` must be greater than `from`. */
-export type Scale = { readonly from: number; readonly to: number };
+export type TimeScale = { readonly from: number; readonly to: number };
 
 /** The fill of a bar, as defined in `timeline.css`. */
-export type Fill =
+export type BarFill =
   | "done"
   | "run"
   | "retry"
@@ -25,22 +25,22 @@ const TICKS_MAX = 5;
 /** The share of the axis that can have labels. A label at the very end would not fit. */
 const LABELLED = 0.88;
 
-function tickOf({ from, to }: Scale): number {
+function tickInterval({ from, to }: TimeScale): number {
   return roundDuration((to - from) / TICKS_MAX);
 }
 
-type TimelineProps = { readonly scale: Scale; readonly children: ComponentChildren };
+type TimelineProps = { readonly scale: TimeScale; readonly children: ComponentChildren };
 
-/** Shows the axis above the rows. Each row is an element with the class "line" that contains a `Track`. */
+/** Shows the axis above the rows. Each row is an element with the class "line" that contains a `TimelineTrack`. */
 export function Timeline({ scale, children }: TimelineProps): JSX.Element {
-  const share = tickOf(scale) / (scale.to - scale.from);
+  const share = tickInterval(scale) / (scale.to - scale.from);
   return (
     <div class="timeline" style={{ "--tick": `${share * 100}%` }}>
       <div class="axis" aria-hidden="true">
         <span class="track">
           {Array.from({ length: Math.floor(LABELLED / share) + 1 }, (_, index) => (
             <span key={index} style={{ left: `${index * share * 100}%` }}>
-              {index === 0 ? "0" : shownDuration(index * tickOf(scale))}
+              {index === 0 ? "0" : formatElapsed(index * tickInterval(scale))}
             </span>
           ))}
         </span>
@@ -51,19 +51,19 @@ export function Timeline({ scale, children }: TimelineProps): JSX.Element {
   );
 }
 
-export type Span = {
+export type TimelineSpan = {
   readonly from: number;
   /** Undefined while the span is in progress. It then extends to the end of the scale. */
   readonly to: number | undefined;
-  readonly fill: Fill;
+  readonly fill: BarFill;
 };
 
-export function Track({
+export function TimelineTrack({
   scale,
   spans,
 }: {
-  readonly scale: Scale;
-  readonly spans: readonly Span[];
+  readonly scale: TimeScale;
+  readonly spans: readonly TimelineSpan[];
 }): JSX.Element {
   const percentAt = (time: number): number =>
     Math.min(1, Math.max(0, (time - scale.from) / (scale.to - scale.from))) * 100;

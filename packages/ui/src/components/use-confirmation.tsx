@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Question } from "./question.tsx";
+import { ConfirmDialog } from "./question.tsx";
 
 type Request = {
   readonly title: string;
@@ -26,7 +26,7 @@ export function useConfirmation(): Confirmation {
   return {
     ask: setRequest,
     dialog: request && (
-      <Question
+      <ConfirmDialog
         title={request.title}
         yes={request.yes}
         no="Cancel"
@@ -36,7 +36,7 @@ export function useConfirmation(): Confirmation {
       >
         <p>{request.text}</p>
         {request.details}
-      </Question>
+      </ConfirmDialog>
     ),
   };
 }

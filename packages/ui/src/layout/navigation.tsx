@@ -3,7 +3,7 @@ import { Fragment, type JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Icon, type IconName } from "../components/icon.tsx";
-import type { Tone } from "../components/state-mark.tsx";
+import type { StatusTone } from "../components/state-mark.tsx";
 import { compactNumber } from "../text/compact.ts";
 import { linkTo } from "./place.ts";
 
@@ -11,7 +11,7 @@ export type NavigationCount = {
   readonly value: number;
   /** What is counted, such as "in flight". It follows the number. */
   readonly meaning: string;
-  readonly tone?: Tone;
+  readonly tone?: StatusTone;
 };
 
 export type NavigationEntry = {

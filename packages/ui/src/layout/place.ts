@@ -4,7 +4,7 @@
  */
 import { useLayoutEffect, useState } from "preact/hooks";
 
-export type Place = {
+export type Route = {
   /** The path segments, such as ["invocations", "inv_1abc"]. Empty for the overview. */
   readonly path: readonly string[];
   readonly query: Readonly<Record<string, string>>;
@@ -13,22 +13,22 @@ export type Place = {
 type Query = Readonly<Record<string, string | undefined>>;
 
 /** Returns the query string with its leading "?", or "" if no value is defined. */
-export function queryText(query: Query): string {
-  const given = Object.entries(query).flatMap(([name, value]) =>
+export function toQueryString(query: Query): string {
+  const provided = Object.entries(query).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, value]],
   );
-  return given.length === 0 ? "" : `?${new URLSearchParams(given).toString()}`;
+  return provided.length === 0 ? "" : `?${new URLSearchParams(provided).toString()}`;
 }
 
 export function linkTo(path: readonly string[], query: Query = {}): string {
-  return `#/${path.map(encodeURIComponent).join("/")}${queryText(query)}`;
+  return `#/${path.map(encodeURIComponent).join("/")}${toQueryString(query)}`;
 }
 
 export function goTo(path: readonly string[], query?: Query): void {
   location.hash = linkTo(path, query);
 }
 
-export function usePlace(): Place {
+export function useRoute(): Route {
   const [hash, setHash] = useState(location.hash);
   // Use a layout effect. A regular effect runs after the first paint, and would miss a navigation that happens before then.
   useLayoutEffect(() => {
@@ -36,10 +36,10 @@ export function usePlace(): Place {
     addEventListener("hashchange", follow);
     return () => removeEventListener("hashchange", follow);
   }, []);
-  return placeOf(hash);
+  return parseRoute(hash);
 }
 
-export function placeOf(hash: string): Place {
+export function parseRoute(hash: string): Route {
   const [, path = "", query = ""] = /^#?\/?([^?]*)\??(.*)$/s.exec(hash) ?? [];
   return {
     path: path.split("/").filter(Boolean).map(decoded),

@@ -3,7 +3,7 @@ import { createContext, type Provider } from "preact";
 import { useContext } from "preact/hooks";
 
 /** The directory of the page's URL, so that the UI also works under a proxy's path prefix. */
-export const ADDRESS: string = new URL(".", location.origin + location.pathname).href.replace(/\/$/, "");
+export const BASE_URL: string = new URL(".", location.origin + location.pathname).href.replace(/\/$/, "");
 
 type SessionTools<Session> = {
   readonly SessionProvider: Provider<Session | undefined>;

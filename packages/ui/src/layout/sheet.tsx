@@ -4,10 +4,10 @@ import { useEffect, useState } from "preact/hooks";
 
 import { CommandLine } from "../components/command-line.tsx";
 import { Icon } from "../components/icon.tsx";
-import { Name } from "../components/name.tsx";
-import { Badge, type State } from "../components/state-mark.tsx";
+import { UserText } from "../components/name.tsx";
+import { Badge, type BadgeState } from "../components/state-mark.tsx";
 
-export type Crumb = { readonly name: string; readonly href: string };
+export type Breadcrumb = { readonly name: string; readonly href: string };
 
 /** A command that returns the same data as a page. */
 export type PageCommand = {
@@ -18,14 +18,14 @@ export type PageCommand = {
   readonly href?: string;
 };
 
-export type SheetProps = {
+export type PageLayoutProps = {
   /** The title of the browser window or tab. */
   readonly title: string;
   /** The name of what the page shows. */
   readonly heading: ComponentChildren;
   /** Links to the pages above this one, outermost first. */
-  readonly crumbs?: readonly Crumb[];
-  readonly state?: State | undefined;
+  readonly crumbs?: readonly Breadcrumb[];
+  readonly state?: BadgeState | undefined;
   /** One sentence with the most important information on the page. */
   readonly summary?: ComponentChildren;
   readonly actions?: ComponentChildren;
@@ -33,7 +33,7 @@ export type SheetProps = {
   readonly children?: ComponentChildren;
 };
 
-export function Sheet(props: SheetProps): JSX.Element {
+export function PageLayout(props: PageLayoutProps): JSX.Element {
   const { title, heading, crumbs = [], state, summary, actions, commands = [], children } = props;
   const [showsCommands, setShowsCommands] = useState(false);
   useEffect(() => {
@@ -47,7 +47,7 @@ export function Sheet(props: SheetProps): JSX.Element {
             {crumbs.map(({ name, href }) => (
               <li key={href}>
                 <a href={href}>
-                  <Name>{name}</Name>
+                  <UserText>{name}</UserText>
                 </a>
                 <Icon name="collapsed" />
               </li>

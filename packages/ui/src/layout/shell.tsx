@@ -3,19 +3,19 @@ import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Icon, type IconName } from "../components/icon.tsx";
-import { SearchBox, type Search } from "../search/search-box.tsx";
+import { SearchBox, type SearchSource } from "../search/search-box.tsx";
 import { Navigation, type NavigationEntry } from "./navigation.tsx";
-import { linkTo, type Place } from "./place.ts";
+import { linkTo, type Route } from "./place.ts";
 import { ThemeButton } from "./theme.tsx";
 
-type ShellProps = {
+type AppShellProps = {
   /** The product name. */
   readonly name: string;
   readonly logo: IconName;
-  readonly place: Place;
+  readonly place: Route;
   /** The pages, in navigation order. */
   readonly pages: readonly NavigationEntry[];
-  readonly search: Search;
+  readonly search: SearchSource;
   /** Shown in the header, after the search box. */
   readonly status?: ComponentChildren;
   /** Shown at the end of the header. */
@@ -23,7 +23,7 @@ type ShellProps = {
   readonly children: ComponentChildren;
 };
 
-export function Shell(props: ShellProps): JSX.Element {
+export function AppShell(props: AppShellProps): JSX.Element {
   const { name, logo, place, pages, search, status, account, children } = props;
   // After a navigation, scroll to the top and focus the heading so that screen readers announce it.
   const page = place.path.join("/");

@@ -2,10 +2,10 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { fieldOf } from "../components/form-field.ts";
+import { fieldValue } from "../components/form-field.ts";
 import { Form } from "../components/form.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
-import { StateMark } from "../components/state-mark.tsx";
+import { StatusIcon } from "../components/state-mark.tsx";
 import { errorText } from "../text/error-text.ts";
 
 type SignInProps = {
@@ -24,7 +24,7 @@ export function SignIn({ logo, heading, label, children, check, onToken }: SignI
   const [isAsking, setIsAsking] = useState(false);
 
   const submit = async (event: SubmitEvent): Promise<void> => {
-    const token = fieldOf(event, "token");
+    const token = fieldValue(event, "token");
     if (token === "") {
       setProblem("Enter a token.");
       return;
@@ -62,7 +62,7 @@ export function SignIn({ logo, heading, label, children, check, onToken }: SignI
         <p class="problem" id="token-problem" role="alert">
           {problem !== undefined && (
             <>
-              <StateMark mark="fail" /> {problem}
+              <StatusIcon mark="fail" /> {problem}
             </>
           )}
         </p>

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 
 import { Icon } from "../components/icon.tsx";
-import { useMedia } from "./use-media.ts";
+import { useMediaQuery } from "./use-media.ts";
 
 export type Theme = "light" | "dark";
 
@@ -22,7 +22,7 @@ export function applyTheme(): void {
 
 /** Returns the current theme, and renders again when it changes. */
 export function useTheme(): Theme {
-  const prefersDark = useMedia("(prefers-color-scheme: dark)");
+  const prefersDark = useMediaQuery("(prefers-color-scheme: dark)");
   const [chosen, setChosen] = useState(chosenTheme);
   useLayoutEffect(() => {
     const update = (): void => setChosen(chosenTheme());

@@ -1,10 +1,10 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 
 /** Matches the phone layout of the style sheets. */
-export const PHONE = "(max-width: 720px)";
+export const PHONE_MEDIA_QUERY = "(max-width: 720px)";
 
 /** Returns whether a media query matches, and renders again when that changes. */
-export function useMedia(query: string): boolean {
+export function useMediaQuery(query: string): boolean {
   const [matches, setMatches] = useState(() => matchMedia(query).matches);
   useLayoutEffect(() => {
     const media = matchMedia(query);

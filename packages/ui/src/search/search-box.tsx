@@ -4,8 +4,8 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { Icon, type IconName } from "../components/icon.tsx";
 import { isComposing } from "../components/input-events.ts";
-import { Name } from "../components/name.tsx";
-import { Badge, type State } from "../components/state-mark.tsx";
+import { UserText } from "../components/name.tsx";
+import { Badge, type BadgeState } from "../components/state-mark.tsx";
 import type { NavigationEntry } from "../layout/navigation.tsx";
 import { linkTo } from "../layout/place.ts";
 import { errorText } from "../text/error-text.ts";
@@ -15,20 +15,20 @@ export type SearchItem = {
   /** The kind of the item, or its context. */
   readonly detail: string;
   readonly icon: IconName;
-  readonly state?: State;
+  readonly state?: BadgeState;
   readonly href: string;
   /** True for a further search instead of a match. It is listed last. */
   readonly isFallback?: boolean;
 };
 
-export type Search = {
+export type SearchSource = {
   /** What can be found, such as "IDs, keys or tags". */
   readonly subjects: string;
   /** Returns the matches for a non-empty string, best first. */
   readonly find: (text: string) => Promise<readonly SearchItem[]>;
 };
 
-type SearchProps = { readonly search: Search; readonly pages: readonly NavigationEntry[] };
+type SearchProps = { readonly search: SearchSource; readonly pages: readonly NavigationEntry[] };
 
 /** The delay between the last keystroke and the request. */
 const TYPING_MS = 120;
@@ -190,10 +190,10 @@ function ResultList({ items, active, onPoint, onOpen }: ResultListProps): JSX.El
           onClick={() => onOpen(item)}
         >
           <Icon name={item.icon} />
-          <Name>{item.title}</Name>
+          <UserText>{item.title}</UserText>
           {item.state !== undefined && <Badge {...item.state} />}
           <small>
-            <Name>{item.detail}</Name>
+            <UserText>{item.detail}</UserText>
           </small>
         </li>
       ))}

@@ -37,7 +37,7 @@ export async function openTab({ browser, complaints, look = WIDE, blocked = [] }
 }
 
 /** Makes a tab poll five times as often, by shortening timers of 1 to 10 seconds. Other timers are unchanged. */
-export async function hurried(page: Page): Promise<Page> {
+export async function speedUpPolling(page: Page): Promise<Page> {
   await page.addInitScript(() => {
     const wait = setTimeout.bind(globalThis);
     globalThis.setTimeout = (then, ms = 0) => wait(then, ms >= 1_000 && ms <= 10_000 ? ms / 5 : ms);
@@ -52,7 +52,7 @@ export async function hurried(page: Page): Promise<Page> {
  * @param open Opens a tab. All of its requests must finish, because the check waits until none is in flight.
  * @param url The base URL. Each path is appended after a "#".
  */
-export async function findHardToUse(
+export async function findUsabilityIssues(
   open: (look: BrowserContextOptions) => Promise<Page>,
   url: string,
   paths: readonly string[],

@@ -10,29 +10,29 @@ const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "
  * Formats a duration with at most two units, in the notation of the server's messages: "0.25ms", "118ms", "1.2s", "5h 12m".
  * From one second on, the duration is rounded down.
  */
-export function shownDuration(given: number): string {
-  if (given < FRACTIONS_BELOW) return `${Number(Math.max(0, given).toPrecision(2))}ms`;
-  const ms = Math.round(given);
+export function formatElapsed(provided: number): string {
+  if (provided < FRACTIONS_BELOW) return `${Number(Math.max(0, provided).toPrecision(2))}ms`;
+  const ms = Math.round(provided);
   if (ms < SECOND) return `${ms}ms`;
   if (ms < TENTHS_BELOW) return `${Math.floor(ms / 100) / 10}s`;
   return formatDuration(ms - (ms % SECOND), 2);
 }
 
 /** Formats an age in one unit, rounded down: "under 1m", "12m", "5h" or "3d". */
-export function shownAge(ms: number): string {
+export function formatAge(ms: number): string {
   return ms < MINUTE ? "under 1m" : formatDuration(ms, 1);
 }
 
-const two = (number: number): string => String(number).padStart(2, "0");
+const twoDigits = (number: number): string => String(number).padStart(2, "0");
 
 /** Formats the time of day in the browser's time zone: "14:32" or "14:32:20". */
-export function shownClock(time: number, withSeconds: boolean): string {
+export function formatClock(time: number, withSeconds: boolean): string {
   const date = new Date(time);
-  return `${two(date.getHours())}:${two(date.getMinutes())}${withSeconds ? `:${two(date.getSeconds())}` : ""}`;
+  return `${twoDigits(date.getHours())}:${twoDigits(date.getMinutes())}${withSeconds ? `:${twoDigits(date.getSeconds())}` : ""}`;
 }
 
 /** Formats a day in the browser's time zone: "19 Dec". */
-export function shownDay(time: number): string {
+export function formatDay(time: number): string {
   const date = new Date(time);
   return `${date.getDate()} ${MONTHS[date.getMonth()]}`;
 }
@@ -45,18 +45,18 @@ function isSameDay(a: number, b: number): boolean {
  * Formats a time in the browser's time zone: "14:32:20" today, "19 Dec 14:32" on another day, and "2025-12-19 14:32" in
  * another year.
  */
-export function shownMoment(time: number, now: number): string {
+export function formatTime(time: number, now: number): string {
   const date = new Date(time);
   if (date.getFullYear() !== new Date(now).getFullYear())
-    return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${shownClock(time, false)}`;
-  return isSameDay(time, now) ? shownClock(time, true) : `${shownDay(time)} ${shownClock(time, false)}`;
+    return `${date.getFullYear()}-${twoDigits(date.getMonth() + 1)}-${twoDigits(date.getDate())} ${formatClock(time, false)}`;
+  return isSameDay(time, now) ? formatClock(time, true) : `${formatDay(time)} ${formatClock(time, false)}`;
 }
 
 /** Formats a time range: "14:30 – 14:35" today, and "19 Dec 14:30 – 14:35" on another day. Seconds appear if they are not zero. */
-export function shownSpan(from: number, to: number, now: number): string {
+export function formatTimeRange(from: number, to: number, now: number): string {
   const withSeconds = from % MINUTE !== 0 || to % MINUTE !== 0;
   const withDay = (time: number, isNeeded: boolean): string =>
-    `${isNeeded ? `${shownDay(time)} ` : ""}${shownClock(time, withSeconds)}`;
+    `${isNeeded ? `${formatDay(time)} ` : ""}${formatClock(time, withSeconds)}`;
   const spansDays = !isSameDay(from, to);
   return `${withDay(from, spansDays || !isSameDay(from, now))} – ${withDay(to, spansDays)}`;
 }

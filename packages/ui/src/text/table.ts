@@ -1,6 +1,6 @@
 /** Formats aligned tables for terminals. */
 
-import { shownLine } from "@holdfast/protocol";
+import { formatLine } from "@holdfast/protocol";
 
 export const COLUMN_GAP = "  ";
 
@@ -8,7 +8,7 @@ export type TableCell<Style> = string | { readonly text: string; readonly style:
 
 type TableColumn = { readonly title: string; readonly align?: "right" };
 
-type TableLook<Style> = {
+type TableOptions<Style> = {
   /** Applies a style to text. Column titles use the style "dim". */
   readonly paint: (style: Style | "dim", text: string) => string;
   /** Receives the widths that the columns need and may reduce them in place. Text that no longer fits is truncated. */
@@ -19,26 +19,26 @@ type TableLook<Style> = {
 export function tableLines<Style>(
   columns: readonly TableColumn[],
   rows: ReadonlyArray<ReadonlyArray<TableCell<Style>>>,
-  { paint, narrow }: TableLook<Style>,
+  { paint, narrow }: TableOptions<Style>,
 ): string[] {
   const titles = columns.map(({ title }) => ({ text: title, style: "dim" as const }));
   const cells = [titles, ...rows].map((row) =>
     columns.map((_, index) => {
       const cell = row[index] ?? "";
       return typeof cell === "string"
-        ? { text: shownLine(cell), style: undefined }
-        : { ...cell, text: shownLine(cell.text) };
+        ? { text: formatLine(cell), style: undefined }
+        : { ...cell, text: formatLine(cell.text) };
     }),
   );
   const widths = columns.map((_, index) =>
-    cells.reduce((widest, row) => Math.max(widest, widthOf(row[index]?.text ?? "")), 0),
+    cells.reduce((widest, row) => Math.max(widest, displayWidth(row[index]?.text ?? "")), 0),
   );
   narrow(widths);
   return cells.map((row) => {
     const padded = row.map(({ text: whole, style }, index) => {
       const width = widths[index] ?? 0;
-      const text = shortened(whole, width);
-      const padding = " ".repeat(Math.max(0, width - widthOf(text)));
+      const text = truncate(whole, width);
+      const padding = " ".repeat(Math.max(0, width - displayWidth(text)));
       const painted = style === undefined ? text : paint(style, text);
       return columns[index]?.align === "right" ? padding + painted : painted + padding;
     });
@@ -53,25 +53,25 @@ const ASCII_ONLY = /^[\u0020-\u007e]*$/;
 /** The segmenter is created lazily, because creating it takes 20 ms and a server never needs it. */
 let segmenter: Intl.Segmenter | undefined;
 
-function charactersOf(text: string): Intl.Segments {
+function graphemes(text: string): Intl.Segments {
   segmenter ??= new Intl.Segmenter();
   return segmenter.segment(text);
 }
 
 /** Returns the width of a string in terminal columns. The string must not contain control characters. */
-export function widthOf(text: string): number {
+export function displayWidth(text: string): number {
   if (ASCII_ONLY.test(text)) return text.length;
   let width = 0;
-  for (const { segment } of charactersOf(text)) width += WIDE.test(segment) ? 2 : 1;
+  for (const { segment } of graphemes(text)) width += WIDE.test(segment) ? 2 : 1;
   return width;
 }
 
 /** Truncates a string that is wider than `widthMax`, and ends it with "…". */
-function shortened(text: string, widthMax: number): string {
-  if (widthOf(text) <= widthMax) return text;
+function truncate(text: string, widthMax: number): string {
+  if (displayWidth(text) <= widthMax) return text;
   let result = "";
   let width = 1;
-  for (const { segment } of charactersOf(text)) {
+  for (const { segment } of graphemes(text)) {
     width += WIDE.test(segment) ? 2 : 1;
     if (width > widthMax) break;
     result += segment;

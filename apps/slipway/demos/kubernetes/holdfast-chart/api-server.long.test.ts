@@ -8,7 +8,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { KubernetesCluster, kubernetesMissing } from "../../../test-servers/kubernetes-cluster.ts";
 import { helm, toolMissing } from "../../../test-servers/kubernetes-tools.ts";
-import { CHART, IMAGE } from "./chart.ts";
+import { HOLDFAST_CHART, IMAGE } from "./chart.ts";
 
 describe("the Holdfast chart on an API server", { skip: kubernetesMissing() ?? toolMissing("helm") }, () => {
   let cluster;
@@ -24,10 +24,10 @@ describe("the Holdfast chart on an API server", { skip: kubernetesMissing() ?? t
       JSON.parse(await cluster.read(`/${group}/namespaces/${namespace}/${kind}`)).items;
     return {
       list,
-      kubectl: (...words) => cluster.kubectl([`--namespace=${namespace}`, ...words]),
+      kubectl: (...args) => cluster.kubectl([`--namespace=${namespace}`, ...args]),
       pods: (count) => until(async () => (await list("pods")).length === count && list("pods"), "the pods"),
       install: (values, ...flags) =>
-        helm(["upgrade", "--install", "holdfast", CHART, `--namespace=${namespace}`, ...flags], {
+        helm(["upgrade", "--install", "holdfast", HOLDFAST_CHART, `--namespace=${namespace}`, ...flags], {
           cluster,
           values: { image: IMAGE, ...values },
         }),

@@ -16,7 +16,7 @@ import {
 
 import { toolMissing } from "../../../test-servers/kubernetes-tools.ts";
 import { S3_MISSING, s3Program, S3Server } from "../../../test-servers/s3-server.ts";
-import { render } from "./chart.ts";
+import { renderChart } from "./chart.ts";
 
 const TOKEN = "0123456789abcdef".repeat(4);
 const skip =
@@ -68,7 +68,7 @@ test("a single server starts with the chart's settings", { skip }, async (t) => 
     "identity.sign": false,
     "ingress.corsOrigins": ["https://a.example", "https://b.example"],
   };
-  const pod = startPod(t, await render({ settings }), { holdfast: { "admin-token": TOKEN } });
+  const pod = startPod(t, await renderChart({ settings }), { holdfast: { "admin-token": TOKEN } });
   const { items } = JSON.parse(await (await pod.ready()).admin("/config"));
   const actual = Object.fromEntries(items.map(({ key, value }) => [key, value]));
   assert.deepEqual(
@@ -84,7 +84,7 @@ test("the servers form a cluster, back it up and replace their leader", { skip }
   s3.addBucket("backups");
   await s3.start();
   const port = await freePort();
-  const objects = await render({
+  const objects = await renderChart({
     cluster: { enabled: true, port },
     envSecrets: ["s3"],
     backup: { to: "s3://backups/shop", endpoint: s3.endpoint },
@@ -111,7 +111,7 @@ test("the servers form a cluster, back it up and replace their leader", { skip }
 });
 
 test("a single server starts with partitions", { skip }, async (t) => {
-  const objects = await render({
+  const objects = await renderChart({
     settings: { "partitions.count": 2, "partitions.pinned": ["ledger", "audit"] },
   });
   const pod = await startPod(t, objects, { holdfast: { "admin-token": TOKEN } }).ready();
@@ -123,7 +123,7 @@ test("a single server starts with partitions", { skip }, async (t) => {
 test("the partitions of a cluster use the pod's ports and survive the loss of a pod", { skip }, async (t) => {
   const database = await PostgresServer.start();
   t.after(() => database.stop());
-  const objects = await render({
+  const objects = await renderChart({
     settings: { "partitions.count": 2 },
     cluster: { enabled: true, replicas: 2, port: await freePort() },
   });
@@ -153,6 +153,6 @@ test("the partitions of a cluster use the pod's ports and survive the loss of a 
 
 test("a cluster's server does not start without the URL of the shared log", { skip }, async (t) => {
   const secrets = { holdfast: { "admin-token": TOKEN, "log-url": "" } };
-  const { ready } = startPod(t, await render({ cluster: { enabled: true } }), secrets);
+  const { ready } = startPod(t, await renderChart({ cluster: { enabled: true } }), secrets);
   await assert.rejects(ready(), /HOLDFAST_LOG_URL: is empty/);
 });

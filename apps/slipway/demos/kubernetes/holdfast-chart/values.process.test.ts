@@ -6,13 +6,13 @@ import { test } from "node:test";
 import { IS_UPDATING } from "@holdfast/testkit";
 
 import { toolMissing } from "../../../test-servers/kubernetes-tools.ts";
-import { CHART, render } from "./chart.ts";
+import { HOLDFAST_CHART, renderChart } from "./chart.ts";
 import { valuesSchema } from "./values-schema.ts";
 
 const skip = toolMissing("helm");
 
 test("the schema of the chart lists the server's current settings", () => {
-  const file = join(CHART, "values.schema.json");
+  const file = join(HOLDFAST_CHART, "values.schema.json");
   const text = JSON.stringify(valuesSchema(), null, 2);
   if (IS_UPDATING) writeFileSync(file, text);
   const advice = `${file} is out of date. Run this test with UPDATE=1, and then run oxfmt.`;
@@ -43,7 +43,7 @@ test("the chart rejects typos, inline secrets and incomplete values", { skip }, 
     ],
     [{ settings: { "partitions.count": 2 }, cluster: { enabled: true, port: 65_535 } }, /port 65536/],
   ])
-    await assert.rejects(render(values), message);
+    await assert.rejects(renderChart(values), message);
 });
 
 test("a cluster's pod has a port for each partition", { skip }, async () => {
@@ -51,7 +51,7 @@ test("a cluster's pod has a port for each partition", { skip }, async () => {
     [{ settings: { "partitions.count": "3" }, cluster: { enabled: true } }, [8080, 9070, 9071, 9072, 9073]],
     [{ settings: { "partitions.count": 64 }, resources: { limits: null } }, [8080, 9070]],
   ]) {
-    const [{ ports }] = (await render(values)).StatefulSet.spec.template.spec.containers;
+    const [{ ports }] = (await renderChart(values)).StatefulSet.spec.template.spec.containers;
     assert.deepEqual(
       ports.map(({ containerPort }) => containerPort),
       expected,
@@ -61,7 +61,9 @@ test("a cluster's pod has a port for each partition", { skip }, async () => {
 });
 
 test("the probes use HTTPS if the ingress does", { skip }, async () => {
-  const { StatefulSet } = await render({ settings: { "ingress.tls.certFile": "/etc/holdfast/tls/tls.crt" } });
+  const { StatefulSet } = await renderChart({
+    settings: { "ingress.tls.certFile": "/etc/holdfast/tls/tls.crt" },
+  });
   const [{ startupProbe, readinessProbe, livenessProbe }] = StatefulSet.spec.template.spec.containers;
   for (const { httpGet } of [startupProbe, readinessProbe, livenessProbe])
     assert.equal(httpGet.scheme, "HTTPS");

@@ -66,9 +66,9 @@ async function* download(ms) {
   const hash = createHash("sha256").update(banner);
   yield banner;
   for (const end = Date.now() + ms; Date.now() < end; await sleep(TICK_MS)) {
-    const piece = randomBytes(PIECE_BYTES);
-    hash.update(piece);
-    yield piece;
+    const chunk = randomBytes(PIECE_BYTES);
+    hash.update(chunk);
+    yield chunk;
   }
   yield hash.digest("hex");
 }

@@ -2,7 +2,7 @@
 
 import { parseDockerfile, splitPair, type Instruction } from "./dockerfile-syntax.ts";
 
-export interface BaseConfig {
+export interface BaseImageConfig {
   readonly env: ReadonlyMap<string, string>;
   readonly user: string;
   readonly triggers: readonly Instruction[];
@@ -17,7 +17,7 @@ interface Stored {
 }
 
 /** Parses an image's JSON configuration. Returns undefined if `text` is not one. */
-export function parseBaseConfig(text = ""): BaseConfig | undefined {
+export function parseBaseConfig(text = ""): BaseImageConfig | undefined {
   try {
     const { config } = JSON.parse(text) as Stored;
     return {

@@ -10,7 +10,7 @@ export interface BaseImage {
  * Returns the contents of an auth.json for buildah with credentials for these base images only, plus warnings for the build
  * log.
  */
-export async function baseLogins(logins: RegistryLogins, bases: readonly BaseImage[]) {
+export async function baseImageLogins(logins: RegistryLogins, bases: readonly BaseImage[]) {
   const auths: Record<string, { readonly auth: string; readonly identitytoken: string | undefined }> = {};
   const warnings = new Set<string>();
   const byName = new Map(bases.map((base) => [`${base.registry}/${base.repository}`, base]));

@@ -4,13 +4,13 @@
  */
 
 import { parseBaseConfig } from "./base-config.ts";
-import { argsOf } from "./dockerfile-stages.ts";
-import { mountsOf } from "./dockerfile-syntax.ts";
-import { secretIdOf, type Translation } from "./dockerfile-translation.ts";
+import { parseArgDefaults } from "./dockerfile-stages.ts";
+import { parseMounts } from "./dockerfile-syntax.ts";
+import { mountSecretId, type Translation } from "./dockerfile-translation.ts";
 
 const WARNINGS_MAX = 20;
 
-export interface BaseTriggers {
+export interface OnbuildTriggers {
   /**
    * False if a base image has or might have triggers. The layer cache is unsafe in that case: the cache key includes the
    * image's configuration, but the triggers run before that key takes effect.
@@ -25,18 +25,18 @@ export interface BaseTriggers {
  * Inspects the triggers of the base images. `configs` holds each image's JSON configuration, if known. `variables` includes
  * the secrets.
  */
-export function baseTriggers(
+export function inspectTriggers(
   configs: ReadonlyMap<string, string | undefined>,
   { given, secrets }: Pick<Translation, "given" | "secrets">,
   variables: Readonly<Record<string, string>>,
-): BaseTriggers {
+): OnbuildTriggers {
   const args = new Map<string, string>();
   const warnings = new Set<string>();
   let allowsCache = true;
   for (const [base, config] of configs) {
     const triggers = parseBaseConfig(config)?.triggers;
     allowsCache &&= triggers?.length === 0;
-    for (const [name] of triggers?.flatMap(argsOf) ?? []) {
+    for (const [name] of triggers?.flatMap(parseArgDefaults) ?? []) {
       const value = given.get(name);
       if (value !== undefined) args.set(name, value);
       else if (Object.hasOwn(variables, name))
@@ -44,8 +44,8 @@ export function baseTriggers(
           `ONBUILD ARG ${name} in ${base} gets no value, because the variable is a secret. Use env set --plain.`,
         );
     }
-    for (const mount of triggers?.flatMap(mountsOf) ?? []) {
-      const id = secretIdOf(mount);
+    for (const mount of triggers?.flatMap(parseMounts) ?? []) {
+      const id = mountSecretId(mount);
       // A base image must not choose which of the project's secrets it can read.
       if (mount.get("type") === "secret" && !secrets.has(id))
         warnings.add(

@@ -43,11 +43,11 @@ export class BuildahStorages {
       const temporary = join(folder, "tmp");
       await mkdir(temporary, { recursive: true, mode: PRIVATE_FOLDER });
       await utimes(folder, new Date(), new Date());
-      return await work({ options: optionsOf(folder), temporary });
+      return await work({ options: storageOptions(folder), temporary });
     } finally {
       this.#users.set(name, (this.#users.get(name) ?? 0) - 1);
       // Ignore cleanup errors. No build depends on the cleanup, and the next build retries it.
-      this.#tidying = this.#tidying.then(() => this.#tidy(name)).catch(() => undefined);
+      this.#tidying = this.#tidying.then(() => this.#cleanUp(name)).catch(() => undefined);
       await this.#tidying;
     }
   }
@@ -56,9 +56,9 @@ export class BuildahStorages {
    * Removes containers left by stopped or killed builds. Once an hour, also deletes expired storage directories. If the
    * total size exceeds the limit, deletes the least recently used ones as well.
    */
-  async #tidy(used: string): Promise<void> {
+  async #cleanUp(used: string): Promise<void> {
     const isFree = (name: string): boolean => (this.#users.get(name) ?? 0) === 0;
-    if (isFree(used)) await this.#buildah(...optionsOf(join(this.#directory, used)), "rm", "--all");
+    if (isFree(used)) await this.#buildah(...storageOptions(join(this.#directory, used)), "rm", "--all");
     if (Date.now() < this.#measureAt) return;
     this.#measureAt = Date.now() + MEASURE_INTERVAL_MS;
     const storages: { readonly name: string; readonly usedAt: number }[] = [];
@@ -69,8 +69,8 @@ export class BuildahStorages {
       const folder = join(this.#directory, name);
       bytes += await sizeOnDisk(folder);
       if (!isFree(name) || (bytes <= BYTES_MAX && usedAt > Date.now() - KEPT_MS)) continue;
-      await this.#buildah(...optionsOf(folder), "rm", "--all");
-      await this.#buildah(...optionsOf(folder), "rmi", "--all", "--force");
+      await this.#buildah(...storageOptions(folder), "rm", "--all");
+      await this.#buildah(...storageOptions(folder), "rmi", "--all", "--force");
       // Files in cache mounts can belong to subordinate ids.
       if (process.getuid?.() !== 0) await this.#buildah("unshare", "rm", "-rf", folder);
       await rm(folder, { recursive: true, force: true });
@@ -82,6 +82,6 @@ export class BuildahStorages {
   }
 }
 
-function optionsOf(folder: string): readonly string[] {
+function storageOptions(folder: string): readonly string[] {
   return ["--root", join(folder, "layers"), "--runroot", join(folder, "run")];
 }

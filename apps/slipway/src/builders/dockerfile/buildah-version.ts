@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 const TIMEOUT_MS = 30_000;
 
 /** Maps each feature to the first buildah 1.x minor version that supports it, according to buildah's changelog. */
-export const FEATURES = {
+export const BUILDAH_FEATURES = {
   "a relative mount target without an absolute WORKDIR": 29,
   "RUN --network=none": 30,
   heredocs: 33,
@@ -19,7 +19,7 @@ export const FEATURES = {
 /** Older versions, such as the one in Ubuntu 22.04, do not support `--build-context`. */
 export const BUILD_CONTEXTS_SINCE = 27;
 
-export type Feature = keyof typeof FEATURES;
+export type BuildahFeature = keyof typeof BUILDAH_FEATURES;
 
 export interface BuildahVersion {
   /** For example "1.28.2". */
@@ -44,7 +44,7 @@ export async function buildahVersion(
 
 /** Describes the version and its missing features for `doctor`. */
 export function describeBuildah({ text, minor }: BuildahVersion): string {
-  const missing = Object.entries(FEATURES)
+  const missing = Object.entries(BUILDAH_FEATURES)
     .filter(([, since]) => minor < since)
     .map(([feature, since]) => `${feature} (1.${since})`);
   return `buildah ${text}${missing.length === 0 ? "" : `. A newer version is required for: ${missing.join(", ")}`}`;

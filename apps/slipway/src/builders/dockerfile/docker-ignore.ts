@@ -27,7 +27,7 @@ export class PathPattern {
       if (part.startsWith("**")) return isSuffix || index === parts.length - 1 ? "**" : "directories";
       if (part === "*") return part;
       if (part === "?") return (character) => character !== "/";
-      if (part.startsWith("[") && part.length > 1) return classOf(part);
+      if (part.startsWith("[") && part.length > 1) return parseCharClass(part);
       const literal = part.replace(/^\\(?=.)/s, "");
       return (character) => character === literal;
     });
@@ -61,7 +61,7 @@ function advance(token: Token, ends: readonly number[], characters: readonly str
   return next;
 }
 
-function classOf(part: string): Token {
+function parseCharClass(part: string): Token {
   const isNegated = part.startsWith("[^");
   const ranges = [...part.slice(isNegated ? 2 : 1, -1).matchAll(/\\?(.)(?:-\\?(.))?/gsu)];
   return (character) =>

@@ -1,6 +1,6 @@
 /** Splits a Dockerfile into instructions, flags and heredocs. The builder interprets the arguments. */
 
-export interface Flag {
+export interface InstructionFlag {
   readonly name: string;
   /** The unquoted value. Undefined for a flag without "=". */
   readonly value: string | undefined;
@@ -19,7 +19,7 @@ export interface Instruction {
   readonly isTrigger: boolean;
   /** The keyword in uppercase. */
   readonly keyword: string;
-  readonly flags: readonly Flag[];
+  readonly flags: readonly InstructionFlag[];
   /** The text after the flags, with continuation lines joined. */
   readonly rest: string;
   readonly heredocs: readonly Heredoc[];
@@ -73,9 +73,9 @@ export function parseDockerfile(text: string): Dockerfile {
     joined += continues ? trimmed.slice(0, -1) : trimmed;
     if (continues) continue;
     const head = splitInstruction(joined.trim());
-    const takesHeredocs = ["RUN", "COPY", "ADD"].includes(head.keyword) && !jsonForm(head.rest);
+    const takesHeredocs = ["RUN", "COPY", "ADD"].includes(head.keyword) && !parseExecForm(head.rest);
     const rest = takesHeredocs ? head.rest.replaceAll(SPACED_HEREDOC, removeSpace) : head.rest;
-    const heredocs = takesHeredocs ? wordsOf(rest).flatMap(readHeredoc) : [];
+    const heredocs = takesHeredocs ? splitWords(rest).flatMap(readHeredoc) : [];
     if (head.keyword !== "") instructions.push({ line: first, ...head, rest, heredocs });
     [joined, first] = ["", 0];
   }
@@ -84,7 +84,7 @@ export function parseDockerfile(text: string): Dockerfile {
 
 function splitInstruction(text: string): Omit<Instruction, "line" | "heredocs"> {
   const [head = "", trigger, keyword = ""] = /^(onbuild\s+)?(\S+)\s*/i.exec(text) ?? [];
-  const flags: Flag[] = [];
+  const flags: InstructionFlag[] = [];
   let end = head.length;
   for (const { 0: word, index } of text.slice(head.length).matchAll(WORD)) {
     if (!/^--./.test(word)) break;
@@ -106,7 +106,7 @@ export function printInstruction({ isTrigger, keyword, flags, rest, heredocs }: 
 }
 
 /** Splits text into words, keeping their quotes. */
-export function wordsOf(text: string): readonly string[] {
+export function splitWords(text: string): readonly string[] {
   return text.match(WORD) ?? [];
 }
 
@@ -125,7 +125,7 @@ export function splitPair(text: string): readonly [string, string | undefined] {
 }
 
 /** The arguments of the exec form. Undefined for the shell form. */
-export function jsonForm(rest: string): readonly string[] | undefined {
+export function parseExecForm(rest: string): readonly string[] | undefined {
   try {
     const value: unknown = JSON.parse(rest);
     return Array.isArray(value) && value.every((word) => typeof word === "string") ? value : undefined;
@@ -135,16 +135,16 @@ export function jsonForm(rest: string): readonly string[] | undefined {
 }
 
 /** Substitutes `$NAME`, `${NAME}`, `${NAME:-word}` and `${NAME:+word}`. Other forms, and a failed `${NAME:?}`, stay as written. */
-export function expand(text: string, values: ReadonlyMap<string, string>): string {
+export function expandVariables(text: string, values: ReadonlyMap<string, string>): string {
   return text.replaceAll(
     VARIABLE,
     (all, bare?: string, braced?: string, operator?: string, word?: string) => {
       const value = values.get(bare ?? braced ?? "");
       if (operator === undefined) return value ?? "";
       const isSet = value !== undefined && (value !== "" || !operator.startsWith(":"));
-      if (operator.endsWith("+")) return isSet ? expand(word ?? "", values) : "";
+      if (operator.endsWith("+")) return isSet ? expandVariables(word ?? "", values) : "";
       if (isSet) return value;
-      return operator.endsWith("-") ? expand(word ?? "", values) : all;
+      return operator.endsWith("-") ? expandVariables(word ?? "", values) : all;
     },
   );
 }
@@ -156,9 +156,9 @@ export const VALUE_CHARACTERS_MAX = 4_096;
 
 /**
  * Removes quotes and substitutes variables in one pass, so that `'$A'` and `\$A` stay literal. In `values`, undefined marks an unknown
- * value. Returns undefined if the result is too long, or depends on an unknown value or on a form that `expand` does not support.
+ * value. Returns undefined if the result is too long, or depends on an unknown value or on a form that `expandVariables` does not support.
  */
-export function evaluate(
+export function evaluateWord(
   text: string,
   values: ReadonlyMap<string, string | undefined>,
   parts = WORD_PART,
@@ -166,15 +166,15 @@ export function evaluate(
   const evaluatePart = ([all, escaped, bare, braced, operator, word = ""]: RegExpExecArray) => {
     if (escaped !== undefined) return escaped;
     if (all.startsWith("'")) return all.slice(1, -1);
-    if (all.startsWith('"')) return evaluate(all.slice(1, -1), values, QUOTED_PART);
+    if (all.startsWith('"')) return evaluateWord(all.slice(1, -1), values, QUOTED_PART);
     const name = bare ?? braced;
     const value = values.get(name ?? "");
     if (name === undefined || (value === undefined && values.has(name))) return undefined;
     if (operator === undefined) return value ?? "";
     const isSet = value !== undefined && (value !== "" || !operator.startsWith(":"));
-    if (operator.endsWith("+")) return isSet ? evaluate(word, values) : "";
+    if (operator.endsWith("+")) return isSet ? evaluateWord(word, values) : "";
     if (isSet) return value;
-    return operator.endsWith("-") ? evaluate(word, values) : undefined;
+    return operator.endsWith("-") ? evaluateWord(word, values) : undefined;
   };
   let [result, end] = ["", 0];
   for (const match of text.matchAll(parts)) {
@@ -204,6 +204,6 @@ export function mountOptions(value: string): Map<string, string> {
   return options;
 }
 
-export function mountsOf({ flags }: Instruction): readonly Map<string, string>[] {
+export function parseMounts({ flags }: Instruction): readonly Map<string, string>[] {
   return flags.filter(({ name }) => name === "mount").map(({ value = "" }) => mountOptions(value));
 }

@@ -5,27 +5,32 @@
 
 import { posix } from "node:path";
 
-import { detectFailed } from "../../app-files/manifest.ts";
-import { PLATFORM } from "../../images/inspect-image.ts";
-import { parseBaseConfig, type BaseConfig } from "./base-config.ts";
-import { BUILD_CONTEXTS_SINCE, FEATURES, type BuildahVersion, type Feature } from "./buildah-version.ts";
+import { detectionError } from "../../app-files/manifest.ts";
+import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
+import { parseBaseConfig, type BaseImageConfig } from "./base-config.ts";
 import {
-  argsOf,
+  BUILD_CONTEXTS_SINCE,
+  BUILDAH_FEATURES,
+  type BuildahVersion,
+  type BuildahFeature,
+} from "./buildah-version.ts";
+import {
+  parseArgDefaults,
   declareArgs,
-  originsOf,
+  fromReferences,
   resolveStages,
-  sourcesOf,
-  type Stage,
-  type Stages,
+  copySources,
+  type BuildStage,
+  type BuildStages,
 } from "./dockerfile-stages.ts";
 import {
-  expand,
-  jsonForm,
+  expandVariables,
+  parseExecForm,
   mountOptions,
   parseDockerfile,
   unquote,
   type Dockerfile,
-  type Flag,
+  type InstructionFlag,
   type Instruction,
 } from "./dockerfile-syntax.ts";
 import { StageState } from "./stage-state.ts";
@@ -86,7 +91,7 @@ const RELEASES_ALL_LOCKS_SINCE = 29;
 const KEEPS_HEREDOCS_SINCE = 36;
 /** Older versions have no `--skip-unused-stages`. */
 const SKIPS_STAGES_SINCE = 28;
-const FEATURE_OF_FLAG: ReadonlyMap<string, Feature> = new Map([
+const FEATURE_OF_FLAG: ReadonlyMap<string, BuildahFeature> = new Map([
   ["network", "RUN --network=none"],
   ["checksum", "ADD --checksum"],
   ["start-interval", "HEALTHCHECK --start-interval"],
@@ -95,10 +100,12 @@ const FEATURE_OF_FLAG: ReadonlyMap<string, Feature> = new Map([
 ]);
 const INHERITED_VALUES_MAX = 10_000_000;
 const PROBLEMS_SHOWN = 20;
-const [OS = "", ARCH = ""] = PLATFORM.split("/");
+const [OS = "", ARCH = ""] = IMAGE_PLATFORM.split("/");
 const PLATFORM_ARGS: ReadonlyMap<string, string> = new Map(
   ["BUILD", "TARGET"].flatMap((side) =>
-    Object.entries({ PLATFORM, OS, ARCH, VARIANT: "" }).map(([name, value]) => [side + name, value] as const),
+    Object.entries({ PLATFORM: IMAGE_PLATFORM, OS, ARCH, VARIANT: "" }).map(
+      ([name, value]) => [side + name, value] as const,
+    ),
   ),
 );
 
@@ -111,7 +118,7 @@ class Translator {
   readonly #input: TranslationInput;
   readonly #file: Dockerfile;
   readonly #given: ReadonlyMap<string, string>;
-  readonly #stages: Stages;
+  readonly #stages: BuildStages;
   readonly #stageNames: ReadonlySet<string | undefined>;
   readonly #args = new Map<string, string>();
   readonly #secrets = new Map<string, string>();
@@ -120,14 +127,14 @@ class Translator {
   readonly #warnings = new Set<string>();
   readonly #problems = new Set<string>();
   /** Each stage's current working directory. Undefined while it depends on a base image. */
-  readonly #workdirs = new Map<Stage | undefined, string | undefined>();
-  readonly #configs: ReadonlyMap<string, BaseConfig | undefined>;
-  readonly #states = new Map<Stage | undefined, StageState>();
+  readonly #workdirs = new Map<BuildStage | undefined, string | undefined>();
+  readonly #configs: ReadonlyMap<string, BaseImageConfig | undefined>;
+  readonly #states = new Map<BuildStage | undefined, StageState>();
   #inheritedCharacters = 0;
   #needsAllStages = false;
   /** State at the current instruction. */
   #line = 0;
-  #stage: Stage | undefined = undefined;
+  #stage: BuildStage | undefined = undefined;
   #values = new Map<string, string>();
   #hasVolume = false;
 
@@ -146,7 +153,7 @@ class Translator {
     const { name } = this.#input;
     const { directives } = this.#file;
     const { preamble, all } = this.#stages;
-    if (all.length === 0) throw detectFailed(`${name} has no FROM instruction.`);
+    if (all.length === 0) throw detectionError(`${name} has no FROM instruction.`);
     if (!STANDARD_SYNTAX.test(directives.get("syntax") ?? "docker/dockerfile"))
       this.#warnings.add(
         `${name}: the frontend specified by "# syntax" is ignored. The standard syntax applies.`,
@@ -157,7 +164,7 @@ class Translator {
       ...preamble.map((instruction) => this.#instruction(instruction)),
       ...all.flatMap((stage) => this.#translateStage(stage)),
     ];
-    if (this.#problems.size > 0) throw detectFailed([...this.#problems].slice(0, PROBLEMS_SHOWN).join(" "));
+    if (this.#problems.size > 0) throw detectionError([...this.#problems].slice(0, PROBLEMS_SHOWN).join(" "));
     const warnings = [...this.#warnings].slice(0, PROBLEMS_SHOWN);
     return {
       directives,
@@ -172,13 +179,16 @@ class Translator {
     };
   }
 
-  #translateStage(stage: Stage): readonly Instruction[] {
+  #translateStage(stage: BuildStage): readonly Instruction[] {
     const { globals, used } = this.#stages;
     const alias = stage.name === undefined ? "" : ` AS ${stage.name}`;
     // Old versions substitute fewer variables in FROM than Docker does.
     const from = {
       ...stage.from,
-      flags: stage.from.flags.map(({ name, value = "" }) => ({ name, value: expand(value, globals) })),
+      flags: stage.from.flags.map(({ name, value = "" }) => ({
+        name,
+        value: expandVariables(value, globals),
+      })),
       rest: stage.base + alias,
     };
     if (!used.has(stage)) return [{ ...from, flags: [], rest: `scratch${alias}` }];
@@ -188,22 +198,22 @@ class Translator {
     if (stage.parent === undefined && stage.base !== "scratch") this.#bases.add(stage.base);
     const inherited = stage.parent?.args ?? [];
     for (const instruction of inherited) declareArgs(instruction, this.#values, this.#given);
-    const state = this.#stateOf(stage);
+    const state = this.#stageState(stage);
     const triggers =
       stage.parent?.instructions.filter(({ isTrigger }) => isTrigger) ??
       this.#configs.get(stage.base)?.triggers ??
       [];
-    for (const origin of triggers.flatMap(originsOf)) this.#checkTriggerOrigin(origin, stage);
+    for (const origin of triggers.flatMap(fromReferences)) this.#checkTriggerOrigin(origin, stage);
     const repeated = state.begin(from, triggers);
     const own = stage.instructions.flatMap((each) => state.next(this.#instruction(each)));
     return [from, ...repeated, ...own, ...state.end(this.#line)];
   }
 
-  #stateOf(stage: Stage): StageState {
+  #stageState(stage: BuildStage): StageState {
     const parent = this.#states.get(stage.parent);
     this.#inheritedCharacters += parent?.size ?? 0;
     if (this.#inheritedCharacters > INHERITED_VALUES_MAX)
-      throw detectFailed(
+      throw detectionError(
         "The Dockerfile's stages inherit more than 10 MB of variables in total. Use fewer stages.",
       );
     const { version, unknownUsers = new Set<string>() } = this.#input;
@@ -218,7 +228,7 @@ class Translator {
    * Checks the `--from` source of an ONBUILD trigger. buildah treats `origin` as an image to pull unless it is the exact
    * name or the index of a stage that is already built.
    */
-  #checkTriggerOrigin(origin: string, stage: Stage): void {
+  #checkTriggerOrigin(origin: string, stage: BuildStage): void {
     const { all } = this.#stages;
     // Triggers inherited from a parent stage are translated. Triggers from a base image run unchanged.
     const name = stage.parent === undefined ? origin : this.#origin(origin);
@@ -242,7 +252,7 @@ class Translator {
     const exports: string[] = [];
     const translated = withContextExcludes(instruction).flatMap((flag) => this.#flag(flag, exports));
     const flags = this.#input.version.minor < RELEASES_ALL_LOCKS_SINCE ? withOneLock(translated) : translated;
-    for (const origin of originsOf({ ...instruction, flags }))
+    for (const origin of fromReferences({ ...instruction, flags }))
       if (!this.#stageNames.has(origin) && !/^\d+$/.test(origin)) this.#images.add(origin);
     return withExports({ ...instruction, flags }, exports.join(""));
   }
@@ -261,7 +271,7 @@ class Translator {
   #track(instruction: Instruction): void {
     const { keyword, rest, isTrigger } = instruction;
     declareArgs(instruction, this.#values, this.#given);
-    for (const [name] of argsOf(instruction)) {
+    for (const [name] of parseArgDefaults(instruction)) {
       const value = this.#given.get(name);
       if (value !== undefined) this.#args.set(name, value);
       else if (Object.hasOwn(this.#input.variables, name))
@@ -285,12 +295,12 @@ class Translator {
    * directory is unknown.
    */
   #absolute(path: string): string | undefined {
-    if (expand(path, this.#values).startsWith("/") || path.startsWith("$")) return path;
+    if (expandVariables(path, this.#values).startsWith("/") || path.startsWith("$")) return path;
     const workdir = this.#workdirs.get(this.#stage);
     return workdir && posix.join(workdir, path);
   }
 
-  #flag({ name, value }: Flag, exports: string[]): readonly Flag[] {
+  #flag({ name, value }: InstructionFlag, exports: string[]): readonly InstructionFlag[] {
     const text = value === undefined ? name : `${name}=${value}`;
     if (REDUNDANT.test(text)) return [];
     if (text === "network=none" && this.#input.isChroot) {
@@ -313,7 +323,7 @@ class Translator {
 
   #origin(text: string): string {
     // An empty result means that the variable comes from ENV, which only buildah tracks.
-    const origin = expand(text, this.#values) || text;
+    const origin = expandVariables(text, this.#values) || text;
     return this.#stageNames.has(origin.toLowerCase()) ? origin.toLowerCase() : origin;
   }
 
@@ -346,7 +356,7 @@ class Translator {
    */
   #secret(mount: Map<string, string>, exports: string[]): void {
     const [variable, target] = [mount.get("env"), mount.get("target")];
-    const id = expand(secretIdOf(mount), this.#values);
+    const id = expandVariables(mountSecretId(mount), this.#values);
     const value = Object.hasOwn(this.#input.variables, id) ? this.#input.variables[id] : undefined;
     mount.set("id", id).delete("source");
     mount.delete("env");
@@ -363,11 +373,11 @@ class Translator {
     exports.push(`${variable}=${read} || exit; export ${variable}="\${${variable}%.}"; `);
   }
 
-  #require(feature: Feature): void {
+  #require(feature: BuildahFeature): void {
     const { minor, text } = this.#input.version;
-    if (minor < FEATURES[feature])
+    if (minor < BUILDAH_FEATURES[feature])
       this.#reject(
-        `buildah 1.${FEATURES[feature]} or later is required for ${feature}, and ${text} is installed.`,
+        `buildah 1.${BUILDAH_FEATURES[feature]} or later is required for ${feature}, and ${text} is installed.`,
       );
   }
 
@@ -380,19 +390,19 @@ class Translator {
   }
 }
 
-export function secretIdOf(mount: ReadonlyMap<string, string>): string {
+export function mountSecretId(mount: ReadonlyMap<string, string>): string {
   return (
     mount.get("source") ?? mount.get("id") ?? posix.basename(mount.get("target") ?? mount.get("env") ?? "")
   );
 }
 
-function mountFlag(mount: ReadonlyMap<string, string>): Flag {
+function mountFlag(mount: ReadonlyMap<string, string>): InstructionFlag {
   const fields = [...mount].map(([key, option]) => (key === "ro" || key === "rw" ? key : `${key}=${option}`));
   return { name: "mount", value: fields.join(",") };
 }
 
 /** If any cache mount of a RUN is locked, locks only the last cache mount and makes the others shared. */
-function withOneLock(flags: readonly Flag[]): readonly Flag[] {
+function withOneLock(flags: readonly InstructionFlag[]): readonly InstructionFlag[] {
   const mounts = flags.map(({ name, value = "" }) => mountOptions(name === "mount" ? value : ""));
   const caches = mounts.filter((mount) => mount.get("type") === "cache");
   if (!caches.some((mount) => mount.get("sharing") === "locked")) return flags;
@@ -407,13 +417,13 @@ function withOneLock(flags: readonly Flag[]): readonly Flag[] {
  * Rewrites `--exclude` patterns for buildah, which matches them relative to the build context. Docker matches them relative
  * to each source. With `--parents`, both tools use the context.
  */
-function withContextExcludes(instruction: Instruction): readonly Flag[] {
+function withContextExcludes(instruction: Instruction): readonly InstructionFlag[] {
   const { flags } = instruction;
   if (flags.some(({ name, value }) => name === "parents" && value !== "false")) return flags;
   return flags.flatMap((flag) => {
     if (flag.name !== "exclude") return [flag];
     const [, negation = "", pattern = ""] = /^(!?)(.*)/.exec(flag.value ?? "") ?? [];
-    return sourcesOf(instruction)
+    return copySources(instruction)
       .flatMap((source) => (/[*?[]/.test(source) ? [source, posix.dirname(source)] : [source]))
       .map((base) => ({ name: flag.name, value: negation + posix.join("/", base, pattern).slice(1) }));
   });
@@ -437,7 +447,7 @@ function withExports(instruction: Instruction, exports: string): Instruction {
     };
   }
   if (exports === "") return instruction;
-  const words = jsonForm(rest);
+  const words = parseExecForm(rest);
   if (words === undefined) return { ...instruction, rest: exports + rest };
   return { ...instruction, rest: JSON.stringify(["/bin/sh", "-c", `${exports}exec "$@"`, "sh", ...words]) };
 }

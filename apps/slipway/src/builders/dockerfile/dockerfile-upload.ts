@@ -4,8 +4,8 @@ import { join } from "node:path";
 
 import { skimText } from "../../app-files/text-files.ts";
 import { DockerIgnore, PathPattern } from "./docker-ignore.ts";
-import { contextPathsOf, declareArgs, resolveStages } from "./dockerfile-stages.ts";
-import { expand, parseDockerfile } from "./dockerfile-syntax.ts";
+import { contextPaths, declareArgs, resolveStages } from "./dockerfile-stages.ts";
+import { expandVariables, parseDockerfile } from "./dockerfile-syntax.ts";
 
 const PATHS_SHOWN = 10;
 /**
@@ -34,8 +34,8 @@ export class DockerfileUpload {
       const values = new Map(globals);
       for (const instruction of instructions) {
         declareArgs(instruction, values, new Map());
-        for (const path of contextPathsOf(instruction)) {
-          const segments = expand(path, values)
+        for (const path of contextPaths(instruction)) {
+          const segments = expandVariables(path, values)
             .split("/")
             .filter((segment) => segment !== "" && segment !== ".");
           if (segments.at(-1) === "*") segments.pop();

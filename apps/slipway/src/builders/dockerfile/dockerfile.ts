@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 
-import { detectFailed } from "../../app-files/manifest.ts";
+import { detectionError } from "../../app-files/manifest.ts";
 import type { BuildSettings } from "../../model/app-settings.ts";
 
 const NAMES = ["Dockerfile", "Containerfile"];
@@ -22,7 +22,7 @@ export function findDockerfile(directory: string, { dockerfile }: BuildSettings)
     }
   };
   if (dockerfile === undefined || isThere(dockerfile)) return dockerfile ?? NAMES.find(isThere);
-  throw detectFailed(
+  throw detectionError(
     `The file "${dockerfile}" does not exist. Check the "dockerfile" setting in slipway.json.`,
   );
 }

@@ -12,11 +12,11 @@ import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { afterEach, describe, it } from "node:test";
 
-import { PLATFORM } from "../../images/inspect-image.ts";
+import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
 import { registryMissing, startRegistry } from "../../testing/docker-registry.ts";
 import { wanted } from "../builder.contract.ts";
-import { BASE, deleteStorages, openBuilder } from "../testing/builder-harness.ts";
-import { buildahVersion, FEATURES } from "./buildah-version.ts";
+import { BASE_DOCKERFILE, deleteStorages, openBuilder } from "../testing/builder-harness.ts";
+import { buildahVersion, BUILDAH_FEATURES } from "./buildah-version.ts";
 
 const CURRENT = join(homedir(), ".cache/slipway/buildah/bin");
 const START = { "slipway.json": { start: "x" } };
@@ -53,7 +53,7 @@ RUN echo $GREETING $TARGETPLATFORM $PWD \`
 VOLUME /data
 `;
 
-const MOUNTS = `${BASE}WORKDIR /w
+const MOUNTS = `${BASE_DOCKERFILE}WORKDIR /w
 RUN --mount=type=secret,id=TOKEN,env=T,required ["/bin/sh", "-c", "echo \\"exec $T\\""]
 RUN --mount=type=bind,source=a,target=a --mount=type=bind,src=d,dst=/d,rw=true \\
   --mount=type=tmpfs,target=/t,size=65536 --mount=type=ssh \\
@@ -70,8 +70,8 @@ for (const [name, path] of [
   const environment = { ...process.env, PATH: path };
   const version = await buildahVersion(environment);
 
-  async function open(given = {}) {
-    const own = await openBuilder({}, given, true, environment);
+  async function open(input = {}) {
+    const own = await openBuilder({}, input, true, environment);
     const build = async (files, more = {}, change) =>
       own.builder
         .build(wanted(await own.put({ ...START, ...files }, change), more), signal)
@@ -86,7 +86,7 @@ for (const [name, path] of [
   describe(`Dockerfiles with ${name}`, { skip: version === undefined && "it is not installed" }, () => {
     it("copies the sticky bit of a directory", async () => {
       const own = await open();
-      const Dockerfile = `${BASE}COPY src /s\nRUN test -k /s/t -a ! -k /s/g && echo kept > /made\n`;
+      const Dockerfile = `${BASE_DOCKERFILE}COPY src /s\nRUN test -k /s/t -a ! -k /s/g && echo kept > /made\n`;
       const made = await own.made({ Dockerfile, "src/g/a": "", "src/t/a": "" }, {}, (folder) => {
         chmodSync(join(folder, "src/t"), 0o1777);
       });
@@ -99,7 +99,7 @@ for (const [name, path] of [
         { Dockerfile: INSTRUCTIONS, a: "A" },
         { variables: { WORD: "you" }, plain: ["WORD"] },
       );
-      assert.equal(await own.madeBy(built), `hello you ${PLATFORM} /work A\n`);
+      assert.equal(await own.madeBy(built), `hello you ${IMAGE_PLATFORM} /work A\n`);
       assert.partialDeepStrictEqual(JSON.parse((await own.partsOf(built))[0]), {
         author: "ada",
         config: {
@@ -131,7 +131,7 @@ for (const [name, path] of [
 
     it("rebuilds a RUN when a bind mount has changed, and only then", async () => {
       const own = await open();
-      const Dockerfile = `${BASE}RUN --mount=source=lock,target=/lock echo installing
+      const Dockerfile = `${BASE_DOCKERFILE}RUN --mount=source=lock,target=/lock echo installing
 RUN --mount=source=d,target=/d echo $(cat /d/a) $(test -x /d/a && echo x) > made`;
       const files = { Dockerfile, lock: "", "d/a": "1" };
       assert.equal(await own.made(files), "1");
@@ -141,8 +141,11 @@ RUN --mount=source=d,target=/d echo $(cat /d/a) $(test -x /d/a && echo x) > made
     });
 
     for (const [what, Dockerfile] of [
-      ["a symbolic link", `${BASE}RUN --mount=source=link,target=/a cat /a > made`],
-      ["another stage", `FROM scratch AS s\nCOPY a /\n${BASE}RUN --mount=from=s,target=/s cat /s/a > made`],
+      ["a symbolic link", `${BASE_DOCKERFILE}RUN --mount=source=link,target=/a cat /a > made`],
+      [
+        "another stage",
+        `FROM scratch AS s\nCOPY a /\n${BASE_DOCKERFILE}RUN --mount=from=s,target=/s cat /s/a > made`,
+      ],
       ["ONBUILD", `FROM scratch AS s\nCOPY shell/ /\nONBUILD RUN --mount=target=/s cat /s/a > made\nFROM s`],
     ])
       it(`detects a change that is mounted through ${what}`, async () => {
@@ -156,12 +159,12 @@ RUN --mount=source=d,target=/d echo $(cat /d/a) $(test -x /d/a && echo x) > made
 
     it("applies a changed ARG to instructions other than RUN", async () => {
       const own = await open();
-      for (const [global, local, given] of ["111", "211", "221", "222"]) {
+      for (const [global, local, input] of ["111", "211", "221", "222"]) {
         const Dockerfile = `ARG A=${global}\nARG B=$A\nFROM scratch\nCOPY slipway.json /
 ARG B\nARG C=${local}\nARG D\nENV ALL=$B$C$D`;
-        const built = await own.build({ Dockerfile }, { variables: { D: given }, plain: ["D"] });
+        const built = await own.build({ Dockerfile }, { variables: { D: input }, plain: ["D"] });
         const { config } = JSON.parse((await own.partsOf(built))[0]);
-        assert.equal(config.Env.at(-1), `ALL=${global}${local}${given}`);
+        assert.equal(config.Env.at(-1), `ALL=${global}${local}${input}`);
       }
     });
 
@@ -192,7 +195,7 @@ FROM a\nARG A=arg B C\nENV C=$C\nRUN echo $A $B $C > made`;
 
     it("creates a WORKDIR for the current USER, and keeps the owner of an existing one", async () => {
       const own = await open();
-      const Dockerfile = `${BASE}WORKDIR /r\nUSER 5:6\nWORKDIR /a/b\nCOPY slipway.json .\nWORKDIR /c\nWORKDIR /bin
+      const Dockerfile = `${BASE_DOCKERFILE}WORKDIR /r\nUSER 5:6\nWORKDIR /a/b\nCOPY slipway.json .\nWORKDIR /c\nWORKDIR /bin
 RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r && echo owned`;
       await own.build({ Dockerfile });
       assert.ok(own.output.includes("owned"));
@@ -200,7 +203,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
 
     it("creates a WORKDIR for root if the USER does not exist yet", async () => {
       const own = await open();
-      const Dockerfile = `${BASE}USER app\nWORKDIR /a\nCOPY tree/ /\nRUN test ! -O /a && echo rooted`;
+      const Dockerfile = `${BASE_DOCKERFILE}USER app\nWORKDIR /a\nCOPY tree/ /\nRUN test ! -O /a && echo rooted`;
       const { warnings } = await own.build({ Dockerfile, "tree/etc/passwd": "app:x:7:8::/:/bin/sh\n" });
       assert.ok(own.output.includes("rooted"));
       assert.match(warnings.join(), /line 4: .* belongs to root/);
@@ -213,7 +216,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
       const base = "FROM scratch AS base\nCOPY slipway.json /\nONBUILD COPY --from=builder- /out /made\n";
       await own.build({ Dockerfile: base }, { project: "base", deployment: "base" });
       const image = `FROM ${registry.host}/team/shop:base\n`;
-      const stages = `${BASE}RUN exit 1\nFROM scratch AS builder-\nCOPY shell/ /\nRUN --mount=type=secret,id=S cat /run/secrets/S > /out\n`;
+      const stages = `${BASE_DOCKERFILE}RUN exit 1\nFROM scratch AS builder-\nCOPY shell/ /\nRUN --mount=type=secret,id=S cat /run/secrets/S > /out\n`;
       for (const [S, child] of Object.entries({ first: image, second: `${base}FROM base\n` })) {
         const Dockerfile = `${stages}${child}COPY shell/ /\nRUN echo seen $(cat /made)`;
         await own.build({ Dockerfile }, { variables: { S } });
@@ -231,7 +234,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
       const seen = [];
       const builds = { a: {}, b: { project: "other" }, c: { priority: "preview" }, d: {} };
       for (const [word, more] of Object.entries(builds)) {
-        const Dockerfile = `${BASE}RUN --mount=type=cache,target=/c echo ${word} >> /c/log; echo $(cat /c/log) > made`;
+        const Dockerfile = `${BASE_DOCKERFILE}RUN --mount=type=cache,target=/c echo ${word} >> /c/log; echo $(cat /c/log) > made`;
         seen.push(await own.made({ Dockerfile }, more));
       }
       assert.deepEqual(seen, ["a", "b", "c", "a d"]);
@@ -241,7 +244,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
       const own = await open();
       const run =
         "RUN --mount=type=cache,target=/a,sharing=locked --mount=type=cache,target=/b,sharing=locked";
-      const Dockerfile = `${BASE}${run} echo 1 > /a/f\n${run} cat /a/f > made`;
+      const Dockerfile = `${BASE_DOCKERFILE}${run} echo 1 > /a/f\n${run} cat /a/f > made`;
       assert.equal(await own.made({ Dockerfile }), "1");
     });
 
@@ -269,7 +272,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
       const own = await open();
       const Dockerfile = `FROM 127.0.0.1:${registry.address().port}/base\nCOPY slipway.json /`;
       const layer = add("image.rootfs.diff.tar", Buffer.alloc(1024));
-      const [os, architecture] = PLATFORM.split("/");
+      const [os, architecture] = IMAGE_PLATFORM.split("/");
       const created = "2000-01-01T00:00:00Z";
       const rootfs = { type: "layers", diff_ids: [layer.digest] };
       const fixed = { os, architecture, created, rootfs, history: [{ created }] };
@@ -291,7 +294,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
     it("applies Dockerfile.dockerignore instead of .dockerignore, including to bind mounts", async () => {
       const own = await open();
       const files = {
-        Dockerfile: `${BASE}COPY d /d\nRUN --mount=source=d,target=/m echo /d/* /m/* > made`,
+        Dockerfile: `${BASE_DOCKERFILE}COPY d /d\nRUN --mount=source=d,target=/m echo /d/* /m/* > made`,
         "Dockerfile.dockerignore": Buffer.from("\uFEFFd\r\n!d/b\r\n", "utf16le"),
         ".dockerignore": "d/b",
       };
@@ -305,7 +308,10 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
         await using registry = await startRegistry("basic");
         const own = await open({ registry: `${registry.host}/team`, registryAuth: registry.authFile });
         const publish = (deployment, a, more = "") =>
-          own.build({ Dockerfile: `${BASE}COPY a /\n${more}`, a }, { project: "base", deployment });
+          own.build(
+            { Dockerfile: `${BASE_DOCKERFILE}COPY a /\n${more}`, a },
+            { project: "base", deployment },
+          );
         const head = `ARG HOST=${registry.host}\nARG IMAGE=\${HOST}/team/shop\nFROM \${IMAGE}:base\n`;
         const Dockerfile = `${head}COPY --from=${registry.host}/team/shop:files /a /b\nRUN echo seen $(cat /a /b)`;
         for (const [tag, a, line] of [
@@ -333,7 +339,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
         await using registry = await startRegistry("basic");
         const own = await open({ registry: `${registry.host}/team`, registryAuth: registry.authFile });
         const triggers = `ONBUILD ARG A=default\nONBUILD ARG S\nONBUILD RUN --mount=type=secret,id=S echo seen $A $S $(cat /run/secrets/S)`;
-        await own.build({ Dockerfile: BASE + triggers }, { project: "base", deployment: "base" });
+        await own.build({ Dockerfile: BASE_DOCKERFILE + triggers }, { project: "base", deployment: "base" });
         const [from, more] = [
           `FROM ${registry.host}/team/shop:base\n`,
           { variables: { A: "a", S: "s" }, plain: ["A"] },
@@ -355,7 +361,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
         assert.equal(await own.made({ Dockerfile: `FROM scratch\nADD ${url} /made` }), body);
       const Dockerfile = `FROM scratch\nADD --checksum=sha256:${createHash("sha256").update("1").digest("hex")} ${url} /made`;
       const code =
-        version.minor < FEATURES["ADD --checksum"] ? "build_detect_failed" : "build_command_failed";
+        version.minor < BUILDAH_FEATURES["ADD --checksum"] ? "build_detect_failed" : "build_command_failed";
       await assert.rejects(own.build({ Dockerfile }), { code });
     });
 
@@ -364,13 +370,13 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
       const files = (word) => ({
         "d/e/a": "",
         "d/b.md": "",
-        Dockerfile: `${BASE}COPY --parents d/e/a /p/\nCOPY --exclude=*.md d /x/\nCOPY <<END /file\nfile\nEND
+        Dockerfile: `${BASE_DOCKERFILE}COPY --parents d/e/a /p/\nCOPY --exclude=*.md d /x/\nCOPY <<END /file\nfile\nEND
 HEALTHCHECK --start-interval=1s CMD ["/up"]
 RUN <<END\n#!/bin/cat\nprinted by cat\nEND
 RUN --mount=type=secret,id=T,env=T <<END\n# FROM comment\necho ${word} $T $(cat /file) /p/d/e/* /x/* > made\nEND`,
       });
       const more = { variables: { T: "t" } };
-      if (version.minor < FEATURES["COPY --parents"]) {
+      if (version.minor < BUILDAH_FEATURES["COPY --parents"]) {
         await assert.rejects(own.build(files(1), more), {
           code: "build_detect_failed",
           message: /line 3: buildah 1\.40 or later/,

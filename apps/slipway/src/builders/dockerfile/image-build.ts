@@ -8,35 +8,35 @@ import { promisify } from "node:util";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { detectFailed } from "../../app-files/manifest.ts";
+import { detectionError } from "../../app-files/manifest.ts";
 import { readProcfile } from "../../app-files/procfile.ts";
 import { readText } from "../../app-files/text-files.ts";
 import type { ImageWriter } from "../../images/image-store.ts";
 import { inspectImage } from "../../images/inspect-image.ts";
 import type { LocalImages } from "../../images/local-images.ts";
-import { hexOf, parseManifest, type ImageReader, type Manifest } from "../../images/manifests.ts";
-import { unavailable } from "../../images/registry-session.ts";
+import { digestHex, parseManifest, type ImageReader, type ImageManifest } from "../../images/manifests.ts";
+import { registryUnavailable } from "../../images/registry-session.ts";
 import { duplicateKeyWarnings, SETTINGS_FILE } from "../../model/app-settings.ts";
-import { imageText, isLoopback, readImageName } from "../../model/image-name.ts";
-import type { Built } from "../../model/interfaces/builder.ts";
+import { formatImageName, isLocalRegistry, parseImageName } from "../../model/image-name.ts";
+import type { BuildResult } from "../../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
-import { piecesOf } from "../../storage/folder-blobs.ts";
-import { BUILD_VARIABLE, cacheScope } from "../build-environment.ts";
+import { readChunks } from "../../storage/folder-blobs.ts";
+import { BUILD_DIR_VARIABLE, cacheScope } from "../build-environment.ts";
 import type { BuildLog } from "../build-log.ts";
-import type { Build } from "../build.ts";
+import type { BuildState } from "../build.ts";
 import { quotePosix } from "../host-shell.ts";
-import { runStep } from "../run-step.ts";
-import { settingsOfImage } from "../settings-of-image.ts";
+import { runBuildStep } from "../run-step.ts";
+import { readImageSettings } from "../settings-of-image.ts";
 import { unsetVariablesWarning } from "../unset-variables.ts";
-import { baseLogins } from "./base-logins.ts";
-import { baseTriggers } from "./base-triggers.ts";
+import { baseImageLogins } from "./base-logins.ts";
+import { inspectTriggers } from "./base-triggers.ts";
 import { BuildahStorages } from "./buildah-storages.ts";
 import { BUILD_CONTEXTS_SINCE, buildahVersion } from "./buildah-version.ts";
 import { DockerIgnore } from "./docker-ignore.ts";
 import { translateDockerfile, type Translation, type TranslationInput } from "./dockerfile-translation.ts";
-import { hasUnkeyedTrigger, printWithKeys } from "./layer-keys.ts";
-import { EMPTY_CONTEXT, unknownUserIn } from "./stage-state.ts";
+import { hasUnkeyedTrigger, printWithCacheKeys } from "./layer-keys.ts";
+import { EMPTY_CONTEXT, findUnknownUser } from "./stage-state.ts";
 
 /**
  * The arguments of the build command. They select the Docker image format, because only that format preserves SHELL,
@@ -64,7 +64,7 @@ const NO_BASE = /^error:? creating build container: (.*)/i;
 const PASSING =
   /connection re(fused|set)|timeout|unexpected EOF|toomanyrequests|status[^:]*:? (429|5\d\d)\b/i;
 
-export interface ImageBuildsOptions {
+export interface ImageBuilderOptions {
   readonly images: LocalImages;
   /** The data directory. */
   readonly owner: string;
@@ -104,12 +104,12 @@ interface Pulled {
 }
 
 /** Builds images from Dockerfiles with buildah and pushes them to the registry. */
-export class ImageBuilds {
-  readonly #options: ImageBuildsOptions;
+export class ImageBuilder {
+  readonly #options: ImageBuilderOptions;
   readonly #environment: Readonly<Record<string, string>>;
   readonly #storages: BuildahStorages;
 
-  constructor(options: ImageBuildsOptions) {
+  constructor(options: ImageBuilderOptions) {
     const { owner, environment } = options;
     this.#options = options;
     const own = Object.entries(environment).flatMap(([name, value]) =>
@@ -122,16 +122,16 @@ export class ImageBuilds {
   }
 
   /** Builds and pushes the image. `dockerfile` is relative to the application's directory. */
-  async build(build: Build, dockerfile: string): Promise<Built> {
+  async build(build: BuildState, dockerfile: string): Promise<BuildResult> {
     const { request, root, log } = build;
     const { deployment, folder = "", projectName = deployment } = request;
     const { images } = this.#options;
     const directory = join(root, folder);
-    const settings = settingsOfImage(directory);
+    const settings = readImageSettings(directory);
     const procfile = readProcfile(directory, (warning) => log.write([`Warning: ${warning}`]));
     const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
     const path = posix.join(folder, dockerfile);
-    const input = await this.#inputOf(build, path);
+    const input = await this.#readInput(build, path);
     const translation = translateDockerfile(input);
     const ignore = new DockerIgnore(root, path);
     const early = [
@@ -147,15 +147,15 @@ export class ImageBuilds {
     try {
       await mkdir(aside, { mode: PRIVATE_FOLDER });
       const signal = AbortSignal.any([build.signal, build.watch.signal]);
-      const ofBases = await this.#patiently(log, signal, "Retrying the build", () =>
+      const ofBases = await this.#withRetry(log, signal, "Retrying the build", () =>
         this.#runBuildah(build, { path, input, translation, aside }).catch(throwWithBase),
       );
       const layout = new Layout(join(aside, "layout"));
       const manifest = await layout.top();
       const how = await inspectImage(layout, manifest, { image: "The image", settings }, procfile);
-      const { name, writer } = await images.placeFor(projectName, deployment, signal);
-      await this.#patiently(log, signal, "Retrying the push", () => layout.copyTo(writer, manifest));
-      const image = imageText({ ...name, reference: manifest.digest });
+      const { name, writer } = await images.pushTarget(projectName, deployment, signal);
+      await this.#withRetry(log, signal, "Retrying the push", () => layout.copyTo(writer, manifest));
+      const image = formatImageName({ ...name, reference: manifest.digest });
       log.write([`Pushed image ${image}`]);
       const run = await images.withLoginWarnings(how, name);
       const warnings = [...early, ...ofBases, ...(run.warnings ?? [])];
@@ -163,7 +163,7 @@ export class ImageBuilds {
         ...run,
         ...(warnings.length > 0 && { warnings }),
         image,
-        artifact: await images.artifactOf(image, deployment),
+        artifact: await images.createArtifact(image, deployment),
         isCached: false,
       };
     } finally {
@@ -171,7 +171,7 @@ export class ImageBuilds {
     }
   }
 
-  async #inputOf({ request, root }: Build, name: string): Promise<TranslationInput> {
+  async #readInput({ request, root }: BuildState, name: string): Promise<TranslationInput> {
     const version = await buildahVersion(this.#environment);
     if (version === undefined)
       throw new TerminalError(
@@ -182,14 +182,14 @@ export class ImageBuilds {
         },
       );
     if (statSync(join(root, name)).size > DOCKERFILE_BYTES_MAX)
-      throw detectFailed(`${name} is larger than 1 MB. Move its scripts and data into files.`);
+      throw detectionError(`${name} is larger than 1 MB. Move its scripts and data into files.`);
     const { variables = {}, plain = [] } = request;
     const isChroot = this.#environment["BUILDAH_ISOLATION"] === "chroot";
     return { name, isChroot, text: readText(join(root, name)) ?? "", version, variables, plain };
   }
 
   /** Runs the build. Returns the warnings that depend on the base images. */
-  async #runBuildah(build: Build, prepared: Prepared): Promise<readonly string[]> {
+  async #runBuildah(build: BuildState, prepared: Prepared): Promise<readonly string[]> {
     const configs = new Map<string, string | undefined>();
     const unknownUsers = new Set<string>();
     for (let { translation } = prepared; ;) {
@@ -203,7 +203,7 @@ export class ImageBuilds {
         return buildImage(build, prepared, { buildah, translation, configs }).catch((error: unknown) => {
           // WORKDIR fails if the current USER is missing from the stage's /etc/passwd. This cannot be detected before the
           // build, so look for it in buildah's error message.
-          const user = unknownUserIn(lastLineOf(error));
+          const user = findUnknownUser(lastOutputLine(error));
           if (user === undefined || unknownUsers.has(user)) throw error;
           unknownUsers.add(user);
           build.log.write([
@@ -217,28 +217,28 @@ export class ImageBuilds {
   }
 
   async #withBuildah<Result>(
-    { request, root, log, watch, signal }: Build,
+    { request, root, log, watch, signal }: BuildState,
     translation: Translation,
     aside: string,
     work: (buildah: Buildah) => Promise<Result>,
   ): Promise<Result> {
     const secrets = [...translation.secrets].toSorted(([a], [b]) => (a < b ? -1 : 1));
     for (const [name, value] of secrets) await writeFile(join(aside, `secret-${name}`), value);
-    for (const name of [...translation.images].flatMap(nameOfBase))
+    for (const name of [...translation.images].flatMap(parseBaseName))
       await this.#options.images.requireAccess(request.scope, name);
-    const bases = await this.#basesFor(translation.images, aside, log);
+    const bases = await this.#pullVariables(translation.images, aside, log);
     // buildah's cache key omits secrets, so use a separate storage directory for each set of secret values.
     const digest = createHash("sha256").update(JSON.stringify(secrets)).digest("hex");
     const storage = `${cacheScope(request)}-${digest.slice(0, NAME_CHARACTERS)}`;
     return this.#storages.use(storage, async ({ options, temporary }) => {
-      const environment = { ...bases, ...this.#environment, TMPDIR: temporary, [BUILD_VARIABLE]: root };
+      const environment = { ...bases, ...this.#environment, TMPDIR: temporary, [BUILD_DIR_VARIABLE]: root };
       const run = (command: string, ...more: readonly string[]): Promise<void> => {
         const commandLine = ["buildah", ...options, ...more].map(quotePosix).join(" ");
-        return runStep({ command, commandLine, directory: root, environment, log, watch, signal });
+        return runBuildStep({ command, commandLine, directory: root, environment, log, watch, signal });
       };
       const pull = (image: string): Promise<string | undefined> =>
         run(`buildah pull ${image}`, ...PULL, image).then(
-          () => configOf(image, options, environment),
+          () => readImageConfig(image, options, environment),
           () => undefined,
         );
       return work({ run, pull });
@@ -249,13 +249,13 @@ export class ImageBuilds {
    * Returns the environment variables that configure how buildah pulls the base images. buildah receives credentials only
    * for the registries of those images.
    */
-  async #basesFor(images: ReadonlySet<string>, aside: string, log: BuildLog) {
-    const bases = [...images].flatMap(nameOfBase);
+  async #pullVariables(images: ReadonlySet<string>, aside: string, log: BuildLog) {
+    const bases = [...images].flatMap(parseBaseName);
     const registries = new Set(bases.map(({ registry }) => registry));
-    const logins = await baseLogins(this.#options.images.logins, bases);
+    const logins = await baseImageLogins(this.#options.images.logins, bases);
     log.write(logins.warnings);
     const plain = [...registries]
-      .filter(isLoopback)
+      .filter(isLocalRegistry)
       .map((host) => `[[registry]]\nlocation = "${host}"\ninsecure = true\n`);
     const files = {
       REGISTRY_AUTH_FILE: join(aside, "auth.json"),
@@ -270,7 +270,7 @@ export class ImageBuilds {
   }
 
   /** Retries `work` while a registry is unavailable. `again` is the log message that announces a retry. */
-  async #patiently<Result>(
+  async #withRetry<Result>(
     log: BuildLog,
     signal: AbortSignal,
     again: string,
@@ -282,7 +282,7 @@ export class ImageBuilds {
         return await work();
       } catch (error) {
         if (!(error instanceof RegistryUnavailableError)) throw error;
-        if (performance.now() >= until) throw unavailable(error.message);
+        if (performance.now() >= until) throw registryUnavailable(error.message);
         log.write([`${error.message} ${again} in ${pauseMs / 1_000} s.`]);
       }
       await sleep(pauseMs, undefined, { signal }).catch(() => signal.throwIfAborted());
@@ -299,11 +299,11 @@ function inputCount({ images, bases, secrets }: Translation): number {
  * translation.
  */
 async function buildImage(
-  { request, root, log }: Build,
+  { request, root, log }: BuildState,
   { path, aside, input, translation: early }: Prepared,
   { buildah, translation, configs }: Pulled,
 ): Promise<readonly string[]> {
-  const triggers = baseTriggers(configs, translation, request.variables ?? {});
+  const triggers = inspectTriggers(configs, translation, request.variables ?? {});
   const warnings = [
     ...translation.warnings.filter((each) => !early.warnings.includes(each)),
     ...triggers.warnings,
@@ -313,7 +313,10 @@ async function buildImage(
   const args = new Map([...translation.args, ...triggers.args]);
   await writeFile(ignoreFile, ""); // The context is already pruned.
   await mkdir(join(aside, "empty"), { recursive: true });
-  await writeFile(file, await printWithKeys(translation, { root, source: request.source, args, configs }));
+  await writeFile(
+    file,
+    await printWithCacheKeys(translation, { root, source: request.source, args, configs }),
+  );
   const isFresh = request.isFresh === true || hasUnkeyedTrigger(translation) || !triggers.allowsCache;
   await buildah.run(
     `buildah build --file ${path}`,
@@ -340,14 +343,14 @@ async function buildImage(
 }
 
 /** The last line of a failed command's output. Empty for any other error. */
-function lastLineOf(error: unknown): string {
+function lastOutputLine(error: unknown): string {
   const data = error instanceof TerminalError ? error.data : undefined;
   return (data as { readonly lastLines?: string[] } | undefined)?.lastLines?.at(-1) ?? "";
 }
 
 /** Rethrows a build error. Converts it to `RegistryUnavailableError` if a base image's registry was unavailable. */
 function throwWithBase(error: unknown): never {
-  const reason = NO_BASE.exec(lastLineOf(error))?.[1] ?? "";
+  const reason = NO_BASE.exec(lastOutputLine(error))?.[1] ?? "";
   throw PASSING.test(reason)
     ? new RegistryUnavailableError(`Failed to pull a base image: ${reason}.`)
     : error;
@@ -382,7 +385,7 @@ async function resourceLimits(): Promise<readonly string[]> {
 }
 
 /** The JSON configuration of a pulled image. Undefined if the image cannot be inspected. */
-function configOf(
+function readImageConfig(
   image: string,
   options: readonly string[],
   env: Readonly<Record<string, string>>,
@@ -394,9 +397,9 @@ function configOf(
 }
 
 /** Parses an image name. Returns an empty list for an invalid name, which buildah reports later. */
-function nameOfBase(base: string): readonly ReturnType<typeof readImageName>[] {
+function parseBaseName(base: string): readonly ReturnType<typeof parseImageName>[] {
   try {
-    return [readImageName(base)];
+    return [parseImageName(base)];
   } catch (error) {
     if (error instanceof TerminalError) return [];
     throw error;
@@ -411,31 +414,31 @@ class Layout implements ImageReader {
     this.#directory = directory;
   }
 
-  async top(): Promise<Manifest> {
+  async top(): Promise<ImageManifest> {
     const manifest = parseManifest(await readFile(join(this.#directory, "manifest.json")));
     if (manifest === undefined) throw new Error("buildah did not produce an image.");
     return manifest;
   }
 
-  async manifest(digest: string): Promise<Manifest | undefined> {
+  async manifest(digest: string): Promise<ImageManifest | undefined> {
     return parseManifest(await this.document(digest));
   }
 
   document(digest: string): Promise<Uint8Array> {
-    return readFile(this.#pathOf(digest));
+    return readFile(this.#blobPath(digest));
   }
 
   get(digest: string): Promise<AsyncIterable<Uint8Array>> {
-    return Promise.resolve(piecesOf(this.#pathOf(digest)));
+    return Promise.resolve(readChunks(this.#blobPath(digest)));
   }
 
-  async copyTo(writer: ImageWriter, manifest: Manifest): Promise<void> {
+  async copyTo(writer: ImageWriter, manifest: ImageManifest): Promise<void> {
     for (const part of manifest.parts)
-      if (!(await writer.has(part.digest))) await writer.put(part, piecesOf(this.#pathOf(part.digest)));
+      if (!(await writer.has(part.digest))) await writer.put(part, readChunks(this.#blobPath(part.digest)));
     await writer.putManifest(manifest);
   }
 
-  #pathOf(digest: string): string {
-    return join(this.#directory, hexOf(digest));
+  #blobPath(digest: string): string {
+    return join(this.#directory, digestHex(digest));
   }
 }

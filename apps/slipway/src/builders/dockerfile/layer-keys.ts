@@ -14,18 +14,18 @@ import { createReadStream } from "node:fs";
 import { lstat, readdir, realpath } from "node:fs/promises";
 import { join } from "node:path";
 
-import { argsOf, contextPathsOf, originsOf } from "./dockerfile-stages.ts";
+import { parseArgDefaults, contextPaths, fromReferences } from "./dockerfile-stages.ts";
 import {
-  mountsOf,
+  parseMounts,
   printInstruction,
-  wordsOf,
+  splitWords,
   type Dockerfile,
   type Instruction,
 } from "./dockerfile-syntax.ts";
 
 const KEY_CHARACTERS = 32;
 
-export interface KeyedContext {
+export interface CacheKeyContext {
   readonly root: string;
   /** The digest of the whole source, from which the build context is derived. */
   readonly source: string;
@@ -36,21 +36,23 @@ export interface KeyedContext {
 }
 
 /** Returns the Dockerfile text that buildah builds, with the cache keys inserted. */
-export async function printWithKeys(file: Dockerfile, context: KeyedContext): Promise<string> {
+export async function printWithCacheKeys(file: Dockerfile, context: CacheKeyContext): Promise<string> {
   const lines = file.directives.get("escape") === "`" ? ["# escape=`"] : [];
   const globals = new Map<string, string>();
   let isInStage = false;
   for (const instruction of file.instructions) {
     isInStage ||= instruction.keyword === "FROM";
     const isArg = instruction.keyword === "ARG";
-    const key = isArg ? keyOfArg(instruction, context.args, globals) : await keyOf(instruction, context);
+    const key = isArg
+      ? argCacheKey(instruction, context.args, globals)
+      : await cacheKey(instruction, context);
     if (key !== undefined) {
       if (isInStage) lines.push(printKey(key));
-      else for (const [name] of argsOf(instruction)) globals.set(name, key);
+      else for (const [name] of parseArgDefaults(instruction)) globals.set(name, key);
     }
     lines.push(printInstruction(instruction));
     const config =
-      instruction.keyword === "FROM" ? context.configs.get(wordsOf(instruction.rest)[0] ?? "") : undefined;
+      instruction.keyword === "FROM" ? context.configs.get(splitWords(instruction.rest)[0] ?? "") : undefined;
     if (config !== undefined) lines.push(printKey(createHash("sha256").update(config).digest("hex")));
   }
   return `${lines.join("\n")}\n`;
@@ -72,16 +74,16 @@ function needsKey(instruction: Instruction): boolean {
   const reads = (mount: ReadonlyMap<string, string>): boolean =>
     mount.get("type") === "bind" || mount.has("from");
   const hasPaths = instruction.flags.some(({ name }) => name === "parents");
-  return instruction.heredocs.length > 0 || hasPaths || mountsOf(instruction).some(reads);
+  return instruction.heredocs.length > 0 || hasPaths || parseMounts(instruction).some(reads);
 }
 
 /**
  * Returns a key that covers the defaults and the value of every argument that the instruction mentions. `globals` holds the
  * keys of the ARGs before the first FROM.
  */
-function keyOfArg(
+function argCacheKey(
   { rest }: Instruction,
-  args: KeyedContext["args"],
+  args: CacheKeyContext["args"],
   globals: ReadonlyMap<string, string>,
 ): string {
   const values = [...new Set(rest.match(/\w+/g))].map((name) => [args.get(name), globals.get(name)]);
@@ -90,13 +92,16 @@ function keyOfArg(
     .digest("hex");
 }
 
-async function keyOf(instruction: Instruction, { root, source }: KeyedContext): Promise<string | undefined> {
+async function cacheKey(
+  instruction: Instruction,
+  { root, source }: CacheKeyContext,
+): Promise<string | undefined> {
   if (instruction.isTrigger || !needsKey(instruction)) return undefined;
   const hash = createHash("sha256").update(printInstruction(instruction));
   // The contents of another stage or image are unknown before the build.
-  if (originsOf(instruction).length > 0) return hash.update(randomUUID()).digest("hex");
+  if (fromReferences(instruction).length > 0) return hash.update(randomUUID()).digest("hex");
   const base = await realpath(root);
-  for (const path of contextPathsOf(instruction)) {
+  for (const path of contextPaths(instruction)) {
     const full = join(base, path);
     const isPlain = path !== "" && !/[$*?[]/.test(path) && (await realpath(full).catch(() => "")) === full;
     if (!isPlain || !(await addTree(hash, full))) hash.update(source);

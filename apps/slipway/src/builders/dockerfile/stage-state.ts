@@ -10,9 +10,9 @@
  *   and determines the owner.
  */
 
-import type { BaseConfig } from "./base-config.ts";
-import { argsOf } from "./dockerfile-stages.ts";
-import { evaluate, splitPair, wordsOf, type Instruction } from "./dockerfile-syntax.ts";
+import type { BaseImageConfig } from "./base-config.ts";
+import { parseArgDefaults } from "./dockerfile-stages.ts";
+import { evaluateWord, splitPair, splitWords, type Instruction } from "./dockerfile-syntax.ts";
 
 /** The name of a build context that is an empty directory. */
 export const EMPTY_CONTEXT = "slipway-empty-directory";
@@ -48,7 +48,11 @@ export class StageState {
   readonly #shadowed = new Set<string>();
   #user: string | undefined;
 
-  constructor(base: StageState | BaseConfig | undefined, build: BuildValues, warn: (text: string) => void) {
+  constructor(
+    base: StageState | BaseImageConfig | undefined,
+    build: BuildValues,
+    warn: (text: string) => void,
+  ) {
     [this.#build, this.#warn] = [build, warn];
     const isStage = base instanceof StageState;
     this.#env = new Map(isStage ? base.#env : base?.env);
@@ -138,17 +142,17 @@ export class StageState {
   #apply(instruction: Instruction): readonly string[] {
     const { keyword, rest } = instruction;
     const { given, globals } = this.#build;
-    if (keyword === "USER") this.#user = evaluate(rest, this.#values);
+    if (keyword === "USER") this.#user = evaluateWord(rest, this.#values);
     if (keyword === "ENV")
       for (const [name, value] of this.#evaluateEnv(rest)) {
         this.#env.set(name, value);
         this.#values.set(name, value);
         this.#shadowed.delete(name);
       }
-    return argsOf(instruction).flatMap(([name, text]) => {
+    return parseArgDefaults(instruction).flatMap(([name, text]) => {
       if (text === undefined && !given.has(name) && !globals.has(name)) return [];
       const value =
-        given.get(name) ?? (text === undefined ? globals.get(name) : evaluate(text, this.#values));
+        given.get(name) ?? (text === undefined ? globals.get(name) : evaluateWord(text, this.#values));
       const isChanged = value === undefined || value !== this.#values.get(name);
       const original = text === undefined ? name : `${name}=${text}`;
       this.#values.set(name, value);
@@ -159,18 +163,18 @@ export class StageState {
 
   /** Evaluates an ENV instruction. All of its values use the variables as they were before the instruction. */
   #evaluateEnv(rest: string): readonly (readonly [string, string | undefined])[] {
-    const words = wordsOf(rest);
+    const words = splitWords(rest);
     const [first = ""] = words;
     const pairs = first.includes("=") ? words.map(splitPair) : [[first, rest.slice(first.length).trim()]];
     return pairs.map(([name = "", text = ""]) => [
-      evaluate(name, this.#values) ?? name,
-      evaluate(text, this.#values),
+      evaluateWord(name, this.#values) ?? name,
+      evaluateWord(text, this.#values),
     ]);
   }
 }
 
 /** Returns the user name if `lastLine` is buildah's error for a USER that it could not resolve at a WORKDIR. */
-export function unknownUserIn(lastLine: string): string | undefined {
+export function findUnknownUser(lastLine: string): string | undefined {
   return UNKNOWN_OWNER.exec(lastLine)?.[1];
 }
 

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 
 import { storedImageName } from "../../model/image-name.ts";
-import type { Built } from "../../model/interfaces/builder.ts";
+import type { BuildResult } from "../../model/interfaces/builder.ts";
 import { openImages } from "../../testing/image-harness.ts";
 import { copyShell } from "../../testing/shell-files.ts";
 import type { BuildLimits } from "../build-limits.ts";
@@ -12,7 +12,7 @@ import { FolderCaches } from "../folder-caches.ts";
 import { LocalBuilder } from "../local-builder.ts";
 
 /** The first lines of a test Dockerfile. They create a stage that contains sh, cat and sleep. */
-export const BASE = "FROM scratch\nCOPY shell/ /\n";
+export const BASE_DOCKERFILE = "FROM scratch\nCOPY shell/ /\n";
 
 type Files = Readonly<Record<string, string | object>>;
 
@@ -26,11 +26,11 @@ export function deleteStorages(): void {
 
 export async function openBuilder(
   limits: Partial<BuildLimits> = {},
-  given: object = {},
+  input: object = {},
   hasContainers = true,
   environment = process.env,
 ) {
-  const { root, store, images } = await openImages({ database: undefined, ...given } as never);
+  const { root, store, images } = await openImages({ database: undefined, ...input } as never);
   const workDirectory = mkdtempSync(join(root, "work-"));
   const output: string[] = [];
   roots.push(root);
@@ -62,14 +62,14 @@ export async function openBuilder(
     return (await store.put(folder, "test", () => false)).digest;
   }
   /** The image's configuration, and its layers as tar files. */
-  async function partsOf({ image = "" }: Built): Promise<Buffer[]> {
+  async function partsOf({ image = "" }: BuildResult): Promise<Buffer[]> {
     const { parts = [] } = (await images.imageStore.manifest(storedImageName(image).reference)) ?? {};
     const blobs = await Promise.all(parts.map(({ digest }) => images.imageStore.document(digest)));
     return blobs.map((blob = new Uint8Array(), index) =>
       index === 0 ? Buffer.from(blob) : gunzipSync(blob),
     );
   }
-  async function madeBy(built: Built): Promise<string> {
+  async function madeBy(built: BuildResult): Promise<string> {
     if (built.image !== undefined)
       return String(execFileSync("tar", ["-xO", "made"], { input: (await partsOf(built)).at(-1) ?? "" }));
     const folder = join(mkdtempSync(join(root, "artifact-")), "app");

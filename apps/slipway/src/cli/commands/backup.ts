@@ -6,18 +6,18 @@ import type { PackedBackup } from "@holdfast/server";
 import type { Command } from "commander";
 
 import { DatabaseError } from "../../database/database-error.ts";
-import { reasonOf } from "../../model/error-reason.ts";
-import { properties } from "../../model/properties.ts";
+import { errorReason } from "../../model/error-reason.ts";
+import { asRecord } from "../../model/properties.ts";
 import { BackupError } from "../../platform/backup/backup-error.ts";
-import { MANIFEST, readBackup, type Manifest } from "../../platform/backup/backup-file.ts";
+import { MANIFEST_FILE, readBackup, type BackupManifest } from "../../platform/backup/backup-file.ts";
 import type { BackupInput } from "../../platform/backup/restore.ts";
-import { dataDirectoryOf, readConfig, UsageError, type GivenSettings } from "../../platform/config.ts";
+import { resolveDataDir, readConfig, UsageError, type SettingFlags } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
 import type { CommandContext } from "../command-context.ts";
-import { isNotRunning, namedAddress } from "../connection.ts";
+import { isNotRunning, explicitAddress } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Runner } from "../runner.ts";
-import { bucketInput, isBucketUrl, listBackups } from "./bucket-backups.ts";
+import type { CommandRunner } from "../runner.ts";
+import { openBucketBackup, isBucketUrl, listBackups } from "./bucket-backups.ts";
 
 const BYTES_PER_MB = 1024 * 1024;
 
@@ -27,7 +27,7 @@ interface BackupOptions {
 }
 
 /** Adds the `backup` command. Backup and restore load the engine and the database lazily, because most commands need neither. */
-export function addBackup(program: Command, run: Runner): void {
+export function addBackupCommand(program: Command, run: CommandRunner): void {
   program
     .command("backup")
     .argument("[file]", "output file or directory; default: the current directory")
@@ -41,7 +41,7 @@ export function addBackup(program: Command, run: Runner): void {
       run((context, file: string | undefined, { check, list }: BackupOptions) => {
         if (check === true && list === true) throw new UsageError("Specify either --check or --list.");
         if (list === true)
-          return explained("backup_failed", "The backups could not be listed", () =>
+          return withBackupError("backup_failed", "The backups could not be listed", () =>
             listBackups(context, file),
           );
         return check === true ? checkFile(context, file) : backUp(context, file ?? ".");
@@ -49,16 +49,16 @@ export function addBackup(program: Command, run: Runner): void {
     );
 }
 
-async function backUp(context: CommandContext, given: string): Promise<ExitCode> {
-  const file = newFile(context, given);
-  const manifest = await explained("backup_failed", "No backup was created", async () => {
+async function backUp(context: CommandContext, input: string): Promise<ExitCode> {
+  const file = newFile(context, input);
+  const manifest = await withBackupError("backup_failed", "No backup was created", async () => {
     await using backup = await openBackup(context);
     // Import this package only after sending the request. The import blocks the event loop, and the server could close an
     // idle connection in the meantime.
     const { writeBackupFile } = await import("@holdfast/server");
     const partial = `${file}.partial`;
-    using _ = removedAtSignal(partial);
-    const checked = Promise.withResolvers<Manifest>();
+    using _ = removeOnSignal(partial);
+    const checked = Promise.withResolvers<BackupManifest>();
     // The file is renamed to its final name when this generator finishes, so verify it before returning.
     async function* contents(): AsyncGenerator<Uint8Array, void, undefined> {
       yield* backup.contents;
@@ -84,7 +84,7 @@ async function backUp(context: CommandContext, given: string): Promise<ExitCode>
  * Deletes the file on a termination signal, then re-raises the signal. A partial backup is useless but still contains
  * secrets.
  */
-function removedAtSignal(path: string): Disposable {
+function removeOnSignal(path: string): Disposable {
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
   const stop = (): void => {
     for (const signal of signals) process.off(signal, remove);
@@ -98,13 +98,13 @@ function removedAtSignal(path: string): Disposable {
   return { [Symbol.dispose]: stop };
 }
 
-function newFile({ caller }: CommandContext, given: string): string {
-  if (given === "-")
+function newFile({ caller }: CommandContext, input: string): string {
+  if (input === "-")
     throw new UsageError("A backup must be written to a file. To stream a backup, use POST /v1/backups.");
-  if (isBucketUrl(given))
+  if (isBucketUrl(input))
     throw new UsageError("This command writes a file. To back up to S3, start Slipway with --backup-to.");
-  const path = resolve(caller.folder, given);
-  const isFolder = given.endsWith("/") || (existsSync(path) && statSync(path).isDirectory());
+  const path = resolve(caller.folder, input);
+  const isFolder = input.endsWith("/") || (existsSync(path) && statSync(path).isDirectory());
   const file = isFolder
     ? join(path, `slipway-${new Date().toISOString().replaceAll(/[:-]|\.\d+/g, "")}.tar`)
     : path;
@@ -135,7 +135,7 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
   } catch (error) {
     // These errors mean that Slipway was running, so do not fall back to reading its data directory. If Slipway has just
     // crashed, locking the directory for a backup would prevent a service manager from restarting Slipway.
-    const { code } = properties(properties(error)["cause"]);
+    const { code } = asRecord(asRecord(error)["cause"]);
     if (code === "UND_ERR_HEADERS_TIMEOUT")
       throw new BackupError(
         "backup_failed",
@@ -146,18 +146,18 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
         "backup_failed",
         "No backup was created: the connection to Slipway was lost. Retry the command.",
       );
-    if (!isNotRunning(error) || namedAddress(options, caller.environment) !== undefined) throw error;
+    if (!isNotRunning(error) || explicitAddress(options, caller.environment) !== undefined) throw error;
     const { backUpDirectory } = await import("../../platform/backup/stopped-backup.ts");
-    return backUpDirectory(readConfig(options as GivenSettings, caller.environment, caller.folder));
+    return backUpDirectory(readConfig(options as SettingFlags, caller.environment, caller.folder));
   }
 }
 
 async function checkFile(context: CommandContext, given: string | undefined): Promise<void> {
   if (given === undefined) throw new UsageError("--check requires a backup file.");
-  const input = await inputOf(context, given);
+  const input = await resolveInput(context, given);
   const file = input.name;
   const { checkBackup } = await import("../../platform/backup/restore.ts");
-  const manifest = await explained("backup_failed", "The backup could not be verified", () =>
+  const manifest = await withBackupError("backup_failed", "The backup could not be verified", () =>
     checkBackup(input),
   );
   const { time, projects, lacks } = manifest;
@@ -172,13 +172,13 @@ async function checkFile(context: CommandContext, given: string | undefined): Pr
  * Returns whether the argument refers to a backup file rather than a project. Project names contain no dots or slashes. If
  * the argument could be either, checks whether a file with that name exists and starts with the backup header.
  */
-export async function meansBackup({ caller }: CommandContext, given: string): Promise<boolean> {
-  if (/[./\\]/.test(given)) return true;
-  const path = resolve(caller.folder, given);
+export async function isBackupArgument({ caller }: CommandContext, input: string): Promise<boolean> {
+  if (/[./\\]/.test(input)) return true;
+  const path = resolve(caller.folder, input);
   try {
     if (!statSync(path).isFile()) return false;
     await using file = await open(path, "r");
-    return (await file.read(Buffer.alloc(MANIFEST.length))).buffer.toString() === MANIFEST;
+    return (await file.read(Buffer.alloc(MANIFEST_FILE.length))).buffer.toString() === MANIFEST_FILE;
   } catch {
     return false; // There is no such file.
   }
@@ -186,15 +186,15 @@ export async function meansBackup({ caller }: CommandContext, given: string): Pr
 
 export async function restoreFile(context: CommandContext, given: string): Promise<void> {
   const { options, caller } = context;
-  if (namedAddress(options, caller.environment) !== undefined)
+  if (explicitAddress(options, caller.environment) !== undefined)
     throw new UsageError(
       "A backup can only be restored to a local directory. Specify the directory with --data.",
     );
-  const input = await inputOf(context, given);
-  const directory = dataDirectoryOf(options, caller.environment, caller.folder);
-  const { restoreInto } = await import("../../platform/backup/restore.ts");
-  const manifest = await explained("restore_failed", "Nothing was restored", () =>
-    restoreInto(directory, input),
+  const input = await resolveInput(context, given);
+  const directory = resolveDataDir(options, caller.environment, caller.folder);
+  const { restoreDirectory } = await import("../../platform/backup/restore.ts");
+  const manifest = await withBackupError("restore_failed", "Nothing was restored", () =>
+    restoreDirectory(directory, input),
   );
   const { time, projects, lacks } = manifest;
   const deletions = projects.flatMap(({ name, dueAt }) =>
@@ -212,14 +212,14 @@ export async function restoreFile(context: CommandContext, given: string): Promi
   );
 }
 
-async function inputOf(context: CommandContext, given: string): Promise<BackupInput> {
-  if (isBucketUrl(given)) return bucketInput(context, given);
-  const file = existingFile(context, given);
+async function resolveInput(context: CommandContext, input: string): Promise<BackupInput> {
+  if (isBucketUrl(input)) return openBucketBackup(context, input);
+  const file = existingFile(context, input);
   return { name: file, read: () => createReadStream(file, { highWaterMark: BYTES_PER_MB }) };
 }
 
-function existingFile({ caller }: CommandContext, given: string): string {
-  const file = resolve(caller.folder, given);
+function existingFile({ caller }: CommandContext, input: string): string {
+  const file = resolve(caller.folder, input);
   if (!existsSync(file)) throw new BackupError("not_a_backup", `The file ${file} does not exist.`);
   if (statSync(file).isFile()) return file;
   throw new BackupError("not_a_backup", `${file} is not a Slipway backup: a backup is a single file.`);
@@ -229,7 +229,7 @@ function existingFile({ caller }: CommandContext, given: string): string {
  * Wraps low-level errors, such as disk and lock failures, in a `BackupError`. Rethrows errors that already have a
  * user-facing message.
  */
-async function explained<Result>(
+async function withBackupError<Result>(
   code: BackupError["code"],
   outcome: string,
   work: () => Promise<Result>,
@@ -240,14 +240,14 @@ async function explained<Result>(
     const isKnown = [BackupError, DatabaseError, SlipwayError, UsageError].some(
       (kind) => error instanceof kind,
     );
-    throw isKnown || isNotRunning(error) ? error : new BackupError(code, `${outcome}: ${reasonOf(error)}`);
+    throw isKnown || isNotRunning(error) ? error : new BackupError(code, `${outcome}: ${errorReason(error)}`);
   }
 }
 
-function projectsText({ projects }: Manifest): string {
+function projectsText({ projects }: BackupManifest): string {
   return projects.length === 1 ? "1 project" : `${projects.length} projects`;
 }
 
-function lacksText({ lacks }: Manifest): readonly string[] {
+function lacksText({ lacks }: BackupManifest): readonly string[] {
   return lacks.map((path) => `The backup omits ${path}, which Slipway does not have permission to read.`);
 }

@@ -5,25 +5,28 @@ import type { BackupInput } from "../../platform/backup/restore.ts";
 import {
   bucketAddress,
   readBucketAccess,
-  SETTINGS,
+  SERVER_SETTINGS,
   UsageError,
-  type GivenSettings,
+  type SettingFlags,
 } from "../../platform/config.ts";
-import { formatWhen } from "../../text/elapsed.ts";
+import { formatRelative } from "../../text/elapsed.ts";
 import { formatTable } from "../../text/table.ts";
 import type { CommandContext } from "../command-context.ts";
 
 const BYTES_PER_MB = 1024 * 1024;
 
-export function isBucketUrl(given: string): boolean {
-  return given.startsWith("s3://");
+export function isBucketUrl(input: string): boolean {
+  return input.startsWith("s3://");
 }
 
-/** Prints the backups at `given`, or else at the configured destination. */
-export async function listBackups(context: CommandContext, given: string | undefined): Promise<void> {
+/** Prints the backups at `input`, or else at the configured destination. */
+export async function listBackups(context: CommandContext, input: string | undefined): Promise<void> {
   const { options, caller } = context;
   const address =
-    given ?? (options as GivenSettings).backupTo ?? caller.environment[SETTINGS.backupTo.variable] ?? "";
+    input ??
+    (options as SettingFlags).backupTo ??
+    caller.environment[SERVER_SETTINGS.backupTo.variable] ??
+    "";
   if (address === "") throw new UsageError("--list requires a location, such as s3://bucket/prefix.");
   const bucket = await openBackupBucket(context, address);
   const backups = [];
@@ -33,7 +36,7 @@ export async function listBackups(context: CommandContext, given: string | undef
     if (bytes !== undefined) backups.push({ ...backup, bytes });
   }
   const rows = backups.map(({ url, time, bytes }) => [
-    formatWhen(time, Date.now()),
+    formatRelative(time, Date.now()),
     `${(bytes / BYTES_PER_MB).toFixed(1)} MB`,
     url,
   ]);
@@ -50,7 +53,7 @@ export async function listBackups(context: CommandContext, given: string | undef
  * Returns the backup at `url`. A prefix is rejected, because its newest backup can come from another installation, such as
  * one that started on an empty volume.
  */
-export async function bucketInput(context: CommandContext, url: string): Promise<BackupInput> {
+export async function openBucketBackup(context: CommandContext, url: string): Promise<BackupInput> {
   const [, address, name] = /^(s3:\/\/.+)\/([^/]+\.tar)$/.exec(bucketAddress("The URL", url)) ?? [];
   if (address === undefined || name === undefined)
     throw new UsageError(
@@ -61,7 +64,7 @@ export async function bucketInput(context: CommandContext, url: string): Promise
 }
 
 async function openBackupBucket({ options, caller }: CommandContext, address: string): Promise<BackupBucket> {
-  const access = readBucketAccess(options as GivenSettings, caller.environment, caller.folder);
+  const access = readBucketAccess(options as SettingFlags, caller.environment, caller.folder);
   const { BackupBucket } = await import("../../platform/backup/backup-bucket.ts");
   return new BackupBucket({ ...access, address: bucketAddress("The URL", address) }, caller.environment);
 }

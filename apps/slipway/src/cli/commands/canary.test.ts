@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { CanaryWorld } from "../../testing/canary-world.ts";
+import { CanaryHarness } from "../../testing/canary-world.ts";
 import { runCommandLine } from "../program.ts";
 import { CommandHarness } from "../testing/command-harness.ts";
 
@@ -11,7 +11,7 @@ describe("the commands for a canary", () => {
   it("show the progress and evidence, and exit with a failure after a rollback", async () => {
     await using cli = await CommandHarness.open();
     const { world } = cli.api;
-    const own = new CanaryWorld(world);
+    const own = new CanaryHarness(world);
     await own.deployFirst();
     let output = "";
     const exit = runCommandLine(["redeploy", "shop"], cli.caller({ write: (text) => (output += text) }));
@@ -37,7 +37,7 @@ describe("the commands for a canary", () => {
   it("print the plan, and never drop a release silently", async () => {
     await using cli = await CommandHarness.open();
     const { world } = cli.api;
-    const own = new CanaryWorld(world);
+    const own = new CanaryHarness(world);
     const live = await own.deployFirst();
     const release = () => world.deploy({ tree: { digest: "sha256:release" } });
     const first = await release();
@@ -75,7 +75,7 @@ describe("the commands for a canary", () => {
   it("act on the named rollout, report the outcome and write audit entries", async () => {
     await using cli = await CommandHarness.open();
     const { world, client } = cli.api;
-    const own = new CanaryWorld(world);
+    const own = new CanaryHarness(world);
     await own.deployFirst();
     const first = await world.deploy();
     assert.match((await cli.run("canary", "pause", first)).output, /^Paused by/);

@@ -1,13 +1,13 @@
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
-import type { Planned } from "../../model/environment-plan.ts";
+import type { WithPlan } from "../../model/environment-plan.ts";
 import type { CanaryResult } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
 import { planLines } from "../../text/plan-report.ts";
-import type { Runner } from "../runner.ts";
+import type { CommandRunner } from "../runner.ts";
 
-export const SKIP_CANARY = [
+export const SKIP_CANARY_OPTION = [
   "--skip-canary",
   "switch all traffic in one step, without a canary rollout",
 ] as const;
@@ -20,7 +20,7 @@ const DESCRIPTIONS: Readonly<Record<CanaryAction, string>> = {
 };
 
 /** Adds the commands that control a rollout. They require a deployment ID, so that they cannot affect a newer rollout. */
-export function addCanary(program: Command, run: Runner): void {
+export function addCanaryCommands(program: Command, run: CommandRunner): void {
   const canary = program.command("canary").description("Promote, pause, resume or abort a canary rollout.");
   for (const action of Object.keys(DESCRIPTIONS) as CanaryAction[]) {
     canary
@@ -41,8 +41,8 @@ export function addCanary(program: Command, run: Runner): void {
   }
 }
 
-function resultText(action: CanaryAction, { outcome, canary, plan }: Planned<CanaryResult>): string {
-  const summary = `${outcome === "unchanged" ? "Nothing was changed. " : ""}${shownLine(canary.summary)}`;
+function resultText(action: CanaryAction, { outcome, canary, plan }: WithPlan<CanaryResult>): string {
+  const summary = `${outcome === "unchanged" ? "Nothing was changed. " : ""}${formatLine(canary.summary)}`;
   const live = action === "promote" ? [`${canary.deployment} is live.`] : [];
   return [summary, ...live, ...planLines(plan)].join("\n");
 }

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { UsageError } from "../../platform/config.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { ExitCode } from "../exit-code.ts";
-import type { Runner } from "../runner.ts";
+import type { CommandRunner } from "../runner.ts";
 
 /** The demos are not part of the product, so this module does not import them statically. */
 const DEMOS = new URL("../../../demos/run-demos.ts", import.meta.url);
@@ -14,7 +14,7 @@ const DEMOS = new URL("../../../demos/run-demos.ts", import.meta.url);
 export type RunDemos = (context: CommandContext, name: string | undefined, seed: number) => Promise<ExitCode>;
 
 /** Adds the `demo` command, which demonstrates Slipway's guarantees on a real instance. */
-export function addDemo(program: Command, run: Runner): void {
+export function addDemoCommand(program: Command, run: CommandRunner): void {
   program
     .command("demo")
     .argument("[name]", 'demo to run, or "all"; omit it to list the demos')

@@ -7,9 +7,9 @@ import type { Command } from "commander";
 import type { DeploymentDetail } from "../../operations/views.ts";
 import { SlipwayError, type SlipwayClient } from "../../web/api/client.ts";
 import type { CommandContext } from "../command-context.ts";
-import type { Runner } from "../runner.ts";
-import { answerBegun, watchDeployment } from "../watch-deployment.ts";
-import { SKIP_CANARY } from "./canary.ts";
+import type { CommandRunner } from "../runner.ts";
+import { printStarted, watchDeployment } from "../watch-deployment.ts";
+import { SKIP_CANARY_OPTION } from "./canary.ts";
 
 const ASK_AGAIN_MS = 500;
 
@@ -21,7 +21,7 @@ interface DeployOptions {
   readonly detach?: boolean;
 }
 
-export function addDeploy(program: Command, run: Runner): void {
+export function addDeployCommand(program: Command, run: CommandRunner): void {
   program
     .command("deploy")
     .argument("[folder]", "application directory", ".")
@@ -35,12 +35,12 @@ export function addDeploy(program: Command, run: Runner): void {
       "--image <name>",
       "deploy this image, by digest or tag; only settings are read from the directory",
     )
-    .option(...SKIP_CANARY)
+    .option(...SKIP_CANARY_OPTION)
     .option("--detach", "do not wait for the deployment to finish")
     .action(
       run(async (context, folder: string, options: DeployOptions) => {
-        const begun = await begin(context, resolve(context.caller.folder, folder), options);
-        return options.detach === true ? answerBegun(context, begun) : watchDeployment(context, begun);
+        const started = await begin(context, resolve(context.caller.folder, folder), options);
+        return options.detach === true ? printStarted(context, started) : watchDeployment(context, started);
       }),
     );
 }
@@ -51,25 +51,25 @@ async function begin(
   { project, env: environment, image, skipCanary }: DeployOptions,
 ): Promise<DeploymentDetail> {
   const { client, isHere } = context.slipway;
-  const place = {
+  const target = {
     ...(project === undefined ? {} : { project }),
     ...(environment === undefined ? {} : { environment }),
     ...(skipCanary === undefined ? {} : { skipCanary }),
     key: randomUUID(),
   };
   if (image !== undefined) {
-    const { settingsOfFolder } = await import("../../builders/source.ts");
-    const settings = await settingsOfFolder(directory, (text) =>
+    const { readFolderSettings } = await import("../../builders/source.ts");
+    const settings = await readFolderSettings(directory, (text) =>
       context.caller.printError(`Warning: ${text}`),
     );
-    return send(context, { image, settings, ...place });
+    return send(context, { image, settings, ...target });
   }
-  if (isHere) return send(context, { directory, ...place });
-  const { sendFolder } = await import("../send-folder.ts");
-  return sendFolder(
+  if (isHere) return send(context, { directory, ...target });
+  const { uploadSource } = await import("../send-folder.ts");
+  return uploadSource(
     directory,
     client,
-    (source) => send(context, { ...source, ...place }),
+    (source) => send(context, { ...source, ...target }),
     context.caller.printError,
   );
 }
@@ -80,11 +80,11 @@ async function begin(
  */
 async function send(
   context: CommandContext,
-  wanted: Parameters<SlipwayClient["deploy"]>[0],
+  requested: Parameters<SlipwayClient["deploy"]>[0],
 ): Promise<DeploymentDetail> {
   for (let hasBegun = false; ; hasBegun = true) {
     try {
-      return await context.client.deploy(wanted);
+      return await context.client.deploy(requested);
     } catch (error) {
       if (!(error instanceof SlipwayError)) throw error;
       if (error.code !== "database_away_meanwhile" && !(hasBegun && error.code === "database_away"))

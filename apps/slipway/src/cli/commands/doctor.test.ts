@@ -14,8 +14,8 @@ for (const [when, hasUrl] of [
   it(`doctor fails the region check that it cannot run ${when}`, async () => {
     await using harness = await CommandHarness.open();
     const { folder, api } = harness;
-    const facts = { pid: process.pid, startedAt: "", waitsFor: "The database is unavailable." };
-    writeFileSync(folder.file("run.json"), JSON.stringify(facts));
+    const info = { pid: process.pid, startedAt: "", waitsFor: "The database is unavailable." };
+    writeFileSync(folder.file("run.json"), JSON.stringify(info));
     writeFileSync(folder.file("kubeconfig"), "{}");
     const kubernetes = { eu: { kubeconfig: folder.file("kubeconfig"), namespace: "apps" } };
     writeFileSync(folder.file("settings.json"), JSON.stringify({ applications: "images", kubernetes }));

@@ -7,19 +7,19 @@ import { promisify } from "node:util";
 import type { Command } from "commander";
 
 import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import { missingRegionText, unavailableWorkersText } from "../../model/missing-regions.ts";
 import { unexpectedStopText } from "../../model/unexpected-stop.ts";
 import { listen } from "../../network/listen.ts";
-import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
-import { isAlive, readRunFacts, type RunFacts } from "../../platform/data-lock.ts";
-import type { Finding } from "../../platform/examine-connectors.ts";
-import { findRows } from "../../platform/rows/whereabouts.ts";
+import { readConfig, type Config, type SettingFlags } from "../../platform/config.ts";
+import { isProcessAlive, readServerInfo, type ServerInfo } from "../../platform/data-lock.ts";
+import type { DoctorFinding } from "../../platform/examine-connectors.ts";
+import { locateDatabase } from "../../platform/rows/whereabouts.ts";
 import { reportBackups } from "../../text/backup-report.ts";
 import type { CommandContext } from "../command-context.ts";
 import { findSlipway, NotRunningError } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Runner } from "../runner.ts";
+import type { CommandRunner } from "../runner.ts";
 
 const BYTES_PER_GB = 1024 ** 3;
 /** The approximate disk space that the build of a large application needs. */
@@ -40,14 +40,14 @@ const TOOLS = [
   { subject: "git push", command: ["git", "--version"], without: "install git to deploy with git push" },
 ] as const;
 
-const WINDOWS_LIMITS: Finding = {
+const WINDOWS_LIMITS: DoctorFinding = {
   subject: "Windows",
   isFine: true,
   isSkipped: true,
   text: "unavailable: Python, containers, one-off commands, graceful shutdown of instances, the build memory limit. Use WSL for these.",
 };
 
-export function addDoctor(program: Command, run: Runner): void {
+export function addDoctorCommand(program: Command, run: CommandRunner): void {
   program
     .command("doctor")
     .summary("check this machine's tools, disk, ports and connections")
@@ -56,9 +56,9 @@ export function addDoctor(program: Command, run: Runner): void {
     )
     .action(
       run(async (context) => {
-        const findings = await examine(context);
+        const findings = await runChecks(context);
         const { green, red } = context.caller.terminal.style;
-        const markOf = ({ isFine, isSkipped }: Finding): string => {
+        const markOf = ({ isFine, isSkipped }: DoctorFinding): string => {
           if (isSkipped === true) return "-";
           return isFine ? green("✓") : red("✗");
         };
@@ -74,27 +74,27 @@ export function addDoctor(program: Command, run: Runner): void {
     );
 }
 
-async function examine(context: CommandContext): Promise<readonly Finding[]> {
+async function runChecks(context: CommandContext): Promise<readonly DoctorFinding[]> {
   const { caller, options } = context;
-  const config = readConfig(options as GivenSettings, caller.environment, caller.folder);
+  const config = readConfig(options as SettingFlags, caller.environment, caller.folder);
   const { dataDirectory, edgePort, controlPort } = config;
-  const run = readRunFacts(dataDirectory);
-  const isRunning = run !== undefined && isAlive(run.pid);
-  const { isServing } = await import("../../platform/left-running.ts");
-  const { examineConnectors } = await import("../../platform/examine-connectors.ts");
+  const run = readServerInfo(dataDirectory);
+  const isRunning = run !== undefined && isProcessAlive(run.pid);
+  const { isEdgeRunning } = await import("../../platform/left-running.ts");
+  const { checkConnectors } = await import("../../platform/examine-connectors.ts");
   const edge = {
     subject: "visitors",
     isFine: true,
     text: "serving traffic without Slipway; to stop it, run end-apps",
   };
-  const visitors = async (): Promise<Finding> =>
-    (await isServing(dataDirectory)) ? edge : freePort("visitors", edgePort);
+  const visitors = async (): Promise<DoctorFinding> =>
+    (await isEdgeRunning(dataDirectory)) ? edge : freePort("visitors", edgePort);
   return [
     ...findUnusedOptions(context, dataDirectory),
     ...(await findBuildTools(config)),
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
-    ...(await examineConnectors(config)),
+    ...(await checkConnectors(config)),
     ...(isRunning ? await findRegionProblems(context, dataDirectory) : []),
     ...(await findBackups(dataDirectory)),
     isRunning
@@ -105,13 +105,13 @@ async function examine(context: CommandContext): Promise<readonly Finding[]> {
 }
 
 /** Every command accepts --url and --token, but this command checks only the local machine. */
-function findUnusedOptions({ options }: CommandContext, dataDirectory: string): readonly Finding[] {
+function findUnusedOptions({ options }: CommandContext, dataDirectory: string): readonly DoctorFinding[] {
   if (options.url === undefined && options.token === undefined) return [];
   const text = `doctor does not use --url or --token. It checks this machine and ${dataDirectory}`;
   return [{ subject: "remote server", isFine: true, isSkipped: true, text }];
 }
 
-function describeProcess({ pid, control }: RunFacts): string {
+function describeProcess({ pid, control }: ServerInfo): string {
   return control === undefined ? `starting as process ${pid}` : `running as process ${pid} at ${control}`;
 }
 
@@ -119,9 +119,9 @@ function describeProcess({ pid, control }: RunFacts): string {
  * Checks the external database. The embedded database needs no check. A running Slipway may have been started with database
  * settings that were not passed to this command.
  */
-async function findDatabase(config: Config, isRunning: boolean): Promise<readonly Finding[]> {
+async function findDatabase(config: Config, isRunning: boolean): Promise<readonly DoctorFinding[]> {
   const subject = "database";
-  const rows = findRows(config.dataDirectory);
+  const rows = locateDatabase(config.dataDirectory);
   if (config.database === undefined && rows.kind !== "mysql") return [];
   if (config.database === undefined && rows.kind === "mysql" && isRunning)
     return [
@@ -132,12 +132,15 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
         text: `${rows.address} was not checked, because --database is not set`,
       },
     ];
-  const { examineRows } = await import("../../platform/rows/examine-rows.ts");
-  return [{ subject, ...(await examineRows(config, isRunning)) }];
+  const { checkDatabase } = await import("../../platform/rows/examine-rows.ts");
+  return [{ subject, ...(await checkDatabase(config, isRunning)) }];
 }
 
 /** Only the running server knows whether the edge replicas have its routes, which regions it lacks, and what is stopped. */
-async function findRegionProblems({ caller }: CommandContext, data: string): Promise<readonly Finding[]> {
+async function findRegionProblems(
+  { caller }: CommandContext,
+  data: string,
+): Promise<readonly DoctorFinding[]> {
   try {
     // All findings describe the server on this data directory, so use that server's own URL and token. The user's URL and
     // token may belong to another server.
@@ -172,12 +175,12 @@ async function findRegionProblems({ caller }: CommandContext, data: string): Pro
           text: "not checked, because Slipway is not accepting requests yet",
         },
       ];
-    return [{ subject: "regions", isFine: false, text: `not checked: ${reasonOf(error)}` }];
+    return [{ subject: "regions", isFine: false, text: `not checked: ${errorReason(error)}` }];
   }
 }
 
 /** Reports the state that Slipway last saved, which is also available while Slipway is stopped. */
-async function findBackups(dataDirectory: string): Promise<readonly Finding[]> {
+async function findBackups(dataDirectory: string): Promise<readonly DoctorFinding[]> {
   const { readBackupStatus } = await import("../../platform/backup/status-file.ts");
   const status = readBackupStatus(dataDirectory);
   if (status === undefined) return [];
@@ -185,7 +188,11 @@ async function findBackups(dataDirectory: string): Promise<readonly Finding[]> {
   return [{ subject: "backups", isFine, text: lines.join(" ") }];
 }
 
-async function findBuildTools({ applications, containers, kubernetes }: Config): Promise<readonly Finding[]> {
+async function findBuildTools({
+  applications,
+  containers,
+  kubernetes,
+}: Config): Promise<readonly DoctorFinding[]> {
   if (applications === "images") return [];
   const buildsImages = containers !== undefined || kubernetes.length > 0;
   if (process.platform === "win32") {
@@ -195,7 +202,7 @@ async function findBuildTools({ applications, containers, kubernetes }: Config):
   return Promise.all([...TOOLS.map(findTool), ...(buildsImages ? [findBuildah()] : [])]);
 }
 
-async function findTool({ subject, command, without }: (typeof TOOLS)[number]): Promise<Finding> {
+async function findTool({ subject, command, without }: (typeof TOOLS)[number]): Promise<DoctorFinding> {
   const [program, argument] = command;
   try {
     // Use a shell, because npm is a batch file on Windows.
@@ -206,13 +213,13 @@ async function findTool({ subject, command, without }: (typeof TOOLS)[number]): 
   }
 }
 
-async function findBuildah(): Promise<Finding> {
+async function findBuildah(): Promise<DoctorFinding> {
   const version = await buildahVersion(process.env).catch(() => undefined);
   const text = version ? describeBuildah(version) : "buildah was not found: install it to build Dockerfiles";
   return { subject: "Dockerfiles", isFine: version !== undefined, text };
 }
 
-function freeSpace(directory: string): Finding {
+function freeSpace(directory: string): DoctorFinding {
   let folder = directory;
   while (!existsSync(folder)) folder = dirname(folder);
   const { bavail, bsize } = statfsSync(folder);
@@ -223,7 +230,7 @@ function freeSpace(directory: string): Finding {
 }
 
 /** Checks whether a port is free. If it is in use, Slipway picks one of the following ports. */
-async function freePort(what: string, port: number): Promise<Finding> {
+async function freePort(what: string, port: number): Promise<DoctorFinding> {
   const server = createServer();
   const isFree = (await listen(server, port, "127.0.0.1")) !== undefined;
   server.close();

@@ -3,18 +3,18 @@ import { resolve } from "node:path";
 
 import type { Command } from "commander";
 
-import { readConfig, SETTINGS, UsageError, type GivenSettings } from "../../platform/config.ts";
+import { readConfig, SERVER_SETTINGS, UsageError, type SettingFlags } from "../../platform/config.ts";
 import type { EdgeReplicaOptions } from "../../proxy/replica/edge-replica.ts";
-import { NAMESPACE, REGION_NAME } from "../../runtimes/kubernetes/cluster-settings.ts";
+import { NAMESPACE_PATTERN, REGION_PATTERN } from "../../runtimes/kubernetes/cluster-settings.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Runner } from "../runner.ts";
+import type { CommandRunner } from "../runner.ts";
 
 const OWN_NAMESPACE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
 const PORT_MAX = 65_535;
 const DELAY_S_MAX = 3_600;
 
-interface EdgeOptions extends GivenSettings {
+interface EdgeOptions extends SettingFlags {
   readonly region: string;
   readonly namespace?: string;
   readonly kubeconfig?: string;
@@ -24,7 +24,7 @@ interface EdgeOptions extends GivenSettings {
 }
 
 /** Adds the `edge` command, which runs one edge replica. */
-export function addEdge(program: Command, run: Runner): void {
+export function addEdgeCommand(program: Command, run: CommandRunner): void {
   program
     .command("edge")
     .summary("run an edge replica in a Kubernetes region")
@@ -41,7 +41,7 @@ export function addEdge(program: Command, run: Runner): void {
 }
 
 async function runReplica(context: CommandContext): Promise<ExitCode> {
-  const options = replicaOptionsOf(context);
+  const options = toReplicaOptions(context);
   const { EdgeReplica } = await import("../../proxy/replica/edge-replica.ts");
   const stop = new AbortController();
   for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => stop.abort());
@@ -52,19 +52,19 @@ async function runReplica(context: CommandContext): Promise<ExitCode> {
   return (await new EdgeReplica(options).run(stop.signal)) === "stopped" ? ExitCode.ok : ExitCode.failed;
 }
 
-function replicaOptionsOf(command: CommandContext): EdgeReplicaOptions {
+function toReplicaOptions(command: CommandContext): EdgeReplicaOptions {
   const options = command.options as EdgeOptions;
   const { environment, folder } = command.caller;
   const { region: name, namespace = ownNamespace(), kubeconfig, context } = options;
-  if (!REGION_NAME.test(name))
+  if (!REGION_PATTERN.test(name))
     throw new UsageError(`--region is "${name}", but must be a region name, such as "eu-1".`);
-  if (!NAMESPACE.test(namespace))
+  if (!NAMESPACE_PATTERN.test(namespace))
     throw new UsageError(
       `--namespace is "${namespace}", but must consist of lowercase letters, digits and hyphens.`,
     );
   if (context !== undefined && kubeconfig === undefined)
     throw new UsageError("--context requires --kubeconfig.");
-  const host = options.host ?? (environment[SETTINGS.host.variable] || "0.0.0.0");
+  const host = options.host ?? (environment[SERVER_SETTINGS.host.variable] || "0.0.0.0");
   const { edge, edgePort } = readConfig({ ...options, host }, environment, folder);
   return {
     cluster: {
@@ -76,9 +76,9 @@ function replicaOptionsOf(command: CommandContext): EdgeReplicaOptions {
     host: edge.host,
     trustedProxies: edge.trustedProxies,
     trustedHeaders: edge.trustedHeaders,
-    port: wholeNumber("--edge-port", String(edgePort), 1, PORT_MAX),
-    adminPort: wholeNumber("--admin-port", options.adminPort, 1, PORT_MAX),
-    shutdownDelayMs: 1_000 * wholeNumber("--shutdown-delay", options.shutdownDelay, 0, DELAY_S_MAX),
+    port: parseInteger("--edge-port", String(edgePort), 1, PORT_MAX),
+    adminPort: parseInteger("--admin-port", options.adminPort, 1, PORT_MAX),
+    shutdownDelayMs: 1_000 * parseInteger("--shutdown-delay", options.shutdownDelay, 0, DELAY_S_MAX),
     environment,
     log: (message) => command.print(message),
   };
@@ -92,7 +92,7 @@ function ownNamespace(): string {
   }
 }
 
-function wholeNumber(flag: string, text: string, min: number, max: number): number {
+function parseInteger(flag: string, text: string, min: number, max: number): number {
   if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
   throw new UsageError(`${flag} is "${text}", but must be a whole number from ${min} to ${max}.`);
 }

@@ -1,28 +1,28 @@
 import { spawn } from "node:child_process";
 
-import { shellWord } from "@holdfast/ui/text";
+import { shellQuote } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
-import { shownLine } from "../../builders/build-log.ts";
-import { UNDER_WAY } from "../../model/deployment-status.ts";
-import { troubleWords } from "../../model/instance-trouble.ts";
+import { renderLine } from "../../builders/build-log.ts";
+import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import { formatInstanceFailure } from "../../model/instance-trouble.ts";
 import type { DeploymentView, ProjectView } from "../../operations/views.ts";
 import { reportBackups } from "../../text/backup-report.ts";
 import { canaryProgress } from "../../text/canary-report.ts";
 import { certificateProblems } from "../../text/certificate-words.ts";
-import { describeDeployment, liveText } from "../../text/deployment-report.ts";
-import { formatWhen } from "../../text/elapsed.ts";
+import { describeDeployment, formatLiveState } from "../../text/deployment-report.ts";
+import { formatRelative } from "../../text/elapsed.ts";
 import { sourceText } from "../../text/report.ts";
 import { formatTable } from "../../text/table.ts";
-import { behindText } from "../../text/waiting.ts";
+import { waitSuffix } from "../../text/waiting.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
-import { addressOfPlace } from "../places.ts";
-import type { Runner } from "../runner.ts";
-import { findPlace, findTarget } from "../target.ts";
+import { environmentUrl } from "../places.ts";
+import type { CommandRunner } from "../runner.ts";
+import { resolveEnvironment, findTarget } from "../target.ts";
 
 /** Adds the read-only commands. */
-export function addLook(program: Command, run: Runner): void {
+export function addStatusCommands(program: Command, run: CommandRunner): void {
   program
     .command("status")
     .argument("[deployment]", "deployment ID, or a project name for its live deployment")
@@ -65,8 +65,8 @@ export function addLook(program: Command, run: Runner): void {
     .description("Open an application in the browser and print its URL.")
     .action(
       run(async (context, word: string | undefined, { env }: { readonly env?: string }) => {
-        const { place } = await findPlace(context, word, env);
-        const url = await addressOfPlace(context, place);
+        const { place } = await resolveEnvironment(context, word, env);
+        const url = await environmentUrl(context, place);
         context.answer({ url }, () => url);
         if (context.caller.terminal.screen.isTerminal) openBrowser(url);
       }),
@@ -99,7 +99,7 @@ async function showAll(context: CommandContext): Promise<void> {
     project.environments.map((environment) => [
       project.name,
       environment.name,
-      stateOf(project, environment, now),
+      formatState(project, environment, now),
       environment.live ?? "",
       status.apps.find(({ app, environment: name }) => app === project.name && name === environment.name)
         ?.url ?? "",
@@ -115,9 +115,9 @@ async function showAll(context: CommandContext): Promise<void> {
   const problems = certificateProblems(domains, now);
   if (problems.length > 0) context.print(`\nCertificates\n${problems.join("\n")}`);
   if (notes.size > 0)
-    context.print(`\nRegions\n${[...notes].map((note) => `  ${shownLine(note)}`).join("\n")}`);
-  if (files.length > 0) context.print(`\nFiles\n${files.map((text) => `  ${shownLine(text)}`).join("\n")}`);
-  const open = await client.deployments({ status: UNDER_WAY });
+    context.print(`\nRegions\n${[...notes].map((note) => `  ${renderLine(note)}`).join("\n")}`);
+  if (files.length > 0) context.print(`\nFiles\n${files.map((text) => `  ${renderLine(text)}`).join("\n")}`);
+  const open = await client.deployments({ status: IN_FLIGHT_STATUSES });
   const canaries = open.flatMap(({ id, canary }) => {
     const progress = canaryProgress(canary);
     return progress === undefined ? [] : [`  ${id}: ${progress}`];
@@ -126,7 +126,7 @@ async function showAll(context: CommandContext): Promise<void> {
   if (open.length > 0) context.print(`\nIn flight\n${deploymentTable(context, open)}`);
 }
 
-function stateOf(
+function formatState(
   { deletion }: ProjectView,
   {
     live,
@@ -140,12 +140,12 @@ function stateOf(
   }: ProjectView["environments"][number],
   now: number,
 ): string {
-  if (deletion !== undefined) return `deletion due ${formatWhen(deletion.dueAt, now)}`;
+  if (deletion !== undefined) return `deletion due ${formatRelative(deletion.dueAt, now)}`;
   if (live === undefined) return "not live";
   if (isStopped) return "stopped";
   if (isStoppedUnexpectedly === true) return "stopped unexpectedly";
   if (awaited !== undefined) return "requests waiting";
-  if (instances.trouble !== undefined) return troubleWords(instances.trouble);
+  if (instances.trouble !== undefined) return formatInstanceFailure(instances.trouble);
   // Having no instances is normal for an idle preview, unless a missing region prevents it from starting.
   if (instances.healthy === 0 && (instances.all > 0 || missingRegions !== undefined)) return "not responding";
   if (unavailableWorkers !== undefined) return "live, workers unavailable";
@@ -157,21 +157,21 @@ async function showOne(context: CommandContext, word: string, env: string | unde
   const id = target.kind === "deployment" ? target.id : target.live;
   if (id === undefined) {
     context.caller.printError(
-      `${word} has no live deployment. To list its deployments: ${context.command(`list ${shellWord(word)}`)}`,
+      `${word} has no live deployment. To list its deployments: ${context.command(`list ${shellQuote(word)}`)}`,
     );
     return ExitCode.failed;
   }
   const detail = await context.client.deployment(id);
-  const url = await addressOfPlace(context, detail);
-  const facts = {
+  const url = await environmentUrl(context, detail);
+  const info = {
     words: context.words,
     now: Date.now(),
     url,
     rollout: target.kind === "environment" ? target.canary : undefined,
     plan: target.kind === "environment" ? target.plan : undefined,
   };
-  context.answer({ ...detail, url, plan: facts.plan }, () =>
-    describeDeployment(detail, facts, context.caller.terminal.style),
+  context.answer({ ...detail, url, plan: info.plan }, () =>
+    describeDeployment(detail, info, context.caller.terminal.style),
   );
   return ExitCode.ok;
 }
@@ -181,8 +181,8 @@ function deploymentTable({ caller }: CommandContext, deployments: readonly Deplo
   const rows = deployments.map((each) => [
     each.id,
     each.environment,
-    liveText(each) ?? each.status + behindText(each),
-    formatWhen(each.createdAt, now),
+    formatLiveState(each) ?? each.status + waitSuffix(each),
+    formatRelative(each.createdAt, now),
     each.actor,
     sourceText(each.source),
   ]);

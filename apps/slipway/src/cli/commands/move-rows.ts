@@ -1,14 +1,14 @@
 import { Argument, type Command } from "commander";
 
-import { refused } from "../../database/database-error.ts";
-import { shownAddress } from "../../database/mysql/address.ts";
-import { readRowsConfig, UsageError, type GivenSettings } from "../../platform/config.ts";
+import { rejectionError } from "../../database/database-error.ts";
+import { formatMysqlAddress } from "../../database/mysql/address.ts";
+import { readDatabaseConfig, UsageError, type SettingFlags } from "../../platform/config.ts";
 import { DataLockedError } from "../../platform/data-lock.ts";
 import type { CommandContext } from "../command-context.ts";
-import { namedAddress } from "../connection.ts";
-import type { Runner } from "../runner.ts";
+import { explicitAddress } from "../connection.ts";
+import type { CommandRunner } from "../runner.ts";
 
-export function addMoveRows(program: Command, run: Runner): void {
+export function addMoveRowsCommand(program: Command, run: CommandRunner): void {
   program
     .command("move-rows")
     .addArgument(new Argument("<to>", "destination database").choices(["mysql", "sqlite"]))
@@ -21,21 +21,21 @@ export function addMoveRows(program: Command, run: Runner): void {
 
 async function move(context: CommandContext, to: "mysql" | "sqlite"): Promise<void> {
   const { options, caller } = context;
-  if (namedAddress(options, caller.environment) !== undefined)
+  if (explicitAddress(options, caller.environment) !== undefined)
     throw new UsageError(
       "move-rows works only on the local machine. Specify the data directory: --data FOLDER",
     );
-  const config = readRowsConfig(options as GivenSettings, caller.environment, caller.folder);
+  const config = readDatabaseConfig(options as SettingFlags, caller.environment, caller.folder);
   const { moveRows } = await import("../../platform/rows/move-rows.ts");
   const rows = await moveRows(config, to).catch((error: unknown) => {
     if (!(error instanceof DataLockedError)) throw error;
-    throw refused(
+    throw rejectionError(
       error.message,
       "Stop Slipway first. If it was started with --keep-apps, traffic is not interrupted.",
     );
   });
   const { database, dataDirectory } = config;
-  const place = to === "mysql" && database !== undefined ? shownAddress(database) : dataDirectory;
+  const place = to === "mysql" && database !== undefined ? formatMysqlAddress(database) : dataDirectory;
   context.answer({ to, place, rows: rows ?? 0 }, () =>
     [
       rows === undefined

@@ -2,13 +2,13 @@ import { parseDuration } from "@holdfast/sdk";
 import type { Command } from "commander";
 
 import { UsageError } from "../../platform/config.ts";
-import { formatWhen } from "../../text/elapsed.ts";
-import type { PlaceName } from "../../web/api/client.ts";
+import { formatRelative } from "../../text/elapsed.ts";
+import type { EnvironmentName } from "../../web/api/client.ts";
 import { confirm } from "../ask.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Runner } from "../runner.ts";
-import { meansBackup, restoreFile } from "./backup.ts";
+import type { CommandRunner } from "../runner.ts";
+import { isBackupArgument, restoreFile } from "./backup.ts";
 
 interface DeleteOptions {
   readonly env?: string;
@@ -18,7 +18,7 @@ interface DeleteOptions {
 }
 
 /** Adds the commands that delete and restore a project. */
-export function addProjectCommands(program: Command, run: Runner): void {
+export function addProjectCommands(program: Command, run: CommandRunner): void {
   program
     .command("delete")
     .argument("<project>")
@@ -46,7 +46,7 @@ export function addProjectCommands(program: Command, run: Runner): void {
         context.answer(planned, () =>
           planned.dueAt <= Date.now()
             ? `${project} is offline and is being deleted.`
-            : `${project} is offline and will be deleted ${formatWhen(planned.dueAt, Date.now())}, on ${dateText(planned.dueAt)}.${
+            : `${project} is offline and will be deleted ${formatRelative(planned.dueAt, Date.now())}, on ${dateText(planned.dueAt)}.${
                 planned.isOld ? " The deletion was already scheduled." : ""
               }\nTo restore it: ${context.command(`restore ${project}`)}`,
         );
@@ -62,7 +62,7 @@ export function addProjectCommands(program: Command, run: Runner): void {
     )
     .action(
       run(async (context, what: string) => {
-        if (await meansBackup(context, what)) return restoreFile(context, what);
+        if (await isBackupArgument(context, what)) return restoreFile(context, what);
         await context.client.restoreProject(what);
         context.answer({ restored: what }, () => `${what} was restored. Its live deployments are starting.`);
       }),
@@ -71,7 +71,7 @@ export function addProjectCommands(program: Command, run: Runner): void {
 
 async function removePreview(
   context: CommandContext,
-  place: Required<PlaceName>,
+  place: Required<EnvironmentName>,
   isSure: boolean,
 ): Promise<ExitCode> {
   const name = `${place.project} (${place.environment})`;

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
 
-import { LimitedLog } from "../../processes/limited-log.ts";
+import { RotatingLog } from "../../processes/limited-log.ts";
 import { CommandHarness } from "../testing/command-harness.ts";
 
 it("logs shows times, merges instances and searches only on request", async () => {
   await using harness = await CommandHarness.open();
   const id = await harness.api.world.deploy();
   const write = (source: string, text: string, at?: number): void => {
-    const log = new LimitedLog(join(harness.api.logs, id, `${source}.log`));
+    const log = new RotatingLog(join(harness.api.logs, id, `${source}.log`));
     log.write(Buffer.from(`${text}\n`), at);
     log.close();
   };

@@ -1,14 +1,14 @@
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 import { Option, type Command } from "commander";
 
-import { ALL_INSTANCES, BUILD_LOG } from "../../model/log-sources.ts";
-import { labelsOf, workerLog } from "../../model/workers.ts";
+import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../model/log-sources.ts";
+import { workerLabels, workerLog } from "../../model/workers.ts";
 import type { LogEntry } from "../../operations/logs.ts";
 import { UsageError } from "../../platform/config.ts";
-import { formatWhen } from "../../text/elapsed.ts";
+import { formatRelative } from "../../text/elapsed.ts";
 import { formatTable } from "../../text/table.ts";
 import type { CommandContext } from "../command-context.ts";
-import type { Runner } from "../runner.ts";
+import type { CommandRunner } from "../runner.ts";
 import { findTarget } from "../target.ts";
 
 const SELECTORS = ["build", "region", "process"];
@@ -28,7 +28,7 @@ interface LogOptions {
 }
 
 /** Adds the commands that read logs and the audit log. */
-export function addRecords(program: Command, run: Runner): void {
+export function addLogCommands(program: Command, run: CommandRunner): void {
   program
     .command("logs")
     .argument("[deployment]", "deployment ID, or a project name for its live deployment")
@@ -59,12 +59,12 @@ export function addRecords(program: Command, run: Runner): void {
     .description("Show the audit log, newest first.")
     .action(
       run(async (context, { limit }: { readonly limit: string }) => {
-        const deeds = await context.client.audit({ limit: numberOf("--limit", limit) });
+        const deeds = await context.client.audit({ limit: parseNumber("--limit", limit) });
         const rows = deeds.map(({ at, actor, action, target, detail }) => [
-          formatWhen(at, Date.now()),
+          formatRelative(at, Date.now()),
           actor,
           action,
-          action === "run" ? `${target}: ${shownLine(String(detail["command"]))}` : target,
+          action === "run" ? `${target}: ${formatLine(String(detail["command"]))}` : target,
         ]);
         context.answer(deeds, () =>
           formatTable(["TIME", "ACTOR", "ACTION", "TARGET"], rows, context.caller.terminal),
@@ -84,23 +84,23 @@ async function showLog(
   if (id === undefined)
     throw new UsageError(`The environment has no live deployment. See ${context.command("list")}`);
   const source =
-    options.all === true ? ALL_INSTANCES : (options.source ?? (await sourceOf(context, id, options)));
+    options.all === true ? ALL_INSTANCES_LOG : (options.source ?? (await selectLog(context, id, options)));
   const { search, timestamps = false } = options;
   const query = {
     source,
-    lines: numberOf("--lines", options.lines),
+    lines: parseNumber("--lines", options.lines),
     ...(search === undefined ? {} : { search }),
   };
   const format = ({ at, source: name, text }: LogEntry): string => {
     const time = at === undefined ? UNKNOWN_TIME : new Date(at).toISOString();
-    return `${timestamps ? `${time} ` : ""}${source === ALL_INSTANCES ? `[${name}] ` : ""}${shownLine(text)}`;
+    return `${timestamps ? `${time} ` : ""}${source === ALL_INSTANCES_LOG ? `[${name}] ` : ""}${formatLine(text)}`;
   };
   // Request entries only if they are needed, because older servers reject the parameter.
-  const needsEntries = timestamps || source === ALL_INSTANCES;
+  const needsEntries = timestamps || source === ALL_INSTANCES_LOG;
   if (options.follow !== true) {
     const log = await (needsEntries ? client.logEntries(id, query) : client.log(id, query));
     context.answer(log, () =>
-      ("entries" in log ? log.entries.map(format) : log.lines.map(shownLine)).join("\n"),
+      ("entries" in log ? log.entries.map(format) : log.lines.map(formatLine)).join("\n"),
     );
     return;
   }
@@ -113,20 +113,20 @@ async function showLog(
     if (needsEntries)
       for await (const { entries } of client.followLogEntries(id, following))
         entries.map(format).forEach(print);
-    else for await (const lines of client.followLog(id, following)) lines.map(shownLine).forEach(print);
+    else for await (const lines of client.followLog(id, following)) lines.map(formatLine).forEach(print);
   } finally {
     process.off("SIGINT", end);
   }
 }
 
 /** Returns the log that `--build`, `--region` and `--process` select, and mentions the logs of other processes. */
-async function sourceOf(context: CommandContext, id: string, options: LogOptions): Promise<string> {
+async function selectLog(context: CommandContext, id: string, options: LogOptions): Promise<string> {
   const detail = await context.client.deployment(id);
   const region = options.region ?? detail.regions[0];
   // A deployment that has never started has only a build log.
   if (options.build === true || region === undefined) return BUILD_LOG;
   const { process: label = "web" } = options;
-  const others = labelsOf(detail.workers).filter(
+  const others = workerLabels(detail.workers).filter(
     (each) => options.process === undefined || each.startsWith(`${label}.`),
   );
   if (others.length > 0 && context.options.json !== true)
@@ -136,7 +136,7 @@ async function sourceOf(context: CommandContext, id: string, options: LogOptions
   return label === "web" ? region : workerLog(label.toLowerCase());
 }
 
-function numberOf(flag: string, text: string): number {
+function parseNumber(flag: string, text: string): number {
   const value = Number(text);
   if (Number.isInteger(value) && value > 0) return value;
   throw new UsageError(`${flag} must be a positive whole number, but is "${text}".`);

@@ -6,8 +6,8 @@ import { UsageError } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Runner } from "../runner.ts";
-import { findPlace } from "../target.ts";
+import type { CommandRunner } from "../runner.ts";
+import { resolveEnvironment } from "../target.ts";
 
 /** The maximum input chunk size. Encoded as Base64, a chunk fits in one request body. */
 const INPUT_BYTES = 512 * 1024;
@@ -15,7 +15,7 @@ const INPUT_BYTES = 512 * 1024;
 const EXIT_NOT_FOUND = 127;
 const EXIT_BROKEN_PIPE = 141;
 
-export function addRun(program: Command, run: Runner): void {
+export function addRunCommand(program: Command, run: CommandRunner): void {
   program
     .command("run")
     .usage("[options] [project] -- <command...>")
@@ -37,7 +37,7 @@ export function addRun(program: Command, run: Runner): void {
           throw new UsageError(
             `Specify the command after "--": ${context.words.program} run [project] -- node seed.js`,
           );
-        const { place } = await findPlace(context, before === 1 ? first : undefined, env);
+        const { place } = await resolveEnvironment(context, before === 1 ? first : undefined, env);
         const code = await follow(context, (signal) =>
           context.client.run(place, { command, hasInput: true }, signal),
         );
@@ -56,32 +56,32 @@ async function follow(
 ): Promise<number> {
   const { client, caller } = context;
   const leave = new AbortController();
-  let begun: { readonly id: string; readonly deployment: string } | undefined;
+  let started: { readonly id: string; readonly deployment: string } | undefined;
   let isInterrupted = false;
   // After the first Ctrl-C, keep showing the command's output while it shuts down. A second Ctrl-C exits immediately.
   const interrupt = (): void => {
-    if (isInterrupted || begun === undefined) leave.abort();
-    else client.stopCommand(begun.id).catch(() => leave.abort());
+    if (isInterrupted || started === undefined) leave.abort();
+    else client.stopCommand(started.id).catch(() => leave.abort());
     isInterrupted = true;
   };
   process.on("SIGINT", interrupt);
   try {
     for await (const event of begin(leave.signal)) {
       if (event.kind === "begun") {
-        begun = event;
+        started = event;
         // Abort if the input cannot be sent, so that the command does not treat truncated input as complete.
         sendInput(context, event.id).catch(() => leave.abort());
       } else if (event.kind === "ended") {
         if (event.isCutOff)
           caller.printError(
-            `The command was terminated because ${begun?.deployment} was stopped or replaced.`,
+            `The command was terminated because ${started?.deployment} was stopped or replaced.`,
           );
         if (isInterrupted) return ExitCode.interrupted;
         return event.isCutOff && event.code === 0 ? ExitCode.failed : event.code;
       } else if (!(await write(caller.outputs[event.kind], event.data))) return EXIT_BROKEN_PIPE;
     }
   } catch (error) {
-    if (begun === undefined && !isInterrupted) throw error;
+    if (started === undefined && !isInterrupted) throw error;
   } finally {
     process.off("SIGINT", interrupt);
     leave.abort();

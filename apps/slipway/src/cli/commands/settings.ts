@@ -3,59 +3,59 @@ import { resolve } from "node:path";
 
 import type { Command } from "commander";
 
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import type { CertificateState } from "../../model/interfaces/certificates.ts";
 import { ALL_PREVIEWS, PRODUCTION } from "../../model/production.ts";
 import type { DomainView } from "../../operations/domains.ts";
 import type { VariableChange } from "../../operations/variables.ts";
 import { UsageError } from "../../platform/config.ts";
 import { certificateProblems } from "../../text/certificate-words.ts";
-import { formatWhen } from "../../text/elapsed.ts";
+import { formatRelative } from "../../text/elapsed.ts";
 import { formatTable } from "../../text/table.ts";
-import type { PlaceName } from "../../web/api/client.ts";
-import { readSecret, textOf } from "../ask.ts";
+import type { EnvironmentName } from "../../web/api/client.ts";
+import { readSecret, decodeInput } from "../ask.ts";
 import type { CommandContext } from "../command-context.ts";
-import type { Runner } from "../runner.ts";
-import { findPlace, onlyOne } from "../target.ts";
+import type { CommandRunner } from "../runner.ts";
+import { resolveEnvironment, requireOneProject } from "../target.ts";
 
-interface PlaceOptions {
+interface TargetOptions {
   readonly project?: string;
   readonly env?: string;
 }
 
-interface OwnerOptions extends PlaceOptions {
+interface OwnerOptions extends TargetOptions {
   readonly previews?: boolean;
 }
 
 const SECRET = "(secret)";
 
 /** Adds the commands for an environment's variables and domains. */
-export function addSettings(program: Command, run: Runner): void {
+export function addSettingsCommands(program: Command, run: CommandRunner): void {
   addVariables(program, run);
   const domain = program.command("domain").description("Manage custom domains.");
-  withPlace(domain.command("add").argument("<host>"))
+  withTarget(domain.command("add").argument("<host>"))
     .description(
       "Route a domain to an application. Its DNS records must point to this machine. Run the command again to request a missing certificate immediately.",
     )
     .action(
-      run(async (context, host: string, options: PlaceOptions) => {
-        const added = await context.client.addDomain(await placeOf(context, options), host);
+      run(async (context, host: string, options: TargetOptions) => {
+        const added = await context.client.addDomain(await resolveTarget(context, options), host);
         context.answer(added, () => `Added ${added.host}.${httpsNote(added)}`);
       }),
     );
-  withPlace(domain.command("list"))
+  withTarget(domain.command("list"))
     .description("List an application's custom domains and their certificates.")
     .action(
-      run(async (context, options: PlaceOptions) => {
-        const domains = await context.client.domains(await placeOf(context, options));
+      run(async (context, options: TargetOptions) => {
+        const domains = await context.client.domains(await resolveTarget(context, options));
         context.answer(domains, () => domainTable(context, domains));
       }),
     );
-  withPlace(domain.command("remove").argument("<host>"))
+  withTarget(domain.command("remove").argument("<host>"))
     .description("Remove a custom domain.")
     .action(
-      run(async (context, host: string, options: PlaceOptions) => {
-        await context.client.removeDomain(await placeOf(context, options), host);
+      run(async (context, host: string, options: TargetOptions) => {
+        await context.client.removeDomain(await resolveTarget(context, options), host);
         context.answer({ removed: host }, () => `Removed ${host}.`);
       }),
     );
@@ -73,7 +73,7 @@ function httpsText(certificate: CertificateState | undefined, now: number): stri
   if (certificate === undefined) return "off: start Slipway with --tls-port";
   const { issuer, validUntil, problem } = certificate;
   if (issuer !== undefined && validUntil !== undefined)
-    return `issued by ${issuer}, expires ${formatWhen(validUntil, now)}`;
+    return `issued by ${issuer}, expires ${formatRelative(validUntil, now)}`;
   return problem === undefined ? "certificate pending" : "no certificate";
 }
 
@@ -83,7 +83,7 @@ function httpsNote({ certificate }: DomainView): string {
   return problem === undefined ? " A certificate has been requested." : ` No certificate: ${problem} ${hint}`;
 }
 
-function addVariables(program: Command, run: Runner): void {
+function addVariables(program: Command, run: CommandRunner): void {
   const env = program
     .command("env")
     .description("Manage environment variables. Changes apply to the next deployment.");
@@ -101,11 +101,11 @@ function addVariables(program: Command, run: Runner): void {
         async (context, word: string, { plain, ...options }: OwnerOptions & { readonly plain?: boolean }) => {
           const end = word.indexOf("=");
           const name = end === -1 ? word : word.slice(0, end);
-          const place = await ownerOf(context, options);
+          const target = await resolveOwner(context, options);
           const value = end === -1 ? await readSecret(context.caller, name) : word.slice(end + 1);
-          answerChange(
+          printChange(
             context,
-            await context.client.setVariable(place, name, { value, isSecret: plain !== true }),
+            await context.client.setVariable(target, name, { value, isSecret: plain !== true }),
           );
         },
       ),
@@ -114,11 +114,11 @@ function addVariables(program: Command, run: Runner): void {
     .description("List variables and their values. Secret values are hidden.")
     .action(
       run(async (context, options: OwnerOptions) => {
-        const variables = await context.client.variables(await ownerOf(context, options));
+        const variables = await context.client.variables(await resolveOwner(context, options));
         const rows = variables.map((each) => [
           each.isInherited === true ? `${each.name} (all previews)` : each.name,
           each.value ?? SECRET,
-          formatWhen(each.changedAt, Date.now()),
+          formatRelative(each.changedAt, Date.now()),
         ]);
         context.answer(variables, () =>
           rows.length === 0
@@ -131,13 +131,13 @@ function addVariables(program: Command, run: Runner): void {
     .description("Remove a variable.")
     .action(
       run(async (context, name: string, options: OwnerOptions) => {
-        answerChange(context, await context.client.removeVariable(await ownerOf(context, options), name));
+        printChange(context, await context.client.removeVariable(await resolveOwner(context, options), name));
       }),
     );
   addImport(env, run);
 }
 
-function addImport(env: Command, run: Runner): void {
+function addImport(env: Command, run: CommandRunner): void {
   withOwner(env.command("import").argument("[file]", "file to import, such as .env; default: standard input"))
     .option("--plain", "store the values as plain text instead of as secrets; env list shows them")
     .description(
@@ -153,36 +153,39 @@ function addImport(env: Command, run: Runner): void {
           const file =
             path === undefined
               ? await readSecret(context.caller, "the file")
-              : textOf(context.caller, readFile(context, path));
-          const place = await ownerOf(context, options);
-          answerChange(
+              : decodeInput(context.caller, readFile(context, path));
+          const target = await resolveOwner(context, options);
+          printChange(
             context,
-            await context.client.importVariables(place, { file, isSecret: plain !== true }),
+            await context.client.importVariables(target, { file, isSecret: plain !== true }),
           );
         },
       ),
     );
 }
 
-function withPlace(command: Command): Command {
+function withTarget(command: Command): Command {
   return command
     .option("--project <name>", "project name; optional if there is only one project")
     .option("--env <name>", "environment; default: production");
 }
 
-async function placeOf(context: CommandContext, { project, env }: PlaceOptions): Promise<PlaceName> {
-  return (await findPlace(context, project, env)).place;
+async function resolveTarget(
+  context: CommandContext,
+  { project, env }: TargetOptions,
+): Promise<EnvironmentName> {
+  return (await resolveEnvironment(context, project, env)).place;
 }
 
 function withOwner(command: Command): Command {
-  return withPlace(command).option("--previews", "apply to all current and future previews of the project");
+  return withTarget(command).option("--previews", "apply to all current and future previews of the project");
 }
 
 /** Returns the project and environment that own the variables. Neither has to exist yet. */
-async function ownerOf(
+async function resolveOwner(
   { client }: CommandContext,
   { project, env, previews }: OwnerOptions,
-): Promise<PlaceName> {
+): Promise<EnvironmentName> {
   if (previews === true && env !== undefined)
     throw new UsageError("--env and --previews cannot be used together.");
   const environment = previews === true ? ALL_PREVIEWS : (env ?? PRODUCTION);
@@ -190,18 +193,18 @@ async function ownerOf(
   const projects = await client.projects();
   if (projects.length === 0)
     throw new UsageError("Nothing has been deployed. Specify the project: --project NAME");
-  return { project: onlyOne(projects).name, environment };
+  return { project: requireOneProject(projects).name, environment };
 }
 
 function readFile({ caller }: CommandContext, path: string): Uint8Array {
   try {
     return readFileSync(resolve(caller.folder, path));
   } catch (error) {
-    throw new UsageError(`${path} cannot be read: ${reasonOf(error)}`);
+    throw new UsageError(`${path} cannot be read: ${errorReason(error)}`);
   }
 }
 
-function answerChange(context: CommandContext, change: VariableChange): void {
+function printChange(context: CommandContext, change: VariableChange): void {
   const names = change.changed.length === 0 ? "" : `${change.changed.join(", ")}. `;
   context.answer(change, () => `${names}${change.note}`);
 }

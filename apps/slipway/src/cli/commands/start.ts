@@ -4,25 +4,25 @@ import { join, resolve } from "node:path";
 import type { Command } from "commander";
 
 import { closestName } from "../../model/closest-name.ts";
-import { refuseHalfRestored } from "../../platform/backup/marks.ts";
+import { rejectPartialRestore } from "../../platform/backup/marks.ts";
 import {
   commandFlags,
-  dataDirectoryOf,
+  resolveDataDir,
   readConfig,
   UsageError,
   type Config,
-  type GivenSettings,
+  type SettingFlags,
 } from "../../platform/config.ts";
-import { DataLockedError, lockData, readRunFacts } from "../../platform/data-lock.ts";
+import { DataLockedError, lockData, readServerInfo } from "../../platform/data-lock.ts";
 import { pathArgument, stopHint } from "../../text/shell-hints.ts";
 import type { CommandContext } from "../command-context.ts";
-import { namedAddress } from "../connection.ts";
+import { explicitAddress } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
-import { leftRunning } from "../failure.ts";
+import { runningAppsNotice } from "../failure.ts";
 import type { StartCommand } from "../foreground.ts";
-import type { Runner } from "../runner.ts";
+import type { CommandRunner } from "../runner.ts";
 
-interface StartOptions extends GivenSettings {
+interface StartOptions extends SettingFlags {
   readonly once?: boolean;
   readonly keepApps?: boolean;
   readonly rehearse?: boolean;
@@ -31,7 +31,7 @@ interface StartOptions extends GivenSettings {
 const KEEP_APPS = ["--keep-apps", "keep applications running when Slipway stops"] as const;
 
 /** Adds the commands that run the Slipway server: the default command and `serve`. */
-export function addStart(program: Command, run: Runner): void {
+export function addStartCommands(program: Command, run: CommandRunner): void {
   program
     .argument("[folder]", "application to deploy on startup; default: the sample application")
     .option("--once", "exit when the deployment finishes")
@@ -39,7 +39,7 @@ export function addStart(program: Command, run: Runner): void {
     .action(
       run(async (context, folder: string | undefined, options: StartOptions) => {
         const directory = folder === undefined ? undefined : resolve(context.caller.folder, folder);
-        if (directory !== undefined && !existsSync(directory)) throw unknownWord(folder ?? "", program);
+        if (directory !== undefined && !existsSync(directory)) throw unknownArgument(folder ?? "", program);
         return start(context, options, directory === undefined ? "sample" : { directory });
       }),
     );
@@ -58,22 +58,22 @@ export function addStart(program: Command, run: Runner): void {
     .description(
       "Stop the applications and the edge proxy that keep running after Slipway crashes or stops with --keep-apps. They restart when Slipway next starts.",
     )
-    .action(run(endApps));
+    .action(run(stopApps));
 }
 
-async function endApps(context: CommandContext): Promise<ExitCode> {
+async function stopApps(context: CommandContext): Promise<ExitCode> {
   const { options, caller } = context;
-  if (namedAddress(options, caller.environment) !== undefined)
+  if (explicitAddress(options, caller.environment) !== undefined)
     throw new UsageError(
       "end-apps works only on the local machine. Specify the data directory: --data FOLDER",
     );
-  const directory = dataDirectoryOf(options, caller.environment, caller.folder);
-  if (readRunFacts(directory) === undefined && !existsSync(join(directory, "edge")))
+  const directory = resolveDataDir(options, caller.environment, caller.folder);
+  if (readServerInfo(directory) === undefined && !existsSync(join(directory, "edge")))
     throw new UsageError(`Slipway has never run on ${directory}.`);
-  const { endLeftRunning } = await import("../../platform/left-running.ts");
+  const { stopDetached } = await import("../../platform/left-running.ts");
   try {
     const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
-    const ended = await endLeftRunning(directory).finally(() => lock.release());
+    const ended = await stopDetached(directory).finally(() => lock.release());
     const { edge, instances } = ended;
     const parts = [
       ...(edge ? ["the edge proxy"] : []),
@@ -107,16 +107,18 @@ async function start(
     );
   if (config.containers !== undefined && process.platform === "win32")
     throw new UsageError("--containers is not available on Windows. Run Slipway in WSL instead.");
-  refuseHalfRestored(config.dataDirectory);
+  rejectPartialRestore(config.dataDirectory);
   const { once = false, keepApps = false } = options;
   const command = { deploy, once, keepApps, program: caller.program };
   try {
     // Load the server lazily. Most commands only call a running Slipway.
-    const { Foreground } = await import("../foreground.ts");
-    return (await Foreground.run(config, command, caller.terminal)) === 0 ? ExitCode.ok : ExitCode.failed;
+    const { ForegroundServer } = await import("../foreground.ts");
+    return (await ForegroundServer.run(config, command, caller.terminal)) === 0
+      ? ExitCode.ok
+      : ExitCode.failed;
   } catch (error) {
     if (!(error instanceof DataLockedError)) {
-      for (const line of await leftRunning(context)) caller.printError(line);
+      for (const line of await runningAppsNotice(context)) caller.printError(line);
       throw error;
     }
     caller.printError(lockedText(error, config, command));
@@ -137,7 +139,7 @@ function lockedText(error: DataLockedError, config: Config, { deploy, program }:
   return [error.message, ...rows.map(([what = "", line]) => `  ${what.padEnd(18)}  ${line}`)].join("\n");
 }
 
-function unknownWord(word: string, program: Command): UsageError {
+function unknownArgument(word: string, program: Command): UsageError {
   const names = program.commands.map((command) => command.name());
   const closest = closestName(word, names);
   const hint = closest === undefined ? "" : ` Did you mean "${closest}"?`;

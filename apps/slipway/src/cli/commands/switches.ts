@@ -1,9 +1,9 @@
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
 import type { Activation } from "../../database/activate.ts";
-import { UNDER_WAY } from "../../model/deployment-status.ts";
-import type { Planned } from "../../model/environment-plan.ts";
+import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import type { WithPlan } from "../../model/environment-plan.ts";
 import type { RequestView } from "../../operations/request-views.ts";
 import { UsageError } from "../../platform/config.ts";
 import { environmentFlag } from "../../text/deployment-report.ts";
@@ -11,12 +11,12 @@ import { planLines } from "../../text/plan-report.ts";
 import { requestText } from "../../text/waiting.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Runner } from "../runner.ts";
-import { findPlace, findTarget, sayWhatComesFirst, withPlan, type Target } from "../target.ts";
-import { answerBegun, watchDeployment } from "../watch-deployment.ts";
-import { SKIP_CANARY } from "./canary.ts";
+import type { CommandRunner } from "../runner.ts";
+import { resolveEnvironment, findTarget, printBlocker, withPlan, type CommandTarget } from "../target.ts";
+import { printStarted, watchDeployment } from "../watch-deployment.ts";
+import { SKIP_CANARY_OPTION } from "./canary.ts";
 
-interface PlaceOptions {
+interface TargetOptions {
   readonly env?: string;
 }
 interface ReasonOptions {
@@ -27,7 +27,7 @@ const ENV = ["--env <name>", "environment; default: production"] as const;
 const REASON = ["--reason <text>", "reason to record in the history"] as const;
 
 /** Adds the commands that switch traffic to another deployment, and that stop or start a deployment. */
-export function addSwitches(program: Command, run: Runner): void {
+export function addSwitchCommands(program: Command, run: CommandRunner): void {
   program
     .command("promote")
     .argument("<deployment>")
@@ -36,9 +36,9 @@ export function addSwitches(program: Command, run: Runner): void {
     .option(...REASON)
     .action(
       run(async (context, deployment: string, { reason }: ReasonOptions) => {
-        await sayWhatComesFirst(context, { kind: "deployment", id: deployment });
+        await printBlocker(context, { kind: "deployment", id: deployment });
         const made = await context.client.promote(deployment, reason === undefined ? {} : { reason });
-        return answerSwitch(context, made);
+        return printSwitch(context, made);
       }),
     );
   addRollback(program, run);
@@ -51,7 +51,7 @@ export function addSwitches(program: Command, run: Runner): void {
     )
     .action(
       run(async (context, word: string | undefined) => {
-        const { deployment, request } = await toCancel(context, word);
+        const { deployment, request } = await findCancelTarget(context, word);
         const plan = await withPlan(context, { kind: "deployment", id: deployment }, () =>
           context.client.cancel(deployment),
         );
@@ -68,7 +68,7 @@ export function addSwitches(program: Command, run: Runner): void {
       "deployment ID, or a project name for its live deployment (or newest, if none is live)",
     )
     .option(...ENV)
-    .option(...SKIP_CANARY)
+    .option(...SKIP_CANARY_OPTION)
     .option("--detach", "do not wait for the deployment to finish")
     .description("Redeploy the source of an earlier deployment with the current variables.")
     .action(
@@ -76,14 +76,14 @@ export function addSwitches(program: Command, run: Runner): void {
         async (
           context,
           word: string | undefined,
-          options: PlaceOptions & { readonly detach?: boolean; readonly skipCanary?: true },
+          options: TargetOptions & { readonly detach?: boolean; readonly skipCanary?: true },
         ) => {
           const target = await findTarget(context, word, options.env);
-          const begun = await context.client.redeploy(sourceToRedeploy(context, target), {
+          const started = await context.client.redeploy(sourceToRedeploy(context, target), {
             key: crypto.randomUUID(),
             ...(options.skipCanary && { skipCanary: true }),
           });
-          return options.detach === true ? answerBegun(context, begun) : watchDeployment(context, begun);
+          return options.detach === true ? printStarted(context, started) : watchDeployment(context, started);
         },
       ),
     );
@@ -91,7 +91,7 @@ export function addSwitches(program: Command, run: Runner): void {
 }
 
 /** If a release or a rollback is in flight, a project name does not determine which source the user wants. */
-function sourceToRedeploy(context: CommandContext, target: Target): string {
+function sourceToRedeploy(context: CommandContext, target: CommandTarget): string {
   if (target.kind === "deployment") return target.id;
   const { live, latest, competingSource: next } = target;
   const source = live ?? latest;
@@ -104,7 +104,7 @@ function sourceToRedeploy(context: CommandContext, target: Target): string {
   );
 }
 
-function addRollback(program: Command, run: Runner): void {
+function addRollback(program: Command, run: CommandRunner): void {
   program
     .command("rollback")
     .argument("[project]", "project name; optional if there is only one project")
@@ -120,10 +120,10 @@ function addRollback(program: Command, run: Runner): void {
         async (
           context,
           word: string | undefined,
-          options: PlaceOptions & ReasonOptions & { readonly to?: string },
+          options: TargetOptions & ReasonOptions & { readonly to?: string },
         ) => {
-          const { place, live, plan } = await findPlace(context, word, options.env);
-          await sayWhatComesFirst(context, { kind: "environment", place, live });
+          const { place, live, plan } = await resolveEnvironment(context, word, options.env);
+          await printBlocker(context, { kind: "environment", place, live });
           const { to, reason } = options;
           const made = await context.client.rollBack(place, {
             ...(live === undefined ? {} : { seen: live }),
@@ -132,22 +132,22 @@ function addRollback(program: Command, run: Runner): void {
             ...(to === undefined ? {} : { to }),
             ...(reason === undefined ? {} : { reason }),
           });
-          return answerSwitch(context, made);
+          return printSwitch(context, made);
         },
       ),
     );
 }
 
-function addStopAndWake(program: Command, run: Runner): void {
+function addStopAndWake(program: Command, run: CommandRunner): void {
   program
     .command("stop")
     .argument("[project]", "project name or deployment ID")
     .option(...ENV)
     .description("Stop the live deployment. Requests get an error page until you start it again.")
     .action(
-      run(async (context, word: string | undefined, { env }: PlaceOptions) => {
+      run(async (context, word: string | undefined, { env }: TargetOptions) => {
         const target = await findTarget(context, word, env);
-        await sayWhatComesFirst(context, target);
+        await printBlocker(context, target);
         const plan = await withPlan(context, target, () =>
           target.kind === "deployment"
             ? context.client.stopDeployment(target.id)
@@ -170,14 +170,14 @@ function addStopAndWake(program: Command, run: Runner): void {
     .option(...ENV)
     .description("Start a stopped deployment.")
     .action(
-      run(async (context, word: string | undefined, { env }: PlaceOptions) => {
+      run(async (context, word: string | undefined, { env }: TargetOptions) => {
         const target = await findTarget(context, word, env);
-        await sayWhatComesFirst(context, target);
+        await printBlocker(context, target);
         const made =
           target.kind === "deployment"
             ? await context.client.wakeDeployment(target.id)
             : await context.client.wake(target.place);
-        if (made.outcome === "superseded") return answerSwitch(context, made);
+        if (made.outcome === "superseded") return printSwitch(context, made);
         context.answer(made, () => [`${made.to} is running.`, ...planLines(made.plan)].join("\n"));
         return ExitCode.ok;
       }),
@@ -193,10 +193,10 @@ async function printStart({ client, caller }: CommandContext, deployment: string
   const visit = steps.findLast(({ name }) => name === "visit");
   const previousSwitch = steps.filter(({ name }) => name === "switch").at(-2);
   if (visit?.note === undefined || visit.begunAt <= (previousSwitch?.begunAt ?? 0)) return;
-  for (const line of visit.note.split("\n")) caller.printError(shownLine(line));
+  for (const line of visit.note.split("\n")) caller.printError(formatLine(line));
 }
 
-async function answerSwitch(context: CommandContext, made: Planned<Activation>): Promise<ExitCode> {
+async function printSwitch(context: CommandContext, made: WithPlan<Activation>): Promise<ExitCode> {
   const { outcome, from, to, plan } = made;
   // The traffic switch has already succeeded, so ignore errors in this follow-up request and still print the result.
   if (outcome === "switch") await printStart(context, to).catch(() => undefined);
@@ -216,7 +216,7 @@ async function answerSwitch(context: CommandContext, made: Planned<Activation>):
  * Finds the deployment to cancel. `word` is a deployment ID or a project name. If it is a project name or is omitted,
  * exactly one matching deployment must be in flight.
  */
-async function toCancel(
+async function findCancelTarget(
   { client }: CommandContext,
   word: string | undefined,
 ): Promise<{ readonly deployment: string; readonly request: RequestView | undefined }> {
@@ -230,7 +230,10 @@ async function toCancel(
     request: requests.findLast((each) => each.deployment === deployment),
   });
   if (word !== undefined && project === undefined) return found(word);
-  const open = await client.deployments({ status: UNDER_WAY, ...(project && { project: project.name }) });
+  const open = await client.deployments({
+    status: IN_FLIGHT_STATUSES,
+    ...(project && { project: project.name }),
+  });
   const ids = [
     ...new Set([...open.map(({ id }) => id), ...requests.flatMap(({ deployment }) => deployment ?? [])]),
   ];

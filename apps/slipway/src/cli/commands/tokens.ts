@@ -2,12 +2,12 @@ import type { Command } from "commander";
 
 import { ROLES } from "../../model/roles.ts";
 import { UsageError } from "../../platform/config.ts";
-import { formatWhen } from "../../text/elapsed.ts";
+import { formatRelative } from "../../text/elapsed.ts";
 import { formatTable } from "../../text/table.ts";
-import type { Runner } from "../runner.ts";
+import type { CommandRunner } from "../runner.ts";
 
 /** Adds the commands that manage access tokens. */
-export function addTokens(program: Command, run: Runner): void {
+export function addTokenCommands(program: Command, run: CommandRunner): void {
   const tokens = program.command("tokens").description("Manage access tokens.");
   tokens
     .command("create")
@@ -49,7 +49,7 @@ export function addTokens(program: Command, run: Runner): void {
           id,
           name,
           role,
-          usedAt === undefined ? "never" : formatWhen(usedAt, now),
+          usedAt === undefined ? "never" : formatRelative(usedAt, now),
           projects?.join(", ") ?? "(all)",
         ]);
         context.answer(found, () =>

@@ -3,12 +3,12 @@ import { PassThrough } from "node:stream";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { styleOf } from "../../text/style.ts";
+import { createStyle } from "../../text/style.ts";
 import { ApiHarness } from "../../web/api/testing/api-harness.ts";
-import type { Caller } from "../caller.ts";
+import type { CliProcess } from "../caller.ts";
 import { runCommandLine } from "../program.ts";
 
-export interface Outcome {
+export interface CliResult {
   readonly code: number;
   readonly output: string;
   readonly errors: string;
@@ -31,12 +31,12 @@ export class CommandHarness implements AsyncDisposable {
     return new CommandHarness(await ApiHarness.open(options));
   }
 
-  run(...words: readonly string[]): Promise<Outcome> {
+  run(...words: readonly string[]): Promise<CliResult> {
     return this.runWith("", ...words);
   }
 
   /** Runs a command with `input` on standard input. */
-  async runWith(input: string, ...words: readonly string[]): Promise<Outcome> {
+  async runWith(input: string, ...words: readonly string[]): Promise<CliResult> {
     let output = "";
     let errors = "";
     const code = await runCommandLine(
@@ -58,7 +58,7 @@ export class CommandHarness implements AsyncDisposable {
     readonly input?: string;
     readonly write?: (text: string) => unknown;
     readonly printError?: (text: string) => unknown;
-  } = {}): Caller {
+  } = {}): CliProcess {
     const stdin = new PassThrough();
     stdin.end(input);
     return {
@@ -67,7 +67,7 @@ export class CommandHarness implements AsyncDisposable {
       program: "slipway",
       terminal: {
         screen: { isTerminal: this.isTerminal, columns: 100, write: (text) => void write(text) },
-        style: styleOf(false),
+        style: createStyle(false),
         keys: undefined,
       },
       input: stdin as unknown as NodeJS.ReadStream,

@@ -4,7 +4,7 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readMysqlAddress, shownAddress } from "./address.ts";
+import { readMysqlAddress, formatMysqlAddress } from "./address.ts";
 
 const read = (text, folder = "/") => readMysqlAddress(text, folder);
 
@@ -13,7 +13,7 @@ it("accepts a literal or percent-encoded password", () => {
     for (const written of [password, encodeURIComponent(password)]) {
       const address = read(`mysql://ada:${written}@db.example/rows?tls=unverified`);
       assert.equal(address.password, password);
-      assert.equal(shownAddress(address), "mysql://ada@db.example:3306/rows");
+      assert.equal(formatMysqlAddress(address), "mysql://ada@db.example:3306/rows");
     }
   }
 });

@@ -38,10 +38,10 @@ export function readMysqlAddress(text: string, folder: string): MysqlAddress {
   const options = new URLSearchParams(query);
   if ([...options.keys()].some((name) => !OPTIONS.includes(name)))
     throw new Error(`has an unknown option. Valid options: ${OPTIONS.join(", ")}`);
-  const file = (option: string): string | undefined => fileOf(option, options.get(option), folder);
+  const file = (option: string): string | undefined => readOptionFile(option, options.get(option), folder);
   const [ca, secret] = [file("ca"), file("password-file")];
-  const wanted = options.get("tls") ?? (isLoopback(host) && ca === undefined ? "off" : "verified");
-  const tls = TLS_MODES.find((mode) => mode === wanted);
+  const requested = options.get("tls") ?? (isLoopback(host) && ca === undefined ? "off" : "verified");
+  const tls = TLS_MODES.find((mode) => mode === requested);
   if (tls === undefined)
     throw new Error(`has an invalid "tls" option. Valid values: ${TLS_MODES.join(", ")}`);
   if (ca !== undefined && tls !== "verified")
@@ -65,7 +65,7 @@ export function isLoopback(host: string): boolean {
 }
 
 /** Formats the address without the password and options. */
-export function shownAddress({ user, host, port, database }: MysqlAddress): string {
+export function formatMysqlAddress({ user, host, port, database }: MysqlAddress): string {
   return `mysql://${user}@${host.includes(":") ? `[${host}]` : host}:${port}/${database}`;
 }
 
@@ -78,7 +78,7 @@ function decoded(text: string): string {
   }
 }
 
-function fileOf(option: string, path: string | null, folder: string): string | undefined {
+function readOptionFile(option: string, path: string | null, folder: string): string | undefined {
   try {
     return path === null ? undefined : readFileSync(resolve(folder, path), "utf8");
   } catch {

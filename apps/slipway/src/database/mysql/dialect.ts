@@ -16,23 +16,23 @@ import {
   type QueryResult,
 } from "kysely";
 
-import { Link, type LinkOptions, type Statement } from "./link.ts";
+import { MysqlConnection, type MysqlOptions, type SqlStatement } from "./link.ts";
 
 /** The health check interval. The checks detect an outage early and keep the session alive. */
 const CHECK_MS = 2_000;
 
-export function mysqlDialect(options: LinkOptions): Dialect {
-  const link = new Link(options);
+export function mysqlDialect(options: MysqlOptions): Dialect {
+  const link = new MysqlConnection(options);
   return {
     createAdapter: () => new LockedAdapter(),
-    createDriver: () => new LinkDriver(link),
+    createDriver: () => new ConnectionDriver(link),
     createIntrospector: (db) => new MysqlIntrospector(db),
     createQueryCompiler: () => new TableCompiler(link),
   };
 }
 
 /**
- * Disables Kysely's migration lock, because `Link` already holds a lock on the whole database. Kysely's lock is also
+ * Disables Kysely's migration lock, because `MysqlConnection` already holds a lock on the whole database. Kysely's lock is also
  * unsuitable: it is lost on reconnect, and it is shared by all databases on the server.
  */
 class LockedAdapter extends MysqlAdapter {
@@ -47,9 +47,9 @@ class LockedAdapter extends MysqlAdapter {
 
 /** Creates tables with SQLite's semantics, regardless of the server's and the database's defaults. */
 class TableCompiler extends MysqlQueryCompiler {
-  readonly #link: Link;
+  readonly #link: MysqlConnection;
 
-  constructor(link: Link) {
+  constructor(link: MysqlConnection) {
     super();
     this.#link = link;
   }
@@ -78,15 +78,15 @@ class TableCompiler extends MysqlQueryCompiler {
   }
 }
 
-class LinkDriver implements Driver, DatabaseConnection {
-  readonly #link: Link;
+class ConnectionDriver implements Driver, DatabaseConnection {
+  readonly #link: MysqlConnection;
   /** Resolves when the last caller in the queue releases the connection. */
-  #turn: Promise<void> = Promise.resolve();
+  #lock: Promise<void> = Promise.resolve();
   #giveBack: () => void = () => undefined;
   #users = 0;
   #timer: NodeJS.Timeout | undefined = undefined;
 
-  constructor(link: Link) {
+  constructor(link: MysqlConnection) {
     this.#link = link;
   }
 
@@ -96,9 +96,9 @@ class LinkDriver implements Driver, DatabaseConnection {
   }
 
   async acquireConnection(): Promise<DatabaseConnection> {
-    const before = this.#turn;
+    const before = this.#lock;
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#turn = promise;
+    this.#lock = promise;
     this.#users += 1;
     await before;
     this.#giveBack = resolve;
@@ -124,7 +124,7 @@ class LinkDriver implements Driver, DatabaseConnection {
   }
 
   async executeQuery<Result>({ sql: text, parameters: values }: CompiledQuery): Promise<QueryResult<Result>> {
-    const { rows, affected } = await this.#link.execute({ text, values, kind: kindOf(text) });
+    const { rows, affected } = await this.#link.execute({ text, values, kind: statementKind(text) });
     return {
       rows: rows as Result[],
       ...(affected === undefined ? {} : { numAffectedRows: BigInt(affected) }),
@@ -149,7 +149,7 @@ class LinkDriver implements Driver, DatabaseConnection {
   }
 }
 
-function kindOf(text: string): Statement["kind"] {
+function statementKind(text: string): SqlStatement["kind"] {
   if (/^\s*(select|show)\b/i.test(text)) return "read";
   return /^\s*(create|alter|drop)\b/i.test(text) ? "schema" : "write";
 }

@@ -15,12 +15,12 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "../../model/error-reason.ts";
-import { refused, type DatabaseError } from "../database-error.ts";
+import { errorReason } from "../../model/error-reason.ts";
+import { rejectionError, type DatabaseError } from "../database-error.ts";
 import type { MysqlAddress } from "./address.ts";
-import { OWNER_TABLE, takeDatabase, type Owner, type Standing } from "./ownership.ts";
-import { Session, type Answer } from "./session.ts";
-import { isDoneAlready, troubleOf } from "./troubles.ts";
+import { OWNER_TABLE, acquireDatabase, type DatabaseOwner, type OwnerRow } from "./ownership.ts";
+import { MysqlSession, type MysqlResult } from "./session.ts";
+import { isAlreadyApplied, toDatabaseError } from "./troubles.ts";
 
 const RETRY_MS = 50;
 const RETRY_MS_MAX = 1_000;
@@ -32,15 +32,15 @@ const SCHEMA_MS = 600_000;
  */
 const KEPT_CHARACTERS_MAX = 4_000_000;
 
-export interface Statement {
+export interface SqlStatement {
   readonly text: string;
   readonly values: readonly unknown[];
   readonly kind: "read" | "write" | "schema";
 }
 
-export interface LinkOptions {
+export interface MysqlOptions {
   readonly address: MysqlAddress;
-  readonly owner: Owner;
+  readonly owner: DatabaseOwner;
   /**
    * Called on the first connection with the database's transaction count. The callback should throw if the data directory
    * does not match the database.
@@ -52,28 +52,28 @@ export interface LinkOptions {
    * Called with the error after each failed attempt, and without an argument once an attempt succeeds. If omitted, the first
    * failure is thrown.
    */
-  readonly onWait?: (trouble?: DatabaseError) => void;
+  readonly onWait?: (problem?: DatabaseError) => void;
   readonly silenceMs?: number;
 }
 
-export class Link {
-  readonly #options: LinkOptions;
+export class MysqlConnection {
+  readonly #options: MysqlOptions;
   readonly #run = `slipway-run-${randomUUID()}`;
-  #session: Session | undefined = undefined;
+  #session: MysqlSession | undefined = undefined;
   /** The database's state at the first connection. Undefined until then. */
-  #opened: Standing | undefined = undefined;
+  #opened: OwnerRow | undefined = undefined;
   /** The number of transactions known to be committed. */
   #changes = 0;
   /** The most recent committed transactions, oldest first. */
-  readonly #kept: (readonly Statement[])[] = [];
+  readonly #kept: (readonly SqlStatement[])[] = [];
   #keptCharacters = 0;
   /** The writes of the current transaction. Undefined between transactions. */
-  #writes: Statement[] | undefined = undefined;
+  #writes: SqlStatement[] | undefined = undefined;
   #isCommitting = false;
   #isWaiting = false;
   #isClosed = false;
 
-  constructor(options: LinkOptions) {
+  constructor(options: MysqlOptions) {
     this.#options = options;
   }
 
@@ -87,7 +87,7 @@ export class Link {
    * sessions.
    */
   check(): Promise<void> {
-    return this.#persist((session) => session.requireWritable());
+    return this.#withRetry((session) => session.requireWritable());
   }
 
   /** The transaction begins on the server with its first write. Earlier reads stay valid, because Slipway is the only writer. */
@@ -95,18 +95,18 @@ export class Link {
     this.#writes = [];
   }
 
-  async execute(statement: Statement): Promise<Answer> {
-    if (statement.kind === "read") return this.#persist((session) => send(session, statement));
+  async execute(statement: SqlStatement): Promise<MysqlResult> {
+    if (statement.kind === "read") return this.#withRetry((session) => send(session, statement));
     const writes = this.#writes;
-    if (writes === undefined) return this.#alone(statement);
-    return this.#persist(async (session) => {
+    if (writes === undefined) return this.#executeSingle(statement);
+    return this.#withRetry(async (session) => {
       if (writes.length === 0) await session.run("begin");
       try {
-        const answer = await send(session, statement);
+        const response = await send(session, statement);
         writes.push(statement);
-        return answer;
+        return response;
       } catch (error) {
-        if (writes.length === 0 && troubleOf(error) === undefined) await session.run("rollback");
+        if (writes.length === 0 && toDatabaseError(error) === undefined) await session.run("rollback");
         throw error;
       }
     }, statement.kind === "schema");
@@ -116,10 +116,10 @@ export class Link {
     const writes = this.#writes ?? [];
     if (writes.length > 0) {
       this.#isCommitting = true;
-      await this.#persist(async (session) => {
+      await this.#withRetry(async (session) => {
         // If the link has just reconnected and found that the commit already succeeded, `#isCommitting` is false and there
         // is nothing to send.
-        if (this.#isCommitting) await this.#count(session, this.#changes + 1).catch(asTrouble);
+        if (this.#isCommitting) await this.#count(session, this.#changes + 1).catch(asDatabaseError);
       }).finally(() => (this.#isCommitting = false));
       this.#changes += 1;
       this.#keep(writes);
@@ -141,12 +141,12 @@ export class Link {
     await this.#session?.end();
   }
 
-  async #alone(statement: Statement): Promise<Answer> {
+  async #executeSingle(statement: SqlStatement): Promise<MysqlResult> {
     this.begin();
     try {
-      const answer = await this.execute(statement);
+      const response = await this.execute(statement);
       await this.commit();
-      return answer;
+      return response;
     } finally {
       await this.rollBack();
     }
@@ -156,25 +156,28 @@ export class Link {
    * Retries `work` until a server responds. An error that needs operator action is thrown during startup. After startup,
    * such errors are retried too.
    */
-  async #persist<Result>(work: (session: Session) => Promise<Result>, isStart = false): Promise<Result> {
+  async #withRetry<Result>(
+    work: (session: MysqlSession) => Promise<Result>,
+    isStart = false,
+  ): Promise<Result> {
     const { onWait } = this.#options;
     for (let waitMs = 0; !this.#isClosed; waitMs = Math.min(Math.max(2 * waitMs, RETRY_MS), RETRY_MS_MAX)) {
       try {
-        const result = await work(this.#session ?? (await this.#connect().catch(asTrouble)));
+        const result = await work(this.#session ?? (await this.#connect().catch(asDatabaseError)));
         this.#endWait();
         return result;
       } catch (error) {
-        const trouble = troubleOf(error);
-        if (trouble === undefined) {
+        const problem = toDatabaseError(error);
+        if (problem === undefined) {
           this.#endWait();
           throw error;
         }
         this.#drop();
         if (this.#isClosed) break;
-        const isFinal = trouble.code === "database_refused" && (isStart || this.#opened === undefined);
-        if (onWait === undefined || isFinal) throw trouble;
+        const isFinal = problem.code === "database_refused" && (isStart || this.#opened === undefined);
+        if (onWait === undefined || isFinal) throw problem;
         this.#isWaiting = true;
-        onWait(trouble);
+        onWait(problem);
       }
       await sleep(waitMs);
     }
@@ -192,33 +195,33 @@ export class Link {
   }
 
   /** Opens a new session and restores the state that the previous session had. */
-  async #connect(): Promise<Session> {
+  async #connect(): Promise<MysqlSession> {
     const { address, owner, silenceMs, onOpen } = this.#options;
-    const session = (this.#session = new Session(address, silenceMs));
+    const session = (this.#session = new MysqlSession(address, silenceMs));
     await session.begin();
     const mayClaim = owner.mayClaim && this.#opened === undefined;
-    const standing = await takeDatabase(session, { ...owner, mayClaim }, this.#run);
+    const ownerRow = await acquireDatabase(session, { ...owner, mayClaim }, this.#run);
     if (this.#opened === undefined) {
-      onOpen?.(standing.changes);
-      this.#opened = standing;
-      this.#changes = standing.changes;
+      onOpen?.(ownerRow.changes);
+      this.#opened = ownerRow;
+      this.#changes = ownerRow.changes;
     }
-    const isOurs = standing.writer === this.#run;
-    if (isOurs && this.#isCommitting && standing.changes === this.#changes + 1) {
+    const isOurs = ownerRow.writer === this.#run;
+    if (isOurs && this.#isCommitting && ownerRow.changes === this.#changes + 1) {
       this.#isCommitting = false;
       return session;
     }
-    if (standing.changes > this.#changes || !(isOurs || standing.changes <= this.#opened.changes))
-      throw refused("Another Slipway server has modified the database.", "Stop this server.");
-    await this.#catchUp(session, standing.changes);
+    if (ownerRow.changes > this.#changes || !(isOurs || ownerRow.changes <= this.#opened.changes))
+      throw rejectionError("Another Slipway server has modified the database.", "Stop this server.");
+    await this.#catchUp(session, ownerRow.changes);
     if (this.#writes !== undefined && this.#writes.length > 0) await sendAgain(session, this.#writes);
     return session;
   }
 
-  async #catchUp(session: Session, has: number): Promise<void> {
+  async #catchUp(session: MysqlSession, has: number): Promise<void> {
     const lacks = this.#changes - has;
     if (lacks > this.#kept.length) {
-      throw refused(
+      throw rejectionError(
         `The database is missing the last ${lacks === 1 ? "transaction" : `${lacks} transactions`}.`,
         "Slipway resumes when it connects to an up-to-date database server.",
       );
@@ -229,21 +232,21 @@ export class Link {
     }
   }
 
-  async #count(session: Session, changes: number): Promise<void> {
+  async #count(session: MysqlSession, changes: number): Promise<void> {
     const { affected } = await session.run(
       `update ${OWNER_TABLE} set changes = ?, writer = ?, place = ? where changes = ?`,
       [changes, this.#run, this.#options.owner.place, changes - 1],
     );
     // A proxy may have silently moved the session to another server.
-    if (affected !== 1) throw refused("The database contents differ from what Slipway last wrote.");
+    if (affected !== 1) throw rejectionError("The database contents differ from what Slipway last wrote.");
     await session.run("commit");
   }
 
-  #keep(writes: readonly Statement[]): void {
+  #keep(writes: readonly SqlStatement[]): void {
     this.#kept.push(writes);
-    this.#keptCharacters += charactersOf(writes);
+    this.#keptCharacters += countCharacters(writes);
     while (this.#keptCharacters > KEPT_CHARACTERS_MAX)
-      this.#keptCharacters -= charactersOf(this.#kept.shift() ?? []);
+      this.#keptCharacters -= countCharacters(this.#kept.shift() ?? []);
   }
 }
 
@@ -251,17 +254,17 @@ export class Link {
  * Sends a statement. The server commits each schema change implicitly, so an interrupted migration leaves some changes
  * applied. The migration then starts over, and this function ignores the "already done" errors.
  */
-async function send(session: Session, { text, values, kind }: Statement): Promise<Answer> {
+async function send(session: MysqlSession, { text, values, kind }: SqlStatement): Promise<MysqlResult> {
   if (kind !== "schema") return session.run(text, values);
   try {
     return await session.run(text, values, SCHEMA_MS);
   } catch (error) {
-    if (isDoneAlready(error)) return { rows: [] };
+    if (isAlreadyApplied(error)) return { rows: [] };
     throw error;
   }
 }
 
-async function sendAgain(session: Session, writes: readonly Statement[]): Promise<void> {
+async function sendAgain(session: MysqlSession, writes: readonly SqlStatement[]): Promise<void> {
   await session.run("begin");
   for (const statement of writes) await send(session, statement);
 }
@@ -270,11 +273,11 @@ async function sendAgain(session: Session, writes: readonly Statement[]): Promis
  * Rethrows an error as a `DatabaseError`. Used for session setup and commit, where the caller's statement is never the cause
  * of a failure.
  */
-function asTrouble(error: unknown): never {
-  throw troubleOf(error) ?? refused("The database returned an error.", reasonOf(error));
+function asDatabaseError(error: unknown): never {
+  throw toDatabaseError(error) ?? rejectionError("The database returned an error.", errorReason(error));
 }
 
-function charactersOf(writes: readonly Statement[]): number {
+function countCharacters(writes: readonly SqlStatement[]): number {
   return writes
     .flatMap(({ text, values }) => [text, ...values])
     .reduce((sum: number, part) => sum + String(part).length, 0);

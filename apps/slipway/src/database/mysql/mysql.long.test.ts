@@ -6,13 +6,13 @@ import { makeCertificate, TemporaryDirectory, until } from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 import { sql } from "kysely";
 
-import { World } from "../../testing/world.ts";
+import { TestSlipway } from "../../testing/world.ts";
 import { testDatabase } from "../database.contract.ts";
 import { Database, sqliteDialect } from "../database.ts";
 import { appendEvent } from "../event-log.ts";
 import { readMysqlAddress } from "./address.ts";
 import { mysqlDialect } from "./dialect.ts";
-import { FaultyLine } from "./testing/faulty-line.ts";
+import { FaultProxy } from "./testing/faulty-line.ts";
 
 const owner = { id: "one", place: "here", mayClaim: true };
 const add = (database, name) =>
@@ -43,7 +43,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
   const openWaiting = async (address, more = {}) => {
     const reasons = [];
     const database = await open(address, {
-      onWait: (trouble) => reasons.push(trouble?.reason ?? "back"),
+      onWait: (problem) => reasons.push(problem?.reason ?? "back"),
       ...more,
     });
     const says = (pattern) =>
@@ -57,7 +57,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
   testDatabase("a database of MySQL", async () => mysqlDialect({ address: await newAddress(), owner }));
 
   it("applies a transaction exactly once, wherever the connection breaks", async () => {
-    using line = await FaultyLine.open(server.port);
+    using line = await FaultProxy.open(server.port);
     await using database = await openWaiting({ ...(await newAddress()), port: line.port });
     const expected = [await add(database, "first")];
     const statements = [
@@ -81,10 +81,10 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
   });
 
   it("deploys when every commit response is lost", async () => {
-    using line = await FaultyLine.open(server.port);
+    using line = await FaultProxy.open(server.port);
     const address = { ...(await newAddress()), port: line.port };
     let lost = 0;
-    await using world = await World.open(mysqlDialect({ address, owner, onWait: () => (lost += 1) }));
+    await using world = await TestSlipway.open(mysqlDialect({ address, owner, onWait: () => (lost += 1) }));
     line.faultAt = (text) => (text === "commit" ? "behind" : undefined);
     const id = await world.deploy();
     assert.equal((await world.production()).live, id);
@@ -94,7 +94,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
   });
 
   it("accepts an action only at the environment's current revision", async () => {
-    await using world = await World.open(mysqlDialect({ address: await newAddress(), owner }));
+    await using world = await TestSlipway.open(mysqlDialect({ address: await newAddress(), owner }));
     const [first, second] = [await world.deploy(), await world.deploy()];
     const { id, revision: outdated } = await world.production();
     const targets = await world.views.rollbackTargets(id);
@@ -110,7 +110,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
   });
 
   it("completes migrations killed after each statement, with the same foreign keys as SQLite", async () => {
-    using line = await FaultyLine.open(server.port);
+    using line = await FaultProxy.open(server.port);
     const [address, whole] = [await newAddress(), await newAddress()];
     const killed = new Set();
     let [latest, isDead] = ["", false];
@@ -137,7 +137,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     };
     assert.deepEqual(await schemaOf(address), await schemaOf(whole));
     await using sqlite = await Database.open(sqliteDialect(":memory:"));
-    const wanted = await sql`select t.name || '.' || k."from" || ' ' || k."table" as link
+    const requested = await sql`select t.name || '.' || k."from" || ' ' || k."table" as link
       from sqlite_master t, pragma_foreign_key_list(t.name) k`.execute(sqlite.read);
     const found = await server.query(
       `select concat(table_name, '.', column_name, ' ', referenced_table_name) as link
@@ -145,7 +145,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
       [address.database],
     );
     const links = (rows) => rows.map(({ link }) => link).toSorted();
-    assert.deepEqual(links(found), links(wanted.rows));
+    assert.deepEqual(links(found), links(requested.rows));
   });
 
   it("waits during a transaction for a server that is read-only, hung or crashed", async () => {
@@ -212,7 +212,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
   });
 
   it("belongs to one data directory and one Slipway", async () => {
-    using line = await FaultyLine.open(server.port);
+    using line = await FaultProxy.open(server.port);
     const address = await newAddress();
     await assert.rejects(
       open(address, { owner: { ...owner, mayClaim: false } }),
@@ -259,14 +259,14 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     await server.query(`alter user ${user}@'127.0.0.1' require ssl`);
     const start = (address) => open(address, { onWait: ({ reason }) => assert.fail(reason) });
     for (const options of ["ca=ca", "tls=unverified"]) await (await start(at(options))).close();
-    const refusals = [
+    const rejections = [
       [at("tls=verified"), /not trusted/],
       [at("ca=ca", "localhost"), /not trusted/],
       [at("tls=off"), /denied access to this user/],
       [{ ...at("ca=ca"), password: "wrong" }, /denied access to this user/],
       [{ ...at("ca=ca"), database: "other" }, /or the database does not exist/],
     ];
-    for (const [address, message] of refusals)
+    for (const [address, message] of rejections)
       await assert.rejects(start(address), { code: "database_refused", message });
   });
 });

@@ -5,8 +5,8 @@
 
 import { createHash } from "node:crypto";
 
-import { refused } from "../database-error.ts";
-import { IDLE_S, type Session } from "./session.ts";
+import { rejectionError } from "../database-error.ts";
+import { SESSION_IDLE_S, type MysqlSession } from "./session.ts";
 
 export const OWNER_TABLE = "slipway_owner";
 /** The owner ID of a database whose rows have been moved elsewhere. Any data directory may claim such a database. */
@@ -14,7 +14,7 @@ export const NO_OWNER = "";
 const LOCK_WAIT_S = 2;
 
 /** Identifies the data directory that owns a database. */
-export interface Owner {
+export interface DatabaseOwner {
   readonly id: string;
   /** The machine and path, for error messages. */
   readonly place: string;
@@ -22,7 +22,7 @@ export interface Owner {
   readonly mayClaim: boolean;
 }
 
-export interface Standing {
+export interface OwnerRow {
   /** The number of committed transactions. Each transaction increments it. */
   readonly changes: number;
   /** The Slipway run that committed the last transaction. */
@@ -33,7 +33,11 @@ export interface Standing {
  * Gives the session exclusive use of the database. When this function returns, any earlier session of the same Slipway run
  * has ended, so the outcome of that session's last commit is final.
  */
-export async function takeDatabase(session: Session, owner: Owner, run: string): Promise<Standing> {
+export async function acquireDatabase(
+  session: MysqlSession,
+  owner: DatabaseOwner,
+  run: string,
+): Promise<OwnerRow> {
   const { name, earlier } = await session.row("select database() as name, is_used_lock(?) as earlier", [run]);
   // The server may not have noticed that the client abandoned the earlier session. Ignore errors, because that session may
   // have just ended.
@@ -45,21 +49,24 @@ export async function takeDatabase(session: Session, owner: Owner, run: string):
     lock,
     own === 1 ? LOCK_WAIT_S : 0,
   ]);
-  const standing = await readStanding(session, owner);
+  const ownerRow = await readOwnerRow(session, owner);
   if (own !== 1 || shared !== 1) {
-    throw refused(
+    throw rejectionError(
       "Another Slipway server is using the database.",
-      `Stop that server first. If its machine has crashed, the database releases its lock within ${IDLE_S} seconds.`,
+      `Stop that server first. If its machine has crashed, the database releases its lock within ${SESSION_IDLE_S} seconds.`,
     );
   }
-  return standing ?? claim(session, owner, run);
+  return ownerRow ?? claim(session, owner, run);
 }
 
 /** Reads the owner row without changing anything. Returns undefined if the database is unclaimed and `owner` may claim it. */
-export async function readStanding(session: Session, owner: Owner): Promise<Standing | undefined> {
+export async function readOwnerRow(
+  session: MysqlSession,
+  owner: DatabaseOwner,
+): Promise<OwnerRow | undefined> {
   const tables = (await session.run("show tables")).rows.flatMap((row) => Object.values(row));
   if (tables.length > 0 && !tables.includes(OWNER_TABLE))
-    throw refused(
+    throw rejectionError(
       "The database contains tables from another program.",
       "Slipway requires an empty, dedicated database.",
     );
@@ -67,20 +74,20 @@ export async function readStanding(session: Session, owner: Owner): Promise<Stan
   const { id = NO_OWNER, place, changes, writer } = row;
   if (id === owner.id) return { changes: Number(changes), writer: String(writer) };
   if (id !== NO_OWNER) {
-    throw refused(
+    throw rejectionError(
       "The database belongs to another data directory.",
       `That directory was ${String(place)}. The database cannot be used without its engine data and secrets.key.`,
       "Specify that directory with --data, or use a separate database for this one. If that directory is lost, restore a backup.",
     );
   }
   if (owner.mayClaim) return undefined;
-  throw refused(
+  throw rejectionError(
     "The database does not contain the data for this data directory.",
     "Specify the correct database. If it is lost, restore a backup into a new data directory.",
   );
 }
 
-async function claim(session: Session, { id, place }: Owner, run: string): Promise<Standing> {
+async function claim(session: MysqlSession, { id, place }: DatabaseOwner, run: string): Promise<OwnerRow> {
   await session.run(
     `create table if not exists ${OWNER_TABLE} (one integer primary key, id varchar(80) not null, place text not null,
       changes bigint not null, writer varchar(80) not null) engine = InnoDB character set utf8mb4`,

@@ -2,14 +2,14 @@ import { connect, type Socket } from "node:net";
 
 import { createConnection, type Connection, type ResultSetHeader } from "mysql2";
 
-import { refused } from "../database-error.ts";
+import { rejectionError } from "../database-error.ts";
 import { isLoopback, type MysqlAddress } from "./address.ts";
-import { away, LOST, READ_ONLY } from "./troubles.ts";
+import { unavailableError, CONNECTION_LOST, READ_ONLY_REASON } from "./troubles.ts";
 
 /** A server that does not respond within this time is considered hung. */
-export const SILENCE_MS = 10_000;
+export const MYSQL_TIMEOUT_MS = 10_000;
 /** The idle time after which the server closes a session and releases its locks, in seconds. */
-export const IDLE_S = 30;
+export const SESSION_IDLE_S = 30;
 
 /**
  * Session settings that override the server's defaults. They ensure that values are never truncated and that backslashes are
@@ -18,18 +18,18 @@ export const IDLE_S = 30;
  */
 const SETTINGS = `set session sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', autocommit = 1, completion_type = 0,
   foreign_key_checks = 1, sql_safe_updates = 0, sql_select_limit = 18446744073709551615,
-  wait_timeout = ${IDLE_S}, innodb_lock_wait_timeout = 5, lock_wait_timeout = 5`;
+  wait_timeout = ${SESSION_IDLE_S}, innodb_lock_wait_timeout = 5, lock_wait_timeout = 5`;
 
-export type Row = Readonly<Record<string, unknown>>;
+export type MysqlRow = Readonly<Record<string, unknown>>;
 
-export interface Answer {
-  readonly rows: readonly Row[];
+export interface MysqlResult {
+  readonly rows: readonly MysqlRow[];
   /** The number of rows that a write matched, whether or not they changed. */
   readonly affected?: number;
 }
 
 /** One connection to the server. Every statement has a timeout. A lost session never reconnects. */
-export class Session {
+export class MysqlSession {
   readonly #socket: Socket;
   readonly #connection: Connection;
   readonly #silenceMs: number;
@@ -38,7 +38,7 @@ export class Session {
   #bytesMax = Number.POSITIVE_INFINITY;
   #version = "";
 
-  constructor({ host, port, user, password, database, tls, ca }: MysqlAddress, silenceMs = SILENCE_MS) {
+  constructor({ host, port, user, password, database, tls, ca }: MysqlAddress, silenceMs = MYSQL_TIMEOUT_MS) {
     this.#silenceMs = silenceMs;
     // Node checks the certificate against `_host`. If the host is an IP address, Node would otherwise check it against
     // "localhost".
@@ -80,7 +80,7 @@ export class Session {
     this.#version = String(version);
     this.#bytesMax = Number(bytes);
     if (/^(5\.|8\.0\.(\d|1[0-6])\b|10\.[0-5]\.)/.test(this.#version))
-      throw refused(
+      throw rejectionError(
         `The database server's version, ${this.#version}, is not supported.`,
         "Slipway requires at least MySQL 8.0.17 or MariaDB 10.6.",
       );
@@ -93,22 +93,23 @@ export class Session {
    */
   async requireWritable(): Promise<void> {
     const flags = await this.row("select @@read_only as server, @@innodb_read_only as tables");
-    if (Object.values(flags).some((flag) => flag !== 0 && flag !== "OFF")) throw away(READ_ONLY);
+    if (Object.values(flags).some((flag) => flag !== 0 && flag !== "OFF"))
+      throw unavailableError(READ_ONLY_REASON);
   }
 
-  async row(text: string, values: readonly unknown[] = []): Promise<Row> {
+  async row(text: string, values: readonly unknown[] = []): Promise<MysqlRow> {
     return (await this.run(text, values)).rows[0] ?? {};
   }
 
   /** Runs a statement. Must not be called concurrently. */
-  run(text: string, values: readonly unknown[] = [], silenceMs = this.#silenceMs): Promise<Answer> {
-    return new Promise<Answer>((resolve, reject) => {
+  run(text: string, values: readonly unknown[] = [], silenceMs = this.#silenceMs): Promise<MysqlResult> {
+    return new Promise<MysqlResult>((resolve, reject) => {
       if (this.#loss !== undefined) throw this.#loss;
       const statement = this.#connection.format(text, [...values]);
       // Fail here, because the server would close the connection on every attempt to send an oversized statement.
       if (Buffer.byteLength(statement) + 1 >= this.#bytesMax)
         throw new Error(`A row is larger than the database's max_allowed_packet, ${this.#bytesMax} bytes.`);
-      const timer = setTimeout(() => this.#lose(away("it did not respond")), silenceMs);
+      const timer = setTimeout(() => this.#lose(unavailableError("it did not respond")), silenceMs);
       this.#onLoss = (error) => {
         clearTimeout(timer);
         reject(error);
@@ -116,7 +117,7 @@ export class Session {
       this.#connection.query(statement, (error, result) => {
         clearTimeout(timer);
         if (error !== null) reject(error);
-        else if (Array.isArray(result)) resolve({ rows: result as Row[] });
+        else if (Array.isArray(result)) resolve({ rows: result as MysqlRow[] });
         else resolve({ rows: [], affected: (result as ResultSetHeader).affectedRows });
       });
     });
@@ -138,7 +139,7 @@ export class Session {
   }
 
   drop(): void {
-    this.#lose(away(LOST));
+    this.#lose(unavailableError(CONNECTION_LOST));
   }
 
   #lose(error: Error): void {

@@ -3,15 +3,15 @@
  * them to any caller.
  */
 
-import { properties } from "../../model/properties.ts";
-import { DatabaseError, refused } from "../database-error.ts";
+import { asRecord } from "../../model/properties.ts";
+import { DatabaseError, rejectionError } from "../database-error.ts";
 
-export const READ_ONLY = "it is read-only";
-export const LOST = "the connection was lost";
+export const READ_ONLY_REASON = "it is read-only";
+export const CONNECTION_LOST = "the connection was lost";
 
 /** Transient errors, by server error number. They resolve without a change to Slipway's settings. */
 const PASSING: readonly (readonly [string, readonly number[]])[] = [
-  [READ_ONLY, [1036, 1290, 1792, 1836, 1874]],
+  [READ_ONLY_REASON, [1036, 1290, 1792, 1836, 1874]],
   ["its disk is full or failing", [3, 1021, 1026, 1030, 1114, 1598]],
   ["it has too many connections", [1037, 1040, 1041, 1135, 1203, 1226]],
   ["another program holds a lock on its tables", [1205, 1213]],
@@ -36,9 +36,9 @@ const REFUSALS: readonly (readonly [readonly number[], string, string])[] = [
 ];
 
 const NETWORK: Readonly<Record<string, string>> = {
-  ECONNRESET: LOST,
-  EPIPE: LOST,
-  PROTOCOL_CONNECTION_LOST: LOST,
+  ECONNRESET: CONNECTION_LOST,
+  EPIPE: CONNECTION_LOST,
+  PROTOCOL_CONNECTION_LOST: CONNECTION_LOST,
   ECONNREFUSED: "the connection was refused",
   ENOTFOUND: "its host name was not found",
   EAI_AGAIN: "the DNS lookup for its host name failed",
@@ -46,7 +46,7 @@ const NETWORK: Readonly<Record<string, string>> = {
   ENETUNREACH: "its host is unreachable",
 };
 
-export function away(why: string): DatabaseError {
+export function unavailableError(why: string): DatabaseError {
   return new DatabaseError("database_away", `The database is unavailable: ${why}.`);
 }
 
@@ -54,37 +54,42 @@ export function away(why: string): DatabaseError {
  * Classifies an error as a server problem. Returns undefined if the statement is at fault, in which case it fails without a
  * retry, as with SQLite.
  */
-export function troubleOf(error: unknown): DatabaseError | undefined {
+export function toDatabaseError(error: unknown): DatabaseError | undefined {
   if (error instanceof DatabaseError) return error;
-  const { errno, code, fatal, message } = properties(error);
+  const { errno, code, fatal, message } = asRecord(error);
   const has = (numbers: readonly number[]): boolean => numbers.includes(Number(errno));
   const passing = PASSING.find(([, numbers]) => has(numbers));
-  if (passing !== undefined) return away(passing[0]);
-  const [, ...refusal] = REFUSALS.find(([numbers]) => has(numbers)) ?? [];
-  if (refusal.length > 0) return refused(...(refusal as string[]));
+  if (passing !== undefined) return unavailableError(passing[0]);
+  const [, ...rejection] = REFUSALS.find(([numbers]) => has(numbers)) ?? [];
+  if (rejection.length > 0) return rejectionError(...(rejection as string[]));
   if (code === "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED")
-    return refused("This user cannot authenticate securely without TLS.", "Remove tls=off from the URL.");
+    return rejectionError(
+      "This user cannot authenticate securely without TLS.",
+      "Remove tls=off from the URL.",
+    );
   if (code === "AUTH_SWITCH_PLUGIN_ERROR" || code === "MYSQL_CLEAR_PASSWORD_NOT_ENABLED")
-    return refused(
+    return rejectionError(
       "Slipway does not support this user's authentication method.",
       "Configure password authentication for the user.",
     );
   if (code === "HANDSHAKE_NO_SSL_SUPPORT")
-    return refused(
+    return rejectionError(
       "The database does not support TLS.",
       "Enable TLS on the database server, or add ?tls=off to the URL.",
     );
   if (code === "HANDSHAKE_SSL_ERROR" && /certificate|cert's/i.test(String(message))) {
     const help =
       "The certificate must match the host name. If a private CA signed it, add ?ca=FILE to the URL.";
-    return refused("The database's certificate is not trusted.", String(message), help);
+    return rejectionError("The database's certificate is not trusted.", String(message), help);
   }
   if (fatal !== true) return undefined;
-  return away(typeof code === "string" ? (NETWORK[code] ?? `${LOST} (${code})`) : LOST);
+  return unavailableError(
+    typeof code === "string" ? (NETWORK[code] ?? `${CONNECTION_LOST} (${code})`) : CONNECTION_LOST,
+  );
 }
 
 /** Returns whether the error means that a schema change was already applied. */
-export function isDoneAlready(error: unknown): boolean {
+export function isAlreadyApplied(error: unknown): boolean {
   // The table, column, index or constraint already exists, or the object to drop does not exist.
-  return [1050, 1060, 1061, 1826, 1051, 1091].includes(Number(properties(error)["errno"]));
+  return [1050, 1060, 1061, 1826, 1051, 1091].includes(Number(asRecord(error)["errno"]));
 }

@@ -1,4 +1,4 @@
-export interface BlobFacts {
+export interface BlobInfo {
   readonly bytes: number;
   /** The SHA-256 hash in hexadecimal. */
   readonly sha256: string;
@@ -20,9 +20,9 @@ export interface BlobRange {
  * A blob is either complete or missing, even after a crash. No method buffers a whole blob in memory. Every method may throw
  * `StoreUnavailableError`, and so may reading the content.
  */
-export interface Blobs {
-  /** @throws BlobMismatchError if the content does not match `facts`. Any existing blob under the key is then unchanged. */
-  put(key: string, content: AsyncIterable<Uint8Array>, facts: BlobFacts): Promise<void>;
+export interface BlobStore {
+  /** @throws BlobMismatchError if the content does not match `info`. Any existing blob under the key is then unchanged. */
+  put(key: string, content: AsyncIterable<Uint8Array>, info: BlobInfo): Promise<void>;
   /**
    * Moves a file from the data directory into the store, without copying if possible. The caller must have written, verified
    * and synced the file.

@@ -1,9 +1,9 @@
 import type { AppSettings } from "../app-settings.ts";
 import type { ProgramLookup } from "../entrypoint.ts";
 import type { ImageAccount } from "../image-user.ts";
-import type { Scope } from "../scope.ts";
+import type { TokenScope } from "../scope.ts";
 import type { Worker } from "../workers.ts";
-import type { Tree } from "./tree-store.ts";
+import type { FileTree } from "./tree-store.ts";
 
 export interface BuildRequest {
   readonly deployment: string;
@@ -12,7 +12,7 @@ export interface BuildRequest {
   /** The project name, which is also the name of a built image. */
   readonly projectName?: string;
   /** The projects whose images the Dockerfile may reference. */
-  readonly scope?: Scope;
+  readonly scope?: TokenScope;
   /** Digest of the source tree. */
   readonly source: string;
   /** A key that is the same for all executions of this build. */
@@ -38,10 +38,10 @@ export interface BuildRequest {
   /** Called when the build gets a slot, before it starts. If this throws, the build does not start. */
   readonly onBegin?: () => void | Promise<void>;
   /** Lets the build take over the slot of an earlier build of its environment. */
-  readonly succession?: Succession;
+  readonly succession?: BuildPrecedence;
 }
 
-export interface Succession {
+export interface BuildPrecedence {
   readonly environment: string;
   /** The deployment's number in the environment. */
   readonly number: number;
@@ -84,8 +84,8 @@ export interface ImageHealthcheck {
   readonly retries: number;
 }
 
-export interface Built {
-  readonly artifact: Tree;
+export interface BuildResult {
+  readonly artifact: FileTree;
   /**
    * The image name with its digest, in the format of `Images`. If set, the deployment runs in containers and the artifact
    * contains nothing runnable.
@@ -112,7 +112,7 @@ export interface Built {
   readonly isCached: boolean;
 }
 
-export interface QueuePlace {
+export interface QueuePosition {
   /** The 1-based position among the waiting builds. */
   readonly place: number;
   /** The deployments whose running builds block this one. */
@@ -127,7 +127,7 @@ export interface Builder {
    * @throws TerminalError for every failure that a retry cannot fix, such as "build_command_failed" when the application's
    * own build fails. Other errors are retryable.
    */
-  build(request: BuildRequest, signal: AbortSignal): Promise<Built>;
+  build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult>;
   /** Returns the build's position in the queue, or undefined if it is not waiting. */
-  placeOf(deployment: string): QueuePlace | undefined;
+  placeOf(deployment: string): QueuePosition | undefined;
 }

@@ -9,7 +9,7 @@ export interface CacheOwner {
 }
 
 /** The caches that package managers and compilers reuse between runs. */
-export interface Caches {
+export interface BuildCaches {
   /** Runs a build, or a release command that builds something. `variables` point its programs to the caches. */
   use<Result>(
     owner: CacheOwner,

@@ -34,7 +34,7 @@ export interface EdgeCanary {
 }
 
 /** The edge proxy's response for a host name. */
-export interface EdgeAnswer {
+export interface EdgeResponse {
   readonly status: number;
   readonly deployment: string;
 }
@@ -76,7 +76,7 @@ export interface Edge {
     deployment?: string,
     path?: string,
     region?: string,
-  ): Promise<EdgeAnswer>;
+  ): Promise<EdgeResponse>;
 
   /**
    * Resolves when the deployment has no requests in flight. WebSockets and event streams do not count, because the edge

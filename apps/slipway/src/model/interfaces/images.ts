@@ -1,6 +1,6 @@
 import type { ImageName } from "../image-name.ts";
-import type { Scope } from "../scope.ts";
-import type { Built } from "./builder.ts";
+import type { TokenScope } from "../scope.ts";
+import type { BuildResult } from "./builder.ts";
 
 /**
  * Registry credentials, with field names from the Docker Engine API. If a token is set, the user name and password may be
@@ -16,7 +16,7 @@ export interface RegistryCredentials {
 }
 
 /** The information that a container engine needs to pull an image. */
-export interface Pull {
+export interface ImagePull {
   /** The reference with host and digest, such as "localhost:7070/shop@sha256:…". */
   readonly reference: string;
   readonly credentials?: RegistryCredentials;
@@ -28,11 +28,11 @@ export interface Pull {
  */
 export interface Images {
   /** Call this before each pull, because credentials may change. */
-  pullOf(image: string): Promise<Pull>;
+  pullOf(image: string): Promise<ImagePull>;
 }
 
 /** An image that was built outside Slipway. */
-export interface WantedImage {
+export interface ExternalImage {
   /** The image name with a tag or digest. */
   readonly image: string;
   /** Settings in slipway.json format. Each overrides the same setting in the image's label. */
@@ -50,9 +50,9 @@ export interface ImageSources {
    *
    * @throws TerminalError for permanent failures. RegistryUnavailableError and other errors are retryable.
    */
-  adopt(wanted: WantedImage, deployment: string, signal: AbortSignal): Promise<Built>;
+  adopt(requested: ExternalImage, deployment: string, signal: AbortSignal): Promise<BuildResult>;
   /** @throws TerminalError if the image belongs to a project outside the scope. */
-  requireAccess(scope: Scope, image: ImageName): Promise<void>;
+  requireAccess(scope: TokenScope, image: ImageName): Promise<void>;
   /** Deletes unused blobs from Slipway's own registry. */
   collect(): Promise<void>;
 }

@@ -1,10 +1,10 @@
-export interface ObjectFacts {
+export interface ObjectInfo {
   readonly bytes: number;
   /** The SHA-256 hash in hexadecimal. */
   readonly sha256: string;
 }
 
-export interface AddressOptions {
+export interface UploadUrlOptions {
   /** The size that the client declared. The store is allowed to reject an upload of any other size. */
   readonly bytes: number;
   readonly expiresAt: number;
@@ -18,14 +18,14 @@ export interface AddressOptions {
  */
 export interface ObjectStore {
   /** Returns a URL that accepts a PUT of the object until `expiresAt`, without authentication or special headers. */
-  addressFor(key: string, options: AddressOptions): Promise<string>;
+  addressFor(key: string, options: UploadUrlOptions): Promise<string>;
   /** Returns whether the object exists. False until the upload is complete. */
   has(key: string): Promise<boolean>;
   /**
    * Downloads the object to a new file and returns its size and hash. If the key was uploaded several times, the file
    * contains one complete upload, but which one is unspecified.
    */
-  fetch(key: string, file: string): Promise<ObjectFacts>;
+  fetch(key: string, file: string): Promise<ObjectInfo>;
   /** Deletes the object. Idempotent. */
   delete(key: string): Promise<void>;
 }

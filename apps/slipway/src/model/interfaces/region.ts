@@ -2,7 +2,7 @@ import type { Writable } from "node:stream";
 
 import type { PatchDocument } from "../cluster-patch.ts";
 import type { PortGuess } from "../image-ports.ts";
-import type { Discovery } from "../service-discovery.ts";
+import type { ServiceDiscovery } from "../service-discovery.ts";
 import type { ImageConfig } from "./builder.ts";
 import type { RegionEdge } from "./edge.ts";
 
@@ -59,7 +59,7 @@ export interface InstanceSpec {
      * no pod restarts.
      */
     readonly hasLegacyPatch?: boolean;
-    readonly discovery?: Discovery;
+    readonly discovery?: ServiceDiscovery;
     /** See `Plan.defaultRequests`. */
     readonly defaultRequests?: Readonly<Record<string, ResourceRequests>>;
   };
@@ -105,7 +105,7 @@ export interface SetAsideFiles {
 }
 
 /** The programs that a version would run in a region. */
-export interface CheckRequest {
+export interface RegionCheckRequest {
   readonly web: InstanceSpec;
   readonly workers: readonly InstanceSpec[];
   /** The release command, if it needs to run. */
@@ -117,7 +117,7 @@ export interface CheckRequest {
 }
 
 /** The problems and warnings that a check found. Each entry is a sentence without its final period. */
-export interface CheckResult {
+export interface RegionCheckResult {
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -151,7 +151,7 @@ export interface Instance {
   readonly startedAt: number | undefined;
   readonly lastExit: InstanceExit | undefined;
   /** Set if the instance fails persistently rather than as a one-off. */
-  readonly trouble?: InstanceTrouble;
+  readonly trouble?: InstanceFailure;
 }
 
 /**
@@ -164,7 +164,7 @@ export interface WorkerReadiness {
   readonly reason?: string;
 }
 
-export interface InstanceTrouble {
+export interface InstanceFailure {
   /** "start": the instance does not become healthy. "end": it becomes healthy but repeatedly exits soon after. */
   readonly kind: "start" | "end";
   /** The reason, as a sentence without its final period. */
@@ -266,7 +266,7 @@ export interface Region {
    */
   prepare(version: VersionSpec): Promise<void>;
   /** Checks whether the region would accept a version, without starting anything. Waits while the region is unreachable. */
-  check?(request: CheckRequest, signal: AbortSignal): Promise<CheckResult>;
+  check?(request: RegionCheckRequest, signal: AbortSignal): Promise<RegionCheckResult>;
   /**
    * Returns warnings for a prepared deployment. They describe how its image behaves differently here than under Docker, and
    * which stored files it will not see.

@@ -1,5 +1,5 @@
 /** A directory tree, identified by the digest of its contents. Equal files always have the same digest. */
-export interface Tree {
+export interface FileTree {
   /** "sha256:" and 64 hexadecimal digits. */
   readonly digest: string;
   readonly files: number;
@@ -8,14 +8,14 @@ export interface Tree {
 }
 
 /** Formats the file count, such as "1 file" or "12 files". */
-export function shownFiles({ files }: Pick<Tree, "files">): string {
+export function formatFileCount({ files }: Pick<FileTree, "files">): string {
   return files === 1 ? "1 file" : `${files} files`;
 }
 
 /** Returns whether to exclude a file or directory from the tree. The path is relative and uses forward slashes. */
-export type LeaveOut = (path: string, isFolder: boolean) => boolean;
+export type ExcludeFilter = (path: string, isFolder: boolean) => boolean;
 
-export interface PutOptions {
+export interface PutTreeOptions {
   /**
    * How to handle symbolic links that point outside the tree. In a source tree they are rejected, because they would dangle
    * once the tree is unpacked elsewhere. In an artifact they are kept, because they may point to software installed on the
@@ -40,9 +40,14 @@ export interface TreeStore {
    * @throws TerminalError "upload_too_large" if the tree is too large, or "source_invalid" if a file name or link cannot be
    * stored. Both name the file.
    */
-  put(directory: string, holder: string, leaveOut: LeaveOut, options?: PutOptions): Promise<Tree>;
+  put(
+    directory: string,
+    holder: string,
+    leaveOut: ExcludeFilter,
+    options?: PutTreeOptions,
+  ): Promise<FileTree>;
   /** Returns the digest that `put` would produce, without storing the tree. */
-  digestOf(directory: string, leaveOut: LeaveOut): Promise<string>;
+  digestOf(directory: string, leaveOut: ExcludeFilter): Promise<string>;
   /**
    * Adds a holder to a tree, which prevents the tree from being deleted. The holder is added even if the underlying store is
    * unavailable. Returns false if the tree is no longer stored.

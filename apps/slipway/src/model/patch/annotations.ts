@@ -1,6 +1,6 @@
 /** Handles pod annotations that refer to the application's container by its original name. */
 
-import { APP_CONTAINER, DEFAULT_CONTAINER, type Fields } from "../cluster-patch.ts";
+import { APP_CONTAINER, DEFAULT_CONTAINER, type JsonObject } from "../cluster-patch.ts";
 
 /** Annotation keys that contain a container name, captured as the second group. */
 const NAME_IN_KEY = [
@@ -14,7 +14,7 @@ const NAMES_IN_VALUE = [
 ];
 
 /** Replaces the container name `name` with `APP_CONTAINER` in the annotations that have a known format. */
-export function withAnnotationsRenamed(annotations: Fields, name: unknown): Fields {
+export function withAnnotationsRenamed(annotations: JsonObject, name: unknown): JsonObject {
   const renamed = (each: string): string => (each.trim() === name ? APP_CONTAINER : each);
   const entries = Object.entries(annotations).map(([key, value]) => {
     const [, before, middle, after] = NAME_IN_KEY.map((each) => each.exec(key)).find(Boolean) ?? [];
@@ -22,11 +22,11 @@ export function withAnnotationsRenamed(annotations: Fields, name: unknown): Fiel
     const hasNames = key === DEFAULT_CONTAINER || NAMES_IN_VALUE.some((each) => each.test(key));
     return [key, hasNames && typeof value === "string" ? value.split(",").map(renamed).join(",") : value];
   });
-  return Object.fromEntries(entries) as Fields;
+  return Object.fromEntries(entries) as JsonObject;
 }
 
 /** The keys of the annotations that appear to contain the name. */
-export function annotationsNaming(annotations: Fields, name: string): readonly string[] {
+export function findAnnotations(annotations: JsonObject, name: string): readonly string[] {
   return Object.entries(annotations)
     .filter(([key, value]) => {
       const [prefix = "", rest = ""] = key.includes("/") ? key.split("/") : ["", key];

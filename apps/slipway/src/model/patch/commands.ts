@@ -1,9 +1,9 @@
 /** Decides how the `command` and `args` of a patch combine with the start command of a process. */
 
-import { APP_CONTAINER, appContainersOf, documentsFor, type PatchDocument } from "../cluster-patch.ts";
-import type { Built } from "../interfaces/builder.ts";
+import { APP_CONTAINER, appContainers, selectPatches, type PatchDocument } from "../cluster-patch.ts";
+import type { BuildResult } from "../interfaces/builder.ts";
 import type { PatchedPod } from "./fields.ts";
-import type { ReadDocument } from "./read-patch.ts";
+import type { ParsedDocument } from "./read-patch.ts";
 import { isCompleteDeployment } from "./translate.ts";
 
 export interface ResolvedCommands {
@@ -12,12 +12,12 @@ export interface ResolvedCommands {
   readonly warnings: readonly string[];
 }
 
-export function resolveCommands(documents: readonly ReadDocument[], built: Built): ResolvedCommands {
+export function resolveCommands(documents: readonly ParsedDocument[], built: BuildResult): ResolvedCommands {
   const patch = documents.map(({ document }) => document);
   const defaults: PatchDocument[] = [];
   const warnings: string[] = [];
   for (const { name, start } of [{ name: "web", start: built.start }, ...(built.workers ?? [])]) {
-    const own = documentsFor(patch, "Deployment", name).filter(
+    const own = selectPatches(patch, "Deployment", name).filter(
       ({ metadata }) => (metadata?.name ?? "web") === name,
     );
     const complete = documents
@@ -52,7 +52,7 @@ export function resolveCommands(documents: readonly ReadDocument[], built: Built
 }
 
 function sets(documents: readonly PatchDocument[], field: string): boolean {
-  const values = appContainersOf(documents).map((app) => (app as Readonly<Record<string, unknown>>)[field]);
+  const values = appContainers(documents).map((app) => (app as Readonly<Record<string, unknown>>)[field]);
   const last = values.findLast((value) => value !== undefined);
   return Array.isArray(last) && last.length > 0;
 }

@@ -1,10 +1,10 @@
 /** Ranks the ports in a patch and an image by how likely they are to serve the application's HTTP traffic. */
 
-import { fieldsAt, itemsOf, PROBES, type Fields } from "../cluster-patch.ts";
-import { NON_HTTP_PORTS, USUAL_HTTP_PORTS } from "../image-ports.ts";
+import { getObject, objectItems, PROBE_FIELDS, type JsonObject } from "../cluster-patch.ts";
+import { NON_HTTP_PORTS, COMMON_HTTP_PORTS } from "../image-ports.ts";
 
-export const TRAFFIC_NAMES: readonly unknown[] = ["http", "web"];
-export const AUXILIARY_NAME = /metric|prom|admin|manage|debug|health|jmx/;
+export const TRAFFIC_PORT_NAMES: readonly unknown[] = ["http", "web"];
+export const AUXILIARY_PORT_NAME = /metric|prom|admin|manage|debug|health|jmx/;
 const HTTP_NAME = /(^|-)(https?|web|www|ui|api|rest|frontend)($|-)/;
 const NON_HTTP_NAME =
   /(^|-)(ssh|s?ftp|smtps?|imaps?|pop3|dns|ldaps?|mysql|postgres(ql)?|redis|amqp|mqtt|gossip|raft)($|-)/;
@@ -17,22 +17,22 @@ export class PortCandidates {
   readonly probed: readonly number[];
   /** The declared port with the name "http" or "web". */
   readonly named: number | undefined;
-  readonly #entries: readonly Fields[];
-  readonly #servicePorts: readonly Fields[];
+  readonly #entries: readonly JsonObject[];
+  readonly #servicePorts: readonly JsonObject[];
   readonly #exposed: readonly number[];
 
   /** `exposed` is the result of `exposedPorts`. */
-  constructor(apps: readonly Fields[], servicePorts: readonly Fields[], exposed: readonly number[]) {
+  constructor(apps: readonly JsonObject[], servicePorts: readonly JsonObject[], exposed: readonly number[]) {
     this.#entries = apps
-      .flatMap(({ ports }) => itemsOf(ports))
+      .flatMap(({ ports }) => objectItems(ports))
       .filter(({ protocol, containerPort }) => (protocol ?? "TCP") === "TCP" && isPort(containerPort));
     this.#servicePorts = servicePorts;
     this.#exposed = exposed;
     this.declared = this.#entries.map(({ containerPort }) => containerPort).filter(isPort);
-    this.probed = probePortsOf(apps)
+    this.probed = probePorts(apps)
       .map((port) => this.numberOf(port) ?? port)
       .filter(isPort);
-    this.named = this.numberOf(this.#entries.find(({ name }) => TRAFFIC_NAMES.includes(name))?.["name"]);
+    this.named = this.numberOf(this.#entries.find(({ name }) => TRAFFIC_PORT_NAMES.includes(name))?.["name"]);
   }
 
   /** Resolves a port name or number to a port number. Returns undefined if the container does not declare that port. */
@@ -43,7 +43,7 @@ export class PortCandidates {
   }
 
   isAuxiliary(port: number): boolean {
-    return this.#isNamed(port, AUXILIARY_NAME);
+    return this.#isNamed(port, AUXILIARY_PORT_NAME);
   }
 
   /** Removes the ports whose name or number indicates another purpose, and puts those with an HTTP name first. */
@@ -61,7 +61,7 @@ export class PortCandidates {
    */
   get likelyDeclared(): readonly number[] {
     const exposed = this.#exposed;
-    const convincing = exposed.filter((port) => exposed.length === 1 || USUAL_HTTP_PORTS.includes(port));
+    const convincing = exposed.filter((port) => exposed.length === 1 || COMMON_HTTP_PORTS.includes(port));
     const ranked = [...convincing, ...this.probed, ...exposed, ...this.declared];
     return this.likely(ranked.filter((port) => this.declared.includes(port)));
   }
@@ -75,7 +75,7 @@ export class PortCandidates {
   }
 
   #isNamed(port: number, pattern: RegExp): boolean {
-    const isTarget = ({ targetPort, port: own }: Fields): boolean =>
+    const isTarget = ({ targetPort, port: own }: JsonObject): boolean =>
       (this.numberOf(targetPort ?? own) ?? targetPort ?? own) === port;
     return [
       ...this.#entries.filter(({ containerPort }) => containerPort === port),
@@ -85,10 +85,10 @@ export class PortCandidates {
 }
 
 /** Returns the port numbers and names that the containers' probes use. */
-export function probePortsOf(apps: readonly Fields[]): readonly unknown[] {
+export function probePorts(apps: readonly JsonObject[]): readonly unknown[] {
   return apps
-    .flatMap((app) => PROBES.map((probe) => fieldsAt(app, probe)))
-    .flatMap((probe) => ["httpGet", "tcpSocket", "grpc"].map((kind) => fieldsAt(probe, kind)["port"]))
+    .flatMap((app) => PROBE_FIELDS.map((probe) => getObject(app, probe)))
+    .flatMap((probe) => ["httpGet", "tcpSocket", "grpc"].map((kind) => getObject(probe, kind)["port"]))
     .filter((port) => port !== undefined);
 }
 

@@ -2,20 +2,20 @@
 
 import {
   APP_CONTAINER,
-  APP_PORT,
-  appContainersOf,
-  documentsFor,
-  fieldsAt,
-  itemsOf,
-  type Fields,
+  APP_PORT_NAME,
+  appContainers,
+  selectPatches,
+  getObject,
+  objectItems,
+  type JsonObject,
   type PatchDocument,
 } from "../cluster-patch.ts";
-import { guessAmong, type PortGuess } from "../image-ports.ts";
-import { AUXILIARY_NAME, isPort, PortCandidates, TRAFFIC_NAMES } from "./port-candidates.ts";
-import { selects } from "./processes.ts";
-import { protocolMismatch, protocolOf } from "./protocols.ts";
-import type { ReadDocument } from "./read-patch.ts";
-import { isCompleteDeployment, mapFields, type Findings } from "./translate.ts";
+import { toPortGuess, type PortGuess } from "../image-ports.ts";
+import { AUXILIARY_PORT_NAME, isPort, PortCandidates, TRAFFIC_PORT_NAMES } from "./port-candidates.ts";
+import { selectsDocument } from "./processes.ts";
+import { protocolMismatch, portProtocol } from "./protocols.ts";
+import type { ParsedDocument } from "./read-patch.ts";
+import { isCompleteDeployment, mapObjects, type PatchFindings } from "./translate.ts";
 
 const TO_CHANGE = 'To change that, set "port" in slipway.json.';
 
@@ -38,18 +38,21 @@ export interface PortChoice {
  * specifies one. This preserves the behavior of earlier Slipway releases, which used the image's port.
  */
 export function choosePort(
-  documents: readonly ReadDocument[],
-  skipped: readonly Fields[],
+  documents: readonly ParsedDocument[],
+  skipped: readonly JsonObject[],
   { setting, exposed }: KnownPorts,
 ): PortChoice {
-  const { web, server, servicePorts } = webOf(documents, skipped);
-  const apps = appContainersOf(web);
+  const { web, server, servicePorts } = webDocuments(documents, skipped);
+  const apps = appContainers(web);
   const ports = new PortCandidates(apps, servicePorts, exposed);
   const { named, declared, likelyDeclared, likelyExposed } = ports;
   const [image] = exposed;
-  const variable = portVariableOf(apps);
+  const variable = readPortVariable(apps);
   const targets = servicePorts.map(({ targetPort, port }) => targetPort ?? port);
-  const proxy = proxyOf(web, targets.length === 0 && named === undefined ? TRAFFIC_NAMES : targets);
+  const proxy = findProxySidecar(
+    web,
+    targets.length === 0 && named === undefined ? TRAFFIC_PORT_NAMES : targets,
+  );
   const served = targets
     .map((target) => ports.numberOf(target) ?? (proxy === undefined ? target : undefined))
     .filter(isPort);
@@ -60,7 +63,7 @@ export function choosePort(
   const ofComplete = ofManifest.length > 0 ? ofManifest : [...likelyExposed, ...unlikely];
   const ofPartial = image === undefined && named !== undefined ? [named] : [];
   const candidates = server === undefined ? ofPartial : ofComplete;
-  const isPlain = (each: unknown): boolean => protocolOf(each, web, servicePorts).tls === undefined;
+  const isPlain = (each: unknown): boolean => portProtocol(each, web, servicePorts).tls === undefined;
   const stated = [isPort(variable) ? candidates[0] : candidates.find(isPlain), ...candidates].find(isPort);
   const probed =
     server !== undefined && (setting ?? stated ?? image) === undefined ? ports.probed[0] : undefined;
@@ -74,7 +77,7 @@ export function choosePort(
     ...ports.likely(ports.probed),
     ...likelyExposed,
   ];
-  const guess = isCertain ? undefined : guessAmong(used, rivals.filter(isPlain));
+  const guess = isCertain ? undefined : toPortGuess(used, rivals.filter(isPlain));
   const skippedTls = stated === candidates[0] ? undefined : candidates[0];
   const selection = { port, used, probed, skippedTls, variable, main, proxy };
   return { port, guess, warnings: portWarnings(selection, ports, { setting, exposed }) };
@@ -89,11 +92,11 @@ interface Selection {
   readonly probed: number | undefined;
   /** The port that would have been selected if it did not require TLS. */
   readonly skippedTls: number | undefined;
-  /** See `portVariableOf`. */
+  /** See `readPortVariable`. */
   readonly variable: number;
   /** The Service target ports that may serve HTTP. */
   readonly main: readonly number[];
-  /** See `proxyOf`. */
+  /** See `findProxySidecar`. */
   readonly proxy: string | undefined;
 }
 
@@ -135,16 +138,18 @@ function portWarnings(
 }
 
 /** Returns the literal value of PORT in the containers' `env`, or NaN if there is none. */
-function portVariableOf(apps: readonly Fields[]): number {
-  return Number(apps.flatMap(({ env }) => itemsOf(env)).findLast(({ name }) => name === "PORT")?.["value"]);
+function readPortVariable(apps: readonly JsonObject[]): number {
+  return Number(
+    apps.flatMap(({ env }) => objectItems(env)).findLast(({ name }) => name === "PORT")?.["value"],
+  );
 }
 
 /**
  * Returns the web process's documents and its complete manifest. Also returns the TCP ports of the Services in the patch
  * that select the web process.
  */
-function webOf(documents: readonly ReadDocument[], skipped: readonly Fields[]) {
-  const web = documentsFor(
+function webDocuments(documents: readonly ParsedDocument[], skipped: readonly JsonObject[]) {
+  const web = selectPatches(
     documents.map(({ document }) => document),
     "Deployment",
     "web",
@@ -153,11 +158,11 @@ function webOf(documents: readonly ReadDocument[], skipped: readonly Fields[]) {
     ({ source, document }) => web.includes(document) && isCompleteDeployment(source),
   );
   const servicePorts = skipped
-    .map((each) => fieldsAt(each, "spec"))
-    .filter((spec) => Object.keys(fieldsAt(spec, "selector")).length > 0)
-    .filter((spec) => complete.some(({ document }) => selects(fieldsAt(spec, "selector"), document)))
-    .flatMap(({ ports }) => itemsOf(ports))
-    .filter(({ name, protocol = "TCP" }) => protocol === "TCP" && !AUXILIARY_NAME.test(String(name)));
+    .map((each) => getObject(each, "spec"))
+    .filter((spec) => Object.keys(getObject(spec, "selector")).length > 0)
+    .filter((spec) => complete.some(({ document }) => selectsDocument(getObject(spec, "selector"), document)))
+    .flatMap(({ ports }) => objectItems(ports))
+    .filter(({ name, protocol = "TCP" }) => protocol === "TCP" && !AUXILIARY_PORT_NAME.test(String(name)));
   return { web, server: complete[0], servicePorts };
 }
 
@@ -166,14 +171,14 @@ function webOf(documents: readonly ReadDocument[], skipped: readonly Fields[]) {
  * accepted it in partial patches.
  */
 export function protocolFindings(
-  documents: readonly ReadDocument[],
-  skipped: readonly Fields[],
+  documents: readonly ParsedDocument[],
+  skipped: readonly JsonObject[],
   port: number | undefined,
   setting: string,
-): Findings {
+): PatchFindings {
   if (port === undefined) return { problems: [], warnings: [] };
-  const { web, server, servicePorts } = webOf(documents, skipped);
-  const protocol = protocolOf(port, web, servicePorts);
+  const { web, server, servicePorts } = webDocuments(documents, skipped);
+  const protocol = portProtocol(port, web, servicePorts);
   const message = protocolMismatch(port, protocol, setting);
   const messages = message === undefined ? [] : [message];
   return server !== undefined && protocol.tls === "probed"
@@ -182,24 +187,24 @@ export function protocolFindings(
 }
 
 /** The name of a sidecar that listens on one of the targets. */
-function proxyOf(web: readonly PatchDocument[], targets: readonly unknown[]): string | undefined {
-  const isTarget = ({ name, containerPort }: Fields): boolean =>
+function findProxySidecar(web: readonly PatchDocument[], targets: readonly unknown[]): string | undefined {
+  const isTarget = ({ name, containerPort }: JsonObject): boolean =>
     targets.some((target) => target !== undefined && (target === name || target === containerPort));
   return web
     .flatMap(({ spec }) => spec?.template?.spec?.containers ?? [])
-    .find(({ name, ports }) => name !== APP_CONTAINER && itemsOf(ports).some(isTarget))?.name;
+    .find(({ name, ports }) => name !== APP_CONTAINER && objectItems(ports).some(isTarget))?.name;
 }
 
 /**
  * Resolves the port names in probes and hooks. The kubelet cannot run a probe or hook that uses a port name that the
  * container does not declare. In the web container, such a name is replaced with the application's port.
  */
-export function resolvePortNames(read: ReadDocument, all: readonly ReadDocument[]): ReadDocument {
+export function resolvePortNames(read: ParsedDocument, all: readonly ParsedDocument[]): ParsedDocument {
   const { document } = read;
   const pod = document.spec?.template?.spec;
   if (pod?.containers === undefined || document.kind !== "Deployment") return read;
   const process = document.metadata?.name ?? "web";
-  const peers = documentsFor(
+  const peers = selectPatches(
     all.map((each) => each.document),
     "Deployment",
     process,
@@ -209,9 +214,9 @@ export function resolvePortNames(read: ReadDocument, all: readonly ReadDocument[
     const isServer = container.name === APP_CONTAINER && process === "web";
     const declared = peers
       .filter(({ name }) => name === container.name)
-      .flatMap(({ ports }) => itemsOf(ports));
-    const names = new Set([...declared.map(({ name }) => name), ...(isServer ? [APP_PORT] : [])]);
-    return mapFields(container, (fields, holder) => {
+      .flatMap(({ ports }) => objectItems(ports));
+    const names = new Set([...declared.map(({ name }) => name), ...(isServer ? [APP_PORT_NAME] : [])]);
+    return mapObjects(container, (fields, holder) => {
       const { port } = fields;
       if ((holder !== "httpGet" && holder !== "tcpSocket") || typeof port !== "string") return fields;
       if (names.has(port) || /^\d+$/.test(port)) return fields;
@@ -221,7 +226,7 @@ export function resolvePortNames(read: ReadDocument, all: readonly ReadDocument[
       warnings.add(
         `A probe or hook of the container ${JSON.stringify(container.name)} uses the undeclared port ${JSON.stringify(port)}. ${effect}. Declare the name under "ports".`,
       );
-      return isServer ? { ...fields, port: APP_PORT } : fields;
+      return isServer ? { ...fields, port: APP_PORT_NAME } : fields;
     }) as typeof container;
   });
   const template = { ...document.spec?.template, spec: { ...pod, containers } };

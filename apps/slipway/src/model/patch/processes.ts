@@ -1,13 +1,13 @@
 /** Decides which process each document of a patch is for. */
 
-import { fieldsAt, invalidPatch, without, type Fields, type PatchDocument } from "../cluster-patch.ts";
-import { notesOf, type ReadDocument, type ReadPatch } from "./read-patch.ts";
+import { getObject, invalidPatch, omit, type JsonObject, type PatchDocument } from "../cluster-patch.ts";
+import { patchNotes, type ParsedDocument, type ParsedPatch } from "./read-patch.ts";
 import {
-  appContainerOf,
+  findAppContainer,
   imageBaseName,
   isCompleteDeployment,
   withAppRenamed,
-  type Findings,
+  type PatchFindings,
 } from "./translate.ts";
 
 /**
@@ -16,7 +16,7 @@ import {
  * @throws TerminalError "settings_invalid" if a document matches no process. Ignoring such a document could silently drop a
  * resource limit or a node selector.
  */
-export function assignProcesses(read: ReadPatch, workers: readonly string[]): readonly ReadDocument[] {
+export function assignProcesses(read: ParsedPatch, workers: readonly string[]): readonly ParsedDocument[] {
   const processes = ["web", ...workers];
   const deployments = read.documents.filter(({ document }) => document.kind === "Deployment");
   const complete = deployments.filter(({ source }) => isCompleteDeployment(source));
@@ -24,8 +24,8 @@ export function assignProcesses(read: ReadPatch, workers: readonly string[]): re
   const processOf = (name: unknown): string | undefined =>
     processes.find((each) => each === name) ?? byName.get(name);
   const problems: string[] = [];
-  const assigned = read.documents.flatMap((each): readonly ReadDocument[] => {
-    const target = targetOf(each, complete);
+  const assigned = read.documents.flatMap((each): readonly ParsedDocument[] => {
+    const target = targetName(each, complete);
     const process =
       processOf(target ?? "web") ?? (deployments.length + workers.length === 0 ? "web" : undefined);
     if (process === undefined || (process === "web" && each.document.spec?.replicas === 0)) {
@@ -50,7 +50,7 @@ export function assignProcesses(read: ReadPatch, workers: readonly string[]): re
     const sharedWith = ["release", ...workers.filter((worker) => !own.includes(worker))];
     return splitLabels({ ...each, document: { ...document, sharedWith }, warnings }, read.skipped);
   });
-  if (problems.length > 0) throw invalidPatch(problems, notesOf(read.documents));
+  if (problems.length > 0) throw invalidPatch(problems, patchNotes(read.documents));
   return assigned;
 }
 
@@ -59,16 +59,16 @@ export function assignProcesses(read: ReadPatch, workers: readonly string[]): re
  * for every process, so the worker's own image would be ignored.
  */
 export function workerImageFindings(
-  documents: readonly ReadDocument[],
+  documents: readonly ParsedDocument[],
   deployed: string | undefined,
-): Findings {
-  const findings: Findings = { problems: [], warnings: [] };
+): PatchFindings {
+  const findings: PatchFindings = { problems: [], warnings: [] };
   const complete = documents
     .filter(({ source }) => isCompleteDeployment(source))
     .map(({ label, source, document }) => ({
       label,
       isServer: document.metadata?.name === "web",
-      image: appContainerOf(source, new Set())?.["image"],
+      image: findAppContainer(source, new Set())?.["image"],
     }));
   const server = complete.find(({ isServer }) => isServer)?.image;
   for (const { label, isServer, image } of complete) {
@@ -89,7 +89,7 @@ export function workerImageFindings(
  * the web process.
  */
 function processesByName(
-  deployments: readonly ReadDocument[],
+  deployments: readonly ParsedDocument[],
   processes: readonly string[],
 ): ReadonlyMap<unknown, string> {
   const longestFirst = processes.toSorted((one, other) => other.length - one.length);
@@ -114,32 +114,36 @@ function processesByName(
 }
 
 /** Returns the name of the Deployment or process that a document targets. */
-function targetOf({ source, document }: ReadDocument, complete: readonly ReadDocument[]): unknown {
-  const { scaleTargetRef, selector } = fieldsAt(source, "spec");
+function targetName({ source, document }: ParsedDocument, complete: readonly ParsedDocument[]): unknown {
+  const { scaleTargetRef, selector } = getObject(source, "spec");
   if (document.kind === "HorizontalPodAutoscaler" && scaleTargetRef !== undefined)
-    return fieldsAt(scaleTargetRef)["name"];
+    return getObject(scaleTargetRef)["name"];
   if (document.kind !== "PodDisruptionBudget" || selector === undefined) return document.metadata?.name;
-  const selected = complete.filter((each) => selects(fieldsAt(selector, "matchLabels"), each.document));
+  const selected = complete.filter((each) =>
+    selectsDocument(getObject(selector, "matchLabels"), each.document),
+  );
   return (selected.length === 1 ? selected[0]?.document : document)?.metadata?.name;
 }
 
-export function selects(selector: Fields, document: PatchDocument): boolean {
-  const labels = fieldsAt(document, "spec", "template", "metadata", "labels");
+export function selectsDocument(selector: JsonObject, document: PatchDocument): boolean {
+  const labels = getObject(document, "spec", "template", "metadata", "labels");
   return Object.entries(selector).every(([name, value]) => labels[name] === value);
 }
 
 /** Moves the web process's selector labels into a separate document that does not apply to workers. */
-function splitLabels(server: ReadDocument, skipped: readonly Fields[]): readonly ReadDocument[] {
+function splitLabels(server: ParsedDocument, skipped: readonly JsonObject[]): readonly ParsedDocument[] {
   const { document, source } = server;
   const { template = {} } = document.spec ?? {};
   const { labels = {} } = template.metadata ?? {};
   const selectors = [
-    fieldsAt(source, "spec", "selector", "matchLabels"),
-    ...skipped.map((each) => fieldsAt(each, "spec", "selector")).filter((each) => selects(each, document)),
+    getObject(source, "spec", "selector", "matchLabels"),
+    ...skipped
+      .map((each) => getObject(each, "spec", "selector"))
+      .filter((each) => selectsDocument(each, document)),
   ];
   const names = [...new Set(selectors.flatMap(Object.keys))].filter((name) => name in labels);
   if (names.length === 0 || document.sharedWith?.length === 1) return [server];
-  const metadata = { ...template.metadata, labels: without(labels, names) };
+  const metadata = { ...template.metadata, labels: omit(labels, names) };
   const shared = { ...document, spec: { ...document.spec, template: { ...template, metadata } } };
   const selecting: PatchDocument = {
     kind: "Deployment",

@@ -1,6 +1,12 @@
 /** Compares the protocol that a patch declares for the traffic port with the one that Slipway uses. */
 
-import { fieldsAt, itemsOf, PROBES, type Fields, type PatchDocument } from "../cluster-patch.ts";
+import {
+  getObject,
+  objectItems,
+  PROBE_FIELDS,
+  type JsonObject,
+  type PatchDocument,
+} from "../cluster-patch.ts";
 
 /** These patterns match a port's name or `appProtocol`. A name may have a suffix, as in "https-api". */
 const TLS = /^(https|tls|grpcs|kubernetes\.io\/wss)($|-)/i;
@@ -18,19 +24,19 @@ export interface PortProtocol {
  * Returns the protocol that the patch indicates for a port. `servicePorts` are the ports of the Services that select the web
  * process.
  */
-export function protocolOf(
+export function portProtocol(
   port: unknown,
   web: readonly PatchDocument[],
-  servicePorts: readonly Fields[],
+  servicePorts: readonly JsonObject[],
 ): PortProtocol {
-  const containers = web.flatMap(({ spec }) => itemsOf(spec?.template?.spec?.containers));
+  const containers = web.flatMap(({ spec }) => objectItems(spec?.template?.spec?.containers));
   const names = containers
-    .flatMap(({ ports }) => itemsOf(ports))
+    .flatMap(({ ports }) => objectItems(ports))
     .filter(({ containerPort }) => containerPort === port)
     .map(({ name }) => name);
   const isThisPort = (each: unknown): boolean => each !== undefined && [port, ...names].includes(each);
   const schemes = containers
-    .flatMap((container) => PROBES.map((probe) => fieldsAt(container, probe, "httpGet")))
+    .flatMap((container) => PROBE_FIELDS.map((probe) => getObject(container, probe, "httpGet")))
     .filter((request) => isThisPort(request["port"]))
     .map(({ scheme }) => scheme);
   // The name of a Service's port does not count, because a load balancer may terminate TLS.

@@ -2,28 +2,33 @@
 
 import { closestName } from "../closest-name.ts";
 import {
-  fieldsAt,
+  getObject,
   invalidPatch,
-  isFields,
-  itemsOf,
-  type Fields,
+  isJsonObject,
+  objectItems,
+  type JsonObject,
   type PatchDocument,
 } from "../cluster-patch.ts";
 import { fieldProblems, PATCH_KINDS } from "./fields.ts";
-import { referencesOf } from "./references.ts";
-import { appContainerOf, isCompleteDeployment, translate, type Findings } from "./translate.ts";
+import { patchReferences } from "./references.ts";
+import {
+  findAppContainer,
+  isCompleteDeployment,
+  translateManifest,
+  type PatchFindings,
+} from "./translate.ts";
 
 /** The maximum size of the documents as JSON. */
 const CHARACTERS_MAX = 100_000;
-export const DEPTH_MAX = 50;
+export const PATCH_DEPTH_MAX = 50;
 const DOCUMENTS_MAX = 500;
 const OTHER_WORKLOADS = new Set(["StatefulSet", "DaemonSet", "ReplicaSet", "Rollout", "DeploymentConfig"]);
 
 /** A document that Slipway applies. */
-export interface ReadDocument {
+export interface ParsedDocument {
   /** Identifies the document in messages. */
   readonly label: string;
-  readonly source: Fields;
+  readonly source: JsonObject;
   /** The translated document. Its `metadata.name` is still the name in the source. */
   readonly document: PatchDocument;
   /** The original name of the application's container. */
@@ -31,10 +36,10 @@ export interface ReadDocument {
   readonly warnings: readonly string[];
 }
 
-export interface ReadPatch {
-  readonly documents: readonly ReadDocument[];
+export interface ParsedPatch {
+  readonly documents: readonly ParsedDocument[];
   /** Objects that Slipway does not apply. */
-  readonly skipped: readonly Fields[];
+  readonly skipped: readonly JsonObject[];
 }
 
 /**
@@ -44,29 +49,29 @@ export interface ReadPatch {
  * @throws TerminalError "settings_invalid" that lists all problems.
  */
 export function readPatch(value: unknown): readonly PatchDocument[] {
-  const sources = sourcesOf(value);
+  const sources = listSources(value);
   readSources(sources);
   return sources as readonly PatchDocument[];
 }
 
 /** Validates and translates the documents of a patch. Throws the same errors as `readPatch`. */
-export function readDocuments(value: unknown): ReadPatch {
-  return readSources(sourcesOf(value));
+export function readDocuments(value: unknown): ParsedPatch {
+  return readSources(listSources(value));
 }
 
-function sourcesOf(value: unknown): readonly unknown[] {
+function listSources(value: unknown): readonly unknown[] {
   if (!Array.isArray(value)) throw invalidPatch(["the patch must be a list of documents."]);
-  if (isDeeperThan(value, DEPTH_MAX))
-    throw invalidPatch([`the patch is nested more than ${DEPTH_MAX} levels deep.`]);
+  if (isDeeperThan(value, PATCH_DEPTH_MAX))
+    throw invalidPatch([`the patch is nested more than ${PATCH_DEPTH_MAX} levels deep.`]);
   const all = value.flatMap((each: unknown) => {
-    const { kind, items } = fieldsAt(each);
+    const { kind, items } = getObject(each);
     return typeof kind === "string" && kind.endsWith("List") && Array.isArray(items)
       ? (items as unknown[])
       : [each];
   });
   if (all.length > DOCUMENTS_MAX)
     throw invalidPatch([`the patch has more than ${DOCUMENTS_MAX} documents. Keep only the application's.`]);
-  const sources = all.map((each: unknown) => (isSkipped(each) ? outlineOf(each) : each));
+  const sources = all.map((each: unknown) => (isSkipped(each) ? toOutline(each) : each));
   if (JSON.stringify(sources).length > CHARACTERS_MAX)
     throw invalidPatch([`the patch has more than ${CHARACTERS_MAX} characters as JSON. Shorten it.`]);
   return sources;
@@ -81,38 +86,38 @@ function isDeeperThan(value: unknown, levels: number): boolean {
  * Returns whether to skip a document. Complete objects of other kinds and standalone Jobs are skipped. A kind that looks
  * misspelled is not skipped, so that it is reported as an error.
  */
-function isSkipped(value: unknown): value is Fields {
-  const { apiVersion, kind, metadata } = fieldsAt(value);
+function isSkipped(value: unknown): value is JsonObject {
+  const { apiVersion, kind, metadata } = getObject(value);
   if (typeof apiVersion !== "string" || typeof kind !== "string") return false;
-  if (typeof fieldsAt(metadata)["name"] !== "string") return false;
+  if (typeof getObject(metadata)["name"] !== "string") return false;
   const long = PATCH_KINDS.filter((each) => each !== "Job");
   return kind === "Job" || OTHER_WORKLOADS.has(kind) || closestName(kind.slice(0, 63), long) === undefined;
 }
 
-function outlineOf({ apiVersion, kind, metadata, spec }: Fields): Fields {
-  const { selector = {}, ports = [] } = fieldsAt(spec);
-  const head = { apiVersion, kind, metadata: { name: fieldsAt(metadata)["name"] } };
+function toOutline({ apiVersion, kind, metadata, spec }: JsonObject): JsonObject {
+  const { selector = {}, ports = [] } = getObject(spec);
+  const head = { apiVersion, kind, metadata: { name: getObject(metadata)["name"] } };
   return kind === "Service" ? { ...head, spec: { selector, ports } } : head;
 }
 
-function readSources(sources: readonly unknown[]): ReadPatch {
+function readSources(sources: readonly unknown[]): ParsedPatch {
   const sidecars = new Set(
     sources
-      .flatMap((each) => itemsOf(fieldsAt(each, "spec", "template", "spec")["containers"]))
+      .flatMap((each) => objectItems(getObject(each, "spec", "template", "spec")["containers"]))
       .filter(({ image }) => image !== undefined)
       .map(({ name }) => name),
   );
-  const hasDeployment = sources.some((each) => fieldsAt(each)["kind"] === "Deployment");
+  const hasDeployment = sources.some((each) => getObject(each)["kind"] === "Deployment");
   const problems: string[] = [];
-  const documents: ReadDocument[] = [];
+  const documents: ParsedDocument[] = [];
   for (const [index, source] of sources.entries()) {
-    const label = labelOf(source, index);
-    const findings: Findings = { problems: [], warnings: [] };
-    if (!isFields(source)) findings.problems.push("the document must be an object with a kind.");
+    const label = formatLabel(source, index);
+    const findings: PatchFindings = { problems: [], warnings: [] };
+    if (!isJsonObject(source)) findings.problems.push("the document must be an object with a kind.");
     else if (!isSkipped(source)) {
-      const document = translate(source, sidecars, findings) as unknown as PatchDocument;
+      const document = translateManifest(source, sidecars, findings) as unknown as PatchDocument;
       findings.problems.push(...fieldProblems(document));
-      const appName = appContainerOf(source, sidecars)?.["name"];
+      const appName = findAppContainer(source, sidecars)?.["name"];
       documents.push({ label, source, document, appName, warnings: findings.warnings });
     } else if (!hasDeployment && OTHER_WORKLOADS.has(String(source["kind"])))
       findings.problems.push(
@@ -120,28 +125,28 @@ function readSources(sources: readonly unknown[]): ReadPatch {
       );
     problems.push(...findings.problems.map((problem) => `${label}: ${problem}`));
   }
-  if (problems.length > 0) throw invalidPatch(problems, notesOf(documents));
+  if (problems.length > 0) throw invalidPatch(problems, patchNotes(documents));
   return { documents, skipped: sources.filter(isSkipped) };
 }
 
-function labelOf(source: unknown, index: number): string {
-  const { kind, metadata } = fieldsAt(source);
-  const { name } = fieldsAt(metadata);
+function formatLabel(source: unknown, index: number): string {
+  const { kind, metadata } = getObject(source);
+  const { name } = getObject(metadata);
   return typeof kind === "string" && typeof name === "string"
-    ? titleOf({ kind, name })
+    ? objectTitle({ kind, name })
     : `document ${index + 1}`;
 }
 
 /** Formats an object's kind and name for messages. Quotes text that is not a plain name. */
-export function titleOf({ kind, name }: Readonly<Partial<Record<"kind" | "name", unknown>>>): string {
+export function objectTitle({ kind, name }: Readonly<Partial<Record<"kind" | "name", unknown>>>): string {
   return [kind, name]
     .map((word) => (typeof word === "string" && /^[\w.-]+$/.test(word) ? word : JSON.stringify(word)))
     .join(" ");
 }
 
 /** Returns notes about requirements that only later checks can verify, so that the user can fix everything in one round. */
-export function notesOf(documents: readonly ReadDocument[]): readonly string[] {
-  const references = referencesOf(documents.map(({ document }) => document)).map(titleOf);
+export function patchNotes(documents: readonly ParsedDocument[]): readonly string[] {
+  const references = patchReferences(documents.map(({ document }) => document)).map(objectTitle);
   const notes: string[] = [];
   if (documents.filter(({ source }) => isCompleteDeployment(source)).length > 1)
     notes.push(

@@ -1,12 +1,12 @@
 /** Finds the namespace objects that a patch refers to. Each needs a grant from the cluster's administrator. */
 
-import { fieldsAt, isFields, itemsOf } from "../cluster-patch.ts";
-import { mapFields } from "./translate.ts";
+import { getObject, isJsonObject, objectItems } from "../cluster-patch.ts";
+import { mapObjects } from "./translate.ts";
 
 /** Replaces the name of an optional object that does not exist. Slipway never creates an object with this name. */
 const ABSENT_NAME = "slipway-absent-optional-object";
 
-export interface Reference {
+export interface ObjectReference {
   readonly kind: "Secret" | "ConfigMap" | "ServiceAccount" | "PersistentVolumeClaim";
   readonly name: string;
   /** True if every reference to this Secret or ConfigMap has `optional: true`. */
@@ -14,7 +14,7 @@ export interface Reference {
 }
 
 /** Fields that refer to such an object, each with the field that holds the name. */
-const REFERRING: Readonly<Record<string, readonly [Reference["kind"], string]>> = {
+const REFERRING: Readonly<Record<string, readonly [ObjectReference["kind"], string]>> = {
   secret: ["Secret", "secretName"],
   secretRef: ["Secret", "name"],
   secretKeyRef: ["Secret", "name"],
@@ -26,9 +26,9 @@ const REFERRING: Readonly<Record<string, readonly [Reference["kind"], string]>> 
 };
 
 /** Returns the objects that the patch refers to. Also accepts documents that have failed validation. */
-export function referencesOf(patch: readonly unknown[]): readonly Reference[] {
-  const found = patch.flatMap((document): readonly Reference[] => {
-    const pod = fieldsAt(document, "spec", "template", "spec");
+export function patchReferences(patch: readonly unknown[]): readonly ObjectReference[] {
+  const found = patch.flatMap((document): readonly ObjectReference[] => {
+    const pod = getObject(document, "spec", "template", "spec");
     const { containers, initContainers, volumes, imagePullSecrets, serviceAccountName } = pod;
     // Without an account name, the token would belong to the namespace's default account.
     const hasToken =
@@ -36,13 +36,13 @@ export function referencesOf(patch: readonly unknown[]): readonly Reference[] {
     const account = serviceAccountName ?? (hasToken ? "default" : undefined);
     const own =
       typeof account === "string" ? [{ kind: "ServiceAccount", name: account || "default" } as const] : [];
-    const sources = [...itemsOf(containers), ...itemsOf(initContainers)].map(({ env, envFrom }) => [
+    const sources = [...objectItems(containers), ...objectItems(initContainers)].map(({ env, envFrom }) => [
       env,
       envFrom,
     ]);
-    return [...own, ...referencesIn({ sources, volumes, imagePullSecrets })];
+    return [...own, ...findReferences({ sources, volumes, imagePullSecrets })];
   });
-  const unique = new Map<string, Reference>();
+  const unique = new Map<string, ObjectReference>();
   for (const each of found) {
     const key = `${each.kind} ${each.name}`;
     if (!unique.has(key) || each.isOptional !== true) unique.set(key, each);
@@ -55,10 +55,10 @@ export function referencesOf(patch: readonly unknown[]): readonly Reference[] {
  * an object with the original name, the pod could read it without a grant. The kubelet treats the placeholder as a missing
  * optional object.
  */
-export function withAbsentRenamed<Value>(value: Value, absent: readonly Reference[]): Value {
+export function withAbsentRenamed<Value>(value: Value, absent: readonly ObjectReference[]): Value {
   if (absent.length === 0) return value;
-  return mapFields(value, (fields, holder) => {
-    const [kind, key = ""] = referringOf(holder);
+  return mapObjects(value, (fields, holder) => {
+    const [kind, key = ""] = referenceKind(holder);
     const keys = [key, "name"].filter((each) =>
       absent.some((object) => object.kind === kind && object.name === fields[each]),
     );
@@ -66,15 +66,15 @@ export function withAbsentRenamed<Value>(value: Value, absent: readonly Referenc
   }) as Value;
 }
 
-function referringOf(field: string): readonly [Reference["kind"]?, string?] {
+function referenceKind(field: string): readonly [ObjectReference["kind"]?, string?] {
   return Object.hasOwn(REFERRING, field) ? (REFERRING[field] ?? []) : [];
 }
 
-function referencesIn(value: unknown, field = ""): readonly Reference[] {
-  if (Array.isArray(value)) return value.flatMap((item) => referencesIn(item, field));
-  if (!isFields(value)) return [];
-  const [kind, key = ""] = referringOf(field);
-  if (kind === undefined) return Object.entries(value).flatMap(([name, each]) => referencesIn(each, name));
+function findReferences(value: unknown, field = ""): readonly ObjectReference[] {
+  if (Array.isArray(value)) return value.flatMap((item) => findReferences(item, field));
+  if (!isJsonObject(value)) return [];
+  const [kind, key = ""] = referenceKind(field);
+  if (kind === undefined) return Object.entries(value).flatMap(([name, each]) => findReferences(each, name));
   const isOptional = value["optional"] === true && kind !== "PersistentVolumeClaim";
   // A volume names its Secret in `secretName`. A projected volume uses `name`.
   return [value[key], value["name"]]

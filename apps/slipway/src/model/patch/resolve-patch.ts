@@ -3,29 +3,29 @@
  * changes afterwards.
  */
 
-import { documentsFor, invalidPatch, PATCH_FILE, without, type PatchDocument } from "../cluster-patch.ts";
-import { guessAmong, type PortGuess } from "../image-ports.ts";
-import type { Built } from "../interfaces/builder.ts";
+import { selectPatches, invalidPatch, PATCH_FILE, omit, type PatchDocument } from "../cluster-patch.ts";
+import { toPortGuess, type PortGuess } from "../image-ports.ts";
+import type { BuildResult } from "../interfaces/builder.ts";
 import { resolveCommands } from "./commands.ts";
 import { choosePort, protocolFindings, resolvePortNames } from "./ports.ts";
 import { assignProcesses, workerImageFindings } from "./processes.ts";
-import { notesOf, readDocuments } from "./read-patch.ts";
+import { patchNotes, readDocuments } from "./read-patch.ts";
 import { documentWarnings, serviceLinkWarnings, skippedWarnings, workerWarnings } from "./warnings.ts";
 
 const WARNINGS_MAX = 50;
 
-export interface ResolvedPatch extends Pick<Built, "settings" | "workers"> {
+export interface ResolvedPatch extends Pick<BuildResult, "settings" | "workers"> {
   readonly portGuess: PortGuess | undefined;
   /** The warnings, as complete sentences. */
   readonly warnings: readonly string[];
 }
 
 /** @throws TerminalError "settings_invalid" that lists all problems. */
-export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
+export function resolvePatch(built: BuildResult, hasCluster: boolean): ResolvedPatch {
   const { settings, workers = [] } = built;
   const { port: imagePort, otherPorts = [] } = built.imageConfig ?? {};
   const exposed = imagePort === undefined ? [] : [imagePort, ...otherPorts];
-  const portGuess = settings.port === undefined ? guessAmong(imagePort, exposed) : undefined;
+  const portGuess = settings.port === undefined ? toPortGuess(imagePort, exposed) : undefined;
   if (settings.kubernetes === undefined) return { ...built, portGuess, warnings: [] };
   const read = readDocuments(settings.kubernetes);
   const assigned = assignProcesses(
@@ -36,7 +36,7 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
   const patch = documents.map(({ document }) => document);
   const commands = resolveCommands(documents, built);
   const kubernetes = [...commands.defaults, ...patch].map((each) =>
-    each.spec ? { ...each, spec: without(each.spec, ["replicas"]) } : each,
+    each.spec ? { ...each, spec: omit(each.spec, ["replicas"]) } : each,
   );
   if (!hasCluster) {
     const unused = `${PATCH_FILE} has no effect, because no region of this deployment is in a cluster.`;
@@ -50,7 +50,7 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
     workerImageFindings(documents, built.image),
   ];
   const problems = findings.flatMap((each) => each.problems);
-  if (problems.length > 0) throw invalidPatch(problems, notesOf(read.documents));
+  if (problems.length > 0) throw invalidPatch(problems, patchNotes(read.documents));
   const warnings = [
     ...findings.flatMap((each) => each.warnings),
     ...ports.warnings,
@@ -64,7 +64,7 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
     ...skippedWarnings(read.skipped),
   ];
   const countOf = (process: string, configured: number): number => {
-    const count = replicasOf(patch, process) ?? configured;
+    const count = replicaCount(patch, process) ?? configured;
     if (count !== configured)
       warnings.push(
         `spec.replicas changes "instances" of the process "${process}" from ${configured} to ${count}.`,
@@ -85,8 +85,8 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
 }
 
 /** Returns a process's replica count. The count in a shared document applies only to the server. */
-function replicasOf(patch: readonly PatchDocument[], process: string): number | undefined {
-  return documentsFor(patch, "Deployment", process)
+function replicaCount(patch: readonly PatchDocument[], process: string): number | undefined {
+  return selectPatches(patch, "Deployment", process)
     .filter(({ metadata }) => (metadata?.name ?? "web") === process)
     .findLast(({ spec }) => spec?.replicas !== undefined)?.spec?.replicas;
 }

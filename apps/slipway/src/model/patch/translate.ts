@@ -4,17 +4,17 @@ import {
   APP_CONTAINER,
   APP_IMAGE,
   DEFAULT_CONTAINER,
-  fieldsAt,
-  isFields,
-  itemsOf,
-  without,
-  type Fields,
+  getObject,
+  isJsonObject,
+  objectItems,
+  omit,
+  type JsonObject,
 } from "../cluster-patch.ts";
-import { SUBSTITUTE_ID } from "../image-user.ts";
-import { annotationsNaming, withAnnotationsRenamed } from "./annotations.ts";
+import { FALLBACK_USER_ID } from "../image-user.ts";
+import { findAnnotations, withAnnotationsRenamed } from "./annotations.ts";
 
 /** The problems and warnings for one document, as complete sentences. */
-export interface Findings {
+export interface PatchFindings {
   readonly problems: string[];
   readonly warnings: string[];
 }
@@ -42,8 +42,8 @@ const IMPLIED: Readonly<Record<"spec" | "pod" | "container", Readonly<Record<str
  * Returns whether the document is a complete Deployment rather than a partial patch. Kubernetes requires a selector in every
  * Deployment, whereas a partial patch does not need one.
  */
-export function isCompleteDeployment(document: Fields): boolean {
-  return document["kind"] === "Deployment" && fieldsAt(document, "spec")["selector"] !== undefined;
+export function isCompleteDeployment(document: JsonObject): boolean {
+  return document["kind"] === "Deployment" && getObject(document, "spec")["selector"] !== undefined;
 }
 
 /** The last path segment of an image name, without tag and digest. */
@@ -52,63 +52,73 @@ export function imageBaseName(image: unknown): string | undefined {
 }
 
 /** Translates one object. `sidecars` holds the names of the containers that have an image in any document. */
-export function translate(given: Fields, sidecars: ReadonlySet<unknown>, findings: Findings): Fields {
+export function translateManifest(
+  input: JsonObject,
+  sidecars: ReadonlySet<unknown>,
+  findings: PatchFindings,
+): JsonObject {
   // In a patch, null removes a field. In a complete object, it means that the field is not set.
-  const source = isCompleteDeployment(given) ? (mapFields(given, withoutNulls) as Fields) : given;
-  const document = without(source, ["status"]);
+  const source = isCompleteDeployment(input) ? (mapObjects(input, withoutNulls) as JsonObject) : input;
+  const document = omit(source, ["status"]);
   const { kind, metadata, spec } = document;
-  if (fieldsAt(metadata)["namespace"] !== undefined)
+  if (getObject(metadata)["namespace"] !== undefined)
     findings.warnings.push("metadata.namespace is ignored. Each region has its own namespace.");
-  const head = isFields(metadata) ? { ...document, metadata: metadataOf(metadata, ["namespace"]) } : document;
-  if (!isFields(spec)) return head;
+  const head = isJsonObject(metadata)
+    ? { ...document, metadata: translateMetadata(metadata, ["namespace"]) }
+    : document;
+  if (!isJsonObject(spec)) return head;
   if (kind === "HorizontalPodAutoscaler") return { ...head, spec: autoscalerSpec(spec) };
-  if (kind === "PodDisruptionBudget") return { ...head, spec: without(spec, ["selector"]) };
+  if (kind === "PodDisruptionBudget") return { ...head, spec: omit(spec, ["selector"]) };
   const template = translateTemplate(source, sidecars, findings);
   const own = kind === "Deployment" ? deploymentSpec(spec, findings) : spec;
   return { ...head, spec: { ...own, ...(template !== undefined && { template }) } };
 }
 
-function metadataOf(metadata: Fields, dropped: readonly string[]): Fields {
+function translateMetadata(metadata: JsonObject, dropped: readonly string[]): JsonObject {
   const { annotations } = metadata;
-  const kept = without(metadata, [...RECORDED, ...dropped]);
-  if (!isFields(annotations)) return kept;
+  const kept = omit(metadata, [...RECORDED, ...dropped]);
+  if (!isJsonObject(annotations)) return kept;
   const recorded = Object.keys(annotations).filter((name) => RECORDED_ANNOTATION.test(name));
-  return { ...kept, annotations: without(annotations, recorded) };
+  return { ...kept, annotations: omit(annotations, recorded) };
 }
 
-function deploymentSpec(spec: Fields, { warnings }: Findings): Fields {
+function deploymentSpec(spec: JsonObject, { warnings }: PatchFindings): JsonObject {
   const replaced = REPLACED_IN_SPEC.filter((name) => spec[name] !== undefined).map((name) => `spec.${name}`);
   if (replaced.length > 0)
     warnings.push(`Slipway replaces ${replaced.join(", ")}, because each version gets its own Deployment.`);
-  if (fieldsAt(spec, "strategy")["type"] === "Recreate")
+  if (getObject(spec, "strategy")["type"] === "Recreate")
     warnings.push(
       'The strategy Recreate has no effect. To stop the live version before the next one starts, set "keepsFiles": true in slipway.json.',
     );
-  return withoutImplied(without(spec, REPLACED_IN_SPEC), IMPLIED.spec);
+  return withoutImplied(omit(spec, REPLACED_IN_SPEC), IMPLIED.spec);
 }
 
 /** Translates a HorizontalPodAutoscaler spec. Also accepts the autoscaling/v1 format. */
-function autoscalerSpec(spec: Fields): Fields {
+function autoscalerSpec(spec: JsonObject): JsonObject {
   const { scaleTargetRef: _, targetCPUUtilizationPercentage: averageUtilization, ...others } = spec;
   if (averageUtilization === undefined) return others;
   const resource = { name: "cpu", target: { type: "Utilization", averageUtilization } };
   return { ...others, metrics: [{ type: "Resource", resource }] };
 }
 
-function translateTemplate(document: Fields, sidecars: ReadonlySet<unknown>, findings: Findings): unknown {
-  const { template } = fieldsAt(document, "spec");
-  if (!isFields(template)) return template;
+function translateTemplate(
+  document: JsonObject,
+  sidecars: ReadonlySet<unknown>,
+  findings: PatchFindings,
+): unknown {
+  const { template } = getObject(document, "spec");
+  if (!isJsonObject(template)) return template;
   const { metadata, spec } = template;
-  const app = appContainerOf(document, sidecars, findings);
+  const app = findAppContainer(document, sidecars, findings);
   const translated = {
     ...template,
-    ...(isFields(metadata) && { metadata: metadataOf(metadata, ["name", "namespace"]) }),
-    ...(isFields(spec) && { spec: translatePod(spec, app, isCompleteDeployment(document), findings) }),
+    ...(isJsonObject(metadata) && { metadata: translateMetadata(metadata, ["name", "namespace"]) }),
+    ...(isJsonObject(spec) && { spec: translatePod(spec, app, isCompleteDeployment(document), findings) }),
   };
   const name = app?.["name"];
   const renamed = withAppRenamed(translated, name);
   if (typeof name !== "string" || name === APP_CONTAINER) return renamed;
-  const stale = annotationsNaming(fieldsAt(renamed, "metadata", "annotations"), name);
+  const stale = findAnnotations(getObject(renamed, "metadata", "annotations"), name);
   if (stale.length > 0)
     findings.warnings.push(
       `These annotations may refer to the container ${JSON.stringify(name)}: ${stale.map((key) => JSON.stringify(key)).join(", ")}. If they do, change the name in them to "${APP_CONTAINER}".`,
@@ -120,7 +130,7 @@ function translateTemplate(document: Fields, sidecars: ReadonlySet<unknown>, fin
 export function withAppRenamed(value: unknown, name: unknown): unknown {
   if (name === undefined || name === APP_CONTAINER) return value;
   const holders = { resourceFieldRef: "containerName", containerResource: "container" };
-  return mapFields(value, (fields, holder) => {
+  return mapObjects(value, (fields, holder) => {
     if (holder === "annotations") return withAnnotationsRenamed(fields, name);
     const key = Object.entries(holders).find(([at]) => at === holder)?.[1];
     return key !== undefined && fields[key] === name ? { ...fields, [key]: APP_CONTAINER } : fields;
@@ -128,28 +138,28 @@ export function withAppRenamed(value: unknown, name: unknown): unknown {
 }
 
 /** Returns the application's container, or undefined if the document has only sidecars. */
-export function appContainerOf(
-  document: Fields,
+export function findAppContainer(
+  document: JsonObject,
   sidecars: ReadonlySet<unknown>,
-  findings?: Findings,
-): Fields | undefined {
-  const template = fieldsAt(document, "spec", "template");
-  const containers = itemsOf(fieldsAt(template, "spec")["containers"]);
+  findings?: PatchFindings,
+): JsonObject | undefined {
+  const template = getObject(document, "spec", "template");
+  const containers = objectItems(getObject(template, "spec")["containers"]);
   const named = containers.find(({ name }) => name === APP_CONTAINER);
   if (named !== undefined || containers.length === 0) return named;
-  const sole = (matches: (container: Fields) => boolean): Fields | undefined => {
+  const sole = (matches: (container: JsonObject) => boolean): JsonObject | undefined => {
     const found = containers.filter(matches);
     return found.length === 1 ? found[0] : undefined;
   };
   // A sidecar needs an image, so a container that has no image in any document must be the application.
   if (!isCompleteDeployment(document))
     return sole(({ name }) => typeof name === "string" && !sidecars.has(name));
-  const title = fieldsAt(document, "metadata")["name"];
+  const title = getObject(document, "metadata")["name"];
   const isTitle = (name: unknown): boolean =>
     typeof name === "string" && typeof title === "string" && `-${title}`.endsWith(`-${name}`);
   const app =
     sole(() => true) ??
-    sole(({ name }) => name === fieldsAt(template, "metadata", "annotations")[DEFAULT_CONTAINER]) ??
+    sole(({ name }) => name === getObject(template, "metadata", "annotations")[DEFAULT_CONTAINER]) ??
     sole(({ name, image }) => isTitle(name) || isTitle(imageBaseName(image)));
   if (app === undefined)
     findings?.problems.push(
@@ -159,34 +169,34 @@ export function appContainerOf(
 }
 
 function translatePod(
-  given: Fields,
-  app: Fields | undefined,
+  input: JsonObject,
+  app: JsonObject | undefined,
   isComplete: boolean,
-  findings: Findings,
-): Fields {
-  const { serviceAccount, ...others } = withoutImplied(given, IMPLIED.pod);
+  findings: PatchFindings,
+): JsonObject {
+  const { serviceAccount, ...others } = withoutImplied(input, IMPLIED.pod);
   const account = others["serviceAccountName"] ?? serviceAccount;
   // A pod without a service account name uses the default account. Drop an explicit "default", because naming any account
   // requires a grant.
   const isDefault = isComplete && (account === "default" || account === "");
   const pod = {
-    ...without(others, ["serviceAccountName"]),
+    ...omit(others, ["serviceAccountName"]),
     ...(account !== undefined && !isDefault && { serviceAccountName: account }),
   };
   const translateContainer = (container: unknown): unknown => {
-    if (!isFields(container)) return container;
+    if (!isJsonObject(container)) return container;
     const kept = withoutImplied(container, IMPLIED.container);
     if (container === app) return asApp(kept, findings);
-    return isComplete ? asSidecar(kept, app, given, findings) : kept;
+    return isComplete ? asSidecar(kept, app, input, findings) : kept;
   };
   const lists = ["containers", "initContainers"].flatMap((field) => {
-    const list = given[field];
+    const list = input[field];
     return Array.isArray(list) ? [[field, list.map(translateContainer)] as const] : [];
   });
   return { ...pod, ...Object.fromEntries(lists) };
 }
 
-function asApp({ name, image, ...others }: Fields, { warnings }: Findings): Fields {
+function asApp({ name, image, ...others }: JsonObject, { warnings }: PatchFindings): JsonObject {
   const changes = [
     ...(name === APP_CONTAINER ? [] : [`renames it to "${APP_CONTAINER}"`]),
     ...(image === undefined ? [] : ["replaces its image with the deployed image"]),
@@ -198,41 +208,49 @@ function asApp({ name, image, ...others }: Fields, { warnings }: Findings): Fiel
   return { name: APP_CONTAINER, ...others };
 }
 
-function asSidecar(container: Fields, app: Fields | undefined, pod: Fields, { warnings }: Findings): Fields {
+function asSidecar(
+  container: JsonObject,
+  app: JsonObject | undefined,
+  pod: JsonObject,
+  { warnings }: PatchFindings,
+): JsonObject {
   const { name, image, securityContext = {} } = container;
   const subject = `The container ${JSON.stringify(name)}`;
   if (image !== undefined && image === app?.["image"]) {
     warnings.push(`${subject} has the application's image, so it also runs the deployed image.`);
     return { ...container, image: APP_IMAGE };
   }
-  const { runAsUser, runAsNonRoot } = { ...fieldsAt(pod, "securityContext"), ...fieldsAt(securityContext) };
-  if (runAsUser !== undefined || runAsNonRoot === true || !isFields(securityContext)) return container;
+  const { runAsUser, runAsNonRoot } = { ...getObject(pod, "securityContext"), ...getObject(securityContext) };
+  if (runAsUser !== undefined || runAsNonRoot === true || !isJsonObject(securityContext)) return container;
   // The sidecar's image may run as root, in which case the kubelet would not start it.
   warnings.push(
-    `${subject} runs as user ${SUBSTITUTE_ID}. To use another user, set its securityContext.runAsUser.`,
+    `${subject} runs as user ${FALLBACK_USER_ID}. To use another user, set its securityContext.runAsUser.`,
   );
-  return { ...container, securityContext: { ...securityContext, runAsUser: SUBSTITUTE_ID } };
+  return { ...container, securityContext: { ...securityContext, runAsUser: FALLBACK_USER_ID } };
 }
 
-function withoutImplied(fields: Fields, implied: Readonly<Record<string, readonly unknown[]>>): Fields {
-  return without(
+function withoutImplied(
+  fields: JsonObject,
+  implied: Readonly<Record<string, readonly unknown[]>>,
+): JsonObject {
+  return omit(
     fields,
     Object.keys(implied).filter((name) => implied[name]?.includes(fields[name])),
   );
 }
 
-function withoutNulls(fields: Fields): Fields {
+function withoutNulls(fields: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null));
 }
 
 /** Applies `change` to every object in a value, innermost first. `holder` is the name of the field that holds the object. */
-export function mapFields(
+export function mapObjects(
   value: unknown,
-  change: (fields: Fields, holder: string) => Fields,
+  change: (fields: JsonObject, holder: string) => JsonObject,
   holder = "",
 ): unknown {
-  if (Array.isArray(value)) return value.map((item) => mapFields(item, change, holder));
-  if (!isFields(value)) return value;
-  const entries = Object.entries(value).map(([name, each]) => [name, mapFields(each, change, name)]);
-  return change(Object.fromEntries(entries) as Fields, holder);
+  if (Array.isArray(value)) return value.map((item) => mapObjects(item, change, holder));
+  if (!isJsonObject(value)) return value;
+  const entries = Object.entries(value).map(([name, each]) => [name, mapObjects(each, change, name)]);
+  return change(Object.fromEntries(entries) as JsonObject, holder);
 }

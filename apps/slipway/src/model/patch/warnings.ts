@@ -3,19 +3,19 @@
 import {
   APP_CONTAINER,
   APP_IMAGE,
-  appContainersOf,
-  documentsFor,
-  fieldsAt,
-  itemsOf,
-  PROBES,
-  SERVER_FIELDS,
-  type Fields,
+  appContainers,
+  selectPatches,
+  getObject,
+  objectItems,
+  PROBE_FIELDS,
+  WEB_ONLY_FIELDS,
+  type JsonObject,
   type PatchDocument,
 } from "../cluster-patch.ts";
-import type { Built } from "../interfaces/builder.ts";
-import { titleOf, type ReadDocument } from "./read-patch.ts";
+import type { BuildResult } from "../interfaces/builder.ts";
+import { objectTitle, type ParsedDocument } from "./read-patch.ts";
 import { imageBaseName, isCompleteDeployment } from "./translate.ts";
-import { readinessFieldsOf } from "./worker-readiness.ts";
+import { readinessFields } from "./worker-readiness.ts";
 
 const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
   ["Service", "Slipway routes traffic to the pods itself. A Service would select every version and preview."],
@@ -36,23 +36,25 @@ const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
 /** Advice for init containers that wait for a migration. The text omits its final period. */
 export const INIT_CONTAINER_ADVICE = `If an init container waits for the migration, it blocks the release command. Move it to a separate "kind: Deployment" document with "metadata: { name: web }" and no selector. There, 'image: "${APP_IMAGE}"' selects the deployed image`;
 
-export function skippedWarnings(skipped: readonly Fields[]): readonly string[] {
+export function skippedWarnings(skipped: readonly JsonObject[]): readonly string[] {
   const advices = Map.groupBy(
     skipped,
     ({ kind }) => SKIPPED_ADVICE.get(kind) ?? "Use kubectl to apply objects that the application needs.",
   );
   return [...advices].map(([advice, objects]) => {
-    const titles = objects.map(({ kind, metadata }) => titleOf({ kind, name: fieldsAt(metadata)["name"] }));
+    const titles = objects.map(({ kind, metadata }) =>
+      objectTitle({ kind, name: getObject(metadata)["name"] }),
+    );
     return `Slipway does not apply ${titles.join(", ")}. ${advice}`;
   });
 }
 
 export function workerWarnings(
   patch: readonly PatchDocument[],
-  workers: NonNullable<Built["workers"]>,
+  workers: NonNullable<BuildResult["workers"]>,
 ): string[] {
   return workers.flatMap(({ name, count }) => {
-    const fields = readinessFieldsOf(patch, name);
+    const fields = readinessFields(patch, name);
     if (fields.length === 0 || count === 0) return [];
     return [
       `The ${fields.join(" and ")} of the worker "${name}" cannot delay the switch or fail the deployment. Unlike Kubernetes, Slipway stops the previous version's workers before it starts the new ones. If the new worker does not become ready, Slipway warns, but the version stays live.`,
@@ -71,15 +73,15 @@ const PORT_LINK = /\$\((?!KUBERNETES_PORT\))([A-Z][A-Z\d_]{0,62}_PORT)\)/g;
 
 export function serviceLinkWarnings(
   patch: readonly PatchDocument[],
-  { workers = [], release }: Built,
+  { workers = [], release }: BuildResult,
 ): string[] {
   const pods = [
-    ...["web", ...workers.map(({ name }) => name)].map((name) => documentsFor(patch, "Deployment", name)),
+    ...["web", ...workers.map(({ name }) => name)].map((name) => selectPatches(patch, "Deployment", name)),
     ...(release === undefined
       ? []
-      : [[...documentsFor(patch, "Deployment", undefined), ...documentsFor(patch, "Job", undefined)]]),
+      : [[...selectPatches(patch, "Deployment", undefined), ...selectPatches(patch, "Job", undefined)]]),
   ];
-  const names = new Set(pods.flatMap(missingLinksOf));
+  const names = new Set(pods.flatMap(missingLinks));
   if (names.size === 0) return [];
   return [
     `The patch refers to ${[...names].join(", ")}, but Slipway disables service links, so Kubernetes does not set these variables. Unless they have another source, set "enableServiceLinks: true" in the pod, or use the Service's DNS name.`,
@@ -90,14 +92,14 @@ export function serviceLinkWarnings(
  * Returns the service link variables that one pod's documents use but that will not be set. Returns nothing if the pod sets
  * `enableServiceLinks` explicitly, because the field then behaves as it does under kubectl.
  */
-function missingLinksOf(documents: readonly PatchDocument[]): readonly string[] {
-  const pods = documents.map((each) => fieldsAt(each, "spec", "template", "spec"));
+function missingLinks(documents: readonly PatchDocument[]): readonly string[] {
+  const pods = documents.map((each) => getObject(each, "spec", "template", "spec"));
   if (pods.some((pod) => "enableServiceLinks" in pod)) return [];
   const containers = pods.flatMap((pod) => [
-    ...itemsOf(pod["containers"]),
-    ...itemsOf(pod["initContainers"]),
+    ...objectItems(pod["containers"]),
+    ...objectItems(pod["initContainers"]),
   ]);
-  const defined = new Set(containers.flatMap(({ env }) => itemsOf(env).map(({ name }) => name)));
+  const defined = new Set(containers.flatMap(({ env }) => objectItems(env).map(({ name }) => name)));
   const text = JSON.stringify(containers);
   const patterns = containers.some((each) => "envFrom" in each) ? [SERVICE_LINK] : [SERVICE_LINK, PORT_LINK];
   return patterns
@@ -106,9 +108,9 @@ function missingLinksOf(documents: readonly PatchDocument[]): readonly string[] 
 }
 
 export function documentWarnings(
-  read: ReadDocument,
+  read: ParsedDocument,
   patch: readonly PatchDocument[],
-  built: Built,
+  built: BuildResult,
 ): string[] {
   const { document } = read;
   if (document.kind === "HorizontalPodAutoscaler") return autoscalerWarnings(document, patch, built);
@@ -117,15 +119,15 @@ export function documentWarnings(
 }
 
 function fieldsSet(document: PatchDocument, names: readonly string[]): readonly string[] {
-  return names.filter((name) => appContainersOf([document]).some((each) => name in each));
+  return names.filter((name) => appContainers([document]).some((each) => name in each));
 }
 
-function sidecarsOf({ spec }: PatchDocument): readonly Fields[] {
-  return itemsOf(spec?.template?.spec?.containers).filter(({ name }) => name !== APP_CONTAINER);
+function listSidecars({ spec }: PatchDocument): readonly JsonObject[] {
+  return objectItems(spec?.template?.spec?.containers).filter(({ name }) => name !== APP_CONTAINER);
 }
 
 /** Returns warnings for a document that also applies to workers and commands. */
-function sharingWarnings({ document, source }: ReadDocument, built: Built): string[] {
+function sharingWarnings({ document, source }: ParsedDocument, built: BuildResult): string[] {
   const { metadata, sharedWith, spec } = document;
   const workers = (built.workers ?? []).filter(({ name }) => sharedWith?.includes(name) ?? true);
   if (metadata?.name !== undefined && sharedWith === undefined) return [];
@@ -138,21 +140,21 @@ function sharingWarnings({ document, source }: ReadDocument, built: Built): stri
     ? ""
     : ' Move settings for the server to a document with "metadata: { name: web }".';
   const warnings: string[] = [];
-  const probed = sidecarsOf(document).some((each) => PROBES.some((probe) => probe in each));
-  const fields = [...fieldsSet(document, SERVER_FIELDS), ...(probed ? ["the probes of sidecars"] : [])];
+  const probed = listSidecars(document).some((each) => PROBE_FIELDS.some((probe) => probe in each));
+  const fields = [...fieldsSet(document, WEB_ONLY_FIELDS), ...(probed ? ["the probes of sidecars"] : [])];
   if (fields.length > 0 && others !== "")
     warnings.push(
       `Only the web process gets ${fields.join(", ")}. Slipway omits these for ${others}.${advice}`,
     );
   const pod = spec?.template?.spec;
-  const extra = [...sidecarsOf(document), ...itemsOf(pod?.initContainers)].map(({ name }) =>
+  const extra = [...listSidecars(document), ...objectItems(pod?.initContainers)].map(({ name }) =>
     JSON.stringify(name),
   );
   if (extra.length > 0 && others !== "")
     warnings.push(`The pods of ${others} also run the containers ${extra.join(", ")}.${advice}`);
   if (
     built.release !== undefined &&
-    itemsOf(pod?.initContainers).some((each) => each["restartPolicy"] !== "Always")
+    objectItems(pod?.initContainers).some((each) => each["restartPolicy"] !== "Always")
   )
     warnings.push(`${INIT_CONTAINER_ADVICE}.`);
   const labels = Object.keys(spec?.template?.metadata?.labels ?? {});
@@ -164,7 +166,7 @@ function sharingWarnings({ document, source }: ReadDocument, built: Built): stri
 }
 
 function jobWarnings(document: PatchDocument): string[] {
-  const [probes, command] = [fieldsSet(document, PROBES), fieldsSet(document, ["command", "args"])];
+  const [probes, command] = [fieldsSet(document, PROBE_FIELDS), fieldsSet(document, ["command", "args"])];
   return [
     ...(probes.length > 0
       ? [`Slipway omits ${probes.join(", ")}, because a command does not listen on a port.`]
@@ -175,10 +177,10 @@ function jobWarnings(document: PatchDocument): string[] {
   ];
 }
 
-function containerWarnings({ document, source }: ReadDocument, { image: deployed }: Built): string[] {
+function containerWarnings({ document, source }: ParsedDocument, { image: deployed }: BuildResult): string[] {
   const pod = document.spec?.template?.spec ?? {};
-  const hasApp = appContainersOf([document]).length > 0;
-  const warnings = sidecarsOf(document).flatMap(({ name, image }) => {
+  const hasApp = appContainers([document]).length > 0;
+  const warnings = listSidecars(document).flatMap(({ name, image }) => {
     const isSame = imageBaseName(image) === imageBaseName(deployed);
     if (image === undefined || image === APP_IMAGE || (hasApp && !isSame)) return [];
     const swap = isCompleteDeployment(source) ? " and give the other container another name" : "";
@@ -186,14 +188,14 @@ function containerWarnings({ document, source }: ReadDocument, { image: deployed
       `The container ${JSON.stringify(name)} runs as a sidecar next to the application, with the image that the patch names. If this container is the application, rename it to "${APP_CONTAINER}"${swap}.`,
     ];
   });
-  const containers = [...itemsOf(pod.containers), ...itemsOf(pod.initContainers)];
+  const containers = [...objectItems(pod.containers), ...objectItems(pod.initContainers)];
   for (const { env } of containers)
-    for (const [name, entries] of Map.groupBy(itemsOf(env), (each) => each["name"]))
+    for (const [name, entries] of Map.groupBy(objectItems(env), (each) => each["name"]))
       if (entries.length > 1)
         warnings.push(
           `"env" sets ${JSON.stringify(name)} more than once. Slipway keeps only the last value, so $(…) cannot refer to an earlier one.`,
         );
-  if ([pod, ...containers].some((each) => fieldsAt(each, "securityContext")["runAsNonRoot"] === false))
+  if ([pod, ...containers].some((each) => getObject(each, "securityContext")["runAsNonRoot"] === false))
     warnings.push(
       '"runAsNonRoot: false" is ignored, because no container runs as root. To choose a user, set runAsUser.',
     );
@@ -207,24 +209,24 @@ function containerWarnings({ document, source }: ReadDocument, { image: deployed
 function autoscalerWarnings(
   document: PatchDocument,
   patch: readonly PatchDocument[],
-  built: Built,
+  built: BuildResult,
 ): string[] {
-  const { metrics = [{ resource: { name: "cpu", target: { type: "Utilization" } } }] } = fieldsAt(
+  const { metrics = [{ resource: { name: "cpu", target: { type: "Utilization" } } }] } = getObject(
     document,
     "spec",
   );
-  const apps = appContainersOf(documentsFor(patch, "Deployment", document.metadata?.name ?? "web"));
+  const apps = appContainers(selectPatches(patch, "Deployment", document.metadata?.name ?? "web"));
   const resources = [
     ["cpu", "cpus", built.settings.cpus],
     ["memory", "memory", built.settings.memoryBytes],
   ] as const;
   return resources.flatMap(([name, setting, value]) => {
-    const isUsed = itemsOf(metrics).some(
+    const isUsed = objectItems(metrics).some(
       ({ resource }) =>
-        fieldsAt(resource)["name"] === name && fieldsAt(resource, "target")["type"] === "Utilization",
+        getObject(resource)["name"] === name && getObject(resource, "target")["type"] === "Utilization",
     );
     const isRequested = apps.some((app) =>
-      ["requests", "limits"].some((at) => name in fieldsAt(app, "resources", at)),
+      ["requests", "limits"].some((at) => name in getObject(app, "resources", at)),
     );
     return isUsed && value === undefined && !isRequested
       ? [

@@ -1,22 +1,22 @@
-import { documentsFor, fieldsAt, itemsOf, type PatchDocument } from "../cluster-patch.ts";
+import { selectPatches, getObject, objectItems, type PatchDocument } from "../cluster-patch.ts";
 
 /** Returns the names of the patch fields that define a worker's readiness. Workers do not inherit the web process's probes. */
-export function readinessFieldsOf(
+export function readinessFields(
   patch: readonly PatchDocument[] | undefined,
   worker: string,
 ): readonly string[] {
-  const documents = documentsFor(patch ?? [], "Deployment", worker);
+  const documents = selectPatches(patch ?? [], "Deployment", worker);
   const containers = documents
     .filter(({ metadata }) => metadata?.name === worker)
     .flatMap(({ spec }) => [
-      ...itemsOf(spec?.template?.spec?.containers),
-      ...itemsOf(spec?.template?.spec?.initContainers),
+      ...objectItems(spec?.template?.spec?.containers),
+      ...objectItems(spec?.template?.spec?.initContainers),
     ]);
   const probes = ["startupProbe", "readinessProbe"].filter((probe) =>
     containers.some((each) => probe in each),
   );
   const seconds = documents
-    .map((each) => fieldsAt(each, "spec")["minReadySeconds"])
+    .map((each) => getObject(each, "spec")["minReadySeconds"])
     .findLast((each) => each !== undefined);
   return Number(seconds) > 0 ? [...probes, "minReadySeconds"] : probes;
 }

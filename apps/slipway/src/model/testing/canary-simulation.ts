@@ -2,7 +2,7 @@
 
 import { seededRandom } from "@holdfast/testkit";
 
-import { compareVersions, withoutWarmUp, type Verdict } from "../canary-verdict.ts";
+import { compareCanary, withoutWarmUp, type CanaryVerdict } from "../canary-verdict.ts";
 import { addCounts, countRequest, emptyCounts } from "../traffic-counts.ts";
 
 const BACKGROUND_ERRORS = 0.005;
@@ -13,7 +13,7 @@ const PERIODS = 200;
 
 type Random = () => number;
 
-export interface Release {
+export interface SimulatedRelease {
   /** Returns a latency of the live version, in milliseconds. */
   readonly latency?: (random: Random) => number;
   /** Derives the canary's latency. `progress` is the elapsed part of the step. */
@@ -24,7 +24,7 @@ export interface Release {
   readonly isNoisy?: boolean;
 }
 
-export interface Step {
+export interface SimulatedStep {
   readonly runs: number;
   readonly percent: number;
   readonly canaryRequests: number;
@@ -38,7 +38,7 @@ const usual = (random: Random): number => 20 * Math.exp(0.5 * normal(random));
 const bimodal = (random: Random): number => usual(random) * (random() < 0.5 ? 0.1 : 10);
 const tripled = (ms: number): number => 3 * ms;
 
-export const HEALTHY: Readonly<Record<string, Release>> = {
+export const HEALTHY_RELEASES: Readonly<Record<string, SimulatedRelease>> = {
   "No change": {},
   "No change, busy machine": { isNoisy: true },
   "No change, bimodal latency": { latency: bimodal },
@@ -46,7 +46,7 @@ export const HEALTHY: Readonly<Record<string, Release>> = {
   "0.3 ms becomes 0.9 ms": { latency: (random) => usual(random) * 0.015, slowdown: tripled },
 };
 
-export const HARMFUL: Readonly<Record<string, Release>> = {
+export const HARMFUL_RELEASES: Readonly<Record<string, SimulatedRelease>> = {
   "10% server errors": { failures: [0.1, 500] },
   "404 for every request": { failures: [1, 404] },
   "Tripled latency": { slowdown: tripled },
@@ -56,20 +56,27 @@ export const HARMFUL: Readonly<Record<string, Release>> = {
 };
 
 /** Returns how many runs ended with each verdict. A run ends at the first "unhealthy", or at the end of the step. */
-export function simulate(release: Release, step: Step): Record<Verdict, number> {
+export function simulateCanary(
+  release: SimulatedRelease,
+  step: SimulatedStep,
+): Record<CanaryVerdict, number> {
   const outcomes = { healthy: 0, unhealthy: 0, "not-enough-data": 0 };
   for (let seed = 1; seed <= step.runs; seed++) outcomes[run(release, step, seededRandom(seed))] += 1;
   return outcomes;
 }
 
-function run(release: Release, { percent, canaryRequests }: Step, random: Random): Verdict {
+function run(
+  release: SimulatedRelease,
+  { percent, canaryRequests }: SimulatedStep,
+  random: Random,
+): CanaryVerdict {
   const { latency = usual, slowdown = (ms) => ms, failures = [0, 500], isNoisy = false } = release;
   const sums = { live: emptyCounts(), canary: emptyCounts() };
   const drift = (level: number, spread: number): number =>
     isNoisy ? 0.9 * level + spread * normal(random) : 0;
   const stall = (): number => (isNoisy && random() < 0.01 ? 300 : 0);
   let [shared, liveLevel, canaryLevel, sent] = [0, 0, 0, 0];
-  let verdict: Verdict = "not-enough-data";
+  let verdict: CanaryVerdict = "not-enough-data";
   for (let period = 1; period <= PERIODS && verdict !== "unhealthy"; period++) {
     [shared, liveLevel, canaryLevel] = [drift(shared, 0.2), drift(liveLevel, 0.1), drift(canaryLevel, 0.1)];
     const [live, canary] = [emptyCounts(), emptyCounts()];
@@ -86,7 +93,7 @@ function run(release: Release, { percent, canaryRequests }: Step, random: Random
     addCounts(sums.live, withoutWarmUp(live, period / PERIODS));
     addCounts(sums.canary, withoutWarmUp(canary, period / PERIODS));
     if (period % (PERIODS / LOOKS) === 0)
-      ({ verdict } = compareVersions(sums.live, sums.canary, {}, period / PERIODS));
+      ({ verdict } = compareCanary(sums.live, sums.canary, {}, period / PERIODS));
   }
   return verdict;
 }
@@ -98,9 +105,9 @@ if (import.meta.main) {
     [5, 1_000],
     [50, 10_000],
   ] as const;
-  for (const [name, release] of Object.entries({ ...HEALTHY, ...HARMFUL })) {
+  for (const [name, release] of Object.entries({ ...HEALTHY_RELEASES, ...HARMFUL_RELEASES })) {
     const cells = steps.map(([percent, canaryRequests]) =>
-      Object.values(simulate(release, { runs, percent, canaryRequests })).join(" / "),
+      Object.values(simulateCanary(release, { runs, percent, canaryRequests })).join(" / "),
     );
     console.log(`| ${name} | ${cells.join(" | ")} |`);
   }

@@ -1,30 +1,30 @@
 /**
  * Plays commands and failures against the state machine, without a database. It stands in for the workflows: it starts
- * deployments, reports their progress, and carries out what `decide` returns. Deployment N has the ID "N".
+ * deployments, reports their progress, and carries out what `applyEvent` returns. Deployment N has the ID "N".
  */
 
-import { wayBack, type Switch } from "../activation.ts";
-import { UNDER_WAY } from "../deployment-status.ts";
+import { rollbackChain, type SwitchRecord } from "../activation.ts";
+import { IN_FLIGHT_STATUSES } from "../deployment-status.ts";
 import {
-  decide,
+  applyEvent,
   reasonToSkipCanary,
   type EventName,
-  type InputOf,
-  type OutcomeOf,
+  type EventInput,
+  type EventOutcome,
 } from "../environment-machine.ts";
-import { competingSource, planOf, type EnvironmentPlan } from "../environment-plan.ts";
+import { competingSource, environmentPlan, type EnvironmentPlan } from "../environment-plan.ts";
 import {
   copyState,
-  deploymentIn,
+  getDeployment,
   hasRolloutFailed,
-  requestIn,
+  getRequest,
   setStatus,
   type ActivationRequest,
   type DeploymentState,
   type EnvironmentState,
   type RequestState,
 } from "../environment-state.ts";
-import { canCompare, deployRequest, standingOf } from "../request-order.ts";
+import { canCompareCanary, deployRequest, getPrecedence } from "../request-order.ts";
 
 /** The actions whose result does not depend on how long anything takes. */
 export const UNTIMED_ACTIONS = [
@@ -76,7 +76,7 @@ export class EnvironmentSimulation {
   #requests = 0;
   #traits = new Set<`${string} ${Trait}`>();
   /** Newest first. */
-  #history: readonly Switch[] = [];
+  #history: readonly SwitchRecord[] = [];
 
   copy(): EnvironmentSimulation {
     const copy = new EnvironmentSimulation();
@@ -89,7 +89,7 @@ export class EnvironmentSimulation {
   }
 
   get plan(): EnvironmentPlan {
-    return planOf(this.state);
+    return environmentPlan(this.state);
   }
 
   /** The canary that receives traffic. */
@@ -101,7 +101,7 @@ export class EnvironmentSimulation {
 
   get previous(): string | undefined {
     const startable = this.state.deployments.filter(({ wasLive }) => wasLive).map(({ id }) => id);
-    return wayBack(this.#history, startable.toReversed())[0];
+    return rollbackChain(this.#history, startable.toReversed())[0];
   }
 
   isBroken(id: string | undefined): boolean {
@@ -118,7 +118,7 @@ export class EnvironmentSimulation {
     for (let round = 0, before = ""; ; round++) {
       for (const { id, status, wasLive } of this.state.deployments) {
         const isBuilt = status === "building" && !wasLive && !this.#has(id, "slow build");
-        if (isBuilt && requestIn(this.state, id) === undefined) this.#send("enter", deployRequest(id));
+        if (isBuilt && getRequest(this.state, id) === undefined) this.#send("enter", deployRequest(id));
       }
       for (const request of this.state.requests) this.#advance(request);
       const after = this.state.deployments.map(({ status, rollout }) => `${status}${rollout?.state}`).join();
@@ -134,7 +134,7 @@ export class EnvironmentSimulation {
     if (action === "broken release" || action === "slow build" || action === "slow start")
       return this.#deploy(["canary", action]);
     if (action !== "redeploy") return undefined;
-    const source = deploymentIn(this.state, this.state.live)?.source;
+    const source = getDeployment(this.state, this.state.live)?.source;
     return competingSource(this.state) === undefined && this.#deploy(["canary"], source);
   }
 
@@ -170,7 +170,7 @@ export class EnvironmentSimulation {
   }
 
   #incident(action: Action): boolean {
-    const canary = deploymentIn(this.state, this.canary);
+    const canary = getDeployment(this.state, this.canary);
     if (action === "canary fails" || action === "canary passes") {
       if (canary?.rollout === undefined) return false;
       if (action === "canary fails") this.#traits.add(`${canary.id} broken`);
@@ -222,10 +222,10 @@ export class EnvironmentSimulation {
     const request = { id, kind, deployment: deploymentId ?? "", actor, isRecorded: true };
     const { deployment } = request;
     const { status, rollout } = this.#find(deployment);
-    const { state } = standingOf(this.state, request, this.#now);
+    const { state } = getPrecedence(this.state, request, this.#now);
     if (kind === "deploy" && hasRolloutFailed(rollout))
       return this.#fail(request, rollout?.state === "aborted");
-    const isComparable = rollout?.state !== "running" || canCompare(this.state, deployment, this.#now);
+    const isComparable = rollout?.state !== "running" || canCompareCanary(this.state, deployment, this.#now);
     if (state === "first" && isComparable) return this.#start(request);
     if (status === "deploying" || status === "verifying") {
       if (kind === "deploy") this.#send("withdraw", request);
@@ -243,7 +243,7 @@ export class EnvironmentSimulation {
       this.#find(id).rollout =
         isSkipped === undefined ? { state: "pending", baseline: this.state.live } : undefined;
     }
-    if (standingOf(this.state, request, this.#now).state !== "first")
+    if (getPrecedence(this.state, request, this.#now).state !== "first")
       return this.#send("standDown", { ...request, hasFailed: false });
     if (this.#has(deployment, "broken release")) return this.#fail(request);
     setStatus(this.#find(deployment), ["building", "stopped"], "deploying");
@@ -275,18 +275,18 @@ export class EnvironmentSimulation {
     this.#send("finish", request);
   }
 
-  #send<Name extends EventName>(event: Name, input: InputOf<Name>): OutcomeOf<Name> {
-    const { state, outcome } = decide(this.state, event, input, this.#now);
+  #send<Name extends EventName>(event: Name, input: EventInput<Name>): EventOutcome<Name> {
+    const { state, outcome } = applyEvent(this.state, event, input, this.#now);
     this.state = state;
     // Like the database, forget the rollout of a deployment whose request is gone.
     for (const each of state.deployments)
-      if (!UNDER_WAY.includes(each.status) && requestIn(state, each.id) === undefined)
+      if (!IN_FLIGHT_STATUSES.includes(each.status) && getRequest(state, each.id) === undefined)
         each.rollout = undefined;
     return outcome;
   }
 
   #find(id: string | undefined): DeploymentState {
-    const deployment = deploymentIn(this.state, id);
+    const deployment = getDeployment(this.state, id);
     if (deployment === undefined) throw new Error(`There is no deployment ${id}.`);
     return deployment;
   }

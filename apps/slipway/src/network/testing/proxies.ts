@@ -5,7 +5,7 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import type { TestContext } from "node:test";
 
 /** Listens on loopback until the test ends. Resolves with the port. */
-export async function listenFor(t: TestContext, server: Server): Promise<number> {
+export async function listenDuringTest(t: TestContext, server: Server): Promise<number> {
   const sockets: Socket[] = [];
   server.on("connection", (socket) => sockets.push(socket.on("error", () => undefined)));
   t.after(() => {
@@ -57,5 +57,5 @@ export async function startProxy(
           "connect",
           onConnect,
         );
-  return { url: `${scheme}://ada:p%40ss@127.0.0.1:${await listenFor(t, server)}`, targets };
+  return { url: `${scheme}://ada:p%40ss@127.0.0.1:${await listenDuringTest(t, server)}`, targets };
 }

@@ -10,13 +10,13 @@ test("a backup includes the record of how each volume was seeded", async () => {
   using folder = new TemporaryDirectory();
   mkdirSync(folder.file("files/shop/volume-seeds"), { recursive: true });
   writeFileSync(folder.file("files/shop/volume-seeds/db"), "{}");
-  const wanted = {
+  const requested = {
     dataDirectory: folder.path,
     environment: "shop",
     live: null,
     scratch: folder.path,
     goOn() {},
   };
-  const entries = await Array.fromAsync((await snapshotFiles(wanted)).entries());
+  const entries = await Array.fromAsync((await snapshotFiles(requested)).entries());
   assert.ok(entries.some(({ path }) => String(path) === "files/shop/volume-seeds/db"));
 });

@@ -8,17 +8,17 @@ import { existsSync } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
-import { findAllWithin } from "../../processes/leftovers.ts";
-import { entriesOf } from "../../runtimes/local/created-files.ts";
-import { createdBy, EnvironmentFiles, lastChange } from "../../runtimes/local/environment-files.ts";
+import { findOwnedProcesses } from "../../processes/leftovers.ts";
+import { listEntries } from "../../runtimes/local/created-files.ts";
+import { createdPaths, EnvironmentFiles, lastModifiedMs } from "../../runtimes/local/environment-files.ts";
 import { VersionFolder } from "../../runtimes/local/version-folder.ts";
-import { bytesOf, Snapshot } from "./snapshot.ts";
+import { toByteString, FileSnapshot } from "./snapshot.ts";
 
 /** The replacement character, which appears in a decoded name that is not valid UTF-8. */
 const UNDECODED = "\uFFFD";
 const LOOKS_MAX = 5;
 
-export interface FilesWanted {
+export interface FileSnapshotRequest {
   readonly dataDirectory: string;
   readonly environment: string;
   /** The live deployment according to the backup's rows. */
@@ -37,63 +37,69 @@ interface Created {
 }
 
 /** Snapshots an environment's files. The caller must ensure that none of them is moved during the snapshot. */
-export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
-  const { dataDirectory, environment, scratch, goOn } = wanted;
+export async function snapshotFiles(requested: FileSnapshotRequest): Promise<FileSnapshot> {
+  const { dataDirectory, environment, scratch, goOn } = requested;
   const apps = join(dataDirectory, "apps");
-  const versions = (await entriesOf(apps))
+  const versions = (await listEntries(apps))
     .map(({ name }) => new VersionFolder(apps, name))
     .filter((version) => version.read()?.files === environment);
-  const pids = (): readonly number[] => versions.flatMap(({ path }) => findAllWithin(path));
-  const snapshot = await Snapshot.begin(scratch, { writers: { pids, goOn } });
+  const pids = (): readonly number[] => versions.flatMap(({ path }) => findOwnedProcesses(path));
+  const snapshot = await FileSnapshot.begin(scratch, { writers: { pids, goOn } });
   const files = new EnvironmentFiles(join(dataDirectory, "files"), environment);
   const place = `files/${basename(files.path)}`;
   // Follow symbolic links, because an administrator may have moved these directories to another disk.
   for (const name of ["data", "volumes", "volume-seeds", "aside"])
-    await snapshot.add(bytesOf(join(files.path, name)), `${place}/${name}`, stat);
+    await snapshot.add(toByteString(join(files.path, name)), `${place}/${name}`, stat);
   // "incoming" holds volume files that are in the middle of being moved. Skip incomplete copies of an image's files, which
   // are recreated later.
-  for (const { name } of await entriesOf(join(files.path, "incoming")))
+  for (const { name } of await listEntries(join(files.path, "incoming")))
     if (!name.endsWith(".part") || existsSync(join(files.path, "volumes", name)))
-      await snapshot.add(bytesOf(join(files.path, "incoming", name)), `${place}/incoming/${name}`);
+      await snapshot.add(toByteString(join(files.path, "incoming", name)), `${place}/incoming/${name}`);
 
-  const all = await createdIn(files, versions);
-  const heir = await heirAmong(all, wanted.live);
+  const all = await findCreated(files, versions);
+  const owner = await findFileOwner(all, requested.live);
   const now = Date.now();
   for (const { by, root, paths } of all) {
     const aside = `${place}/aside/${by}.${now}`;
     for (const path of paths.toSorted()) {
       const from = join(root, path);
       if (!path.includes(UNDECODED) || existsSync(from)) {
-        await snapshot.add(bytesOf(from), `${by === heir ? `${place}/app` : aside}/${bytesOf(path)}`);
+        await snapshot.add(
+          toByteString(from),
+          `${by === owner ? `${place}/app` : aside}/${toByteString(path)}`,
+        );
         continue;
       }
       // A file whose name is not UTF-8 cannot be handed to another version. Store it under "aside", as a traffic switch
       // would.
       for (const name of await readdir(dirname(from), "latin1").catch(() => [])) {
         if (Buffer.from(name, "latin1").toString() !== basename(path)) continue;
-        await snapshot.add(join(bytesOf(dirname(from)), name), join(aside, bytesOf(dirname(path)), name));
+        await snapshot.add(
+          join(toByteString(dirname(from)), name),
+          join(aside, toByteString(dirname(path)), name),
+        );
       }
     }
   }
   return snapshot;
 }
 
-async function createdIn(files: EnvironmentFiles, versions: readonly VersionFolder[]): Promise<Created[]> {
+async function findCreated(files: EnvironmentFiles, versions: readonly VersionFolder[]): Promise<Created[]> {
   const waiting = join(files.path, "app");
-  const paths = (await entriesOf(waiting)).map(({ name }) => name);
+  const paths = (await listEntries(waiting)).map(({ name }) => name);
   // After a crash during a move, some files are already in the directory of the version that owns them, and the rest are
   // still in `waiting`.
   const all: Created[] = [{ by: files.owner ?? "unknown", root: waiting, paths }];
   for (const version of versions)
-    all.push({ by: version.deployment, root: version.app, paths: await lookInto(version) });
+    all.push({ by: version.deployment, root: version.app, paths: await listCreated(version) });
   return all.filter((created) => created.paths.length > 0);
 }
 
 /** Lists the files that a version has created. Retries, because its program may delete a file during the scan. */
-async function lookInto(version: VersionFolder): Promise<readonly string[]> {
+async function listCreated(version: VersionFolder): Promise<readonly string[]> {
   for (let looks = 1; ; looks++) {
     try {
-      return await createdBy(version);
+      return await createdPaths(version);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT" || looks === LOOKS_MAX) throw error;
     }
@@ -104,11 +110,11 @@ async function lookInto(version: VersionFolder): Promise<readonly string[]> {
  * Returns the version whose files the next version inherits. This is normally the live version. If a traffic switch has
  * since moved the live version's files, it is the version with the most recent writes.
  */
-async function heirAmong(all: readonly Created[], live: string | null): Promise<string | undefined> {
+async function findFileOwner(all: readonly Created[], live: string | null): Promise<string | undefined> {
   if (live !== null && all.some(({ by }) => by === live)) return live;
   if (all.length <= 1) return all[0]?.by;
   const changes = await Promise.all(
-    all.map(({ root, paths }) => lastChange(paths.map((path) => join(root, path)))),
+    all.map(({ root, paths }) => lastModifiedMs(paths.map((path) => join(root, path)))),
   );
   return all[changes.indexOf(Math.max(...changes))]?.by;
 }

@@ -5,8 +5,8 @@
 
 import type { S3Bucket } from "@holdfast/server";
 
-import type { BucketConfig, Environment } from "../config.ts";
-import { bucketOf } from "../open-store.ts";
+import type { BucketConfig, EnvVars } from "../config.ts";
+import { createBucketClient } from "../open-store.ts";
 import type { Backup } from "./make-backup.ts";
 
 const NAME = /^slipway-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-([0-9a-f]{16})(-omits-files)?\.tar$/;
@@ -28,9 +28,12 @@ export class BackupBucket {
   readonly #prefix: string;
 
   /** Sends no request. Throws `UsageError` if the settings are incomplete. */
-  constructor(config: BucketConfig, environment: Environment, signal?: AbortSignal) {
+  constructor(config: BucketConfig, environment: EnvVars, signal?: AbortSignal) {
     // Use the client's default retries, which let a long transfer survive an outage of several minutes.
-    const { bucket, prefix } = bucketOf(config, environment, signal, { subject: "Backups", retries: {} });
+    const { bucket, prefix } = createBucketClient(config, environment, signal, {
+      subject: "Backups",
+      retries: {},
+    });
     this.#address = config.address.replace(/\/+$/, "");
     this.#bucket = bucket;
     this.#prefix = prefix;

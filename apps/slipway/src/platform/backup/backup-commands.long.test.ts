@@ -17,12 +17,12 @@ import { describe, it } from "node:test";
 
 import { collectGarbage, TemporaryDirectory } from "@holdfast/testkit";
 
-import { controlOf, TestData } from "../../testing/slipway-process.ts";
-import { FORMAT, packBackup } from "./backup-file.ts";
+import { apiUrl, TestData } from "../../testing/slipway-process.ts";
+import { BACKUP_FORMAT, packBackup } from "./backup-file.ts";
 import { attempt, command, serve, writeShop } from "./testing/backup-harness.ts";
 
 function emptyBackup(schema = []) {
-  const about = { format: FORMAT, time: new Date().toISOString(), dataDirectory: "/old", bytes: 0 };
+  const about = { format: BACKUP_FORMAT, time: new Date().toISOString(), dataDirectory: "/old", bytes: 0 };
   return buffer(packBackup({ ...about, schema, projects: [], lacks: [] }, []));
 }
 
@@ -42,7 +42,7 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
       git("init", "--initial-branch=main");
       git("add", ".");
       git("commit", "-m", `version ${version}`);
-      git("push", `${controlOf(data)}/git/shop`, "main");
+      git("push", `${apiUrl(data)}/git/shop`, "main");
     };
     const first = await serve(original);
     await command(original, "env", "set", "SECRET=sesame", "--project", "shop");
@@ -53,14 +53,14 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     ).trim();
     const { pid } = await first.visit("/add");
 
-    const refused = await attempt("backup", file, "--url", controlOf(original), "--token", token);
+    const refused = await attempt("backup", file, "--url", apiUrl(original), "--token", token);
     assert.match(refused.output, /has only the "deploy" role/);
     // The file exceeds the connection's buffers, so the first backup is still being sent when it is aborted.
     const [environment] = readdirSync(join(original.directory, "files"));
     const large = join(original.directory, "files", environment, "data/large");
     writeFileSync(large, "");
     truncateSync(large, 2 ** 30);
-    const unread = await fetch(`${controlOf(original)}/v1/backups`, { method: "POST" });
+    const unread = await fetch(`${apiUrl(original)}/v1/backups`, { method: "POST" });
     assert.match((await attempt("backup", file, "--data", original.directory)).output, /Another backup/);
     const reader = unread.body.getReader();
     for (let bytes = 0; bytes < 3_000_000;) bytes += (await reader.read()).value.length;
@@ -83,7 +83,7 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     const { secret, kept } = await second.untilVersion(2);
     assert.deepEqual({ secret, kept }, { secret: "sesame", kept: [1, 1, 1] });
     assert.equal((await second.visit("/add", "shop.example")).version, 2);
-    assert.equal((await attempt("status", "--url", controlOf(restored), "--token", token)).code, 0);
+    assert.equal((await attempt("status", "--url", apiUrl(restored), "--token", token)).code, 0);
     assert.match(await command(restored, "tokens", "list"), /ci +deploy .* blog/);
     await command(restored, "rollback", "shop");
     assert.deepEqual((await second.untilVersion(1)).kept, [2, 2, 2]);

@@ -9,14 +9,14 @@ import { describe, it } from "node:test";
 
 import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
-import { header } from "../../storage/tar-header.ts";
+import { encodeTarHeader } from "../../storage/tar-header.ts";
 import { snapshotFiles } from "./application-files.ts";
-import { FORMAT, packBackup, readBackup } from "./backup-file.ts";
-import { readerOf, readHeader } from "./backup-headers.ts";
-import { bytesOf, Snapshot } from "./snapshot.ts";
-import { Unpacker } from "./unpacker.ts";
+import { BACKUP_FORMAT, packBackup, readBackup } from "./backup-file.ts";
+import { createByteReader, readTarHeader } from "./backup-headers.ts";
+import { toByteString, FileSnapshot } from "./snapshot.ts";
+import { BackupUnpacker } from "./unpacker.ts";
 
-const ABOUT = { format: FORMAT, time: "2026-03-01T00:00:00.000Z", schema: [], dataDirectory: "/old" };
+const ABOUT = { format: BACKUP_FORMAT, time: "2026-03-01T00:00:00.000Z", schema: [], dataDirectory: "/old" };
 
 function pack(entries, more = {}) {
   return buffer(packBackup({ ...ABOUT, ...more }, entries));
@@ -24,15 +24,15 @@ function pack(entries, more = {}) {
 
 async function unpack(packed, earlier = "/old") {
   const { path } = new TemporaryDirectory();
-  await using unpacker = new Unpacker(path, earlier);
+  await using unpacker = new BackupUnpacker(path, earlier);
   await readBackup(Readable.from([packed]), "it", (entry) => unpacker.write(entry));
   await unpacker.finish();
   return path;
 }
 
 async function snapshotOf(root) {
-  const snapshot = await Snapshot.begin(new TemporaryDirectory().path);
-  await snapshot.add(bytesOf(root), "files");
+  const snapshot = await FileSnapshot.begin(new TemporaryDirectory().path);
+  await snapshot.add(toByteString(root), "files");
   return snapshot;
 }
 
@@ -41,11 +41,11 @@ function describeTree(root) {
   const found = {};
   const look = (path) => {
     const place = Buffer.from(root + path, "latin1");
-    const facts = fs.lstatSync(place);
-    const content = facts.isFile() ? fs.readFileSync(place) : undefined;
-    const target = facts.isSymbolicLink() ? fs.readlinkSync(place, "latin1") : undefined;
-    found[path] = { mode: facts.mode, time: Math.floor(facts.mtimeMs / 1_000), content, target };
-    if (facts.isDirectory()) for (const name of fs.readdirSync(place, "latin1")) look(`${path}/${name}`);
+    const info = fs.lstatSync(place);
+    const content = info.isFile() ? fs.readFileSync(place) : undefined;
+    const target = info.isSymbolicLink() ? fs.readlinkSync(place, "latin1") : undefined;
+    found[path] = { mode: info.mode, time: Math.floor(info.mtimeMs / 1_000), content, target };
+    if (info.isDirectory()) for (const name of fs.readdirSync(place, "latin1")) look(`${path}/${name}`);
   };
   look("");
   return found;
@@ -79,22 +79,22 @@ describe("a backup file", { skip: needsLinux("GNU tar and names that are not UTF
 
   it("records the size of a file larger than 8 GiB", async () => {
     const size = 2 ** 34 + 1;
-    const blocks = header({ path: "video", type: "0", mode: 0o600, size, target: "" });
-    assert.equal((await readHeader(readerOf(blocks)))?.size, size);
+    const blocks = encodeTarHeader({ path: "video", type: "0", mode: 0o600, size, target: "" });
+    assert.equal((await readTarHeader(createByteReader(blocks)))?.size, size);
   });
 
   it("stays valid if files are deleted, shrink or grow while it is sent", async () => {
     const { path: root } = new TemporaryDirectory();
     write(root, { "a-shrinks": randomBytes(3_000_000), "b-goes": "kept", "c-grows": "one" });
-    const pieces = [];
-    for await (const piece of packBackup(ABOUT, (await snapshotOf(root)).entries())) {
-      pieces.push(piece);
-      if (piece.length < 1_000_000 || !fs.existsSync(join(root, "b-goes"))) continue;
+    const chunks = [];
+    for await (const chunk of packBackup(ABOUT, (await snapshotOf(root)).entries())) {
+      chunks.push(chunk);
+      if (chunk.length < 1_000_000 || !fs.existsSync(join(root, "b-goes"))) continue;
       fs.truncateSync(join(root, "a-shrinks"), 5);
       fs.rmSync(join(root, "b-goes"));
       fs.appendFileSync(join(root, "c-grows"), " two");
     }
-    const files = join(await unpack(Buffer.concat(pieces)), "files");
+    const files = join(await unpack(Buffer.concat(chunks)), "files");
     const texts = ["b-goes", "c-grows"].map((name) => fs.readFileSync(join(files, name), "utf8"));
     assert.deepEqual(texts, ["kept", "one two"]);
   });
@@ -131,7 +131,7 @@ describe("a backup file", { skip: needsLinux("GNU tar and names that are not UTF
       Buffer.alloc(2_048, "x"),
     ])
       assert.equal(await codeOf(other), "not_a_backup");
-    assert.equal(await codeOf(await pack([], { format: FORMAT + 1 })), "backup_too_new");
+    assert.equal(await codeOf(await pack([], { format: BACKUP_FORMAT + 1 })), "backup_too_new");
   });
 
   it("never writes outside the target directory", async () => {

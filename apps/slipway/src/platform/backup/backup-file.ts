@@ -1,7 +1,7 @@
 /**
  * A backup is a single tar archive:
  *
- *   slipway-backup.json   `Manifest`
+ *   slipway-backup.json   `BackupManifest`
  *   …                     files, directories and links by their paths in a data directory, parents first
  *   SHA256                the hash of all preceding bytes
  *
@@ -10,19 +10,26 @@
 
 import { createHash } from "node:crypto";
 
-import { BLOCK_BYTES, header, padded, padding, TarError, type Header } from "../../storage/tar-header.ts";
-import { PIECE_BYTES } from "../../storage/tar-writer.ts";
+import {
+  TAR_BLOCK_BYTES,
+  encodeTarHeader,
+  paddedSize,
+  tarPadding,
+  TarError,
+  type TarHeader,
+} from "../../storage/tar-header.ts";
+import { CHUNK_BYTES } from "../../storage/tar-writer.ts";
 import { BackupError } from "./backup-error.ts";
-import { readerOf, readHeader, type ReadBytes } from "./backup-headers.ts";
+import { createByteReader, readTarHeader, type ReadBytes } from "./backup-headers.ts";
 
-export const FORMAT = 1;
-export const MANIFEST = "slipway-backup.json";
+export const BACKUP_FORMAT = 1;
+export const MANIFEST_FILE = "slipway-backup.json";
 const HASH = "SHA256";
 const HASH_BYTES = 64;
-const MANIFEST_BYTES_MAX = 16 * PIECE_BYTES;
+const MANIFEST_BYTES_MAX = 16 * CHUNK_BYTES;
 const PRIVATE = 0o600;
 
-export interface Manifest {
+export interface BackupManifest {
   readonly format: number;
   /** The time of the database snapshot, in ISO 8601 format. */
   readonly time: string;
@@ -38,37 +45,41 @@ export interface Manifest {
   readonly lacks: readonly string[];
 }
 
-export interface Entry<Name = string | Buffer> extends Header<Name> {
+export interface BackupEntry<Name = string | Buffer> extends TarHeader<Name> {
   /** Exactly `size` bytes. */
   readonly content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }
 
 export async function* packBackup(
-  manifest: Manifest,
-  entries: AsyncIterable<Entry>,
+  manifest: BackupManifest,
+  entries: AsyncIterable<BackupEntry>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const text = Buffer.from(`${JSON.stringify(manifest, undefined, 2)}\n`);
   const own = { type: "0", mode: PRIVATE, target: "", time: Math.floor(Date.parse(manifest.time) / 1_000) };
-  async function* pieces(): AsyncGenerator<Uint8Array> {
-    yield* [...header({ ...own, path: MANIFEST, size: text.length }), text, padding(text.length)];
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    yield* [
+      ...encodeTarHeader({ ...own, path: MANIFEST_FILE, size: text.length }),
+      text,
+      tarPadding(text.length),
+    ];
     for await (const entry of entries) {
-      yield* header(entry);
+      yield* encodeTarHeader(entry);
       yield* entry.content;
-      yield padding(entry.size);
+      yield tarPadding(entry.size);
     }
-    yield* header({ ...own, path: HASH, size: HASH_BYTES });
+    yield* encodeTarHeader({ ...own, path: HASH, size: HASH_BYTES });
   }
   const hash = createHash("sha256");
-  for await (const piece of pieces()) {
-    hash.update(piece);
-    if (piece.length > 0) yield piece;
+  for await (const chunk of chunks()) {
+    hash.update(chunk);
+    if (chunk.length > 0) yield chunk;
   }
-  yield ending(hash.digest("hex"));
+  yield trailer(hash.digest("hex"));
 }
 
 /** Returns the block with the hash, followed by the two empty blocks that end a tar archive. */
-function ending(hash: string): Buffer {
-  return Buffer.concat([Buffer.from(hash)], 3 * BLOCK_BYTES);
+function trailer(hash: string): Buffer {
+  return Buffer.concat([Buffer.from(hash)], 3 * TAR_BLOCK_BYTES);
 }
 
 /**
@@ -79,67 +90,67 @@ function ending(hash: string): Buffer {
 export async function readBackup(
   stream: AsyncIterable<Uint8Array>,
   name: string,
-  take?: (entry: Required<Entry<Buffer>>) => Promise<void>,
-): Promise<Manifest> {
+  take?: (entry: Required<BackupEntry<Buffer>>) => Promise<void>,
+): Promise<BackupManifest> {
   const hash = createHash("sha256");
-  const plain = readerOf(stream[Symbol.asyncIterator]());
+  const plain = createByteReader(stream[Symbol.asyncIterator]());
   const read: ReadBytes = async (bytes) => {
-    const piece = await plain(bytes);
-    hash.update(piece);
-    return piece;
+    const chunk = await plain(bytes);
+    hash.update(chunk);
+    return chunk;
   };
-  const first = await readHeader(read).catch((error: unknown) => {
+  const first = await readTarHeader(read).catch((error: unknown) => {
     if (!(error instanceof TarError)) throw error;
   });
-  if (first?.path.toString() !== MANIFEST)
+  if (first?.path.toString() !== MANIFEST_FILE)
     throw new BackupError("not_a_backup", `${name} is not a Slipway backup.`);
   try {
     const manifest = await readManifest(read, first.size, name);
     for (;;) {
-      const entry = await readHeader(read);
-      if (entry === undefined) throw damaged(name);
+      const entry = await readTarHeader(read);
+      if (entry === undefined) throw damagedBackupError(name);
       if (entry.path.toString() === HASH) break;
-      const content = contentOf(read, entry.size);
+      const content = readContent(read, entry.size);
       // Hide `return`, so that the caller can stop reading without closing the generator.
       const next = (): Promise<IteratorResult<Uint8Array>> => content.next();
       await take?.({ ...entry, content: { [Symbol.asyncIterator]: () => ({ next }) } });
       for await (const _ of content);
     }
-    const expected = ending(hash.digest("hex"));
-    if (!expected.equals(await plain(expected.length))) throw damaged(name);
+    const expected = trailer(hash.digest("hex"));
+    if (!expected.equals(await plain(expected.length))) throw damagedBackupError(name);
     return manifest;
   } catch (error) {
     if (!(error instanceof TarError)) throw error;
-    throw error.isCut ? new BackupError("backup_cut_off", `${name} is truncated.`) : damaged(name);
+    throw error.isCut ? new BackupError("backup_cut_off", `${name} is truncated.`) : damagedBackupError(name);
   }
 }
 
-async function* contentOf(read: ReadBytes, size: number): AsyncGenerator<Uint8Array> {
-  for (let left = size; left > 0; left -= PIECE_BYTES) {
-    const bytes = Math.min(left, PIECE_BYTES);
-    yield (await read(padded(bytes))).subarray(0, bytes);
+async function* readContent(read: ReadBytes, size: number): AsyncGenerator<Uint8Array> {
+  for (let left = size; left > 0; left -= CHUNK_BYTES) {
+    const bytes = Math.min(left, CHUNK_BYTES);
+    yield (await read(paddedSize(bytes))).subarray(0, bytes);
   }
 }
 
-async function readManifest(read: ReadBytes, size: number, name: string): Promise<Manifest> {
-  if (size > MANIFEST_BYTES_MAX) throw damaged(name);
-  const text = Buffer.from(await read(padded(size))).toString("utf8", 0, size);
-  let manifest: Partial<Manifest> | null;
+async function readManifest(read: ReadBytes, size: number, name: string): Promise<BackupManifest> {
+  if (size > MANIFEST_BYTES_MAX) throw damagedBackupError(name);
+  const text = Buffer.from(await read(paddedSize(size))).toString("utf8", 0, size);
+  let manifest: Partial<BackupManifest> | null;
   try {
-    manifest = JSON.parse(text) as Partial<Manifest> | null;
+    manifest = JSON.parse(text) as Partial<BackupManifest> | null;
   } catch {
-    throw damaged(name);
+    throw damagedBackupError(name);
   }
-  if ((manifest?.format ?? 0) > FORMAT) throw tooNew(name);
-  if (manifest?.format !== FORMAT) throw damaged(name);
-  return manifest as Manifest;
+  if ((manifest?.format ?? 0) > BACKUP_FORMAT) throw backupTooNewError(name);
+  if (manifest?.format !== BACKUP_FORMAT) throw damagedBackupError(name);
+  return manifest as BackupManifest;
 }
 
-export function damaged(name: string): BackupError {
+export function damagedBackupError(name: string): BackupError {
   return new BackupError("backup_damaged", `${name} is corrupt: its contents differ from what was written.`);
 }
 
-export function tooNew(name: string): BackupError {
+export function backupTooNewError(name: string): BackupError {
   return new BackupError(
     "backup_too_new",
     `${name} was created by a newer version of Slipway. Upgrade Slipway first.`,

@@ -170,7 +170,7 @@ describe("the backup schedule", { skip: s3Program() === undefined && S3_MISSING 
       for (let parts = 0; parts < 10; parts++) {
         await collectGarbage();
         held.push(process.memoryUsage().arrayBuffers);
-        for (let pieces = 0; pieces < 16; pieces++) yield Buffer.alloc(MIB);
+        for (let chunks = 0; chunks < 16; chunks++) yield Buffer.alloc(MIB);
       }
     };
     await site.restart();

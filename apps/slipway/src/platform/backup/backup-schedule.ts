@@ -9,10 +9,10 @@
 import { join } from "node:path";
 
 import type { BackupStatus } from "../../model/backup-status.ts";
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
-import { bucketNames } from "../../storage/bucket-names.ts";
-import type { BackupConfig, Environment } from "../config.ts";
+import { bucketPrefixes } from "../../storage/bucket-names.ts";
+import type { BackupConfig, EnvVars } from "../config.ts";
 import { BackupBucket, type StoredBackup } from "./backup-bucket.ts";
 import type { Backup } from "./make-backup.ts";
 import { readBackupStatus, SCHEDULE_DIRECTORY, writeBackupStatus } from "./status-file.ts";
@@ -22,9 +22,9 @@ const RETRY_MS_MAX = 30 * 60_000;
 /** The longest wait between two listings. A listing detects backups that another program has deleted. */
 const WAIT_MS_MAX = 60 * 60_000;
 
-export interface ScheduleOptions extends BackupConfig {
+export interface BackupScheduleOptions extends BackupConfig {
   readonly dataDirectory: string;
-  readonly environment: Environment;
+  readonly environment: EnvVars;
   readonly clock: Clock;
   readonly onWarning: (message: string) => void;
 }
@@ -32,14 +32,14 @@ export interface ScheduleOptions extends BackupConfig {
 type CreateBackup = (signal: AbortSignal) => Promise<Backup>;
 
 export class BackupSchedule {
-  readonly #options: ScheduleOptions;
+  readonly #options: BackupScheduleOptions;
   readonly #closing = new AbortController();
   readonly #bucket: BackupBucket;
   #status: BackupStatus;
   #running: Promise<void> | undefined;
 
   /** Sends no request. Throws `UsageError` if the bucket settings are incomplete. */
-  constructor(options: ScheduleOptions) {
+  constructor(options: BackupScheduleOptions) {
     const { to, everyMs, dataDirectory, environment } = options;
     this.#options = options;
     this.#bucket = new BackupBucket(to, environment, this.#closing.signal);
@@ -80,7 +80,7 @@ export class BackupSchedule {
       } catch (error) {
         if (signal.aborted) return;
         waitMs = Math.min(FIRST_RETRY_MS * 2 ** failures++, RETRY_MS_MAX, everyMs);
-        const message = reasonOf(error);
+        const message = errorReason(error);
         onWarning(`A scheduled backup failed and will be retried: ${message}`);
         await this.#report({ failure: { time: clock.now(), message }, startedAt: undefined });
       }
@@ -92,7 +92,7 @@ export class BackupSchedule {
   async #attempt(create: CreateBackup): Promise<number> {
     const { clock, dataDirectory, everyMs, keep } = this.#options;
     // A restored or copied data directory gets a new ID, so it never deletes the backups of the original.
-    const { own: installation } = await bucketNames(join(dataDirectory, SCHEDULE_DIRECTORY));
+    const { own: installation } = await bucketPrefixes(join(dataDirectory, SCHEDULE_DIRECTORY));
     let backups = await this.#list(installation);
     let time = backups.at(-1)?.time ?? -Infinity;
     if (time + everyMs <= clock.now()) {
@@ -107,7 +107,7 @@ export class BackupSchedule {
     const lastFull = backups.findLast(({ omitsFiles }) => !omitsFiles);
     for (const { name, url } of backups.slice(0, -keep).filter((backup) => backup !== lastFull)) {
       await this.#bucket.remove(name).catch((cause: unknown) => {
-        throw new Error(`The old backup ${url} could not be deleted: ${reasonOf(cause)}`, { cause });
+        throw new Error(`The old backup ${url} could not be deleted: ${errorReason(cause)}`, { cause });
       });
     }
     return time + everyMs;
@@ -131,7 +131,7 @@ export class BackupSchedule {
     const { dataDirectory, onWarning } = this.#options;
     this.#status = { ...this.#status, ...change };
     await writeBackupStatus(dataDirectory, this.#status).catch((error: unknown) =>
-      onWarning(`Could not save the status of scheduled backups: ${reasonOf(error)}`),
+      onWarning(`Could not save the status of scheduled backups: ${errorReason(error)}`),
     );
   }
 }

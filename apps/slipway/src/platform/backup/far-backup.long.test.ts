@@ -7,9 +7,9 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
 import { S3_MISSING, s3Program, S3Server } from "../../../test-servers/s3-server.ts";
-import { digestOf } from "../../images/manifests.ts";
+import { sha256Digest } from "../../images/manifests.ts";
 import { makeImage, pushImage } from "../../testing/made-images.ts";
-import { controlOf, TestData } from "../../testing/slipway-process.ts";
+import { apiUrl, TestData } from "../../testing/slipway-process.ts";
 import { command, serve, writeShop } from "./testing/backup-harness.ts";
 
 const skip = lacksMariadb() ?? (s3Program() === undefined && S3_MISSING);
@@ -42,7 +42,7 @@ it(
     }
     await original.visit("/add");
     const image = makeImage({ content: "one" });
-    assert.equal((await pushImage(`${controlOf(data)}/v2/api`, "latest", image)).status, 201);
+    assert.equal((await pushImage(`${apiUrl(data)}/v2/api`, "latest", image)).status, 201);
     await command(data, "backup", root.file("running.tar"));
     await original.slipway.terminate();
     await command(data, "backup", root.file("stopped.tar"));
@@ -63,9 +63,9 @@ it(
     await command(restored, "rollback", "shop");
     await untilVersion(1);
     const pull = async (path) =>
-      Buffer.from(await (await fetch(`${controlOf(restored)}/v2/api/${path}`)).bytes());
+      Buffer.from(await (await fetch(`${apiUrl(restored)}/v2/api/${path}`)).bytes());
     assert.deepEqual(await pull("manifests/latest"), image.manifest);
     for (const blob of image.blobs)
-      assert.deepEqual(await pull(`blobs/${digestOf(blob)}`), Buffer.from(blob));
+      assert.deepEqual(await pull(`blobs/${sha256Digest(blob)}`), Buffer.from(blob));
   },
 );

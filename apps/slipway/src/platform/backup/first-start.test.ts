@@ -4,9 +4,9 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { World } from "../../testing/world.ts";
-import { settleRestored } from "./first-start.ts";
-import { RESTORED } from "./marks.ts";
+import { TestSlipway } from "../../testing/world.ts";
+import { finishRestore } from "./first-start.ts";
+import { RESTORED_MARKER } from "./marks.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -16,16 +16,16 @@ const HOUR_MS = 3_600_000;
  */
 async function startRestored({ machine }, laterMs = 0) {
   const folder = new TemporaryDirectory();
-  writeFileSync(folder.file(RESTORED), "");
-  const told = [];
+  writeFileSync(folder.file(RESTORED_MARKER), "");
+  const notified = [];
   const clock = { now: () => machine.clock.now() + laterMs };
-  await settleRestored({ ...machine, clock, dataDirectory: folder.path }, (text) => told.push(text));
-  return told.join("\n");
+  await finishRestore({ ...machine, clock, dataDirectory: folder.path }, (text) => notified.push(text));
+  return notified.join("\n");
 }
 
 describe("the first start after a restore", () => {
   it("postpones an overdue deletion by three days, and leaves a later one unchanged", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     for (const [name, hours] of [
       ["shop", 2],
       ["blog", 10],
@@ -49,7 +49,7 @@ describe("the first start after a restore", () => {
   });
 
   it("does not start a replaced version, which would take the files of the live one", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     const [old, live] = [await world.deploy(), await world.deploy()];
     await world.machine.database.change((change) =>
       change.updateTable("deployment").set({ status: "ready" }).execute(),

@@ -4,24 +4,24 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { stopUnvisited } from "../../database/activate.ts";
-import { recordDeed } from "../../database/audit.ts";
-import type { Change, Database } from "../../database/database.ts";
+import { stopIfUnrouted } from "../../database/activate.ts";
+import { recordAudit } from "../../database/audit.ts";
+import type { DbTransaction, Database } from "../../database/database.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import { DELETION_DELAY_MS } from "../../operations/deletions.ts";
-import { RESTORED } from "./marks.ts";
+import { RESTORED_MARKER } from "./marks.ts";
 
 /** Deletions due within this time after startup are postponed, because users would have no time to undo them. */
 const NOTICE_MS = 3_600_000;
 
-interface Parts {
+interface RestoreDeps {
   readonly dataDirectory: string;
   readonly database: Database;
   readonly clock: Clock;
 }
 
-export async function settleRestored(parts: Parts, tell: (message: string) => void): Promise<void> {
-  const mark = join(parts.dataDirectory, RESTORED);
+export async function finishRestore(parts: RestoreDeps, tell: (message: string) => void): Promise<void> {
+  const mark = join(parts.dataDirectory, RESTORED_MARKER);
   if (!existsSync(mark)) return;
   const now = parts.clock.now();
   const postponed = await parts.database.change(async (change) => {
@@ -39,20 +39,20 @@ export async function settleRestored(parts: Parts, tell: (message: string) => vo
  * Stops replaced versions, which were running only to finish requests. If one of them started before the live version, it
  * would take the live version's files.
  */
-async function stopReplaced(change: Change, now: number): Promise<void> {
+async function stopReplaced(change: DbTransaction, now: number): Promise<void> {
   const rows = await change
     .selectFrom("deployment")
     .select(["id", "environmentId"])
     .where("status", "=", "ready")
     .execute();
-  for (const { id, environmentId } of rows) await stopUnvisited(change, environmentId, id, now);
+  for (const { id, environmentId } of rows) await stopIfUnrouted(change, environmentId, id, now);
 }
 
 /**
  * Postpones imminent deletions, because the backup may have been restored to recover these very projects. Returns the
  * project names.
  */
-async function postponeDeletions(change: Change, at: number): Promise<readonly string[]> {
+async function postponeDeletions(change: DbTransaction, at: number): Promise<readonly string[]> {
   const rows = await change
     .selectFrom("deletion")
     .select(["id", "projectName"])
@@ -62,7 +62,7 @@ async function postponeDeletions(change: Change, at: number): Promise<readonly s
   const dueAt = at + DELETION_DELAY_MS;
   for (const { id, projectName: target } of rows) {
     await change.updateTable("deletion").set({ dueAt }).where("id", "=", id).execute();
-    await recordDeed(change, { at, actor: "restore", action: "postpone", target, detail: { dueAt } });
+    await recordAudit(change, { at, actor: "restore", action: "postpone", target, detail: { dueAt } });
   }
   return rows.map(({ projectName }) => projectName);
 }

@@ -9,23 +9,23 @@ import { join } from "node:path";
 
 import type { PackedBackup } from "@holdfast/server";
 
-import { Database, sqliteDialect, type Reader } from "../../database/database.ts";
+import { Database, sqliteDialect, type DbReader } from "../../database/database.ts";
 import { migrations } from "../../database/migrations.ts";
 import { imagesInUse } from "../../database/pushed-images.ts";
 import { ImageStore } from "../../images/image-store.ts";
-import { isFinal } from "../../model/deployment-status.ts";
-import type { Blobs } from "../../model/interfaces/blobs.ts";
+import { isFinalStatus } from "../../model/deployment-status.ts";
+import type { BlobStore } from "../../model/interfaces/blobs.ts";
 import { parsePlan } from "../../model/plan.ts";
 import type { AppFolders } from "../../runtimes/local/app-folders.ts";
-import { entriesOf } from "../../runtimes/local/created-files.ts";
-import { ROWS } from "../rows/whereabouts.ts";
+import { listEntries } from "../../runtimes/local/created-files.ts";
+import { SQLITE_FILE } from "../rows/whereabouts.ts";
 import { snapshotFiles } from "./application-files.ts";
-import { FORMAT, packBackup, type Entry, type Manifest } from "./backup-file.ts";
-import { bytesOf, Snapshot } from "./snapshot.ts";
-import { farBlobs, type FarBlobs } from "./stored-blobs.ts";
+import { BACKUP_FORMAT, packBackup, type BackupEntry, type BackupManifest } from "./backup-file.ts";
+import { toByteString, FileSnapshot } from "./snapshot.ts";
+import { findRemoteBlobs, type RemoteBlobs } from "./stored-blobs.ts";
 
 /** The file name of the Holdfast engine's backup. */
-export const ENGINE = "engine.tar";
+export const ENGINE_BACKUP_FILE = "engine.tar";
 /**
  * The number of times that a starting version may interrupt its environment's snapshot. After that, the version must wait
  * for the snapshot to finish.
@@ -37,8 +37,8 @@ const GIT_LOCKS = /\.lock$|\/gc\.pid$/;
 /** The Slipway to back up, either running or stopped. */
 export interface BackupSource {
   readonly dataDirectory: string;
-  readonly blobs: Blobs;
-  /** Writes the files `ROWS` and `ENGINE` to `scratch`, as of the same instant. */
+  readonly blobs: BlobStore;
+  /** Writes the files `SQLITE_FILE` and `ENGINE_BACKUP_FILE` to `scratch`, as of the same instant. */
   readonly cut: (scratch: string) => Promise<void>;
   readonly whileInPlace: AppFolders["whileInPlace"];
   readonly signal?: AbortSignal;
@@ -65,14 +65,15 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
   stack.defer(() => rm(scratch, { recursive: true, force: true }));
   const time = new Date();
   await source.cut(scratch);
-  const rows = await readRows(join(scratch, ROWS));
+  const rows = await readRows(join(scratch, SQLITE_FILE));
 
   const parts = await snapshotOwn(source, scratch, rows);
-  for (const { id, liveId } of rows.environments) parts.push(await filesOf(source, scratch, id, liveId));
+  for (const { id, liveId } of rows.environments)
+    parts.push(await snapshotEnvironment(source, scratch, id, liveId));
   for (const { name } of rows.projects) parts.push(await snapshotRepository(dataDirectory, scratch, name));
 
-  const manifest: Manifest = {
-    format: FORMAT,
+  const manifest: BackupManifest = {
+    format: BACKUP_FORMAT,
     time: time.toISOString(),
     schema: Object.keys(migrations),
     dataDirectory,
@@ -80,7 +81,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
     projects: rows.projects.map(({ name, dueAt }) => (dueAt === null ? { name } : { name, dueAt })),
     lacks: parts.flatMap(({ lacks }) => lacks),
   };
-  async function* entries(): AsyncGenerator<Entry> {
+  async function* entries(): AsyncGenerator<BackupEntry> {
     for (const part of parts) yield* part.entries();
   }
   const kept = stack.move();
@@ -94,7 +95,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
 }
 
 /** Returns the environments that have a live version and whose project is not being purged. */
-export async function servedIn(reader: Reader): Promise<readonly string[]> {
+export async function liveEnvironments(reader: DbReader): Promise<readonly string[]> {
   const rows = await reader
     .selectFrom("environment")
     .innerJoin("project", "project.id", "environment.projectId")
@@ -124,7 +125,7 @@ async function readRows(path: string) {
         .selectFrom("deployment")
         .select(["id", "status", "sourceDigest", "plan"])
         .execute(),
-      served: await servedIn(read),
+      served: await liveEnvironments(read),
       images: await imagesInUse(read),
     };
   } finally {
@@ -136,36 +137,43 @@ async function snapshotOwn(
   { dataDirectory, blobs }: BackupSource,
   scratch: string,
   { deployments, images }: Rows,
-): Promise<(Snapshot | FarBlobs)[]> {
-  const snapshot = await Snapshot.begin(scratch);
-  const add = (path: string): Promise<void> => snapshot.add(bytesOf(join(dataDirectory, path)), path, stat);
-  for (const name of [ENGINE, ROWS]) await snapshot.add(bytesOf(join(scratch, name)), name);
+): Promise<(FileSnapshot | RemoteBlobs)[]> {
+  const snapshot = await FileSnapshot.begin(scratch);
+  const add = (path: string): Promise<void> =>
+    snapshot.add(toByteString(join(dataDirectory, path)), path, stat);
+  for (const name of [ENGINE_BACKUP_FILE, SQLITE_FILE])
+    await snapshot.add(toByteString(join(scratch, name)), name);
   for (const path of ["secrets.key", "certificates", "uploads"]) await add(path);
   const byId = new Map(deployments.map((deployment) => [deployment.id, deployment]));
   // Slipway first adds a holder for a tree, then stores the tree, and only then references it from a row. A tree that has a
   // holder but no referencing row might therefore not be stored yet.
   const stored = new Set(deployments.flatMap((row) => [row.sourceDigest, parsePlan(row.plan)?.artifact]));
   const holders = join(dataDirectory, "store", "holders");
-  const keys = [...(await new ImageStore(blobs).keysOf(images))];
+  const keys = [...(await new ImageStore(blobs).blobKeys(images))];
   const arriving: string[] = [];
-  for (const hex of await namesIn(holders)) {
+  for (const hex of await listNames(holders)) {
     // A failed deployment never runs again, but its source can be redeployed.
-    const users = (await namesIn(join(holders, hex))).filter((holder) => {
+    const users = (await listNames(join(holders, hex))).filter((holder) => {
       const row = byId.get(holder);
-      return row !== undefined && (!isFinal(row.status) || row.sourceDigest === `sha256:${hex}`);
+      return row !== undefined && (!isFinalStatus(row.status) || row.sourceDigest === `sha256:${hex}`);
     });
     if (users.length > 0) (stored.has(`sha256:${hex}`) ? keys : arriving).push(`trees/${hex}.tar`);
     for (const user of users) await add(`store/holders/${hex}/${user}`);
   }
   for (const key of [...keys, ...arriving]) await add(`store/${key}`);
-  return [snapshot, await farBlobs(dataDirectory, blobs, keys, arriving)];
+  return [snapshot, await findRemoteBlobs(dataDirectory, blobs, keys, arriving)];
 }
 
 /**
  * Snapshots an environment's files. If a version needs to start, aborts the snapshot and retries it afterward, because
  * requests might be waiting for that version. The snapshot is aborted at most `YIELDS_MAX` times.
  */
-async function filesOf(source: BackupSource, scratch: string, environment: string, live: string | null) {
+async function snapshotEnvironment(
+  source: BackupSource,
+  scratch: string,
+  environment: string,
+  live: string | null,
+) {
   const { dataDirectory, signal } = source;
   for (let yields = 0; ; yields++) {
     const own = await mkdtemp(join(scratch, "files-"));
@@ -194,19 +202,19 @@ async function snapshotRepository(
   dataDirectory: string,
   scratch: string,
   project: string,
-): Promise<Snapshot> {
+): Promise<FileSnapshot> {
   const path = `git/${project}.git`;
   const from = join(dataDirectory, path);
   for (let tries = 1; ; tries++) {
-    const snapshot = await Snapshot.begin(scratch, { leaveOut: (name) => GIT_LOCKS.test(name) });
+    const snapshot = await FileSnapshot.begin(scratch, { leaveOut: (name) => GIT_LOCKS.test(name) });
     // Give up and omit the repository. The only consequence is that the project's next push is larger.
     if (tries > REPOSITORY_TRIES_MAX) return snapshot;
     for (const name of ["HEAD", "config", "refs", "packed-refs", "objects"])
-      if (existsSync(join(from, name))) await snapshot.add(bytesOf(join(from, name)), `${path}/${name}`);
+      if (existsSync(join(from, name))) await snapshot.add(toByteString(join(from, name)), `${path}/${name}`);
     if (!snapshot.hasMissed) return snapshot;
   }
 }
 
-async function namesIn(folder: string): Promise<readonly string[]> {
-  return (await entriesOf(folder)).map(({ name }) => name);
+async function listNames(folder: string): Promise<readonly string[]> {
+  return (await listEntries(folder)).map(({ name }) => name);
 }

@@ -24,7 +24,7 @@ export async function whilePaused<Result>(
   } finally {
     shell.stdin.destroy();
     await ended;
-    if (shell.signalCode !== null) resume(pids);
+    if (shell.signalCode !== null) resumeProcesses(pids);
   }
 }
 
@@ -32,7 +32,7 @@ export async function whilePaused<Result>(
  * Resumes the processes directly. This is needed if the pausing shell was killed, because a supervisor that stayed suspended
  * could not even stop its program.
  */
-export function resume(pids: readonly number[]): void {
+export function resumeProcesses(pids: readonly number[]): void {
   for (const pid of pids) {
     try {
       process.kill(pid, "SIGCONT");

@@ -8,16 +8,16 @@ import { join } from "node:path";
 import { DirectoryLockedError, loadConfig, rehearse, type Rehearsal } from "@holdfast/server";
 
 import { migrations } from "../../database/migrations.ts";
-import { shownAddress } from "../../database/mysql/address.ts";
-import { RUNNING, UNDER_WAY } from "../../model/deployment-status.ts";
-import { reasonOf } from "../../model/error-reason.ts";
+import { formatMysqlAddress } from "../../database/mysql/address.ts";
+import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import { checkKeyFile } from "../../secrets/key-file.ts";
 import type { Config } from "../config.ts";
-import { requireRightKind } from "../rows/open-rows.ts";
-import { ROWS } from "../rows/whereabouts.ts";
+import { requireDatabaseKind } from "../rows/open-rows.ts";
+import { SQLITE_FILE } from "../rows/whereabouts.ts";
 import { BackupError } from "./backup-error.ts";
-import { refuseHalfRestored } from "./marks.ts";
-import { beginReading } from "./sqlite-copy.ts";
+import { rejectPartialRestore } from "./marks.ts";
+import { openReadSnapshot } from "./sqlite-copy.ts";
 
 export interface PlatformRehearsal extends Pick<Rehearsal, "lastRecordAt" | "invocations" | "problems"> {
   /** The deployments that are running or in flight. */
@@ -38,14 +38,15 @@ type Select = (text: string) => Promise<ReadonlyArray<Readonly<Record<string, un
 const DEPLOYMENTS =
   "SELECT p.name AS project, e.name AS environment, d.number, d.status FROM deployment d " +
   "JOIN environment e ON e.id = d.environment_id JOIN project p ON p.id = e.project_id " +
-  `WHERE d.status IN ('${[...RUNNING, ...UNDER_WAY].join("', '")}') ORDER BY 1, 2, 3`;
+  `WHERE d.status IN ('${[...RUNNING_STATUSES, ...IN_FLIGHT_STATUSES].join("', '")}') ORDER BY 1, 2, 3`;
 const DELETIONS =
   "SELECT project_name, due_at FROM deletion WHERE state IN ('scheduled', 'purging') ORDER BY due_at";
 
 export async function rehearsePlatform(config: Config): Promise<PlatformRehearsal> {
   const { dataDirectory, database, store, backups, registry } = config;
-  refuseHalfRestored(dataDirectory);
-  if (requireRightKind(config).kind === "nowhere") throw failed(`${dataDirectory} contains no Slipway data.`);
+  rejectPartialRestore(dataDirectory);
+  if (requireDatabaseKind(config).kind === "nowhere")
+    throw failed(`${dataDirectory} contains no Slipway data.`);
   const { lastRecordAt, invocations, problems } = await rehearseEngine(dataDirectory);
   checkKeyFile(join(dataDirectory, "secrets.key"), config.secretsKey);
   await using opened = new AsyncDisposableStack();
@@ -54,7 +55,7 @@ export async function rehearsePlatform(config: Config): Promise<PlatformRehearsa
   if (applied.some(({ name }) => !Object.hasOwn(migrations, String(name))))
     throw failed(`A newer version of Slipway wrote the data in ${dataDirectory}. Upgrade Slipway.`);
   const addresses = {
-    database: database && shownAddress(database),
+    database: database && formatMysqlAddress(database),
     store: store?.address,
     backupTo: backups?.to.address,
     registry,
@@ -87,21 +88,21 @@ async function rehearseEngine(directory: string): Promise<Rehearsal> {
     throw failed(
       error instanceof DirectoryLockedError
         ? `Slipway is running on ${directory}. Restore a backup into another directory, and rehearse that directory.`
-        : reasonOf(error),
+        : errorReason(error),
     );
   }
 }
 
 async function openReader(config: Config, opened: AsyncDisposableStack): Promise<Select> {
   if (config.database === undefined) {
-    const file = opened.use(beginReading(join(config.dataDirectory, ROWS)));
+    const file = opened.use(openReadSnapshot(join(config.dataDirectory, SQLITE_FILE)));
     return (text) => Promise.resolve(file.prepare(text).all());
   }
-  const { examineRows } = await import("../rows/examine-rows.ts");
-  const check = await examineRows(config, false);
+  const { checkDatabase } = await import("../rows/examine-rows.ts");
+  const check = await checkDatabase(config, false);
   if (!check.isFine) throw failed(check.text);
-  const { Session } = await import("../../database/mysql/session.ts");
-  const session = opened.adopt(new Session(config.database), (each) => each.end());
+  const { MysqlSession } = await import("../../database/mysql/session.ts");
+  const session = opened.adopt(new MysqlSession(config.database), (each) => each.end());
   await session.begin();
   await session.run("START TRANSACTION READ ONLY");
   return async (text) => (await session.run(text)).rows;

@@ -1,7 +1,7 @@
 /**
  * Restores a backup into an empty data directory.
  *
- * Crash argument: `UNFINISHED` reaches the disk before anything else, and is renamed once everything else is on disk.
+ * Crash argument: `RESTORING_MARKER` reaches the disk before anything else, and is renamed once everything else is on disk.
  * Slipway does not start on a directory that has this marker, and the next restore deletes what the previous one wrote.
  */
 
@@ -12,34 +12,26 @@ import { join, resolve } from "node:path";
 import { BackupVersionError, restoreBackup, StoreFormatError } from "@holdfast/server";
 
 import { migrations } from "../../database/migrations.ts";
-import { FINDER_FILE } from "../../storage/finder-file.ts";
+import { DS_STORE } from "../../storage/finder-file.ts";
 import { syncDirectory } from "../../storage/folder-blobs.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { PIECE_BYTES } from "../../storage/tar-writer.ts";
+import { CHUNK_BYTES } from "../../storage/tar-writer.ts";
 import { CONFIG_FILE } from "../config-file.ts";
 import { lockData } from "../data-lock.ts";
-import { ROWS } from "../rows/whereabouts.ts";
+import { SQLITE_FILE } from "../rows/whereabouts.ts";
 import { BackupError } from "./backup-error.ts";
-import { damaged, readBackup, tooNew, type Manifest } from "./backup-file.ts";
-import { ENGINE } from "./make-backup.ts";
-import { RESTORED, UNFINISHED } from "./marks.ts";
-import { Unpacker } from "./unpacker.ts";
+import { damagedBackupError, readBackup, backupTooNewError, type BackupManifest } from "./backup-file.ts";
+import { ENGINE_BACKUP_FILE } from "./make-backup.ts";
+import { RESTORED_MARKER, RESTORING_MARKER } from "./marks.ts";
+import { BackupUnpacker } from "./unpacker.ts";
 
 /** The top-level entries that a restore writes. */
-const PARTS = [ROWS, "engine", "secrets.key", "certificates", "uploads", "store", "git", "files"];
+const PARTS = [SQLITE_FILE, "engine", "secrets.key", "certificates", "uploads", "store", "git", "files"];
 /**
  * Entries that are ignored when checking whether the directory is empty. They come from the lock, the file system or the
  * operator's initial setup.
  */
-const NO_DATA = [
-  "lock.db",
-  "lock.db-journal",
-  "run.json",
-  ".gitignore",
-  "lost+found",
-  FINDER_FILE,
-  CONFIG_FILE,
-];
+const NO_DATA = ["lock.db", "lock.db-journal", "run.json", ".gitignore", "lost+found", DS_STORE, CONFIG_FILE];
 const PRIVATE_FOLDER = 0o700;
 
 /** A backup in a file or a bucket. A restore reads it twice: first to verify it, and then to unpack it. */
@@ -50,22 +42,22 @@ export interface BackupInput {
 }
 
 /** Reads the whole backup, and throws `BackupError` unless this Slipway can restore it. */
-export async function checkBackup(input: BackupInput): Promise<Manifest> {
+export async function checkBackup(input: BackupInput): Promise<BackupManifest> {
   await using stream = input.read();
   const manifest = await readBackup(stream, input.name);
-  if (!manifest.schema.every((name) => name in migrations)) throw tooNew(input.name);
+  if (!manifest.schema.every((name) => name in migrations)) throw backupTooNewError(input.name);
   return manifest;
 }
 
 /** Restores the backup. Throws `BackupError` or `DataLockedError`. A failed restore leaves no data in the directory. */
-export async function restoreInto(directory: string, input: BackupInput): Promise<Manifest> {
+export async function restoreDirectory(directory: string, input: BackupInput): Promise<BackupManifest> {
   requireEmpty(directory);
   const manifest = await checkBackup(input);
   const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
   try {
     requireEmpty(directory); // Slipway may have run on the directory during the check.
     await chmod(directory, PRIVATE_FOLDER);
-    const mark = join(directory, UNFINISHED);
+    const mark = join(directory, RESTORING_MARKER);
     await writeFile(mark, "");
     await syncDirectory(directory);
     try {
@@ -76,11 +68,11 @@ export async function restoreInto(directory: string, input: BackupInput): Promis
       removeParts(directory);
       rmSync(mark);
       throw error instanceof BackupVersionError || error instanceof StoreFormatError
-        ? tooNew(input.name)
+        ? backupTooNewError(input.name)
         : error;
     }
     await syncDirectory(directory);
-    await renameWithRetry(mark, join(directory, RESTORED));
+    await renameWithRetry(mark, join(directory, RESTORED_MARKER));
     await syncDirectory(directory);
     return manifest;
   } finally {
@@ -88,25 +80,25 @@ export async function restoreInto(directory: string, input: BackupInput): Promis
   }
 }
 
-async function unpack(input: BackupInput, directory: string, manifest: Manifest): Promise<void> {
+async function unpack(input: BackupInput, directory: string, manifest: BackupManifest): Promise<void> {
   await using stream = input.read();
-  await using unpacker = new Unpacker(resolve(directory), manifest.dataDirectory);
+  await using unpacker = new BackupUnpacker(resolve(directory), manifest.dataDirectory);
   await readBackup(stream, input.name, async (entry) => {
     const [part = ""] = entry.path.toString().split("/");
-    if (part === ENGINE)
+    if (part === ENGINE_BACKUP_FILE)
       await restoreBackup(entry.content as AsyncIterable<Uint8Array>, join(directory, "engine"));
     else if (PARTS.includes(part)) await unpacker.write(entry);
-    else throw damaged(input.name);
+    else throw damagedBackupError(input.name);
   });
   await unpacker.finish();
 }
 
 function requireEmpty(directory: string): void {
   const names = existsSync(directory) ? readdirSync(directory) : [];
-  const allowed = names.includes(UNFINISHED) ? [...NO_DATA, UNFINISHED, ...PARTS] : NO_DATA;
+  const allowed = names.includes(RESTORING_MARKER) ? [...NO_DATA, RESTORING_MARKER, ...PARTS] : NO_DATA;
   const found = names.filter((name) => !allowed.includes(name));
   if (found.length === 0) return;
-  const what = found.includes(ROWS)
+  const what = found.includes(SQLITE_FILE)
     ? "already contains Slipway data"
     : `is not empty (it contains ${found[0]})`;
   throw new BackupError(
@@ -122,7 +114,7 @@ function requireEmpty(directory: string): void {
 function requireSpace(directory: string, bytes: number): void {
   const { blocks, bavail, bsize } = statfsSync(directory);
   if (blocks === 0 || bavail * bsize >= bytes) return;
-  const [needed, free] = [bytes, bavail * bsize].map((each) => Math.ceil(each / PIECE_BYTES));
+  const [needed, free] = [bytes, bavail * bsize].map((each) => Math.ceil(each / CHUNK_BYTES));
   throw new BackupError(
     "restore_failed",
     `The backup needs ${needed} MB, but ${directory} has only ${free} MB free.`,

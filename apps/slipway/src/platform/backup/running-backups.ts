@@ -4,14 +4,14 @@ import { backup as copyRows } from "node:sqlite";
 
 import type { Holdfast } from "@holdfast/server";
 
-import { recordDeed } from "../../database/audit.ts";
+import { recordAudit } from "../../database/audit.ts";
 import { copyRowsToFile } from "../../database/copy-rows.ts";
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { LocalMachine } from "../local-machine.ts";
-import { findRows, ROWS } from "../rows/whereabouts.ts";
-import { ENGINE, makeBackup, servedIn, type Backup } from "./make-backup.ts";
-import { beginReading } from "./sqlite-copy.ts";
+import { locateDatabase, SQLITE_FILE } from "../rows/whereabouts.ts";
+import { ENGINE_BACKUP_FILE, makeBackup, liveEnvironments, type Backup } from "./make-backup.ts";
+import { openReadSnapshot } from "./sqlite-copy.ts";
 
 /**
  * A client that reads nothing for this long is treated as disconnected. Without this timeout, a stalled client would block
@@ -20,14 +20,14 @@ import { beginReading } from "./sqlite-copy.ts";
 const READER_MS_MAX = 10 * 60_000;
 const TRIES_MAX = 3;
 
-export interface SentBackup {
+export interface BackupStream {
   /** The approximate size of the backup. */
   readonly bytes: number;
   readonly contents: ReadableStream<Uint8Array>;
 }
 
 /** Creates backups of the Slipway in this process, one at a time. */
-export class RunningBackups {
+export class OnlineBackups {
   readonly #machine: LocalMachine;
   readonly #engine: Holdfast;
   readonly #onWarning: (message: string) => void;
@@ -40,7 +40,7 @@ export class RunningBackups {
   }
 
   /** Creates a backup. `signal` aborts when the client no longer wants it. */
-  async make(actor: string, signal: AbortSignal): Promise<SentBackup> {
+  async make(actor: string, signal: AbortSignal): Promise<BackupStream> {
     const backup = await this.open(actor, signal);
     return { bytes: backup.bytes, contents: this.#send(backup, signal) };
   }
@@ -52,14 +52,14 @@ export class RunningBackups {
     await using stack = new AsyncDisposableStack();
     stack.defer(() => void (this.#isMaking = false));
     const backup = stack.use(
-      await this.#setAside(signal).catch((error: unknown) => {
-        throw signal.aborted ? givenUp() : error;
+      await this.#takeSnapshots(signal).catch((error: unknown) => {
+        throw signal.aborted ? disconnectedError() : error;
       }),
     );
     const { database, clock } = this.#machine;
-    const deed = { at: clock.now(), actor, action: "backup", target: "all data" };
-    await database.change((change) => recordDeed(change, deed));
-    if (signal.aborted) throw givenUp();
+    const entry = { at: clock.now(), actor, action: "backup", target: "all data" };
+    await database.change((change) => recordAudit(change, entry));
+    if (signal.aborted) throw disconnectedError();
     stack.defer(async () => void (await backup.contents.return()));
     const held = stack.move();
     return { ...backup, [Symbol.asyncDispose]: () => held.disposeAsync() };
@@ -69,17 +69,17 @@ export class RunningBackups {
    * Takes the snapshots. Starts over if an environment's files may have been deleted between the row snapshot and the file
    * snapshot.
    */
-  async #setAside(signal: AbortSignal): Promise<Backup> {
+  async #takeSnapshots(signal: AbortSignal): Promise<Backup> {
     const { dataDirectory, database, folders, blobs } = this.#machine;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const backup = await makeBackup({
         dataDirectory,
         blobs,
         signal,
-        cut: (scratch) => this.#cut(scratch),
+        cut: (scratch) => this.#snapshotStores(scratch),
         whileInPlace: (files, work) => folders.whileInPlace(files, work),
       });
-      const served = new Set(await servedIn(database.read));
+      const served = new Set(await liveEnvironments(database.read));
       if (backup.served.every((environment) => served.has(environment))) return backup;
       await backup[Symbol.asyncDispose]();
     }
@@ -91,25 +91,25 @@ export class RunningBackups {
    * transaction only pins the two snapshots, and they are written to disk afterward. With MySQL, however, the rows are
    * copied inside the transaction.
    */
-  async #cut(scratch: string): Promise<void> {
+  async #snapshotStores(scratch: string): Promise<void> {
     const { dataDirectory, database } = this.#machine;
     const engine = this.#engine;
     await using stack = new AsyncDisposableStack();
     await engine.checkpoint(); // Checkpointing now shortens the transaction below.
     const { packed, rows } = await database.change(async (change) => {
       const copy = stack.use(await engine.backup());
-      if (findRows(dataDirectory).kind === "sqlite")
-        return { packed: copy, rows: stack.use(beginReading(join(dataDirectory, ROWS))) };
-      await copyRowsToFile(change, join(scratch, ROWS));
+      if (locateDatabase(dataDirectory).kind === "sqlite")
+        return { packed: copy, rows: stack.use(openReadSnapshot(join(dataDirectory, SQLITE_FILE))) };
+      await copyRowsToFile(change, join(scratch, SQLITE_FILE));
       return { packed: copy };
     });
-    if (rows !== undefined) await copyRows(rows, join(scratch, ROWS));
-    await writeFile(join(scratch, ENGINE), packed.contents);
+    if (rows !== undefined) await copyRows(rows, join(scratch, SQLITE_FILE));
+    await writeFile(join(scratch, ENGINE_BACKUP_FILE), packed.contents);
   }
 
   #send(backup: Backup, signal: AbortSignal): ReadableStream<Uint8Array> {
     const { contents } = backup;
-    const warn = (error: unknown): void => this.#onWarning(`A backup failed: ${reasonOf(error)}`);
+    const warn = (error: unknown): void => this.#onWarning(`A backup failed: ${errorReason(error)}`);
     let ended: Promise<void> | undefined;
     const end = (): Promise<void> => {
       clearTimeout(idle);
@@ -136,6 +136,6 @@ export class RunningBackups {
  * Returns the error for a backup whose client has disconnected. It is a `RefusedError`, so that it is not reported as an
  * internal error.
  */
-function givenUp(): RefusedError {
+function disconnectedError(): RefusedError {
   return new RefusedError("conflict", "The backup was cancelled.");
 }

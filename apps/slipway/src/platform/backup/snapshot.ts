@@ -2,7 +2,7 @@
  * Snapshots files for a backup, so that the originals can be moved or deleted while the backup is sent. Snapshots are hard
  * links, which cost neither time nor space. Only databases are copied.
  *
- * File names need not be UTF-8. In a string of type `Bytes`, each character represents one byte.
+ * File names need not be UTF-8. In a string of type `ByteString`, each character represents one byte.
  */
 
 import { constants, type Stats } from "node:fs";
@@ -20,12 +20,12 @@ import {
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { BESIDE_DATABASE, SQLITE } from "../../runtimes/local/created-files.ts";
+import { SQLITE_SUFFIXES, SQLITE_MAGIC } from "../../runtimes/local/created-files.ts";
 import { requireFreeSpace } from "../../storage/free-space.ts";
-import { BLOCK_BYTES, padded } from "../../storage/tar-header.ts";
-import { PIECE_BYTES } from "../../storage/tar-writer.ts";
-import type { Entry } from "./backup-file.ts";
-import { copyDatabase, type Writers } from "./sqlite-copy.ts";
+import { TAR_BLOCK_BYTES, paddedSize } from "../../storage/tar-header.ts";
+import { CHUNK_BYTES } from "../../storage/tar-writer.ts";
+import type { BackupEntry } from "./backup-file.ts";
+import { copyDatabase, type WriterProcesses } from "./sqlite-copy.ts";
 
 const PERMISSIONS = 0o7777;
 const PRIVATE_FOLDER = 0o700;
@@ -38,32 +38,32 @@ const READ_AGAIN_MS = 3;
 /** An empty file that is younger than this is probably being rewritten. */
 const FRESH_MS = 1_000;
 
-export type Bytes = string;
+export type ByteString = string;
 
-export function bytesOf(text: string): Bytes {
+export function toByteString(text: string): ByteString {
   return Buffer.from(text).toString("latin1");
 }
 
-function raw(bytes: Bytes): Buffer {
+function raw(bytes: ByteString): Buffer {
   return Buffer.from(bytes, "latin1");
 }
 
 interface Listed {
-  readonly path: Bytes;
+  readonly path: ByteString;
   readonly type: "0" | "2" | "5";
   readonly mode: number;
   readonly time: number;
   /** For a link, its target. For a file, its name in the snapshot. */
-  readonly target: Bytes;
+  readonly target: ByteString;
 }
 
 export interface SnapshotOptions {
   /** Set for application files, which may include databases. */
-  readonly writers?: Writers;
-  readonly leaveOut?: (path: Bytes) => boolean;
+  readonly writers?: WriterProcesses;
+  readonly leaveOut?: (path: ByteString) => boolean;
 }
 
-export class Snapshot {
+export class FileSnapshot {
   /** The size of the entries in a tar archive, assuming that they do not change. */
   bytes = 0;
   /** The paths that this process is not allowed to read. */
@@ -72,8 +72,8 @@ export class Snapshot {
   hasMissed = false;
   readonly #directory: string;
   readonly #options: SnapshotOptions;
-  readonly #databases = new Set<Bytes>();
-  readonly #folders = new Set<Bytes>();
+  readonly #databases = new Set<ByteString>();
+  readonly #folders = new Set<ByteString>();
   readonly #listed: Listed[] = [];
   #lists = 0;
   #files = 0;
@@ -84,24 +84,28 @@ export class Snapshot {
   }
 
   /** Starts a snapshot in a new subdirectory of `parent`. The caller deletes it. */
-  static async begin(parent: string, options: SnapshotOptions = {}): Promise<Snapshot> {
-    return new Snapshot(await mkdtemp(join(parent, "part-")), options);
+  static async begin(parent: string, options: SnapshotOptions = {}): Promise<FileSnapshot> {
+    return new FileSnapshot(await mkdtemp(join(parent, "part-")), options);
   }
 
   /** Recursively adds `from`, if it exists. Pass `stat` as `look` to follow a link at `from`. */
-  async add(from: Bytes, path: Bytes, look: (path: Buffer) => Promise<Stats> = lstat): Promise<void> {
+  async add(
+    from: ByteString,
+    path: ByteString,
+    look: (path: Buffer) => Promise<Stats> = lstat,
+  ): Promise<void> {
     this.#options.writers?.goOn();
-    const isJournal = BESIDE_DATABASE.some(
+    const isJournal = SQLITE_SUFFIXES.some(
       (ending) => path.endsWith(ending) && this.#databases.has(path.slice(0, -ending.length)),
     );
     if (isJournal || this.#options.leaveOut?.(path) === true) return;
     try {
-      const facts = await look(raw(from));
-      if (facts.isFile()) await this.#addFile(from, path, facts);
-      if (facts.isSymbolicLink()) await this.#list(path, "2", facts, await readlink(raw(from), "latin1"));
-      if (!facts.isDirectory()) return; // Sockets, pipes and devices have no content to back up.
+      const info = await look(raw(from));
+      if (info.isFile()) await this.#addFile(from, path, info);
+      if (info.isSymbolicLink()) await this.#list(path, "2", info, await readlink(raw(from), "latin1"));
+      if (!info.isDirectory()) return; // Sockets, pipes and devices have no content to back up.
       const names = await readdir(raw(from), "latin1");
-      await this.#list(path, "5", facts);
+      await this.#list(path, "5", info);
       // Sorted by name, a database precedes its journals.
       for (const name of names.toSorted()) await this.add(`${from}/${name}`, `${path}/${name}`);
     } catch (error) {
@@ -114,28 +118,28 @@ export class Snapshot {
     }
   }
 
-  async #addFile(from: Bytes, path: Bytes, facts: Stats): Promise<void> {
+  async #addFile(from: ByteString, path: ByteString, info: Stats): Promise<void> {
     const name = String(this.#files++);
     const kept = join(this.#directory, name);
     const { writers } = this.#options;
-    const start = writers === undefined ? undefined : await startOf(raw(from));
-    if (writers !== undefined && start?.toString("latin1").startsWith(SQLITE) === true) {
-      await requireFreeSpace(this.#directory, facts.size);
+    const start = writers === undefined ? undefined : await readPrefix(raw(from));
+    if (writers !== undefined && start?.toString("latin1").startsWith(SQLITE_MAGIC) === true) {
+      await requireFreeSpace(this.#directory, info.size);
       const endings = await copyDatabase(raw(from), start[WRITE_VERSION_AT] === 2, kept, writers);
       this.#databases.add(path);
-      for (const ending of endings) await this.#list(path + ending, "0", facts, name + ending);
+      for (const ending of endings) await this.#list(path + ending, "0", info, name + ending);
       return;
     }
     // Fall back to copying. Hard links do not work across disks or on every file system.
     await link(raw(from), kept).catch(async () => {
-      await requireFreeSpace(this.#directory, facts.size);
+      await requireFreeSpace(this.#directory, info.size);
       await copyFile(raw(from), kept, constants.COPYFILE_FICLONE);
     });
-    await this.#list(path, "0", facts, name);
+    await this.#list(path, "0", info, name);
   }
 
-  async #list(path: Bytes, type: Listed["type"], facts: Stats, target = ""): Promise<void> {
-    const time = Math.floor(facts.mtimeMs / 1_000);
+  async #list(path: ByteString, type: Listed["type"], info: Stats, target = ""): Promise<void> {
+    const time = Math.floor(info.mtimeMs / 1_000);
     for (let end = path.indexOf("/"); end !== -1; end = path.indexOf("/", end + 1)) {
       const folder = path.slice(0, end);
       if (this.#folders.has(folder)) continue;
@@ -143,8 +147,8 @@ export class Snapshot {
       this.#listed.push({ path: folder, type: "5", mode: PRIVATE_FOLDER, time, target: "" });
     }
     if (type === "5") this.#folders.add(path);
-    this.#listed.push({ path, type, mode: facts.mode & PERMISSIONS, time, target });
-    this.bytes += BLOCK_BYTES + (type === "0" ? padded(facts.size) : 0);
+    this.#listed.push({ path, type, mode: info.mode & PERMISSIONS, time, target });
+    this.bytes += TAR_BLOCK_BYTES + (type === "0" ? paddedSize(info.size) : 0);
     if (this.#listed.length >= LISTED_MAX) await this.#writeList();
   }
 
@@ -153,31 +157,31 @@ export class Snapshot {
   }
 
   /** Yields the entries. The caller must read each entry's content before requesting the next. */
-  async *entries(): AsyncGenerator<Entry> {
+  async *entries(): AsyncGenerator<BackupEntry> {
     await this.#writeList();
     for (let list = 0; list < this.#lists; list++) {
       const text = await readFile(join(this.#directory, `list-${list}`), "utf8");
-      for (const { path, target, ...facts } of JSON.parse(text) as readonly Listed[]) {
-        const entry = { ...facts, path: raw(path), target: "", size: 0, content: [] };
-        if (facts.type === "0") yield { ...entry, ...(await contentOf(join(this.#directory, target))) };
+      for (const { path, target, ...info } of JSON.parse(text) as readonly Listed[]) {
+        const entry = { ...info, path: raw(path), target: "", size: 0, content: [] };
+        if (info.type === "0") yield { ...entry, ...(await readContent(join(this.#directory, target))) };
         else yield { ...entry, target: raw(target) };
       }
     }
   }
 }
 
-async function startOf(path: Buffer): Promise<Buffer> {
+async function readPrefix(path: Buffer): Promise<Buffer> {
   // Open without blocking, because the file may have been replaced by a pipe.
   await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   return (await file.read(Buffer.alloc(WRITE_VERSION_AT + 1), 0, WRITE_VERSION_AT + 1, 0)).buffer;
 }
 
 /** Reads a file that a program may still be writing. Rereads a small file until it is stable. */
-async function contentOf(path: string): Promise<Pick<Entry, "size" | "content">> {
+async function readContent(path: string): Promise<Pick<BackupEntry, "size" | "content">> {
   await using file = await open(path, "r");
   for (let reads = 1; ; reads++) {
     const before = await file.stat();
-    if (before.size > PIECE_BYTES) return { size: before.size, content: piecesOf(path, before.size) };
+    if (before.size > CHUNK_BYTES) return { size: before.size, content: readChunks(path, before.size) };
     const { buffer, bytesRead } = await file.read(Buffer.alloc(before.size), 0, before.size, 0);
     const { size, mtimeMs } = await file.stat();
     const isEmptied = size === 0 && Math.abs(Date.now() - mtimeMs) < FRESH_MS;
@@ -188,13 +192,13 @@ async function contentOf(path: string): Promise<Pick<Entry, "size" | "content">>
 }
 
 /** Yields exactly `size` bytes, as declared in the tar header. Pads with zeros if the file has since been truncated. */
-async function* piecesOf(path: string, size: number): AsyncGenerator<Uint8Array> {
+async function* readChunks(path: string, size: number): AsyncGenerator<Uint8Array> {
   await using file = await open(path, "r");
   for (let position = 0; position < size;) {
-    const piece = Buffer.alloc(Math.min(PIECE_BYTES, size - position));
-    const { bytesRead } = await file.read(piece, 0, piece.length, position);
-    const length = bytesRead === 0 ? piece.length : bytesRead;
-    yield piece.subarray(0, length);
+    const chunk = Buffer.alloc(Math.min(CHUNK_BYTES, size - position));
+    const { bytesRead } = await file.read(chunk, 0, chunk.length, position);
+    const length = bytesRead === 0 ? chunk.length : bytesRead;
+    yield chunk.subarray(0, length);
     position += length;
   }
 }

@@ -5,7 +5,7 @@ import { copyFile, rm } from "node:fs/promises";
 import { backup, DatabaseSync } from "node:sqlite";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { properties } from "../../model/properties.ts";
+import { asRecord } from "../../model/properties.ts";
 import { BackupError } from "./backup-error.ts";
 import { whilePaused } from "./paused.ts";
 
@@ -23,7 +23,7 @@ const STEP_PAGES = 2_048;
 const SQLITE_BUSY = 5;
 const PRIMARY_CODE = 0xff;
 
-export interface Writers {
+export interface WriterProcesses {
   /** Returns the processes that may write to the database. */
   readonly pids: () => readonly number[];
   /** Throws if the copy must be aborted. */
@@ -41,9 +41,9 @@ export async function copyDatabase(
   file: Buffer,
   isWal: boolean,
   copy: string,
-  { pids, goOn }: Writers,
+  { pids, goOn }: WriterProcesses,
 ): Promise<readonly string[]> {
-  if (await copyAtRest(file, copy)) return [""];
+  if (await copyIdle(file, copy)) return [""];
   await rm(copy, { force: true });
   const paused = isWal ? [] : pids();
   for (let tries = 0; tries < TRIES_MAX; tries++) {
@@ -52,7 +52,7 @@ export async function copyDatabase(
       await whilePaused(paused, () => copyLocked(file.toString(), copy, goOn));
       return [""];
     } catch (error) {
-      const { errcode } = properties(error);
+      const { errcode } = asRecord(error);
       if (typeof errcode !== "number") throw error;
       if ((errcode & PRIMARY_CODE) !== SQLITE_BUSY) break;
     }
@@ -61,12 +61,12 @@ export async function copyDatabase(
   // SQLite cannot read the database, because its program holds the lock or has crashed. Copy the raw files, from which
   // SQLite recovers as after a crash.
   return whilePaused(pids(), async () => {
-    const before = stampOf(file);
-    const endings = ["", ...JOURNALS.filter((ending) => existsSync(beside(file, ending)))];
+    const before = changeStamp(file);
+    const endings = ["", ...JOURNALS.filter((ending) => existsSync(withSuffix(file, ending)))];
     for (const ending of endings)
-      await copyFile(beside(file, ending), copy + ending, constants.COPYFILE_FICLONE);
+      await copyFile(withSuffix(file, ending), copy + ending, constants.COPYFILE_FICLONE);
     // Writers on Windows, or in a container on macOS, cannot be paused. The copy is consistent only if they wrote nothing.
-    if (process.platform !== "linux" && stampOf(file) !== before)
+    if (process.platform !== "linux" && changeStamp(file) !== before)
       throw new BackupError(
         "backup_failed",
         `The database ${file.toString()} changed while it was being copied.\nRetry, use WAL mode, or stop the application first.`,
@@ -79,8 +79,8 @@ export async function copyDatabase(
  * Copies an idle database without locking it or creating files next to it. Returns true if the copy is valid, that is, if
  * the database was idle before and during the copy.
  */
-async function copyAtRest(file: Buffer, copy: string): Promise<boolean> {
-  const hasJournal = (): boolean => JOURNALS.some((ending) => existsSync(beside(file, ending)));
+async function copyIdle(file: Buffer, copy: string): Promise<boolean> {
+  const hasJournal = (): boolean => JOURNALS.some((ending) => existsSync(withSuffix(file, ending)));
   const { mtimeMs } = statSync(file);
   if (mtimeMs > Date.now() - AT_REST_MS || hasJournal()) return false;
   await copyFile(file, copy, constants.COPYFILE_FICLONE);
@@ -88,14 +88,14 @@ async function copyAtRest(file: Buffer, copy: string): Promise<boolean> {
 }
 
 async function copyLocked(path: string, copy: string, goOn: () => void): Promise<void> {
-  using database = beginReading(path);
+  using database = openReadSnapshot(path);
   const isWal = database.prepare("PRAGMA journal_mode").get()?.["journal_mode"] === "wal";
   if (isWal) await backup(database, copy, { rate: STEP_PAGES, progress: goOn });
   else await copyFile(path, copy, constants.COPYFILE_FICLONE);
 }
 
 /** Opens a connection that sees a snapshot of the database until it is closed. */
-export function beginReading(path: string): DatabaseSync {
+export function openReadSnapshot(path: string): DatabaseSync {
   const database = new DatabaseSync(path, { readOnly: true, timeout: 0 });
   try {
     database.exec("BEGIN; PRAGMA schema_version");
@@ -107,13 +107,13 @@ export function beginReading(path: string): DatabaseSync {
 }
 
 /** Returns a string that changes when the database or one of its journals does. */
-function stampOf(file: Buffer): string {
+function changeStamp(file: Buffer): string {
   return ["", ...JOURNALS]
-    .map((ending) => statSync(beside(file, ending), { throwIfNoEntry: false }))
+    .map((ending) => statSync(withSuffix(file, ending), { throwIfNoEntry: false }))
     .map((stats) => `${stats?.size} ${stats?.mtimeMs}`)
     .join();
 }
 
-function beside(file: Buffer, ending: string): Buffer {
+function withSuffix(file: Buffer, ending: string): Buffer {
   return Buffer.concat([file, Buffer.from(ending)]);
 }

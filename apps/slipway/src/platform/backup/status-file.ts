@@ -12,13 +12,13 @@ import { replaceFile } from "../../runtimes/local/version-folder.ts";
 /** The directory with the status and the installation's ID. Backups do not include it. */
 export const SCHEDULE_DIRECTORY = "backup-schedule";
 
-function pathIn(dataDirectory: string): string {
+function statusPath(dataDirectory: string): string {
   return join(dataDirectory, SCHEDULE_DIRECTORY, "status.json");
 }
 
 export function readBackupStatus(dataDirectory: string): BackupStatus | undefined {
   try {
-    return JSON.parse(readFileSync(pathIn(dataDirectory), "utf8")) as BackupStatus;
+    return JSON.parse(readFileSync(statusPath(dataDirectory), "utf8")) as BackupStatus;
   } catch {
     return undefined; // The next attempt rebuilds a missing or unreadable file.
   }
@@ -26,9 +26,9 @@ export function readBackupStatus(dataDirectory: string): BackupStatus | undefine
 
 export async function writeBackupStatus(dataDirectory: string, status: BackupStatus): Promise<void> {
   mkdirSync(join(dataDirectory, SCHEDULE_DIRECTORY), { recursive: true });
-  await replaceFile(pathIn(dataDirectory), JSON.stringify(status));
+  await replaceFile(statusPath(dataDirectory), JSON.stringify(status));
 }
 
 export function removeBackupStatus(dataDirectory: string): void {
-  rmSync(pathIn(dataDirectory), { force: true });
+  rmSync(statusPath(dataDirectory), { force: true });
 }

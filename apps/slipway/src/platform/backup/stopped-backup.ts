@@ -8,33 +8,33 @@ import { copyRowsToFile } from "../../database/copy-rows.ts";
 import type { Config } from "../config.ts";
 import { lockData } from "../data-lock.ts";
 import { openBlobs } from "../open-store.ts";
-import { openRows } from "../rows/open-rows.ts";
-import { findRows, ROWS } from "../rows/whereabouts.ts";
+import { openDatabase } from "../rows/open-rows.ts";
+import { locateDatabase, SQLITE_FILE } from "../rows/whereabouts.ts";
 import { BackupError } from "./backup-error.ts";
-import { ENGINE, makeBackup } from "./make-backup.ts";
-import { refuseHalfRestored } from "./marks.ts";
-import { beginReading } from "./sqlite-copy.ts";
+import { ENGINE_BACKUP_FILE, makeBackup } from "./make-backup.ts";
+import { rejectPartialRestore } from "./marks.ts";
+import { openReadSnapshot } from "./sqlite-copy.ts";
 
 /** Backs up a data directory while Slipway is not running. Slipway cannot start on it until the backup is disposed. */
 export async function backUpDirectory(config: Config): Promise<PackedBackup> {
   const { dataDirectory } = config;
-  refuseHalfRestored(dataDirectory);
-  if (findRows(dataDirectory).kind === "nowhere")
+  rejectPartialRestore(dataDirectory);
+  if (locateDatabase(dataDirectory).kind === "nowhere")
     throw new BackupError("backup_failed", `${dataDirectory} contains no Slipway data.`);
   await using stack = new AsyncDisposableStack();
   const lock = lockData(dataDirectory, { pid: process.pid, startedAt: new Date().toISOString() });
   stack.defer(() => lock.release());
   const { blobs } = await openBlobs(config);
   const cut = async (scratch: string): Promise<void> => {
-    if (findRows(dataDirectory).kind === "mysql") {
-      await using database = await openRows(config);
-      await copyRowsToFile(database.read, join(scratch, ROWS));
+    if (locateDatabase(dataDirectory).kind === "mysql") {
+      await using database = await openDatabase(config);
+      await copyRowsToFile(database.read, join(scratch, SQLITE_FILE));
     } else {
-      using rows = beginReading(join(dataDirectory, ROWS));
-      await copyRows(rows, join(scratch, ROWS));
+      using rows = openReadSnapshot(join(dataDirectory, SQLITE_FILE));
+      await copyRows(rows, join(scratch, SQLITE_FILE));
     }
     await using packed = await backUpEngine(join(dataDirectory, "engine"));
-    await writeFile(join(scratch, ENGINE), packed.contents);
+    await writeFile(join(scratch, ENGINE_BACKUP_FILE), packed.contents);
   };
   const { bytes, contents } = stack.use(
     await makeBackup({ dataDirectory, blobs, cut, whileInPlace: (_, work) => work(() => false) }),

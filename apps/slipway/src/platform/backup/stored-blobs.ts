@@ -1,16 +1,16 @@
 import { join } from "node:path";
 
-import type { Blobs } from "../../model/interfaces/blobs.ts";
+import type { BlobStore } from "../../model/interfaces/blobs.ts";
 import { hasUsedBucket } from "../../storage/bucket-names.ts";
 import { FolderBlobs } from "../../storage/folder-blobs.ts";
-import { BLOCK_BYTES, padded } from "../../storage/tar-header.ts";
-import type { Entry } from "./backup-file.ts";
+import { TAR_BLOCK_BYTES, paddedSize } from "../../storage/tar-header.ts";
+import type { BackupEntry } from "./backup-file.ts";
 
 /** The part of a backup that comes from a bucket. */
-export interface FarBlobs {
+export interface RemoteBlobs {
   readonly bytes: number;
   readonly lacks: readonly string[];
-  entries(): AsyncGenerator<Entry>;
+  entries(): AsyncGenerator<BackupEntry>;
 }
 
 /**
@@ -18,12 +18,12 @@ export interface FarBlobs {
  * backup. Each gets the path that it would have in the data directory, so a restore needs no bucket. Blobs in `arriving` are
  * handled the same way, but might not exist yet.
  */
-export async function farBlobs(
+export async function findRemoteBlobs(
   dataDirectory: string,
-  blobs: Blobs,
+  blobs: BlobStore,
   keys: readonly string[],
   arriving: readonly string[],
-): Promise<FarBlobs> {
+): Promise<RemoteBlobs> {
   const directory = join(dataDirectory, "store");
   const folder = new FolderBlobs(directory);
   const sizes = new Map<string, number>();
@@ -35,17 +35,17 @@ export async function farBlobs(
     else if (!arriving.includes(key) && hasUsedBucket(directory))
       lacks.push(`${key} in the bucket of an earlier --store`);
   }
-  async function* entries(): AsyncGenerator<Entry> {
-    const facts = { target: "", time: Math.floor(Date.now() / 1_000) };
+  async function* entries(): AsyncGenerator<BackupEntry> {
+    const info = { target: "", time: Math.floor(Date.now() / 1_000) };
     for (const [key, size] of sizes) {
       const path = `store/${key}`;
       for (let end = path.indexOf("/"); end !== -1; end = path.indexOf("/", end + 1))
-        yield { ...facts, type: "5", mode: 0o700, path: path.slice(0, end), size: 0, content: [] };
+        yield { ...info, type: "5", mode: 0o700, path: path.slice(0, end), size: 0, content: [] };
       const content = await blobs.get(key);
       if (content === undefined) throw new Error(`${key} was deleted during the backup. Try again.`);
-      yield { ...facts, type: "0", mode: 0o600, path, size, content };
+      yield { ...info, type: "0", mode: 0o600, path, size, content };
     }
   }
-  const bytes = [...sizes.values()].reduce((sum, size) => sum + BLOCK_BYTES + padded(size), 0);
+  const bytes = [...sizes.values()].reduce((sum, size) => sum + TAR_BLOCK_BYTES + paddedSize(size), 0);
   return { bytes, lacks, entries };
 }

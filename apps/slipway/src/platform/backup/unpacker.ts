@@ -4,8 +4,8 @@ import { sep } from "node:path";
 import { TarError } from "../../storage/tar-header.ts";
 import { isWindowsPath } from "../../storage/windows-files.ts";
 import { BackupError } from "./backup-error.ts";
-import type { Entry } from "./backup-file.ts";
-import { bytesOf, type Bytes } from "./snapshot.ts";
+import type { BackupEntry } from "./backup-file.ts";
+import { toByteString, type ByteString } from "./snapshot.ts";
 
 const PRIVATE_FILE = 0o600;
 const PRIVATE_FOLDER = 0o700;
@@ -14,20 +14,20 @@ const FILE_PERMISSIONS = 0o777;
 /** The number of files that are synced in one batch. */
 const UNSYNCED_MAX = 64;
 
-type Unpacked = Required<Entry<Buffer>>;
+type Unpacked = Required<BackupEntry<Buffer>>;
 
 /** Writes the entries of a backup into a directory, and never outside it. */
-export class Unpacker implements AsyncDisposable {
-  readonly #directory: Bytes;
-  readonly #earlier: Bytes;
+export class BackupUnpacker implements AsyncDisposable {
+  readonly #directory: ByteString;
+  readonly #earlier: ByteString;
   /** The directories that this unpacker created, which are therefore known not to be symbolic links. */
-  readonly #folders = new Map<Bytes, Pick<Unpacked, "mode" | "time">>();
+  readonly #folders = new Map<ByteString, Pick<Unpacked, "mode" | "time">>();
   readonly #unsynced: FileHandle[] = [];
 
   /** Links that point into the `earlier` directory are rewritten to point into `directory`. */
   constructor(directory: string, earlier: string) {
-    this.#directory = bytesOf(directory);
-    this.#earlier = bytesOf(earlier);
+    this.#directory = toByteString(directory);
+    this.#earlier = toByteString(earlier);
   }
 
   async write({ type, mode, time, content, ...names }: Unpacked): Promise<void> {
@@ -41,27 +41,28 @@ export class Unpacker implements AsyncDisposable {
         "restore_refused",
         `The backup contains "${names.path.toString()}", which is not a valid file name on Windows.\nRestore it on Linux or macOS.`,
       );
-    const place = this.#place(path);
+    const place = this.#resolvePath(path);
     if (type === "5") {
       if (!this.#folders.has(path)) await mkdir(place, PRIVATE_FOLDER);
       this.#folders.set(path, { mode, time });
     } else if (type === "2") {
       const target = names.target.toString("latin1");
       const isOwn = target.startsWith(this.#earlier + sep);
-      await symlink(isOwn ? this.#place(target.slice(this.#earlier.length + 1)) : names.target, place).catch(
-        (error: NodeJS.ErrnoException) => {
-          if (process.platform !== "win32" || error.code !== "EPERM") throw error;
-          throw new BackupError(
-            "restore_refused",
-            `The backup contains the symbolic link "${names.path.toString()}".\nEnable Developer Mode in Windows, and restore it again.`,
-          );
-        },
-      );
+      await symlink(
+        isOwn ? this.#resolvePath(target.slice(this.#earlier.length + 1)) : names.target,
+        place,
+      ).catch((error: NodeJS.ErrnoException) => {
+        if (process.platform !== "win32" || error.code !== "EPERM") throw error;
+        throw new BackupError(
+          "restore_refused",
+          `The backup contains the symbolic link "${names.path.toString()}".\nEnable Developer Mode in Windows, and restore it again.`,
+        );
+      });
       await lutimes(place, time, time);
     } else {
       const file = await open(place, "wx", PRIVATE_FILE);
       this.#unsynced.push(file);
-      for await (const piece of content) await file.writeFile(piece);
+      for await (const chunk of content) await file.writeFile(chunk);
       await file.chmod(mode & FILE_PERMISSIONS);
       await file.utimes(time, time);
       if (this.#unsynced.length === UNSYNCED_MAX) await this.#sync();
@@ -71,9 +72,9 @@ export class Unpacker implements AsyncDisposable {
   /** Syncs everything to disk. Sets directory modes last, innermost first, because some directories are read-only. */
   async finish(): Promise<void> {
     for (const [path, { mode, time }] of [...this.#folders].toReversed()) {
-      if (process.platform !== "win32") this.#unsynced.push(await open(this.#place(path), "r"));
-      await lutimes(this.#place(path), time, time);
-      await chmod(this.#place(path), mode);
+      if (process.platform !== "win32") this.#unsynced.push(await open(this.#resolvePath(path), "r"));
+      await lutimes(this.#resolvePath(path), time, time);
+      await chmod(this.#resolvePath(path), mode);
       if (this.#unsynced.length >= UNSYNCED_MAX) await this.#sync();
     }
     await this.#sync();
@@ -84,7 +85,7 @@ export class Unpacker implements AsyncDisposable {
     await this[Symbol.asyncDispose]();
   }
 
-  #place(path: Bytes): Buffer {
+  #resolvePath(path: ByteString): Buffer {
     return Buffer.from(`${this.#directory}/${path}`, "latin1");
   }
 

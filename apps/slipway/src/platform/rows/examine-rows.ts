@@ -1,35 +1,35 @@
-import { shownAddress } from "../../database/mysql/address.ts";
-import { readStanding } from "../../database/mysql/ownership.ts";
-import { Session } from "../../database/mysql/session.ts";
-import { troubleOf } from "../../database/mysql/troubles.ts";
-import { reasonOf } from "../../model/error-reason.ts";
-import type { RowsConfig } from "../config.ts";
-import { requireRightKind } from "./open-rows.ts";
-import { newcomerOf, ownerOf, requireSameMoment } from "./whereabouts.ts";
+import { formatMysqlAddress } from "../../database/mysql/address.ts";
+import { readOwnerRow } from "../../database/mysql/ownership.ts";
+import { MysqlSession } from "../../database/mysql/session.ts";
+import { toDatabaseError } from "../../database/mysql/troubles.ts";
+import { errorReason } from "../../model/error-reason.ts";
+import type { DatabaseConfig } from "../config.ts";
+import { requireDatabaseKind } from "./open-rows.ts";
+import { previewClaim, ownerIdentity, requireInSync } from "./whereabouts.ts";
 
 /** Checks whether Slipway would be able to open its MySQL database at startup. Changes nothing and takes no lock. */
-export async function examineRows(
-  config: RowsConfig,
+export async function checkDatabase(
+  config: DatabaseConfig,
   isRunning: boolean,
 ): Promise<{ readonly isFine: boolean; readonly text: string }> {
   const { dataDirectory, database: address } = config;
-  let session: Session | undefined;
+  let session: MysqlSession | undefined;
   try {
-    const isNew = requireRightKind(config).kind === "nowhere";
+    const isNew = requireDatabaseKind(config).kind === "nowhere";
     if (address === undefined) return { isFine: true, text: "is a file in the data directory" };
-    session = new Session(address);
+    session = new MysqlSession(address);
     await session.begin();
-    const owner = isNew ? newcomerOf(dataDirectory) : ownerOf(dataDirectory);
-    const standing = await readStanding(session, owner);
-    if (standing !== undefined && !isRunning) requireSameMoment(dataDirectory, standing.changes);
+    const owner = isNew ? previewClaim(dataDirectory) : ownerIdentity(dataDirectory);
+    const ownerRow = await readOwnerRow(session, owner);
+    if (ownerRow !== undefined && !isRunning) requireInSync(dataDirectory, ownerRow.changes);
     const state = isNew ? "is unused" : "contains Slipway's data";
     return {
       isFine: true,
-      text: `${shownAddress(address)} ${state}: ${session.version}, TLS ${address.tls}`,
+      text: `${formatMysqlAddress(address)} ${state}: ${session.version}, TLS ${address.tls}`,
     };
   } catch (error) {
-    const text = (troubleOf(error)?.message ?? reasonOf(error)).replaceAll("\n", " ");
-    return { isFine: false, text: session && address ? `${shownAddress(address)}: ${text}` : text };
+    const text = (toDatabaseError(error)?.message ?? errorReason(error)).replaceAll("\n", " ");
+    return { isFine: false, text: session && address ? `${formatMysqlAddress(address)}: ${text}` : text };
   } finally {
     await session?.end();
   }

@@ -11,72 +11,74 @@ import { join } from "node:path";
 import { sql } from "kysely";
 
 import { copyRows, copyRowsToFile, findDifference } from "../../database/copy-rows.ts";
-import { DatabaseError, refused } from "../../database/database-error.ts";
+import { DatabaseError, rejectionError } from "../../database/database-error.ts";
 import { Database, sqliteDialect } from "../../database/database.ts";
-import { shownAddress, type MysqlAddress } from "../../database/mysql/address.ts";
+import { formatMysqlAddress, type MysqlAddress } from "../../database/mysql/address.ts";
 import { NO_OWNER, OWNER_TABLE } from "../../database/mysql/ownership.ts";
-import { refuseHalfRestored } from "../backup/marks.ts";
-import type { RowsConfig } from "../config.ts";
+import { rejectPartialRestore } from "../backup/marks.ts";
+import type { DatabaseConfig } from "../config.ts";
 import { lockData } from "../data-lock.ts";
-import { openMysql, openRows } from "./open-rows.ts";
-import { claimantOf, findRows, noteMysql, noteSqlite, ROWS } from "./whereabouts.ts";
+import { openMysql, openDatabase } from "./open-rows.ts";
+import { prepareClaim, locateDatabase, switchToMysql, switchToSqlite, SQLITE_FILE } from "./whereabouts.ts";
 
 /**
  * Returns the number of rows moved, or undefined if they are already at the target. Throws `DatabaseError` or
  * `DataLockedError`.
  */
-export async function moveRows(config: RowsConfig, to: "mysql" | "sqlite"): Promise<number | undefined> {
+export async function moveRows(config: DatabaseConfig, to: "mysql" | "sqlite"): Promise<number | undefined> {
   const { dataDirectory: directory, database: address } = config;
-  refuseHalfRestored(directory);
-  if (findRows(directory).kind === "nowhere") {
+  rejectPartialRestore(directory);
+  if (locateDatabase(directory).kind === "nowhere") {
     const help =
       "A new data directory has nothing to move. It uses the database that is configured at its first start.";
-    throw refused(`${directory} has no database.`, help);
+    throw rejectionError(`${directory} has no database.`, help);
   }
   const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
   try {
-    const { kind } = findRows(directory);
+    const { kind } = locateDatabase(directory);
     if (to === "sqlite" && kind === "sqlite") return undefined;
     if (address === undefined)
-      throw refused('Specify the database with --database, SLIPWAY_DATABASE, or "database" in config.json.');
-    if (to === "sqlite") return await moveBack(config);
-    const count = kind === "sqlite" ? await moveOut(directory, address) : undefined;
+      throw rejectionError(
+        'Specify the database with --database, SLIPWAY_DATABASE, or "database" in config.json.',
+      );
+    if (to === "sqlite") return await moveToSqlite(config);
+    const count = kind === "sqlite" ? await moveToMysql(directory, address) : undefined;
     // Open the database as startup would. This verifies that it is the right one, and records its transaction count in the
     // directory.
-    await (await openRows(config)).close();
+    await (await openDatabase(config)).close();
     return count;
   } catch (error) {
     if (error instanceof DatabaseError || !(error instanceof Error && "code" in error)) throw error;
-    throw refused(`The rows were not moved: ${error.message}`);
+    throw rejectionError(`The rows were not moved: ${error.message}`);
   } finally {
     lock.release();
   }
 }
 
-async function moveOut(directory: string, address: MysqlAddress): Promise<number> {
-  await using target = await openMysql({ address, owner: claimantOf(directory) });
-  const path = join(directory, ROWS);
+async function moveToMysql(directory: string, address: MysqlAddress): Promise<number> {
+  await using target = await openMysql({ address, owner: prepareClaim(directory) });
+  const path = join(directory, SQLITE_FILE);
   await using source = await Database.open(sqliteDialect(path));
   const count = await copyRows(source.read, target.read);
   await requireEqual(source, target);
   await source.close();
-  noteMysql(directory, shownAddress(address));
+  switchToMysql(directory, formatMysqlAddress(address));
   removeCompanions(path);
   return count;
 }
 
-async function moveBack(config: RowsConfig): Promise<number> {
+async function moveToSqlite(config: DatabaseConfig): Promise<number> {
   const { dataDirectory: directory } = config;
-  await using source = await openRows(config);
-  const path = join(directory, `${ROWS}.back`);
+  await using source = await openDatabase(config);
+  const path = join(directory, `${SQLITE_FILE}.back`);
   rmSync(path, { force: true });
-  for (const each of [path, join(directory, ROWS)]) removeCompanions(each);
+  for (const each of [path, join(directory, SQLITE_FILE)]) removeCompanions(each);
   const count = await copyRowsToFile(source.read, path);
   {
     await using target = await Database.open(sqliteDialect(path));
     await requireEqual(source, target);
   }
-  noteSqlite(directory, path);
+  switchToSqlite(directory, path);
   // Release the MySQL database. Ignore errors, because the rows have already been moved back. After an error, the database
   // must be emptied manually before it can be used again.
   await sql`update ${sql.table(OWNER_TABLE)} set id = ${NO_OWNER}`
@@ -88,7 +90,7 @@ async function moveBack(config: RowsConfig): Promise<number> {
 async function requireEqual(source: Database, target: Database): Promise<void> {
   const table = await findDifference(source.read, target.read);
   if (table !== undefined)
-    throw refused(`The rows were not moved: the copy of table ${table} differs from the original.`);
+    throw rejectionError(`The rows were not moved: the copy of table ${table} differs from the original.`);
 }
 
 /**

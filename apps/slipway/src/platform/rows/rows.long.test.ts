@@ -7,8 +7,8 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
 import { sqliteDialect } from "../../database/database.ts";
-import { FaultyLine } from "../../database/mysql/testing/faulty-line.ts";
-import { controlOf, fetchPage, startLive, TestData } from "../../testing/slipway-process.ts";
+import { FaultProxy } from "../../database/mysql/testing/faulty-line.ts";
+import { apiUrl, fetchPage, startLive, TestData } from "../../testing/slipway-process.ts";
 
 const PASSWORD = "hush@:/?#";
 
@@ -33,10 +33,10 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
       ...(gate && { build: `echo gated; until [ -e ${gate} ]; do sleep .1; done` }),
     };
     writeFileSync(join(app, "package.json"), JSON.stringify({ name: "shop", scripts }));
-    const answer = `(_, answer) => answer.end("${version}")`;
+    const response = `(_, answer) => answer.end("${version}")`;
     writeFileSync(
       join(app, "server.js"),
-      `require("http").createServer(${answer}).listen(process.env.PORT, process.env.HOST);`,
+      `require("http").createServer(${response}).listen(process.env.PORT, process.env.HOST);`,
     );
   };
   const page = async (port) => (await fetchPage(port, "shop.localhost")).body;
@@ -100,7 +100,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
 
   it("creates a single deployment for a request whose commit is interrupted by an outage", async () => {
     await using data = new TestData();
-    using line = await FaultyLine.open(server.port);
+    using line = await FaultProxy.open(server.port);
     const url = (await server.createDatabase()).replace(`:${server.port}/`, `:${line.port}/`);
     const slipway = data.start("serve", "--database", url);
     await slipway.says(/traffic on port/);
@@ -115,12 +115,12 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     const deploy = data.start("deploy", app);
     await deploy.says(/The database is unavailable: .* The deployment is waiting for the database/);
     for (const path of ["/v2/", "/git/shop/info/refs?service=git-receive-pack"]) {
-      const response = await fetch(`${controlOf(data)}${path}`);
+      const response = await fetch(`${apiUrl(data)}${path}`);
       assert.match(`${response.status} ${await response.text()}`, /^503 .*The database is unavailable/);
     }
     line.faultAt = () => undefined;
     assert.equal(await deploy.exited, 0, deploy.output);
-    const { deployments } = await (await fetch(`${controlOf(data)}/v1/deployments`)).json();
+    const { deployments } = await (await fetch(`${apiUrl(data)}/v1/deployments`)).json();
     assert.equal(deployments.length, 1);
   });
 
@@ -132,7 +132,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     await run(data, 0, app, "--once");
     assert.match(await run(data, 1, "serve", ...database), /move-rows mysql/);
 
-    using line = await FaultyLine.open(server.port);
+    using line = await FaultProxy.open(server.port);
     line.faultAt = (text) => (text.startsWith("insert into `step`") ? "behind" : undefined);
     const faulty = ["--database", url.replace(`:${server.port}/`, `:${line.port}/`)];
     assert.match(await run(data, 1, "move-rows", "mysql", ...faulty), /connection was lost/);

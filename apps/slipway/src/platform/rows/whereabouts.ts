@@ -12,10 +12,10 @@ import { readFileSync, renameSync, rmSync, statSync, writeFileSync, writeSync } 
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 
-import { refused } from "../../database/database-error.ts";
-import type { Owner } from "../../database/mysql/ownership.ts";
+import { rejectionError } from "../../database/database-error.ts";
+import type { DatabaseOwner } from "../../database/mysql/ownership.ts";
 
-export const ROWS = "slipway.db";
+export const SQLITE_FILE = "slipway.db";
 /** The file with the owner ID. The database stores the same ID. */
 const ID = "database-id";
 /** The file that stores the database's transaction count. The stored count can be one less than the database's. */
@@ -25,13 +25,13 @@ const NOTE = "The rows of this data directory are in ";
 const NOTE_BYTES_MAX = 2_048;
 const COUNT_DIGITS = 16;
 
-export type Whereabouts =
+export type DatabaseLocation =
   | { readonly kind: "nowhere" | "sqlite" }
   /** `address` is where the rows were last accessed, without the password. */
   | { readonly kind: "mysql"; readonly address: string };
 
-export function findRows(directory: string): Whereabouts {
-  const path = join(directory, ROWS);
+export function locateDatabase(directory: string): DatabaseLocation {
+  const path = join(directory, SQLITE_FILE);
   const size = statSync(path, { throwIfNoEntry: false })?.size;
   // Do not open a SQLite file here. Closing it would release this process's locks on it.
   if (size !== undefined && size > NOTE_BYTES_MAX) return { kind: "sqlite" };
@@ -46,10 +46,10 @@ export function findRows(directory: string): Whereabouts {
 }
 
 /** Returns the directory's identity as the owner of the database that holds its rows. */
-export function ownerOf(directory: string): Owner {
+export function ownerIdentity(directory: string): DatabaseOwner {
   const path = join(directory, ID);
   if (!existsSync(path)) {
-    throw refused(
+    throw rejectionError(
       `${path} is missing. This file identifies the database that belongs to this data directory.`,
       "If the configured database is correct, write the result of this query to the file: SELECT id FROM slipway_owner",
     );
@@ -57,10 +57,10 @@ export function ownerOf(directory: string): Owner {
   return { id: readFileSync(path, "utf8").trim(), place: `${hostname()}:${directory}`, mayClaim: false };
 }
 
-/** Like `claimantOf`, but changes no files. */
-export function newcomerOf(directory: string): Owner {
+/** Like `prepareClaim`, but changes no files. */
+export function previewClaim(directory: string): DatabaseOwner {
   const { id, place } = existsSync(join(directory, ID))
-    ? ownerOf(directory)
+    ? ownerIdentity(directory)
     : { id: randomUUID(), place: "" };
   return { id, place, mayClaim: true };
 }
@@ -69,21 +69,21 @@ export function newcomerOf(directory: string): Owner {
  * Returns the directory's identity for claiming an empty database. The ID is persisted, so that the claim can resume after a
  * crash.
  */
-export function claimantOf(directory: string): Owner {
-  if (!existsSync(join(directory, ID))) writeWhole(join(directory, ID), `${randomUUID()}\n`);
+export function prepareClaim(directory: string): DatabaseOwner {
+  if (!existsSync(join(directory, ID))) writeAtomically(join(directory, ID), `${randomUUID()}\n`);
   rmSync(join(directory, CHANGES), { force: true });
-  return { ...ownerOf(directory), mayClaim: true };
+  return { ...ownerIdentity(directory), mayClaim: true };
 }
 
 /** Makes the rows in MySQL authoritative. Any SQLite file must have been closed. */
-export function noteMysql(directory: string, address: string): void {
+export function switchToMysql(directory: string, address: string): void {
   const text = `${NOTE}${address}\nDo not delete this file. To move the rows back into it, run: slipway move-rows sqlite\n`;
-  writeWhole(join(directory, ROWS), text);
+  writeAtomically(join(directory, SQLITE_FILE), text);
 }
 
 /** Makes the rows in `file` authoritative. The file must have been synced to disk. */
-export function noteSqlite(directory: string, file: string): void {
-  renameSync(file, join(directory, ROWS));
+export function switchToSqlite(directory: string, file: string): void {
+  renameSync(file, join(directory, SQLITE_FILE));
   syncDirectory(directory);
   for (const name of [CHANGES, ID]) rmSync(join(directory, name), { force: true });
 }
@@ -92,11 +92,11 @@ export function noteSqlite(directory: string, file: string): void {
  * Throws unless the database and the data directory are from the same point in time. The engine's journals and the files on
  * disk depend on the database's transactions.
  */
-export function requireSameMoment(directory: string, changes: number): void {
+export function requireInSync(directory: string, changes: number): void {
   const path = join(directory, CHANGES);
   const known = existsSync(path) ? Number.parseInt(readFileSync(path, "utf8"), 10) : Number.NaN;
   if (Number.isNaN(known) || changes === known || changes === known + 1) return;
-  throw refused(
+  throw rejectionError(
     changes < known
       ? `The database is older than the data directory: it has ${changes} of ${known} changes. It may be a restored dump or a lagging replica.`
       : `The data directory is older than the database: it has recorded ${known} of ${changes} changes. It may be a copy.`,
@@ -105,7 +105,7 @@ export function requireSameMoment(directory: string, changes: number): void {
   );
 }
 
-export function noteChanges(directory: string, changes: number): void {
+export function saveChangeCount(directory: string, changes: number): void {
   const file = openSync(join(directory, CHANGES), constants.O_WRONLY | constants.O_CREAT, 0o600);
   try {
     // Always overwrite the same bytes within one sector, so that a crash leaves either the old or the new count.
@@ -116,7 +116,7 @@ export function noteChanges(directory: string, changes: number): void {
   }
 }
 
-function writeWhole(path: string, text: string): void {
+function writeAtomically(path: string, text: string): void {
   writeFileSync(`${path}.new`, text, { mode: 0o600, flush: true });
   renameSync(`${path}.new`, path);
   syncDirectory(dirname(path));

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { controlOf, fetchPage, TestData } from "../../testing/slipway-process.ts";
+import { apiUrl, fetchPage, TestData } from "../../testing/slipway-process.ts";
 import { SlipwayClient } from "../../web/api/client.ts";
 import { unpackGolden } from "./testing/golden.ts";
 
@@ -14,7 +14,7 @@ test("canaries that were in flight at commit 70532345 finish after the upgrade",
   await unpackGolden(data.directory, "canary-golden");
   const [, shop, , replaced, blog] = data.deployments();
   const [, port] = await data.start("serve").says(/traffic on port (\d+)/);
-  const client = () => new SlipwayClient({ url: controlOf(data) });
+  const client = () => new SlipwayClient({ url: apiUrl(data) });
   const read = async (id: string) => client().deployment(id);
   const serves = async (project: string) => (await fetchPage(Number(port), `${project}.localhost`)).body;
   await until(() => read(shop).then(Boolean, () => false), "the API", PATIENCE);

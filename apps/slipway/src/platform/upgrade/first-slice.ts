@@ -47,7 +47,7 @@ export interface OldInstance {
   readonly start: string;
 }
 
-export interface FirstSlice {
+export interface LegacyState {
   /** The deployments, oldest first. */
   readonly deployments: readonly OldDeployment[];
   /** Number of the latest deployment, by application. */
@@ -64,8 +64,8 @@ const read = <Value>(name: string, otherwise: Value) =>
   shared({}, async (ctx: SharedContext): Promise<Value> => (await ctx.state.get<Value>(name)) ?? otherwise);
 
 const catalogue = object("catalogue", {
-  deployments: read<FirstSlice["deployments"]>("deployments", []),
-  counters: read<FirstSlice["counters"]>("counters", {}),
+  deployments: read<LegacyState["deployments"]>("deployments", []),
+  counters: read<LegacyState["counters"]>("counters", {}),
 });
 const domain = object("domain", { read: read("domain", NOTHING) });
 const region = object("region", {
@@ -77,7 +77,7 @@ const region = object("region", {
  * those invocations does not change the state. The first call converts the engine's directory to a format that the old
  * Slipway version cannot open.
  */
-export async function takeOver(directory: string): Promise<FirstSlice> {
+export async function takeLegacyState(directory: string): Promise<LegacyState> {
   const engine = await Holdfast.open({
     dir: directory,
     services: [catalogue, domain, region],

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 
 /** A line of `ledger.jsonl`, in which Slipway recorded a deployment's steps at commit 8fc2ad8. */
-export interface LedgerLine {
+export interface OldStepLine {
   /** Milliseconds since the Unix epoch. */
   readonly at: number;
   readonly step: string;
@@ -25,7 +25,7 @@ export interface OldStep {
 }
 
 /** Returns the steps in the order in which they started. */
-export function readSteps(path: string): readonly OldStep[] {
+export function readOldSteps(path: string): readonly OldStep[] {
   const steps: OldStep[] = [];
   for (const { at, step: name, key, event, note = null, result } of readLines(path)) {
     if (event === "begin") {
@@ -35,13 +35,13 @@ export function readSteps(path: string): readonly OldStep[] {
     }
     if (event !== "done" && event !== "failed") continue;
     const index = steps.findLastIndex((step) => step.key === key && step.name === name);
-    const begun = steps[index];
-    if (begun !== undefined) steps[index] = { ...begun, status: event, endedAt: at, note, result };
+    const started = steps[index];
+    if (started !== undefined) steps[index] = { ...started, status: event, endedAt: at, note, result };
   }
   return steps;
 }
 
-function readLines(path: string): readonly LedgerLine[] {
+function readLines(path: string): readonly OldStepLine[] {
   let text = "";
   try {
     text = readFileSync(path, "utf8");
@@ -51,7 +51,7 @@ function readLines(path: string): readonly LedgerLine[] {
   return text.split("\n").flatMap((line) => {
     if (!line.startsWith("{")) return [];
     try {
-      return [JSON.parse(line) as LedgerLine];
+      return [JSON.parse(line) as OldStepLine];
     } catch {
       return []; // A power failure may have left a partial line.
     }

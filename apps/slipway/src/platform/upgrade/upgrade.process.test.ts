@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { askOldRoute, fetchPage, TestData } from "../../testing/slipway-process.ts";
+import { callLegacyRoute, fetchPage, TestData } from "../../testing/slipway-process.ts";
 import { unpackGolden } from "./testing/golden.ts";
 
 test("serves the applications of an earlier Slipway version and finishes its in-flight deployments", async () => {
@@ -28,6 +28,6 @@ test("serves the applications of an earlier Slipway version and finishes its in-
   // The application had written this to its working directory.
   assert.match((await fetchPage(port, "shop.localhost")).body, /written%20by%20a%20visitor/);
 
-  await askOldRoute(data, "/rollback", { app: "shop" });
+  await callLegacyRoute(data, "/rollback", { app: "shop" });
   assert.equal(await versionOf("shop"), "shop one");
 });

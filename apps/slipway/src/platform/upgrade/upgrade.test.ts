@@ -8,8 +8,8 @@ import { temporaryDirectory } from "@holdfast/testkit";
 
 import { Database, sqliteDialect } from "../../database/database.ts";
 import { parsePlan } from "../../model/plan.ts";
-import { deleteOld } from "../../operations/retention.ts";
-import { DirectoryStore } from "../../storage/directory-store.ts";
+import { pruneDeployments } from "../../operations/retention.ts";
+import { BlobTreeStore } from "../../storage/directory-store.ts";
 import { unpackGolden } from "./testing/golden.ts";
 import { upgradeData } from "./upgrade.ts";
 
@@ -19,11 +19,11 @@ const OLD_STORE_FORMAT = 3;
 class OldData implements AsyncDisposable {
   readonly directory: string;
   readonly database: Database;
-  readonly store: DirectoryStore;
+  readonly store: BlobTreeStore;
   now = Date.now();
   readonly clock = { now: () => this.now, sleep: () => Promise.reject(new Error("Nothing sleeps here.")) };
 
-  private constructor(directory: string, database: Database, store: DirectoryStore) {
+  private constructor(directory: string, database: Database, store: BlobTreeStore) {
     this.directory = directory;
     this.database = database;
     this.store = store;
@@ -33,7 +33,7 @@ class OldData implements AsyncDisposable {
     await unpackGolden(directory);
     change(directory);
     const database = await Database.open(sqliteDialect(join(directory, "slipway.db")));
-    return new OldData(directory, database, await DirectoryStore.open(join(directory, "store")));
+    return new OldData(directory, database, await BlobTreeStore.open(join(directory, "store")));
   }
 
   upgrade(database = this.database): Promise<string | undefined> {
@@ -142,11 +142,11 @@ test("scheduled removals happen on time", async (t) => {
     .executeTakeFirstOrThrow();
   const workspace = { remove: () => Promise.resolve(), removeFiles: () => Promise.resolve() };
   const { database, store, clock } = data;
-  const core = { database, store, clock, workspace } as unknown as Parameters<typeof deleteOld>[0];
+  const core = { database, store, clock, workspace } as unknown as Parameters<typeof pruneDeployments>[0];
   data.now = Number(removeAt) - 1;
-  assert.deepEqual(await deleteOld(core), []);
+  assert.deepEqual(await pruneDeployments(core), []);
   data.now += HOUR_MS;
-  assert.equal((await deleteOld(core)).length, 4);
+  assert.equal((await pruneDeployments(core)).length, 4);
   assert.deepEqual(
     await data.deployments(),
     EVERYTHING.filter((line) => !/stopped|failed/.test(line)),

@@ -12,21 +12,21 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { BuildCache } from "../../builders/build-cache.ts";
-import { findSource, placeInSource } from "../../builders/source.ts";
+import { findSource, locateApp } from "../../builders/source.ts";
 import type { Database } from "../../database/database.ts";
 import { DEFAULT_SETTINGS } from "../../model/app-settings.ts";
 import { hostLabel } from "../../model/host-label.ts";
-import type { Built } from "../../model/interfaces/builder.ts";
+import type { BuildResult } from "../../model/interfaces/builder.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
-import type { Tree, TreeStore } from "../../model/interfaces/tree-store.ts";
-import { takeOver, type FirstSlice, type OldDeployment } from "./first-slice.ts";
-import { readSteps } from "./old-ledger.ts";
-import { writeRows, type Known } from "./write-rows.ts";
+import type { FileTree, TreeStore } from "../../model/interfaces/tree-store.ts";
+import { takeLegacyState, type LegacyState, type OldDeployment } from "./first-slice.ts";
+import { readOldSteps } from "./old-ledger.ts";
+import { writeUpgradedRows, type RecoveredDeployment } from "./write-rows.ts";
 
 /** The old version truncated longer names. */
 const OLD_NAME_CHARACTERS_MAX = 40;
 
-export interface UpgradeParts {
+export interface UpgradeDeps {
   readonly dataDirectory: string;
   readonly database: Database;
   readonly store: TreeStore;
@@ -38,38 +38,50 @@ export interface UpgradeParts {
  * Upgrades the data directory if it contains data in the old format. Returns a message for the user, or undefined if there
  * was nothing to upgrade. Nothing else may use the data during the upgrade.
  */
-export async function upgradeData(parts: UpgradeParts): Promise<string | undefined> {
+export async function upgradeData(parts: UpgradeDeps): Promise<string | undefined> {
   const { dataDirectory, database, clock } = parts;
   const engine = join(dataDirectory, "engine");
   // Every event increments the counter, so a database without a counter has never been used.
   const counter = await database.read.selectFrom("counter").select("name").limit(1).executeTakeFirst();
   if (counter !== undefined || !existsSync(engine)) return undefined;
 
-  const old = await takeOver(engine);
+  const old = await takeLegacyState(engine);
   if (old.deployments.length === 0) return undefined;
-  const deployments = old.deployments.map((deployment) => know(dataDirectory, old, deployment));
+  const deployments = old.deployments.map((deployment) => recoverDeployment(dataDirectory, old, deployment));
   const at = clock.now();
   const regions = parts.regions.map(({ name }) => name);
   await database.change((change) =>
-    writeRows(change, { old, deployments, regions, at, nameOf: (one) => nameOf(one, dataDirectory) }),
+    writeUpgradedRows(change, {
+      old,
+      deployments,
+      regions,
+      at,
+      nameOf: (one) => recoverName(one, dataDirectory),
+    }),
   );
   // Cache the builds after the commit, because the cache key includes the project ID, which did not exist before. A crash
   // here only causes a rebuild.
-  for (const deployment of deployments) await rememberBuild(parts, deployment);
+  for (const deployment of deployments) await cacheBuild(parts, deployment);
   return (
     `Upgraded data from an earlier version of Slipway (applications: ${old.domains.size}, ` +
     `deployments: ${deployments.length}).`
   );
 }
 
-function know(dataDirectory: string, old: FirstSlice, deployment: OldDeployment): Known {
+function recoverDeployment(
+  dataDirectory: string,
+  old: LegacyState,
+  deployment: OldDeployment,
+): RecoveredDeployment {
   const { deployment: id, directory } = deployment;
-  const steps = readSteps(join(dataDirectory, "deployments", id, "ledger.jsonl"));
+  const steps = readOldSteps(join(dataDirectory, "deployments", id, "ledger.jsonl"));
   const resultOf = (name: string): unknown =>
     steps.findLast((step) => step.name === name && step.status === "done")?.result;
-  const tree = resultOf("upload") as Tree | undefined;
-  const built = (resultOf("build") ?? builtFor(old, id)) as Pick<Built, "artifact" | "start"> | undefined;
-  const folder = tree === undefined && existsSync(directory) ? placeInSource(directory).folder : undefined;
+  const tree = resultOf("upload") as FileTree | undefined;
+  const built = (resultOf("build") ?? recoverBuild(old, id)) as
+    | Pick<BuildResult, "artifact" | "start">
+    | undefined;
+  const folder = tree === undefined && existsSync(directory) ? locateApp(directory).folder : undefined;
   return {
     ...deployment,
     steps,
@@ -83,14 +95,20 @@ function know(dataDirectory: string, old: FirstSlice, deployment: OldDeployment)
  * Recovers a build's result from the region's desired state. That state was durable, whereas a ledger may have lost its last
  * lines in a power failure.
  */
-function builtFor({ instances }: FirstSlice, id: string): Pick<Built, "artifact" | "start"> | undefined {
+function recoverBuild(
+  { instances }: LegacyState,
+  id: string,
+): Pick<BuildResult, "artifact" | "start"> | undefined {
   const instance = instances.find(({ deployment }) => deployment === id);
   if (instance === undefined) return undefined;
   return { artifact: { digest: instance.artifact, files: 0, bytes: 0 }, start: instance.start };
 }
 
 /** Caches a finished build, so that it is not repeated when its deployment resumes. */
-async function rememberBuild({ dataDirectory, database, store }: UpgradeParts, known: Known): Promise<void> {
+async function cacheBuild(
+  { dataDirectory, database, store }: UpgradeDeps,
+  known: RecoveredDeployment,
+): Promise<void> {
   const { deployment, status, tree, built } = known;
   if (status !== "open" || tree === undefined || built === undefined) return;
   const cache = new BuildCache(join(dataDirectory, "cache", "builds"), store);
@@ -105,7 +123,7 @@ async function rememberBuild({ dataDirectory, database, store }: UpgradeParts, k
 }
 
 /** Recovers an application's untruncated name, so that the next deployment from the same directory finds its project. */
-function nameOf({ app, directory }: OldDeployment, dataDirectory: string): string {
+function recoverName({ app, directory }: OldDeployment, dataDirectory: string): string {
   if (app.length < OLD_NAME_CHARACTERS_MAX - 1) return app;
   try {
     const name = hostLabel(findSource(directory, dataDirectory).name);

@@ -1,16 +1,16 @@
 import type { Insertable } from "kysely";
 
-import type { Change } from "../../database/database.ts";
+import type { DbTransaction } from "../../database/database.ts";
 import { appendEvent } from "../../database/event-log.ts";
 import type { DeploymentTable } from "../../database/tables.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
 import type { FailureCode } from "../../model/failure-codes.ts";
-import type { Built } from "../../model/interfaces/builder.ts";
-import type { Tree } from "../../model/interfaces/tree-store.ts";
-import { planOf } from "../../model/plan.ts";
+import type { BuildResult } from "../../model/interfaces/builder.ts";
+import type { FileTree } from "../../model/interfaces/tree-store.ts";
+import { createRunPlan } from "../../model/plan.ts";
 import { PRODUCTION } from "../../model/production.ts";
 import { newId } from "../../operations/places.ts";
-import type { FirstSlice, OldDeployment, OldDomain, OldSwitch } from "./first-slice.ts";
+import type { LegacyState, OldDeployment, OldDomain, OldSwitch } from "./first-slice.ts";
 import type { OldStep } from "./old-ledger.ts";
 
 /** How long the old version kept a replaced or failed deployment. */
@@ -23,19 +23,19 @@ const OVERDUE_DELAY_MS = 3_600_000;
 const ACTOR = "local";
 
 /** An old deployment, with the information found outside the engine. */
-export interface Known extends OldDeployment {
+export interface RecoveredDeployment extends OldDeployment {
   readonly steps: readonly OldStep[];
   /** The result of the build, if it had finished. */
-  readonly built?: Built;
+  readonly built?: BuildResult;
   /** The source archive, if it had been created. */
-  readonly tree?: Tree;
+  readonly tree?: FileTree;
   /** The application's directory within the source. Set if the source archive had not been created yet. */
   readonly folder?: string;
 }
 
-export interface Parts {
-  readonly old: FirstSlice;
-  readonly deployments: readonly Known[];
+export interface UpgradeInput {
+  readonly old: LegacyState;
+  readonly deployments: readonly RecoveredDeployment[];
   /** Returns an application's name under the current naming rules. */
   readonly nameOf: (deployment: OldDeployment) => string;
   readonly regions: readonly string[];
@@ -46,12 +46,12 @@ export interface Parts {
  * Writes the rows as if the current version had deployed everything. Each application becomes a project with a production
  * environment.
  */
-export async function writeRows(change: Change, parts: Parts): Promise<void> {
+export async function writeUpgradedRows(change: DbTransaction, parts: UpgradeInput): Promise<void> {
   for (const host of new Set(parts.deployments.map((deployment) => deployment.host)))
     await writeProject(change, parts, host);
 }
 
-async function writeProject(change: Change, parts: Parts, host: string): Promise<void> {
+async function writeProject(change: DbTransaction, parts: UpgradeInput, host: string): Promise<void> {
   const { old, at } = parts;
   const own = parts.deployments.filter((deployment) => deployment.host === host);
   const [first] = own;
@@ -85,7 +85,7 @@ async function writeProject(change: Change, parts: Parts, host: string): Promise
       routeVersion: domain.version,
       latestNumber: Math.max(old.counters[app] ?? 0, ...own.map(({ number }) => number)),
       replacingId: null,
-      ...holdOf(domain, live),
+      ...holdColumns(domain, live),
       createdAt,
     })
     .execute();
@@ -96,7 +96,7 @@ async function writeProject(change: Change, parts: Parts, host: string): Promise
       .execute();
     await writeSteps(change, deployment);
     const { deployment: deploymentId, number } = deployment;
-    const to = statusOf(domain, deployment);
+    const to = toStatus(domain, deployment);
     const detail = { from: null, to, number, trigger: "upgrade", actor: ACTOR };
     await appendEvent(change, { at, projectId, environmentId, deploymentId, kind: "status", detail });
   }
@@ -107,14 +107,14 @@ async function writeProject(change: Change, parts: Parts, host: string): Promise
  * Returns the environment's rollback hold columns. If the environment was rolled back, the hold prevents its existing
  * deployments from going live automatically.
  */
-function holdOf({ newest, history }: OldDomain, live: Known | undefined) {
+function holdColumns({ newest, history }: OldDomain, live: RecoveredDeployment | undefined) {
   const isHeld = live !== undefined && live.number < newest;
   return isHeld
     ? { heldUpTo: newest, heldBy: ACTOR, heldReason: null, heldAt: history.at(-1)?.at ?? live.createdAt }
     : { heldUpTo: null, heldBy: null, heldReason: null, heldAt: null };
 }
 
-function statusOf(domain: OldDomain, { deployment, status, tree }: Known): DeploymentStatus {
+function toStatus(domain: OldDomain, { deployment, status, tree }: RecoveredDeployment): DeploymentStatus {
   // A deployment that received traffic before its final check counts as live.
   if (domain.live === deployment) return "ready";
   if (status === "open") return tree === undefined ? "awaiting_upload" : "queued";
@@ -122,17 +122,17 @@ function statusOf(domain: OldDomain, { deployment, status, tree }: Known): Deplo
 }
 
 function deploymentRow(
-  { regions, at }: Parts,
+  { regions, at }: UpgradeInput,
   environmentId: string,
   domain: OldDomain,
-  known: Known,
+  known: RecoveredDeployment,
 ): Insertable<DeploymentTable> {
   const { deployment: id, number, createdAt, directory, folder, tree, built, reason = null } = known;
-  const status = statusOf(domain, known);
+  const status = toStatus(domain, known);
   const plan =
     built === undefined || status === "queued"
       ? undefined
-      : planOf(
+      : createRunPlan(
           built,
           regions.map((name) => ({ name })),
         );
@@ -169,7 +169,7 @@ function deploymentRow(
 }
 
 /** Derives a failure code from the last failed step, because the old version stored only the message. */
-function failureCode({ status, steps }: Known): FailureCode | null {
+function failureCode({ status, steps }: RecoveredDeployment): FailureCode | null {
   if (status === "superseded") return "superseded_by_newer";
   if (status !== "failed") return null;
   const failed = steps.findLast((step) => step.status === "failed")?.name ?? "";
@@ -179,14 +179,17 @@ function failureCode({ status, steps }: Known): FailureCode | null {
   return failed.startsWith("healthy") ? "region_unhealthy" : "internal";
 }
 
-async function writeSteps(change: Change, { deployment: deploymentId, steps }: Known): Promise<void> {
+async function writeSteps(
+  change: DbTransaction,
+  { deployment: deploymentId, steps }: RecoveredDeployment,
+): Promise<void> {
   for (const { key: stepKey, result, ...step } of steps) {
     const row = { ...step, deploymentId, stepKey, result: JSON.stringify(result) ?? null };
     await change.insertInto("step").values(row).execute();
   }
 }
 
-async function writeSwitch(change: Change, environmentId: string, made: OldSwitch): Promise<void> {
+async function writeSwitch(change: DbTransaction, environmentId: string, made: OldSwitch): Promise<void> {
   const { version: routeVersion, kind, from, to, at } = made;
   if (to === undefined) return; // The only deployment had failed, so the host name had no target.
   const reason = kind === "undo" ? `${from} had failed.` : null;

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type Acme from "acme-client";
 
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import { DNS_HINT } from "./certificate-state.ts";
 import { OrderError } from "./order-failures.ts";
 
@@ -31,7 +31,7 @@ const BINDING_HINT =
 const NAME_HINT =
   "Use another authority with --acme-server, or provide a certificate with --certificates DIR.";
 
-export interface Patience {
+export interface AcmeTimeouts {
   /** The timeout for the complete response to one request. */
   readonly answerMs: number;
   /** The timeout for a whole order. */
@@ -46,7 +46,7 @@ const current = new AsyncLocalStorage<AcmeRequests>();
 /** Sends the ACME requests of one certificate order, with timeouts and retries. */
 export class AcmeRequests {
   static #library: Promise<typeof Acme> | undefined;
-  readonly #patience: Patience;
+  readonly #timeouts: AcmeTimeouts;
   readonly #signal: AbortSignal;
   readonly #endsAt: number;
   /** The Retry-After delay of the last response. */
@@ -54,10 +54,10 @@ export class AcmeRequests {
   /** The number of responses in the current attempt. */
   #answers = 0;
 
-  constructor(patience: Patience, signal: AbortSignal) {
-    this.#patience = patience;
+  constructor(timeouts: AcmeTimeouts, signal: AbortSignal) {
+    this.#timeouts = timeouts;
     this.#signal = signal;
-    this.#endsAt = performance.now() + patience.orderMs;
+    this.#endsAt = performance.now() + timeouts.orderMs;
   }
 
   /** Loads the library on first use. */
@@ -69,16 +69,16 @@ export class AcmeRequests {
       request.use((config) => {
         const requests = current.getStore();
         if (requests === undefined) return config;
-        const signal = AbortSignal.any([requests.#signal, AbortSignal.timeout(requests.#patience.answerMs)]);
+        const signal = AbortSignal.any([requests.#signal, AbortSignal.timeout(requests.#timeouts.answerMs)]);
         return Object.assign(config, { signal, maxContentLength: ANSWER_BYTES_MAX });
       });
       response.use(
-        (answer) => {
+        (response) => {
           const requests = current.getStore();
-          if (requests !== undefined) requests.#check(answer);
-          return answer;
+          if (requests !== undefined) requests.#check(response);
+          return response;
         },
-        (error: unknown) => Promise.reject(noAnswer(error)),
+        (error: unknown) => Promise.reject(noResponseError(error)),
       );
       return acme;
     }));
@@ -91,11 +91,11 @@ export class AcmeRequests {
       try {
         return await current.run(this, call);
       } catch (error) {
-        if (!(error instanceof OrderError)) throw notAcme(reasonOf(error));
+        if (!(error instanceof OrderError)) throw notAcmeError(errorReason(error));
         const { kind, askedMs = 0 } = error.trouble;
         const isPassing = kind !== "refused" && error.message !== SILENT && askedMs <= PAUSE_MS_MAX;
         if (!isPassing || tries === TRIES) throw error;
-        await sleep(Math.max(askedMs, tries * this.#patience.pauseMs), undefined, { signal: this.#signal });
+        await sleep(Math.max(askedMs, tries * this.#timeouts.pauseMs), undefined, { signal: this.#signal });
       }
     }
   }
@@ -103,7 +103,7 @@ export class AcmeRequests {
   /** Waits before polling the authority for the `count`th time. `work` describes the awaited task for the timeout message. */
   async pause(count: number, work: string): Promise<void> {
     const askedMs = this.#askedMs;
-    const ms = Math.max(askedMs ?? 0, Math.min(count, 10) * this.#patience.pauseMs);
+    const ms = Math.max(askedMs ?? 0, Math.min(count, 10) * this.#timeouts.pauseMs);
     if (performance.now() + ms <= this.#endsAt) return sleep(ms, undefined, { signal: this.#signal });
     const hint = "If the problem persists, contact the authority's operator.";
     throw new OrderError(`The certificate authority took too long to ${work}.`, {
@@ -113,30 +113,30 @@ export class AcmeRequests {
     });
   }
 
-  #check({ status, headers, data }: Answer): void {
-    if (++this.#answers > ANSWERS_MAX) throw notAcme("too many redirects or retries");
+  #check({ status, headers, data }: AcmeResponse): void {
+    if (++this.#answers > ANSWERS_MAX) throw notAcmeError("too many redirects or retries");
     const askedMs = (this.#askedMs = retryAfterMs(headers["retry-after"], headers["date"]));
-    const { type, detail } = problemOf(data);
+    const { type, detail } = parseProblem(data);
     // The library retries these requests itself.
     if (status < 300 || (status === 400 && type === "badNonce")) return;
-    const said = detail ?? `HTTP status ${status}`;
+    const message = detail ?? `HTTP status ${status}`;
     if (status === 429 || type === "rateLimited") {
       const hint = askedMs === undefined ? "The authority did not specify when to retry." : LATER_HINT;
       const kind = askedMs === undefined ? "refused" : "later";
-      throw new OrderError(`The certificate authority's rate limit was reached: ${said}`, {
+      throw new OrderError(`The certificate authority's rate limit was reached: ${message}`, {
         kind,
         hint,
         askedMs,
       });
     }
-    if (status < 500 && type !== undefined) throw refusal(data, askedMs);
+    if (status < 500 && type !== undefined) throw acmeProblemError(data, askedMs);
     const [kind, hint] =
       askedMs === undefined ? (["outage", SERVER_HINT] as const) : (["later", LATER_HINT] as const);
-    throw new OrderError(`The certificate authority is unavailable: ${said}`, { kind, hint, askedMs });
+    throw new OrderError(`The certificate authority is unavailable: ${message}`, { kind, hint, askedMs });
   }
 }
 
-interface Answer {
+interface AcmeResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly data: unknown;
@@ -145,8 +145,8 @@ interface Answer {
 const SILENT = "The certificate authority did not respond.";
 
 /** Creates the error for a problem document (RFC 8555, 6.7), or for whatever the authority sent instead. */
-export function refusal(problem: unknown, askedMs?: number): OrderError {
-  const { type = "", detail = type || "no reason given" } = problemOf(problem);
+export function acmeProblemError(problem: unknown, askedMs?: number): OrderError {
+  const { type = "", detail = type || "no reason given" } = parseProblem(problem);
   let hint = DNS_HINT;
   if (/external ?account|\bEAB\b|\bH?MAC\b/i.test(`${type} ${detail}`)) hint = BINDING_HINT;
   else if (/^(rejectedIdentifier|unsupportedIdentifier|caa)$/.test(type)) hint = NAME_HINT;
@@ -158,27 +158,27 @@ export function refusal(problem: unknown, askedMs?: number): OrderError {
 }
 
 /** Replaces the DNS hint in an account creation error, because creating an account does not involve any host name. */
-export function ofAccount(error: unknown): unknown {
+export function asAccountError(error: unknown): unknown {
   if (!(error instanceof OrderError) || error.trouble.hint !== DNS_HINT) return error;
   return new OrderError(error.message, { ...error.trouble, hint: `Check --acme-email. ${BINDING_HINT}` });
 }
 
-export function notAcme(detail: string): OrderError {
+export function notAcmeError(detail: string): OrderError {
   const message = `The certificate authority sent an invalid ACME response: ${oneLine(detail)}`;
   return new OrderError(message, { kind: "outage", hint: SERVER_HINT });
 }
 
-function noAnswer(error: unknown): OrderError {
+function noResponseError(error: unknown): OrderError {
   // Ignore `cause`. In the HTTP client's errors, it only repeats the message.
   const { code = "", message: said = "" } = error as Partial<NodeJS.ErrnoException>;
   if (code === "ERR_CANCELED") return new OrderError(SILENT, { kind: "outage", hint: SERVER_HINT });
-  if (code === "ERR_BAD_RESPONSE") return notAcme("it is truncated or too long");
+  if (code === "ERR_BAD_RESPONSE") return notAcmeError("it is truncated or too long");
   const hint = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code) ? TRUST_HINT : SERVER_HINT;
   const message = `The certificate authority is unreachable: ${oneLine(said) || code}`;
   return new OrderError(message, { kind: "outage", hint });
 }
 
-function problemOf(data: unknown): {
+function parseProblem(data: unknown): {
   readonly type: string | undefined;
   readonly detail: string | undefined;
 } {

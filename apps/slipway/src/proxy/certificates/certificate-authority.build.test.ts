@@ -11,7 +11,7 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { Child, freePort, makeCertificate, runBuild, TemporaryDirectory } from "@holdfast/testkit";
 
 import { EdgeHarness } from "../testing/edge-harness.ts";
-import { CertificateAuthority, type AuthorityOptions } from "./certificate-authority.ts";
+import { CertificateAuthority, type AcmeOptions } from "./certificate-authority.ts";
 import type { OrderError } from "./order-failures.ts";
 
 const PEBBLE = "github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3";
@@ -28,8 +28,8 @@ async function openNameServer(): Promise<Server> {
         const isAddress = query.readUInt16BE(end - 4) === 1;
         const head = [query[0] ?? 0, query[1] ?? 0, 0x81, 0x80, 0, 1, 0, isAddress ? 1 : 0, 0, 0, 0, 0];
         const address = isAddress ? [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 127, 0, 0, 1] : [];
-        const answer = Buffer.from([...head, ...query.subarray(12, end), ...address]);
-        socket.write(Buffer.from([answer.length >> 8, answer.length & 0xff, ...answer]));
+        const response = Buffer.from([...head, ...query.subarray(12, end), ...address]);
+        socket.write(Buffer.from([response.length >> 8, response.length & 0xff, ...response]));
       });
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -82,8 +82,8 @@ it("an authority binds the account, validates through the edge proxy, and issues
       server: `https://127.0.0.1:${port}/dir`,
       email: "ann@shop.example",
       folder: folder.path,
-      answerChallenge: (token, answer) => harness.edge.answerChallenge(token, answer),
-    } satisfies AuthorityOptions;
+      answerChallenge: (token, response) => harness.edge.answerChallenge(token, response),
+    } satisfies AcmeOptions;
     const wrong = { ...binding, hmacKey: randomBytes(32).toString("base64url") };
     for (const refused of [options, { ...options, binding: wrong }]) {
       await assert.rejects(new CertificateAuthority(refused).order(HOST), ({ trouble }: OrderError) =>

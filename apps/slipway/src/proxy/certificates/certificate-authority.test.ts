@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { CertificateAuthority, type AuthorityOptions } from "./certificate-authority.ts";
+import { CertificateAuthority, type AcmeOptions } from "./certificate-authority.ts";
 import { OrderError } from "./order-failures.ts";
 
 const STAGES = [
@@ -36,13 +36,13 @@ function problem(type: string, detail: string): object {
 describe("an order", () => {
   let folder: TemporaryDirectory;
   let base = "";
-  let asked: string[] = [];
+  let requested: string[] = [];
   let faults: Record<string, ((response: ServerResponse) => void) | undefined> = {};
   const challenges = new Set<string>();
   const server = createServer((request, response) => {
     const stage = request.url?.slice(1) ?? "";
-    asked.push(stage);
-    response.setHeader("replay-nonce", `n${asked.length}`);
+    requested.push(stage);
+    response.setHeader("replay-nonce", `n${requested.length}`);
     const fault = faults[stage];
     if (fault !== undefined) return fault(response);
     const challenge = { type: "http-01", token: "token", url: `${base}/challenge`, status: "pending" };
@@ -67,28 +67,28 @@ describe("an order", () => {
     };
     send(response, ...(answers[stage] ?? [404, ""]));
   });
-  const authority = (more: Partial<AuthorityOptions> = {}): CertificateAuthority =>
+  const authority = (more: Partial<AcmeOptions> = {}): CertificateAuthority =>
     new CertificateAuthority({
       server: `${base}/directory`,
       email: "ann@shop.example",
       folder: folder.path,
       patience: PATIENCE,
-      answerChallenge: async (token, answer) =>
-        void (answer === undefined ? challenges.delete(token) : challenges.add(token)),
+      answerChallenge: async (token, response) =>
+        void (response === undefined ? challenges.delete(token) : challenges.add(token)),
       ...more,
     });
-  const failure = async (given: typeof faults, more: Partial<AuthorityOptions> = {}): Promise<OrderError> => {
-    [faults, asked] = [given, []];
+  const failure = async (input: typeof faults, more: Partial<AcmeOptions> = {}): Promise<OrderError> => {
+    [faults, requested] = [input, []];
     const error: unknown = await authority(more)
       .order(HOST)
       .catch((thrown: unknown) => thrown);
-    assert.ok(error instanceof OrderError, `${Object.keys(given).join()}: ${String(error)}`);
+    assert.ok(error instanceof OrderError, `${Object.keys(input).join()}: ${String(error)}`);
     assert.equal(challenges.size, 0, "no challenge is left at the edge");
     return error;
   };
 
   beforeEach(async () => {
-    [folder, faults, asked] = [new TemporaryDirectory(), {}, []];
+    [folder, faults, requested] = [new TemporaryDirectory(), {}, []];
     await once(server.listen(0, "127.0.0.1"), "listening");
     base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   });
@@ -108,7 +108,7 @@ describe("an order", () => {
           [stage]: (to) => send(to, status, body, { "retry-after": later, date }),
         });
         assert.deepEqual([trouble.kind, trouble.askedMs], ["later", 86_400_000], `${stage}: ${later}`);
-        assert.equal(asked.indexOf(stage), asked.length - 1, "nothing is asked afterwards");
+        assert.equal(requested.indexOf(stage), requested.length - 1, "nothing is asked afterwards");
       }
     }
   });
@@ -125,10 +125,10 @@ describe("an order", () => {
   });
 
   it("fails if the authority does not respond or never finishes", async () => {
-    const patience = { ...PATIENCE, answerMs: 50 };
+    const timeouts = { ...PATIENCE, answerMs: 50 };
     for (const directory of [() => undefined, (response: ServerResponse) => void response.write("{")])
       assert.equal(
-        (await failure({ directory }, { patience })).message,
+        (await failure({ directory }, { patience: timeouts })).message,
         "The certificate authority did not respond.",
       );
     const slow = await failure({
@@ -190,7 +190,7 @@ describe("an order", () => {
     const orders = authority();
     await Promise.allSettled([orders.order(HOST), orders.order(`www.${HOST}`)]);
     assert.deepEqual(
-      asked.filter((stage) => stage === "account" || stage === "order"),
+      requested.filter((stage) => stage === "account" || stage === "order"),
       ["account", "order", "order"],
     );
   });

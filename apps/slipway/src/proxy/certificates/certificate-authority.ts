@@ -4,17 +4,23 @@ import { join } from "node:path";
 
 import type { Authorization, Client, Order } from "acme-client";
 
-import { AcmeRequests, notAcme, ofAccount, refusal, type Patience } from "./acme-requests.ts";
-import { writePrivate } from "./certificate-files.ts";
+import {
+  AcmeRequests,
+  notAcmeError,
+  asAccountError,
+  acmeProblemError,
+  type AcmeTimeouts,
+} from "./acme-requests.ts";
+import { writePrivateFile } from "./certificate-files.ts";
 import { OrderError } from "./order-failures.ts";
 
 const ACCOUNT_FILE = "account.key";
-const PATIENCE: Patience = { answerMs: 30_000, orderMs: 600_000, pauseMs: 1_000 };
+const PATIENCE: AcmeTimeouts = { answerMs: 30_000, orderMs: 600_000, pauseMs: 1_000 };
 /** The authorities that are known to sign only public DNS names. */
 const PUBLIC_AUTHORITIES = /(^|\.)(letsencrypt\.org|zerossl\.com|pki\.goog)$/;
 
 /** The ACME server and account used to order certificates. */
-export interface AuthoritySettings {
+export interface AcmeSettings {
   /** URL of the directory of an ACME server (RFC 8555). */
   readonly server: string;
   /** The address that receives the authority's expiry warnings. */
@@ -26,12 +32,12 @@ export interface AuthoritySettings {
   readonly binding?: { readonly kid: string; readonly hmacKey: string };
 }
 
-export interface AuthorityOptions extends AuthoritySettings {
+export interface AcmeOptions extends AcmeSettings {
   /** The directory for the account's private key. */
   readonly folder: string;
-  /** Serves `answer` at /.well-known/acme-challenge/TOKEN on the host name. Undefined stops serving it. */
-  readonly answerChallenge: (token: string, answer: string | undefined) => Promise<void>;
-  readonly patience?: Patience;
+  /** Serves `response` at /.well-known/acme-challenge/TOKEN on the host name. Undefined stops serving it. */
+  readonly answerChallenge: (token: string, response: string | undefined) => Promise<void>;
+  readonly patience?: AcmeTimeouts;
 }
 
 /** Orders certificates from an ACME authority, such as Let's Encrypt. The authority validates the host name over HTTP. */
@@ -40,11 +46,11 @@ export class CertificateAuthority {
   readonly isPrivate: boolean;
   /** A fingerprint of the settings. It does not reveal the binding's secret. */
   readonly account: string;
-  readonly #options: AuthorityOptions;
+  readonly #options: AcmeOptions;
   /** The account creation in progress. Concurrent orders share it, because an external account binding may be single-use. */
   #opening: Promise<Client> | undefined;
 
-  constructor(options: AuthorityOptions) {
+  constructor(options: AcmeOptions) {
     const { server, email, binding } = options;
     this.#options = options;
     this.isPrivate = !PUBLIC_AUTHORITIES.test(new URL(server).hostname);
@@ -90,7 +96,7 @@ export class CertificateAuthority {
     try {
       const finalized = await requests.step(() => client.finalizeOrder(placed, csr));
       const order = await settled(requests, finalized, again, "issue the certificate");
-      if (order.status !== "valid") throw refusal(order.error);
+      if (order.status !== "valid") throw acmeProblemError(order.error);
       const certificate = await requests.step(async () => (await client.getCertificate(order)).trim());
       return `${certificate}\n${key.toString()}`;
     } catch (error) {
@@ -105,7 +111,7 @@ export class CertificateAuthority {
     const { server, email, binding, folder } = this.#options;
     const acme = await AcmeRequests.library();
     const path = join(folder, ACCOUNT_FILE);
-    if (!existsSync(path)) writePrivate(path, newKey());
+    if (!existsSync(path)) writePrivateFile(path, newKey());
     const client = new acme.Client({
       directoryUrl: server,
       accountKey: readFileSync(path, "utf8"),
@@ -113,7 +119,7 @@ export class CertificateAuthority {
     });
     await requests
       .step(() => client.createAccount({ termsOfServiceAgreed: true, contact: [`mailto:${email}`] }))
-      .catch((error: unknown) => Promise.reject(ofAccount(error)));
+      .catch((error: unknown) => Promise.reject(asAccountError(error)));
     return client;
   }
 
@@ -128,22 +134,22 @@ export class CertificateAuthority {
     again: () => Promise<Authorization>,
   ): Promise<void> {
     const { answerChallenge } = this.#options;
-    const challenge = challengeOf(authorization);
+    const challenge = findChallenge(authorization);
     await answerChallenge(challenge.token, await client.getChallengeKeyAuthorization(challenge));
     try {
       const answered = await requests.step(() => client.completeChallenge(challenge));
       if (answered.status === "valid") return;
-      if (answered.status === "invalid") throw refusal(answered.error);
+      if (answered.status === "invalid") throw acmeProblemError(answered.error);
       const checked = await settled(requests, authorization, again, "validate the host name");
-      if (checked.status !== "valid") throw refusal(challengeOf(checked).error);
+      if (checked.status !== "valid") throw acmeProblemError(findChallenge(checked).error);
     } finally {
       await answerChallenge(challenge.token, undefined).catch(() => undefined);
     }
   }
 }
 
-function challengeOf({ challenges }: Authorization): Authorization["challenges"][number] {
-  if (!Array.isArray(challenges)) throw notAcme("it has no challenges");
+function findChallenge({ challenges }: Authorization): Authorization["challenges"][number] {
+  if (!Array.isArray(challenges)) throw notAcmeError("it has no challenges");
   const challenge = challenges.find(({ type }) => type === "http-01");
   if (challenge !== undefined) return challenge;
   const hint =
@@ -166,7 +172,7 @@ async function settled<State extends { readonly status: string }>(
     await requests.pause(count, work);
     state = await requests.step(again);
   }
-  if (typeof state.status !== "string") throw notAcme("it has no status");
+  if (typeof state.status !== "string") throw notAcmeError("it has no status");
   return state;
 }
 

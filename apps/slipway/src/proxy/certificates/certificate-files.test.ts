@@ -42,8 +42,11 @@ it("unusable files are skipped and reported with the reason", () => {
   const { certificates, problems } = readCertificates(folder.path, Date.now());
   assert.deepEqual(certificates, []);
   assert.equal(problems.length, 3);
-  const told = problems.map(({ message, hosts }) => `${hosts.join()} ${message}`).join("\n");
-  assert.match(told, /^shop\.example .*shop\.crt is not used: no private key in the directory matches it/m);
-  assert.match(told, /^old\.example .*old\.pem is not used: it expired on \d{4}-/m);
-  assert.match(told, /torn\.pem cannot be read: /);
+  const notified = problems.map(({ message, hosts }) => `${hosts.join()} ${message}`).join("\n");
+  assert.match(
+    notified,
+    /^shop\.example .*shop\.crt is not used: no private key in the directory matches it/m,
+  );
+  assert.match(notified, /^old\.example .*old\.pem is not used: it expired on \d{4}-/m);
+  assert.match(notified, /torn\.pem cannot be read: /);
 });

@@ -39,7 +39,7 @@ export function readCertificates(folder: string, now: number): FoundCertificates
   const problems: FileProblem[] = [];
   const chains: Chain[] = [];
   const keys: KeyObject[] = [];
-  for (const { path } of filesOf(folder)) {
+  for (const { path } of listFiles(folder)) {
     try {
       const text = readFileSync(path, "latin1");
       const certificates = text.match(CERTIFICATE) ?? [];
@@ -58,12 +58,15 @@ export function readCertificates(folder: string, now: number): FoundCertificates
   const best = new Map<string, Chain & { readonly key: string }>();
   for (const chain of chains) {
     const key = keys.find((each) => chain.leaf.checkPrivateKey(each));
-    const problem = problemOf(chain.leaf, key, now);
+    const problem = findProblem(chain.leaf, key, now);
     if (problem !== undefined || key === undefined) {
-      problems.push({ message: `${chain.path} is not used: ${problem}.`, hosts: hostsOf(chain.leaf) });
+      problems.push({
+        message: `${chain.path} is not used: ${problem}.`,
+        hosts: certificateHosts(chain.leaf),
+      });
       continue;
     }
-    for (const host of hostsOf(chain.leaf)) {
+    for (const host of certificateHosts(chain.leaf)) {
       const other = best.get(host);
       if (other !== undefined && !isBetter(chain, other)) continue;
       best.set(host, { ...chain, key: key.export({ type: "pkcs8", format: "pem" }).toString() });
@@ -74,8 +77,8 @@ export function readCertificates(folder: string, now: number): FoundCertificates
 }
 
 /** Returns a string that changes whenever a file in the directory changes. */
-export function stateOf(folder: string): string {
-  return JSON.stringify(filesOf(folder));
+export function folderFingerprint(folder: string): string {
+  return JSON.stringify(listFiles(folder));
 }
 
 /**
@@ -94,15 +97,15 @@ export function checkCertificate(text: string, host: string, at: number): void {
 }
 
 /** Writes a private file atomically. A crash leaves either the old or the complete new file. */
-export function writePrivate(path: string, text: string): void {
+export function writePrivateFile(path: string, text: string): void {
   writeFileSync(`${path}.new`, text, { mode: PRIVATE_MODE, flush: true });
   renameSync(`${path}.new`, path);
 }
 
-function problemOf(leaf: X509Certificate, key: KeyObject | undefined, now: number): string | undefined {
+function findProblem(leaf: X509Certificate, key: KeyObject | undefined, now: number): string | undefined {
   if (key === undefined) return "no private key in the directory matches it";
   if (leaf.validToDate.getTime() <= now) return `it expired on ${leaf.validToDate.toISOString()}`;
-  return hostsOf(leaf).length === 0 ? "it contains no host names" : undefined;
+  return certificateHosts(leaf).length === 0 ? "it contains no host names" : undefined;
 }
 
 /** Prefers the certificate that expires later, then the file with the longer chain. */
@@ -111,20 +114,20 @@ function isBetter(chain: Chain, other: Chain): boolean {
   return longer > 0 || (longer === 0 && chain.length > other.length);
 }
 
-function hostsOf({ subjectAltName = "" }: X509Certificate): readonly string[] {
+function certificateHosts({ subjectAltName = "" }: X509Certificate): readonly string[] {
   return [...subjectAltName.matchAll(/DNS:([\w.*-]+)/g)].map(([, host = ""]) => host.toLowerCase());
 }
 
-function filesOf(folder: string): readonly { readonly path: string; readonly changedMs: number }[] {
-  const within = (directory: string, depth: number): ReturnType<typeof filesOf> =>
+function listFiles(folder: string): readonly { readonly path: string; readonly changedMs: number }[] {
+  const within = (directory: string, depth: number): ReturnType<typeof listFiles> =>
     readdirSync(directory)
       .toSorted()
       .flatMap((name) => {
         const path = join(directory, name);
-        const facts = statSync(path, { throwIfNoEntry: false }); // Follow links, because certbot creates them.
-        if (facts?.isDirectory() === true) return depth === 0 ? [] : within(path, depth - 1);
-        if (facts?.isFile() !== true || facts.size > FILE_BYTES_MAX) return [];
-        return [{ path, changedMs: facts.mtimeMs }];
+        const info = statSync(path, { throwIfNoEntry: false }); // Follow links, because certbot creates them.
+        if (info?.isDirectory() === true) return depth === 0 ? [] : within(path, depth - 1);
+        if (info?.isFile() !== true || info.size > FILE_BYTES_MAX) return [];
+        return [{ path, changedMs: info.mtimeMs }];
       });
   return within(folder, 1);
 }

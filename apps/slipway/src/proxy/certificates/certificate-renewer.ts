@@ -3,19 +3,19 @@ import { mkdirSync, readFileSync, statSync, utimesSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import type { Certificates, CertificateState } from "../../model/interfaces/certificates.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import { findForHost, type Certificate } from "../certificate.ts";
 import {
   checkCertificate,
   readCertificates,
-  stateOf,
-  writePrivate,
+  folderFingerprint,
+  writePrivateFile,
   type FoundCertificates,
 } from "./certificate-files.ts";
 import { certificateState, type ServedCertificate } from "./certificate-state.ts";
-import { failed, interrupted, OrderError, type OrderFailure } from "./order-failures.ts";
+import { failedOrder, interruptedOrder, OrderError, type OrderFailure } from "./order-failures.ts";
 
 /** The interval between checks of the directories. */
 const LOOK_MS = 10_000;
@@ -77,7 +77,7 @@ export class CertificateRenewer implements Certificates {
   /** The reasons why user-supplied files are not used, keyed by host name. */
   #fileProblems: ReadonlyMap<string, string> = new Map();
   /** The state of each host name as last reported to the listener. */
-  #told: ReadonlyMap<string, string> = new Map();
+  #reported: ReadonlyMap<string, string> = new Map();
   #listener: (hosts: readonly string[]) => void = () => undefined;
 
   constructor(options: RenewerOptions) {
@@ -89,7 +89,7 @@ export class CertificateRenewer implements Certificates {
   async run(): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {
-      this.#look();
+      this.#check();
       await this.#options.clock.sleep(LOOK_MS, signal).catch(() => undefined);
     }
   }
@@ -99,13 +99,14 @@ export class CertificateRenewer implements Certificates {
   }
 
   stateOf(host: string): CertificateState {
-    return this.#stateOf(host, this.#failures(), this.#options.hosts().includes(host));
+    return this.#hostState(host, this.#failures(), this.#options.hosts().includes(host));
   }
 
   retry(host: string): void {
     const failure = this.#failures()[host];
-    if (failure !== undefined && !this.#ordering.has(host)) this.#note(host, { ...failure, retryAt: 0 });
-    this.#look();
+    if (failure !== undefined && !this.#ordering.has(host))
+      this.#recordFailure(host, { ...failure, retryAt: 0 });
+    this.#check();
   }
 
   onChange(listener: (hosts: readonly string[]) => void): void {
@@ -115,12 +116,12 @@ export class CertificateRenewer implements Certificates {
   /** Rereads the directories if they have changed or a certificate in them has expired. */
   read(): void {
     const { clock, userFolder, ownFolder, onCertificates } = this.#options;
-    const state = `${stateOf(ownFolder)}\n${userFolder === undefined ? "" : stateOrReason(userFolder)}`;
+    const state = `${folderFingerprint(ownFolder)}\n${userFolder === undefined ? "" : stateOrReason(userFolder)}`;
     const now = clock.now();
     if (state === this.#state && now < this.#firstEnd) return;
     if (userFolder !== undefined) this.#readUsers(userFolder, now);
     const users = this.#users.certificates.filter(
-      ({ certificate }) => endOf(new X509Certificate(certificate)) > now,
+      ({ certificate }) => expiryTime(new X509Certificate(certificate)) > now,
     );
     this.#fileProblems = new Map(
       this.#users.problems.flatMap(({ hosts, message }) => hosts.map((host) => [host, message])),
@@ -130,7 +131,7 @@ export class CertificateRenewer implements Certificates {
       ({ host }) => findForHost(userHosts, host) === undefined,
     );
     this.#served = new Map(
-      [...own, ...users].map((each) => [each.host, this.#factsOf(each, userHosts.has(each.host))]),
+      [...own, ...users].map((each) => [each.host, this.#describe(each, userHosts.has(each.host))]),
     );
     this.#firstEnd = Math.min(...[...this.#served.values()].map(({ validUntil }) => validUntil));
     this.#state = state;
@@ -143,35 +144,35 @@ export class CertificateRenewer implements Certificates {
       this.#users = readCertificates(folder, now);
       this.#warnings = this.#users.problems.map(({ message }) => message);
     } catch (error) {
-      this.#warnings = [`The --certificates directory cannot be read: ${reasonOf(error)}`];
+      this.#warnings = [`The --certificates directory cannot be read: ${errorReason(error)}`];
     }
     for (const warning of this.#warnings) if (!before.includes(warning)) this.#options.onWarning(warning);
   }
 
-  #factsOf({ host, certificate }: Certificate, isUsers: boolean): ServedCertificate {
+  #describe({ host, certificate }: Certificate, isUsers: boolean): ServedCertificate {
     const leaf = new X509Certificate(certificate);
     const [, issuer = "unknown"] = /^O=(.+)$/m.exec(leaf.issuer) ?? /^CN=(.+)$/m.exec(leaf.issuer) ?? [];
-    const validUntil = endOf(leaf);
+    const validUntil = expiryTime(leaf);
     if (isUsers) return { issuer, validUntil, renewAt: Infinity, isUsers };
     // Authorities backdate certificates, so measure the lifetime from when the file was written.
-    const written = statSync(this.#fileOf(host), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-    const begun = Math.min(Math.max(leaf.validFromDate.getTime(), written), this.#options.clock.now());
+    const written = statSync(this.#hostFile(host), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    const started = Math.min(Math.max(leaf.validFromDate.getTime(), written), this.#options.clock.now());
     return {
       issuer,
       validUntil,
-      renewAt: validUntil - Math.min((validUntil - begun) / 3, RENEWAL_MS_MAX),
+      renewAt: validUntil - Math.min((validUntil - started) / 3, RENEWAL_MS_MAX),
       isUsers,
     };
   }
 
-  #look(): void {
+  #check(): void {
     if (this.#closing.signal.aborted) return;
     try {
       this.read();
       this.#beginOrders();
-      this.#tellChanges();
+      this.#notifyChanges();
     } catch (error) {
-      this.#options.onWarning(`Could not check the certificates: ${reasonOf(error)}`);
+      this.#options.onWarning(`Could not check the certificates: ${errorReason(error)}`);
     }
   }
 
@@ -182,13 +183,13 @@ export class CertificateRenewer implements Certificates {
     const countOf = (host: string): number => failures[host]?.count ?? 0;
     const now = clock.now();
     const due = hosts()
-      .filter((host) => this.#isCheckable(host) && this.#needsOne(host) && !this.#ordering.has(host))
+      .filter((host) => this.#isCheckable(host) && this.#needsCertificate(host) && !this.#ordering.has(host))
       .filter((host) => (failures[host]?.retryAt ?? 0) <= now)
       .toSorted((one, other) => countOf(one) - countOf(other));
     for (const host of due.slice(0, ORDERS_MAX - this.#ordering.size)) {
       // Record the attempt before placing the order. This prevents repeated orders if Slipway keeps crashing or cannot write
       // to disk.
-      this.#note(host, interrupted(countOf(host), now));
+      this.#recordFailure(host, interruptedOrder(countOf(host), now));
       this.#ordering.add(host);
       void this.#order(host, countOf(host), order);
     }
@@ -199,46 +200,49 @@ export class CertificateRenewer implements Certificates {
     const { clock, onWarning } = this.#options;
     const { signal } = this.#closing;
     try {
-      this.#keep(host, await order(host, signal));
+      this.#store(host, await order(host, signal));
     } catch (error) {
       if (signal.aborted) return;
-      const failure = failed(error, failures, clock.now(), findForHost(this.#served, host)?.validUntil);
+      const failure = failedOrder(error, failures, clock.now(), findForHost(this.#served, host)?.validUntil);
       const { reason, hint = "", retryAt } = failure;
       const minutes = Math.ceil((retryAt - clock.now()) / 60_000);
       const wait = minutes < 60 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
       onWarning(`No certificate for ${host}: ${`${reason} ${hint}`.trim()} Retrying in ${wait}.`);
       try {
-        this.#note(host, failure);
+        this.#recordFailure(host, failure);
       } catch {
         // The record written before the order remains, and the next check reports the write error.
       }
     }
     this.#ordering.delete(host);
-    queueMicrotask(() => this.#look());
+    queueMicrotask(() => this.#check());
   }
 
   /** Validates and stores a new certificate. An unusable one does not replace the previous certificate. */
-  #keep(host: string, pem: string): void {
+  #store(host: string, pem: string): void {
     const now = this.#options.clock.now();
     try {
       checkCertificate(pem, host, now + LIFE_MS_MIN);
     } catch (error) {
       const hint = "Check this machine's clock, and contact the authority's operator.";
-      throw new OrderError(`The certificate authority returned an unusable certificate: ${reasonOf(error)}`, {
-        kind: "refused",
-        hint,
-      });
+      throw new OrderError(
+        `The certificate authority returned an unusable certificate: ${errorReason(error)}`,
+        {
+          kind: "refused",
+          hint,
+        },
+      );
     }
-    writePrivate(this.#fileOf(host), pem);
-    utimesSync(this.#fileOf(host), new Date(now), new Date(now));
+    writePrivateFile(this.#hostFile(host), pem);
+    utimesSync(this.#hostFile(host), new Date(now), new Date(now));
     if (this.#closing.signal.aborted) return;
     this.#state = "";
     this.read();
-    if (this.#needsOne(host)) throw new Error(`${this.#fileOf(host)} cannot be used.`);
-    this.#note(host, undefined);
+    if (this.#needsCertificate(host)) throw new Error(`${this.#hostFile(host)} cannot be used.`);
+    this.#recordFailure(host, undefined);
   }
 
-  #needsOne(host: string): boolean {
+  #needsCertificate(host: string): boolean {
     return (findForHost(this.#served, host)?.renewAt ?? 0) <= this.#options.clock.now();
   }
 
@@ -248,7 +252,7 @@ export class CertificateRenewer implements Certificates {
     return this.#options.authority?.isPrivate === true || !/\.(local|internal|test|home\.arpa)$/.test(host);
   }
 
-  #stateOf(host: string, failures: Failures, isInUse: boolean): CertificateState {
+  #hostState(host: string, failures: Failures, isInUse: boolean): CertificateState {
     const { clock, order } = this.#options;
     return certificateState({
       served: findForHost(this.#served, host),
@@ -261,13 +265,13 @@ export class CertificateRenewer implements Certificates {
     });
   }
 
-  #tellChanges(): void {
+  #notifyChanges(): void {
     const failures = this.#failures();
     const states = new Map(
-      this.#options.hosts().map((host) => [host, JSON.stringify(this.#stateOf(host, failures, true))]),
+      this.#options.hosts().map((host) => [host, JSON.stringify(this.#hostState(host, failures, true))]),
     );
-    const before = this.#told;
-    this.#told = states;
+    const before = this.#reported;
+    this.#reported = states;
     // Skip newly added host names. The caller that added one has already received its state.
     const changed = [...states].filter(([host, state]) => (before.get(host) ?? state) !== state);
     if (changed.length > 0) this.#listener(changed.map(([host]) => host));
@@ -277,7 +281,7 @@ export class CertificateRenewer implements Certificates {
     return join(this.#options.ownFolder, "failures.json");
   }
 
-  #fileOf(host: string): string {
+  #hostFile(host: string): string {
     return join(this.#options.ownFolder, `${host}.pem`);
   }
 
@@ -291,20 +295,20 @@ export class CertificateRenewer implements Certificates {
     }
   }
 
-  #note(host: string, failure: OrderFailure | undefined): void {
+  #recordFailure(host: string, failure: OrderFailure | undefined): void {
     const noted = failure && { ...failure, account: this.#options.authority?.account };
-    writePrivate(this.#failureFile, JSON.stringify({ ...this.#failures(), [host]: noted }));
+    writePrivateFile(this.#failureFile, JSON.stringify({ ...this.#failures(), [host]: noted }));
   }
 }
 
-function endOf({ validToDate }: X509Certificate): number {
+function expiryTime({ validToDate }: X509Certificate): number {
   return validToDate.getTime();
 }
 
 function stateOrReason(folder: string): string {
   try {
-    return stateOf(folder);
+    return folderFingerprint(folder);
   } catch (error) {
-    return reasonOf(error);
+    return errorReason(error);
   }
 }

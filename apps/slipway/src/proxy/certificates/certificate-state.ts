@@ -19,7 +19,7 @@ export interface ServedCertificate {
   readonly isUsers: boolean;
 }
 
-export interface CertificateFacts {
+export interface CertificateInfo {
   readonly served: ServedCertificate | undefined;
   readonly failure: OrderFailure | undefined;
   /** The reason why the user's certificate for the host name is not used. */
@@ -34,8 +34,8 @@ export interface CertificateFacts {
 }
 
 /** Returns the user-facing state of a host name's certificate. */
-export function certificateState(facts: CertificateFacts): CertificateState {
-  const { served, failure, now } = facts;
+export function certificateState(info: CertificateInfo): CertificateState {
+  const { served, failure, now } = info;
   if (served?.isUsers === true) {
     const { issuer, validUntil } = served;
     if (validUntil - now > SOON_MS) return { issuer, validUntil };
@@ -47,10 +47,10 @@ export function certificateState(facts: CertificateFacts): CertificateState {
       hint,
     };
   }
-  const obstacle = obstacleOf(facts);
+  const blocker = orderBlocker(info);
   const found = served === undefined ? {} : { issuer: served.issuer, validUntil: served.validUntil };
   if (served !== undefined && now < served.renewAt) return found;
-  if (obstacle !== undefined) return { ...found, ...obstacle };
+  if (blocker !== undefined) return { ...found, ...blocker };
   if (failure === undefined || failure.retryAt <= now) return found;
   const { reason = "The certificate could not be ordered.", hint = DNS_HINT, retryAt } = failure;
   return {
@@ -62,12 +62,12 @@ export function certificateState(facts: CertificateFacts): CertificateState {
 }
 
 /** Returns the reason why no certificate is ordered, if any. */
-function obstacleOf({
+function orderBlocker({
   fileProblem,
   isCheckable,
   isOrdering,
   isInUse,
-}: CertificateFacts): CertificateState | undefined {
+}: CertificateInfo): CertificateState | undefined {
   if (isCheckable && isOrdering) {
     if (isInUse) return undefined;
     return {

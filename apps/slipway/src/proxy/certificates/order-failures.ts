@@ -1,6 +1,6 @@
 /** Classifies failed certificate orders and computes the backoff before the next order. */
 
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -20,7 +20,7 @@ const WAITS = {
   later: { firstMs: MINUTE_MS, lastMs: HOUR_MS },
 } as const;
 
-interface OrderTrouble {
+interface OrderProblem {
   readonly kind: keyof typeof WAITS;
   /** The suggested fix. */
   readonly hint: string;
@@ -30,11 +30,11 @@ interface OrderTrouble {
 
 export class OrderError extends Error {
   override readonly name = "OrderError";
-  readonly trouble: OrderTrouble;
+  readonly trouble: OrderProblem;
 
-  constructor(message: string, trouble: OrderTrouble) {
+  constructor(message: string, problem: OrderProblem) {
     super(message);
-    this.trouble = trouble;
+    this.trouble = problem;
   }
 }
 
@@ -54,10 +54,10 @@ export interface OrderFailure {
  * Returns the failure record that is stored while an order is in flight. It takes effect only if Slipway exits before the
  * order completes. An interrupted first order is retried immediately.
  */
-export function interrupted(failures: number, now: number): OrderFailure {
+export function interruptedOrder(failures: number, now: number): OrderFailure {
   return {
     count: failures + 1,
-    retryAt: failures === 0 ? now : now + doubled("later", failures),
+    retryAt: failures === 0 ? now : now + backoffMs("later", failures),
     reason: "Slipway stopped while it was ordering the certificate.",
     hint: "No action is required.",
   };
@@ -67,22 +67,27 @@ export function interrupted(failures: number, now: number): OrderFailure {
  * Returns the failure record for a failed order. `failures` is the number of earlier consecutive failures. `validUntil` is
  * the expiry time of the certificate being renewed.
  */
-export function failed(error: unknown, failures: number, now: number, validUntil = Infinity): OrderFailure {
-  const trouble = error instanceof OrderError ? error.trouble : undefined;
-  const usual = doubled(trouble?.kind ?? "refused", failures + 1);
+export function failedOrder(
+  error: unknown,
+  failures: number,
+  now: number,
+  validUntil = Infinity,
+): OrderFailure {
+  const problem = error instanceof OrderError ? error.trouble : undefined;
+  const usual = backoffMs(problem?.kind ?? "refused", failures + 1);
   // If the current certificate expires soon, shorten the wait so that several attempts fit before it expires. These extra
   // attempts do not increase the backoff.
   const wait = Math.min(usual, Math.max((validUntil - now) / 2, WAIT_MS_MIN));
-  const text = reasonOf(error).slice(0, REASON_CHARACTERS_MAX);
+  const text = errorReason(error).slice(0, REASON_CHARACTERS_MAX);
   return {
     count: wait < usual ? failures : failures + 1,
-    retryAt: now + Math.ceil(Math.max(wait, Math.min(trouble?.askedMs ?? 0, ASKED_MS_MAX))),
+    retryAt: now + Math.ceil(Math.max(wait, Math.min(problem?.askedMs ?? 0, ASKED_MS_MAX))),
     reason: /[.!?]$/.test(text) ? text : `${text}.`,
-    ...(trouble && { hint: trouble.hint }),
+    ...(problem && { hint: problem.hint }),
   };
 }
 
-function doubled(kind: keyof typeof WAITS, count: number): number {
+function backoffMs(kind: keyof typeof WAITS, count: number): number {
   const { firstMs, lastMs } = WAITS[kind];
   return Math.min(firstMs * 2 ** (count - 1), lastMs);
 }

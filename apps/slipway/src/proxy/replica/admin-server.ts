@@ -3,17 +3,17 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { json } from "node:stream/consumers";
 
-import { reasonOf } from "../../model/error-reason.ts";
-import type { EdgeAnswer } from "../../model/interfaces/edge.ts";
+import { errorReason } from "../../model/error-reason.ts";
+import type { EdgeResponse } from "../../model/interfaces/edge.ts";
 import {
-  CURRENT_HEADER,
-  PASS_HEADER,
+  UP_TO_DATE_HEADER,
+  ADMIN_TOKEN_HEADER,
   type ReplicaReport,
   type SyncRequest,
-  type VisitRequest,
-  type VisitResponse,
+  type SmokeTestRequest,
+  type SmokeTestResponse,
 } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
-import { hashOfPass } from "../../runtimes/kubernetes/edge/routes-document.ts";
+import { hashAdminToken } from "../../runtimes/kubernetes/edge/routes-document.ts";
 
 const BODY_BYTES_MAX = 1_024 * 1_024;
 /** Longer than the API server keeps an idle connection, so that the replica never closes one that is about to be reused. */
@@ -28,14 +28,14 @@ export interface AdminTarget {
   /** Undefined until the replica has routes. */
   readonly passHash: string | undefined;
   sync(request: SyncRequest): Promise<ReplicaReport>;
-  visit(request: VisitRequest, signal: AbortSignal): Promise<EdgeAnswer>;
+  visit(request: SmokeTestRequest, signal: AbortSignal): Promise<EdgeResponse>;
 }
 
 export function createAdminServer(target: AdminTarget): Server {
   return createServer({ keepAliveTimeout: IDLE_MS_MAX }, (request, response) => {
     handle(target, request, response).catch((error: unknown) => {
       if (response.headersSent) response.destroy();
-      else respond(response, 400, { message: `the request is invalid: ${reasonOf(error)}` });
+      else respond(response, 400, { message: `the request is invalid: ${errorReason(error)}` });
     });
   });
 }
@@ -46,12 +46,12 @@ async function handle(
   response: ServerResponse,
 ): Promise<void> {
   const route = `${request.method} ${request.url}`;
-  if (target.isCurrent) response.setHeader(CURRENT_HEADER, target.region);
+  if (target.isCurrent) response.setHeader(UP_TO_DATE_HEADER, target.region);
   if (route === "GET /live") return respond(response, 200, {});
   if (route === "GET /ready") return respond(response, target.isReady ? 200 : 503, {});
   if (target.passHash === undefined) return respond(response, 503, { message: "it has no routes yet" });
   // The comparison need not take constant time, because the hash is not secret.
-  if (hashOfPass(String(request.headers[PASS_HEADER] ?? "")) !== target.passHash)
+  if (hashAdminToken(String(request.headers[ADMIN_TOKEN_HEADER] ?? "")) !== target.passHash)
     return respond(response, 403, { message: "it rejected the token" });
   if (route !== "POST /sync" && route !== "POST /visit")
     return respond(response, 404, { message: "it does not support the request" });
@@ -63,9 +63,9 @@ async function handle(
   response.writeHead(200, JSON_TYPE).flushHeaders();
   const closed = new AbortController();
   response.once("close", () => closed.abort());
-  const result: VisitResponse = await target
-    .visit(body as VisitRequest, closed.signal)
-    .catch((error: unknown) => ({ failure: reasonOf(error) }));
+  const result: SmokeTestResponse = await target
+    .visit(body as SmokeTestRequest, closed.signal)
+    .catch((error: unknown) => ({ failure: errorReason(error) }));
   response.end(JSON.stringify(result));
 }
 

@@ -4,19 +4,19 @@ import type { Instance } from "../../model/interfaces/region.ts";
 import type { ClusterApi } from "../../runtimes/kubernetes/cluster-api.ts";
 import {
   decodeRoutes,
-  routesMirror,
-  routesName,
+  routesInformer,
+  routesConfigMapName,
   type RoutesDocument,
 } from "../../runtimes/kubernetes/edge/routes-document.ts";
-import { containerOf, LABELS, type ClusterObject } from "../../runtimes/kubernetes/kinds.ts";
-import type { Mirror } from "../../runtimes/kubernetes/mirror.ts";
-import { Namespace } from "../../runtimes/kubernetes/namespace.ts";
-import type { Program } from "../../runtimes/kubernetes/objects.ts";
+import { appContainerStatus, LABELS, type ClusterObject } from "../../runtimes/kubernetes/kinds.ts";
+import type { Informer } from "../../runtimes/kubernetes/mirror.ts";
+import { NamespaceCache } from "../../runtimes/kubernetes/namespace.ts";
+import type { Workload } from "../../runtimes/kubernetes/objects.ts";
 import {
-  addressOf,
-  healthOf,
+  podAddress,
+  podHealth,
   PodInstances,
-  viewOf,
+  toInstanceView,
   type PodHealth,
   type PodInstance,
 } from "../../runtimes/kubernetes/pod-instances.ts";
@@ -38,10 +38,10 @@ export class ClusterView implements RegionView {
   readonly name: string;
   routes: RoutesDocument | undefined = undefined;
   readonly #options: ClusterViewOptions;
-  readonly #configMaps: Mirror;
-  readonly #pods: Namespace;
+  readonly #configMaps: Informer;
+  readonly #pods: NamespaceCache;
   readonly #instances: PodInstances;
-  #programs: readonly Program[] = [];
+  #programs: readonly Workload[] = [];
   #configMap: ClusterObject | undefined = undefined;
   #isValid = true;
   #listener: () => void = () => undefined;
@@ -54,8 +54,8 @@ export class ClusterView implements RegionView {
     this.#options = options;
     // Program names are unique across regions and Slipway servers, so the selector does not need the owner.
     const selector = `${LABELS.role}=web`;
-    this.#pods = new Namespace({ api, name, selector, kinds: ["Pod"], pods: [], onChange });
-    this.#configMaps = routesMirror(this.#pods, region, () => this.#readRoutes());
+    this.#pods = new NamespaceCache({ api, name, selector, kinds: ["Pod"], pods: [], onChange });
+    this.#configMaps = routesInformer(this.#pods, region, () => this.#readRoutes());
     this.#instances = new PodInstances(this.#pods, {}, onChange);
   }
 
@@ -74,8 +74,8 @@ export class ClusterView implements RegionView {
     const isChecked = (instance: PodInstance): boolean =>
       instance.answeredAt > 0 ||
       instance.misses > 0 ||
-      addressOf(instance) === undefined ||
-      containerOf(instance.pod)?.state?.running === undefined;
+      podAddress(instance) === undefined ||
+      appContainerStatus(instance.pod)?.state?.running === undefined;
     return (
       this.isCurrent &&
       this.routes !== undefined &&
@@ -89,7 +89,7 @@ export class ClusterView implements RegionView {
     const failure = this.#configMaps.failure ?? this.#pods.failure;
     if (failure !== undefined) return `Cannot watch the pods and the routes: ${failure}`;
     if (!this.#configMaps.isCurrent) return undefined;
-    const subject = `The ConfigMap ${routesName(this.name)}`;
+    const subject = `The ConfigMap ${routesConfigMapName(this.name)}`;
     if (this.#configMap === undefined)
       return `${subject} does not exist. Slipway creates it if the region has the "edge" option`;
     return this.#isValid
@@ -104,7 +104,7 @@ export class ClusterView implements RegionView {
 
   health(): Readonly<Record<string, PodHealth>> {
     return Object.fromEntries(
-      this.#instances.all().map((each) => [each.pod.metadata.uid ?? "", healthOf(each)]),
+      this.#instances.all().map((each) => [each.pod.metadata.uid ?? "", podHealth(each)]),
     );
   }
 
@@ -112,7 +112,7 @@ export class ClusterView implements RegionView {
     return this.#programs.flatMap((program): readonly Instance[] => {
       // The index is part of the affinity cookie, so it must be the same on every replica.
       const views = this.#instances.of(program).map((instance) => ({
-        ...viewOf(instance),
+        ...toInstanceView(instance),
         index: hash("sha256", instance.pod.metadata.uid ?? "", "buffer").readUInt32BE(),
       }));
       if (views.length > 0) return views;
@@ -128,7 +128,7 @@ export class ClusterView implements RegionView {
   }
 
   #readRoutes(): void {
-    const configMap = this.#configMaps.objects.get(routesName(this.name));
+    const configMap = this.#configMaps.objects.get(routesConfigMapName(this.name));
     if (configMap === this.#configMap) return;
     this.#configMap = configMap;
     const [previous, routes] = [this.routes, configMap && decodeRoutes(configMap)];

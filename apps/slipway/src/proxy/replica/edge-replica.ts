@@ -1,20 +1,20 @@
 import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
 
-import type { EdgeAnswer } from "../../model/interfaces/edge.ts";
+import type { EdgeResponse } from "../../model/interfaces/edge.ts";
 import { listen } from "../../network/listen.ts";
-import type { Environment } from "../../network/proxy-choice.ts";
-import { AccessSource } from "../../runtimes/kubernetes/access.ts";
+import type { ProxyEnv } from "../../network/proxy-choice.ts";
+import { ClusterAccessSource } from "../../runtimes/kubernetes/access.ts";
 import { ClusterApi } from "../../runtimes/kubernetes/cluster-api.ts";
 import type { ClusterSettings } from "../../runtimes/kubernetes/cluster-settings.ts";
 import {
-  replicasMirror,
+  replicasInformer,
   type ReplicaReport,
   type SyncRequest,
-  type VisitRequest,
+  type SmokeTestRequest,
 } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
 import type { RoutesDocument } from "../../runtimes/kubernetes/edge/routes-document.ts";
 import { EdgeServer } from "../edge-server.ts";
-import type { FrontSettings } from "../front.ts";
+import type { ListenerSettings } from "../front.ts";
 import { PublicServer } from "../public-server.ts";
 import { createAdminServer, type AdminTarget } from "./admin-server.ts";
 import { ClusterView } from "./cluster-view.ts";
@@ -33,14 +33,14 @@ const LAST_SAMPLES_MS = 3_000;
 const LAST_REQUESTS_MS = 10_000;
 
 export interface EdgeReplicaOptions extends Pick<
-  FrontSettings,
+  ListenerSettings,
   "host" | "port" | "trustedProxies" | "trustedHeaders"
 > {
   readonly cluster: Pick<ClusterSettings, "name" | "namespace" | "kubeconfig" | "context">;
   readonly adminPort: number;
   /** How long the replica accepts connections after it has stopped being ready, in milliseconds. */
   readonly shutdownDelayMs: number;
-  readonly environment: Environment;
+  readonly environment: ProxyEnv;
   readonly log: (message: string) => void;
   /** See `whenIsolated`. */
   readonly isolatedMs?: number;
@@ -53,12 +53,12 @@ export class EdgeReplica implements AdminTarget {
   readonly #closing = new AbortController();
   readonly #api: ClusterApi;
   readonly #view: ClusterView;
-  readonly #front: PublicServer;
+  readonly #listener: PublicServer;
   readonly #edge: EdgeServer;
   readonly #drains: RemoteDrains;
   readonly #outbox: SampleOutbox;
   /** The host name of a held request, for each deployment that has no instances. */
-  readonly #wanted = new Map<string, string>();
+  readonly #requested = new Map<string, string>();
   /** Deployments that have been removed from the routes and still have requests in flight. */
   readonly #removed = new Set<{ readonly deployment: string }>();
   #state: "starting" | "ready" | "stopping" = "starting";
@@ -72,16 +72,16 @@ export class EdgeReplica implements AdminTarget {
     const { cluster, host, trustedProxies, trustedHeaders, environment, log } = options;
     this.region = cluster.name;
     this.#options = options;
-    this.#api = new ClusterApi(new AccessSource(cluster, environment, log), this.#closing.signal);
+    this.#api = new ClusterApi(new ClusterAccessSource(cluster, environment, log), this.#closing.signal);
     this.#view = new ClusterView({
       api: this.#api,
       namespace: cluster.namespace,
       region: cluster.name,
       onRoutes: (routes, previous) => this.#route(routes, previous),
     });
-    this.#front = new PublicServer(log, host);
-    this.#edge = new EdgeServer([this.#view], this.#front, { host, trustedProxies, trustedHeaders });
-    this.#edge.onWanted((name, deployment) => this.#wanted.set(deployment, name));
+    this.#listener = new PublicServer(log, host);
+    this.#edge = new EdgeServer([this.#view], this.#listener, { host, trustedProxies, trustedHeaders });
+    this.#edge.onWanted((name, deployment) => this.#requested.set(deployment, name));
     this.#drains = new RemoteDrains(this.#edge);
     this.#outbox = new SampleOutbox(() => this.#edge.takeSamples());
   }
@@ -110,7 +110,7 @@ export class EdgeReplica implements AdminTarget {
     try {
       if ((await listen(admin, adminPort, host)) === undefined) throw portInUse(adminPort);
       if ((await this.#edge.listen(port)) !== port) throw portInUse(port);
-      const peers = replicasMirror({ api: this.#api, name: cluster.namespace }, this.region);
+      const peers = replicasInformer({ api: this.#api, name: cluster.namespace }, this.region);
       void Promise.all([this.#view.run(signal), peers.run(signal)]); // Neither promise rejects.
       const isStale = (): boolean => this.#view.routes !== undefined && !this.#view.isCurrent;
       const isolation = { region: this.region, isStale, peers: () => peers.objects.values(), isolatedMs };
@@ -131,8 +131,8 @@ export class EdgeReplica implements AdminTarget {
     this.#drains.follow(request.drains, this.#view.routes?.version ?? 0);
     await nextIteration(); // Lets the drain of an idle deployment complete.
     const { version = 0, programs = [] } = this.#view.routes ?? {};
-    const wanted = [...this.#wanted];
-    this.#wanted.clear(); // A held request repeats its signal, so a lost response only delays the start.
+    const requested = [...this.#requested];
+    this.#requested.clear(); // A held request repeats its signal, so a lost response only delays the start.
     const batch = this.#outbox.next(request);
     if (batch === undefined) this.#deliveredAt = performance.now();
     return {
@@ -141,13 +141,13 @@ export class EdgeReplica implements AdminTarget {
       deployments: [...programs, ...this.#removed].map(({ deployment }) => deployment),
       health: this.#view.health(),
       drained: this.#drains.completed,
-      wanted,
+      wanted: requested,
       traffic: this.#edge.traffic(),
       batch,
     };
   }
 
-  visit({ host, deployment, path }: VisitRequest, signal: AbortSignal): Promise<EdgeAnswer> {
+  visit({ host, deployment, path }: SmokeTestRequest, signal: AbortSignal): Promise<EdgeResponse> {
     return this.#edge.visit(host, signal, deployment, path);
   }
 
@@ -174,7 +174,7 @@ export class EdgeReplica implements AdminTarget {
     this.#view.check();
     if (performance.now() - this.#syncedAt > SLIPWAY_SILENT_MS) {
       this.#drains.follow([], 0);
-      this.#wanted.clear();
+      this.#requested.clear();
     }
     const { problem, isCurrent } = this.#view;
     if (problem === this.#problem || (problem === undefined && !isCurrent)) return;
@@ -190,7 +190,7 @@ export class EdgeReplica implements AdminTarget {
     log("Shutting down.");
     // Ingress controllers and kube-proxy keep opening connections until they have seen the change of the endpoints.
     if (hasServed) await sleep(shutdownDelayMs);
-    await this.#front.leave(IDLE_CLOSE_MS);
+    await this.#listener.leave(IDLE_CLOSE_MS);
     const closedAt = performance.now();
     if (closedAt - this.#syncedAt > SLIPWAY_SILENT_MS) return;
     while (this.#deliveredAt < closedAt && performance.now() - closedAt < LAST_SAMPLES_MS)

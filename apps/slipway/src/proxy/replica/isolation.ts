@@ -1,7 +1,7 @@
 import { get } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { adminPortOf, CURRENT_HEADER } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
+import { podAdminPort, UP_TO_DATE_HEADER } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
 import type { ClusterObject } from "../../runtimes/kubernetes/kinds.ts";
 
 const CHECK_MS = 1_000;
@@ -41,9 +41,9 @@ function isCurrent(pod: ClusterObject, region: string): Promise<boolean> {
   if (host === undefined) return Promise.resolve(false);
   const signal = AbortSignal.timeout(REQUEST_MS_MAX);
   return new Promise((resolve) => {
-    get({ host, port: adminPortOf(pod), path: "/live", agent: false, signal }, (response) => {
+    get({ host, port: podAdminPort(pod), path: "/live", agent: false, signal }, (response) => {
       response.on("error", () => undefined).resume();
-      resolve(response.headers[CURRENT_HEADER] === region);
+      resolve(response.headers[UP_TO_DATE_HEADER] === region);
     }).on("error", () => resolve(false));
   });
 }

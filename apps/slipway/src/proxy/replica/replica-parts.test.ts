@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { hashOfPass } from "../../runtimes/kubernetes/edge/routes-document.ts";
-import { UnderWay } from "../under-way.ts";
+import { hashAdminToken } from "../../runtimes/kubernetes/edge/routes-document.ts";
+import { InFlightTracker } from "../under-way.ts";
 import { createAdminServer } from "./admin-server.ts";
 import { RemoteDrains } from "./remote-drains.ts";
 import { SampleOutbox } from "./sample-outbox.ts";
@@ -29,24 +29,24 @@ describe("the sample outbox", () => {
 });
 
 it("completes a drain only with the required routes and after the last request", async () => {
-  const underWay = new UnderWay();
-  const drains = new RemoteDrains(underWay);
+  const inFlight = new InFlightTracker();
+  const drains = new RemoteDrains(inFlight);
   const completedAt = async (version) => {
     drains.follow([{ id: "drain", deployment: "v1", version: 7, options: {} }], version);
     await setImmediate();
     return drains.completed;
   };
   assert.deepEqual(await completedAt(6), []);
-  const passage = underWay.begin("shop", "v1");
+  const passage = inFlight.begin("shop", "v1");
   assert.deepEqual(await completedAt(7), []);
-  underWay.end(passage);
+  inFlight.end(passage);
   assert.deepEqual(await completedAt(7), ["drain"]);
   drains.follow([], 7);
   assert.deepEqual(drains.completed, []);
 });
 
 it("requires the token for everything on the admin port except the probes", async (t) => {
-  const passHash = hashOfPass("token");
+  const passHash = hashAdminToken("token");
   const target = { region: "eu", isReady: true, passHash, sync: async () => ({ version: 1 }) };
   const server = createAdminServer(target).listen(0, "127.0.0.1");
   t.after(() => server.close().closeAllConnections());

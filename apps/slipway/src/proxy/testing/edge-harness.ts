@@ -8,7 +8,7 @@ import { freePort } from "@holdfast/testkit";
 import type { Instance } from "../../model/interfaces/region.ts";
 import { addCounts, emptyCounts } from "../../model/traffic-counts.ts";
 import { EdgeServer } from "../edge-server.ts";
-import type { FrontSettings } from "../front.ts";
+import type { ListenerSettings } from "../front.ts";
 import { PublicServer } from "../public-server.ts";
 import type { RegionView } from "../snapshot.ts";
 
@@ -67,12 +67,12 @@ export class EdgeHarness implements AsyncDisposable {
   port = 0;
   readonly #servers: Server[] = [];
 
-  private constructor(settings: Partial<FrontSettings>) {
+  private constructor(settings: Partial<ListenerSettings>) {
     const all = { heldMsMax: HELD_MS, ...settings };
     this.edge = new EdgeServer([this.fra, this.iad], new PublicServer(), all);
   }
 
-  static async open(settings: Partial<FrontSettings> = {}): Promise<EdgeHarness> {
+  static async open(settings: Partial<ListenerSettings> = {}): Promise<EdgeHarness> {
     const harness = new EdgeHarness(settings);
     harness.port = await harness.edge.listen(0);
     return harness;
@@ -122,12 +122,12 @@ export class EdgeHarness implements AsyncDisposable {
   /** Sends `request`, half-closes the connection, and returns everything received. */
   async talk(request: string): Promise<string> {
     const socket = connect({ port: this.port, host: "127.0.0.1", allowHalfOpen: true });
-    let answer = "";
-    socket.setEncoding("utf8").on("data", (data: string) => (answer += data));
+    let response = "";
+    socket.setEncoding("utf8").on("data", (data: string) => (response += data));
     socket.on("error", () => undefined); // The peer may close before it has read everything.
     socket.end(request);
     await new Promise((resolve) => socket.once("close", resolve));
-    return answer;
+    return response;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

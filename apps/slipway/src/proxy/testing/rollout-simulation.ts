@@ -7,19 +7,25 @@
 import { seededRandom } from "@holdfast/testkit";
 
 import { CanaryMeasurements } from "../../model/canary-measurements.ts";
-import { addMeasurements, advanceCanary, splitOf, stepsOf, type Canary } from "../../model/canary.ts";
+import {
+  addMeasurements,
+  advanceCanary,
+  canarySplit,
+  planCanarySteps,
+  type Canary,
+} from "../../model/canary.ts";
 import { countRequest, emptyCounts, type TrafficCounts } from "../../model/traffic-counts.ts";
 import { CanarySplit, type SplitRoute } from "../canary-split.ts";
-import type { Target } from "../snapshot.ts";
-import { TargetChoice } from "../target-choice.ts";
-import { Traffic, type Measured } from "../traffic.ts";
+import type { Upstream } from "../snapshot.ts";
+import { LoadBalancer } from "../target-choice.ts";
+import { TrafficCounter, type MeasuredRequest } from "../traffic.ts";
 
 const [LIVE, CANARY] = ["shop-1", "shop-2"];
 const STEPS = [10, 50].map((percent) => ({ percent, durationMs: 120_000 }));
 /** The interval at which Slipway receives the counts. */
 const TICK_MS = 5_000;
 const BROKEN_SHARE = 0.05;
-const TARGETS: readonly Target[] = [{ id: "fra-0", region: "fra", address: { host: "", port: 0 } }];
+const TARGETS: readonly Upstream[] = [{ id: "fra-0", region: "fra", address: { host: "", port: 0 } }];
 const NONE: ReadonlySet<string> = new Set();
 
 type Random = () => number;
@@ -136,7 +142,7 @@ function send(
   parts: ConstructorParameters<typeof CanarySplit>[3],
 ): void {
   const client = application.nextClient();
-  const request: Measured = {
+  const request: MeasuredRequest = {
     environment: "env_shop",
     arrivedAt: 1,
     headersAt: 1 + application.latencyFor(client),
@@ -158,11 +164,11 @@ export function simulateRollout(seed: number, fault?: Fault): Outcome {
   const random = seededRandom(seed);
   const application = new Application(random, fault);
   const edges = Array.from({ length: 1 + Math.floor(3 * random()) }, () => ({
-    choice: new TargetChoice(),
-    traffic: new Traffic(),
+    choice: new LoadBalancer(),
+    traffic: new TrafficCounter(),
     random,
   }));
-  const steps = stepsOf({ steps: STEPS, limits: {} }, ["fra"]);
+  const steps = planCanarySteps({ steps: STEPS, limits: {} }, ["fra"]);
   Object.assign(steps[0] ?? {}, { startedAt: 0 });
   const beforeRelease = random() < 0.5 ? application.history() : null;
   const canary: Canary = { state: "running", run: 1, limits: {}, steps, current: 0, beforeRelease };
@@ -170,7 +176,7 @@ export function simulateRollout(seed: number, fault?: Fault): Outcome {
   const versions = { live: { deployment: LIVE, targets: TARGETS }, canaryTargets: TARGETS };
   let now = 0;
   while (canary.state === "running") {
-    const route = { ...versions, canary: splitOf(CANARY, canary), unchecked: [], isPerRequest: false };
+    const route = { ...versions, canary: canarySplit(CANARY, canary), unchecked: [], isPerRequest: false };
     for (let sent = 0; sent < application.requestsPerTick; sent++)
       send(application, route as SplitRoute, edges[sent % edges.length] as (typeof edges)[number]);
     now += TICK_MS;

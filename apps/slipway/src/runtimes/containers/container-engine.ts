@@ -5,7 +5,7 @@ import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 
 /** The prefix of podman's own API. */
-export const LIBPOD = "/v4.0.0/libpod";
+export const PODMAN_API_PREFIX = "/v4.0.0/libpod";
 
 const SILENCE_MS = 120_000;
 const STATUS_ERROR = 400;
@@ -27,7 +27,7 @@ export class EngineRefusal extends Error {
   }
 }
 
-export function isMissing(error: unknown): boolean {
+export function isNotFound(error: unknown): boolean {
   return error instanceof EngineRefusal && error.status === STATUS_NOT_FOUND;
 }
 
@@ -53,13 +53,13 @@ export class ContainerEngine {
 
   /** Returns the parsed JSON response, or undefined if the body is empty. @throws EngineGone, EngineRefusal */
   async call<Answer>(method: string, path: string, options: EngineRequest = {}): Promise<Answer> {
-    const answer = await this.read(method, path, options);
-    return (answer === "" ? undefined : JSON.parse(answer)) as Answer;
+    const response = await this.read(method, path, options);
+    return (response === "" ? undefined : JSON.parse(response)) as Answer;
   }
 
   /** Returns the whole response body. @throws EngineGone, EngineRefusal */
   async read(method: string, path: string, options: EngineRequest = {}): Promise<string> {
-    return this.#bodyOf(await this.open(method, path, options));
+    return this.#readBody(await this.open(method, path, options));
   }
 
   /** Returns a successful response, whose body the caller must read or destroy. @throws EngineGone, EngineRefusal */
@@ -67,7 +67,7 @@ export class ContainerEngine {
     return new Promise((resolve, reject) => {
       this.#send(method, path, options, reject).once("response", (response) => {
         if ((response.statusCode ?? 0) < STATUS_ERROR) resolve(response);
-        else this.#bodyOf(response).catch(reject);
+        else this.#readBody(response).catch(reject);
       });
     });
   }
@@ -83,7 +83,7 @@ export class ContainerEngine {
     return new Promise((resolve, reject) => {
       this.#send("POST", path, { headers: { connection: "Upgrade", upgrade: "tcp" } }, reject)
         .once("response", (response) => {
-          this.#bodyOf(response).then((body) => reject(new EngineRefusal(0, body)), reject);
+          this.#readBody(response).then((body) => reject(new EngineRefusal(0, body)), reject);
         })
         .once("upgrade", (_, socket, head) => {
           socket.setTimeout(0).on("error", () => undefined); // "close" follows.
@@ -101,7 +101,7 @@ export class ContainerEngine {
       if (error instanceof EngineGone) throw error;
     });
     await this.read("DELETE", `${path}?force=1&v=1`).catch((error: unknown) => {
-      if (!isMissing(error)) throw error;
+      if (!isNotFound(error)) throw error;
     });
   }
 
@@ -116,24 +116,27 @@ export class ContainerEngine {
       ...(signal && { signal }),
     });
     sent.setTimeout(silenceMs, () => sent.destroy(new Error(`timed out after ${silenceMs / 1_000} s`)));
-    sent.on("error", (error) => fail(this.#gone(error)));
+    sent.on("error", (error) => fail(this.#unavailable(error)));
     return sent.end(body === undefined ? undefined : JSON.stringify(body));
   }
 
-  async #bodyOf(response: IncomingMessage): Promise<string> {
-    const body = await text(response).catch((error: Error) => Promise.reject(this.#gone(error)));
+  async #readBody(response: IncomingMessage): Promise<string> {
+    const body = await text(response).catch((error: Error) => Promise.reject(this.#unavailable(error)));
     const status = response.statusCode ?? 0;
     if (status < STATUS_ERROR) return body;
-    throw new EngineRefusal(status, messageIn(body) ?? `the container engine returned status ${status}`);
+    throw new EngineRefusal(
+      status,
+      parseErrorMessage(body) ?? `the container engine returned status ${status}`,
+    );
   }
 
-  #gone({ code, message }: NodeJS.ErrnoException): EngineGone {
+  #unavailable({ code, message }: NodeJS.ErrnoException): EngineGone {
     const what = code === "EACCES" ? "does not allow access for this user" : "does not respond";
     return new EngineGone(`the container engine at ${this.socket} ${what} (${code ?? message})`);
   }
 }
 
-function messageIn(body: string): string | undefined {
+function parseErrorMessage(body: string): string | undefined {
   try {
     return (JSON.parse(body) as { readonly message?: string }).message?.trim().replaceAll("\n", " ");
   } catch {

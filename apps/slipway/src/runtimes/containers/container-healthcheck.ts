@@ -6,15 +6,15 @@ import { join } from "node:path";
 
 import type { ImageHealthcheck } from "../../model/interfaces/builder.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { findAllWithin } from "../../processes/leftovers.ts";
+import { findOwnedProcesses } from "../../processes/leftovers.ts";
 import { EngineGone, type ContainerEngine } from "./container-engine.ts";
-import { outputsIn } from "./output-frames.ts";
+import { demuxOutput } from "./output-frames.ts";
 
 /**
  * A marker file in an instance's directory that records that the current container has passed its health check. A new
  * Slipway process that adopts the container does not wait for the check again.
  */
-export const PASSED_FILE = "healthcheck-passed";
+export const HEALTHY_MARKER = "healthcheck-passed";
 
 const OUTPUT_CHARACTERS = 200;
 /** Matches the messages of shells and container runtimes about a program that is missing from the image. */
@@ -22,7 +22,7 @@ const MISSING_PROGRAM =
   /(sh|\d): \S+: (command )?not found$|executable file not found|OCI runtime .*(no such file|not found)/m;
 const LOOPBACK = /localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\]/;
 
-export interface CheckResult {
+export interface HealthcheckResult {
   /** "unusable": the check cannot run in this image. "unknown": the engine did not respond. */
   readonly kind: "passed" | "failed" | "unusable" | "unknown";
   readonly reason: string;
@@ -64,15 +64,15 @@ export class ContainerHealthcheck {
   }
 
   get hasPassed(): boolean {
-    return existsSync(join(this.#home, PASSED_FILE));
+    return existsSync(join(this.#home, HEALTHY_MARKER));
   }
 
-  async notePassed(): Promise<void> {
-    await writeFile(join(this.#home, PASSED_FILE), "").catch(() => undefined); // At worst, the check runs again after Slipway restarts.
+  async markPassed(): Promise<void> {
+    await writeFile(join(this.#home, HEALTHY_MARKER), "").catch(() => undefined); // At worst, the check runs again after Slipway restarts.
   }
 
   /** Runs the check once. Never rejects. */
-  async run(ended: AbortSignal): Promise<CheckResult> {
+  async run(ended: AbortSignal): Promise<HealthcheckResult> {
     try {
       return await this.#execute(ended);
     } catch (error) {
@@ -82,7 +82,7 @@ export class ContainerHealthcheck {
     }
   }
 
-  async #execute(ended: AbortSignal): Promise<CheckResult> {
+  async #execute(ended: AbortSignal): Promise<HealthcheckResult> {
     const { command, timeoutMs } = this.settings;
     const { Id: id } = await this.#engine.call<{ readonly Id: string }>(
       "POST",
@@ -99,17 +99,17 @@ export class ContainerHealthcheck {
     });
     const timeout = setTimeout(() => response.destroy(), timeoutMs);
     let output = "";
-    for await (const { data } of outputsIn(response))
+    for await (const { data } of demuxOutput(response))
       output = (output + Buffer.from(data).toString()).slice(-OUTPUT_CHARACTERS);
     clearTimeout(timeout);
     type Session = { readonly Running: boolean; readonly ExitCode: number | null; readonly Pid: number };
     const session = await this.#engine.call<Session>("GET", `/exec/${id}/json`, { signal: ended });
     if (session.Running) {
-      if (findAllWithin(this.#home).includes(session.Pid)) process.kill(session.Pid, "SIGKILL");
+      if (findOwnedProcesses(this.#home).includes(session.Pid)) process.kill(session.Pid, "SIGKILL");
       return { kind: "failed", reason: `timed out after ${timeoutMs / 1_000} s` };
     }
-    const shown = output.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
-    const reason = `exit code ${session.ExitCode}${shown === "" ? "" : `: ${shown}`}`;
+    const formatted = output.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
+    const reason = `exit code ${session.ExitCode}${formatted === "" ? "" : `: ${formatted}`}`;
     if (session.ExitCode === 0) return { kind: "passed", reason };
     return { kind: MISSING_PROGRAM.test(output) ? "unusable" : "failed", reason };
   }

@@ -6,14 +6,14 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { CommandOutput } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
 import { unsavedFilesText } from "../../model/unsaved-files-text.ts";
-import { findAllWithin, killLeftovers } from "../../processes/leftovers.ts";
-import { endOf, within, type ProgramEnd } from "../../processes/program.ts";
-import { ContainerEngine, EngineGone, EngineRefusal, isMissing } from "./container-engine.ts";
+import { findOwnedProcesses, killOrphans } from "../../processes/leftovers.ts";
+import { toExitStatus, waitAtMost, type ExitStatus } from "../../processes/program.ts";
+import { ContainerEngine, EngineGone, EngineRefusal, isNotFound } from "./container-engine.ts";
 import type { ContainerRun } from "./container-run.ts";
 import { stopGracefully } from "./graceful-stop.ts";
 import { LinkRelays } from "./link-relays.ts";
-import { outputsIn } from "./output-frames.ts";
-import { UNSAVED_FILE, unsavedFilesOf } from "./unsaved-files.ts";
+import { demuxOutput } from "./output-frames.ts";
+import { UNSAVED_LIST_FILE, listUnsavedFiles } from "./unsaved-files.ts";
 
 /** The delay between attempts to reach the engine, in milliseconds. */
 const PAUSE_MS = 500;
@@ -61,7 +61,7 @@ export class ContainerProgram {
   /** A container has no process group on the host. */
   readonly pid = undefined;
   /** Resolves when the container has exited and all its output has been received. */
-  readonly exited: Promise<ProgramEnd>;
+  readonly exited: Promise<ExitStatus>;
   readonly #run: ContainerRun;
   readonly #listener: ContainerListener;
   readonly #engine: ContainerEngine;
@@ -88,7 +88,7 @@ export class ContainerProgram {
     this.#listener = listener;
     this.#engine = new ContainerEngine(run.socket);
     this.#relays = run.gateway === undefined ? undefined : new LinkRelays(run.gateway);
-    this.exited = this.#live();
+    this.exited = this.#runOnce();
   }
 
   /** Asks the container to stop, and kills it after `graceMs`. Further calls can only shorten the grace period. */
@@ -100,12 +100,12 @@ export class ContainerProgram {
     this.#overdue.push(setTimeout(() => void this.#send("kill"), graceMs));
   }
 
-  async #live(): Promise<ProgramEnd> {
+  async #runOnce(): Promise<ExitStatus> {
     try {
       await this.#start();
       const end = await this.#untilEnded();
       // A command's output must be delivered in full, even to a slow reader.
-      await (this.#listener.input === undefined ? within(LAST_WORDS_MS, this.#reading) : this.#reading);
+      await (this.#listener.input === undefined ? waitAtMost(LAST_WORDS_MS, this.#reading) : this.#reading);
       if (this.#signal === undefined && !this.#isCutOff) await this.#reportUnsavedFiles();
       return end;
     } catch (error) {
@@ -152,11 +152,11 @@ export class ContainerProgram {
     const connection = await this.#engine.attach(this.#id ?? "", this.#listener.input !== undefined);
     this.#connection = connection;
     this.#reading = (async () => {
-      for await (const output of outputsIn(connection)) await this.#listener.onOutput(output);
+      for await (const output of demuxOutput(connection)) await this.#listener.onOutput(output);
     })();
   }
 
-  async #untilEnded(): Promise<ProgramEnd> {
+  async #untilEnded(): Promise<ExitStatus> {
     const path = `/containers/${this.#id}`;
     for (let deadline: number | undefined; ;) {
       try {
@@ -166,7 +166,7 @@ export class ContainerProgram {
         });
         const wasCutOff = this.#isCutOff;
         [this.#isCutOff, deadline] = [false, undefined];
-        if (!state.Running) return this.#endOf(state);
+        if (!state.Running) return this.#exitStatus(state);
         this.#relays?.admit(Object.values(NetworkSettings.Networks ?? {}).map(({ IPAddress }) => IPAddress));
         if (wasCutOff) {
           this.#connection?.destroy();
@@ -183,7 +183,7 @@ export class ContainerProgram {
           .catch((error: unknown) => (renew?.aborted === true ? undefined : Promise.reject(error)));
       } catch (error) {
         const { message } = error as Error;
-        if (isMissing(error)) return { code: undefined, reason: "its container was removed" };
+        if (isNotFound(error)) return { code: undefined, reason: "its container was removed" };
         if (!this.#isCutOff) this.#listener.onNote(message);
         this.#isCutOff = true;
         const { needsCode = false, engineWaitMs = ENGINE_WAIT_MS } = this.#run;
@@ -203,14 +203,14 @@ export class ContainerProgram {
   }
 
   async #reportUnsavedFiles(): Promise<void> {
-    const paths = await unsavedFilesOf(this.#engine, this.#id ?? "");
+    const paths = await listUnsavedFiles(this.#engine, this.#id ?? "");
     if (paths.length === 0) return;
     this.#listener.onNote(`the program ${unsavedFilesText(paths)}`);
-    const file = join(dirname(this.#run.home), UNSAVED_FILE);
+    const file = join(dirname(this.#run.home), UNSAVED_LIST_FILE);
     await writeFile(file, JSON.stringify(paths)).catch(() => undefined); // The warning is already in the log.
   }
 
-  #endOf({ Status: status, ExitCode: code, OOMKilled: hadNoMemory }: Inspected["State"]): ProgramEnd {
+  #exitStatus({ Status: status, ExitCode: code, OOMKilled: hadNoMemory }: Inspected["State"]): ExitStatus {
     // An engine that was killed while starting the container has not recorded the start, and reports exit code 0 regardless
     // of the outcome.
     if (code === 0 && NOT_STARTED.includes(status))
@@ -219,14 +219,14 @@ export class ContainerProgram {
         reason: "the container engine was interrupted while starting the container",
       };
     const limit = this.#run.definition.HostConfig.Memory;
-    if (limit === undefined || code === 0) return endOf(code, null);
+    if (limit === undefined || code === 0) return toExitStatus(code, null);
     const advice = `exceeding its memory limit of ${Math.round(limit / MEGABYTE)} MB. Raise "memory" in slipway.json`;
     if (hadNoMemory) return { code, reason: `it was killed for ${advice}`, isOutOfMemory: true };
     // Some engines report the exit before they set `OOMKilled`.
     const isLikely = code === KILLED && this.#signal === undefined;
     return isLikely
       ? { code, reason: `it was killed, most likely for ${advice}`, isOutOfMemory: true }
-      : endOf(code, null);
+      : toExitStatus(code, null);
   }
 
   async #send(request: "stop" | "kill"): Promise<void> {
@@ -237,7 +237,7 @@ export class ContainerProgram {
     if (request === "stop" && this.#hasInit && (await stopGracefully(home, signal, this.#graceMs))) return;
     const path = `/containers/${this.#id}/kill?signal=${signal}`;
     // Also kill the processes directly, in case the engine hangs.
-    if (request === "kill") killLeftovers(home);
+    if (request === "kill") killOrphans(home);
     try {
       await this.#engine.call("POST", path);
     } catch (error) {
@@ -254,6 +254,6 @@ export class ContainerProgram {
 
   #processes(): readonly number[] {
     // On other systems, containers run in a virtual machine.
-    return process.platform === "linux" ? findAllWithin(this.#run.home) : [];
+    return process.platform === "linux" ? findOwnedProcesses(this.#run.home) : [];
   }
 }

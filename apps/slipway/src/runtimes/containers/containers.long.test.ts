@@ -9,7 +9,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { startPodman } from "../../../test-servers/podman.ts";
-import { findAllWithin } from "../../processes/leftovers.ts";
+import { findOwnedProcesses } from "../../processes/leftovers.ts";
 import { REGISTRY_LOGIN, registryMissing, startRegistry } from "../../testing/docker-registry.ts";
 import { stepImage } from "../../testing/step-image.ts";
 import { regionContract } from "../local/region.contract.ts";
@@ -108,7 +108,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     });
     await region.whenHealthy("shop-1", signal);
     await region.close({ keep: true });
-    const lines = findAllWithin(root).map((pid) => [pid, readFileSync(`/proc/${pid}/cmdline`, "utf8")]);
+    const lines = findOwnedProcesses(root).map((pid) => [pid, readFileSync(`/proc/${pid}/cmdline`, "utf8")]);
     assert.ok(lines.every(([, line]) => !line.includes("sesame")));
     process.kill(lines.find(([, line]) => line.includes("supervisor"))[0], "SIGKILL");
     const next = openRegion();

@@ -13,7 +13,7 @@ import { ContainerEngine } from "./container-engine.ts";
 import { healthcheckWarning } from "./container-healthcheck.ts";
 import { ContainerProgram } from "./container-program.ts";
 import { Containers } from "./containers.ts";
-import { unsavedFilesOf } from "./unsaved-files.ts";
+import { listUnsavedFiles } from "./unsaved-files.ts";
 
 const IMAGE = `registry.example/api@sha256:${"1".repeat(64)}`;
 const HAS_IT = { [`/images/${IMAGE}/json`]: { Id: "sha256:1", Config: {} } };
@@ -98,7 +98,7 @@ describe("containers", { skip: needsPosix("Unix sockets") }, () => {
       "/containers/1/json": { Config: {} },
       "/containers/1/changes": paths.map((Path) => ({ Path, Kind: 1 })),
     });
-    assert.deepEqual(await unsavedFilesOf(new ContainerEngine(socket), "1"), ["/var/lib/shop.db"]);
+    assert.deepEqual(await listUnsavedFiles(new ContainerEngine(socket), "1"), ["/var/lib/shop.db"]);
   });
 
   it("warn about a missing USER, and advise adding one only if it would apply", async (t) => {

@@ -5,8 +5,8 @@ import { basename, dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { jsonIn } from "../../images/manifests.ts";
-import { commandWords, containerCommand } from "../../model/command-words.ts";
+import { tryParseJson } from "../../images/manifests.ts";
+import { splitCommandLine, containerCommand } from "../../model/command-words.ts";
 import { exposedPorts, portGuessText } from "../../model/image-ports.ts";
 import { missingUserWarning, resolveUser, type ImageAccount } from "../../model/image-user.ts";
 import type { Images } from "../../model/interfaces/images.ts";
@@ -14,17 +14,23 @@ import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.t
 import { SIGTERM } from "../../model/stop-signal.ts";
 import { OWNER_VARIABLE } from "../../processes/leftovers.ts";
 import { EnvironmentFiles } from "../local/environment-files.ts";
-import { readIfThere, VersionFolder } from "../local/version-folder.ts";
+import { readIfExists, VersionFolder } from "../local/version-folder.ts";
 import { COMMAND_HOLDER } from "./command-holder.ts";
-import { ContainerEngine, EngineGone, isMissing } from "./container-engine.ts";
-import { ContainerHealthcheck, healthcheckWarning, PASSED_FILE } from "./container-healthcheck.ts";
+import { ContainerEngine, EngineGone, isNotFound } from "./container-engine.ts";
+import { ContainerHealthcheck, healthcheckWarning, HEALTHY_MARKER } from "./container-healthcheck.ts";
 import type { ContainerRun } from "./container-run.ts";
 import { ImageContents } from "./image-contents.ts";
 import { PulledImages, type PulledImage } from "./pulled-images.ts";
-import { COMMAND_LABEL, ENGINE_FILE, findContainers, labelsOf, removeStrays } from "./strays.ts";
-import { UNSAVED_FILE, unsavedFilesOf } from "./unsaved-files.ts";
-import { vacateVolume } from "./vacate-volume.ts";
-import { DATA_DIR, VolumeLayout } from "./volume-layout.ts";
+import {
+  COMMAND_LABEL,
+  ENGINE_SOCKET_FILE,
+  findContainers,
+  containerLabels,
+  removeOrphans,
+} from "./strays.ts";
+import { UNSAVED_LIST_FILE, listUnsavedFiles } from "./unsaved-files.ts";
+import { stopVolumeUsers } from "./vacate-volume.ts";
+import { CONTAINER_DATA_DIR, VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
 import { hiddenImageFilesWarnings } from "./volume-seeds.ts";
 
@@ -50,12 +56,12 @@ export interface ContainersOptions extends ContainerSettings {
 }
 
 /** A program to run from a deployment's image. */
-export interface ContainerWish {
+export interface ContainerRequest {
   readonly spec: InstanceSpec;
   readonly commandLine: string;
   /** The program's own directory, inside its deployment's directory. */
   readonly home: string;
-  /** The host directory that is mounted as DATA_DIR. */
+  /** The host directory that is mounted as CONTAINER_DATA_DIR. */
   readonly data: string | undefined;
   /** The port at which the program is reachable on the host's loopback interface. */
   readonly port: number;
@@ -111,8 +117,8 @@ export class Containers {
   async warningsOf(version: ImageVersion): Promise<readonly string[]> {
     const { dataDirectory, network } = this.#options;
     const image = await this.#images.get(version.image ?? "");
-    await using contents = this.#contentsOf(image, this.#folderOf(version.deployment));
-    const { warnings } = await this.#accountOf(image, contents);
+    await using contents = this.#imageContents(image, this.#folderPath(version.deployment));
+    const { warnings } = await this.#resolveAccount(image, contents);
     const files =
       version.files === undefined
         ? undefined
@@ -129,13 +135,15 @@ export class Containers {
 
   /** See `Region.unsavedFiles`. */
   async unsavedFiles(deployment: string): Promise<readonly string[]> {
-    const folder = this.#folderOf(deployment);
+    const folder = this.#folderPath(deployment);
     // One container per program is enough.
     const isFirst = ({ home }: { readonly home: string }): boolean =>
       dirname(home) === folder && basename(home).endsWith(".0");
     const found = await findContainers(this.#engine, this.#options.dataDirectory, isFirst).catch(() => []);
-    const running = await Promise.all(found.map(({ Id }) => unsavedFilesOf(this.#engine, Id)));
-    const exited = jsonIn(Buffer.from(readIfThere(join(folder, UNSAVED_FILE)) ?? "")) as string[] | undefined;
+    const running = await Promise.all(found.map(({ Id }) => listUnsavedFiles(this.#engine, Id)));
+    const exited = tryParseJson(Buffer.from(readIfExists(join(folder, UNSAVED_LIST_FILE)) ?? "")) as
+      | string[]
+      | undefined;
     return [...new Set([...running.flat(), ...(exited ?? [])])];
   }
 
@@ -143,7 +151,7 @@ export class Containers {
    * Returns the instance's health check, if it has one. Workers have none, because an image's HEALTHCHECK is meant for the
    * web server.
    */
-  healthcheckOf(spec: InstanceSpec, home: string): ContainerHealthcheck | undefined {
+  getHealthcheck(spec: InstanceSpec, home: string): ContainerHealthcheck | undefined {
     const settings = spec.worker === undefined ? spec.imageConfig?.healthcheck : undefined;
     if (settings === undefined || healthcheckWarning(spec, this.#options.network) !== undefined)
       return undefined;
@@ -157,38 +165,41 @@ export class Containers {
    * Pulls the image, prepares the volumes and returns the container's definition, along with the port that it must listen
    * on.
    */
-  async define(wish: ContainerWish): Promise<{ readonly run: ContainerRun; readonly port: number }> {
+  async define(wish: ContainerRequest): Promise<{ readonly run: ContainerRun; readonly port: number }> {
     const { socket, network, dataDirectory } = this.#options;
     const { spec, commandLine, home, data, hasInput, needsCode = false, engineWaitMs, withoutBackup } = wish;
-    await writeFile(join(dataDirectory, ENGINE_FILE), socket);
+    await writeFile(join(dataDirectory, ENGINE_SOCKET_FILE), socket);
     await writeFile(join(home, CONTAINER_MARK), "");
-    await rm(join(home, PASSED_FILE), { force: true });
+    await rm(join(home, HEALTHY_MARKER), { force: true });
     const image = await this.#images.get(spec.image ?? "");
-    await using contents = this.#contentsOf(image, home);
+    await using contents = this.#imageContents(image, home);
     const gateway = network === "host" ? undefined : await this.#gateway();
     const port =
       gateway === undefined
         ? wish.port
         : (spec.port ?? exposedPorts(image.Config.ExposedPorts)[0] ?? wish.port);
-    const account = await this.#accountOf(image, contents);
+    const account = await this.#resolveAccount(image, contents);
     const declared = Object.keys(image.Config.Volumes ?? {});
     const variables = {
       HOST: gateway === undefined ? "127.0.0.1" : "0.0.0.0",
-      ...(data === undefined ? {} : { DATA_DIR }),
+      ...(data === undefined ? {} : { DATA_DIR: CONTAINER_DATA_DIR }),
       ...(image.Config.Env?.some((each) => each.startsWith("HOME=")) ? {} : { HOME: account.home }),
       ...wish.variables,
       PORT: String(port),
       [OWNER_VARIABLE]: home,
     };
     const [program, ...words] = containerCommand(commandLine, spec.imageConfig);
-    if (commandWords(commandLine)[0] === "/bin/sh" && !(await contents.has("/bin/sh"))) throw noShell();
+    if (splitCommandLine(commandLine)[0] === "/bin/sh" && !(await contents.has("/bin/sh"))) throw noShell();
     const published = { [`${port}/tcp`]: [{ HostIp: "127.0.0.1", HostPort: String(wish.port) }] };
     const definition = {
       Image: image.Id,
       ...(program === undefined ? {} : { Entrypoint: [program], Cmd: words }),
       Env: Object.entries(variables).map(([name, value]) => `${name}=${value}`),
       User: `${account.uid}:${account.gid}`,
-      Labels: { ...labelsOf(dataDirectory, home), ...((hasInput || needsCode) && { [COMMAND_LABEL]: "1" }) },
+      Labels: {
+        ...containerLabels(dataDirectory, home),
+        ...((hasInput || needsCode) && { [COMMAND_LABEL]: "1" }),
+      },
       OpenStdin: hasInput,
       StdinOnce: hasInput,
       // In seconds. This timeout applies only when the container engine shuts down. In all other cases, Slipway sends the
@@ -215,7 +226,7 @@ export class Containers {
         PidsLimit: PIDS_MAX,
         // The supervisor writes the log.
         LogConfig: { Type: "none" },
-        ...(await this.#limitsOf(spec)),
+        ...(await this.#resourceLimits(spec)),
       },
     };
     const name = containerName(spec.deployment, home);
@@ -240,26 +251,26 @@ export class Containers {
   async sweep(leaving?: string): Promise<void> {
     try {
       const isStray = (home: string): boolean => home === leaving || !existsSync(home);
-      await removeStrays(this.#engine, this.#options.dataDirectory, isStray);
+      await removeOrphans(this.#engine, this.#options.dataDirectory, isStray);
     } catch {
       clearTimeout(this.#sweepAgain);
       this.#sweepAgain = setTimeout(() => void this.sweep(), SWEEP_AGAIN_MS).unref();
     }
   }
 
-  #folderOf(deployment: string): string {
+  #folderPath(deployment: string): string {
     return new VersionFolder(join(this.#options.dataDirectory, "apps"), deployment).path;
   }
 
-  #contentsOf({ Id }: PulledImage, home: string): ImageContents {
-    return new ImageContents(this.#engine, Id, labelsOf(this.#options.dataDirectory, home));
+  #imageContents({ Id }: PulledImage, home: string): ImageContents {
+    return new ImageContents(this.#engine, Id, containerLabels(this.#options.dataDirectory, home));
   }
 
   /**
    * Resolves the container's user. If Slipway does not run as root, containers run as Slipway's own user. Without root,
    * Slipway could neither change the owner of volume files nor read another user's files for a backup.
    */
-  async #accountOf(
+  async #resolveAccount(
     { Id, Config: { User = "" } }: PulledImage,
     contents: ImageContents,
   ): Promise<ImageAccount> {
@@ -284,10 +295,10 @@ export class Containers {
   }
 
   /** Serializes volume preparation, because the instances of a deployment start concurrently and share their volumes. */
-  #mount(wanted: Omit<VolumeRequest, "vacate">, graceMs: number): Promise<readonly object[]> {
+  #mount(requested: Omit<VolumeRequest, "vacate">, graceMs: number): Promise<readonly object[]> {
     const vacate = (folder: string) =>
-      vacateVolume(this.#engine, this.#options.dataDirectory, folder, graceMs);
-    const request = { ...wanted, vacate };
+      stopVolumeUsers(this.#engine, this.#options.dataDirectory, folder, graceMs);
+    const request = { ...requested, vacate };
     const mounts = (this.#mounting.get(request.data) ?? Promise.resolve()).then(() => mountVolumes(request));
     const settled: Promise<unknown> = Promise.allSettled([mounts]).then(
       () => this.#mounting.get(request.data) === settled && this.#mounting.delete(request.data),
@@ -302,7 +313,7 @@ export class Containers {
     type Network = { readonly IPAM: { readonly Config: readonly Range[] | null } };
     const found = await this.#engine
       .call<Network>("GET", `/networks/${encodeURIComponent(network)}`)
-      .catch((error: unknown) => (isMissing(error) ? undefined : Promise.reject(error)));
+      .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
     const { Subnet = "", Gateway } = found?.IPAM.Config?.find((range) => range.Subnet?.includes(".")) ?? {};
     // Docker reports no gateway until the daemon's first restart. In that case, the gateway is the first address of the
     // subnet.
@@ -317,7 +328,7 @@ export class Containers {
    * Returns the resource limits. Throws if the engine cannot enforce a limit, because the engine would otherwise silently
    * run the container without it.
    */
-  async #limitsOf({ memoryBytes, cpus }: InstanceSpec): Promise<{ readonly Memory?: number }> {
+  async #resourceLimits({ memoryBytes, cpus }: InstanceSpec): Promise<{ readonly Memory?: number }> {
     if (memoryBytes === undefined && cpus === undefined) return {};
     const can = await this.#engine.call<EngineInfo>("GET", "/info");
     const cannot = (name: string): Error =>

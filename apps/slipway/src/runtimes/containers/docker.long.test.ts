@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
 import { dockerMissing, startDocker } from "../../../test-servers/docker.ts";
-import { enterOwnNetwork } from "../../../test-servers/own-network.ts";
+import { enterNetns } from "../../../test-servers/own-network.ts";
 import { regionContract } from "../local/region.contract.ts";
 import { get } from "../local/testing/region-harness.ts";
 import { imageContract } from "./image.contract.ts";
@@ -10,7 +10,7 @@ import { goMissing, openContainerHarness } from "./testing/container-harness.ts"
 import { openTestImages } from "./testing/test-images.ts";
 
 const skip = dockerMissing() ?? goMissing;
-if (!skip) await enterOwnNetwork();
+if (!skip) await enterNetns();
 
 describe("a region with Docker's engine", { skip, concurrency: 3 }, () => {
   let engine;

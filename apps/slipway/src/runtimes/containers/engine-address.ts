@@ -6,10 +6,10 @@ export function containerSocket(
   address: string,
   environment: Readonly<Record<string, string | undefined>>,
 ): string | undefined {
-  if (address === "docker") return pathIn(environment["DOCKER_HOST"] ?? "") ?? "/var/run/docker.sock";
-  return address === "podman" ? "/run/podman/podman.sock" : pathIn(address);
+  if (address === "docker") return socketPath(environment["DOCKER_HOST"] ?? "") ?? "/var/run/docker.sock";
+  return address === "podman" ? "/run/podman/podman.sock" : socketPath(address);
 }
 
-function pathIn(address: string): string | undefined {
+function socketPath(address: string): string | undefined {
   return /^unix:\/\/(\/.+)$/.exec(address)?.[1];
 }

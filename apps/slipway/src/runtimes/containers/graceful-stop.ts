@@ -13,7 +13,7 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { findAllWithin } from "../../processes/leftovers.ts";
+import { findOwnedProcesses } from "../../processes/leftovers.ts";
 
 const POLL_MS = 20;
 /** Matches init programs that forward signals to the whole process group. */
@@ -24,16 +24,16 @@ const SIGNALS_GROUP = /^[^\0]*(dumb-init[^\0/]*\0(?!-c\0|--single-child\0)|tini[
  * false without sending a stop signal.
  */
 export async function stopGracefully(home: string, signal: number, graceMs: number): Promise<boolean> {
-  const init = findAllWithin(home).find(isInit);
+  const init = findOwnedProcesses(home).find(isInit);
   if (init === undefined || !send(init, "SIGSTOP")) return false;
   try {
     // The kernel lists children in the order in which they were forked or adopted.
-    const [main, ...daemons] = childrenOf(init);
+    const [main, ...daemons] = childPids(init);
     if (main === undefined) return false;
-    const forwarded = new Map(forwardingTargetsOf(main, signal).map((pid) => [pid, activityOf(pid)]));
+    const forwarded = new Map(forwardingTargets(main, signal).map((pid) => [pid, activityStamp(pid)]));
     const halfTime = performance.now() + graceMs / 2;
     const signalled = new Set<number>();
-    for (let live = [main]; live.length > 0; live = await liveChildrenOf(init)) {
+    for (let live = [main]; live.length > 0; live = await liveChildren(init)) {
       for (const pid of live.filter((each) => !signalled.has(each))) {
         // The main process may need a daemon while it shuts down.
         if (daemons.includes(pid) && live.includes(main)) continue;
@@ -42,7 +42,7 @@ export async function stopGracefully(home: string, signal: number, graceMs: numb
         // Many programs abort on a second signal, so wait before signaling a process whose parent might have forwarded the
         // first one. If the process has not been scheduled since the first signal was sent, it cannot have received that
         // signal.
-        const mayHaveSignal = forwarded.has(pid) && forwarded.get(pid) !== activityOf(pid);
+        const mayHaveSignal = forwarded.has(pid) && forwarded.get(pid) !== activityStamp(pid);
         if (mayHaveSignal && performance.now() < halfTime) continue;
         signalled.add(pid);
         send(pid, signal);
@@ -54,9 +54,9 @@ export async function stopGracefully(home: string, signal: number, graceMs: numb
   }
 }
 
-async function liveChildrenOf(init: number): Promise<number[]> {
+async function liveChildren(init: number): Promise<number[]> {
   await delay(POLL_MS);
-  const live = (): number[] => childrenOf(init).filter(isAlive);
+  const live = (): number[] => childPids(init).filter(isAlive);
   const found = live();
   // List the children again before reporting that none is left. If a process exited during the first listing, its children
   // have been reparented to init by now.
@@ -64,12 +64,12 @@ async function liveChildrenOf(init: number): Promise<number[]> {
 }
 
 /** Returns the descendants to which an ancestor may forward the signal. */
-function forwardingTargetsOf(pid: number, signal: number, isInGroup = false): readonly number[] {
-  const hasHandler = ((BigInt(`0x0${fieldOf(pid, "SigCgt")}`) >> BigInt(signal - 1)) & 1n) === 1n;
+function forwardingTargets(pid: number, signal: number, isInGroup = false): readonly number[] {
+  const hasHandler = ((BigInt(`0x0${readField(pid, "SigCgt")}`) >> BigInt(signal - 1)) & 1n) === 1n;
   const signalsGroup = isInGroup || SIGNALS_GROUP.test(read(`/proc/${pid}/cmdline`));
-  return childrenOf(pid).flatMap((child) => [
+  return childPids(pid).flatMap((child) => [
     ...(hasHandler || signalsGroup ? [child] : []),
-    ...forwardingTargetsOf(child, signal, signalsGroup),
+    ...forwardingTargets(child, signal, signalsGroup),
   ]);
 }
 
@@ -83,14 +83,14 @@ function isPiped(writer: number, reader: number): boolean {
 }
 
 /** Returns a value that changes whenever the process's main thread has run. */
-function activityOf(pid: number): string {
-  const isRunning = fieldOf(pid, "State").startsWith("R");
-  return isRunning ? String(performance.now()) : fieldOf(pid, "voluntary_ctxt_switches");
+function activityStamp(pid: number): string {
+  const isRunning = readField(pid, "State").startsWith("R");
+  return isRunning ? String(performance.now()) : readField(pid, "voluntary_ctxt_switches");
 }
 
 /** Returns true if the process is PID 1 of a nested PID namespace. */
 function isInit(pid: number): boolean {
-  return fieldOf(pid, "NSpid").endsWith("\t1");
+  return readField(pid, "NSpid").endsWith("\t1");
 }
 
 /**
@@ -98,10 +98,10 @@ function isInit(pid: number): boolean {
  * thread has exited, even if other threads still run.
  */
 function isAlive(pid: number): boolean {
-  return /^[^ZX]/.test(fieldOf(pid, "State")) || Number(fieldOf(pid, "Threads")) > 1;
+  return /^[^ZX]/.test(readField(pid, "State")) || Number(readField(pid, "Threads")) > 1;
 }
 
-function childrenOf(pid: number): readonly number[] {
+function childPids(pid: number): readonly number[] {
   try {
     return readdirSync(`/proc/${pid}/task`)
       .flatMap((thread) => read(`/proc/${pid}/task/${thread}/children`).match(/\d+/g) ?? [])
@@ -111,7 +111,7 @@ function childrenOf(pid: number): readonly number[] {
   }
 }
 
-function fieldOf(pid: number, name: string): string {
+function readField(pid: number, name: string): string {
   return new RegExp(`^${name}:\\t(.*)$`, "m").exec(read(`/proc/${pid}/status`))?.[1] ?? "";
 }
 

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { describe, it } from "node:test";
 
-import { header, padding } from "../../storage/tar-header.ts";
+import { encodeTarHeader, tarPadding } from "../../storage/tar-header.ts";
 import { ImageContents } from "./image-contents.ts";
 
 /** Creates an image whose stub engine returns an archive with the given entries for each path. */
 function imageWith(archives) {
   const blocksOf = ({ text = "", ...entry }) => [
-    ...header({ type: "0", mode: 0o644, size: text.length, target: "", ...entry }),
+    ...encodeTarHeader({ type: "0", mode: 0o644, size: text.length, target: "", ...entry }),
     Buffer.from(text),
-    padding(text.length),
+    tarPadding(text.length),
   ];
   const engine = {
     isPodman: async () => false,

@@ -9,9 +9,9 @@ import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 
 import type { AccountFiles } from "../../model/image-user.ts";
-import { readContent, tarEntries } from "../../storage/tar-entries.ts";
-import { padding } from "../../storage/tar-header.ts";
-import { isMissing, LIBPOD, type ContainerEngine } from "./container-engine.ts";
+import { readTarContent, tarEntries } from "../../storage/tar-entries.ts";
+import { tarPadding } from "../../storage/tar-header.ts";
+import { isNotFound, PODMAN_API_PREFIX, type ContainerEngine } from "./container-engine.ts";
 import { isRealFolder } from "./volume-layout.ts";
 
 const ACCOUNT_BYTES_MAX = 1024 * 1024;
@@ -82,7 +82,7 @@ export class ImageContents implements AsyncDisposable {
         );
         for await (const chunk of entry.content) hash.update(chunk);
         // Hash the padding too, for compatibility with the digests in existing volume seeds.
-        hash.update(padding(entry.size));
+        hash.update(tarPadding(entry.size));
         const isPlaceholder = entry.size === 0 && target === "" && posix.basename(file).startsWith(".");
         if (entry.type !== "directory" && !isPlaceholder) digests.set(file, hash.digest("base64"));
       }
@@ -106,7 +106,10 @@ export class ImageContents implements AsyncDisposable {
     const stat = (await this.#archive("HEAD", path))?.resume().headers["x-docker-container-path-stat"];
     if (typeof stat !== "string") return undefined;
     const { linkTarget } = JSON.parse(Buffer.from(stat, "base64").toString()) as { linkTarget?: string };
-    const mount = await this.#engine.read("POST", `${LIBPOD}/containers/${await this.#container}/mount`);
+    const mount = await this.#engine.read(
+      "POST",
+      `${PODMAN_API_PREFIX}/containers/${await this.#container}/mount`,
+    );
     const root = await realpath(/\/[^"\n]+/.exec(mount)?.[0] ?? "").catch(() => undefined);
     if (root === undefined) return undefined;
     const folder = posix.join(root, posix.resolve("/", linkTarget || path));
@@ -119,7 +122,7 @@ export class ImageContents implements AsyncDisposable {
     // empty directories, so tell it to ignore them.
     const [path, body] = (await this.#engine.isPodman())
       ? [
-          `${LIBPOD}/containers/create`,
+          `${PODMAN_API_PREFIX}/containers/create`,
           { image, labels, entrypoint, user, netns: { nsmode: "none" }, image_volume_mode: "ignore" },
         ]
       : [
@@ -143,7 +146,7 @@ export class ImageContents implements AsyncDisposable {
       for await (const entry of tarEntries(archive)) {
         if (entry.type === "symlink" && links < LINKS_MAX)
           return await this.#text(posix.resolve(posix.dirname(path), entry.target), links + 1);
-        return (await readContent(entry, ACCOUNT_BYTES_MAX)).toString();
+        return (await readTarContent(entry, ACCOUNT_BYTES_MAX)).toString();
       }
       return "";
     } finally {
@@ -156,7 +159,7 @@ export class ImageContents implements AsyncDisposable {
     try {
       return await this.#engine.open(method, `/containers/${id}/archive?path=${encodeURIComponent(path)}`);
     } catch (error) {
-      if (isMissing(error)) return undefined;
+      if (isNotFound(error)) return undefined;
       throw error;
     }
   }

@@ -204,11 +204,11 @@ function volumeTests(open: Open): void {
       [await next("read=/var/db/rows"), await next("read=/var/db/fixed/schema")],
       ["seedx", "v1"],
     );
-    const facts = ["rows", "fixed/schema"].map((name) =>
+    const info = ["rows", "fixed/schema"].map((name) =>
       statSync(join(root, "files/shop/volumes/%2Fvar%2Fdb", name)),
     );
     assert.deepEqual(
-      facts.map(({ uid, mode }) => `${uid} ${mode.toString(8)}`),
+      info.map(({ uid, mode }) => `${uid} ${mode.toString(8)}`),
       ["1234 100640", "0 100755"],
     );
   });

@@ -11,7 +11,7 @@ const STDERR = 2;
  * Yields a container's stdout and stderr, which the engine multiplexes over one connection. Ends when the connection closes
  * or fails.
  */
-export async function* outputsIn(connection: Readable): AsyncGenerator<CommandOutput> {
+export async function* demuxOutput(connection: Readable): AsyncGenerator<CommandOutput> {
   let rest = Buffer.alloc(0);
   try {
     for await (const chunk of connection) {

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
-import { jsonIn } from "../../images/manifests.ts";
-import { readIfThere, replaceFile } from "../local/version-folder.ts";
+import { tryParseJson } from "../../images/manifests.ts";
+import { readIfExists, replaceFile } from "../local/version-folder.ts";
 
 /** Records the images that Slipway has pulled for this data directory. Only these images are ever pruned. */
 export class PullRecord {
@@ -13,7 +13,9 @@ export class PullRecord {
   constructor(dataDirectory: string) {
     this.#file = join(dataDirectory, "pulled-images.json");
     // A corrupt file counts as empty. At worst, some images are never pruned.
-    const stored = jsonIn(Buffer.from(readIfThere(this.#file) ?? "")) as Record<string, string> | undefined;
+    const stored = tryParseJson(Buffer.from(readIfExists(this.#file) ?? "")) as
+      | Record<string, string>
+      | undefined;
     this.#images = new Map(Object.entries(stored ?? {}));
   }
 

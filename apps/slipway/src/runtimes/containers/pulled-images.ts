@@ -1,8 +1,8 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import { isLoopback, storedImageName } from "../../model/image-name.ts";
-import type { Images, Pull } from "../../model/interfaces/images.ts";
-import { EngineRefusal, isMissing, LIBPOD, type ContainerEngine } from "./container-engine.ts";
+import { isLocalRegistry, storedImageName } from "../../model/image-name.ts";
+import type { Images, ImagePull } from "../../model/interfaces/images.ts";
+import { EngineRefusal, isNotFound, PODMAN_API_PREFIX, type ContainerEngine } from "./container-engine.ts";
 import { PullRecord } from "./pull-record.ts";
 
 /** The idle timeout for a pull, in milliseconds. It is long because podman reports no progress while it downloads a layer. */
@@ -83,7 +83,7 @@ export class PulledImages {
         await this.#engine.read("DELETE", `/images/${reference}`);
       } catch (error) {
         if (error instanceof EngineRefusal && error.status === STATUS_CONFLICT) return;
-        if (!isMissing(error)) throw error;
+        if (!isNotFound(error)) throw error;
       }
     }
     await this.#record.delete(reference);
@@ -102,7 +102,7 @@ export class PulledImages {
     if (there !== undefined) return there;
     // Record the image first, because the engine may complete the pull after this process has died.
     await this.#record.add(reference, image);
-    const reason = await this.#pull(pull, registry === undefined || isLoopback(registry));
+    const reason = await this.#pull(pull, registry === undefined || isLocalRegistry(registry));
     const pulled = reason === undefined ? await this.#find(reference) : undefined;
     if (pulled !== undefined) return pulled;
     await this.#record.delete(reference);
@@ -110,7 +110,7 @@ export class PulledImages {
   }
 
   /** Resolves with the failure reason, or undefined on success. `isHere` is true if the registry is on this machine. */
-  async #pull({ reference, credentials }: Pull, isHere: boolean): Promise<string | undefined> {
+  async #pull({ reference, credentials }: ImagePull, isHere: boolean): Promise<string | undefined> {
     const login = JSON.stringify({ ...credentials, serveraddress: reference.split("/")[0] });
     // Docker expects the URL-safe base64 alphabet, with padding.
     const auth = Buffer.from(login).toString("base64").replaceAll("+", "-").replaceAll("/", "_");
@@ -121,7 +121,7 @@ export class PulledImages {
           headers,
           silenceMs: PULL_SILENCE_MS,
         })
-        .then(errorIn, (error: Error) =>
+        .then(findPullError, (error: Error) =>
           error instanceof EngineRefusal ? error.message : Promise.reject(error),
         );
     const [fromImage = "", tag = ""] = reference.split("@");
@@ -129,14 +129,14 @@ export class PulledImages {
     if (!isHere || !NO_TLS.test(reason ?? "")) return reason;
     // Unlike Docker, podman requires TLS even on loopback. Only its native API can turn that off.
     if (!(await this.#engine.isPodman())) return reason;
-    return ask(`${LIBPOD}/images/pull`, { reference, tlsVerify: "false" });
+    return ask(`${PODMAN_API_PREFIX}/images/pull`, { reference, tlsVerify: "false" });
   }
 
   async #find(reference: string): Promise<PulledImage | undefined> {
     try {
       return await this.#engine.call<PulledImage>("GET", `/images/${reference}/json`);
     } catch (error) {
-      if (isMissing(error)) return undefined;
+      if (isNotFound(error)) return undefined;
       throw error;
     }
   }
@@ -146,27 +146,27 @@ export class PulledImages {
  * Extracts the error from a pull's progress lines. The HTTP status does not show the error, because it is always 200 once
  * the pull has started. Docker has deprecated "error" in favor of "errorDetail", but podman sends only "error".
  */
-function errorIn(progress: string): string | undefined {
+function findPullError(progress: string): string | undefined {
   const line = progress.split("\n").findLast((each) => /"error(Detail)?":/.test(each));
   type Line = { readonly error?: string; readonly errorDetail?: { readonly message?: string } };
   const { error, errorDetail } = JSON.parse(line ?? "{}") as Line;
   return errorDetail?.message ?? error;
 }
 
-function pullFailure(reference: string, said: string): Error {
+function pullFailure(reference: string, message: string): Error {
   // Shorten the message, in which engines repeat the full image name and digest.
-  const reason = said
+  const reason = message
     .replaceAll(/(docker:\/\/)?\S*sha256:[0-9a-f]{64}\S*/g, "it")
     .replaceAll(/\s+/g, " ")
     .trim();
   const fail = (advice: string, code = "image_pull_failed"): Error =>
     new TerminalError(`${reference} cannot be pulled: ${advice} (${reason}).`, { code, status: 422 });
-  if (NO_ROOM.test(said)) return fail("the container engine's disk is full", "disk_full");
-  if (NO_TLS.test(said))
+  if (NO_ROOM.test(message)) return fail("the container engine's disk is full", "disk_full");
+  if (NO_TLS.test(message))
     return fail(
       "the registry does not use TLS, so it must be configured as insecure in the container engine",
     );
-  if (REFUSED.test(said)) return fail("the registry credentials are missing, invalid or expired");
-  if (UNKNOWN.test(said)) return fail("the image was not found in the registry");
+  if (REFUSED.test(message)) return fail("the registry credentials are missing, invalid or expired");
+  if (UNKNOWN.test(message)) return fail("the image was not found in the registry");
   return new Error(`${reference} cannot be pulled: ${reason}`);
 }

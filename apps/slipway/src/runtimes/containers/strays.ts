@@ -6,7 +6,7 @@
 import type { ContainerEngine } from "./container-engine.ts";
 
 /** A file in the data directory that stores the container engine's socket path, for commands that run without settings. */
-export const ENGINE_FILE = "container-engine";
+export const ENGINE_SOCKET_FILE = "container-engine";
 
 const LIST_MS = 30_000;
 const DATA_LABEL = "slipway.data";
@@ -14,7 +14,7 @@ const HOME_LABEL = "slipway.instance";
 /** Marks the container of a release command or of `slipway run`. */
 export const COMMAND_LABEL = "slipway.command";
 
-export function labelsOf(dataDirectory: string, home: string): Readonly<Record<string, string>> {
+export function containerLabels(dataDirectory: string, home: string): Readonly<Record<string, string>> {
   return { [DATA_LABEL]: dataDirectory, [HOME_LABEL]: home };
 }
 
@@ -45,7 +45,7 @@ export async function findContainers(
 }
 
 /** Removes the containers whose instance directory satisfies `isStray`. The caller must hold the lock on the data directory. */
-export async function removeStrays(
+export async function removeOrphans(
   engine: ContainerEngine,
   dataDirectory: string,
   isStray: (home: string) => boolean,

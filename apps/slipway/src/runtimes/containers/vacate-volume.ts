@@ -14,7 +14,7 @@ import { COMMAND_LABEL, findContainers } from "./strays.ts";
  * @throws TerminalError "volume_in_use" if a command uses the volume, because a command cannot be restarted. Nothing is
  * stopped in that case.
  */
-export async function vacateVolume(
+export async function stopVolumeUsers(
   engine: ContainerEngine,
   dataDirectory: string,
   folder: string,

@@ -8,11 +8,11 @@ import { lstat, realpath } from "node:fs/promises";
 import { basename, dirname, join, posix } from "node:path";
 import { unescape } from "node:querystring";
 
-import { entriesOf } from "../local/created-files.ts";
+import { listEntries } from "../local/created-files.ts";
 import { hasFile } from "../local/files-within.ts";
 
-/** The path of DATA_DIR in a container, chosen so that it does not collide with an image's files. */
-export const DATA_DIR = "/slipway/data";
+/** The path of CONTAINER_DATA_DIR in a container, chosen so that it does not collide with an image's files. */
+export const CONTAINER_DATA_DIR = "/slipway/data";
 
 export class VolumeLayout {
   readonly #folder: string;
@@ -22,11 +22,11 @@ export class VolumeLayout {
   constructor(files: string, declared: readonly string[]) {
     this.#folder = join(files, "volumes");
     this.#declared = [...new Set(declared.map((path) => posix.resolve("/", path)))].filter(
-      (path) => path !== DATA_DIR,
+      (path) => path !== CONTAINER_DATA_DIR,
     );
   }
 
-  folderOf(path: string): string {
+  volumeFolder(path: string): string {
     return join(this.#folder, encodeURIComponent(path));
   }
 
@@ -37,25 +37,25 @@ export class VolumeLayout {
   async mounts(): Promise<readonly string[]> {
     const paths = [...this.#declared];
     for (const path of (await this.#stored()).toReversed()) {
-      const parent = parentAmong(paths, path);
+      const parent = findParent(paths, path);
       if (paths.includes(path) || parent === undefined) continue;
-      const folder = this.folderOf(path);
+      const folder = this.volumeFolder(path);
       // After a crash, all of the volume's files may still be in `incoming/`.
-      if (!(await hasFile(folder)) && !(await hasFile(placesOf(folder).incoming))) continue;
-      if ((await this.#filesAt(parent, path)) === undefined) paths.push(path);
+      if (!(await hasFile(folder)) && !(await hasFile(volumePaths(folder).incoming))) continue;
+      if ((await this.#folderInParent(parent, path)) === undefined) paths.push(path);
     }
     return paths.toSorted(childrenFirst);
   }
 
   /** Returns the path of the closest stored volume that contains `path`. */
-  async parentOf(path: string): Promise<string | undefined> {
-    return parentAmong(await this.#stored(), path);
+  async parentVolume(path: string): Promise<string | undefined> {
+    return findParent(await this.#stored(), path);
   }
 
   /** Returns the directory in a stored parent volume that holds files for `path`, if there is one. */
   async filesInParent(path: string): Promise<string | undefined> {
-    const parent = await this.parentOf(path);
-    return parent === undefined ? undefined : this.#filesAt(parent, path);
+    const parent = await this.parentVolume(path);
+    return parent === undefined ? undefined : this.#folderInParent(parent, path);
   }
 
   /** Returns the mounted volumes that have files, and of which an image with the `declared` volumes would mount no part. */
@@ -64,7 +64,7 @@ export class VolumeLayout {
     const removed: string[] = [];
     for (const path of await this.mounts()) {
       if (next.some((each) => each === path || isWithin(each, path) || isWithin(path, each))) continue;
-      if (await hasFile(`${this.folderOf(path)}/.`)) removed.push(path);
+      if (await hasFile(`${this.volumeFolder(path)}/.`)) removed.push(path);
     }
     return removed;
   }
@@ -79,7 +79,7 @@ export class VolumeLayout {
           `They remain in ${folder} until you move or delete them.`,
       );
     for (const path of await this.#stored()) {
-      const folder = this.folderOf(path);
+      const folder = this.volumeFolder(path);
       const isMounted = mounts.includes(path);
       if (!isMounted && (await hasFileOutside(folder, path, mounts))) warn(path, folder);
       const hidden = isMounted && (await hasFile(folder)) ? await this.filesInParent(path) : undefined;
@@ -90,7 +90,7 @@ export class VolumeLayout {
 
   /** Returns the paths of the stored volumes, children first. */
   async #stored(): Promise<readonly string[]> {
-    const names = (await entriesOf(this.#folder)).map(({ name }) => name);
+    const names = (await listEntries(this.#folder)).map(({ name }) => name);
     // An administrator may have added other directories.
     const paths = names.flatMap((name) => (name.startsWith("%2F") ? [unescape(name)] : []));
     return paths.toSorted(childrenFirst);
@@ -100,8 +100,8 @@ export class VolumeLayout {
    * Returns the directory in the parent volume that holds the files for `path`, if there is one. Ignores a path that passes
    * through a symlink, because containers control a volume's contents.
    */
-  async #filesAt(parent: string, path: string): Promise<string | undefined> {
-    const root = await realpath(this.folderOf(parent)).catch(() => undefined);
+  async #folderInParent(parent: string, path: string): Promise<string | undefined> {
+    const root = await realpath(this.volumeFolder(parent)).catch(() => undefined);
     if (root === undefined) return undefined;
     const folder = join(root, posix.relative(parent, path));
     return (await isRealFolder(folder)) && (await hasFile(folder)) ? folder : undefined;
@@ -109,7 +109,7 @@ export class VolumeLayout {
 }
 
 /** Returns the auxiliary paths of a volume's directory. See `volume-mounts.ts` for their purpose. */
-export function placesOf(folder: string): Readonly<Record<"incoming" | "userFile" | "seedFile", string>> {
+export function volumePaths(folder: string): Readonly<Record<"incoming" | "userFile" | "seedFile", string>> {
   const place = (kind: string): string => join(dirname(dirname(folder)), kind, basename(folder));
   return { incoming: place("incoming"), userFile: place("volume-users"), seedFile: place("volume-seeds") };
 }
@@ -127,7 +127,7 @@ function childrenFirst(one: string, other: string): number {
   return other.length - one.length;
 }
 
-function parentAmong(paths: readonly string[], path: string): string | undefined {
+function findParent(paths: readonly string[], path: string): string | undefined {
   return paths.toSorted(childrenFirst).find((each) => isWithin(each, path));
 }
 
@@ -138,7 +138,7 @@ function parentAmong(paths: readonly string[], path: string): string | undefined
 async function hasFileOutside(folder: string, path: string, mounts: readonly string[]): Promise<boolean> {
   if (mounts.includes(path)) return false;
   if (!mounts.some((mount) => isWithin(path, mount))) return hasFile(folder);
-  for (const entry of await entriesOf(folder)) {
+  for (const entry of await listEntries(folder)) {
     if (!entry.isDirectory()) return true;
     if (await hasFileOutside(join(folder, entry.name), posix.join(path, entry.name), mounts)) return true;
   }

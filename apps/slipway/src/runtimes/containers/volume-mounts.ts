@@ -19,20 +19,20 @@ import { chmod, lstat, mkdir, open, readlink, realpath, rename, rm, stat, writeF
 import { basename, dirname, join, posix } from "node:path";
 import { promisify } from "node:util";
 
-import { SUBSTITUTE_ID, type ImageAccount } from "../../model/image-user.ts";
-import { entriesOf } from "../local/created-files.ts";
+import { FALLBACK_USER_ID, type ImageAccount } from "../../model/image-user.ts";
+import { listEntries } from "../local/created-files.ts";
 import { hasFile } from "../local/files-within.ts";
-import { readIfThere } from "../local/version-folder.ts";
+import { readIfExists } from "../local/version-folder.ts";
 import type { ImageContents } from "./image-contents.ts";
-import { DATA_DIR, isRealFolder, isWithin, placesOf, VolumeLayout } from "./volume-layout.ts";
-import { ownFiles, writeSeed } from "./volume-seeds.ts";
+import { CONTAINER_DATA_DIR, isRealFolder, isWithin, volumePaths, VolumeLayout } from "./volume-layout.ts";
+import { volumeFiles, writeVolumeSeed } from "./volume-seeds.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 const DELETE = { recursive: true, force: true };
 const run = promisify(execFile);
 
 export interface VolumeRequest {
-  /** The host directory that is mounted as DATA_DIR. */
+  /** The host directory that is mounted as CONTAINER_DATA_DIR. */
   readonly data: string;
   /** The deployment's directory. */
   readonly version: string;
@@ -57,29 +57,29 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
   const done = join(version, "volumes-given");
   const isFirstStart = !existsSync(done);
   for (const path of paths) {
-    const folder = layout.folderOf(path);
-    const { incoming, userFile, seedFile } = placesOf(folder);
+    const folder = layout.volumeFolder(path);
+    const { incoming, userFile, seedFile } = volumePaths(folder);
     for (const each of [folder, ...[incoming, userFile, seedFile].map(dirname)]) await mkdir(each, PRIVATE);
     if (!existsSync(incoming) && !(await hasFile(`${folder}/.`))) {
       const inParent = await layout.filesInParent(path);
       if (inParent !== undefined) {
         // Stop the live version first, so that its files are not moved while it is using them. When the live version
         // restarts, it waits for this call to finish and then mounts the new volume too.
-        await request.vacate(layout.folderOf((await layout.parentOf(path)) ?? path));
+        await request.vacate(layout.volumeFolder((await layout.parentVolume(path)) ?? path));
         await request.withoutBackup(() => takeFromParent(inParent, folder));
-      } else if (isFirstStart && (await entriesOf(folder)).length === 0)
+      } else if (isFirstStart && (await listEntries(folder)).length === 0)
         await copyFromImage(request, path, folder, paths);
     }
     if (existsSync(incoming)) await request.withoutBackup(() => moveIn(incoming, folder));
     // Another version may have run as a different user, and backups do not preserve ownership.
-    if (readIfThere(userFile) === user && (await stat(folder)).uid === account.uid) continue;
+    if (readIfExists(userFile) === user && (await stat(folder)).uid === account.uid) continue;
     await rm(userFile, DELETE);
     await chown("-fhR", user, folder);
     await writeFile(userFile, user);
   }
   if (isFirstStart || (await stat(data)).uid !== account.uid) await chown("-fhR", user, data);
   await writeFile(done, "");
-  const folders = [...paths.map((path) => [path, layout.folderOf(path)]), [DATA_DIR, data]];
+  const folders = [...paths.map((path) => [path, layout.volumeFolder(path)]), [CONTAINER_DATA_DIR, data]];
   return folders.map(([Target, Source]) => ({ Type: "bind", Source, Target }));
 }
 
@@ -89,12 +89,12 @@ async function copyFromImage(
   folder: string,
   mounts: readonly string[],
 ): Promise<void> {
-  const { incoming, userFile, seedFile } = placesOf(folder);
+  const { incoming, userFile, seedFile } = volumePaths(folder);
   const part = `${incoming}.part`;
   await rm(part, DELETE);
   await mkdir(part, PRIVATE);
   await contents.copy(path, part);
-  await writeSeed(seedFile, ownFiles(await contents.digestsOf(path), path, mounts));
+  await writeVolumeSeed(seedFile, volumeFiles(await contents.digestsOf(path), path, mounts));
   // These files belong to the nested volumes.
   for (const nested of mounts.filter((each) => isWithin(path, each))) {
     const copy = join(await realpath(part), posix.relative(path, nested));
@@ -104,7 +104,7 @@ async function copyFromImage(
   const user = `${account.uid}:${account.gid}`;
   // Keep the image's file ownership, unless the program was meant to run as root and runs as the substitute user instead.
   // Such a program expects to be able to write everywhere.
-  if (account.uid === SUBSTITUTE_ID) await rm(userFile, DELETE);
+  if (account.uid === FALLBACK_USER_ID) await rm(userFile, DELETE);
   else {
     await chown("-fh", user, folder);
     await writeFile(userFile, user);
@@ -114,7 +114,7 @@ async function copyFromImage(
 
 /** Renames through an open directory handle, so that a running container cannot redirect the move with a symlink. */
 async function takeFromParent(source: string, folder: string): Promise<void> {
-  const { incoming, userFile, seedFile } = placesOf(folder);
+  const { incoming, userFile, seedFile } = volumePaths(folder);
   for (const file of [userFile, seedFile]) await rm(file, DELETE);
   if (process.platform !== "linux") return rename(source, incoming);
   await using parent = await open(dirname(source));
@@ -127,7 +127,7 @@ async function takeFromParent(source: string, folder: string): Promise<void> {
 async function moveIn(incoming: string, folder: string): Promise<void> {
   const stats = await lstat(incoming);
   if (stats.isDirectory()) {
-    for (const { name } of await entriesOf(incoming)) {
+    for (const { name } of await listEntries(incoming)) {
       const target = join(folder, name);
       // Directories are not merged, because a running container could redirect the merge with a symlink.
       if (await lstat(target).catch(() => undefined))

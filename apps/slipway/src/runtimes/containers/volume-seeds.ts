@@ -7,21 +7,21 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import { listPaths } from "../../model/unsaved-files-text.ts";
-import { entriesOf } from "../local/created-files.ts";
+import { listEntries } from "../local/created-files.ts";
 import type { ImageContents } from "./image-contents.ts";
-import { isWithin, placesOf, type VolumeLayout } from "./volume-layout.ts";
+import { isWithin, volumePaths, type VolumeLayout } from "./volume-layout.ts";
 
 /** Digests keyed by the file's path in the container. */
 type Digests = ReadonlyMap<string, string>;
 
-export function writeSeed(file: string, digests: Digests): Promise<void> {
+export function writeVolumeSeed(file: string, digests: Digests): Promise<void> {
   return writeFile(file, JSON.stringify([...digests]));
 }
 
 /** Returns the files of the volume at `path`, excluding those of nested volumes. */
-export function ownFiles(digests: Digests, path: string, mounts: readonly string[]): Digests {
+export function volumeFiles(digests: Digests, path: string, mounts: readonly string[]): Digests {
   const nested = mounts.filter((mount) => isWithin(path, mount));
   return new Map(
     [...digests].filter(([file]) => isWithin(path, file) && !nested.some((mount) => isWithin(mount, file))),
@@ -38,9 +38,9 @@ export async function hiddenImageFilesWarnings(
   for (const path of mounts) {
     try {
       const isInParent = (await layout.filesInParent(path)) !== undefined;
-      if (!isInParent && (await entriesOf(layout.folderOf(path))).length === 0) continue;
-      const image = ownFiles(await contents.digestsOf(path), path, mounts);
-      const seed = ownFiles(await seedOf(layout, path), path, mounts);
+      if (!isInParent && (await listEntries(layout.volumeFolder(path))).length === 0) continue;
+      const image = volumeFiles(await contents.digestsOf(path), path, mounts);
+      const seed = volumeFiles(await readSeed(layout, path), path, mounts);
       const changed = [...new Set([...image.keys(), ...seed.keys()])].filter(
         (file) => image.get(file) !== seed.get(file),
       );
@@ -51,7 +51,7 @@ export async function hiddenImageFilesWarnings(
       );
     } catch (error) {
       warnings.push(
-        `Slipway could not check whether the volume ${path} hides changes in the image: ${reasonOf(error)}.`,
+        `Slipway could not check whether the volume ${path} hides changes in the image: ${errorReason(error)}.`,
       );
     }
   }
@@ -62,13 +62,16 @@ export async function hiddenImageFilesWarnings(
  * Returns a volume's seed, falling back to the parent volume's seed. A volume has no seed of its own if it took its files
  * from a parent, or if an earlier Slipway release created it empty.
  */
-async function seedOf(layout: VolumeLayout, path: string | undefined): Promise<Digests> {
+async function readSeed(layout: VolumeLayout, path: string | undefined): Promise<Digests> {
   if (path === undefined) return new Map();
   try {
     return new Map(
-      JSON.parse(await readFile(placesOf(layout.folderOf(path)).seedFile, "utf8")) as [string, string][],
+      JSON.parse(await readFile(volumePaths(layout.volumeFolder(path)).seedFile, "utf8")) as [
+        string,
+        string,
+      ][],
     );
   } catch {
-    return seedOf(layout, await layout.parentOf(path));
+    return readSeed(layout, await layout.parentVolume(path));
   }
 }

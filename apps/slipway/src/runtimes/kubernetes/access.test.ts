@@ -8,7 +8,7 @@ import { describe, it } from "node:test";
 
 import { makeCertificate, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { AccessSource } from "./access.ts";
+import { ClusterAccessSource } from "./access.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import { readClusters } from "./cluster-settings.ts";
 
@@ -26,7 +26,11 @@ users:
   user: ${user}`,
   );
   const write = (name, text) => writeFileSync(join(folder, name), text, { mode: 0o700 });
-  return { folder, write, source: new AccessSource({ kubeconfig, context: context || undefined }, {}) };
+  return {
+    folder,
+    write,
+    source: new ClusterAccessSource({ kubeconfig, context: context || undefined }, {}),
+  };
 }
 
 describe("a kubeconfig", () => {
@@ -117,8 +121,11 @@ users:
       [sourceOf("{ exec: { apiVersion: v1, command: ./none } }"), /command "\.\/none" failed \(ENOENT\)/],
       [sourceOf("{ client-key-data: hunter2 }"), /needs both "client-certificate" and "client-key"/],
       [sourceOf("{}", "three"), /does not define the user of the context "three".*--flatten/],
-      [{ source: new AccessSource({ kubeconfig: ["eu", "us"].join(delimiter) }, {}) }, /reads only one file/],
-      [{ source: new AccessSource({}, {}) }, /not running in a cluster/],
+      [
+        { source: new ClusterAccessSource({ kubeconfig: ["eu", "us"].join(delimiter) }, {}) },
+        /reads only one file/,
+      ],
+      [{ source: new ClusterAccessSource({}, {}) }, /not running in a cluster/],
     ])
       await assert.rejects(source.get(), { message });
   });

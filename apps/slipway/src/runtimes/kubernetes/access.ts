@@ -5,18 +5,18 @@ import { isIPv6 } from "node:net";
 import { delimiter, dirname, join, resolve } from "node:path";
 
 import { decodeText } from "../../model/user-text.ts";
-import type { Route } from "../../network/outbound-request.ts";
-import { parseProxy, proxyFor, type Environment } from "../../network/proxy-choice.ts";
-import { basicAuthorizationOf } from "../../network/tunnel.ts";
+import type { OutboundRoute } from "../../network/outbound-request.ts";
+import { parseProxy, selectProxy, type ProxyEnv } from "../../network/proxy-choice.ts";
+import { basicAuthorization } from "../../network/tunnel.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
-import { CredentialPlugin, type Credential } from "./credential-plugin.ts";
-import { hasStaticCredentials, ONE_FILE, selectContext, type KubeContext } from "./kubeconfig.ts";
+import { CredentialPlugin, type ExecCredential } from "./credential-plugin.ts";
+import { hasStaticCredentials, ONE_KUBECONFIG_HINT, selectContext, type KubeContext } from "./kubeconfig.ts";
 
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 type Settings = Pick<ClusterSettings, "kubeconfig" | "context">;
 
-export interface Access extends Route {
+export interface ClusterAccess extends OutboundRoute {
   readonly server: URL;
   readonly token: string | undefined;
   /** Headers for basic authentication and impersonation. A token overrides the `authorization` header. */
@@ -27,25 +27,25 @@ export interface Access extends Route {
  * Rereads the credential files for each request, so a rotated token takes effect immediately. Errors never quote file
  * contents.
  */
-export class AccessSource {
+export class ClusterAccessSource {
   readonly #settings: Settings;
-  readonly #environment: Environment;
+  readonly #environment: ProxyEnv;
   readonly #onWarning: ((warning: string) => void) | undefined;
   readonly #plugin: CredentialPlugin;
   #parsed: { readonly content: string; readonly context: KubeContext } | undefined;
 
   /** `onWarning` is called for fields that have no effect, each time the kubeconfig changes. */
-  constructor(settings: Settings, environment: Environment, onWarning?: (warning: string) => void) {
+  constructor(settings: Settings, environment: ProxyEnv, onWarning?: (warning: string) => void) {
     this.#settings = settings;
     this.#environment = environment;
     this.#onWarning = onWarning;
     this.#plugin = new CredentialPlugin(dirname(settings.kubeconfig ?? ""), environment);
   }
 
-  async get(): Promise<Access> {
+  async get(): Promise<ClusterAccess> {
     const { kubeconfig: path } = this.#settings;
     if (path === undefined) return this.#inCluster();
-    const { cluster, user } = await this.#contextIn(path);
+    const { cluster, user } = await this.#readContext(path);
     const server = URL.parse(cluster.server ?? "");
     if (server === null || !/^https?:$/.test(server.protocol))
       throw new Error(`the "server" in ${path} must be a URL that starts with https:// or http://`);
@@ -62,17 +62,17 @@ export class AccessSource {
       cluster["certificate-authority"],
       cluster["certificate-authority-data"],
     );
-    const given: Partial<Credential> =
+    const provided: Partial<ExecCredential> =
       user.exec && !hasStaticCredentials(user) ? await this.#plugin.get(user.exec, cluster, ca) : {};
     const fromFile = await load("tokenFile", user.tokenFile).catch((error: unknown) => {
       if (user.token === undefined) throw error;
     });
-    const token = (given.token || fromFile || user.token)?.trim();
+    const token = (provided.token || fromFile || user.token)?.trim();
     const cert =
-      given.clientCertificateData ||
+      provided.clientCertificateData ||
       (await load("client-certificate", user["client-certificate"], user["client-certificate-data"]));
     const key =
-      given.clientKeyData || (await load("client-key", user["client-key"], user["client-key-data"]));
+      provided.clientKeyData || (await load("client-key", user["client-key"], user["client-key-data"]));
     if (!cert !== !key)
       throw new Error(`${path} needs both "client-certificate" and "client-key", or neither`);
     const { "tls-server-name": servername, "proxy-url": proxyUrl } = cluster;
@@ -84,8 +84,8 @@ export class AccessSource {
     };
     const proxy = proxyUrl
       ? parseProxy(proxyUrl, `"proxy-url" in ${path}`)
-      : proxyFor(server, this.#environment);
-    return { server, token, tls, proxy, headers: headersOf(user, server) };
+      : selectProxy(server, this.#environment);
+    return { server, token, tls, proxy, headers: toHeaders(user, server) };
   }
 
   /** Call when the API server has rejected the credentials. */
@@ -93,7 +93,7 @@ export class AccessSource {
     this.#plugin.expire();
   }
 
-  async #inCluster(): Promise<Access> {
+  async #inCluster(): Promise<ClusterAccess> {
     const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = this.#environment;
     if (host === undefined)
       throw new Error('Slipway is not running in a cluster, so the region requires a "kubeconfig"');
@@ -107,9 +107,9 @@ export class AccessSource {
     };
   }
 
-  async #contextIn(path: string): Promise<KubeContext> {
+  async #readContext(path: string): Promise<KubeContext> {
     const content = await read(path).catch((error: Error) => {
-      throw path.includes(delimiter) ? new Error(`${error.message}. ${ONE_FILE}`) : error;
+      throw path.includes(delimiter) ? new Error(`${error.message}. ${ONE_KUBECONFIG_HINT}`) : error;
     });
     if (this.#parsed?.content !== content) {
       this.#parsed = { content, context: selectContext(content, path, this.#settings.context) };
@@ -119,11 +119,11 @@ export class AccessSource {
   }
 }
 
-function headersOf(user: KubeContext["user"], server: URL): Access["headers"] {
+function toHeaders(user: KubeContext["user"], server: URL): ClusterAccess["headers"] {
   const { username, password = "", as } = user;
   const authorization =
     username === undefined
-      ? basicAuthorizationOf(server)
+      ? basicAuthorization(server)
       : `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
   const headers: Record<string, string | string[]> = authorization === undefined ? {} : { authorization };
   if (as === undefined) return headers;

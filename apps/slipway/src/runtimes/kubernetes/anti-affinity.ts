@@ -1,9 +1,16 @@
 /** Handles anti-affinity rules that are meant for replicas but also match the pods of other versions and of commands. */
 
-import { fieldsAt, itemsOf, without } from "../../model/cluster-patch.ts";
-import { annotationOf, conditionOf, labelOf, LABELS, type ClusterObject, type Fields } from "./kinds.ts";
-import { hasAny, selects } from "./label-selector.ts";
-import type { Namespace } from "./namespace.ts";
+import { getObject, objectItems, omit } from "../../model/cluster-patch.ts";
+import {
+  getAnnotation,
+  getCondition,
+  getLabel,
+  LABELS,
+  type ClusterObject,
+  type JsonObject,
+} from "./kinds.ts";
+import { includesAny, matchesSelector } from "./label-selector.ts";
+import type { NamespaceCache } from "./namespace.ts";
 
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 
@@ -19,32 +26,32 @@ const STOP_FIRST =
  * Describes the rule that keeps a pod away from another version's pods, and how to fix it. Returns undefined unless the
  * scheduler reports such a conflict.
  */
-export function antiAffinityAdvice(pod: ClusterObject, namespace: Namespace): string | undefined {
-  const { status, message = "" } = conditionOf(pod, "PodScheduled") ?? {};
+export function antiAffinityAdvice(pod: ClusterObject, namespace: NamespaceCache): string | undefined {
+  const { status, message = "" } = getCondition(pod, "PodScheduled") ?? {};
   if (status !== "False" || !message.includes("anti-affinity")) return undefined;
   // Skip workers and `slipway run` commands. They start after the traffic switch, when the previous version is about to stop
   // anyway.
-  if (!["web", "release"].includes(labelOf(pod, "role"))) return undefined;
+  if (!["web", "release"].includes(getLabel(pod, "role"))) return undefined;
   const others = namespace
     .all("Pod")
     .filter(
       (other) =>
         namespace.isStaying(other) &&
         other.spec?.["nodeName"] !== undefined &&
-        labelOf(other, "deployment") !== labelOf(pod, "deployment"),
+        getLabel(other, "deployment") !== getLabel(pod, "deployment"),
     );
   const isOfEnvironment = (other: ClusterObject): boolean =>
-    annotationOf(other, "environment") === annotationOf(pod, "environment");
+    getAnnotation(other, "environment") === getAnnotation(pod, "environment");
   const blockers = others.filter((other) => repels(other, pod));
   const blocker = blockers.find(isOfEnvironment) ?? blockers[0];
   if (blocker === undefined) {
     const avoided = others.find((other) => isOfEnvironment(other) && repels(pod, other));
     return (
       avoided &&
-      `Its required podAntiAffinity also matches the pods of ${labelOf(avoided, "deployment")}. To let versions share a node, add ${KEY} to the rule. ${STOP_FIRST}`
+      `Its required podAntiAffinity also matches the pods of ${getLabel(avoided, "deployment")}. To let versions share a node, add ${KEY} to the rule. ${STOP_FIRST}`
     );
   }
-  const name = labelOf(blocker, "deployment");
+  const name = getLabel(blocker, "deployment");
   const remedy = isOfEnvironment(blocker)
     ? `Add a node. Alternatively, set "keepsFiles": true in slipway.json, add ${KEY} to the rule, and deploy once. That deployment stops ${name} first, which causes a short outage. Afterward, remove "keepsFiles". ${STOP_FIRST}`
     : `Add a node, or add ${KEY} to the rule in the environment of ${name}`;
@@ -56,16 +63,16 @@ export function antiAffinityAdvice(pod: ClusterObject, namespace: Namespace): st
  * the API server has already merged it into a stored pod's selectors.
  */
 function repels({ spec = {} }: ClusterObject, { metadata: { labels = {} } }: ClusterObject): boolean {
-  const rules = fieldsAt(fieldsAt(spec, "affinity"), "podAntiAffinity");
-  return itemsOf(rules[REQUIRED]).some((term) => selects(term["labelSelector"], labels));
+  const rules = getObject(getObject(spec, "affinity"), "podAntiAffinity");
+  return objectItems(rules[REQUIRED]).some((term) => matchesSelector(term["labelSelector"], labels));
 }
 
 export function repelsOtherVersions({ metadata: { labels = {} }, spec = {} }: ClusterObject): boolean {
-  const rules = fieldsAt(fieldsAt(spec, "affinity"), "podAntiAffinity");
-  return itemsOf(rules[REQUIRED]).some(
+  const rules = getObject(getObject(spec, "affinity"), "podAntiAffinity");
+  return objectItems(rules[REQUIRED]).some(
     (term) =>
-      !hasAny(term["matchLabelKeys"], LABELS.deployment, LABELS.program, "pod-template-hash") &&
-      selects(term["labelSelector"], labels),
+      !includesAny(term["matchLabelKeys"], LABELS.deployment, LABELS.program, "pod-template-hash") &&
+      matchesSelector(term["labelSelector"], labels),
   );
 }
 
@@ -73,11 +80,13 @@ export function repelsOtherVersions({ metadata: { labels = {} }, spec = {} }: Cl
  * Removes the required anti-affinity rules that select the pod's own labels. If every node ran a replica, those rules would
  * leave no node for a one-off command.
  */
-export function withoutSelfRepulsion(pod: Fields, labels: Fields): Fields {
-  const affinity = fieldsAt(pod, "affinity");
-  const rules = fieldsAt(affinity, "podAntiAffinity");
+export function withoutSelfRepulsion(pod: JsonObject, labels: JsonObject): JsonObject {
+  const affinity = getObject(pod, "affinity");
+  const rules = getObject(affinity, "podAntiAffinity");
   if (rules[REQUIRED] === undefined) return pod;
-  const others = itemsOf(rules[REQUIRED]).filter((term) => !selects(term["labelSelector"], labels));
-  const podAntiAffinity = others.length === 0 ? without(rules, [REQUIRED]) : { ...rules, [REQUIRED]: others };
+  const others = objectItems(rules[REQUIRED]).filter(
+    (term) => !matchesSelector(term["labelSelector"], labels),
+  );
+  const podAntiAffinity = others.length === 0 ? omit(rules, [REQUIRED]) : { ...rules, [REQUIRED]: others };
   return { ...pod, affinity: { ...affinity, podAntiAffinity } };
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { Capacity, reservationFor } from "./capacity.ts";
-import { resizing, sized } from "./scaling.ts";
+import { CapacityPlanner, planReservation } from "./capacity.ts";
+import { resizePatch, withSize } from "./scaling.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
 
 const terms = (count, min, max) => ({ count, autoscaler: max && { min, max }, minReadyMs: 0 });
@@ -28,7 +28,7 @@ describe("the size of a new version", () => {
     ["does not wait for pods that the live one lacks too", terms(1, 1, 10), live(1, 8, true, 3), [8, 3]],
   ])
     it(name, () => {
-      const reservation = reservationFor(next, previous);
+      const reservation = planReservation(next, previous);
       assert.deepEqual(reservation && [reservation.replicas, reservation.required], expected);
     });
 });
@@ -42,7 +42,7 @@ describe("the capacity of a worker with an autoscaler", () => {
   function scaledTo(replicas) {
     const namespace = new FakeNamespace();
     const open = (memory) =>
-      new Capacity(namespace, () => terms(1, 1, 10), JSON.parse(JSON.stringify(memory)));
+      new CapacityPlanner(namespace, () => terms(1, 1, 10), JSON.parse(JSON.stringify(memory)));
     const capacity = open({ sizes: {}, reservations: {} });
     namespace.objects.Deployment = [{ metadata: { name: "shop-1" }, spec: { replicas } }];
     capacity.follow(input("shop-1", old), 0);
@@ -85,11 +85,11 @@ describe("the capacity of a worker with an autoscaler", () => {
 });
 
 it("an autoscaler gets its own minimum back when a reservation ends, and keeps manual changes", () => {
-  const wanted = { kind: "HorizontalPodAutoscaler", metadata: {}, spec: { minReplicas: 1, maxReplicas: 9 } };
+  const desired = { kind: "HorizontalPodAutoscaler", metadata: {}, spec: { minReplicas: 1, maxReplicas: 9 } };
   const size = { replicas: 4, isReserved: true };
-  const there = sized({ ...wanted, spec: { minReplicas: 1, maxReplicas: 20 } }, size);
-  assert.equal(resizing(sized(wanted, size), there, size), undefined);
-  const released = resizing(wanted, there, { replicas: 1, isReserved: false });
+  const existing = withSize({ ...desired, spec: { minReplicas: 1, maxReplicas: 20 } }, size);
+  assert.equal(resizePatch(withSize(desired, size), existing, size), undefined);
+  const released = resizePatch(desired, existing, { replicas: 1, isReserved: false });
   assert.deepEqual(released.spec, { minReplicas: 1, maxReplicas: 20 });
-  assert.equal(resizing(wanted, { ...released, spec: { minReplicas: 7 } }, size), undefined);
+  assert.equal(resizePatch(desired, { ...released, spec: { minReplicas: 7 } }, size), undefined);
 });

@@ -1,9 +1,9 @@
 /** Decides how many pods a version starts with, so that it can take over the traffic of the live version. */
 
-import { containerOf, type ClusterObject } from "./kinds.ts";
-import type { Namespace } from "./namespace.ts";
-import type { Program } from "./objects.ts";
-import type { RolloutTerms } from "./rollout-terms.ts";
+import { appContainerStatus, type ClusterObject } from "./kinds.ts";
+import type { NamespaceCache } from "./namespace.ts";
+import type { Workload } from "./objects.ts";
+import type { RolloutSettings } from "./rollout-terms.ts";
 
 /**
  * How long a reservation lasts after the traffic switch, in milliseconds. During this time, an autoscaler's metrics might
@@ -30,7 +30,7 @@ export interface LiveSize {
  * The number of pods reserved for a program until it receives traffic. A reservation exists only if that number exceeds the
  * program's minimum.
  */
-export interface Reservation {
+export interface PodReservation {
   readonly replicas: number;
   /** The number of ready pods that the traffic switch waits for. */
   readonly required: number;
@@ -38,15 +38,15 @@ export interface Reservation {
   readonly liveSince?: number;
 }
 
-export interface CapacityMemory {
+export interface CapacityState {
   /** Live sizes by environment and process. */
   readonly sizes: Readonly<Record<string, LiveSize>>;
   /** Reservations by program name. */
-  readonly reservations: Readonly<Record<string, Reservation>>;
+  readonly reservations: Readonly<Record<string, PodReservation>>;
 }
 
 /** The size that the reconciler applies to a program. */
-export interface Size {
+export interface WorkloadSize {
   /** The replica count for a Deployment that does not exist yet. */
   readonly replicas: number;
   /** True if the autoscaler must not go below `replicas`. */
@@ -56,28 +56,32 @@ export interface Size {
 }
 
 export interface CapacityInput {
-  readonly programs: readonly Program[];
+  readonly programs: readonly Workload[];
   /** See `DesiredInstances.live`. */
   readonly live: Readonly<Record<string, string>>;
   /** Whether a switch is waiting for this deployment. */
   readonly isAwaited: (deployment: string) => boolean;
 }
 
-export class Capacity {
-  readonly #namespace: Namespace;
-  readonly #termsOf: (program: Program) => RolloutTerms;
+export class CapacityPlanner {
+  readonly #namespace: NamespaceCache;
+  readonly #rolloutSettings: (program: Workload) => RolloutSettings;
   readonly #sizes: Map<string, LiveSize>;
-  #reservations: ReadonlyMap<string, Reservation>;
+  #reservations: ReadonlyMap<string, PodReservation>;
   #input: CapacityInput = { programs: [], live: {}, isAwaited: () => false };
 
-  constructor(namespace: Namespace, termsOf: (program: Program) => RolloutTerms, memory: CapacityMemory) {
+  constructor(
+    namespace: NamespaceCache,
+    termsOf: (program: Workload) => RolloutSettings,
+    memory: CapacityState,
+  ) {
     this.#namespace = namespace;
-    this.#termsOf = termsOf;
+    this.#rolloutSettings = termsOf;
     this.#sizes = new Map(Object.entries(memory.sizes));
     this.#reservations = new Map(Object.entries(memory.reservations));
   }
 
-  get memory(): CapacityMemory {
+  get memory(): CapacityState {
     return { sizes: Object.fromEntries(this.#sizes), reservations: Object.fromEntries(this.#reservations) };
   }
 
@@ -85,7 +89,7 @@ export class Capacity {
   follow(input: CapacityInput, now: number): void {
     this.#input = input;
     const livePrograms = input.programs.filter((program) => this.isLive(program));
-    const keys = new Set(livePrograms.map(keyOf));
+    const keys = new Set(livePrograms.map(capacityKey));
     for (const [key, { environment, deployment }] of this.#sizes)
       if (input.live[environment] !== deployment && !keys.has(key)) this.#sizes.delete(key);
     if (this.#namespace.isCurrent) for (const program of livePrograms) this.#observe(program);
@@ -97,66 +101,69 @@ export class Capacity {
     );
   }
 
-  isLive({ spec }: Program): boolean {
+  isLive({ spec }: Workload): boolean {
     return this.#input.live[spec.files ?? ""] === spec.deployment;
   }
 
-  sizeOf(program: Program): Size {
+  sizeOf(program: Workload): WorkloadSize {
     const reservation = this.#reservations.get(program.name);
     return {
-      replicas: reservation?.replicas ?? minimumOf(this.#termsOf(program)),
+      replicas: reservation?.replicas ?? minReplicas(this.#rolloutSettings(program)),
       isReserved: reservation !== undefined,
       isScaledUp: reservation !== undefined && this.#isCandidate(program),
     };
   }
 
   /** The Deployment's desired replicas. An autoscaler or an operator may have changed them. */
-  replicasOf(program: Program): number {
-    return replicasIn(this.#namespace.get("Deployment", program.name)) ?? this.sizeOf(program).replicas;
+  replicaCount(program: Workload): number {
+    return replicaCount(this.#namespace.get("Deployment", program.name)) ?? this.sizeOf(program).replicas;
   }
 
   /** Returns how many pods must be ready for the program to count as healthy. */
-  requiredOf(program: Program): number {
-    const { required = minimumOf(this.#termsOf(program)) } = this.#reservations.get(program.name) ?? {};
+  requiredPods(program: Workload): number {
+    const { required = minReplicas(this.#rolloutSettings(program)) } =
+      this.#reservations.get(program.name) ?? {};
     return this.sizeOf(program).isScaledUp
       ? required
-      : Math.min(required, Math.max(1, this.replicasOf(program)));
+      : Math.min(required, Math.max(1, this.replicaCount(program)));
   }
 
   /**
    * Returns true if a running version must scale up before a switch. Returns false while the API server is unavailable,
    * because scaling is impossible and the switch must not wait.
    */
-  isShort(program: Program, serving: number): boolean {
+  isShort(program: Workload, serving: number): boolean {
     if (this.isLive(program) || this.#namespace.failure !== undefined) return false;
     return serving < (this.#reserve(program)?.required ?? 0);
   }
 
-  #isCandidate(program: Program): boolean {
+  #isCandidate(program: Workload): boolean {
     return !this.isLive(program) && this.#input.isAwaited(program.spec.deployment);
   }
 
-  #observe(program: Program): void {
+  #observe(program: Workload): void {
     const namespace = this.#namespace;
     const object = namespace.get("Deployment", program.name);
-    const replicas = replicasIn(object);
+    const replicas = replicaCount(object);
     if (replicas === undefined || object?.metadata.deletionTimestamp !== undefined) return;
-    const { count, autoscaler } = this.#termsOf(program);
+    const { count, autoscaler } = this.#rolloutSettings(program);
     // Count pods that have run, including those in a restart loop. Counting only ready pods would understate the size of an
     // overloaded version.
     const hasRun = (pod: ClusterObject): boolean =>
-      (containerOf(pod)?.state?.running ?? containerOf(pod)?.lastState?.terminated) !== undefined;
-    this.#sizes.set(keyOf(program), {
+      (appContainerStatus(pod)?.state?.running ?? appContainerStatus(pod)?.lastState?.terminated) !==
+      undefined;
+    this.#sizes.set(capacityKey(program), {
       environment: program.spec.files ?? "",
       deployment: program.spec.deployment,
       count,
       isAutoscaled: autoscaler !== undefined,
       replicas,
-      running: namespace.podsOf(program.name).filter((pod) => namespace.isStaying(pod) && hasRun(pod)).length,
+      running: namespace.listPods(program.name).filter((pod) => namespace.isStaying(pod) && hasRun(pod))
+        .length,
     });
   }
 
-  #nextReservation(program: Program, now: number): Reservation | undefined {
+  #nextReservation(program: Workload, now: number): PodReservation | undefined {
     const namespace = this.#namespace;
     const isMissing = namespace.isCurrent && namespace.get("Deployment", program.name) === undefined;
     if (isMissing || (this.#isCandidate(program) && namespace.failure === undefined))
@@ -169,14 +176,17 @@ export class Capacity {
     return now - liveSince < RESERVED_AFTER_SWITCH_MS ? reservation : undefined;
   }
 
-  #reserve(program: Program): Reservation | undefined {
-    return reservationFor(this.#termsOf(program), this.#sizes.get(keyOf(program)));
+  #reserve(program: Workload): PodReservation | undefined {
+    return planReservation(this.#rolloutSettings(program), this.#sizes.get(capacityKey(program)));
   }
 }
 
-export function reservationFor(terms: RolloutTerms, live: LiveSize | undefined): Reservation | undefined {
+export function planReservation(
+  terms: RolloutSettings,
+  live: LiveSize | undefined,
+): PodReservation | undefined {
   const { count, autoscaler } = terms;
-  const minimum = minimumOf(terms);
+  const minimum = minReplicas(terms);
   const bounded = (pods: number): number =>
     Math.max(minimum, Math.min(Math.max(pods, count), autoscaler?.max ?? Infinity));
   const inherited = live !== undefined && isInherited(terms, live) ? live : undefined;
@@ -193,20 +203,20 @@ export function reservationFor(terms: RolloutTerms, live: LiveSize | undefined):
  * - If the new version has an autoscaler, it inherits the count unless the live version is also autoscaled and has not
  *   scaled above its configured count.
  */
-function isInherited({ count, autoscaler }: RolloutTerms, live: LiveSize): boolean {
+function isInherited({ count, autoscaler }: RolloutSettings, live: LiveSize): boolean {
   if (autoscaler === undefined) return count === live.count && !live.isAutoscaled;
   return !live.isAutoscaled || live.replicas > live.count;
 }
 
-function minimumOf({ count, autoscaler }: RolloutTerms): number {
+function minReplicas({ count, autoscaler }: RolloutSettings): number {
   return autoscaler?.min ?? count;
 }
 
-function keyOf({ spec }: Program): string {
+function capacityKey({ spec }: Workload): string {
   return `${spec.files} ${spec.worker ?? "web"}`;
 }
 
-export function replicasIn(deployment: ClusterObject | undefined): number | undefined {
+export function replicaCount(deployment: ClusterObject | undefined): number | undefined {
   const replicas = deployment?.spec?.["replicas"];
   return typeof replicas === "number" ? replicas : undefined;
 }

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket, type ClientOptions } from "ws";
 
 import { outboundRequest, routedOptions } from "../../network/outbound-request.ts";
-import type { AccessSource } from "./access.ts";
+import type { ClusterAccessSource } from "./access.ts";
 import { FIELD_MANAGER, type ClusterObject } from "./kinds.ts";
 
 /** The idle timeout while waiting for a response from the API server, in milliseconds. */
@@ -50,7 +50,7 @@ export function hasStatus(error: unknown, ...statuses: readonly number[]): error
   return error instanceof ApiError && statuses.includes(error.status);
 }
 
-export interface Call {
+export interface ClusterRequest {
   readonly method?: "GET" | "POST" | "PATCH" | "DELETE";
   readonly query?: Readonly<Record<string, string | number | boolean>>;
   readonly body?: object;
@@ -71,17 +71,17 @@ export interface ObjectList {
 
 /** A client for a cluster's API server. Its error messages are user-facing and omit the final period. */
 export class ClusterApi {
-  readonly #source: AccessSource;
+  readonly #source: ClusterAccessSource;
   readonly #closing: AbortSignal;
   /** The latest response with `Retry-After`. No request is sent before `until`, a `performance.now()` time. */
   #throttle: { readonly until: number; readonly error: ApiError } | undefined = undefined;
 
-  constructor(source: AccessSource, closing: AbortSignal) {
+  constructor(source: ClusterAccessSource, closing: AbortSignal) {
     this.#source = source;
     this.#closing = closing;
   }
 
-  async call<Answer>(path: string, call: Call = {}): Promise<Answer> {
+  async call<Answer>(path: string, call: ClusterRequest = {}): Promise<Answer> {
     return JSON.parse(await text(await this.stream(path, call))) as Answer;
   }
 
@@ -111,12 +111,12 @@ export class ClusterApi {
     return this.call(path, { method: "PATCH", query, body });
   }
 
-  async stream(path: string, call: Call = {}): Promise<IncomingMessage> {
+  async stream(path: string, call: ClusterRequest = {}): Promise<IncomingMessage> {
     return (await this.#send(path, call)).response;
   }
 
   /** Opens a WebSocket. */
-  async upgrade(path: string, call: Call, protocol: string): Promise<WebSocket> {
+  async upgrade(path: string, call: ClusterRequest, protocol: string): Promise<WebSocket> {
     const { response, socket } = await this.#send(path, call, protocol);
     if (socket !== undefined) return socket;
     response.destroy();
@@ -124,7 +124,7 @@ export class ClusterApi {
   }
 
   /** Retries a request that the API server rejects with `Retry-After`. With `protocol`, the request opens a WebSocket. */
-  async #send(path: string, call: Call, protocol?: string) {
+  async #send(path: string, call: ClusterRequest, protocol?: string) {
     const signal = AbortSignal.any([this.#closing, ...(call.signal === undefined ? [] : [call.signal])]);
     for (let attempts = 1; ; attempts++) {
       while (this.#throttle !== undefined && performance.now() < this.#throttle.until) {
@@ -143,7 +143,7 @@ export class ClusterApi {
     }
   }
 
-  async #sendOnce(path: string, call: Call, protocol?: string) {
+  async #sendOnce(path: string, call: ClusterRequest, protocol?: string) {
     const { method = "GET", query = {}, body, silenceMs = SILENCE_MS } = call;
     const patchType = call.isMerge === true ? "application/merge-patch+json" : "application/apply-patch+yaml";
     const access = await this.#source.get();
@@ -167,22 +167,22 @@ export class ClusterApi {
     };
     const pending =
       protocol === undefined
-        ? answerTo(
+        ? awaitResponse(
             outboundRequest(url, access, options).end(body && Buffer.from(JSON.stringify(body))),
             silenceMs,
           )
         : openWebSocket(url, protocol, routedOptions(url, access, options) as ClientOptions);
-    const answer = await pending.catch((error: NodeJS.ErrnoException) => {
+    const response = await pending.catch((error: NodeJS.ErrnoException) => {
       throw new Error(`the API server at ${server.host} is unreachable (${error.code ?? error.message})`);
     });
-    const { statusCode: status = 0 } = answer.response;
-    for (const [, quoted = ""] of (answer.response.headers.warning ?? "").matchAll(
+    const { statusCode: status = 0 } = response.response;
+    for (const [, quoted = ""] of (response.response.headers.warning ?? "").matchAll(
       /\d{3} \S+ "((?:[^"\\]|\\.)*)"/g,
     ))
       call.onWarning?.(quoted.replaceAll(/\\(.)/g, "$1").replace(/[. ]+$/, ""));
-    if (status < 300) return answer;
-    const said = await text(answer.response).catch(() => "");
-    const message = messageIn(said) ?? `the API server returned status ${status}`;
+    if (status < 300) return response;
+    const said = await text(response.response).catch(() => "");
+    const message = parseErrorMessage(said) ?? `the API server returned status ${status}`;
     // Replace the server's permission error with a generic message, because the original names a different resource for each
     // request.
     const [, who, where] = /User (".*") cannot \w+ resource .* in the namespace (".*")/.exec(message) ?? [];
@@ -191,7 +191,7 @@ export class ClusterApi {
         status,
         `${who} lacks permissions in the namespace ${where}, or the namespace does not exist. Run "slipway doctor" to list the missing permissions`,
       );
-    if (status !== 401) throw new ApiError(status, message, retryAfterOf(answer.response));
+    if (status !== 401) throw new ApiError(status, message, parseRetryAfter(response.response));
     this.#source.refused();
     throw new ApiError(
       status,
@@ -205,7 +205,7 @@ interface Exchange {
   readonly socket?: WebSocket;
 }
 
-function answerTo(request: ClientRequest, silenceMs: number): Promise<Exchange> {
+function awaitResponse(request: ClientRequest, silenceMs: number): Promise<Exchange> {
   return new Promise((resolve, reject) => {
     request.on("error", reject);
     request.on("timeout", () => request.destroy(new Error("timed out")));
@@ -232,14 +232,14 @@ function openWebSocket(url: URL, protocol: string, options: ClientOptions): Prom
 }
 
 /** Parses `Retry-After`. The API server sends seconds, but a proxy in front of it may send a date. */
-function retryAfterOf({ statusCode = 0, headers }: IncomingMessage): number | undefined {
+function parseRetryAfter({ statusCode = 0, headers }: IncomingMessage): number | undefined {
   if (statusCode !== 429 && statusCode < 500) return undefined;
   const value = headers["retry-after"] ?? "";
   const ms = /^\d+$/.test(value) ? 1_000 * Number(value) : Date.parse(value) - Date.now();
   return Number.isNaN(ms) ? undefined : Math.min(Math.max(0, ms), RETRY_AFTER_MS_MAX);
 }
 
-function messageIn(body: string): string | undefined {
+function parseErrorMessage(body: string): string | undefined {
   try {
     const { message } = JSON.parse(body) as { readonly message?: unknown };
     return typeof message === "string" ? message : undefined;
@@ -252,20 +252,20 @@ function messageIn(body: string): string | undefined {
  * Yields the complete lines of a response, including their line breaks. A final unterminated line is yielded only if the
  * response is complete. If a line is much longer than `bytesMax`, its middle is omitted.
  */
-export async function* linesOf(
+export async function* responseLines(
   response: AsyncIterable<Buffer>,
   bytesMax = Number.POSITIVE_INFINITY,
 ): AsyncGenerator<Buffer> {
-  let begun: Buffer[] = [];
+  let buffered: Buffer[] = [];
   for await (const chunk of response) {
     let from = 0;
     for (let end = chunk.indexOf("\n"); end >= 0; end = chunk.indexOf("\n", from)) {
-      yield Buffer.concat([...begun, chunk.subarray(from, end + 1)]);
-      begun = [];
+      yield Buffer.concat([...buffered, chunk.subarray(from, end + 1)]);
+      buffered = [];
       from = end + 1;
     }
-    if (from < chunk.length && begun.reduce((sum, { length }) => sum + length, 0) < bytesMax)
-      begun.push(chunk.subarray(from));
+    if (from < chunk.length && buffered.reduce((sum, { length }) => sum + length, 0) < bytesMax)
+      buffered.push(chunk.subarray(from));
   }
-  if (begun.length > 0) yield Buffer.concat(begun);
+  if (buffered.length > 0) yield Buffer.concat(buffered);
 }

@@ -27,8 +27,8 @@ const QUANTITIES = new Map([
   ["cpu", /^(?:\d+m|\d+(?:\.\d{1,3})?)$/],
   ["memory", /^\d+(?:\.\d+)?(?:[kMGT]|[KMGT]i)$/],
 ]);
-export const REGION_NAME = /^[a-z][a-z0-9-]{0,30}$/;
-export const NAMESPACE = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+export const REGION_PATTERN = /^[a-z][a-z0-9-]{0,30}$/;
+export const NAMESPACE_PATTERN = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const ROLLOUT_S_MAX = 86_400;
 const EXAMPLE = '{ "eu": { "kubeconfig": "eu.yaml", "namespace": "apps" } }';
 
@@ -41,21 +41,21 @@ const EXAMPLE = '{ "eu": { "kubeconfig": "eu.yaml", "namespace": "apps" } }';
  */
 export function readClusters(value: unknown, from: string): readonly ClusterSettings[] {
   if (!isObject(value)) throw new Error(`must be an object keyed by region name, such as ${EXAMPLE}`);
-  return Object.entries(value).map(([name, given]) => {
+  return Object.entries(value).map(([name, input]) => {
     const fault = (reason: string): Error =>
       new Error(`has an invalid region ${JSON.stringify(name)}: ${reason}`);
-    if (!REGION_NAME.test(name) || name === "build")
+    if (!REGION_PATTERN.test(name) || name === "build")
       throw fault(
         'the name must consist of lowercase letters, digits and hyphens, such as "eu-1", and cannot be "build"',
       );
-    if (!isObject(given)) throw fault(`the region must be an object, as in ${EXAMPLE}`);
-    const other = Object.keys(given).find((key) => !KEYS.includes(key));
+    if (!isObject(input)) throw fault(`the region must be an object, as in ${EXAMPLE}`);
+    const other = Object.keys(input).find((key) => !KEYS.includes(key));
     if (other !== undefined) {
       const known = closestName(other, KEYS) ?? KEYS.join(", ");
       throw fault(`unknown setting ${JSON.stringify(other)}. Expected: ${known}`);
     }
-    const { namespace, kubeconfig, context, rolloutTimeout: seconds, edge, requests } = given;
-    if (typeof namespace !== "string" || !NAMESPACE.test(namespace))
+    const { namespace, kubeconfig, context, rolloutTimeout: seconds, edge, requests } = input;
+    if (typeof namespace !== "string" || !NAMESPACE_PATTERN.test(namespace))
       throw fault('"namespace" is required and must consist of lowercase letters, digits and hyphens');
     if (kubeconfig !== undefined && (typeof kubeconfig !== "string" || !/^.+$/.test(kubeconfig)))
       throw fault('"kubeconfig" must be a file path');

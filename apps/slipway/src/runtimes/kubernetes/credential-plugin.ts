@@ -3,11 +3,11 @@
 import { execFile } from "node:child_process";
 import { basename, resolve } from "node:path";
 
-import { inOneLine } from "@holdfast/ui/text";
+import { toSingleLine } from "@holdfast/ui/text";
 import { z } from "zod";
 
-import type { Environment } from "../../network/proxy-choice.ts";
-import type { KubeContext, Plugin } from "./kubeconfig.ts";
+import type { ProxyEnv } from "../../network/proxy-choice.ts";
+import type { KubeContext, ExecPlugin } from "./kubeconfig.ts";
 
 const TIMEOUT_MS = 30_000;
 /** The plugin runs again this long before its credentials expire. */
@@ -20,21 +20,21 @@ const text = z.string().nullish();
 const credential = z
   .object({ token: text, clientCertificateData: text, clientKeyData: text, expirationTimestamp: text })
   .refine(({ token, clientCertificateData }) => token || clientCertificateData);
-export type Credential = z.infer<typeof credential>;
+export type ExecCredential = z.infer<typeof credential>;
 
 export class CredentialPlugin {
   readonly #folder: string;
-  readonly #environment: Environment;
-  #cached: { readonly key: string; readonly credential: Promise<Credential>; until: number } | undefined;
+  readonly #environment: ProxyEnv;
+  #cached: { readonly key: string; readonly credential: Promise<ExecCredential>; until: number } | undefined;
 
   /** `folder` is the directory that contains the kubeconfig. */
-  constructor(folder: string, environment: Environment) {
+  constructor(folder: string, environment: ProxyEnv) {
     this.#folder = folder;
     this.#environment = environment;
   }
 
-  get(exec: Plugin, cluster: KubeContext["cluster"], ca: string | undefined): Promise<Credential> {
-    const spec = { interactive: false, ...(exec.provideClusterInfo && { cluster: infoOf(cluster, ca) }) };
+  get(exec: ExecPlugin, cluster: KubeContext["cluster"], ca: string | undefined): Promise<ExecCredential> {
+    const spec = { interactive: false, ...(exec.provideClusterInfo && { cluster: execInfo(cluster, ca) }) };
     const key = JSON.stringify([exec, cluster.server, spec]);
     if (this.#cached?.key === key && Date.now() < this.#cached.until) return this.#cached.credential;
     const env = {
@@ -59,7 +59,7 @@ export class CredentialPlugin {
   }
 }
 
-function infoOf(cluster: KubeContext["cluster"], ca: string | undefined): object {
+function execInfo(cluster: KubeContext["cluster"], ca: string | undefined): object {
   return {
     server: cluster.server,
     "tls-server-name": cluster["tls-server-name"],
@@ -72,24 +72,28 @@ function infoOf(cluster: KubeContext["cluster"], ca: string | undefined): object
 }
 
 /** Runs the plugin. Error messages omit the plugin's output, which may contain part of a credential. */
-function run({ command, args, installHint }: Plugin, folder: string, env: Environment): Promise<Credential> {
+function run(
+  { command, args, installHint }: ExecPlugin,
+  folder: string,
+  env: ProxyEnv,
+): Promise<ExecCredential> {
   const program = basename(command) === command ? command : resolve(folder, command);
   return new Promise((succeed, reject) => {
     const options = { env, timeout: TIMEOUT_MS, killSignal: "SIGKILL" } as const;
     execFile(program, args ?? [], options, (error, stdout) => {
-      const given = error === null ? credentialIn(stdout) : undefined;
-      if (given !== undefined) return succeed(given);
+      const provided = error === null ? parseCredential(stdout) : undefined;
+      if (provided !== undefined) return succeed(provided);
       const how = error === null ? "returned no credentials" : `failed (${error.code ?? "no response"})`;
       const hint =
         error?.code === "ENOENT" && installHint
-          ? inOneLine(installHint)
+          ? toSingleLine(installHint)
           : "Run it as Slipway's user to see why";
       return reject(new Error(`the kubeconfig's command "${command}" ${how}. ${hint}`));
     }).stdin?.end();
   });
 }
 
-function credentialIn(output: string): Credential | undefined {
+function parseCredential(output: string): ExecCredential | undefined {
   try {
     return z.object({ status: credential }).parse(JSON.parse(output)).status;
   } catch {

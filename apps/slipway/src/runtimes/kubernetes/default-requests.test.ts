@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { clusterTermsOf, parsePlan } from "../../model/plan.ts";
-import { World } from "../../testing/world.ts";
+import { clusterSpec, parsePlan } from "../../model/plan.ts";
+import { TestSlipway } from "../../testing/world.ts";
 import { readClusters } from "./cluster-settings.ts";
-import { defaultRequestsIn } from "./default-requests.ts";
-import { Namespace } from "./namespace.ts";
-import { objectsOf, programOf } from "./objects.ts";
+import { defaultResources } from "./default-requests.ts";
+import { NamespaceCache } from "./namespace.ts";
+import { buildObjects, toWorkload } from "./objects.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const REQUESTS = { cpu: "10m", memory: "32Mi" };
 
 function resourcesOf({ patch, defaultRequests = { eu: REQUESTS }, ...settings }) {
   const plan = { image: "shop", patchWarnings: [], defaultRequests, settings: { kubernetes: patch } };
-  const spec = { deployment: "shop-1", start: "", ...settings, ...clusterTermsOf(plan, {}) };
-  const objects = objectsOf(SITE, programOf(SITE, spec, "web"), { reference: "shop" });
+  const spec = { deployment: "shop-1", start: "", ...settings, ...clusterSpec(plan, {}) };
+  const objects = buildObjects(SITE, toWorkload(SITE, spec, "web"), { reference: "shop" });
   return objects.find(({ kind }) => kind === "Deployment").spec.template.spec.containers[0].resources;
 }
 
@@ -37,7 +37,7 @@ describe("the default resource requests", () => {
   });
 
   it("are fixed when a deployment is planned", async () => {
-    await using world = await World.open();
+    await using world = await TestSlipway.open();
     await world.deploy();
     world.machine.regions[0].defaultRequests = () => Promise.resolve(REQUESTS);
     await world.deploy();
@@ -54,7 +54,7 @@ describe("the default resource requests", () => {
 
   it("are omitted if the namespace may have a LimitRange", async () => {
     const requestsWith = (call) =>
-      defaultRequestsIn(new Namespace({ api: { call }, name: "apps", kinds: [] }));
+      defaultResources(new NamespaceCache({ api: { call }, name: "apps", kinds: [] }));
     const listing = (items) => (path) =>
       Promise.resolve(path === "/api/v1/namespaces/apps/limitranges" && { items });
     assert.deepEqual(await requestsWith(listing([])), REQUESTS);

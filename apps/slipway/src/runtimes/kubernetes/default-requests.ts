@@ -1,10 +1,10 @@
 /** Resource requests for applications that specify none. Without requests, a pod is the first to be evicted or starved. */
 
-import { fieldsAt, itemsOf } from "../../model/cluster-patch.ts";
+import { getObject, objectItems } from "../../model/cluster-patch.ts";
 import type { InstanceSpec, ResourceRequests } from "../../model/interfaces/region.ts";
 import type { ObjectList } from "./cluster-api.ts";
 import { CONTAINER } from "./kinds.ts";
-import type { Namespace } from "./namespace.ts";
+import type { NamespaceCache } from "./namespace.ts";
 import type { PodTemplate } from "./pod-patch.ts";
 
 /** Small enough that a node with one core and 4 GiB reaches its pod limit at about the same time. */
@@ -15,7 +15,7 @@ const LIST_MS = 5_000;
  * Returns Slipway's default requests, but only if the namespace is known to have no LimitRange. They would override a
  * LimitRange's defaults, and could violate its minimum.
  */
-export async function defaultRequestsIn(namespace: Namespace): Promise<ResourceRequests> {
+export async function defaultResources(namespace: NamespaceCache): Promise<ResourceRequests> {
   try {
     const call = { query: { limit: 1 }, signal: AbortSignal.timeout(LIST_MS) };
     const { items } = await namespace.api.call<ObjectList>(namespace.pathOf("LimitRange"), call);
@@ -39,9 +39,9 @@ export function withDefaultRequests(
   const isAutoscaled = patch.some(({ kind }) => kind === "HorizontalPodAutoscaler");
   if (!Object.hasOwn(defaultRequests, region) || isAutoscaled || "resources" in template.spec)
     return template;
-  const containers = itemsOf(template.spec["containers"]).map((container) => {
-    const resources = fieldsAt(container, "resources");
-    const [requests, limits] = [fieldsAt(resources, "requests"), fieldsAt(resources, "limits")];
+  const containers = objectItems(template.spec["containers"]).map((container) => {
+    const resources = getObject(container, "resources");
+    const [requests, limits] = [getObject(resources, "requests"), getObject(resources, "limits")];
     const added = Object.entries(defaultRequests[region] ?? {}).filter(
       ([name]) => !(name in requests) && !(name in limits),
     );

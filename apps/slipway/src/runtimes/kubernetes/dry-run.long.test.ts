@@ -81,7 +81,7 @@ describe("a dry run", { concurrency: true }, () => {
     const resultOf = async (state, condition) => {
       const { api, check } = await open(t);
       Object.assign(api, condition);
-      const { problems, warnings } = await check({ isDispensable: (asked) => asked === state });
+      const { problems, warnings } = await check({ isDispensable: (requested) => requested === state });
       assert.deepEqual(problems, []);
       return warnings.join();
     };

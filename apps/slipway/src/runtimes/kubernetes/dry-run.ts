@@ -6,18 +6,18 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { without } from "../../model/cluster-patch.ts";
-import { reasonOf } from "../../model/error-reason.ts";
+import { omit } from "../../model/cluster-patch.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import type { Images } from "../../model/interfaces/images.ts";
-import type { CheckRequest, CheckResult } from "../../model/interfaces/region.ts";
+import type { RegionCheckRequest, RegionCheckResult } from "../../model/interfaces/region.ts";
 import { ANTI_AFFINITY_WARNING, repelsOtherVersions } from "./anti-affinity.ts";
-import { missingIn } from "./changes-by-hand.ts";
+import { missingPaths } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
 import { checkGrants } from "./grants.ts";
-import { KINDS, LABELS, type ClusterObject } from "./kinds.ts";
-import { selects } from "./label-selector.ts";
-import type { Namespace } from "./namespace.ts";
-import { objectsOf, programOf, type Program, type Site, type WantedObject } from "./objects.ts";
+import { RESOURCE_KINDS, LABELS, type ClusterObject } from "./kinds.ts";
+import { matchesSelector } from "./label-selector.ts";
+import type { NamespaceCache } from "./namespace.ts";
+import { buildObjects, toWorkload, type Workload, type RegionConfig, type DesiredObject } from "./objects.ts";
 import { overrideFindings } from "./overrides.ts";
 
 const RETRY_MS = 2_000;
@@ -32,8 +32,8 @@ const QUOTA = /exceeded quota/;
 const NO_DRY_RUN = /does not support dry run/;
 
 export interface DryRunOptions {
-  readonly namespace: Namespace;
-  readonly site: Site;
+  readonly namespace: NamespaceCache;
+  readonly site: RegionConfig;
   readonly images: Images;
   /** How long a quota may block the pods. */
   readonly rolloutMs: number;
@@ -64,30 +64,33 @@ interface Findings {
 }
 
 /** See `Region.check`. */
-export async function dryRun(request: CheckRequest, options: DryRunOptions): Promise<CheckResult> {
+export async function dryRun(
+  request: RegionCheckRequest,
+  options: DryRunOptions,
+): Promise<RegionCheckResult> {
   const { site, images, signal, onWait } = options;
   const { web, workers, release, isDispensable } = request;
   const programs = [
-    programOf(site, web, "web"),
-    ...workers.map((spec) => programOf(site, spec, "worker")),
-    ...(release === undefined ? [] : [programOf(site, { ...web, start: release }, "release", release)]),
+    toWorkload(site, web, "web"),
+    ...workers.map((spec) => toWorkload(site, spec, "worker")),
+    ...(release === undefined ? [] : [toWorkload(site, { ...web, start: release }, "release", release)]),
   ];
   const pull = await images.pullOf(web.image ?? "");
-  const wanted = new Map(programs.map((program) => [program, objectsOf(site, program, pull)]));
-  const begun = Date.now();
+  const desired = new Map(programs.map((program) => [program, buildObjects(site, program, pull)]));
+  const started = Date.now();
   for (let delayedMs = 0; ; await sleep(RETRY_MS, undefined, { signal })) {
-    const outcome = await attempt(wanted, request, options).catch((error: unknown) => reasonOf(error));
+    const outcome = await attempt(desired, request, options).catch((error: unknown) => errorReason(error));
     signal.throwIfAborted();
     if (typeof outcome === "string") {
-      if (Date.now() - begun > options.dispensableMs && isDispensable("unreachable"))
+      if (Date.now() - started > options.dispensableMs && isDispensable("unreachable"))
         return { problems: [], warnings: [`The dry run was skipped: ${outcome}`] };
       onWait(`waiting for the cluster: ${outcome}`);
       continue;
     }
     const [problems, warnings, delays] = [
-      linesOf(outcome.problems),
-      linesOf(outcome.warnings),
-      linesOf(outcome.delays),
+      toLines(outcome.problems),
+      toLines(outcome.warnings),
+      toLines(outcome.delays),
     ];
     if (problems.length > 0) return { problems: [...problems, ...delays], warnings };
     if (delays.length === 0) return { problems, warnings };
@@ -101,8 +104,8 @@ export async function dryRun(request: CheckRequest, options: DryRunOptions): Pro
 
 /** Runs the dry run once. Throws if the cluster neither accepts nor rejects the objects. */
 async function attempt(
-  wanted: ReadonlyMap<Program, readonly WantedObject[]>,
-  { web, replacesLive }: CheckRequest,
+  desired: ReadonlyMap<Workload, readonly DesiredObject[]>,
+  { web, replacesLive }: RegionCheckRequest,
   options: DryRunOptions,
 ): Promise<Findings> {
   const findings: Findings = { problems: new Map(), warnings: new Map(), delays: new Map() };
@@ -121,7 +124,7 @@ async function attempt(
   const lacksAccount = missing.some(({ kind }) => kind === "ServiceAccount");
   const mayGetRoom = replacesLive || options.hasRival();
   const submitted = new Set<string>();
-  for (const [{ role, spec }, objects] of wanted) {
+  for (const [{ role, spec }, objects] of desired) {
     const owner = role === "release" ? "the release command" : (spec.worker ?? "web");
     for (const warning of await budgetWarnings(options.namespace, objects))
       findings.warnings.set(warning, []);
@@ -135,7 +138,7 @@ async function attempt(
       // Do not submit a sample pod if the object is invalid or already exists. The pod of an invalid object would repeat its
       // errors, and the pods of an existing object have already been admitted.
       if (object.spec?.["template"] === undefined || verdict.isSettled) continue;
-      const sample = podOf(object, lacksAccount);
+      const sample = samplePod(object, lacksAccount);
       if (role === "web" && !replacesLive && repelsOtherVersions(sample))
         findings.warnings.set(ANTI_AFFINITY_WARNING, ["pods of web"]);
       const pod = await submit(sample, options);
@@ -151,14 +154,14 @@ async function attempt(
  * budgets select, so its node cannot be drained.
  */
 async function budgetWarnings(
-  namespace: Namespace,
-  objects: readonly WantedObject[],
+  namespace: NamespaceCache,
+  objects: readonly DesiredObject[],
 ): Promise<readonly string[]> {
   if (!objects.some(({ kind }) => kind === "PodDisruptionBudget")) return [];
   const template = objects.find(({ kind }) => kind === "Deployment")?.spec?.["template"] as ClusterObject;
   const { items } = await namespace.api.list(namespace.pathOf("PodDisruptionBudget"), `!${LABELS.owner}`);
   return items
-    .filter(({ spec }) => selects(spec?.["selector"], template.metadata.labels ?? {}))
+    .filter(({ spec }) => matchesSelector(spec?.["selector"], template.metadata.labels ?? {}))
     .map(
       ({ metadata: { name } }) =>
         `The existing PodDisruptionBudget ${name} also selects this version's pods. Kubernetes cannot evict a pod that has two budgets, ` +
@@ -170,7 +173,7 @@ async function budgetWarnings(
  * Returns a function that adds a dry-run result to `findings`. If `needsRoom` is true, the pods must fit into the quota now.
  * If it is false, they can use the quota that is freed by the pods they replace.
  */
-function reporter(findings: Findings, { metadata }: WantedObject, owner: string, needsRoom: boolean) {
+function reporter(findings: Findings, { metadata }: DesiredObject, owner: string, needsRoom: boolean) {
   return (kind: string, { errors, warnings }: Verdict): void => {
     const add = (messages: Messages, message: string): void => {
       const general = message
@@ -187,7 +190,7 @@ function reporter(findings: Findings, { metadata }: WantedObject, owner: string,
   };
 }
 
-function linesOf(messages: Messages): readonly string[] {
+function toLines(messages: Messages): readonly string[] {
   return [...messages].map(([message, objects]) =>
     objects.length === 0 ? message : `${objects.join(", ")}: ${message}`,
   );
@@ -197,14 +200,20 @@ function linesOf(messages: Messages): readonly string[] {
  * Builds a sample pod. If the service account does not exist, omits it from the pod. That problem has already been reported,
  * and it would stop the request before the later admission plugins run.
  */
-function podOf({ kind, metadata: { name }, spec }: WantedObject, lacksAccount: boolean): WantedObject {
+function samplePod({ kind, metadata: { name }, spec }: DesiredObject, lacksAccount: boolean): DesiredObject {
   const template = spec?.["template"] as Required<ClusterObject>;
   // Some policies reject pods without a controller.
   const controller = kind === "Job" ? kind : "ReplicaSet";
-  const owner = { apiVersion: KINDS[kind][0], kind: controller, name, uid: randomUUID(), controller: true };
+  const owner = {
+    apiVersion: RESOURCE_KINDS[kind][0],
+    kind: controller,
+    name,
+    uid: randomUUID(),
+    controller: true,
+  };
   const metadata = { ...template.metadata, name, ownerReferences: [owner] };
-  const pod = without(template.spec, lacksAccount ? ["serviceAccountName"] : []);
-  return { apiVersion: KINDS.Pod[0], kind: "Pod", metadata, spec: pod } as WantedObject;
+  const pod = omit(template.spec, lacksAccount ? ["serviceAccountName"] : []);
+  return { apiVersion: RESOURCE_KINDS.Pod[0], kind: "Pod", metadata, spec: pod } as DesiredObject;
 }
 
 interface Verdict {
@@ -215,7 +224,7 @@ interface Verdict {
 }
 
 async function submit(
-  object: WantedObject,
+  object: DesiredObject,
   options: DryRunOptions,
   fieldValidation = "Strict",
 ): Promise<Verdict> {
@@ -239,7 +248,7 @@ async function submit(
     const dropped =
       object.kind === "Pod" || fieldValidation !== "Strict"
         ? []
-        : missingIn(stored.spec, object.spec, "spec");
+        : missingPaths(stored.spec, object.spec, "spec");
     warnings.push(...dropped.map((path) => `the cluster drops ${path}, so it has no effect`));
     return { errors: [], warnings, isSettled: false };
   } catch (error) {

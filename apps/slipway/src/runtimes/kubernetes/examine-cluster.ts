@@ -1,40 +1,40 @@
-import { AccessSource } from "./access.ts";
+import { ClusterAccessSource } from "./access.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
-import { examineReplicas } from "./edge/examine-replicas.ts";
-import { GRANTED_KINDS, KINDS } from "./kinds.ts";
+import { checkEdgeReplicas } from "./edge/examine-replicas.ts";
+import { GRANTED_KINDS, RESOURCE_KINDS } from "./kinds.ts";
 
-type Right = readonly [version: string, resource: string, verb: string];
+type Permission = readonly [version: string, resource: string, verb: string];
 
 /** The permissions that a region needs in its namespace. */
-const RIGHTS: readonly Right[] = [
-  ...Object.values(KINDS).flatMap((kind) =>
-    ["list", "watch", "create", "patch", "delete"].map((verb): Right => [...kind, verb]),
+const RIGHTS: readonly Permission[] = [
+  ...Object.values(RESOURCE_KINDS).flatMap((kind) =>
+    ["list", "watch", "create", "patch", "delete"].map((verb): Permission => [...kind, verb]),
   ),
-  ...Object.values(GRANTED_KINDS).map((kind): Right => [...kind, "get"]),
+  ...Object.values(GRANTED_KINDS).map((kind): Permission => [...kind, "get"]),
   ["v1", "pods/log", "get"],
   ["v1", "pods/attach", "get"],
   ["v1", "pods/attach", "create"],
 ];
 
 /** The additional permissions of a region with edge replicas. */
-const EDGE_RIGHTS: readonly Right[] = Object.entries({
+const EDGE_RIGHTS: readonly Permission[] = Object.entries({
   configmaps: ["list", "watch", "create", "patch"],
   services: ["list", "watch", "create", "patch", "delete"],
   "pods/proxy": ["get", "create"],
-}).flatMap(([resource, verbs]) => verbs.map((verb): Right => ["v1", resource, verb]));
+}).flatMap(([resource, verbs]) => verbs.map((verb): Permission => ["v1", resource, verb]));
 
 /**
  * Asks the API server whether Slipway has the permissions that it needs, without changing anything. Throws an error that
  * lists the missing ones. Also checks the region's edge replicas.
  */
-export async function examineCluster(
+export async function checkCluster(
   settings: ClusterSettings,
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<string> {
   const { namespace, edge } = settings;
   const warnings: string[] = [];
-  const source = new AccessSource(settings, environment, (warning) => warnings.push(warning));
+  const source = new ClusterAccessSource(settings, environment, (warning) => warnings.push(warning));
   const api = new ClusterApi(source, new AbortController().signal);
   const { gitVersion } = await api.call<{ readonly gitVersion: string }>("/version");
   const missing = new Map<string, readonly string[]>();
@@ -54,7 +54,7 @@ export async function examineCluster(
     if (!status.allowed) missing.set(name, [...(missing.get(name) ?? []), verb]);
   }
   if (missing.size === 0) {
-    const replicas = edge === undefined ? "" : `. ${await examineReplicas(api, namespace, settings.name)}`;
+    const replicas = edge === undefined ? "" : `. ${await checkEdgeReplicas(api, namespace, settings.name)}`;
     const summary = `Kubernetes ${gitVersion}, with all required permissions in ${namespace}${replicas}`;
     return [summary, ...warnings].join(". Warning: ");
   }

@@ -3,14 +3,14 @@
  * project.
  */
 
-import { shellWord } from "@holdfast/ui/text";
+import { shellQuote } from "@holdfast/ui/text";
 
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { referencesOf, type Reference } from "../../model/patch/references.ts";
+import { patchReferences, type ObjectReference } from "../../model/patch/references.ts";
 import { hasStatus } from "./cluster-api.ts";
-import { annotationOf, ANNOTATIONS, type ClusterObject } from "./kinds.ts";
-import type { Namespace } from "./namespace.ts";
+import { getAnnotation, ANNOTATIONS, type ClusterObject } from "./kinds.ts";
+import type { NamespaceCache } from "./namespace.ts";
 
 /**
  * Matches any valid object name. A valid name cannot start with "-", so it is safe to include in a suggested kubectl
@@ -18,36 +18,36 @@ import type { Namespace } from "./namespace.ts";
  */
 const OBJECT_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/;
 
-export interface MissingGrant extends Reference {
+export interface MissingGrant extends ObjectReference {
   /** The user-facing message. It has no final period, because it usually ends with a command. */
   readonly reason: string;
 }
 
-export interface Grants {
+export interface GrantCheckResult {
   readonly missing: readonly MissingGrant[];
   /** Optional objects that do not exist. They need no grant, provided that `withAbsentRenamed` is applied to the pods. */
-  readonly absent: readonly Reference[];
+  readonly absent: readonly ObjectReference[];
 }
 
 /** Parses an object's grant annotation: a comma-separated list of projects, environments ("shop/production") or "*". */
-function granteesOf(grant: string | undefined): readonly string[] {
+function parseGrantees(grant: string | undefined): readonly string[] {
   return grant?.match(/[^\s,]+/g) ?? [];
 }
 
 export function isGranted(grant: string | undefined, place: string): boolean {
   const [project] = place.split("/");
-  return granteesOf(grant).some((each) => [place, project, "*"].includes(each));
+  return parseGrantees(grant).some((each) => [place, project, "*"].includes(each));
 }
 
 export async function checkGrants(
-  namespace: Namespace,
+  namespace: NamespaceCache,
   { cluster }: InstanceSpec,
   signal?: AbortSignal,
-): Promise<Grants> {
+): Promise<GrantCheckResult> {
   const { patch = [], place = "" } = cluster ?? {};
   const missing: MissingGrant[] = [];
-  const absent: Reference[] = [];
-  for (const { kind, name, isOptional } of referencesOf(patch)) {
+  const absent: ObjectReference[] = [];
+  for (const { kind, name, isOptional } of patchReferences(patch)) {
     if (!OBJECT_NAME.test(name)) {
       const reason = `${PATCH_FILE} names the ${kind} ${JSON.stringify(name)}. Use a name that consists of lowercase letters, digits, "-" and "."`;
       missing.push({ kind, name, reason });
@@ -60,11 +60,11 @@ export async function checkGrants(
       absent.push({ kind, name });
       continue;
     }
-    const grant = object && annotationOf(object, "grant");
+    const grant = object && getAnnotation(object, "grant");
     if (isGranted(grant, place)) continue;
     // Suggest a value that keeps the existing grantees and adds only this environment, so that the project's previews do not
     // get access.
-    const wider = `${ANNOTATIONS.grant}=${[...granteesOf(grant), place].join(",")}`;
+    const wider = `${ANNOTATIONS.grant}=${[...parseGrantees(grant), place].join(",")}`;
     const words = [
       "kubectl",
       "-n",
@@ -75,7 +75,7 @@ export async function checkGrants(
       name,
       wider,
     ];
-    const reason = `${PATCH_FILE} names the ${kind} ${name}, which does not exist or is not granted to ${place}. Remove it from the patch, or ask the cluster's administrator to create it if necessary and to run: ${words.map(shellWord).join(" ")}`;
+    const reason = `${PATCH_FILE} names the ${kind} ${name}, which does not exist or is not granted to ${place}. Remove it from the patch, or ask the cluster's administrator to create it if necessary and to run: ${words.map(shellQuote).join(" ")}`;
     missing.push({ kind, name, reason });
   }
   return { missing, absent };

@@ -1,9 +1,9 @@
 /** The parts of a pod that are derived from its image's configuration. */
 
-import { SUBSTITUTE_ID } from "../../model/image-user.ts";
+import { FALLBACK_USER_ID } from "../../model/image-user.ts";
 import type { ImageConfig } from "../../model/interfaces/builder.ts";
 import { signalNumber, SIGTERM } from "../../model/stop-signal.ts";
-import { CONTAINER, type Fields } from "./kinds.ts";
+import { CONTAINER, type JsonObject } from "./kinds.ts";
 
 /**
  * The preStop hook script. $1 is the signal number, and $2 is an optional delay in seconds.
@@ -50,9 +50,12 @@ exit 0`;
  * Adds the preStop hook to the application's container in a patched pod. A container can have only one, so a hook from the
  * patch takes precedence.
  */
-export function withStopHook(pod: Fields, { hasShell, stopSignal = SIGTERM }: ImageConfig = {}): Fields {
+export function withStopHook(
+  pod: JsonObject,
+  { hasShell, stopSignal = SIGTERM }: ImageConfig = {},
+): JsonObject {
   if (hasShell !== true) return pod;
-  type Container = { readonly name: string; readonly lifecycle?: Fields };
+  type Container = { readonly name: string; readonly lifecycle?: JsonObject };
   const containers = (pod["containers"] as readonly Container[]).map((each) => {
     if (each.name !== CONTAINER) return each;
     const named = each.lifecycle?.["stopSignal"];
@@ -72,10 +75,10 @@ export function withHookDelay(preStop: unknown, seconds: number): unknown {
 }
 
 /** Returns the user fields of the pod's security context. */
-export function podUserOf({ user = "", account }: ImageConfig = {}): object {
+export function podUserFields({ user = "", account }: ImageConfig = {}): object {
   if (account !== undefined) return { runAsUser: account.uid, runAsGroup: account.gid, runAsNonRoot: true };
   if (/^(root|0+)?(:|$)/.test(user))
-    return { runAsUser: SUBSTITUTE_ID, runAsGroup: SUBSTITUTE_ID, runAsNonRoot: true };
+    return { runAsUser: FALLBACK_USER_ID, runAsGroup: FALLBACK_USER_ID, runAsNonRoot: true };
   // The kubelet cannot verify that a user name is not root, so with `runAsNonRoot` it would not start the container.
   return /^\d+(:|$)/.test(user) ? { runAsNonRoot: true } : {};
 }

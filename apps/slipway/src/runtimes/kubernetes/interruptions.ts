@@ -3,8 +3,8 @@
  * SIGTERM.
  */
 
-import { conditionOf, containerOf, type ClusterObject, type Condition } from "./kinds.ts";
-import { trimmed } from "./reasons.ts";
+import { getCondition, appContainerStatus, type ClusterObject, type StatusCondition } from "./kinds.ts";
+import { trimMessage } from "./reasons.ts";
 
 /** Messages keyed by the reason in the `DisruptionTarget` condition or in the pod's status. */
 const CAUSES: Readonly<Record<string, string>> = {
@@ -19,7 +19,7 @@ const CAUSES: Readonly<Record<string, string>> = {
   DeadlineExceeded: "it exceeded its deadline (activeDeadlineSeconds)",
 };
 
-export interface Interruption {
+export interface PodInterruption {
   /** A sentence without a final period. */
   readonly reason: string;
   /**
@@ -33,8 +33,8 @@ export interface Interruption {
  * Returns the Job's failure condition as soon as the Job controller has decided that the Job failed. Checks `FailureTarget`
  * first, because `Failed` is set only after the pod has terminated.
  */
-export function failureOfJob(job: ClusterObject | undefined): Condition | undefined {
-  return [conditionOf(job, "FailureTarget"), conditionOf(job, "Failed")].find(
+export function jobFailure(job: ClusterObject | undefined): StatusCondition | undefined {
+  return [getCondition(job, "FailureTarget"), getCondition(job, "Failed")].find(
     (each) => each?.status === "True",
   );
 }
@@ -43,22 +43,22 @@ export function failureOfJob(job: ClusterObject | undefined): Condition | undefi
  * Returns how the cluster interrupted the pod, or undefined if it did not. `earlier` is the previous result for the same
  * pod. It is needed because the pod's final deletion overwrites the original interruption time.
  */
-export function interruptionOf(
+export function podInterruption(
   pod: ClusterObject | undefined,
   job?: ClusterObject,
-  earlier?: Interruption,
-): Interruption | undefined {
+  earlier?: PodInterruption,
+): PodInterruption | undefined {
   const signs: { readonly reason: string; readonly at: number }[] = [];
-  const failed = failureOfJob(job);
+  const failed = jobFailure(job);
   const failedAt = Date.parse(failed?.lastTransitionTime ?? "");
-  if (failed?.reason === "DeadlineExceeded") signs.push({ reason: causeOf(failed), at: failedAt });
+  if (failed?.reason === "DeadlineExceeded") signs.push({ reason: describeCause(failed), at: failedAt });
   // The kubelet reports its own evictions only after it has stopped the containers.
-  if (pod?.status?.reason !== undefined) signs.push({ reason: causeOf(pod.status), at: 0 });
-  const disruption = conditionOf(pod, "DisruptionTarget");
+  if (pod?.status?.reason !== undefined) signs.push({ reason: describeCause(pod.status), at: 0 });
+  const disruption = getCondition(pod, "DisruptionTarget");
   if (disruption?.status === "True") {
     const isByKubelet = disruption.reason === "TerminationByKubelet";
     signs.push({
-      reason: causeOf(disruption),
+      reason: describeCause(disruption),
       at: isByKubelet ? 0 : Date.parse(disruption.lastTransitionTime ?? ""),
     });
   }
@@ -70,8 +70,8 @@ export function interruptionOf(
   // The cluster withdraws `DisruptionTarget` if no deletion follows. Keep the earlier result only if there is still evidence
   // of an interruption or the pod is gone.
   if (earlier !== undefined && (signs.length > 0 || pod === undefined)) signs.push(earlier);
-  if (failed !== undefined && containerOf(pod)?.state?.terminated?.exitCode === 0)
-    signs.push({ reason: `its Job failed: ${trimmed(failed.message)}`, at: failedAt });
+  if (failed !== undefined && appContainerStatus(pod)?.state?.terminated?.exitCode === 0)
+    signs.push({ reason: `its Job failed: ${trimMessage(failed.message)}`, at: failedAt });
   const [first] = signs;
   const times = signs.map(({ at }) => at).filter((at) => !Number.isNaN(at));
   return first && { reason: first.reason, at: times.length === 0 ? 0 : Math.min(...times) };
@@ -81,11 +81,11 @@ export function interruptionOf(
  * Returns whether the command exited before the interruption. Cluster timestamps have one-second resolution, so a command
  * that exits in the same second counts as interrupted.
  */
-export function hasFinishedBefore(pod: ClusterObject, { at }: Interruption): boolean {
-  return Date.parse(containerOf(pod)?.state?.terminated?.finishedAt ?? "") < at;
+export function hasExitedFirst(pod: ClusterObject, { at }: PodInterruption): boolean {
+  return Date.parse(appContainerStatus(pod)?.state?.terminated?.finishedAt ?? "") < at;
 }
 
-function causeOf({ reason = "", message }: Pick<Condition, "reason" | "message">): string {
+function describeCause({ reason = "", message }: Pick<StatusCondition, "reason" | "message">): string {
   const cause = CAUSES[reason] ?? "its pod was stopped by the cluster";
-  return message === undefined ? cause : `${cause} (${trimmed(message)})`;
+  return message === undefined ? cause : `${cause} (${trimMessage(message)})`;
 }

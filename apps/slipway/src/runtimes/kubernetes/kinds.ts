@@ -1,11 +1,11 @@
 /** The kinds of objects that Slipway manages in a namespace, and the fields that it reads from them. */
 
-import { APP_CONTAINER, type Fields } from "../../model/cluster-patch.ts";
+import { APP_CONTAINER, type JsonObject } from "../../model/cluster-patch.ts";
 
-export { APP_CONTAINER as CONTAINER, isFields, type Fields } from "../../model/cluster-patch.ts";
+export { APP_CONTAINER as CONTAINER, isJsonObject, type JsonObject } from "../../model/cluster-patch.ts";
 
 /** The API version and resource name of each kind, as used in URL paths. Objects are applied in this order. */
-export const KINDS = {
+export const RESOURCE_KINDS = {
   Secret: ["v1", "secrets"],
   Deployment: ["apps/v1", "deployments"],
   HorizontalPodAutoscaler: ["autoscaling/v2", "horizontalpodautoscalers"],
@@ -13,12 +13,12 @@ export const KINDS = {
   Job: ["batch/v1", "jobs"],
   Pod: ["v1", "pods"],
 } as const;
-export type Kind = keyof typeof KINDS;
-export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];
+export type ResourceKind = keyof typeof RESOURCE_KINDS;
+export const ALL_KINDS = Object.keys(RESOURCE_KINDS) as readonly ResourceKind[];
 
 /** The kinds that a patch may refer to. Slipway only reads these objects, except for the Secrets that it owns. */
 export const GRANTED_KINDS = {
-  Secret: KINDS.Secret,
+  Secret: RESOURCE_KINDS.Secret,
   ConfigMap: ["v1", "configmaps"],
   ServiceAccount: ["v1", "serviceaccounts"],
   PersistentVolumeClaim: ["v1", "persistentvolumeclaims"],
@@ -26,7 +26,7 @@ export const GRANTED_KINDS = {
 export type GrantedKind = keyof typeof GRANTED_KINDS;
 
 const RESOURCES = {
-  ...KINDS,
+  ...RESOURCE_KINDS,
   ...GRANTED_KINDS,
   Service: ["v1", "services"],
   LimitRange: ["v1", "limitranges"],
@@ -58,7 +58,7 @@ export const ANNOTATIONS = {
   grant: "slipway/for",
 } as const;
 
-export interface Condition {
+export interface StatusCondition {
   readonly type: string;
   readonly status: string;
   readonly lastTransitionTime?: string;
@@ -66,7 +66,7 @@ export interface Condition {
   readonly message?: string;
 }
 
-export interface Terminated {
+export interface TerminatedState {
   readonly exitCode: number;
   readonly reason?: string;
   /** The tail of the container's log, if the container failed. */
@@ -84,9 +84,9 @@ export interface ContainerStatus {
   readonly state?: {
     readonly waiting?: { readonly reason?: string; readonly message?: string };
     readonly running?: { readonly startedAt?: string };
-    readonly terminated?: Terminated;
+    readonly terminated?: TerminatedState;
   };
-  readonly lastState?: { readonly terminated?: Terminated };
+  readonly lastState?: { readonly terminated?: TerminatedState };
 }
 
 export interface ClusterObject {
@@ -104,44 +104,44 @@ export interface ClusterObject {
       readonly manager: string;
       readonly operation?: string;
       readonly subresource?: string;
-      readonly fieldsV1?: Fields;
+      readonly fieldsV1?: JsonObject;
     }[];
   };
-  readonly spec?: Fields;
-  readonly data?: Fields;
+  readonly spec?: JsonObject;
+  readonly data?: JsonObject;
   readonly binaryData?: Readonly<Record<string, string>>;
   readonly status?: {
     readonly phase?: string;
     readonly reason?: string;
     readonly message?: string;
     readonly podIP?: string;
-    readonly conditions?: readonly Condition[];
+    readonly conditions?: readonly StatusCondition[];
     readonly containerStatuses?: readonly ContainerStatus[];
     readonly initContainerStatuses?: readonly ContainerStatus[];
   };
 }
 
-export function pathOf(namespace: string, kind: AnyKind, name?: string): string {
+export function resourcePath(namespace: string, kind: AnyKind, name?: string): string {
   const [version, plural] = RESOURCES[kind];
   const all = `/${version === "v1" ? "api" : "apis"}/${version}/namespaces/${namespace}/${plural}`;
   return name === undefined ? all : `${all}/${encodeURIComponent(name)}`;
 }
 
-export function labelOf({ metadata }: ClusterObject, label: keyof typeof LABELS): string {
+export function getLabel({ metadata }: ClusterObject, label: keyof typeof LABELS): string {
   return metadata.labels?.[LABELS[label]] ?? "";
 }
 
-export function annotationOf(
+export function getAnnotation(
   { metadata }: ClusterObject,
   name: keyof typeof ANNOTATIONS,
 ): string | undefined {
   return metadata.annotations?.[ANNOTATIONS[name]];
 }
 
-export function conditionOf(object: ClusterObject | undefined, type: string): Condition | undefined {
+export function getCondition(object: ClusterObject | undefined, type: string): StatusCondition | undefined {
   return object?.status?.conditions?.find((each) => each.type === type);
 }
 
-export function containerOf(pod: ClusterObject | undefined): ContainerStatus | undefined {
+export function appContainerStatus(pod: ClusterObject | undefined): ContainerStatus | undefined {
   return pod?.status?.containerStatuses?.find(({ name }) => name === APP_CONTAINER);
 }

@@ -7,9 +7,9 @@ import { KUBERNETES_PATH, kubernetesMissing } from "../../../test-servers/kubern
 import { KUBECONFIG_CASES, prepareCase } from "./testing/kubeconfig-cases.ts";
 
 describe("kubectl behaves like Slipway for a kubeconfig with", { skip: kubernetesMissing() }, () => {
-  for (const [name, given] of Object.entries(KUBECONFIG_CASES))
+  for (const [name, input] of Object.entries(KUBECONFIG_CASES))
     it(name, async (t) => {
-      const { kubeconfig, environment, expected } = await prepareCase(t, given);
+      const { kubeconfig, environment, expected } = await prepareCase(t, input);
       const env = { ...environment, PATH: KUBERNETES_PATH, KUBECONFIG: kubeconfig };
       const done = promisify(execFile)("kubectl", ["get", "--raw", "/version"], { env });
       if (expected === undefined) await assert.rejects(done, /x509/);

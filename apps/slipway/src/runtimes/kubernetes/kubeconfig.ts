@@ -3,7 +3,7 @@
 import { parseAllDocuments } from "yaml";
 import { z } from "zod";
 
-export const ONE_FILE =
+export const ONE_KUBECONFIG_HINT =
   'Slipway reads only one file. To merge several files, run "kubectl config view --flatten"';
 
 /** An empty string is treated as a missing field. */
@@ -60,7 +60,7 @@ const entries = z.array(z.looseObject({ name: z.string() })).nullish();
 const file = z.object({ contexts: entries, clusters: entries, users: entries });
 const context = z.object({ cluster: text, user: text });
 
-export type Plugin = z.infer<typeof plugin>;
+export type ExecPlugin = z.infer<typeof plugin>;
 
 export interface KubeContext {
   readonly cluster: z.infer<typeof cluster>;
@@ -70,12 +70,12 @@ export interface KubeContext {
 }
 
 /**
- * Parses a kubeconfig and returns the context named `wanted`, or the only context. Ignores the file's `current-context`, so
+ * Parses a kubeconfig and returns the context named `requested`, or the only context. Ignores the file's `current-context`, so
  * that `kubectl config use-context` cannot move the region to another cluster.
  */
-export function selectContext(content: string, path: string, wanted: string | undefined): KubeContext {
+export function selectContext(content: string, path: string, requested: string | undefined): KubeContext {
   const { contexts, clusters, users } = parseFile(content, path);
-  const [found, other] = contexts?.filter(({ name }) => wanted === undefined || name === wanted) ?? [];
+  const [found, other] = contexts?.filter(({ name }) => requested === undefined || name === requested) ?? [];
   if (found === undefined || other !== undefined) {
     const names = contexts?.map(({ name }) => name).join(", ") || "none are defined";
     throw new Error(`the region's "context" must be one of the contexts in ${path}: ${names}`);
@@ -89,28 +89,32 @@ export function selectContext(content: string, path: string, wanted: string | un
   const names = read(context, "context", found);
   const itsCluster = clusters?.find(({ name }) => name === names.cluster);
   if (itsCluster === undefined)
-    throw new Error(`${path} does not define the cluster of the context "${found.name}". ${ONE_FILE}`);
+    throw new Error(
+      `${path} does not define the cluster of the context "${found.name}". ${ONE_KUBECONFIG_HINT}`,
+    );
   const itsUser = users?.find(({ name }) => name === names.user);
   // Reject a missing user. kubectl would look for it in the other KUBECONFIG files, but Slipway reads only one file.
   if (names.user !== undefined && itsUser === undefined)
-    throw new Error(`${path} does not define the user of the context "${found.name}". ${ONE_FILE}`);
+    throw new Error(
+      `${path} does not define the user of the context "${found.name}". ${ONE_KUBECONFIG_HINT}`,
+    );
   const selected = { cluster: read(cluster, "cluster", itsCluster), user: read(user, "user", itsUser) };
   if (selected.user["auth-provider"])
     throw new Error(
       `Slipway does not support "auth-provider" in ${path}, because a provider rewrites the file when it refreshes a token. ` +
         'Use an "exec" plugin, such as kubelogin or gke-gcloud-auth-plugin',
     );
-  return { ...selected, warnings: warningsOf(selected).map((warning) => `In ${path}, ${warning}.`) };
+  return { ...selected, warnings: collectWarnings(selected).map((warning) => `In ${path}, ${warning}.`) };
 }
 
 /**
  * Returns whether the user has credentials other than an `exec` plugin. As in kubectl, the plugin runs only if there are
  * none.
  */
-export function hasStaticCredentials(given: KubeContext["user"]): boolean {
-  const { token, tokenFile, username } = given;
+export function hasStaticCredentials(input: KubeContext["user"]): boolean {
+  const { token, tokenFile, username } = input;
   return Boolean(
-    token ?? tokenFile ?? username ?? given["client-certificate"] ?? given["client-certificate-data"],
+    token ?? tokenFile ?? username ?? input["client-certificate"] ?? input["client-certificate-data"],
   );
 }
 
@@ -124,9 +128,9 @@ function parseFile(content: string, path: string): z.infer<typeof file> {
   throw new Error(`${path} is not a valid kubeconfig with clusters and contexts`);
 }
 
-function warningsOf(given: Pick<KubeContext, "cluster" | "user">): readonly string[] {
-  const all: Readonly<Record<string, unknown>> = { ...given.cluster, ...given.user };
-  const { exec } = given.user;
+function collectWarnings(input: Pick<KubeContext, "cluster" | "user">): readonly string[] {
+  const all: Readonly<Record<string, unknown>> = { ...input.cluster, ...input.user };
+  const { exec } = input.user;
   const has = (name: string): boolean => Object.keys(all[name] ?? {}).length > 0;
   const unknown = (fields: object, schema: z.ZodObject): readonly string[] =>
     Object.keys(fields)
@@ -142,8 +146,8 @@ function warningsOf(given: Pick<KubeContext, "cluster" | "user">): readonly stri
       .map((name) => `"${name}" has no effect without "${needed}"`);
   const hasAuthority = has("certificate-authority") || has("certificate-authority-data");
   return [
-    ...unknown(given.cluster, cluster),
-    ...unknown(given.user, user),
+    ...unknown(input.cluster, cluster),
+    ...unknown(input.user, user),
     ...unknown(exec ?? {}, plugin),
     ...without("as", "as-uid", "as-groups", "as-user-extra"),
     ...without("username", "password"),
@@ -151,11 +155,11 @@ function warningsOf(given: Pick<KubeContext, "cluster" | "user">): readonly stri
       .filter((name) => has(name) && has(`${name}-data`))
       .map((name) => `"${name}-data" overrides "${name}"`),
     has("username") && (has("token") || has("tokenFile")) && 'the token overrides "username"',
-    given.cluster["insecure-skip-tls-verify"] &&
+    input.cluster["insecure-skip-tls-verify"] &&
       hasAuthority &&
       '"insecure-skip-tls-verify" overrides the certificate authority',
     exec &&
-      hasStaticCredentials(given.user) &&
+      hasStaticCredentials(input.user) &&
       '"exec" has no effect, because the user has other credentials',
     exec?.interactiveMode === "Always" &&
       '"interactiveMode" is "Always", but Slipway runs the plugin without a terminal',

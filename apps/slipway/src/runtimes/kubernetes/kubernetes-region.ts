@@ -5,8 +5,8 @@ import { TerminalError } from "@holdfast/sdk";
 
 import type {
   Address,
-  CheckRequest,
-  CheckResult,
+  RegionCheckRequest,
+  RegionCheckResult,
   DesiredInstances,
   Instance,
   InstanceSpec,
@@ -16,33 +16,33 @@ import type {
   VersionSpec,
   WorkerReadiness,
 } from "../../model/interfaces/region.ts";
-import { referencesOf } from "../../model/patch/references.ts";
-import { needsImage } from "../../model/plan.ts";
+import { patchReferences } from "../../model/patch/references.ts";
+import { imageRequiredError } from "../../model/plan.ts";
 import { workerLabel, workerLog } from "../../model/workers.ts";
-import { lastWords } from "../local/last-words.ts";
-import { GRACE_MS } from "../local/open-regions.ts";
-import { AccessSource } from "./access.ts";
-import { Capacity } from "./capacity.ts";
+import { readLogTail } from "../local/last-words.ts";
+import { STOP_GRACE_MS } from "../local/open-regions.ts";
+import { ClusterAccessSource } from "./access.ts";
+import { CapacityPlanner } from "./capacity.ts";
 import { ClusterApi } from "./cluster-api.ts";
-import { defaultRequestsIn } from "./default-requests.ts";
+import { defaultResources } from "./default-requests.ts";
 import { dryRun } from "./dry-run.ts";
 import { ReplicatedEdge } from "./edge/replicated-edge.ts";
-import { failureOfJob } from "./interruptions.ts";
-import { annotationOf, containerOf, labelOf, LABELS, type ClusterObject } from "./kinds.ts";
-import { MemoryFile } from "./memory.ts";
-import { hasEnded, Namespace } from "./namespace.ts";
-import { ownerOf, programOf, versionOf, type Program, type Site } from "./objects.ts";
-import { podCommand } from "./pod-command.ts";
-import { eventsOf, probeFailuresIn } from "./pod-events.ts";
-import { addressOf, isOfVersion, PodInstances, viewOf } from "./pod-instances.ts";
+import { jobFailure } from "./interruptions.ts";
+import { getAnnotation, appContainerStatus, getLabel, LABELS, type ClusterObject } from "./kinds.ts";
+import { RegionStateFile } from "./memory.ts";
+import { hasPodEnded, NamespaceCache } from "./namespace.ts";
+import { ownerLabel, toWorkload, specVersion, type Workload, type RegionConfig } from "./objects.ts";
+import { startPodCommand } from "./pod-command.ts";
+import { listPodEvents, probeFailures } from "./pod-events.ts";
+import { podAddress, hasVersion, PodInstances, toInstanceView } from "./pod-instances.ts";
 import { PodLogs } from "./pod-logs.ts";
-import { notesOfPods } from "./pod-notes.ts";
-import { Patience, waitOfCommand, waitOfInstances, type Wait } from "./progress.ts";
-import { exitReason, lastExitOf, releaseReason } from "./reasons.ts";
+import { podNotes } from "./pod-notes.ts";
+import { WaitTimer, commandWaitReason, instancesWaitReason, type WaitReason } from "./progress.ts";
+import { exitReason, lastAppExit, releaseWaitReason } from "./reasons.ts";
 import { Reconciler } from "./reconciler.ts";
 import type { RegionSettings } from "./region-settings.ts";
-import { Releases } from "./releases.ts";
-import { rolloutTermsOf } from "./rollout-terms.ts";
+import { ReleaseJobs } from "./releases.ts";
+import { rolloutSettings } from "./rollout-terms.ts";
 import { WorkerReadinessTracker } from "./worker-readiness.ts";
 
 const ROLLOUT_S = 600;
@@ -68,21 +68,21 @@ export class KubernetesRegion implements Region {
   readonly takes = "images";
   readonly edge: ReplicatedEdge | undefined;
   readonly #options: KubernetesRegionOptions;
-  readonly #site: Site;
+  readonly #site: RegionConfig;
   readonly #firstApply = Promise.withResolvers<void>();
   readonly #closing = new AbortController();
-  readonly #memory: MemoryFile;
-  readonly #namespace: Namespace;
+  readonly #memory: RegionStateFile;
+  readonly #namespace: NamespaceCache;
   readonly #reconciler: Reconciler;
   readonly #instances: PodInstances;
   readonly #logs: PodLogs;
-  readonly #capacity: Capacity;
-  readonly #releases: Releases;
+  readonly #capacity: CapacityPlanner;
+  readonly #releases: ReleaseJobs;
   readonly #workers = new WorkerReadinessTracker({
-    waitOf: (program) => this.#waitOf(program),
+    waitOf: (program) => this.#waitReason(program),
     isEarly: (program) => this.#isEarly(program),
-    minReadyMsOf: (program) => rolloutTermsOf(this.#site, program).minReadyMs,
-    patience: () => this.#patience(),
+    minReadyMsOf: (program) => rolloutSettings(this.#site, program).minReadyMs,
+    patience: () => this.#newWaitTimer(),
   });
   /** One entry for each call of `whenHealthy` in flight. */
   readonly #awaited = new Set<{ readonly deployment: string }>();
@@ -90,12 +90,12 @@ export class KubernetesRegion implements Region {
   /** Called after each change and each tick. */
   readonly #waiters = new Set<() => void>();
   /** The running release commands and `slipway run` commands. Each `slipway run` command maps to its exit promise. */
-  readonly #commands = new Map<Program, Promise<unknown> | undefined>();
+  readonly #commands = new Map<Workload, Promise<unknown> | undefined>();
   /** The reason each deployment's dry run is waiting. */
   readonly #checkNotes = new Map<string, string>();
   #desired: DesiredInstances | undefined = undefined;
   /** The web processes and workers of `#desired`. */
-  #programs: readonly Program[] = [];
+  #programs: readonly Workload[] = [];
   /** The start time of the last reconciler pass. Reset to 0 when something changes. */
   #passedAt = 0;
   #isPassing = false;
@@ -106,19 +106,22 @@ export class KubernetesRegion implements Region {
     const { identity, images, environment, onWarning } = options;
     this.name = name;
     this.#options = options;
-    const site = (this.#site = { region: name, identity, graceMs: GRACE_MS });
-    this.#memory = new MemoryFile(options.memory);
+    const site = (this.#site = { region: name, identity, graceMs: STOP_GRACE_MS });
+    this.#memory = new RegionStateFile(options.memory);
     const { pods, instances, logs, placed, begun, releases, capacity } = this.#memory.read();
-    const api = new ClusterApi(new AccessSource(options, environment, onWarning), this.#closing.signal);
+    const api = new ClusterApi(
+      new ClusterAccessSource(options, environment, onWarning),
+      this.#closing.signal,
+    );
     const onChange = (): void => this.#changed();
-    const selector = `${LABELS.owner}=${ownerOf(site)}`;
-    const namespace = new Namespace({ api, name: options.namespace, selector, pods, onChange });
+    const selector = `${LABELS.owner}=${ownerLabel(site)}`;
+    const namespace = new NamespaceCache({ api, name: options.namespace, selector, pods, onChange });
     this.#namespace = namespace;
     const isExclusive = options.edge === "replicated";
-    const programs = (): readonly Program[] => this.#programs;
+    const programs = (): readonly Workload[] => this.#programs;
     this.edge = options.edge && new ReplicatedEdge({ namespace, site, isExclusive, programs, onChange });
-    this.#capacity = new Capacity(namespace, (program) => rolloutTermsOf(site, program), capacity);
-    this.#releases = new Releases(namespace, releases);
+    this.#capacity = new CapacityPlanner(namespace, (program) => rolloutSettings(site, program), capacity);
+    this.#releases = new ReleaseJobs(namespace, releases);
     this.#reconciler = new Reconciler({
       namespace,
       site,
@@ -128,9 +131,9 @@ export class KubernetesRegion implements Region {
       sizeOf: (program) => this.#capacity.sizeOf(program),
       isInUse: (deployment) => this.edge?.isInUse(deployment) === true,
       onWarning,
-      onPlaced: () => this.#remember(),
+      onPlaced: () => this.#saveState(),
     });
-    this.#instances = new PodInstances(namespace, instances, () => this.#look());
+    this.#instances = new PodInstances(namespace, instances, () => this.#refresh());
     this.#logs = new PodLogs(namespace, logs);
   }
 
@@ -143,10 +146,10 @@ export class KubernetesRegion implements Region {
     this.#desired = desired;
     this.#firstApply.resolve();
     this.#programs = desired.instances.map((spec) =>
-      programOf(this.#site, spec, spec.worker === undefined ? "web" : "worker"),
+      toWorkload(this.#site, spec, spec.worker === undefined ? "web" : "worker"),
     );
     for (const program of this.#commands.keys())
-      if (program.role === "run" && this.#webOf(program.spec.deployment) === undefined)
+      if (program.role === "run" && this.#webProgram(program.spec.deployment) === undefined)
         this.#commands.delete(program);
     this.#changed();
   }
@@ -156,28 +159,28 @@ export class KubernetesRegion implements Region {
     signal: AbortSignal,
     isDispensable?: () => boolean,
   ): Promise<Address> {
-    const patience = this.#patience();
+    const waitTimer = this.#newWaitTimer();
     const failed = `${deployment} did not become healthy in ${this.name}`;
     const call = { deployment };
     this.#awaited.add(call);
     this.#changed();
-    const result = await this.#until((): Address | Wait | undefined => {
-      const program = this.#webOf(deployment);
+    const result = await this.#until((): Address | WaitReason | undefined => {
+      const program = this.#webProgram(deployment);
       if (this.#desired === undefined) return undefined;
       if (program === undefined)
         throw this.#failure(deployment, `${failed}: it is no longer scheduled to run`);
-      const wait = this.#waitOf(program);
-      const serving = this.#currentOf(program).find(({ isServing }) => isServing);
-      if (wait === undefined) return serving && addressOf(serving);
-      const reason = patience.judge(wait, Date.now());
+      const wait = this.#waitReason(program);
+      const serving = this.#currentInstances(program).find(({ isServing }) => isServing);
+      if (wait === undefined) return serving && podAddress(serving);
+      const reason = waitTimer.judge(wait, Date.now());
       const isLeftOut =
-        wait.stage === "cluster" && patience.awayMs > DISPENSABLE_MS && isDispensable?.() === true;
+        wait.stage === "cluster" && waitTimer.awayMs > DISPENSABLE_MS && isDispensable?.() === true;
       return reason === undefined && !isLeftOut ? undefined : { ...wait, reason: reason ?? wait.reason };
     }, signal).finally(() => this.#awaited.delete(call));
     if (!("stage" in result)) return result;
     if (result.culprit !== undefined) await this.#logs.copyTail(result.culprit);
-    const events = probeFailuresIn(
-      await eventsOf(this.#namespace, result.pod, AbortSignal.any([signal, this.#closing.signal])),
+    const events = probeFailures(
+      await listPodEvents(this.#namespace, result.pod, AbortSignal.any([signal, this.#closing.signal])),
       result.lastLines !== undefined,
     );
     const reported = events.length === 0 ? "" : `. The kubelet reported: ${events.join("; ")}`;
@@ -185,15 +188,15 @@ export class KubernetesRegion implements Region {
   }
 
   async defaultRequests(): Promise<ResourceRequests> {
-    return this.#options.requests ?? defaultRequestsIn(this.#namespace);
+    return this.#options.requests ?? defaultResources(this.#namespace);
   }
 
   lacksCapacity(deployment: string): boolean {
-    const program = this.#webOf(deployment);
+    const program = this.#webProgram(deployment);
     if (program === undefined) return false;
     return this.#capacity.isShort(
       program,
-      this.#currentOf(program).filter(({ isServing }) => isServing).length,
+      this.#currentInstances(program).filter(({ isServing }) => isServing).length,
     );
   }
 
@@ -208,7 +211,7 @@ export class KubernetesRegion implements Region {
 
   list(): readonly Instance[] {
     return this.#programs.flatMap((program) => {
-      const views = this.#instances.of(program).map(viewOf);
+      const views = this.#instances.of(program).map(toInstanceView);
       const { deployment, worker } = program.spec;
       const missing = {
         deployment,
@@ -217,7 +220,7 @@ export class KubernetesRegion implements Region {
         restarts: 0,
       } as const;
       const taken = new Set(views.map(({ index }) => index));
-      const length = Math.min(this.#capacity.replicasOf(program), views.length + MISSING_PODS_MAX);
+      const length = Math.min(this.#capacity.replicaCount(program), views.length + MISSING_PODS_MAX);
       for (let index = 0; views.length < length; index++)
         if (!taken.has(index))
           views.push({ ...missing, index, address: undefined, startedAt: undefined, lastExit: undefined });
@@ -232,7 +235,7 @@ export class KubernetesRegion implements Region {
     const away = this.#namespace.failure ?? this.#reconciler.failure;
     for (const program of [...this.#programs, ...this.#commands.keys()]) {
       const { deployment, worker } = program.spec;
-      const wait = this.#waitOf(program);
+      const wait = this.#waitReason(program);
       const whose = worker === undefined ? "" : `the worker "${worker}" is `;
       if (this.#isEarly(program))
         add(
@@ -244,9 +247,9 @@ export class KubernetesRegion implements Region {
         add(deployment, `${whose}waiting: ${wait.reason}`);
       else if (away !== undefined) add(deployment, `existing pods keep running, but ${away}`);
       if (program.role === "release" || program.role === "run") continue;
-      const replicas = this.#capacity.replicasOf(program);
-      const ofPods = notesOfPods(this.#site, program, this.#instances.of(program), replicas);
-      const ofEdge = this.edge?.notesOf(program).filter((note) => note !== wait?.reason) ?? [];
+      const replicas = this.#capacity.replicaCount(program);
+      const ofPods = podNotes(this.#site, program, this.#instances.of(program), replicas);
+      const ofEdge = this.edge?.listNotes(program).filter((note) => note !== wait?.reason) ?? [];
       for (const note of [...ofPods, ...ofEdge]) add(deployment, note);
     }
     for (const deployment of this.#reconciler.placed)
@@ -266,35 +269,37 @@ export class KubernetesRegion implements Region {
   /** Runs the release command as a Job. Its name is deterministic, so a retry finds the existing Job. */
   async runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void> {
     const { deployment } = spec;
-    const program = programOf(this.#site, { ...spec, start: command }, "release", command);
+    const program = toWorkload(this.#site, { ...spec, start: command }, "release", command);
     const failed = `The release command "${command}" of ${deployment} failed`;
-    const patience = this.#patience();
+    const waitTimer = this.#newWaitTimer();
     this.#commands.set(program, undefined);
     this.#changed();
     try {
       const reported = await this.#until(() => {
         const known = this.#releases.outcomeOf(program.name, this.#reconciler.hasLost(program), Date.now());
         if (known !== undefined) return known;
-        const wait = this.#waitOf(program);
-        const reason = patience.judge(wait, Date.now());
+        const wait = this.#waitReason(program);
+        const reason = waitTimer.judge(wait, Date.now());
         return wait === undefined || reason === undefined ? undefined : { ...wait, reason };
       }, signal);
       if ("stage" in reported) {
         if (reported.culprit !== undefined) await this.#logs.copyTail(reported.culprit);
-        const hasJobFailed = failureOfJob(this.#namespace.get("Job", program.name)) !== undefined;
+        const hasJobFailed = jobFailure(this.#namespace.get("Job", program.name)) !== undefined;
         const code = hasJobFailed ? "release_failed" : reported.code;
-        throw this.#failure(deployment, `${failed}: ${releaseReason(reported)}`, { code });
+        throw this.#failure(deployment, `${failed}: ${releaseWaitReason(reported)}`, { code });
       }
-      const [pod] = this.#namespace.podsOf(program.name);
+      const [pod] = this.#namespace.listPods(program.name);
       const latest = Date.now() + LAST_LINES_MS;
       const isLogDone = (ended: ClusterObject): boolean =>
-        this.#logs.isWhole(ended) || this.#namespace.podsOf(program.name).length === 0 || Date.now() > latest;
-      if (pod !== undefined && containerOf(pod)?.state?.terminated !== undefined)
+        this.#logs.isWhole(ended) ||
+        this.#namespace.listPods(program.name).length === 0 ||
+        Date.now() > latest;
+      if (pod !== undefined && appContainerStatus(pod)?.state?.terminated !== undefined)
         await this.#until(() => isLogDone(pod) || undefined, signal);
       const whileOpen = AbortSignal.any([signal, this.#closing.signal]);
       const outcome = await this.#releases.confirm(program.name, reported, whileOpen);
       if (outcome.kind === "exited" && outcome.exitCode === 0) return;
-      const exit = pod && lastExitOf(pod, spec.memoryBytes);
+      const exit = pod && lastAppExit(pod, spec.memoryBytes);
       const reason = outcome.kind === "exited" ? (exit?.reason ?? exitReason(outcome)) : outcome.reason;
       throw this.#failure(deployment, `${failed}: ${reason}`, {
         code: "release_failed",
@@ -307,28 +312,28 @@ export class KubernetesRegion implements Region {
   }
 
   startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined> {
-    const web = this.#webOf(deployment);
+    const web = this.#webProgram(deployment);
     if (web === undefined) return Promise.resolve(undefined);
-    const program = programOf(this.#site, { ...web.spec, start: commandLine }, "run", randomUUID());
+    const program = toWorkload(this.#site, { ...web.spec, start: commandLine }, "run", randomUUID());
     const { name } = program;
     const namespace = this.#namespace;
-    const patience = this.#patience();
+    const waitTimer = this.#newWaitTimer();
     const until = async (isSo: (pod: ClusterObject) => boolean): Promise<ClusterObject | undefined> =>
       (await this.#until(() => {
         const pod = namespace.get("Pod", name);
         if (pod !== undefined && isSo(pod)) return pod;
         if (pod === undefined && (!this.#commands.has(program) || this.#reconciler.hasLost(program)))
           return null;
-        const wait = this.#waitOf(program);
-        const reason = patience.judge(wait, Date.now());
+        const wait = this.#waitReason(program);
+        const reason = waitTimer.judge(wait, Date.now());
         // A user is waiting for this command, so fail if the cluster stays unreachable.
-        if (reason !== undefined || (pod === undefined && patience.awayMs > DISPENSABLE_MS))
+        if (reason !== undefined || (pod === undefined && waitTimer.awayMs > DISPENSABLE_MS))
           throw new Error(reason ?? wait?.reason);
         return undefined;
       })) ?? undefined;
     const dismiss = (): void => void (this.#commands.delete(program) && this.#changed());
     this.#commands.set(program, undefined);
-    const command = podCommand({
+    const command = startPodCommand({
       namespace,
       name,
       until,
@@ -348,10 +353,10 @@ export class KubernetesRegion implements Region {
 
   /** Pulls nothing in advance. Each node pulls the image when a pod is scheduled on it. */
   prepare({ image }: VersionSpec): Promise<void> {
-    return image === undefined ? Promise.reject(needsImage(this.name)) : Promise.resolve();
+    return image === undefined ? Promise.reject(imageRequiredError(this.name)) : Promise.resolve();
   }
 
-  async check(request: CheckRequest, signal: AbortSignal): Promise<CheckResult> {
+  async check(request: RegionCheckRequest, signal: AbortSignal): Promise<RegionCheckResult> {
     const { deployment } = request.web;
     const { images, onWarning, rolloutTimeout = ROLLOUT_S } = this.#options;
     try {
@@ -365,12 +370,12 @@ export class KubernetesRegion implements Region {
         signal: AbortSignal.any([signal, this.#closing.signal]),
         onWait: (note) => {
           this.#checkNotes.set(deployment, note);
-          this.#look();
+          this.#refresh();
         },
         onWarning,
       });
     } finally {
-      if (this.#checkNotes.delete(deployment)) this.#look();
+      if (this.#checkNotes.delete(deployment)) this.#refresh();
     }
   }
 
@@ -378,7 +383,7 @@ export class KubernetesRegion implements Region {
   async keepsFiles(deployment: string): Promise<boolean> {
     // After a restart, a workflow can call this before the region has received its programs.
     await this.#firstApply.promise;
-    const references = referencesOf(this.#webOf(deployment)?.spec.cluster?.patch ?? []);
+    const references = patchReferences(this.#webProgram(deployment)?.spec.cluster?.patch ?? []);
     return references.some(({ kind }) => kind === "PersistentVolumeClaim");
   }
 
@@ -389,20 +394,20 @@ export class KubernetesRegion implements Region {
   /** Closes the region and leaves its pods running. The next Slipway process deletes any remaining `slipway run` pods. */
   close(): Promise<void> {
     if (this.#closing.signal.aborted) return Promise.resolve();
-    this.#remember();
+    this.#saveState();
     this.#closing.abort();
     this.#logs.keep([]);
-    for (const look of this.#waiters) look();
+    for (const notify of this.#waiters) notify();
     return Promise.resolve();
   }
 
-  #webOf(deployment: string): Program | undefined {
+  #webProgram(deployment: string): Workload | undefined {
     return this.#programs.find(({ role, spec }) => role === "web" && spec.deployment === deployment);
   }
 
-  #currentOf(program: Program) {
-    const version = versionOf(this.#site, program.spec);
-    return this.#instances.of(program).filter((instance) => isOfVersion(instance, version));
+  #currentInstances(program: Workload) {
+    const version = specVersion(this.#site, program.spec);
+    return this.#instances.of(program).filter((instance) => hasVersion(instance, version));
   }
 
   #isAwaited(deployment: string): boolean {
@@ -411,7 +416,7 @@ export class KubernetesRegion implements Region {
 
   /** Returns true if another version of the environment is starting or running its release command. */
   #hasRival({ files, deployment }: InstanceSpec): boolean {
-    const isInFlight = (program: Program): boolean =>
+    const isInFlight = (program: Workload): boolean =>
       program.role === "release" ||
       (this.#isAwaited(program.spec.deployment) && !this.#capacity.isLive(program));
     return [...this.#programs, ...this.#commands.keys()].some(
@@ -420,48 +425,48 @@ export class KubernetesRegion implements Region {
     );
   }
 
-  #waitOf(program: Program): Wait | undefined {
+  #waitReason(program: Workload): WaitReason | undefined {
     const { name, role, spec } = program;
-    const refusal = this.#reconciler.refusals.get(name);
+    const rejection = this.#reconciler.refusals.get(name);
     if (role === "release" || role === "run")
-      return waitOfCommand(this.#namespace, this.#namespace.podsOf(name)[0], refusal);
+      return commandWaitReason(this.#namespace, this.#namespace.listPods(name)[0], rejection);
     // Apply `minReadySeconds` only before a traffic switch. On a restart of the live version, it would only delay requests.
     const isBeforeSwitch =
       role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
-    const obstacle = refusal ?? (role === "web" ? this.edge?.obstacle : undefined);
-    return waitOfInstances(this.#namespace, program, this.#currentOf(program), obstacle, {
-      pods: this.#capacity.requiredOf(program),
-      minReadyMs: isBeforeSwitch ? rolloutTermsOf(this.#site, program).minReadyMs : 0,
+    const blocker = rejection ?? (role === "web" ? this.edge?.obstacle : undefined);
+    return instancesWaitReason(this.#namespace, program, this.#currentInstances(program), blocker, {
+      pods: this.#capacity.requiredPods(program),
+      minReadyMs: isBeforeSwitch ? rolloutSettings(this.#site, program).minReadyMs : 0,
     });
   }
 
-  #patience(): Patience {
+  #newWaitTimer(): WaitTimer {
     const { rolloutTimeout = ROLLOUT_S, healthTimeoutMs } = this.#options;
-    return new Patience({ rollout: 1_000 * rolloutTimeout, health: healthTimeoutMs });
+    return new WaitTimer({ rollout: 1_000 * rolloutTimeout, health: healthTimeoutMs });
   }
 
   #isLeaving(deployment: string): boolean {
-    const wanted = [...this.#programs, ...this.#commands.keys()].filter(
+    const desired = [...this.#programs, ...this.#commands.keys()].filter(
       ({ spec }) => spec.deployment === deployment,
     );
-    if (wanted.length === 0 && this.#reconciler.placed.has(deployment)) return true;
+    if (desired.length === 0 && this.#reconciler.placed.has(deployment)) return true;
     const isSurplus = (pod: ClusterObject): boolean =>
-      !wanted.some(({ name }) => name === labelOf(pod, "program"));
+      !desired.some(({ name }) => name === getLabel(pod, "program"));
     return this.#namespace
       .all("Pod")
-      .some((pod) => labelOf(pod, "deployment") === deployment && !hasEnded(pod) && isSurplus(pod));
+      .some((pod) => getLabel(pod, "deployment") === deployment && !hasPodEnded(pod) && isSurplus(pod));
   }
 
   /** True if the program must wait for another version's worker, or for an abandoned release command, to exit. */
-  #isEarly({ role, name, spec }: Program): boolean {
+  #isEarly({ role, name, spec }: Workload): boolean {
     if (role === "web" || role === "run" || spec.files === undefined) return false;
     if (this.#namespace.get(role === "worker" ? "Deployment" : "Job", name) !== undefined) return false;
     const going = [spec.deployment, ...(role === "release" ? (this.#desired?.releasing ?? []) : [])];
     const isInTheWay = (pod: ClusterObject): boolean =>
-      labelOf(pod, "role") === role &&
-      !hasEnded(pod) &&
-      annotationOf(pod, "environment") === spec.files &&
-      !going.includes(labelOf(pod, "deployment"));
+      getLabel(pod, "role") === role &&
+      !hasPodEnded(pod) &&
+      getAnnotation(pod, "environment") === spec.files &&
+      !going.includes(getLabel(pod, "deployment"));
     const peers = role === "worker" ? (this.#options.peers?.() ?? []) : [];
     return [this, ...peers].some((region) => region.#namespace.all("Pod").some(isInTheWay));
   }
@@ -469,11 +474,11 @@ export class KubernetesRegion implements Region {
   #failure(
     deployment: string,
     message: string,
-    wait: Pick<Wait, "code" | "lastLines"> = { code: "region_unhealthy" },
+    wait: Pick<WaitReason, "code" | "lastLines"> = { code: "region_unhealthy" },
   ): TerminalError {
     const lastLines = wait.lastLines?.length
       ? wait.lastLines
-      : lastWords(this.#options.logPath(this.name, deployment));
+      : readLogTail(this.#options.logPath(this.name, deployment));
     return new TerminalError(`${message}.`, {
       code: wait.code,
       status: 422,
@@ -484,22 +489,22 @@ export class KubernetesRegion implements Region {
   /** Calls `ask` after every namespace change, so that it misses no pod state. Resolves with its first defined result. */
   #until<Answer>(ask: () => Answer | undefined, signal?: AbortSignal): Promise<Answer> {
     return new Promise((resolve, reject) => {
-      const look = (): void => {
+      const notify = (): void => {
         try {
           signal?.throwIfAborted();
           if (this.#closing.signal.aborted) throw new Error(`${this.name} has been closed.`);
-          const answer = ask();
-          if (answer === undefined) return;
-          resolve(answer);
+          const result = ask();
+          if (result === undefined) return;
+          resolve(result);
         } catch (error) {
           reject(error as Error);
         }
-        this.#waiters.delete(look);
-        signal?.removeEventListener("abort", look);
+        this.#waiters.delete(notify);
+        signal?.removeEventListener("abort", notify);
       };
-      this.#waiters.add(look);
-      signal?.addEventListener("abort", look);
-      look();
+      this.#waiters.add(notify);
+      signal?.addEventListener("abort", notify);
+      notify();
     });
   }
 
@@ -509,20 +514,20 @@ export class KubernetesRegion implements Region {
       else this.#instances.check();
       this.#instances.examineExits(signal);
       this.#workers.follow(this.#programs, Date.now());
-      for (const look of this.#waiters) look();
-      if (Date.now() - this.#passedAt > IDLE_MS) void this.#pass();
-      if (ticks % 4 === 0) this.#remember();
+      for (const notify of this.#waiters) notify();
+      if (Date.now() - this.#passedAt > IDLE_MS) void this.#reconcile();
+      if (ticks % 4 === 0) this.#saveState();
       await sleep(TICK_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 
   /** Called when the desired state or the observed state changes. */
   #changed(): void {
-    this.#look();
+    this.#refresh();
     this.#passedAt = 0;
   }
 
-  async #pass(): Promise<void> {
+  async #reconcile(): Promise<void> {
     if (this.#isPassing) return;
     this.#isPassing = true;
     this.#passedAt = Date.now();
@@ -530,11 +535,11 @@ export class KubernetesRegion implements Region {
     const early = new Set(programs.filter((program) => this.#isEarly(program)).map(({ name }) => name));
     await this.#reconciler.pass({ programs, early, releasing: new Set(this.#desired?.releasing) }); // `pass` handles its own errors.
     this.#isPassing = false;
-    this.#look();
+    this.#refresh();
   }
 
   /** Updates instances and logs, and notifies waiters and listeners. */
-  #look(): void {
+  #refresh(): void {
     if (this.#closing.signal.aborted || this.#desired === undefined) return;
     const { logPath } = this.#options;
     this.#instances.follow(this.#programs);
@@ -554,14 +559,14 @@ export class KubernetesRegion implements Region {
     }
     for (const { role, name, spec } of this.#commands.keys())
       if (role === "release")
-        for (const pod of this.#namespace.podsOf(name))
+        for (const pod of this.#namespace.listPods(name))
           this.#logs.copy(pod, logPath(this.name, spec.deployment));
     this.#logs.keep(this.#namespace.all("Pod"));
-    for (const look of this.#waiters) look();
+    for (const notify of this.#waiters) notify();
     const shown = JSON.stringify([this.list(), [...this.notes()], this.#namespace.failure]);
     if (shown === this.#shown) return;
     this.#shown = shown;
-    this.#remember();
+    this.#saveState();
     this.#warn();
     for (const listener of this.#listeners) listener();
   }
@@ -578,7 +583,7 @@ export class KubernetesRegion implements Region {
     this.#warned = warnings;
   }
 
-  #remember(): void {
+  #saveState(): void {
     if (this.#closing.signal.aborted) return;
     const placed = [...this.#reconciler.placed];
     this.#memory.write({

@@ -6,20 +6,20 @@ import { after, before, describe, it } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { kubeconfigOf } from "../../../test-servers/kubernetes-cluster.ts";
+import { buildKubeconfig } from "../../../test-servers/kubernetes-cluster.ts";
 import { nodeMissing } from "../../../test-servers/kubernetes-node.ts";
-import { enterOwnNetwork } from "../../../test-servers/own-network.ts";
+import { enterNetns } from "../../../test-servers/own-network.ts";
 import { readPatch } from "../../model/patch/read-patch.ts";
 import { registryMissing } from "../../testing/docker-registry.ts";
 import { openTestImages } from "../containers/testing/test-images.ts";
 import { regionContract } from "../local/region.contract.ts";
 import { get } from "../local/testing/region-harness.ts";
-import { examineCluster } from "./examine-cluster.ts";
+import { checkCluster } from "./examine-cluster.ts";
 import { openClusterHarness, startCluster } from "./testing/cluster-harness.ts";
 
 const skip =
   nodeMissing() || registryMissing() || (spawnSync("go", ["version"]).status !== 0 && "go is not installed");
-if (!skip) await enterOwnNetwork();
+if (!skip) await enterNetns();
 
 const { signal } = new AbortController();
 const MEGABYTE = 1024 * 1024;
@@ -393,8 +393,8 @@ describe("a region in a cluster", { skip }, () => {
       const input = "rye ".repeat(50_000);
       command.input.write("é".repeat(100));
       command.input.end(input);
-      const pieces = await Array.fromAsync(command.output, ({ data }) => data);
-      assert.ok(Buffer.concat(pieces).toString() === `first\n${"é".repeat(100)}${input}`);
+      const chunks = await Array.fromAsync(command.output, ({ data }) => data);
+      assert.ok(Buffer.concat(chunks).toString() === `first\n${"é".repeat(100)}${input}`);
       assert.equal(await command.exited, 5);
       const unknown = await region.startCommand("shop-1", "/nothing");
       assert.match(
@@ -415,16 +415,16 @@ describe("a region in a cluster", { skip }, () => {
     it("has its missing permissions reported by slipway doctor", async () => {
       const { cluster } = site;
       assert.match(
-        await examineCluster({ namespace: "default", kubeconfig: cluster.kubeconfig }, {}),
+        await checkCluster({ namespace: "default", kubeconfig: cluster.kubeconfig }, {}),
         /with all required permissions/,
       );
       const kubeconfig = join(new TemporaryDirectory().path, "kubeconfig");
       writeFileSync(
         kubeconfig,
-        kubeconfigOf([{ cluster, user: { token: await cluster.tokenOf("default", "default", 600) } }]),
+        buildKubeconfig([{ cluster, user: { token: await cluster.tokenOf("default", "default", 600) } }]),
       );
       await assert.rejects(
-        examineCluster({ namespace: "default", kubeconfig }, {}),
+        checkCluster({ namespace: "default", kubeconfig }, {}),
         /lacks permissions for secrets \(list, watch/,
       );
     });

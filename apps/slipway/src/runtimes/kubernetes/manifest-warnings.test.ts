@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { parseSettings } from "../../model/app-settings.ts";
-import { planOf } from "../../model/plan.ts";
+import { createRunPlan } from "../../model/plan.ts";
 
 const IMAGE = "registry.example/shop@sha256:" + "0".repeat(64);
 const MAIL = { workers: [{ name: "mail", start: "mail", count: 1 }] };
@@ -17,7 +17,7 @@ const app = (fields) => ({ containers: [{ name: "app", ...fields }] });
 function warningsOf(kubernetes, built = {}) {
   const { app: settings } = parseSettings(JSON.stringify({ kubernetes }));
   const all = { artifact: {}, image: IMAGE, imageConfig: { port: 8080 }, start: "", settings, ...built };
-  return planOf(all, [{ name: "eu", takes: "images" }]).patchWarnings?.join("\n") ?? "";
+  return createRunPlan(all, [{ name: "eu", takes: "images" }]).patchWarnings?.join("\n") ?? "";
 }
 
 describe("a patch gets a warning", () => {

@@ -5,14 +5,14 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { settingsOfImage } from "../../builders/settings-of-image.ts";
+import { readImageSettings } from "../../builders/settings-of-image.ts";
 import { parseSettings } from "../../model/app-settings.ts";
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
 import { patchDocument } from "../../model/patch/fields.ts";
-import { clusterTermsOf, planOf, termsOf } from "../../model/plan.ts";
+import { clusterSpec, createRunPlan, commonSpec } from "../../model/plan.ts";
 import { checkGrants } from "./grants.ts";
-import { objectsOf, programOf } from "./objects.ts";
+import { buildObjects, toWorkload } from "./objects.ts";
 import { overrideFindings } from "./overrides.ts";
 import { TEAM_MANIFESTS } from "./testing/team-manifests.ts";
 
@@ -28,20 +28,20 @@ const complete = (name, spec) => ({ ...ofPods(spec, { selector: {} }), metadata:
 function read(yaml) {
   const folder = new TemporaryDirectory().path;
   writeFileSync(join(folder, PATCH_FILE), yaml);
-  return settingsOfImage(folder).kubernetes;
+  return readImageSettings(folder).kubernetes;
 }
 
 function planWith(kubernetes, built = {}) {
   const { app: settings } = parseSettings(JSON.stringify({ kubernetes }));
   const all = { artifact: {}, image: IMAGE, imageConfig: { port: 8080 }, start: "", settings, ...built };
-  return planOf(all, [{ name: "eu", takes: "images" }]);
+  return createRunPlan(all, [{ name: "eu", takes: "images" }]);
 }
 
 function objects(plan, role = "web") {
   const own = { web: { start: plan.start }, worker: { worker: "mail", start: "mail" } }[role] ?? {
     start: "migrate",
   };
-  const terms = { ...termsOf(plan), ...clusterTermsOf(plan, { project: "shop", environment: "production" }) };
+  const terms = { ...commonSpec(plan), ...clusterSpec(plan, { project: "shop", environment: "production" }) };
   const spec = {
     deployment: "shop-1",
     host: "shop",
@@ -51,7 +51,7 @@ function objects(plan, role = "web") {
     ...own,
   };
   return Object.fromEntries(
-    objectsOf(SITE, programOf(SITE, spec, role), { reference: IMAGE }).map((each) => [each.kind, each]),
+    buildObjects(SITE, toWorkload(SITE, spec, role), { reference: IMAGE }).map((each) => [each.kind, each]),
   );
 }
 

@@ -6,12 +6,12 @@
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
-import type { CapacityMemory } from "./capacity.ts";
+import type { CapacityState } from "./capacity.ts";
 import type { ClusterObject } from "./kinds.ts";
 import type { ReleaseRecord } from "./releases.ts";
 
 /** The optional fields are absent in files written by older versions of Slipway. */
-export interface InstanceMemory {
+export interface SavedInstance {
   readonly index: number;
   readonly isServing: boolean;
   readonly isAnswering?: boolean;
@@ -19,10 +19,10 @@ export interface InstanceMemory {
   readonly servingSince?: number | undefined;
 }
 
-export interface Memory {
+export interface SavedRegionState {
   readonly pods: readonly ClusterObject[];
   /** Instance state by pod UID. See `PodInstance`. */
-  readonly instances: Readonly<Record<string, InstanceMemory>>;
+  readonly instances: Readonly<Record<string, SavedInstance>>;
   /** The timestamp of the last copied log line, by pod UID. */
   readonly logs: Readonly<Record<string, string>>;
   /** Deployments that may have objects in the namespace. */
@@ -31,10 +31,10 @@ export interface Memory {
   readonly begun: Readonly<Record<string, string>>;
   /** Release command results by Job name. */
   readonly releases: Readonly<Record<string, ReleaseRecord>>;
-  readonly capacity: CapacityMemory;
+  readonly capacity: CapacityState;
 }
 
-export class MemoryFile {
+export class RegionStateFile {
   readonly #path: string;
   #written = "";
 
@@ -42,17 +42,17 @@ export class MemoryFile {
     this.#path = path;
   }
 
-  read(): Memory {
+  read(): SavedRegionState {
     const capacity = { sizes: {}, reservations: {} };
     const nothing = { pods: [], instances: {}, logs: {}, placed: [], begun: {}, releases: {}, capacity };
     try {
-      return { ...nothing, ...(JSON.parse(readFileSync(this.#path, "utf8")) as Partial<Memory>) };
+      return { ...nothing, ...(JSON.parse(readFileSync(this.#path, "utf8")) as Partial<SavedRegionState>) };
     } catch {
       return nothing;
     }
   }
 
-  write(memory: Memory): void {
+  write(memory: SavedRegionState): void {
     const pods = memory.pods.map(({ metadata, status }) => ({
       metadata: { ...metadata, managedFields: undefined },
       status,

@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { ClusterApi } from "./cluster-api.ts";
-import { Mirror } from "./mirror.ts";
+import { Informer } from "./mirror.ts";
 
 const pod = (name, resourceVersion) => ({ metadata: { name, resourceVersion } });
 const event = (type, object) => `${JSON.stringify({ type, object })}\n`;
@@ -28,11 +28,11 @@ it("a mirror resumes its watch, and lists again when the watch expires, times ou
     (response) => response.writeHead(401).end(),
     list("9", pod("d")),
   ];
-  const asked = [];
+  const requested = [];
   const server = createServer((request, response) => {
     const version = new URL(request.url, "http://api").searchParams.get("resourceVersion");
-    asked.push(
-      `${version ?? "list"} with ${[...mirror.objects.keys()].join("")}${mirror.failure ? ", failed" : ""}`,
+    requested.push(
+      `${version ?? "list"} with ${[...informer.objects.keys()].join("")}${informer.failure ? ", failed" : ""}`,
     );
     answers.shift()?.(response);
   }).listen(0, "127.0.0.1");
@@ -41,10 +41,10 @@ it("a mirror resumes its watch, and lists again when the watch expires, times ou
   t.after(() => (closing.abort(), server.close()));
   const access = { server: new URL(`http://127.0.0.1:${server.address().port}`), tls: {} };
   const api = new ClusterApi({ get: async () => access, refused() {} }, closing.signal);
-  const mirror = new Mirror({ api, path: "/pods", labelSelector: "", onChange() {}, watchMs: 1_000 });
-  void mirror.run(closing.signal);
-  await until(() => asked.length === 8);
-  assert.deepEqual(asked, [
+  const informer = new Informer({ api, path: "/pods", labelSelector: "", onChange() {}, watchMs: 1_000 });
+  void informer.run(closing.signal);
+  await until(() => requested.length === 8);
+  assert.deepEqual(requested, [
     "list with ",
     "1 with a",
     "4 with b",

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "../../model/error-reason.ts";
-import { ApiError, hasStatus, linesOf, type ClusterApi } from "./cluster-api.ts";
+import { errorReason } from "../../model/error-reason.ts";
+import { ApiError, hasStatus, responseLines, type ClusterApi } from "./cluster-api.ts";
 import type { ClusterObject } from "./kinds.ts";
 
 /** The API server ends each watch after this time. A watch that lasts much longer has silently lost its connection. */
@@ -10,7 +10,7 @@ const PAUSE_MS = 250;
 const PAUSE_MS_MAX = 5_000;
 const GONE = 410;
 
-export interface MirrorOptions {
+export interface InformerOptions {
   readonly api: ClusterApi;
   readonly path: string;
   readonly labelSelector: string;
@@ -26,16 +26,16 @@ type WatchEvent =
   | { readonly type: "ERROR"; readonly object: { readonly code: number; readonly message: string } };
 
 /** A local cache of Slipway's objects of one kind. It keeps the last known state while the API server is unreachable. */
-export class Mirror {
+export class Informer {
   /** Objects by name. */
   objects: Map<string, ClusterObject>;
   /** True if the objects have been listed and no request has failed since. */
   isCurrent = false;
   /** The reason the last list request failed. */
   failure: string | undefined = undefined;
-  readonly #options: MirrorOptions;
+  readonly #options: InformerOptions;
 
-  constructor(options: MirrorOptions) {
+  constructor(options: InformerOptions) {
     this.#options = options;
     this.objects = byName(options.known ?? []);
   }
@@ -54,7 +54,7 @@ export class Mirror {
           version = await this.#watch(version, signal);
       } catch (error) {
         // An interrupted or expired watch is not a failure, as long as the next list succeeds.
-        if (!this.isCurrent || hasStatus(error, 403)) this.failure = reasonOf(error);
+        if (!this.isCurrent || hasStatus(error, 403)) this.failure = errorReason(error);
         this.isCurrent = false;
         if (!signal.aborted) onChange();
         if (hasStatus(error, GONE)) pauseMs = PAUSE_MS;
@@ -77,7 +77,9 @@ export class Mirror {
     };
     const pause = sleep(PAUSE_MS); // Avoids a busy loop if a proxy ends each watch immediately.
     let version = from;
-    for await (const line of linesOf(await api.stream(path, { query, silenceMs: 1.5 * watchMs, signal }))) {
+    for await (const line of responseLines(
+      await api.stream(path, { query, silenceMs: 1.5 * watchMs, signal }),
+    )) {
       const { type, object } = JSON.parse(line.toString()) as WatchEvent;
       if (type === "ERROR") throw new ApiError(object.code, object.message);
       version = object.metadata.resourceVersion ?? version;

@@ -1,6 +1,13 @@
 import { hasStatus, type ClusterApi } from "./cluster-api.ts";
-import { ALL_KINDS, labelOf, pathOf, type AnyKind, type ClusterObject, type Kind } from "./kinds.ts";
-import { Mirror } from "./mirror.ts";
+import {
+  ALL_KINDS,
+  getLabel,
+  resourcePath,
+  type AnyKind,
+  type ClusterObject,
+  type ResourceKind,
+} from "./kinds.ts";
+import { Informer } from "./mirror.ts";
 
 export interface NamespaceOptions {
   readonly api: ClusterApi;
@@ -8,50 +15,50 @@ export interface NamespaceOptions {
   /** The label selector of the objects. */
   readonly selector: string;
   /** The kinds to watch. Default: all. */
-  readonly kinds?: readonly Kind[];
+  readonly kinds?: readonly ResourceKind[];
   /** The pods that Slipway last saw before it restarted. */
   readonly pods: readonly ClusterObject[];
   readonly onChange: () => void;
 }
 
 /** A region's cached view of its objects in the namespace. */
-export class Namespace {
+export class NamespaceCache {
   readonly api: ClusterApi;
   readonly name: string;
   readonly selector: string;
   /** Pods whose Deployment Slipway has started to delete. The cluster reflects the deletion slightly later. */
   readonly doomed = new WeakSet<ClusterObject>();
-  readonly #mirrors: ReadonlyMap<Kind, Mirror>;
+  readonly #informers: ReadonlyMap<ResourceKind, Informer>;
 
   constructor({ api, name, selector, kinds = ALL_KINDS, pods, onChange }: NamespaceOptions) {
     this.api = api;
     this.name = name;
     this.selector = selector;
     const shared = { api, labelSelector: this.selector, onChange };
-    this.#mirrors = new Map(
+    this.#informers = new Map(
       kinds.map((kind) => [
         kind,
-        new Mirror({ ...shared, path: this.pathOf(kind), known: kind === "Pod" ? pods : [] }),
+        new Informer({ ...shared, path: this.pathOf(kind), known: kind === "Pod" ? pods : [] }),
       ]),
     );
   }
 
   /** Keeps the view up to date until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    await Promise.all([...this.#mirrors.values()].map((mirror) => mirror.run(signal)));
+    await Promise.all([...this.#informers.values()].map((informer) => informer.run(signal)));
   }
 
   get isCurrent(): boolean {
-    return [...this.#mirrors.values()].every(({ isCurrent }) => isCurrent);
+    return [...this.#informers.values()].every(({ isCurrent }) => isCurrent);
   }
 
   /** The reason the cluster's state cannot be read, if any. */
   get failure(): string | undefined {
-    return [...this.#mirrors.values()].find(({ failure }) => failure !== undefined)?.failure;
+    return [...this.#informers.values()].find(({ failure }) => failure !== undefined)?.failure;
   }
 
   pathOf(kind: AnyKind, name?: string): string {
-    return pathOf(this.name, kind, name);
+    return resourcePath(this.name, kind, name);
   }
 
   /** If the request fails because the namespace does not exist, creates the namespace and repeats the request. */
@@ -70,29 +77,29 @@ export class Namespace {
     }
   }
 
-  get(kind: Kind, name: string): ClusterObject | undefined {
-    return this.#mirrors.get(kind)?.objects.get(name);
+  get(kind: ResourceKind, name: string): ClusterObject | undefined {
+    return this.#informers.get(kind)?.objects.get(name);
   }
 
-  all(kind: Kind): readonly ClusterObject[] {
-    return [...(this.#mirrors.get(kind)?.objects.values() ?? [])];
+  all(kind: ResourceKind): readonly ClusterObject[] {
+    return [...(this.#informers.get(kind)?.objects.values() ?? [])];
   }
 
-  podsOf(program: string): readonly ClusterObject[] {
-    return this.all("Pod").filter((pod) => labelOf(pod, "program") === program);
+  listPods(program: string): readonly ClusterObject[] {
+    return this.all("Pod").filter((pod) => getLabel(pod, "program") === program);
   }
 
   /** Returns true if the pod has not terminated and is not being deleted. */
   isStaying(pod: ClusterObject): boolean {
-    const objects = [pod, this.get("Deployment", labelOf(pod, "program"))];
+    const objects = [pod, this.get("Deployment", getLabel(pod, "program"))];
     return (
       !this.doomed.has(pod) &&
-      !hasEnded(pod) &&
+      !hasPodEnded(pod) &&
       objects.every((each) => each?.metadata.deletionTimestamp === undefined)
     );
   }
 }
 
-export function hasEnded({ status }: ClusterObject): boolean {
+export function hasPodEnded({ status }: ClusterObject): boolean {
   return status?.phase === "Failed" || status?.phase === "Succeeded";
 }

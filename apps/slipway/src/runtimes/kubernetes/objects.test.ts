@@ -5,14 +5,14 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { settingsOfImage } from "../../builders/settings-of-image.ts";
+import { readImageSettings } from "../../builders/settings-of-image.ts";
 import { parseSettings } from "../../model/app-settings.ts";
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { readPatch } from "../../model/patch/read-patch.ts";
-import { referencesOf } from "../../model/patch/references.ts";
-import { planOf } from "../../model/plan.ts";
+import { patchReferences } from "../../model/patch/references.ts";
+import { createRunPlan } from "../../model/plan.ts";
 import { isGranted } from "./grants.ts";
-import { objectsOf, programOf } from "./objects.ts";
+import { buildObjects, toWorkload } from "./objects.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const PULL = { reference: "registry.example/shop@sha256:" + "0".repeat(64) };
@@ -22,23 +22,23 @@ const PAGE = join(import.meta.dirname, "../../../../../docs/slipway/kubernetes-m
 
 const made = (spec, role = "web", pull = PULL) =>
   Object.fromEntries(
-    objectsOf(SITE, programOf(SITE, { ...SPEC, ...spec }, role), pull).map((each) => [each.kind, each]),
+    buildObjects(SITE, toWorkload(SITE, { ...SPEC, ...spec }, role), pull).map((each) => [each.kind, each]),
   );
 const ofPods = (spec) => [{ kind: "Deployment", spec: { template: { spec } } }];
 
 function patchIn(yaml) {
   const folder = new TemporaryDirectory().path;
   writeFileSync(join(folder, PATCH_FILE), yaml);
-  return parseSettings(JSON.stringify(settingsOfImage(folder))).app.kubernetes;
+  return parseSettings(JSON.stringify(readImageSettings(folder))).app.kubernetes;
 }
 
 describe("the objects of a program", () => {
   it("have valid Kubernetes names that differ between programs", () => {
     const deployment = `${"a".repeat(58)}-1`;
     const names = [{ worker: "a_" }, { worker: "a-" }, { worker: "web" }, {}].map(
-      (each) => programOf(SITE, { ...SPEC, deployment, ...each }, each.worker ? "worker" : "web").name,
+      (each) => toWorkload(SITE, { ...SPEC, deployment, ...each }, each.worker ? "worker" : "web").name,
     );
-    names.push(programOf({ ...SITE, region: "us" }, { ...SPEC, deployment }, "web").name);
+    names.push(toWorkload({ ...SITE, region: "us" }, { ...SPEC, deployment }, "web").name);
     assert.equal(new Set(names).size, 5);
     for (const name of names) assert.match(name, /^[a-z0-9][a-z0-9-]{0,51}[a-z0-9]$/);
   });
@@ -157,7 +157,7 @@ describe("a patch", () => {
     const planWith = (name) => {
       const settings = { kubernetes: [{ kind: "Deployment" }, { kind: "Deployment", metadata: { name } }] };
       const built = { artifact: {}, image: SPEC.image, workers: [{ name: "mail" }], settings };
-      return planOf(built, [{ name: "eu", takes: "images" }]);
+      return createRunPlan(built, [{ name: "eu", takes: "images" }]);
     };
     for (const name of ["web", "mail"]) assert.deepEqual(planWith(name).regions, ["eu"]);
     assert.throws(() => planWith("shop"), {
@@ -181,7 +181,7 @@ describe("a patch", () => {
       imagePullSecrets: [{ name: "f" }],
     });
     assert.equal(
-      referencesOf(readPatch(patch))
+      patchReferences(readPatch(patch))
         .map(({ kind, name }) => `${kind} ${name}`)
         .join(),
       "ServiceAccount default,Secret a,ConfigMap b,Secret c,PersistentVolumeClaim d,Secret e,Secret f",

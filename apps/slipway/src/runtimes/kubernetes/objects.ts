@@ -2,26 +2,26 @@
 
 import { createHmac } from "node:crypto";
 
-import { APP_PORT, documentsFor, type PatchDocument } from "../../model/cluster-patch.ts";
+import { APP_PORT_NAME, selectPatches, type PatchDocument } from "../../model/cluster-patch.ts";
 import { containerCommand } from "../../model/command-words.ts";
 import { storedImageName } from "../../model/image-name.ts";
-import type { Pull } from "../../model/interfaces/images.ts";
+import type { ImagePull } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { pullSecretLogin } from "../../model/registry-credentials.ts";
 import { usesDiscovery, withServiceLinks } from "../../model/service-discovery.ts";
 import { withDefaultRequests } from "./default-requests.ts";
-import { podUserOf } from "./image-in-pod.ts";
+import { podUserFields } from "./image-in-pod.ts";
 import {
   ANNOTATIONS,
   CONTAINER,
   FIELD_MANAGER,
-  KINDS,
+  RESOURCE_KINDS,
   LABELS,
   type ClusterObject,
-  type Kind,
+  type ResourceKind,
 } from "./kinds.ts";
-import { mergeFor, patchedTemplate, patchesOfPod } from "./pod-patch.ts";
-import { standardLabelsOf } from "./standard-labels.ts";
+import { selectMerger, patchedTemplate, podPatches } from "./pod-patch.ts";
+import { standardLabels } from "./standard-labels.ts";
 import { withStopDelay } from "./stop-delay.ts";
 
 /** A pod on a lost node is replaced after this many seconds. The Kubernetes default is five minutes. */
@@ -34,7 +34,7 @@ const NAME_LETTERS = 44;
 const PORTS = { from: 20_000, count: 10_000 };
 
 /** Settings shared by all objects of a region. */
-export interface Site {
+export interface RegionConfig {
   readonly region: string;
   /**
    * A stable secret of this Slipway installation. It is the HMAC key for all digests, so that they reveal nothing about
@@ -45,102 +45,120 @@ export interface Site {
 }
 
 /** A runnable part of a deployment: the web process, a worker, the release command or a `slipway run` command. */
-export interface Program {
+export interface Workload {
   readonly name: string;
   readonly role: "web" | "worker" | "release" | "run";
   /** `spec.start` is this program's command line. */
   readonly spec: InstanceSpec;
 }
 
-export interface WantedObject extends ClusterObject {
-  readonly kind: Kind;
+export interface DesiredObject extends ClusterObject {
+  readonly kind: ResourceKind;
 }
 
-export function digestOf({ identity, region }: Site, ...parts: readonly unknown[]): string {
+export function regionDigest({ identity, region }: RegionConfig, ...parts: readonly unknown[]): string {
   return createHmac("sha256", identity)
     .update(JSON.stringify([region, ...parts]))
     .digest("hex")
     .slice(0, 16);
 }
 
-export function ownerOf(site: Site): string {
-  return digestOf(site);
+export function ownerLabel(site: RegionConfig): string {
+  return regionDigest(site);
 }
 
 /** `mark` distinguishes the program from others with the same deployment and role. */
-export function programOf(site: Site, spec: InstanceSpec, role: Program["role"], mark = ""): Program {
-  return { name: nameOf(site, spec.deployment, spec.worker ?? role, role, mark), role, spec };
+export function toWorkload(
+  site: RegionConfig,
+  spec: InstanceSpec,
+  role: Workload["role"],
+  mark = "",
+): Workload {
+  return { name: objectName(site, spec.deployment, spec.worker ?? role, role, mark), role, spec };
 }
 
 /**
  * Returns an object name. The digest suffix keeps names unique after truncation and sanitizing, and across Slipway
  * installations that share a namespace.
  */
-function nameOf(site: Site, deployment: string, what: string, ...more: readonly unknown[]): string {
+function objectName(
+  site: RegionConfig,
+  deployment: string,
+  what: string,
+  ...more: readonly unknown[]
+): string {
   const words = `${deployment}-${what}`.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
-  const digest = digestOf(site, deployment, what, ...more).slice(0, 8);
+  const digest = regionDigest(site, deployment, what, ...more).slice(0, 8);
   return `${words.slice(0, NAME_LETTERS).replace(/-$/, "")}-${digest}`;
 }
 
-export function versionOf(site: Site, { image, start, variables }: InstanceSpec): string {
-  return digestOf(site, image, start, variables);
+export function specVersion(site: RegionConfig, { image, start, variables }: InstanceSpec): string {
+  return regionDigest(site, image, start, variables);
 }
 
 /**
  * Returns the configured port, or derives one from the deployment's name. Giving deployments different ports keeps requests
  * from reaching the wrong application when a pod IP address is reused.
  */
-export function portOf({ port, cluster, deployment }: InstanceSpec): number {
+export function appPort({ port, cluster, deployment }: InstanceSpec): number {
   const number = createHmac("sha256", "port").update(deployment).digest().readUInt32BE();
   return port ?? cluster?.port ?? PORTS.from + (number % PORTS.count);
 }
 
 /** Returns a program's objects in the order in which they are applied. */
-export function objectsOf(site: Site, program: Program, pull: Pull): readonly WantedObject[] {
-  const secrets = secretsOf(site, program.spec, pull);
-  const template = templateOf(site, program, pull, secrets);
+export function buildObjects(
+  site: RegionConfig,
+  program: Workload,
+  pull: ImagePull,
+): readonly DesiredObject[] {
+  const secrets = buildSecrets(site, program.spec, pull);
+  const template = buildTemplate(site, program, pull, secrets);
   const all = [
     secrets.variables,
     ...(secrets.pull ? [secrets.pull] : []),
-    ...workloadOf(site, program, template),
+    ...buildWorkload(site, program, template),
   ];
   return all.map((object) => {
-    const annotations = { ...object.metadata.annotations, [ANNOTATIONS.digest]: digestOf(site, object) };
+    const annotations = { ...object.metadata.annotations, [ANNOTATIONS.digest]: regionDigest(site, object) };
     return { ...object, metadata: { ...object.metadata, annotations } };
   });
 }
 
-function labelsOf(site: Site, deployment: string): Readonly<Record<string, string>> {
+function buildLabels(site: RegionConfig, deployment: string): Readonly<Record<string, string>> {
   return {
     "app.kubernetes.io/managed-by": FIELD_MANAGER,
-    [LABELS.owner]: ownerOf(site),
+    [LABELS.owner]: ownerLabel(site),
     [LABELS.deployment]: deployment,
   };
 }
 
-function objectOf(kind: Kind, metadata: ClusterObject["metadata"], content: object): WantedObject {
-  return { apiVersion: KINDS[kind][0], kind, metadata, ...content } as WantedObject;
+function buildObject(
+  kind: ResourceKind,
+  metadata: ClusterObject["metadata"],
+  content: object,
+): DesiredObject {
+  return { apiVersion: RESOURCE_KINDS[kind][0], kind, metadata, ...content } as DesiredObject;
 }
 
 /** Builds the Secrets, which all programs of a deployment share. */
-function secretsOf(site: Site, spec: InstanceSpec, { reference, credentials }: Pull) {
+function buildSecrets(site: RegionConfig, spec: InstanceSpec, { reference, credentials }: ImagePull) {
   const { deployment } = spec;
   const variables = withServiceLinks(spec.variables ?? {}, spec.cluster?.discovery, site.region);
-  const secret = (name: string, type: string, texts: Readonly<Record<string, string>>): WantedObject => {
+  const secret = (name: string, type: string, texts: Readonly<Record<string, string>>): DesiredObject => {
     const data = Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, base64(text)]));
-    return objectOf("Secret", { name, labels: labelsOf(site, deployment) }, { type, data });
+    return buildObject("Secret", { name, labels: buildLabels(site, deployment) }, { type, data });
   };
   const auth = pullSecretLogin(credentials);
   const auths = auth === undefined ? undefined : { [storedImageName(reference).registry ?? ""]: { auth } };
   return {
-    variables: secret(nameOf(site, deployment, "variables", variables), "Opaque", {
+    variables: secret(objectName(site, deployment, "variables", variables), "Opaque", {
       PYTHONUNBUFFERED: "1",
       HOST: "0.0.0.0",
       ...variables,
     }),
     pull:
       auths &&
-      secret(nameOf(site, deployment, "pull"), "kubernetes.io/dockerconfigjson", {
+      secret(objectName(site, deployment, "pull"), "kubernetes.io/dockerconfigjson", {
         ".dockerconfigjson": JSON.stringify({ auths }),
       }),
   };
@@ -150,25 +168,30 @@ function base64(text: string): string {
   return Buffer.from(text).toString("base64");
 }
 
-function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnType<typeof secretsOf>) {
+function buildTemplate(
+  site: RegionConfig,
+  program: Workload,
+  pull: ImagePull,
+  secrets: ReturnType<typeof buildSecrets>,
+) {
   const { name, role, spec } = program;
   const isLasting = role === "web" || role === "worker";
   const labels = {
-    ...(usesDiscovery(spec.cluster?.discovery, site.region) && standardLabelsOf(role, spec)),
-    ...labelsOf(site, spec.deployment),
+    ...(usesDiscovery(spec.cluster?.discovery, site.region) && standardLabels(role, spec)),
+    ...buildLabels(site, spec.deployment),
     [LABELS.program]: name,
     [LABELS.role]: role,
   };
   const annotations = {
-    [ANNOTATIONS.version]: versionOf(site, spec),
+    [ANNOTATIONS.version]: specVersion(site, spec),
     ...(spec.files !== undefined && { [ANNOTATIONS.environment]: spec.files }),
     ...(spec.worker !== undefined && { [ANNOTATIONS.worker]: spec.worker }),
   };
-  const hasAccount = patchesOfPod(program).some((each) => each.spec?.template?.spec?.serviceAccountName);
+  const hasAccount = podPatches(program).some((each) => each.spec?.template?.spec?.serviceAccountName);
   const pod = {
     containers: [
       {
-        ...containerOf(site, program),
+        ...buildContainer(site, program),
         image: pull.reference,
         envFrom: [{ secretRef: { name: secrets.variables.metadata.name } }],
       },
@@ -182,8 +205,10 @@ function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnTyp
     ...(!hasAccount && { automountServiceAccountToken: false }),
     securityContext: {
       seccompProfile: { type: "RuntimeDefault" },
-      ...podUserOf(spec.cluster),
-      ...(portOf(spec) < 1_024 && { sysctls: [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }] }),
+      ...podUserFields(spec.cluster),
+      ...(appPort(spec) < 1_024 && {
+        sysctls: [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }],
+      }),
     },
     ...(isLasting && {
       tolerations: ["not-ready", "unreachable"].map((state) => ({
@@ -194,13 +219,13 @@ function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnTyp
       })),
     }),
   };
-  const patched = patchedTemplate(program, { metadata: { labels, annotations }, spec: pod }, portOf(spec));
+  const patched = patchedTemplate(program, { metadata: { labels, annotations }, spec: pod }, appPort(spec));
   return withDefaultRequests(patched, spec, site.region);
 }
 
-function containerOf({ region }: Site, { role, spec }: Program): object {
+function buildContainer({ region }: RegionConfig, { role, spec }: Workload): object {
   const { deployment, start, memoryBytes, cpus, health, protocol, host } = spec;
-  const port = portOf(spec);
+  const port = appPort(spec);
   // Escape "$", because Kubernetes expands $(NAME) and turns $$ into $.
   const command = containerCommand(start, spec.cluster).map((word) => word.split("$").join("$$"));
   const limits = {
@@ -219,46 +244,46 @@ function containerOf({ region }: Site, { role, spec }: Program): object {
     ...(Object.keys(limits).length > 0 && { resources: { limits } }),
     terminationMessagePolicy: "FallbackToLogsOnError",
     ...(role === "web" && {
-      ports: [{ name: APP_PORT, containerPort: port }],
+      ports: [{ name: APP_PORT_NAME, containerPort: port }],
       readinessProbe: { ...question, periodSeconds: 2, timeoutSeconds: 2 },
     }),
     ...(role === "run" && { stdin: true, stdinOnce: true }),
   };
 }
 
-function workloadOf(
-  site: Site,
-  program: Program,
-  template: ReturnType<typeof templateOf>,
-): readonly WantedObject[] {
+function buildWorkload(
+  site: RegionConfig,
+  program: Workload,
+  template: ReturnType<typeof buildTemplate>,
+): readonly DesiredObject[] {
   const { name, role, spec } = program;
   const { count = 1, cluster, worker } = spec;
-  if (role === "run") return [objectOf("Pod", { ...template.metadata, name }, { spec: template.spec })];
+  if (role === "run") return [buildObject("Pod", { ...template.metadata, name }, { spec: template.spec })];
   const metadata = {
     name,
-    labels: { ...labelsOf(site, spec.deployment), [LABELS.program]: name, [LABELS.role]: role },
+    labels: { ...buildLabels(site, spec.deployment), [LABELS.program]: name, [LABELS.role]: role },
   };
   const documents = (kind: PatchDocument["kind"]): readonly PatchDocument[] =>
-    documentsFor(cluster?.patch ?? [], kind, role === "release" ? undefined : (worker ?? "web"));
-  const patched = (kind: PatchDocument["kind"], content: object): WantedObject =>
+    selectPatches(cluster?.patch ?? [], kind, role === "release" ? undefined : (worker ?? "web"));
+  const patched = (kind: PatchDocument["kind"], content: object): DesiredObject =>
     documents(kind).reduce(
       (object, each) =>
-        mergeFor(program)(object, {
+        selectMerger(program)(object, {
           metadata: { ...each.metadata, name },
           spec: { ...each.spec, template: undefined },
-        }) as WantedObject,
-      objectOf(kind, metadata, { spec: content }),
+        }) as DesiredObject,
+      buildObject(kind, metadata, { spec: content }),
     );
   // A failed pod is not retried, because the command may have done part of its work.
   if (role === "release") return [patched("Job", { backoffLimit: 0, template: withStopDelay(template) })];
   const selector = { matchLabels: { [LABELS.program]: name } };
-  const ifWanted = (kind: PatchDocument["kind"], content: object): readonly WantedObject[] =>
+  const ifWanted = (kind: PatchDocument["kind"], content: object): readonly DesiredObject[] =>
     documents(kind).length > 0 && count > 0 ? [patched(kind, content)] : [];
   const strategy = role === "worker" ? { type: "Recreate" } : { rollingUpdate: { maxUnavailable: 0 } };
   return [
     patched("Deployment", { replicas: count, selector, strategy, revisionHistoryLimit: 0, template }),
     ...ifWanted("HorizontalPodAutoscaler", {
-      scaleTargetRef: { apiVersion: KINDS.Deployment[0], kind: "Deployment", name },
+      scaleTargetRef: { apiVersion: RESOURCE_KINDS.Deployment[0], kind: "Deployment", name },
       minReplicas: count,
     }),
     ...ifWanted("PodDisruptionBudget", { selector }),

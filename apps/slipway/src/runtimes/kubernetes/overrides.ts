@@ -3,14 +3,20 @@
  * service accounts that a patch refers to.
  */
 
-import { appContainersOf, documentsFor, fieldsAt, itemsOf, type Fields } from "../../model/cluster-patch.ts";
+import {
+  appContainers,
+  selectPatches,
+  getObject,
+  objectItems,
+  type JsonObject,
+} from "../../model/cluster-patch.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { probePortsOf } from "../../model/patch/port-candidates.ts";
-import { referencesOf, type Reference } from "../../model/patch/references.ts";
-import type { Findings } from "../../model/patch/translate.ts";
+import { probePorts } from "../../model/patch/port-candidates.ts";
+import { patchReferences, type ObjectReference } from "../../model/patch/references.ts";
+import type { PatchFindings } from "../../model/patch/translate.ts";
 import { hasStatus } from "./cluster-api.ts";
-import type { Namespace } from "./namespace.ts";
-import { portOf } from "./objects.ts";
+import type { NamespaceCache } from "./namespace.ts";
+import { appPort } from "./objects.ts";
 
 /** Slipway sets these in `env`, which takes precedence over `envFrom`. */
 const OWN_VARIABLES = ["PORT", "REGION", "DEPLOYMENT"];
@@ -24,32 +30,32 @@ const SOURCES = [
  * the grants. Optional objects may be absent.
  */
 export async function overrideFindings(
-  namespace: Namespace,
+  namespace: NamespaceCache,
   web: InstanceSpec,
   signal: AbortSignal,
-): Promise<Findings> {
+): Promise<PatchFindings> {
   const { patch = [] } = web.cluster ?? {};
-  const read = ({ kind, name }: Reference): Promise<unknown> =>
+  const read = ({ kind, name }: ObjectReference): Promise<unknown> =>
     namespace.api
       .call(namespace.pathOf(kind, name), { signal })
       .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)));
   const [problems, warnings]: [string[], string[]] = [[], []];
-  const servers = appContainersOf(documentsFor(patch, "Deployment", "web"));
+  const servers = appContainers(selectPatches(patch, "Deployment", "web"));
   const portless = patch.filter(({ omitsPort }) => omitsPort).map(({ metadata }) => metadata?.name);
-  const withoutPort = appContainersOf(patch.filter(({ metadata }) => portless.includes(metadata?.name)));
+  const withoutPort = appContainers(patch.filter(({ metadata }) => portless.includes(metadata?.name)));
   let sourcedPort: { readonly port: number; readonly source: string } | undefined;
-  for (const app of appContainersOf(patch))
-    for (const source of itemsOf(app.envFrom))
+  for (const app of appContainers(patch))
+    for (const source of objectItems(app.envFrom))
       for (const [field, kind] of SOURCES) {
-        const { name } = fieldsAt(source, field);
+        const { name } = getObject(source, field);
         if (typeof name !== "string") continue;
         const prefix = typeof source["prefix"] === "string" ? source["prefix"] : "";
-        const data = Object.entries(fieldsAt(await read({ kind, name }), "data"));
+        const data = Object.entries(getObject(await read({ kind, name }), "data"));
         const values = new Map(data.map(([key, value]) => [prefix + key, String(value)]));
         const port = Number(
           Buffer.from(values.get("PORT") ?? "", kind === "Secret" ? "base64" : "utf8").toString(),
         );
-        const keepsPort = port === portOf(web) || withoutPort.includes(app);
+        const keepsPort = port === appPort(web) || withoutPort.includes(app);
         const lost = OWN_VARIABLES.filter(
           (own) => values.has(own) && !setsVariable(app, own) && !(own === "PORT" && keepsPort),
         );
@@ -59,18 +65,20 @@ export async function overrideFindings(
             `Slipway overrides ${lost.join(", ")} from the ${kind} ${name}. To keep a value, also set it under "env" in the patch`,
           );
       }
-  if (sourcedPort !== undefined && isProbedInVain(sourcedPort.port, servers, web)) {
+  if (sourcedPort !== undefined && probesWrongPort(sourcedPort.port, servers, web)) {
     // Report this only as a warning for a partial patch, because an earlier Slipway release accepted such patches.
     const isComplete = patch.some(({ sharedWith }) => sharedWith !== undefined);
     (isComplete ? problems : warnings).push(
-      `A probe uses port ${sourcedPort.port}, the PORT in the ${sourcedPort.source}, but Slipway sets PORT to ${portOf(web)}. Set "port": ${sourcedPort.port} in slipway.json, or set PORT under "env" in the patch`,
+      `A probe uses port ${sourcedPort.port}, the PORT in the ${sourcedPort.source}, but Slipway sets PORT to ${appPort(web)}. Set "port": ${sourcedPort.port} in slipway.json, or set PORT under "env" in the patch`,
     );
   }
   const listed = new Set<unknown>(
     patch.flatMap(({ spec }) => spec?.template?.spec?.imagePullSecrets ?? []).map(({ name }) => name),
   );
-  for (const account of referencesOf(patch).filter(({ kind }) => kind === "ServiceAccount")) {
-    const names = itemsOf(fieldsAt(await read(account))["imagePullSecrets"]).map(({ name }) => String(name));
+  for (const account of patchReferences(patch).filter(({ kind }) => kind === "ServiceAccount")) {
+    const names = objectItems(getObject(await read(account))["imagePullSecrets"]).map(({ name }) =>
+      String(name),
+    );
     const unlisted = names.filter((name) => !listed.has(name));
     if (unlisted.length > 0)
       warnings.push(
@@ -80,16 +88,16 @@ export async function overrideFindings(
   return { problems, warnings };
 }
 
-function setsVariable({ env }: Fields, variable: string): boolean {
-  return itemsOf(env).some(({ name }) => name === variable);
+function setsVariable({ env }: JsonObject, variable: string): boolean {
+  return objectItems(env).some(({ name }) => name === variable);
 }
 
 /** Returns true if a probe expects the application on `port`, but the application gets a different PORT. */
-function isProbedInVain(port: number, servers: readonly Fields[], web: InstanceSpec): boolean {
-  if (port === portOf(web) || servers.some((app) => setsVariable(app, "PORT"))) return false;
+function probesWrongPort(port: number, servers: readonly JsonObject[], web: InstanceSpec): boolean {
+  if (port === appPort(web) || servers.some((app) => setsVariable(app, "PORT"))) return false;
   const names = servers
-    .flatMap(({ ports }) => itemsOf(ports))
+    .flatMap(({ ports }) => objectItems(ports))
     .filter(({ containerPort }) => containerPort === port)
     .map(({ name }) => name);
-  return probePortsOf(servers).some((each) => each === port || names.includes(each));
+  return probePorts(servers).some((each) => each === port || names.includes(each));
 }

@@ -2,10 +2,10 @@
 
 import { isDeepStrictEqual } from "node:util";
 
-import { fieldsAt } from "../../model/cluster-patch.ts";
-import { isFields, type Fields } from "./kinds.ts";
+import { getObject } from "../../model/cluster-patch.ts";
+import { isJsonObject, type JsonObject } from "./kinds.ts";
 
-export type Merge = (base: unknown, patch: unknown, field?: string) => unknown;
+export type PatchMerger = (base: unknown, patch: unknown, field?: string) => unknown;
 
 /** The merge keys of each list, as Kubernetes defines them. Server-side apply rejects two items with the same key. */
 const KEYS: ReadonlyMap<string, readonly string[]> = new Map([
@@ -31,19 +31,19 @@ const PROBE = /Probe$/;
 const ALTERNATIVES = new Set(["env", "valueFrom", "volumes", "postStart", "preStop"]);
 
 /** Merges objects field by field. A null value removes the field. Items of a list that has no merge key are appended. */
-export const merge: Merge = (base, patch, field = "") => {
+export const mergePatch: PatchMerger = (base, patch, field = "") => {
   if (patch === undefined) return base;
   if (REPLACED.has(field) || PROBE.test(field)) return patch;
   if (Array.isArray(patch)) return mergeLists(Array.isArray(base) ? base : [], patch, field);
-  if (!isFields(patch)) return patch;
-  const fields = isFields(base) ? base : {};
+  if (!isJsonObject(patch)) return patch;
+  const fields = isJsonObject(base) ? base : {};
   const names = [
     ...new Set([...(ALTERNATIVES.has(field) ? [] : Object.keys(fields)), ...Object.keys(patch)]),
   ];
   return Object.fromEntries(
     names
       .filter((name) => patch[name] !== null)
-      .map((name) => [name, merge(fields[name], patch[name], name)]),
+      .map((name) => [name, mergePatch(fields[name], patch[name], name)]),
   );
 };
 
@@ -52,13 +52,13 @@ function mergeLists(base: readonly unknown[], patch: readonly unknown[], field: 
   const keys = KEYS.get(field);
   const idOf = (item: unknown): string =>
     JSON.stringify(
-      keys !== undefined && isFields(item)
+      keys !== undefined && isJsonObject(item)
         ? keys.map((key) => item[key] ?? (key === "protocol" ? "TCP" : null))
         : item,
     );
   const all = new Map(base.map((item) => [idOf(item), item]));
   for (const item of patch) {
-    const merged = merge(all.get(idOf(item)), item, field);
+    const merged = mergePatch(all.get(idOf(item)), item, field);
     if (field === "env" && all.has(idOf(item)) && refersToLater([...all.values()], item))
       all.delete(idOf(item));
     all.set(idOf(item), merged);
@@ -71,8 +71,8 @@ function mergeLists(base: readonly unknown[], patch: readonly unknown[], field: 
  * an entry must move to the end instead of keeping the position of the entry that it replaces.
  */
 function refersToLater(env: readonly unknown[], entry: unknown): boolean {
-  const { name, value } = fieldsAt(entry);
-  const names = env.map((each) => fieldsAt(each)["name"]);
+  const { name, value } = getObject(entry);
+  const names = env.map((each) => getObject(each)["name"]);
   const later = new Set(names.slice(names.indexOf(name) + 1));
   return (
     typeof value === "string" && [...value.matchAll(/\$\(([\w.-]+)\)/g)].some(([, each]) => later.has(each))
@@ -84,15 +84,15 @@ function refersToLater(env: readonly unknown[], entry: unknown): boolean {
  * applies indefinitely.
  */
 function mergeTolerations(base: readonly unknown[], patch: readonly unknown[]): unknown[] {
-  const overrides = (item: unknown, earlier: unknown): item is Fields =>
-    isFields(item) &&
-    isFields(earlier) &&
+  const overrides = (item: unknown, earlier: unknown): item is JsonObject =>
+    isJsonObject(item) &&
+    isJsonObject(earlier) &&
     isDeepStrictEqual([item["key"], item["value"]], [earlier["key"], earlier["value"]]) &&
     (item["effect"] ?? earlier["effect"]) === earlier["effect"];
   const kept = base.filter((earlier) => !patch.some((item) => overrides(item, earlier)));
   const added = patch.map((item) => {
-    const isTimed = isFields(item) && item["tolerationSeconds"] !== undefined;
-    return merge(isTimed ? base.find((earlier) => overrides(item, earlier)) : undefined, item);
+    const isTimed = isJsonObject(item) && item["tolerationSeconds"] !== undefined;
+    return mergePatch(isTimed ? base.find((earlier) => overrides(item, earlier)) : undefined, item);
   });
   return [...kept, ...added];
 }
@@ -107,12 +107,13 @@ const LEGACY_KEYS: ReadonlyMap<string, string> = new Map([
  * The merge function for versions with `hasLegacyPatch`. Its results must never change, because a different pod template
  * would restart the pods of those versions.
  */
-export const legacyMerge: Merge = (base, patch, field = "") => {
+export const legacyMerge: PatchMerger = (base, patch, field = "") => {
   if (patch === undefined) return base;
   if (REPLACED.has(field) || PROBE.test(field)) return patch;
   if (Array.isArray(base) && Array.isArray(patch)) {
     const key = LEGACY_KEYS.get(field);
-    const idOf = (item: unknown): unknown => (key !== undefined && isFields(item) ? item[key] : undefined);
+    const idOf = (item: unknown): unknown =>
+      key !== undefined && isJsonObject(item) ? item[key] : undefined;
     const all = [...(base as readonly unknown[])];
     for (const item of patch) {
       const at = idOf(item) === undefined ? -1 : base.findIndex((each) => idOf(each) === idOf(item));
@@ -121,7 +122,7 @@ export const legacyMerge: Merge = (base, patch, field = "") => {
     }
     return all;
   }
-  if (!isFields(base) || !isFields(patch)) return patch;
+  if (!isJsonObject(base) || !isJsonObject(patch)) return patch;
   const names = [...new Set([...Object.keys(base), ...Object.keys(patch)])];
   return Object.fromEntries(
     names

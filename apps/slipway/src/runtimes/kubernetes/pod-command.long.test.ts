@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { ApiError } from "./cluster-api.ts";
 import { CONTAINER } from "./kinds.ts";
-import { podCommand } from "./pod-command.ts";
+import { startPodCommand } from "./pod-command.ts";
 
 /** A running pod behind a proxy that rejects WebSockets. */
 function commandBehindProxy() {
@@ -21,7 +21,7 @@ function commandBehindProxy() {
     upgrade: () => Promise.reject(new ApiError(400, "Upgrade request required")),
     stream: async () => log,
   };
-  const command = podCommand({
+  const command = startPodCommand({
     namespace: { api, pathOf: () => "/pod" },
     name: "run",
     isWanted: () => true,

@@ -6,11 +6,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { WebSocket } from "ws";
 
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import type { CommandOutput, RunningCommand } from "../../model/interfaces/region.ts";
-import { hasFinishedBefore, interruptionOf } from "./interruptions.ts";
-import { CONTAINER, containerOf, type ClusterObject } from "./kinds.ts";
-import type { Namespace } from "./namespace.ts";
+import { hasExitedFirst, podInterruption } from "./interruptions.ts";
+import { CONTAINER, appContainerStatus, type ClusterObject } from "./kinds.ts";
+import type { NamespaceCache } from "./namespace.ts";
 import { exitReason } from "./reasons.ts";
 
 /**
@@ -27,7 +27,7 @@ const ATTACH_ATTEMPTS = 4;
 const ATTACH_PAUSE_MS = 1_000;
 
 export interface CommandPod {
-  readonly namespace: Namespace;
+  readonly namespace: NamespaceCache;
   readonly name: string;
   /**
    * Resolves with the pod once it satisfies `isSo`. Resolves with undefined if the pod has been deleted, or if the command
@@ -40,7 +40,7 @@ export interface CommandPod {
   readonly dismiss: () => void;
 }
 
-export function podCommand(pod: CommandPod): RunningCommand {
+export function startPodCommand(pod: CommandPod): RunningCommand {
   const input = new PassThrough();
   const output = new PassThrough({ objectMode: true, highWaterMark: 16 });
   const ignored = new AbortController();
@@ -50,7 +50,7 @@ export function podCommand(pod: CommandPod): RunningCommand {
   };
   const exited = run(pod, { input, output, say }, ignored.signal)
     .catch((error: unknown) => {
-      say(`The command did not complete: ${reasonOf(error)}`);
+      say(`The command did not complete: ${errorReason(error)}`);
       return NOT_STARTED;
     })
     .finally(() => {
@@ -79,8 +79,8 @@ async function run(
   }: { readonly input: PassThrough; readonly output: PassThrough; readonly say: (text: string) => void },
   signal: AbortSignal,
 ): Promise<number> {
-  const endOf = (pod: ClusterObject | undefined) => containerOf(pod)?.state?.terminated;
-  const started = await until((pod) => (containerOf(pod)?.state?.running ?? endOf(pod)) !== undefined);
+  const endOf = (pod: ClusterObject | undefined) => appContainerStatus(pod)?.state?.terminated;
+  const started = await until((pod) => (appContainerStatus(pod)?.state?.running ?? endOf(pod)) !== undefined);
   if (started === undefined) return TERMINATED;
   const ended = until((pod) => endOf(pod) !== undefined);
   ended.catch(() => undefined); // Awaited below.
@@ -89,7 +89,7 @@ async function run(
   let isInputLost = false;
   void attached.then((socket) => {
     if (!(socket instanceof Error))
-      return void (socket === undefined ? input.resume() : input.pipe(inputTo(socket)));
+      return void (socket === undefined ? input.resume() : input.pipe(stdinStream(socket)));
     say(
       `Warning: the command cannot receive input or the end of input: ${socket.message}. ` +
         "A proxy in front of the API server must forward WebSocket connections",
@@ -112,14 +112,14 @@ async function run(
     });
     await Promise.all([finished(log), finished(log.pipe(outputs))]);
   } catch (error) {
-    if (!signal.aborted) say(`The command's output may be incomplete: ${reasonOf(error)}`);
+    if (!signal.aborted) say(`The command's output may be incomplete: ${errorReason(error)}`);
   }
   const detach = (socket: WebSocket | Error | undefined) => socket instanceof Error || socket?.terminate();
   const last = await ended.finally(() => void attached.then(detach));
   if (isInputLost) return TERMINATED;
   const end = endOf(last);
-  const interruption = last && isWanted() ? interruptionOf(last) : undefined;
-  if (last !== undefined && interruption !== undefined && !hasFinishedBefore(last, interruption)) {
+  const interruption = last && isWanted() ? podInterruption(last) : undefined;
+  if (last !== undefined && interruption !== undefined && !hasExitedFirst(last, interruption)) {
     say(`The command was interrupted: ${interruption.reason}`);
     if (end?.exitCode === 0) return TERMINATED;
   }
@@ -133,7 +133,7 @@ async function run(
  * the last error if all attempts fail while the command is still running.
  */
 async function attach(
-  namespace: Namespace,
+  namespace: NamespaceCache,
   path: string,
   ended: Promise<unknown>,
 ): Promise<WebSocket | Error | undefined> {
@@ -145,12 +145,12 @@ async function attach(
     } catch (error) {
       // Attaching also fails if the command has just exited. The pod's status reports that a little later.
       if (await Promise.race([exit, sleep(ATTACH_PAUSE_MS, false)])) return undefined;
-      if (attempt === ATTACH_ATTEMPTS) return new Error(reasonOf(error));
+      if (attempt === ATTACH_ATTEMPTS) return new Error(errorReason(error));
     }
   }
 }
 
-function inputTo(socket: WebSocket): Writable {
+function stdinStream(socket: WebSocket): Writable {
   // Ignore errors. A command that has exited accepts no more input, and its exit code reports the outcome.
   socket.on("error", () => undefined);
   const send = (message: Buffer, done: () => void): void => socket.send(message, () => done());

@@ -6,8 +6,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { hasStatus } from "./cluster-api.ts";
-import { CONTAINER, type Terminated } from "./kinds.ts";
-import type { Namespace } from "./namespace.ts";
+import { CONTAINER, type TerminatedState } from "./kinds.ts";
+import type { NamespaceCache } from "./namespace.ts";
 
 const ATTEMPTS_MAX = 6;
 const PAUSE_MS = 500;
@@ -24,8 +24,8 @@ export interface PodEvent {
  * Lists a pod's events. Retries while the API server is slow or unavailable, because a missed event could make an evicted
  * release command count as successful.
  */
-export async function eventsOf(
-  { api, name }: Namespace,
+export async function listPodEvents(
+  { api, name }: NamespaceCache,
   uid: string | undefined,
   signal: AbortSignal,
 ): Promise<readonly PodEvent[]> {
@@ -52,8 +52,8 @@ export async function eventsOf(
  * Returns the kubelet's latest message for each kind of failed probe. A readiness probe never stops a container, so its
  * failure is omitted for a program that has exited.
  */
-export function probeFailuresIn(events: readonly PodEvent[], hasExited: boolean): readonly string[] {
-  const messages = events.filter(({ reason }) => reason === "Unhealthy").map(messageOf);
+export function probeFailures(events: readonly PodEvent[], hasExited: boolean): readonly string[] {
+  const messages = events.filter(({ reason }) => reason === "Unhealthy").map(eventMessage);
   const byKind = new Map(messages.map((message) => [message.split(" ")[0], message]));
   if (hasExited) byKind.delete("Readiness");
   return [...byKind.values()];
@@ -63,29 +63,29 @@ export function probeFailuresIn(events: readonly PodEvent[], hasExited: boolean)
  * Returns the reason the kubelet stopped the application's container, if it did. Events are needed for this, because a pod
  * that is evicted for exceeding a storage limit and then exits with 0 shows no trace of the eviction in its status.
  */
-export function stopIn(events: readonly PodEvent[]): string | undefined {
+export function findStopReason(events: readonly PodEvent[]): string | undefined {
   if (!events.some(isStopOfApp)) return undefined;
   const eviction = events.find(({ reason }) => reason === "Evicted");
   return eviction
-    ? `its pod was evicted by its node (${messageOf(eviction)})`
+    ? `its pod was evicted by its node (${eventMessage(eviction)})`
     : "its node stopped its container";
 }
 
 /** Returns the kubelet's reason for stopping one run of the application's container, such as a failed liveness probe. */
-export function restartCauseIn(events: readonly PodEvent[], run: Terminated): string | undefined {
+export function findRestartCause(events: readonly PodEvent[], run: TerminatedState): string | undefined {
   const { startedAt = "", finishedAt = "" } = run;
   const stop = events.filter(isStopOfApp).findLast(({ lastTimestamp }) => {
     const at = Date.parse(lastTimestamp ?? "");
     return at > Date.parse(startedAt) && at <= Date.parse(finishedAt);
   });
-  return stop && `The kubelet reported: ${messageOf(stop)}`;
+  return stop && `The kubelet reported: ${eventMessage(stop)}`;
 }
 
 function isStopOfApp({ reason, involvedObject }: PodEvent): boolean {
   return reason === "Killing" && involvedObject?.fieldPath === `spec.containers{${CONTAINER}}`;
 }
 
-function messageOf({ message = "" }: PodEvent): string {
+function eventMessage({ message = "" }: PodEvent): string {
   return message
     .slice(0, MESSAGE_LETTERS)
     .replaceAll(/[\s\p{Cc}]+/gu, " ")

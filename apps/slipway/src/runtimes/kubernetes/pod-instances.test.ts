@@ -6,8 +6,8 @@ import { setImmediate } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
 
-import { PodInstances, viewOf } from "./pod-instances.ts";
-import { Patience, waitOfInstances } from "./progress.ts";
+import { PodInstances, toInstanceView } from "./pod-instances.ts";
+import { WaitTimer, instancesWaitReason } from "./progress.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
 
 const RUNNING = { restartCount: 0, state: { running: {} }, ready: true, started: true };
@@ -50,10 +50,10 @@ function open(port = 1, more = {}) {
   const report = (...pods) => {
     namespace.objects.Pod = pods;
     follow();
-    return instances.of(program).map((each) => viewOf(each).status);
+    return instances.of(program).map((each) => toInstanceView(each).status);
   };
   const wait = (minReadyMs = 0) =>
-    waitOfInstances(namespace, program, instances.of(program), undefined, { pods: 1, minReadyMs });
+    instancesWaitReason(namespace, program, instances.of(program), undefined, { pods: 1, minReadyMs });
   return { namespace, instances, report, wait, first: () => instances.of(program)[0] };
 }
 
@@ -94,7 +94,7 @@ it("the status of a restarted pod names the liveness probe that may have stopped
   });
   const reasonsOf = (containers) => {
     report(pod("a", containers));
-    const { lastExit, trouble } = viewOf(first());
+    const { lastExit, trouble } = toInstanceView(first());
     return [lastExit.reason, trouble.reason];
   };
   for (const exitCode of [0, 137, 143])
@@ -124,7 +124,7 @@ it("the status of a restarted pod quotes the kubelet's event only for the run th
     report(pod("a", { app: { livenessProbe: HTTP, lastState: { terminated } } }));
     instances.examineExits(t.signal);
     await setImmediate();
-    return viewOf(first()).lastExit.reason;
+    return toInstanceView(first()).lastExit.reason;
   };
   for (let round = 0; round < 2; round++)
     assert.match(
@@ -148,7 +148,7 @@ describe("a pod that fails its health checks", () => {
       const { misses } = first();
       instances.check();
       await until(() => first().misses > misses);
-      const { isUnresponsive, isStalled } = viewOf(first());
+      const { isUnresponsive, isStalled } = toInstanceView(first());
       return isUnresponsive ? "unresponsive" : isStalled ? "stalled" : "kept";
     };
   }
@@ -182,7 +182,7 @@ describe("the wait for a new pod", () => {
   function failureOf(containers) {
     const { report, wait } = open();
     report(pod("new", containers));
-    const patience = new Patience({ rollout: 600_000, health: 60_000 });
+    const patience = new WaitTimer({ rollout: 600_000, health: 60_000 });
     patience.judge(wait(), 0);
     return patience.judge(wait(), 3_600_000);
   }
@@ -275,7 +275,7 @@ describe("the wait for a new pod", () => {
   });
 
   it("times out even if the cluster keeps replacing the pod", () => {
-    const patience = new Patience({ rollout: 600_000, health: 60_000 });
+    const patience = new WaitTimer({ rollout: 600_000, health: 60_000 });
     const results = Array.from({ length: 15 }, (_, index) =>
       patience.judge({ stage: "health", pod: String(index), reason: "unready" }, 50_000 * index),
     );
@@ -284,7 +284,7 @@ describe("the wait for a new pod", () => {
   });
 
   it("gives each pod its own timeout", () => {
-    const patience = new Patience({ rollout: 600_000, health: 60_000 });
+    const patience = new WaitTimer({ rollout: 600_000, health: 60_000 });
     const at = (seconds, uid) => patience.judge({ stage: "health", pod: uid, reason: uid }, 1_000 * seconds);
     assert.deepEqual(
       [at(0, "a"), at(50, "b"), at(100, "b"), at(110, "b")],

@@ -1,21 +1,21 @@
 import { connect } from "node:net";
 
-import type { Address, Instance, InstanceStatus, InstanceTrouble } from "../../model/interfaces/region.ts";
-import { probe, type ProbeResult } from "../local/health-probe.ts";
+import type { Address, Instance, InstanceStatus, InstanceFailure } from "../../model/interfaces/region.ts";
+import { probeHealth, type ProbeResult } from "../local/health-probe.ts";
 import {
-  annotationOf,
-  conditionOf,
+  getAnnotation,
+  getCondition,
   CONTAINER,
-  containerOf,
+  appContainerStatus,
   type ClusterObject,
-  type Terminated,
+  type TerminatedState,
 } from "./kinds.ts";
-import type { InstanceMemory, Memory } from "./memory.ts";
-import type { Namespace } from "./namespace.ts";
-import { portOf, type Program } from "./objects.ts";
-import { eventsOf, restartCauseIn } from "./pod-events.ts";
-import { areContainersReady, hasRestartingProbe, suspectProbesOf } from "./probes.ts";
-import { lastExitOf, obstacleOf, type Obstacle } from "./reasons.ts";
+import type { SavedInstance, SavedRegionState } from "./memory.ts";
+import type { NamespaceCache } from "./namespace.ts";
+import { appPort, type Workload } from "./objects.ts";
+import { listPodEvents, findRestartCause } from "./pod-events.ts";
+import { areContainersReady, hasRestartingProbe, suspectProbes } from "./probes.ts";
+import { lastAppExit, podBlocker, type StartBlocker } from "./reasons.ts";
 
 /** The interval between health checks of a healthy pod, in milliseconds. Other pods are checked on every call to `check`. */
 const CHECK_MS = 2_000;
@@ -41,7 +41,7 @@ const FORGIVEN_MS = 600_000;
 
 /** A pod of the web process or of a worker. */
 export interface PodInstance {
-  readonly program: Program;
+  readonly program: Workload;
   readonly index: number;
   pod: ClusterObject;
   /** True if the pod passes Slipway's health checks. */
@@ -86,19 +86,19 @@ interface Check {
  * outage affects traffic.
  */
 export class PodInstances {
-  readonly #namespace: Namespace;
+  readonly #namespace: NamespaceCache;
   readonly #onChange: () => void;
-  readonly #remembered: Map<string, InstanceMemory>;
+  readonly #remembered: Map<string, SavedInstance>;
   /** Instances by pod UID. */
   #instances = new Map<string, PodInstance>();
 
-  constructor(namespace: Namespace, remembered: Memory["instances"], onChange: () => void) {
+  constructor(namespace: NamespaceCache, remembered: SavedRegionState["instances"], onChange: () => void) {
     this.#namespace = namespace;
     this.#remembered = new Map(Object.entries(remembered));
     this.#onChange = onChange;
   }
 
-  get memory(): Memory["instances"] {
+  get memory(): SavedRegionState["instances"] {
     const own = [...this.#instances].map(
       ([uid, { index, isServing, isAnswering, hasServed, servingSince }]) =>
         [uid, { index, isServing, isAnswering, hasServed, servingSince }] as const,
@@ -110,17 +110,17 @@ export class PodInstances {
     return [...this.#instances.values()];
   }
 
-  of({ name }: Pick<Program, "name">): readonly PodInstance[] {
+  of({ name }: Pick<Workload, "name">): readonly PodInstance[] {
     return [...this.#instances.values()]
       .filter(({ program }) => program.name === name)
       .toSorted((one, other) => one.index - other.index);
   }
 
   /** Updates the instances from the namespace's current pods. */
-  follow(programs: readonly Program[]): void {
+  follow(programs: readonly Workload[]): void {
     const next = new Map<string, PodInstance>();
     for (const program of programs) {
-      const pods = this.#namespace.podsOf(program.name).filter((pod) => this.#namespace.isStaying(pod));
+      const pods = this.#namespace.listPods(program.name).filter((pod) => this.#namespace.isStaying(pod));
       const taken = new Set(
         pods.map(
           ({ metadata: { uid = "" } }) => (this.#instances.get(uid) ?? this.#remembered.get(uid))?.index,
@@ -144,16 +144,20 @@ export class PodInstances {
   check(): void {
     for (const instance of this.#instances.values()) {
       const { program, pod, checkAt, hasServed } = instance;
-      const address = addressOf(instance);
-      if (address === undefined || Date.now() < checkAt || containerOf(pod)?.state?.running === undefined)
+      const address = podAddress(instance);
+      if (
+        address === undefined ||
+        Date.now() < checkAt ||
+        appContainerStatus(pod)?.state?.running === undefined
+      )
         continue;
       instance.checkAt = Number.POSITIVE_INFINITY;
       const { host, health: path, protocol } = program.spec;
       const begunAt = Date.now();
       void Promise.all([
-        probe({ port: address.port, host, path, protocol, isStarting: !hasServed }, [address.host]),
+        probeHealth({ port: address.port, host, path, protocol, isStarting: !hasServed }, [address.host]),
         (hasServed && instance.silentSince === undefined) || isOnNetwork(address),
-      ]).then(([result, isReachable]) => this.#judge(instance, { address, begunAt, result, isReachable }));
+      ]).then(([result, isReachable]) => this.#evaluate(instance, { address, begunAt, result, isReachable }));
     }
   }
 
@@ -183,14 +187,14 @@ export class PodInstances {
     if (!this.#namespace.isCurrent) return;
     for (const instance of this.#instances.values()) {
       const { pod } = instance;
-      const run = lastRunOf(pod);
+      const run = lastTermination(pod);
       if (run === undefined || run.finishedAt === instance.examined?.finishedAt || !hasRestartingProbe(pod))
         continue;
       const examined: PodInstance["examined"] = { finishedAt: run.finishedAt };
       instance.examined = examined;
-      void eventsOf(this.#namespace, pod.metadata.uid, signal).then(
+      void listPodEvents(this.#namespace, pod.metadata.uid, signal).then(
         (events) => {
-          examined.cause = restartCauseIn(events, run);
+          examined.cause = findRestartCause(events, run);
           if (examined.cause !== undefined) this.#onChange();
         },
         () => undefined, // The region has closed.
@@ -200,7 +204,7 @@ export class PodInstances {
 
   #assignTraffic(instances: readonly PodInstance[]): void {
     const isReady = ({ isAnswering, hasServed, pod }: PodInstance): boolean =>
-      isAnswering && areContainersReady(pod) && (hasServed || conditionOf(pod, "Ready")?.status === "True");
+      isAnswering && areContainersReady(pod) && (hasServed || getCondition(pod, "Ready")?.status === "True");
     // If the API server is unreachable and no pod is ready, fall back to Slipway's own health checks. Slipway would
     // otherwise never learn that a pod has become ready again.
     const isLastResort = this.#namespace.failure !== undefined && !instances.some(isReady);
@@ -211,7 +215,7 @@ export class PodInstances {
     }
   }
 
-  #judge(instance: PodInstance, check: Check): void {
+  #evaluate(instance: PodInstance, check: Check): void {
     const { result, begunAt, isReachable } = check;
     const stateOf = (): string =>
       [instance.isAnswering, instance.isUnresponsive, instance.isStalled, instance.reason].join();
@@ -222,10 +226,10 @@ export class PodInstances {
     if (result.kind !== "healthy") {
       instance.misses += 1;
       if (result.kind === "absent" || instance.misses >= MISSES_MAX) instance.isAnswering = false;
-      instance.reason = failureOf(instance, check, result);
+      instance.reason = findFailure(instance, check, result);
       instance.isListening = result.kind !== "absent" && isReachable;
     } else if (!isDoubtful) {
-      instance.isAnswering = containerOf(instance.pod)?.state?.running !== undefined;
+      instance.isAnswering = appContainerStatus(instance.pod)?.state?.running !== undefined;
       instance.reason = undefined;
       instance.misses = 0;
       instance.answeredAt = now;
@@ -243,30 +247,30 @@ export class PodInstances {
   }
 }
 
-function lastRunOf(pod: ClusterObject): Terminated | undefined {
-  const { state, lastState } = containerOf(pod) ?? {};
+function lastTermination(pod: ClusterObject): TerminatedState | undefined {
+  const { state, lastState } = appContainerStatus(pod) ?? {};
   return state?.terminated ?? lastState?.terminated;
 }
 
 function update(instance: PodInstance, pod: ClusterObject): void {
-  const [before, now] = [containerOf(instance.pod), containerOf(pod)];
+  const [before, now] = [appContainerStatus(instance.pod), appContainerStatus(pod)];
   if (now?.state?.running === undefined || now.restartCount !== before?.restartCount) {
     instance.isAnswering = false;
     instance.checkAt = Number.isFinite(instance.checkAt) ? 0 : instance.checkAt;
   }
   // The pod may have been unready between two observations, for example while Slipway was down.
-  const readySince = (each: ClusterObject) => conditionOf(each, "ContainersReady")?.lastTransitionTime;
+  const readySince = (each: ClusterObject) => getCondition(each, "ContainersReady")?.lastTransitionTime;
   if (readySince(pod) !== readySince(instance.pod)) instance.servingSince = undefined;
   instance.pod = pod;
 }
 
-function failureOf(
+function findFailure(
   { pod, hasServed }: PodInstance,
   { address: { host, port }, isReachable }: Check,
   result: Exclude<ProbeResult, { kind: "healthy" }>,
 ): string {
   const found = result.kind === "absent" ? `nothing is listening on its port ${port}` : result.reason;
-  const isReady = !hasServed && containerOf(pod)?.ready === true;
+  const isReady = !hasServed && appContainerStatus(pod)?.ready === true;
   if (result.kind === "silent" && !isReachable && isReady)
     return `its node can reach it, but at ${host}, port ${port}, ${found}. Slipway needs a route to the pod addresses, and network policies must allow its connections`;
   if (result.kind !== "absent") return found;
@@ -286,9 +290,9 @@ function isOnNetwork({ host, port }: Address): Promise<boolean> {
 }
 
 function newInstance(
-  program: Program,
+  program: Workload,
   pod: ClusterObject,
-  known: InstanceMemory | undefined,
+  known: SavedInstance | undefined,
   taken: Set<number | undefined>,
 ): PodInstance {
   let index = known?.index ?? 0;
@@ -314,68 +318,69 @@ function newInstance(
   };
 }
 
-export function addressOf({ program: { role, spec }, pod }: PodInstance): Address | undefined {
+export function podAddress({ program: { role, spec }, pod }: PodInstance): Address | undefined {
   const host = pod.status?.podIP;
   if (role !== "web" || host === undefined) return undefined;
-  return { host, port: portOf(spec), ...(spec.protocol && { protocol: spec.protocol }) };
+  return { host, port: appPort(spec), ...(spec.protocol && { protocol: spec.protocol }) };
 }
 
-export function healthOf({ isAnswering, reason, isListening, silentSince }: PodInstance): PodHealth {
+export function podHealth({ isAnswering, reason, isListening, silentSince }: PodInstance): PodHealth {
   return isAnswering ? { isAnswering } : { isAnswering, reason, isListening, silentSince };
 }
 
-export function isOfVersion({ pod }: PodInstance, version: string): boolean {
-  return annotationOf(pod, "version") === version;
+export function hasVersion({ pod }: PodInstance, version: string): boolean {
+  return getAnnotation(pod, "version") === version;
 }
 
 /**
  * Returns an obstacle if the program is in a crash loop. That is the case if it has exited at least `ENDS_MAX` times and has
  * not since run for `FORGIVEN_MS`.
  */
-export function endsOf({ pod, program }: PodInstance): Obstacle | undefined {
-  const { restartCount = 0, state } = containerOf(pod) ?? {};
+export function crashLoopBlocker({ pod, program }: PodInstance): StartBlocker | undefined {
+  const { restartCount = 0, state } = appContainerStatus(pod) ?? {};
   const ends = restartCount + (state?.running === undefined ? 1 : 0);
-  const exit = lastExitOf(pod, program.spec.memoryBytes);
+  const exit = lastAppExit(pod, program.spec.memoryBytes);
   if (
     exit === undefined ||
     ends < ENDS_MAX ||
     (state?.running !== undefined && Date.now() - exit.at > FORGIVEN_MS)
   )
     return undefined;
-  const advice = lastRunOf(pod)?.exitCode === 0 ? ". The process must keep running in the foreground" : "";
+  const advice =
+    lastTermination(pod)?.exitCode === 0 ? ". The process must keep running in the foreground" : "";
   return { code: "region_unhealthy", reason: `${exit.reason}${advice}`, isFinal: true };
 }
 
-export function statusOf({ program, pod, isServing, hasServed }: PodInstance): InstanceStatus {
-  const isRunning = containerOf(pod)?.state?.running !== undefined;
+export function instanceStatus({ program, pod, isServing, hasServed }: PodInstance): InstanceStatus {
+  const isRunning = appContainerStatus(pod)?.state?.running !== undefined;
   const isWorker = program.role === "worker";
   if (isWorker ? isRunning && areContainersReady(pod) : isServing) return "healthy";
   if (isRunning && (hasServed || isWorker) && !areContainersReady(pod)) return "unready";
-  return lastExitOf(pod) === undefined && !hasServed ? "starting" : "restarting";
+  return lastAppExit(pod) === undefined && !hasServed ? "starting" : "restarting";
 }
 
-export function viewOf(instance: PodInstance): Instance {
+export function toInstanceView(instance: PodInstance): Instance {
   const { program, index, pod, hasServed, isUnresponsive, isStalled, examined } = instance;
   const { deployment, worker, memoryBytes } = program.spec;
-  const { restartCount: restarts = 0, state } = containerOf(pod) ?? {};
-  const reported = examined?.finishedAt === lastRunOf(pod)?.finishedAt ? examined?.cause : undefined;
-  const cause = reported ?? suspectProbesOf(pod, CONTAINER);
+  const { restartCount: restarts = 0, state } = appContainerStatus(pod) ?? {};
+  const reported = examined?.finishedAt === lastTermination(pod)?.finishedAt ? examined?.cause : undefined;
+  const cause = reported ?? suspectProbes(pod, CONTAINER);
   const explained = (text: string): string => (cause === undefined ? text : `${text}. ${cause}`);
-  const exit = lastExitOf(pod, memoryBytes);
+  const exit = lastAppExit(pod, memoryBytes);
   const lastExit = exit && { ...exit, reason: explained(exit.reason) };
   const named = worker === undefined ? {} : { worker };
-  const obstacle = obstacleOf(pod);
-  const isStuck = obstacle?.isFinal === true || obstacle?.pull?.isDenied === true;
-  const ends = endsOf(instance);
-  const reason = isStuck ? obstacle.reason : ends && explained(ends.reason);
-  const kind: InstanceTrouble["kind"] =
+  const blocker = podBlocker(pod);
+  const isStuck = blocker?.isFinal === true || blocker?.pull?.isDenied === true;
+  const ends = crashLoopBlocker(instance);
+  const reason = isStuck ? blocker.reason : ends && explained(ends.reason);
+  const kind: InstanceFailure["kind"] =
     hasServed || (worker !== undefined && lastExit !== undefined) ? "end" : "start";
   return {
     deployment,
     ...named,
     index,
-    status: statusOf(instance),
-    address: hasServed ? addressOf(instance) : undefined,
+    status: instanceStatus(instance),
+    address: hasServed ? podAddress(instance) : undefined,
     ...(isUnresponsive && { isUnresponsive }),
     ...(isStalled && { isStalled }),
     restarts,

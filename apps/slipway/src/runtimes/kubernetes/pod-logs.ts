@@ -1,12 +1,12 @@
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { LimitedLog } from "../../processes/limited-log.ts";
-import { linesOf } from "./cluster-api.ts";
-import { CONTAINER, containerOf, type ClusterObject } from "./kinds.ts";
-import type { Memory } from "./memory.ts";
-import type { Namespace } from "./namespace.ts";
-import { lastExitOf, type PodContainer } from "./reasons.ts";
+import { RotatingLog } from "../../processes/limited-log.ts";
+import { responseLines } from "./cluster-api.ts";
+import { CONTAINER, appContainerStatus, type ClusterObject } from "./kinds.ts";
+import type { SavedRegionState } from "./memory.ts";
+import type { NamespaceCache } from "./namespace.ts";
+import { lastAppExit, type PodContainer } from "./reasons.ts";
 
 const PAUSE_MS = 250;
 const PAUSE_MS_MAX = 8_000;
@@ -29,19 +29,19 @@ interface Copy {
 
 /** Copies pod output into the deployments' logs. After an interruption, copying resumes after the last copied line. */
 export class PodLogs {
-  readonly #namespace: Namespace;
+  readonly #namespace: NamespaceCache;
   readonly #remembered: Map<string, string>;
   /** Active copies by pod UID. */
   readonly #copies = new Map<string, Copy>();
   /** Log files by path. Several pods may write to the same file. */
-  readonly #files = new Map<string, LimitedLog>();
+  readonly #files = new Map<string, RotatingLog>();
 
-  constructor(namespace: Namespace, remembered: Memory["logs"]) {
+  constructor(namespace: NamespaceCache, remembered: SavedRegionState["logs"]) {
     this.#namespace = namespace;
     this.#remembered = new Map(Object.entries(remembered));
   }
 
-  get memory(): Memory["logs"] {
+  get memory(): SavedRegionState["logs"] {
     return Object.fromEntries([
       ...this.#remembered,
       ...[...this.#copies].map(([uid, { cursor }]) => [uid, cursor] as const),
@@ -53,7 +53,7 @@ export class PodLogs {
     if (this.#copies.has(uid)) return;
     const copy = { path, stop: new AbortController(), cursor: this.#remembered.get(uid) ?? "", whole: -1 };
     this.#copies.set(uid, copy);
-    if (!this.#files.has(path)) this.#files.set(path, new LimitedLog(path));
+    if (!this.#files.has(path)) this.#files.set(path, new RotatingLog(path));
     void this.#run(name, copy); // `#run` handles its own errors.
   }
 
@@ -73,7 +73,7 @@ export class PodLogs {
   }
 
   isWhole(pod: ClusterObject): boolean {
-    return this.#copies.get(pod.metadata.uid ?? "")?.whole === containerOf(pod)?.restartCount;
+    return this.#copies.get(pod.metadata.uid ?? "")?.whole === appContainerStatus(pod)?.restartCount;
   }
 
   /** Stops copying the logs of all pods that are not in `pods`. */
@@ -97,8 +97,8 @@ export class PodLogs {
     const { signal } = copy.stop;
     for (let pauseMs = PAUSE_MS; !signal.aborted;) {
       const pod = this.#namespace.get("Pod", name);
-      const { state, restartCount = 0 } = containerOf(pod) ?? {};
-      const exit = pod && state?.running === undefined ? lastExitOf(pod) : undefined;
+      const { state, restartCount = 0 } = appContainerStatus(pod) ?? {};
+      const exit = pod && state?.running === undefined ? lastAppExit(pod) : undefined;
       try {
         if (state?.running !== undefined || (exit !== undefined && copy.whole < restartCount))
           await this.#read(name, copy);
@@ -131,7 +131,7 @@ export class PodLogs {
     // `sinceTime` has one-second resolution, so skip lines that were already copied. Skip only at the start, because stdout
     // and stderr timestamps can be out of order.
     let isNew = false;
-    for await (const line of linesOf(response, LINE_BYTES_MAX)) {
+    for await (const line of responseLines(response, LINE_BYTES_MAX)) {
       const time = TIME.exec(line.toString("latin1", 0, TIME_BYTES_MAX))?.[1];
       if (time === undefined || (!isNew && time <= from) || stop.signal.aborted) continue;
       isNew = true;

@@ -2,23 +2,23 @@
 
 import {
   APP_IMAGE,
-  APP_PORT,
+  APP_PORT_NAME,
   DEFAULT_CONTAINER,
-  documentsFor,
-  fieldsAt,
-  itemsOf,
-  PROBES,
-  SERVER_FIELDS,
-  without,
+  selectPatches,
+  getObject,
+  objectItems,
+  PROBE_FIELDS,
+  WEB_ONLY_FIELDS,
+  omit,
   type PatchDocument,
 } from "../../model/cluster-patch.ts";
-import { SUBSTITUTE_ID } from "../../model/image-user.ts";
+import { FALLBACK_USER_ID } from "../../model/image-user.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { mapFields } from "../../model/patch/translate.ts";
+import { mapObjects } from "../../model/patch/translate.ts";
 import { withoutSelfRepulsion } from "./anti-affinity.ts";
 import { withStopHook } from "./image-in-pod.ts";
-import { CONTAINER, type Fields } from "./kinds.ts";
-import { legacyMerge, merge, type Merge } from "./patch.ts";
+import { CONTAINER, type JsonObject } from "./kinds.ts";
+import { legacyMerge, mergePatch, type PatchMerger } from "./patch.ts";
 
 /**
  * A readiness gate whose condition is never set. A pod with this gate never becomes ready, so Services that select its
@@ -32,31 +32,33 @@ interface Program {
 }
 
 export interface PodTemplate {
-  readonly metadata: Fields;
-  readonly spec: Fields;
+  readonly metadata: JsonObject;
+  readonly spec: JsonObject;
 }
 
 /**
  * Returns the patch documents that apply to a program's pod. Commands get the documents that apply to all processes, because
  * they need the same resources as the application, such as its service account.
  */
-export function patchesOfPod({ role, spec }: Program): readonly PatchDocument[] {
+export function podPatches({ role, spec }: Program): readonly PatchDocument[] {
   const patch = spec.cluster?.patch ?? [];
-  if (role === "web" || role === "worker") return documentsFor(patch, "Deployment", spec.worker ?? "web");
-  return [...documentsFor(patch, "Deployment", undefined), ...documentsFor(patch, "Job", undefined)];
+  if (role === "web" || role === "worker") return selectPatches(patch, "Deployment", spec.worker ?? "web");
+  return [...selectPatches(patch, "Deployment", undefined), ...selectPatches(patch, "Job", undefined)];
 }
 
 /** Selects the merge function. The pods of commands are always new, so they always use the current rules. */
-export function mergeFor({ role, spec }: Program): Merge {
-  return spec.cluster?.hasLegacyPatch === true && (role === "web" || role === "worker") ? legacyMerge : merge;
+export function selectMerger({ role, spec }: Program): PatchMerger {
+  return spec.cluster?.hasLegacyPatch === true && (role === "web" || role === "worker")
+    ? legacyMerge
+    : mergePatch;
 }
 
 /** Applies the patch to a program's pod template. `port` is the port that receives traffic. */
 export function patchedTemplate(program: Program, base: PodTemplate, port: number): PodTemplate {
-  const documents = patchesOfPod(program);
-  const finish = (pod: Fields): Fields =>
-    withoutRights(withStopHook(pod, program.spec.cluster), mergeFor(program));
-  if (mergeFor(program) === legacyMerge) {
+  const documents = podPatches(program);
+  const finish = (pod: JsonObject): JsonObject =>
+    dropPrivileges(withStopHook(pod, program.spec.cluster), selectMerger(program));
+  if (selectMerger(program) === legacyMerge) {
     const merged = documents.reduce((all, { spec }) => legacyMerge(all, spec?.template) as PodTemplate, base);
     return { ...merged, spec: finish(merged.spec) };
   }
@@ -65,13 +67,13 @@ export function patchedTemplate(program: Program, base: PodTemplate, port: numbe
   const isCommand = program.role === "release" || program.role === "run";
   const merged = scoped.reduce(
     (all, { kind, spec }) => {
-      const next = merge(all, spec?.template) as PodTemplate;
+      const next = mergePatch(all, spec?.template) as PodTemplate;
       if (!isCommand || kind === "Job") return next;
-      return { ...next, spec: withoutSelfRepulsion(next.spec, fieldsAt(next.metadata, "labels")) };
+      return { ...next, spec: withoutSelfRepulsion(next.spec, getObject(next.metadata, "labels")) };
     },
     documents.some(({ omitsPort }) => omitsPort) ? withoutPortVariable(base) : base,
   );
-  const image = itemsOf(base.spec["containers"])[0]?.["image"];
+  const image = objectItems(base.spec["containers"])[0]?.["image"];
   const isComplete = program.spec.cluster?.patch?.some(({ sharedWith }) => sharedWith !== undefined) === true;
   const withUsers = isComplete ? withContainerUsers(merged.spec, base.spec, scoped) : merged.spec;
   const pod = mapContainers(finish(withoutRoot(withUsers, base.spec)), (each) =>
@@ -84,7 +86,7 @@ export function patchedTemplate(program: Program, base: PodTemplate, port: numbe
 function withoutPortVariable(template: PodTemplate): PodTemplate {
   const spec = mapApp(template.spec, (app) => ({
     ...app,
-    env: itemsOf(app["env"]).filter(({ name }) => name !== "PORT"),
+    env: objectItems(app["env"]).filter(({ name }) => name !== "PORT"),
   }));
   return { ...template, spec };
 }
@@ -99,10 +101,10 @@ function inManifestOrder(template: PodTemplate, documents: readonly PatchDocumen
     return names.slice(0, Math.max(0, names.indexOf(CONTAINER)));
   });
   // Merging keeps the application's container first.
-  const [app, ...others] = itemsOf(template.spec["containers"]);
+  const [app, ...others] = objectItems(template.spec["containers"]);
   const position = others.findLastIndex(({ name }) => earlier.includes(name)) + 1;
   if (app === undefined || position === 0) return template;
-  const annotations = { [DEFAULT_CONTAINER]: CONTAINER, ...fieldsAt(template.metadata, "annotations") };
+  const annotations = { [DEFAULT_CONTAINER]: CONTAINER, ...getObject(template.metadata, "annotations") };
   return {
     metadata: { ...template.metadata, annotations },
     spec: { ...template.spec, containers: others.toSpliced(position, 0, app) },
@@ -118,10 +120,10 @@ function scopedTo({ role, spec }: Program, document: PatchDocument): PatchDocume
   const isOwn = role === "web" || (role === "worker" && document.metadata?.name === spec.worker);
   if (isOwn || template?.spec?.containers === undefined) return document;
   const isJob = document.kind === "Job";
-  const ofJob = role === "run" ? [...PROBES, "command", "args"] : PROBES;
+  const ofJob = role === "run" ? [...PROBE_FIELDS, "command", "args"] : PROBE_FIELDS;
   const containers = template.spec.containers.map((each) => {
-    if (each.name === CONTAINER) return without(each, isJob ? ofJob : SERVER_FIELDS);
-    return isJob ? each : without(each, PROBES);
+    if (each.name === CONTAINER) return omit(each, isJob ? ofJob : WEB_ONLY_FIELDS);
+    return isJob ? each : omit(each, PROBE_FIELDS);
   });
   return { ...document, spec: { template: { ...template, spec: { ...template.spec, containers } } } };
 }
@@ -130,14 +132,14 @@ function scopedTo({ role, spec }: Program, document: PatchDocument): PatchDocume
  * Adapts a pod for a one-off or release command. The application's sidecars become native sidecars, which the kubelet starts
  * before the command and stops after it.
  */
-function forCommand(pod: Fields, documents: readonly PatchDocument[]): Fields {
+function forCommand(pod: JsonObject, documents: readonly PatchDocument[]): JsonObject {
   const lasting = new Set<unknown>(
     documents
       .flatMap(({ kind, spec }) => (kind === "Deployment" ? (spec?.template?.spec?.containers ?? []) : []))
       .map(({ name }) => name)
       .filter((name) => name !== CONTAINER),
   );
-  const all = itemsOf(pod["containers"]);
+  const all = objectItems(pod["containers"]);
   const sidecars = all
     .filter(({ name }) => lasting.has(name))
     .map((each) => ({ ...each, restartPolicy: "Always" }));
@@ -145,19 +147,21 @@ function forCommand(pod: Fields, documents: readonly PatchDocument[]): Fields {
   return {
     ...pod,
     containers: all.filter(({ name }) => !lasting.has(name)),
-    ...(sidecars.length > 0 && { initContainers: [...itemsOf(pod["initContainers"]), ...sidecars] }),
+    ...(sidecars.length > 0 && { initContainers: [...objectItems(pod["initContainers"]), ...sidecars] }),
     ...(hasLabels && { readinessGates: [NEVER_READY] }),
   };
 }
 
-/** Keeps `APP_PORT` working after the patch has renamed the application's port, and keeps port names unique. */
-function withPortResolved(app: Fields, port: number): Fields {
-  const ports = itemsOf(app["ports"]);
-  const named = ports.filter(({ name }) => name === APP_PORT);
+/** Keeps `APP_PORT_NAME` working after the patch has renamed the application's port, and keeps port names unique. */
+function withPortResolved(app: JsonObject, port: number): JsonObject {
+  const ports = objectItems(app["ports"]);
+  const named = ports.filter(({ name }) => name === APP_PORT_NAME);
   if (named.length > 1)
-    return { ...app, ports: ports.map((each) => (each === named[0] ? without(each, ["name"]) : each)) };
+    return { ...app, ports: ports.map((each) => (each === named[0] ? omit(each, ["name"]) : each)) };
   if (named.length === 1) return app;
-  return mapFields(app, (fields) => (fields["port"] === APP_PORT ? { ...fields, port } : fields)) as Fields;
+  return mapObjects(app, (fields) =>
+    fields["port"] === APP_PORT_NAME ? { ...fields, port } : fields,
+  ) as JsonObject;
 }
 
 /**
@@ -165,20 +169,24 @@ function withPortResolved(app: Fields, port: number): Fields {
  * which the complete manifest specifies no user receive them. At pod level, these settings would override a sidecar image's
  * own USER, and the default group of an explicit `runAsUser`.
  */
-function withContainerUsers(pod: Fields, base: Fields, documents: readonly PatchDocument[]): Fields {
-  const { runAsUser, runAsGroup } = fieldsAt(base, "securityContext");
+function withContainerUsers(
+  pod: JsonObject,
+  base: JsonObject,
+  documents: readonly PatchDocument[],
+): JsonObject {
+  const { runAsUser, runAsGroup } = getObject(base, "securityContext");
   if (runAsUser === undefined) return pod;
-  const asked = documents.reduce<Fields>(
-    (all, { spec }) => merge(all, fieldsAt(spec, "template", "spec", "securityContext")) as Fields,
+  const requested = documents.reduce<JsonObject>(
+    (all, { spec }) => mergePatch(all, getObject(spec, "template", "spec", "securityContext")) as JsonObject,
     {},
   );
   const securityContext = {
-    ...without(fieldsAt(pod, "securityContext"), ["runAsUser", "runAsGroup"]),
-    ...asked,
+    ...omit(getObject(pod, "securityContext"), ["runAsUser", "runAsGroup"]),
+    ...requested,
   };
   return mapContainers({ ...pod, securityContext }, (container) => {
-    const own = fieldsAt(container, "securityContext");
-    const chosen = { ...asked, ...own };
+    const own = getObject(container, "securityContext");
+    const chosen = { ...requested, ...own };
     if (chosen["runAsUser"] !== undefined || (!hasAppImage(container) && chosen["runAsNonRoot"] === true))
       return container;
     return {
@@ -188,7 +196,7 @@ function withContainerUsers(pod: Fields, base: Fields, documents: readonly Patch
   });
 }
 
-function hasAppImage({ name, image }: Fields): boolean {
+function hasAppImage({ name, image }: JsonObject): boolean {
   return name === CONTAINER || image === APP_IMAGE;
 }
 
@@ -196,35 +204,35 @@ function hasAppImage({ name, image }: Fields): boolean {
  * Ensures that no container runs as root. Each container gets either a user ID or `runAsNonRoot`, which makes the kubelet
  * check the image's user. The only exception is a deployed image whose USER is a name, which the kubelet cannot check.
  */
-function withoutRoot(pod: Fields, base: Fields): Fields {
-  const shared = fieldsAt(pod, "securityContext");
-  const isChecked = fieldsAt(base, "securityContext")["runAsNonRoot"] === true;
+function withoutRoot(pod: JsonObject, base: JsonObject): JsonObject {
+  const shared = getObject(pod, "securityContext");
+  const isChecked = getObject(base, "securityContext")["runAsNonRoot"] === true;
   return mapContainers(pod, (container) => {
-    const own = fieldsAt(container, "securityContext");
+    const own = getObject(container, "securityContext");
     const { runAsUser, runAsNonRoot } = { ...shared, ...own };
     if (runAsNonRoot === true) return container;
     if (hasAppImage(container) && runAsUser === undefined)
       return isChecked ? { ...container, securityContext: { ...own, runAsNonRoot: true } } : container;
     return {
       ...container,
-      securityContext: { ...own, runAsUser: runAsUser ?? SUBSTITUTE_ID, runAsNonRoot: true },
+      securityContext: { ...own, runAsUser: runAsUser ?? FALLBACK_USER_ID, runAsNonRoot: true },
     };
   });
 }
 
 /** Drops the privileges of every container, including those that a patch has added. */
-function withoutRights(pod: Fields, mergeWith: Merge): Fields {
+function dropPrivileges(pod: JsonObject, mergeWith: PatchMerger): JsonObject {
   const securityContext = { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } };
-  return mapContainers(pod, (each) => mergeWith(each, { securityContext }) as Fields);
+  return mapContainers(pod, (each) => mergeWith(each, { securityContext }) as JsonObject);
 }
 
-function mapContainers(pod: Fields, change: (container: Fields) => Fields): Fields {
+function mapContainers(pod: JsonObject, change: (container: JsonObject) => JsonObject): JsonObject {
   const lists = ["containers", "initContainers"]
     .filter((field) => pod[field] !== undefined)
-    .map((field) => [field, itemsOf(pod[field]).map(change)] as const);
+    .map((field) => [field, objectItems(pod[field]).map(change)] as const);
   return { ...pod, ...Object.fromEntries(lists) };
 }
 
-function mapApp(pod: Fields, change: (app: Fields) => Fields): Fields {
+function mapApp(pod: JsonObject, change: (app: JsonObject) => JsonObject): JsonObject {
   return mapContainers(pod, (each) => (each["name"] === CONTAINER ? change(each) : each));
 }

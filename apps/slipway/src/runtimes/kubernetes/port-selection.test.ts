@@ -4,8 +4,8 @@ import { describe, it } from "node:test";
 import { parseSettings } from "../../model/app-settings.ts";
 import { exposedPorts } from "../../model/image-ports.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
-import { clusterTermsOf, planOf, termsOf } from "../../model/plan.ts";
-import { portOf } from "./objects.ts";
+import { clusterSpec, createRunPlan, commonSpec } from "../../model/plan.ts";
+import { appPort } from "./objects.ts";
 
 const IMAGE = "registry.example/shop@sha256:" + "0".repeat(64);
 const LABELS = { app: "shop" };
@@ -37,15 +37,15 @@ function planFor(exposed, kubernetes, more = {}) {
   const [port, ...otherPorts] = exposedPorts(Object.fromEntries(exposed.map((each) => [`${each}/tcp`, {}])));
   const { app: settings } = parseSettings(JSON.stringify({ kubernetes, ...more }));
   const built = { artifact: {}, image: IMAGE, imageConfig: { port, otherPorts }, start: "", settings };
-  return planOf(built, [{ name: "eu", takes: "images" }]);
+  return createRunPlan(built, [{ name: "eu", takes: "images" }]);
 }
 
 /** Returns the selected port, followed by the other candidates if it is a guess. */
-function select(...given) {
-  const plan = planFor(...given);
-  const spec = { deployment: "shop-1", ...termsOf(plan), ...clusterTermsOf(plan, {}) };
-  if (spec.portGuess) assert.equal(spec.portGuess.port, portOf(spec));
-  return [portOf(spec), ...(spec.portGuess?.others ?? [])];
+function select(...input) {
+  const plan = planFor(...input);
+  const spec = { deployment: "shop-1", ...commonSpec(plan), ...clusterSpec(plan, {}) };
+  if (spec.portGuess) assert.equal(spec.portGuess.port, appPort(spec));
+  return [appPort(spec), ...(spec.portGuess?.others ?? [])];
 }
 
 describe("a complete manifest", () => {

@@ -1,6 +1,6 @@
 /** Reads a pod's probes: how much time they allow, and which one is failing. */
 
-import { conditionOf, CONTAINER, type ClusterObject, type ContainerStatus } from "./kinds.ts";
+import { getCondition, CONTAINER, type ClusterObject, type ContainerStatus } from "./kinds.ts";
 
 /** The Kubernetes defaults. */
 const PERIOD_S = 10;
@@ -30,7 +30,7 @@ interface Container extends Partial<Record<ProbeName, Probe>> {
  * Returns the pod's containers with their statuses. Returns an empty list for a pod restored from `Memory`, which has no
  * spec.
  */
-function containersOf({ spec, status }: ClusterObject): readonly Container[] {
+function listContainers({ spec, status }: ClusterObject): readonly Container[] {
   const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   return ["initContainers", "containers"]
     .flatMap((field) => (spec?.[field] ?? []) as readonly Container[])
@@ -42,7 +42,7 @@ function containersOf({ spec, status }: ClusterObject): readonly Container[] {
  * contact with the node.
  */
 export function areContainersReady(pod: ClusterObject): boolean {
-  return conditionOf(pod, "ContainersReady")?.status === "True";
+  return getCondition(pod, "ContainersReady")?.status === "True";
 }
 
 /**
@@ -50,7 +50,7 @@ export function areContainersReady(pod: ClusterObject): boolean {
  * sequentially.
  */
 export function startupAllowanceMs(pod: ClusterObject): number {
-  const seconds = containersOf(pod).map(({ startupProbe: probe }) => {
+  const seconds = listContainers(pod).map(({ startupProbe: probe }) => {
     if (probe === undefined) return 0;
     const interval = Math.max(probe.periodSeconds ?? PERIOD_S, probe.timeoutSeconds ?? 1);
     return (probe.initialDelaySeconds ?? 0) + (probe.failureThreshold ?? FAILURES) * interval;
@@ -63,7 +63,7 @@ export function startupAllowanceMs(pod: ClusterObject): number {
  * too, because it indicates a slow start.
  */
 export function readinessDelayMs(pod: ClusterObject): number {
-  const seconds = containersOf(pod).map(({ readinessProbe: probe, livenessProbe }) => {
+  const seconds = listContainers(pod).map(({ readinessProbe: probe, livenessProbe }) => {
     const delay = Math.max(probe?.initialDelaySeconds ?? 0, livenessProbe?.initialDelaySeconds ?? 0);
     const checks = (probe?.successThreshold ?? 1) * (probe?.periodSeconds ?? PERIOD_S);
     return delay + (checks > PERIOD_S ? checks : 0); // The health timeout covers one ordinary period.
@@ -72,31 +72,31 @@ export function readinessDelayMs(pod: ClusterObject): number {
 }
 
 /** Returns the path of the application's readiness probe, if it is an HTTP probe. */
-export function readinessPathOf(pod: ClusterObject): string | undefined {
-  const { httpGet } = containersOf(pod).find(({ name }) => name === CONTAINER)?.readinessProbe ?? {};
+export function readinessPath(pod: ClusterObject): string | undefined {
+  const { httpGet } = listContainers(pod).find(({ name }) => name === CONTAINER)?.readinessProbe ?? {};
   return httpGet && (httpGet.path ?? "/");
 }
 
 /** Names the startup probe that a running container has not passed yet. */
-export function pendingStartupOf(pod: ClusterObject): string | undefined {
-  const container = containersOf(pod).find(
+export function pendingStartupProbe(pod: ClusterObject): string | undefined {
+  const container = listContainers(pod).find(
     ({ startupProbe, status }) => startupProbe && status?.state?.running && status.started !== true,
   );
-  return container && `${nameOf(container, "startupProbe")} has not succeeded`;
+  return container && `${describeProbe(container, "startupProbe")} has not succeeded`;
 }
 
 /** Names the probe that keeps a running container from being ready. */
-export function failingProbeOf(pod: ClusterObject): string | undefined {
-  const unready = containersOf(pod).filter(
+export function failingProbe(pod: ClusterObject): string | undefined {
+  const unready = listContainers(pod).filter(
     ({ readinessProbe, status }) => readinessProbe && status?.state?.running && status.ready !== true,
   );
-  const names = unready.map((container) => `${nameOf(container, "readinessProbe")} is failing`);
-  return pendingStartupOf(pod) ?? (names.length > 0 ? names.join(", and ") : undefined);
+  const names = unready.map((container) => `${describeProbe(container, "readinessProbe")} is failing`);
+  return pendingStartupProbe(pod) ?? (names.length > 0 ? names.join(", and ") : undefined);
 }
 
 /** Whether the application's container has a probe whose failure restarts it. */
 export function hasRestartingProbe(pod: ClusterObject): boolean {
-  const app = containersOf(pod).find(({ name }) => name === CONTAINER);
+  const app = listContainers(pod).find(({ name }) => name === CONTAINER);
   return (app?.livenessProbe ?? app?.startupProbe) !== undefined;
 }
 
@@ -104,20 +104,20 @@ export function hasRestartingProbe(pod: ClusterObject): boolean {
  * Names the probes that may have stopped a container, limited to the container `only` if given. A pod's status does not
  * record why the kubelet stopped a container.
  */
-export function suspectProbesOf(pod: ClusterObject, only?: string): string | undefined {
-  const names = containersOf(pod).flatMap((container) => {
+export function suspectProbes(pod: ClusterObject, only?: string): string | undefined {
+  const names = listContainers(pod).flatMap((container) => {
     if (only !== undefined && container.name !== only) return [];
     const { state, lastState } = container.status ?? {};
     const ended = state?.terminated ?? lastState?.terminated;
     if (ended === undefined || !STOPPED.has(ended.exitCode) || ended.reason === "OOMKilled") return [];
     return (["startupProbe", "livenessProbe"] as const)
       .filter((probe) => container[probe] !== undefined)
-      .map((probe) => nameOf(container, probe));
+      .map((probe) => describeProbe(container, probe));
   });
   return names.length > 0 ? `Kubernetes may have stopped it because ${names.join(" or ")} failed` : undefined;
 }
 
-function nameOf(container: Container, name: ProbeName): string {
+function describeProbe(container: Container, name: ProbeName): string {
   const { httpGet, tcpSocket, grpc } = container[name] ?? {};
   const target =
     (httpGet && `GET ${httpGet.path ?? "/"} on port ${httpGet.port}`) ??

@@ -3,21 +3,21 @@
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { portGuessText } from "../../model/image-ports.ts";
 import { antiAffinityAdvice } from "./anti-affinity.ts";
-import { conditionOf, containerOf, type ClusterObject } from "./kinds.ts";
-import type { Namespace } from "./namespace.ts";
-import { portOf, type Program } from "./objects.ts";
-import { endsOf, statusOf, type PodInstance } from "./pod-instances.ts";
+import { getCondition, appContainerStatus, type ClusterObject } from "./kinds.ts";
+import type { NamespaceCache } from "./namespace.ts";
+import { appPort, type Workload } from "./objects.ts";
+import { crashLoopBlocker, instanceStatus, type PodInstance } from "./pod-instances.ts";
 import {
   areContainersReady,
-  failingProbeOf,
-  pendingStartupOf,
+  failingProbe,
+  pendingStartupProbe,
   readinessDelayMs,
-  readinessPathOf,
+  readinessPath,
   startupAllowanceMs,
-  suspectProbesOf,
+  suspectProbes,
 } from "./probes.ts";
-import { lastExitOf, obstacleOf, obstacleOfDeployment, type Obstacle } from "./reasons.ts";
-import type { Refusal } from "./reconciler.ts";
+import { lastAppExit, podBlocker, deploymentBlocker, type StartBlocker } from "./reasons.ts";
+import type { ApplyRejection } from "./reconciler.ts";
 
 /** The stages of a wait, each mapped to the timeout that applies to it. */
 const STAGES = {
@@ -36,7 +36,7 @@ const STAGES = {
 } as const;
 
 /** Describes what a program is waiting for. */
-export interface Wait extends Obstacle {
+export interface WaitReason extends StartBlocker {
   readonly stage: keyof typeof STAGES;
   /** The pod's UID, if the stage's time is counted per pod. */
   readonly pod?: string | undefined;
@@ -47,42 +47,46 @@ export interface Wait extends Obstacle {
 }
 
 /** The criteria for a program to count as healthy. */
-export interface Goal {
+export interface HealthGoal {
   readonly pods: number;
   /** How long each pod must have been serving without interruption. */
   readonly minReadyMs: number;
 }
 
-const NO_POD: Obstacle = { code: "region_unhealthy", reason: "the cluster has not created its pod yet" };
+const NO_POD: StartBlocker = { code: "region_unhealthy", reason: "the cluster has not created its pod yet" };
 
 /** Returns what is preventing a program's objects from being created or observed, or undefined if nothing is. */
-export function waitOfObjects(namespace: Namespace, refusal: Refusal | undefined): Wait | undefined {
+export function objectsWaitReason(
+  namespace: NamespaceCache,
+  rejection: ApplyRejection | undefined,
+): WaitReason | undefined {
   if (!namespace.isCurrent)
     return {
       stage: "cluster",
       code: "region_unhealthy",
       reason: namespace.failure ?? "the API server has not responded yet",
     };
-  return refusal && { ...refusal, stage: refusal.isOfCluster === true ? "cluster" : "rollout" };
+  return rejection && { ...rejection, stage: rejection.isOfCluster === true ? "cluster" : "rollout" };
 }
 
 /** Returns what the web process or a worker is waiting for, or undefined if it has reached the goal. */
-export function waitOfInstances(
-  namespace: Namespace,
-  program: Program,
+export function instancesWaitReason(
+  namespace: NamespaceCache,
+  program: Workload,
   instances: readonly PodInstance[],
-  refusal: Refusal | undefined,
-  { pods, minReadyMs }: Goal,
-): Wait | undefined {
-  const late = instances.filter((instance) => statusOf(instance) !== "healthy");
+  rejection: ApplyRejection | undefined,
+  { pods, minReadyMs }: HealthGoal,
+): WaitReason | undefined {
+  const late = instances.filter((instance) => instanceStatus(instance) !== "healthy");
   const hasEnough = instances.length - late.length >= pods;
   const stable = instances.filter(({ servingSince = Infinity }) => Date.now() - servingSince >= minReadyMs);
-  if (hasEnough && (minReadyMs === 0 || stable.length >= pods) && refusal?.isFinal !== true) return undefined;
+  if (hasEnough && (minReadyMs === 0 || stable.length >= pods) && rejection?.isFinal !== true)
+    return undefined;
   const waits = hasEnough
-    ? [waitOfStability(minReadyMs)]
-    : late.map((instance) => waitOfInstance(namespace, instance));
-  const missing = obstacleOfDeployment(namespace.get("Deployment", program.name)) ?? NO_POD;
-  const wait = waitOfObjects(namespace, refusal) ??
+    ? [stabilityWaitReason(minReadyMs)]
+    : late.map((instance) => instanceWaitReason(namespace, instance));
+  const missing = deploymentBlocker(namespace.get("Deployment", program.name)) ?? NO_POD;
+  const wait = objectsWaitReason(namespace, rejection) ??
     waits.find(({ isFinal }) => isFinal) ??
     waits.find(({ stage }) => stage === "health") ??
     waits.find(({ stage }) => stage !== "rollout") ??
@@ -92,22 +96,22 @@ export function waitOfInstances(
   return { ...wait, reason: `${wait.reason}. It needs ${pods} ready pods ${cause}` };
 }
 
-export function waitOfStability(minReadyMs: number): Wait {
+export function stabilityWaitReason(minReadyMs: number): WaitReason {
   const reason = `its pods have not stayed ready for ${minReadyMs / 1_000} s yet (minReadySeconds)`;
   return { stage: "stable", code: "region_unhealthy", reason, extraMs: minReadyMs };
 }
 
 /** Returns what a pod is waiting for before it can start, or undefined once the application's container has started. */
-function waitOfStart(namespace: Namespace, pod: ClusterObject): Wait | undefined {
-  const obstacle = obstacleOf(pod);
-  if (obstacle === undefined) return undefined;
-  if (obstacle.isInitializing === true)
-    return { ...obstacle, stage: "init", pod: pod.metadata.uid, extraMs: startupAllowanceMs(pod) };
-  const advice = obstacle.code === "no_node" ? antiAffinityAdvice(pod, namespace) : undefined;
+function startWaitReason(namespace: NamespaceCache, pod: ClusterObject): WaitReason | undefined {
+  const blocker = podBlocker(pod);
+  if (blocker === undefined) return undefined;
+  if (blocker.isInitializing === true)
+    return { ...blocker, stage: "init", pod: pod.metadata.uid, extraMs: startupAllowanceMs(pod) };
+  const advice = blocker.code === "no_node" ? antiAffinityAdvice(pod, namespace) : undefined;
   return {
-    ...obstacle,
+    ...blocker,
     stage: "rollout",
-    reason: sentences([obstacle.reason, advice, suspectProbesOf(pod)]),
+    reason: sentences([blocker.reason, advice, suspectProbes(pod)]),
   };
 }
 
@@ -116,13 +120,13 @@ function waitOfStart(namespace: Namespace, pod: ClusterObject): Wait | undefined
  * `ContainersReady` true. An unmet readiness gate produces the same combination, so this function excludes that case.
  */
 function isOnSilentNode(pod: ClusterObject): boolean {
-  const { status, reason } = conditionOf(pod, "Ready") ?? {};
+  const { status, reason } = getCondition(pod, "Ready") ?? {};
   return status === "False" && reason !== "ReadinessGatesNotReady" && areContainersReady(pod);
 }
 
-function waitOfInstance(namespace: Namespace, instance: PodInstance): Wait {
+function instanceWaitReason(namespace: NamespaceCache, instance: PodInstance): WaitReason {
   const { pod, program } = instance;
-  const start = waitOfStart(namespace, pod);
+  const start = startWaitReason(namespace, pod);
   if (start !== undefined) return start;
   if (isOnSilentNode(pod))
     return {
@@ -130,16 +134,16 @@ function waitOfInstance(namespace: Namespace, instance: PodInstance): Wait {
       code: "no_node",
       reason: "its node is not responding. The cluster will reschedule the pod",
     };
-  const exit = lastExitOf(pod, program.spec.memoryBytes);
-  const ends = endsOf(instance);
-  const startup = pendingStartupOf(pod);
-  const starts = (containerOf(pod)?.restartCount ?? 0) + 1;
+  const exit = lastAppExit(pod, program.spec.memoryBytes);
+  const ends = crashLoopBlocker(instance);
+  const startup = pendingStartupProbe(pod);
+  const starts = (appContainerStatus(pod)?.restartCount ?? 0) + 1;
   const findings = ends
-    ? [`it was started ${starts} times, and ${ends.reason}`, suspectProbesOf(pod)]
+    ? [`it was started ${starts} times, and ${ends.reason}`, suspectProbes(pod)]
     : exit
-      ? [exit.reason, failingProbeOf(pod) ?? suspectProbesOf(pod)]
+      ? [exit.reason, failingProbe(pod) ?? suspectProbes(pod)]
       : startup === undefined
-        ? findingsOfHealth(instance)
+        ? healthFindings(instance)
         : [startup];
   const { portGuess } = program.spec;
   const isPortSuspect = program.role === "web" && !instance.hasServed && !instance.isAnswering;
@@ -155,7 +159,7 @@ function waitOfInstance(namespace: Namespace, instance: PodInstance): Wait {
   };
 }
 
-function findingsOfHealth({
+function healthFindings({
   program,
   pod,
   reason,
@@ -163,8 +167,8 @@ function findingsOfHealth({
   isListening,
   silentSince,
 }: PodInstance): readonly (string | undefined)[] {
-  const probe = failingProbeOf(pod);
-  const path = program.spec.health === undefined ? readinessPathOf(pod) : undefined;
+  const probe = failingProbe(pod);
+  const path = program.spec.health === undefined ? readinessPath(pod) : undefined;
   if (probe === undefined && reason !== undefined && isListening && path !== undefined)
     return [
       reason,
@@ -182,7 +186,7 @@ function findingsOfHealth({
     ];
   const advice = `If it needs more time to start, add a startupProbe to ${PATCH_FILE}`;
   const port = isAnswering
-    ? `It passes Slipway's health check on port ${portOf(program.spec)}, so check the probe's port and path`
+    ? `It passes Slipway's health check on port ${appPort(program.spec)}, so check the probe's port and path`
     : undefined;
   return [reason, probe, port, startupAllowanceMs(pod) === 0 ? advice : undefined];
 }
@@ -195,19 +199,19 @@ function sentences(parts: readonly (string | undefined)[]): string {
 }
 
 /** Returns what a release command or `slipway run` command is waiting for, or undefined if it is running or has exited. */
-export function waitOfCommand(
-  namespace: Namespace,
+export function commandWaitReason(
+  namespace: NamespaceCache,
   pod: ClusterObject | undefined,
-  refusal: Refusal | undefined,
-): Wait | undefined {
-  const wait = waitOfObjects(namespace, refusal);
+  rejection: ApplyRejection | undefined,
+): WaitReason | undefined {
+  const wait = objectsWaitReason(namespace, rejection);
   if (wait !== undefined || pod === undefined) return wait ?? { ...NO_POD, stage: "rollout" };
-  if (!isOnSilentNode(pod)) return waitOfStart(namespace, pod);
+  if (!isOnSilentNode(pod)) return startWaitReason(namespace, pod);
   return { stage: "rollout", code: "release_failed", reason: "its node is not responding and may be lost" };
 }
 
 /** Tracks the time spent in each stage of a wait. Waiting for the cluster never times out. */
-export class Patience {
+export class WaitTimer {
   readonly #limits: { readonly rollout: number; readonly health: number };
   /** The time spent so far, in milliseconds. There is one entry for each stage and one for each combination of stage and pod. */
   readonly #spent = new Map<string, number>();
@@ -225,7 +229,7 @@ export class Patience {
   }
 
   /** Returns the reason to stop waiting, or undefined to keep waiting. */
-  judge(wait: Wait | undefined, now: number): string | undefined {
+  judge(wait: WaitReason | undefined, now: number): string | undefined {
     const last = this.#last;
     const spentIn = (key: string): number => this.#spent.get(key) ?? 0;
     if (last !== undefined) for (const key of last.keys) this.#spent.set(key, spentIn(key) + now - last.at);
@@ -248,7 +252,7 @@ export class Patience {
    * waits only one second for a pull secret and then pulls without it. A pod's status does not count attempts, but an error
    * that follows a backoff must come from a retry.
    */
-  #isDeniedAgain({ pull }: Wait): boolean {
+  #isDeniedAgain({ pull }: WaitReason): boolean {
     if (pull === undefined) return false;
     if (pull.isBackingOff) this.#backedOff.add(pull.container);
     return pull.isDenied && !pull.isBackingOff && this.#backedOff.has(pull.container);

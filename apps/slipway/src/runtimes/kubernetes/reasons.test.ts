@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { changesByHand } from "./changes-by-hand.ts";
-import { Patience } from "./progress.ts";
-import { exitReason, obstacleOf } from "./reasons.ts";
+import { findManualChanges } from "./changes-by-hand.ts";
+import { WaitTimer } from "./progress.ts";
+import { exitReason, podBlocker } from "./reasons.ts";
 
 const waiting = (reason, message, uid = "1") => ({
   metadata: { uid },
@@ -12,9 +12,9 @@ const waiting = (reason, message, uid = "1") => ({
 
 describe("a problem reported by a cluster", () => {
   it("is final for a denied pull only after the kubelet has retried it", () => {
-    const patience = new Patience({ rollout: 600_000, health: 5_000 });
+    const patience = new WaitTimer({ rollout: 600_000, health: 5_000 });
     const judge = (reason, uid) =>
-      patience.judge({ ...obstacleOf(waiting(reason, "401 Unauthorized", uid)), stage: "rollout" }, 0);
+      patience.judge({ ...podBlocker(waiting(reason, "401 Unauthorized", uid)), stage: "rollout" }, 0);
     for (const reason of ["ErrImagePull", "ErrImagePull", "ImagePullBackOff", "ImagePullBackOff"])
       assert.equal(judge(reason, "1"), undefined);
     assert.equal(judge("ErrImagePull", "2"), undefined, "the first attempt of another pod");
@@ -22,17 +22,17 @@ describe("a problem reported by a cluster", () => {
   });
 
   it("is final for a missing image, but not for an unavailable registry", () => {
-    assert.equal(obstacleOf(waiting("ErrImagePull", 'pull "r.example/a": not found')).isFinal, true);
+    assert.equal(podBlocker(waiting("ErrImagePull", 'pull "r.example/a": not found')).isFinal, true);
     assert.partialDeepStrictEqual(
-      obstacleOf(waiting("ImagePullBackOff", 'pull "r.example/a@sha256:401": i/o timeout')),
+      podBlocker(waiting("ImagePullBackOff", 'pull "r.example/a@sha256:401": i/o timeout')),
       { isFinal: false },
     );
     assert.match(
-      obstacleOf(waiting("ErrImagePull", 'pull "localhost:7070/a": connection refused')).reason,
+      podBlocker(waiting("ErrImagePull", 'pull "localhost:7070/a": connection refused')).reason,
       /--registry$/,
     );
     assert.match(
-      obstacleOf(waiting("ErrImagePull", 'pull "localhost:7070/a": 401 Unauthorized')).reason,
+      podBlocker(waiting("ErrImagePull", 'pull "localhost:7070/a": 401 Unauthorized')).reason,
       /Unauthorized$/,
     );
   });
@@ -58,15 +58,15 @@ describe("a problem reported by a cluster", () => {
       { manager: "kubectl-label", fieldsV1: { "f:metadata": {} } },
       { manager: "kubectl-edit", fieldsV1: { "f:spec": { "f:containers": containers } } },
     ];
-    const wanted = {
+    const desired = {
       paused: false,
       nodeSelector: { a: "b" },
       containers: [{ name: "app", cpu: "1000m", env: [{ name: "A" }] }],
     };
     const spec = { containers: [{ name: "app", cpu: "1", env: [{ name: "DEBUG" }] }] };
     const metadata = { name: "shop", managedFields };
-    const [change, removal, ...others] = changesByHand(
-      { kind: "Deployment", metadata, spec: wanted },
+    const [change, removal, ...others] = findManualChanges(
+      { kind: "Deployment", metadata, spec: desired },
       { metadata, spec },
     );
     assert.match(
@@ -81,7 +81,7 @@ describe("a problem reported by a cluster", () => {
   });
 
   it("does not count toward any timeout while the cluster is unreachable", () => {
-    const patience = new Patience({ rollout: 10_000, health: 5_000 });
+    const patience = new WaitTimer({ rollout: 10_000, health: 5_000 });
     const at = (seconds, stage) => patience.judge({ stage, reason: stage }, 1_000 * seconds);
     const verdicts = [
       at(0, "rollout"),

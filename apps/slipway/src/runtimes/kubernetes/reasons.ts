@@ -1,12 +1,12 @@
 /** Translates pod statuses into user-facing messages. */
 
-import { itemsOf } from "../../model/cluster-patch.ts";
+import { objectItems } from "../../model/cluster-patch.ts";
 import type { FailureCode } from "../../model/failure-codes.ts";
 import type { InstanceExit } from "../../model/interfaces/region.ts";
 import { INIT_CONTAINER_ADVICE } from "../../model/patch/warnings.ts";
 import { fileCapabilitiesAdvice } from "../local/file-capabilities.ts";
-import { conditionOf, containerOf, type ClusterObject, type Terminated } from "./kinds.ts";
-import { pendingStartupOf } from "./probes.ts";
+import { getCondition, appContainerStatus, type ClusterObject, type TerminatedState } from "./kinds.ts";
+import { pendingStartupProbe } from "./probes.ts";
 
 const LINES_MAX = 20;
 const KILLED = 137;
@@ -19,7 +19,7 @@ const PASSING = /timeout|connection re|no such host|\b(429|5\d\d) [A-Z]/;
 const ON_ITS_WAY = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
 
 /** The reason a program is not running. */
-export interface Obstacle {
+export interface StartBlocker {
   readonly code: FailureCode;
   /** A sentence without a final period. */
   readonly reason: string;
@@ -47,19 +47,19 @@ interface FailedPull {
 }
 
 /** Returns the reason the application's container has not started, or undefined once it has. */
-export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
-  const scheduled = conditionOf(pod, "PodScheduled");
+export function podBlocker(pod: ClusterObject): StartBlocker | undefined {
+  const scheduled = getCondition(pod, "PodScheduled");
   if (scheduled?.status === "False")
     return {
       code: "no_node",
-      reason: `it cannot be scheduled on any node: ${trimmed(scheduled.message?.replace(/\.? (no new claims|preemption:).*/s, ""))}`,
+      reason: `it cannot be scheduled on any node: ${trimMessage(scheduled.message?.replace(/\.? (no new claims|preemption:).*/s, ""))}`,
     };
   const { containerStatuses = [], initContainerStatuses = [], phase, message } = pod.status ?? {};
   for (const { name, state, lastState, restartCount } of [...initContainerStatuses, ...containerStatuses]) {
     const { reason = "", message: said = reason } = state?.waiting ?? {};
-    if (PULLING.has(reason)) return obstacleOfPull(`${pod.metadata.uid} ${name}`, reason, said);
+    if (PULLING.has(reason)) return pullBlocker(`${pod.metadata.uid} ${name}`, reason, said);
     const ended = state?.terminated ?? (state?.waiting && lastState?.terminated);
-    if (name !== containerOf(pod)?.name && ended !== undefined && ended.exitCode !== 0)
+    if (name !== appContainerStatus(pod)?.name && ended !== undefined && ended.exitCode !== 0)
       return {
         code: "region_unhealthy",
         reason: `in its container "${name}", ${exitReason(ended)}`,
@@ -69,18 +69,18 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
     if (reason !== "" && !ON_ITS_WAY.has(reason) && lastState?.terminated === undefined)
       return {
         code: "region_unhealthy",
-        reason: `its container "${name}" cannot be created: ${trimmed(said)}`,
+        reason: `its container "${name}" cannot be created: ${trimMessage(said)}`,
       };
   }
-  const own = containerOf(pod);
+  const own = appContainerStatus(pod);
   if ((own?.state?.running ?? own?.state?.terminated ?? own?.lastState?.terminated) !== undefined)
     return undefined;
   if (phase === "Failed")
-    return { code: "no_node", reason: `its pod failed on its node: ${trimmed(message)}` };
+    return { code: "no_node", reason: `its pod failed on its node: ${trimMessage(message)}` };
   // Init containers start in order, so the pod is waiting for the last one that is running.
   const init = initContainerStatuses.findLast(({ state }) => state?.running !== undefined);
-  if (init !== undefined && conditionOf(pod, "Initialized")?.status !== "True") {
-    const reason = pendingStartupOf(pod) ?? `its init container "${init.name}" has not finished`;
+  if (init !== undefined && getCondition(pod, "Initialized")?.status !== "True") {
+    const reason = pendingStartupProbe(pod) ?? `its init container "${init.name}" has not finished`;
     return { code: "region_unhealthy", reason, isInitializing: true, culprit: { pod, name: init.name } };
   }
   const reason =
@@ -91,14 +91,14 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
 }
 
 /** Explains why a release command has not started, with a suggested fix if an init container is the cause. */
-export function releaseReason({ reason, culprit }: Obstacle): string {
-  const isInit = itemsOf(culprit?.pod.spec?.["initContainers"]).some(
+export function releaseWaitReason({ reason, culprit }: StartBlocker): string {
+  const isInit = objectItems(culprit?.pod.spec?.["initContainers"]).some(
     ({ name, restartPolicy }) => name === culprit?.name && restartPolicy !== "Always",
   );
   return isInit ? `${reason}. ${INIT_CONTAINER_ADVICE}` : reason;
 }
 
-function obstacleOfPull(container: string, reason: string, message: string): Obstacle {
+function pullBlocker(container: string, reason: string, message: string): StartBlocker {
   const [isDenied, isMissing, isPassing] = [
     DENIED.test(message),
     NEVER_PULLED.test(message),
@@ -111,21 +111,25 @@ function obstacleOfPull(container: string, reason: string, message: string): Obs
       : "";
   return {
     code: "image_pull_failed",
-    reason: `its image cannot be pulled: ${trimmed(message)}${hint}`,
+    reason: `its image cannot be pulled: ${trimMessage(message)}${hint}`,
     isFinal: isMissing && !isDenied && !isPassing,
     pull: { container, isDenied: isDenied && !isPassing, isBackingOff: reason === "ImagePullBackOff" },
   };
 }
 
 /** Explains why a Deployment has too few pods: a quota or a cluster policy. */
-export function obstacleOfDeployment(deployment: ClusterObject | undefined): Obstacle | undefined {
-  const { status, message = "" } = conditionOf(deployment, "ReplicaFailure") ?? {};
+export function deploymentBlocker(deployment: ClusterObject | undefined): StartBlocker | undefined {
+  const { status, message = "" } = getCondition(deployment, "ReplicaFailure") ?? {};
   if (status !== "True") return undefined;
   const isFinal = /violates PodSecurity|denied the request|must specify/.test(message);
-  return { code: "cluster_refused", reason: `the cluster rejected its pods: ${trimmed(message)}`, isFinal };
+  return {
+    code: "cluster_refused",
+    reason: `the cluster rejected its pods: ${trimMessage(message)}`,
+    isFinal,
+  };
 }
 
-export function exitReason({ exitCode, reason, message }: Terminated, memoryBytes?: number): string {
+export function exitReason({ exitCode, reason, message }: TerminatedState, memoryBytes?: number): string {
   // The runtime may fail to detect that the kernel killed a program for lack of memory.
   if (reason === "OOMKilled" || (exitCode === KILLED && reason === "Error" && memoryBytes !== undefined)) {
     const limit = memoryBytes === undefined ? "" : ` of ${Math.round(memoryBytes / 2 ** 20)} MB`;
@@ -136,15 +140,15 @@ export function exitReason({ exitCode, reason, message }: Terminated, memoryByte
     const hint = message?.includes('"/bin/sh"')
       ? ". A command with variables, && or | needs a shell in the image"
       : advice;
-    return `its command could not be started: ${trimmed(message)}${hint}`;
+    return `its command could not be started: ${trimMessage(message)}${hint}`;
   }
   if (reason === "ContainerStatusUnknown") return "its node no longer reports the container's status";
   return `its process exited with code ${exitCode}${advice}`;
 }
 
 /** Returns the most recent exit of the application's container. */
-export function lastExitOf(pod: ClusterObject, memoryBytes?: number): InstanceExit | undefined {
-  const { state, lastState } = containerOf(pod) ?? {};
+export function lastAppExit(pod: ClusterObject, memoryBytes?: number): InstanceExit | undefined {
+  const { state, lastState } = appContainerStatus(pod) ?? {};
   const ended = state?.terminated ?? lastState?.terminated;
   if (ended === undefined) return undefined;
   const log = ended.reason === "StartError" ? "" : (ended.message ?? "").trimEnd();
@@ -155,6 +159,6 @@ export function lastExitOf(pod: ClusterObject, memoryBytes?: number): InstanceEx
   };
 }
 
-export function trimmed(message: string | undefined): string {
+export function trimMessage(message: string | undefined): string {
   return (message ?? "no reason given").replaceAll(/\s+/g, " ").replace(/[. ]+$/, "");
 }

@@ -1,16 +1,23 @@
-import { reasonOf } from "../../model/error-reason.ts";
-import type { Images, Pull } from "../../model/interfaces/images.ts";
-import { withAbsentRenamed, type Reference } from "../../model/patch/references.ts";
-import type { Size } from "./capacity.ts";
-import { changesByHand } from "./changes-by-hand.ts";
+import { errorReason } from "../../model/error-reason.ts";
+import type { Images, ImagePull } from "../../model/interfaces/images.ts";
+import { withAbsentRenamed, type ObjectReference } from "../../model/patch/references.ts";
+import type { WorkloadSize } from "./capacity.ts";
+import { findManualChanges } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
 import { checkGrants } from "./grants.ts";
-import { ALL_KINDS, annotationOf, FIELD_MANAGER, labelOf, type ClusterObject, type Kind } from "./kinds.ts";
-import type { Memory } from "./memory.ts";
-import type { Namespace } from "./namespace.ts";
-import { objectsOf, type Program, type Site, type WantedObject } from "./objects.ts";
-import type { Obstacle } from "./reasons.ts";
-import { resizing, sized } from "./scaling.ts";
+import {
+  ALL_KINDS,
+  getAnnotation,
+  FIELD_MANAGER,
+  getLabel,
+  type ClusterObject,
+  type ResourceKind,
+} from "./kinds.ts";
+import type { SavedRegionState } from "./memory.ts";
+import type { NamespaceCache } from "./namespace.ts";
+import { buildObjects, type Workload, type RegionConfig, type DesiredObject } from "./objects.ts";
+import type { StartBlocker } from "./reasons.ts";
+import { resizePatch, withSize } from "./scaling.ts";
 
 /** The delay before retrying a request that failed or whose effect has not been observed, in milliseconds. */
 const AGAIN_MS = 3_000;
@@ -26,8 +33,8 @@ const OF_THE_OBJECT = /denied the request|denied request|is forbidden(?!.*being 
  */
 const FOR_GOOD = /denied the request|denied request|violates PodSecurity|must specify/;
 
-export interface Wishes {
-  readonly programs: readonly Program[];
+export interface ReconcileInput {
+  readonly programs: readonly Workload[];
   /** Deployments whose release Job must be kept, because it is the only record that the command has run. */
   readonly releasing: ReadonlySet<string>;
   /** The names of programs that must not be created yet. */
@@ -35,19 +42,19 @@ export interface Wishes {
 }
 
 /** The reason a program's objects are not in the cluster. */
-export interface Refusal extends Obstacle {
+export interface ApplyRejection extends StartBlocker {
   /** True if the problem is with the cluster rather than the deployment. The deployment then waits indefinitely. */
   readonly isOfCluster?: boolean;
   readonly at: number;
 }
 
 export interface ReconcilerOptions {
-  readonly namespace: Namespace;
-  readonly site: Site;
+  readonly namespace: NamespaceCache;
+  readonly site: RegionConfig;
   readonly images: Images;
   readonly placed: readonly string[];
-  readonly begun: Memory["begun"];
-  readonly sizeOf: (program: Program) => Size;
+  readonly begun: SavedRegionState["begun"];
+  readonly sizeOf: (program: Workload) => WorkloadSize;
   /** Returns true if an edge replica might still send requests to the deployment. Its web pods are then kept. */
   readonly isInUse?: (deployment: string) => boolean;
   /** Called after `placed` grows, before any object is created. Also called after `begun` grows. */
@@ -63,17 +70,17 @@ class NotGranted extends Error {}
  */
 export class Reconciler {
   /** Rejections by program name. */
-  readonly refusals = new Map<string, Refusal>();
+  readonly refusals = new Map<string, ApplyRejection>();
   /** Deployments that may have objects in the namespace. */
   readonly placed: Set<string>;
-  /** See `Memory`. */
+  /** See `SavedRegionState`. */
   readonly begun: Map<string, string>;
   /** Maps the description of each manual change to its deployment. */
   changes: ReadonlyMap<string, string> = new Map();
   /** The reason the last deletion failed. */
   failure: string | undefined = undefined;
   readonly #options: ReconcilerOptions;
-  readonly #pulls = new Map<string, { readonly pull: Promise<Pull>; readonly at: number }>();
+  readonly #pulls = new Map<string, { readonly pull: Promise<ImagePull>; readonly at: number }>();
   /** When each desired object was last applied, and whether it has been observed since. */
   readonly #applied = new Map<string, { readonly at: number; readonly wasThere: boolean }>();
   readonly #deleted = new WeakMap<ClusterObject, number>();
@@ -90,7 +97,7 @@ export class Reconciler {
   }
 
   /** Returns true if a command's Job or pod was created and no longer exists. It is never recreated. */
-  hasLost({ name, role }: Program): boolean {
+  hasLost({ name, role }: Workload): boolean {
     const kind = role === "release" ? "Job" : "Pod";
     const { namespace } = this.#options;
     const { at = Number.POSITIVE_INFINITY, wasThere = this.begun.has(name) } =
@@ -103,7 +110,7 @@ export class Reconciler {
   }
 
   /** Runs one reconciliation pass. Passes must not overlap. Does nothing if the view of the namespace is stale. */
-  async pass({ programs, releasing, early }: Wishes): Promise<void> {
+  async pass({ programs, releasing, early }: ReconcileInput): Promise<void> {
     const { namespace } = this.#options;
     if (!namespace.isCurrent) return;
     const keys = new Set<string>();
@@ -111,28 +118,28 @@ export class Reconciler {
     // Deployments whose image could not be resolved. The reconciler cannot tell which Secrets they need.
     const unknown = new Set<string>();
     for (const program of programs) {
-      const objects = await this.#make(program, early.has(program.name));
+      const objects = await this.#applyObjects(program, early.has(program.name));
       if (objects === undefined) unknown.add(program.spec.deployment);
       for (const object of objects ?? []) {
         const { kind, metadata } = object;
         keys.add(`${kind} ${metadata.name}`);
         // Skip pods, because admission webhooks routinely modify them.
-        const there = kind === "Pod" ? undefined : namespace.get(kind, metadata.name);
-        for (const change of there ? changesByHand(object, there) : [])
+        const existing = kind === "Pod" ? undefined : namespace.get(kind, metadata.name);
+        for (const change of existing ? findManualChanges(object, existing) : [])
           changes.set(change, program.spec.deployment);
       }
     }
     this.changes = changes;
     const names = new Set(programs.map(({ name }) => name));
-    const wanted = new Set(programs.map(({ spec }) => spec.deployment));
-    const isKept = (kind: Kind, object: ClusterObject): boolean => {
-      const deployment = labelOf(object, "deployment");
-      if (releasing.has(deployment) && (kind === "Secret" || labelOf(object, "role") === "release"))
+    const desired = new Set(programs.map(({ spec }) => spec.deployment));
+    const isKept = (kind: ResourceKind, object: ClusterObject): boolean => {
+      const deployment = getLabel(object, "deployment");
+      if (releasing.has(deployment) && (kind === "Secret" || getLabel(object, "role") === "release"))
         return true;
-      if (kind === "Secret" && wanted.has(deployment))
+      if (kind === "Secret" && desired.has(deployment))
         return unknown.has(deployment) || keys.has(`${kind} ${object.metadata.name}`);
-      if (names.has(labelOf(object, "program"))) return true;
-      const isForTraffic = kind === "Secret" || labelOf(object, "role") === "web";
+      if (names.has(getLabel(object, "program"))) return true;
+      const isForTraffic = kind === "Secret" || getLabel(object, "role") === "web";
       return isForTraffic && this.#options.isInUse?.(deployment) === true;
     };
     if (unknown.size === 0)
@@ -142,23 +149,23 @@ export class Reconciler {
     for (const name of this.refusals.keys()) if (!names.has(name)) this.refusals.delete(name);
     for (const [image, { at }] of this.#pulls) if (Date.now() - at > PULL_MS) this.#pulls.delete(image);
     try {
-      await this.#sweep(isKept, new Set([...releasing, ...wanted]));
+      await this.#sweep(isKept, new Set([...releasing, ...desired]));
     } catch (error) {
-      this.failure = reasonOf(error);
+      this.failure = errorReason(error);
     }
   }
 
   /** Applies a program's objects and returns them. Returns undefined if they cannot be determined. */
-  async #make(program: Program, isEarly: boolean): Promise<readonly WantedObject[] | undefined> {
+  async #applyObjects(program: Workload, isEarly: boolean): Promise<readonly DesiredObject[] | undefined> {
     const { site, onPlaced, namespace } = this.#options;
     const { name, spec } = program;
-    let objects: readonly WantedObject[] | undefined;
+    let objects: readonly DesiredObject[] | undefined;
     try {
-      const pull = await this.#pullOf(spec.image ?? "");
+      const pull = await this.#resolvePull(spec.image ?? "");
       const size = this.#options.sizeOf(program);
-      objects = objectsOf(site, program, pull).map((object) => sized(object, size));
+      objects = buildObjects(site, program, pull).map((object) => withSize(object, size));
       const due = objects.filter((object) => this.#isDue(object));
-      const resizes = objects.flatMap((object) => this.#resizeOf(object, size) ?? []);
+      const resizes = objects.flatMap((object) => this.#planResize(object, size) ?? []);
       const isDone = due.length + resizes.length === 0;
       if (isDone) this.refusals.delete(name);
       const isPausing = Date.now() - (this.refusals.get(name)?.at ?? 0) < AGAIN_MS;
@@ -171,83 +178,83 @@ export class Reconciler {
       for (const object of due) await this.#apply(withAbsentRenamed(object, absent));
       this.refusals.delete(name);
     } catch (error) {
-      const refusal =
+      const rejection =
         objects === undefined
-          ? ({ code: "image_pull_failed", reason: reasonOf(error) } as const)
-          : refusalOf(error);
-      this.refusals.set(name, { ...refusal, at: Date.now() });
+          ? ({ code: "image_pull_failed", reason: errorReason(error) } as const)
+          : toRejection(error);
+      this.refusals.set(name, { ...rejection, at: Date.now() });
     }
     return objects;
   }
 
-  #pullOf(image: string): Promise<Pull> {
+  #resolvePull(image: string): Promise<ImagePull> {
     const known = this.#pulls.get(image) ?? { pull: this.#options.images.pullOf(image), at: Date.now() };
     this.#pulls.set(image, known);
     return known.pull;
   }
 
   /** Returns a function that resizes an existing object, if it needs resizing. */
-  #resizeOf(wanted: WantedObject, size: Size): (() => Promise<void>) | undefined {
+  #planResize(desired: DesiredObject, size: WorkloadSize): (() => Promise<void>) | undefined {
     const { namespace } = this.#options;
-    const { kind, metadata } = wanted;
-    const there = namespace.get(kind, metadata.name);
-    const body = there && resizing(wanted, there, size);
-    if (there === undefined || body === undefined || this.#resized.has(there)) return undefined;
+    const { kind, metadata } = desired;
+    const existing = namespace.get(kind, metadata.name);
+    const body = existing && resizePatch(desired, existing, size);
+    if (existing === undefined || body === undefined || this.#resized.has(existing)) return undefined;
     const call = { method: "PATCH", isMerge: true, query: { fieldManager: FIELD_MANAGER }, body } as const;
     return async () => {
       await namespace.api.call(namespace.pathOf(kind, metadata.name), call).catch((error: unknown) => {
         if (!hasStatus(error, 404, 409)) throw error;
       });
-      this.#resized.add(there);
+      this.#resized.add(existing);
     };
   }
 
-  #isDue(wanted: WantedObject): boolean {
-    const { kind, metadata } = wanted;
+  #isDue(desired: DesiredObject): boolean {
+    const { kind, metadata } = desired;
     const key = `${kind} ${metadata.name}`;
-    const there = this.#options.namespace.get(kind, metadata.name);
+    const existing = this.#options.namespace.get(kind, metadata.name);
     const applied = this.#applied.get(key);
-    if (there !== undefined) this.#applied.set(key, { at: applied?.at ?? 0, wasThere: true });
+    if (existing !== undefined) this.#applied.set(key, { at: applied?.at ?? 0, wasThere: true });
     if (kind === "Job" || kind === "Pod")
-      return there === undefined && applied === undefined && !this.begun.has(metadata.name);
-    if (Date.now() - (applied?.at ?? 0) < AGAIN_MS || there?.metadata.deletionTimestamp !== undefined)
+      return existing === undefined && applied === undefined && !this.begun.has(metadata.name);
+    if (Date.now() - (applied?.at ?? 0) < AGAIN_MS || existing?.metadata.deletionTimestamp !== undefined)
       return false;
-    return there === undefined || annotationOf(there, "digest") !== annotationOf(wanted, "digest");
+    return existing === undefined || getAnnotation(existing, "digest") !== getAnnotation(desired, "digest");
   }
 
-  async #apply(wanted: WantedObject): Promise<void> {
+  async #apply(desired: DesiredObject): Promise<void> {
     const { namespace, site, onWarning } = this.#options;
-    const { kind, metadata } = wanted;
+    const { kind, metadata } = desired;
     const key = `${kind} ${metadata.name}`;
-    const there = namespace.get(kind, metadata.name);
+    const existing = namespace.get(kind, metadata.name);
     // An existing Deployment keeps its replicas, which an autoscaler or an operator may have set.
-    const replicas = there?.spec?.["replicas"];
-    const object = replicas === undefined ? wanted : { ...wanted, spec: { ...wanted.spec, replicas } };
+    const replicas = existing?.spec?.["replicas"];
+    const object = replicas === undefined ? desired : { ...desired, spec: { ...desired.spec, replicas } };
     const send = (): Promise<unknown> => namespace.api.apply(namespace.pathOf(kind, metadata.name), object);
     if (kind === "Job") {
       // Dry-run the pod first, because a Job does not report that its pod was rejected, for example by a quota.
-      const template = wanted.spec?.["template"] as ClusterObject;
+      const template = desired.spec?.["template"] as ClusterObject;
       const body = { ...template, metadata: { ...template.metadata, name: metadata.name } };
       await namespace.api.call(namespace.pathOf("Pod"), { method: "POST", query: { dryRun: "All" }, body });
     }
     await namespace
       .creatingIfMissing(send, (message) => onWarning(`${site.region}: ${message}`))
       .catch((error: unknown) => {
-        // Ignore a conflict on an existing object. It indicates a manual change, which `changesByHand` reports.
-        if (!hasStatus(error, 409) || there === undefined) throw error;
+        // Ignore a conflict on an existing object. It indicates a manual change, which `findManualChanges` reports.
+        if (!hasStatus(error, 409) || existing === undefined) throw error;
       });
-    if (there === undefined && this.#applied.get(key)?.wasThere === true)
+    if (existing === undefined && this.#applied.get(key)?.wasThere === true)
       onWarning(
         `${site.region}: the ${key} was deleted outside Slipway. Slipway recreated it, because it is still required.`,
       );
     this.#applied.set(key, { at: Date.now(), wasThere: false });
     if (kind !== "Job") return;
-    this.begun.set(metadata.name, labelOf(wanted, "deployment"));
+    this.begun.set(metadata.name, getLabel(desired, "deployment"));
     this.#options.onPlaced();
   }
 
   /** Throws if a grant is missing. Returns the optional objects that do not exist. */
-  async #requireGrants({ spec }: Program): Promise<readonly Reference[]> {
+  async #requireGrants({ spec }: Workload): Promise<readonly ObjectReference[]> {
     const { missing, absent } = await checkGrants(this.#options.namespace, spec);
     // Callers append a period. End with a separate sentence, so that the period does not become part of the last suggested
     // command.
@@ -257,33 +264,35 @@ export class Reconciler {
   }
 
   async #sweep(
-    isKept: (kind: Kind, object: ClusterObject) => boolean,
-    wanted: ReadonlySet<string>,
+    isKept: (kind: ResourceKind, object: ClusterObject) => boolean,
+    desired: ReadonlySet<string>,
   ): Promise<void> {
     const { namespace } = this.#options;
-    const there = new Set<string>();
+    const existing = new Set<string>();
     const failures: unknown[] = [];
     // Delete pods first and Secrets last.
     for (const kind of ALL_KINDS.toReversed()) {
       for (const object of namespace.all(kind)) {
-        there.add(labelOf(object, "deployment"));
+        existing.add(getLabel(object, "deployment"));
         if (namespace.isCurrent && !isKept(kind, object))
           await this.#delete(kind, object).catch((error: unknown) => failures.push(error));
       }
     }
-    for (const deployment of there) this.placed.add(deployment);
-    const gone = [...this.placed].filter((deployment) => !there.has(deployment) && !wanted.has(deployment));
-    this.failure = failures.length === 0 ? undefined : reasonOf(failures[0]);
+    for (const deployment of existing) this.placed.add(deployment);
+    const gone = [...this.placed].filter(
+      (deployment) => !existing.has(deployment) && !desired.has(deployment),
+    );
+    this.failure = failures.length === 0 ? undefined : errorReason(failures[0]);
     if (gone.length === 0) return;
     // List again, because a watch may not yet show recently created objects.
     for (const kind of ALL_KINDS) {
       const { items } = await namespace.api.list(namespace.pathOf(kind), namespace.selector);
-      for (const object of items) there.add(labelOf(object, "deployment"));
+      for (const object of items) existing.add(getLabel(object, "deployment"));
     }
-    for (const deployment of gone) if (!there.has(deployment)) this.placed.delete(deployment);
+    for (const deployment of gone) if (!existing.has(deployment)) this.placed.delete(deployment);
   }
 
-  async #delete(kind: Kind, object: ClusterObject): Promise<void> {
+  async #delete(kind: ResourceKind, object: ClusterObject): Promise<void> {
     const { namespace } = this.#options;
     const { name, uid, deletionTimestamp } = object.metadata;
     const isOverdue = kind === "Pod" && Date.now() - Date.parse(deletionTimestamp ?? "") > OVERDUE_MS;
@@ -291,7 +300,7 @@ export class Reconciler {
     if (Date.now() - (this.#deleted.get(object) ?? 0) < AGAIN_MS) return;
     // Skip pods that have an owner. They are deleted along with the owner, which would otherwise replace them.
     if (kind === "Pod" && !isOverdue && object.metadata.ownerReferences !== undefined) return;
-    if (kind === "Deployment") for (const pod of namespace.podsOf(name)) namespace.doomed.add(pod);
+    if (kind === "Deployment") for (const pod of namespace.listPods(name)) namespace.doomed.add(pod);
     const body = {
       preconditions: { uid },
       propagationPolicy: "Background",
@@ -306,8 +315,8 @@ export class Reconciler {
   }
 }
 
-function refusalOf(error: unknown): Omit<Refusal, "at"> {
-  const reason = reasonOf(error);
+function toRejection(error: unknown): Omit<ApplyRejection, "at"> {
+  const reason = errorReason(error);
   if (error instanceof NotGranted) return { code: "cluster_refused", reason, isFinal: true };
   // The API server responds with 500 to a patch that has an unknown field.
   const isInvalid = hasStatus(error, 400, 413, 422) || (hasStatus(error, 500) && /typed patch/.test(reason));

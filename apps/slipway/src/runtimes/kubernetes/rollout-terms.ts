@@ -1,23 +1,23 @@
-import { objectsOf, type Program, type Site } from "./objects.ts";
+import { buildObjects, type Workload, type RegionConfig } from "./objects.ts";
 
 /** The size and rollout parameters of one process, derived from a version's settings and patch. */
-export interface RolloutTerms {
+export interface RolloutSettings {
   readonly count: number;
   readonly autoscaler: { readonly min: number; readonly max: number } | undefined;
   readonly minReadyMs: number;
 }
 
-const known = new WeakMap<Program, RolloutTerms>();
+const known = new WeakMap<Workload, RolloutSettings>();
 
 /** Derives the terms from the objects that Slipway applies, so no request to the API server is needed. */
-export function rolloutTermsOf(site: Site, program: Program): RolloutTerms {
+export function rolloutSettings(site: RegionConfig, program: Workload): RolloutSettings {
   const terms = known.get(program) ?? read(site, program);
   known.set(program, terms);
   return terms;
 }
 
-function read(site: Site, program: Program): RolloutTerms {
-  const objects = objectsOf(site, program, { reference: program.spec.image ?? "" });
+function read(site: RegionConfig, program: Workload): RolloutSettings {
+  const objects = buildObjects(site, program, { reference: program.spec.image ?? "" });
   const deployment = objects.find(({ kind }) => kind === "Deployment")?.spec;
   const autoscaler = objects.find(({ kind }) => kind === "HorizontalPodAutoscaler")?.spec;
   return {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { readPatch } from "../../model/patch/read-patch.ts";
-import { serviceNameOf } from "../../model/service-discovery.ts";
-import { objectsOf, programOf } from "./objects.ts";
+import { toServiceName } from "../../model/service-discovery.ts";
+import { buildObjects, toWorkload } from "./objects.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const DISCOVERY = { namespaces: { eu: "apps" }, links: { "http://127.0.0.1:20001": "shop-api" } };
@@ -15,12 +15,12 @@ const VARIABLES = {
 
 function objects(cluster, worker) {
   const spec = { deployment: "shop-1a", host: "shop", start: "/app", variables: VARIABLES, worker };
-  const program = programOf(
+  const program = toWorkload(
     SITE,
     { ...spec, cluster: { place: "shop/production", ...cluster } },
     worker ? "worker" : "web",
   );
-  return objectsOf(SITE, program, { reference: "shop:1" });
+  return buildObjects(SITE, program, { reference: "shop:1" });
 }
 const labelsOf = (all) => all.at(-1).spec.template.metadata.labels;
 
@@ -50,8 +50,8 @@ describe("service discovery", () => {
   });
 
   it("derives a valid Service name from a label that starts with a digit", () => {
-    assert.notEqual(serviceNameOf("3d"), serviceNameOf("app-3d"));
-    assert.equal(serviceNameOf("3d"), "app--3d");
-    assert.match(serviceNameOf("3".repeat(63)), /^[a-z][a-z0-9-]{0,62}$/);
+    assert.notEqual(toServiceName("3d"), toServiceName("app-3d"));
+    assert.equal(toServiceName("3d"), "app--3d");
+    assert.match(toServiceName("3".repeat(63)), /^[a-z][a-z0-9-]{0,62}$/);
   });
 });

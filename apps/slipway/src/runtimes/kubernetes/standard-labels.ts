@@ -5,7 +5,7 @@ import type { InstanceSpec } from "../../model/interfaces/region.ts";
  * Returns the recommended Kubernetes labels for a program's pods. Omits every label that the patch sets for any process,
  * because a user's Service may select that label to reach only the web process.
  */
-export function standardLabelsOf(role: string, spec: InstanceSpec): Readonly<Record<string, string>> {
+export function standardLabels(role: string, spec: InstanceSpec): Readonly<Record<string, string>> {
   const { place = "", patch = [] } = spec.cluster ?? {};
   const [project = ""] = place.split("/");
   const labels = {

@@ -1,5 +1,5 @@
 import { withHookDelay } from "./image-in-pod.ts";
-import { CONTAINER, type Fields } from "./kinds.ts";
+import { CONTAINER, type JsonObject } from "./kinds.ts";
 
 /** The SIGTERM delay, in seconds. It must exceed the one second that the Job controller takes to react to a pod change. */
 const DELAY_S = 3;
@@ -11,11 +11,11 @@ const DELAY_S = 3;
  * Without the delay, a command that quickly exits with 0 on SIGTERM would complete its Job. If Slipway were down at that
  * time, it would later find no trace of the interruption.
  */
-export function withStopDelay<Template extends { readonly spec: Fields }>(template: Template): Template {
+export function withStopDelay<Template extends { readonly spec: JsonObject }>(template: Template): Template {
   const { spec } = template;
-  const containers = (spec["containers"] as readonly Fields[]).map((container) => {
+  const containers = (spec["containers"] as readonly JsonObject[]).map((container) => {
     if (container["name"] !== CONTAINER) return container;
-    const lifecycle = container["lifecycle"] as Fields | undefined;
+    const lifecycle = container["lifecycle"] as JsonObject | undefined;
     const preStop = withHookDelay(lifecycle?.["preStop"] ?? { sleep: { seconds: DELAY_S } }, DELAY_S);
     return { ...container, lifecycle: { ...lifecycle, preStop } };
   });

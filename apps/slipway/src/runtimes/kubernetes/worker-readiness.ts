@@ -4,9 +4,9 @@
  */
 
 import type { WorkerReadiness } from "../../model/interfaces/region.ts";
-import { readinessFieldsOf } from "../../model/patch/worker-readiness.ts";
-import type { Program } from "./objects.ts";
-import { waitOfStability, type Patience, type Wait } from "./progress.ts";
+import { readinessFields } from "../../model/patch/worker-readiness.ts";
+import type { Workload } from "./objects.ts";
+import { stabilityWaitReason, type WaitTimer, type WaitReason } from "./progress.ts";
 
 /**
  * How long to wait for an unreachable cluster, in milliseconds. Other waits for the cluster have no timeout. This one does,
@@ -15,30 +15,30 @@ import { waitOfStability, type Patience, type Wait } from "./progress.ts";
 const AWAY_MS_MAX = 30_000;
 const PENDING: WorkerReadiness = { status: "pending" };
 
-export interface WorkerFacts {
+export interface WorkerQueries {
   /** Returns undefined while the worker has enough ready pods. */
-  readonly waitOf: (program: Program) => Wait | undefined;
+  readonly waitOf: (program: Workload) => WaitReason | undefined;
   /** Returns whether the previous version's workers are still stopping. That wait is bounded by their grace period. */
-  readonly isEarly: (program: Program) => boolean;
-  readonly minReadyMsOf: (program: Program) => number;
-  readonly patience: () => Patience;
+  readonly isEarly: (program: Workload) => boolean;
+  readonly minReadyMsOf: (program: Workload) => number;
+  readonly patience: () => WaitTimer;
 }
 
 interface Entry {
-  readonly spec: Program["spec"];
-  readonly patience: Patience;
+  readonly spec: Workload["spec"];
+  readonly patience: WaitTimer;
   readySince: number | undefined;
   state: WorkerReadiness;
 }
 
 /** Tracks the readiness of each worker. The state is in memory only, so the timeouts start over when Slipway restarts. */
 export class WorkerReadinessTracker {
-  readonly #facts: WorkerFacts;
+  readonly #info: WorkerQueries;
   /** Entries by program name. */
   #entries = new Map<string, Entry>();
 
-  constructor(facts: WorkerFacts) {
-    this.#facts = facts;
+  constructor(info: WorkerQueries) {
+    this.#info = info;
   }
 
   /** Returns a worker's readiness. A worker that the region does not know yet is pending. */
@@ -49,34 +49,34 @@ export class WorkerReadinessTracker {
     );
   }
 
-  follow(programs: readonly Program[], now: number): void {
+  follow(programs: readonly Workload[], now: number): void {
     const next = new Map<string, Entry>();
     for (const program of programs) {
       const { name, spec } = program;
       const known = this.#entries.get(name);
       if (spec.worker === undefined) continue;
-      if (known === undefined && readinessFieldsOf(spec.cluster?.patch, spec.worker).length === 0) continue;
+      if (known === undefined && readinessFields(spec.cluster?.patch, spec.worker).length === 0) continue;
       const entry = known ?? {
         spec,
-        patience: this.#facts.patience(),
+        patience: this.#info.patience(),
         readySince: undefined,
         state: PENDING,
       };
-      if (entry.state.status !== "ready") entry.state = this.#judge(program, entry, now);
+      if (entry.state.status !== "ready") entry.state = this.#evaluate(program, entry, now);
       next.set(name, entry);
     }
     this.#entries = next;
   }
 
-  #judge(program: Program, entry: Entry, now: number): WorkerReadiness {
-    const { waitOf, isEarly, minReadyMsOf } = this.#facts;
-    const obstacle = waitOf(program);
-    if (obstacle?.stage !== "cluster" && isEarly(program))
+  #evaluate(program: Workload, entry: Entry, now: number): WorkerReadiness {
+    const { waitOf, isEarly, minReadyMsOf } = this.#info;
+    const blocker = waitOf(program);
+    if (blocker?.stage !== "cluster" && isEarly(program))
       return { status: "pending", reason: "the previous version's workers are still stopping" };
     const minReadyMs = minReadyMsOf(program);
-    entry.readySince = obstacle === undefined ? (entry.readySince ?? now) : undefined;
+    entry.readySince = blocker === undefined ? (entry.readySince ?? now) : undefined;
     if (entry.readySince !== undefined && now - entry.readySince >= minReadyMs) return { status: "ready" };
-    const wait = obstacle ?? waitOfStability(minReadyMs);
+    const wait = blocker ?? stabilityWaitReason(minReadyMs);
     const isOverdue =
       entry.patience.judge(wait, now) !== undefined ||
       (wait.stage === "cluster" && entry.patience.awayMs > AWAY_MS_MAX);

@@ -98,7 +98,7 @@ it("a worker restarts during a backup without interrupting it", async (t) => {
   const { folders, start } = open(t);
   for (const name of ["fra.0", "fra.mail.0"]) {
     await start("v1", name);
-    write(folders.homeOf("v1", name), { "supervisor.log": "" });
+    write(folders.instanceHome("v1", name), { "supervisor.log": "" });
   }
   await folders.whileInPlace("shop", async (isAwaited) => {
     await start("v1", "fra.mail.0");
@@ -282,7 +282,7 @@ describe("files that an application creates in its working directory", () => {
         const { start, stop, app, has, folders } = open(t);
         await start("v1");
         await start("v2");
-        folders.noteLive("v2", "shop");
+        folders.recordLive("v2", "shop");
         for (const step of order)
           await (step === "write" ? write(app("v2"), { "orders.db": "customers" }) : stop(step));
         await start(next);
@@ -296,7 +296,7 @@ describe("files that an application creates in its working directory", () => {
     await start("v1");
     await start("v2");
     // An earlier Slipway process made the switch.
-    new AppFolders({ directory, regions: ["fra"] }).noteLive("v2", "shop");
+    new AppFolders({ directory, regions: ["fra"] }).recordLive("v2", "shop");
     write(app("v2"), { "orders.db": "customers" });
     await stop("v2");
     await start("v2");
@@ -307,7 +307,7 @@ describe("files that an application creates in its working directory", () => {
     const { start, stop, app, folders } = open(t);
     await start("v0");
     await start("v1");
-    folders.noteLive("v1", "shop");
+    folders.recordLive("v1", "shop");
     await stop("v0");
     await start("v2");
     write(app("v2"), { "orders.db": "half" });
@@ -322,7 +322,7 @@ describe("files that an application creates in its working directory", () => {
   it("are not displaced by a version that was never live and exits last", async (t) => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");
-    folders.noteLive("v1", "shop");
+    folders.recordLive("v1", "shop");
     write(app("v1"), { "orders.db": "customers" });
     utimesSync(join(app("v1"), "orders.db"), 1, 1);
     await start("v2");
@@ -337,7 +337,7 @@ describe("files that an application creates in its working directory", () => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");
     await start("v3");
-    folders.noteLive("v3", "shop");
+    folders.recordLive("v3", "shop");
     await stop("v1");
     write(app("v3"), { "orders.db": "customers" });
     utimesSync(join(app("v3"), "orders.db"), 1, 1);
@@ -372,7 +372,7 @@ describe("files that an application creates in its working directory", () => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");
     await start("v2");
-    folders.noteLive("v2", "shop");
+    folders.recordLive("v2", "shop");
     write(app("v1"), { "orders.db": "late" });
     utimesSync(join(app("v1"), "orders.db"), 1, 1);
     await stop("v1");

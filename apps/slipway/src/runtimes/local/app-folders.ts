@@ -6,10 +6,10 @@ import { join } from "node:path";
 import type { InstanceSpec, VersionSpec } from "../../model/interfaces/region.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { findConflicts } from "./combine-files.ts";
-import { entriesOf, findChanges, listContents, moveOver } from "./created-files.ts";
-import { changesOf, createdBy, EnvironmentFiles } from "./environment-files.ts";
-import { filesWithin, hasFile } from "./files-within.ts";
+import { findFileConflicts } from "./combine-files.ts";
+import { listEntries, findFileChanges, readFileStamps, movePath } from "./created-files.ts";
+import { versionChanges, createdPaths, EnvironmentFiles } from "./environment-files.ts";
+import { walkFiles, hasFile } from "./files-within.ts";
 import { VersionFolder } from "./version-folder.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
@@ -85,15 +85,15 @@ export class AppFolders {
     void this.#emptyTrash(); // It handles its own errors.
   }
 
-  noteLive(deployment: string, environment: string): void {
+  recordLive(deployment: string, environment: string): void {
     this.#live.set(environment, deployment);
-    this.#versionOf(deployment).markLive();
+    this.#versionFolder(deployment).markLive();
   }
 
   /** Records that a version is about to serve clients as a canary, so that its files are passed on even if it is rolled back. */
-  noteCanary(deployment: string): void {
+  recordCanary(deployment: string): void {
     try {
-      this.#versionOf(deployment).markHoldsData();
+      this.#versionFolder(deployment).markHoldsData();
     } catch {
       // This method is called again with the next desired state. Without the marker, the files are set aside and reported.
     }
@@ -108,7 +108,7 @@ export class AppFolders {
     // After a crash, workflows resume while the regions are cleaning up. A region would mistake a half-unpacked directory
     // for a leftover and delete it.
     await this.whenSorted;
-    return this.#alone(spec.files ?? spec.deployment, () => this.#unpack(spec));
+    return this.#withLock(spec.files ?? spec.deployment, () => this.#unpack(spec));
   }
 
   /**
@@ -117,27 +117,27 @@ export class AppFolders {
    */
   async enter(spec: InstanceSpec, instance: string): Promise<AppFolder> {
     const { deployment, files } = spec;
-    const version = this.#versionOf(deployment);
+    const version = this.#versionFolder(deployment);
     const environment = files === undefined ? undefined : this.environment(files);
     const folder = { root: version.app, data: environment?.data };
     // Fast path for a restart while other instances of the version are running. No files need to move, so a crash-looping
     // worker neither waits for a backup nor interrupts one.
-    if (existsSync(this.homeOf(deployment, instance)) && (await this.#hasCompany(version, instance)))
+    if (existsSync(this.instanceHome(deployment, instance)) && (await this.#isShared(version, instance)))
       return folder;
-    return this.#alone(files ?? deployment, async () => {
-      await mkdir(this.homeOf(deployment, instance), PRIVATE);
+    return this.#withLock(files ?? deployment, async () => {
+      await mkdir(this.instanceHome(deployment, instance), PRIVATE);
       await this.#unpack(spec);
       await this.#adoptOldFolder(version);
       if (files === undefined || environment === undefined) return folder;
       await mkdir(environment.data, PRIVATE);
-      const versions = await this.#versionsOf(files);
+      const versions = await this.#findVersions(files);
       for (const each of versions) await environment.finishMove(each);
       const others = versions.filter((other) => other.deployment !== deployment);
       const users = await Promise.all(others.map((other) => other.instances()));
       // Another instance of the same version has already moved the files in.
-      if (await this.#hasCompany(version, instance)) return folder;
+      if (await this.#isShared(version, instance)) return folder;
       const isAlone = users.flat().length === 0;
-      if (isAlone) for (const other of others) await this.#putAway(other, true);
+      if (isAlone) for (const other of others) await this.#saveAndDelete(other, true);
       // While another version is running, only the live version and the files' owner receive them.
       const live = this.#live.get(files);
       if (isAlone || deployment === live || environment.owner === deployment)
@@ -148,7 +148,7 @@ export class AppFolders {
 
   /** Called when an instance has stopped permanently. */
   async leave(deployment: string, instance: string): Promise<void> {
-    await rm(this.homeOf(deployment, instance), DELETE);
+    await rm(this.instanceHome(deployment, instance), DELETE);
   }
 
   /**
@@ -157,21 +157,21 @@ export class AppFolders {
    * unpacking.
    */
   clear(deployment: string): Promise<void> {
-    const version = this.#versionOf(deployment);
+    const version = this.#versionFolder(deployment);
     const files = version.read()?.files;
-    return this.#alone(files ?? deployment, async () => {
-      const versions = files === undefined ? [version] : await this.#versionsOf(files);
+    return this.#withLock(files ?? deployment, async () => {
+      const versions = files === undefined ? [version] : await this.#findVersions(files);
       const users = await Promise.all(versions.map((each) => each.instances()));
       const isIdle = users.flat().length === 0;
       if (files === undefined ? isIdle : !isIdle && (await version.instances()).length === 0) {
-        await this.#putAway(version);
+        await this.#saveAndDelete(version);
       }
     });
   }
 
   /** Returns the environment whose files a deployment uses. */
   filesOf(deployment: string): string | undefined {
-    return this.#versionOf(deployment).read()?.files;
+    return this.#versionFolder(deployment).read()?.files;
   }
 
   /**
@@ -184,8 +184,8 @@ export class AppFolders {
   }
 
   /** Returns an instance's own directory, where Slipway stores its state for that instance. */
-  homeOf(deployment: string, instance: string): string {
-    return join(this.#versionOf(deployment).path, instance);
+  instanceHome(deployment: string, instance: string): string {
+    return join(this.#versionFolder(deployment).path, instance);
   }
 
   /** Lists the deployments that have a directory, with the instances that use it. */
@@ -216,7 +216,7 @@ export class AppFolders {
    */
   async #hasCreatedFiles(files: string): Promise<boolean> {
     const { owner } = this.environment(files);
-    for (const { deployment, mayHoldData } of await this.#versionsOf(files)) {
+    for (const { deployment, mayHoldData } of await this.#findVersions(files)) {
       const counts = mayHoldData || deployment === owner;
       if (counts && (await this.filesInFolder(deployment)).length > 0) return true;
     }
@@ -228,31 +228,32 @@ export class AppFolders {
    * result also includes the files that are waiting for a version to start.
    */
   async filesInFolder(deployment: string, environment?: string): Promise<readonly string[]> {
-    const version = this.#versionOf(deployment);
+    const version = this.#versionFolder(deployment);
     const files = environment === undefined ? undefined : this.environment(environment);
     // Files can move between the environment's `app/` directory and the version's directory during the search, so list the
     // waiting files both before and after it.
     const paths = new Set(await files?.waiting());
-    for (const path of await createdBy(version)) if (await hasFile(join(version.app, path))) paths.add(path);
+    for (const path of await createdPaths(version))
+      if (await hasFile(join(version.app, path))) paths.add(path);
     for (const name of (await files?.waiting()) ?? []) paths.add(name);
     return [...paths];
   }
 
   /** See `Region.conflictingFiles`. */
   async conflictingFiles(one: string, other: string): Promise<readonly string[]> {
-    const [first, second] = [this.#versionOf(one), this.#versionOf(other)];
+    const [first, second] = [this.#versionFolder(one), this.#versionFolder(other)];
     // Search in both directions, so that a file which one version has only shipped does not count.
-    const forward = await findConflicts(first.app, second.app, await createdBy(first));
-    const backward = new Set(await findConflicts(second.app, first.app, await createdBy(second)));
+    const forward = await findFileConflicts(first.app, second.app, await createdPaths(first));
+    const backward = new Set(await findFileConflicts(second.app, first.app, await createdPaths(second)));
     return forward.filter((path) => backward.has(path));
   }
 
   /** See `Region.filesElsewhere`. */
   async filesElsewhere(deployment: string, files: string): Promise<readonly string[]> {
     const paths = new Set<string>();
-    for (const version of await this.#versionsOf(files)) {
+    for (const version of await this.#findVersions(files)) {
       if (version.deployment === deployment || !version.mayHoldData) continue;
-      const { created, modified } = await changesOf(version);
+      const { created, modified } = await versionChanges(version);
       for (const path of [...created, ...modified])
         if (await hasFile(join(version.app, path))) paths.add(path);
     }
@@ -262,11 +263,11 @@ export class AppFolders {
   /** Returns the total size of an environment's files in bytes, wherever they currently are. */
   async sizeOf(files: string): Promise<number> {
     const places = [this.environment(files).path];
-    for (const version of await this.#versionsOf(files)) {
-      places.push(...(await createdBy(version)).map((path) => join(version.app, path)));
+    for (const version of await this.#findVersions(files)) {
+      places.push(...(await createdPaths(version)).map((path) => join(version.app, path)));
     }
     let bytes = 0;
-    for (const place of places) for await (const { size } of filesWithin(place)) bytes += size;
+    for (const place of places) for await (const { size } of walkFiles(place)) bytes += size;
     return bytes;
   }
 
@@ -275,15 +276,15 @@ export class AppFolders {
    * `isAwaited` returns true if another operation is waiting for `work` to finish.
    */
   whileInPlace<Result>(files: string, work: (isAwaited: () => boolean) => Promise<Result>): Promise<Result> {
-    const done = this.#alone(files, () => work(() => this.#work.get(files) !== mine));
+    const done = this.#withLock(files, () => work(() => this.#work.get(files) !== mine));
     const mine = this.#work.get(files);
     return done;
   }
 
   /** Permanently deletes an environment's files. None of its instances may be running. */
   deleteFiles(files: string): Promise<void> {
-    return this.#alone(files, async () => {
-      for (const version of await this.#versionsOf(files)) await rm(version.path, DELETE);
+    return this.#withLock(files, async () => {
+      for (const version of await this.#findVersions(files)) await rm(version.path, DELETE);
       await rm(this.environment(files).path, DELETE);
     });
   }
@@ -292,21 +293,21 @@ export class AppFolders {
    * Returns true if another program of this version has been started. A program that never started, because of a crash or a
    * full disk, has an empty home directory.
    */
-  async #hasCompany(version: VersionFolder, instance: string): Promise<boolean> {
+  async #isShared(version: VersionFolder, instance: string): Promise<boolean> {
     for (const name of await version.instances())
-      if (name !== instance && (await entriesOf(this.homeOf(version.deployment, name))).length > 0)
+      if (name !== instance && (await listEntries(this.instanceHome(version.deployment, name))).length > 0)
         return true;
     return false;
   }
 
   async #unpack({ deployment, artifact, image, files }: VersionSpec): Promise<void> {
-    const version = this.#versionOf(deployment);
+    const version = this.#versionFolder(deployment);
     if (version.read() !== undefined) return;
     await rm(version.app, DELETE); // Left by an interrupted attempt. Nothing has run in it.
     await mkdir(version.path, PRIVATE);
     await version.markNew();
     await (image === undefined ? this.#store.unpack(artifact, version.app) : mkdir(version.app, PRIVATE));
-    await version.write({ files, contents: await listContents(version.app) });
+    await version.write({ files, contents: await readFileStamps(version.app) });
   }
 
   /**
@@ -317,14 +318,14 @@ export class AppFolders {
     const old = join(this.#old, version.deployment);
     const unpacked = version.read();
     if (unpacked === undefined || !existsSync(old)) return;
-    const { created } = await findChanges(join(old, "app"), unpacked.contents);
-    for (const path of created) await moveOver(join(old, "app", path), join(version.app, path));
+    const { created } = await findFileChanges(join(old, "app"), unpacked.contents);
+    for (const path of created) await movePath(join(old, "app", path), join(version.app, path));
     await rm(old, DELETE);
   }
 
   /** Finishes the deletions that an earlier process did not complete. */
   async #emptyTrash(): Promise<void> {
-    for (const { name } of await entriesOf(this.#trash).catch(() => [])) {
+    for (const { name } of await listEntries(this.#trash).catch(() => [])) {
       await rm(join(this.#trash, name), DELETE).catch(() => undefined); // Retried at the next start.
     }
   }
@@ -333,11 +334,11 @@ export class AppFolders {
    * Saves the files that a version has created, then deletes its directory. `isIdle` is true if no version of the
    * environment is running.
    */
-  async #putAway(version: VersionFolder, isIdle = false): Promise<void> {
+  async #saveAndDelete(version: VersionFolder, isIdle = false): Promise<void> {
     const files = version.read()?.files;
     if (files !== undefined) {
       const environment = this.environment(files);
-      const versions = await this.#versionsOf(files);
+      const versions = await this.#findVersions(files);
       for (const each of versions) await environment.finishMove(each);
       // The files of a version that never served clients, such as a half-migrated database, are passed on only if no version
       // is running and no other version has files.
@@ -358,19 +359,19 @@ export class AppFolders {
     rm(path, DELETE).catch(() => undefined); // Retried at the next start.
   }
 
-  #versionOf(deployment: string): VersionFolder {
+  #versionFolder(deployment: string): VersionFolder {
     return new VersionFolder(this.#apps, deployment);
   }
 
   async #versions(): Promise<readonly VersionFolder[]> {
-    return (await entriesOf(this.#apps)).map(({ name }) => this.#versionOf(name));
+    return (await listEntries(this.#apps)).map(({ name }) => this.#versionFolder(name));
   }
 
-  async #versionsOf(files: string): Promise<readonly VersionFolder[]> {
+  async #findVersions(files: string): Promise<readonly VersionFolder[]> {
     return (await this.#versions()).filter((version) => version.read()?.files === files);
   }
 
-  async #alone<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
+  async #withLock<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
     const before = this.#work.get(key);
     const mine = (async () => {
       await before?.catch(() => undefined); // Its own caller receives the error.

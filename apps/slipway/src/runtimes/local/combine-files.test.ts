@@ -51,7 +51,7 @@ class Shop {
       directory: this.#directory,
       regions: ["fra"],
     });
-    this.folders.noteLive(this.#live, "shop");
+    this.folders.recordLive(this.#live, "shop");
     return this.folders;
   }
 
@@ -60,19 +60,19 @@ class Shop {
       { deployment: version, host: "shop", artifact: version, start: "", files: "shop" },
       "fra.0",
     );
-    this.folders.noteLive(this.#live, "shop");
+    this.folders.recordLive(this.#live, "shop");
     write(this.#app(version), files);
   }
 
   async startCanary(ofLive: Files, ofCanary: Files): Promise<void> {
     await this.start("v1", ofLive);
     await this.start("v2", ofCanary);
-    this.folders.noteCanary("v2");
+    this.folders.recordCanary("v2");
   }
 
   promote(version: string): void {
     this.#live = version;
-    this.folders.noteLive(version, "shop");
+    this.folders.recordLive(version, "shop");
   }
 
   async stop(...versions: readonly string[]): Promise<void> {

@@ -4,23 +4,23 @@ import type { BigIntStats } from "node:fs";
 import { link, lstat, mkdir, readdir, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { FINDER_FILE } from "../../storage/finder-file.ts";
+import { DS_STORE } from "../../storage/finder-file.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { entriesOf } from "./created-files.ts";
+import { listEntries } from "./created-files.ts";
 
 /** Returns the paths at or below `paths` that exist in both directories. Two directories do not conflict, but their entries can. */
-export async function findConflicts(
+export async function findFileConflicts(
   from: string,
   to: string,
   paths: readonly string[],
 ): Promise<readonly string[]> {
   const conflicts: string[] = [];
   const compare = async (path: string): Promise<void> => {
-    const [source, target] = [await statsOf(join(from, path)), await statsOf(join(to, path))];
+    const [source, target] = [await readStats(join(from, path)), await readStats(join(to, path))];
     if (source === "missing" || source === "below a file" || target === "missing") return;
     if (target === "below a file") conflicts.push(path);
     else if (source.isDirectory() && target.isDirectory())
-      for (const { name } of await entriesOf(join(from, path))) await compare(`${path}/${name}`);
+      for (const { name } of await listEntries(join(from, path))) await compare(`${path}/${name}`);
     else if (!isSameFile(source, target)) conflicts.push(path);
   };
   for (const path of paths) await compare(path);
@@ -35,11 +35,11 @@ export async function findConflicts(
  * the two leaves one file under both paths, which is not a conflict.
  */
 export async function moveWithoutReplacing(from: string, to: string): Promise<boolean> {
-  const [source, target] = [await statsOf(from), await statsOf(to)];
+  const [source, target] = [await readStats(from), await readStats(to)];
   if (typeof source === "string" || target === "below a file") return false;
   if (target !== "missing" && source.isDirectory() && target.isDirectory()) {
     for (const name of (await readdir(from)).toSorted()) {
-      if (name === FINDER_FILE) await unlink(join(from, name));
+      if (name === DS_STORE) await unlink(join(from, name));
       else if (!(await moveWithoutReplacing(join(from, name), join(to, name)))) return false;
     }
     await rmdir(from);
@@ -69,7 +69,7 @@ async function tryLink(from: string, to: string): Promise<boolean> {
   }
 }
 
-async function statsOf(path: string): Promise<BigIntStats | "missing" | "below a file"> {
+async function readStats(path: string): Promise<BigIntStats | "missing" | "below a file"> {
   try {
     return await lstat(path, { bigint: true });
   } catch (error) {

@@ -6,7 +6,7 @@
  * - Everything in a new directory is data, regardless of its name. For example, LevelDB's `000005.log` is not a log file.
  * - Every new entry is data in an artifact directory that is meant to be filled at run time. Such a directory was shipped
  *   empty or is named like an upload directory.
- * - A modified artifact file is not data, unless it is a SQLite database. `findChanges` reports it separately.
+ * - A modified artifact file is not data, unless it is a SQLite database. `findFileChanges` reports it separately.
  * - A file that was data in the previous version remains data, even if the next artifact has its directory.
  */
 
@@ -14,7 +14,7 @@ import { closeSync, type Dirent, openSync, readSync, type Stats } from "node:fs"
 import { lstat, mkdir, readdir, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { FINDER_FILE } from "../../storage/finder-file.ts";
+import { DS_STORE } from "../../storage/finder-file.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 
 /**
@@ -40,25 +40,25 @@ const CODE = /\.(py|go|[cm]?[jt]sx?)$|^package\.json$/;
 const FOR_PROCESSES = /^(run|pids?)$/;
 /** Dependency directories, which contain no data and are too large to scan. */
 const DEPENDENCIES = new Set(["node_modules", ".venv", "venv"]);
-export const SQLITE = "SQLite format 3\0";
+export const SQLITE_MAGIC = "SQLite format 3\0";
 /**
  * The suffixes of SQLite's auxiliary files. An auxiliary file must never end up next to a database that it does not belong
  * to.
  */
-export const BESIDE_DATABASE = ["-wal", "-shm", "-journal"];
+export const SQLITE_SUFFIXES = ["-wal", "-shm", "-journal"];
 const FOLDER = "folder";
 /** An artifact directory in which every new entry is data, because it has received data with a name like `000005.log`. */
 const DATA_FOLDER = "data folder";
 
 /** Maps the paths of an artifact's files to stamps that change when a file changes. */
-export type Contents = ReadonlyMap<string, string>;
+export type FileStamps = ReadonlyMap<string, string>;
 
-export async function listContents(root: string): Promise<Contents> {
+export async function readFileStamps(root: string): Promise<FileStamps> {
   const contents = new Map<string, string>();
   const look = async (folder: string): Promise<void> => {
-    for (const entry of await entriesOf(join(root, folder))) {
-      const path = within(folder, entry);
-      contents.set(path, entry.isDirectory() ? FOLDER : stampOf(await lstat(join(root, path))));
+    for (const entry of await listEntries(join(root, folder))) {
+      const path = childPath(folder, entry);
+      contents.set(path, entry.isDirectory() ? FOLDER : fileStamp(await lstat(join(root, path))));
       if (entry.isDirectory() && !DEPENDENCIES.has(entry.name)) await look(path);
     }
   };
@@ -67,40 +67,40 @@ export async function listContents(root: string): Promise<Contents> {
 }
 
 /** What an application has changed in its directory. */
-export interface Changes {
+export interface FileChanges {
   /** The files and directories that the application has created, or that otherwise count as data. */
   readonly created: readonly string[];
   /** The artifact files that the application has modified, and that the next version replaces with its own. */
   readonly modified: readonly string[];
 }
 
-export async function findChanges(root: string, contents: Contents): Promise<Changes> {
+export async function findFileChanges(root: string, contents: FileStamps): Promise<FileChanges> {
   const created = new Set<string>();
   const modified: string[] = [];
   const look = async (folder: string): Promise<void> => {
-    const entries = await entriesOf(join(root, folder));
-    const shipped = entries.filter((entry) => contents.has(within(folder, entry)));
+    const entries = await listEntries(join(root, folder));
+    const shipped = entries.filter((entry) => contents.has(childPath(folder, entry)));
     const isWhole = contents.get(folder) === DATA_FOLDER || isToBeFilled(folder, shipped);
     for (const entry of entries) {
-      const path = within(folder, entry);
+      const path = childPath(folder, entry);
       const stamp = contents.get(path);
-      if (stamp === undefined && isMovable(entry) && (isWhole || !canBeMadeAgain(entry.name))) {
+      if (stamp === undefined && isMovable(entry) && (isWhole || !isRegenerable(entry.name))) {
         created.add(path);
         // Move the database together with its auxiliary files, even if the database file itself is unmodified. The auxiliary
         // files contain its changes.
-        const database = BESIDE_DATABASE.find((ending) => path.endsWith(ending));
+        const database = SQLITE_SUFFIXES.find((ending) => path.endsWith(ending));
         if (database !== undefined && contents.has(path.slice(0, -database.length)))
           created.add(path.slice(0, -database.length));
       }
       const isLookedThrough = !DEPENDENCIES.has(entry.name) && !TOOLS_OWN.test(entry.name);
       if (isFolder(stamp) && entry.isDirectory() && isLookedThrough) await look(path);
       if (stamp === undefined || isFolder(stamp) || !entry.isFile()) continue;
-      if (stamp === stampOf(await lstat(join(root, path)))) continue;
-      const database = BESIDE_DATABASE.find((ending) => path.endsWith(ending));
+      if (stamp === fileStamp(await lstat(join(root, path)))) continue;
+      const database = SQLITE_SUFFIXES.find((ending) => path.endsWith(ending));
       if (isDatabase(join(root, path))) created.add(path);
       else if (database !== undefined && contents.has(path.slice(0, -database.length)))
         created.add(path).add(path.slice(0, -database.length));
-      else if (!path.split("/").some(canBeMadeAgain)) modified.push(path);
+      else if (!path.split("/").some(isRegenerable)) modified.push(path);
     }
   };
   await look("");
@@ -114,21 +114,21 @@ export async function findChanges(root: string, contents: Contents): Promise<Cha
  */
 export async function planMove(
   from: string,
-  before: Contents,
-): Promise<{ readonly replaced: readonly string[]; readonly contents: Contents }> {
+  before: FileStamps,
+): Promise<{ readonly replaced: readonly string[]; readonly contents: FileStamps }> {
   const contents = new Map(before);
   const replaced: string[] = [];
   const look = async (folder: string): Promise<void> => {
-    for (const entry of await entriesOf(join(from, folder))) {
-      const path = within(folder, entry);
+    for (const entry of await listEntries(join(from, folder))) {
+      const path = childPath(folder, entry);
       const stamp = before.get(path);
       if (isFolder(stamp) && entry.isDirectory()) {
         await look(path);
         continue;
       }
-      if (folder !== "" && canBeMadeAgain(entry.name)) contents.set(folder, DATA_FOLDER);
+      if (folder !== "" && isRegenerable(entry.name)) contents.set(folder, DATA_FOLDER);
       if (stamp === undefined) continue;
-      for (const ending of ["", ...BESIDE_DATABASE])
+      for (const ending of ["", ...SQLITE_SUFFIXES])
         if (contents.delete(path + ending)) replaced.push(path + ending);
     }
   };
@@ -140,10 +140,10 @@ export async function planMove(
  * Moves a file or directory. If source and target are both directories, their entries are merged. Otherwise the target is
  * replaced.
  */
-export async function moveOver(from: string, to: string): Promise<void> {
+export async function movePath(from: string, to: string): Promise<void> {
   const [source, target] = [await lstat(from), await lstat(to).catch(() => undefined)];
   if (source.isDirectory() && target?.isDirectory() === true) {
-    for (const name of await readdir(from)) await moveOver(join(from, name), join(to, name));
+    for (const name of await readdir(from)) await movePath(join(from, name), join(to, name));
     await rmdir(from);
     return;
   }
@@ -153,17 +153,17 @@ export async function moveOver(from: string, to: string): Promise<void> {
   await renameWithRetry(from, to);
 }
 
-/** Returns a directory's entries without `FINDER_FILE`, or an empty list if it does not exist. */
-export async function entriesOf(folder: string): Promise<readonly Dirent[]> {
+/** Returns a directory's entries without `DS_STORE`, or an empty list if it does not exist. */
+export async function listEntries(folder: string): Promise<readonly Dirent[]> {
   try {
-    return (await readdir(folder, { withFileTypes: true })).filter(({ name }) => name !== FINDER_FILE);
+    return (await readdir(folder, { withFileTypes: true })).filter(({ name }) => name !== DS_STORE);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw error;
   }
 }
 
-function within(folder: string, { name }: Dirent): string {
+function childPath(folder: string, { name }: Dirent): string {
   return folder === "" ? name : `${folder}/${name}`;
 }
 
@@ -175,7 +175,7 @@ function isMovable(entry: Dirent): boolean {
   return entry.isFile() || entry.isDirectory() || entry.isSymbolicLink();
 }
 
-function canBeMadeAgain(name: string): boolean {
+function isRegenerable(name: string): boolean {
   return MADE_AGAIN.some((pattern) => pattern.test(name));
 }
 
@@ -184,23 +184,23 @@ function canBeMadeAgain(name: string): boolean {
  * artifact. A directory that is named like an upload directory does not qualify if it contains code.
  */
 function isToBeFilled(folder: string, brought: readonly Dirent[]): boolean {
-  if (folder === "" || folder.split("/").some((name) => canBeMadeAgain(name) || FOR_PROCESSES.test(name)))
+  if (folder === "" || folder.split("/").some((name) => isRegenerable(name) || FOR_PROCESSES.test(name)))
     return false;
   if (FOR_UPLOADS.test(folder)) return !brought.some(({ name }) => CODE.test(name));
   return brought.every(({ name }) => PLACEHOLDER.test(name));
 }
 
-function stampOf({ size, mtimeMs }: Stats): string {
+function fileStamp({ size, mtimeMs }: Stats): string {
   return `${size} ${mtimeMs}`;
 }
 
 function isDatabase(path: string): boolean {
-  const start = new Uint8Array(SQLITE.length);
+  const start = new Uint8Array(SQLITE_MAGIC.length);
   const file = openSync(path, "r");
   try {
     readSync(file, start);
   } finally {
     closeSync(file);
   }
-  return new TextDecoder().decode(start) === SQLITE;
+  return new TextDecoder().decode(start) === SQLITE_MAGIC;
 }

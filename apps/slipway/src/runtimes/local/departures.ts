@@ -1,5 +1,5 @@
 /** Identifies a program in a deployment's directory. */
-export interface Departure {
+export interface ProgramRef {
   readonly deployment: string;
   /** The program's name in that directory. */
   readonly name: string;
@@ -9,17 +9,17 @@ export interface Departure {
  * Tracks the programs on this machine that have been asked to stop and have not exited yet. All regions share it, because
  * they share files.
  */
-export class Departures {
-  readonly #ends = new Map<Promise<void>, Departure>();
+export class StoppingPrograms {
+  readonly #ends = new Map<Promise<void>, ProgramRef>();
 
-  add(departure: Departure, ended: Promise<void>): void {
+  add(departure: ProgramRef, ended: Promise<void>): void {
     const end = ended.finally(() => this.#ends.delete(end));
     this.#ends.set(end, departure);
     end.catch(() => undefined); // Callers that await it receive the error.
   }
 
   /** Returns the exit promises of the programs that match `isMeant`. */
-  of(isMeant: (departure: Departure) => boolean): readonly Promise<void>[] {
+  of(isMeant: (departure: ProgramRef) => boolean): readonly Promise<void>[] {
     return [...this.#ends].filter(([, departure]) => isMeant(departure)).map(([end]) => end);
   }
 }

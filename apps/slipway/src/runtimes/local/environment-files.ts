@@ -22,10 +22,10 @@ import { join } from "node:path";
 
 import type { SetAsideFiles } from "../../model/interfaces/region.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { findConflicts, moveWithoutReplacing } from "./combine-files.ts";
-import { entriesOf, findChanges, moveOver, planMove, type Changes } from "./created-files.ts";
-import { filesWithin, hasFile } from "./files-within.ts";
-import { readIfThere, replaceFile, type PendingMove, type VersionFolder } from "./version-folder.ts";
+import { findFileConflicts, moveWithoutReplacing } from "./combine-files.ts";
+import { listEntries, findFileChanges, movePath, planMove, type FileChanges } from "./created-files.ts";
+import { walkFiles, hasFile } from "./files-within.ts";
+import { readIfExists, replaceFile, type PendingMove, type VersionFolder } from "./version-folder.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 const DELETE = { recursive: true, force: true };
@@ -55,7 +55,7 @@ export class EnvironmentFiles {
   /** Returns the files and non-empty directories that are waiting for a version to start, for example after a restore. */
   async waiting(): Promise<readonly string[]> {
     const names: string[] = [];
-    for (const { name } of await entriesOf(this.#app))
+    for (const { name } of await listEntries(this.#app))
       if (await hasFile(join(this.#app, name))) names.push(name);
     return names;
   }
@@ -80,17 +80,17 @@ export class EnvironmentFiles {
    */
   async moveInto(version: VersionFolder, live: string | undefined): Promise<void> {
     await mkdir(this.data, PRIVATE);
-    if ((await entriesOf(this.#app)).length > 0) {
-      const created = await createdBy(version);
-      if (!(await this.#makeRoom(version, created, live))) await this.#moveAside(version, created);
+    if ((await listEntries(this.#app)).length > 0) {
+      const created = await createdPaths(version);
+      if (!(await this.#resolveConflict(version, created, live))) await this.#moveAside(version, created);
     }
     version.markHoldsData();
-    await this.#belongTo(version);
-    const moving = await entriesOf(this.#app);
+    await this.#setOwner(version);
+    const moving = await listEntries(this.#app);
     const unpacked = version.read();
     if (moving.length === 0 || unpacked === undefined) return;
     const { replaced, contents } = await planMove(this.#app, unpacked.contents);
-    const { modified } = await changesOf(version);
+    const { modified } = await versionChanges(version);
     await this.#moveAside(
       version,
       modified.filter((path) => !contents.has(path)),
@@ -98,22 +98,22 @@ export class EnvironmentFiles {
     // Delete before writing the contents. After a crash, an unlisted artifact file would otherwise count as data.
     for (const path of replaced) await rm(join(version.app, path), DELETE);
     await version.write({ ...unpacked, contents });
-    for (const { name } of moving) await moveOver(join(this.#app, name), join(version.app, name));
+    for (const { name } of moving) await movePath(join(this.#app, name), join(version.app, name));
   }
 
   /** Adds the waiting files to the directory of the running live version, or sets them aside if a path is taken. */
   async deliverTo(live: VersionFolder): Promise<void> {
-    const names = (await entriesOf(this.#app)).map(({ name }) => name).toSorted();
+    const names = (await listEntries(this.#app)).map(({ name }) => name).toSorted();
     const unpacked = live.read();
     // If the live version is the owner, its start was interrupted, and the next attempt moves the files.
     if (names.length === 0 || unpacked === undefined || this.owner === live.deployment) return;
     const { replaced, contents } = await planMove(this.#app, unpacked.contents);
-    let isMoved = replaced.length === 0 && (await findConflicts(this.#app, live.app, names)).length === 0;
+    let isMoved = replaced.length === 0 && (await findFileConflicts(this.#app, live.app, names)).length === 0;
     if (isMoved) await live.write({ ...unpacked, contents });
     for (const name of names)
       isMoved &&= await moveWithoutReplacing(join(this.#app, name), join(live.app, name));
     if (!isMoved) await this.#setWaitingAside();
-    await this.#belongTo(live);
+    await this.#setOwner(live);
   }
 
   /**
@@ -121,16 +121,16 @@ export class EnvironmentFiles {
    * directory. The created files are passed on only if `isPassedOn` is true.
    */
   async moveOutOf(version: VersionFolder, isPassedOn: boolean, live: string | undefined): Promise<void> {
-    const { created, modified } = await changesOf(version);
-    const isKept = isPassedOn && created.length > 0 && (await this.#makeRoom(version, created, live));
+    const { created, modified } = await versionChanges(version);
+    const isKept = isPassedOn && created.length > 0 && (await this.#resolveConflict(version, created, live));
     if (isKept) {
-      if (version.deployment === live || !(await hasFile(this.#app))) await this.#belongTo(version);
+      if (version.deployment === live || !(await hasFile(this.#app))) await this.#setOwner(version);
       await this.#move(version, { paths: created, to: APP });
     }
     await this.#moveAside(version, isKept ? modified : [...created, ...modified]);
     // Node cannot address a file whose name is not valid UTF-8, and that must not block the next version.
     // Only the original paths count, because a log can look like data once the shipped files next to it have moved.
-    const left = new Set(await createdBy(version));
+    const left = new Set(await createdPaths(version));
     if (created.some((path) => left.has(path)))
       await renameWithRetry(version.app, join(this.path, await this.#newAside(version.deployment)));
   }
@@ -140,7 +140,7 @@ export class EnvironmentFiles {
     const move = version.pendingMove;
     if (move === undefined) return;
     for (const path of move.paths) {
-      await moveOver(join(version.app, path), join(this.path, move.to, path)).catch((error: unknown) => {
+      await movePath(join(version.app, path), join(this.path, move.to, path)).catch((error: unknown) => {
         // The file has already moved, or its name is not valid UTF-8.
         if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
       });
@@ -152,19 +152,19 @@ export class EnvironmentFiles {
    * Resolves a conflict between a version's files and the waiting files. Returns false if the version's files must be set
    * aside. Otherwise the two sets can be combined, if necessary because the waiting files have been set aside.
    */
-  async #makeRoom(
+  async #resolveConflict(
     version: VersionFolder,
     created: readonly string[],
     live: string | undefined,
   ): Promise<boolean> {
-    if ((await findConflicts(version.app, this.#app, created)).length === 0) return true;
+    if ((await findFileConflicts(version.app, this.#app, created)).length === 0) return true;
     // If the version is the owner, it has not run since the waiting files began to move in.
     if (this.owner === version.deployment) return false;
     if (version.deployment !== live) {
       if ((live !== undefined && this.owner === live) || !version.hasBeenLive) return false;
       // Neither set belongs to the live version. Keep the one that was written last.
       const own = created.map((path) => join(version.app, path));
-      if ((await lastChange([this.#app])) > (await lastChange(own))) return false;
+      if ((await lastModifiedMs([this.#app])) > (await lastModifiedMs(own))) return false;
     }
     await this.#setWaitingAside();
     return true;
@@ -199,29 +199,31 @@ export class EnvironmentFiles {
   }
 
   get owner(): string | undefined {
-    return readIfThere(join(this.path, "owner"));
+    return readIfExists(join(this.path, "owner"));
   }
 
-  async #belongTo({ deployment }: VersionFolder): Promise<void> {
+  async #setOwner({ deployment }: VersionFolder): Promise<void> {
     if (this.owner === deployment) return;
     await mkdir(this.path, PRIVATE);
     await replaceFile(join(this.path, "owner"), deployment);
   }
 }
 
-export async function changesOf(version: VersionFolder): Promise<Changes> {
+export async function versionChanges(version: VersionFolder): Promise<FileChanges> {
   const unpacked = version.read();
-  return unpacked === undefined ? { created: [], modified: [] } : findChanges(version.app, unpacked.contents);
+  return unpacked === undefined
+    ? { created: [], modified: [] }
+    : findFileChanges(version.app, unpacked.contents);
 }
 
 /** Returns the paths that a version has created, relative to its directory. */
-export async function createdBy(version: VersionFolder): Promise<readonly string[]> {
-  return (await changesOf(version)).created;
+export async function createdPaths(version: VersionFolder): Promise<readonly string[]> {
+  return (await versionChanges(version)).created;
 }
 
 /** Returns the latest modification time of these files, in epoch milliseconds. */
-export async function lastChange(paths: readonly string[]): Promise<number> {
+export async function lastModifiedMs(paths: readonly string[]): Promise<number> {
   let last = 0;
-  for (const path of paths) for await (const { mtimeMs } of filesWithin(path)) last = Math.max(last, mtimeMs);
+  for (const path of paths) for await (const { mtimeMs } of walkFiles(path)) last = Math.max(last, mtimeMs);
   return last;
 }

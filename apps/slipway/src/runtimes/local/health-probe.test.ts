@@ -8,12 +8,12 @@ import { createServer as createTlsServer } from "node:tls";
 
 import { makeCertificate } from "@holdfast/testkit";
 
-import { probe } from "./health-probe.ts";
+import { probeHealth } from "./health-probe.ts";
 
 it("a rejected health check reports the host name that it used", async () => {
   await using server = createServer(({ url }, response) => response.writeHead(Number(url.slice(1))).end());
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const ask = (path: string) => probe({ port: server.address().port, host: "shop.localhost", path });
+  const ask = (path: string) => probeHealth({ port: server.address().port, host: "shop.localhost", path });
   assert.match((await ask("/400")).reason, /returned 400\. .* allow shop\.localhost$/);
   assert.match((await ask("/500")).reason, /returned 500$/);
 });
@@ -36,7 +36,7 @@ it("a starting server that responds with 400 is unhealthy only if it requires TL
       });
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const ask = () => probe({ port: server.address().port, host: "shop.localhost", isStarting: true });
+  const ask = () => probeHealth({ port: server.address().port, host: "shop.localhost", isStarting: true });
   assert.match((await ask()).reason, /requires TLS/);
   hasTls = false;
   assert.equal((await ask()).kind, "healthy");
@@ -59,7 +59,7 @@ it("a gRPC server's health follows its health service, and a server without one 
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address();
-  const ask = (path?: string) => probe({ port, host: "shop.localhost", path, protocol: "h2c" });
+  const ask = (path?: string) => probeHealth({ port, host: "shop.localhost", path, protocol: "h2c" });
   assert.deepEqual(await ask(), { kind: "healthy", address: { host: "127.0.0.1", port, protocol: "h2c" } });
   serving = 2;
   assert.equal((await ask()).kind, "unhealthy");
@@ -82,15 +82,15 @@ it("a gRPC server's health follows its health service, and a server without one 
   assert.equal((await ask()).kind, "unhealthy");
   [code, page] = ["14", 204];
   assert.equal((await ask("/ready")).kind, "healthy");
-  assert.match((await probe({ port, host: "shop.localhost" })).reason, /set "protocol": "h2c"/);
+  assert.match((await probeHealth({ port, host: "shop.localhost" })).reason, /set "protocol": "h2c"/);
 });
 
 it("a server without HTTP/2 gets a hint that its settings require it", async () => {
   const server = createServer((_, response) => response.end());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const target = { port: server.address().port, host: "shop.localhost", protocol: "h2c" };
-  const { reason } = await probe(target);
+  const { reason } = await probeHealth(target);
   await server[Symbol.asyncDispose]();
   assert.match(reason, /must serve HTTP\/2/);
-  assert.deepEqual(await probe(target), { kind: "absent" });
+  assert.deepEqual(await probeHealth(target), { kind: "absent" });
 });

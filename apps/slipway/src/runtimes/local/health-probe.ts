@@ -8,7 +8,7 @@ import {
   checkGrpcHealth,
   getWithHttp2,
   type GrpcHealth,
-  type Question,
+  type Http2Request,
 } from "../../network/http2-question.ts";
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -53,14 +53,14 @@ export interface ProbeTarget {
 }
 
 /** Runs one health check. Statuses 200 to 499 count as healthy, or only 200 to 399 if a path is configured. */
-export async function probe(
+export async function probeHealth(
   { port, host: hostHeader, path, protocol, isStarting }: ProbeTarget,
   hosts: readonly string[] = LOOPBACKS,
 ): Promise<ProbeResult> {
   let result: ProbeResult = { kind: "absent" };
   for (const host of hosts) {
     const address = protocol === undefined ? { host, port } : { host, port, protocol };
-    const status = await ask(address, hostHeader, path);
+    const status = await sendProbe(address, hostHeader, path);
     if (isStarting === true && (await requiresTls(address, hostHeader, status)))
       return {
         kind: "unhealthy",
@@ -77,14 +77,14 @@ export async function probe(
     } else if (status !== "ECONNREFUSED" && host === hosts[0]) {
       result = {
         kind: "silent",
-        reason: `it did not respond to its health check (${status})${hintFor(status, protocol)}`,
+        reason: `it did not respond to its health check (${status})${errorHint(status, protocol)}`,
       };
     }
   }
   return result;
 }
 
-function hintFor(code: string, protocol: Address["protocol"]): string {
+function errorHint(code: string, protocol: Address["protocol"]): string {
   return protocol === "h2c" && code === "ECONNRESET" ? "" : (HINTS[code] ?? "");
 }
 
@@ -95,14 +95,14 @@ function hintFor(code: string, protocol: Address["protocol"]): string {
 async function requiresTls(address: Address, hostHeader: string, status: number | string): Promise<boolean> {
   const isSuspect =
     status === STATUS_CLIENT_ERROR
-      ? /\b(HTTPS|TLS|SSL)\b/.test(await startOfBody(address, hostHeader))
+      ? /\b(HTTPS|TLS|SSL)\b/.test(await readBodyPrefix(address, hostHeader))
       : TLS_ERRORS.has(String(status));
   return isSuspect && acceptsTls(address);
 }
 
-function startOfBody({ host, port }: Address, hostHeader: string): Promise<string> {
+function readBodyPrefix({ host, port }: Address, hostHeader: string): Promise<string> {
   const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
-  const asked = request({
+  const outgoing = request({
     host,
     port,
     path: "/healthz",
@@ -111,14 +111,14 @@ function startOfBody({ host, port }: Address, hostHeader: string): Promise<strin
     signal,
   });
   let body = "";
-  asked.on("error", () => undefined); // "close" follows.
-  asked.once("response", (response) =>
+  outgoing.on("error", () => undefined); // "close" follows.
+  outgoing.once("response", (response) =>
     response
       .setEncoding("latin1")
       .on("error", () => undefined)
-      .on("data", (text: string) => (body += text).length > BODY_CHARACTERS_MAX && asked.destroy()),
+      .on("data", (text: string) => (body += text).length > BODY_CHARACTERS_MAX && outgoing.destroy()),
   );
-  return new Promise((resolve) => asked.once("close", () => resolve(body)).end());
+  return new Promise((resolve) => outgoing.once("close", () => resolve(body)).end());
 }
 
 /** Attempts a TLS handshake. No data is sent, so the certificate does not matter. A TLS alert also identifies a TLS server. */
@@ -134,10 +134,14 @@ function acceptsTls({ host, port }: Address): Promise<boolean> {
   });
 }
 
-async function ask(address: Address, hostHeader: string, path: string | undefined): Promise<number | string> {
+async function sendProbe(
+  address: Address,
+  hostHeader: string,
+  path: string | undefined,
+): Promise<number | string> {
   if (path !== undefined) return get(address, path, hostHeader);
   const askGrpc = (): Promise<GrpcHealth | string | undefined> =>
-    checkGrpcHealth(questionTo(address, hostHeader)).catch(codeOf);
+    checkGrpcHealth(toHttp2Request(address, hostHeader)).catch(errorCode);
   let grpc = address.protocol === "h2c" ? await askGrpc() : undefined;
   if (typeof grpc === "object" && grpc.isKnown) return grpc.status;
   const first = await get(address, "/healthz", hostHeader, true);
@@ -150,11 +154,11 @@ async function ask(address: Address, hostHeader: string, path: string | undefine
   return grpc?.isKnown === true ? grpc.status : status;
 }
 
-function questionTo(address: Address, hostHeader: string): Question {
+function toHttp2Request(address: Address, hostHeader: string): Http2Request {
   return { address, headers: { ":authority": hostHeader }, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) };
 }
 
-function codeOf({ name, code, message }: NodeJS.ErrnoException): string {
+function errorCode({ name, code, message }: NodeJS.ErrnoException): string {
   if (name === "AbortError") return `timed out after ${PROBE_TIMEOUT_MS / 1_000} s`;
   return code ?? message;
 }
@@ -168,13 +172,13 @@ function get(
 ): Promise<number | string> {
   const { host, port, protocol } = address;
   if (protocol === "h2c")
-    return getWithHttp2(questionTo(address, hostHeader), path).then(
+    return getWithHttp2(toHttp2Request(address, hostHeader), path).then(
       // Some gRPC servers respond to every request with 200, and report the error in a header.
       ({ status, headers }) => (mapsGrpcTo415 && "grpc-status" in headers ? STATUS_UNSUPPORTED_TYPE : status),
-      codeOf,
+      errorCode,
     );
   return new Promise((resolve) => {
-    const asked = request({
+    const outgoing = request({
       host,
       port,
       path,
@@ -183,14 +187,14 @@ function get(
       maxHeaderSize: HEADERS_BYTES_MAX,
       signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
     });
-    asked.once("error", (error) => resolve(codeOf(error)));
-    asked.once("response", (response) => {
+    outgoing.once("error", (error) => resolve(errorCode(error)));
+    outgoing.once("response", (response) => {
       response.on("error", () => undefined); // The status has arrived, and the body does not matter.
       response.resume();
       resolve(response.statusCode ?? STATUS_SERVER_ERROR);
     });
     // Neither an error nor a response arrived, for example because the server switched protocols.
-    asked.once("close", () => resolve("connection closed"));
-    asked.end();
+    outgoing.once("close", () => resolve("connection closed"));
+    outgoing.end();
   });
 }

@@ -2,7 +2,7 @@ import { portGuessText } from "../../model/image-ports.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type { Address, InstanceSpec } from "../../model/interfaces/region.ts";
 import type { ContainerHealthcheck } from "../containers/container-healthcheck.ts";
-import { probe } from "./health-probe.ts";
+import { probeHealth } from "./health-probe.ts";
 import { portsOfContainer, portsOfGroup } from "./listening-ports.ts";
 
 const PROBE_INTERVAL_MS = 25;
@@ -22,7 +22,7 @@ const WORKER_START_MS = 1_000;
 const FIRST_PASS_MS = 2_000;
 const DROPPED = /ECONNRESET|EPIPE/;
 
-export interface WatchTimes {
+export interface HealthTimings {
   /** The interval between health checks once an instance has been healthy, in milliseconds. */
   readonly checkMs: number;
   /** A program that listens on other ports but not on its assigned port counts as broken after this many milliseconds. */
@@ -57,7 +57,11 @@ export interface HealthListener {
 export async function watchHealth(
   program: WatchedProgram,
   listener: HealthListener,
-  { clock, times, ended }: { readonly clock: Clock; readonly times: WatchTimes; readonly ended: AbortSignal },
+  {
+    clock,
+    times,
+    ended,
+  }: { readonly clock: Clock; readonly times: HealthTimings; readonly ended: AbortSignal },
 ): Promise<string | undefined> {
   const sleep = (ms: number): Promise<void> => clock.sleep(ms, ended).catch(() => undefined);
   if (program.spec.worker !== undefined) {
@@ -87,7 +91,7 @@ async function untilHealthy(
     sleep,
   }: {
     readonly clock: Clock;
-    readonly times: WatchTimes;
+    readonly times: HealthTimings;
     readonly ended: AbortSignal;
     readonly sleep: (ms: number) => Promise<void>;
   },
@@ -112,11 +116,11 @@ async function untilHealthy(
       program.spec.image !== undefined && result.kind === "silent" && DROPPED.test(result.reason);
     if (result.kind === "absent" || isDropped) {
       if (clock.now() - searchedAt >= PORTS_INTERVAL_MS)
-        [others, searchedAt] = [await portsOf(program), clock.now()];
+        [others, searchedAt] = [await listeningPorts(program), clock.now()];
       if (ended.aborted) return;
       elsewhereSince = others.length === 0 ? undefined : (elsewhereSince ?? clock.now());
       const isHopeless = elsewhereSince !== undefined && clock.now() - elsewhereSince >= times.otherPortMs;
-      onReason(absenceOf(program.ownPort, others) + advice, isHopeless);
+      onReason(portProblem(program.ownPort, others) + advice, isHopeless);
     } else onReason(result.reason + advice, false);
     const wait = (clock.now() - begunAt) * PROBE_INTERVAL_SHARE;
     await sleep(Math.min(Math.max(wait, PROBE_INTERVAL_MS), PROBE_INTERVAL_MS_MAX));
@@ -137,7 +141,7 @@ async function untilPassed(
     const { kind, reason } = await healthcheck.run(ended);
     if (kind === "passed" || kind === "unusable") {
       listener.onNote(kind === "passed" ? undefined : `The image's HEALTHCHECK cannot run (${reason}).`);
-      return healthcheck.notePassed();
+      return healthcheck.markPassed();
     }
     if (!ended.aborted)
       listener.onReason(
@@ -168,15 +172,15 @@ async function repeatHealthcheck(
   }
 }
 
-function check({ spec, port }: WatchedProgram, isStarting = false): ReturnType<typeof probe> {
-  return probe({ port, host: spec.host, path: spec.health, protocol: spec.protocol, isStarting });
+function check({ spec, port }: WatchedProgram, isStarting = false): ReturnType<typeof probeHealth> {
+  return probeHealth({ port, host: spec.host, path: spec.health, protocol: spec.protocol, isStarting });
 }
 
-async function portsOf({ pid, home }: WatchedProgram): Promise<readonly number[]> {
+async function listeningPorts({ pid, home }: WatchedProgram): Promise<readonly number[]> {
   return pid === undefined ? portsOfContainer(home) : portsOfGroup(pid);
 }
 
-function absenceOf(port: number, others: readonly number[]): string {
+function portProblem(port: number, others: readonly number[]): string {
   if (others.includes(port))
     return `it is listening on port ${port}, but not on the address in the HOST environment variable`;
   if (others.length === 0)

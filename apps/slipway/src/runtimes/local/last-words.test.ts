@@ -5,7 +5,7 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { lastWords } from "./last-words.ts";
+import { readLogTail } from "./last-words.ts";
 
 const END = "[slipway] 2026-01-01T00:00:00.000Z its process exited with code 1";
 
@@ -14,7 +14,7 @@ it("returns only the lines of the last run of a program that exited several time
   const log = join(directory.path, "fra.log");
   const wordsOf = (...lines: readonly string[]): readonly string[] => {
     writeFileSync(log, lines.map((line) => `${line}\n`).join(""));
-    return lastWords(log);
+    return readLogTail(log);
   };
   assert.deepEqual(wordsOf("one", "two"), ["one", "two"]);
   assert.deepEqual(wordsOf("first", END, "second", "why", END), ["second", "why"]);

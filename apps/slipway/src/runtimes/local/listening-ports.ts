@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
-import { findAllWithin } from "../../processes/leftovers.ts";
+import { findOwnedProcesses } from "../../processes/leftovers.ts";
 import { portsWithLsof } from "../../processes/process-tools.ts";
 
 const LISTENING = "0A";
@@ -12,25 +12,25 @@ const HEX = 16;
 export async function portsOfGroup(leader: number): Promise<readonly number[]> {
   if (process.platform === "darwin") return portsWithLsof(leader);
   if (process.platform !== "linux") return [];
-  return portsOf(processesOf(leader));
+  return listeningPorts(listProcesses(leader));
 }
 
 /** Returns the ports that an instance's container listens on, as seen from inside the container. */
 export function portsOfContainer(home: string): readonly number[] {
   if (process.platform !== "linux") return [];
-  return portsOf(findAllWithin(home).map(String).filter(isInContainer));
+  return listeningPorts(findOwnedProcesses(home).map(String).filter(isInContainer));
 }
 
 /** Excludes the supervisor, which has the same directory in its environment but runs outside the container. */
 function isInContainer(pid: string): boolean {
-  return linkOf(`/proc/${pid}/ns/pid`) !== linkOf("/proc/self/ns/pid");
+  return readLink(`/proc/${pid}/ns/pid`) !== readLink("/proc/self/ns/pid");
 }
 
-function portsOf(pids: readonly string[]): readonly number[] {
-  const sockets = new Set(pids.flatMap(socketsOf));
+function listeningPorts(pids: readonly string[]): readonly number[] {
+  const sockets = new Set(pids.flatMap(listSockets));
   const network = `/proc/${pids[0] ?? "self"}/net`;
   const ports = [`${network}/tcp`, `${network}/tcp6`].flatMap((table) =>
-    linesOf(table)
+    readLines(table)
       .map((line) => line.trim().split(/\s+/))
       .filter((fields) => fields[3] === LISTENING && sockets.has(`socket:[${fields[9]}]`))
       .map((fields) => Number.parseInt(fields[1]?.split(":")[1] ?? "", HEX)),
@@ -38,24 +38,24 @@ function portsOf(pids: readonly string[]): readonly number[] {
   return [...new Set(ports)].toSorted((one, other) => one - other);
 }
 
-function processesOf(leader: number): readonly string[] {
+function listProcesses(leader: number): readonly string[] {
   return readdirSync("/proc").filter((pid) => {
     if (!/^\d+$/.test(pid)) return false;
     // The format is "PID (NAME) STATE PARENT GROUP …", where the name may contain any character.
-    const [stat = ""] = linesOf(`/proc/${pid}/stat`);
+    const [stat = ""] = readLines(`/proc/${pid}/stat`);
     return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2] === String(leader);
   });
 }
 
-function socketsOf(pid: string): readonly string[] {
+function listSockets(pid: string): readonly string[] {
   try {
-    return readdirSync(`/proc/${pid}/fd`).map((file) => linkOf(`/proc/${pid}/fd/${file}`));
+    return readdirSync(`/proc/${pid}/fd`).map((file) => readLink(`/proc/${pid}/fd/${file}`));
   } catch {
     return []; // The process has exited, or belongs to another user.
   }
 }
 
-function linkOf(path: string): string {
+function readLink(path: string): string {
   try {
     return readlinkSync(path);
   } catch {
@@ -63,7 +63,7 @@ function linkOf(path: string): string {
   }
 }
 
-function linesOf(path: string): readonly string[] {
+function readLines(path: string): readonly string[] {
   try {
     return readFileSync(path, "latin1").split("\n");
   } catch {

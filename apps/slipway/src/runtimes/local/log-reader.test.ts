@@ -5,15 +5,15 @@ import { it, type TestContext } from "node:test";
 
 import { needsLinux, temporaryDirectory } from "@holdfast/testkit";
 
-import { LimitedLog } from "../../processes/limited-log.ts";
-import { type LogLine, type LogPosition, readAfter, readLog } from "./log-reader.ts";
+import { RotatingLog } from "../../processes/limited-log.ts";
+import { type LogLine, type LogPosition, readLogAfter, readLog } from "./log-reader.ts";
 
 const LINE = 10;
 const LIMIT = 20 * LINE;
 
 function open(t: TestContext) {
   const path = join(temporaryDirectory(t), "logs", "fra.log");
-  const log = new LimitedLog(path, LIMIT);
+  const log = new RotatingLog(path, LIMIT);
   t.after(() => log.close());
   const print = (from: number, to: number): void => {
     for (let line = from; line < to; line++) log.write(encode(`${String(line).padStart(LINE - 1)}\n`), line);
@@ -44,7 +44,7 @@ it("a log continues in a new directory after its directory is deleted", (t) => {
 });
 
 it("a full disk loses lines but causes no error for the program", { skip: needsLinux("/dev/full") }, () => {
-  const log = new LimitedLog("/dev/full");
+  const log = new RotatingLog("/dev/full");
   log.write(encode("lost\n"));
   log.close();
 });
@@ -73,7 +73,8 @@ it("following a log yields every line once, even across a rotation", (t) => {
   let { end } = readLog(path, 2);
   const seen: LogLine[] = [];
   const catchUp = (): void => {
-    for (let page; page?.hasMore !== false; end = page.end) seen.push(...(page = readAfter(path, end)).lines);
+    for (let page; page?.hasMore !== false; end = page.end)
+      seen.push(...(page = readLogAfter(path, end)).lines);
   };
   log.write(encode("   5"), 5);
   catchUp();
@@ -116,7 +117,7 @@ it("a position in a deleted file is not applied to a new file with the same inod
   print(0, 45);
   // A position near the end of the first file, whose inode number the third file has reused.
   const stale = { file: readLog(path, 0).end.file, offset: 18 * LINE };
-  assert.equal(numbers(readAfter(path, stale).lines)[0], 20);
+  assert.equal(numbers(readLogAfter(path, stale).lines)[0], 20);
   assert.deepEqual(readLog(path, 10, stale).lines, []);
 });
 
@@ -124,6 +125,6 @@ it("following returns a bounded number of short lines in each read", (t) => {
   const { path } = open(t);
   appendFileSync(path, "y\n".repeat(10_000));
   const counts: number[] = [];
-  for (let page; page?.hasMore !== false;) counts.push((page = readAfter(path, page?.end)).lines.length);
+  for (let page; page?.hasMore !== false;) counts.push((page = readLogAfter(path, page?.end)).lines.length);
   assert.deepEqual(counts, [4_000, 4_000, 2_000]);
 });

@@ -1,8 +1,8 @@
-/** Reads the instance logs that `LimitedLog` writes: the newest lines, older pages, and new lines as they arrive. */
+/** Reads the instance logs that `RotatingLog` writes: the newest lines, older pages, and new lines as they arrive. */
 
 import { closeSync, fstatSync, openSync, readSync, statSync } from "node:fs";
 
-import { readTimes, timesPathOf, type LogTime } from "../../processes/log-times.ts";
+import { readLogTimes, logTimesPath, type LogTime } from "../../processes/log-times.ts";
 
 const LINE_END = 10;
 /** The maximum number of bytes that a page reads from one file, regardless of line length. */
@@ -29,7 +29,7 @@ export interface LogPage {
   readonly lines: readonly LogLine[];
   /** The end of the previous page. Undefined if there are no older lines. */
   readonly older: LogPosition | undefined;
-  /** The end of this page. `readAfter` can resume from here. */
+  /** The end of this page. `readLogAfter` can resume from here. */
   readonly end: LogPosition | undefined;
 }
 
@@ -54,7 +54,7 @@ export function readLog(path: string, linesMax: number, before?: LogPosition): L
       lines = [...part.lines, ...lines];
       end ??= { file: log.file, offset };
       const next = files[index + 1];
-      older = part.start > 0 ? { file: log.file, offset: part.start } : next && positionOf(next);
+      older = part.start > 0 ? { file: log.file, offset: part.start } : next && toPosition(next);
       if (part.start > 0 || lines.length >= linesMax) break;
     }
     return { lines, older, end };
@@ -73,7 +73,7 @@ export interface FollowedLines {
  * Returns the next complete lines after `position`. Starts at the oldest available line if there is no position or its file
  * is gone.
  */
-export function readAfter(path: string, position: LogPosition | undefined): FollowedLines {
+export function readLogAfter(path: string, position: LogPosition | undefined): FollowedLines {
   return withFiles(path, (files) => linesAfter(files, position));
 }
 
@@ -90,23 +90,23 @@ function withFiles<Result>(path: string, read: (files: readonly LogFile[]) => Re
       }
     };
     try {
-      const before = inodeOf(path);
+      const before = readInode(path);
       const files = [path, `${path}.1`].flatMap((name) => {
         const descriptor = open(name);
         if (descriptor === undefined) return [];
         // Read the size first. The times of all bytes up to that size have been written by then.
         const { dev, ino, size } = fstatSync(descriptor);
-        return [{ descriptor, times: open(timesPathOf(name)), file: `${dev}:${ino}`, offset: size }];
+        return [{ descriptor, times: open(logTimesPath(name)), file: `${dev}:${ino}`, offset: size }];
       });
       // Retry if the log was rotated in the meantime, because the opened files may not belong together.
-      if (inodeOf(path) === before) return read(files);
+      if (readInode(path) === before) return read(files);
     } finally {
       for (const descriptor of opened) closeSync(descriptor);
     }
   }
 }
 
-function inodeOf(path: string): number | undefined {
+function readInode(path: string): number | undefined {
   return statSync(path, { throwIfNoEntry: false })?.ino;
 }
 
@@ -180,7 +180,7 @@ function splitLines({ file, times }: LogFile, from: number, bytes: Uint8Array): 
   const starts: number[] = [];
   for (let start = 0; starts.length < texts.length; start = bytes.indexOf(LINE_END, start) + 1)
     starts.push(from + start);
-  return readTimes(times, starts).map(({ at, order }, index) => ({
+  return readLogTimes(times, starts).map(({ at, order }, index) => ({
     at,
     order,
     text: texts[index] ?? "",
@@ -188,6 +188,6 @@ function splitLines({ file, times }: LogFile, from: number, bytes: Uint8Array): 
   }));
 }
 
-function positionOf({ file, offset }: LogFile): LogPosition {
+function toPosition({ file, offset }: LogFile): LogPosition {
   return { file, offset };
 }

@@ -7,11 +7,11 @@ import { Readable } from "node:stream";
 import { TerminalError } from "@holdfast/sdk";
 
 import type { InstanceSpec, RunningCommand } from "../../model/interfaces/region.ts";
-import { returnPort, takeFreePort } from "../../network/free-port.ts";
+import { releasePort, reserveFreePort } from "../../network/free-port.ts";
 import { sendJson } from "../../processes/json-lines.ts";
-import { killLeftovers } from "../../processes/leftovers.ts";
+import { killOrphans } from "../../processes/leftovers.ts";
 import { signalGroup } from "../../processes/program.ts";
-import { containersIn, enterFolder, type StartOptions } from "./start-program.ts";
+import { requireEngine, enterFolder, type StartOptions } from "./start-program.ts";
 
 /** Shells report a program that was killed by a signal as this number plus the signal number. */
 const SIGNALLED = 128;
@@ -40,14 +40,14 @@ export async function startCommand(
       'One-off commands are not available on Windows. Set "release" in slipway.json, or run Slipway in WSL.',
       { code: "invalid", status: 400 },
     );
-  const port = await takeFreePort();
+  const port = await reserveFreePort();
   try {
     const place = await enterFolder(spec, { name, commandLine, port, hasInput: true }, options);
     const graceMs = spec.graceMs ?? options.graceMs;
     const [program, words] =
       place.container === undefined
         ? ["/bin/sh", ["-c", guard(graceMs) + commandLine, "sh"]]
-        : [process.execPath, [containersIn(options).commandHolder, String(graceMs)]];
+        : [process.execPath, [requireEngine(options).commandHolder, String(graceMs)]];
     const child = spawn(program, words, {
       cwd: place.directory,
       env: place.environment,
@@ -60,22 +60,22 @@ export async function startCommand(
     const exited = new Promise<number>((resolve) => {
       child.once("exit", (code, signal) => {
         signalGroup(child.pid, "SIGKILL"); // Kill its remaining children and the guard.
-        killLeftovers(options.folders.homeOf(spec.deployment, name)); // Kill processes that left the group.
-        returnPort(port);
+        killOrphans(options.folders.instanceHome(spec.deployment, name)); // Kill processes that left the group.
+        releasePort(port);
         resolve(code ?? SIGNALLED + (signal === null ? 0 : constants.signals[signal]));
       });
     });
-    const output = outputOf(child);
+    const output = mergeOutput(child);
     const stop = (): void => void child.stdio[3]?.destroy();
     return { input: child.stdin, output, exited, stop, ignoreOutput: () => void output.destroy() };
   } catch (error) {
-    returnPort(port);
+    releasePort(port);
     throw error;
   }
 }
 
 /** Merges stdout and stderr in arrival order. */
-function outputOf(child: ChildProcess): Readable {
+function mergeOutput(child: ChildProcess): Readable {
   const resume = (): void => {
     child.stdout?.resume();
     child.stderr?.resume();

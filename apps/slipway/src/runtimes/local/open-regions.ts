@@ -3,12 +3,12 @@ import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { LINGER_MS } from "../../processes/lifeline.ts";
 import type { Containers } from "../containers/containers.ts";
 import { AppFolders } from "./app-folders.ts";
-import { Departures } from "./departures.ts";
+import { StoppingPrograms } from "./departures.ts";
 import { ProcessRegion } from "./process-region.ts";
-import { RestartTurns } from "./restart-turns.ts";
+import { RestartQueue } from "./restart-turns.ts";
 
 /** The default grace period for stopping an instance, in milliseconds. */
-export const GRACE_MS = 30_000;
+export const STOP_GRACE_MS = 30_000;
 const CHECK_MS = 10_000;
 const OTHER_PORT_MS = 15_000;
 
@@ -45,7 +45,7 @@ export function openRegions(options: RegionsOptions): {
   const { names, clock, store, dataDirectory, environment, healthTimeoutMs, logPath } = options;
   const {
     lingerMs = LINGER_MS,
-    graceMs = GRACE_MS,
+    graceMs = STOP_GRACE_MS,
     checkMs = CHECK_MS,
     otherPortMs = OTHER_PORT_MS,
   } = options;
@@ -54,9 +54,9 @@ export function openRegions(options: RegionsOptions): {
     clock,
     folders,
     containers: options.containers,
-    departures: new Departures(),
+    departures: new StoppingPrograms(),
     logPath,
-    turns: new RestartTurns(clock),
+    turns: new RestartQueue(clock),
     environment,
     healthTimeoutMs,
     lingerMs,

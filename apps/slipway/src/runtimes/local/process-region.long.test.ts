@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { lastWords } from "./last-words.ts";
+import { readLogTail } from "./last-words.ts";
 import { regionContract } from "./region.contract.ts";
 import { get, openHarness as open } from "./testing/region-harness.ts";
 
@@ -100,7 +100,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     const deaf = 'process.on("SIGTERM", () => {}); console.log("at work"); setInterval(() => {}, 1000)';
     const [old, next] = [await specOf("shop-1", deaf), await specOf("shop-2", deaf)];
     region.apply({ generation: 1, instances: [{ ...old, files: "shop", worker: "mail" }] });
-    await until(() => lastWords(logOf("shop-1")).includes("at work"));
+    await until(() => readLogTail(logOf("shop-1")).includes("at work"));
     region.apply({ generation: 2, instances: [{ ...next, files: "shop" }] });
     let hasEnded = false;
     void region.whenStopped("shop-1").then(() => (hasEnded = true));

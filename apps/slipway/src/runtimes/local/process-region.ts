@@ -3,7 +3,7 @@ import { extname } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import type {
   Address,
   DesiredInstances,
@@ -15,20 +15,25 @@ import type {
   SetAsideFiles,
   VersionSpec,
 } from "../../model/interfaces/region.ts";
-import { ownCommand } from "../../model/plan.ts";
+import { originalCommand } from "../../model/plan.ts";
 import { workerLabel, workerLog } from "../../model/workers.ts";
-import { isOfStore } from "../../storage/directory-store.ts";
-import { diskFull, isDiskFull } from "../../storage/free-space.ts";
+import { isStoreError } from "../../storage/directory-store.ts";
+import { diskFullError, isDiskFull } from "../../storage/free-space.ts";
 import { ENGINE_GONE } from "../containers/container-run.ts";
 import { VolumeLayout } from "../containers/volume-layout.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
-import type { Departure, Departures } from "./departures.ts";
-import { lastWords } from "./last-words.ts";
+import type { ProgramRef, StoppingPrograms } from "./departures.ts";
+import { readLogTail } from "./last-words.ts";
 import { startCommand } from "./one-off-command.ts";
 import { whenAborted } from "./restart-turns.ts";
 import { runOnce } from "./run-once.ts";
-import { containersIn } from "./start-program.ts";
-import { nameOf, SupervisedInstance, type SupervisionOptions, versionOf } from "./supervised-instance.ts";
+import { requireEngine } from "./start-program.ts";
+import {
+  instanceName,
+  SupervisedInstance,
+  type SupervisionOptions,
+  specDigest,
+} from "./supervised-instance.ts";
 
 /**
  * The number of consecutive exits after which a deployment counts as broken. Restarts continue, because the cause may be
@@ -38,10 +43,10 @@ const FAILURES_MAX = 3;
 
 export interface ProcessRegionOptions extends Omit<SupervisionOptions, "region" | "onChange"> {
   readonly logPath: (name: string, deployment: string) => string;
-  readonly departures: Departures;
+  readonly departures: StoppingPrograms;
 }
 
-interface Command extends Departure {
+interface Command extends ProgramRef {
   readonly started: Promise<RunningCommand>;
   /** Never rejects. */
   readonly ended: Promise<unknown>;
@@ -76,20 +81,20 @@ export class ProcessRegion implements Region {
     const isFirst = this.#generation === -1;
     this.#generation = generation;
     for (const [environment, deployment] of Object.entries(live))
-      this.#options.folders.noteLive(deployment, environment);
-    for (const deployment of canaries) this.#options.folders.noteCanary(deployment);
-    const wanted = new Map(instances.flatMap((spec) => this.#instancesOf(spec)));
+      this.#options.folders.recordLive(deployment, environment);
+    for (const deployment of canaries) this.#options.folders.recordCanary(deployment);
+    const desired = new Map(instances.flatMap((spec) => this.#expandSpec(spec)));
     for (const [key, instance] of this.#running) {
-      const spec = wanted.get(key)?.spec;
-      if (spec !== undefined && versionOf(spec) === versionOf(instance.spec)) continue;
+      const spec = desired.get(key)?.spec;
+      if (spec !== undefined && specDigest(spec) === specDigest(instance.spec)) continue;
       this.#running.delete(key);
-      this.#leave(instance.spec.deployment, instance.name, instance.stop());
+      this.#releaseFolder(instance.spec.deployment, instance.name, instance.stop());
     }
     for (const command of this.#commands) {
-      if (!instances.some(({ deployment }) => deployment === command.deployment)) this.#dismiss(command);
+      if (!instances.some(({ deployment }) => deployment === command.deployment)) this.#stopCommand(command);
     }
-    if (isFirst) void this.#sortOut(new Set(wanted.keys())); // It handles its own errors.
-    for (const [key, { spec, index }] of wanted) {
+    if (isFirst) void this.#stopObsolete(new Set(desired.keys())); // It handles its own errors.
+    for (const [key, { spec, index }] of desired) {
       if (!this.#running.has(key)) this.#running.set(key, this.#start(spec, index));
     }
     this.#changed();
@@ -100,13 +105,13 @@ export class ProcessRegion implements Region {
     // Start the timeout only when the instance is allowed to start, because it might first have to wait up to 30 seconds for
     // the previous version's workers to stop.
     let begunAt = Number.POSITIVE_INFINITY;
-    void Promise.allSettled(this.#webOf(deployment).map(({ mayStart }) => mayStart)).then(
+    void Promise.allSettled(this.#webInstances(deployment).map(({ mayStart }) => mayStart)).then(
       () => (begunAt = clock.now()),
     );
     for (;;) {
       signal.throwIfAborted();
       if (this.#isClosed) throw new Error(`${this.name} has been closed.`);
-      const instances = this.#webOf(deployment);
+      const instances = this.#webInstances(deployment);
       const addresses = instances.flatMap(({ view }) =>
         view.status === "healthy" ? (view.address ?? []) : [],
       );
@@ -162,20 +167,20 @@ export class ProcessRegion implements Region {
     const options = { ...this.#options, region: this.name, name: `${this.name}.once`, log };
     this.#releasing.add(deployment);
     try {
-      await Promise.race([this.#whenAlone(spec, options.name), whenAborted(signal)]);
+      await Promise.race([this.#whenStartable(spec, options.name), whenAborted(signal)]);
       const { code, reason } = await runOnce(spec, command, options, signal);
       if (code === 0) return;
       throw new TerminalError(
-        `The release command "${ownCommand(command)}" of ${deployment} failed: ${reason}.`,
+        `The release command "${originalCommand(command)}" of ${deployment} failed: ${reason}.`,
         {
           code: "release_failed",
           status: 422,
-          data: { region: this.name, lastLines: lastWords(log) },
+          data: { region: this.name, lastLines: readLogTail(log) },
         },
       );
     } catch (error) {
-      if (error instanceof TerminalError || !ENGINE_GONE.test(reasonOf(error))) throw error;
-      const message = `The release command of ${deployment} was not run: ${reasonOf(error)}.`;
+      if (error instanceof TerminalError || !ENGINE_GONE.test(errorReason(error))) throw error;
+      const message = `The release command of ${deployment} was not run: ${errorReason(error)}.`;
       throw new TerminalError(message, { code: "containers_unavailable", status: 503 });
     } finally {
       this.#releasing.delete(deployment);
@@ -184,14 +189,14 @@ export class ProcessRegion implements Region {
 
   async startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined> {
     const name = `${this.name}.run-${randomBytes(4).toString("hex")}`;
-    await this.#webOf(deployment)[0]?.mayStart;
-    const spec = this.#webOf(deployment)[0]?.spec;
+    await this.#webInstances(deployment)[0]?.mayStart;
+    const spec = this.#webInstances(deployment)[0]?.spec;
     if (spec === undefined) return undefined;
     const started = startCommand(spec, { name, commandLine }, { ...this.#options, region: this.name });
     const ended = started.then(({ exited }) => exited).catch(() => undefined); // The caller receives the error.
     const command = { deployment, name, started, ended };
     this.#commands.add(command);
-    void ended.then(() => this.#dismiss(command));
+    void ended.then(() => this.#stopCommand(command));
     return started;
   }
 
@@ -200,22 +205,22 @@ export class ProcessRegion implements Region {
   }
 
   async prepare(version: VersionSpec): Promise<void> {
-    if (version.image !== undefined) await containersIn(this.#options).pull(version.image);
+    if (version.image !== undefined) await requireEngine(this.#options).pull(version.image);
     try {
       await this.#options.folders.prepare(version);
     } catch (error) {
-      if (isOfStore(error)) throw error;
+      if (isStoreError(error)) throw error;
       if (isDiskFull(error))
-        throw diskFull(`The disk ran out of space while unpacking ${version.deployment}.`);
+        throw diskFullError(`The disk ran out of space while unpacking ${version.deployment}.`);
       throw this.#unhealthy(
         version.deployment,
-        `it could not be unpacked: ${reasonOf(error).replace(/\.$/, "")}`,
+        `it could not be unpacked: ${errorReason(error).replace(/\.$/, "")}`,
       );
     }
   }
 
   imageWarnings(version: ImageVersion): Promise<readonly string[]> {
-    return containersIn(this.#options).warningsOf(version);
+    return requireEngine(this.#options).warningsOf(version);
   }
 
   async unsavedFiles(deployment: string): Promise<readonly string[]> {
@@ -260,21 +265,21 @@ export class ProcessRegion implements Region {
     const instances = [...this.#running.values()];
     this.#running.clear();
     this.#changed();
-    for (const command of this.#commands) this.#dismiss(command);
+    for (const command of this.#commands) this.#stopCommand(command);
     await Promise.all([
-      ...instances.map((instance) => (keep ? instance.letGo() : instance.stop())),
+      ...instances.map((instance) => (keep ? instance.detach() : instance.stop())),
       ...this.#options.departures.of(() => true),
     ]);
   }
 
-  #instancesOf(spec: InstanceSpec): readonly (readonly [string, { spec: InstanceSpec; index: number }])[] {
+  #expandSpec(spec: InstanceSpec): readonly (readonly [string, { spec: InstanceSpec; index: number }])[] {
     return Array.from({ length: spec.count ?? 1 }, (_, index) => [
-      keyOf(spec.deployment, nameOf(this.name, spec, index)),
+      instanceKey(spec.deployment, instanceName(this.name, spec, index)),
       { spec, index },
     ]);
   }
 
-  #webOf(deployment: string): readonly SupervisedInstance[] {
+  #webInstances(deployment: string): readonly SupervisedInstance[] {
     return [...this.#running.values()].filter(
       ({ spec }) => spec.deployment === deployment && spec.worker === undefined,
     );
@@ -283,7 +288,7 @@ export class ProcessRegion implements Region {
   #start(spec: InstanceSpec, index: number): SupervisedInstance {
     const { departures, logPath } = this.#options;
     const { deployment, worker } = spec;
-    const name = nameOf(this.name, spec, index);
+    const name = instanceName(this.name, spec, index);
     const isFree = Promise.allSettled(
       departures.of((each) => each.deployment === deployment && each.name === name),
     );
@@ -294,7 +299,7 @@ export class ProcessRegion implements Region {
     const options = { ...this.#options, region: this.name, onChange: () => this.#changed() };
     return new SupervisedInstance(
       spec,
-      { index, log, isFree, mayStart: this.#whenAlone(spec, name) },
+      { index, log, isFree, mayStart: this.#whenStartable(spec, name) },
       options,
     );
   }
@@ -303,12 +308,12 @@ export class ProcessRegion implements Region {
    * Resolves when the program may start. Versions of one environment share files, so a program must wait until the stopping
    * versions have released them.
    */
-  async #whenAlone({ deployment, files }: InstanceSpec, name: string): Promise<void> {
+  async #whenStartable({ deployment, files }: InstanceSpec, name: string): Promise<void> {
     const { folders, departures } = this.#options;
     // Wait until every region has applied the same desired state, so that `departures` also includes the programs that are
     // stopping in other regions.
     await folders.whenSorted;
-    const isInTheWay = (each: Departure): boolean =>
+    const isInTheWay = (each: ProgramRef): boolean =>
       each.deployment === deployment
         ? each.name === name
         : files !== undefined && folders.filesOf(each.deployment) === files;
@@ -316,7 +321,7 @@ export class ProcessRegion implements Region {
   }
 
   /** Stops the obsolete programs that the previous Slipway process left running. Called with the first desired state. */
-  async #sortOut(wanted: ReadonlySet<string>): Promise<void> {
+  async #stopObsolete(desired: ReadonlySet<string>): Promise<void> {
     const { folders, graceMs } = this.#options;
     const stop = async (home: string): Promise<void> => {
       const program = await SupervisedProcess.takeOver(home);
@@ -326,10 +331,11 @@ export class ProcessRegion implements Region {
     try {
       for (const { deployment, instances } of await folders.list()) {
         const unwanted = instances.filter(
-          (name) => folders.isOf(this.name, name) && !wanted.has(keyOf(deployment, name)),
+          (name) => folders.isOf(this.name, name) && !desired.has(instanceKey(deployment, name)),
         );
         if (this.#releasing.has(deployment)) continue;
-        for (const name of unwanted) this.#leave(deployment, name, stop(folders.homeOf(deployment, name)));
+        for (const name of unwanted)
+          this.#releaseFolder(deployment, name, stop(folders.instanceHome(deployment, name)));
         if (instances.length === 0) await folders.clear(deployment);
       }
     } finally {
@@ -340,29 +346,31 @@ export class ProcessRegion implements Region {
   }
 
   /** Releases an instance's directory once the instance has exited. */
-  #leave(deployment: string, name: string, ended: Promise<unknown>): void {
+  #releaseFolder(deployment: string, name: string, ended: Promise<unknown>): void {
     const { folders, departures, containers } = this.#options;
     const left = ended
-      .then(() => containers?.release(folders.homeOf(deployment, name)))
+      .then(() => containers?.release(folders.instanceHome(deployment, name)))
       .then(() => folders.leave(deployment, name))
       .then(() => folders.clear(deployment));
     departures.add({ deployment, name }, left);
   }
 
   /** Stops a command, unless it has already exited. */
-  #dismiss(command: Command): void {
+  #stopCommand(command: Command): void {
     if (!this.#commands.delete(command)) return;
     command.started.then((running) => running.stop()).catch(() => undefined); // The command never started.
-    this.#leave(command.deployment, command.name, command.ended);
+    this.#releaseFolder(command.deployment, command.name, command.ended);
   }
 
   /** Resolves when any instance changes or after `ms`, whichever comes first. */
   async #nextChange(ms: number, signal: AbortSignal): Promise<void> {
-    const given = new AbortController();
-    const look = (): void => given.abort();
+    const controller = new AbortController();
+    const look = (): void => controller.abort();
     this.#watchers.add(look);
     try {
-      await this.#options.clock.sleep(ms, AbortSignal.any([given.signal, signal])).catch(() => undefined);
+      await this.#options.clock
+        .sleep(ms, AbortSignal.any([controller.signal, signal]))
+        .catch(() => undefined);
     } finally {
       this.#watchers.delete(look);
     }
@@ -376,7 +384,7 @@ export class ProcessRegion implements Region {
     return new TerminalError(`${deployment} did not become healthy in ${this.name}: ${reason}.`, {
       code: ENGINE_GONE.test(reason) ? "containers_unavailable" : "region_unhealthy",
       status: 422,
-      data: { region: this.name, lastLines: lastWords(this.#options.logPath(this.name, deployment)) },
+      data: { region: this.name, lastLines: readLogTail(this.#options.logPath(this.name, deployment)) },
     });
   }
 }
@@ -388,6 +396,6 @@ function logOfInstance(first: string, index: number): string {
   return `${first.slice(0, first.length - ending.length)}-${index}${ending}`;
 }
 
-function keyOf(deployment: string, name: string): string {
+function instanceKey(deployment: string, name: string): string {
   return `${deployment} ${name}`;
 }

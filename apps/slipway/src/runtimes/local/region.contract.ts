@@ -119,9 +119,12 @@ function ending(open: Open, it: It): void {
 
   it("rejects a wait for an unknown deployment once it has received a desired state", async (t) => {
     const { region } = await open(t);
-    const asked = assert.rejects(region.whenHealthy("shop-1", signal), /it is no longer scheduled to run/);
+    const requested = assert.rejects(
+      region.whenHealthy("shop-1", signal),
+      /it is no longer scheduled to run/,
+    );
     region.apply({ generation: 1, instances: [] });
-    await asked;
+    await requested;
   });
 
   it("rejects a wait for health when the region is closed, and does not keep the process alive", async (t) => {

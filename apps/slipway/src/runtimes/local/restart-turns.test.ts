@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { systemClock } from "../../platform/system-clock.ts";
-import { RestartTurns } from "./restart-turns.ts";
+import { RestartQueue } from "./restart-turns.ts";
 
 it("instances of a deployment restart one at a time, and do not wait for other deployments", async () => {
-  const turns = new RestartTurns(systemClock);
+  const turns = new RestartQueue(systemClock);
   const { signal } = new AbortController();
   const order: string[] = [];
   const restart = async (deployment: string, name: string): Promise<void> => {
@@ -24,7 +24,7 @@ it("instances of a deployment restart one at a time, and do not wait for other d
 });
 
 it("an instance that is no longer wanted stops waiting to restart", async () => {
-  const turns = new RestartTurns(systemClock);
+  const turns = new RestartQueue(systemClock);
   const stop = new AbortController();
   const end = await turns.take("shop", stop.signal);
   const waiting = turns.take("shop", stop.signal);

@@ -7,7 +7,7 @@ const TURN_MS_MAX = 5_000;
  * Restarts a program's instances one at a time. A shared cause, such as a database outage, often crashes all of them at the
  * same time. If they restarted in lockstep, they would crash in lockstep again.
  */
-export class RestartTurns {
+export class RestartQueue {
   readonly #clock: Clock;
   /** For each program, a promise that resolves when the last queued restart has finished. */
   readonly #last = new Map<string, Promise<void>>();

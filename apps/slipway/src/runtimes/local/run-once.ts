@@ -1,12 +1,12 @@
 import { existsSync } from "node:fs";
 
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { ownCommand } from "../../model/plan.ts";
-import { returnPort, takeFreePort } from "../../network/free-port.ts";
+import { originalCommand } from "../../model/plan.ts";
+import { releasePort, reserveFreePort } from "../../network/free-port.ts";
 import { SupervisedProcess, type ProgramExit } from "../supervisor/supervised-process.ts";
 import { startProgram, type StartOptions } from "./start-program.ts";
 
-export interface OnceOptions extends StartOptions {
+export interface RunOnceOptions extends StartOptions {
   /** The command's name in the deployment's directory. */
   readonly name: string;
   readonly log: string;
@@ -20,16 +20,16 @@ export interface OnceOptions extends StartOptions {
 export async function runOnce(
   spec: InstanceSpec,
   command: string,
-  options: OnceOptions,
+  options: RunOnceOptions,
   signal: AbortSignal,
 ): Promise<ProgramExit> {
   const { folders, name, log } = options;
   const graceMs = spec.graceMs ?? options.graceMs;
-  const home = folders.homeOf(spec.deployment, name);
+  const home = folders.instanceHome(spec.deployment, name);
   const earlier = existsSync(home) ? await SupervisedProcess.takeOver(home) : undefined;
   earlier?.stop(graceMs);
   await earlier?.exited;
-  const port = await takeFreePort();
+  const port = await reserveFreePort();
   try {
     signal.throwIfAborted();
     const program = { name, commandLine: command, port, log, note: {}, needsCode: true };
@@ -41,10 +41,10 @@ export async function runOnce(
     signal.removeEventListener("abort", stop);
     signal.throwIfAborted();
     if (exit === undefined)
-      throw new Error(`${spec.deployment}: the exit code of "${ownCommand(command)}" is unknown.`);
+      throw new Error(`${spec.deployment}: the exit code of "${originalCommand(command)}" is unknown.`);
     return exit;
   } finally {
-    returnPort(port);
+    releasePort(port);
     await options.containers?.release(home);
     await folders.leave(spec.deployment, name);
   }

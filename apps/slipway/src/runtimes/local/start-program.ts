@@ -2,7 +2,7 @@ import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { isCmd } from "../../builders/host-shell.ts";
+import { isWindowsShell } from "../../builders/host-shell.ts";
 import { applyStartFile } from "../../builders/start-environment.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
@@ -54,12 +54,12 @@ export async function startProgram(
     { name, commandLine, port, needsCode, hasInput: false },
     options,
   );
-  const home = folders.homeOf(spec.deployment, name);
+  const home = folders.instanceHome(spec.deployment, name);
   const graceMs = spec.graceMs ?? options.graceMs;
   const command = { commandLine, environment: place.environment };
   return SupervisedProcess.start(home, {
     ...place,
-    ...(isCmd ? applyStartFile(place.directory, command) : command),
+    ...(isWindowsShell ? applyStartFile(place.directory, command) : command),
     log,
     lingerMs,
     graceMs,
@@ -79,14 +79,14 @@ export async function enterFolder(
   const { deployment, variables } = spec;
   const { root, data } = await folders.enter(spec, program.name);
   const directory = join(root, spec.folder ?? "");
-  const home = folders.homeOf(deployment, program.name);
+  const home = folders.instanceHome(deployment, program.name);
   const place = { owner: home, directory, root };
   const supervisorEnvironment = childEnvironment(environment, place, {});
   const own = { ...variables, REGION: region, DEPLOYMENT: deployment };
   if (spec.image !== undefined) {
     const graceMs = spec.graceMs ?? options.graceMs;
     const wish = { ...program, spec, home, data, graceMs, variables: { PYTHONUNBUFFERED: "1", ...own } };
-    const { run, port } = await containersIn(options).define({
+    const { run, port } = await requireEngine(options).define({
       ...wish,
       engineWaitMs: options.healthTimeoutMs,
       withoutBackup: (move) => folders.whileInPlace(spec.files ?? deployment, move),
@@ -112,7 +112,7 @@ export async function enterFolder(
 }
 
 /** @throws TerminalError "containers_unavailable" if no container engine is configured. */
-export function containersIn({ containers }: Pick<StartOptions, "containers">): Containers {
+export function requireEngine({ containers }: Pick<StartOptions, "containers">): Containers {
   if (containers !== undefined) return containers;
   throw new TerminalError(
     "Running an image requires a container engine. Start Slipway with --containers docker or --containers podman.",

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type {
   Address,
@@ -9,15 +9,15 @@ import type {
   InstanceExit,
   InstanceSpec,
   InstanceStatus,
-  InstanceTrouble,
+  InstanceFailure,
 } from "../../model/interfaces/region.ts";
-import { returnPort, takeFreePort, takePort } from "../../network/free-port.ts";
+import { releasePort, reserveFreePort, reservePort } from "../../network/free-port.ts";
 import { ENGINE_GONE } from "../containers/container-run.ts";
 import { SupervisedProcess, type ProgramExit, readExit } from "../supervisor/supervised-process.ts";
 import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
-import { watchHealth, type WatchedProgram, type WatchTimes } from "./health-watch.ts";
-import { lastWords } from "./last-words.ts";
-import { type RestartTurns, whenAborted } from "./restart-turns.ts";
+import { watchHealth, type WatchedProgram, type HealthTimings } from "./health-watch.ts";
+import { readLogTail } from "./last-words.ts";
+import { type RestartQueue, whenAborted } from "./restart-turns.ts";
 import { startProgram, type StartOptions } from "./start-program.ts";
 
 const BACKOFF_MS = 200;
@@ -37,13 +37,13 @@ const HANGING_GRACE_MS = 2_000;
 
 export interface SupervisionOptions extends StartOptions {
   readonly clock: Clock;
-  readonly turns: RestartTurns;
-  readonly times: WatchTimes;
+  readonly turns: RestartQueue;
+  readonly times: HealthTimings;
   /** Called whenever the instance's `Instance` view changes. */
   readonly onChange: () => void;
 }
 
-export interface InstancePlace {
+export interface InstanceSlot {
   readonly index: number;
   readonly log: string;
   /** Resolves when no other program is using the instance's name. */
@@ -53,8 +53,8 @@ export interface InstancePlace {
 }
 
 /** The state of a running instance that the next Slipway process needs. */
-interface Note {
-  /** See `versionOf`. */
+interface SavedState {
+  /** See `specDigest`. */
   readonly version: string;
   readonly port: number;
   /** See `StartedProgram`. */
@@ -74,7 +74,7 @@ export class SupervisedInstance {
   isHopeless = false;
   /** A message about the image's HEALTHCHECK, while that check is failing or cannot run. */
   note: string | undefined = undefined;
-  readonly #place: InstancePlace;
+  readonly #slot: InstanceSlot;
   readonly #options: SupervisionOptions;
   readonly #stopping = new AbortController();
   readonly #finished: Promise<void>;
@@ -94,9 +94,9 @@ export class SupervisedInstance {
   /** True if the current start has exceeded the health timeout. */
   #isLate = false;
 
-  constructor(spec: InstanceSpec, place: InstancePlace, options: SupervisionOptions) {
+  constructor(spec: InstanceSpec, slot: InstanceSlot, options: SupervisionOptions) {
     this.spec = spec;
-    this.#place = place;
+    this.#slot = slot;
     this.#options = options;
     this.#finished = this.#supervise();
   }
@@ -107,17 +107,17 @@ export class SupervisedInstance {
     return {
       deployment,
       ...whose,
-      index: this.#place.index,
+      index: this.#slot.index,
       status: this.#status,
       address: this.#address,
       restarts: Math.max(0, this.#restarts),
       startedAt: this.#startedAt,
       lastExit: this.#lastExit,
-      ...(this.#trouble && { trouble: { ...this.#trouble, ...whose } }),
+      ...(this.#failure && { trouble: { ...this.#failure, ...whose } }),
     };
   }
 
-  get #trouble(): InstanceTrouble | undefined {
+  get #failure(): InstanceFailure | undefined {
     const last = this.#lastExit?.reason ?? this.reason;
     if (this.#status === "stopping") return undefined;
     if (this.#status !== "healthy") {
@@ -133,23 +133,23 @@ export class SupervisedInstance {
   }
 
   get mayStart(): Promise<unknown> {
-    return this.#place.mayStart;
+    return this.#slot.mayStart;
   }
 
   /** The instance's name in its deployment's directory. */
   get name(): string {
-    return nameOf(this.#options.region, this.spec, this.#place.index);
+    return instanceName(this.#options.region, this.spec, this.#slot.index);
   }
 
   /** Stops the instance. Resolves when it has exited. */
   async stop(): Promise<void> {
-    this.#become("stopping", undefined);
+    this.#setStatus("stopping", undefined);
     this.#stopping.abort();
     await this.#finished;
   }
 
   /** Leaves the instance running for the next Slipway process. */
-  async letGo(): Promise<void> {
+  async detach(): Promise<void> {
     this.#isKept = true;
     this.#stopping.abort();
     await this.#finished;
@@ -158,13 +158,13 @@ export class SupervisedInstance {
   async #supervise(): Promise<void> {
     const { clock, turns } = this.#options;
     const { signal } = this.#stopping;
-    await Promise.race([this.#place.isFree, whenAborted(signal)]);
+    await Promise.race([this.#slot.isFree, whenAborted(signal)]);
     let endTurn = (): void => undefined;
     // Always run the loop body once. A program left by the previous Slipway process must be stopped even if the instance is
     // no longer wanted.
     do {
-      const healthyMs = await this.#live(endTurn).catch((error: unknown) => {
-        this.#noteExit(clock.now(), `it could not be started: ${reasonOf(error).replace(/\.$/, "")}`);
+      const healthyMs = await this.#runOnce(endTurn).catch((error: unknown) => {
+        this.#recordExit(clock.now(), `it could not be started: ${errorReason(error).replace(/\.$/, "")}`);
         return 0;
       });
       endTurn();
@@ -174,7 +174,7 @@ export class SupervisedInstance {
       else if (!ENGINE_GONE.test(this.reason)) this.failures += 1;
       this.#failedStarts = healthyMs > 0 ? 0 : this.#failedStarts + 1;
       if (healthyMs > 0) this.#crashes += 1;
-      this.#become("restarting", undefined);
+      this.#setStatus("restarting", undefined);
       const wait = this.#backoffs === 0 ? 0 : BACKOFF_MS * 2 ** (this.#backoffs - 1);
       await clock.sleep(Math.min(wait, BACKOFF_MS_MAX), signal).catch(() => undefined);
       endTurn = await turns.take(`${this.spec.deployment} ${this.spec.worker ?? ""}`, signal);
@@ -182,14 +182,14 @@ export class SupervisedInstance {
   }
 
   /** Runs the program once. Resolves with how long it was healthy. */
-  async #live(endTurn: () => void): Promise<number> {
+  async #runOnce(endTurn: () => void): Promise<number> {
     const { clock, times } = this.#options;
     const graceMs = this.spec.graceMs ?? this.#options.graceMs;
     const { signal } = this.#stopping;
     const program = (await this.#takeOver()) ?? (await this.#start());
     if (program === undefined) return 0;
     const ended = new AbortController();
-    const leave = (): void => (this.#isKept ? program.letGo() : program.stop(graceMs));
+    const leave = (): void => (this.#isKept ? program.detach() : program.stop(graceMs));
     signal.addEventListener("abort", leave, { once: true });
     if (signal.aborted) leave();
     this.#startedAt = program.startedAt;
@@ -206,7 +206,7 @@ export class SupervisedInstance {
     const onHealthy = (address: Address | undefined): void => {
       healthySince = clock.now();
       void later(WELL_MS, () => (this.#crashes = 0));
-      this.#become("healthy", address);
+      this.#setStatus("healthy", address);
       endTurn();
     };
     const onReason = (reason: string, isHopeless: boolean): void => {
@@ -227,22 +227,22 @@ export class SupervisedInstance {
     ended.abort();
     const hanging = await watching;
     signal.removeEventListener("abort", leave);
-    returnPort((program.note as Note).port);
-    if (exit !== undefined && !signal.aborted) this.#noteEnd(exit, hanging);
+    releasePort((program.note as SavedState).port);
+    if (exit !== undefined && !signal.aborted) this.#recordEnd(exit, hanging);
     return healthySince === undefined ? 0 : clock.now() - healthySince;
   }
 
   #watched({ note, pid }: SupervisedProcess): WatchedProgram {
     const { folders, containers } = this.#options;
-    const { port, ownPort = port } = note as Note;
-    const home = folders.homeOf(this.spec.deployment, this.name);
+    const { port, ownPort = port } = note as SavedState;
+    const home = folders.instanceHome(this.spec.deployment, this.name);
     return {
       spec: this.spec,
       port,
       ownPort,
       pid,
       home,
-      healthcheck: containers?.healthcheckOf(this.spec, home),
+      healthcheck: containers?.getHealthcheck(this.spec, home),
     };
   }
 
@@ -255,24 +255,24 @@ export class SupervisedInstance {
   /** Takes over the program that the previous Slipway process left running, if it matches the desired version. */
   async #takeOver(): Promise<SupervisedProcess | undefined> {
     const { folders, graceMs } = this.#options;
-    const home = folders.homeOf(this.spec.deployment, this.name);
+    const home = folders.instanceHome(this.spec.deployment, this.name);
     if (this.#hasLookedBack || !existsSync(home)) return undefined;
     const program = await SupervisedProcess.takeOver(home);
     this.#hasLookedBack = true;
     if (program === undefined) {
       const exit = readExit(home);
       if (exit === undefined || exit.wasAsked) return undefined;
-      this.#remember(exit.note as Note);
-      this.#noteEnd(exit, undefined);
+      this.#restore(exit.note as SavedState);
+      this.#recordEnd(exit, undefined);
       return undefined;
     }
-    const note = program.note as Note;
-    if (note.version === versionOf(this.spec)) {
-      this.#remember(note);
+    const note = program.note as SavedState;
+    if (note.version === specDigest(this.spec)) {
+      this.#restore(note);
       const { revivals } = program;
       this.#restarts += revivals?.count ?? 0;
       if (revivals) this.#lastExit = { at: revivals.at, reason: revivals.reason, lastLines: [] };
-      takePort(note.port);
+      reservePort(note.port);
       return program;
     }
     program.stop(program.graceMs ?? graceMs);
@@ -284,38 +284,38 @@ export class SupervisedInstance {
   async #start(): Promise<SupervisedProcess | undefined> {
     const { signal } = this.#stopping;
     // Only the first start waits.
-    if (this.#startedAt === undefined) await Promise.race([this.#place.mayStart, whenAborted(signal)]);
+    if (this.#startedAt === undefined) await Promise.race([this.#slot.mayStart, whenAborted(signal)]);
     if (signal.aborted) return undefined;
-    const port = await takeFreePort();
+    const port = await reserveFreePort();
     this.#restarts += 1;
-    const note: Note = {
-      version: versionOf(this.spec),
+    const note: SavedState = {
+      version: specDigest(this.spec),
       port,
       restarts: this.#restarts,
       lastExit: this.#lastExit,
     };
-    const program = { name: this.name, commandLine: this.spec.start, port, log: this.#place.log, note };
+    const program = { name: this.name, commandLine: this.spec.start, port, log: this.#slot.log, note };
     try {
       return await startProgram(this.spec, program, this.#options);
     } catch (error) {
-      returnPort(port);
+      releasePort(port);
       throw error;
     }
   }
 
-  #remember({ restarts, lastExit }: Note): void {
+  #restore({ restarts, lastExit }: SavedState): void {
     this.#restarts = restarts;
     this.#lastExit = lastExit;
   }
 
-  #noteEnd({ at, code, reason, wasAsked }: ProgramExit, hanging: string | undefined): void {
-    if (hanging !== undefined) this.#noteExit(at, hanging);
+  #recordEnd({ at, code, reason, wasAsked }: ProgramExit, hanging: string | undefined): void {
+    if (hanging !== undefined) this.#recordExit(at, hanging);
     // An exit requested by a service manager or the supervisor does not indicate a problem with the program.
-    else if (!wasAsked) this.#noteExit(at, code === 0 ? `${reason}. ${END_ADVICE}` : reason);
+    else if (!wasAsked) this.#recordExit(at, code === 0 ? `${reason}. ${END_ADVICE}` : reason);
   }
 
-  #noteExit(at: number, reason: string): void {
-    const lastLines = lastWords(this.#place.log);
+  #recordExit(at: number, reason: string): void {
+    const lastLines = readLogTail(this.#slot.log);
     const isTaken = this.spec.worker === undefined && lastLines.some((line) => PORT_TAKEN.test(line));
     const output = [reason, ...lastLines].join("\n");
     const advice = this.spec.image === undefined ? "" : fileCapabilitiesAdvice(output, "container");
@@ -325,7 +325,7 @@ export class SupervisedInstance {
     this.#lastExit = { at, reason: this.reason, lastLines };
   }
 
-  #become(status: InstanceStatus, address: Address | undefined): void {
+  #setStatus(status: InstanceStatus, address: Address | undefined): void {
     this.#status = status;
     this.#address = address;
     this.#options.onChange();
@@ -333,12 +333,12 @@ export class SupervisedInstance {
 }
 
 /** Returns an instance's name in its deployment's directory. */
-export function nameOf(region: string, { worker }: InstanceSpec, index: number): string {
+export function instanceName(region: string, { worker }: InstanceSpec, index: number): string {
   return worker === undefined ? `${region}.${index}` : `${region}.${worker}.${index}`;
 }
 
 /** Returns a digest of the settings that affect the running program. */
-export function versionOf({ artifact, image, start, folder, variables, files }: InstanceSpec): string {
+export function specDigest({ artifact, image, start, folder, variables, files }: InstanceSpec): string {
   const sorted = Object.entries(variables ?? {}).toSorted(([one], [other]) => (one < other ? -1 : 1));
   const parts = [artifact, start, folder ?? "", files ?? "", sorted, ...(image === undefined ? [] : [image])];
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex");

@@ -3,7 +3,7 @@ import { open, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { type Contents, entriesOf } from "./created-files.ts";
+import { type FileStamps, listEntries } from "./created-files.ts";
 
 const PRIVATE_MODE = 0o600;
 const CONTENTS = "contents.json";
@@ -25,11 +25,11 @@ export interface PendingMove {
 }
 
 /** Metadata about a deployment's unpacked artifact. */
-export interface Unpacked {
+export interface UnpackedArtifact {
   /** The environment whose files the deployment uses. */
   readonly files: string | undefined;
   /** The files that belong to the artifact. */
-  readonly contents: Contents;
+  readonly contents: FileStamps;
 }
 
 /** A deployment's directory, which contains its unpacked artifact and a subdirectory for each instance. */
@@ -46,14 +46,14 @@ export class VersionFolder {
   }
 
   /** Reads the artifact's metadata. Returns undefined until the artifact is fully unpacked. */
-  read(): Unpacked | undefined {
-    const text = readIfThere(join(this.path, CONTENTS));
+  read(): UnpackedArtifact | undefined {
+    const text = readIfExists(join(this.path, CONTENTS));
     if (text === undefined) return undefined;
     const { files, contents } = JSON.parse(text) as { files?: string; contents: [string, string][] };
     return { files, contents: new Map(contents) };
   }
 
-  write({ files, contents }: Unpacked): Promise<void> {
+  write({ files, contents }: UnpackedArtifact): Promise<void> {
     return replaceFile(join(this.path, CONTENTS), JSON.stringify({ files, contents: [...contents] }));
   }
 
@@ -85,7 +85,7 @@ export class VersionFolder {
   }
 
   get pendingMove(): PendingMove | undefined {
-    const text = readIfThere(join(this.path, PENDING_MOVE));
+    const text = readIfExists(join(this.path, PENDING_MOVE));
     return text === undefined ? undefined : (JSON.parse(text) as PendingMove);
   }
 
@@ -99,12 +99,12 @@ export class VersionFolder {
    * exited.
    */
   async instances(): Promise<readonly string[]> {
-    const entries = await entriesOf(this.path);
+    const entries = await listEntries(this.path);
     return entries.filter((entry) => entry.isDirectory() && entry.name !== APP).map(({ name }) => name);
   }
 }
 
-export function readIfThere(path: string): string | undefined {
+export function readIfExists(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {

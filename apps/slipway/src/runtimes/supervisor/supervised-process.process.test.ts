@@ -27,7 +27,7 @@ it("a program whose supervisor is killed is terminated, or reported on Windows",
     });
 
   const worker = await start('node -r ./pid.cjs -e "setInterval(Date.now, 1000)"');
-  t.after(() => worker.letGo());
+  t.after(() => worker.detach());
   await until(() => read("log").endsWith("\n"));
   const pid = Number(read("log"));
   process.kill(Number.parseInt(read("supervisor.log"), 10), "SIGKILL");

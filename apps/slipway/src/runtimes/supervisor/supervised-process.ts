@@ -3,23 +3,23 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 
 import { onJson, sendJson } from "../../processes/json-lines.ts";
-import { killLeftovers, OWNER_VARIABLE } from "../../processes/leftovers.ts";
-import { holdAgain, startHeld } from "../../processes/lifeline.ts";
-import { LimitedLog } from "../../processes/limited-log.ts";
+import { killOrphans, OWNER_VARIABLE } from "../../processes/leftovers.ts";
+import { reconnectDetached, startDetached } from "../../processes/lifeline.ts";
+import { RotatingLog } from "../../processes/limited-log.ts";
 import { signalGroup } from "../../processes/program.ts";
 import type {
-  FromSupervisor,
+  SupervisorReport,
   ProgramExit,
   ProgramRun,
-  Revivals,
-  ToSupervisor,
+  UnattendedRestarts,
+  SupervisorCommand,
 } from "./supervisor-messages.ts";
-import { SUPERVISOR } from "./supervisor.ts";
+import { SUPERVISOR_PATH } from "./supervisor.ts";
 
 export type { ProgramExit };
 
 /** The file in a program's directory that is used to locate its supervisor. */
-export const LINE_FILE = "lifeline";
+export const LIFELINE_FILE = "lifeline";
 
 /** Windows terminates the shell of a killed supervisor, after which the shell's children cannot be identified. */
 const leavesOrphans = process.platform === "win32";
@@ -48,18 +48,18 @@ export class SupervisedProcess {
   readonly exited: Promise<ProgramExit | undefined>;
   readonly #holder: Socket;
   /** Resolves when the program has started, or when it is certain that it never will. */
-  readonly #begun: Promise<void>;
-  #running: (FromSupervisor & { readonly kind: "running" }) | undefined = undefined;
+  readonly #started: Promise<void>;
+  #running: (SupervisorReport & { readonly kind: "running" }) | undefined = undefined;
   #hasLetGo = false;
 
   private constructor(folder: string, holder: Socket, onIdle: (supervised: SupervisedProcess) => void) {
     this.#holder = holder;
-    const { promise: begun, resolve: begin } = Promise.withResolvers<void>();
-    this.#begun = begun;
+    const { promise: started, resolve: begin } = Promise.withResolvers<void>();
+    this.#started = started;
     let hasExited = false;
     this.exited = new Promise((resolve) => {
       onJson(holder, (value) => {
-        const message = value as FromSupervisor;
+        const message = value as SupervisorReport;
         if (message.kind === "running") this.#running = message;
         if (message.kind === "exited") {
           hasExited = true;
@@ -70,7 +70,7 @@ export class SupervisedProcess {
       });
       holder.once("close", () => {
         // If the program has already exited, the directory may now belong to its successor.
-        if (!hasExited) resolve(this.#hasLetGo ? undefined : (readExit(folder) ?? this.#endOrphan(folder)));
+        if (!hasExited) resolve(this.#hasLetGo ? undefined : (readExit(folder) ?? this.#killOrphan(folder)));
         begin();
       });
     });
@@ -81,14 +81,14 @@ export class SupervisedProcess {
     { lingerMs, supervisorEnvironment, ...program }: SupervisedProgram,
   ): Promise<SupervisedProcess> {
     if (leavesOrphans) warnOfOrphan(folder, program.log);
-    const exitFile = exitFileIn(folder);
+    const exitFile = exitFilePath(folder);
     rmSync(exitFile, { force: true });
     const errors = openSync(join(folder, "supervisor.log"), "w");
     try {
-      const holder = await startHeld({
-        module: SUPERVISOR,
+      const holder = await startDetached({
+        module: SUPERVISOR_PATH,
         args: program.container === undefined ? [] : ["container"],
-        file: lineIn(folder),
+        file: lifelinePath(folder),
         directory: folder,
         environment: { ...supervisorEnvironment, [OWNER_VARIABLE]: folder },
         stdio: ["ignore", errors, errors],
@@ -96,8 +96,8 @@ export class SupervisedProcess {
       });
       const environment = { ...program.environment, [OWNER_VARIABLE]: folder };
       const run = { ...program, environment, exitFile };
-      const supervised = new SupervisedProcess(folder, holder, (idle) => idle.#say({ kind: "run", run }));
-      await supervised.#begun;
+      const supervised = new SupervisedProcess(folder, holder, (idle) => idle.#send({ kind: "run", run }));
+      await supervised.#started;
       if (supervised.#running === undefined) throw new Error("its supervisor process has exited");
       return supervised;
     } finally {
@@ -110,15 +110,15 @@ export class SupervisedProcess {
    * exited, in which case `readExit` may have the details.
    */
   static async takeOver(folder: string): Promise<SupervisedProcess | undefined> {
-    const holder = await holdAgain(lineIn(folder));
+    const holder = await reconnectDetached(lifelinePath(folder));
     if (holder === undefined) {
       // If the supervisor was killed, the program may still be running.
-      if (readExit(folder) === undefined) killLeftovers(folder);
+      if (readExit(folder) === undefined) killOrphans(folder);
       return undefined;
     }
     // If the supervisor is idle, the Slipway process that started it exited before sending the command.
     const supervised = new SupervisedProcess(folder, holder, (idle) => idle.stop(0));
-    await supervised.#begun;
+    await supervised.#started;
     return supervised.#running === undefined ? undefined : supervised;
   }
 
@@ -130,7 +130,7 @@ export class SupervisedProcess {
     return this.#running?.note;
   }
 
-  get revivals(): Revivals | undefined {
+  get revivals(): UnattendedRestarts | undefined {
     return this.#running?.revivals;
   }
 
@@ -149,23 +149,23 @@ export class SupervisedProcess {
    * the exit.
    */
   stop(graceMs: number): void {
-    this.#say({ kind: "end", graceMs });
+    this.#send({ kind: "end", graceMs });
   }
 
   /** Detaches from the program, leaving it for the next process to take over. */
-  letGo(): void {
+  detach(): void {
     this.#hasLetGo = true;
     this.#holder.destroy();
   }
 
-  #say(message: ToSupervisor): void {
+  #send(message: SupervisorCommand): void {
     sendJson(this.#holder, message);
   }
 
   /** Kills the program after its supervisor was killed. Without a supervisor, nothing can stop the program or write its log. */
-  #endOrphan(folder: string): ProgramExit {
+  #killOrphan(folder: string): ProgramExit {
     signalGroup(this.#running?.pid, "SIGKILL");
-    killLeftovers(folder);
+    killOrphans(folder);
     const reason = `its supervisor process was killed${leavesOrphans ? `. ${ORPHAN_ADVICE}` : ""}`;
     return { code: undefined, reason, at: Date.now(), wasAsked: false, note: this.note };
   }
@@ -174,7 +174,7 @@ export class SupervisedProcess {
 /** Returns how the last program in this directory exited, if it exited on its own or on request. */
 export function readExit(folder: string): ProgramExit | undefined {
   try {
-    return JSON.parse(readFileSync(exitFileIn(folder), "utf8")) as ProgramExit;
+    return JSON.parse(readFileSync(exitFilePath(folder), "utf8")) as ProgramExit;
   } catch {
     return undefined; // The program is still running, it was killed with its supervisor, or the disk was full.
   }
@@ -182,17 +182,17 @@ export function readExit(folder: string): ProgramExit | undefined {
 
 /** Logs a warning if the previous supervisor recorded no exit. This also covers a kill while Slipway was not running. */
 function warnOfOrphan(folder: string, logFile: string): void {
-  if (!existsSync(lineIn(folder)) || readExit(folder) !== undefined) return;
-  const log = new LimitedLog(logFile);
+  if (!existsSync(lifelinePath(folder)) || readExit(folder) !== undefined) return;
+  const log = new RotatingLog(logFile);
   const cause = "the previous supervisor was killed, or Windows restarted";
   log.note(`${new Date().toISOString()} warning: ${cause}. ${ORPHAN_ADVICE}.`);
   log.close();
 }
 
-function lineIn(folder: string): string {
-  return join(folder, LINE_FILE);
+function lifelinePath(folder: string): string {
+  return join(folder, LIFELINE_FILE);
 }
 
-function exitFileIn(folder: string): string {
+function exitFilePath(folder: string): string {
   return join(folder, "exit.json");
 }

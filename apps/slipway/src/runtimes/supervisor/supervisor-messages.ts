@@ -1,6 +1,6 @@
 /** Messages between Slipway and a supervisor. The supervisor may have been started by an older version of Slipway. */
 
-import type { ProgramEnd, ProgramOptions } from "../../processes/program.ts";
+import type { ExitStatus, ProgramOptions } from "../../processes/program.ts";
 import type { ContainerRun } from "../containers/container-run.ts";
 
 export interface ProgramRun extends Omit<ProgramOptions, "onOutput"> {
@@ -15,7 +15,7 @@ export interface ProgramRun extends Omit<ProgramOptions, "onOutput"> {
   readonly note: unknown;
 }
 
-export interface ProgramExit extends ProgramEnd {
+export interface ProgramExit extends ExitStatus {
   /** The exit time, in epoch milliseconds. */
   readonly at: number;
   /** Whether the program was asked to stop. */
@@ -27,17 +27,17 @@ export interface ProgramExit extends ProgramEnd {
  * The number of times that a supervisor restarted its program while Slipway was down, with the time and reason of the last
  * exit.
  */
-export interface Revivals {
+export interface UnattendedRestarts {
   readonly count: number;
   readonly at: number;
   readonly reason: string;
 }
 
-export type ToSupervisor =
+export type SupervisorCommand =
   | { readonly kind: "run"; readonly run: ProgramRun }
   | { readonly kind: "end"; readonly graceMs: number };
 
-export type FromSupervisor =
+export type SupervisorReport =
   | { readonly kind: "idle" }
   | {
       readonly kind: "running";
@@ -47,6 +47,6 @@ export type FromSupervisor =
       readonly graceMs?: number;
       readonly startedAt: number;
       readonly note: unknown;
-      readonly revivals?: Revivals | undefined;
+      readonly revivals?: UnattendedRestarts | undefined;
     }
   | { readonly kind: "exited"; readonly exit: ProgramExit };

@@ -12,14 +12,14 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import { onJson, sendJson } from "../../processes/json-lines.ts";
 import { Lifeline } from "../../processes/lifeline.ts";
-import { LimitedLog } from "../../processes/limited-log.ts";
-import { Program } from "../../processes/program.ts";
+import { RotatingLog } from "../../processes/limited-log.ts";
+import { ProcessGroup } from "../../processes/program.ts";
 import type {
-  FromSupervisor,
+  SupervisorReport,
   ProgramExit,
   ProgramRun,
-  Revivals,
-  ToSupervisor,
+  UnattendedRestarts,
+  SupervisorCommand,
 } from "./supervisor-messages.ts";
 
 /**
@@ -27,7 +27,7 @@ import type {
  * supervisor starts. Without the cache, a supervisor strips the TypeScript types itself and uses more than twice the memory
  * for its whole lifetime.
  */
-export const SUPERVISOR = import.meta.filename;
+export const SUPERVISOR_PATH = import.meta.filename;
 
 /** How long connected Slipway processes have to read the last message, in milliseconds. */
 const FAREWELL_MS = 5_000;
@@ -38,8 +38,8 @@ const PRIVATE_MODE = 0o600;
 
 const holders = new Set<Socket>();
 let lifeline: Lifeline | undefined = undefined;
-let state: FromSupervisor = { kind: "idle" };
-let program: Pick<Program, "pid" | "exited" | "end"> | undefined = undefined;
+let state: SupervisorReport = { kind: "idle" };
+let program: Pick<ProcessGroup, "pid" | "exited" | "end"> | undefined = undefined;
 /** Aborts the delay between two runs of the program. */
 let pause: AbortController | undefined = undefined;
 let graceMs = 0;
@@ -48,7 +48,7 @@ let isEnding = false;
 /** Loaded on demand, to save memory in supervisors of plain processes. */
 let containers: typeof import("../containers/container-program.ts") | undefined = undefined;
 
-if (process.argv[1] === SUPERVISOR) {
+if (process.argv[1] === SUPERVISOR_PATH) {
   if (process.argv.at(-1) === "container") containers = await import("../containers/container-program.ts");
   lifeline = await Lifeline.open({
     words: process.argv.slice(2),
@@ -62,12 +62,12 @@ if (process.argv[1] === SUPERVISOR) {
 function hold(holder: Socket): void {
   holders.add(holder);
   holder.once("close", () => holders.delete(holder));
-  onJson(holder, (message) => obey(message as ToSupervisor));
+  onJson(holder, (message) => handleCommand(message as SupervisorCommand));
   sendJson(holder, state);
   pause?.abort(); // Slipway now knows about the exit, and restarts the program itself.
 }
 
-function obey(message: ToSupervisor): void {
+function handleCommand(message: SupervisorCommand): void {
   if (message.kind === "end") end(message.graceMs);
   else if (state.kind === "idle" && !isEnding) void supervise(message.run); // `supervise` handles its own errors.
 }
@@ -75,16 +75,16 @@ function obey(message: ToSupervisor): void {
 function end(withinMs: number): void {
   isEnding = true;
   pause?.abort();
-  if (state.kind === "idle") leave();
+  if (state.kind === "idle") shutDown();
   else program?.end(withinMs);
 }
 
 async function supervise(run: ProgramRun): Promise<void> {
   ({ graceMs } = run);
-  let revivals: Revivals | undefined;
+  let revivals: UnattendedRestarts | undefined;
   for (let count = 1, pauseMs = 0; ; count++) {
     const begin = performance.now();
-    const exit = await live(run, revivals);
+    const exit = await runOnce(run, revivals);
     // A program with a linger time of 0 is a one-off command, which is expected to exit.
     if (isEnding || holders.size > 0 || lifeline?.lingerMs === 0) break;
     const wasShort = performance.now() - begin < BACKOFF_MS_MAX;
@@ -94,37 +94,37 @@ async function supervise(run: ProgramRun): Promise<void> {
     if (signal.aborted) break;
     revivals = { count, at: exit.at, reason: exit.reason };
   }
-  leave();
+  shutDown();
 }
 
 /** Runs the program once. */
-async function live(run: ProgramRun, revivals: Revivals | undefined): Promise<ProgramExit> {
+async function runOnce(run: ProgramRun, revivals: UnattendedRestarts | undefined): Promise<ProgramExit> {
   const { note, exitFile } = run;
-  const log = new LimitedLog(run.log);
+  const log = new RotatingLog(run.log);
   if (revivals !== undefined) {
     log.note(`${new Date().toISOString()} restarting the instance while Slipway is not running`);
-    quietly(() => rmSync(exitFile, { force: true }));
+    ignoreErrors(() => rmSync(exitFile, { force: true }));
   }
   program =
     run.container === undefined || containers === undefined
-      ? Program.start({ ...run, onOutput: (data) => log.write(data, Date.now()) })
+      ? ProcessGroup.start({ ...run, onOutput: (data) => log.write(data, Date.now()) })
       : new containers.ContainerProgram(run.container, {
           onOutput: ({ data }) => log.write(data, Date.now()),
           onNote: (text) => log.note(`${new Date().toISOString()} ${text}`),
         });
-  tell({ kind: "running", pid: program.pid, graceMs, startedAt: Date.now(), note, revivals });
+  broadcast({ kind: "running", pid: program.pid, graceMs, startedAt: Date.now(), note, revivals });
   const end = await program.exited;
   program = undefined;
   const exit: ProgramExit = { ...end, at: Date.now(), wasAsked: isEnding, note };
   if (!isEnding) log.note(`${new Date(exit.at).toISOString()} ${end.reason}`);
   log.close();
   // Write the exit file before sending the message. If Slipway dies in between, it finds the file at its next start.
-  quietly(() => writeFileSync(exitFile, JSON.stringify(exit), { mode: PRIVATE_MODE }));
-  tell({ kind: "exited", exit });
+  ignoreErrors(() => writeFileSync(exitFile, JSON.stringify(exit), { mode: PRIVATE_MODE }));
+  broadcast({ kind: "exited", exit });
   return exit;
 }
 
-function quietly(write: () => void): void {
+function ignoreErrors(write: () => void): void {
   try {
     write();
   } catch {
@@ -132,12 +132,12 @@ function quietly(write: () => void): void {
   }
 }
 
-function tell(message: FromSupervisor): void {
+function broadcast(message: SupervisorReport): void {
   state = message;
   for (const holder of holders) sendJson(holder, message);
 }
 
-function leave(): void {
+function shutDown(): void {
   lifeline?.close();
   setTimeout(() => process.exit(), FAREWELL_MS).unref();
 }

@@ -1,8 +1,8 @@
 import type { Secrets } from "../../model/interfaces/secrets.ts";
 import { includesRole, type Role } from "../../model/roles.ts";
-import type { Scope } from "../../model/scope.ts";
+import type { TokenScope } from "../../model/scope.ts";
 import type { Tokens, TokenView } from "../../operations/tokens.ts";
-import { refuseForeignNames, refuseForeignPages, refuseOtherProcess } from "./guard.ts";
+import { rejectUnknownHost, rejectCrossOrigin, rejectOtherProcess } from "./guard.ts";
 import { ApiError } from "./problem.ts";
 
 /** The delay before responding to an invalid token, in milliseconds. The delays of concurrent requests add up. */
@@ -31,7 +31,7 @@ export interface Principal {
   readonly actor: string;
   readonly role: Role;
   readonly tokenId?: string;
-  readonly scope: Scope;
+  readonly scope: TokenScope;
   /** If true, the caller's code must not run outside a container. */
   readonly isImagesOnly: boolean;
 }
@@ -40,10 +40,10 @@ const LOCAL: Principal = { actor: "local", role: "admin", scope: undefined, isIm
 const NOBODY: Principal = { actor: "nobody", role: "read", scope: [], isImagesOnly: true };
 
 /** Authenticates and authorizes requests. */
-export class Access {
+export class AccessControl {
   readonly #options: AccessOptions;
   #waiting = 0;
-  #turn: Promise<void> = Promise.resolve();
+  #lock: Promise<void> = Promise.resolve();
 
   constructor(options: AccessOptions) {
     this.#options = options;
@@ -52,7 +52,7 @@ export class Access {
   /** Returns the caller of a request. Throws if the caller lacks `role`. */
   async require({ headers }: Request, port: number, role: Role | "none"): Promise<Principal> {
     if (role === "none") {
-      refuseForeignPages(headers, this.#options.needsToken ? undefined : port);
+      rejectCrossOrigin(headers, this.#options.needsToken ? undefined : port);
       return NOBODY;
     }
     const principal = await this.#identify(headers, port);
@@ -69,12 +69,12 @@ export class Access {
    * API.
    */
   admitToPages(headers: Headers, port: number): void {
-    refuseForeignNames(headers, this.#options.needsToken ? undefined : port);
+    rejectUnknownHost(headers, this.#options.needsToken ? undefined : port);
   }
 
   /** Returns the Set-Cookie value for a browser session. The cookie does not contain the token itself. */
   async signIn(token: string, isSecure: boolean): Promise<string> {
-    const { id } = await this.#known(token);
+    const { id } = await this.#findToken(token);
     const session = this.#options.secrets.seal(
       JSON.stringify({ id, until: Date.now() + SESSION_MS }),
       SEALED_FOR,
@@ -87,13 +87,13 @@ export class Access {
   }
 
   async #identify(headers: Headers, port: number): Promise<Principal> {
-    refuseOtherProcess(headers);
-    const token = tokenIn(headers.get("authorization") ?? "");
+    rejectOtherProcess(headers);
+    const token = extractToken(headers.get("authorization") ?? "");
     if (token !== undefined) {
       if (token === this.#options.localToken) return LOCAL;
-      return this.#principalOf(await this.#known(token));
+      return this.#toPrincipal(await this.#findToken(token));
     }
-    refuseForeignPages(headers, this.#options.needsToken ? undefined : port);
+    rejectCrossOrigin(headers, this.#options.needsToken ? undefined : port);
     const session = await this.#session(headers.get("cookie") ?? "");
     if (session !== undefined) return session;
     if (!this.#options.needsToken) return LOCAL;
@@ -103,7 +103,7 @@ export class Access {
     });
   }
 
-  #principalOf({ id, name, role, projects }: TokenView): Principal {
+  #toPrincipal({ id, name, role, projects }: TokenView): Principal {
     const isImagesOnly = projects !== undefined && this.#options.limitsToImages;
     return { actor: name, role, tokenId: id, scope: projects, isImagesOnly };
   }
@@ -118,14 +118,14 @@ export class Access {
       const text = this.#options.secrets.open(decodeURIComponent(value), SEALED_FOR);
       const { id, until } = JSON.parse(text) as { readonly id: string; readonly until: number };
       const token = until > Date.now() ? await this.#options.tokens.find({ id }) : undefined;
-      return token === undefined ? undefined : this.#principalOf(token);
+      return token === undefined ? undefined : this.#toPrincipal(token);
     } catch {
       return undefined; // Treat a forged cookie, or one sealed with another key, as missing.
     }
   }
 
   /** Looks up a token. Responses to invalid tokens are delayed and serialized to slow down guessing. Valid tokens never wait. */
-  async #known(token: string) {
+  async #findToken(token: string) {
     const known = await this.#options.tokens.find({ token });
     if (known !== undefined) return known;
     if (this.#waiting >= WAITING_MAX) {
@@ -134,21 +134,21 @@ export class Access {
       });
     }
     this.#waiting += 1;
-    this.#turn = this.#turn.then(() => new Promise((resolve) => setTimeout(resolve, WRONG_TOKEN_MS)));
-    await this.#turn;
+    this.#lock = this.#lock.then(() => new Promise((resolve) => setTimeout(resolve, WRONG_TOKEN_MS)));
+    await this.#lock;
     this.#waiting -= 1;
-    throw unknownToken();
+    throw unknownTokenError();
   }
 }
 
-export function unknownToken(): ApiError {
+export function unknownTokenError(): ApiError {
   const hint =
     "The token may have been revoked, or may belong to another Slipway server. An administrator can create a new one: slipway tokens create NAME";
   return new ApiError(401, "token_unknown", "The token is not valid.", { hint });
 }
 
 /** Extracts a bearer token, or the basic authentication password that Git sends. A cross-origin page can send neither. */
-export function tokenIn(authorization: string): string | undefined {
+export function extractToken(authorization: string): string | undefined {
   const [scheme = "", value = ""] = authorization.split(" ");
   if (/^bearer$/i.test(scheme)) return value;
   if (!/^basic$/i.test(scheme)) return undefined;

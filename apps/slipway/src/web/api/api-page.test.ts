@@ -2,18 +2,18 @@ import { it } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { FAILURES } from "../../model/failure-codes.ts";
-import type { Access } from "./access.ts";
+import { FAILURE_KINDS } from "../../model/failure-codes.ts";
+import type { AccessControl } from "./access.ts";
 import { allRoutes } from "./api-server.ts";
-import type { Product } from "./product.ts";
+import type { ApiBackend } from "./product.ts";
 import { ROUTE_SCOPES } from "./route-scope.ts";
 
 it("docs/slipway/api.md lists the routes and the failure codes", () => {
-  const routes = allRoutes({} as Product, {} as Access).map(
+  const routes = allRoutes({} as ApiBackend, {} as AccessControl).map(
     ({ method, path, role, scope, summary }) =>
       `| \`${method} ${path}\` | ${role} | ${ROUTE_SCOPES[scope]} | ${summary} |`,
   );
-  const failures = Object.entries(FAILURES).map(
+  const failures = Object.entries(FAILURE_KINDS).map(
     ([code, { meaning, hint, isRetryable }]) =>
       `| \`${code}\` | ${meaning} | ${hint} | ${isRetryable ? "yes" : "no"} |`,
   );

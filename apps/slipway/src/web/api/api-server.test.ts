@@ -116,17 +116,17 @@ describe("the API", () => {
   it("notifies event subscribers of a database outage, and resumes when it is over", async (t) => {
     await using harness = await ApiHarness.open();
     const { presence } = harness.world.machine.database;
-    const told = [];
+    const notified = [];
     const events = harness.client.events({
-      onConnection: (isThere, error) => told.push(error?.code ?? isThere),
+      onConnection: (isThere, error) => notified.push(error?.code ?? isThere),
     });
     const next = events.next();
-    await until(() => told.length > 0);
+    await until(() => notified.length > 0);
     t.mock.timers.enable({ apis: ["setTimeout"] });
     presence.lost("The database is unavailable.");
     t.mock.timers.tick(3_000);
     t.mock.timers.reset();
-    await until(() => told.includes("database_away"));
+    await until(() => notified.includes("database_away"));
     presence.found();
     const id = await harness.world.deploy();
     assert.equal((await next).value.deploymentId, id);

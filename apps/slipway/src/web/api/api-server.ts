@@ -5,25 +5,25 @@ import { Hono, type Context } from "hono";
 
 import { DatabaseError } from "../../database/database-error.ts";
 import type { Role } from "../../model/roles.ts";
-import type { Scope } from "../../model/scope.ts";
-import { listenNear } from "../../network/listen.ts";
-import { Access, unknownToken, type Principal } from "./access.ts";
+import type { TokenScope } from "../../model/scope.ts";
+import { listenOnFreePort } from "../../network/listen.ts";
+import { AccessControl, unknownTokenError, type Principal } from "./access.ts";
 import { canaryRoutes } from "./canary-routes.ts";
 import { commandRoutes } from "./command-routes.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
 import { logRoutes } from "./log-routes.ts";
 import { monitoringRoutes } from "./monitoring-routes.ts";
-import { answerOld, OLD_ROUTES } from "./old-routes.ts";
+import { toLegacyResponse, LEGACY_ROUTES } from "./old-routes.ts";
 import { OpenRequests } from "./open-requests.ts";
 import { previewRoutes } from "./preview-routes.ts";
-import { ApiError, problemOf } from "./problem.ts";
-import type { Product } from "./product.ts";
+import { ApiError, toProblemDetails } from "./problem.ts";
+import type { ApiBackend } from "./product.ts";
 import { projectRoutes } from "./project-routes.ts";
 import { readInput } from "./read-input.ts";
 import { requireHostAccess, requireRouteScope } from "./route-scope.ts";
-import type { Route } from "./route.ts";
-import { describingRoute, serverRoutes } from "./server-routes.ts";
+import type { ApiRoute } from "./route.ts";
+import { openApiRoute, serverRoutes } from "./server-routes.ts";
 import { settingsRoutes } from "./settings-routes.ts";
 import { tokenRoutes } from "./token-routes.ts";
 import { trafficRoutes } from "./traffic-routes.ts";
@@ -37,11 +37,11 @@ const LOOPBACK = "127.0.0.1";
 type Exchange = Context<{ Bindings: HttpBindings }>;
 
 export interface ApiOptions {
-  readonly product: Product;
+  readonly product: ApiBackend;
   /** Serves the dashboard for requests that match no API route. Resolves with undefined if there is no such page. */
   readonly page?: (request: Request) => Promise<Response | undefined>;
   /** Handles `git push` requests under /git/. */
-  readonly git?: (request: Request, actor: string, scope: Scope) => Promise<Response>;
+  readonly git?: (request: Request, actor: string, scope: TokenScope) => Promise<Response>;
   /** Handles `docker push` and pull requests under /v2/. */
   readonly registry?: (request: Request, admit: (role: Role) => Promise<Principal>) => Promise<Response>;
   readonly onWarning: (message: string) => void;
@@ -62,14 +62,14 @@ export interface ApiOptions {
 export class ApiServer {
   readonly #server: Server;
   readonly #options: ApiOptions;
-  readonly #access: Access;
+  readonly #access: AccessControl;
   readonly #open = new OpenRequests();
   #port = 0;
 
   constructor(options: ApiOptions) {
     this.#options = options;
     const { product, host, localToken } = options;
-    this.#access = new Access({
+    this.#access = new AccessControl({
       tokens: product.tokens,
       secrets: product.secrets,
       needsToken: host !== undefined,
@@ -82,26 +82,26 @@ export class ApiServer {
     for (const route of allRoutes(product, this.#access)) {
       const path = route.path.replaceAll(/\{(\w+)\}/g, ":$1");
       app.on(route.method, path, (context) => {
-        const answer = (): Promise<Response> => this.#answer(route, context);
+        const respond = (): Promise<Response> => this.#respond(route, context);
         // Probes do not need the database, and an upload needs it only when it is complete.
-        return route.role === "none" ? answer() : this.#withDatabase(context.req.raw, answer);
+        return route.role === "none" ? respond() : this.#withDatabase(context.req.raw, respond);
       });
     }
-    for (const old of OLD_ROUTES) {
+    for (const old of LEGACY_ROUTES) {
       app.on(old.method, old.path, (context) => {
         const { raw } = context.req;
         const handle = (principal: Principal): Promise<object> => old.handle(product, principal, raw);
-        return this.#withDatabase(raw, () => answerOld(this.#admit(context, old).then(handle)));
+        return this.#withDatabase(raw, () => toLegacyResponse(this.#admit(context, old).then(handle)));
       });
     }
-    app.all("/git/*", (context) => this.#answerGit(context));
+    app.all("/git/*", (context) => this.#serveGit(context));
     const { registry } = options;
     if (registry !== undefined)
       app.all("/v2/*", (context) =>
         registry(context.req.raw, (role) => this.#admitToRegistry(context, role)),
       );
-    app.notFound(({ req }) => this.#answerPage(req.raw));
-    app.onError((error) => this.#refuse(error));
+    app.notFound(({ req }) => this.#servePage(req.raw));
+    app.onError((error) => this.#reject(error));
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
     // The listener responds to every request, including on failure.
     this.#server = createServer((request, response) => void listener(request, response));
@@ -111,7 +111,7 @@ export class ApiServer {
   /** Listens on the requested port, or on one of the following ports. Returns the URL. */
   async listen(wantedPort: number): Promise<string> {
     const { host = LOOPBACK } = this.#options;
-    this.#port = await listenNear(this.#server, wantedPort, host);
+    this.#port = await listenOnFreePort(this.#server, wantedPort, host);
     const isEverywhere = host === "0.0.0.0" || host === "::";
     return `http://${isEverywhere ? LOOPBACK : host.includes(":") ? `[${host}]` : host}:${this.#port}`;
   }
@@ -123,14 +123,14 @@ export class ApiServer {
   }
 
   /**
-   * Runs `answer`, failing fast if the database is unavailable. If an outage starts in the middle of a write request, the
+   * Runs `respond`, failing fast if the database is unavailable. If an outage starts in the middle of a write request, the
    * request cannot be undone. The error response then says that the request will still complete.
    */
-  async #withDatabase({ method }: Request, answer: () => Promise<Response>): Promise<Response> {
+  async #withDatabase({ method }: Request, respond: () => Promise<Response>): Promise<Response> {
     const { presence } = this.#options.product;
     await presence.require();
     try {
-      return await presence.unlessAway(answer());
+      return await presence.failOnOutage(respond());
     } catch (error) {
       if (!(error instanceof DatabaseError) || method === "GET") throw error;
       const hint =
@@ -140,18 +140,21 @@ export class ApiServer {
   }
 
   /** Authenticates and authorizes a request. Every request with a token passes through here. */
-  async #admit({ req, env }: Exchange, { role, scope }: Pick<Route, "role" | "scope">): Promise<Principal> {
+  async #admit(
+    { req, env }: Exchange,
+    { role, scope }: Pick<ApiRoute, "role" | "scope">,
+  ): Promise<Principal> {
     const principal = await this.#access.require(req.raw, this.#port, role);
     const { tokenId } = principal;
     const params: Readonly<Record<string, string>> = req.param();
     // Do not track a request that removes its own token. Its connection must stay open for the response.
     if (tokenId !== undefined && tokenId !== params["token"] && !this.#open.add(tokenId, env.outgoing))
-      throw unknownToken();
+      throw unknownTokenError();
     await requireRouteScope(this.#options.product, principal, scope, params);
     return principal;
   }
 
-  async #answer(route: Route, context: Exchange): Promise<Response> {
+  async #respond(route: ApiRoute, context: Exchange): Promise<Response> {
     const { req } = context;
     const { headers, signal, body } = req.raw;
     const principal = await this.#admit(context, route);
@@ -185,7 +188,7 @@ export class ApiServer {
    * Handles a Git request. After a 401 challenge, Git prompts for a user name and password. The token is sent as the
    * password.
    */
-  async #answerGit(context: Exchange): Promise<Response> {
+  async #serveGit(context: Exchange): Promise<Response> {
     try {
       await this.#options.product.presence.require();
       const principal = await this.#admit(context, { role: "deploy", scope: "body" });
@@ -205,7 +208,7 @@ export class ApiServer {
     }
   }
 
-  async #answerPage(request: Request): Promise<Response> {
+  async #servePage(request: Request): Promise<Response> {
     this.#access.admitToPages(request.headers, this.#port);
     const page = await this.#options.page?.(request);
     if (page !== undefined) return page;
@@ -215,8 +218,8 @@ export class ApiServer {
     });
   }
 
-  #refuse(error: unknown): Response {
-    const problem = problemOf(error);
+  #reject(error: unknown): Response {
+    const problem = toProblemDetails(error);
     // A database outage has already been logged once.
     if (problem.status >= 500 && !problem.code.startsWith("database_away"))
       this.#options.onWarning(`An API request failed: ${problem.detail}`);
@@ -225,7 +228,7 @@ export class ApiServer {
   }
 }
 
-export function allRoutes(product: Product, access: Access): readonly Route[] {
+export function allRoutes(product: ApiBackend, access: AccessControl): readonly ApiRoute[] {
   const routes = [
     ...projectRoutes(product),
     ...settingsRoutes(product),
@@ -241,7 +244,7 @@ export function allRoutes(product: Product, access: Access): readonly Route[] {
     ...monitoringRoutes(product),
     ...tokenRoutes(product, access),
   ];
-  return [...routes, describingRoute(routes)];
+  return [...routes, openApiRoute(routes)];
 }
 
 function json(body: unknown, status: number, headers: Readonly<Record<string, string>> = {}): Response {

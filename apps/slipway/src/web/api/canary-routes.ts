@@ -1,9 +1,9 @@
 import { z } from "zod";
 
 import type { CanaryAction } from "../../operations/canary-view.ts";
-import { ifRevision, reason } from "./fields.ts";
-import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import { ifRevision, reasonSchema } from "./fields.ts";
+import type { ApiBackend } from "./product.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 const SUMMARIES: Readonly<Record<CanaryAction, string>> = {
   promote: "Skips the remaining steps of a canary rollout. Returns when the deployment is live.",
@@ -13,7 +13,7 @@ const SUMMARIES: Readonly<Record<CanaryAction, string>> = {
 };
 
 /** Routes that control a canary rollout. The `canary` field of a deployment describes the rollout. */
-export function canaryRoutes({ canaries, environments }: Product): readonly Route[] {
+export function canaryRoutes({ canaries, environments }: ApiBackend): readonly ApiRoute[] {
   return (Object.keys(SUMMARIES) as CanaryAction[]).map((action) =>
     route({
       method: "POST",
@@ -21,7 +21,7 @@ export function canaryRoutes({ canaries, environments }: Product): readonly Rout
       summary: SUMMARIES[action],
       role: "deploy",
       scope: "deployment",
-      body: z.strictObject({ ifRevision, reason: reason.exactOptional() }),
+      body: z.strictObject({ ifRevision, reason: reasonSchema.exactOptional() }),
       handle: ({ params, body, actor, signal }) =>
         environments.withPlanOf(params.deployment, () =>
           canaries.act(action, params.deployment, { ...body, actor }, signal),

@@ -2,21 +2,21 @@
 
 import type { Activation } from "../../database/activate.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
-import type { Planned } from "../../model/environment-plan.ts";
-import type { WantedImage } from "../../model/interfaces/images.ts";
+import type { WithPlan } from "../../model/environment-plan.ts";
+import type { ExternalImage } from "../../model/interfaces/images.ts";
 import type { LogSource } from "../../model/log-sources.ts";
 import { PRODUCTION } from "../../model/production.ts";
 import type { Role } from "../../model/roles.ts";
-import type { DeedView } from "../../operations/audit.ts";
+import type { AuditEntryView } from "../../operations/audit.ts";
 import type { CanaryResult } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
 import type { PlannedDeletion } from "../../operations/deletions.ts";
 import type { DomainGuard, DomainView } from "../../operations/domains.ts";
-import type { RollbackIntent } from "../../operations/environments.ts";
+import type { RollbackRequest } from "../../operations/environments.ts";
 import type { EventView } from "../../operations/events.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
 import type { MachineView } from "../../operations/machine.ts";
-import type { Guard } from "../../operations/revision.ts";
+import type { RevisionGuard } from "../../operations/revision.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
 import type { TrafficOverview, TrafficView } from "../../operations/traffic.ts";
 import type { NewUpload } from "../../operations/upload-requests.ts";
@@ -28,8 +28,8 @@ import type {
   ProjectView,
 } from "../../operations/views.ts";
 import type { CommandEvent } from "./command-routes.ts";
-import { followStream, parseEvents, type FollowOptions } from "./follow-stream.ts";
-import type { Problem } from "./problem.ts";
+import { followStream, parseEvents, type FollowStreamOptions } from "./follow-stream.ts";
+import type { ProblemDetails } from "./problem.ts";
 
 export interface ClientOptions {
   /** The API's URL, such as "http://127.0.0.1:7070". Defaults to the page's origin. */
@@ -57,7 +57,7 @@ export class SlipwayError extends Error {
   /** The last lines of the relevant log. */
   readonly lines: readonly string[];
 
-  constructor({ detail, status, code, hint, lines = [] }: Omit<Problem, "title">) {
+  constructor({ detail, status, code, hint, lines = [] }: Omit<ProblemDetails, "title">) {
     super(detail);
     this.status = status;
     this.code = code;
@@ -67,7 +67,7 @@ export class SlipwayError extends Error {
 }
 
 /** Identifies an environment by name. */
-export interface PlaceName {
+export interface EnvironmentName {
   readonly project: string;
   /** Default: "production". */
   readonly environment?: string;
@@ -112,7 +112,7 @@ export interface UploadedSource {
 }
 
 /** A request to create a deployment. `directory` is a path on the machine that runs Slipway. */
-export type NewDeploymentRequest = ({ readonly directory: string } | UploadedSource | WantedImage) & {
+export type NewDeploymentRequest = ({ readonly directory: string } | UploadedSource | ExternalImage) & {
   readonly project?: string;
   readonly environment?: string;
   /** If true, the deployment goes live without a canary rollout. */
@@ -121,7 +121,7 @@ export type NewDeploymentRequest = ({ readonly directory: string } | UploadedSou
   readonly key?: string;
 };
 
-export interface StatusAnswer {
+export interface StatusResponse {
   readonly apps: readonly {
     readonly app: string;
     readonly environment: string;
@@ -151,82 +151,88 @@ export class SlipwayClient {
   }
 
   /** Returns the running applications and their URLs, in the legacy format of `GET /status`. */
-  status(): Promise<StatusAnswer> {
-    return this.#ask("GET", "/status");
+  status(): Promise<StatusResponse> {
+    return this.#call("GET", "/status");
   }
 
   async projects(): Promise<readonly ProjectView[]> {
-    return (await this.#ask<{ projects: ProjectView[] }>("GET", "/v1/projects")).projects;
+    return (await this.#call<{ projects: ProjectView[] }>("GET", "/v1/projects")).projects;
   }
 
   /** Takes a project offline, and deletes it after a delay such as "72h" unless it is restored first. */
-  deleteProject(name: string, options: Guard & { readonly after?: string; readonly reason?: string } = {}) {
-    return this.#ask<PlannedDeletion>("DELETE", path`/v1/projects/${name}`, { query: { ...options } });
+  deleteProject(
+    name: string,
+    options: RevisionGuard & { readonly after?: string; readonly reason?: string } = {},
+  ) {
+    return this.#call<PlannedDeletion>("DELETE", path`/v1/projects/${name}`, { query: { ...options } });
   }
 
   /** Stops a non-production environment and deletes all its data. */
-  removePreview(place: Required<PlaceName>): Promise<void> {
-    return this.#ask("DELETE", pathOf(place));
+  removePreview(target: Required<EnvironmentName>): Promise<void> {
+    return this.#call("DELETE", envPath(target));
   }
 
   restoreProject(name: string): Promise<void> {
-    return this.#ask("POST", path`/v1/projects/${name}/restore`);
+    return this.#call("POST", path`/v1/projects/${name}/restore`);
   }
 
   /** Lists deployments, newest first. */
   async deployments({ status, ...rest }: DeploymentQuery = {}): Promise<readonly DeploymentView[]> {
     const query = { ...rest, status: status?.join(",") };
-    return (await this.#ask<{ deployments: DeploymentView[] }>("GET", "/v1/deployments", { query }))
+    return (await this.#call<{ deployments: DeploymentView[] }>("GET", "/v1/deployments", { query }))
       .deployments;
   }
 
   deployment(id: string): Promise<DeploymentDetail> {
-    return this.#ask("GET", path`/v1/deployments/${id}`);
+    return this.#call("GET", path`/v1/deployments/${id}`);
   }
 
   /** Starts a deployment. Use `events` or `deployment` to track its progress. */
-  deploy({ key, ...body }: NewDeploymentRequest): Promise<Planned<DeploymentDetail>> {
-    return this.#ask("POST", "/v1/deployments", { body, key });
+  deploy({ key, ...body }: NewDeploymentRequest): Promise<WithPlan<DeploymentDetail>> {
+    return this.#call("POST", "/v1/deployments", { body, key });
   }
 
   /** Creates an upload for a source archive. Send the archive with `upload`. */
   createUpload(body: { readonly bytes: number; readonly sha256: string }): Promise<NewUpload> {
-    return this.#ask("POST", "/v1/uploads", { body, isRepeatable: true });
+    return this.#call("POST", "/v1/uploads", { body, isRepeatable: true });
   }
 
   /** Uploads a source archive. If the URL points to a bucket, every failure has the code "store_unavailable". */
   async upload({ url }: Pick<NewUpload, "url">, content: Blob): Promise<void> {
     const { fetch = globalThis.fetch, retry = (send) => send() } = this.#options;
-    if (isOfBucket(url)) return putIntoBucket(fetch, url, content);
+    if (isBucketUploadUrl(url)) return putIntoBucket(fetch, url, content);
     await retry(async () => {
       const response = await fetch(url, { method: "PUT", body: content });
-      if (!response.ok) throw await errorOf(response);
+      if (!response.ok) throw await readError(response);
     });
   }
 
   renewUpload(upload: string): Promise<NewUpload> {
-    return this.#ask("POST", path`/v1/uploads/${upload}/address`);
+    return this.#call("POST", path`/v1/uploads/${upload}/address`);
   }
 
   completeUpload(upload: string): Promise<void> {
-    return this.#ask("POST", path`/v1/uploads/${upload}/complete`);
+    return this.#call("POST", path`/v1/uploads/${upload}/complete`);
   }
 
-  cancel(deployment: string, body?: Guard): Promise<void> {
-    return this.#ask("POST", path`/v1/deployments/${deployment}/cancel`, { body });
+  cancel(deployment: string, body?: RevisionGuard): Promise<void> {
+    return this.#call("POST", path`/v1/deployments/${deployment}/cancel`, { body });
   }
 
-  promote(deployment: string, body: Guard & { readonly reason?: string } = {}): Promise<Planned<Activation>> {
-    return this.#ask("POST", path`/v1/deployments/${deployment}/promote`, { body });
+  promote(
+    deployment: string,
+    body: RevisionGuard & { readonly reason?: string } = {},
+  ): Promise<WithPlan<Activation>> {
+    return this.#call("POST", path`/v1/deployments/${deployment}/promote`, { body });
   }
 
   /** Promotes, pauses, resumes or aborts the canary rollout of a deployment. */
   canary(
     deployment: string,
     action: CanaryAction,
-    body: Guard & { readonly reason?: string } = {},
-  ): Promise<Planned<CanaryResult>> {
-    return this.#ask("POST", path`/v1/deployments/${deployment}/canary/${action}`, { body });
+    body: RevisionGuard & { readonly reason?: string } = {},
+  ): Promise<WithPlan<CanaryResult>> {
+    return this.#call("POST", path`/v1/deployments/${deployment}/canary/${action}`, { body });
   }
 
   redeploy(
@@ -234,39 +240,46 @@ export class SlipwayClient {
     {
       key,
       ...body
-    }: Guard & { readonly environment?: string; readonly skipCanary?: boolean; readonly key?: string } = {},
-  ): Promise<Planned<DeploymentDetail>> {
-    return this.#ask("POST", path`/v1/deployments/${deployment}/redeploy`, { body, key });
+    }: RevisionGuard & {
+      readonly environment?: string;
+      readonly skipCanary?: boolean;
+      readonly key?: string;
+    } = {},
+  ): Promise<WithPlan<DeploymentDetail>> {
+    return this.#call("POST", path`/v1/deployments/${deployment}/redeploy`, { body, key });
   }
 
-  stopDeployment(deployment: string, body?: Guard): Promise<void> {
-    return this.#ask("POST", path`/v1/deployments/${deployment}/stop`, { body });
+  stopDeployment(deployment: string, body?: RevisionGuard): Promise<void> {
+    return this.#call("POST", path`/v1/deployments/${deployment}/stop`, { body });
   }
 
-  wakeDeployment(deployment: string, body?: Guard): Promise<Planned<Activation>> {
-    return this.#ask("POST", path`/v1/deployments/${deployment}/wake`, { body });
+  wakeDeployment(deployment: string, body?: RevisionGuard): Promise<WithPlan<Activation>> {
+    return this.#call("POST", path`/v1/deployments/${deployment}/wake`, { body });
   }
 
   /**
    * Routes traffic back to an earlier version. `seen` is the deployment that the user saw as live. If a different deployment
    * has gone live since then, nothing changes.
    */
-  rollBack(place: PlaceName, body: Omit<RollbackIntent, "actor"> = {}): Promise<Planned<Activation>> {
-    return this.#ask("POST", `${pathOf(place)}/rollback`, { body });
+  rollBack(
+    target: EnvironmentName,
+    body: Omit<RollbackRequest, "actor"> = {},
+  ): Promise<WithPlan<Activation>> {
+    return this.#call("POST", `${envPath(target)}/rollback`, { body });
   }
 
   /** Lists earlier versions, in the order in which repeated rollbacks would reach them. */
-  async rollbackTargets(place: PlaceName): Promise<readonly DeploymentView[]> {
-    return (await this.#ask<{ deployments: DeploymentView[] }>("GET", `${pathOf(place)}/rollback-targets`))
+  async rollbackTargets(target: EnvironmentName): Promise<readonly DeploymentView[]> {
+    return (await this.#call<{ deployments: DeploymentView[] }>("GET", `${envPath(target)}/rollback-targets`))
       .deployments;
   }
 
-  stop(place: PlaceName, body?: Guard): Promise<void> {
-    return this.#ask("POST", `${pathOf(place)}/stop`, { body });
+  stop(target: EnvironmentName, body?: RevisionGuard): Promise<void> {
+    return this.#call("POST", `${envPath(target)}/stop`, { body });
   }
 
-  wake(place: PlaceName, body?: Guard): Promise<Planned<Activation>> {
-    return this.#ask("POST", `${pathOf(place)}/wake`, { body });
+  wake(target: EnvironmentName, body?: RevisionGuard): Promise<WithPlan<Activation>> {
+    return this.#call("POST", `${envPath(target)}/wake`, { body });
   }
 
   /**
@@ -274,11 +287,11 @@ export class SlipwayClient {
    * "ended" event is sent in that case.
    */
   async *run(
-    place: PlaceName,
+    target: EnvironmentName,
     body: { readonly command: readonly string[]; readonly hasInput?: boolean },
     signal?: AbortSignal,
   ): AsyncGenerator<CommandEvent> {
-    const response = await this.#send("POST", `${pathOf(place)}/commands`, { body }, {}, signal);
+    const response = await this.#send("POST", `${envPath(target)}/commands`, { body }, {}, signal);
     if (response.body === null) return;
     for await (const { data } of parseEvents(response.body))
       if (data !== undefined) yield JSON.parse(data) as CommandEvent;
@@ -292,93 +305,93 @@ export class SlipwayClient {
     id: string,
     body: { readonly data?: string; readonly isLast?: boolean },
   ): Promise<boolean> {
-    return (await this.#ask<{ isTaken: boolean }>("POST", path`/v1/commands/${id}/input`, { body })).isTaken;
+    return (await this.#call<{ isTaken: boolean }>("POST", path`/v1/commands/${id}/input`, { body })).isTaken;
   }
 
   stopCommand(id: string): Promise<void> {
-    return this.#ask("DELETE", path`/v1/commands/${id}`);
+    return this.#call("DELETE", path`/v1/commands/${id}`);
   }
 
   /** Releases the hold that a rollback placed on the environment, so that deployments created before the rollback can go live. */
-  unpin(place: PlaceName, body?: Guard): Promise<void> {
-    return this.#ask("POST", `${pathOf(place)}/unpin`, { body });
+  unpin(target: EnvironmentName, body?: RevisionGuard): Promise<void> {
+    return this.#call("POST", `${envPath(target)}/unpin`, { body });
   }
 
   /** Lists the environment's traffic switches, newest first. */
-  async history(place: PlaceName): Promise<readonly ActivationView[]> {
-    return (await this.#ask<{ history: ActivationView[] }>("GET", `${pathOf(place)}/history`)).history;
+  async history(target: EnvironmentName): Promise<readonly ActivationView[]> {
+    return (await this.#call<{ history: ActivationView[] }>("GET", `${envPath(target)}/history`)).history;
   }
 
   /** Returns the environment's requests, errors and latency over time. */
-  traffic(place: PlaceName, query: TrafficQuery = {}): Promise<TrafficView> {
-    return this.#ask("GET", `${pathOf(place)}/traffic`, { query: { ...query } });
+  traffic(target: EnvironmentName, query: TrafficQuery = {}): Promise<TrafficView> {
+    return this.#call("GET", `${envPath(target)}/traffic`, { query: { ...query } });
   }
 
   /** Returns a short traffic series for every environment that the caller can see. */
   trafficOverview(query: TrafficQuery = {}): Promise<TrafficOverview> {
-    return this.#ask("GET", "/v1/traffic", { query: { ...query } });
+    return this.#call("GET", "/v1/traffic", { query: { ...query } });
   }
 
-  async variables(place: PlaceName): Promise<readonly VariableView[]> {
-    return (await this.#ask<{ variables: VariableView[] }>("GET", `${pathOf(place)}/variables`)).variables;
+  async variables(target: EnvironmentName): Promise<readonly VariableView[]> {
+    return (await this.#call<{ variables: VariableView[] }>("GET", `${envPath(target)}/variables`)).variables;
   }
 
   /** Sets a variable for the next deployment. Variables are secret by default, and a secret's value is never shown again. */
   setVariable(
-    place: PlaceName,
+    target: EnvironmentName,
     name: string,
     body: { readonly value: string; readonly isSecret?: boolean },
     guard: VariableGuard = {},
   ): Promise<VariableChange> {
-    return this.#ask("PUT", `${pathOf(place)}${path`/variables/${name}`}`, { body, query: { ...guard } });
+    return this.#call("PUT", `${envPath(target)}${path`/variables/${name}`}`, { body, query: { ...guard } });
   }
 
   /** Imports variables from the contents of a `.env` file. */
   importVariables(
-    place: PlaceName,
+    target: EnvironmentName,
     body: { readonly file: string; readonly isSecret?: boolean },
     guard: VariableGuard = {},
   ): Promise<VariableChange> {
-    return this.#ask("POST", `${pathOf(place)}/variables`, { body, query: { ...guard } });
+    return this.#call("POST", `${envPath(target)}/variables`, { body, query: { ...guard } });
   }
 
-  removeVariable(place: PlaceName, name: string, guard: VariableGuard = {}): Promise<VariableChange> {
-    return this.#ask("DELETE", `${pathOf(place)}${path`/variables/${name}`}`, { query: { ...guard } });
+  removeVariable(target: EnvironmentName, name: string, guard: VariableGuard = {}): Promise<VariableChange> {
+    return this.#call("DELETE", `${envPath(target)}${path`/variables/${name}`}`, { query: { ...guard } });
   }
 
-  async domains(place: PlaceName): Promise<readonly DomainView[]> {
-    return (await this.#ask<{ domains: DomainView[] }>("GET", `${pathOf(place)}/domains`)).domains;
+  async domains(target: EnvironmentName): Promise<readonly DomainView[]> {
+    return (await this.#call<{ domains: DomainView[] }>("GET", `${envPath(target)}/domains`)).domains;
   }
 
-  addDomain(place: PlaceName, host: string, guard: DomainGuard = {}): Promise<DomainView> {
-    return this.#ask("PUT", `${pathOf(place)}${path`/domains/${host}`}`, { query: { ...guard } });
+  addDomain(target: EnvironmentName, host: string, guard: DomainGuard = {}): Promise<DomainView> {
+    return this.#call("PUT", `${envPath(target)}${path`/domains/${host}`}`, { query: { ...guard } });
   }
 
-  removeDomain(place: PlaceName, host: string, guard: DomainGuard = {}): Promise<void> {
-    return this.#ask("DELETE", `${pathOf(place)}${path`/domains/${host}`}`, { query: { ...guard } });
+  removeDomain(target: EnvironmentName, host: string, guard: DomainGuard = {}): Promise<void> {
+    return this.#call("DELETE", `${envPath(target)}${path`/domains/${host}`}`, { query: { ...guard } });
   }
 
   /** Returns the newest lines of a log, or an earlier page with `before`. */
   log(deployment: string, query: LogQuery & { readonly before?: string } = {}): Promise<LogView> {
-    return this.#ask("GET", path`/v1/deployments/${deployment}/logs`, { query: { ...query } });
+    return this.#call("GET", path`/v1/deployments/${deployment}/logs`, { query: { ...query } });
   }
 
   /** Like `log`, but with the time and source of each line. */
   logEntries(deployment: string, query: LogQuery & { readonly before?: string } = {}): Promise<LogEntries> {
-    return this.#ask("GET", path`/v1/deployments/${deployment}/logs`, {
+    return this.#call("GET", path`/v1/deployments/${deployment}/logs`, {
       query: { ...query, entries: "true" },
     });
   }
 
   async logSources(deployment: string): Promise<readonly LogSource[]> {
     const to = path`/v1/deployments/${deployment}/logs/sources`;
-    return (await this.#ask<{ sources: LogSource[] }>("GET", to)).sources;
+    return (await this.#call<{ sources: LogSource[] }>("GET", to)).sources;
   }
 
   /** Yields the newest lines of a log and then all new lines, until the signal aborts. */
   async *followLog(
     deployment: string,
-    options: FollowOptions & LogQuery = {},
+    options: FollowStreamOptions & LogQuery = {},
   ): AsyncGenerator<readonly string[]> {
     for await (const event of this.#followLog(deployment, options))
       yield (JSON.parse(event) as Pick<LogView, "lines">).lines;
@@ -387,7 +400,7 @@ export class SlipwayClient {
   /** Like `followLog`, but with the time and source of each line. The first page may be empty, and has the `older` cursor. */
   async *followLogEntries(
     deployment: string,
-    options: FollowOptions & LogQuery = {},
+    options: FollowStreamOptions & LogQuery = {},
   ): AsyncGenerator<LogEntries> {
     for await (const event of this.#followLog(deployment, options, "true"))
       yield JSON.parse(event) as LogEntries;
@@ -395,7 +408,7 @@ export class SlipwayClient {
 
   #followLog(
     deployment: string,
-    { source, lines, search, ...options }: FollowOptions & LogQuery,
+    { source, lines, search, ...options }: FollowStreamOptions & LogQuery,
     entries?: "true",
   ): AsyncGenerator<string> {
     const query = { source, lines, search, entries, follow: "true" };
@@ -405,7 +418,7 @@ export class SlipwayClient {
   }
 
   async tokens(): Promise<readonly TokenView[]> {
-    return (await this.#ask<{ tokens: TokenView[] }>("GET", "/v1/tokens")).tokens;
+    return (await this.#call<{ tokens: TokenView[] }>("GET", "/v1/tokens")).tokens;
   }
 
   /** Creates a token. Its value appears only in this response. */
@@ -414,39 +427,39 @@ export class SlipwayClient {
     readonly role: Role;
     readonly projects?: readonly string[];
   }): Promise<NewToken> {
-    return this.#ask("POST", "/v1/tokens", { body });
+    return this.#call("POST", "/v1/tokens", { body });
   }
 
   removeToken(id: string): Promise<void> {
-    return this.#ask("DELETE", path`/v1/tokens/${id}`);
+    return this.#call("DELETE", path`/v1/tokens/${id}`);
   }
 
   /** Returns the caller's identity. Fails with status 401 if a token is required and missing. */
   whoAmI(): Promise<{ readonly actor: string; readonly role: Role; readonly projects?: readonly string[] }> {
-    return this.#ask("GET", "/v1/session");
+    return this.#call("GET", "/v1/session");
   }
 
   /** Signs a browser in by setting a session cookie. */
   signIn(token: string): Promise<void> {
-    return this.#ask("POST", "/v1/session", { body: { token } });
+    return this.#call("POST", "/v1/session", { body: { token } });
   }
 
   signOut(): Promise<void> {
-    return this.#ask("DELETE", "/v1/session");
+    return this.#call("DELETE", "/v1/session");
   }
 
   /** Returns the audit log, newest first. */
   async audit(
     query: { readonly before?: number; readonly limit?: number } = {},
-  ): Promise<readonly DeedView[]> {
-    return (await this.#ask<{ audit: DeedView[] }>("GET", "/v1/audit", { query })).audit;
+  ): Promise<readonly AuditEntryView[]> {
+    return (await this.#call<{ audit: AuditEntryView[] }>("GET", "/v1/audit", { query })).audit;
   }
 
   /**
    * Yields events in order and without gaps, reconnecting when the connection is lost. Without `after`, yields only future
    * events.
    */
-  async *events(options: FollowOptions & { readonly after?: number } = {}): AsyncGenerator<EventView> {
+  async *events(options: FollowStreamOptions & { readonly after?: number } = {}): AsyncGenerator<EventView> {
     const { after, ...rest } = options;
     const open = (headers: Readonly<Record<string, string>>, signal: AbortSignal): Promise<Response> =>
       this.#send("GET", "/v1/events", { query: { after } }, headers, signal);
@@ -455,7 +468,7 @@ export class SlipwayClient {
 
   /** Returns the edge proxy's address, the instances in each region, and the remaining capacity. */
   machine(): Promise<MachineView> {
-    return this.#ask("GET", "/v1/machine");
+    return this.#call("GET", "/v1/machine");
   }
 
   /** Streams a backup while it is being created. The X-Slipway-Bytes header gives its approximate size. */
@@ -463,13 +476,13 @@ export class SlipwayClient {
     return this.#send("POST", "/v1/backups", {});
   }
 
-  #ask<Answer>(method: string, to: string, request: Request = {}): Promise<Answer> {
+  #call<Answer>(method: string, to: string, request: Request = {}): Promise<Answer> {
     const { isRepeatable = method === "GET" || request.key !== undefined } = request;
-    const send = (): Promise<Answer> => this.#askOnce(method, to, request);
+    const send = (): Promise<Answer> => this.#callOnce(method, to, request);
     return isRepeatable && this.#options.retry !== undefined ? this.#options.retry(send) : send();
   }
 
-  async #askOnce<Answer>(method: string, to: string, request: Request): Promise<Answer> {
+  async #callOnce<Answer>(method: string, to: string, request: Request): Promise<Answer> {
     const ms = method === "GET" ? this.#options.readTimeoutMs : undefined;
     const timeout = ms === undefined ? undefined : AbortSignal.timeout(ms);
     try {
@@ -494,10 +507,10 @@ export class SlipwayClient {
     signal?: AbortSignal,
   ): Promise<Response> {
     const { url = "", token, pid, fetch = globalThis.fetch } = this.#options;
-    const given = Object.entries(query).flatMap(([name, value]) =>
+    const input = Object.entries(query).flatMap(([name, value]) =>
       value === undefined ? [] : [[name, String(value)]],
     );
-    const search = given.length === 0 ? "" : `?${new URLSearchParams(given).toString()}`;
+    const search = input.length === 0 ? "" : `?${new URLSearchParams(input).toString()}`;
     const response = await fetch(`${url}${to}${search}`, {
       method,
       headers: {
@@ -511,11 +524,11 @@ export class SlipwayClient {
       ...(signal === undefined ? {} : { signal }),
     });
     if (response.ok) return response;
-    throw await errorOf(response);
+    throw await readError(response);
   }
 }
 
-function pathOf({ project, environment = PRODUCTION }: PlaceName): string {
+function envPath({ project, environment = PRODUCTION }: EnvironmentName): string {
   return path`/v1/projects/${project}/environments/${environment}`;
 }
 
@@ -524,7 +537,7 @@ function path(texts: TemplateStringsArray, ...values: readonly string[]): string
   return String.raw({ raw: texts }, ...values.map(encodeURIComponent));
 }
 
-export function isOfBucket(url: string): boolean {
+export function isBucketUploadUrl(url: string): boolean {
   return /[?&]X-Amz-Signature=/.test(url);
 }
 
@@ -549,10 +562,10 @@ async function putIntoBucket(send: typeof fetch, url: string, body: Blob): Promi
     throw refused(response.status, `rejected the source upload: ${code ?? `status ${response.status}`}`);
 }
 
-async function errorOf(response: Response): Promise<SlipwayError> {
+async function readError(response: Response): Promise<SlipwayError> {
   const text = await response.text();
   const isOurs = response.headers.get("content-type")?.startsWith("application/problem+json") === true;
-  if (isOurs) return new SlipwayError(JSON.parse(text) as Problem);
+  if (isOurs) return new SlipwayError(JSON.parse(text) as ProblemDetails);
   const detail = `Received a response with status ${response.status} that did not come from Slipway.`;
   const hint = "Check the server URL and any proxies in front of Slipway.";
   return new SlipwayError({ detail, status: response.status, code: "unexpected_answer", hint });

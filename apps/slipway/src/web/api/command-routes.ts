@@ -1,10 +1,10 @@
 import { z } from "zod";
 
-import type { BegunCommand, CommandEnd } from "../../operations/commands.ts";
+import type { StartedCommand, CommandExit } from "../../operations/commands.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
-import type { Product } from "./product.ts";
+import type { ApiBackend } from "./product.ts";
 import { requireHostAccess } from "./route-scope.ts";
-import { route, type Route } from "./route.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 /** The maximum command size. Linux limits the shell's command argument to 128 kB, and quoting can expand one byte to four. */
 const COMMAND_BYTES_MAX = 30_000;
@@ -13,7 +13,7 @@ const COMMAND_BYTES_MAX = 30_000;
 export type CommandEvent =
   | { readonly kind: "begun"; readonly id: string; readonly deployment: string }
   | { readonly kind: "stdout" | "stderr"; readonly data: string }
-  | ({ readonly kind: "ended" } & CommandEnd);
+  | ({ readonly kind: "ended" } & CommandExit);
 
 const command = z
   .array(z.string().refine((word) => !word.includes("\0"), "Arguments must not contain a null byte."))
@@ -25,7 +25,7 @@ const command = z
   .describe("A program and its arguments. They are not interpreted by a shell.");
 
 /** Routes for one-off commands, which run alongside the live version. */
-export function commandRoutes({ views, commands }: Product): readonly Route[] {
+export function commandRoutes({ views, commands }: ApiBackend): readonly ApiRoute[] {
   return [
     route({
       method: "POST",
@@ -45,17 +45,17 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
       handle: async (request) => {
         const { params, body, actor, scope, signal } = request;
         const { environmentId } = await views.within(scope).place(params.project, params.environment);
-        const begun = await commands.begin(environmentId, body.command, actor, () =>
+        const started = await commands.begin(environmentId, body.command, actor, () =>
           requireHostAccess(request),
         );
-        if (signal.aborted) begun.abandon();
-        else signal.addEventListener("abort", () => begun.abandon(), { once: true });
+        if (signal.aborted) started.abandon();
+        else signal.addEventListener("abort", () => started.abandon(), { once: true });
         // The write fails if the command has already exited.
         if (!body.hasInput)
-          await commands.write(begun.id, actor, new Uint8Array(), true).catch(() => undefined);
+          await commands.write(started.id, actor, new Uint8Array(), true).catch(() => undefined);
         return eventStream((gone) => {
-          gone.addEventListener("abort", () => begun.abandon(), { once: true });
-          return eventsOf(begun);
+          gone.addEventListener("abort", () => started.abandon(), { once: true });
+          return commandEvents(started);
         });
       },
     }),
@@ -85,12 +85,12 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
   ];
 }
 
-async function* eventsOf({
+async function* commandEvents({
   id,
   deployment,
   output,
   ended,
-}: BegunCommand): AsyncGenerator<StreamedEvent & { readonly data: CommandEvent }> {
+}: StartedCommand): AsyncGenerator<StreamedEvent & { readonly data: CommandEvent }> {
   yield { data: { kind: "begun", id, deployment } };
   for await (const { kind, data } of output)
     yield { data: { kind, data: Buffer.from(data).toString("base64") } };

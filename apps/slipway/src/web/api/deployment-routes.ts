@@ -1,18 +1,26 @@
 import { z } from "zod";
 
-import { parseSettings, settingsIn } from "../../model/app-settings.ts";
-import type { Planned } from "../../model/environment-plan.ts";
-import { imageText, readImageName } from "../../model/image-name.ts";
+import { parseSettings, parseRawSettings } from "../../model/app-settings.ts";
+import type { WithPlan } from "../../model/environment-plan.ts";
+import { formatImageName, parseImageName } from "../../model/image-name.ts";
 import { includesRole } from "../../model/roles.ts";
-import type { Scope } from "../../model/scope.ts";
+import type { TokenScope } from "../../model/scope.ts";
 import { RefusedError } from "../../operations/core.ts";
-import type { BegunDeployment, NewDeployment } from "../../operations/deployments.ts";
+import type { StartedDeployment, NewDeployment } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
-import { count, guardBody, ifRevision, limit, name, reason, statuses } from "./fields.ts";
+import {
+  countSchema,
+  guardBody,
+  ifRevision,
+  limitSchema,
+  nameSchema,
+  reasonSchema,
+  statusesSchema,
+} from "./fields.ts";
 import { ApiError } from "./problem.ts";
-import type { Product } from "./product.ts";
-import { requireHostAccess, requireUnlimited } from "./route-scope.ts";
-import { route, type ApiRequest, type Route } from "./route.ts";
+import type { ApiBackend } from "./product.ts";
+import { requireHostAccess, requireUnscoped } from "./route-scope.ts";
+import { route, type ApiRequest, type ApiRoute } from "./route.ts";
 
 const skipCanary = z
   .boolean()
@@ -20,8 +28,8 @@ const skipCanary = z
   .describe("If true, the deployment goes live without a canary rollout.");
 
 const place = {
-  project: name.exactOptional().describe("Default: the application's name."),
-  environment: name.exactOptional().describe('Default: "production".'),
+  project: nameSchema.exactOptional().describe("Default: the application's name."),
+  environment: nameSchema.exactOptional().describe('Default: "production".'),
   skipCanary,
 };
 
@@ -53,28 +61,28 @@ const newDeployment = z.union([
 const NOT_YOUR_FOLDERS =
   "Only an administrator can deploy a directory on the Slipway server. Upload the source, or push it with Git.";
 
-const intent = z.strictObject({ ifRevision, reason: reason.exactOptional() });
+const intent = z.strictObject({ ifRevision, reason: reasonSchema.exactOptional() });
 
 /** Routes for deployments. */
-export function deploymentRoutes(product: Product): readonly Route[] {
+export function deploymentRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [...beginRoutes(product), ...actionRoutes(product)];
 }
 
-async function detailOf({ views }: Product, id: string, scope: Scope): Promise<DeploymentDetail> {
+async function readDetail({ views }: ApiBackend, id: string, scope: TokenScope): Promise<DeploymentDetail> {
   const detail = await views.within(scope).deployment(id);
   if (detail === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
   return detail;
 }
 
 /** Responds as soon as the deployment is recorded. A later failure shows up in its status. */
-async function answerBegun(
-  product: Product,
-  scope: Scope,
-  deployment: BegunDeployment,
-): Promise<Planned<DeploymentDetail>> {
+async function respondStarted(
+  product: ApiBackend,
+  scope: TokenScope,
+  deployment: StartedDeployment,
+): Promise<WithPlan<DeploymentDetail>> {
   if (!deployment.isOld) product.deployments.resume(deployment.id).catch(() => undefined);
   const { plan } = deployment;
-  return { ...(await detailOf(product, deployment.id, scope)), ...(plan && { plan }) };
+  return { ...(await readDetail(product, deployment.id, scope)), ...(plan && { plan }) };
 }
 
 /**
@@ -83,15 +91,15 @@ async function answerBegun(
  */
 function imageSource(
   text: string,
-  given: Readonly<Record<string, unknown>> = {},
+  input: Readonly<Record<string, unknown>> = {},
   ownHost: string,
 ): Pick<NewDeployment, "name" | "origin" | "source"> {
-  const named = readImageName(text);
-  const settings = settingsIn(JSON.stringify(given));
+  const named = parseImageName(text);
+  const settings = parseRawSettings(JSON.stringify(input));
   const { registry, repository } = named;
   const plain = (host: string): string => host.replace(/^localhost\b/, "127.0.0.1");
   const isOwn = plain(registry) === plain(ownHost) && !repository.includes("/");
-  const image = imageText(isOwn ? { ...named, registry: undefined } : named);
+  const image = formatImageName(isOwn ? { ...named, registry: undefined } : named);
   return {
     name: parseSettings(JSON.stringify(settings)).build.name ?? repository.replace(/.*\//, ""),
     origin: isOwn ? `docker push to ${repository}` : `${registry}/${repository}`,
@@ -99,37 +107,37 @@ function imageSource(
   };
 }
 
-function keyIn(headers: Headers): { readonly clientKey?: string } {
+function readClientKey(headers: Headers): { readonly clientKey?: string } {
   const clientKey = headers.get("idempotency-key");
   return clientKey === null ? {} : { clientKey };
 }
 
 async function deploy(
-  product: Product,
+  product: ApiBackend,
   request: ApiRequest<unknown, unknown, z.output<typeof newDeployment>>,
 ): Promise<DeploymentDetail> {
   const { deployments, uploads } = product;
   const { body, actor, role, scope, headers, origin } = request;
-  const by = { ...keyIn(headers), actor, scope, trigger: "api" };
+  const by = { ...readClientKey(headers), actor, scope, trigger: "api" };
   if ("image" in body) {
-    const { image, settings, ...wanted } = body;
+    const { image, settings, ...requested } = body;
     const from = imageSource(image, settings, new URL(origin).host);
-    return answerBegun(product, scope, await deployments.create({ ...wanted, ...by, ...from }));
+    return respondStarted(product, scope, await deployments.create({ ...requested, ...by, ...from }));
   }
   requireHostAccess(request);
   if ("upload" in body) {
-    const { upload, folder, ...wanted } = body;
+    const { upload, folder, ...requested } = body;
     await uploads.require(upload, request);
     const source = { kind: "upload", upload, ...(folder === undefined ? {} : { folder }) } as const;
-    return answerBegun(product, scope, await deployments.create({ ...wanted, ...by, source }));
+    return respondStarted(product, scope, await deployments.create({ ...requested, ...by, source }));
   }
   // Deploying a local directory could publish any file that Slipway can read, so it requires the admin role.
   if (!includesRole(role, "admin")) throw new ApiError(403, "role_missing", NOT_YOUR_FOLDERS);
-  requireUnlimited(request, "Deploying a directory on the Slipway server can expose any project");
-  return answerBegun(product, scope, await product.deploy({ ...body, ...by }));
+  requireUnscoped(request, "Deploying a directory on the Slipway server can expose any project");
+  return respondStarted(product, scope, await product.deploy({ ...body, ...by }));
 }
 
-function beginRoutes(product: Product): readonly Route[] {
+function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
   const { views, deployments } = product;
   return [
     route({
@@ -139,13 +147,13 @@ function beginRoutes(product: Product): readonly Route[] {
       role: "read",
       scope: "list",
       query: z.strictObject({
-        project: name.exactOptional(),
-        environment: name.exactOptional(),
-        status: statuses.exactOptional().describe("A comma-separated list of statuses."),
-        before: count
+        project: nameSchema.exactOptional(),
+        environment: nameSchema.exactOptional(),
+        status: statusesSchema.exactOptional().describe("A comma-separated list of statuses."),
+        before: countSchema
           .exactOptional()
           .describe("Pagination cursor: the `createdAt` of the last deployment on the previous page."),
-        limit: limit.exactOptional(),
+        limit: limitSchema.exactOptional(),
       }),
       handle: async ({ query, scope }) => ({ deployments: await views.within(scope).deployments(query) }),
     }),
@@ -165,7 +173,7 @@ function beginRoutes(product: Product): readonly Route[] {
       summary: "Returns a deployment with its steps, instances and available actions.",
       role: "read",
       scope: "deployment",
-      handle: ({ params, scope }) => detailOf(product, params.deployment, scope),
+      handle: ({ params, scope }) => readDetail(product, params.deployment, scope),
     }),
     route({
       method: "POST",
@@ -174,23 +182,25 @@ function beginRoutes(product: Product): readonly Route[] {
       role: "deploy",
       scope: "deployment",
       body: z.strictObject({
-        environment: name.exactOptional().describe("Default: the environment of the original deployment."),
+        environment: nameSchema
+          .exactOptional()
+          .describe("Default: the environment of the original deployment."),
         skipCanary,
         ifRevision,
       }),
       status: 202,
       handle: async (request) => {
         const { params, body, actor, scope, headers } = request;
-        const { source } = await detailOf(product, params.deployment, scope);
+        const { source } = await readDetail(product, params.deployment, scope);
         if (source.kind !== "image") requireHostAccess(request);
-        const options = { ...body, ...keyIn(headers), scope };
-        return answerBegun(product, scope, await deployments.redeploy(params.deployment, actor, options));
+        const options = { ...body, ...readClientKey(headers), scope };
+        return respondStarted(product, scope, await deployments.redeploy(params.deployment, actor, options));
       },
     }),
   ];
 }
 
-function actionRoutes({ deployments, environments }: Product): readonly Route[] {
+function actionRoutes({ deployments, environments }: ApiBackend): readonly ApiRoute[] {
   return [
     route({
       method: "POST",

@@ -1,21 +1,25 @@
 import { z } from "zod";
 
-import type { Scope } from "../../model/scope.ts";
+import type { TokenScope } from "../../model/scope.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
-import { count } from "./fields.ts";
-import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import { countSchema } from "./fields.ts";
+import type { ApiBackend } from "./product.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 /** The route for the live event stream. */
-export function eventRoutes({ events, presence }: Product): readonly Route[] {
+export function eventRoutes({ events, presence }: ApiBackend): readonly ApiRoute[] {
   /**
    * Yields events until the database becomes unavailable. The client then reconnects and receives an error that explains the
    * outage.
    */
-  async function* follow(after: number, signal: AbortSignal, scope: Scope): AsyncGenerator<StreamedEvent> {
+  async function* follow(
+    after: number,
+    signal: AbortSignal,
+    scope: TokenScope,
+  ): AsyncGenerator<StreamedEvent> {
     const all = events.follow(after, signal, scope);
     for (;;) {
-      const next = await presence.ifThere(all.next());
+      const next = await presence.ifAvailable(all.next());
       if (next?.done !== false) break;
       yield { id: String(next.value.seq), data: next.value };
     }
@@ -29,7 +33,7 @@ export function eventRoutes({ events, presence }: Product): readonly Route[] {
       role: "read",
       scope: "list",
       query: z.strictObject({
-        after: count
+        after: countSchema
           .exactOptional()
           .describe("The ID of the last event that you received. Default: only new events are sent."),
       }),

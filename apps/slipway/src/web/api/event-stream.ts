@@ -50,7 +50,7 @@ export function eventStream(
       const next = await events.next();
       if (end.signal.aborted) return;
       if (next.done !== true) {
-        controller.enqueue(encoder.encode(textOf(next.value)));
+        controller.enqueue(encoder.encode(formatEvent(next.value)));
         return;
       }
       finish();
@@ -67,7 +67,7 @@ export function eventStream(
 }
 
 /** Formats a server-sent event. Serialized JSON contains no line breaks, so the data always fits on one line. */
-function textOf({ id, kind, data }: StreamedEvent): string {
+function formatEvent({ id, kind, data }: StreamedEvent): string {
   const head = `${id === undefined ? "" : `id: ${id}\n`}${kind === undefined ? "" : `event: ${kind}\n`}`;
   return `${head}data: ${JSON.stringify(data)}\n\n`;
 }

@@ -3,16 +3,16 @@
 import { parseDuration } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { STATUSES, type DeploymentStatus } from "../../model/deployment-status.ts";
+import { DEPLOYMENT_STATUSES, type DeploymentStatus } from "../../model/deployment-status.ts";
 
 const REASON_CHARACTERS_MAX = 1_000;
 const NAME_CHARACTERS_MAX = 191;
 const LIMIT_MAX = 500;
 
-export const name = z.string().min(1).max(NAME_CHARACTERS_MAX);
-export const reason = z.string().max(REASON_CHARACTERS_MAX);
+export const nameSchema = z.string().min(1).max(NAME_CHARACTERS_MAX);
+export const reasonSchema = z.string().max(REASON_CHARACTERS_MAX);
 
-export const ifRevision = name
+export const ifRevision = nameSchema
   .exactOptional()
   .describe(
     "The environment's `revision` from `GET /v1/projects`. If it has changed, the request is rejected with 409.",
@@ -25,22 +25,22 @@ export const ifRevision = name
 export const guardBody = { body: z.object({ ifRevision }), bodyField: "ifRevision" };
 
 /** A non-negative integer in a query parameter. The value is coerced, because query parameters arrive as strings. */
-export const count = z.coerce.number().int().min(0);
-export const limit = z.coerce.number().int().min(1).max(LIMIT_MAX);
+export const countSchema = z.coerce.number().int().min(0);
+export const limitSchema = z.coerce.number().int().min(1).max(LIMIT_MAX);
 
 /** Parses a duration such as "72h" to milliseconds. */
-export const duration = z.string().transform((text, context) => {
+export const durationSchema = z.string().transform((text, context) => {
   const ms = parseDuration(text);
   if (ms === undefined) context.addIssue('Expected a duration with a unit, such as "72h".');
   return ms ?? 0;
 });
 
 /** Parses a comma-separated list of statuses. */
-export const statuses = z.string().transform((text, context) => {
-  const wanted = text.split(",") as DeploymentStatus[];
-  const unknown = wanted.find((status) => !STATUSES.includes(status));
+export const statusesSchema = z.string().transform((text, context) => {
+  const requested = text.split(",") as DeploymentStatus[];
+  const unknown = requested.find((status) => !DEPLOYMENT_STATUSES.includes(status));
   if (unknown !== undefined) {
-    context.addIssue(`Unknown status "${unknown}". Valid statuses: ${STATUSES.join(", ")}.`);
+    context.addIssue(`Unknown status "${unknown}". Valid statuses: ${DEPLOYMENT_STATUSES.join(", ")}.`);
   }
-  return wanted;
+  return requested;
 });

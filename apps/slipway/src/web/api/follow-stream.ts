@@ -10,7 +10,7 @@ const WAIT_MS_MAX = 5_000;
  */
 const SILENCE_MS = 40_000;
 
-export interface FollowOptions {
+export interface FollowStreamOptions {
   readonly signal?: AbortSignal;
   /** The ID of the event after which the stream starts. */
   readonly lastEventId?: string | undefined;
@@ -37,7 +37,7 @@ export async function* followStream(
     lastEventId,
     patienceMs = Number.POSITIVE_INFINITY,
     onConnection = () => undefined,
-  }: FollowOptions = {},
+  }: FollowStreamOptions = {},
 ): AsyncGenerator<string> {
   let lastId = lastEventId;
   let lostAt: number | undefined;

@@ -11,18 +11,18 @@ const STATUS_SOMEBODY_ELSE = 421;
  * `port` is the loopback port. It is set only if the API is not exposed to other machines. In that case, the host name is
  * also checked, to prevent DNS rebinding.
  */
-export function refuseForeignPages(headers: Headers, port: number | undefined): void {
-  refuseForeignNames(headers, port);
+export function rejectCrossOrigin(headers: Headers, port: number | undefined): void {
+  rejectUnknownHost(headers, port);
   const host = headers.get("host") ?? "";
   const origin = headers.get("origin");
   const isFromHere =
-    (origin === null || hostIn(origin) === host) &&
+    (origin === null || originHost(origin) === host) &&
     ["same-origin", "none"].includes(headers.get("sec-fetch-site") ?? "none");
   if (!isFromHere) throw new ApiError(403, "foreign_page", "Cross-origin requests are not allowed.");
 }
 
 /** Rejects requests with an unexpected host name. Dashboard pages get only this check, because other sites may link to them. */
-export function refuseForeignNames(headers: Headers, port: number | undefined): void {
+export function rejectUnknownHost(headers: Headers, port: number | undefined): void {
   if (port === undefined) return;
   const names = [`127.0.0.1:${port}`, `localhost:${port}`, `[::1]:${port}`];
   if (names.includes(headers.get("host") ?? "")) return;
@@ -33,7 +33,7 @@ export function refuseForeignNames(headers: Headers, port: number | undefined): 
   );
 }
 
-export function refuseOtherProcess(headers: Headers): void {
+export function rejectOtherProcess(headers: Headers): void {
   const pid = headers.get(PID_HEADER);
   if (pid === null || pid === String(process.pid)) return;
   throw new ApiError(
@@ -43,6 +43,6 @@ export function refuseOtherProcess(headers: Headers): void {
   );
 }
 
-function hostIn(origin: string): string | undefined {
+function originHost(origin: string): string | undefined {
   return URL.canParse(origin) ? new URL(origin).host : undefined;
 }

@@ -1,13 +1,13 @@
 import { z } from "zod";
 
 import { BUILD_LOG } from "../../model/log-sources.ts";
-import { labelsOf, workerLog } from "../../model/workers.ts";
+import { workerLabels, workerLog } from "../../model/workers.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
-import { limit } from "./fields.ts";
-import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import { limitSchema } from "./fields.ts";
+import type { ApiBackend } from "./product.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 const LINES = 200;
 const SEARCH_CHARACTERS_MAX = 1_000;
@@ -19,7 +19,7 @@ const logQuery = z.strictObject({
     .describe(
       '"build", a region name ("fra-1" for the second instance in "fra"), "worker.NAME" ("worker.NAME.2" for a worker\'s second instance), or "*" for all instances and workers. Default: "build".',
     ),
-  lines: limit.default(LINES).describe(`Default: ${LINES}.`),
+  lines: limitSchema.default(LINES).describe(`Default: ${LINES}.`),
   before: z
     .string()
     .exactOptional()
@@ -37,7 +37,7 @@ const logQuery = z.strictObject({
 });
 
 /** Routes for build and instance logs. */
-export function logRoutes({ views, logs }: Product): readonly Route[] {
+export function logRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
   return [
     route({
       method: "GET",
@@ -53,7 +53,7 @@ export function logRoutes({ views, logs }: Product): readonly Route[] {
         if (detail === undefined)
           throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
         const { source, search, lines, before } = query;
-        const labels = labelsOf(detail.workers);
+        const labels = workerLabels(detail.workers);
         const isListed = (): boolean => logs.sources(deployment).some(({ name }) => name === source);
         if (source.startsWith(workerLog("")) && !labels.map(workerLog).includes(source) && !isListed())
           throw new RefusedError(
@@ -67,7 +67,7 @@ export function logRoutes({ views, logs }: Product): readonly Route[] {
             ? await logs.read({ ...selection, signal }, lines, before)
             : { entries: [], end: after };
         const hasEntries = query.entries === "true";
-        if (query.follow === "false") return hasEntries ? first : linesOf(first);
+        if (query.follow === "false") return hasEntries ? first : toLogView(first);
         // With `entries`, an empty first page tells the client that the log is empty so far.
         const known = first.entries.length > 0 || (hasEntries && after === null) ? [first] : [];
         return eventStream((stop) =>
@@ -89,7 +89,7 @@ export function logRoutes({ views, logs }: Product): readonly Route[] {
   ];
 }
 
-function linesOf({ entries, ...cursors }: LogEntries): LogView {
+function toLogView({ entries, ...cursors }: LogEntries): LogView {
   return { lines: entries.map(({ text }) => text), ...cursors };
 }
 
@@ -99,7 +99,7 @@ async function* streamed(
   hasEntries: boolean,
 ): AsyncGenerator<StreamedEvent> {
   const eventOf = (page: LogEntries): StreamedEvent => ({
-    data: hasEntries ? page : { lines: linesOf(page).lines },
+    data: hasEntries ? page : { lines: toLogView(page).lines },
     ...(page.end === undefined ? {} : { id: page.end }),
   });
   yield* known.map(eventOf);

@@ -2,12 +2,12 @@
 
 import type { Inventory } from "../../operations/inventory.ts";
 import type { MachineView } from "../../operations/machine.ts";
-import type { Traffic } from "../../operations/traffic.ts";
+import type { TrafficStats } from "../../operations/traffic.ts";
 
 export interface MetricSources {
   readonly inventory: Inventory;
   readonly machine: MachineView;
-  readonly traffic: Traffic["totals"];
+  readonly traffic: TrafficStats["totals"];
 }
 
 export interface Metric {

@@ -1,8 +1,8 @@
 import { z } from "zod";
 
 import { metricsText } from "./metrics.ts";
-import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import type { ApiBackend } from "./product.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
@@ -10,7 +10,7 @@ const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": 
  * The probes and the metrics. The API listens only between recovery and shutdown, and the process exits if the engine fails,
  * so any response shows that Slipway is running. The probes need no token, so they reveal no details.
  */
-export function monitoringRoutes(product: Product): readonly Route[] {
+export function monitoringRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [
     route({
       method: "GET",

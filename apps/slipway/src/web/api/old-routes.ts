@@ -3,14 +3,14 @@
 import { z } from "zod";
 
 import type { Activation } from "../../database/activate.ts";
-import { UNDER_WAY } from "../../model/deployment-status.ts";
+import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
 import { describeFailure } from "../../model/failure.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
 import type { Principal } from "./access.ts";
 import { ApiError } from "./problem.ts";
-import type { Product } from "./product.ts";
-import { check, readJson } from "./read-input.ts";
+import type { ApiBackend } from "./product.ts";
+import { validateInput, readJson } from "./read-input.ts";
 import { requireHostAccess } from "./route-scope.ts";
 
 const INDENT = 2;
@@ -20,14 +20,14 @@ const STATUS_FAILED = 422;
 const deployBody = z.object({ directory: z.string().optional() });
 const rollBackBody = z.object({ app: z.string().optional() });
 
-export const OLD_ROUTES = [
-  { method: "GET", path: "/status", role: "read", scope: "list", handle: statusOf },
+export const LEGACY_ROUTES = [
+  { method: "GET", path: "/status", role: "read", scope: "list", handle: readStatus },
   { method: "POST", path: "/deploy", role: "admin", scope: "server", handle: deploy },
   { method: "POST", path: "/rollback", role: "deploy", scope: "body", handle: rollBack },
 ] as const;
 
 /** Converts the result or failure of a legacy route to a response. */
-export async function answerOld(result: Promise<object>): Promise<Response> {
+export async function toLegacyResponse(result: Promise<object>): Promise<Response> {
   try {
     return json(200, await result);
   } catch (error) {
@@ -38,7 +38,7 @@ export async function answerOld(result: Promise<object>): Promise<Response> {
   }
 }
 
-async function statusOf(product: Product, { scope }: Principal): Promise<object> {
+async function readStatus(product: ApiBackend, { scope }: Principal): Promise<object> {
   const projects = await product.views.within(scope).projects();
   const deployments = await product.views.within(scope).deployments();
   const apps = projects.flatMap((project) =>
@@ -52,9 +52,9 @@ async function statusOf(product: Product, { scope }: Principal): Promise<object>
 }
 
 /** Responds once the deployment is live or has failed. */
-async function deploy(product: Product, principal: Principal, request: Request): Promise<object> {
+async function deploy(product: ApiBackend, principal: Principal, request: Request): Promise<object> {
   requireHostAccess(principal);
-  const { directory } = check(deployBody, await readJson(request));
+  const { directory } = validateInput(deployBody, await readJson(request));
   if (directory === undefined)
     throw new ApiError(400, "invalid", 'A directory is required, for example {"directory": "/path/to/app"}');
   const deployment = await product.deploy({ directory, trigger: "command", actor: principal.actor });
@@ -65,15 +65,15 @@ async function deploy(product: Product, principal: Principal, request: Request):
   return { ...result, host, app, number, url: product.urlOf(host) };
 }
 
-async function rollBack(product: Product, { actor, scope }: Principal, request: Request): Promise<object> {
-  const { app } = check(rollBackBody, await readJson(request));
+async function rollBack(product: ApiBackend, { actor, scope }: Principal, request: Request): Promise<object> {
+  const { app } = validateInput(rollBackBody, await readJson(request));
   const { environmentId, host } = await product.views.within(scope).place(app);
   const activation = await product.environments.rollBack(environmentId, { actor });
-  return { host, url: product.urlOf(host), ...outcomeOf(activation) };
+  return { host, url: product.urlOf(host), ...toOutcome(activation) };
 }
 
 async function appStatus(
-  product: Product,
+  product: ApiBackend,
   { name: app }: ProjectView,
   { id, name: environment, hosts, live, notes }: EnvironmentView,
 ): Promise<object> {
@@ -110,18 +110,18 @@ function deploymentStatus(view: DeploymentView, isLive: boolean): object {
     ...(source.kind === "directory" ? { directory: source.directory } : {}),
     number,
     createdAt,
-    status: wordFor(view, isLive),
+    status: statusLabel(view, isLive),
     ...(view.queuedBehind === undefined ? {} : { queuedBehind: view.queuedBehind }),
     ...(failure === undefined ? {} : { reason: failure.message }),
   };
 }
 
-function wordFor({ status, liveAt }: DeploymentView, isLive: boolean): string {
+function statusLabel({ status, liveAt }: DeploymentView, isLive: boolean): string {
   if (liveAt !== undefined && status !== "stopped") return isLive ? "live" : "replaced";
-  return UNDER_WAY.includes(status) ? "open" : status;
+  return IN_FLIGHT_STATUSES.includes(status) ? "open" : status;
 }
 
-function outcomeOf({ outcome, from, to, routeVersion: version }: Activation): object {
+function toOutcome({ outcome, from, to, routeVersion: version }: Activation): object {
   return outcome === "switch"
     ? { kind: "switched", made: { version, kind: "roll back", from, to } }
     : { kind: "unchanged" };

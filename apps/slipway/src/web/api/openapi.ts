@@ -1,7 +1,7 @@
 import { z } from "zod";
 
 import { ROUTE_SCOPES } from "./route-scope.ts";
-import type { Route } from "./route.ts";
+import type { ApiRoute } from "./route.ts";
 
 const PROBLEM = {
   description: "The request was rejected or failed.",
@@ -24,9 +24,9 @@ const PROBLEM = {
 };
 
 /** Builds the OpenAPI document for these routes. */
-export function openApiOf(routes: readonly Route[]): object {
+export function buildOpenApi(routes: readonly ApiRoute[]): object {
   const paths: Record<string, Record<string, object>> = {};
-  for (const route of routes) (paths[route.path] ??= {})[route.method.toLowerCase()] = operationOf(route);
+  for (const route of routes) (paths[route.path] ??= {})[route.method.toLowerCase()] = toOperation(route);
   return {
     openapi: "3.1.0",
     info: { title: "Slipway", version: "1" },
@@ -35,7 +35,7 @@ export function openApiOf(routes: readonly Route[]): object {
   };
 }
 
-function operationOf({ method, path, summary, role, scope, query, body, status = 200 }: Route): object {
+function toOperation({ method, path, summary, role, scope, query, body, status = 200 }: ApiRoute): object {
   const inPath = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => ({
     name,
     in: "path",
@@ -45,24 +45,24 @@ function operationOf({ method, path, summary, role, scope, query, body, status =
   const content =
     body === "bytes"
       ? { "application/octet-stream": {} }
-      : { "application/json": { schema: body === undefined ? {} : schemaOf(body) } };
+      : { "application/json": { schema: body === undefined ? {} : toJsonSchema(body) } };
   return {
     operationId: `${method.toLowerCase()}${path.replaceAll(/\W+(\w)?/g, (_, first = "") => String(first).toUpperCase())}`,
     summary,
     description: `Requires the "${role}" role. Access for a token that is limited to projects: ${ROUTE_SCOPES[scope]}.`,
     security: [{}, { token: [] }],
-    parameters: [...inPath, ...(query === undefined ? [] : inQuery(query))],
+    parameters: [...inPath, ...(query === undefined ? [] : queryParameters(query))],
     ...(body === undefined ? {} : { requestBody: { content } }),
     responses: { [status]: { description: "Success." }, default: PROBLEM },
   };
 }
 
-function inQuery(query: z.ZodObject): readonly object[] {
-  const { properties = {} } = schemaOf(query);
+function queryParameters(query: z.ZodObject): readonly object[] {
+  const { properties = {} } = toJsonSchema(query);
   return Object.entries(properties).map(([name, schema]) => ({ name, in: "query", schema }));
 }
 
-function schemaOf(schema: z.ZodType) {
+function toJsonSchema(schema: z.ZodType) {
   const { $schema: _, ...described } = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
   return described;
 }

@@ -1,8 +1,8 @@
-import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import type { ApiBackend } from "./product.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 /** Routes for preview environments. */
-export function previewRoutes({ views, environments }: Product): readonly Route[] {
+export function previewRoutes({ views, environments }: ApiBackend): readonly ApiRoute[] {
   return [
     route({
       method: "DELETE",

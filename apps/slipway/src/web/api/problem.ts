@@ -2,13 +2,13 @@ import { TerminalError } from "@holdfast/sdk";
 import { HoldfastError, InvocationFailedError } from "@holdfast/server";
 
 import { DatabaseError } from "../../database/database-error.ts";
-import { FAILURES, isFailureCode } from "../../model/failure-codes.ts";
+import { FAILURE_KINDS, isFailureCode } from "../../model/failure-codes.ts";
 import { describeFailure } from "../../model/failure.ts";
 import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RefusedError } from "../../operations/core.ts";
 
 /** An error as the API reports it (RFC 9457). */
-export interface Problem {
+export interface ProblemDetails {
   readonly title: string;
   readonly status: number;
   /** A human-readable message. */
@@ -70,9 +70,9 @@ const REFUSALS: Readonly<Record<RefusedError["code"], number>> = {
 const WITHOUT_DATABASE =
   "No changes were made. Applications are still serving traffic, and in-flight deployments resume automatically when the database is available.";
 
-export function problemOf(error: unknown): Problem {
+export function toProblemDetails(error: unknown): ProblemDetails {
   const { message: detail, lines } = describeFailure(error);
-  const { status, code, hint } = factsOf(error);
+  const { status, code, hint } = classifyError(error);
   return {
     title: TITLES[status] ?? "Internal server error",
     status,
@@ -83,14 +83,18 @@ export function problemOf(error: unknown): Problem {
   };
 }
 
-function factsOf(error: unknown): Pick<Problem, "status" | "code"> & { readonly hint?: string | undefined } {
+function classifyError(
+  error: unknown,
+): Pick<ProblemDetails, "status" | "code"> & { readonly hint?: string | undefined } {
   if (error instanceof ApiError || error instanceof HoldfastError) return error;
   if (error instanceof DatabaseError) return { status: 503, code: error.code, hint: WITHOUT_DATABASE };
   if (error instanceof StoreUnavailableError)
-    return { status: 503, code: "store_unavailable", hint: FAILURES.store_unavailable.hint };
+    return { status: 503, code: "store_unavailable", hint: FAILURE_KINDS.store_unavailable.hint };
   if (error instanceof RefusedError) return { status: REFUSALS[error.code], code: error.code };
   if (!(error instanceof TerminalError || error instanceof InvocationFailedError))
-    return { status: 500, code: "internal", hint: FAILURES.internal.hint };
+    return { status: 500, code: "internal", hint: FAILURE_KINDS.internal.hint };
   const { status, code } = error;
-  return isFailureCode(code) ? { status, code, hint: FAILURES[code].hint } : { status, code: String(code) };
+  return isFailureCode(code)
+    ? { status, code, hint: FAILURE_KINDS[code].hint }
+    : { status, code: String(code) };
 }

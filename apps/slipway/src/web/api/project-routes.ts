@@ -1,33 +1,33 @@
 import { z } from "zod";
 
-import type { Scope } from "../../model/scope.ts";
-import type { PlaceName } from "./client.ts";
-import { duration, guardBody, ifRevision, name, reason } from "./fields.ts";
-import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import type { TokenScope } from "../../model/scope.ts";
+import type { EnvironmentName } from "./client.ts";
+import { durationSchema, guardBody, ifRevision, nameSchema, reasonSchema } from "./fields.ts";
+import type { ApiBackend } from "./product.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 const rollBackBody = z.strictObject({
   /** The deployment that was live when the user requested the rollback. It ensures that repeated clicks roll back only once. */
-  seen: name
+  seen: nameSchema
     .exactOptional()
     .describe(
       "The deployment that you expect to be live. If a different one is live, the request has no effect.",
     ),
-  seenCanary: name
+  seenCanary: nameSchema
     .nullable()
     .exactOptional()
     .describe(
       "The canary that you saw in `plan.canary`, or null if there was none. If it has ended since, the live version stays live.",
     ),
   ifRevision,
-  to: name
+  to: nameSchema
     .exactOptional()
     .describe("Default: the live deployment during a canary, and the previous one otherwise."),
-  reason: reason.exactOptional(),
+  reason: reasonSchema.exactOptional(),
 });
 
 /** Routes for projects and their environments. */
-export function projectRoutes(product: Product): readonly Route[] {
+export function projectRoutes(product: ApiBackend): readonly ApiRoute[] {
   const { views, deletions } = product;
   return [
     route({
@@ -46,8 +46,10 @@ export function projectRoutes(product: Product): readonly Route[] {
       role: "admin",
       scope: "project",
       query: z.strictObject({
-        after: duration.exactOptional().describe('How long the project can be restored. Default: "72h".'),
-        reason: reason.exactOptional(),
+        after: durationSchema
+          .exactOptional()
+          .describe('How long the project can be restored. Default: "72h".'),
+        reason: reasonSchema.exactOptional(),
         ifRevision: ifRevision.describe(
           "The project's `revision` from `GET /v1/projects`. If it has changed, the request is rejected with 409.",
         ),
@@ -69,15 +71,15 @@ export function projectRoutes(product: Product): readonly Route[] {
   ];
 }
 
-async function environmentIdOf(
-  { views }: Product,
-  { project, environment }: Required<PlaceName>,
-  scope: Scope,
+async function findEnvironmentId(
+  { views }: ApiBackend,
+  { project, environment }: Required<EnvironmentName>,
+  scope: TokenScope,
 ): Promise<string> {
   return (await views.within(scope).place(project, environment)).environmentId;
 }
 
-function rollbackRoutes(product: Product): readonly Route[] {
+function rollbackRoutes(product: ApiBackend): readonly ApiRoute[] {
   const { views, environments } = product;
   return [
     route({
@@ -89,7 +91,7 @@ function rollbackRoutes(product: Product): readonly Route[] {
       scope: "project",
       body: rollBackBody,
       handle: async ({ params, body, actor, scope }) => {
-        const environmentId = await environmentIdOf(product, params, scope);
+        const environmentId = await findEnvironmentId(product, params, scope);
         if (body.to !== undefined) await views.within(scope).requireDeployment(body.to);
         return environments.withPlan(environmentId, () =>
           environments.rollBack(environmentId, { ...body, actor }),
@@ -103,13 +105,13 @@ function rollbackRoutes(product: Product): readonly Route[] {
       role: "read",
       scope: "project",
       handle: async ({ params, scope }) => ({
-        deployments: await views.rollbackTargets(await environmentIdOf(product, params, scope)),
+        deployments: await views.rollbackTargets(await findEnvironmentId(product, params, scope)),
       }),
     }),
   ];
 }
 
-function environmentRoutes(product: Product): readonly Route[] {
+function environmentRoutes(product: ApiBackend): readonly ApiRoute[] {
   const { views, environments } = product;
   return [
     route({
@@ -120,7 +122,7 @@ function environmentRoutes(product: Product): readonly Route[] {
       scope: "project",
       ...guardBody,
       handle: async ({ params, body, actor, scope }) =>
-        environments.stop(await environmentIdOf(product, params, scope), actor, body),
+        environments.stop(await findEnvironmentId(product, params, scope), actor, body),
     }),
     route({
       method: "POST",
@@ -130,7 +132,7 @@ function environmentRoutes(product: Product): readonly Route[] {
       scope: "project",
       ...guardBody,
       handle: async ({ params, body, actor, scope }) => {
-        const environmentId = await environmentIdOf(product, params, scope);
+        const environmentId = await findEnvironmentId(product, params, scope);
         return environments.withPlan(environmentId, () =>
           environments.wake(environmentId, { ...body, actor }),
         );
@@ -145,7 +147,7 @@ function environmentRoutes(product: Product): readonly Route[] {
       scope: "project",
       ...guardBody,
       handle: async ({ params, body, actor, scope }) =>
-        environments.unpin(await environmentIdOf(product, params, scope), actor, body),
+        environments.unpin(await findEnvironmentId(product, params, scope), actor, body),
     }),
     route({
       method: "GET",
@@ -154,7 +156,7 @@ function environmentRoutes(product: Product): readonly Route[] {
       role: "read",
       scope: "project",
       handle: async ({ params, scope }) => ({
-        history: await views.history(await environmentIdOf(product, params, scope)),
+        history: await views.history(await findEnvironmentId(product, params, scope)),
       }),
     }),
   ];

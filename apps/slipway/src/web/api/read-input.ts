@@ -1,26 +1,28 @@
 import type { z } from "zod";
 
-import { jsonLimitFault } from "../../model/json-fault.ts";
+import { jsonLimitError } from "../../model/json-fault.ts";
 import { ApiError } from "./problem.ts";
-import type { Route } from "./route.ts";
+import type { ApiRoute } from "./route.ts";
 
 /** The size limit of a JSON body. Variables are the largest bodies in practice. */
 const BODY_BYTES_MAX = 1024 * 1024;
 
 /** Reads and validates a request's query and body. */
 export async function readInput(
-  { query, body, bodyField }: Pick<Route, "query" | "body" | "bodyField">,
+  { query, body, bodyField }: Pick<ApiRoute, "query" | "body" | "bodyField">,
   request: Request,
 ): Promise<{ readonly query: unknown; readonly body: unknown }> {
-  const given = Object.fromEntries(new URL(request.url).searchParams);
+  const input = Object.fromEntries(new URL(request.url).searchParams);
   return {
-    query: query === undefined ? {} : check(query, given),
+    query: query === undefined ? {} : validateInput(query, input),
     body:
-      body === undefined || body === "bytes" ? undefined : check(body, await readJson(request, bodyField)),
+      body === undefined || body === "bytes"
+        ? undefined
+        : validateInput(body, await readJson(request, bodyField)),
   };
 }
 
-export function check<Value>(schema: z.ZodType<Value>, value: unknown): Value {
+export function validateInput<Value>(schema: z.ZodType<Value>, value: unknown): Value {
   const { success, data, error } = schema.safeParse(value);
   if (success) return data;
   const [issue] = error.issues;
@@ -38,7 +40,7 @@ export function check<Value>(schema: z.ZodType<Value>, value: unknown): Value {
 export async function readJson(request: Request, field = ""): Promise<unknown> {
   const text = await readText(request, field);
   if (text.trim() === "") return {};
-  const exceeded = jsonLimitFault(text);
+  const exceeded = jsonLimitError(text);
   if (exceeded !== undefined) throw new ApiError(400, "invalid", exceeded);
   try {
     return JSON.parse(text) as unknown;

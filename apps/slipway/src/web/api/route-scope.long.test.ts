@@ -3,18 +3,18 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
-import type { Access } from "./access.ts";
+import type { AccessControl } from "./access.ts";
 import { allRoutes } from "./api-server.ts";
 import { SlipwayClient } from "./client.ts";
-import { OLD_ROUTES } from "./old-routes.ts";
-import type { Product } from "./product.ts";
+import { LEGACY_ROUTES } from "./old-routes.ts";
+import type { ApiBackend } from "./product.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 
 const ADMIN = "for-commands";
 /** Another project. Its name and deployment ids start with the name of the token's project. */
 const OTHER = "shop-vault";
 const UPLOAD = { bytes: 1, sha256: "0".repeat(64) };
-const ROUTES = [...allRoutes({} as Product, {} as Access), ...OLD_ROUTES];
+const ROUTES = [...allRoutes({} as ApiBackend, {} as AccessControl), ...LEGACY_ROUTES];
 
 /** Creates the projects "shop" and "shop-vault", and an admin token that is limited to "shop" and the nonexistent "blog". */
 async function open(options = {}) {
@@ -65,8 +65,8 @@ async function rowsOf({ machine: { database } }) {
 
 async function readUntil(response, pattern) {
   let text = "";
-  for await (const piece of response.body.pipeThrough(new TextDecoderStream())) {
-    text += piece;
+  for await (const chunk of response.body.pipeThrough(new TextDecoderStream())) {
+    text += chunk;
     if (pattern.test(text)) break;
   }
   return text;
@@ -167,8 +167,13 @@ describe("a token that is limited to projects", () => {
     const { team, admin } = own;
     const { upload } = await team.createUpload(UPLOAD);
     const source = { upload, name: "shop", origin: "/vault" };
-    for (const wanted of [{ name: OTHER }, { name: "Shop Vault" }, { name: "unknown" }, { project: OTHER }])
-      await assert.rejects(team.deploy({ ...source, ...wanted }), { status: 403, code: "project_denied" });
+    for (const requested of [
+      { name: OTHER },
+      { name: "Shop Vault" },
+      { name: "unknown" },
+      { project: OTHER },
+    ])
+      await assert.rejects(team.deploy({ ...source, ...requested }), { status: 403, code: "project_denied" });
     const foreign = await admin.createUpload(UPLOAD);
     await assert.rejects(team.deploy({ ...source, upload: foreign.upload }), { code: "not_found" });
     await assert.rejects(team.deploy({ directory: "/vault", project: "shop" }), { code: "project_denied" });

@@ -4,7 +4,7 @@ import { hostLabel } from "../../model/host-label.ts";
 import { RefusedError, requireInScope } from "../../operations/core.ts";
 import type { Principal } from "./access.ts";
 import { ApiError } from "./problem.ts";
-import type { Product } from "./product.ts";
+import type { ApiBackend } from "./product.ts";
 
 /** The kinds of scope check. Every route declares one. The values are descriptions for the API documentation. */
 export const ROUTE_SCOPES = {
@@ -33,7 +33,7 @@ export type RouteScope = keyof typeof ROUTE_SCOPES;
  * the same response as one that does not exist.
  */
 export async function requireRouteScope(
-  { views, uploads }: Product,
+  { views, uploads }: ApiBackend,
   principal: Principal,
   kind: RouteScope,
   { project = "", deployment = "", upload = "" }: Readonly<Record<string, string>>,
@@ -53,12 +53,12 @@ export async function requireRouteScope(
     case "none":
       return;
     default:
-      return requireUnlimited(principal, "This request applies to the whole server");
+      return requireUnscoped(principal, "This request applies to the whole server");
   }
 }
 
 /** Rejects a project-scoped token. `reason` is the start of the error message, without a final period. */
-export function requireUnlimited({ scope }: Principal, reason: string): void {
+export function requireUnscoped({ scope }: Principal, reason: string): void {
   if (scope === undefined) return;
   throw new RefusedError(
     "project_denied",

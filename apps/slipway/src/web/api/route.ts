@@ -25,7 +25,7 @@ export interface ApiRequest<Parameters, Query, Body> extends Principal {
   readonly bytes: ReadableStream<Uint8Array> | null;
 }
 
-export interface Route {
+export interface ApiRoute {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
   /** The path, with parameters in braces as in OpenAPI. */
   readonly path: string;
@@ -47,7 +47,7 @@ export interface Route {
 }
 
 interface RouteDefinition<Path extends string, Query, Body> extends Omit<
-  Route,
+  ApiRoute,
   "path" | "query" | "body" | "handle"
 > {
   readonly path: Path;
@@ -59,6 +59,6 @@ interface RouteDefinition<Path extends string, Query, Body> extends Omit<
 /** Defines a route, inferring the handler's types from its path and schemas. */
 export function route<const Path extends string, Query = NoFields, Body = undefined>(
   definition: RouteDefinition<Path, Query, Body>,
-): Route {
-  return definition as Route;
+): ApiRoute {
+  return definition as ApiRoute;
 }

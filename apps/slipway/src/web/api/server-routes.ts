@@ -1,12 +1,12 @@
 import { z } from "zod";
 
-import { count, limit } from "./fields.ts";
-import { openApiOf } from "./openapi.ts";
-import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import { countSchema, limitSchema } from "./fields.ts";
+import { buildOpenApi } from "./openapi.ts";
+import type { ApiBackend } from "./product.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 /** Server-wide routes. */
-export function serverRoutes(product: Product): readonly Route[] {
+export function serverRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [
     route({
       method: "GET",
@@ -40,10 +40,10 @@ export function serverRoutes(product: Product): readonly Route[] {
       role: "admin",
       scope: "list",
       query: z.strictObject({
-        before: count
+        before: countSchema
           .exactOptional()
           .describe("Pagination cursor: the `at` of the last entry on the previous page."),
-        limit: limit.exactOptional(),
+        limit: limitSchema.exactOptional(),
       }),
       handle: async ({ query, scope }) => ({ audit: await product.deeds({ ...query, scope }) }),
     }),
@@ -51,14 +51,14 @@ export function serverRoutes(product: Product): readonly Route[] {
 }
 
 /** Returns the route that serves the OpenAPI document for all routes, including itself. */
-export function describingRoute(others: readonly Route[]): Route {
-  const own: Route = route({
+export function openApiRoute(others: readonly ApiRoute[]): ApiRoute {
+  const own: ApiRoute = route({
     method: "GET",
     path: "/v1/openapi.json",
     summary: "Returns the OpenAPI document for this API.",
     role: "read",
     scope: "none",
-    handle: () => Promise.resolve(openApiOf([...others, own])),
+    handle: () => Promise.resolve(buildOpenApi([...others, own])),
   });
   return own;
 }

@@ -1,10 +1,10 @@
 import { z } from "zod";
 
-import type { Scope } from "../../model/scope.ts";
-import type { PlaceName } from "./client.ts";
-import { count } from "./fields.ts";
-import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import type { TokenScope } from "../../model/scope.ts";
+import type { EnvironmentName } from "./client.ts";
+import { countSchema } from "./fields.ts";
+import type { ApiBackend } from "./product.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 const isSecret = z
   .boolean()
@@ -12,14 +12,14 @@ const isSecret = z
   .describe("The value of a secret cannot be read back. Default: true.");
 
 const variableGuard = z.object({
-  ifUnchangedSince: count
+  ifUnchangedSince: countSchema
     .exactOptional()
     .describe(
       "The newest `changedAt` in the list of variables. If a named variable is newer, the request is rejected with 409.",
     ),
 });
 const domainGuard = z.object({
-  ifCreatedAt: count
+  ifCreatedAt: countSchema
     .exactOptional()
     .describe(
       "The domain's `createdAt`. If the domain was removed since then, the request is rejected with 409.",
@@ -27,11 +27,11 @@ const domainGuard = z.object({
 });
 
 /** Routes for an environment's variables and host names. */
-export function settingsRoutes(product: Product): readonly Route[] {
+export function settingsRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [...variableRoutes(product), ...domainRoutes(product)];
 }
 
-function variableRoutes({ variables }: Product): readonly Route[] {
+function variableRoutes({ variables }: ApiBackend): readonly ApiRoute[] {
   return [
     route({
       method: "GET",
@@ -76,9 +76,11 @@ function variableRoutes({ variables }: Product): readonly Route[] {
   ];
 }
 
-function domainRoutes({ views, domains }: Product): readonly Route[] {
-  const idOf = async ({ project, environment }: Required<PlaceName>, scope: Scope): Promise<string> =>
-    (await views.within(scope).place(project, environment)).environmentId;
+function domainRoutes({ views, domains }: ApiBackend): readonly ApiRoute[] {
+  const idOf = async (
+    { project, environment }: Required<EnvironmentName>,
+    scope: TokenScope,
+  ): Promise<string> => (await views.within(scope).place(project, environment)).environmentId;
   return [
     route({
       method: "GET",

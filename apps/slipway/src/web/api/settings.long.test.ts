@@ -35,8 +35,11 @@ describe("the settings API", () => {
     const { variables } = world.machine.regions[0].specs.find(({ deployment }) => deployment === id) ?? {};
     assert.deepEqual(variables, { GREETING: "good day", KEY: "hush" });
     const { read } = world.machine.database;
-    const told = [...(await read.selectFrom("event").select("detail").execute()), ...(await client.audit())];
-    assert.ok(!JSON.stringify(told).includes("hush"));
+    const notified = [
+      ...(await read.selectFrom("event").select("detail").execute()),
+      ...(await client.audit()),
+    ];
+    assert.ok(!JSON.stringify(notified).includes("hush"));
     for (const name of ["1A", "A-B", "PORT", "a b"])
       await assert.rejects(client.setVariable(SHOP, name, { value: "" }), { code: "invalid" });
   });

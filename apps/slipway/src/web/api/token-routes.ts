@@ -1,19 +1,19 @@
 import { z } from "zod";
 
 import { ROLES } from "../../model/roles.ts";
-import type { Access } from "./access.ts";
-import { name } from "./fields.ts";
-import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import type { AccessControl } from "./access.ts";
+import { nameSchema } from "./fields.ts";
+import type { ApiBackend } from "./product.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 const STATUS_NO_CONTENT = 204;
 const PROJECTS_MAX = 100;
 
 const newToken = z.strictObject({
-  name,
+  name: nameSchema,
   role: z.enum(ROLES),
   projects: z
-    .array(name)
+    .array(nameSchema)
     .min(1)
     .max(PROJECTS_MAX)
     .exactOptional()
@@ -23,7 +23,7 @@ const newToken = z.strictObject({
 });
 
 /** Routes for tokens and browser sessions. */
-export function tokenRoutes({ tokens }: Product, access: Access): readonly Route[] {
+export function tokenRoutes({ tokens }: ApiBackend, access: AccessControl): readonly ApiRoute[] {
   return [
     route({
       method: "GET",

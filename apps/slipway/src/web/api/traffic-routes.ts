@@ -1,17 +1,17 @@
 import { z } from "zod";
 
-import { count, duration } from "./fields.ts";
-import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import { countSchema, durationSchema } from "./fields.ts";
+import type { ApiBackend } from "./product.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 function rangeQuery(points: number, pointsMax: number) {
   return z.strictObject({
-    last: duration
+    last: durationSchema
       .exactOptional()
       .describe('The length of a range that ends now, such as "15m" or "7d". Default: "1h".'),
-    from: count.exactOptional().describe("The start of the range, instead of `last`."),
-    to: count.exactOptional().describe("The end of the range. Default: now."),
-    points: count
+    from: countSchema.exactOptional().describe("The start of the range, instead of `last`."),
+    to: countSchema.exactOptional().describe("The end of the range. Default: now."),
+    points: countSchema
       .min(2)
       .max(pointsMax)
       .default(points)
@@ -20,7 +20,7 @@ function rangeQuery(points: number, pointsMax: number) {
 }
 
 /** Routes for the history of requests, errors and latency. */
-export function trafficRoutes({ views, traffic }: Product): readonly Route[] {
+export function trafficRoutes({ views, traffic }: ApiBackend): readonly ApiRoute[] {
   return [
     route({
       method: "GET",

@@ -1,9 +1,9 @@
 import { z } from "zod";
 
 import { ApiError } from "./problem.ts";
-import type { Product } from "./product.ts";
+import type { ApiBackend } from "./product.ts";
 import { requireHostAccess } from "./route-scope.ts";
-import { route, type Route } from "./route.ts";
+import { route, type ApiRoute } from "./route.ts";
 
 const newUpload = z.strictObject({
   bytes: z.int().min(1).describe("The size of the source archive in bytes."),
@@ -27,7 +27,7 @@ const storeEvent = z.object({
 const UPLOAD_KEY = /(?:\/|%2f)uploads(?:\/|%2f)([\w-]+)$/i;
 
 /** Routes for sources that are uploaded from other machines. */
-export function uploadRoutes(product: Product): readonly Route[] {
+export function uploadRoutes(product: ApiBackend): readonly ApiRoute[] {
   const { uploads } = product;
   // The response does not wait for the source to be fetched. If fetching fails, the workflow polls for the source itself.
   const look = (upload: string): void => void uploads.arrived(upload).catch(() => undefined);

@@ -3,11 +3,11 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { Repositories } from "../../sources/repositories.ts";
+import { GitRepositories } from "../../sources/repositories.ts";
 import { GitServer } from "./git-server.ts";
 
 test("a web page cannot push, and no project name escapes the repositories directory", async () => {
-  const repositories = new Repositories(new TemporaryDirectory().path);
+  const repositories = new GitRepositories(new TemporaryDirectory().path);
   const fail = (): never => assert.fail("it was let in");
   const server = new GitServer({ target: { refs: fail, accept: fail }, onWarning: fail });
   const push = (headers: Readonly<Record<string, string>>, project = "shop") =>

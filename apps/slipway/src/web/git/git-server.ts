@@ -1,13 +1,19 @@
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 
-import { reasonOf } from "../../model/error-reason.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import { hostLabel } from "../../model/host-label.ts";
-import { outsideScope, type Scope } from "../../model/scope.ts";
+import { outOfScopeMessage, type TokenScope } from "../../model/scope.ts";
 import { PackError } from "../../sources/repositories.ts";
 import { NoGitError } from "../../sources/run-git.ts";
-import { banded, Band, FLUSH, packet } from "./packets.ts";
-import { readRequest, writeRefs, writeReport, type PushRequest, type Ref } from "./push-protocol.ts";
+import { encodeSideBand, SideBand, FLUSH_PACKET, encodePacket } from "./packets.ts";
+import {
+  readPushRequest,
+  writeRefs,
+  encodePushReport,
+  type PushRequest,
+  type GitRef,
+} from "./push-protocol.ts";
 
 const SERVICE = "git-receive-pack";
 /** The keep-alive interval. Proxies close idle connections. */
@@ -16,19 +22,19 @@ const SIGN_OF_LIFE_MS = 15_000;
 /** Processes pushes. */
 export interface PushTarget {
   /** Returns the refs to advertise to a client before it pushes. */
-  refs(project: string): Promise<readonly Ref[]>;
+  refs(project: string): Promise<readonly GitRef[]>;
   /**
    * Deploys or removes the pushed branches. Resolves when that has finished, with the reason for each rejected ref.
    *
    * @throws PackError if the objects cannot be accepted.
    */
-  accept(pushed: Pushed): Promise<ReadonlyMap<string, string>>;
+  accept(pushed: ReceivedPush): Promise<ReadonlyMap<string, string>>;
 }
 
-export interface Pushed extends PushRequest {
+export interface ReceivedPush extends PushRequest {
   readonly project: string;
   readonly actor: string;
-  readonly scope: Scope;
+  readonly scope: TokenScope;
   /** Sends a progress message to the pushing client. */
   readonly say: (text: string) => void;
 }
@@ -50,38 +56,38 @@ export class GitServer {
   }
 
   /** Handles requests under /git/. The caller must have authenticated the request. */
-  async answer(request: Request, actor: string, scope: Scope): Promise<Response> {
+  async answer(request: Request, actor: string, scope: TokenScope): Promise<Response> {
     if (isFromPage(request))
       return new Response("This endpoint does not accept requests from web pages.\n", { status: 403 });
     const { pathname, searchParams } = new URL(request.url);
     const [, project = "", action = ""] = /^\/git\/([^/]+?)(?:\.git)?\/(.+)$/.exec(pathname) ?? [];
     // Git shows a plain-text response to the user.
     if (scope !== undefined && !scope.includes(project))
-      return new Response(`${outsideScope(scope, project)}\n`, { status: 403 });
+      return new Response(`${outOfScopeMessage(scope, project)}\n`, { status: 403 });
     if (request.method === "GET" && action === "info/refs") {
       const service = searchParams.get("service") ?? "";
       return send(
         `application/x-${service === "" ? SERVICE : service}-advertisement`,
-        await this.#greet(project, service),
+        await this.#advertiseRefs(project, service),
       );
     }
     if (request.method === "POST" && action === SERVICE && isName(project)) {
-      let wanted: PushRequest;
+      let requested: PushRequest;
       try {
-        wanted = await readRequest(bodyOf(request));
+        requested = await readPushRequest(readBody(request));
       } catch (error) {
-        return new Response(`${reasonOf(error)}\n`, { status: 400 });
+        return new Response(`${errorReason(error)}\n`, { status: 400 });
       }
-      return send(`application/x-${SERVICE}-result`, this.#receive({ ...wanted, project, actor, scope }));
+      return send(`application/x-${SERVICE}-result`, this.#receive({ ...requested, project, actor, scope }));
     }
     return new Response("This endpoint supports only git push.\n", { status: 404 });
   }
 
   /** Returns the ref advertisement. */
-  async #greet(project: string, service: string): Promise<Uint8Array> {
-    const start = [packet(`# service=${service}\n`), FLUSH];
+  async #advertiseRefs(project: string, service: string): Promise<Uint8Array> {
+    const start = [encodePacket(`# service=${service}\n`), FLUSH_PACKET];
     // Report errors in an ERR packet, because Git shows ERR packets to the user and hides other error responses.
-    const refuse = (reason: string): Buffer => Buffer.concat([...start, packet(`ERR ${reason}\n`)]);
+    const refuse = (reason: string): Buffer => Buffer.concat([...start, encodePacket(`ERR ${reason}\n`)]);
     if (service !== SERVICE)
       return refuse("Slipway supports only git push. Clone or fetch from your original repository.");
     if (!isName(project))
@@ -94,36 +100,36 @@ export class GitServer {
     }
   }
 
-  #receive(wanted: Omit<Pushed, "say">): ReadableStream<Uint8Array> {
+  #receive(requested: Omit<ReceivedPush, "say">): ReadableStream<Uint8Array> {
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     const writer = writable.getWriter();
     // The client may disconnect. The push is deployed anyway.
     const write = (bytes: Uint8Array): void => void writer.write(bytes).catch(() => undefined);
     // A client without side-band support receives only the report.
-    const hasBands = wanted.capabilities.includes("side-band-64k");
+    const hasBands = requested.capabilities.includes("side-band-64k");
     const say = (text: string): void => {
-      if (hasBands) write(banded(Band.progress, text));
+      if (hasBands) write(encodeSideBand(SideBand.progress, text));
     };
     const signs = setInterval(() => say(""), SIGN_OF_LIFE_MS);
-    void this.#report({ ...wanted, say }).then((report) => {
+    void this.#report({ ...requested, say }).then((report) => {
       clearInterval(signs);
-      if (wanted.capabilities.includes("report-status"))
-        write(hasBands ? banded(Band.result, report) : report);
-      if (hasBands) write(FLUSH);
+      if (requested.capabilities.includes("report-status"))
+        write(hasBands ? encodeSideBand(SideBand.result, report) : report);
+      if (hasBands) write(FLUSH_PACKET);
       return writer.close().catch(() => undefined);
     });
     return readable;
   }
 
   /** Processes a push and returns the status report. Never rejects. */
-  async #report(pushed: Pushed): Promise<Buffer> {
+  async #report(pushed: ReceivedPush): Promise<Buffer> {
     const { project, updates } = pushed;
     const refuseAll = (unpack: string, reason: string): Buffer =>
-      writeReport(unpack, updates, new Map(updates.map(({ name }) => [name, reason])));
+      encodePushReport(unpack, updates, new Map(updates.map(({ name }) => [name, reason])));
     try {
       // Before a large push, Git sends an empty one to check its authorization.
-      const refusals = updates.length === 0 ? new Map() : await this.#options.target.accept(pushed);
-      return writeReport("ok", updates, refusals);
+      const rejections = updates.length === 0 ? new Map() : await this.#options.target.accept(pushed);
+      return encodePushReport("ok", updates, rejections);
     } catch (error) {
       if (error instanceof PackError) return refuseAll(error.message, "the pushed objects were rejected");
       this.#options.onWarning(`A push to ${project} failed: ${String(error)}`);
@@ -132,7 +138,7 @@ export class GitServer {
   }
 }
 
-function bodyOf({ body, headers }: Request): AsyncIterable<Uint8Array> {
+function readBody({ body, headers }: Request): AsyncIterable<Uint8Array> {
   const bytes = Readable.from(body ?? []);
   // The consumer of the returned stream receives any error.
   return headers.get("content-encoding") === "gzip"

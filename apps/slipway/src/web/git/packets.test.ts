@@ -2,18 +2,24 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { it } from "node:test";
 
-import { banded, FLUSH, packet, readPart } from "./packets.ts";
+import { encodeSideBand, FLUSH_PACKET, encodePacket, readUntilFlush } from "./packets.ts";
 
 async function read(bytes: Buffer, pieceBytes: number) {
-  const pieces = Array.from({ length: Math.ceil(bytes.length / pieceBytes) }, (_, index) =>
+  const chunks = Array.from({ length: Math.ceil(bytes.length / pieceBytes) }, (_, index) =>
     bytes.subarray(index * pieceBytes, (index + 1) * pieceBytes),
   );
-  const { lines, rest } = await readPart(Readable.from(pieces));
+  const { lines, rest } = await readUntilFlush(Readable.from(chunks));
   return { lines, rest: Buffer.concat(await Readable.from(rest).toArray()).toString() };
 }
 
 it("reads packets and the bytes after them, however the input is chunked", async () => {
-  const bytes = Buffer.concat([packet("one\n"), packet(""), packet("é"), FLUSH, Buffer.from("PACK0000")]);
+  const bytes = Buffer.concat([
+    encodePacket("one\n"),
+    encodePacket(""),
+    encodePacket("é"),
+    FLUSH_PACKET,
+    Buffer.from("PACK0000"),
+  ]);
   for (const pieceBytes of [1, 3, 100])
     assert.deepEqual(await read(bytes, pieceBytes), { lines: ["one", "", "é"], rest: "PACK0000" });
   await assert.rejects(read(bytes.subarray(0, 7), 100), /in the middle/);
@@ -22,7 +28,7 @@ it("reads packets and the bytes after them, however the input is chunked", async
 });
 
 it("splits long content into several packets", async () => {
-  const { lines } = await read(Buffer.concat([banded(2, "x".repeat(100_000)), FLUSH]), 70_000);
+  const { lines } = await read(Buffer.concat([encodeSideBand(2, "x".repeat(100_000)), FLUSH_PACKET]), 70_000);
   assert.deepEqual(
     lines.map((text) => text[0]),
     ["\u0002", "\u0002"],

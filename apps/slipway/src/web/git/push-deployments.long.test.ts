@@ -10,12 +10,12 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { Deployments } from "../../operations/deployments.ts";
 import { Variables } from "../../operations/variables.ts";
-import { NO_OBJECT, Repositories } from "../../sources/repositories.ts";
-import { World } from "../../testing/world.ts";
+import { NULL_OBJECT_ID, GitRepositories } from "../../sources/repositories.ts";
+import { TestSlipway } from "../../testing/world.ts";
 import { ApiServer } from "../api/api-server.ts";
-import { productOf } from "../api/testing/api-harness.ts";
+import { createBackend } from "../api/testing/api-harness.ts";
 import { GitServer } from "./git-server.ts";
-import { FLUSH, packet } from "./packets.ts";
+import { FLUSH_PACKET, encodePacket } from "./packets.ts";
 import { PushDeployments } from "./push-deployments.ts";
 
 const skip = spawnSync("git", ["--version"]).status === 0 ? false : "there is no git: apt-get install git";
@@ -24,9 +24,9 @@ const env = { PATH: process.env.PATH, GIT_CONFIG_NOSYSTEM: "1", GIT_CONFIG_GLOBA
 /** Pushes with real Git to an in-process Slipway. A deployment fails if its commit's page starts with "bad". */
 async function openHarness() {
   const root = new TemporaryDirectory().path;
-  const [world, closing, pages] = [await World.open(), new AbortController(), new Map()];
-  const repositories = new Repositories(join(root, "git"));
-  const product = productOf(world, join(root, "logs"));
+  const [world, closing, pages] = [await TestSlipway.open(), new AbortController(), new Map()];
+  const repositories = new GitRepositories(join(root, "git"));
+  const product = createBackend(world, join(root, "logs"));
   const find = async (id) => {
     await repositories.checkOut("shop", (await world.views.deployment(id)).source.commit, join(root, id));
     pages.set(id, readFileSync(join(root, id, "page"), "utf8"));
@@ -84,7 +84,11 @@ async function openHarness() {
     },
     /** Pushes as a client without side-band support. Resolves with the response. */
     async send(from, to, pack) {
-      const body = Buffer.concat([packet(`${from} ${to} refs/heads/main\0 report-status`), FLUSH, pack]);
+      const body = Buffer.concat([
+        encodePacket(`${from} ${to} refs/heads/main\0 report-status`),
+        FLUSH_PACKET,
+        pack,
+      ]);
       const headers = { "content-type": "application/x-git-receive-pack-request" };
       return (await fetch(`${url}/git-receive-pack`, { method: "POST", headers, body })).text();
     },
@@ -175,15 +179,18 @@ describe("git push", { skip, concurrency: true }, () => {
     const [one, two] = [await harness.commit("one"), await harness.commit("two")];
     const pack = harness.pack(`${two}\n`, "--revs");
     assert.match(
-      await harness.send(NO_OBJECT, two, pack.subarray(0, -30)),
+      await harness.send(NULL_OBJECT_ID, two, pack.subarray(0, -30)),
       /unpack git index-pack failed.*\n.*ng /,
     );
     assert.match(
-      await harness.send(NO_OBJECT, two, harness.pack(`${two}\n`)),
+      await harness.send(NULL_OBJECT_ID, two, harness.pack(`${two}\n`)),
       /ng .* some of its objects are missing/,
     );
-    assert.equal(await harness.send(NO_OBJECT, two, pack), "000eunpack ok\n0017ok refs/heads/main\n0000");
-    assert.match(await harness.send(NO_OBJECT, one, pack), /ng .* another push has updated/);
+    assert.equal(
+      await harness.send(NULL_OBJECT_ID, two, pack),
+      "000eunpack ok\n0017ok refs/heads/main\n0000",
+    );
+    assert.match(await harness.send(NULL_OBJECT_ID, one, pack), /ng .* another push has updated/);
     assert.deepEqual(await harness.live(), { main: "two" });
   });
 });

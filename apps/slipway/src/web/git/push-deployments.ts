@@ -1,34 +1,34 @@
-import { UNDER_WAY } from "../../model/deployment-status.ts";
-import type { Planned } from "../../model/environment-plan.ts";
-import { reasonOf } from "../../model/error-reason.ts";
+import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import type { WithPlan } from "../../model/environment-plan.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import { BUILD_LOG } from "../../model/log-sources.ts";
 import { PRODUCTION } from "../../model/production.ts";
-import { MAIN, type Branch, type Push } from "../../operations/branches.ts";
+import { MAIN_BRANCH, type Branch, type PushDeployment } from "../../operations/branches.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { Deployments } from "../../operations/deployments.ts";
 import type { Environments } from "../../operations/environments.ts";
-import { follow, pause } from "../../operations/follow.ts";
+import { followDeployment, pause } from "../../operations/follow.ts";
 import type { Logs } from "../../operations/logs.ts";
 import type { DeploymentDetail, DeploymentView, Views } from "../../operations/views.ts";
-import { NO_OBJECT, type RefUpdate, type Repositories } from "../../sources/repositories.ts";
+import { NULL_OBJECT_ID, type RefUpdate, type GitRepositories } from "../../sources/repositories.ts";
 import { displacementLines } from "../../text/plan-report.ts";
 import { printable } from "../../text/printable.ts";
 import { ProgressView } from "../../text/progress-view.ts";
-import { deploymentTitle, endReport } from "../../text/report.ts";
-import { styleOf } from "../../text/style.ts";
-import type { Pushed, PushTarget } from "./git-server.ts";
-import { HAVE, type Ref } from "./push-protocol.ts";
+import { deploymentTitle, outcomeReport } from "../../text/report.ts";
+import { createStyle } from "../../text/style.ts";
+import type { ReceivedPush, PushTarget } from "./git-server.ts";
+import { HAVE_REF, type GitRef } from "./push-protocol.ts";
 
 /** The width of the progress output. It leaves room for the "remote: " prefix that Git adds to each line. */
 const COLUMNS = 72;
 const HEADS = "refs/heads/";
 const LOOK_AGAIN_MS = 50;
 
-export interface PushParts {
+export interface PushDeps {
   readonly views: Views;
   readonly deployments: Deployments;
   readonly environments: Environments;
-  readonly repositories: Repositories;
+  readonly repositories: GitRepositories;
   readonly logs: Logs;
   /** Returns the public URL of a host name. */
   readonly urlOf: (host: string) => string;
@@ -38,9 +38,9 @@ export interface PushParts {
 }
 
 /** The reason a ref is rejected, or undefined if it is accepted. */
-type Refusal = string | undefined;
+type Rejection = string | undefined;
 /** Starts the change that a ref update requests. Resolves with a function that waits for the change to finish. */
-type Begin = () => Promise<() => Promise<Refusal>>;
+type Begin = () => Promise<() => Promise<Rejection>>;
 
 /**
  * Deploys pushed branches: the main branch to production, and every other branch to its own preview.
@@ -50,45 +50,48 @@ type Begin = () => Promise<() => Promise<Refusal>>;
  * objects. If the crash happens after the transaction, Slipway resumes the deployment at its next start.
  */
 export class PushDeployments implements PushTarget {
-  readonly #parts: PushParts;
+  readonly #parts: PushDeps;
   /** The most recently queued operation for each project. */
   readonly #turns = new Map<string, Promise<unknown>>();
 
-  constructor(parts: PushParts) {
+  constructor(parts: PushDeps) {
     this.#parts = parts;
   }
 
-  async refs(project: string): Promise<readonly Ref[]> {
+  async refs(project: string): Promise<readonly GitRef[]> {
     const { repositories, views } = this.#parts;
-    await this.#inTurn(project, () => repositories.open(project));
+    await this.#withLock(project, () => repositories.open(project));
     const branches = await views.branches(project);
     const { whole, refs } = await repositories.contents(project);
-    const shown = [...branches].flatMap(([name, { tip, latest }]): readonly Ref[] => {
-      const [at, sent] = [shownCommit(tip, whole), shownCommit(latest, whole)];
-      return [[HEADS + name, at], ...(sent === at || sent === NO_OBJECT ? [] : [[HAVE, sent] as const])];
+    const shown = [...branches].flatMap(([name, { tip, latest }]): readonly GitRef[] => {
+      const [at, sent] = [advertisedCommit(tip, whole), advertisedCommit(latest, whole)];
+      return [
+        [HEADS + name, at],
+        ...(sent === at || sent === NULL_OBJECT_ID ? [] : [[HAVE_REF, sent] as const]),
+      ];
     });
     return [...shown, ...refs];
   }
 
-  async accept(pushed: Pushed): Promise<ReadonlyMap<string, string>> {
+  async accept(pushed: ReceivedPush): Promise<ReadonlyMap<string, string>> {
     const { repositories, onWarning } = this.#parts;
     const { project, updates, pack } = pushed;
-    await this.#inTurn(project, () => repositories.open(project));
-    if (updates.some(({ to }) => to !== NO_OBJECT)) await repositories.receive(project, pack);
-    const refusals = new Map<string, string>();
-    const ends = await this.#inTurn(project, () => this.#beginAll(pushed, refusals));
+    await this.#withLock(project, () => repositories.open(project));
+    if (updates.some(({ to }) => to !== NULL_OBJECT_ID)) await repositories.receive(project, pack);
+    const rejections = new Map<string, string>();
+    const ends = await this.#withLock(project, () => this.#beginAll(pushed, rejections));
     await Promise.all([
       ...[...ends].map(async ([name, end]) => {
-        const refusal = await end();
-        if (refusal !== undefined) refusals.set(name, refusal);
+        const rejection = await end();
+        if (rejection !== undefined) rejections.set(name, rejection);
       }),
-      repositories.compact(project).catch((error: unknown) => onWarning(`${project}: ${reasonOf(error)}`)),
+      repositories.compact(project).catch((error: unknown) => onWarning(`${project}: ${errorReason(error)}`)),
     ]);
-    return refusals;
+    return rejections;
   }
 
   /** Serializes reading and updating a project's branches. Receiving objects and building still run concurrently. */
-  #inTurn<Result>(project: string, work: () => Promise<Result>): Promise<Result> {
+  #withLock<Result>(project: string, work: () => Promise<Result>): Promise<Result> {
     const turn = (this.#turns.get(project) ?? Promise.resolve()).then(work, work);
     this.#turns.set(project, turn);
     return turn.finally(() => {
@@ -96,40 +99,40 @@ export class PushDeployments implements PushTarget {
     });
   }
 
-  async #beginAll(pushed: Pushed, refusals: Map<string, string>) {
+  async #beginAll(pushed: ReceivedPush, rejections: Map<string, string>) {
     const { project, updates, capabilities } = pushed;
     const branches = await this.#parts.views.branches(project);
     const { whole } = await this.#parts.repositories.contents(project);
     const begins = new Map<string, Begin>();
     // Process "main" first, so that a "master" in the same push becomes a preview.
-    const isMain = ({ name }: RefUpdate): number => Number(name === HEADS + MAIN);
+    const isMain = ({ name }: RefUpdate): number => Number(name === HEADS + MAIN_BRANCH);
     for (const update of updates.toSorted((one, other) => isMain(other) - isMain(one))) {
       const name = update.name.slice(HEADS.length);
       const judged = !update.name.startsWith(HEADS)
-        ? this.#judgeOther(pushed, update)
-        : update.to === NO_OBJECT
-          ? this.#judgeDeletion(pushed, name, branches.get(name))
-          : await this.#judgeCommit(pushed, update, branches.get(name)?.tip, whole);
-      if (typeof judged === "string") refusals.set(update.name, judged);
+        ? this.#checkOther(pushed, update)
+        : update.to === NULL_OBJECT_ID
+          ? this.#checkDeletion(pushed, name, branches.get(name))
+          : await this.#checkCommit(pushed, update, branches.get(name)?.tip, whole);
+      if (typeof judged === "string") rejections.set(update.name, judged);
       else begins.set(update.name, judged);
     }
-    const isOff = capabilities.includes("atomic") && refusals.size > 0;
-    const ends = new Map<string, () => Promise<Refusal>>();
+    const isOff = capabilities.includes("atomic") && rejections.size > 0;
+    const ends = new Map<string, () => Promise<Rejection>>();
     for (const [name, begin] of begins) {
       try {
-        if (isOff) refusals.set(name, "another ref in this atomic push was rejected");
+        if (isOff) rejections.set(name, "another ref in this atomic push was rejected");
         else ends.set(name, await begin());
       } catch (error) {
-        refusals.set(name, reasonOf(error));
+        rejections.set(name, errorReason(error));
       }
     }
     return ends;
   }
 
-  async #judgeCommit(
-    pushed: Pushed,
+  async #checkCommit(
+    pushed: ReceivedPush,
     { name, from, to }: RefUpdate,
-    tip: Push | undefined,
+    tip: PushDeployment | undefined,
     whole: ReadonlySet<string>,
   ): Promise<string | Begin> {
     const { project, actor, scope, isShallow } = pushed;
@@ -137,14 +140,14 @@ export class PushDeployments implements PushTarget {
     const admitted = await repositories.admit(project, to, isShallow);
     if (admitted === undefined) return "the ref is not a commit, or some of its objects are missing";
     // The client checked its commit against `from`, but another push may have moved the branch since then.
-    const at = shownCommit(tip, whole);
-    const isKnown = at === NO_OBJECT || at === from || at === admitted.commit;
+    const at = advertisedCommit(tip, whole);
+    const isKnown = at === NULL_OBJECT_ID || at === from || at === admitted.commit;
     if (!isKnown && !(await repositories.isAncestor(project, at, admitted.commit)))
       return "another push has updated this branch";
     if (tip?.source.commit === admitted.commit) return () => Promise.resolve(() => this.#show(tip, pushed));
     const branch = name.slice(HEADS.length);
     return async () => {
-      const begun = await deployments.create({
+      const started = await deployments.create({
         name: project,
         project,
         origin: `git push to ${project}`,
@@ -160,31 +163,31 @@ export class PushDeployments implements PushTarget {
         scope,
       });
       return async () =>
-        (await Promise.all([this.#show(begun, pushed), deployments.bringSource(begun.id)]))[0];
+        (await Promise.all([this.#show(started, pushed), deployments.bringSource(started.id)]))[0];
     };
   }
 
-  #judgeDeletion(pushed: Pushed, name: string, branch: Branch | undefined): string | Begin {
+  #checkDeletion(pushed: ReceivedPush, name: string, branch: Branch | undefined): string | Begin {
     const { project, say } = pushed;
-    if (branch?.environment === PRODUCTION && name === MAIN)
+    if (branch?.environment === PRODUCTION && name === MAIN_BRANCH)
       return `cannot delete the production branch. To stop production, run: slipway stop ${project}`;
     return async () => {
-      if (branch === undefined) return taken;
+      if (branch === undefined) return accepted;
       if (branch.environment !== PRODUCTION) return this.#remove(pushed, branch);
       await this.#parts.environments.releaseBranch(branch.environmentId);
       say(`The live deployment is still running. To stop it, run: slipway stop ${project}\n`);
-      return taken;
+      return accepted;
     };
   }
 
-  #judgeOther({ project, isShallow, say }: Pushed, update: RefUpdate): Begin {
+  #checkOther({ project, isShallow, say }: ReceivedPush, update: RefUpdate): Begin {
     return async () => {
       // A ref requires the full history, which a shallow push lacks.
-      const isKept = !isShallow || update.to === NO_OBJECT;
+      const isKept = !isShallow || update.to === NULL_OBJECT_ID;
       if (isKept) await this.#parts.repositories.store(project, update);
-      if (update.to !== NO_OBJECT)
+      if (update.to !== NULL_OBJECT_ID)
         say(`${update.name} was ${isKept ? "stored" : "skipped"}. Only branches are deployed.\n`);
-      return taken;
+      return accepted;
     };
   }
 
@@ -192,17 +195,17 @@ export class PushDeployments implements PushTarget {
    * Removes a branch's preview. The engine completes the removal even after a crash. The first transaction of the removal
    * deletes the branch and stops routing traffic.
    */
-  async #remove({ project, actor, say }: Pushed, { environmentId, environment }: Branch) {
+  async #remove({ project, actor, say }: ReceivedPush, { environmentId, environment }: Branch) {
     const { deployments, environments, views, signal } = this.#parts;
     const { host } = await views.place(project, environment);
     // Cancel in-flight deployments first. The removal would otherwise wait for them.
-    for (const { id } of await views.deployments({ environmentId, status: UNDER_WAY })) {
+    for (const { id } of await views.deployments({ environmentId, status: IN_FLIGHT_STATUSES })) {
       await deployments.cancel(id, actor).catch((error: unknown) => {
         if (!(error instanceof RefusedError)) throw error;
       });
     }
     const removal = await environments.removePreview(environmentId, actor);
-    return async (): Promise<Refusal> => {
+    return async (): Promise<Rejection> => {
       while (!signal.aborted && !(await removal.hasEnded())) await pause(LOOK_AGAIN_MS, signal);
       say(
         `The preview ${host} ${signal.aborted ? "will be removed when Slipway restarts" : "was removed"}.\n`,
@@ -211,31 +214,34 @@ export class PushDeployments implements PushTarget {
     };
   }
 
-  async #show(begun: Planned<Pick<DeploymentView, "id" | "number" | "source">>, { say, scope }: Pushed) {
+  async #show(
+    started: WithPlan<Pick<DeploymentView, "id" | "number" | "source">>,
+    { say, scope }: ReceivedPush,
+  ) {
     const { signal, urlOf } = this.#parts;
     const views = this.#parts.views.within(scope);
-    const style = styleOf(false);
+    const style = createStyle(false);
     const screen = { isTerminal: false, columns: COLUMNS, write: (text: string) => say(printable(text)) };
     const view = new ProgressView({ screen, style, now: () => Date.now() });
-    view.print(deploymentTitle(begun, "deploying", style));
-    for (const line of displacementLines(begun.plan)) view.print(line);
+    view.print(deploymentTitle(started, "deploying", style));
+    for (const line of displacementLines(started.plan)) view.print(line);
     const stopOutput = new AbortController();
-    const output = this.#showBuild(begun.id, view, stopOutput.signal);
-    const read = (): Promise<DeploymentDetail | undefined> => views.deployment(begun.id);
-    const ended = await follow({ read, onChange: (detail) => view.show(detail), signal }).finally(() =>
-      stopOutput.abort(),
+    const output = this.#showBuild(started.id, view, stopOutput.signal);
+    const read = (): Promise<DeploymentDetail | undefined> => views.deployment(started.id);
+    const ended = await followDeployment({ read, onChange: (detail) => view.show(detail), signal }).finally(
+      () => stopOutput.abort(),
     );
     await output;
     if (ended === undefined) {
       if (!signal.aborted) return "the environment was removed during the deployment";
-      view.print(`Slipway is shutting down. ${begun.id} will resume when Slipway restarts.`);
+      view.print(`Slipway is shutting down. ${started.id} will resume when Slipway restarts.`);
       return undefined;
     }
     // The preview may be gone by now.
     const { host } = await views.place(ended.project, ended.environment).catch(() => ({ host: "" }));
     const words = { program: "slipway", flags: "" };
     view.print(
-      `\n${endReport(ended, { words, url: urlOf(host), logs: undefined, above: view.recentOutput }, style)}\n`,
+      `\n${outcomeReport(ended, { words, url: urlOf(host), logs: undefined, above: view.recentOutput }, style)}\n`,
     );
     if (ended.status === "cancelled") return "the deployment was cancelled";
     return ended.status === "failed" ? "the deployment failed" : undefined;
@@ -261,11 +267,11 @@ export class PushDeployments implements PushTarget {
  * pushes. Second, without `--force`, a client could push only descendants of the commit, and a later shallow clone cannot
  * verify that ancestry. A ref with the null object ID accepts any commit and can still be deleted.
  */
-function shownCommit(push: Push | undefined, whole: ReadonlySet<string>): string {
-  const { commit = NO_OBJECT, isShallow = false } = push?.source ?? {};
-  return !isShallow && whole.has(commit) ? commit : NO_OBJECT;
+function advertisedCommit(push: PushDeployment | undefined, whole: ReadonlySet<string>): string {
+  const { commit = NULL_OBJECT_ID, isShallow = false } = push?.source ?? {};
+  return !isShallow && whole.has(commit) ? commit : NULL_OBJECT_ID;
 }
 
-function taken(): Promise<Refusal> {
+function accepted(): Promise<Rejection> {
   return Promise.resolve(undefined);
 }

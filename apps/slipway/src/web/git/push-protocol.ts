@@ -1,7 +1,7 @@
 /** The three messages of a push: the server's ref advertisement, the client's update request, and the status report. */
 
-import { NO_OBJECT, type RefUpdate } from "../../sources/repositories.ts";
-import { FLUSH, packet, readPart } from "./packets.ts";
+import { NULL_OBJECT_ID, type RefUpdate } from "../../sources/repositories.ts";
+import { FLUSH_PACKET, encodePacket, readUntilFlush } from "./packets.ts";
 
 const CAPABILITIES = "report-status delete-refs side-band-64k quiet atomic ofs-delta object-format=sha1";
 /** Git always has this object, even in an empty repository. */
@@ -9,9 +9,9 @@ const EMPTY_TREE = "4b825dc642cb6eb9a060e54bf8d69288fbee4904";
 const UPDATE = /^([\da-f]{40}) ([\da-f]{40}) (refs\/[!-~\u0080-\u{10ffff}]+)$/u;
 
 /** The pseudo-ref name that advertises a commit which the server already has, so that the client does not send it. */
-export const HAVE = ".have";
+export const HAVE_REF = ".have";
 
-export type Ref = readonly [name: string, object: string];
+export type GitRef = readonly [name: string, object: string];
 
 export interface PushRequest {
   readonly updates: readonly RefUpdate[];
@@ -22,19 +22,20 @@ export interface PushRequest {
   readonly pack: AsyncIterable<Uint8Array>;
 }
 
-export function writeRefs(refs: readonly Ref[]): Buffer {
-  const real = refs.filter(([, object]) => object !== NO_OBJECT);
-  const empty = refs.filter(([, object]) => object === NO_OBJECT);
+export function writeRefs(refs: readonly GitRef[]): Buffer {
+  const real = refs.filter(([, object]) => object !== NULL_OBJECT_ID);
+  const empty = refs.filter(([, object]) => object === NULL_OBJECT_ID);
   // Some clients take zeros in the first line to mean that there are no refs at all.
-  if (real.length === 0) real.push(empty.length === 0 ? ["capabilities^{}", NO_OBJECT] : [HAVE, EMPTY_TREE]);
+  if (real.length === 0)
+    real.push(empty.length === 0 ? ["capabilities^{}", NULL_OBJECT_ID] : [HAVE_REF, EMPTY_TREE]);
   const lines = [...real, ...empty].map(
     ([name, object], index) => `${object} ${name}${index === 0 ? `\0${CAPABILITIES}` : ""}\n`,
   );
-  return Buffer.concat([...lines.map((line) => packet(line)), FLUSH]);
+  return Buffer.concat([...lines.map((line) => encodePacket(line)), FLUSH_PACKET]);
 }
 
-export async function readRequest(body: AsyncIterable<Uint8Array>): Promise<PushRequest> {
-  const { lines, rest: pack } = await readPart(body);
+export async function readPushRequest(body: AsyncIterable<Uint8Array>): Promise<PushRequest> {
+  const { lines, rest: pack } = await readUntilFlush(body);
   const commands = lines.filter((line) => !line.startsWith("shallow ")).map((line) => line.split("\0"));
   const updates = commands.map(([command = ""]) => {
     const [, from, to, name] = UPDATE.exec(command) ?? [];
@@ -47,18 +48,18 @@ export async function readRequest(body: AsyncIterable<Uint8Array>): Promise<Push
 }
 
 /**
- * Encodes the status report. `unpack` is "ok", or the reason the objects were rejected. `refusals` contains the reason for
+ * Encodes the status report. `unpack` is "ok", or the reason the objects were rejected. `rejections` contains the reason for
  * each rejected ref.
  */
-export function writeReport(
+export function encodePushReport(
   unpack: string,
   updates: readonly RefUpdate[],
-  refusals: ReadonlyMap<string, string>,
+  rejections: ReadonlyMap<string, string>,
 ): Buffer {
   const lines = updates.map(({ name }) => {
-    const refusal = refusals.get(name);
-    return refusal === undefined ? `ok ${name}` : `ng ${name} ${refusal}`;
+    const rejection = rejections.get(name);
+    return rejection === undefined ? `ok ${name}` : `ng ${name} ${rejection}`;
   });
-  const all = [`unpack ${unpack}`, ...lines].map((line) => packet(`${line.replaceAll("\n", " ")}\n`));
-  return Buffer.concat([...all, FLUSH]);
+  const all = [`unpack ${unpack}`, ...lines].map((line) => encodePacket(`${line.replaceAll("\n", " ")}\n`));
+  return Buffer.concat([...all, FLUSH_PACKET]);
 }

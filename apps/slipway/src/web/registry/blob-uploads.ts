@@ -91,12 +91,12 @@ export class BlobUploads {
    * resume.
    */
   append(id: string, content: Content): Promise<void> {
-    return this.#alone(id, (upload) => this.#write(id, upload, content, false));
+    return this.#withLock(id, (upload) => this.#write(id, upload, content, false));
   }
 
   /** Appends the final bytes, and stores the blob if it matches `digest`. */
   finish(id: string, content: Content, digest: string): Promise<void> {
-    return this.#alone(id, async (upload) => {
+    return this.#withLock(id, async (upload) => {
       await this.#write(id, upload, content, true);
       try {
         const actual = `sha256:${upload.hash.digest("hex")}`;
@@ -114,16 +114,16 @@ export class BlobUploads {
   }
 
   cancel(id: string): Promise<void> {
-    return this.#alone(id, () => this.#drop(id));
+    return this.#withLock(id, () => this.#drop(id));
   }
 
   async #write(id: string, upload: Upload, content: Content, isLast: boolean): Promise<void> {
     const { blobBytes } = this.#limits;
     await using file = await open(upload.file, "a", PRIVATE_FILE);
     let lookAt = 0;
-    for await (const piece of content) {
+    for await (const chunk of content) {
       try {
-        if (upload.bytes + piece.length > blobBytes)
+        if (upload.bytes + chunk.length > blobBytes)
           throw new RegistryError(
             413,
             "SIZE_INVALID",
@@ -133,18 +133,18 @@ export class BlobUploads {
           await requireFreeSpace(this.#directory, 0);
           lookAt = upload.bytes + LOOK_BYTES;
         }
-        await file.appendFile(piece);
+        await file.appendFile(chunk);
       } catch (error) {
         await this.#drop(id); // Discard the upload, because the file may contain part of this chunk.
         throw error;
       }
-      upload.hash.update(piece);
-      upload.bytes += piece.length;
+      upload.hash.update(chunk);
+      upload.bytes += chunk.length;
     }
     if (isLast) await file.sync();
   }
 
-  async #alone(id: string, work: (upload: Upload) => Promise<void>): Promise<void> {
+  async #withLock(id: string, work: (upload: Upload) => Promise<void>): Promise<void> {
     const upload = this.#find(id);
     if (upload.isBusy)
       throw new RegistryError(409, "BLOB_UPLOAD_INVALID", "Another request is writing to this upload.");

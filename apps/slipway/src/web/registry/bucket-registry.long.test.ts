@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program } from "../../../test-servers/s3-server.ts";
-import { digestOf } from "../../images/manifests.ts";
+import { sha256Digest } from "../../images/manifests.ts";
 import { BucketBlobs } from "../../storage/bucket-blobs.ts";
 import { FolderBlobs } from "../../storage/folder-blobs.ts";
 import { BucketHarness } from "../../testing/bucket-harness.ts";
@@ -23,7 +23,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     const { machine, deployments } = harness.world;
     const blobs = new BucketBlobs(bucket.place(), await FolderBlobs.open(new TemporaryDirectory().path));
     const { images } = await openImages({ database: machine.database, blobs });
-    Object.assign(machine.images, { canRun: true, adopt: (...given) => images.adopt(...given) });
+    Object.assign(machine.images, { canRun: true, adopt: (...input) => images.adopt(...input) });
     const server = new RegistryServer({ images, deployments, limits: {}, onWarning: () => undefined });
     const image = makeImage({ content: "one" });
     assert.equal((await pushImage(`${harness.url}/v2/shop`, "latest", image)).status, 201);
@@ -31,7 +31,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
 
     const [layer] = image.blobs;
     const pull = () =>
-      fetch(`${harness.url}/v2/shop/blobs/${digestOf(layer)}`, { headers: { range: "bytes=2-9" } });
+      fetch(`${harness.url}/v2/shop/blobs/${sha256Digest(layer)}`, { headers: { range: "bytes=2-9" } });
     assert.deepEqual(Buffer.from(await (await pull()).arrayBuffer()), Buffer.from(layer).subarray(2, 10));
     bucket.isBusy = true;
     const refused = await pull();

@@ -3,9 +3,9 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { digestOf } from "../../images/manifests.ts";
-import { UNDER_WAY } from "../../model/deployment-status.ts";
-import { readImageName } from "../../model/image-name.ts";
+import { sha256Digest } from "../../images/manifests.ts";
+import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import { parseImageName } from "../../model/image-name.ts";
 import { openImages } from "../../testing/image-harness.ts";
 import { makeImage, makeIndex, pushImage } from "../../testing/made-images.ts";
 import { SlipwayClient } from "../api/client.ts";
@@ -15,7 +15,9 @@ import { RegistryServer } from "./registry-server.ts";
 
 const ADMIN = "for-commands";
 const [mine, secret] = [makeImage({ content: "mine" }), makeImage({ content: "secret" })];
-const secretBlobs = secret.blobs.map(digestOf).filter((each) => !mine.blobs.map(digestOf).includes(each));
+const secretBlobs = secret.blobs
+  .map(sha256Digest)
+  .filter((each) => !mine.blobs.map(sha256Digest).includes(each));
 
 /** Creates a fixture in which the project "vault" runs the image `secret`. The token is limited to "shop" and "blog". */
 async function open() {
@@ -35,14 +37,14 @@ async function open() {
   images.servedAt(host);
   Object.assign(world.machine.images, {
     canRun: true,
-    adopt: (...given) => images.adopt(...given),
-    requireAccess: (...given) => images.requireAccess(...given),
+    adopt: (...input) => images.adopt(...input),
+    requireAccess: (...input) => images.requireAccess(...input),
   });
   const server = new RegistryServer({ images, deployments: world.deployments, onWarning: assert.fail });
   const settle = () =>
     until(async () => {
       await world.advance("1s");
-      return (await world.views.deployments({ status: UNDER_WAY })).length === 0;
+      return (await world.views.deployments({ status: IN_FLIGHT_STATUSES })).length === 0;
     }, "the end of all deployments");
   const admin = new SlipwayClient({ url, token: ADMIN });
   const { token } = await admin.createToken({ name: "team", role: "deploy", projects: ["shop", "blog"] });
@@ -72,10 +74,10 @@ describe("a limited token in the registry", () => {
     await own.settle();
     // A later upload expires the record of the earlier ones. The deployment still grants access.
     own.time.now += 2 * 3_600_000;
-    await own.ask("POST", `shop/blobs/uploads/?digest=${digestOf(Buffer.from("x"))}`, "x");
+    await own.ask("POST", `shop/blobs/uploads/?digest=${sha256Digest(Buffer.from("x"))}`, "x");
     for (const reference of ["latest", index.digest, mine.digest])
       assert.equal((await own.ask("GET", `shop/manifests/${reference}`)).status, 200);
-    for (const blob of mine.blobs.map(digestOf)) {
+    for (const blob of mine.blobs.map(sha256Digest)) {
       assert.equal((await own.ask("GET", `shop/blobs/${blob}`)).status, 200);
       assert.equal((await own.ask("POST", `blog/blobs/uploads/?mount=${blob}&from=shop`)).status, 201);
     }
@@ -152,7 +154,7 @@ describe("a limited token in the registry", () => {
       "registry.example/acme-tools/vault",
       "other.example/acme/vault",
     ])
-      await own.images.requireAccess(["shop"], readImageName(image));
+      await own.images.requireAccess(["shop"], parseImageName(image));
   });
 
   it("can name its own and unreserved images in a patch", async () => {
@@ -198,16 +200,16 @@ describe("a limited token in the registry", () => {
 });
 
 it("a limited token lists and pushes refs only in its projects", async () => {
-  const asked = [];
+  const requested = [];
   const refs = async (project) => {
-    asked.push(project);
+    requested.push(project);
     return [];
   };
   const git = new GitServer({ target: { refs, accept: assert.fail }, onWarning: assert.fail });
   await using harness = await ApiHarness.open({
     host: "127.0.0.1",
     localToken: ADMIN,
-    git: (...given) => git.answer(...given),
+    git: (...input) => git.answer(...input),
   });
   const { token } = await new SlipwayClient({ url: harness.url, token: ADMIN }).createToken({
     name: "team",
@@ -231,5 +233,5 @@ it("a limited token lists and pushes refs only in its projects", async () => {
       status,
     );
   }
-  assert.deepEqual(asked, ["shop"]);
+  assert.deepEqual(requested, ["shop"]);
 });

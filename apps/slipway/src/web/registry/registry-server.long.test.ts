@@ -5,9 +5,9 @@ import { describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { DatabaseRecorder } from "../../database/database-recorder.ts";
-import { PLATFORM } from "../../images/inspect-image.ts";
-import { digestOf } from "../../images/manifests.ts";
-import { UNDER_WAY } from "../../model/deployment-status.ts";
+import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
+import { sha256Digest } from "../../images/manifests.ts";
+import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
 import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
 import { openImages } from "../../testing/image-harness.ts";
@@ -29,7 +29,7 @@ async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] 
   const { world } = harness;
   const parts = await openImages({ database: world.machine.database, now: () => time.now, canRun });
   const { images } = parts;
-  Object.assign(world.machine.images, { canRun, adopt: (...given) => images.adopt(...given) });
+  Object.assign(world.machine.images, { canRun, adopt: (...input) => images.adopt(...input) });
   const server = new RegistryServer({
     images,
     deployments: world.deployments,
@@ -41,7 +41,7 @@ async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] 
   const settle = () =>
     until(async () => {
       await world.advance("1s");
-      return (await world.views.deployments({ status: UNDER_WAY })).length === 0;
+      return (await world.views.deployments({ status: IN_FLIGHT_STATUSES })).length === 0;
     }, "the end of all deployments");
   const shop = `${harness.url}/v2/shop`;
   return {
@@ -53,8 +53,8 @@ async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] 
     settle,
     ask: (method, path, body, headers) => fetch(new URL(path, `${shop}/`), { method, body, headers }),
     async push(tag, image) {
-      const answer = await pushImage(shop, tag, image);
-      assert.equal(answer.status, 201, await answer.text());
+      const response = await pushImage(shop, tag, image);
+      assert.equal(response.status, 201, await response.text());
       await settle();
     },
     async planOf(id) {
@@ -66,9 +66,9 @@ async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] 
   };
 }
 
-async function refusal(answer) {
-  const [{ code, message }] = (await answer.json()).errors;
-  return `${answer.status} ${code} ${message}`;
+async function rejection(response) {
+  const [{ code, message }] = (await response.json()).errors;
+  return `${response.status} ${code} ${message}`;
 }
 
 describe("a push", () => {
@@ -190,7 +190,7 @@ describe("a push", () => {
   it("is rejected with the reason if the image cannot run", async () => {
     await using own = await open();
     for (const [image, reason] of [
-      [makeImage({ platform: "linux/mips" }), `is built for linux/mips.*--platform ${PLATFORM}`],
+      [makeImage({ platform: "linux/mips" }), `is built for linux/mips.*--platform ${IMAGE_PLATFORM}`],
       [makeIndex(makeImage({ platform: "linux/mips" })), "is built for linux/mips"],
       [makeImage({ command: [] }), "no CMD"],
       [makeImage({ label: '{ "helth": "/" }' }), 'label slipway.json: .*Did you mean "health"'],
@@ -198,10 +198,10 @@ describe("a push", () => {
       [{ ...one, blobs: [], manifest: Buffer.from('{"schemaVersion":1}') }, "MANIFEST_INVALID"],
       [{ ...one, blobs: [], manifest: Buffer.alloc(4 * 1024 * 1024 + 1) }, "413"],
     ])
-      assert.match(await refusal(await pushImage(own.shop, "latest", image)), new RegExp(reason));
-    assert.match(await refusal(await pushImage(own.shop, two.digest, one)), /DIGEST_INVALID/);
+      assert.match(await rejection(await pushImage(own.shop, "latest", image)), new RegExp(reason));
+    assert.match(await rejection(await pushImage(own.shop, two.digest, one)), /DIGEST_INVALID/);
     assert.match(
-      await refusal(await pushImage(`${own.harness.url}/v2/team/api`, "1", one)),
+      await rejection(await pushImage(`${own.harness.url}/v2/team/api`, "1", one)),
       /NAME_INVALID.*"team-api"/,
     );
     assert.equal((await own.ask("HEAD", `/v2/team/api/blobs/${one.digest}`)).status, 404);
@@ -210,7 +210,7 @@ describe("a push", () => {
 
   it("is rejected with a suggested fix if no container engine is configured", async () => {
     await using own = await open({ canRun: false });
-    assert.match(await refusal(await pushImage(own.shop, "latest", one)), /403 DENIED .*--containers/);
+    assert.match(await rejection(await pushImage(own.shop, "latest", one)), /403 DENIED .*--containers/);
     await assert.rejects(own.harness.client.deploy({ image: "r.example/api" }), /--containers/);
   });
 
@@ -241,7 +241,7 @@ describe("a push", () => {
 });
 
 describe("a blob", () => {
-  const digest = digestOf(Buffer.from("abcdef"));
+  const digest = sha256Digest(Buffer.from("abcdef"));
 
   it("is uploaded in ordered chunks, and can be pulled in ranges", async () => {
     await using own = await open();
@@ -265,15 +265,15 @@ describe("a blob", () => {
   it("leaves nothing behind if it is corrupt, too large, over the upload limit, or the store is unavailable", async () => {
     await using own = await open({ limits: { blobBytes: 6, atOnce: 1 } });
     const whole = (body) => own.ask("POST", `blobs/uploads/?digest=${digest}`, body);
-    assert.match(await refusal(await whole("abcdeX")), /400 DIGEST_INVALID/);
-    assert.match(await refusal(await whole("abcdefg")), /413 SIZE_INVALID/);
+    assert.match(await rejection(await whole("abcdeX")), /400 DIGEST_INVALID/);
+    assert.match(await rejection(await whole("abcdefg")), /413 SIZE_INVALID/);
     const upload = (await own.ask("POST", "blobs/uploads/")).headers.get("location");
     await own.ask("PATCH", upload, "abc");
-    assert.match(await refusal(await whole("abcdef")), /429/);
+    assert.match(await rejection(await whole("abcdef")), /429/);
     assert.equal((await own.ask("DELETE", upload)).status, 204);
-    assert.match(await refusal(await own.ask("PATCH", upload, "def")), /404 BLOB_UPLOAD_UNKNOWN/);
+    assert.match(await rejection(await own.ask("PATCH", upload, "def")), /404 BLOB_UPLOAD_UNKNOWN/);
     own.blobs.moveIn = () => Promise.reject(new StoreUnavailableError("The store is gone."));
-    assert.match(await refusal(await whole("abcdef")), /503 .* The store is gone/);
+    assert.match(await rejection(await whole("abcdef")), /503 .* The store is gone/);
     assert.deepEqual([readdirSync(own.root), await own.blobs.list("images/")], [["store"], []]);
   });
 
@@ -284,7 +284,7 @@ describe("a blob", () => {
     await own.push(two.digest, two);
     assert.equal(await count(), 7);
     own.time.now += HOUR_MS;
-    await own.ask("HEAD", `blobs/${digestOf(two.blobs[1])}`);
+    await own.ask("HEAD", `blobs/${sha256Digest(two.blobs[1])}`);
     assert.equal(await count(), 5);
     own.time.now += HOUR_MS;
     assert.equal(await count(), 4);

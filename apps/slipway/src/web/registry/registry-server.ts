@@ -4,18 +4,18 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { inspectImage } from "../../images/inspect-image.ts";
 import type { LocalImages } from "../../images/local-images.ts";
-import { parseManifest, readDocument, type Manifest } from "../../images/manifests.ts";
-import { reasonOf } from "../../model/error-reason.ts";
+import { parseManifest, readDocument, type ImageManifest } from "../../images/manifests.ts";
+import { errorReason } from "../../model/error-reason.ts";
 import { hostLabel } from "../../model/host-label.ts";
-import { DIGEST, LATEST, TAG } from "../../model/image-name.ts";
+import { DIGEST_PATTERN, LATEST_TAG, TAG_PATTERN } from "../../model/image-name.ts";
 import { StoreUnavailableError, type BlobRange } from "../../model/interfaces/blobs.ts";
-import { jsonLimitFault } from "../../model/json-fault.ts";
+import { jsonLimitError } from "../../model/json-fault.ts";
 import { ALL_TAGS, matchesTag } from "../../model/preview-tags.ts";
-import { isInScope, type Scope } from "../../model/scope.ts";
+import { isInScope, type TokenScope } from "../../model/scope.ts";
 import { RefusedError, requireInScope } from "../../operations/core.ts";
 import { requireContainers, type Deployments } from "../../operations/deployments.ts";
 import { isDiskFull } from "../../storage/free-space.ts";
-import { tokenIn, type Principal } from "../api/access.ts";
+import { extractToken, type Principal } from "../api/access.ts";
 import { ApiError } from "../api/problem.ts";
 import { BlobUploads, UPLOAD_LIMITS, type UploadLimits } from "./blob-uploads.ts";
 import { RegistryError } from "./registry-error.ts";
@@ -32,16 +32,16 @@ export interface RegistryOptions {
 }
 
 /** Throws `ApiError` unless the caller has the role. */
-export type Admit = (role: "read" | "deploy") => Promise<Principal>;
+export type Authorize = (role: "read" | "deploy") => Promise<Principal>;
 
-interface Asked {
+interface ParsedRequest {
   readonly request: Request;
   readonly query: URLSearchParams;
   readonly project: string;
   /** The last path segment: a digest, a tag or an upload id. */
   readonly item: string;
   readonly actor: string;
-  readonly scope: Scope;
+  readonly scope: TokenScope;
 }
 
 const REGION = { actor: "region", scope: undefined };
@@ -65,14 +65,15 @@ export class RegistryServer {
   }
 
   /** Handles requests under /v2/. Never rejects. */
-  async answer(request: Request, admit: Admit): Promise<Response> {
+  async answer(request: Request, admit: Authorize): Promise<Response> {
     try {
       const isReading = request.method === "GET" || request.method === "HEAD";
       const isRegion =
-        isReading && tokenIn(request.headers.get("authorization") ?? "") === this.#options.images.pullPass;
+        isReading &&
+        extractToken(request.headers.get("authorization") ?? "") === this.#options.images.pullPass;
       return await this.#route(request, isRegion ? REGION : await admit(isReading ? "read" : "deploy"));
     } catch (error) {
-      const { status, code, message, headers } = this.#refusal(error, request);
+      const { status, code, message, headers } = this.#toError(error, request);
       return json(status, { errors: [{ code, message }] }, headers);
     }
   }
@@ -95,39 +96,39 @@ export class RegistryServer {
       );
     requireInScope(scope, project);
     if (method !== "GET") requireContainers(this.#options.images);
-    const asked = { request, query, project, item, actor, scope };
+    const call = { request, query, project, item, actor, scope };
     if (kind === "blobs/uploads")
-      return item === "" && method === "POST" ? this.#begin(asked) : this.#goOn(asked);
-    if (kind === "manifests" && method === "PUT") return this.#putManifest(asked);
+      return item === "" && method === "POST" ? this.#begin(call) : this.#continueUpload(call);
+    if (kind === "manifests" && method === "PUT") return this.#putManifest(call);
     if (method !== "GET")
       throw new RegistryError(
         405,
         "UNSUPPORTED",
         "The registry does not support this method. Images are deleted with their deployments.",
       );
-    if (kind === "tags") return this.#tags(asked);
-    return kind === "blobs" ? this.#blob(asked) : this.#manifest(asked);
+    if (kind === "tags") return this.#tags(call);
+    return kind === "blobs" ? this.#blob(call) : this.#manifest(call);
   }
 
-  async #begin(asked: Asked): Promise<Response> {
-    const { query, project, scope } = asked;
+  async #begin(call: ParsedRequest): Promise<Response> {
+    const { query, project, scope } = call;
     const { imageStore, access } = this.#options.images;
     const mount = query.get("mount") ?? "";
-    if (DIGEST.test(mount) && (await access.canRead(scope, mount)) && (await imageStore.has(mount)))
+    if (DIGEST_PATTERN.test(mount) && (await access.canRead(scope, mount)) && (await imageStore.has(mount)))
       return created(project, "blobs", mount);
     if (!query.has("digest")) return this.#progress(202, project, this.#uploads.begin(project));
     const digest = checkedDigest(query.get("digest"));
-    return this.#finish(asked, this.#uploads.begin(project), digest);
+    return this.#finish(call, this.#uploads.begin(project), digest);
   }
 
-  async #finish({ request, project }: Asked, id: string, digest: string): Promise<Response> {
+  async #finish({ request, project }: ParsedRequest, id: string, digest: string): Promise<Response> {
     await this.#uploads.finish(id, request.body ?? [], digest);
-    this.#options.images.access.noteUpload(project, digest);
+    this.#options.images.access.recordUpload(project, digest);
     return created(project, "blobs", digest);
   }
 
-  async #goOn(asked: Asked): Promise<Response> {
-    const { request, query, project, item: id } = asked;
+  async #continueUpload(call: ParsedRequest): Promise<Response> {
+    const { request, query, project, item: id } = call;
     this.#uploads.requireIn(project, id);
     const { method, headers, body } = request;
     if (method === "DELETE") {
@@ -143,7 +144,7 @@ export class RegistryServer {
       await this.#uploads.append(id, body ?? []);
       return this.#progress(202, project, id);
     }
-    return this.#finish(asked, id, checkedDigest(query.get("digest")));
+    return this.#finish(call, id, checkedDigest(query.get("digest")));
   }
 
   #progress(status: number, project: string, id: string): Response {
@@ -154,8 +155,8 @@ export class RegistryServer {
     });
   }
 
-  async #putManifest(asked: Asked): Promise<Response> {
-    const { request, project, item, scope } = asked;
+  async #putManifest(call: ParsedRequest): Promise<Response> {
+    const { request, project, item, scope } = call;
     const { imageStore, access } = this.#options.images;
     const bytes = await readDocument(request.body ?? []);
     if (bytes === undefined) throw new RegistryError(413, "SIZE_INVALID", "A manifest must not exceed 4 MB.");
@@ -164,10 +165,10 @@ export class RegistryServer {
       throw new RegistryError(
         400,
         "MANIFEST_INVALID",
-        jsonLimitFault(Buffer.from(bytes).toString()) ??
+        jsonLimitError(Buffer.from(bytes).toString()) ??
           "The body is not an OCI or Docker (1.10 or later) manifest or index.",
       );
-    const isTag = TAG.test(item);
+    const isTag = TAG_PATTERN.test(item);
     if (!isTag && checkedDigest(item) !== manifest.digest)
       throw new RegistryError(
         400,
@@ -182,21 +183,21 @@ export class RegistryServer {
         `${lacking} is missing or does not match the manifest. Push the image again.`,
       );
     await imageStore.putManifest(manifest);
-    access.noteUpload(project, manifest.digest);
-    if (isTag) await this.#deploy(asked, manifest);
+    access.recordUpload(project, manifest.digest);
+    if (isTag) await this.#deploy(call, manifest);
     return created(project, "manifests", manifest.digest);
   }
 
-  async #deploy({ project, item: tag, actor, scope }: Asked, manifest: Manifest): Promise<void> {
+  async #deploy({ project, item: tag, actor, scope }: ParsedRequest, manifest: ImageManifest): Promise<void> {
     const { images, deployments, previewTags = ALL_TAGS } = this.#options;
-    if (tag !== LATEST && !matchesTag(previewTags, tag))
+    if (tag !== LATEST_TAG && !matchesTag(previewTags, tag))
       return deployments.storeTag(project, tag, manifest.digest, scope);
     // Reject an image that cannot run during the push, because the client is not notified of later failures.
     await inspectImage(images.imageStore, manifest, { image: `${project}:${tag}` });
     await deployments.create({
       name: project,
       project,
-      ...(tag !== LATEST && { environment: tag, naming: "tag" }),
+      ...(tag !== LATEST_TAG && { environment: tag, naming: "tag" }),
       origin: `docker push to ${project}`,
       source: { kind: "image", image: `${project}@${manifest.digest}`, tag },
       trigger: "push",
@@ -205,17 +206,19 @@ export class RegistryServer {
     });
   }
 
-  async #manifest({ request, project, item, scope }: Asked): Promise<Response> {
+  async #manifest({ request, project, item, scope }: ParsedRequest): Promise<Response> {
     const { images } = this.#options;
-    const isHidden = TAG.test(item) ? isBeforePush(request) : !(await images.access.canRead(scope, item));
-    const manifest = isHidden ? undefined : await images.manifestOf(project, item);
+    const isHidden = TAG_PATTERN.test(item)
+      ? isBeforePush(request)
+      : !(await images.access.canRead(scope, item));
+    const manifest = isHidden ? undefined : await images.findManifest(project, item);
     if (manifest === undefined)
       throw new RegistryError(404, "MANIFEST_UNKNOWN", `Manifest ${item} does not exist in ${project}.`);
     const { bytes, digest, mediaType } = manifest;
     return send(200, bytes, { ...contentHeaders(digest, bytes.length), "Content-Type": mediaType });
   }
 
-  async #blob({ request, item, scope }: Asked): Promise<Response> {
+  async #blob({ request, item, scope }: ParsedRequest): Promise<Response> {
     const { imageStore, access } = this.#options.images;
     const unknown = new RegistryError(404, "BLOB_UNKNOWN", `Blob ${item} does not exist.`);
     const size = (await access.canRead(scope, checkedDigest(item)))
@@ -223,7 +226,7 @@ export class RegistryServer {
       : undefined;
     if (size === undefined) throw unknown;
     if (request.method === "HEAD") return send(200, null, contentHeaders(item, size));
-    const range = rangeOf(request.headers.get("range") ?? "", size);
+    const range = parseRange(request.headers.get("range") ?? "", size);
     const content = await imageStore.get(item, range);
     if (content === undefined) throw unknown;
     const body = NodeStream.from(content) as ReadableStream<Uint8Array>;
@@ -235,8 +238,8 @@ export class RegistryServer {
     });
   }
 
-  async #tags({ project, query }: Asked): Promise<Response> {
-    const all = [...(await this.#options.images.tagsOf(project)).keys()].toSorted();
+  async #tags({ project, query }: ParsedRequest): Promise<Response> {
+    const all = [...(await this.#options.images.listTags(project)).keys()].toSorted();
     if (all.length === 0)
       throw new RegistryError(404, "NAME_UNKNOWN", `No image has been pushed to ${project}.`);
     const rest = all.filter((tag) => tag > (query.get("last") ?? ""));
@@ -246,9 +249,9 @@ export class RegistryServer {
     return json(200, { name: project, tags }, count > 0 && count < rest.length ? { Link: next } : {});
   }
 
-  #refusal(error: unknown, request: Request): RegistryError {
+  #toError(error: unknown, request: Request): RegistryError {
     if (error instanceof RegistryError) return error;
-    const message = reasonOf(error);
+    const message = errorReason(error);
     if (error instanceof ApiError && error.status === 401) {
       const way = `${message} Run docker login with any user name and a token as the password.`;
       return new RegistryError(401, "UNAUTHORIZED", way, { "WWW-Authenticate": 'Basic realm="Slipway"' });
@@ -277,7 +280,7 @@ function isBeforePush({ method, headers }: Request): boolean {
 }
 
 function checkedDigest(text: string | null): string {
-  if (text !== null && DIGEST.test(text)) return text;
+  if (text !== null && DIGEST_PATTERN.test(text)) return text;
   throw new RegistryError(
     400,
     "DIGEST_INVALID",
@@ -286,7 +289,7 @@ function checkedDigest(text: string | null): string {
 }
 
 /** Parses the range with which a client resumes an interrupted pull. Other kinds of ranges get the whole blob. */
-function rangeOf(header: string, size: number): Required<BlobRange> | undefined {
+function parseRange(header: string, size: number): Required<BlobRange> | undefined {
   const [, from, to = ""] = /^bytes=(\d+)-(\d*)$/.exec(header) ?? [];
   if (from === undefined) return undefined;
   const range = { first: Number(from), last: Math.min(size - 1, to === "" ? size : Number(to)) };

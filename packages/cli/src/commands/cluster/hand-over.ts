@@ -1,8 +1,8 @@
-import { shownLine } from "@holdfast/protocol";
+import { formatLine } from "@holdfast/protocol";
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const handOver: Command = defineCommand({
   description:
@@ -12,16 +12,16 @@ export const handOver: Command = defineCommand({
   options: changeOptions,
   examples: [{ line: "holdfast cluster hand-over", help: "transfer leadership and print the new leader" }],
   async run({ options, out, environment }) {
-    const { admin } = connectTo(options, environment);
+    const { admin } = connectClient(options, environment);
     const [before] = (await admin.cluster()).servers;
-    out.progress(`Transferring leadership from ${shownLine(before?.name ?? "")}…`);
+    out.progress(`Transferring leadership from ${formatLine(before?.name ?? "")}…`);
     const info = await admin.handOver();
     out.endProgress();
     const [leading] = info.servers;
     const hasMoved = [info, ...(info.partitions ?? [])].every(
       ({ servers }) => servers[0]?.name !== before?.name,
     );
-    const name = shownLine((hasMoved ? leading : before)?.name ?? "");
+    const name = formatLine((hasMoved ? leading : before)?.name ?? "");
     out.result(info, () =>
       out.print(
         hasMoved ? `${name} is now the leader` : `${name} is still the leader: no other server took over`,

@@ -1,5 +1,5 @@
 import {
-  shownLine,
+  formatLine,
   type ClusterInfo,
   type ClusterPartitionInfo,
   type ClusterServerInfo,
@@ -8,7 +8,7 @@ import {
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const list: Command = defineCommand({
   description:
@@ -24,14 +24,14 @@ export const list: Command = defineCommand({
     },
   ],
   async run({ options, out, environment }) {
-    const info = await connectTo(options, environment).admin.cluster();
+    const info = await connectClient(options, environment).admin.cluster();
     out.result(info, () =>
       info.partitions === undefined ? show(info, out) : showPartitions(info.partitions, out),
     );
   },
 });
 
-function versionOf({ version, build }: ClusterServerInfo): string {
+function formatVersion({ version, build }: ClusterServerInfo): string {
   return build === undefined ? version : `${version}+${build}`;
 }
 
@@ -56,12 +56,12 @@ function showPartitions(partitions: readonly ClusterPartitionInfo[], out: Output
     [...byName.values()],
     [
       ["SERVER", ({ name }) => name],
-      ["VERSION", versionOf],
+      ["VERSION", formatVersion],
     ],
   );
   for (const { id, servers } of partitions) {
     for (const { name, unfit } of servers)
-      if (unfit !== undefined) out.note(shownLine(`${name} is unfit to lead partition ${id}: ${unfit}.`));
+      if (unfit !== undefined) out.note(formatLine(`${name} is unfit to lead partition ${id}: ${unfit}.`));
     if (servers.length === 1)
       out.note(`Partition ${id} has no followers. No server can take over if its leader fails.`);
   }
@@ -73,7 +73,7 @@ function show({ servers, epoch, position, checkpointPosition }: ClusterInfo, out
     ["ROLE", ({ role }) => (role === "leading" ? { text: role, style: "green" } : role)],
     ["SINCE", ({ since }) => relativeTime(since, out.now)],
     ["BEHIND", ({ behind }) => behind, "right"],
-    ["VERSION", versionOf],
+    ["VERSION", formatVersion],
     ["ADDRESS", ({ address }) => address],
   ]);
   out.print();
@@ -83,7 +83,7 @@ function show({ servers, epoch, position, checkpointPosition }: ClusterInfo, out
     ["Checkpoint", checkpointPosition === 0 ? "no shared checkpoint yet" : `at entry ${checkpointPosition}`],
   ]);
   for (const { name, unfit } of servers)
-    if (unfit !== undefined) out.note(shownLine(`${name} is unfit to be the leader: ${unfit}.`));
+    if (unfit !== undefined) out.note(formatLine(`${name} is unfit to be the leader: ${unfit}.`));
   if (servers.length === 1)
     out.note("The cluster has no followers. No server can take over if the leader fails.");
 }

@@ -1,6 +1,6 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { showChanges } from "../../shared/deployment-view.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { showServiceChanges } from "../../shared/deployment-view.ts";
 
 export const activate: Command = defineCommand({
   description:
@@ -14,14 +14,14 @@ export const activate: Command = defineCommand({
   },
   examples: [{ line: "holdfast deployments activate dp_1cPQ", help: "switch back to an earlier version" }],
   async run({ args, options, out, environment }) {
-    const response = await connectTo(options, environment).admin.deployments.activate(args[0] ?? "", {
+    const response = await connectClient(options, environment).admin.deployments.activate(args[0] ?? "", {
       ...(options.breaking ? { breaking: true } : {}),
       ...(options["dry-run"] ? { dryRun: true } : {}),
     });
     out.result(response, () => {
       const { deployment, dryRun } = response;
       out.print(`New calls ${dryRun ? "would be" : "are now"} routed to ${deployment?.id ?? args[0]}`);
-      showChanges(response, out);
+      showServiceChanges(response, out);
     });
   },
 });

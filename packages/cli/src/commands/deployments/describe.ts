@@ -1,5 +1,5 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { showDeployment } from "../../shared/deployment-view.ts";
 
 export const describe: Command = defineCommand({
@@ -12,7 +12,7 @@ export const describe: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const deployment = await connectTo(options, environment).admin.deployments.get(args[0] ?? "");
+    const deployment = await connectClient(options, environment).admin.deployments.get(args[0] ?? "");
     out.result(deployment, () => showDeployment(deployment, out));
   },
 });

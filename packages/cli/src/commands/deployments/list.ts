@@ -3,8 +3,8 @@ import type { DeploymentInfo } from "@holdfast/protocol";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { statusCell } from "../../shared/deployment-view.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { deploymentStatusCell } from "../../shared/deployment-view.ts";
 
 const RELEASE_COLUMN: ItemColumn<DeploymentInfo> = ["RELEASE", ({ release }) => release ?? ""];
 
@@ -19,11 +19,11 @@ export const list: Command = defineCommand({
     },
   ],
   async run({ options, out, environment }) {
-    const deployments = await connectTo(options, environment).admin.deployments.list();
+    const deployments = await connectClient(options, environment).admin.deployments.list();
     const none = "No deployments found. To register one: holdfast deployments register http://localhost:9080";
     const columns: ReadonlyArray<ItemColumn<DeploymentInfo>> = [
       ["ID", ({ id }) => id],
-      ["STATUS", statusCell],
+      ["STATUS", deploymentStatusCell],
       ["ACTIVE", ({ activeInvocations }) => activeInvocations, "right"],
       ["CREATED", ({ createdAt }) => relativeTime(createdAt, out.now)],
       ...(deployments.some(({ release }) => release !== undefined) ? [RELEASE_COLUMN] : []),

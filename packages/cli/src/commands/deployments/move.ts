@@ -1,7 +1,7 @@
-import { shownLine } from "@holdfast/protocol";
+import { formatLine } from "@holdfast/protocol";
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const move: Command = defineCommand({
   description:
@@ -19,11 +19,11 @@ export const move: Command = defineCommand({
     { line: "holdfast deployments move dp_1cPQ http://shop-v42.new:9080", help: "move to another host" },
   ],
   async run({ args, options, out, environment }) {
-    const { deployments } = connectTo(options, environment).admin;
+    const { deployments } = connectClient(options, environment).admin;
     const isTrial = options["dry-run"];
     const moved = await deployments.move(args[0] ?? "", args[1] ?? "", isTrial ? { dryRun: true } : {});
     out.result(moved, () =>
-      out.print(`${moved.id} ${isTrial ? "can be moved" : "moved"} to ${shownLine(moved.url ?? "")}`),
+      out.print(`${moved.id} ${isTrial ? "can be moved" : "moved"} to ${formatLine(moved.url ?? "")}`),
     );
   },
 });

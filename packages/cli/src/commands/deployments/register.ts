@@ -1,11 +1,11 @@
-import { shownLine, type RegisterDeploymentResponse } from "@holdfast/protocol";
+import { formatLine, type RegisterDeploymentResponse } from "@holdfast/protocol";
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { showChanges } from "../../shared/deployment-view.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { showServiceChanges } from "../../shared/deployment-view.ts";
 import { readHeaders, readPairs } from "../../shared/read-option.ts";
-import { registerChecked } from "../../shared/registration-check.ts";
+import { checkAndRegister } from "../../shared/registration-check.ts";
 
 const CODE_NOTE =
   "The server compares handlers and their options, not code. Any new code at this URL is already in use, including by " +
@@ -48,7 +48,7 @@ export const register: Command = defineCommand({
   async run({ args, options, out, environment }) {
     const headers = readHeaders(options.header);
     const metadata = readPairs(options.metadata, "--metadata");
-    const { admin } = connectTo(options, environment);
+    const { admin } = connectClient(options, environment);
     const request = {
       url: args[0] ?? "",
       ...(options.release === undefined ? {} : { release: options.release }),
@@ -60,7 +60,7 @@ export const register: Command = defineCommand({
     };
     const response = await (options["no-check"]
       ? admin.deployments.register(request)
-      : registerChecked(admin, request, out));
+      : checkAndRegister(admin, request, out));
     out.result(response, () => show(response, args[0] ?? "", out));
   },
 });
@@ -70,8 +70,8 @@ function show(response: RegisterDeploymentResponse, url: string, out: Output): v
   const isSame = !created && replaced !== true && changes.every(({ change }) => change === "unchanged");
   const what = isSame ? "Already registered" : dryRun ? "Would register" : "Registered";
   const id = deployment === undefined ? "" : ` as ${deployment.id}`;
-  out.print(`${what}: ${shownLine(url)}${id}`);
+  out.print(`${what}: ${formatLine(url)}${id}`);
   if (!dryRun && deployment?.release !== undefined) out.print(`Release: ${deployment.release}`);
-  showChanges(response, out);
+  showServiceChanges(response, out);
   if (isSame && changes.every(({ warnings }) => warnings.length === 0)) out.print(CODE_NOTE);
 }

@@ -1,9 +1,9 @@
 import { HoldfastClientError, type Client } from "@holdfast/client";
-import { shownLine } from "@holdfast/protocol";
+import { formatLine } from "@holdfast/protocol";
 
 import { confirmOption, changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const remove: Command = defineCommand({
   description:
@@ -27,13 +27,13 @@ export const remove: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const { deployments } = connectTo(options, environment).admin;
+    const { deployments } = connectClient(options, environment).admin;
     const { id, activeInvocations } = await deployments.get(args[0] ?? "");
     // Scripts need --yes if invocations are still pinned to the deployment. If the deployment is in use only because it
     // receives new calls, --force is enough.
     const asks = options.force && !options.yes && (activeInvocations > 0 || out.isInteractive);
     const inUse = asks ? await removeUnforced(deployments, id) : undefined;
-    if (inUse !== undefined && !(await out.confirm(`${shownLine(inUse)}. Remove it anyway?`)))
+    if (inUse !== undefined && !(await out.confirm(`${formatLine(inUse)}. Remove it anyway?`)))
       return ExitCode.failed;
     if (!asks || inUse !== undefined) await deployments.remove(id, options.force ? { force: true } : {});
     out.result({ id, removed: true, invocationsLeft: activeInvocations }, () => out.print(`${id} removed`));

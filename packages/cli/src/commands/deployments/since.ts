@@ -1,8 +1,8 @@
-import { sinceVerdict, type SinceName } from "@holdfast/protocol";
+import { formatSinceUsage, type SinceName } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { Cell } from "../../output/table.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const since: Command = defineCommand({
   description:
@@ -18,7 +18,7 @@ export const since: Command = defineCommand({
     },
   ],
   async run({ options, out, environment }) {
-    const names = await connectTo(options, environment).admin.deployments.since();
+    const names = await connectClient(options, environment).admin.deployments.since();
     out.result(names, () =>
       out.list(
         names,
@@ -35,5 +35,5 @@ export const since: Command = defineCommand({
 });
 
 function stateCell(name: SinceName): Cell {
-  return { text: sinceVerdict(name), style: name.neededBy + name.cannotTell === 0 ? "green" : "yellow" };
+  return { text: formatSinceUsage(name), style: name.neededBy + name.cannotTell === 0 ? "green" : "yellow" };
 }

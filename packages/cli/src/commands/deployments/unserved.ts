@@ -1,8 +1,8 @@
 import { unservedHeadline } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { printGroups } from "../../shared/check-view.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { printCheckGroups } from "../../shared/check-view.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const unserved: Command = defineCommand({
   description:
@@ -18,10 +18,10 @@ export const unserved: Command = defineCommand({
     },
   ],
   async run({ options, out, environment }) {
-    const report = await connectTo(options, environment).admin.deployments.unserved();
+    const report = await connectClient(options, environment).admin.deployments.unserved();
     out.result(report, () => {
       out.print(`${unservedHeadline(report.total)}.`);
-      printGroups(out, report.groups);
+      printCheckGroups(out, report.groups);
     });
   },
 });

@@ -1,10 +1,10 @@
-import { counted, type DeletedEvents } from "@holdfast/protocol";
+import { countNoun, type DeletedEvents } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { readSelection, selectionOptions } from "./selection.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { readEventSelection, eventSelectionOptions } from "./selection.ts";
 
 export const remove: Command = defineCommand({
   description:
@@ -12,7 +12,7 @@ export const remove: Command = defineCommand({
     "Invocations keep the payloads that they have received.",
   args: [{ name: "name", help: "name of the events; default all names", optional: true }],
   options: {
-    ...selectionOptions,
+    ...eventSelectionOptions,
     "dry-run": { type: "boolean", help: "count the events without deleting them" },
     ...confirmOption,
     ...changeOptions,
@@ -26,8 +26,8 @@ export const remove: Command = defineCommand({
   ],
   async run({ args: [name], options, out, environment }) {
     if (!name && !options.key && !options.scope) throw usageError("Specify a name, --key or --scope");
-    const { events } = connectTo(options, environment).admin;
-    const selection = { name, ...readSelection(options, out.now) };
+    const { events } = connectClient(options, environment).admin;
+    const selection = { name, ...readEventSelection(options, out.now) };
     const dryRun = options["dry-run"];
     if (!dryRun && !options.yes) {
       const plan = await events.delete({ ...selection, dryRun: true });
@@ -43,6 +43,6 @@ export const remove: Command = defineCommand({
 
 function totalsText({ deleted, removedFromBatches }: DeletedEvents): string {
   const batched =
-    removedFromBatches > 0 ? ` and ${counted(removedFromBatches, "copy", "copies")} in open batches` : "";
-  return counted(deleted, "event") + batched;
+    removedFromBatches > 0 ? ` and ${countNoun(removedFromBatches, "copy", "copies")} in open batches` : "";
+  return countNoun(deleted, "event") + batched;
 }

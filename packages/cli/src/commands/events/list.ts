@@ -4,14 +4,14 @@ import { connectionOptions, defineCommand, type Command } from "../../command.ts
 import type { ItemColumn } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { limitOptions, showRows } from "../../shared/show-rows.ts";
-import { filterOptions, readFilter } from "./selection.ts";
+import { eventFilterOptions, readEventFilter } from "./selection.ts";
 
 export const list: Command = defineCommand({
   description: "Lists the retained events, ordered by scope, name, key and time.",
   args: [{ name: "name", help: "name of the events; default all names", optional: true }],
-  options: { ...filterOptions, ...limitOptions, ...connectionOptions },
+  options: { ...eventFilterOptions, ...limitOptions, ...connectionOptions },
   examples: [
     { line: "holdfast events list --key 4711", help: "list the events of all names that have this key" },
     { line: "holdfast events list order/paid --missed", help: "list the events that found no subscriber" },
@@ -26,9 +26,9 @@ export const list: Command = defineCommand({
       ["DELIVERED TO", recipientsText, "shrinks"],
       ["PAYLOAD", ({ value }) => previewText(value), "shrinks"],
     ];
-    const found = connectTo(options, environment).admin.events.each({
+    const found = connectClient(options, environment).admin.events.each({
       name,
-      ...readFilter(options, out.now),
+      ...readEventFilter(options, out.now),
     });
     await showRows(out, found, options, { columns, empty: "No events found." });
   },

@@ -1,10 +1,10 @@
-import { counted, type RedeliveredEvents } from "@holdfast/protocol";
+import { countNoun, type RedeliveredEvents } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { filterOptions, readFilter } from "./selection.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { eventFilterOptions, readEventFilter } from "./selection.ts";
 
 const SKIP_REASONS: ReadonlyArray<readonly [keyof RedeliveredEvents["skipped"], string]> = [
   ["alreadyDelivered", "that the handler has already received"],
@@ -27,7 +27,7 @@ export const redeliver: Command = defineCommand({
     { name: "handler", help: "the subscriber, as SERVICE/HANDLER" },
   ],
   options: {
-    ...filterOptions,
+    ...eventFilterOptions,
     again: {
       type: "boolean",
       help: "also deliver the events that the handler has already received; does not repair a failure",
@@ -46,25 +46,25 @@ export const redeliver: Command = defineCommand({
     const [, service, handler] = /^([^/]+)\/([^/]+)$/.exec(subscriber) ?? [];
     if (service === undefined || handler === undefined)
       throw usageError("Specify the subscriber as SERVICE/HANDLER");
-    const { events } = connectTo(options, environment).admin;
-    const request = { ...readFilter(options, out.now), name, service, handler, again: options.again };
+    const { events } = connectClient(options, environment).admin;
+    const request = { ...readEventFilter(options, out.now), name, service, handler, again: options.again };
     const dryRun = options["dry-run"];
     const restartHint = `To repair failed deliveries, run: holdfast invocations restart --service ${service} --handler ${handler} --result failure`;
     // The warning must precede the confirmation.
     if (options.again) out.note(`${AGAIN_WARNING}\n${restartHint}`);
     let result = await events.redeliver({ ...request, dryRun: dryRun || !options.yes });
     if (!dryRun && !options.yes && result.delivered > 0) {
-      if (!(await out.confirm(`Deliver ${counted(result.delivered, "event")} to ${subscriber}?`)))
+      if (!(await out.confirm(`Deliver ${countNoun(result.delivered, "event")} to ${subscriber}?`)))
         return ExitCode.failed;
       result = await events.redeliver(request);
     }
     out.result(result, () => {
       out.print(
-        `${dryRun ? "Would deliver" : "Delivered"} ${counted(result.delivered, "event")} to ${subscriber}`,
+        `${dryRun ? "Would deliver" : "Delivered"} ${countNoun(result.delivered, "event")} to ${subscriber}`,
       );
       for (const [reason, text] of SKIP_REASONS)
         if (result.skipped[reason] > 0)
-          out.note(`Skipped ${counted(result.skipped[reason], "event")} ${text}.`);
+          out.note(`Skipped ${countNoun(result.skipped[reason], "event")} ${text}.`);
       const { alreadyDelivered, unknown, withoutKey } = result.skipped;
       if (alreadyDelivered + unknown > 0) out.note(restartHint);
       if (options.missed && result.delivered + alreadyDelivered + unknown + withoutKey === 0)

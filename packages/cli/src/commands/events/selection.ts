@@ -2,9 +2,9 @@
 import type { EventFilter, EventSelection } from "@holdfast/protocol";
 
 import type { OptionSpecs } from "../../command.ts";
-import { instantOf } from "../../invocations/filter-options.ts";
+import { readInstant } from "../../invocations/filter-options.ts";
 
-export const selectionOptions = {
+export const eventSelectionOptions = {
   key: { type: "string", value: "KEY", help: "only events with this key" },
   scope: { type: "string", value: "SCOPE", help: "only events in this scope; default all scopes" },
   id: { type: "string", value: "ID", help: "only the event with this ID" },
@@ -15,8 +15,8 @@ export const selectionOptions = {
   },
 } as const satisfies OptionSpecs;
 
-export const filterOptions = {
-  ...selectionOptions,
+export const eventFilterOptions = {
+  ...eventSelectionOptions,
   after: {
     type: "string",
     value: "TIME",
@@ -25,11 +25,11 @@ export const filterOptions = {
   missed: { type: "boolean", help: "only events that arrived after their name had lost its subscribers" },
 } as const satisfies OptionSpecs;
 
-export function readSelection({ key, scope, id, before }: EventSelection, now: number): EventSelection {
-  return { key, scope, id, before: before === undefined ? undefined : instantOf(before, "--before", now) };
+export function readEventSelection({ key, scope, id, before }: EventSelection, now: number): EventSelection {
+  return { key, scope, id, before: before === undefined ? undefined : readInstant(before, "--before", now) };
 }
 
-export function readFilter(options: EventFilter, now: number): EventFilter {
-  const after = options.after === undefined ? undefined : instantOf(options.after, "--after", now);
-  return { ...readSelection(options, now), after, missed: options.missed };
+export function readEventFilter(options: EventFilter, now: number): EventFilter {
+  const after = options.after === undefined ? undefined : readInstant(options.after, "--after", now);
+  return { ...readEventSelection(options, now), after, missed: options.missed };
 }

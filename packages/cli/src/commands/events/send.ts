@@ -1,6 +1,6 @@
-import { readFlow } from "../../calling/call-options.ts";
+import { readFlowControl } from "../../calling/call-options.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { JSON_HELP, readJson } from "../../shared/json-input.ts";
 import { checkLargeIntegers } from "../../shared/large-numbers.ts";
 
@@ -30,11 +30,11 @@ export const send: Command = defineCommand({
       help: "start the subscribers, and wake the invocations that are waiting for this key",
     },
   ],
-  async run({ args: [name = "", given], options, out, environment }) {
-    const payload = await readJson(given, "payload", environment);
+  async run({ args: [name = "", provided], options, out, environment }) {
+    const payload = await readJson(provided, "payload", environment);
     await checkLargeIntegers(payload, "payload");
-    const address = { key: options.key, id: options.id, ...readFlow(options) };
-    const sent = await connectTo(options, environment).emit({ name }, payload, address);
+    const address = { key: options.key, id: options.id, ...readFlowControl(options) };
+    const sent = await connectClient(options, environment).emit({ name }, payload, address);
     out.result(sent, () => {
       out.print(sent.id);
       if (sent.status === "PreviouslyAccepted") out.note("An event with this ID was already sent.");

@@ -1,5 +1,5 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { readCount } from "../../shared/read-option.ts";
 import { ID_ARGUMENT, showIncident } from "./incident-view.ts";
 
@@ -25,7 +25,7 @@ export const acknowledge: Command = defineCommand({
   ],
   async run({ args: [id = ""], options, out, environment }) {
     const { note, calls } = options;
-    const incident = await connectTo(options, environment).admin.acknowledgeIncident(id, {
+    const incident = await connectClient(options, environment).admin.acknowledgeIncident(id, {
       ...(note === undefined ? {} : { note }),
       ...(calls === undefined ? {} : { calls: readCount(calls, "--calls", 0) }),
     });
@@ -42,7 +42,7 @@ export const unacknowledge: Command = defineCommand({
     { line: "holdfast incidents unacknowledge inc_1bcde", help: "hand the incident back to the team" },
   ],
   async run({ args: [id = ""], options, out, environment }) {
-    const incident = await connectTo(options, environment).admin.unacknowledgeIncident(id);
+    const incident = await connectClient(options, environment).admin.unacknowledgeIncident(id);
     out.result(incident, () => showIncident(incident, out));
   },
 });

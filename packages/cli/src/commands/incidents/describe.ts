@@ -3,7 +3,7 @@ import { errorCatalogue } from "@holdfast/protocol";
 import { CliError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { ID_ARGUMENT, showIncident } from "./incident-view.ts";
 
 export const describe: Command = defineCommand({
@@ -15,7 +15,7 @@ export const describe: Command = defineCommand({
     { line: "holdfast incidents describe inc_1bcde", help: "show an incident and its affected calls" },
   ],
   async run({ args: [id], options, out, environment }) {
-    const { open, healed } = await connectTo(options, environment).admin.incidents();
+    const { open, healed } = await connectClient(options, environment).admin.incidents();
     const incident = [...open, ...healed].find((one) => one.id === id);
     if (incident === undefined) {
       throw new CliError("incident-not-found", `Incident "${id}" not found`, {

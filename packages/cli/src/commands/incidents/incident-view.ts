@@ -1,11 +1,11 @@
 /** Prints one incident. */
 import {
   acknowledgementText,
-  closureText,
-  incidentTimes,
+  incidentClosureReason,
+  formatIncidentPeriod,
   needsAttention,
-  shownLine,
-  withClockTimes,
+  formatLine,
+  localizeTimes,
   type Incident,
 } from "@holdfast/protocol";
 
@@ -14,23 +14,23 @@ import type { Output } from "../../output/output.ts";
 
 export const ID_ARGUMENT: ArgumentSpec = { name: "id", help: "incident ID (inc_…)" };
 
-export function sentence(text: string, out: Output): string {
-  return shownLine(withClockTimes(text, out.now));
+export function formatSentence(text: string, out: Output): string {
+  return formatLine(localizeTimes(text, out.now));
 }
 
 /** Prints an incident. If `isComplete` is true, also lists the invocations that need manual repair. */
 export function showIncident(incident: Incident, out: Output, isComplete = false): void {
   const { id, severity, title, impact, tags, cause, outlook, actions, acknowledged, healedAt } = incident;
   const { invocations = [], schedules = [], calls } = incident;
-  const ended = closureText(incident) === undefined ? "Resolved: " : "Closed: ";
+  const ended = incidentClosureReason(incident) === undefined ? "Resolved: " : "Closed: ";
   const state = healedAt !== undefined ? ended : severity === "page" ? "Urgent: " : "";
   const seen = incident.requiresAcknowledgement === true ? ` --calls ${calls}` : "";
   const isOpen = healedAt === undefined && (needsAttention(incident) || seen !== "");
-  out.heading(state + sentence(title, out));
+  out.heading(state + formatSentence(title, out));
   const lines = [
-    ["Incident", `${id}, ${withClockTimes(incidentTimes(incident), out.now)}`],
-    ["Status", acknowledged && withClockTimes(acknowledgementText(acknowledged), out.now)],
-    ["Outcome", closureText(incident)],
+    ["Incident", `${id}, ${localizeTimes(formatIncidentPeriod(incident), out.now)}`],
+    ["Status", acknowledged && localizeTimes(acknowledgementText(acknowledged), out.now)],
+    ["Outcome", incidentClosureReason(incident)],
     ["Impact", impact],
     ...tags.map(({ name, distinct, values }) => {
       const more = distinct > values.length ? `, and ${distinct - values.length} more` : "";
@@ -38,7 +38,7 @@ export function showIncident(incident: Incident, out: Output, isComplete = false
     }),
     ["Schedules", schedules.length > 1 ? schedules.join(", ") : undefined],
     ["Cause", cause],
-    ["If you do nothing", outlook && withClockTimes(outlook, out.now)],
+    ["If you do nothing", outlook && localizeTimes(outlook, out.now)],
     ...actions.flatMap(({ label, command, dryRunCommand, caution }) => [
       [label, dryRunCommand ?? command],
       ["  Caution", caution],
@@ -53,8 +53,8 @@ export function showIncident(incident: Incident, out: Output, isComplete = false
     ],
   ];
   for (const [name, text] of lines)
-    if (text !== undefined) out.print(`  ${out.paint("dim", shownLine(`${name}:`))} ${shownLine(text)}`);
+    if (text !== undefined) out.print(`  ${out.paint("dim", formatLine(`${name}:`))} ${formatLine(text)}`);
   if (!isComplete || invocations.length === 0) return;
   out.heading(invocations.length < calls ? `First ${invocations.length} of ${calls} calls` : "Calls");
-  for (const invocation of invocations) out.print(`  ${shownLine(invocation)}`);
+  for (const invocation of invocations) out.print(`  ${formatLine(invocation)}`);
 }

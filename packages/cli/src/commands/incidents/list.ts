@@ -1,9 +1,9 @@
-import { closureText, incidentTimes, needsAttention, shownLine } from "@holdfast/protocol";
+import { incidentClosureReason, formatIncidentPeriod, needsAttention, formatLine } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { sentence, showIncident } from "./incident-view.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { formatSentence, showIncident } from "./incident-view.ts";
 
 const RESOLVED_SHOWN = 5;
 
@@ -21,11 +21,11 @@ export const list: Command = defineCommand({
     { line: "holdfast incidents list --all", help: "include all resolved and low-priority incidents" },
   ],
   async run({ options, out, environment }) {
-    const report = await connectTo(options, environment).admin.incidents();
+    const report = await connectClient(options, environment).admin.incidents();
     const { headline, open, healed } = report;
     const isAll = options.all === true;
     out.result(report, () => {
-      out.print(sentence(headline, out));
+      out.print(formatSentence(headline, out));
       const { full = [], small = [] } = Object.groupBy(open, ({ severity }) =>
         isAll || severity !== "note" ? "full" : "small",
       );
@@ -33,14 +33,14 @@ export const list: Command = defineCommand({
       if (small.length > 0) out.heading("Low priority");
       for (const { title, impact, cause } of small)
         out.print(
-          `  ${[sentence(title, out), impact, cause].flatMap((part) => (part ? [shownLine(part)] : [])).join(" · ")}`,
+          `  ${[formatSentence(title, out), impact, cause].flatMap((part) => (part ? [formatLine(part)] : [])).join(" · ")}`,
         );
       if (healed.length > 0) out.heading("Resolved");
       for (const incident of isAll ? healed : healed.slice(0, RESOLVED_SHOWN)) {
         const { id, title, impact, requiresAcknowledgement, acknowledged } = incident;
         const closed = requiresAcknowledgement && acknowledged && "closed by an acknowledgement";
         out.print(
-          `  ${sentence([incidentTimes(incident), title, impact, closed, id, closureText(incident)].filter(Boolean).join(" · "), out)}`,
+          `  ${formatSentence([formatIncidentPeriod(incident), title, impact, closed, id, incidentClosureReason(incident)].filter(Boolean).join(" · "), out)}`,
         );
       }
     });

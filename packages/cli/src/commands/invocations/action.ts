@@ -2,10 +2,10 @@
 import { ACTION_HELP, actionInfo, type InvocationAction } from "@holdfast/protocol";
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { act, actOnOne, selectionOptions } from "../../invocations/act.ts";
-import { fieldArguments, fieldOptions, readFields } from "../../invocations/action-options.ts";
+import { applyAction, applyActionToOne, selectionOptions } from "../../invocations/act.ts";
+import { actionArguments, actionOptions, readActionFields } from "../../invocations/action-options.ts";
 import { ADDRESS_HELP } from "../../invocations/selection.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export function actionCommand(name: InvocationAction): Command {
   const { description } = ACTION_HELP[name];
@@ -14,19 +14,19 @@ export function actionCommand(name: InvocationAction): Command {
     line: `holdfast invocations ${name} ${rest}`,
     help,
   }));
-  const own = fieldOptions(name);
+  const own = actionOptions(name);
   if (!isBulk) {
     return defineCommand({
       description,
-      args: [{ name: "id", help: "invocation ID or ID prefix (inv_1…)" }, ...fieldArguments(name)],
+      args: [{ name: "id", help: "invocation ID or ID prefix (inv_1…)" }, ...actionArguments(name)],
       options: { ...own, ...changeOptions },
       examples,
       run: async (context) => {
         const { args, options, out, environment } = context;
-        const fields = await readFields(name, context);
+        const fields = await readActionFields(name, context);
         const command = { name: `invocations ${name}`, args, options };
-        await actOnOne(
-          { name, fields, command, client: connectTo(options, environment), out },
+        await applyActionToOne(
+          { name, fields, command, client: connectClient(options, environment), out },
           args[0] ?? "",
         );
       },
@@ -40,11 +40,11 @@ export function actionCommand(name: InvocationAction): Command {
     examples,
     run: async (context) => {
       const { args, options, out, environment } = context;
-      const fields = await readFields(name, context);
+      const fields = await readActionFields(name, context);
       const others = Object.fromEntries(Object.entries(options).filter(([option]) => !(option in own)));
       const command = { name: `invocations ${name}`, args, options };
-      return act(
-        { name, fields, command, client: connectTo(options, environment), out },
+      return applyAction(
+        { name, fields, command, client: connectClient(options, environment), out },
         args,
         others as typeof options,
       );

@@ -1,16 +1,18 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { ONE_HELP, oneInvocation } from "../../invocations/selection.ts";
+import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selection.ts";
 import { printValue } from "../../output/value.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const attach: Command = defineCommand({
   description: "Prints the result. If the invocation fails, the exit code is 1.",
-  args: [{ name: "invocation", help: ONE_HELP }],
+  args: [{ name: "invocation", help: INVOCATION_HELP }],
   options: connectionOptions,
   examples: [{ line: "holdfast invocations attach inv_1bcDe", help: "wait for the result" }],
   async run({ args, options, out, environment }) {
-    const client = connectTo(options, environment);
-    const { id } = await client.admin.invocations.get(await oneInvocation(args[0] ?? "", { client, out }));
+    const client = connectClient(options, environment);
+    const { id } = await client.admin.invocations.get(
+      await resolveInvocationId(args[0] ?? "", { client, out }),
+    );
     printValue(out, await client.invocation(id).attach());
   },
 });

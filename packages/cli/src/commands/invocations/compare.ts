@@ -2,22 +2,22 @@ import {
   compareRuns,
   differenceText,
   formatDuration,
-  shownLine,
+  formatLine,
   type ComparedSide,
   type InvocationDetail,
 } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { ONE_HELP, oneInvocation } from "../../invocations/selection.ts";
+import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
 import type { Cell } from "../../output/table.ts";
 import { previewText } from "../../output/value.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const compare: Command = defineCommand({
   args: [
-    { name: "invocation", help: ONE_HELP },
+    { name: "invocation", help: INVOCATION_HELP },
     {
       name: "other",
       help: "the invocation to compare with; default: the one that it was restarted from",
@@ -38,33 +38,33 @@ export const compare: Command = defineCommand({
       help: "show all steps of two invocations",
     },
   ],
-  async run({ args: [id = "", given], options, out, environment }) {
-    const client = connectTo(options, environment);
+  async run({ args: [id = "", provided], options, out, environment }) {
+    const client = connectClient(options, environment);
     const { invocations } = client.admin;
     const read = async (one: string): Promise<InvocationDetail> =>
-      invocations.withJournal(await invocations.get(await oneInvocation(one, { client, out })));
+      invocations.withJournal(await invocations.get(await resolveInvocationId(one, { client, out })));
     const named = await read(id);
-    const before = given ?? named.restartedFrom;
+    const before = provided ?? named.restartedFrom;
     if (before === undefined)
       throw usageError(
         `${named.id} is not a restart of another invocation: specify a second ID to compare it with`,
       );
     const other = await read(before);
     // The older run comes first.
-    const [first, second] = given === undefined ? [other, named] : [named, other];
+    const [first, second] = provided === undefined ? [other, named] : [named, other];
     const steps = compareRuns(first, second);
-    const shown = options.all ? steps : steps.filter(({ differences }) => differences.length > 0);
+    const visible = options.all ? steps : steps.filter(({ differences }) => differences.length > 0);
     out.result({ first: first.id, second: second.id, steps }, () => {
       for (const [title, run] of [
         ["First", first],
         ["Second", second],
       ] as const)
         out.fields([
-          [title, `${run.id}  ${shownLine(run.target)}`],
+          [title, `${run.id}  ${formatLine(run.target)}`],
           ["Status", statusCell(run)],
         ]);
       out.print();
-      if (shown.length === 0)
+      if (visible.length === 0)
         out.print(`No differences in ${steps.length} ${steps.length === 1 ? "step" : "steps"}.`);
       else {
         const columns = [
@@ -75,9 +75,9 @@ export const compare: Command = defineCommand({
         ];
         out.table(
           columns,
-          shown.map((step) => {
+          visible.map((step) => {
             const [one, two] = step.sides;
-            return [`${step.type} ${step.name}`.trimEnd(), cellOf(one), cellOf(two), differenceText(step)];
+            return [`${step.type} ${step.name}`.trimEnd(), toCell(one), toCell(two), differenceText(step)];
           }),
         );
       }
@@ -85,7 +85,7 @@ export const compare: Command = defineCommand({
   },
 });
 
-function cellOf(side: ComparedSide | undefined): Cell {
+function toCell(side: ComparedSide | undefined): Cell {
   if (side === undefined) return "–";
   const { isOpen, failure, value = side.entry.value, tookMs } = side;
   if (isOpen) return { text: "no result", style: "yellow" };

@@ -1,11 +1,16 @@
-import { BY_TAG, COUNTED_BY, type CountedBy, type InvocationCount } from "@holdfast/protocol";
+import {
+  TAG_GROUP_PREFIX,
+  COUNT_GROUP_FIELDS,
+  type CountedBy,
+  type InvocationCount,
+} from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { filterOptions } from "../../invocations/filter-options.ts";
-import { ADDRESS_HELP, selectionOf } from "../../invocations/selection.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { showWhile, watchOption } from "../../shared/watch.ts";
+import { ADDRESS_HELP, selectInvocations } from "../../invocations/selection.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { showOrWatch, watchOption } from "../../shared/watch.ts";
 
 export const count: Command = defineCommand({
   args: [{ name: "address", help: ADDRESS_HELP, optional: true }],
@@ -13,7 +18,7 @@ export const count: Command = defineCommand({
     by: {
       type: "string",
       value: "GROUP",
-      help: `${COUNTED_BY.join(", ")}, or ${BY_TAG}NAME; default status`,
+      help: `${COUNT_GROUP_FIELDS.join(", ")}, or ${TAG_GROUP_PREFIX}NAME; default status`,
     },
     ...filterOptions,
     ...watchOption,
@@ -39,20 +44,20 @@ export const count: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const by = groupingOf(options.by ?? "status");
-    const client = connectTo(options, environment);
-    const selection = await selectionOf(args, options, { client, now: out.now });
+    const by = parseGrouping(options.by ?? "status");
+    const client = connectClient(options, environment);
+    const selection = await selectInvocations(args, options, { client, now: out.now });
     if (selection.kind === "ids")
       throw usageError("Invocations cannot be counted by ID", {
         hint: `Specify ${ADDRESS_HELP.slice(ADDRESS_HELP.indexOf("service"))}.`,
       });
-    await showWhile(options.watch, { client, out }, async () => {
+    await showOrWatch(options.watch, { client, out }, async () => {
       const counts = await client.admin.invocations.count(by, selection.filter);
       out.result(counts, () => {
         const rows = counts.items.map((item) => [groupName(item), String(item.count)]);
         if (rows.length > 0)
           out.table(
-            [{ title: by.replace(BY_TAG, "").toUpperCase(), shrinks: true }, { title: "COUNT" }],
+            [{ title: by.replace(TAG_GROUP_PREFIX, "").toUpperCase(), shrinks: true }, { title: "COUNT" }],
             rows,
           );
         const { total, distinct } = counts;
@@ -65,13 +70,13 @@ export const count: Command = defineCommand({
   },
 });
 
-function groupingOf(text: string): CountedBy {
-  if (text.startsWith(BY_TAG)) return text as CountedBy;
-  const by = COUNTED_BY.find((each) => each === text);
+function parseGrouping(text: string): CountedBy {
+  if (text.startsWith(TAG_GROUP_PREFIX)) return text as CountedBy;
+  const by = COUNT_GROUP_FIELDS.find((each) => each === text);
   if (by !== undefined) return by;
   throw usageError(`Invocations cannot be counted by "${text}"`, {
-    meant: { word: text, candidates: COUNTED_BY },
-    hint: `Use one of ${COUNTED_BY.join(", ")}, or ${BY_TAG}${text} to count by tag.`,
+    meant: { word: text, candidates: COUNT_GROUP_FIELDS },
+    hint: `Use one of ${COUNT_GROUP_FIELDS.join(", ")}, or ${TAG_GROUP_PREFIX}${text} to count by tag.`,
   });
 }
 

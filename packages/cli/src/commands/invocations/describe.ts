@@ -3,12 +3,12 @@ import { isUtf8 } from "node:buffer";
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import {
   auditActionText,
-  executedTimes,
+  formatExecutionCount,
   formatDuration,
-  outcomeText,
-  shownLine,
-  tagTexts,
-  TIME_WORDS,
+  formatStepOutcome,
+  formatLine,
+  formatTags,
+  TIME_KIND_LABELS,
   TIMED_ENTRIES_MAX,
   timeSpent,
   type AuditEntry,
@@ -22,15 +22,15 @@ import {
 
 import { usageError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { ONE_HELP, oneInvocation } from "../../invocations/selection.ts";
+import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
 import type { Output } from "../../output/output.ts";
 import type { Cell } from "../../output/table.ts";
 import { fullTime, relativeTime, retentionEnd } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";
 import { showBlockers, showSlotHolders } from "../../shared/blockers.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { showWhile, watchOption } from "../../shared/watch.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { showOrWatch, watchOption } from "../../shared/watch.ts";
 
 const ENTRIES_AT_END = 30;
 /** The largest journal that is read in full just to compute the time breakdown. */
@@ -41,7 +41,7 @@ const EVENTS_SHOWN = 20;
 const NAMED_IN_REASON = 2;
 
 export const describe: Command = defineCommand({
-  args: [{ name: "invocation", help: ONE_HELP }],
+  args: [{ name: "invocation", help: INVOCATION_HELP }],
   options: {
     "full-journal": { type: "boolean", help: "show every entry of a long journal" },
     entry: {
@@ -57,10 +57,10 @@ export const describe: Command = defineCommand({
     { line: "holdfast invocations describe deploy/shop@42/run", help: "show the latest run of a workflow" },
     { line: "holdfast invocations describe inv_1bcDe --json", help: "for scripts: all details as JSON" },
   ],
-  async run({ args: [given = ""], options, out, environment }) {
-    const client = connectTo(options, environment);
+  async run({ args: [provided = ""], options, out, environment }) {
+    const client = connectClient(options, environment);
     const { invocations } = client.admin;
-    const invocation = await oneInvocation(given, { client, out });
+    const invocation = await resolveInvocationId(provided, { client, out });
     if (options.entry !== undefined) {
       if (!/^\d+$/.test(options.entry))
         throw usageError("--entry must be a journal entry number (0 or greater)");
@@ -68,16 +68,19 @@ export const describe: Command = defineCommand({
       return;
     }
     const isFull = options["full-journal"];
-    await showWhile(options.watch, { client, out, invocation }, async () => {
-      const begun = await invocations.get(invocation);
-      const isTimed = !out.isJson && begun.journalBytes <= TIMED_BYTES_MAX;
+    await showOrWatch(options.watch, { client, out, invocation }, async () => {
+      const started = await invocations.get(invocation);
+      const isTimed = !out.isJson && started.journalBytes <= TIMED_BYTES_MAX;
       const detail = await invocations.withJournal(
-        begun,
+        started,
         isFull ? Number.POSITIVE_INFINITY : isTimed ? TIMED_ENTRIES_MAX : 0,
       );
       const [entries, audit] = out.isJson
         ? [[], []]
-        : await Promise.all([isFull ? detail.journal : endsOf(client, detail), auditOf(client, detail.id)]);
+        : await Promise.all([
+            isFull ? detail.journal : fetchJournalEnds(client, detail),
+            fetchAudit(client, detail.id),
+          ]);
       out.result(detail, () => {
         show(detail, audit, out);
         if (detail.blockedBy !== undefined) showBlockers(detail.blockedBy, out);
@@ -91,7 +94,7 @@ export const describe: Command = defineCommand({
 });
 
 /** Returns the first and last entries of a long journal, which show how the invocation started and where it is now. */
-async function endsOf(
+async function fetchJournalEnds(
   { admin }: Client,
   { id, journal, journalEntries }: InvocationDetail,
 ): Promise<readonly JournalEntryInfo[]> {
@@ -105,7 +108,7 @@ async function endsOf(
 }
 
 /** Returns the operator actions on the invocation, oldest first. */
-async function auditOf({ admin }: Client, id: string): Promise<readonly AuditEntry[]> {
+async function fetchAudit({ admin }: Client, id: string): Promise<readonly AuditEntry[]> {
   try {
     return (await admin.audit({ contains: id, limit: DEEDS_SHOWN })).items.toReversed();
   } catch (error) {
@@ -126,20 +129,20 @@ function printPayload(bytes: Uint8Array, out: Output): void {
 function auditText({ action, target, detail, name, from, at, reason }: AuditEntry, now: number): string {
   const what = `${auditActionText(action)} ${target}${detail === undefined ? "" : ` (${detail})`}`;
   const why = reason === undefined ? "" : `: ${reason}`;
-  return shownLine(`${name ?? from ?? "the server"} ${what}, ${relativeTime(at, now)}${why}`);
+  return formatLine(`${name ?? from ?? "the server"} ${what}, ${relativeTime(at, now)}${why}`);
 }
 
 function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Output): void {
   const { now } = out;
   const { attempt, retryCount } = detail;
   const retries = retryCount > 0 ? `, ${retryCount} failed since the last progress` : "";
-  out.print(`${out.paint("bold", detail.id)}  ${shownLine(detail.target)}`);
+  out.print(`${out.paint("bold", detail.id)}  ${formatLine(detail.target)}`);
   out.print();
   out.fields([
     ["Status", statusCell(detail)],
-    ["Reason", detail.reason === undefined ? undefined : shownLine(detail.reason.text)],
-    ["Cause", detail.blockedBy === undefined ? undefined : shownLine(detail.blockedBy.text)],
-    ["Created", `${fullTime(detail.createdAt, now)} by ${callerOf(detail.invokedBy)}`],
+    ["Reason", detail.reason === undefined ? undefined : formatLine(detail.reason.text)],
+    ["Cause", detail.blockedBy === undefined ? undefined : formatLine(detail.blockedBy.text)],
+    ["Created", `${fullTime(detail.createdAt, now)} by ${callerText(detail.invokedBy)}`],
     ["Scheduled", fullTime(detail.scheduledAt, now)],
     ["Started", fullTime(detail.startedAt, now)],
     ["Deadline", fullTime(detail.deadline, now)],
@@ -149,7 +152,7 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
     ["Attempt", attempt > 0 ? `${attempt}${retries}` : undefined],
     ["Next retry", fullTime(detail.nextRetryAt, now)],
     ["Deployment", detail.deployment],
-    ...tagTexts(detail.tags).map((tag) => ["Tag", shownLine(tag)] as const),
+    ...formatTags(detail.tags).map((tag) => ["Tag", formatLine(tag)] as const),
     ["Scope", detail.scope],
     ["Limit key", detail.limitKey],
     [
@@ -160,16 +163,16 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
           .join(", "),
     ],
     ["Idempotency key", detail.idempotencyKey],
-    ["Streams", detail.streams?.map(({ name }) => shownLine(name)).join(", ")],
+    ["Streams", detail.streams?.map(({ name }) => formatLine(name)).join(", ")],
     ["Restarted from", detail.restartedFrom],
     ["Restarted as", detail.restartedAs],
     ["Cancellation", detail.cancelRequested === true ? "requested" : undefined],
     ...audit.map((entry) => ["Operator", auditText(entry, now)] as const),
-    ...waitsOf(detail).map((wait) => ["Waiting for", waitText(wait, now)] as const),
+    ...listWaits(detail).map((wait) => ["Waiting for", waitText(wait, now)] as const),
     ["Waits", detail.waitingForCount === undefined ? undefined : `${detail.waitingForCount} total`],
     ["Failure", failureCell(detail.failure, detail)],
     ["Cancel reason", detail.failure?.cancelReason],
-    ["Abandoned steps", detail.failure?.abandonedSteps?.map((name) => shownLine(name)).join(", ")],
+    ["Abandoned steps", detail.failure?.abandonedSteps?.map((name) => formatLine(name)).join(", ")],
     ["Failure handler", detail.failureHandler],
     ["Last failure", detail.failure === undefined ? failureCell(detail.lastFailure, detail, now) : undefined],
   ]);
@@ -183,11 +186,11 @@ function timeText(detail: InvocationDetail, now: number): string | undefined {
   if (detail.breaks === undefined || !detail.journalKept) return undefined;
   const { totalMs, parts } = timeSpent(detail, detail.journal, now);
   if (parts.length === 0) return undefined;
-  const named = parts.map(({ kind, ms }) => `${TIME_WORDS[kind]} ${formatDuration(ms, 2)}`);
+  const named = parts.map(({ kind, ms }) => `${TIME_KIND_LABELS[kind]} ${formatDuration(ms, 2)}`);
   return `${formatDuration(totalMs, 2)}: ${named.join(", ")}`;
 }
 
-function callerOf(invokedBy: InvokedBy | undefined): string {
+function callerText(invokedBy: InvokedBy | undefined): string {
   switch (invokedBy?.kind) {
     case "invocation":
       return invokedBy.target === undefined ? invokedBy.id : `${invokedBy.id} (${invokedBy.target})`;
@@ -213,7 +216,7 @@ function callerOf(invokedBy: InvokedBy | undefined): string {
  * Returns everything that the invocation is waiting for, or an empty list if the `reason` text already mentions all of it.
  * Older servers send no `reason`.
  */
-function waitsOf({ reason, waitingFor = [] }: InvocationDetail): readonly WaitInfo[] {
+function listWaits({ reason, waitingFor = [] }: InvocationDetail): readonly WaitInfo[] {
   return reason === undefined || waitingFor.length > NAMED_IN_REASON ? waitingFor : [];
 }
 
@@ -229,11 +232,11 @@ function failureCell(
   now?: number,
 ): Cell | undefined {
   if (failure === undefined) return undefined;
-  const { message, errorCode, code, hint, at, relatedEntry = originOf(failure, detail) } = failure;
+  const { message, errorCode, code, hint, at, relatedEntry = findFailureOrigin(failure, detail) } = failure;
   const when = now === undefined ? undefined : relativeTime(at, now);
-  const place = relatedEntry === undefined ? [] : [placeText(relatedEntry, detail)];
-  const facts = [errorCode ?? String(code), ...place, ...(when === undefined ? [] : [when])];
-  const lines = [message, `[${facts.join(", ")}]`, ...(hint === undefined ? [] : [hint])];
+  const position = relatedEntry === undefined ? [] : [positionText(relatedEntry, detail)];
+  const info = [errorCode ?? String(code), ...position, ...(when === undefined ? [] : [when])];
+  const lines = [message, `[${info.join(", ")}]`, ...(hint === undefined ? [] : [hint])];
   return { text: lines.join("\n"), style: "red" };
 }
 
@@ -241,7 +244,7 @@ function failureCell(
  * Finds the last step or call whose failure caused the invocation to fail. Matches by substring, because handlers often
  * extend the message.
  */
-function originOf(failure: FailureInfo, detail: InvocationDetail): FailureInfo["relatedEntry"] {
+function findFailureOrigin(failure: FailureInfo, detail: InvocationDetail): FailureInfo["relatedEntry"] {
   const { journal, journalEntries } = detail;
   if (failure !== detail.failure || journal.length < journalEntries) return undefined;
   const command = journal.findLast(({ completedBy }) => {
@@ -254,7 +257,7 @@ function originOf(failure: FailureInfo, detail: InvocationDetail): FailureInfo["
 }
 
 /** Formats a position using the numbers in the journal table's first two columns. Older servers send only the command index. */
-function placeText(
+function positionText(
   { index, name, entryIndex }: NonNullable<FailureInfo["relatedEntry"]>,
   { journalEntries }: InvocationDetail,
 ): string {
@@ -274,9 +277,9 @@ function showJournal(
     return;
   }
   out.heading(`Journal (${journalEntries} ${journalEntries === 1 ? "entry" : "entries"})`);
-  const shown = entries.flatMap((entry, place) => {
+  const shown = entries.flatMap((entry, position) => {
     const row = journalRow(entry, status === "completed", out.now);
-    return entry.index > (entries[place - 1]?.index ?? 0) + 1 ? [["", "", "…"], row] : [row];
+    return entry.index > (entries[position - 1]?.index ?? 0) + 1 ? [["", "", "…"], row] : [row];
   });
   out.table(
     [
@@ -323,9 +326,11 @@ function showSteps(
   const hasOutcomes = entries.some(({ outcome }) => outcome !== undefined);
   const rows = entries.flatMap((entry) => {
     const { index, name = "", idempotencyKey = "", outcome } = entry;
-    const times = executedTimes(entry);
+    const times = formatExecutionCount(entry);
     if (times === undefined && outcome === undefined) return [];
-    return [[String(index), name, times ?? "", idempotencyKey, ...(hasOutcomes ? [outcomeText(entry)] : [])]];
+    return [
+      [String(index), name, times ?? "", idempotencyKey, ...(hasOutcomes ? [formatStepOutcome(entry)] : [])],
+    ];
   });
   if (rows.length === 0) return;
   out.heading("Steps");

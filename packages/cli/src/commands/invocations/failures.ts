@@ -1,12 +1,12 @@
-import { inOneLine, tagColumns, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
+import { toSingleLine, tagColumns, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { filterOptions, instantOf } from "../../invocations/filter-options.ts";
+import { filterOptions, readInstant } from "../../invocations/filter-options.ts";
 import type { Output } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { readTags } from "../../shared/tags.ts";
-import { showWhile, watchOption } from "../../shared/watch.ts";
+import { showOrWatch, watchOption } from "../../shared/watch.ts";
 
 const DAY = "24h";
 const VALUES_SHOWN = 3;
@@ -37,14 +37,14 @@ export const failures: Command = defineCommand({
     { line: "holdfast invocations failures --tag customer=ada", help: "show one customer's failures" },
   ],
   async run({ args, options, out, environment }) {
-    const client = connectTo(options, environment);
+    const client = connectClient(options, environment);
     const [service, handler] = args[0]?.split("/") ?? [];
-    await showWhile(options.watch, { client, out }, async () => {
+    await showOrWatch(options.watch, { client, out }, async () => {
       const report = await client.admin.invocations.failures({
         ...(service === undefined ? {} : { service }),
         ...(handler === undefined ? {} : { handler }),
         ...(options.tag.length === 0 ? {} : { tags: readTags(options.tag, "--tag customer=ada") }),
-        after: new Date(instantOf(options.after ?? DAY, "--after", out.now)),
+        after: new Date(readInstant(options.after ?? DAY, "--after", out.now)),
       });
       out.result(report, () => show(report, out));
     });
@@ -70,8 +70,8 @@ function show({ items, completeSince, isOld }: FailureReport, out: Output): void
       items.map((group) => [
         String(group.count),
         String(group.open),
-        placeOf(group),
-        inOneLine(group.message),
+        locationText(group),
+        toSingleLine(group.message),
         ...tags.map((name) => valuesText(group, name)),
         relativeTime(group.since, out.now) ?? "",
         relativeTime(group.newest, out.now) ?? "",
@@ -96,6 +96,6 @@ function valuesText({ tags = {} }: FailureGroupInfo, name: string): string {
   return `${distinct === 1 ? "" : `${distinct}: `}${named.join(", ")}${distinct > named.length ? ", …" : ""}`;
 }
 
-function placeOf({ service, handler, where }: FailureGroupInfo): string {
+function locationText({ service, handler, where }: FailureGroupInfo): string {
   return where === undefined ? `${service}/${handler}` : `${service}/${handler}, ${where}`;
 }

@@ -11,10 +11,10 @@ import {
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { filterOptions } from "../../invocations/filter-options.ts";
-import { ADDRESS_HELP, selectionOf, type Selection } from "../../invocations/selection.ts";
+import { ADDRESS_HELP, selectInvocations, type InvocationSelection } from "../../invocations/selection.ts";
 import { showSummaries, type ExtraColumn } from "../../invocations/summary-table.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { choiceOf, readCount } from "../../shared/read-option.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { readChoice, readCount } from "../../shared/read-option.ts";
 
 const LIMIT_DEFAULT = 50;
 const PAGE_MAX = 1_000;
@@ -55,28 +55,28 @@ export const list: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const client = connectTo(options, environment);
-    const selection = await selectionOf(args, options, { client, now: out.now });
+    const client = connectClient(options, environment);
+    const selection = await selectInvocations(args, options, { client, now: out.now });
     const limit = options.all ? Number.POSITIVE_INFINITY : readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const { sort, order } = options;
     // Send the sort options only if the user specified them, because older servers reject them.
     const sorting = {
-      ...(sort === undefined ? {} : { sort: choiceOf(INVOCATION_SORTS, sort, "--sort") }),
-      ...(order === undefined ? {} : { order: choiceOf(SORT_DIRECTIONS, order, "--order") }),
+      ...(sort === undefined ? {} : { sort: readChoice(INVOCATION_SORTS, sort, "--sort") }),
+      ...(order === undefined ? {} : { order: readChoice(SORT_DIRECTIONS, order, "--order") }),
     };
-    const extras = extrasOf(selection, sorting.sort);
+    const extras = extraColumns(selection, sorting.sort);
     const rows: InvocationSummary[] = [];
-    let shown = 0;
+    let printed = 0;
     let isCut = false;
-    for await (const summary of selected(client, selection, { ...sorting, limit })) {
-      isCut = shown === limit;
+    for await (const summary of listSelected(client, selection, { ...sorting, limit })) {
+      isCut = printed === limit;
       if (isCut) break;
-      shown += 1;
+      printed += 1;
       if (out.isJson) out.jsonLine(summary);
       else rows.push(summary);
     }
     if (out.isJson) return;
-    if (shown === 0)
+    if (printed === 0)
       out.note(
         `No matching invocations.${await unknownService(client, selection)}${await unknownTag(client, selection)}`,
       );
@@ -85,10 +85,13 @@ export const list: Command = defineCommand({
   },
 });
 
-type Shown = { readonly sort?: InvocationSort; readonly order?: SortDirection; readonly limit: number };
+type ListView = { readonly sort?: InvocationSort; readonly order?: SortDirection; readonly limit: number };
 
 /** Returns the extra columns to show: the sort column, and the duration if the list is filtered by duration. */
-function extrasOf(selection: Selection, sort: InvocationSort | undefined): readonly ExtraColumn[] {
+function extraColumns(
+  selection: InvocationSelection,
+  sort: InvocationSort | undefined,
+): readonly ExtraColumn[] {
   const { longerThan, shorterThan } = selection.kind === "filter" ? selection.filter : {};
   return [
     ...(sort === "duration" || (longerThan ?? shorterThan) !== undefined ? (["duration"] as const) : []),
@@ -100,7 +103,7 @@ function extrasOf(selection: Selection, sort: InvocationSort | undefined): reado
  * Returns a note if the filter names an unknown service. The server does not treat that as an error, because the service may
  * have been removed.
  */
-async function unknownService(client: Client, selection: Selection): Promise<string> {
+async function unknownService(client: Client, selection: InvocationSelection): Promise<string> {
   const service = selection.kind === "filter" ? selection.filter.service : undefined;
   if (service === undefined) return "";
   const names = (await client.admin.services.list()).map(({ name }) => name);
@@ -113,21 +116,21 @@ async function unknownService(client: Client, selection: Selection): Promise<str
  * Returns a note if the filter names an unknown tag. The server does not treat that as an error, because older invocations
  * may have the tag.
  */
-async function unknownTag(client: Client, selection: Selection): Promise<string> {
-  const wanted = Object.keys((selection.kind === "filter" ? selection.filter.tags : undefined) ?? {});
-  if (wanted.length === 0) return "";
+async function unknownTag(client: Client, selection: InvocationSelection): Promise<string> {
+  const requested = Object.keys((selection.kind === "filter" ? selection.filter.tags : undefined) ?? {});
+  if (requested.length === 0) return "";
   const names = (await client.admin.tags.list()).map(({ name }) => name);
-  const unknown = wanted.find((name) => !names.includes(name));
+  const unknown = requested.find((name) => !names.includes(name));
   if (unknown === undefined) return "";
   const meant = closestName(unknown, names);
   return ` Tag "${unknown}" is not defined (see holdfast tags list).${meant === undefined ? "" : ` Did you mean "${meant}"?`}`;
 }
 
 /** Yields up to one invocation more than the limit, so that the caller can detect a truncated list. */
-async function* selected(
+async function* listSelected(
   client: Client,
-  selection: Selection,
-  options: Shown,
+  selection: InvocationSelection,
+  options: ListView,
 ): AsyncGenerator<InvocationSummary> {
   if (selection.kind === "filter") {
     yield* pages(client, selection.filter, options);
@@ -139,7 +142,7 @@ async function* selected(
 async function* pages(
   client: Client,
   filter: InvocationFilter,
-  { limit, ...sorting }: Shown,
+  { limit, ...sorting }: ListView,
 ): AsyncGenerator<InvocationSummary> {
   const pageSize = Math.min(limit + 1, PAGE_MAX);
   let cursor: string | undefined;

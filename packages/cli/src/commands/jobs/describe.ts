@@ -1,8 +1,8 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { noteRest } from "../../invocations/bulk-run.ts";
-import { jobState } from "../../invocations/job-state.ts";
+import { showBulkDetails } from "../../invocations/bulk-run.ts";
+import { formatJobProgress } from "../../invocations/job-state.ts";
 import { fullTime } from "../../output/time.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const describe: Command = defineCommand({
   args: [{ name: "job", help: "job ID (bulk_…)" }],
@@ -15,7 +15,7 @@ export const describe: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const job = await connectTo(options, environment).admin.invocations.bulkProgress(args[0] ?? "");
+    const job = await connectClient(options, environment).admin.invocations.bulkProgress(args[0] ?? "");
     out.result(job, () => {
       out.fields([
         ["Job", job.id],
@@ -25,9 +25,9 @@ export const describe: Command = defineCommand({
         ["Reason", job.reason],
         ["Started", fullTime(job.startedAt, out.now)],
         ["Finished", fullTime(job.finishedAt, out.now)],
-        ["State", jobState(job)],
+        ["State", formatJobProgress(job)],
       ]);
-      noteRest(job, out);
+      showBulkDetails(job, out);
     });
   },
 });

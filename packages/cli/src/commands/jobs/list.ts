@@ -1,14 +1,14 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { jobState } from "../../invocations/job-state.ts";
+import { formatJobProgress } from "../../invocations/job-state.ts";
 import { relativeTime } from "../../output/time.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const list: Command = defineCommand({
   args: [],
   options: connectionOptions,
   examples: [{ line: "holdfast jobs list", help: "list running jobs and the last 100 finished jobs" }],
   async run({ options, out, environment }) {
-    const jobs = await connectTo(options, environment).admin.invocations.bulkActions();
+    const jobs = await connectClient(options, environment).admin.invocations.bulkActions();
     const done = jobs.filter(({ dryRun }) => !dryRun);
     out.result(done, () =>
       out.list(done, [
@@ -16,7 +16,7 @@ export const list: Command = defineCommand({
         ["STARTED", ({ startedAt }) => relativeTime(startedAt, out.now)],
         ["BY", ({ by }) => by?.name ?? by?.role],
         ["ACTION", ({ action }) => action],
-        ["STATE", jobState, "shrinks"],
+        ["STATE", formatJobProgress, "shrinks"],
         ["REASON", ({ reason }) => reason, "shrinks"],
       ]),
     );

@@ -1,6 +1,6 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { jobState } from "../../invocations/job-state.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { formatJobProgress } from "../../invocations/job-state.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const stop: Command = defineCommand({
   description:
@@ -9,7 +9,7 @@ export const stop: Command = defineCommand({
   options: changeOptions,
   examples: [{ line: "holdfast jobs stop bulk_1cPQ", help: "stop a running job" }],
   async run({ args, options, out, environment }) {
-    const job = await connectTo(options, environment).admin.invocations.stopBulk(args[0] ?? "");
-    out.result(job, () => out.print(`${job.id}: ${jobState(job)}`));
+    const job = await connectClient(options, environment).admin.invocations.stopBulk(args[0] ?? "");
+    out.result(job, () => out.print(`${job.id}: ${formatJobProgress(job)}`));
   },
 });

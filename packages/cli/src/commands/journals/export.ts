@@ -3,15 +3,20 @@ import { open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 
-import { JOURNALS_END, shownLine, type Baseline, type JournalLine } from "@holdfast/protocol";
+import {
+  JOURNAL_EXPORT_END,
+  formatLine,
+  type ReplayBaseline,
+  type JournalExportLine,
+} from "@holdfast/protocol";
 
-import { EXPORT_HEAD, exportLine, journalsAt, messagesOf } from "../../check/journals.ts";
-import { Omission } from "../../check/left-out.ts";
+import { EXPORT_HEADER, toExportLine, fetchJournals, journalMessages } from "../../check/journals.ts";
+import { FieldOmission } from "../../check/left-out.ts";
 import { CliError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { filterOf, filterOptions } from "../../invocations/filter-options.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { readFilter, filterOptions } from "../../invocations/filter-options.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const exportJournals: Command = defineCommand({
   description:
@@ -39,18 +44,22 @@ export const exportJournals: Command = defineCommand({
     const file = resolve(environment.directory, args[0] ?? "");
     await requireReplaceable(file);
     const names = options.omit.flatMap((list) => list.split(",").map((name) => name.trim())).filter(Boolean);
-    const omission = new Omission(names);
-    const journals = journalsAt(connectTo(options, environment), filterOf(options, environment.now()), {
-      baselines: true,
-    });
+    const omission = new FieldOmission(names);
+    const journals = fetchJournals(
+      connectClient(options, environment),
+      readFilter(options, environment.now()),
+      {
+        baselines: true,
+      },
+    );
     let count = 0;
     async function* lines(): AsyncGenerator<string, void, void> {
-      yield `${JSON.stringify({ ...EXPORT_HEAD, time: new Date(environment.now()), omitted: names })}\n`;
+      yield `${JSON.stringify({ ...EXPORT_HEADER, time: new Date(environment.now()), omitted: names })}\n`;
       for await (const line of journals) {
         if (line.schedule === undefined) count += 1;
-        yield `${names.length === 0 ? exportLine(line, messagesOf(line)) : lineWithout(omission, line)}\n`;
+        yield `${names.length === 0 ? toExportLine(line, journalMessages(line)) : lineWithout(omission, line)}\n`;
       }
-      yield `${JOURNALS_END}\n`;
+      yield `${JOURNAL_EXPORT_END}\n`;
     }
     const partial = `${file}.${process.pid}.partial`;
     try {
@@ -61,18 +70,18 @@ export const exportJournals: Command = defineCommand({
     }
     const notFound = names.filter((name) => !omission.found.has(name));
     out.result({ file, invocations: count, omitted: [...omission.found], notFound }, () =>
-      out.print(`${shownLine(file)}: ${count} in-flight ${count === 1 ? "invocation" : "invocations"}`),
+      out.print(`${formatLine(file)}: ${count} in-flight ${count === 1 ? "invocation" : "invocations"}`),
     );
     for (const name of notFound)
-      out.note(`No journal has a field "${shownLine(name)}". Specify only the field name, not a path.`);
+      out.note(`No journal has a field "${formatLine(name)}". Specify only the field name, not a path.`);
   },
 });
 
-function lineWithout(omission: Omission, line: JournalLine): string {
+function lineWithout(omission: FieldOmission, line: JournalExportLine): string {
   const tags = Object.entries(line.tags ?? {}).filter(([name]) => !omission.has(name));
-  const messages = messagesOf(line).map((message) => omission.from(message));
+  const messages = journalMessages(line).map((message) => omission.from(message));
   const { baseline } = line;
-  return exportLine(
+  return toExportLine(
     {
       ...line,
       ...(line.tags && { tags: Object.fromEntries(tags) }),
@@ -86,7 +95,7 @@ function lineWithout(omission: Omission, line: JournalLine): string {
  * Removes values from a baseline. An error message may quote an omitted field, and a short value can be guessed from its
  * hash.
  */
-function withoutValues(baseline: Baseline): Baseline {
+function withoutValues(baseline: ReplayBaseline): ReplayBaseline {
   if (typeof baseline === "string") return baseline;
   // Older SDKs report hashes of the values that steps have used.
   const { stepValues: _stepValues, ...rest }: typeof baseline & { stepValues?: unknown } = baseline;
@@ -113,5 +122,5 @@ async function isExport(file: string): Promise<boolean> {
   await using handle = await open(file);
   if (!(await handle.stat()).isFile()) return false;
   const { buffer, bytesRead } = await handle.read(Buffer.alloc(64));
-  return bytesRead === 0 || buffer.includes(EXPORT_HEAD.format);
+  return bytesRead === 0 || buffer.includes(EXPORT_HEADER.format);
 }

@@ -1,23 +1,23 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 
-import { reasonOf, type KafkaClusterInfo } from "@holdfast/protocol";
+import { describeError, type KafkaClusterInfo } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { readProperties } from "./properties.ts";
 
 const NAME = { name: "name", help: "cluster name" } as const;
 
-async function linesOf(path: string): Promise<string[]> {
+async function readLines(path: string): Promise<string[]> {
   const text = await readFile(path, "utf8").catch((error: unknown) => {
-    throw usageError(`--file cannot be read: ${reasonOf(error)}`);
+    throw usageError(`--file cannot be read: ${describeError(error)}`);
   });
   return text.split("\n").filter((line) => !/^\s*(#|$)/.test(line));
 }
 
-function saving(verb: "create" | "update", description: string): Command {
+function saveCommand(verb: "create" | "update", description: string): Command {
   return defineCommand({
     description,
     args: [NAME, { name: "properties", help: "client properties as NAME=VALUE", optional: true, many: true }],
@@ -34,8 +34,8 @@ function saving(verb: "create" | "update", description: string): Command {
     ],
     async run({ args: [name = "", ...pairs], options, out, environment }) {
       const lines =
-        options.file === undefined ? [] : await linesOf(resolve(environment.directory, options.file));
-      const { kafkaClusters } = connectTo(options, environment).admin;
+        options.file === undefined ? [] : await readLines(resolve(environment.directory, options.file));
+      const { kafkaClusters } = connectClient(options, environment).admin;
       const cluster = await kafkaClusters[verb](name, readProperties([...lines, ...pairs]));
       out.result(cluster, () => {
         out.print(`${name} ${verb}d`);
@@ -45,11 +45,11 @@ function saving(verb: "create" | "update", description: string): Command {
   });
 }
 
-export const create: Command = saving(
+export const create: Command = saveCommand(
   "create",
   "The server does not connect until a subscription uses the cluster.",
 );
-export const update: Command = saving(
+export const update: Command = saveCommand(
   "update",
   "Replaces all properties. The value *** keeps the stored value.",
 );
@@ -65,7 +65,7 @@ export const list: Command = defineCommand({
   options: connectionOptions,
   examples: [{ line: "holdfast kafka-clusters list", help: "list the clusters without their credentials" }],
   async run({ options, out, environment }) {
-    const items = await connectTo(options, environment).admin.kafkaClusters.list();
+    const items = await connectClient(options, environment).admin.kafkaClusters.list();
     if (out.isJson) return items.forEach((item) => out.jsonLine(item));
     out.list(
       items,
@@ -88,7 +88,7 @@ export const deleteCluster: Command = defineCommand({
     { line: "holdfast kafka-clusters delete main", help: "delete a cluster that is no longer used" },
   ],
   async run({ args: [name = ""], options, out, environment }) {
-    await connectTo(options, environment).admin.kafkaClusters.delete(name, { force: options.force });
+    await connectClient(options, environment).admin.kafkaClusters.delete(name, { force: options.force });
     out.result({ name, removed: true }, () => out.print(`${name} deleted`));
   },
 });

@@ -3,7 +3,7 @@ import type { SubscriptionDetail, SubscriptionInfo } from "@holdfast/protocol";
 import { changeOptions, connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn, Output } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { readProperties } from "./properties.ts";
 
 const COLUMNS: ReadonlyArray<ItemColumn<SubscriptionInfo>> = [
@@ -36,7 +36,7 @@ export const create: Command = defineCommand({
     },
   ],
   async run({ args: [source = "", sink = "", ...pairs], options, out, environment }) {
-    const created = await connectTo(options, environment).admin.subscriptions.create({
+    const created = await connectClient(options, environment).admin.subscriptions.create({
       source: withScheme("kafka", source),
       sink: withScheme("service", sink),
       options: readProperties(pairs),
@@ -64,7 +64,7 @@ export const list: Command = defineCommand({
     { line: "holdfast subscriptions list", help: "show the lag and last error of each subscription" },
   ],
   async run({ options, out, environment }) {
-    const items = await connectTo(options, environment).admin.subscriptions.list();
+    const items = await connectClient(options, environment).admin.subscriptions.list();
     if (out.isJson) items.forEach((item) => out.jsonLine(item));
     else out.list(items, COLUMNS, "No subscriptions found.");
   },
@@ -77,7 +77,7 @@ export const describe: Command = defineCommand({
     { line: "holdfast subscriptions describe sub_1…", help: "show the group and the failed records" },
   ],
   async run({ args: [id = ""], options, out, environment }) {
-    const detail = await connectTo(options, environment).admin.subscriptions.get(id);
+    const detail = await connectClient(options, environment).admin.subscriptions.get(id);
     out.result(detail, () => show(detail, out));
   },
 });
@@ -131,7 +131,7 @@ export const update: Command = defineCommand({
     { line: "holdfast subscriptions update sub_1… --sink basket/add", help: "follow a renamed service" },
   ],
   async run({ args: [id = "", ...pairs], options, out, environment }) {
-    const updated = await connectTo(options, environment).admin.subscriptions.update(id, {
+    const updated = await connectClient(options, environment).admin.subscriptions.update(id, {
       ...(options.sink === undefined ? {} : { sink: withScheme("service", options.sink) }),
       ...(pairs.length === 0 ? {} : { options: readProperties(pairs) }),
     });
@@ -149,7 +149,7 @@ export const deleteSubscription: Command = defineCommand({
   options: changeOptions,
   examples: [{ line: "holdfast subscriptions delete sub_1…", help: "stop reading the topic" }],
   async run({ args: [id = ""], options, out, environment }) {
-    const deleted = await connectTo(options, environment).admin.subscriptions.delete(id);
+    const deleted = await connectClient(options, environment).admin.subscriptions.delete(id);
     out.result({ ...deleted, removed: true }, () => {
       out.print(`${id} deleted`);
       out.print(`Group: ${deleted.groupId}`);

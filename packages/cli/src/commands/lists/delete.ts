@@ -1,8 +1,8 @@
 import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { OBJECT_HELP, objectAddress } from "../../shared/object-address.ts";
-import { expectedVersion, reportChange, versionOption } from "../../shared/state-change.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
+import { expectedVersion, reportStateChange, versionOption } from "../../shared/state-change.ts";
 
 export const remove: Command = defineCommand({
   description:
@@ -19,12 +19,12 @@ export const remove: Command = defineCommand({
   },
   examples: [{ line: "holdfast lists delete chat/ada messages -y", help: "delete a list" }],
   async run({ args: [object = "", name = ""], options, out, environment }) {
-    const address = objectAddress(object);
+    const address = parseObjectAddress(object);
     const version = expectedVersion(options["expect-version"]);
-    const { lists } = connectTo(options, environment).admin;
+    const { lists } = connectClient(options, environment).admin;
     if (!options.yes && !(await out.confirm(`Delete the list "${name}" of ${object}?`)))
       return ExitCode.failed;
-    return reportChange(
+    return reportStateChange(
       address,
       await lists.delete({ ...address, name, scope: options.scope }, version),
       out,

@@ -1,8 +1,8 @@
-import { shownBytes, type ListInfo } from "@holdfast/protocol";
+import { formatBytes, type ListInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { limitOptions, showRows } from "../../shared/show-rows.ts";
 
 const COLUMNS: ReadonlyArray<ItemColumn<ListInfo>> = [
@@ -10,7 +10,7 @@ const COLUMNS: ReadonlyArray<ItemColumn<ListInfo>> = [
   ["SCOPE", ({ scope }) => scope],
   ["NAME", ({ name }) => name],
   ["ITEMS", ({ length }) => length, "right"],
-  ["SIZE", ({ bytes }) => shownBytes(bytes), "right"],
+  ["SIZE", ({ bytes }) => formatBytes(bytes), "right"],
 ];
 
 export const list: Command = defineCommand({
@@ -23,7 +23,7 @@ export const list: Command = defineCommand({
   },
   examples: [{ line: "holdfast lists list chat --prefix ada", help: "find the lists of a key" }],
   async run({ args: [service], options, out, environment }) {
-    const { lists } = connectTo(options, environment).admin;
+    const { lists } = connectClient(options, environment).admin;
     const found = lists.each({ service, prefix: options.prefix, scope: options.scope });
     await showRows(out, found, options, { columns: COLUMNS, empty: "No lists found." });
   },

@@ -2,8 +2,8 @@ import { stringifyExactJson, type ListItem, type ValuePreview } from "@holdfast/
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { OBJECT_HELP, objectAddress } from "../../shared/object-address.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
 import { readIndex } from "../../shared/read-option.ts";
 import { limitOptions, showRows } from "../../shared/show-rows.ts";
 
@@ -26,8 +26,8 @@ export const read: Command = defineCommand({
   },
   examples: [{ line: "holdfast lists read chat/ada messages --all --json", help: "print every item" }],
   async run({ args: [object = "", name = ""], options, out, environment }) {
-    const list = { ...objectAddress(object), name, scope: options.scope };
-    const { lists } = connectTo(options, environment).admin;
+    const list = { ...parseObjectAddress(object), name, scope: options.scope };
+    const { lists } = connectClient(options, environment).admin;
     async function* items(): AsyncGenerator<ListItem> {
       let cursor: string | undefined = String(readIndex(options.from, "--from") ?? 0);
       while (cursor !== undefined) {

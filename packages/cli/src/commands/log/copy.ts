@@ -1,9 +1,9 @@
 import { resolve } from "node:path";
 
-import { shownAddress, shownLine } from "@holdfast/protocol";
+import { redactAddress, formatLine } from "@holdfast/protocol";
 import { copyToDirectory, copyToShared } from "@holdfast/server";
 
-import { shellQuoted } from "../../calling/curl-line.ts";
+import { shellQuote } from "../../calling/curl-line.ts";
 import { CliError } from "../../cli-error.ts";
 import { defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
@@ -66,15 +66,15 @@ export const copy: Command = defineCommand({
       force: force === true,
       checkpoints:
         checkpoints === undefined ? undefined : { address: checkpoints, environment: environment.variables },
-      onNotice: (message: string) => out.note(shownLine(message)),
+      onNotice: (message: string) => out.note(formatLine(message)),
     };
     try {
       const { position, partitions } = await (isToShared ? copyToShared(options) : copyToDirectory(options));
-      out.result({ from: shownAddress(from), to: shownAddress(to), position, partitions }, () => {
+      out.result({ from: redactAddress(from), to: redactAddress(to), position, partitions }, () => {
         out.print("Copy complete.");
-        const place = isToShared ? `--log ${shellQuoted(shownAddress(to))}` : `--data ${to}`;
+        const location = isToShared ? `--log ${shellQuote(redactAddress(to))}` : `--data ${to}`;
         const count = isToShared && partitions !== undefined ? ` --partitions ${partitions}` : "";
-        out.print(`To start the server: holdfast serve ${shownLine(place)}${count}`);
+        out.print(`To start the server: holdfast serve ${formatLine(location)}${count}`);
       });
     } catch (error) {
       throw startFailure(error, directory);

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 
-import { formatDuration, shownBytes, shownLine } from "@holdfast/protocol";
-import { growDirectory, GrowthError } from "@holdfast/server/backup";
+import { formatDuration, formatBytes, formatLine } from "@holdfast/protocol";
+import { growPartitionCount, GrowthError } from "@holdfast/server/backup";
 
 import { CliError, usageError } from "../../cli-error.ts";
 import { defineCommand, type Command } from "../../command.ts";
@@ -24,16 +24,16 @@ export const grow: Command = defineCommand({
       });
     const [count, directory] = [Number(text), resolve(environment.directory, options.data)];
     try {
-      const previous = await growDirectory(directory, count, {
+      const previous = await growPartitionCount(directory, count, {
         onEstimate: ({ bytes, ms }) =>
           out.note(
-            `Copying ${shownBytes(bytes)} into ${count} partitions. This takes about ${formatDuration(ms, 1)}, and needs as much free disk space.`,
+            `Copying ${formatBytes(bytes)} into ${count} partitions. This takes about ${formatDuration(ms, 1)}, and needs as much free disk space.`,
           ),
-        onNotice: (message) => out.note(shownLine(message)),
+        onNotice: (message) => out.note(formatLine(message)),
       });
       out.result({ directory, previous, count }, () =>
         out.print(
-          `${shownLine(directory)} ${previous === count ? "already" : "now"} has ${count} partitions.`,
+          `${formatLine(directory)} ${previous === count ? "already" : "now"} has ${count} partitions.`,
         ),
       );
     } catch (error) {

@@ -1,14 +1,14 @@
 import type { AdminClient } from "@holdfast/client";
 import { isUnlimitedTime, type OpenDecision, type PromiseInfo } from "@holdfast/protocol";
 
-import { readFlow } from "../../calling/call-options.ts";
+import { readFlowControl } from "../../calling/call-options.ts";
 import { defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn, Output } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { OBJECT_HELP, objectAddress } from "../../shared/object-address.ts";
-import { promiseOptions, statusCell } from "../../shared/promise-address.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
+import { promiseOptions, promiseStatusCell } from "../../shared/promise-address.ts";
 
 export const list: Command = defineCommand({
   args: [
@@ -24,17 +24,17 @@ export const list: Command = defineCommand({
     { line: "holdfast promises list deploy/shop@42", help: "list the promises of a workflow run" },
   ],
   async run({ args, options, out, environment }) {
-    const { admin } = connectTo(options, environment);
+    const { admin } = connectClient(options, environment);
     if (args[0] === undefined) {
       await listDecisions(admin, out);
       return;
     }
-    const { service, key } = objectAddress(args[0]);
-    const promises = await admin.promises(service, key, readFlow(options));
+    const { service, key } = parseObjectAddress(args[0]);
+    const promises = await admin.promises(service, key, readFlowControl(options));
     out.result(promises, () => {
       const columns: ReadonlyArray<ItemColumn<PromiseInfo>> = [
         ["NAME", ({ name }) => name],
-        ["STATUS", ({ status }) => statusCell(status)],
+        ["STATUS", ({ status }) => promiseStatusCell(status)],
         ["COMPLETED", ({ completedAt }) => relativeTime(completedAt, out.now)],
         ["VALUE", valueText, "shrinks"],
       ];

@@ -1,9 +1,14 @@
-import { readFlow } from "../../calling/call-options.ts";
+import { readFlowControl } from "../../calling/call-options.ts";
 import { defineCommand, type Command } from "../../command.ts";
 import { fullTime, retentionEnd } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { promiseAddress, promiseArgs, promiseOptions, statusCell } from "../../shared/promise-address.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import {
+  parsePromiseAddress,
+  promiseArgs,
+  promiseOptions,
+  promiseStatusCell,
+} from "../../shared/promise-address.ts";
 
 export const peek: Command = defineCommand({
   args: promiseArgs,
@@ -16,16 +21,16 @@ export const peek: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const { service, key, name } = promiseAddress(args);
-    const promise = await connectTo(options, environment).admin.promise(
+    const { service, key, name } = parsePromiseAddress(args);
+    const promise = await connectClient(options, environment).admin.promise(
       service,
       key,
       name,
-      readFlow(options),
+      readFlowControl(options),
     );
     out.result(promise, () =>
       out.fields([
-        ["Status", statusCell(promise.status)],
+        ["Status", promiseStatusCell(promise.status)],
         ["Value", promise.value === undefined ? undefined : previewText(promise.value)],
         ["Failure", promise.failure?.message],
         ["Completed", fullTime(promise.completedAt, out.now)],

@@ -1,14 +1,14 @@
-import { readFlow } from "../../calling/call-options.ts";
+import { readFlowControl } from "../../calling/call-options.ts";
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import {
-  awakeableIn,
-  promiseAddress,
+  readAwakeableArgs,
+  parsePromiseAddress,
   promiseOptions,
   reportAwakeable,
   reportSettled,
-  settledArgs,
+  settleArgs,
   warnIfNotStarted,
 } from "../../shared/promise-address.ts";
 
@@ -18,7 +18,7 @@ const REJECTION_CODE = 500;
 export const reject: Command = defineCommand({
   description:
     "A promise can be completed only once. If it already has a different outcome, the exit code is 4.",
-  args: settledArgs({ name: "reason", help: "the error message" }),
+  args: settleArgs({ name: "reason", help: "the error message" }),
   options: { ...promiseOptions, ...changeOptions },
   examples: [
     {
@@ -27,15 +27,15 @@ export const reject: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const { admin } = connectTo(options, environment);
-    const awakeable = awakeableIn(args);
+    const { admin } = connectClient(options, environment);
+    const awakeable = readAwakeableArgs(args);
     const message = awakeable === undefined ? args[2] : awakeable.text;
     if (message === undefined) throw usageError("A reason is required");
     if (awakeable !== undefined)
       return reportAwakeable(awakeable.id, await admin.settleAwakeable(awakeable.id).reject(message), out);
-    const address = promiseAddress(args);
+    const address = parsePromiseAddress(args);
     const settled = await admin
-      .settlePromise(address.service, address.key, address.name, readFlow(options))
+      .settlePromise(address.service, address.key, address.name, readFlowControl(options))
       .reject(message);
     const exitCode = reportSettled(
       address,
@@ -43,7 +43,7 @@ export const reject: Command = defineCommand({
       { ok: false, reason: "rejected", code: REJECTION_CODE, message },
       out,
     );
-    await warnIfNotStarted(admin, address, readFlow(options), out);
+    await warnIfNotStarted(admin, address, readFlowControl(options), out);
     return exitCode;
   },
 });

@@ -1,6 +1,6 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { handlerOption, patternArg, readPattern, shownName } from "../../shared/limit-rule.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { handlerOption, patternArg, readRulePattern, formatRuleName } from "../../shared/limit-rule.ts";
 
 export const deleteRule: Command = defineCommand({
   description:
@@ -11,9 +11,9 @@ export const deleteRule: Command = defineCommand({
     { line: "holdfast rules delete tenant-1", help: "make the rule for all scopes apply to tenant-1 again" },
   ],
   async run({ args, options, out, environment }) {
-    const rule = await connectTo(options, environment).admin.limitRules.delete(
-      readPattern(args[0], options.handler),
+    const rule = await connectClient(options, environment).admin.limitRules.delete(
+      readRulePattern(args[0], options.handler),
     );
-    out.result({ ...rule, removed: true }, () => out.print(`${shownName(rule)} removed`));
+    out.result({ ...rule, removed: true }, () => out.print(`${formatRuleName(rule)} removed`));
   },
 });

@@ -2,8 +2,8 @@ import type { LimitRuleUse } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { shownLimit } from "../../shared/limit-rule.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { formatLimit } from "../../shared/limit-rule.ts";
 
 export const list: Command = defineCommand({
   description:
@@ -19,11 +19,11 @@ export const list: Command = defineCommand({
     },
   ],
   async run({ options, out, environment }) {
-    const rules = await connectTo(options, environment).admin.limitRules.list();
+    const rules = await connectClient(options, environment).admin.limitRules.list();
     const none = "No rules found. Any number of invocations can run concurrently.";
     const columns: ReadonlyArray<ItemColumn<LimitRuleUse>> = [
       ["PATTERN", ({ pattern }) => pattern],
-      ["LIMIT", (rule) => (rule.disabled ? { text: "disabled", style: "dim" } : shownLimit(rule))],
+      ["LIMIT", (rule) => (rule.disabled ? { text: "disabled", style: "dim" } : formatLimit(rule))],
       ["SCOPES", ({ lanes }) => lanes, "right"],
       ["RUNNING", ({ running }) => running, "right"],
       ["WAITING", ({ waiting }) => waiting, "right"],

@@ -1,10 +1,16 @@
 import type { LimitRuleOptions } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { changeOptions, defineCommand, type Command, type ValuesOf } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { handlerOption, patternArg, readPattern, shownLimit, shownName } from "../../shared/limit-rule.ts";
-import { queueOptions, readQueue } from "../../shared/queue-options.ts";
+import { changeOptions, defineCommand, type Command, type OptionValues } from "../../command.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import {
+  handlerOption,
+  patternArg,
+  readRulePattern,
+  formatLimit,
+  formatRuleName,
+} from "../../shared/limit-rule.ts";
+import { queueOptions, toQueueOptions } from "../../shared/queue-options.ts";
 import { readCount, readIndex } from "../../shared/read-option.ts";
 import { expectedVersion } from "../../shared/state-change.ts";
 
@@ -76,21 +82,21 @@ export const set: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const { description, disabled } = options;
-    const { admin } = connectTo(options, environment);
+    const { admin } = connectClient(options, environment);
     const rule = await admin.limitRules.set({
-      pattern: readPattern(args[0], options.handler),
+      pattern: readRulePattern(args[0], options.handler),
       ...readLimits(options),
       ...(description === undefined ? {} : { description }),
       disabled,
       ...expectedVersion(options["expect-version"]),
     });
     const state = rule.disabled ? ", disabled" : "";
-    out.result(rule, () => out.print(`${shownName(rule)}: ${shownLimit(rule)}${state}`));
+    out.result(rule, () => out.print(`${formatRuleName(rule)}: ${formatLimit(rule)}${state}`));
     if (rule.warning !== undefined) out.note(rule.warning);
   },
 });
 
-function readLimits(options: ValuesOf<typeof limitOptions>): LimitRuleOptions {
+function readLimits(options: OptionValues<typeof limitOptions>): LimitRuleOptions {
   const { rate, burst, weight, unlimited, refuse } = options;
   const concurrency = readIndex(options.concurrency, "--concurrency");
   const limits = {
@@ -99,7 +105,7 @@ function readLimits(options: ValuesOf<typeof limitOptions>): LimitRuleOptions {
     ...(burst === undefined ? {} : { burst: readCount(burst, "--burst", 1) }),
     ...(weight === undefined ? {} : { weight: readCount(weight, "--weight", 1) }),
     ...(refuse ? { refuse } : {}),
-    ...readQueue(options),
+    ...toQueueOptions(options),
   };
   const isEmpty = Object.keys(limits).length === 0;
   if (unlimited ? (concurrency ?? rate) !== undefined : isEmpty) {

@@ -1,9 +1,9 @@
-import { counted } from "@holdfast/protocol";
+import { countNoun } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { instantOf } from "../../invocations/filter-options.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { readInstant } from "../../invocations/filter-options.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { NAME_ARGUMENT, readOverlap, scheduleOptions } from "./schedule-options.ts";
 
 export const backfill: Command = defineCommand({
@@ -44,27 +44,27 @@ export const backfill: Command = defineCommand({
   async run({ args, options, out, environment }) {
     if (options.from === undefined)
       throw usageError("A backfill requires --from", { hint: "For example: --from 3d" });
-    const answer = await connectTo(options, environment).admin.schedules.backfill(args[0] ?? "", {
-      from: boundOf(options.from, "--from", out.now),
-      to: boundOf(options.to ?? "0s", "--to", out.now),
+    const response = await connectClient(options, environment).admin.schedules.backfill(args[0] ?? "", {
+      from: parseBound(options.from, "--from", out.now),
+      to: parseBound(options.to ?? "0s", "--to", out.now),
       again: options.again,
       ...(options["include-unknown"] ? { includeUnknown: true } : {}),
       dryRun: options["dry-run"],
       ...readOverlap(options.overlap),
     });
-    out.result(answer, () => {
-      const { times, leftOut } = answer;
+    out.result(response, () => {
+      const { times, leftOut } = response;
       for (const time of times) out.print(time);
       const left =
         leftOut === 0 ? "" : `; ${leftOut} skipped as already run or waiting (use --again to include them)`;
       const verb = options["dry-run"] ? "would run" : "submitted";
-      out.note(`${counted(times.length, "occurrence")} ${verb}${left}.`);
+      out.note(`${countNoun(times.length, "occurrence")} ${verb}${left}.`);
     });
   },
 });
 
 /** Parses a range bound. A date is not converted to an instant, because only the server knows the schedule's time zone. */
-function boundOf(text: string, option: string, now: number): string {
-  const instant = instantOf(text, option, now);
+function parseBound(text: string, option: string, now: number): string {
+  const instant = readInstant(text, option, now);
   return /^\d{4}[-/]\d\d?[-/]\d\d?$/.test(text.trim()) ? instant.slice(0, "2030-01-31".length) : instant;
 }

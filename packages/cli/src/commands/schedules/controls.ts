@@ -1,12 +1,12 @@
 /** Simple schedule commands whose main argument is the schedule name. */
-import { scheduleOutcomeText, shownLine } from "@holdfast/protocol";
+import { scheduleOutcomeText, formatLine } from "@holdfast/protocol";
 
 import { CliError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { NAME_ARGUMENT, readOverlap, scheduleOptions } from "./schedule-options.ts";
-import { showChanged } from "./schedule-view.ts";
+import { showScheduleChange } from "./schedule-view.ts";
 
 export const pause: Command = defineCommand({
   description:
@@ -17,7 +17,7 @@ export const pause: Command = defineCommand({
     { line: 'holdfast schedules pause nightly --reason "warehouse migration"', help: "pause with a reason" },
   ],
   async run({ args, options, out, environment }) {
-    showChanged(out, await connectTo(options, environment).admin.schedules.pause(args[0] ?? ""));
+    showScheduleChange(out, await connectClient(options, environment).admin.schedules.pause(args[0] ?? ""));
   },
 });
 
@@ -28,7 +28,7 @@ export const resume: Command = defineCommand({
   options: changeOptions,
   examples: [{ line: "holdfast schedules resume nightly", help: "resume a paused schedule" }],
   async run({ args, options, out, environment }) {
-    showChanged(out, await connectTo(options, environment).admin.schedules.resume(args[0] ?? ""));
+    showScheduleChange(out, await connectClient(options, environment).admin.schedules.resume(args[0] ?? ""));
   },
 });
 
@@ -47,7 +47,7 @@ export const run: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const { schedules } = connectTo(options, environment).admin;
+    const { schedules } = connectClient(options, environment).admin;
     const time = await schedules.run(args[0] ?? "", readOverlap(options.overlap));
     if (time.outcome === "skipped" || time.outcome === "missed") {
       throw new CliError("schedule-not-run", `The run was ${scheduleOutcomeText(time)}`, {
@@ -65,7 +65,7 @@ export const deleteSchedule: Command = defineCommand({
   options: changeOptions,
   examples: [{ line: "holdfast schedules delete sync.acme", help: "delete a customer's schedule" }],
   async run({ args, options, out, environment }) {
-    const info = await connectTo(options, environment).admin.schedules.delete(args[0] ?? "");
-    out.result({ ...info, removed: true }, () => out.print(shownLine(`${info.name} removed`)));
+    const info = await connectClient(options, environment).admin.schedules.delete(args[0] ?? "");
+    out.result({ ...info, removed: true }, () => out.print(formatLine(`${info.name} removed`)));
   },
 });

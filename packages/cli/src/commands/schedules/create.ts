@@ -1,10 +1,10 @@
 import { callArgs } from "../../calling/call-options.ts";
-import { callTarget } from "../../calling/call-target.ts";
+import { parseCallTarget } from "../../calling/call-target.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { readJson } from "../../shared/json-input.ts";
 import { readScheduleOptions, scheduleOptions } from "./schedule-options.ts";
-import { showPlanned, showSchedule } from "./schedule-view.ts";
+import { showSchedulePlan, showSchedule } from "./schedule-view.ts";
 
 export const create: Command = defineCommand({
   description:
@@ -32,9 +32,9 @@ export const create: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const { ref, keyArgs } = callTarget(args[1] ?? "", options.key);
+    const { ref, keyArgs } = parseCallTarget(args[1] ?? "", options.key);
     const [key] = keyArgs;
-    const info = await connectTo(options, environment).admin.schedules.create(args[0] ?? "", ref, {
+    const info = await connectClient(options, environment).admin.schedules.create(args[0] ?? "", ref, {
       ...readScheduleOptions(options),
       ...(key === undefined ? {} : { key }),
       input: await readJson(args[2], "input", environment),
@@ -42,7 +42,7 @@ export const create: Command = defineCommand({
       replace: options.replace,
       dryRun: options["dry-run"],
     });
-    if (!options["dry-run"]) return showPlanned(out, info);
+    if (!options["dry-run"]) return showSchedulePlan(out, info);
     out.result(info, () => showSchedule(out, info));
     out.note("Dry run: the schedule was not created.");
   },

@@ -1,5 +1,5 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { NAME_ARGUMENT } from "./schedule-options.ts";
 import { showSchedule } from "./schedule-view.ts";
 
@@ -10,7 +10,7 @@ export const describe: Command = defineCommand({
     { line: "holdfast schedules describe nightly", help: "show recent outcomes and the next occurrences" },
   ],
   async run({ args, options, out, environment }) {
-    const info = await connectTo(options, environment).admin.schedules.get(args[0] ?? "");
+    const info = await connectClient(options, environment).admin.schedules.get(args[0] ?? "");
     out.result(info, () => showSchedule(out, info));
   },
 });

@@ -10,8 +10,8 @@ import {
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { choiceOf, readCount } from "../../shared/read-option.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { readChoice, readCount } from "../../shared/read-option.ts";
 
 const LIMIT_DEFAULT = 100;
 const PAGE_MAX = 1_000;
@@ -32,14 +32,14 @@ export const list: Command = defineCommand({
     { line: "holdfast schedules list --missed --json", help: "for scripts: one JSON object per line" },
   ],
   async run({ args: [prefix], options, out, environment }) {
-    const { schedules } = connectTo(options, environment).admin;
+    const { schedules } = connectClient(options, environment).admin;
     const { service, scope, status, missed } = options;
     const limit = readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const filter = {
       ...(prefix === undefined ? {} : { prefix }),
       ...(service === undefined ? {} : { service }),
       ...(scope === undefined ? {} : { scope }),
-      ...(status === undefined ? {} : { status: choiceOf(SCHEDULE_STATUSES, status, "--status") }),
+      ...(status === undefined ? {} : { status: readChoice(SCHEDULE_STATUSES, status, "--status") }),
       ...(missed ? { missed } : {}),
     };
     const items: ScheduleInfo[] = [];

@@ -1,8 +1,8 @@
 /** The options that `create` and `update` share. The server checks their values. */
-import { OVERLAPS, type Overlap, type ScheduleOptions } from "@holdfast/protocol";
+import { OVERLAP_POLICIES, type Overlap, type ScheduleOptions } from "@holdfast/protocol";
 
-import type { ArgumentSpec, OptionSpecs, ValuesOf } from "../../command.ts";
-import { choiceOf } from "../../shared/read-option.ts";
+import type { ArgumentSpec, OptionSpecs, OptionValues } from "../../command.ts";
+import { readChoice } from "../../shared/read-option.ts";
 
 export const NAME_ARGUMENT: ArgumentSpec = {
   name: "name",
@@ -24,7 +24,7 @@ export const scheduleOptions = {
   overlap: {
     type: "string",
     value: "RULE",
-    help: `what to do if an earlier run is still in progress: ${OVERLAPS.join(", ")}; default skip`,
+    help: `what to do if an earlier run is still in progress: ${OVERLAP_POLICIES.join(", ")}; default skip`,
   },
   "catch-up": {
     type: "string",
@@ -43,7 +43,7 @@ export const scheduleOptions = {
 } as const satisfies OptionSpecs;
 
 /** Returns only the options that were given on the command line. */
-export function readScheduleOptions(options: ValuesOf<typeof scheduleOptions>): ScheduleOptions {
+export function readScheduleOptions(options: OptionValues<typeof scheduleOptions>): ScheduleOptions {
   const { cron, every, zone, start, end, jitter, key, scope, description } = options;
   const all = {
     cron: cron.length > 1 ? cron : cron[0],
@@ -64,5 +64,5 @@ export function readScheduleOptions(options: ValuesOf<typeof scheduleOptions>): 
 }
 
 export function readOverlap(text: string | undefined): { readonly overlap?: Overlap } {
-  return text === undefined ? {} : { overlap: choiceOf(OVERLAPS, text, "--overlap") };
+  return text === undefined ? {} : { overlap: readChoice(OVERLAP_POLICIES, text, "--overlap") };
 }

@@ -4,7 +4,7 @@ import {
   scheduleStatusText,
   scheduleTargetText,
   scheduleTimingText,
-  shownLine,
+  formatLine,
   type ScheduleInfo,
   type ScheduleTime,
 } from "@holdfast/protocol";
@@ -19,11 +19,11 @@ function changedLine(out: Output, info: ScheduleInfo): string {
     info.status === "active"
       ? `next ${fullTime(info.next[0], out.now) ?? "never"}`
       : scheduleStatusText(info);
-  return shownLine(`${info.name}: ${scheduleTargetText(info)}, ${scheduleTimingText(info)}, ${state}`);
+  return formatLine(`${info.name}: ${scheduleTargetText(info)}, ${scheduleTimingText(info)}, ${state}`);
 }
 
 /** Prints a one-line summary after a change. */
-export function showChanged(out: Output, info: ScheduleInfo): void {
+export function showScheduleChange(out: Output, info: ScheduleInfo): void {
   out.result(info, () => out.print(changedLine(out, info)));
   out.warnings(info.warnings);
 }
@@ -32,10 +32,10 @@ export function showChanged(out: Output, info: ScheduleInfo): void {
  * Prints the summary and the next occurrences. Used after a schedule's timing has been set, so that the user can spot a
  * mistake immediately.
  */
-export function showPlanned(out: Output, info: ScheduleInfo): void {
+export function showSchedulePlan(out: Output, info: ScheduleInfo): void {
   out.result(info, () => {
     out.print(changedLine(out, info));
-    if (info.meaning !== undefined) out.print(shownLine(info.meaning));
+    if (info.meaning !== undefined) out.print(formatLine(info.meaning));
     showNext(out, info, NEXT_AFTER_CHANGE);
   });
   out.warnings(info.warnings);

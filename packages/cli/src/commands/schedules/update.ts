@@ -1,10 +1,10 @@
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { JSON_HELP, readJson } from "../../shared/json-input.ts";
-import { choiceOf } from "../../shared/read-option.ts";
+import { readChoice } from "../../shared/read-option.ts";
 import { NAME_ARGUMENT, readScheduleOptions, scheduleOptions } from "./schedule-options.ts";
-import { showPlanned } from "./schedule-view.ts";
+import { showSchedulePlan } from "./schedule-view.ts";
 
 export const update: Command = defineCommand({
   description:
@@ -30,7 +30,7 @@ export const update: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const unset = options.unset
-      .map((option) => choiceOf([...Object.keys(scheduleOptions), "input"], option, "--unset"))
+      .map((option) => readChoice([...Object.keys(scheduleOptions), "input"], option, "--unset"))
       .map((option) => [option.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()), null] as const);
     const input = await readJson(options.input, "input", environment);
     const changes = {
@@ -40,6 +40,9 @@ export const update: Command = defineCommand({
     };
     if (Object.keys(changes).length === 0)
       throw usageError("Specify at least one option to change", { hint: 'For example: --cron "0 4 * * *"' });
-    showPlanned(out, await connectTo(options, environment).admin.schedules.update(args[0] ?? "", changes));
+    showSchedulePlan(
+      out,
+      await connectClient(options, environment).admin.schedules.update(args[0] ?? "", changes),
+    );
   },
 });

@@ -1,19 +1,19 @@
 import {
-  pauseLine,
-  ruleText,
+  formatPause,
+  formatLimitRule,
   type LimitRuleInfo,
   formatDuration,
-  shownDurations,
+  formatDurations,
   UNLIMITED,
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
 
-import { curlLine } from "../../calling/curl-line.ts";
+import { curlCommand } from "../../calling/curl-line.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
 import type { Cell } from "../../output/table.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const describe: Command = defineCommand({
   args: [{ name: "service", help: "name of the service" }],
@@ -22,7 +22,7 @@ export const describe: Command = defineCommand({
     { line: "holdfast services describe deploy", help: "show the handlers, options and example calls" },
   ],
   async run({ args, options, out, environment }) {
-    const { admin } = connectTo(options, environment);
+    const { admin } = connectClient(options, environment);
     const service = await admin.services.get(args[0] ?? "");
     if (out.isJson) {
       out.document(service);
@@ -60,13 +60,13 @@ function show(service: ServiceInfo, rules: readonly LimitRuleInfo[], ingressUrl:
     ),
     ...rules.map((rule) =>
       rule.concurrency === 0 && !rule.disabled
-        ? (["Pause", { text: pauseLine(rule), style: "yellow" }] as const)
-        : ([`Rule ${rule.handler}`, rule.disabled ? "disabled" : ruleText(rule)] as const),
+        ? (["Pause", { text: formatPause(rule), style: "yellow" }] as const)
+        : ([`Rule ${rule.handler}`, rule.disabled ? "disabled" : formatLimitRule(rule)] as const),
     ),
     ...Object.entries(metadata ?? {}).map(([key, value]) => [`Metadata ${key}`, value] as const),
   ]);
   out.heading("Handlers");
-  const titles = ["NAME", "KIND", "RETRY", ...shownDurations(handlers[0] ?? {}).keys()];
+  const titles = ["NAME", "KIND", "RETRY", ...formatDurations(handlers[0] ?? {}).keys()];
   out.table(
     titles.map((title) => ({ title })),
     handlers.map(handlerRow),
@@ -74,7 +74,7 @@ function show(service: ServiceInfo, rules: readonly LimitRuleInfo[], ingressUrl:
   const callable = handlers.filter((handler) => handler.public);
   if (callable.length === 0 || ingressUrl === "") return;
   out.heading("Example calls");
-  for (const handler of callable) out.print(`  ${curlLine(ingressUrl, service, handler)}`);
+  for (const handler of callable) out.print(`  ${curlCommand(ingressUrl, service, handler)}`);
 }
 
 function handlerRow(handler: HandlerInfo): readonly Cell[] {
@@ -86,6 +86,6 @@ function handlerRow(handler: HandlerInfo): readonly Cell[] {
     handler.public ? handler.name : { text: `${handler.name} (private)`, style: "dim" },
     handler.kind,
     `${formatDuration(initialIntervalMs)}${growth}, ${end}`,
-    ...[...shownDurations(handler).values()].map(({ text }) => text),
+    ...[...formatDurations(handler).values()].map(({ text }) => text),
   ];
 }

@@ -1,15 +1,15 @@
-import { pauseLine, shownLine, type ServiceInfo } from "@holdfast/protocol";
+import { formatPause, formatLine, type ServiceInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const list: Command = defineCommand({
   args: [],
   options: connectionOptions,
   examples: [{ line: "holdfast services list", help: "list all services" }],
   async run({ options, out, environment }) {
-    const { admin } = connectTo(options, environment);
+    const { admin } = connectClient(options, environment);
     const services = await admin.services.list();
     const none =
       "No services found. To register a deployment: holdfast deployments register http://localhost:9080";
@@ -22,6 +22,6 @@ export const list: Command = defineCommand({
     ];
     out.result(services, () => out.list(services, columns, none));
     if (out.isJson) return;
-    for (const rule of (await admin.health()).pauses ?? []) out.note(shownLine(pauseLine(rule)));
+    for (const rule of (await admin.health()).pauses ?? []) out.note(formatLine(formatPause(rule)));
   },
 });

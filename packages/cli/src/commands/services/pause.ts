@@ -1,18 +1,18 @@
-import { pauseLine, shellWord } from "@holdfast/protocol";
+import { formatPause, shellQuote } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { pausedArg, pausedOption, readPaused } from "../../shared/limit-rule.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { pauseTargetArg, pauseScopeOption, readPauseTarget } from "../../shared/limit-rule.ts";
 
 export const pause: Command = defineCommand({
   description:
     "Sets a rule with a limit of 0, so no attempt starts for new, queued, retrying or suspended invocations. Running handlers " +
     "finish their current steps and then wait. Queued calls with an expiry can still expire. " +
     "Use services resume to restore the previous rule.",
-  args: [pausedArg],
+  args: [pauseTargetArg],
   options: {
-    ...pausedOption,
+    ...pauseScopeOption,
     refuse: {
       type: "boolean",
       help: "reject external calls with 503 and the reason instead of queuing them",
@@ -34,14 +34,19 @@ export const pause: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const pattern = readPaused(args[0], options.scope);
+    const pattern = readPauseTarget(args[0], options.scope);
     const { because = "", refuse } = options;
     if (because.trim() === "")
       throw usageError("A pause requires a reason", { hint: 'For example: --reason "gateway is down"' });
-    const rule = await connectTo(options, environment).admin.limitRules.pause({ pattern, because, refuse });
-    const named = rule.handler === undefined ? `--scope=${shellWord(rule.pattern)}` : shellWord(rule.handler);
+    const rule = await connectClient(options, environment).admin.limitRules.pause({
+      pattern,
+      because,
+      refuse,
+    });
+    const named =
+      rule.handler === undefined ? `--scope=${shellQuote(rule.pattern)}` : shellQuote(rule.handler);
     out.result(rule, () => {
-      out.print(pauseLine(rule));
+      out.print(formatPause(rule));
       if (rule.expireAfter !== undefined) out.note(`Queued calls still expire after ${rule.expireAfter}.`);
       out.note(`To resume: holdfast services resume ${named}`);
     });

@@ -3,7 +3,7 @@ import type { ReleaseHistory, ReleaseInfo } from "@holdfast/protocol";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const releases: Command = defineCommand({
   description:
@@ -13,7 +13,7 @@ export const releases: Command = defineCommand({
   options: connectionOptions,
   examples: [{ line: "holdfast services releases billing", help: "show the release history of billing" }],
   async run({ args: [service = ""], options, out, environment }) {
-    const history = await connectTo(options, environment).admin.services.releases(service);
+    const history = await connectClient(options, environment).admin.services.releases(service);
     const releaseColumns: ReadonlyArray<ItemColumn<ReleaseInfo>> = [
       ["ID", ({ id }) => id],
       ["NAME", ({ id, name }) => (name === id ? "" : name)],

@@ -1,11 +1,11 @@
 import type { Client } from "@holdfast/client";
 import {
-  confirmedFrom,
-  rollBackCautions,
-  rollBackFailures,
-  rollBackSentences,
-  shownLine,
-  uncheckable,
+  rollbackSourceRelease,
+  rollbackWarnings,
+  describeRollbackFailures,
+  describeRollback,
+  formatLine,
+  countUncheckable,
   type RestartChoices,
   type RollBack,
 } from "@holdfast/protocol";
@@ -13,18 +13,18 @@ import {
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { fieldOptions, readFields } from "../../invocations/action-options.ts";
-import { noteRest, runBulk, type Report } from "../../invocations/bulk-run.ts";
+import { actionOptions, readActionFields } from "../../invocations/action-options.ts";
+import { showBulkDetails, runBulk, type BulkReport } from "../../invocations/bulk-run.ts";
 import type { CommandLine } from "../../invocations/restart-questions.ts";
 import type { Output } from "../../output/output.ts";
-import { printGroups } from "../../shared/check-view.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { printCheckGroups } from "../../shared/check-view.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { showTriggers } from "../../shared/trigger-view.ts";
 
 const CHOICES = new Set(["keep", "rerun", "repeat-step", "others", "reread-state"]);
 
 const choiceOptions = Object.fromEntries(
-  Object.entries(fieldOptions("restart"))
+  Object.entries(actionOptions("restart"))
     .filter(([option]) => CHOICES.has(option))
     .map(([option, spec]) => [option, { ...spec, help: `with --restart-failed, like restart --${option}` }]),
 ) as object;
@@ -70,12 +70,12 @@ export const rollBack: Command = defineCommand({
     const because = options.because ?? "";
     if (because.trim() === "" && !options["dry-run"])
       throw usageError("A rollback requires a reason", { hint: 'For example: --reason "payments fail"' });
-    const choices: RestartChoices = await readFields("restart", { args, options, environment });
+    const choices: RestartChoices = await readActionFields("restart", { args, options, environment });
     if (Object.keys(choices).length > 0 && !options["restart-failed"])
       throw usageError(
         "--keep, --rerun, --repeat-step, --others and --reread-state require --restart-failed",
       );
-    const client = connectTo({ ...options, because: because || undefined }, environment);
+    const client = connectClient({ ...options, because: because || undefined }, environment);
     const { services } = client.admin;
     let request = { because, unchecked, breaking: options.breaking, ...(to !== undefined && { to }) };
     if (options["dry-run"] || !yes) {
@@ -94,7 +94,7 @@ export const rollBack: Command = defineCommand({
       // Restrict the request to exactly the plan that the operator confirmed.
       const confirmed = {
         to: plan.releases?.to.id ?? plan.to.id,
-        from: confirmedFrom(plan),
+        from: rollbackSourceRelease(plan),
         breaking: plan.breaks.length > 0,
       };
       request = { ...request, ...confirmed };
@@ -124,22 +124,22 @@ function changesNothing({ services, going }: RollBack): boolean {
   return going.count === 0 && services.every(({ wasBack }) => wasBack);
 }
 
-function headingOf(rollBack: RollBack): string {
+function headingText(rollBack: RollBack): string {
   if (rollBack.dryRun) return "Rollback plan:";
   return changesNothing(rollBack) ? "Nothing to roll back." : "Rolled back.";
 }
 
 function show(rollBack: RollBack, out: Output): void {
-  out.print(out.paint("bold", headingOf(rollBack)));
-  for (const sentence of rollBackSentences(rollBack, out.now)) out.print(shownLine(sentence));
+  out.print(out.paint("bold", headingText(rollBack)));
+  for (const sentence of describeRollback(rollBack, out.now)) out.print(formatLine(sentence));
   showTriggers(rollBack.triggers, out);
-  for (const caution of rollBackCautions(rollBack)) out.print(out.paint("yellow", shownLine(caution)));
-  const failures = rollBackFailures(rollBack);
-  if (failures !== undefined) out.print(shownLine(failures));
+  for (const caution of rollbackWarnings(rollBack)) out.print(out.paint("yellow", formatLine(caution)));
+  const failures = describeRollbackFailures(rollBack);
+  if (failures !== undefined) out.print(formatLine(failures));
   if ((rollBack.failed.errors?.length ?? 0) > 1)
     out.print("To restart only one kind of failure, see: holdfast invocations failures");
-  printGroups(out, rollBack.staying);
-  if (uncheckable(rollBack) > 0)
+  printCheckGroups(out, rollBack.staying);
+  if (countUncheckable(rollBack) > 0)
     out.print(
       "\nUse --unchecked to also move invocations whose verdict is unknown. Read the reasons first: such an invocation can fail, repeat a step, or continue with different values.",
     );
@@ -157,7 +157,7 @@ async function restartFailed(
   client: Client,
   out: Output,
   { isWanted, asks, choices, command }: RestartOptions,
-): Promise<Report | undefined> {
+): Promise<BulkReport | undefined> {
   if (count === 0) return undefined;
   if (
     !isWanted &&
@@ -179,6 +179,6 @@ async function restartFailed(
   );
   if (!out.isJson) out.print(`${report.done} of ${count} restarted.`);
   if (count > ids.length) out.note("Repeat the command to restart the rest.");
-  noteRest(report, out, command);
+  showBulkDetails(report, out, command);
   return report;
 }

@@ -1,10 +1,10 @@
-import { counted } from "@holdfast/protocol";
+import { countNoun } from "@holdfast/protocol";
 
 import { confirmOption, changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { OBJECT_HELP, objectAddress } from "../../shared/object-address.ts";
-import { expectedVersion, reportChange, versionOption } from "../../shared/state-change.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
+import { expectedVersion, reportStateChange, versionOption } from "../../shared/state-change.ts";
 
 export const clear: Command = defineCommand({
   args: [
@@ -23,19 +23,19 @@ export const clear: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const [object = "", ...names] = args;
-    const address = objectAddress(object);
+    const address = parseObjectAddress(object);
     const { service, key } = address;
-    const { state } = connectTo(options, environment).admin;
+    const { state } = connectClient(options, environment).admin;
     const version = expectedVersion(options["expect-version"]);
     if (names.length > 0)
-      return reportChange(address, await state.patch(service, key, { remove: names, ...version }), out);
+      return reportStateChange(address, await state.patch(service, key, { remove: names, ...version }), out);
     if (!options.yes) {
       const { entries, lists } = await state.get(service, key);
       const count = Object.keys(entries).length;
-      const andLists = lists === undefined ? "" : ` and ${counted(lists.length, "list")}`;
+      const andLists = lists === undefined ? "" : ` and ${countNoun(lists.length, "list")}`;
       if (!(await out.confirm(`Remove all ${count} entries${andLists} of ${object}?`)))
         return ExitCode.failed;
     }
-    return reportChange(address, await state.clear(service, key, version), out);
+    return reportStateChange(address, await state.clear(service, key, version), out);
   },
 });

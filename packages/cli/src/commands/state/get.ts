@@ -1,11 +1,11 @@
-import { shownLine, stringifyExactJson, type StateInfo } from "@holdfast/protocol";
+import { formatLine, stringifyExactJson, type StateInfo } from "@holdfast/protocol";
 
 import { CliError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { OBJECT_HELP, objectAddress } from "../../shared/object-address.ts";
-import { showEntries } from "../../shared/state-view.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
+import { showStateEntries } from "../../shared/state-view.ts";
 
 export const get: Command = defineCommand({
   args: [
@@ -25,11 +25,11 @@ export const get: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const { service, key } = objectAddress(args[0] ?? "");
-    const state = await connectTo(options, environment).admin.state.get(service, key);
+    const { service, key } = parseObjectAddress(args[0] ?? "");
+    const state = await connectClient(options, environment).admin.state.get(service, key);
     const [, name] = args;
     if (name !== undefined) {
-      if (!Object.hasOwn(state.entries, name)) throw noEntry(`${service}/${key}`, name, state);
+      if (!Object.hasOwn(state.entries, name)) throw missingEntryError(`${service}/${key}`, name, state);
       const value = state.entries[name];
       out.result(value, () => out.printText(stringifyExactJson(value, 2)));
       return;
@@ -38,8 +38,8 @@ export const get: Command = defineCommand({
       const { version, lockedBy, queued, entries, lists = [] } = state;
       const queue = queued > 0 ? `, ${queued} queued` : "";
       const lock = lockedBy === undefined ? "not locked" : `locked by ${lockedBy}${queue}`;
-      out.print(`${out.paint("bold", shownLine(`${service}/${key}`))}  version ${version}, ${lock}`);
-      if (Object.keys(entries).length > 0) showEntries(entries, out);
+      out.print(`${out.paint("bold", formatLine(`${service}/${key}`))}  version ${version}, ${lock}`);
+      if (Object.keys(entries).length > 0) showStateEntries(entries, out);
       else if (lists.length === 0) out.note("No state found.");
       if (lists.length === 0) return;
       out.heading("Lists");
@@ -52,7 +52,7 @@ export const get: Command = defineCommand({
   },
 });
 
-function noEntry(address: string, name: string, { entries, lists = [] }: StateInfo): CliError {
+function missingEntryError(address: string, name: string, { entries, lists = [] }: StateInfo): CliError {
   const names = Object.keys(entries);
   const listNames = lists.map((list) => list.name);
   const available = [

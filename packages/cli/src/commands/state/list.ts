@@ -3,7 +3,7 @@ import type { ObjectInfo, ObjectList, StateKeyInfo } from "@holdfast/protocol";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn, Output } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { readCount } from "../../shared/read-option.ts";
 
 const LIMIT_DEFAULT = 100;
@@ -40,7 +40,7 @@ export const list: Command = defineCommand({
     { line: "holdfast state list counter --all --json | jq -r .key", help: "for scripts: one key per line" },
   ],
   async run({ args, options, out, environment }) {
-    const { state } = connectTo(options, environment).admin;
+    const { state } = connectClient(options, environment).admin;
     const limit = options.all ? Number.POSITIVE_INFINITY : readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const [service] = args;
     if (service === undefined || options.prefix !== undefined) {
@@ -53,19 +53,19 @@ export const list: Command = defineCommand({
       return;
     }
     const keys: StateKeyInfo[] = [];
-    let shown = 0;
+    let printed = 0;
     let cursor: string | undefined;
     do {
-      const pageSize = Math.min(limit - shown, PAGE_MAX);
+      const pageSize = Math.min(limit - printed, PAGE_MAX);
       const page = await state.list(service, {
         limit: pageSize,
         ...(cursor === undefined ? {} : { cursor }),
       });
       if (out.isJson) for (const item of page.items) out.jsonLine(item);
       else keys.push(...page.items);
-      shown += page.items.length;
+      printed += page.items.length;
       cursor = page.nextCursor;
-    } while (cursor !== undefined && shown < limit);
+    } while (cursor !== undefined && printed < limit);
     if (out.isJson) return;
     out.list(keys, KEY_COLUMNS, "No state found.");
     if (cursor !== undefined) out.note("More keys are available. Use --limit N or --all to show them.");

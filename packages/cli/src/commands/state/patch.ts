@@ -2,10 +2,10 @@ import { isJsonObject } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { JSON_HELP, readJson } from "../../shared/json-input.ts";
-import { OBJECT_HELP, objectAddress } from "../../shared/object-address.ts";
-import { expectedVersion, reportChange, versionOption } from "../../shared/state-change.ts";
+import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
+import { expectedVersion, reportStateChange, versionOption } from "../../shared/state-change.ts";
 
 export const patch: Command = defineCommand({
   description:
@@ -31,12 +31,12 @@ export const patch: Command = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const address = objectAddress(args[0] ?? "");
+    const address = parseObjectAddress(args[0] ?? "");
     const entries = await readEntries(args[1], environment);
     if (options.replace && options.remove.length > 0) {
       throw usageError("--remove cannot be used with --replace, which already removes all other entries");
     }
-    const { state } = connectTo(options, environment).admin;
+    const { state } = connectClient(options, environment).admin;
     const version = expectedVersion(options["expect-version"]);
     const response = options.replace
       ? await state.replace(address.service, address.key, { entries: entries ?? {}, ...version })
@@ -45,15 +45,15 @@ export const patch: Command = defineCommand({
           ...(options.remove.length === 0 ? {} : { remove: options.remove }),
           ...version,
         });
-    return reportChange(address, response, out);
+    return reportStateChange(address, response, out);
   },
 });
 
 async function readEntries(
-  given: string | undefined,
+  provided: string | undefined,
   environment: Parameters<typeof readJson>[2],
 ): Promise<Readonly<Record<string, unknown>> | undefined> {
-  const entries = await readJson(given, "entries", environment);
+  const entries = await readJson(provided, "entries", environment);
   if (entries === undefined) return undefined;
   if (isJsonObject(entries)) return entries;
   throw usageError("The entries must be a JSON object", { hint: `Use the form {"name": value, …}.` });

@@ -1,10 +1,10 @@
-import { shownLine } from "@holdfast/protocol";
+import { formatLine } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { relativeTime } from "../../output/time.ts";
 import { showBlockers } from "../../shared/blockers.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { OBJECT_HELP, objectAddress } from "../../shared/object-address.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
 
 export const queue: Command = defineCommand({
   args: [{ name: "object", help: OBJECT_HELP }],
@@ -16,13 +16,13 @@ export const queue: Command = defineCommand({
     { line: "holdfast state queue cart/ada", help: "show the lock holder and what it is waiting for" },
   ],
   async run({ args, options, out, environment }) {
-    const { service, key } = objectAddress(args[0] ?? "");
+    const { service, key } = parseObjectAddress(args[0] ?? "");
     const scope = options.scope === undefined ? {} : { scope: options.scope };
-    const found = await connectTo(options, environment).admin.state.queue(service, key, scope);
+    const found = await connectClient(options, environment).admin.state.queue(service, key, scope);
     out.result(found, () => {
       const { blockedBy, queued, queue: first } = found;
       const name = `\`${service}/${key}\``;
-      out.print(shownLine(blockedBy?.text ?? `${name} is not locked`));
+      out.print(formatLine(blockedBy?.text ?? `${name} is not locked`));
       if (blockedBy !== undefined) showBlockers(blockedBy, out);
       if (queued === 0) return;
       out.heading(`Queue (${queued})`);

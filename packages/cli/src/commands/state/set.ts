@@ -1,9 +1,9 @@
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { parseJson } from "../../shared/json-input.ts";
-import { OBJECT_HELP, objectAddress } from "../../shared/object-address.ts";
-import { expectedVersion, reportChange, versionOption } from "../../shared/state-change.ts";
+import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
+import { expectedVersion, reportStateChange, versionOption } from "../../shared/state-change.ts";
 
 export const set: Command = defineCommand({
   description:
@@ -23,17 +23,17 @@ export const set: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const [object = "", ...pairs] = args;
-    const address = objectAddress(object);
-    const { state } = connectTo(options, environment).admin;
+    const address = parseObjectAddress(object);
+    const { state } = connectClient(options, environment).admin;
     const response = await state.patch(address.service, address.key, {
-      entries: entriesOf(pairs),
+      entries: parseEntries(pairs),
       ...expectedVersion(options["expect-version"]),
     });
-    return reportChange(address, response, out);
+    return reportStateChange(address, response, out);
   },
 });
 
-function entriesOf(pairs: readonly string[]): Readonly<Record<string, unknown>> {
+function parseEntries(pairs: readonly string[]): Readonly<Record<string, unknown>> {
   return Object.fromEntries(
     pairs.map((pair) => {
       const at = pair.indexOf("=");

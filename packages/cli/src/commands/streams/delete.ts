@@ -1,9 +1,9 @@
-import { counted, shownBytes, type StreamName } from "@holdfast/protocol";
+import { countNoun, formatBytes, type StreamName } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../../cli-error.ts";
 import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const remove: Command = defineCommand({
   description:
@@ -26,7 +26,7 @@ export const remove: Command = defineCommand({
     if (prefix === "") throw usageError("--prefix must not be empty");
     if (isEveryScope && (prefix === undefined || scope !== undefined))
       throw usageError("--all-scopes requires --prefix, and cannot be combined with --scope");
-    const { streams } = connectTo(options, environment).admin;
+    const { streams } = connectClient(options, environment).admin;
     const selected: StreamName[] = names.map((name) => ({ name, scope }));
     let bytes = 0;
     if (prefix !== undefined) {
@@ -35,7 +35,7 @@ export const remove: Command = defineCommand({
         bytes += stream.bytes;
       }
     }
-    const question = `Delete ${counted(selected.length, "stream")}${bytes === 0 ? "" : ` (${shownBytes(bytes)})`}?`;
+    const question = `Delete ${countNoun(selected.length, "stream")}${bytes === 0 ? "" : ` (${formatBytes(bytes)})`}?`;
     if (selected.length > 0 && !options.yes && !(await out.confirm(question))) return ExitCode.failed;
     const result = await streams.delete(selected);
     if (result.deleted === 0 && names.length > 0) {
@@ -45,8 +45,9 @@ export const remove: Command = defineCommand({
       });
     }
     out.result(result, () => {
-      out.print(`Deleted ${counted(result.deleted, "stream")}`);
-      if (result.writers > 0) out.note(`${counted(result.writers, "in-flight writer")} can still add items.`);
+      out.print(`Deleted ${countNoun(result.deleted, "stream")}`);
+      if (result.writers > 0)
+        out.note(`${countNoun(result.writers, "in-flight writer")} can still add items.`);
     });
     return ExitCode.ok;
   },

@@ -1,9 +1,9 @@
-import { formatDuration, shownBytes, type StreamInfo } from "@holdfast/protocol";
+import { formatDuration, formatBytes, type StreamInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { limitOptions, showRows } from "../../shared/show-rows.ts";
 
 export const list: Command = defineCommand({
@@ -16,12 +16,12 @@ export const list: Command = defineCommand({
   },
   examples: [{ line: "holdfast streams list --prefix build/", help: "list the build logs and their sizes" }],
   async run({ options, out, environment }) {
-    const { streams } = connectTo(options, environment).admin;
+    const { streams } = connectClient(options, environment).admin;
     const columns: ReadonlyArray<ItemColumn<StreamInfo>> = [
       ["NAME", ({ name }) => name, "shrinks"],
       ["SCOPE", ({ scope }) => scope],
       ["ENTRIES", ({ entries }) => entries, "right"],
-      ["SIZE", ({ bytes }) => shownBytes(bytes), "right"],
+      ["SIZE", ({ bytes }) => formatBytes(bytes), "right"],
       ["WRITERS", ({ writers }) => writers, "right"],
       ["WRITTEN", ({ writtenAt }) => relativeTime(writtenAt, out.now)],
       [

@@ -1,11 +1,11 @@
 import { HoldfastClientError, type Client } from "@holdfast/client";
-import { counted, stringifyExactJson, type StreamEvent } from "@holdfast/protocol";
+import { countNoun, stringifyExactJson, type StreamEvent } from "@holdfast/protocol";
 
-import { readFlow } from "../../calling/call-options.ts";
+import { readFlowControl } from "../../calling/call-options.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { oneInvocation } from "../../invocations/selection.ts";
+import { resolveInvocationId } from "../../invocations/selection.ts";
 import type { Output } from "../../output/output.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 
 export const read: Command = defineCommand({
   description:
@@ -30,11 +30,13 @@ export const read: Command = defineCommand({
     },
   ],
   async run({ args: [name = ""], options, out, environment }) {
-    const { scope } = readFlow(options);
-    const client = connectTo(options, environment);
-    const given = options.invocation;
+    const { scope } = readFlowControl(options);
+    const client = connectClient(options, environment);
+    const provided = options.invocation;
     const invocationId =
-      given === undefined ? undefined : await wholeId(client, await oneInvocation(given, { client, out }));
+      provided === undefined
+        ? undefined
+        : await expandId(client, await resolveInvocationId(provided, { client, out }));
     const from = options.new === true ? "now" : "start";
     /** The number of printed items of each open execution. */
     const printed = new Map<number, number>();
@@ -46,7 +48,7 @@ export const read: Command = defineCommand({
 });
 
 /** Completes an abbreviated ID. An unknown ID is kept, because a stream can outlive its invocation. */
-async function wholeId(client: Client, id: string): Promise<string> {
+async function expandId(client: Client, id: string): Promise<string> {
   try {
     return (await client.admin.invocations.get(id)).id;
   } catch (error) {
@@ -69,7 +71,7 @@ function show(event: StreamEvent, printed: Map<number, number>, out: Output): vo
       out.note(`A step of ${event.invocationId} failed or was interrupted after these items.`);
     else if (event.type === "withdrawn" && count !== undefined)
       out.note(
-        `Withdrawn: ${counted(count, "item")} from a step of ${event.invocationId} that failed or was interrupted.`,
+        `Withdrawn: ${countNoun(count, "item")} from a step of ${event.invocationId} that failed or was interrupted.`,
       );
   }
 }

@@ -1,11 +1,11 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { tagTarget, TARGET_HELP } from "../../shared/tags.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { parseTagTarget, TAG_TARGET_HELP } from "../../shared/tags.ts";
 
 export const deleteTag: Command = defineCommand({
   description: "Existing invocations keep the tag.",
   args: [
-    { name: "address", help: `${TARGET_HELP}, as passed to tags set` },
+    { name: "address", help: `${TAG_TARGET_HELP}, as passed to tags set` },
     { name: "name", help: "name of the tag" },
   ],
   options: changeOptions,
@@ -16,8 +16,8 @@ export const deleteTag: Command = defineCommand({
     },
   ],
   async run({ args: [address = "", name = ""], options, out, environment }) {
-    const target = tagTarget(address);
-    await connectTo(options, environment).admin.tags.delete(target, name);
+    const target = parseTagTarget(address);
+    await connectClient(options, environment).admin.tags.delete(target, name);
     out.result({ ...target, name, removed: true }, () => out.print(`${name} removed from ${address}`));
   },
 });

@@ -1,5 +1,5 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-to.ts";
 import { showTagInfos } from "../../shared/tags.ts";
 
 export const list: Command = defineCommand({
@@ -7,6 +7,6 @@ export const list: Command = defineCommand({
   options: connectionOptions,
   examples: [{ line: "holdfast tags list", help: "list the tags that you can search by" }],
   async run({ args, options, out, environment }) {
-    showTagInfos(await connectTo(options, environment).admin.tags.list(args[0]), out);
+    showTagInfos(await connectClient(options, environment).admin.tags.list(args[0]), out);
   },
 });

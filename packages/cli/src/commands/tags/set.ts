@@ -1,13 +1,13 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectTo } from "../../shared/connect-to.ts";
-import { readTags, showTagInfos, tagTarget, TARGET_HELP } from "../../shared/tags.ts";
+import { connectClient } from "../../shared/connect-to.ts";
+import { readTags, showTagInfos, parseTagTarget, TAG_TARGET_HELP } from "../../shared/tags.ts";
 
 export const set: Command = defineCommand({
   description:
     "Works with handlers of any SDK. The tag applies to new invocations, persists across deployments, and overrides a " +
     "handler's own tag with the same name. Tags are visible to anyone who can list invocations, including viewers, who cannot see inputs.",
   args: [
-    { name: "address", help: TARGET_HELP },
+    { name: "address", help: TAG_TARGET_HELP },
     {
       name: "tag",
       help: "NAME=PATH, where PATH is a JSON path into the input; the leading $. is optional",
@@ -27,6 +27,9 @@ export const set: Command = defineCommand({
   ],
   async run({ args: [address = "", ...words], options, out, environment }) {
     const paths = readTags(words, "customer=customer.id");
-    showTagInfos(await connectTo(options, environment).admin.tags.set(tagTarget(address), paths), out);
+    showTagInfos(
+      await connectClient(options, environment).admin.tags.set(parseTagTarget(address), paths),
+      out,
+    );
   },
 });

@@ -1,9 +1,9 @@
 /** Dispatches each command to its own function. */
-import { isKeptEffect, MessageType, type Message } from "@holdfast/protocol";
+import { isInheritedEffect, MessageType, type Message } from "@holdfast/protocol";
 
-import type { Refusal } from "../../rules/fold.ts";
+import type { Rejection } from "../../rules/fold.ts";
 import { attachInvocation, getInvocationOutput } from "./attach.ts";
-import { callHandler, sendToHandler, takeId } from "./call.ts";
+import { callHandler, sendToHandler, takeProposedId } from "./call.ts";
 import type { CommandContext } from "./context.ts";
 import { emitEventCommand, requestEventCommand } from "./event.ts";
 import { appendList, readList } from "./list.ts";
@@ -18,7 +18,7 @@ import {
   readEagerState,
   setState,
 } from "./state.ts";
-import { run, sleep, output } from "./steps.ts";
+import { applyRun, applySleep, applyOutput } from "./steps.ts";
 import { stopCalls } from "./stop-calls.ts";
 import { writeStream } from "./stream.ts";
 
@@ -27,64 +27,64 @@ import { writeStream } from "./stream.ts";
  * entry. A command's entry therefore always precedes its completion, and a rejected command adds nothing to the journal.
  */
 export function applyCommand(
-  context: CommandContext,
+  attempt: CommandContext,
   message: Message,
   record: () => void,
-): Refusal | undefined {
-  if (isKeptEffect(message)) return recordKept(context, message, record);
+): Rejection | undefined {
+  if (isInheritedEffect(message)) return recordKept(attempt, message, record);
   switch (message.type) {
     case MessageType.Output:
-      return output(context, message, record);
+      return applyOutput(attempt, message, record);
     case MessageType.Run:
-      return run(context, message, record);
+      return applyRun(attempt, message, record);
     case MessageType.Sleep:
-      return sleep(context, message, record);
+      return applySleep(attempt, message, record);
     case MessageType.SetState:
-      return setState(context, message, record);
+      return setState(attempt, message, record);
     case MessageType.ClearState:
-      return clearState(context, message, record);
+      return clearState(attempt, message, record);
     case MessageType.ClearAllState:
-      return clearAllState(context, message, record);
+      return clearAllState(attempt, message, record);
     case MessageType.GetLazyState:
-      return getLazyState(context, message, record);
+      return getLazyState(attempt, message, record);
     case MessageType.GetLazyStateKeys:
-      return getLazyStateKeys(context, message, record);
+      return getLazyStateKeys(attempt, message, record);
     case MessageType.GetEagerState:
     case MessageType.GetEagerStateKeys:
-      return readEagerState(context, record);
+      return readEagerState(attempt, record);
     case MessageType.Call:
-      return callHandler(context, message, record);
+      return callHandler(attempt, message, record);
     case MessageType.OneWayCall:
-      return sendToHandler(context, message, record);
+      return sendToHandler(attempt, message, record);
     case MessageType.GetPromise:
-      return getPromise(context, message, record);
+      return getPromise(attempt, message, record);
     case MessageType.PeekPromise:
-      return peekPromiseCommand(context, message, record);
+      return peekPromiseCommand(attempt, message, record);
     case MessageType.CompletePromise:
-      return completePromise(context, message, record);
+      return completePromise(attempt, message, record);
     case MessageType.SendSignal:
-      return sendSignalCommand(context, message, record);
+      return sendSignalCommand(attempt, message, record);
     case MessageType.CompleteAwakeable:
-      return completeAwakeable(context, message, record);
+      return completeAwakeable(attempt, message, record);
     case MessageType.AttachInvocation:
-      return attachInvocation(context, message, record);
+      return attachInvocation(attempt, message, record);
     case MessageType.GetInvocationOutput:
-      return getInvocationOutput(context, message, record);
+      return getInvocationOutput(attempt, message, record);
     case MessageType.Reschedule:
-      return rescheduleCommand(context, message, record);
+      return rescheduleCommand(attempt, message, record);
     case MessageType.WriteStream:
-      return writeStream(context, message, record);
+      return writeStream(attempt, message, record);
     case MessageType.AppendList:
-      return appendList(context, message, record);
+      return appendList(attempt, message, record);
     case MessageType.ReadList:
-      return readList(context, message, record);
+      return readList(attempt, message, record);
     case MessageType.EmitEvent:
-      return emitEventCommand(context, message, record);
+      return emitEventCommand(attempt, message, record);
     case MessageType.RequestEvent:
-      return requestEventCommand(context, message, record);
+      return requestEventCommand(attempt, message, record);
     case MessageType.CancelCalls:
     case MessageType.EndCalls:
-      return stopCalls(context, message, record);
+      return stopCalls(attempt, message, record);
     default:
       return {
         code: "protocol-violation",
@@ -93,8 +93,8 @@ export function applyCommand(
   }
 }
 
-function recordKept(context: CommandContext, { type }: Message, record: () => void): undefined {
+function recordKept(attempt: CommandContext, { type }: Message, record: () => void): undefined {
   // The proposer has provided an entry for every event.
-  if (type === MessageType.EmitEvent) takeId(context);
+  if (type === MessageType.EmitEvent) takeProposedId(attempt);
   record();
 }

@@ -8,17 +8,17 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import { placeOf } from "../../placement.ts";
+import { callRoutingKey } from "../../placement.ts";
 import type { Invocation } from "../../rows.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
-import type { Refusal } from "../../rules/fold.ts";
-import { answer } from "../../rules/journal.ts";
-import { runOf } from "../../rules/promises.ts";
+import type { Rejection } from "../../rules/fold.ts";
+import { completeCommand } from "../../rules/journal.ts";
+import { latestWorkflowRun } from "../../rules/promises.ts";
 import { addWaiter } from "../../rules/waiters.ts";
-import { takeId } from "./call.ts";
+import { takeProposedId } from "./call.ts";
 import type { CommandContext } from "./context.ts";
-import { sendRequest } from "./remote.ts";
-import { openOperation, refuseReusedId } from "./steps.ts";
+import { sendRemoteRequest } from "./remote.ts";
+import { openOperation, rejectReusedId } from "./steps.ts";
 
 const NOT_FOUND: Failure = {
   code: 404,
@@ -30,75 +30,85 @@ const NOT_FOUND: Failure = {
  * Resolves the target's id. Workflow runs are looked up here, because the proposer cannot know about a run that an earlier
  * command in the same record starts.
  */
-function idOf(context: CommandContext, target: InvocationTarget): string {
-  const { tables } = context.fold;
-  const proposed = takeId(context);
+function resolveTargetId(attempt: CommandContext, target: InvocationTarget): string {
+  const { tables } = attempt.context;
+  const proposed = takeProposedId(attempt);
   if (target.kind !== "workflow" || !tables.hasBehavior("attachToCurrentRun")) return proposed;
-  return runOf(tables, target)?.id ?? proposed;
+  return latestWorkflowRun(tables, target)?.id ?? proposed;
 }
 
 /** Sends the command to the partition of its target. Returns false if that is this partition. */
 function forward(
-  context: CommandContext,
+  attempt: CommandContext,
   kind: "attach" | "output",
   { target, completionId }: AttachInvocationCommand | GetInvocationOutputCommand,
   id: string,
 ): boolean {
-  const { partitions } = context.fold.tables;
+  const { partitions } = attempt.context.tables;
   if (partitions.placement === undefined) return false;
   const workflow = target.kind === "workflow" ? target : undefined;
   const to =
     workflow === undefined
       ? partitions.remoteOwnerOf(id)
-      : partitions.remoteOwnerAt(placeOf(partitions.placement, workflow));
-  if (to !== undefined) sendRequest(context, to, { kind, completionId }, { kind: "lookup", id, workflow });
+      : partitions.remoteOwnerAt(callRoutingKey(partitions.placement, workflow));
+  if (to !== undefined)
+    sendRemoteRequest(attempt, to, { kind, completionId }, { kind: "lookup", id, workflow });
   return to !== undefined;
 }
 
 /** Returns the outcome of an invocation, a void result if it is in flight, or a failure if it does not exist. */
-export function outputOf(row: Readonly<Invocation> | undefined): Result {
+export function invocationOutput(row: Readonly<Invocation> | undefined): Result {
   return row === undefined ? { kind: "failure", failure: NOT_FOUND } : (row.result ?? { kind: "void" });
 }
 
 export function attachInvocation(
-  context: CommandContext,
+  attempt: CommandContext,
   command: AttachInvocationCommand,
   record: () => void,
-): Refusal | undefined {
-  const { fold, row } = context;
+): Rejection | undefined {
+  const { context, row } = attempt;
   const { completionId } = command;
-  const refusal = refuseReusedId(row, completionId);
-  if (refusal !== undefined) return refusal;
-  const id = idOf(context, command.target);
+  const rejection = rejectReusedId(row, completionId);
+  if (rejection !== undefined) return rejection;
+  const id = resolveTargetId(attempt, command.target);
   record();
-  if (forward(context, "attach", command, id)) return undefined;
-  const target = fold.tables.invocations.get(id);
+  if (forward(attempt, "attach", command, id)) return undefined;
+  const target = context.tables.invocations.get(id);
   if (target === undefined || target.result !== undefined) {
-    answer(fold, row, MessageType.AttachInvocationCompletion, completionId, outputOf(target));
+    completeCommand(
+      context,
+      row,
+      MessageType.AttachInvocationCompletion,
+      completionId,
+      invocationOutput(target),
+    );
     return undefined;
   }
-  const failure = findDeadlock(fold, row, target, { kind: "attach", completionId, isCreated: false });
+  const failure = findDeadlock(context, row, target, { kind: "attach", completionId, isCreated: false });
   if (failure !== undefined) {
-    answer(fold, row, MessageType.AttachInvocationCompletion, completionId, { kind: "failure", failure });
+    completeCommand(context, row, MessageType.AttachInvocationCompletion, completionId, {
+      kind: "failure",
+      failure,
+    });
   } else {
-    openOperation(row, completionId, { kind: "attach", detail: id, since: fold.at, timer: "" });
-    addWaiter(fold.tables, id, { id: row.id, completionId, kind: "attach" });
+    openOperation(row, completionId, { kind: "attach", detail: id, since: context.at, timer: "" });
+    addWaiter(context.tables, id, { id: row.id, completionId, kind: "attach" });
   }
   return undefined;
 }
 
 export function getInvocationOutput(
-  context: CommandContext,
+  attempt: CommandContext,
   command: GetInvocationOutputCommand,
   record: () => void,
-): Refusal | undefined {
-  const { fold, row } = context;
-  const refusal = refuseReusedId(row, command.completionId);
-  if (refusal !== undefined) return refusal;
-  const id = idOf(context, command.target);
+): Rejection | undefined {
+  const { context, row } = attempt;
+  const rejection = rejectReusedId(row, command.completionId);
+  if (rejection !== undefined) return rejection;
+  const id = resolveTargetId(attempt, command.target);
   record();
-  if (forward(context, "output", command, id)) return undefined;
-  const result = outputOf(fold.tables.invocations.get(id));
-  answer(fold, row, MessageType.GetInvocationOutputCompletion, command.completionId, result);
+  if (forward(attempt, "output", command, id)) return undefined;
+  const result = invocationOutput(context.tables.invocations.get(id));
+  completeCommand(context, row, MessageType.GetInvocationOutputCompletion, command.completionId, result);
   return undefined;
 }

@@ -9,7 +9,7 @@ import {
   INCOMPATIBLE_CODE,
   JOURNAL_MISMATCH,
   PROTOCOL_VIOLATION,
-  completionIdOf,
+  getCompletionId,
   decodeMessage,
   ErrorBehavior,
   MessageType,
@@ -22,40 +22,40 @@ import {
   type SuspensionMessage,
 } from "@holdfast/protocol";
 
-import type { Outcome } from "../../effect.ts";
+import type { ApplyOutcome } from "../../effect.ts";
 import type { AttemptMessagesRecord, SessionMessage } from "../../record.ts";
 import type { AwaitingSet, Invocation, JournalEntry } from "../../rows.ts";
-import { failAttempt, noteProgress, suspend } from "../../rules/attempt-end.ts";
-import { noteResponse } from "../../rules/breaker.ts";
+import { failAttempt, recordProgress, suspendInvocation } from "../../rules/attempt-end.ts";
+import { recordBreakerResponse } from "../../rules/breaker.ts";
 import { completeInvocation } from "../../rules/completion.ts";
-import type { Fold, Refusal } from "../../rules/fold.ts";
+import type { ApplyContext, Rejection } from "../../rules/fold.ts";
 import { failInvalidEvents } from "../../rules/invalid-events.ts";
 import {
-  isOverfull,
+  exceedsJournalLimits,
   journalTooLong,
-  limitsOf,
-  mayBeFull,
+  journalLimits,
+  mayJournalBeFull,
   openSteps,
-  withMargin,
+  withLimitMargin,
 } from "../../rules/journal-limits.ts";
-import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
-import { killAhead } from "../../rules/kill-tree.ts";
+import { appendEntry, hasAwaitedNotification, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
+import { killEarly } from "../../rules/kill-tree.ts";
 import { pendingStop } from "../../rules/pending-stops.ts";
 import { resumeLater } from "../../rules/provisional-suspension.ts";
-import { attemptIsOver } from "../../rules/refusals.ts";
+import { rejectStaleAttempt } from "../../rules/refusals.ts";
 import { countRecovery, countStall } from "../../rules/release-outcomes.ts";
 import { recordSchemaNote } from "../../rules/schemas.ts";
 import { needlessSuspensionMessage } from "../../rules/stored-messages.ts";
-import { closeExecutions } from "../../rules/streams.ts";
-import { isBadKey } from "../../rules/submit.ts";
-import { takeTags } from "../../rules/tags.ts";
+import { closeStepOutput } from "../../rules/streams.ts";
+import { isInvalidKey } from "../../rules/submit.ts";
+import { storeHandlerTags } from "../../rules/tags.ts";
 import { timeAfter } from "../../rules/timers.ts";
 import { hasBehavior } from "../../versions.ts";
 import { applyCommand } from "./apply-command.ts";
 import type { CommandContext } from "./context.ts";
 import { writeStepOutput } from "./stream.ts";
 
-const OK: Outcome = { ok: true };
+const OK: ApplyOutcome = { ok: true };
 
 type RecordContext = CommandContext & {
   readonly messages: readonly SessionMessage[];
@@ -63,78 +63,85 @@ type RecordContext = CommandContext & {
   hasOverfilled: boolean;
 };
 
-export function applyAttemptMessages(fold: Fold, record: AttemptMessagesRecord): Outcome {
-  const known = fold.tables.invocations.get(record.id);
+export function applyAttemptMessages(context: ApplyContext, record: AttemptMessagesRecord): ApplyOutcome {
+  const known = context.tables.invocations.get(record.id);
   if (known === undefined || known.status !== "running" || known.attempt !== record.attempt) {
-    return attemptIsOver(record.id, record.attempt);
+    return rejectStaleAttempt(record.id, record.attempt);
   }
   // A descendant of a killed invocation must not record anything, even if no slice has reached it yet.
-  if (pendingStop(fold.tables, known) === "kill") {
-    killAhead(fold, known);
+  if (pendingStop(context.tables, known) === "kill") {
+    killEarly(context, known);
     return OK;
   }
-  const row = fold.tables.invocations.edit(record.id);
-  applyMessages(fold, row, record);
-  noteResponse(fold, row.deployment ?? "", row.status !== "running" || row.attempt !== record.attempt);
+  const row = context.tables.invocations.edit(record.id);
+  applyMessages(context, row, record);
+  recordBreakerResponse(
+    context,
+    row.deployment ?? "",
+    row.status !== "running" || row.attempt !== record.attempt,
+  );
   return OK;
 }
 
-function applyMessages(fold: Fold, row: Invocation, record: AttemptMessagesRecord): void {
+function applyMessages(context: ApplyContext, row: Invocation, record: AttemptMessagesRecord): void {
   const { messages, childIds: ids } = record;
-  const context: RecordContext = { fold, row, ids, nextId: 0, messages, hasOverfilled: false };
+  const attempt: RecordContext = { context, row, ids, nextId: 0, messages, hasOverfilled: false };
   for (const sent of messages) {
-    const refusal = applyMessage(context, sent);
-    if (refusal !== undefined) {
-      refuse(fold, row, refusal);
+    const rejection = applyMessage(attempt, sent);
+    if (rejection !== undefined) {
+      rejectMessage(context, row, rejection);
       return;
     }
     // Stop if the message has ended its own attempt, either directly or through a change that propagated to this invocation.
     if (row.status !== "running" || row.attempt !== record.attempt) return;
   }
-  if (context.hasOverfilled && openSteps(row).length === 0)
-    refuse(fold, row, journalTooLong(fold.tables.settings, row));
+  if (attempt.hasOverfilled && openSteps(row).length === 0)
+    rejectMessage(context, row, journalTooLong(context.tables.settings, row));
 }
 
-function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | undefined {
-  const { fold, row } = context;
+function applyMessage(attempt: RecordContext, sent: SessionMessage): Rejection | undefined {
+  const { context, row } = attempt;
   const message = sent.message ?? decode(sent);
   if ("code" in message && !("type" in message)) return message;
   switch (message.type) {
     case MessageType.ProposeRunCompletion:
-      return proposeRunResult(context, message.completionId, message.result);
+      return proposeRunResult(attempt, message.completionId, message.result);
     case MessageType.ProposeSchemaNote:
-      return recordSchemaNote(fold, row, message);
+      return recordSchemaNote(context, row, message);
     case MessageType.SetTags:
-      takeTags(fold.tables, row, message.tags);
+      storeHandlerTags(context.tables, row, message.tags);
       return undefined;
     case MessageType.StepOutput:
-      return writeStepOutput(context, message);
+      return writeStepOutput(attempt, message);
     case MessageType.StepStopped:
-      closeExecutions(fold, row, "stopped", message.completionId);
+      closeStepOutput(context, row, "stopped", message.completionId);
       return undefined;
     case MessageType.RunAttemptFailed: {
       const operation = row.open.get(message.completionId);
       if (operation === undefined) return undefined;
-      if (operation.kind !== "run") return refuseUnknownStep(message.completionId, operation.kind);
-      closeExecutions(fold, row, "withdrawn", message.completionId);
-      countStall(fold, row);
+      if (operation.kind !== "run") return rejectUnknownStep(message.completionId, operation.kind);
+      closeStepOutput(context, row, "withdrawn", message.completionId);
+      countStall(context, row);
       row.open.set(message.completionId, {
         ...operation,
         failures: message.failures,
         lastFailure: message.failure.message,
-        nextTryAt: timeAfter(fold, message.nextDelayMs),
+        nextTryAt: timeAfter(context, message.nextDelayMs),
       });
-      row.modifiedAt = fold.at;
+      row.modifiedAt = context.at;
       return undefined;
     }
     case MessageType.Suspension:
-      if (context.hasOverfilled || (isOverfull(fold.tables.settings, row) && openSteps(row).length > 0))
-        return journalTooLong(fold.tables.settings, row);
-      return suspendOn(fold, row, message);
+      if (
+        attempt.hasOverfilled ||
+        (exceedsJournalLimits(context.tables.settings, row) && openSteps(row).length > 0)
+      )
+        return journalTooLong(context.tables.settings, row);
+      return suspendOn(context, row, message);
     case MessageType.Error:
-      if (hasFailedInvalidEvents(context, message)) return undefined;
-      failAttempt(fold, row, {
-        ...failureKindOf(fold, message.code),
+      if (hasFailedInvalidEvents(attempt, message)) return undefined;
+      failAttempt(context, row, {
+        ...classifyFailure(context, message.code),
         message: message.message,
         stacktrace: message.stacktrace,
         relatedCommandIndex: message.relatedCommandIndex ?? -1,
@@ -147,24 +154,24 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
       });
       return undefined;
     case MessageType.End:
-      completeInvocation(fold, row, row.output ?? { kind: "void" });
+      completeInvocation(context, row, row.output ?? { kind: "void" });
       return undefined;
     default:
-      return recordCommand(context, sent, message);
+      return recordCommand(attempt, sent, message);
   }
 }
 
 /** The proposer provides the IDs for the invalid events as JSON. An earlier release did not. */
 function hasFailedInvalidEvents(
-  { fold, row, ids, nextId }: RecordContext,
+  { context, row, ids, nextId }: RecordContext,
   { invalidEvents }: ErrorMessage,
 ): boolean {
   if (invalidEvents === undefined) return false;
-  return failInvalidEvents(fold, row, invalidEvents, JSON.parse(ids[nextId] ?? "[]") as string[]);
+  return failInvalidEvents(context, row, invalidEvents, JSON.parse(ids[nextId] ?? "[]") as string[]);
 }
 
 /** Omits the message type, so that the row in memory equals the row read back from a checkpoint. */
-function awaitingOf({ completions, signals, namedSignals }: SuspensionMessage): AwaitingSet {
+function toAwaitingSet({ completions, signals, namedSignals }: SuspensionMessage): AwaitingSet {
   return { completions, signals, namedSignals };
 }
 
@@ -172,7 +179,7 @@ function awaitingOf({ completions, signals, namedSignals }: SuspensionMessage): 
  * Decodes a message. The proposer has already decoded the message once, so decoding should not fail. If it does fail, every
  * replay rejects the message in the same way.
  */
-function decode({ type, body }: SessionMessage): Message | Refusal {
+function decode({ type, body }: SessionMessage): Message | Rejection {
   try {
     return decodeMessage(type, body);
   } catch (error) {
@@ -185,78 +192,90 @@ function decode({ type, body }: SessionMessage): Message | Refusal {
  * Builds the rejection for a message that cannot be decoded. It uses the stable `reason` instead of the error text, which
  * can change between versions, because stored data must be the same in every replay.
  */
-function unreadable(type: number, reason: ProtocolErrorReason): Refusal {
+function unreadable(type: number, reason: ProtocolErrorReason): Rejection {
   return { code: "protocol-violation", message: `${messageTypeName(type)} cannot be read: ${reason}` };
 }
 
-function suspendOn(fold: Fold, row: Invocation, message: SuspensionMessage): Refusal | undefined {
-  const awaiting = awaitingOf(message);
+function suspendOn(
+  context: ApplyContext,
+  row: Invocation,
+  message: SuspensionMessage,
+): Rejection | undefined {
+  const awaiting = toAwaitingSet(message);
   const { completions, signals, namedSignals } = awaiting;
   if (completions.length + signals.length + namedSignals.length === 0) {
     // With nothing to wait for, the invocation would never wake. The codec also rejects this message, so return the same
     // rejection that a replay would produce.
     return unreadable(MessageType.Suspension, "field-missing");
   }
-  if (hasArrived(row, awaiting) && !hasNewEntries(fold.tables, row)) {
+  if (hasAwaitedNotification(row, awaiting) && !hasNewEntries(context.tables, row)) {
     // The next attempt would start with the same journal and suspend in the same way, in an endless busy loop.
-    return { code: "protocol-violation", message: needlessSuspensionMessage(fold.tables.settings) };
+    return { code: "protocol-violation", message: needlessSuspensionMessage(context.tables.settings) };
   }
-  suspend(fold, row, awaiting);
+  suspendInvocation(context, row, awaiting);
   if (
     message.isProvisional === true &&
     row.status === "suspended" &&
-    fold.tables.hasBehavior("provisionalSuspensionTimer")
+    context.tables.hasBehavior("provisionalSuspensionTimer")
   )
-    resumeLater(fold, row, message.isBlocked === true);
+    resumeLater(context, row, message.isBlocked === true);
   return undefined;
 }
 
-function recordCommand(context: RecordContext, sent: SessionMessage, message: Message): Refusal | undefined {
-  const { fold, row } = context;
-  const tooLong = refuseLongJournal(context, sent.body, message);
+function recordCommand(
+  attempt: RecordContext,
+  sent: SessionMessage,
+  message: Message,
+): Rejection | undefined {
+  const { context, row } = attempt;
+  const tooLong = rejectLongJournal(attempt, sent.body, message);
   if (tooLong !== undefined) return tooLong;
   const entry = {
     type: sent.type,
     body: sent.body,
-    at: fold.at,
+    at: context.at,
     attempt: row.attempt,
     deployment: row.deployment ?? "",
     cause: "",
   };
-  const refusal = applyCommand(context, message, () => {
+  const rejection = applyCommand(attempt, message, () => {
     appendEntry(row, entry);
     row.commandCount += 1;
-    noteProgress(row);
+    recordProgress(row);
     row.failuresSinceCommand = 0;
-    countRecovery(fold, row);
+    countRecovery(context, row);
     // Empty if the handler is no longer served by any deployment.
     if (entry.deployment !== "") row.recordedOn = entry.deployment;
   });
-  return refusal;
+  return rejection;
 }
 
 /**
  * Records the result of a step. A duplicate proposal is acknowledged again but not recorded. A session sends a duplicate if
  * it missed the first acknowledgement.
  */
-function proposeRunResult(context: RecordContext, completionId: number, result: Result): Refusal | undefined {
-  const { fold, row } = context;
+function proposeRunResult(
+  attempt: RecordContext,
+  completionId: number,
+  result: Result,
+): Rejection | undefined {
+  const { context, row } = attempt;
   const operation = row.open.get(completionId);
-  const entry = operation === undefined ? runResult(fold, row, completionId) : undefined;
+  const entry = operation === undefined ? runResult(context, row, completionId) : undefined;
   if (entry !== undefined) {
-    fold.effects.push({ kind: "ack-run", id: row.id, attempt: row.attempt, completionId, entry });
+    context.effects.push({ kind: "ack-run", id: row.id, attempt: row.attempt, completionId, entry });
     return undefined;
   }
-  if (operation?.kind !== "run") return refuseUnknownStep(completionId, operation?.kind);
-  context.hasOverfilled ||= isOverfull(fold.tables.settings, row);
-  closeExecutions(fold, row, result.kind === "failure" ? "withdrawn" : "recorded", completionId);
-  recordRunResult(fold, row, completionId, result, context.hasOverfilled);
-  noteProgress(row);
-  countRecovery(fold, row);
+  if (operation?.kind !== "run") return rejectUnknownStep(completionId, operation?.kind);
+  attempt.hasOverfilled ||= exceedsJournalLimits(context.tables.settings, row);
+  closeStepOutput(context, row, result.kind === "failure" ? "withdrawn" : "recorded", completionId);
+  recordRunResult(context, row, completionId, result, attempt.hasOverfilled);
+  recordProgress(row);
+  countRecovery(context, row);
   return undefined;
 }
 
-function refuseUnknownStep(completionId: number, kind: string | undefined): Refusal {
+function rejectUnknownStep(completionId: number, kind: string | undefined): Rejection {
   const what = kind === undefined ? "no step" : `a ${kind}`;
   return {
     code: "protocol-violation",
@@ -268,10 +287,10 @@ function refuseUnknownStep(completionId: number, kind: string | undefined): Refu
  * Returns the recorded completion of a step, if there is one. Scanning the journal is slow, but duplicate proposals are
  * rare.
  */
-function runResult(fold: Fold, row: Invocation, completionId: number): JournalEntry | undefined {
-  return fold.tables.journal(row).find((entry) => {
+function runResult(context: ApplyContext, row: Invocation, completionId: number): JournalEntry | undefined {
+  return context.tables.journal(row).find((entry) => {
     if (entry.type !== MessageType.RunCompletion) return false;
-    return completionIdOf(decodeMessage(entry.type, entry.body)) === completionId;
+    return getCompletionId(decodeMessage(entry.type, entry.body)) === completionId;
   });
 }
 
@@ -279,16 +298,17 @@ function runResult(fold: Fold, row: Invocation, completionId: number): JournalEn
  * Rejects further commands if the journal has reached its limits. The output is always accepted, so that the handler can
  * complete.
  */
-function refuseLongJournal(
-  { fold, row, messages }: RecordContext,
+function rejectLongJournal(
+  { context, row, messages }: RecordContext,
   { length }: Uint8Array,
   command: Message,
-): Refusal | undefined {
-  const { settings } = fold.tables;
-  if (command.type === MessageType.Output || !mayBeFull(settings, row, length)) return undefined;
-  const limits = limitsOf(settings, row, command);
+): Rejection | undefined {
+  const { settings } = context.tables;
+  if (command.type === MessageType.Output || !mayJournalBeFull(settings, row, length)) return undefined;
+  const limits = journalLimits(settings, row, command);
   const hasSteps = openSteps(row).length > 0 || messages.some(({ type }) => type === MessageType.Run);
-  const { entries, bytes } = hasSteps && hasBehavior(settings, "journalMargin") ? withMargin(limits) : limits;
+  const { entries, bytes } =
+    hasSteps && hasBehavior(settings, "journalMargin") ? withLimitMargin(limits) : limits;
   if (row.journalLength < entries && row.journalBytes + length <= bytes) return undefined;
   return journalTooLong(settings, row, length);
 }
@@ -302,23 +322,23 @@ const PERMANENT_REFUSALS = new Set([
   "protocol-violation",
 ]);
 
-function refuse(fold: Fold, row: Invocation, refusal: Refusal): void {
-  fold.effects.push({
+function rejectMessage(context: ApplyContext, row: Invocation, rejection: Rejection): void {
+  context.effects.push({
     kind: "abort-attempt",
     id: row.id,
     attempt: row.attempt,
-    reason: refusal.message,
-    refusal: refusal.code,
+    reason: rejection.message,
+    refusal: rejection.code,
   });
-  failAttempt(fold, row, {
-    code: refusal.code,
+  failAttempt(context, row, {
+    code: rejection.code,
     status: 500,
-    message: refusal.message,
+    message: rejection.message,
     stacktrace: "",
     relatedCommandIndex: row.commandCount,
     relatedCommandName: "",
     behavior:
-      PERMANENT_REFUSALS.has(refusal.code) || isBadKey(fold, refusal)
+      PERMANENT_REFUSALS.has(rejection.code) || isInvalidKey(context, rejection)
         ? ErrorBehavior.Pause
         : ErrorBehavior.Retry,
     retryDelayMs: -1,
@@ -327,7 +347,7 @@ function refuse(fold: Fold, row: Invocation, refusal: Refusal): void {
 }
 
 /** Maps the numeric code of an SDK's error to a code of the error catalogue and an HTTP status. */
-function failureKindOf({ tables }: Fold, code: number): { code: string; status: number } {
+function classifyFailure({ tables }: ApplyContext, code: number): { code: string; status: number } {
   if (code === JOURNAL_MISMATCH) return { code: "journal-mismatch", status: code };
   if (code === PROTOCOL_VIOLATION) return { code: "protocol-violation", status: code };
   if (code === INCOMPATIBLE_CODE && tables.hasBehavior("incompatibleCodeFailure"))

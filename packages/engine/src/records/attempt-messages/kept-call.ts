@@ -10,7 +10,7 @@ import {
 
 import { must } from "../../assert.ts";
 import type { InheritedCall } from "../../rows.ts";
-import { answer } from "../../rules/journal.ts";
+import { completeCommand } from "../../rules/journal.ts";
 import { addWaiter } from "../../rules/waiters.ts";
 import type { CommandContext } from "./context.ts";
 import { joinRemoteCallee } from "./remote.ts";
@@ -22,27 +22,28 @@ const CALLEE_REMOVED: Failure = {
   metadata: [["holdfast.code", "invocation-not-found"]],
 };
 
-export function answerKeptCall(
-  { fold, row }: CommandContext,
+export function completeInheritedCall(
+  { context, row }: CommandContext,
   command: CallCommand | OneWayCallCommand,
   id: string,
   stored: InheritedCall["result"],
 ): void {
-  answer(fold, row, MessageType.CallInvocationIdCompletion, command.invocationIdCompletionId, {
+  completeCommand(context, row, MessageType.CallInvocationIdCompletion, command.invocationIdCompletionId, {
     kind: "invocation-id",
     id,
   });
   if (command.type === MessageType.OneWayCall) return;
   const { completionId } = command;
-  if (stored === undefined && joinRemoteCallee(fold, row, completionId, id)) return;
-  const callee = stored === undefined ? fold.tables.invocations.get(id) : undefined;
-  const result = callee === undefined ? resultOf(stored ?? { failure: CALLEE_REMOVED }) : callee.result;
-  if (result !== undefined) return answer(fold, row, MessageType.CallCompletion, completionId, result);
-  openOperation(row, completionId, { kind: "call", detail: id, since: fold.at, timer: "" });
-  addWaiter(fold.tables, id, { id: row.id, completionId, kind: "call" });
+  if (stored === undefined && joinRemoteCallee(context, row, completionId, id)) return;
+  const callee = stored === undefined ? context.tables.invocations.get(id) : undefined;
+  const result = callee === undefined ? toResult(stored ?? { failure: CALLEE_REMOVED }) : callee.result;
+  if (result !== undefined)
+    return completeCommand(context, row, MessageType.CallCompletion, completionId, result);
+  openOperation(row, completionId, { kind: "call", detail: id, since: context.at, timer: "" });
+  addWaiter(context.tables, id, { id: row.id, completionId, kind: "call" });
 }
 
-function resultOf({ value = "", failure }: NonNullable<InheritedCall["result"]>): Result {
+function toResult({ value = "", failure }: NonNullable<InheritedCall["result"]>): Result {
   if (failure !== undefined) return { kind: "failure", failure };
   return { kind: "value", value: must(decodeBase64(value), "result of a kept call") };
 }

@@ -14,27 +14,27 @@ import {
   LIST_READ_ITEMS_MAX,
   LISTS_PER_KEY_MAX,
 } from "../../limits.ts";
-import { setExtras, type Refusal } from "../../rules/fold.ts";
-import { limitsOf } from "../../rules/journal-limits.ts";
-import { answer } from "../../rules/journal.ts";
-import { holdList, replayBytes } from "../../rules/lists.ts";
+import { setExtras, type Rejection } from "../../rules/fold.ts";
+import { journalLimits } from "../../rules/journal-limits.ts";
+import { completeCommand } from "../../rules/journal.ts";
+import { retainList, replayBytes } from "../../rules/lists.ts";
 import { editObject } from "../../rules/locks.ts";
 import type { ListRow } from "../../sequence-rows.ts";
 import { listKey, pageIndex } from "../../tables/sequence-tables.ts";
-import { objectKeyOf } from "../../tables/tables.ts";
+import { toObjectKey } from "../../tables/tables.ts";
 import type { CommandContext } from "./context.ts";
-import { refuseRead, refuseWrite } from "./state.ts";
-import { refuseReusedId } from "./steps.ts";
+import { checkStateRead, checkStateWrite } from "./state.ts";
+import { rejectReusedId } from "./steps.ts";
 
 export function appendList(
-  context: CommandContext,
+  attempt: CommandContext,
   command: AppendListCommand,
   record: () => void,
-): Refusal | undefined {
-  const { fold, row } = context;
-  const { tables } = fold;
-  const refusal = refuseWrite(row) ?? refuseGrowth(context, command);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const { context, row } = attempt;
+  const { tables } = context;
+  const rejection = checkStateWrite(row) ?? rejectGrowth(attempt, command);
+  if (rejection !== undefined) return rejection;
   record();
   if (command.items.length === 0) return undefined;
   const object = editObject(tables, row.target);
@@ -51,49 +51,55 @@ export function appendList(
   const list = tables.sequences.lists.edit(listKey(id));
   for (const value of command.items) {
     list.hash = hashText(`${list.hash}/${hashBytes(value)}`);
-    tables.sequences.append(list, { kind: "item", writer: "", tag: list.hash, value }, fold.at);
+    tables.sequences.append(list, { kind: "item", writer: "", tag: list.hash, value }, context.at);
   }
   object.stateVersion += 1;
   return undefined;
 }
 
-function refuseGrowth(context: CommandContext, { key, items }: AppendListCommand): Refusal | undefined {
-  const { tables } = context.fold;
-  const tooLarge = (message: string): Refusal => ({ code: "message-too-large", message });
+function rejectGrowth(attempt: CommandContext, { key, items }: AppendListCommand): Rejection | undefined {
+  const { tables } = attempt.context;
+  const tooLarge = (message: string): Rejection => ({ code: "message-too-large", message });
   if (items.some(({ length }) => length > LIST_ITEM_BYTES_MAX))
     return tooLarge(`An item of the list "${key}" exceeds the limit of ${LIST_ITEM_BYTES_MAX} bytes`);
-  const list = listOf(context, key);
+  const list = findList(attempt, key);
   const bytes = items.reduce((sum, { length }) => sum + length, list?.bytes ?? 0);
   const { stateBytesMax } = tables.settings;
   if (bytes > stateBytesMax)
     return tooLarge(
       `The list "${key}" would have ${bytes} bytes; the limit stateBytesMax is ${stateBytesMax}`,
     );
-  const count = tables.objects.get(objectKeyOf(context.row.target))?.lists?.size ?? 0;
+  const count = tables.objects.get(toObjectKey(attempt.row.target))?.lists?.size ?? 0;
   if (list !== undefined || count < LISTS_PER_KEY_MAX) return undefined;
   return { code: "limit-exceeded", message: `A key can have at most ${LISTS_PER_KEY_MAX} lists` };
 }
 
 export function readList(
-  context: CommandContext,
+  attempt: CommandContext,
   command: ReadListCommand,
   record: () => void,
-): Refusal | undefined {
-  const { fold, row } = context;
-  const refusal = refuseRead(row) ?? refuseReusedId(row, command.completionId);
-  if (refusal !== undefined) return refusal;
-  const { settings } = fold.tables;
-  if (replayBytes(row) > limitsOf(settings, row).bytes) {
+): Rejection | undefined {
+  const { context, row } = attempt;
+  const rejection = checkStateRead(row) ?? rejectReusedId(row, command.completionId);
+  if (rejection !== undefined) return rejection;
+  const { settings } = context.tables;
+  if (replayBytes(row) > journalLimits(settings, row).bytes) {
     const message = `The journal and the list items that it has read have ${replayBytes(row)} bytes; the limit journalBytesMax is ${settings.journalBytesMax}`;
     return { code: "journal-too-long", message };
   }
   record();
-  answer(fold, row, MessageType.ReadListCompletion, command.completionId, rangeOf(context, command));
+  completeCommand(
+    context,
+    row,
+    MessageType.ReadListCompletion,
+    command.completionId,
+    readRange(attempt, command),
+  );
   return undefined;
 }
 
-function rangeOf(context: CommandContext, command: ReadListCommand): Result {
-  const list = listOf(context, command.key);
+function readRange(attempt: CommandContext, command: ReadListCommand): Result {
+  const list = findList(attempt, command.key);
   const length = list?.next ?? 0;
   const from = command.isFromEnd ? Math.max(0, length - command.from) : Math.min(command.from, length);
   const to = Math.min(from + command.limit, length);
@@ -106,8 +112,8 @@ function rangeOf(context: CommandContext, command: ReadListCommand): Result {
         failure: { code: 413, message, metadata: [["holdfast.code", "limit-exceeded"]] },
       };
     }
-    holdList(context.fold, context.row, list.id);
-    setExtras(context.row, { listBytes: (context.row.extras?.listBytes ?? 0) + bytes });
+    retainList(attempt.context, attempt.row, list.id);
+    setExtras(attempt.row, { listBytes: (attempt.row.extras?.listBytes ?? 0) + bytes });
   }
   const { cachedFrom, cachedTo, cachedHash } = command;
   const isCached = cachedFrom <= from && from < cachedTo && cachedTo <= length && from < to;
@@ -122,7 +128,7 @@ function bytesBetween(list: Readonly<ListRow>, from: number, to: number): number
   return pages.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-function listOf({ fold: { tables }, row }: CommandContext, name: string): Readonly<ListRow> | undefined {
-  const id = tables.objects.get(objectKeyOf(row.target))?.lists?.get(name);
+function findList({ context: { tables }, row }: CommandContext, name: string): Readonly<ListRow> | undefined {
+  const id = tables.objects.get(toObjectKey(row.target))?.lists?.get(name);
   return id === undefined ? undefined : tables.sequences.lists.get(listKey(id));
 }

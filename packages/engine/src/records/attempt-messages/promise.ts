@@ -7,72 +7,73 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import type { Refusal } from "../../rules/fold.ts";
-import { answer } from "../../rules/journal.ts";
+import type { Rejection } from "../../rules/fold.ts";
+import { completeCommand } from "../../rules/journal.ts";
 import {
   awaitPromise,
   peekPromise,
   settlePromise,
   type PromiseName,
-  type Settled,
+  type SettleResult,
 } from "../../rules/promises.ts";
 import { maySettleLate } from "../../rules/restate.ts";
 import { notWorkflowMessage } from "../../rules/stored-messages.ts";
-import { forgetReleasedRun } from "../../rules/submit.ts";
+import { removeReleasedRun } from "../../rules/submit.ts";
 import type { CommandContext } from "./context.ts";
-import { openOperation, refuseReusedId } from "./steps.ts";
+import { openOperation, rejectReusedId } from "./steps.ts";
 
-function refuseOutsideWorkflow(context: CommandContext): Refusal | undefined {
-  const { fold, row } = context;
+function rejectOutsideWorkflow(attempt: CommandContext): Rejection | undefined {
+  const { context, row } = attempt;
   const { service, key, kind } = row.target;
   const isWorkflow =
-    kind === "run" || (kind === "shared" && fold.tables.service(service)?.manifest.kind === "workflow");
+    kind === "run" || (kind === "shared" && context.tables.service(service)?.manifest.kind === "workflow");
   if (isWorkflow) return undefined;
   return {
     code: "protocol-violation",
-    message: notWorkflowMessage(fold.tables.settings, `${service}/${key}`),
+    message: notWorkflowMessage(context.tables.settings, `${service}/${key}`),
   };
 }
 
-function promiseOf({ row: { target } }: CommandContext, name: string): PromiseName {
+function toPromiseName({ row: { target } }: CommandContext, name: string): PromiseName {
   return { ...target, name };
 }
 
 export function getPromise(
-  context: CommandContext,
+  attempt: CommandContext,
   command: GetPromiseCommand,
   record: () => void,
-): Refusal | undefined {
-  const refusal = refuseOutsideWorkflow(context) ?? refuseReusedId(context.row, command.completionId);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedId(attempt.row, command.completionId);
+  if (rejection !== undefined) return rejection;
   record();
-  waitForPromise(context, command);
+  waitForPromise(attempt, command);
   return undefined;
 }
 
 /** Completes the command with the promise's outcome, either immediately or when the promise is settled. */
 export function waitForPromise(
-  context: CommandContext,
+  attempt: CommandContext,
   { key, completionId }: Pick<GetPromiseCommand, "key" | "completionId">,
 ): void {
-  const { fold, row } = context;
-  const present = awaitPromise(fold, promiseOf(context, key), { id: row.id, completionId });
-  if (present !== undefined) answer(fold, row, MessageType.GetPromiseCompletion, completionId, present);
-  else openOperation(row, completionId, { kind: "promise", detail: key, since: fold.at, timer: "" });
+  const { context, row } = attempt;
+  const present = awaitPromise(context, toPromiseName(attempt, key), { id: row.id, completionId });
+  if (present !== undefined)
+    completeCommand(context, row, MessageType.GetPromiseCompletion, completionId, present);
+  else openOperation(row, completionId, { kind: "promise", detail: key, since: context.at, timer: "" });
 }
 
 export function peekPromiseCommand(
-  context: CommandContext,
+  attempt: CommandContext,
   command: PeekPromiseCommand,
   record: () => void,
-): Refusal | undefined {
-  const refusal = refuseOutsideWorkflow(context) ?? refuseReusedId(context.row, command.completionId);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedId(attempt.row, command.completionId);
+  if (rejection !== undefined) return rejection;
   record();
-  const present = peekPromise(context.fold.tables, promiseOf(context, command.key));
-  answer(
-    context.fold,
-    context.row,
+  const present = peekPromise(attempt.context.tables, toPromiseName(attempt, command.key));
+  completeCommand(
+    attempt.context,
+    attempt.row,
     MessageType.PeekPromiseCompletion,
     command.completionId,
     present ?? { kind: "void" },
@@ -81,32 +82,32 @@ export function peekPromiseCommand(
 }
 
 export function completePromise(
-  context: CommandContext,
+  attempt: CommandContext,
   command: CompletePromiseCommand,
   record: () => void,
-): Refusal | undefined {
-  const { fold, row } = context;
-  const refusal = refuseOutsideWorkflow(context) ?? refuseReusedId(context.row, command.completionId);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const { context, row } = attempt;
+  const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedId(attempt.row, command.completionId);
+  if (rejection !== undefined) return rejection;
   record();
-  forgetReleasedRun(fold, row.target);
+  removeReleasedRun(context, row.target);
   const settled = settlePromise(
-    fold,
-    promiseOf(context, command.key),
+    context,
+    toPromiseName(attempt, command.key),
     command.result,
-    maySettleLate(fold, row),
+    maySettleLate(context, row),
   );
-  answer(
-    fold,
+  completeCommand(
+    context,
     row,
     MessageType.CompletePromiseCompletion,
     command.completionId,
-    answerOf(settled, command.key),
+    settlementResult(settled, command.key),
   );
   return undefined;
 }
 
-function answerOf(settled: Settled, name: string): Result {
+function settlementResult(settled: SettleResult, name: string): Result {
   if (settled.kind === "settled") return { kind: "void" };
   const code = settled.kind === "closed" ? "workflow-completed" : "promise-already-completed";
   const message =

@@ -3,13 +3,13 @@ import { test } from "node:test";
 
 import { encodeMessage, MessageType, type Message } from "@holdfast/protocol";
 
-import { Partition } from "../../apply.ts";
+import { StateMachine } from "../../apply.ts";
 import type { RecordBody } from "../../record.ts";
 import { Tables } from "../../tables/tables.ts";
 
 /** Creates a partition with a service `s`, whose handlers `caller` and `callee` are driven manually. */
 function partition(): (body: RecordBody) => void {
-  const world = new Partition(new Tables({ get: () => undefined, scan: () => [] }));
+  const world = new StateMachine(new Tables({ get: () => undefined, scan: () => [] }));
   const apply = (body: RecordBody): void => {
     const { outcome } = world.apply({ at: 1, body });
     assert.ok(outcome.ok, JSON.stringify(outcome));

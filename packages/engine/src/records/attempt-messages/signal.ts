@@ -8,26 +8,26 @@ import {
 } from "@holdfast/protocol";
 
 import type { SignalMessage } from "../../partition-rows.ts";
-import type { Fold, Refusal } from "../../rules/fold.ts";
-import { sendMessage } from "../../rules/partition-outbox.ts";
-import { cancelsCallees } from "../../rules/restate.ts";
+import type { ApplyContext, Rejection } from "../../rules/fold.ts";
+import { sendToPartition } from "../../rules/partition-outbox.ts";
+import { sdkCancelsCallees } from "../../rules/restate.ts";
 import { sendSignal } from "../signal.ts";
 import type { CommandContext } from "./context.ts";
 
 /** Sends a signal. If the target is unknown or has completed, the signal is dropped and the sender is unaffected. */
 export function sendSignalCommand(
-  context: CommandContext,
+  attempt: CommandContext,
   command: SendSignalCommand,
   record: () => void,
 ): undefined {
-  const { fold, row } = context;
+  const { context, row } = attempt;
   record();
   const mayRepeatCancel =
     command.index === CANCEL_SIGNAL &&
     row.cancelledInAttempt > 0 &&
-    (!cancelsCallees(fold, row) || fold.tables.hasBehavior("uninterruptedCleanup"));
+    (!sdkCancelsCallees(context, row) || context.tables.hasBehavior("uninterruptedCleanup"));
   const { target: id, index, signalName: name, result } = command;
-  signal(fold, {
+  signal(context, {
     kind: "signal",
     id,
     index,
@@ -39,32 +39,35 @@ export function sendSignalCommand(
   return undefined;
 }
 
-function signal(fold: Fold, message: SignalMessage): void {
-  const to = fold.tables.partitions.remoteOwnerOf(message.id);
-  if (to === undefined) applySignalMessage(fold, message);
-  else sendMessage(fold, to, message);
+function signal(context: ApplyContext, message: SignalMessage): void {
+  const to = context.tables.partitions.remoteOwnerOf(message.id);
+  if (to === undefined) applySignalMessage(context, message);
+  else sendToPartition(context, to, message);
 }
 
-export function applySignalMessage(fold: Fold, message: SignalMessage): void {
+export function applySignalMessage(context: ApplyContext, message: SignalMessage): void {
   const { id, index, name, result, sender } = message;
-  if (!isPassedOnAlready(fold, message)) sendSignal(fold, { id, index, name }, result, sender);
+  if (!isPassedOnAlready(context, message)) sendSignal(context, { id, index, name }, result, sender);
 }
 
 /**
  * True if the callee has already been cancelled together with the caller. A second cancel would interrupt its cleanup.
  */
-function isPassedOnAlready({ tables }: Fold, { id, sender, mayRepeatCancel }: SignalMessage): boolean {
+function isPassedOnAlready(
+  { tables }: ApplyContext,
+  { id, sender, mayRepeatCancel }: SignalMessage,
+): boolean {
   const callee = mayRepeatCancel === true ? tables.invocations.get(id) : undefined;
   if (callee === undefined || callee.source.kind === "ingress") return false;
   return callee.source.id === sender && callee.cancelledInAttempt > 0;
 }
 
 export function completeAwakeable(
-  context: CommandContext,
+  attempt: CommandContext,
   command: CompleteAwakeableCommand,
   record: () => void,
-): Refusal | undefined {
-  const { fold, row } = context;
+): Rejection | undefined {
+  const { context, row } = attempt;
   const awakeable = parseAwakeableId(command.awakeableId);
   if (awakeable === undefined || awakeable.signalIndex < FIRST_AWAKEABLE_SIGNAL) {
     return {
@@ -74,6 +77,6 @@ export function completeAwakeable(
   }
   record();
   const { invocationId: id, signalIndex: index } = awakeable;
-  signal(fold, { kind: "signal", id, index, result: command.result, sender: row.id });
+  signal(context, { kind: "signal", id, index, result: command.result, sender: row.id });
   return undefined;
 }

@@ -3,14 +3,14 @@ import { test } from "node:test";
 
 import type { HandlerOptions } from "@holdfast/protocol";
 
-import type { FoldSettings } from "../../limits.ts";
+import type { ApplySettings } from "../../limits.ts";
 import { describeEffect, describeValue } from "../../testing/describe.ts";
 import { object, service, workflow } from "../../testing/handlers.ts";
 import { World } from "../../testing/world.ts";
 
 const KEY = "cart\u0000ada";
 
-function world(settings: Partial<FoldSettings> = {}, options: HandlerOptions = {}): World {
+function world(settings: Partial<ApplySettings> = {}, options: HandlerOptions = {}): World {
   const services = [
     object("cart", ["add", "shared show"], options),
     service("mail", ["send"]),

@@ -8,17 +8,17 @@ import {
 } from "@holdfast/protocol";
 
 import type { Invocation, ObjectRow } from "../../rows.ts";
-import type { Fold, Refusal } from "../../rules/fold.ts";
-import { dropEarlierValue, visibleState } from "../../rules/inherited-state.ts";
-import { answer } from "../../rules/journal.ts";
+import type { ApplyContext, Rejection } from "../../rules/fold.ts";
+import { dropInheritedValue, visibleState } from "../../rules/inherited-state.ts";
+import { completeCommand } from "../../rules/journal.ts";
 import { clearLists } from "../../rules/lists.ts";
 import { editObject } from "../../rules/locks.ts";
-import { byCodeUnit } from "../../tables/key-order.ts";
-import { objectKeyOf } from "../../tables/tables.ts";
+import { compareCodeUnits } from "../../tables/key-order.ts";
+import { toObjectKey } from "../../tables/tables.ts";
 import type { CommandContext } from "./context.ts";
-import { refuseReusedId } from "./steps.ts";
+import { rejectReusedId } from "./steps.ts";
 
-export function refuseRead(row: Invocation): Refusal | undefined {
+export function checkStateRead(row: Invocation): Rejection | undefined {
   if (row.target.kind !== "plain") return undefined;
   return {
     code: "state-not-allowed",
@@ -26,7 +26,7 @@ export function refuseRead(row: Invocation): Refusal | undefined {
   };
 }
 
-export function refuseWrite(row: Invocation): Refusal | undefined {
+export function checkStateWrite(row: Invocation): Rejection | undefined {
   if (row.target.kind === "exclusive" || row.target.kind === "run") return undefined;
   const { service, handler } = row.target;
   return {
@@ -35,26 +35,26 @@ export function refuseWrite(row: Invocation): Refusal | undefined {
   };
 }
 
-function edit(fold: Fold, row: Invocation): ObjectRow {
-  return editObject(fold.tables, row.target);
+function edit(context: ApplyContext, row: Invocation): ObjectRow {
+  return editObject(context.tables, row.target);
 }
 
 export function setState(
-  context: CommandContext,
+  attempt: CommandContext,
   command: SetStateCommand,
   record: () => void,
-): Refusal | undefined {
-  const { fold, row } = context;
-  const { stateValueBytesMax, stateBytesMax } = fold.tables.settings;
-  const refusal = refuseWrite(row);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const { context, row } = attempt;
+  const { stateValueBytesMax, stateBytesMax } = context.tables.settings;
+  const rejection = checkStateWrite(row);
+  if (rejection !== undefined) return rejection;
   if (command.value.length > stateValueBytesMax) {
     return {
       code: "message-too-large",
       message: `State "${command.key}" has ${command.value.length} bytes; the limit stateValueBytesMax is ${stateValueBytesMax}`,
     };
   }
-  const object = edit(fold, row);
+  const object = edit(context, row);
   const replaced = object.state.get(command.key);
   const grownBy = command.value.length - (replaced?.length ?? -command.key.length);
   if (object.stateBytes + grownBy > stateBytesMax) {
@@ -64,7 +64,7 @@ export function setState(
     };
   }
   record();
-  dropEarlierValue(row, command.key);
+  dropInheritedValue(row, command.key);
   object.state.set(command.key, command.value);
   object.stateBytes += grownBy;
   object.stateVersion += 1;
@@ -72,17 +72,17 @@ export function setState(
 }
 
 export function clearState(
-  context: CommandContext,
+  attempt: CommandContext,
   command: ClearStateCommand,
   record: () => void,
-): Refusal | undefined {
-  const { fold, row } = context;
-  const refusal = refuseWrite(row);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const { context, row } = attempt;
+  const rejection = checkStateWrite(row);
+  if (rejection !== undefined) return rejection;
   record();
-  dropEarlierValue(row, command.key);
-  const object = edit(fold, row);
-  if (clearLists(fold, object, command.key)) object.stateVersion += 1;
+  dropInheritedValue(row, command.key);
+  const object = edit(context, row);
+  if (clearLists(context, object, command.key)) object.stateVersion += 1;
   const removed = object.state.get(command.key);
   if (removed === undefined) return undefined;
   object.state.delete(command.key);
@@ -92,39 +92,39 @@ export function clearState(
 }
 
 export function clearAllState(
-  context: CommandContext,
+  attempt: CommandContext,
   _command: unknown,
   record: () => void,
-): Refusal | undefined {
-  const { fold, row } = context;
-  const refusal = refuseWrite(row);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const { context, row } = attempt;
+  const rejection = checkStateWrite(row);
+  if (rejection !== undefined) return rejection;
   record();
-  dropEarlierValue(row);
-  const object = edit(fold, row);
-  if (!clearLists(fold, object) && object.state.size === 0) return undefined;
+  dropInheritedValue(row);
+  const object = edit(context, row);
+  if (!clearLists(context, object) && object.state.size === 0) return undefined;
   object.state.clear();
   object.stateBytes = 0;
   object.stateVersion += 1;
   return undefined;
 }
 
-function stateOf({ fold, row }: CommandContext): ReadonlyMap<string, Uint8Array> | undefined {
-  return visibleState(row, fold.tables.objects.get(objectKeyOf(row.target))?.state);
+function readState({ context, row }: CommandContext): ReadonlyMap<string, Uint8Array> | undefined {
+  return visibleState(row, context.tables.objects.get(toObjectKey(row.target))?.state);
 }
 
 export function getLazyState(
-  context: CommandContext,
+  attempt: CommandContext,
   command: GetLazyStateCommand,
   record: () => void,
-): Refusal | undefined {
-  const refusal = refuseRead(context.row) ?? refuseReusedId(context.row, command.completionId);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const rejection = checkStateRead(attempt.row) ?? rejectReusedId(attempt.row, command.completionId);
+  if (rejection !== undefined) return rejection;
   record();
-  const value = stateOf(context)?.get(command.key);
-  answer(
-    context.fold,
-    context.row,
+  const value = readState(attempt)?.get(command.key);
+  completeCommand(
+    attempt.context,
+    attempt.row,
     MessageType.GetLazyStateCompletion,
     command.completionId,
     value === undefined ? { kind: "void" } : { kind: "value", value },
@@ -133,18 +133,24 @@ export function getLazyState(
 }
 
 export function getLazyStateKeys(
-  context: CommandContext,
+  attempt: CommandContext,
   command: GetLazyStateKeysCommand,
   record: () => void,
-): Refusal | undefined {
-  const refusal = refuseRead(context.row) ?? refuseReusedId(context.row, command.completionId);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const rejection = checkStateRead(attempt.row) ?? rejectReusedId(attempt.row, command.completionId);
+  if (rejection !== undefined) return rejection;
   record();
-  const keys = [...(stateOf(context)?.keys() ?? [])].sort(byCodeUnit);
-  answer(context.fold, context.row, MessageType.GetLazyStateKeysCompletion, command.completionId, {
-    kind: "state-keys",
-    keys,
-  });
+  const keys = [...(readState(attempt)?.keys() ?? [])].sort(compareCodeUnits);
+  completeCommand(
+    attempt.context,
+    attempt.row,
+    MessageType.GetLazyStateKeysCompletion,
+    command.completionId,
+    {
+      kind: "state-keys",
+      keys,
+    },
+  );
   return undefined;
 }
 
@@ -152,9 +158,9 @@ export function getLazyStateKeys(
  * Records an eager read, which the SDK served from the state in the Start message. The command's entry already contains the
  * result, so no completion is needed.
  */
-export function readEagerState(context: CommandContext, record: () => void): Refusal | undefined {
-  const refusal = refuseRead(context.row);
-  if (refusal !== undefined) return refusal;
+export function readEagerState(attempt: CommandContext, record: () => void): Rejection | undefined {
+  const rejection = checkStateRead(attempt.row);
+  if (rejection !== undefined) return rejection;
   record();
   return undefined;
 }

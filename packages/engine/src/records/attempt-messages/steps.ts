@@ -2,8 +2,8 @@
 import { isUndoStep, type OutputCommand, type RunCommand, type SleepCommand } from "@holdfast/protocol";
 
 import type { Invocation, OpenOperation } from "../../rows.ts";
-import { setExtras, type Refusal } from "../../rules/fold.ts";
-import { isUndoOf } from "../../rules/journal-limits.ts";
+import { setExtras, type Rejection } from "../../rules/fold.ts";
+import { isNamedUndoStep } from "../../rules/journal-limits.ts";
 import { setTimer } from "../../rules/timers.ts";
 import type { CommandContext } from "./context.ts";
 
@@ -20,56 +20,60 @@ export function openOperation(
  * Rejects a completion id that is in use. This detects only the ids of open operations, which is sufficient because the SDK
  * never reuses an id.
  */
-export function refuseReusedId(row: Invocation, completionId: number): Refusal | undefined {
+export function rejectReusedId(row: Invocation, completionId: number): Rejection | undefined {
   if (completionId > 0 && !row.open.has(completionId)) return undefined;
   return { code: "protocol-violation", message: `Completion id ${completionId} is not free` };
 }
 
-/** Like `refuseReusedId`, for the two ids of a call. */
-export function refuseReusedIds(
+/** Like `rejectReusedId`, for the two ids of a call. */
+export function rejectReusedIds(
   row: Invocation,
   ids: { readonly invocationIdCompletionId: number; readonly completionId: number },
-): Refusal | undefined {
+): Rejection | undefined {
   const { invocationIdCompletionId, completionId } = ids;
   if (invocationIdCompletionId === completionId) {
     return { code: "protocol-violation", message: `Completion id ${completionId} was given twice` };
   }
-  return refuseReusedId(row, invocationIdCompletionId) ?? refuseReusedId(row, completionId);
+  return rejectReusedId(row, invocationIdCompletionId) ?? rejectReusedId(row, completionId);
 }
 
-export function output(context: CommandContext, command: OutputCommand, record: () => void): undefined {
+export function applyOutput(attempt: CommandContext, command: OutputCommand, record: () => void): undefined {
   record();
-  context.row.output = command.result;
+  attempt.row.output = command.result;
   return undefined;
 }
 
-export function run(context: CommandContext, command: RunCommand, record: () => void): Refusal | undefined {
-  const { fold, row } = context;
-  const refusal = refuseReusedId(row, command.completionId);
-  if (refusal !== undefined) return refusal;
+export function applyRun(
+  attempt: CommandContext,
+  command: RunCommand,
+  record: () => void,
+): Rejection | undefined {
+  const { context, row } = attempt;
+  const rejection = rejectReusedId(row, command.completionId);
+  if (rejection !== undefined) return rejection;
   record();
   const isUndo = isUndoStep(command);
-  if (isUndo !== isUndoOf(row, command.name ?? ""))
+  if (isUndo !== isNamedUndoStep(row, command.name ?? ""))
     setExtras(row, { hasOrdinaryUndoName: isUndo ? undefined : true });
   openOperation(row, command.completionId, {
     kind: "run",
     detail: command.name ?? "",
-    since: fold.at,
+    since: context.at,
     timer: "",
   });
   return undefined;
 }
 
-export function sleep(
-  context: CommandContext,
+export function applySleep(
+  attempt: CommandContext,
   command: SleepCommand,
   record: () => void,
-): Refusal | undefined {
-  const { fold, row } = context;
-  const refusal = refuseReusedId(row, command.completionId);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const { context, row } = attempt;
+  const rejection = rejectReusedId(row, command.completionId);
+  if (rejection !== undefined) return rejection;
   record();
-  const timer = setTimer(fold, command.wakeUpAt, {
+  const timer = setTimer(context, command.wakeUpAt, {
     kind: "sleep",
     id: row.id,
     completionId: command.completionId,
@@ -77,7 +81,7 @@ export function sleep(
   openOperation(row, command.completionId, {
     kind: "sleep",
     detail: command.name ?? "",
-    since: fold.at,
+    since: context.at,
     timer,
   });
   return undefined;

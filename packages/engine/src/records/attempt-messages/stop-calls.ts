@@ -4,41 +4,41 @@ import { MessageType, type CancelCallsCommand, type EndCallsCommand } from "@hol
 import type { Invocation } from "../../rows.ts";
 import { isPendingCall, pendingCalls } from "../../rules/call-ownership.ts";
 import { isWaitingForCallees } from "../../rules/ending-state.ts";
-import { beginEnding, cancelCalls } from "../../rules/ending.ts";
-import type { Refusal } from "../../rules/fold.ts";
+import { beginCalleeWait, cancelCalls } from "../../rules/ending.ts";
+import type { Rejection } from "../../rules/fold.ts";
 import type { CommandContext } from "./context.ts";
-import { openOperation, refuseReusedId } from "./steps.ts";
+import { openOperation, rejectReusedId } from "./steps.ts";
 
 export function stopCalls(
-  context: CommandContext,
+  attempt: CommandContext,
   command: CancelCallsCommand | EndCallsCommand,
   record: () => void,
-): Refusal | undefined {
-  if (command.type === MessageType.EndCalls) return endCalls(context, command, record);
-  const { fold, row } = context;
+): Rejection | undefined {
+  if (command.type === MessageType.EndCalls) return endCalls(attempt, command, record);
+  const { context, row } = attempt;
   record();
   const calls =
     command.call === 0
-      ? pendingCalls(fold.tables, row).filter((id) => row.open.get(id)?.mode !== "cleanup")
-      : [command.call].filter((id) => isPendingCall(fold.tables, row, id));
-  cancelCalls(fold, row, calls);
+      ? pendingCalls(context.tables, row).filter((id) => row.open.get(id)?.mode !== "cleanup")
+      : [command.call].filter((id) => isPendingCall(context.tables, row, id));
+  cancelCalls(context, row, calls);
   return undefined;
 }
 
 function endCalls(
-  { fold, row }: CommandContext,
+  { context, row }: CommandContext,
   { completionId }: EndCallsCommand,
   record: () => void,
-): Refusal | undefined {
-  const refusal = refuseReusedId(row, completionId) ?? refuseWhileEnding(row);
-  if (refusal !== undefined) return refusal;
+): Rejection | undefined {
+  const rejection = rejectReusedId(row, completionId) ?? rejectDuringCalleeWait(row);
+  if (rejection !== undefined) return rejection;
   record();
-  openOperation(row, completionId, { kind: "end-calls", detail: "", since: fold.at, timer: "" });
-  beginEnding(fold, row, { completionId });
+  openOperation(row, completionId, { kind: "end-calls", detail: "", since: context.at, timer: "" });
+  beginCalleeWait(context, row, { completionId });
   return undefined;
 }
 
-export function refuseWhileEnding(row: Readonly<Invocation>): Refusal | undefined {
+export function rejectDuringCalleeWait(row: Readonly<Invocation>): Rejection | undefined {
   if (!isWaitingForCallees(row)) return undefined;
   return {
     code: "protocol-violation",

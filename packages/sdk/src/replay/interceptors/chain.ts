@@ -2,47 +2,47 @@
  * Runs one piece of work inside nested interceptors. Whatever the interceptors do, the work starts at most once, and every
  * `next()` settles within `RETURN_MS_MAX` of its end.
  */
-import { readable, UsageError } from "../../errors.ts";
-import { logWarning, messageOf, type Logged } from "../failure.ts";
-import type { Hook } from "./interceptor-options.ts";
+import { toReadableError, UsageError } from "../../errors.ts";
+import { logWarning, errorText, type LogContext } from "../failure.ts";
+import type { InterceptorHook } from "./interceptor-options.ts";
 
 /** How long interceptors may take to return after their work has ended, in milliseconds. */
 const RETURN_MS_MAX = 5_000;
 
-export type Settled<Value> = { readonly value: Value } | { readonly error: unknown };
+export type SettledResult<Value> = { readonly value: Value } | { readonly error: unknown };
 
-export interface Work<Info, Value> {
+export interface InterceptedWork<Info, Value> {
   readonly kind: "attempt" | "step";
-  readonly hooks: ReadonlyArray<Hook<Info, Value>>;
+  readonly hooks: ReadonlyArray<InterceptorHook<Info, Value>>;
   readonly info: Info;
-  /** Starts the work, which later calls `Chain.end`. Must not throw. */
+  /** Starts the work, which later calls `InterceptorChain.end`. Must not throw. */
   start(): void;
   /** Returns the result of work that an interceptor prevented with this error. */
-  prevented(error: unknown): Settled<Value>;
+  prevented(error: unknown): SettledResult<Value>;
 }
 
-export class Chain<Info, Value> {
-  readonly #owner: Logged;
-  readonly #work: Work<Info, Value>;
-  readonly #ended = Promise.withResolvers<Settled<Value>>();
+export class InterceptorChain<Info, Value> {
+  readonly #owner: LogContext;
+  readonly #work: InterceptedWork<Info, Value>;
+  readonly #ended = Promise.withResolvers<SettledResult<Value>>();
   readonly #overdue = Promise.withResolvers<undefined>();
   #hasEnded = false;
   #stopTimer: (() => void) | undefined;
 
-  constructor(owner: Logged, work: Work<Info, Value>) {
+  constructor(owner: LogContext, work: InterceptedWork<Info, Value>) {
     this.#owner = owner;
     this.#work = work;
   }
 
   /** Resolves when the interceptors have returned. They can have replaced an error, but not a value. */
-  async run(): Promise<Settled<Value>> {
+  async run(): Promise<SettledResult<Value>> {
     const result = await this.#enter(0);
     this.#stopTimer?.();
     return result;
   }
 
   /** Only the first call counts. Work that has not started by then never starts. */
-  end(result: Settled<Value>): void {
+  end(result: SettledResult<Value>): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#ended.resolve(result);
@@ -52,22 +52,22 @@ export class Chain<Info, Value> {
     });
   }
 
-  async #enter(depth: number): Promise<Settled<Value>> {
+  async #enter(depth: number): Promise<SettledResult<Value>> {
     const { hooks, info, kind } = this.#work;
     const hook = hooks[depth];
     if (hook === undefined || this.#hasEnded) {
       if (!this.#hasEnded) this.#work.start();
       return await this.#ended.promise;
     }
-    let inner: Promise<Settled<Value>> | undefined;
+    let inner: Promise<SettledResult<Value>> | undefined;
     const next = (): Promise<Value> => {
       inner ??= this.#enter(depth + 1);
-      const result = inner.then(unwrap);
+      const result = inner.then(unwrapSettled);
       // The error is reported even if the interceptor ignores this promise.
       result.catch(() => undefined);
       return result;
     };
-    const own = await Promise.race([settle(() => hook(info, next)), this.#overdue.promise]);
+    const own = await Promise.race([runSettled(() => hook(info, next)), this.#overdue.promise]);
     const thrown = own !== undefined && "error" in own ? own : undefined;
     if (inner === undefined) {
       const { error } = thrown ?? {
@@ -82,7 +82,7 @@ export class Chain<Info, Value> {
     if ("error" in result) return thrown ?? result;
     if (thrown !== undefined)
       this.#warn(
-        `threw after next(), which does not change the result: ${messageOf(readable(thrown.error))}`,
+        `threw after next(), which does not change the result: ${errorText(toReadableError(thrown.error))}`,
       );
     return result;
   }
@@ -92,7 +92,7 @@ export class Chain<Info, Value> {
   }
 }
 
-export async function settle(run: () => unknown): Promise<Settled<unknown>> {
+export async function runSettled(run: () => unknown): Promise<SettledResult<unknown>> {
   try {
     return { value: await run() };
   } catch (error) {
@@ -100,7 +100,7 @@ export async function settle(run: () => unknown): Promise<Settled<unknown>> {
   }
 }
 
-export function unwrap<Value>(result: Settled<Value>): Value {
+export function unwrapSettled<Value>(result: SettledResult<Value>): Value {
   if ("error" in result) throw result.error;
   return result.value;
 }

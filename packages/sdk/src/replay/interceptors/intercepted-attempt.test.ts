@@ -7,14 +7,18 @@ import type { Context } from "../../context.ts";
 import { inProcessEndpoint } from "../../endpoint/in-process.ts";
 import { service } from "../../services/service.ts";
 import { drive, valueOf } from "../../testing/drive.ts";
-import { LeftExecutions } from "../executions.ts";
+import { OrphanedExecutions } from "../executions.ts";
 
 const never = (): Promise<never> => new Promise(() => {});
 
 /** Returns a function that opens an attempt, and resolves when the attempt first sends a message. */
 function opener(interceptor: Interceptor): (start: Partial<StartMessage>) => Promise<unknown> {
   const app = service("app", { run: (ctx: Context) => ctx.run("work", never) });
-  const endpoint = inProcessEndpoint([app], { interceptors: [interceptor] }, { left: new LeftExecutions() });
+  const endpoint = inProcessEndpoint(
+    [app],
+    { interceptors: [interceptor] },
+    { left: new OrphanedExecutions() },
+  );
   const first = {
     type: MessageType.Start,
     invocationId: "inv",

@@ -10,47 +10,47 @@ import {
   MessageType,
   type AttemptInfo,
   type AttemptOutcome,
-  type EngineEnd,
+  type EngineSessionPort,
   type EngineMessage,
   type Result,
-  type SdkEnd,
+  type SdkSessionPort,
   type SdkMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
 import { retryAfterMs } from "../../definition/retry.ts";
-import { readable } from "../../errors.ts";
+import { toReadableError } from "../../errors.ts";
 import type { Environment } from "../environment.ts";
-import { errorOf, handlerError, logFailedAttempt, logUnhandled, logWarning } from "../failure.ts";
-import { Session, type Program } from "../session.ts";
+import { failureToError, handlerError, logFailedAttempt, logUnhandled, logWarning } from "../failure.ts";
+import { Session, type HandlerProgram } from "../session.ts";
 import { queueMicrotask } from "../turns.ts";
 import { attemptInfo } from "./attempt-info.ts";
-import { Chain } from "./chain.ts";
-import type { Hooks } from "./interceptor-options.ts";
+import { InterceptorChain } from "./chain.ts";
+import type { InterceptorHooks } from "./interceptor-options.ts";
 import { StepInterceptors } from "./step-interceptors.ts";
 
-export class InterceptedAttempt implements SdkEnd {
+export class InterceptedAttempt implements SdkSessionPort {
   readonly start: StartMessage;
   readonly environment: Environment;
-  readonly #engine: EngineEnd;
-  readonly #program: Program;
-  readonly #hooks: Hooks;
+  readonly #engine: EngineSessionPort;
+  readonly #program: HandlerProgram;
+  readonly #hooks: InterceptorHooks;
   /** The messages that arrived before the session opened. */
   readonly #buffered: EngineMessage[] = [];
-  #chain: Chain<AttemptInfo, AttemptOutcome> | undefined;
+  #chain: InterceptorChain<AttemptInfo, AttemptOutcome> | undefined;
   #session: Session | undefined;
   /** The handler's result, from this attempt or from the journal. */
   #output: Result | undefined;
   #sendEnd: (() => void) | undefined;
-  #hasBegun = false;
+  #hasStarted = false;
   #isAborted = false;
 
   constructor(
     start: StartMessage,
-    engine: EngineEnd,
+    engine: EngineSessionPort,
     environment: Environment,
-    program: Program,
-    hooks: Hooks,
+    program: HandlerProgram,
+    hooks: InterceptorHooks,
   ) {
     this.start = start;
     this.environment = environment;
@@ -67,8 +67,8 @@ export class InterceptedAttempt implements SdkEnd {
     // Requests can overtake the journal. If its first entry is not the input, the session reports the violation.
     const isRequest =
       message.type === MessageType.SuspendRequest || message.type === MessageType.AwaitingRequest;
-    if (this.#hasBegun || isRequest) return;
-    this.#hasBegun = true;
+    if (this.#hasStarted || isRequest) return;
+    this.#hasStarted = true;
     const info = attemptInfo(this.start, message.type === MessageType.Input ? message : undefined);
     const { contexts } = this.environment;
     const run = (): void => void this.#run(info);
@@ -90,12 +90,12 @@ export class InterceptedAttempt implements SdkEnd {
 
   async #run(info: AttemptInfo): Promise<void> {
     if (this.#isAborted) return;
-    this.#chain = new Chain(this, {
+    this.#chain = new InterceptorChain(this, {
       kind: "attempt",
       hooks: this.#hooks.attempt,
       info,
       start: () => this.#open(info),
-      prevented: (error) => ({ value: this.#fail(readable(error)) }),
+      prevented: (error) => ({ value: this.#fail(toReadableError(error)) }),
     });
     // A test engine does not advance its clock while interceptors are running.
     this.environment.awaitedSchemas?.add(this);
@@ -108,10 +108,10 @@ export class InterceptedAttempt implements SdkEnd {
   #open(info: AttemptInfo): void {
     const { start, environment } = this;
     environment.awaitedSchemas?.delete(this);
-    const engine: EngineEnd = {
+    const engine: EngineSessionPort = {
       receive: (message) => {
         if (message.type === MessageType.Output) this.#output = message.result;
-        if (endsAttempt(message)) this.#end(this.#outcomeOf(message), () => this.#engine.receive(message));
+        if (endsAttempt(message)) this.#end(this.#toOutcome(message), () => this.#engine.receive(message));
         else this.#engine.receive(message);
       },
       closed: (reason) => this.#end({ status: "suspended" }, () => this.#engine.closed(reason)),
@@ -142,16 +142,16 @@ export class InterceptedAttempt implements SdkEnd {
     const message = { ...failure, message: `interceptor: ${failure.message}` };
     this.#sendEnd = () => this.#engine.receive(message);
     logFailedAttempt(this, message);
-    return this.#outcomeOf(message);
+    return this.#toOutcome(message);
   }
 
-  #outcomeOf(last: SdkMessage): AttemptOutcome {
+  #toOutcome(last: SdkMessage): AttemptOutcome {
     if (last.type === MessageType.Suspension) return { status: "suspended" };
     if (last.type === MessageType.Error)
       return { status: "errored", error: Object.assign(new Error(last.message), { stack: last.stacktrace }) };
     const output = this.#output;
     return output?.kind === "failure"
-      ? { status: "failed", error: errorOf(output.failure) }
+      ? { status: "failed", error: failureToError(output.failure) }
       : { status: "succeeded" };
   }
 }

@@ -1,18 +1,18 @@
 /** Validates the `interceptors` option. */
 import type { AttemptInfo, AttemptOutcome, Interceptor, StepInfo } from "@holdfast/protocol";
 
-import { shown, UsageError } from "../../errors.ts";
+import { formatValue, UsageError } from "../../errors.ts";
 
-export type Hook<Info, Value> = (info: Info, next: () => Promise<Value>) => unknown;
+export type InterceptorHook<Info, Value> = (info: Info, next: () => Promise<Value>) => unknown;
 
 /** The functions of all interceptors, outermost first. */
-export interface Hooks {
-  readonly attempt: ReadonlyArray<Hook<AttemptInfo, AttemptOutcome>>;
-  readonly step: ReadonlyArray<Hook<StepInfo, unknown>>;
+export interface InterceptorHooks {
+  readonly attempt: ReadonlyArray<InterceptorHook<AttemptInfo, AttemptOutcome>>;
+  readonly step: ReadonlyArray<InterceptorHook<StepInfo, unknown>>;
 }
 
 /** Returns undefined if there are no interceptors. */
-export function hooksOf(interceptors: readonly Interceptor[] | undefined): Hooks | undefined {
+export function collectHooks(interceptors: readonly Interceptor[] | undefined): InterceptorHooks | undefined {
   if (interceptors === undefined) return undefined;
   requireInterceptors(interceptors);
   if (interceptors.length === 0) return undefined;
@@ -25,7 +25,7 @@ export function hooksOf(interceptors: readonly Interceptor[] | undefined): Hooks
 function requireInterceptors(list: unknown): void {
   if (!Array.isArray(list))
     throw new UsageError(
-      `interceptors must be an array, such as [{ attempt, step }], but got ${shown(list)}.`,
+      `interceptors must be an array, such as [{ attempt, step }], but got ${formatValue(list)}.`,
     );
   for (const [index, each] of list.entries()) {
     const { attempt, step } = (each ?? {}) as Readonly<Record<string, unknown>>;

@@ -2,18 +2,18 @@
 import { UNDO_PREFIX, type AttemptInfo } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, Undo } from "../../context.ts";
-import type { Logged } from "../failure.ts";
-import { Chain, settle, unwrap, type Settled } from "./chain.ts";
-import type { Hooks } from "./interceptor-options.ts";
+import type { LogContext } from "../failure.ts";
+import { InterceptorChain, runSettled, unwrapSettled, type SettledResult } from "./chain.ts";
+import type { InterceptorHooks } from "./interceptor-options.ts";
 
 type StepFunction = (step: StepContext) => unknown;
 
 export class StepInterceptors {
-  readonly #owner: Logged;
-  readonly #hooks: Hooks["step"];
+  readonly #owner: LogContext;
+  readonly #hooks: InterceptorHooks["step"];
   readonly #info: AttemptInfo;
 
-  constructor(owner: Logged, hooks: Hooks["step"], info: AttemptInfo) {
+  constructor(owner: LogContext, hooks: InterceptorHooks["step"], info: AttemptInfo) {
     this.#owner = owner;
     this.#hooks = hooks;
     this.#info = info;
@@ -39,18 +39,18 @@ export class StepInterceptors {
     // An interceptor that queues `next` can call it in the asynchronous context of another step.
     const call = (): unknown => (steps === undefined ? run(step) : contexts?.runStep(steps, run, step));
     const { signal, idempotencyKey } = step;
-    const { promise, resolve } = Promise.withResolvers<Settled<unknown>>();
+    const { promise, resolve } = Promise.withResolvers<SettledResult<unknown>>();
     let execution: Promise<void> | undefined;
-    const finish = (result: Settled<unknown>): void => {
+    const finish = (result: SettledResult<unknown>): void => {
       chain.end(result);
       // A result does not wait for the interceptors, because a timeout or crash in that time would repeat the step.
       if ("value" in result || signal.aborted) resolve(result);
     };
-    const chain = new Chain(this.#owner, {
+    const chain = new InterceptorChain(this.#owner, {
       kind: "step",
       hooks: this.#hooks,
       info: { ...this.#info, name, isUndo, idempotencyKey },
-      start: () => void (execution = settle(call).then(finish)),
+      start: () => void (execution = runSettled(call).then(finish)),
       prevented: (error) => ({ error }),
     });
     const abort = (): void => {
@@ -64,6 +64,6 @@ export class StepInterceptors {
       await execution;
       resolve(result);
     });
-    return promise.then(unwrap);
+    return promise.then(unwrapSettled);
   }
 }

@@ -4,11 +4,11 @@
  * derived from that proxy is also a proxy: builders, repositories, prepared statements and nested transactions. The library
  * itself operates on its original objects.
  */
-import { textOf, UsageError } from "../../errors.ts";
+import { safeString, UsageError } from "../../errors.ts";
 import type { DatabaseAdapter } from "../database.ts";
 import { exclusiveTask } from "../event-loop.ts";
 import type { StatementGate } from "../statement-gate.ts";
-import { copyOf, invoke, reportTo, type Driver, type Method } from "./driver.ts";
+import { deepCopy, invokeMethod, forwardToCallback, type Driver, type Method } from "./driver.ts";
 
 /**
  * Methods that send one statement and return a promise. Only these can be queued, because other methods may return a
@@ -41,7 +41,7 @@ const CHANGED_WHILE_QUEUED =
 
 const TIMEOUTS_MAX = 100;
 
-export function custom(adapter: DatabaseAdapter<unknown>): Driver {
+export function customDriver(adapter: DatabaseAdapter<unknown>): Driver {
   const { dialect } = adapter;
   return {
     dialect,
@@ -88,7 +88,7 @@ async function whenResponsive(
     } catch (error) {
       // `pg` gives this error no code, and libraries may wrap it.
       const { cause } = Object(error) as { readonly cause?: unknown };
-      if (!`${textOf(error)} ${textOf(cause)}`.includes("Query read timeout")) return;
+      if (!`${safeString(error)} ${safeString(cause)}`.includes("Query read timeout")) return;
     }
   }
 }
@@ -116,7 +116,7 @@ class Handles {
     if (proxy === undefined) {
       proxy = new Proxy(target, {
         get: (_, key) => this.#get(target, key),
-        set: (_, key, given) => Reflect.set(target, key, this.#unwrap(given)),
+        set: (_, key, input) => Reflect.set(target, key, this.#unwrap(input)),
         apply: (_, self, args) => this.#call(target as Method, this.#unwrap(self), args, name),
       });
       this.#proxies.set(target, proxy);
@@ -138,30 +138,30 @@ class Handles {
     return this.wrap(value, String(key));
   }
 
-  #call(method: Method, self: unknown, given: readonly unknown[], name: string): unknown {
+  #call(method: Method, self: unknown, input: readonly unknown[], name: string): unknown {
     if (AWAITS.test(name)) {
-      const start = (): unknown => new Promise((...settle) => invoke(self as object, "then", settle));
-      return invoke(this.#send(self, start), name, given);
+      const start = (): unknown => new Promise((...settle) => invokeMethod(self as object, "then", settle));
+      return invokeMethod(this.#send(self, start), name, input);
     }
     const gate = this.#gate;
-    if (name === "$transaction" && Array.isArray(given[0]))
+    if (name === "$transaction" && Array.isArray(input[0]))
       throw this.#misuse(
         "Prisma runs $transaction([…]) outside of the transaction. Await each query, or pass a function.",
       );
-    const takesCallback = TAKES_CALLBACK.test(name) && given.length > 1 && typeof given.at(-1) === "function";
-    const args = given.map((arg) => this.#argument(arg, takesCallback ? "" : name));
+    const takesCallback = TAKES_CALLBACK.test(name) && input.length > 1 && typeof input.at(-1) === "function";
+    const args = input.map((arg) => this.#argument(arg, takesCallback ? "" : name));
     // The function passed to Kysely's executeTakeFirstOrThrow only creates an error.
     const hasCallback = name !== "executeTakeFirstOrThrow" && args.some((arg) => typeof arg === "function");
     const isStatement = SENDS_STATEMENT.test(name) && !hasCallback;
     if (isStatement && this.#needsQueue && !gate.isIdle) {
-      const copies = args.map(copyOf);
+      const copies = args.map(deepCopy);
       return this.#send(self, () => Reflect.apply(method, self, copies));
     }
     if (!RELEASES.test(name) || gate.isFinished) gate.requireOpen();
     if (takesCallback) return this.#callWithCallback(method, self, args);
     if (name === "next") this.#startIterator(self as object);
     const isNested = hasCallback && PASSES_HANDLE.test(name);
-    if (isNested) gate.noteBypass();
+    if (isNested) gate.recordBypass();
     const result = this.#apply(method, self, args);
     if (result === self && this.#queued.has(self)) throw this.#misuse(CHANGED_WHILE_QUEUED);
     // A nested transaction sends its own statements, so it must not block the queue.
@@ -182,7 +182,7 @@ class Handles {
     try {
       return Reflect.apply(method, self, args);
     } catch (error) {
-      this.#gate.noteFailure(error);
+      this.#gate.recordFailure(error);
       throw error;
     }
   }
@@ -190,8 +190,8 @@ class Handles {
   #startIterator(iterator: object): void {
     if (this.#startedIterators.has(iterator) || !("return" in iterator)) return;
     this.#startedIterators.add(iterator);
-    if (this.#needsQueue && Symbol.asyncIterator in iterator) this.#gate.noteStream();
-    this.#gate.whenFunctionEnds(() => invoke(iterator, "return", []));
+    if (this.#needsQueue && Symbol.asyncIterator in iterator) this.#gate.recordStream();
+    this.#gate.whenFunctionEnds(() => invokeMethod(iterator, "return", []));
   }
 
   #send(builder: unknown, start: () => unknown): Promise<unknown> {
@@ -232,7 +232,7 @@ class Handles {
     const { promise, resolve, reject } = Promise.withResolvers<unknown[]>();
     const done: Method = (error, ...results) => (error ? reject(error) : resolve(results));
     const result: unknown = Reflect.apply(method, self, [...args.slice(0, -1), done]);
-    reportTo(report, this.#gate.trackUnqueued(promise));
+    forwardToCallback(report, this.#gate.trackUnqueued(promise));
     return result;
   }
 

@@ -19,12 +19,12 @@ export interface Driver<Tx = unknown> extends DatabaseAdapter<Tx> {
 export type Method = (...args: unknown[]) => unknown;
 
 /** Calls the method `name` of `target`. */
-export function invoke(target: object, name: PropertyKey, args: readonly unknown[]): unknown {
+export function invokeMethod(target: object, name: PropertyKey, args: readonly unknown[]): unknown {
   return Reflect.apply(Reflect.get(target, name) as Method, target, args);
 }
 
 /** Returns a view of `target` in which `overrides` replace members. All other methods throw once the gate has closed. */
-export function guarded<Target extends object>(
+export function withOverrides<Target extends object>(
   target: Target,
   gate: StatementGate,
   overrides: object = {},
@@ -36,7 +36,7 @@ export function guarded<Target extends object>(
       if (typeof value !== "function" || name === "constructor" || name === "Promise") return value;
       return (...args: unknown[]): unknown => {
         gate.requireOpen();
-        const result = invoke(target, name, args);
+        const result = invokeMethod(target, name, args);
         return result === target ? view : result;
       };
     },
@@ -45,7 +45,7 @@ export function guarded<Target extends object>(
 }
 
 /** Returns the SQL text from the first argument of a driver's `query`. */
-export function sqlOf(query: unknown): unknown {
+export function querySql(query: unknown): unknown {
   const { sql, text } = Object(query) as { readonly sql?: unknown; readonly text?: unknown };
   return text ?? sql ?? query;
 }
@@ -58,7 +58,7 @@ export function withCallback(send: (done: Method) => void): Promise<unknown[]> {
 }
 
 /** Forwards the outcome of `withCallback` to the caller's own callback. */
-export function reportTo(report: Method, outcome: Promise<unknown>): void {
+export function forwardToCallback(report: Method, outcome: Promise<unknown>): void {
   void outcome.then((results) => report(null, ...(results as unknown[])), report);
 }
 
@@ -66,12 +66,12 @@ export function reportTo(report: Method, outcome: Promise<unknown>): void {
  * Copies arrays, plain objects, dates and bytes. Drivers normally read their arguments during the call, so callers may
  * mutate them afterwards. A queued statement therefore needs its own copy.
  */
-export function copyOf(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(copyOf);
+export function deepCopy(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(deepCopy);
   if (value instanceof Date) return new Date(value);
   // A Buffer's own `slice` does not copy.
   if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value);
   if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype)
     return value;
-  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, copyOf(each)]));
+  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, deepCopy(each)]));
 }

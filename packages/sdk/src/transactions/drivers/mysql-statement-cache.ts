@@ -26,7 +26,7 @@ const PARAMETER_DEPTH_MAX = 4;
 let unnamedCount = 0;
 
 /** Returns the SQL of a query. Uses `sql` rather than `text`, which in a tagged template holds the PostgreSQL form. */
-function textOf(query: unknown): string {
+function queryText(query: unknown): string {
   return String((Object(query) as { readonly sql?: unknown }).sql ?? query);
 }
 
@@ -63,16 +63,16 @@ export class StatementCacheKeys {
   }
 
   /** Call before a statement is sent, because multi-statement SQL can switch the database and then fail. */
-  noteSending(query: unknown): void {
-    const text = textOf(query);
+  recordSend(query: unknown): void {
+    const text = queryText(query);
     const maySwitch = MAY_SWITCH.test(text) && MAY_SWITCH.test(withoutStrings(text));
     if (maySwitch || IS_PARAMETER.test(text)) this.#comment = undefined;
   }
 
   /** mysql2 inserts a raw parameter into the SQL unchanged. */
-  #noteParameters(query: unknown, values: unknown): void {
+  #trackParameters(query: unknown, values: unknown): void {
     const own = (Object(query) as { readonly values?: unknown }).values;
-    for (const fragment of rawFragments([own, values])) this.noteSending(fragment);
+    for (const fragment of rawFragments([own, values])) this.recordSend(fragment);
   }
 
   /**
@@ -89,7 +89,7 @@ export class StatementCacheKeys {
     const result = await send(this.argumentFor(name, query, values));
     // Look up the database right after a plain USE, because a stream may follow and cannot wait for the lookup. After any
     // other statement, defer the lookup, because the lookup query resets ROW_COUNT().
-    if (ONLY_USE.test(textOf(query))) this.#comment = await this.#readComment();
+    if (ONLY_USE.test(queryText(query))) this.#comment = await this.#readComment();
     return result;
   }
 
@@ -103,10 +103,10 @@ export class StatementCacheKeys {
    */
   argumentFor(name: string, query: unknown, values?: unknown): unknown {
     const comment = name === "query" ? "" : (this.#comment ?? `/* unnamed ${++unnamedCount} */ `);
-    if (name !== "prepare") this.noteSending(query);
-    if (name === "query") this.#noteParameters(query, values);
+    if (name !== "prepare") this.recordSend(query);
+    if (name === "query") this.#trackParameters(query, values);
     if (comment === "") return query;
-    const sql = comment + textOf(query);
+    const sql = comment + queryText(query);
     return typeof query === "string" ? sql : { ...(query as object), sql };
   }
 }

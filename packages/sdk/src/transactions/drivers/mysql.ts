@@ -2,17 +2,17 @@
 import type { MysqlPool } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
 import {
-  copyOf,
-  guarded,
-  invoke,
-  reportTo,
-  sqlOf,
+  deepCopy,
+  withOverrides,
+  invokeMethod,
+  forwardToCallback,
+  querySql,
   withCallback,
   type Driver,
   type Method,
 } from "./driver.ts";
 import { StatementCacheKeys } from "./mysql-statement-cache.ts";
-import { keepConnection, pooled } from "./pooled.ts";
+import { keepConnection, pooledDriver } from "./pooled.ts";
 
 export type MysqlConnection = {
   /** The underlying connection, which has the callback and stream API. */
@@ -25,14 +25,14 @@ export type MysqlConnection = {
 /** The SERVER_STATUS_IN_TRANS flag in the protocol's OK packet. */
 const IN_TRANSACTION = 1;
 
-export function mysql(pool: MysqlPool<MysqlConnection>): Driver<MysqlConnection> {
+export function mysqlDriver(pool: MysqlPool<MysqlConnection>): Driver<MysqlConnection> {
   const query = (
     text: string,
     connection = pool as unknown as MysqlConnection,
-  ): Promise<readonly unknown[]> => rowsOf(text, connection);
-  const adapter = pooled<MysqlConnection>({
+  ): Promise<readonly unknown[]> => queryRows(text, connection);
+  const adapter = pooledDriver<MysqlConnection>({
     take: () => pool.getConnection(),
-    giveBack: (connection, isBroken) => (isBroken ? connection.destroy() : connection.release()),
+    release: (connection, isBroken) => (isBroken ? connection.destroy() : connection.release()),
     query,
     begin: ({ isolationLevel, readOnly }) => [
       ...(isolationLevel === undefined ? [] : [`SET TRANSACTION ISOLATION LEVEL ${isolationLevel}`]),
@@ -43,13 +43,13 @@ export function mysql(pool: MysqlPool<MysqlConnection>): Driver<MysqlConnection>
   return { ...adapter, dialect: "mysql", confirmsCommit: true, guard, isOpenAfter };
 }
 
-async function rowsOf(sql: string, connection: MysqlConnection): Promise<readonly unknown[]> {
+async function queryRows(sql: string, connection: MysqlConnection): Promise<readonly unknown[]> {
   return (await connection.query({ sql, rowsAsArray: false, nestTables: false, typeCast: true }))[0];
 }
 
 function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnection {
   const keys = new StatementCacheKeys(async () => {
-    const [row] = await rowsOf("SELECT HEX(DATABASE()) AS name", connection);
+    const [row] = await queryRows("SELECT HEX(DATABASE()) AS name", connection);
     return (row as { readonly name: string }).name;
   });
   return guardPromises(connection, gate, keys);
@@ -60,27 +60,27 @@ function guardPromises(
   gate: StatementGate,
   keys: StatementCacheKeys,
 ): MysqlConnection {
-  const kept = (given: unknown[]): unknown[] => (gate.isIdle ? given : given.map(copyOf));
+  const kept = (input: unknown[]): unknown[] => (gate.isIdle ? input : input.map(deepCopy));
   const queued =
     (name: string): Method =>
-    (...given) => {
-      const [query, ...rest] = kept(given);
-      const send = (keyed: unknown): unknown => invoke(connection, name, [keyed, ...rest]);
-      return gate.run(() => keys.send(name, query, send, rest[0]), sqlOf(query));
+    (...input) => {
+      const [query, ...rest] = kept(input);
+      const send = (keyed: unknown): unknown => invokeMethod(connection, name, [keyed, ...rest]);
+      return gate.run(() => keys.send(name, query, send, rest[0]), querySql(query));
     };
   const prepare = async (...args: unknown[]): Promise<object> => {
-    const sql = sqlOf(args[0]);
+    const sql = querySql(args[0]);
     const statement = (await queued("prepare")(...args)) as object;
-    const execute: Method = (...given) => {
-      const values = kept(given);
+    const execute: Method = (...input) => {
+      const values = kept(input);
       return gate.run(() => {
-        keys.noteSending(sql);
-        return invoke(statement, "execute", values);
+        keys.recordSend(sql);
+        return invokeMethod(statement, "execute", values);
       });
     };
-    return guarded(statement, gate, { execute, close: () => invoke(statement, "close", []) });
+    return withOverrides(statement, gate, { execute, close: () => invokeMethod(statement, "close", []) });
   };
-  return guarded(connection, gate, {
+  return withOverrides(connection, gate, {
     ...controlMethods(gate),
     query: queued("query"),
     execute: queued("execute"),
@@ -97,22 +97,22 @@ function guardCallbacks(promised: MysqlConnection, gate: StatementGate, keys: St
     (name: string): Method =>
     (...args) => {
       const last = args.at(-1);
-      const sql = sqlOf(args[0]);
+      const sql = querySql(args[0]);
       if (typeof last === "function") {
-        const rest = args.slice(0, -1).map(copyOf);
+        const rest = args.slice(0, -1).map(deepCopy);
         const send = (query: unknown): unknown =>
-          withCallback((done) => invoke(connection, name, [query, ...rest.slice(1), done]));
-        return reportTo(
+          withCallback((done) => invokeMethod(connection, name, [query, ...rest.slice(1), done]));
+        return forwardToCallback(
           last as Method,
           gate.run(() => keys.send(name, rest[0], send, rest[1]), sql),
         );
       }
       // A stream has to be returned synchronously, so it cannot be queued.
       gate.requireAllowed(sql);
-      gate.noteStream();
-      return invoke(connection, name, [keys.argumentFor(name, args[0], args[1]), ...args.slice(1)]);
+      gate.recordStream();
+      return invokeMethod(connection, name, [keys.argumentFor(name, args[0], args[1]), ...args.slice(1)]);
     };
-  return guarded(connection, gate, {
+  return withOverrides(connection, gate, {
     ...controlMethods(gate),
     query: statement("query"),
     execute: statement("execute"),
@@ -141,7 +141,7 @@ function isOpenAfter(outcome: StatementOutcome, connection: MysqlConnection): bo
     const [result] = [outcome.value].flat();
     if (![result].flat().some(isOutsideTransaction)) return true;
   }
-  return rowsOf("DO 0", connection).then((packet) => !isOutsideTransaction(packet));
+  return queryRows("DO 0", connection).then((packet) => !isOutsideTransaction(packet));
 }
 
 function isOutsideTransaction(packet: unknown): boolean {

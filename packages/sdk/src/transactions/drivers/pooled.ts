@@ -2,21 +2,21 @@
 import type { TransactionMode } from "../database.ts";
 import type { Driver } from "./driver.ts";
 
-export type Pool<Connection> = {
+export type ConnectionPool<Connection> = {
   take(): Promise<Connection>;
   /**
    * Returns a connection to the pool. A broken connection is closed instead, which makes the database roll back its
    * transaction.
    */
-  giveBack(connection: Connection, isBroken: boolean): void;
+  release(connection: Connection, isBroken: boolean): void;
   query(text: string, connection?: Connection): Promise<readonly unknown[]>;
   begin(mode: TransactionMode): readonly string[];
   /** Rejects unless the database has committed. */
   commit(connection: Connection, mode: TransactionMode): Promise<unknown>;
 };
 
-export function pooled<Connection>(
-  pool: Pool<Connection>,
+export function pooledDriver<Connection>(
+  pool: ConnectionPool<Connection>,
 ): Pick<Driver<Connection>, "query" | "transaction" | "discard"> {
   const discarded = new Set<Connection>();
   return {
@@ -25,12 +25,12 @@ export function pooled<Connection>(
     async transaction(work, mode) {
       const connection = await pool.take();
       let isTaken = true;
-      const giveBack = (isBroken: boolean): void => {
-        if (isTaken) pool.giveBack(connection, isBroken);
+      const release = (isBroken: boolean): void => {
+        if (isTaken) pool.release(connection, isBroken);
         isTaken = false;
       };
       // Closing the connection frees the locks even if `work` hangs.
-      const close = (): void => giveBack(true);
+      const close = (): void => release(true);
       mode.signal.addEventListener("abort", close);
       try {
         mode.signal.throwIfAborted();
@@ -43,7 +43,7 @@ export function pooled<Connection>(
         throw error;
       } finally {
         mode.signal.removeEventListener("abort", close);
-        giveBack(discarded.delete(connection));
+        release(discarded.delete(connection));
       }
     },
   };

@@ -2,16 +2,16 @@
 import type { PgPool } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
 import {
-  copyOf,
-  guarded,
-  invoke,
-  reportTo,
-  sqlOf,
+  deepCopy,
+  withOverrides,
+  invokeMethod,
+  forwardToCallback,
+  querySql,
   withCallback,
   type Driver,
   type Method,
 } from "./driver.ts";
-import { keepConnection, pooled } from "./pooled.ts";
+import { keepConnection, pooledDriver } from "./pooled.ts";
 
 type PgResult = { readonly command?: string; readonly rows: readonly unknown[] };
 
@@ -48,20 +48,20 @@ const ENDING_TAGS: readonly unknown[] = ["COMMIT", "ROLLBACK", "PREPARE"];
 const SELECT_IF_OPEN = "SELECT 1 WHERE transaction_timestamp() <> statement_timestamp()";
 
 /** Ignores a connection error. Without a listener, such an error would crash the process. */
-function leaveToNextStatement(): void {
+function ignoreError(): void {
   // The error surfaces when the next statement is sent.
 }
 
-export function postgres(pool: PgPool<PgClient>): Driver<PgClient> {
-  const adapter = pooled<PgClient>({
+export function postgresDriver(pool: PgPool<PgClient>): Driver<PgClient> {
+  const adapter = pooledDriver<PgClient>({
     async take() {
       const client = await pool.connect();
-      client.on("error", leaveToNextStatement);
+      client.on("error", ignoreError);
       return client;
     },
-    giveBack(client, isBroken) {
+    release(client, isBroken) {
       client.release(isBroken);
-      if (!isBroken) client.off("error", leaveToNextStatement);
+      if (!isBroken) client.off("error", ignoreError);
     },
     query: async (text, client = pool as unknown as PgClient) => (await client.query(text)).rows,
     begin: ({ isolationLevel, readOnly }) => [
@@ -76,12 +76,12 @@ export function postgres(pool: PgPool<PgClient>): Driver<PgClient> {
 }
 
 function guard(client: PgClient, gate: StatementGate): PgClient {
-  const send = (...args: unknown[]): unknown => invoke(client, "query", args);
-  const query = (...given: unknown[]): unknown => {
-    const [first] = given;
-    const args = gate.isIdle || isSubmittable(first) ? given : given.map(copyOf);
+  const send = (...args: unknown[]): unknown => invokeMethod(client, "query", args);
+  const query = (...input: unknown[]): unknown => {
+    const [first] = input;
+    const args = gate.isIdle || isSubmittable(first) ? input : input.map(deepCopy);
     const last = args.at(-1);
-    const sql = sqlOf(first);
+    const sql = querySql(first);
     if (isSubmittable(first)) {
       // Later statements wait in the queue of `pg`. This is safe, because PostgreSQL rejects all of them after a failure.
       watch(first, client, gate);
@@ -90,9 +90,9 @@ function guard(client: PgClient, gate: StatementGate): PgClient {
     }
     if (typeof last !== "function") return gate.run(() => send(...args), sql);
     const statement = (): Promise<unknown> => withCallback((done) => send(...args.slice(0, -1), done));
-    return reportTo(last as Method, gate.run(statement, sql));
+    return forwardToCallback(last as Method, gate.run(statement, sql));
   };
-  return guarded(client, gate, { query, release: keepConnection });
+  return withOverrides(client, gate, { query, release: keepConnection });
 }
 
 /**
@@ -111,7 +111,7 @@ function watch(query: Submittable, client: PgClient, gate: StatementGate): void 
     if (!hasFailed) return cursor.state === "error" ? undefined : cursor.close?.();
     for (const end of reads) end();
     // Only closing the connection ends a COPY.
-    query.on?.("error", leaveToNextStatement);
+    query.on?.("error", ignoreError);
     return void client.end();
   });
   const { read } = cursor;

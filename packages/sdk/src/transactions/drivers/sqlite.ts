@@ -2,13 +2,13 @@
 import type { SqliteDatabase } from "../database.ts";
 import { exclusiveTask } from "../event-loop.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
-import { guarded, invoke, type Driver, type Method } from "./driver.ts";
+import { withOverrides, invokeMethod, type Driver, type Method } from "./driver.ts";
 
 /** The methods of a prepared statement, and of a tag store, that execute SQL. */
 const EXECUTING = ["run", "get", "all", "iterate"];
 
 /** There is only one connection, so transactions and single statements are queued. Every SQLite transaction is serializable. */
-export function sqlite(db: SqliteDatabase): Driver<SqliteDatabase> {
+export function sqliteDriver(db: SqliteDatabase): Driver<SqliteDatabase> {
   let last: Promise<unknown> = Promise.resolve();
   const queued = <Result>(work: () => Result | Promise<Result>, before = last): Promise<Result> => {
     const done = before.then(() => {
@@ -64,25 +64,29 @@ function guard(db: SqliteDatabase, gate: StatementGate): SqliteDatabase {
     const executing =
       (name: string): Method =>
       (...args) => {
-        const result = checked(() => invoke(statement, name, args), sql);
+        const result = checked(() => invokeMethod(statement, name, args), sql);
         return name === "iterate" ? guardIterator(result as object) : result;
       };
-    return guarded(statement, gate, Object.fromEntries(EXECUTING.map((name) => [name, executing(name)])));
+    return withOverrides(
+      statement,
+      gate,
+      Object.fromEntries(EXECUTING.map((name) => [name, executing(name)])),
+    );
   };
   // Guard the iterator too, because the statement executes only when the first row is read.
   const guardIterator = (iterator: object): object => {
     // Close the iterator when the function ends. An unfinished statement would block this commit and all later ones.
-    gate.whenFunctionEnds(() => invoke(iterator, "return", []));
+    gate.whenFunctionEnds(() => invokeMethod(iterator, "return", []));
     return Object.assign(Object.create(Object.getPrototypeOf([].values()) as object) as object, {
-      next: () => checked(() => invoke(iterator, "next", [])),
-      return: () => invoke(iterator, "return", []),
+      next: () => checked(() => invokeMethod(iterator, "next", [])),
+      return: () => invokeMethod(iterator, "return", []),
     });
   };
-  return guarded(db, gate, {
+  return withOverrides(db, gate, {
     exec: (sql: string) => checked(() => db.exec(sql), sql),
     prepare: (...args: unknown[]) =>
-      guardStatement(checked(() => invoke(db, "prepare", args)) as object, args[0]),
+      guardStatement(checked(() => invokeMethod(db, "prepare", args)) as object, args[0]),
     createTagStore: (...args: unknown[]) =>
-      guardStatement(checked(() => invoke(db, "createTagStore", args)) as object),
+      guardStatement(checked(() => invokeMethod(db, "createTagStore", args)) as object),
   });
 }

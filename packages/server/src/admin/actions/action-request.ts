@@ -14,24 +14,24 @@ import {
   type Verdict,
 } from "@holdfast/protocol";
 
-import { listed } from "../../base/shown-length.ts";
+import { truncateForList } from "../../base/shown-length.ts";
 import type { EncodedValue } from "../../bodies/json-inspection.ts";
 import {
   boolean,
   count,
   instant,
-  invalid,
+  invalidRequest,
   list,
   oneOf,
   readFields,
   required,
-  storable,
+  storableValue,
   text,
-  type Field,
+  type FieldParser,
 } from "../../http/json-request.ts";
 
 /** The verdict of a deployment's code on each invocation's journal, by invocation id. */
-export type Verdicts = Map<
+export type ReplayVerdicts = Map<
   string,
   {
     readonly deployment: string;
@@ -56,7 +56,7 @@ export type ActionRequest = {
   /** If true, restarts from the failed step even if the invocation was restarted before. */
   readonly repeat?: boolean;
   /** For a move, the verdicts from `judgeMoves`. Never stored. */
-  readonly verdicts?: Verdicts;
+  readonly verdicts?: ReplayVerdicts;
   /** For a large step result, the JSON that replaces `value`. Never stored. */
   readonly encodedValue?: EncodedValue | undefined;
 } & {
@@ -65,7 +65,7 @@ export type ActionRequest = {
   ]?: ReadValues[Each["kind"]];
 };
 
-const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> } = {
+const READERS: { readonly [Kind in keyof ActionValues]: FieldParser<ReadValues[Kind]> } = {
   text,
   flag: boolean,
   count,
@@ -76,7 +76,7 @@ const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> 
     if (ms === undefined) throw new HoldfastError("delay-invalid", { delay });
     return ms;
   },
-  value: storable,
+  value: storableValue,
   deployment: text,
   restartPoint: (value, path) =>
     typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : count(value, path),
@@ -84,15 +84,15 @@ const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> 
   steps: list(readStep),
   outcome: oneOf(...KNOWN_OUTCOMES),
   stepChoice: oneOf("keep", "rerun"),
-  editedResult: (given, path) => {
-    const { command, step } = readFields(given, { command: count, step: text, value: storable }, path);
-    const value = required((given as { readonly value?: unknown }).value, `${path}.value`);
+  editedResult: (input, path) => {
+    const { command, step } = readFields(input, { command: count, step: text, value: storableValue }, path);
+    const value = required((input as { readonly value?: unknown }).value, `${path}.value`);
     if (step === undefined) return { command: required(command, `${path}.command`), value };
     if (command === undefined) return { step, value };
-    throw invalid(`specify "${path}.command" or "${path}.step", not both`, { field: path });
+    throw invalidRequest(`specify "${path}.command" or "${path}.step", not both`, { field: path });
   },
   patch: (value, path) => {
-    if (isJsonObject(value)) return storable(value, path) as ReadValues["patch"];
+    if (isJsonObject(value)) return storableValue(value, path) as ReadValues["patch"];
     throw notPatch(path);
   },
 };
@@ -102,14 +102,14 @@ function readStep(step: unknown, path: string): string | number {
 }
 
 function notPatch(path: string): HoldfastError {
-  return invalid(`"${path}" must be an object with the fields to change`, { field: path });
+  return invalidRequest(`"${path}" must be an object with the fields to change`, { field: path });
 }
 
 /** Returns the parsers for an action's fields, for use with `readFields`. */
 export function actionShape(
   action: InvocationAction,
   about: "one" | "many",
-): Readonly<Record<string, Field<unknown>>> {
+): Readonly<Record<string, FieldParser<unknown>>> {
   return Object.fromEntries(actionFields(action, about).map(([name, { kind }]) => [name, READERS[kind]]));
 }
 
@@ -118,24 +118,27 @@ export function readAction(action: InvocationAction, body: unknown): ActionReque
   const read = readFields(body, actionShape(action, "one"));
   const request: Record<string, unknown> = { action };
   for (const [name, { kind, isRequired = false }] of actionFields(action, "one")) {
-    const given = (body as Record<string, unknown> | undefined)?.[name];
+    const input = (body as Record<string, unknown> | undefined)?.[name];
     // A "value" field accepts null, which other fields treat as absent. Reject a null patch, so that this mistake does not
     // restart the invocation with unchanged input.
-    if (kind === "patch" && given === null) throw notPatch(name);
-    const value = kind === "value" ? given : read[name];
+    if (kind === "patch" && input === null) throw notPatch(name);
+    const value = kind === "value" ? input : read[name];
     if (isRequired) required(value, name);
     if (value !== undefined) request[kind === "duration" ? `${name}Ms` : name] = value;
   }
   const [one = "", other = "", why] = actionInfo(action).notBoth ?? [];
   if (one in read && other in read)
-    throw invalid(`specify "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
-  if ("input" in request && "patch" in request) throw invalid('specify "input" or "patch", not both');
+    throw invalidRequest(`specify "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
+  if ("input" in request && "patch" in request) throw invalidRequest('specify "input" or "patch", not both');
   const { keep, rerun = [], repeatSteps = [] } = request as ActionRequest;
   const kept = new Set(keep);
   const both = [...rerun, ...repeatSteps].find((step) => kept.has(step));
   if (both !== undefined)
-    throw invalid(`specify step ${listed(JSON.stringify(both))} in "keep" or "rerun", not both`, {
-      field: "rerun",
-    });
+    throw invalidRequest(
+      `specify step ${truncateForList(JSON.stringify(both))} in "keep" or "rerun", not both`,
+      {
+        field: "rerun",
+      },
+    );
   return request as ActionRequest;
 }

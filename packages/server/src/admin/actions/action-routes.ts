@@ -9,11 +9,11 @@ import {
   type InvocationAction,
 } from "@holdfast/protocol";
 
-import { askAll, PING } from "../../engine/partition-calls.ts";
+import { callAllPartitions, PING } from "../../engine/partition-calls.ts";
 import {
   boolean,
   count,
-  invalid,
+  invalidRequest,
   oneOf,
   readFields,
   rejectOversized,
@@ -21,11 +21,11 @@ import {
 } from "../../http/json-request.ts";
 import { pathNotFound } from "../../http/request-path.ts";
 import {
-  jsonOf,
+  jsonBody,
   withInspection,
   param,
   readQuery,
-  type AdminAnswer,
+  type AdminResponse,
   type AdminExchange,
   requireRole,
 } from "../exchange.ts";
@@ -33,7 +33,7 @@ import { requireInvocation, resolveFilter } from "../invocations/invocation-look
 import { readFilter } from "../invocations/invocation-search.ts";
 import { acceptsLargeNumbers } from "../large-numbers.ts";
 import { actionShape, readAction, type ActionRequest } from "./action-request.ts";
-import { actOn } from "./judge-moves.ts";
+import { performActionById } from "./judge-moves.ts";
 
 const BULK_LIMIT_DEFAULT = 1_000_000;
 
@@ -47,7 +47,7 @@ const BULK_FIELDS = {
   includeCancelled: boolean,
 };
 
-export async function actOnInvocation(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function actOnInvocation(exchange: AdminExchange): Promise<AdminResponse> {
   // Restate clients pass the deployment in the query string.
   const query = readQuery(
     exchange,
@@ -56,7 +56,7 @@ export async function actOnInvocation(exchange: AdminExchange): Promise<AdminAns
   const action = actionInPath(exchange);
   requireRole(exchange.operator, actionInfo(action).role);
   const { id } = requireInvocation(exchange.engine, param(exchange, "id"));
-  const response = await actOn(exchange.engine, id, {
+  const response = await performActionById(exchange.engine, id, {
     ...query,
     ...(await requestOf(exchange, action)),
   });
@@ -74,25 +74,25 @@ function actionInPath(exchange: AdminExchange): InvocationAction {
   });
 }
 
-export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function startBulk(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  const value = jsonOf(exchange);
+  const value = jsonBody(exchange);
   const named = readFields(
     fieldsWhere(value, (name) => name === "action"),
     BULK_FIELDS,
   );
   const action = required(named.action, "action");
   requireRole(exchange.operator, actionInfo(action).role);
-  const given = readFields(value, { ...BULK_FIELDS, ...actionShape(action, "many") } as typeof BULK_FIELDS);
-  const filter = await resolveFilter(exchange.engine, required(given.filter, "filter"));
+  const input = readFields(value, { ...BULK_FIELDS, ...actionShape(action, "many") } as typeof BULK_FIELDS);
+  const filter = await resolveFilter(exchange.engine, required(input.filter, "filter"));
   if (Object.keys(filter).length === 0) {
-    throw invalid(
+    throw invalidRequest(
       '"filter" must have at least one condition, to prevent acting on all invocations by mistake',
     );
   }
   for (const field of ["repeat", "includeCancelled"] as const) {
-    if (given[field] !== undefined && action !== "restart")
-      throw invalid(`"${field}" is valid only for the restart action`, { field });
+    if (input[field] !== undefined && action !== "restart")
+      throw invalidRequest(`"${field}" is valid only for the restart action`, { field });
   }
   const request = readAction(
     action,
@@ -101,11 +101,11 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
   if (request.result !== undefined && "command" in request.result) {
     const reason =
       'command numbers can differ between invocations, so specify the step by name in "result.step"';
-    throw invalid(reason, { field: "result.command" });
+    throw invalidRequest(reason, { field: "result.command" });
   }
   for (const field of ["keep", "rerun", "repeatSteps"] as const) {
     if (request[field]?.some((step) => typeof step === "number") === true)
-      throw invalid(
+      throw invalidRequest(
         `command numbers can differ between invocations, so specify the steps by name in "${field}"`,
         { field },
       );
@@ -116,9 +116,9 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
   const services = filter.service === undefined ? [...tables.services.keys()] : [filter.service];
   if (oversized !== undefined && !services.some((service) => acceptsLargeNumbers(tables, service)))
     rejectOversized(oversized);
-  const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = given;
+  const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = input;
   // Reject the request if a partition is already unavailable. A job that has started waits for it instead.
-  await askAll(exchange.engine, PING, undefined);
+  await callAllPartitions(exchange.engine, PING, undefined);
   const progress = await exchange.bulk.start({
     request: repeat ? { ...request, repeat } : request,
     filter,
@@ -131,15 +131,15 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
   return { status: 202, body: progress, headers: ["location", `/invocations/bulk/${progress.id}`] };
 }
 
-export function listBulk(exchange: AdminExchange): AdminAnswer {
+export function listBulk(exchange: AdminExchange): AdminResponse {
   return { body: { items: exchange.bulk.list() } };
 }
 
-export function getBulk(exchange: AdminExchange): AdminAnswer {
+export function getBulk(exchange: AdminExchange): AdminResponse {
   return { body: exchange.bulk.get(param(exchange, "id")) };
 }
 
-export async function stopBulk(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function stopBulk(exchange: AdminExchange): Promise<AdminResponse> {
   return { body: await exchange.bulk.stop(param(exchange, "id"), exchange.operator) };
 }
 
@@ -152,11 +152,11 @@ function fieldsWhere(value: unknown, isWanted: (name: string) => boolean): unkno
 async function requestOf(exchange: AdminExchange, action: ActionRequest["action"]): Promise<ActionRequest> {
   const { engine, body, req, inspection } = exchange;
   if (action === "restart" && inspection !== undefined)
-    return readAction(action, jsonOf(await withInspection(exchange, Infinity), Infinity));
-  if (action !== "complete-step" || inspection === undefined) return readAction(action, jsonOf(exchange));
+    return readAction(action, jsonBody(await withInspection(exchange, Infinity), Infinity));
+  if (action !== "complete-step" || inspection === undefined) return readAction(action, jsonBody(exchange));
   const { rest, value } = await engine.bodies.runOrReject("extractValue", body, req.headers["content-type"]);
   return {
-    ...readAction(action, jsonOf(await withInspection({ ...exchange, body: rest }))),
+    ...readAction(action, jsonBody(await withInspection({ ...exchange, body: rest }))),
     encodedValue: value,
   };
 }

@@ -20,11 +20,11 @@ import { calleesHistory } from "../../../../engine/src/testing/callees-history.t
 import type { HistoryTheme } from "../../../../engine/src/testing/history-theme.ts";
 import { FakeEngine, manifestOf } from "../../engine/testing/fake-engine.ts";
 import { AuditLog } from "../audit/audit-log.ts";
-import type { ReadFilter } from "../invocations/invocation-search.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
 import { readAction } from "./action-request.ts";
 import { BulkActions, type BulkDeps } from "./bulk-actions.ts";
-import type { BulkOrder } from "./bulk-job.ts";
-import { targetOf } from "./move.ts";
+import type { BulkJobSpec } from "./bulk-job.ts";
+import { resolveMoveTarget } from "./move.ts";
 
 /** Creates an engine that has applied these records. */
 async function engineAfter(records: readonly LogRecord[]): Promise<FakeEngine> {
@@ -38,10 +38,10 @@ async function engineAfter(records: readonly LogRecord[]): Promise<FakeEngine> {
 
 function bulkActions(engine: FakeEngine): BulkActions {
   const audit = new AuditLog(engine, { keptMs: 1_000, entriesMax: 10 });
-  const onDefect = (error: unknown): void => {
+  const onInternalError = (error: unknown): void => {
     throw error;
   };
-  return new BulkActions({ engine, audit, onDefect, onAction: () => {}, judgeMoves });
+  return new BulkActions({ engine, audit, onInternalError, onAction: () => {}, judgeMoves });
 }
 
 /** Treats two thirds of the journals as compatible with the new code. Like real verdicts, these are lost in a crash. */
@@ -50,7 +50,7 @@ const judgeMoves: BulkDeps["judgeMoves"] = async (engine, request, ids, verdicts
     const row = engine.tables.invocations.get(id);
     if (row === undefined || engine.tables.service(row.target.service) === undefined) continue;
     const { journalLength, commandCount, target } = row;
-    const deployment = targetOf(engine, row, request);
+    const deployment = resolveMoveTarget(engine, row, request);
     const revision = engine.tables.deployments.get(deployment)?.revisions[target.service] ?? 0;
     const stops = { kind: "stops", cause: "inserted", reason: "it has another step" } as const;
     const verdict = commandCount % 3 === 0 ? stops : ({ kind: "goes-on" } as const);
@@ -58,7 +58,7 @@ const judgeMoves: BulkDeps["judgeMoves"] = async (engine, request, ids, verdicts
   }
 };
 
-type Order = Partial<BulkOrder> & Pick<BulkOrder, "request" | "filter">;
+type Order = Partial<BulkJobSpec> & Pick<BulkJobSpec, "request" | "filter">;
 
 async function finished(engine: FakeEngine, order: Order): Promise<BulkProgress> {
   const progress = await bulkActions(engine).start({
@@ -93,7 +93,7 @@ const requests = fc.constantFrom(
   readAction("reschedule", { delay: "1h" }),
 );
 
-const filters = fc.constantFrom<ReadFilter>(
+const filters = fc.constantFrom<ParsedFilter>(
   { createdAfter: 0 },
   { result: "failure" },
   { service: "mail" },

@@ -7,39 +7,39 @@
 import type { DocumentChange } from "@holdfast/engine";
 import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 import { auditDocument } from "../../engine/audit-entry.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { AuditLog } from "../audit/audit-log.ts";
-import { orderDetail } from "../audit/audit-words.ts";
-import { bulkAction, changeAction, type OperatorAction } from "../operator-actions.ts";
+import { describeBulkOptions } from "../audit/audit-words.ts";
+import { bulkOperatorAction, changeAction, type OperatorAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
 import {
   filterText,
-  forgottenJob,
+  jobRemoval,
   jobDocument,
   leftoverRemovals,
-  placeDocument,
+  cursorDocument,
   planDocuments,
   planRemovals,
   readJobs,
-  readPlace,
-  readSteps,
-  shownFilter,
-  type BulkOrder,
-  type Job,
-  type Steps,
+  readJobCursor,
+  readJobSteps,
+  toApiFilter,
+  type BulkJobSpec,
+  type BulkJob,
+  type JobSteps,
 } from "./bulk-job.ts";
-import { graphFor, planBulk, restartOf } from "./bulk-plan.ts";
+import { loadPlanGraph, planBulk, newestRestart } from "./bulk-plan.ts";
 import {
-  mostFrequent,
-  notePreview,
-  noteRestart,
-  noteResults,
-  SHOWN_MAX,
+  topReasons,
+  recordPreview,
+  recordRestart,
+  recordResults,
+  LISTED_RESULTS_MAX,
   StepTally,
 } from "./bulk-progress.ts";
-import { namedSteps, requireMatches, ENDINGS, type SliceOptions } from "./bulk-steps.ts";
+import { namedSteps, requireMatches, SHUTDOWN_CODES, type SliceOptions } from "./bulk-steps.ts";
 import { PartitionedJob } from "./partitioned-job.ts";
 
 /** The number of records proposed at a time. */
@@ -52,7 +52,7 @@ export type BulkDeps = {
   readonly judgeMoves?: SliceOptions["checkMoves"];
   readonly engine: EngineAccess;
   readonly audit: AuditLog;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
   readonly onAction: (action: OperatorAction) => void;
 };
 
@@ -60,7 +60,7 @@ export class BulkActions {
   readonly #deps: BulkDeps;
   readonly #engine: EngineAccess;
   /** The jobs, in start order. */
-  readonly #jobs = new Map<string, Job>();
+  readonly #jobs = new Map<string, BulkJob>();
   /**
    * The errors of jobs that have an unreadable document, by job id. These jobs do not run, and their documents are neither
    * changed nor removed.
@@ -81,7 +81,7 @@ export class BulkActions {
 
   #setAside(id: string, error: HoldfastError): void {
     this.#unreadable.set(id, error);
-    this.#deps.onDefect(error);
+    this.#deps.onInternalError(error);
   }
 
   list(): readonly BulkProgress[] {
@@ -98,7 +98,7 @@ export class BulkActions {
   }
 
   /** Finds a job by its id or by a unique prefix of it. */
-  #job(id: string): Job {
+  #job(id: string): BulkJob {
     const [job, other] = [...this.#jobs.values()].filter(({ progress }) => progress.id.startsWith(id));
     const [, error] = [...this.#unreadable].find(([each]) => each.startsWith(id)) ?? [];
     if (job === undefined && error !== undefined) throw error;
@@ -107,7 +107,7 @@ export class BulkActions {
   }
 
   /** Starts the action, and returns its initial progress once the request is durable. */
-  async start(order: BulkOrder): Promise<BulkProgress> {
+  async start(order: BulkJobSpec): Promise<BulkProgress> {
     const running = [...this.#jobs.values()].filter(({ progress }) => !progress.finished).length;
     if (running >= RUNNING_MAX) {
       throw new HoldfastError("overloaded", {
@@ -121,7 +121,7 @@ export class BulkActions {
     this.#jobs.set(progress.id, job);
     try {
       const documents = order.dryRun ? [] : [jobDocument(job), auditDocument(job.audit)];
-      if (forgotten.length + documents.length > 0) await this.#keep([...forgotten, ...documents]);
+      if (forgotten.length + documents.length > 0) await this.#store([...forgotten, ...documents]);
     } catch (error) {
       this.#jobs.delete(progress.id);
       throw error;
@@ -130,7 +130,7 @@ export class BulkActions {
     return progress;
   }
 
-  #newJob(order: BulkOrder): Job {
+  #newJob(order: BulkJobSpec): BulkJob {
     const { request, operator, filter, dryRun } = order;
     const { name, role, reason } = operator;
     const orderedAt = this.#engine.now();
@@ -140,7 +140,7 @@ export class BulkActions {
       action: `${request.action} many`,
       target: filterText(filter),
       jobId: id,
-      ...orderDetail(request),
+      ...describeBulkOptions(request),
     };
     return {
       order: { ...order, request: this.#withFixedTime(order) },
@@ -149,11 +149,11 @@ export class BulkActions {
       progress: {
         id,
         action: request.action,
-        filter: shownFilter(filter),
+        filter: toApiFilter(filter),
         by: name === undefined ? { role } : { name, role },
         ...(reason === undefined ? {} : { reason }),
         dryRun,
-        startedAt: iso(orderedAt),
+        startedAt: toIso(orderedAt),
         matched: 0,
         done: 0,
         failedCount: 0,
@@ -169,7 +169,7 @@ export class BulkActions {
   }
 
   /** Converts a delay to an absolute time, so that the delay is measured from the request even after a server restart. */
-  #withFixedTime({ request }: BulkOrder): BulkOrder["request"] {
+  #withFixedTime({ request }: BulkJobSpec): BulkJobSpec["request"] {
     const { delayMs, ...rest } = request;
     if (delayMs === undefined) return request;
     return { ...rest, at: this.#engine.now() - this.#engine.health().clockAheadMs + delayMs };
@@ -183,47 +183,47 @@ export class BulkActions {
     if (job.order.dryRun) return job.progress;
     const told = { action: `stop ${job.audit.action}`, target: job.audit.target, jobId: job.progress.id };
     const entry = this.#deps.audit.entryOf(operator, told);
-    await this.#keep([jobDocument(job), auditDocument(entry)]);
+    await this.#store([jobDocument(job), auditDocument(entry)]);
     this.#deps.onAction(changeAction(entry));
     return job.progress;
   }
 
-  async #run(job: Job): Promise<void> {
+  async #run(job: BulkJob): Promise<void> {
     const { progress, order } = job;
     const executor = new PartitionedJob(this.#engine, job, this.#deps.judgeMoves);
-    let steps: Steps = { alone: [], through: [] };
+    let steps: JobSteps = { alone: [], through: [] };
     try {
       steps = await this.#stepsOf(job, executor);
       if (order.dryRun) progress.done = steps.alone.length + steps.through.length;
       else await this.#follow(job, executor, steps);
     } catch (error) {
       // The next server process resumes the job.
-      if (error instanceof HoldfastError && ENDINGS.has(error.code)) return;
+      if (error instanceof HoldfastError && SHUTDOWN_CODES.has(error.code)) return;
       progress.stopped = error instanceof HoldfastError ? error.message : "internal server error";
-      if (!(error instanceof HoldfastError)) this.#deps.onDefect(error);
+      if (!(error instanceof HoldfastError)) this.#deps.onInternalError(error);
       else if (error.code === "document-unreadable") this.#setAside(progress.id, error);
     }
     progress.finished = true;
-    progress.finishedAt = iso(this.#engine.now());
+    progress.finishedAt = toIso(this.#engine.now());
     if (order.dryRun || this.#unreadable.has(progress.id)) return;
-    this.#deps.onAction(bulkAction(progress, order.filter, order.operator));
+    this.#deps.onAction(bulkOperatorAction(progress, order.filter, order.operator));
     const { done, failedCount, stopped } = progress;
-    const refused = failedCount === 0 ? "" : `, ${failedCount} rejected`;
-    const outcome = `${done} done${refused}${stopped === undefined ? "" : `; ${stopped}`}`;
+    const rejected = failedCount === 0 ? "" : `, ${failedCount} rejected`;
+    const outcome = `${done} done${rejected}${stopped === undefined ? "" : `; ${stopped}`}`;
     const documents = [jobDocument(job), auditDocument({ ...job.audit, outcome })];
     // If this write fails, for example because the disk is full, the next server process resumes the job from its last
     // stored position.
-    await this.#keep([...documents, ...planRemovals(progress.id, steps)]).catch(() => undefined);
+    await this.#store([...documents, ...planRemovals(progress.id, steps)]).catch(() => undefined);
   }
 
   /** Creates the plan, or reads the plan that an earlier process created. */
-  async #stepsOf(job: Job, executor: PartitionedJob): Promise<Steps> {
+  async #stepsOf(job: BulkJob, executor: PartitionedJob): Promise<JobSteps> {
     const { progress, order } = job;
     const { tables } = this.#engine;
     if (job.isPlanned) {
-      const { next: _, ...counters } = readPlace(tables, progress.id) ?? {};
+      const { next: _, ...counters } = readJobCursor(tables, progress.id) ?? {};
       Object.assign(progress, counters);
-      return readSteps(tables, progress.id);
+      return readJobSteps(tables, progress.id);
     }
     // An earlier process may have stopped partway through planning, so discard its partial results.
     progress.failed = [];
@@ -232,7 +232,7 @@ export class BulkActions {
     progress.leftOut = [];
     progress.leftOutCount = 0;
     const leftovers = leftoverRemovals(tables, progress.id);
-    if (leftovers.length > 0) await this.#keep(leftovers);
+    if (leftovers.length > 0) await this.#store(leftovers);
     const found = await executor.find();
     const reasons = new Map<string, number>();
     const tally = order.dryRun ? new StepTally() : undefined;
@@ -246,35 +246,35 @@ export class BulkActions {
       includeCancelled: order.includeCancelled === true || order.filter.ids !== undefined,
       keepsSends: typeof order.request.fromCommand === "string",
     };
-    const graph = await executor.retrying(() => graphFor(ids, options));
+    const graph = await executor.retrying(() => loadPlanGraph(ids, options));
     const plan = await planBulk(ids, graph, {
       ...options,
       isRefused: async (id) => {
         const wasOpen = found.get(id) !== "completed";
         const result = await executor.preview(id);
-        return !(wasOpen && result.hasGoneOn === true) && notePreview(job, id, result, previews);
+        return !(wasOpen && result.hasGoneOn === true) && recordPreview(job, id, result, previews);
       },
       pause: () => {
         if (++looked % SLICE === 0) return this.#engine.pause();
         return order.request.action === "restart" ? this.#engine.pause("urgent") : undefined;
       },
     });
-    if (reasons.size > 0) progress.reasons = mostFrequent(reasons);
+    if (reasons.size > 0) progress.reasons = topReasons(reasons);
     if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
     progress.leftOutCount += plan.leftOut.length;
-    progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, SHOWN_MAX)];
+    progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, LISTED_RESULTS_MAX)];
     if (plan.alone.length > 0) requireMatches(previews.unmatched);
     const steps = { alone: plan.alone, through: plan.through };
     if (order.dryRun) return steps;
-    for (const part of planDocuments(progress.id, steps)) await this.#keep([part]);
+    for (const part of planDocuments(progress.id, steps)) await this.#store([part]);
     job.isPlanned = true;
-    await this.#keep([jobDocument(job)]);
+    await this.#store([jobDocument(job)]);
     return steps;
   }
 
-  async #follow(job: Job, executor: PartitionedJob, { alone, through }: Steps): Promise<void> {
+  async #follow(job: BulkJob, executor: PartitionedJob, { alone, through }: JobSteps): Promise<void> {
     const { progress, refusedTops } = job;
-    let next = readPlace(this.#engine.tables, progress.id)?.next ?? 0;
+    let next = readJobCursor(this.#engine.tables, progress.id)?.next ?? 0;
     if (job.order.request.action === "restart") this.#findRestarted(job, alone.slice(0, next));
     const below = new Map<string, number>();
     for (const { top } of through) below.set(top, (below.get(top) ?? 0) + 1);
@@ -285,11 +285,11 @@ export class BulkActions {
       while (next - offset < ids.length && progress.stopped === undefined) {
         const slice = ids.slice(next - offset, next - offset + SLICE);
         const { results, errors } = await executor.perform(slice);
-        const faults = [...errors, ...(await storeErrors), ...noteResults(job, results, below)];
+        const faults = [...errors, ...(await storeErrors), ...recordResults(job, results, below)];
         if (faults.length > 0) throw faults[0];
         next += slice.length;
-        const documents = [placeDocument(progress, next), ...(job.hasNewLines ? [jobDocument(job)] : [])];
-        storeErrors = this.#keep(documents).then(
+        const documents = [cursorDocument(progress, next), ...(job.hasNewLines ? [jobDocument(job)] : [])];
+        storeErrors = this.#store(documents).then(
           () => [],
           (error: unknown) => [error],
         );
@@ -304,12 +304,12 @@ export class BulkActions {
   }
 
   /** Completes the list of restarts. Older servers with one partition did not store it with the position. */
-  #findRestarted({ progress }: Job, ids: readonly string[]): void {
+  #findRestarted({ progress }: BulkJob, ids: readonly string[]): void {
     for (const id of ids) {
       const { restarted = [], done } = progress;
-      if (restarted.length >= Math.min(done, SHOWN_MAX)) return;
+      if (restarted.length >= Math.min(done, LISTED_RESULTS_MAX)) return;
       if (!restarted.some((each) => each.id === id))
-        noteRestart(progress, id, { newInvocationId: restartOf(this.#engine.tables, id) });
+        recordRestart(progress, id, { newInvocationId: newestRestart(this.#engine.tables, id) });
     }
   }
 
@@ -319,12 +319,12 @@ export class BulkActions {
       if (this.#jobs.size < REMEMBERED_MAX) break;
       if (!progress.finished || this.#unreadable.has(id)) continue;
       this.#jobs.delete(id);
-      if (!order.dryRun) forgotten.push(forgottenJob(id));
+      if (!order.dryRun) forgotten.push(jobRemoval(id));
     }
     return forgotten;
   }
 
-  async #keep(documents: readonly DocumentChange[]): Promise<void> {
+  async #store(documents: readonly DocumentChange[]): Promise<void> {
     const outcome = await this.#engine.propose({ kind: "keep-documents" }, documents);
     if (!outcome.ok) throw new HoldfastError("overloaded", { reason: outcome.message });
   }

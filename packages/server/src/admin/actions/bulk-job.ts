@@ -15,24 +15,24 @@ import {
   formatDuration,
   HoldfastError,
   ROLES,
-  tagTexts,
+  formatTags,
   type AuditEntry,
   type BulkProgress,
   type InvocationFilter,
 } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
-import { shape, StoredDocument, type Shape } from "../../base/stored-document.ts";
+import { toIso } from "../../base/shown-time.ts";
+import { shape, StoredDocument, type ShapeCheck } from "../../base/stored-document.ts";
 import { AUDIT_ENTRY_SHAPE } from "../../engine/audit-entry.ts";
-import { documentText, documentsUnder } from "../../engine/documents.ts";
-import type { ReadFilter } from "../invocations/invocation-search.ts";
+import { documentText, listDocuments } from "../../engine/documents.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
 import type { Operator } from "../operators.ts";
 import type { ActionRequest } from "./action-request.ts";
 import type { BulkPlan } from "./bulk-plan.ts";
 
-export type BulkOrder = {
+export type BulkJobSpec = {
   readonly request: ActionRequest;
-  readonly filter: ReadFilter;
+  readonly filter: ParsedFilter;
   readonly dryRun: boolean;
   readonly limit: number;
   /** If true, restarts an invocation even if that would repeat work. */
@@ -43,19 +43,19 @@ export type BulkOrder = {
 };
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
-export type Progress = Omit<Mutable<BulkProgress>, "failed" | "restarted" | "reasons"> & {
+export type JobProgress = Omit<Mutable<BulkProgress>, "failed" | "restarted" | "reasons"> & {
   reasons?: Array<{ readonly reason: string; count: number }>;
   failed: Array<BulkProgress["failed"][number]>;
   restarted?: Array<NonNullable<BulkProgress["restarted"]>[number]>;
 };
 
-export type Job = {
-  readonly order: BulkOrder;
+export type BulkJob = {
+  readonly order: BulkJobSpec;
   /** The time of the request, on the engine's clock. The action applies to the invocations that existed then. */
   readonly orderedAt: number;
   /** The job's audit log entry, as of the request. */
   readonly audit: AuditEntry;
-  readonly progress: Progress;
+  readonly progress: JobProgress;
   isPlanned: boolean;
   /**
    * The callers for which the action was rejected, because they completed after planning. The action was meant to propagate
@@ -70,16 +70,16 @@ export type Job = {
  * The job's position and counters, updated for each slice. `next` is the plan position after the last processed
  * invocation.
  */
-export type Place = Pick<BulkProgress, "done" | "failedCount" | "waitingForLock" | "skippedCallees"> & {
+export type JobCursor = Pick<BulkProgress, "done" | "failedCount" | "waitingForLock" | "skippedCallees"> & {
   readonly next: number;
   /** The number of skipped invocations. Absent in positions stored by older servers, which counted them only during planning. */
   readonly leftOutCount?: number;
 };
 
-export type Steps = Pick<BulkPlan, "alone" | "through">;
+export type JobSteps = Pick<BulkPlan, "alone" | "through">;
 
 const JOBS = "jobs/";
-const PLACES = "job-places/";
+const CURSORS = "job-places/";
 const PLANS = "job-plans/";
 /** The number of ids per document, which keeps documents small. */
 const IDS_EACH = 1_000;
@@ -90,9 +90,9 @@ const DIGITS = 6;
 const { array, boolean, number, object, opaque, optional, string } = shape;
 const action = shape.oneOf(...ACTION_NAMES);
 
-const ORDER = object<BulkOrder>({
+const ORDER = object<BulkJobSpec>({
   // The other request fields and the filter fields are part of the admin API, so their names are stable.
-  request: object<Pick<ActionRequest, "action">>({ action }) as Shape<ActionRequest>,
+  request: object<Pick<ActionRequest, "action">>({ action }) as ShapeCheck<ActionRequest>,
   filter: opaque(),
   dryRun: boolean,
   limit: number,
@@ -106,7 +106,7 @@ const ORDER = object<BulkOrder>({
   }),
 });
 
-const PROGRESS = object<Progress>({
+const PROGRESS = object<JobProgress>({
   id: string,
   action,
   filter: optional(opaque()),
@@ -134,7 +134,7 @@ const PROGRESS = object<Progress>({
 const JOB = new StoredDocument({
   name: "bulk job",
   hasUserValues: true,
-  shape: object<Job>({
+  shape: object<BulkJob>({
     order: ORDER,
     orderedAt: number,
     audit: AUDIT_ENTRY_SHAPE,
@@ -145,9 +145,9 @@ const JOB = new StoredDocument({
   }),
 });
 
-const PLACE = new StoredDocument({
+const CURSOR = new StoredDocument({
   name: "bulk job position",
-  shape: object<Place>({
+  shape: object<JobCursor>({
     next: number,
     done: number,
     failedCount: number,
@@ -159,7 +159,7 @@ const PLACE = new StoredDocument({
 
 type PlanPart<Item> = StoredDocument<{ readonly items: readonly Item[] }>;
 
-function planPart<Item>(item: Shape<Item>): PlanPart<Item> {
+function planPart<Item>(item: ShapeCheck<Item>): PlanPart<Item> {
   return new StoredDocument({
     name: "bulk job plan",
     shape: object<{ readonly items: readonly Item[] }>({ items: array(item) }),
@@ -174,18 +174,18 @@ const ALONE = planPart(string);
  */
 const THROUGH = planPart(shape.tuple<readonly [string, number]>(string, number));
 
-export function jobDocument(job: Job): DocumentChange {
+export function jobDocument(job: BulkJob): DocumentChange {
   job.hasNewLines = false;
   return { key: JOBS + job.progress.id, text: JOB.write(job) };
 }
 
-export function forgottenJob(id: string): DocumentChange {
+export function jobRemoval(id: string): DocumentChange {
   return removal(JOBS + id);
 }
 
-export function placeDocument(progress: Progress, next: number): DocumentChange {
+export function cursorDocument(progress: JobProgress, next: number): DocumentChange {
   const { id, done, failedCount, leftOutCount, waitingForLock, skippedCallees } = progress;
-  const place = {
+  const cursor = {
     next,
     done,
     failedCount,
@@ -193,11 +193,11 @@ export function placeDocument(progress: Progress, next: number): DocumentChange 
     ...(waitingForLock === undefined ? {} : { waitingForLock }),
     ...(skippedCallees === undefined ? {} : { skippedCallees }),
   };
-  return { key: PLACES + id, text: PLACE.write(place) };
+  return { key: CURSORS + id, text: CURSOR.write(cursor) };
 }
 
 /** Yields the plan in parts, one at a time, because it may contain a million ids. */
-export function* planDocuments(id: string, { alone, through }: Steps): Generator<DocumentChange> {
+export function* planDocuments(id: string, { alone, through }: JobSteps): Generator<DocumentChange> {
   yield* inParts(`${PLANS}${id}/alone/`, ALONE, alone);
   if (through.length === 0) return;
   const places = new Map(alone.map((each, index) => [each, index]));
@@ -222,9 +222,9 @@ function partKeys(prefix: string, count: number): string[] {
 }
 
 /** Removes the documents that only a running job needs. */
-export function planRemovals(id: string, { alone, through }: Steps): readonly DocumentChange[] {
+export function planRemovals(id: string, { alone, through }: JobSteps): readonly DocumentChange[] {
   const keys = [
-    PLACES + id,
+    CURSORS + id,
     ...partKeys(`${PLANS}${id}/alone/`, alone.length),
     ...partKeys(`${PLANS}${id}/through/`, through.length),
   ];
@@ -233,7 +233,7 @@ export function planRemovals(id: string, { alone, through }: Steps): readonly Do
 
 /** Removes the parts of a plan that an earlier process did not finish writing. */
 export function leftoverRemovals(tables: Tables, id: string): readonly DocumentChange[] {
-  return documentsUnder(tables, `${PLANS}${id}/`, ROWS_MAX).map(({ key }) => removal(key));
+  return listDocuments(tables, `${PLANS}${id}/`, ROWS_MAX).map(({ key }) => removal(key));
 }
 
 function removal(key: string): DocumentChange {
@@ -242,12 +242,12 @@ function removal(key: string): DocumentChange {
 
 /** Returns all stored jobs, oldest first, and the errors for unreadable jobs by id. */
 export function readJobs(tables: Tables): {
-  readonly jobs: readonly Job[];
+  readonly jobs: readonly BulkJob[];
   readonly unreadable: ReadonlyMap<string, HoldfastError>;
 } {
-  const jobs: Job[] = [];
+  const jobs: BulkJob[] = [];
   const unreadable = new Map<string, HoldfastError>();
-  for (const { key, text } of documentsUnder(tables, JOBS, ROWS_MAX)) {
+  for (const { key, text } of listDocuments(tables, JOBS, ROWS_MAX)) {
     const job = JOB.tryRead(key, text);
     if (job instanceof HoldfastError) unreadable.set(key.slice(JOBS.length), job);
     else jobs.push(job);
@@ -256,15 +256,15 @@ export function readJobs(tables: Tables): {
 }
 
 /** Returns the job's stored position, if any. Throws `document-unreadable` if the document cannot be read. */
-export function readPlace(tables: Tables, id: string): Place | undefined {
-  const text = documentText(tables, PLACES + id);
-  return text === undefined ? undefined : PLACE.read(PLACES + id, text);
+export function readJobCursor(tables: Tables, id: string): JobCursor | undefined {
+  const text = documentText(tables, CURSORS + id);
+  return text === undefined ? undefined : CURSOR.read(CURSORS + id, text);
 }
 
 /** Returns the job's stored plan. Throws `document-unreadable` if a part cannot be read. */
-export function readSteps(tables: Tables, id: string): Steps {
+export function readJobSteps(tables: Tables, id: string): JobSteps {
   const itemsOf = <Item>(kind: string, format: PlanPart<Item>): Item[] =>
-    documentsUnder(tables, `${PLANS}${id}/${kind}/`, ROWS_MAX).flatMap(
+    listDocuments(tables, `${PLANS}${id}/${kind}/`, ROWS_MAX).flatMap(
       ({ key, text }) => format.read(key, text).items,
     );
   const alone = itemsOf("alone", ALONE);
@@ -273,20 +273,20 @@ export function readSteps(tables: Tables, id: string): Steps {
 }
 
 /** Converts a parsed filter back to its API form. */
-export function shownFilter(filter: ReadFilter): InvocationFilter {
+export function toApiFilter(filter: ParsedFilter): InvocationFilter {
   const { createdAfter, createdBefore, longerThan, shorterThan, ...rest } = filter;
   return {
     ...rest,
-    ...(createdAfter === undefined ? {} : { createdAfter: iso(createdAfter) }),
-    ...(createdBefore === undefined ? {} : { createdBefore: iso(createdBefore) }),
+    ...(createdAfter === undefined ? {} : { createdAfter: toIso(createdAfter) }),
+    ...(createdBefore === undefined ? {} : { createdBefore: toIso(createdBefore) }),
     ...(longerThan === undefined ? {} : { longerThan: formatDuration(longerThan) }),
     ...(shorterThan === undefined ? {} : { shorterThan: formatDuration(shorterThan) }),
   };
 }
 
 /** Formats a filter, e.g. "service cart, status paused". */
-export function filterText(filter: ReadFilter): string {
-  const { tags, ...rest } = shownFilter(filter);
+export function filterText(filter: ParsedFilter): string {
+  const { tags, ...rest } = toApiFilter(filter);
   const conditions = Object.entries(rest).map(([name, value]) => `${name} ${String(value)}`);
-  return [...conditions, ...tagTexts(tags).map((tag) => `tag ${tag}`)].join(", ");
+  return [...conditions, ...formatTags(tags).map((tag) => `tag ${tag}`)].join(", ");
 }

@@ -7,13 +7,18 @@
  * attaches to the newest run, so the workflow must be restarted before the caller.
  */
 
-import { restartOf as restartOfRow, ROW_COST, type Tables, type Work } from "@holdfast/engine";
+import {
+  latestRestartId as restartOfRow,
+  ROW_READ_COST,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
 import type { InvocationAction } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { lostEditReason } from "../restart/aborted-restart.ts";
 import { withPauses } from "../restart/pausing.ts";
-import { loadGraph, type CallGraph, type CallNode } from "./call-graph.ts";
+import { loadCallGraph, type CallGraph, type CallNode } from "./call-graph.ts";
 
 export type BulkPlan = {
   readonly alone: string[];
@@ -22,7 +27,7 @@ export type BulkPlan = {
   readonly leftOut: Array<{ readonly id: string; readonly reason: string }>;
 };
 
-export type PlanOptions = {
+export type BulkPlanOptions = {
   readonly engine: EngineAccess;
   readonly action: InvocationAction;
   /** For "restart": restarts an invocation even if that would repeat work. */
@@ -38,19 +43,19 @@ export type PlanOptions = {
 };
 
 /** Copies the graph that `planBulk` needs. With `needsNodes`, it has the nodes of `ids` for every action. */
-export async function graphFor(
+export async function loadPlanGraph(
   ids: ReadonlySet<string>,
   {
     engine,
     action,
     includeCancelled,
     keepsSends,
-  }: Pick<PlanOptions, "engine" | "action" | "includeCancelled" | "keepsSends">,
+  }: Pick<BulkPlanOptions, "engine" | "action" | "includeCancelled" | "keepsSends">,
   needsNodes = false,
 ): Promise<CallGraph> {
   const isRestart = action === "restart";
   const callers = needsNodes || isRestart || action === "cancel" || action === "kill";
-  return await loadGraph(engine, ids, {
+  return await loadCallGraph(engine, ids, {
     callers,
     sends: isRestart && keepsSends,
     calledOff: isRestart && !includeCancelled,
@@ -61,7 +66,7 @@ export async function graphFor(
 export async function planBulk(
   ids: ReadonlySet<string>,
   graph: CallGraph,
-  options: PlanOptions,
+  options: BulkPlanOptions,
 ): Promise<BulkPlan> {
   const { engine, action, isRefused, pause } = options;
   const plan: BulkPlan = { alone: [], through: [], leftOut: [] };
@@ -71,7 +76,9 @@ export async function planBulk(
     await pause();
     const top = reached.get(id);
     const reason =
-      action === "restart" ? await withPauses(engine, () => whyLeftOut(options, graph, ids, id)) : undefined;
+      action === "restart"
+        ? await withPauses(engine, () => exclusionReason(options, graph, ids, id))
+        : undefined;
     if (reason !== undefined) plan.leftOut.push({ id, reason });
     else if (await isRefused(id)) continue;
     else if (top !== undefined) plan.through.push({ id, top });
@@ -87,21 +94,21 @@ export async function planBulk(
 
 // -- restarting ------------------------------------------------------------------------------------------------------
 
-function* whyLeftOut(
-  options: PlanOptions,
+function* exclusionReason(
+  options: BulkPlanOptions,
   graph: CallGraph,
   ids: ReadonlySet<string>,
   id: string,
-): Work<string | undefined> {
+): PausableWork<string | undefined> {
   const { repeat, includeCancelled, keepsSends } = options;
-  const calledOff = includeCancelled ? undefined : graph.whyCalledOff(id);
+  const calledOff = includeCancelled ? undefined : graph.cancelledReason(id);
   if (calledOff !== undefined)
     return `${calledOff}: to restart it anyway, pass its id or --include-cancelled`;
   const original = graph.node(id)?.original;
   if (original !== undefined && original.restart !== id)
     return `it did not run, and its original was restarted again as ${original.restart}`;
   if (original !== undefined && ids.has(original.id)) {
-    const isIncluded = (yield* whyLeftOut(options, graph, ids, original.id)) === undefined;
+    const isIncluded = (yield* exclusionReason(options, graph, ids, original.id)) === undefined;
     if (isIncluded) return `it did not run, and its original ${original.id} is restarted instead`;
   }
   return repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends);
@@ -113,7 +120,7 @@ function* whyRepeated(
   ids: ReadonlySet<string>,
   id: string,
   keepsSends: boolean,
-): Work<string | undefined> {
+): PausableWork<string | undefined> {
   const node = graph.node(id);
   if (node?.outdatedRestart?.isEdited === true) return lostEditReason(node.outdatedRestart);
   if (node?.restart !== undefined && node.outdatedRestart === undefined)
@@ -138,10 +145,10 @@ function* findCaller(
   id: string,
   keepsSends: boolean,
   isFound: (id: string) => boolean,
-): Work<string | undefined> {
+): PausableWork<string | undefined> {
   const seen = new Set([id]);
   for (const each of seen) {
-    yield ROW_COST;
+    yield ROW_READ_COST;
     const caller = graph.node(each)?.firstSource;
     if (caller === undefined || (keepsSends && graph.hasSent(caller, each))) break;
     if (caller !== id && isFound(caller)) return caller;
@@ -152,12 +159,12 @@ function* findCaller(
 
 /** Returns true for a workflow that another invocation in the set has called. */
 function isJoined(graph: CallGraph, ids: ReadonlySet<string>, id: string): boolean {
-  const above: Above = ({ firstSource }) => (firstSource === undefined ? [] : [firstSource]);
+  const above: FindCallers = ({ firstSource }) => (firstSource === undefined ? [] : [firstSource]);
   return graph.node(id)?.isRun === true && search(graph, id, above, (each) => ids.has(each)) !== undefined;
 }
 
 /** Returns the newest invocation that replaced this one in a restart. */
-export function restartOf(tables: Tables, id: string): string | undefined {
+export function newestRestart(tables: Tables, id: string): string | undefined {
   const row = tables.invocations.get(id);
   return row === undefined ? undefined : restartOfRow(row);
 }
@@ -165,7 +172,7 @@ export function restartOf(tables: Tables, id: string): string | undefined {
 // -- cancelling and killing ------------------------------------------------------------------------------------------
 
 /** Returns the callers from which a cancellation or kill propagates to an invocation. */
-type Above = (node: CallNode) => readonly string[];
+type FindCallers = (node: CallNode) => readonly string[];
 
 /**
  * Finds the invocations to which the action propagates from other invocations in the set, and maps each one to its topmost
@@ -174,12 +181,12 @@ type Above = (node: CallNode) => readonly string[];
 async function reachedThrough(
   ids: ReadonlySet<string>,
   graph: CallGraph,
-  { action, pause }: PlanOptions,
+  { action, pause }: BulkPlanOptions,
 ): Promise<ReadonlyMap<string, string>> {
   const reached = new Map<string, string>();
   if (action !== "cancel" && action !== "kill") return reached;
   // A kill also reaches invocations that a handler using Restate's SDK started with a send.
-  const above: Above = ({ callers, source }) =>
+  const above: FindCallers = ({ callers, source }) =>
     action === "kill" && source !== undefined && graph.node(source)?.killsSends === true
       ? [...callers, source]
       : callers;
@@ -203,7 +210,7 @@ async function reachedThrough(
 function search(
   graph: CallGraph,
   id: string,
-  above: Above,
+  above: FindCallers,
   isFound: (id: string) => boolean,
 ): string | undefined {
   const seen = new Set([id]);

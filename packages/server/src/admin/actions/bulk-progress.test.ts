@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { FakeEngine } from "../../engine/testing/fake-engine.ts";
-import { placeDocument, readPlace } from "./bulk-job.ts";
-import { noteResults } from "./bulk-progress.ts";
+import { cursorDocument, readJobCursor } from "./bulk-job.ts";
+import { recordResults } from "./bulk-progress.ts";
 
 function newJob() {
   const progress = { id: "bulk_1", done: 0, failedCount: 0, failed: [], leftOutCount: 0, leftOut: [] };
@@ -11,7 +11,7 @@ function newJob() {
 }
 
 const note = (job, ...results) =>
-  noteResults(job, new Map(results.map((result, index) => [`inv_${index}`, result])), new Map());
+  recordResults(job, new Map(results.map((result, index) => [`inv_${index}`, result])), new Map());
 
 function asking(name: string) {
   const questions = [{ name, kind: "after-failure", reason: name, answers: ["keep", "rerun"] }];
@@ -36,7 +36,7 @@ test("waiting restarts and skipped callees are counted, and stored with the job'
     { newInvocationId: "inv_b", skippedCallees: 1, isWaitingForLock: true },
   );
   const engine = await FakeEngine.open();
-  await engine.propose({ kind: "keep-documents" }, [placeDocument(job.progress, 2)]);
-  const { done, waitingForLock, skippedCallees } = readPlace(engine.tables, "bulk_1");
+  await engine.propose({ kind: "keep-documents" }, [cursorDocument(job.progress, 2)]);
+  const { done, waitingForLock, skippedCallees } = readJobCursor(engine.tables, "bulk_1");
   assert.deepEqual([done, waitingForLock, skippedCallees], [2, 1, 3]);
 });

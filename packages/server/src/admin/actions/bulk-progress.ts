@@ -3,19 +3,19 @@
 import {
   groupQuestions,
   HoldfastError,
-  restartQuestionsOf,
+  readRestartQuestions,
   type RestartPlan,
   type RestartStepCount,
 } from "@holdfast/protocol";
 
-import { LISTED_LENGTH_MAX, listed } from "../../base/shown-length.ts";
-import type { Job, Progress } from "./bulk-job.ts";
-import type { StepResult } from "./bulk-steps.ts";
+import { LISTED_LENGTH_MAX, truncateForList } from "../../base/shown-length.ts";
+import type { BulkJob, JobProgress } from "./bulk-job.ts";
+import type { BulkStepResult } from "./bulk-steps.ts";
 
-export const SHOWN_MAX = 100;
+export const LISTED_RESULTS_MAX = 100;
 
 /** What the previews of a job have found so far. */
-export type Previews = {
+export type PreviewResults = {
   readonly reasons: Map<string, number>;
   readonly tally: StepTally | undefined;
   /** The names in `keep` and `rerun` that have not matched a step. */
@@ -23,20 +23,20 @@ export type Previews = {
 };
 
 /** Returns true if the plan must omit the invocation. Otherwise counts the preview's explanation in `reasons`. */
-export function notePreview(
-  job: Job,
+export function recordPreview(
+  job: BulkJob,
   id: string,
-  { error, skipped, plan, reason, matchedSteps = [] }: StepResult,
-  { reasons, tally, unmatched }: Previews,
+  { error, skipped, plan, reason, matchedSteps = [] }: BulkStepResult,
+  { reasons, tally, unmatched }: PreviewResults,
 ): boolean {
   if (error !== undefined) {
-    noteFailure(job, id, errorOf(error));
+    recordFailure(job, id, errorOf(error));
     return true;
   }
   // Only a dry run skips an invocation that is already on the target. A real move keeps it in the plan, because the move may
   // have to resume it.
   if (job.order.dryRun && skipped !== undefined) {
-    noteSkipped(job, id, skipped);
+    recordSkipped(job, id, skipped);
     return true;
   }
   for (const name of matchedSteps) unmatched.delete(name);
@@ -49,9 +49,9 @@ export function notePreview(
  * Counts the results of a slice, and returns the errors that must end the job. `below` maps an id to the number of other
  * invocations to which the action propagates from it.
  */
-export function noteResults(
-  job: Job,
-  results: ReadonlyMap<string, StepResult>,
+export function recordResults(
+  job: BulkJob,
+  results: ReadonlyMap<string, BulkStepResult>,
   below: ReadonlyMap<string, number>,
 ): HoldfastError[] {
   const faults: HoldfastError[] = [];
@@ -61,60 +61,61 @@ export function noteResults(
     const error = failed === undefined ? undefined : errorOf(failed);
     if (error !== undefined && isServersFault(error)) faults.push(error);
     else if (error !== undefined) {
-      noteFailure(job, id, error);
+      recordFailure(job, id, error);
       if (reached > 0) job.refusedTops.push(id);
       job.hasNewLines ||= reached > 0;
     } else if (skipped === undefined) job.progress.done += 1 + reached;
-    else noteSkipped(job, id, skipped);
+    else recordSkipped(job, id, skipped);
     if (newInvocationId === undefined) continue;
-    job.hasNewLines ||= (job.progress.restarted?.length ?? 0) < SHOWN_MAX;
-    noteRestart(job.progress, id, result);
+    job.hasNewLines ||= (job.progress.restarted?.length ?? 0) < LISTED_RESULTS_MAX;
+    recordRestart(job.progress, id, result);
   }
   return faults;
 }
 
-function errorOf({ code, message, questions = [] }: NonNullable<StepResult["error"]>): HoldfastError {
+function errorOf({ code, message, questions = [] }: NonNullable<BulkStepResult["error"]>): HoldfastError {
   return new HoldfastError(code, { questions }, { message });
 }
 
-function noteSkipped(job: Job, id: string, reason: string): void {
+function recordSkipped(job: BulkJob, id: string, reason: string): void {
   const { progress } = job;
   progress.leftOutCount += 1;
-  if (progress.leftOut.length >= SHOWN_MAX) return;
+  if (progress.leftOut.length >= LISTED_RESULTS_MAX) return;
   progress.leftOut = [...progress.leftOut, { id, reason }];
   job.hasNewLines = true;
 }
 
-export function mostFrequent(reasons: ReadonlyMap<string, number>): NonNullable<Progress["reasons"]> {
+export function topReasons(reasons: ReadonlyMap<string, number>): NonNullable<JobProgress["reasons"]> {
   const counted = [...reasons].map(([reason, count]) => ({ reason, count }));
-  return counted.toSorted((a, b) => b.count - a.count).slice(0, SHOWN_MAX);
+  return counted.toSorted((a, b) => b.count - a.count).slice(0, LISTED_RESULTS_MAX);
 }
 
-export function noteRestart(progress: Progress, id: string, result: StepResult): void {
+export function recordRestart(progress: JobProgress, id: string, result: BulkStepResult): void {
   const { newInvocationId, isWaitingForLock = false, skippedCallees = 0 } = result;
   if (newInvocationId === undefined) return;
   if (isWaitingForLock) progress.waitingForLock = (progress.waitingForLock ?? 0) + 1;
   if (skippedCallees > 0) progress.skippedCallees = (progress.skippedCallees ?? 0) + skippedCallees;
-  if ((progress.restarted ??= []).length < SHOWN_MAX) progress.restarted.push({ id, newInvocationId });
+  if ((progress.restarted ??= []).length < LISTED_RESULTS_MAX)
+    progress.restarted.push({ id, newInvocationId });
 }
 
 /** Records that the action was rejected for an invocation. Rethrows errors that affect all invocations. */
-function noteFailure(job: Job, id: string, error: HoldfastError): void {
+function recordFailure(job: BulkJob, id: string, error: HoldfastError): void {
   if (isServersFault(error)) throw error;
   const { progress } = job;
   progress.failedCount += 1;
-  noteQuestions(job, error);
-  if (progress.failed.length >= SHOWN_MAX) return;
+  recordQuestions(job, error);
+  if (progress.failed.length >= LISTED_RESULTS_MAX) return;
   progress.failed.push({ id, code: error.code, message: error.message });
   job.hasNewLines = true;
 }
 
 /** Only a new group makes the job be stored, so after a crash, the counts can be too low. */
-function noteQuestions(job: Job, error: HoldfastError): void {
+function recordQuestions(job: BulkJob, error: HoldfastError): void {
   // A truncated name would match no step. The failure still lists the invocation.
-  const added = restartQuestionsOf(error)
+  const added = readRestartQuestions(error)
     .filter(({ name }) => name.length <= LISTED_LENGTH_MAX)
-    .map((question) => ({ ...question, reason: listed(question.reason) }));
+    .map((question) => ({ ...question, reason: truncateForList(question.reason) }));
   if (added.length === 0) return;
   const { questions = [] } = job.progress;
   job.progress.questions = groupQuestions([...questions, ...added]);

@@ -8,58 +8,58 @@
 import type { Invocation } from "@holdfast/engine";
 import {
   HoldfastError,
-  restartQuestionsOf,
+  readRestartQuestions,
   type AuditEntry,
   type RestartPlan,
   type RestartQuestion,
 } from "@holdfast/protocol";
 
-import { listed } from "../../base/shown-length.ts";
+import { truncateForList } from "../../base/shown-length.ts";
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { auditLink, readLink } from "../audit/audit-links.ts";
+import { auditLink, readAuditLink } from "../audit/audit-links.ts";
 import {
   eachMatch,
   newestMatchFirst,
-  type Match,
-  type ReadFilter,
+  type InvocationMatch,
+  type ParsedFilter,
 } from "../invocations/invocation-search.ts";
 import { previewRestart, performRestart, checkRestart } from "../restart/perform-restart.ts";
-import type { ActionRequest, Verdicts } from "./action-request.ts";
-import { restartOf } from "./bulk-plan.ts";
+import type { ActionRequest, ReplayVerdicts } from "./action-request.ts";
+import { newestRestart } from "./bulk-plan.ts";
 import { performAction, previewAction } from "./invocation-actions.ts";
-import { judgeMoves } from "./judge-moves.ts";
-import { alreadyOn, resumesPaused } from "./move.ts";
+import { addMoveVerdicts } from "./judge-moves.ts";
+import { unchangedMoveTarget, resumesPaused } from "./move.ts";
 
 /** The error codes of a server that is shutting down or has lost leadership. */
-export const ENDINGS: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
+export const SHUTDOWN_CODES: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
 
 /** Returns true if a partition has stopped or does not respond. Partition 0 then repeats the slice. */
 export function isInterruption({ code }: HoldfastError): boolean {
-  return ENDINGS.has(code) || code === "partition-unavailable";
+  return SHUTDOWN_CODES.has(code) || code === "partition-unavailable";
 }
 
-export type Found = { readonly id: string; readonly status: string; readonly createdAt: number };
+export type BulkMatch = { readonly id: string; readonly status: string; readonly createdAt: number };
 
-export const BULK_MATCHES: Procedure<
-  { readonly filter: ReadFilter; readonly limit: number },
-  readonly Found[]
+export const FIND_BULK_MATCHES: Procedure<
+  { readonly filter: ParsedFilter; readonly limit: number },
+  readonly BulkMatch[]
 > = {
   name: "admin.bulk-matches",
   async run(engine, { filter, limit }) {
-    const found: Match[] = [];
+    const found: InvocationMatch[] = [];
     for await (const matches of eachMatch(engine, filter)) for (const match of matches) found.push(match);
     const newest = found.toSorted(newestMatchFirst).slice(0, limit);
     return newest.map(({ id, columns: { status, createdAt } }) => ({ id, status, createdAt }));
   },
 };
 
-export type StepResult = {
+export type BulkStepResult = {
   readonly error?: Pick<HoldfastError, "code" | "message"> & {
     readonly questions?: readonly RestartQuestion[];
   };
   /** The reason why a move leaves the invocation out. */
   readonly skipped?: string | undefined;
-  /** For a preview. See `hasGoneOn`. */
+  /** For a preview. See `isResumeObsolete`. */
   readonly hasGoneOn?: boolean;
   readonly reason?: string | undefined;
   readonly plan?: RestartPlan | undefined;
@@ -72,7 +72,7 @@ export type StepResult = {
 };
 
 /** Without `entry`, the steps are only previewed. */
-export type Slice = {
+export type BulkSlice = {
   readonly ids: readonly string[];
   readonly request: ActionRequest;
   readonly entry?: AuditEntry;
@@ -81,14 +81,14 @@ export type Slice = {
 /** The slice that each partition is performing for each job. A repeated slice waits for it, and then finds its links. */
 const performing = new WeakMap<object, Map<string, Promise<unknown>>>();
 
-export const BULK_STEPS: Procedure<Slice, ReadonlyMap<string, StepResult>> = {
+export const RUN_BULK_STEPS: Procedure<BulkSlice, ReadonlyMap<string, BulkStepResult>> = {
   name: "admin.bulk-steps",
   run(engine, steps) {
     const job = steps.entry?.id;
-    if (job === undefined) return runSteps(engine, steps);
+    if (job === undefined) return runBulkSteps(engine, steps);
     const slices = performing.get(engine.tables) ?? new Map<string, Promise<unknown>>();
     performing.set(engine.tables, slices);
-    const slice = Promise.allSettled([slices.get(job)]).then(() => runSteps(engine, steps));
+    const slice = Promise.allSettled([slices.get(job)]).then(() => runBulkSteps(engine, steps));
     slices.set(job, slice);
     return slice.finally(() => slices.get(job) === slice && slices.delete(job));
   },
@@ -97,22 +97,22 @@ export const BULK_STEPS: Procedure<Slice, ReadonlyMap<string, StepResult>> = {
 /** What only the partition that stores the job can provide. */
 export type SliceOptions = {
   /** The results of the job's earlier replay checks. */
-  readonly verdicts?: Verdicts;
-  readonly checkMoves?: typeof judgeMoves | undefined;
+  readonly verdicts?: ReplayVerdicts;
+  readonly checkMoves?: typeof addMoveVerdicts | undefined;
   readonly isStopped?: () => boolean;
 };
 
 /** Returns the results in the order of the slice. No step is still running when it returns or throws. */
-export async function runSteps(
+export async function runBulkSteps(
   engine: EngineAccess,
-  { ids, request: given, entry }: Slice,
-  { verdicts = new Map(), checkMoves = judgeMoves, isStopped }: SliceOptions = {},
-): Promise<ReadonlyMap<string, StepResult>> {
-  if (given.action === "move") await checkMoves(engine, given, ids, verdicts);
-  const request = given.action === "move" ? { ...given, verdicts } : given;
+  { ids, request: input, entry }: BulkSlice,
+  { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped }: SliceOptions = {},
+): Promise<ReadonlyMap<string, BulkStepResult>> {
+  if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
+  const request = input.action === "move" ? { ...input, verdicts } : input;
   const errors: unknown[] = [];
-  const run = async (id: string, onProposed?: () => void): Promise<[string, StepResult]> => {
-    const before = entry === undefined ? { hasGoneOn: hasGoneOn(engine, request, id) } : {};
+  const run = async (id: string, onProposed?: () => void): Promise<[string, BulkStepResult]> => {
+    const before = entry === undefined ? { hasGoneOn: isResumeObsolete(engine, request, id) } : {};
     try {
       const result = await (entry === undefined
         ? previewStep(engine, id, request)
@@ -122,7 +122,7 @@ export async function runSteps(
       // A restart also needs the partitions of its callees.
       if (error instanceof HoldfastError && !isInterruption(error)) {
         const { code, message } = error;
-        return [id, { ...before, error: { code, message, questions: restartQuestionsOf(error) } }];
+        return [id, { ...before, error: { code, message, questions: readRestartQuestions(error) } }];
       }
       errors.push(error);
       return [id, {}];
@@ -143,7 +143,11 @@ export async function runSteps(
 }
 
 /** Throws if the action would be rejected. */
-async function previewStep(engine: EngineAccess, id: string, request: ActionRequest): Promise<StepResult> {
+async function previewStep(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+): Promise<BulkStepResult> {
   const row = rowOf(engine, id);
   const { action } = request;
   if (action !== "restart") {
@@ -161,14 +165,14 @@ async function perform(
   request: ActionRequest,
   entry: AuditEntry,
   onProposed = (): void => {},
-): Promise<StepResult> {
+): Promise<BulkStepResult> {
   const { action } = request;
-  const link = readLink(engine.tables, entry, id);
+  const link = readAuditLink(engine.tables, entry, id);
   if (link !== undefined)
     return action === "restart"
-      ? restartResult(engine, restartOf(engine.tables, id))
+      ? restartResult(engine, newestRestart(engine.tables, id))
       : { skipped: link || undefined };
-  if (hasGoneOn(engine, request, id)) return {};
+  if (isResumeObsolete(engine, request, id)) return {};
   const row = rowOf(engine, id);
   const skipped = whySkipped(engine, row, request);
   const documents = [auditLink(entry, id, skipped)];
@@ -185,7 +189,7 @@ async function perform(
   return outcome === "done" ? { ...restartResult(engine, newInvocationId), skippedCallees } : {};
 }
 
-function restartResult({ tables }: EngineAccess, newInvocationId: string | undefined): StepResult {
+function restartResult({ tables }: EngineAccess, newInvocationId: string | undefined): BulkStepResult {
   if (newInvocationId === undefined) return {};
   const row = tables.invocations.get(newInvocationId);
   const state = row?.inherited?.state;
@@ -196,7 +200,7 @@ function restartResult({ tables }: EngineAccess, newInvocationId: string | undef
 }
 
 /** Returns true if a resume has nothing left to do, because the invocation completed on its own after the search found it. */
-function hasGoneOn({ tables }: EngineAccess, { action }: ActionRequest, id: string): boolean {
+function isResumeObsolete({ tables }: EngineAccess, { action }: ActionRequest, id: string): boolean {
   if (action !== "resume") return false;
   const row = tables.invocations.get(id);
   return row === undefined || row.status === "completed";
@@ -208,7 +212,7 @@ function whySkipped(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): string | undefined {
-  const deployment = alreadyOn(engine, row, request);
+  const deployment = unchangedMoveTarget(engine, row, request);
   if (deployment === undefined) return undefined;
   return `already on ${deployment}${resumesPaused(row, request) ? "; the move only resumes it" : ""}`;
 }
@@ -253,7 +257,7 @@ export function requireMatches([name]: ReadonlySet<string | number>): void {
     "restart-point-invalid",
     {},
     {
-      message: `Nothing was restarted, because a choice names ${listed(JSON.stringify(name))}, but no invocation that is ready to restart has such a step or question. To repeat a successful step, use --repeat-step`,
+      message: `Nothing was restarted, because a choice names ${truncateForList(JSON.stringify(name))}, but no invocation that is ready to restart has such a step or question. To repeat a successful step, use --repeat-step`,
     },
   );
 }

@@ -1,12 +1,18 @@
 /** The relations between invocations that the plan of a bulk action depends on. */
 
-import { type Invocation, isAbortedRestart, restartOf, type Tables, usesRestateSdk } from "@holdfast/engine";
+import {
+  type Invocation,
+  isAbortedRestart,
+  latestRestartId,
+  type Tables,
+  usesRestateSdk,
+} from "@holdfast/engine";
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { askOwner, askOwners } from "../../engine/partition-calls.ts";
+import { callOwner, callOwners } from "../../engine/partition-calls.ts";
 import { type OutdatedRestart, outdatedRestartOf } from "../restart/aborted-restart.ts";
-import { newestOf } from "../restart/history.ts";
-import { Sends, whyCalledOff } from "../restart/left-out.ts";
+import { newestSuccessor } from "../restart/history.ts";
+import { Sends, cancelledReason } from "../restart/left-out.ts";
 import { withPauses } from "../restart/pausing.ts";
 
 export type CallNode = {
@@ -32,7 +38,7 @@ export type CallNode = {
 export type CallGraph = {
   node(id: string): CallNode | undefined;
   hasSent(sender: string, id: string): boolean;
-  whyCalledOff(id: string): string | undefined;
+  cancelledReason(id: string): string | undefined;
 };
 
 /** The facts that a plan needs besides the nodes. */
@@ -55,14 +61,14 @@ function nodeOf({ invocations }: Tables, id: string): CallNode | undefined {
     callers: row.waiters.filter(({ kind }) => kind === "call").map((waiter) => waiter.id),
     source: row.source.kind === "invocation" ? row.source.id : undefined,
     firstSource: first?.source.kind === "invocation" ? first.source.id : undefined,
-    restart: restartOf(row),
+    restart: latestRestartId(row),
     outdatedRestart: outdatedRestartOf(row),
-    original: original && { id: original.id, restart: restartOf(original) },
+    original: original && { id: original.id, restart: latestRestartId(original) },
     killsSends: row.status !== "completed" && usesRestateSdk(row),
   };
 }
 
-export const CALL_NODES: Procedure<Ids, ReadonlyMap<string, CallNode | undefined>> = {
+export const READ_CALL_NODES: Procedure<Ids, ReadonlyMap<string, CallNode | undefined>> = {
   name: "admin.call-nodes",
   async run(engine, { ids }) {
     const nodes = new Map<string, CallNode | undefined>();
@@ -74,7 +80,7 @@ export const CALL_NODES: Procedure<Ids, ReadonlyMap<string, CallNode | undefined
   },
 };
 
-export const SENT: Procedure<Ids, ReadonlyMap<string, ReadonlySet<string>>> = {
+export const READ_SENDS: Procedure<Ids, ReadonlyMap<string, ReadonlySet<string>>> = {
   name: "admin.sent",
   async run(engine, { ids }) {
     const sends = new Sends(engine.tables);
@@ -87,22 +93,22 @@ export const SENT: Procedure<Ids, ReadonlyMap<string, ReadonlySet<string>>> = {
   },
 };
 
-type CalledOff = { readonly reason: string | undefined; readonly remote: readonly string[] };
+type CancelledWork = { readonly reason: string | undefined; readonly remote: readonly string[] };
 
 /** Searches from `from`, which is the invocation `id` or one of its callees, up to the border of the partition. */
-export const CALLED_OFF: Procedure<{ readonly id: string; readonly from: string }, CalledOff> = {
+export const FIND_CANCELLED: Procedure<{ readonly id: string; readonly from: string }, CancelledWork> = {
   name: "admin.called-off",
   async run(engine, { id, from }) {
     const { tables } = engine;
     const callee = from === id ? undefined : tables.invocations.get(from);
-    const start = callee === undefined ? from : newestOf(tables, callee).id;
+    const start = callee === undefined ? from : newestSuccessor(tables, callee).id;
     const remote: string[] = [];
-    return { reason: await withPauses(engine, () => whyCalledOff(tables, id, start, remote)), remote };
+    return { reason: await withPauses(engine, () => cancelledReason(tables, id, start, remote)), remote };
   },
 };
 
 /** Copies the invocations and all of their upstream callers from their partitions. */
-export async function loadGraph(
+export async function loadCallGraph(
   engine: EngineAccess,
   ids: ReadonlySet<string>,
   needs: Needs,
@@ -111,7 +117,7 @@ export async function loadGraph(
   const senders = new Set<string>();
   const wanted = new Set(needs.callers ? ids : []);
   await inBatches(wanted, async (batch) => {
-    for (const [id, node] of await askOwners(engine, batch, CALL_NODES, {})) {
+    for (const [id, node] of await callOwners(engine, batch, READ_CALL_NODES, {})) {
       nodes.set(id, node);
       if (node === undefined) continue;
       for (const above of [...node.callers, node.source, node.firstSource])
@@ -121,14 +127,14 @@ export async function loadGraph(
   });
   const sent = new Map<string, ReadonlySet<string>>();
   await inBatches(senders, async (batch) => {
-    for (const [id, sends] of await askOwners(engine, batch, SENT, {})) sent.set(id, sends);
+    for (const [id, sends] of await callOwners(engine, batch, READ_SENDS, {})) sent.set(id, sends);
   });
   const reasons = new Map<string, string>();
   for (const id of needs.calledOff ? ids : []) {
     await engine.pause("urgent");
     const seen = new Set([id]);
     for (const from of seen) {
-      const { reason, remote } = await askOwner(engine, from, CALLED_OFF, { id, from });
+      const { reason, remote } = await callOwner(engine, from, FIND_CANCELLED, { id, from });
       if (reason !== undefined) reasons.set(id, reason);
       if (reason !== undefined) break;
       for (const callee of remote) seen.add(callee);
@@ -137,7 +143,7 @@ export async function loadGraph(
   return {
     node: (id) => nodes.get(id),
     hasSent: (sender, id) => sent.get(sender)?.has(id) === true,
-    whyCalledOff: (id) => reasons.get(id),
+    cancelledReason: (id) => reasons.get(id),
   };
 }
 

@@ -4,8 +4,8 @@
  */
 
 import {
-  finish,
-  randomSeedOf,
+  runToCompletion,
+  deriveRandomSeed,
   type ActionRecords,
   type Invocation,
   type JournalEntry,
@@ -13,11 +13,11 @@ import {
 } from "@holdfast/engine";
 import { HoldfastError, MessageType, type RunCommand } from "@holdfast/protocol";
 
-import { encodedValueOf } from "../../bodies/json-inspection.ts";
-import { invalid } from "../../http/json-request.ts";
+import { toEncodedValue } from "../../bodies/json-inspection.ts";
+import { invalidRequest } from "../../http/json-request.ts";
 import { checkLargeNumbers } from "../large-numbers.ts";
 import { readHistory } from "../restart/history.ts";
-import { nameOf, type Step } from "../restart/step.ts";
+import { stepLabel, type Step } from "../restart/step.ts";
 import type { ActionRequest } from "./action-request.ts";
 
 /** The default maximum message size of the SDKs, minus room for the other message fields. */
@@ -33,20 +33,20 @@ export function prepareCompleteStep(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): { readonly record: ActionRecords["complete-step"]; readonly reason?: string } {
-  const { json: value, oversized } = request.encodedValue ?? encodedValueOf(request.value);
+  const { json: value, oversized } = request.encodedValue ?? toEncodedValue(request.value);
   checkLargeNumbers(tables, row.target.service, oversized);
   const record = { kind: "complete-step", id: row.id, result: { kind: "value", value } } as const;
   // The state machine rejects this record and reports the reason.
   if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };
 
-  const { steps } = finish(readHistory(tables, row));
+  const { steps } = runToCompletion(readHistory(tables, row));
   const open = steps.filter(isOpenStep).filter(({ role }) => role !== "clock");
   const step = stepOf(steps, open, request);
-  const earlier = givenBefore(tables.journal(row), steps, request, value);
+  const earlier = alreadyCompleted(tables.journal(row), steps, request, value);
   if (earlier !== undefined) {
     const by = earlier.command.name === step.command.name ? "number" : "name";
-    const reason = `This value was already set as the result of ${namesOf([earlier])}. To use it for another step, specify that step's ${by}`;
-    throw new HoldfastError("step-not-open", { reason, open: namesOf(open) });
+    const reason = `This value was already set as the result of ${formatStepNames([earlier])}. To use it for another step, specify that step's ${by}`;
+    throw new HoldfastError("step-not-open", { reason, open: formatStepNames(open) });
   }
   const limit = Math.max(0, Math.min(VALUE_BYTES_MAX, tables.settings.journalBytesMax - row.journalBytes));
   if (value.length > limit) throw new HoldfastError("message-too-large", { size: value.length, limit });
@@ -58,10 +58,10 @@ export function prepareCompleteStep(
   const next =
     others.length === 0
       ? "the invocation resumes"
-      : `the invocation stays paused until you resume it or set a result for ${namesOf(others)}`;
+      : `the invocation stays paused until you resume it or set a result for ${formatStepNames(others)}`;
   return {
     record: { ...record, completionId: step.command.completionId, staysPaused: others.length > 0 },
-    reason: `${namesOf([step])}; ${next}`,
+    reason: `${formatStepNames([step])}; ${next}`,
   };
 }
 
@@ -79,7 +79,7 @@ function stepOf(
   );
   const candidates = name === undefined && command === undefined ? open : named.filter(isOpenStep);
   const [step, other] = candidates;
-  if (other !== undefined) throw new HoldfastError("step-ambiguous", { steps: namesOf(candidates) });
+  if (other !== undefined) throw new HoldfastError("step-ambiguous", { steps: formatStepNames(candidates) });
   if (step !== undefined) return step;
 
   const last = named.findLast((each) => each.command.type === MessageType.Run) ?? named.at(-1);
@@ -89,16 +89,20 @@ function stepOf(
     reason = all.some(isOpenStep)
       ? "A step named `now` may belong to ctx.date.now. If it is your own step, specify it by name"
       : "The invocation is not paused in a step";
-  else if (last?.command.type === MessageType.Run) reason = `The ${namesOf([last])} already has a result`;
+  else if (last?.command.type === MessageType.Run)
+    reason = `The ${formatStepNames([last])} already has a result`;
   else if (last !== undefined) reason = `Command ${last.index} is not a ctx.run step`;
-  throw new HoldfastError("step-not-open", { reason, open: open.length === 0 ? "none" : namesOf(open) });
+  throw new HoldfastError("step-not-open", {
+    reason,
+    open: open.length === 0 ? "none" : formatStepNames(open),
+  });
 }
 
 /**
  * Returns the step that an identical earlier request has already completed, if any. An operator who lost the response may
  * retry the request. By then the invocation may be paused at its next step, which must not receive the same result.
  */
-function givenBefore(
+function alreadyCompleted(
   journal: readonly JournalEntry[],
   steps: readonly Step[],
   { step: name, command: index }: ActionRequest,
@@ -116,8 +120,8 @@ function givenBefore(
 }
 
 /** Formats steps, e.g. "step `charge` (command 3), step `mail` (command 4)". */
-export function namesOf(steps: readonly Step[]): string {
-  const names = steps.slice(0, STEPS_NAMED_MAX).map((step) => `${nameOf(step)} (command ${step.index})`);
+export function formatStepNames(steps: readonly Step[]): string {
+  const names = steps.slice(0, STEPS_NAMED_MAX).map((step) => `${stepLabel(step)} (command ${step.index})`);
   return [...names, ...(steps.length > names.length ? [`${steps.length - names.length} more`] : [])].join(
     ", ",
   );
@@ -148,10 +152,10 @@ export function checkEncryption(
   if (!storesEncrypted(steps) || isEncrypted(value)) return;
   const place = {
     kind: "step",
-    journal: randomSeedOf(seedId).toString(16),
+    journal: deriveRandomSeed(seedId).toString(16),
     completionId: command.completionId,
   };
-  throw invalid(
+  throw invalidRequest(
     `the handler encrypts its values and cannot read an unencrypted result. Encrypt the value with the place ${JSON.stringify(place)}, ` +
       'or set "unencrypted" if the codec has acceptPlain: ["step"]',
     { field: "value", place },

@@ -1,14 +1,14 @@
 /** Operator actions on an invocation. Each action except a restart is one record, which the state machine accepts or rejects. */
 
 import {
-  finish,
-  isUnreached,
+  runToCompletion,
+  neverReachedHandler,
   previewRecord,
   type ActionRecord,
   type DocumentChange,
   type Invocation,
   type MoveRecord,
-  type Outcome,
+  type ApplyOutcome,
 } from "@holdfast/engine";
 import {
   formatDuration,
@@ -18,15 +18,15 @@ import {
 } from "@holdfast/protocol";
 
 import { TIME_MAX } from "../../base/clock.ts";
-import { listed } from "../../base/shown-length.ts";
+import { truncateForList } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
-import { deploymentFor } from "../deployments/deployment-lookup.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
+import { resolveDeployment } from "../deployments/deployment-lookup.ts";
 import { withPauses } from "../restart/pausing.ts";
 import { performRestart, previewRestart } from "../restart/perform-restart.ts";
 import type { ActionRequest } from "./action-request.ts";
 import { prepareCompleteStep } from "./complete-step.ts";
-import { alreadyOn, movedBefore, prepareMove } from "./move.ts";
+import { unchangedMoveTarget, noopMoveResponse, prepareMove } from "./move.ts";
 import { prepareRecordOutcome } from "./record-outcome.ts";
 
 type Prepared = {
@@ -47,8 +47,9 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   pause: (_, { id }) => ({ record: { kind: "pause", id } }),
   resume: ({ tables }, row, { deployment: wanted }) => {
     // A deployment in the record counts as the operator's choice, which would pin a call that is still free to move.
-    const isFree = wanted === undefined && isUnreached(row) && row.extras?.hasRequestedDeployment !== true;
-    const deployment = isFree ? undefined : deploymentFor(tables, row, wanted ?? "keep");
+    const isFree =
+      wanted === undefined && neverReachedHandler(row) && row.extras?.hasRequestedDeployment !== true;
+    const deployment = isFree ? undefined : resolveDeployment(tables, row, wanted ?? "keep");
     return { record: { kind: "resume", id: row.id, deployment } };
   },
   purge: (_, { id }, { journalOnly = false }) => ({ record: { kind: "purge", id, journalOnly } }),
@@ -58,7 +59,8 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   "complete-step": prepareCompleteStep,
   move: prepareMove,
   "abandon-calls": (_, { id }) => ({ record: { kind: "abandon-calls", id } }),
-  "record-outcome": ({ tables }, { id }, request) => finish(prepareRecordOutcome(tables, id, request)),
+  "record-outcome": ({ tables }, { id }, request) =>
+    runToCompletion(prepareRecordOutcome(tables, id, request)),
 };
 
 /**
@@ -89,14 +91,14 @@ export async function performAction(
       ? previewRestart(engine, row.id, request)
       : performRestart(engine, row.id, request, { documents });
   if (dryRun) return previewAction(engine, row, { ...request, action });
-  const done = movedBefore(engine, row, request);
+  const done = noopMoveResponse(engine, row, request);
   if (done !== undefined) return done;
   const { record, reason } =
     action === "record-outcome"
       ? await withPauses(engine, () => prepareRecordOutcome(engine.tables, row.id, request))
       : PREPARE[action](engine, row, request);
-  const place = alreadyOn(engine, row, request) === undefined ? {} : { onlyResumed: true };
-  return { ...answerOf(row, request, await engine.propose(record, documents), reason), ...place };
+  const place = unchangedMoveTarget(engine, row, request) === undefined ? {} : { onlyResumed: true };
+  return { ...toResponse(row, request, await engine.propose(record, documents), reason), ...place };
 }
 
 /** Returns the expected result without changing anything. Throws if the state machine would reject the action. */
@@ -105,21 +107,21 @@ export function previewAction(
   row: Readonly<Invocation>,
   request: ActionRequest & { readonly action: keyof typeof PREPARE },
 ): InvocationActionResponse {
-  const done = movedBefore(engine, row, request);
+  const done = noopMoveResponse(engine, row, request);
   if (done !== undefined) return done;
   const { record, reason } = PREPARE[request.action](engine, row, request);
-  const answer = answerOf(row, request, previewRecord(engine.tables, record), reason);
-  return request.dryRun === true ? { ...answer, outcome: "unchanged", dryRun: true } : answer;
+  const response = toResponse(row, request, previewRecord(engine.tables, record), reason);
+  return request.dryRun === true ? { ...response, outcome: "unchanged", dryRun: true } : response;
 }
 
-function answerOf(
+function toResponse(
   { id }: Readonly<Invocation>,
   { action, deployment }: ActionRequest,
-  outcome: Outcome,
+  outcome: ApplyOutcome,
   reason: string | undefined,
 ): InvocationActionResponse {
   if (!outcome.ok)
-    throw refusalOf(outcome, {
+    throw rejectionError(outcome, {
       invocationId: id,
       ...(deployment === undefined ? {} : { deploymentId: deployment }),
     });
@@ -128,6 +130,6 @@ function answerOf(
     id,
     action,
     outcome: pending === true ? "requested" : unchanged === true ? "unchanged" : "done",
-    ...(reason === undefined ? {} : { reason: listed(reason) }),
+    ...(reason === undefined ? {} : { reason: truncateForList(reason) }),
   };
 }

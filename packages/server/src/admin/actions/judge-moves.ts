@@ -6,20 +6,20 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { checkInvocations } from "../check/check.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
 import { requireInvocation } from "../invocations/invocation-lookup.ts";
-import type { ActionRequest, Verdicts } from "./action-request.ts";
+import type { ActionRequest, ReplayVerdicts } from "./action-request.ts";
 import { performAction } from "./invocation-actions.ts";
-import { targetOf, verdictFor } from "./move.ts";
-import { noteMoveVerdict } from "./rejected-moves.ts";
+import { resolveMoveTarget, cachedVerdict } from "./move.ts";
+import { recordMoveVerdict } from "./rejected-moves.ts";
 
 /** The maximum number of ids in one check, because the filter scans the ids for each row. */
 const IDS_MAX = 1_000;
 
 /** Computes the verdicts that a move still needs, and adds them to `verdicts`. */
-export async function judgeMoves(
+export async function addMoveVerdicts(
   engine: EngineAccess,
   request: ActionRequest,
   ids: Iterable<string>,
-  verdicts: Verdicts,
+  verdicts: ReplayVerdicts,
 ): Promise<void> {
   const { tables } = engine;
   const wanted: Array<{ readonly id: string; readonly deployment: string; readonly service: string }> = [];
@@ -27,8 +27,8 @@ export async function judgeMoves(
     await engine.pause();
     const row = tables.invocations.get(id);
     if (row === undefined || tables.service(row.target.service) === undefined) continue;
-    const deployment = targetOf(engine, row, request);
-    if (deployment !== row.deployment && verdictFor(engine, row, deployment, verdicts) === undefined)
+    const deployment = resolveMoveTarget(engine, row, request);
+    if (deployment !== row.deployment && cachedVerdict(engine, row, deployment, verdicts) === undefined)
       wanted.push({ id, deployment, service: row.target.service });
   }
   for (const [deployment, some] of Map.groupBy(wanted, (each) => each.deployment)) {
@@ -40,7 +40,7 @@ export async function judgeMoves(
         onVerdict: ({ id, journalLength, verdict }) => {
           const revision = code.revisions[services.get(id) ?? ""] ?? 0;
           verdicts.set(id, { deployment, revision, journalLength, verdict });
-          noteMoveVerdict(tables, id, deployment, verdict);
+          recordMoveVerdict(tables, id, deployment, verdict);
         },
       });
     }
@@ -48,14 +48,14 @@ export async function judgeMoves(
 }
 
 /** Performs the action on one invocation, identified by its id or a prefix of it. */
-export async function actOn(
+export async function performActionById(
   engine: EngineAccess,
-  given: string,
+  input: string,
   request: ActionRequest,
 ): Promise<InvocationActionResponse> {
-  const row = requireInvocation(engine, given);
+  const row = requireInvocation(engine, input);
   if (request.action !== "move") return performAction(engine, row, request);
-  const verdicts: Verdicts = new Map();
-  await judgeMoves(engine, request, [row.id], verdicts);
+  const verdicts: ReplayVerdicts = new Map();
+  await addMoveVerdicts(engine, request, [row.id], verdicts);
   return performAction(engine, requireInvocation(engine, row.id), { ...request, verdicts });
 }

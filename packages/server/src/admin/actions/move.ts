@@ -7,18 +7,18 @@ import type { Invocation, MoveRecord } from "@holdfast/engine";
 import { HoldfastError, type InvocationActionResponse, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { deploymentFor, requireDeployment } from "../deployments/deployment-lookup.ts";
-import type { ActionRequest, Verdicts } from "./action-request.ts";
+import { resolveDeployment, requireDeployment } from "../deployments/deployment-lookup.ts";
+import type { ActionRequest, ReplayVerdicts } from "./action-request.ts";
 
 /** Returns the move's target deployment if the invocation is already pinned to it or would start on it. */
-export function alreadyOn(
+export function unchangedMoveTarget(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): string | undefined {
   if (request.action !== "move" || row.status === "completed") return undefined;
   const present = row.deployment ?? engine.tables.service(row.target.service)?.deployment;
-  return present === targetOf(engine, row, request) ? present : undefined;
+  return present === resolveMoveTarget(engine, row, request) ? present : undefined;
 }
 
 /** Returns true if the move also resumes the invocation. It does so even if the invocation is already on the target. */
@@ -27,12 +27,13 @@ export function resumesPaused(row: Readonly<Invocation>, request: ActionRequest)
 }
 
 /** Returns the response if the move has nothing to do. */
-export function movedBefore(
+export function noopMoveResponse(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): InvocationActionResponse | undefined {
-  if (resumesPaused(row, request) || alreadyOn(engine, row, request) === undefined) return undefined;
+  if (resumesPaused(row, request) || unchangedMoveTarget(engine, row, request) === undefined)
+    return undefined;
   return { id: row.id, action: "move", outcome: "unchanged" };
 }
 
@@ -42,7 +43,7 @@ export function prepareMove(
   request: ActionRequest,
 ): { readonly record: MoveRecord; readonly reason?: string } {
   const { id, journalLength, status, target } = row;
-  const deployment = targetOf(engine, row, request);
+  const deployment = resolveMoveTarget(engine, row, request);
   const revision = requireDeployment(engine.tables, deployment).revisions[target.service] ?? 0;
   const record = {
     kind: "move",
@@ -63,7 +64,7 @@ export function prepareMove(
   if (deployment === row.deployment) return { record };
   const stays = status === "paused" && !record.resumes ? "; it stays paused" : "";
   const moved = { record, reason: `pinned to ${deployment}${stays}` };
-  const verdict = verdictFor(engine, row, deployment, request.verdicts);
+  const verdict = cachedVerdict(engine, row, deployment, request.verdicts);
   if (verdict?.kind === "stops")
     throw new HoldfastError("move-would-stop", { ...about, reason: verdict.reason });
   if (verdict?.kind === "goes-on") return moved;
@@ -75,23 +76,23 @@ export function prepareMove(
   });
 }
 
-export function targetOf(
+export function resolveMoveTarget(
   { tables }: EngineAccess,
   row: Readonly<Invocation>,
   { deployment = "latest" }: ActionRequest,
 ): string {
-  return deploymentFor(tables, row, deployment) ?? deploymentFor(tables, row, "latest") ?? "";
+  return resolveDeployment(tables, row, deployment) ?? resolveDeployment(tables, row, "latest") ?? "";
 }
 
 /**
  * Returns the cached verdict for an invocation, or undefined if its journal or the deployment's code has changed since the
  * check.
  */
-export function verdictFor(
+export function cachedVerdict(
   { tables }: EngineAccess,
   { id, journalLength, target }: Readonly<Invocation>,
   deployment: string,
-  verdicts: Verdicts | undefined,
+  verdicts: ReplayVerdicts | undefined,
 ): Verdict | undefined {
   const judged = verdicts?.get(id);
   const revision = tables.deployments.get(deployment)?.revisions[target.service];

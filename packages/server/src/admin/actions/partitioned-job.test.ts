@@ -7,9 +7,9 @@ import { until } from "@holdfast/testkit";
 
 import { serveCalleeRestarts } from "../restart/perform-restart.ts";
 import { RESTART_CALLEE } from "../restart/remote-callees.ts";
-import { CHANGE } from "../restate/invocations.ts";
+import { CHANGE_INVOCATIONS } from "../restate/invocations.ts";
 import { partitionedAdmin } from "../testing/partitioned-admin.ts";
-import { BULK_STEPS } from "./bulk-steps.ts";
+import { RUN_BULK_STEPS } from "./bulk-steps.ts";
 
 const box = object("box", {
   wait: async (ctx, next: string | null) => {
@@ -100,8 +100,8 @@ it("performs each step once if a response is lost and partition 0 restarts", asy
   const { engine } = servers[2];
   let lost = 0;
   const loseResponses = () =>
-    engine.partitions.serve(BULK_STEPS, async (steps) => {
-      const results = await BULK_STEPS.run(engine, steps);
+    engine.partitions.serve(RUN_BULK_STEPS, async (steps) => {
+      const results = await RUN_BULK_STEPS.run(engine, steps);
       if (steps.entry === undefined) return results;
       lost += 1;
       throw new HoldfastError("outcome-unknown");
@@ -114,7 +114,7 @@ it("performs each step once if a response is lost and partition 0 restarts", asy
   });
   await until(() => lost > 0);
   await stop(0);
-  engine.partitions.serve(BULK_STEPS, (steps) => BULK_STEPS.run(engine, steps));
+  engine.partitions.serve(RUN_BULK_STEPS, (steps) => RUN_BULK_STEPS.run(engine, steps));
   await start(0);
   const { done, failedCount, restarted } = await until(() => finished(id).catch(() => false));
   assert.deepEqual([done, failedCount, restarted.length], [5, 0, 5]);
@@ -176,7 +176,7 @@ it("sends a batch of Restate's API to its owner in one request, newest first", a
     await until(() => engine.now() > sentAt);
   }
   const requests = [];
-  engine.partitions.serve(CHANGE, (request) => {
+  engine.partitions.serve(CHANGE_INVOCATIONS, (request) => {
     requests.push(request.ids);
     return new Map();
   });

@@ -3,18 +3,25 @@
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { askAll, askOwner, byOwner, PATIENT, PING, RESPONSIVE } from "../../engine/partition-calls.ts";
-import { compareTexts } from "../partitions/merge-runs.ts";
-import type { Job } from "./bulk-job.ts";
 import {
-  BULK_MATCHES,
-  BULK_STEPS,
-  ENDINGS,
+  callAllPartitions,
+  callOwner,
+  groupByOwner,
+  LONG_TIMEOUT,
+  PING,
+  SHORT_TIMEOUT,
+} from "../../engine/partition-calls.ts";
+import { compareStrings } from "../partitions/merge-runs.ts";
+import type { BulkJob } from "./bulk-job.ts";
+import {
+  FIND_BULK_MATCHES,
+  RUN_BULK_STEPS,
+  SHUTDOWN_CODES,
   isInterruption,
-  type StepResult,
-  type Slice,
+  type BulkStepResult,
+  type BulkSlice,
   type SliceOptions,
-  runSteps,
+  runBulkSteps,
 } from "./bulk-steps.ts";
 
 const PREVIEWS = 200;
@@ -22,17 +29,17 @@ const RETRY_MS = 500;
 
 export class PartitionedJob {
   readonly #engine: EngineAccess;
-  readonly #job: Job;
-  readonly #steps: typeof BULK_STEPS;
-  #previews: ReadonlyMap<string, StepResult> = new Map();
+  readonly #job: BulkJob;
+  readonly #steps: typeof RUN_BULK_STEPS;
+  #previews: ReadonlyMap<string, BulkStepResult> = new Map();
   /** The matches that have not been previewed yet, oldest first. */
   #ahead: Iterator<string, undefined> = [].values();
 
-  constructor(engine: EngineAccess, job: Job, checkMoves: SliceOptions["checkMoves"]) {
+  constructor(engine: EngineAccess, job: BulkJob, checkMoves: SliceOptions["checkMoves"]) {
     this.#engine = engine;
     this.#job = job;
     const options = { verdicts: new Map(), checkMoves, isStopped: () => job.progress.stopped !== undefined };
-    this.#steps = { ...BULK_STEPS, run: (_, slice) => runSteps(engine, slice, options) };
+    this.#steps = { ...RUN_BULK_STEPS, run: (_, slice) => runBulkSteps(engine, slice, options) };
   }
 
   /** Returns the matches with their statuses, oldest first. Beyond the limit, only the newest are kept. */
@@ -41,10 +48,12 @@ export class PartitionedJob {
     const { limit } = order;
     const createdBefore = Math.min(orderedAt + 1, order.filter.createdBefore ?? Number.POSITIVE_INFINITY);
     const filter = { ...order.filter, createdBefore };
-    const all = await this.retrying(() => askAll(this.#engine, BULK_MATCHES, { filter, limit }));
+    const all = await this.retrying(() =>
+      callAllPartitions(this.#engine, FIND_BULK_MATCHES, { filter, limit }),
+    );
     const newest = all
       .flat()
-      .sort((a, b) => b.createdAt - a.createdAt || compareTexts(a.id, b.id))
+      .sort((a, b) => b.createdAt - a.createdAt || compareStrings(a.id, b.id))
       .slice(0, limit);
     const found = new Map(newest.reverse().map(({ id, status }) => [id, status]));
     this.#job.progress.matched = found.size;
@@ -53,15 +62,15 @@ export class PartitionedJob {
   }
 
   /** Previews the matches in batches, so they must be requested in order. */
-  async preview(id: string): Promise<StepResult> {
+  async preview(id: string): Promise<BulkStepResult> {
     const request = { ...this.#job.order.request, dryRun: this.#job.order.dryRun };
     // A batch includes matches that the plan leaves out, and previewing a restart costs more than a request.
-    if (request.action === "restart") return (await this.#ask([id], { request })).get(id) ?? {};
+    if (request.action === "restart") return (await this.#callOwners([id], { request })).get(id) ?? {};
     if (!this.#previews.has(id)) {
       const ids = [id];
       for (let next = this.#ahead.next(); next.done !== true; next = this.#ahead.next())
         if (next.value !== id && ids.push(next.value) === PREVIEWS) break;
-      const asked = byOwner(this.#engine, ids).map((own) => this.#ask(own, { request }));
+      const asked = groupByOwner(this.#engine, ids).map((own) => this.#callOwners(own, { request }));
       this.#previews = new Map((await Promise.all(asked)).flatMap((results) => [...results]));
     }
     return this.#previews.get(id) ?? {};
@@ -70,22 +79,22 @@ export class PartitionedJob {
   /** Performs a slice of the plan. If a partition fails, the results of the others are returned with the error. */
   async perform(
     ids: readonly string[],
-  ): Promise<{ readonly results: ReadonlyMap<string, StepResult>; readonly errors: readonly unknown[] }> {
+  ): Promise<{ readonly results: ReadonlyMap<string, BulkStepResult>; readonly errors: readonly unknown[] }> {
     const {
       order: { request },
       audit: entry,
       progress,
     } = this.#job;
-    const results = new Map<string, StepResult>();
+    const results = new Map<string, BulkStepResult>();
     const errors: unknown[] = [];
     const run = async (own: readonly string[]): Promise<void> => {
       try {
-        for (const [id, result] of await this.#ask(own, { request, entry })) results.set(id, result);
+        for (const [id, result] of await this.#callOwners(own, { request, entry })) results.set(id, result);
       } catch (error) {
         errors.push(error);
       }
     };
-    if (request.action !== "restart") await Promise.all(byOwner(this.#engine, ids).map(run));
+    if (request.action !== "restart") await Promise.all(groupByOwner(this.#engine, ids).map(run));
     // Restarts follow the order of the plan, because a restarted caller attaches to the newest run of a workflow.
     else
       for (const batch of this.#restartBatches(ids))
@@ -102,11 +111,14 @@ export class PartitionedJob {
     return batches.filter((batch) => batch.length > 0);
   }
 
-  #ask(ids: readonly string[], steps: Omit<Slice, "ids">): Promise<ReadonlyMap<string, StepResult>> {
+  #callOwners(
+    ids: readonly string[],
+    steps: Omit<BulkSlice, "ids">,
+  ): Promise<ReadonlyMap<string, BulkStepResult>> {
     const [first = ""] = ids;
     return this.retrying(async () => {
-      await askOwner(this.#engine, first, PING, undefined, RESPONSIVE);
-      return askOwner(this.#engine, first, this.#steps, { ...steps, ids }, PATIENT);
+      await callOwner(this.#engine, first, PING, undefined, SHORT_TIMEOUT);
+      return callOwner(this.#engine, first, this.#steps, { ...steps, ids }, LONG_TIMEOUT);
     });
   }
 
@@ -119,7 +131,7 @@ export class PartitionedJob {
       } catch (error) {
         if (!(error instanceof HoldfastError) || !isInterruption(error)) throw error;
         if (order.dryRun || progress.stopped !== undefined)
-          throw ENDINGS.has(error.code)
+          throw SHUTDOWN_CODES.has(error.code)
             ? new HoldfastError("partition-unavailable", {}, { message: "A partition has stopped" })
             : error;
       }

@@ -1,24 +1,24 @@
 /** Finds the step for which an operator records an outcome, and checks that the step can have that outcome. */
 
 import {
-  refuseOutcomes,
+  checkAcceptsOutcomes,
   type ActionRecords,
   type Invocation,
   type Tables,
-  type Work,
+  type PausableWork,
 } from "@holdfast/engine";
 import { HoldfastError, MessageType, type Result } from "@holdfast/protocol";
 
-import { listed } from "../../base/shown-length.ts";
-import { encodedValueOf } from "../../bodies/json-inspection.ts";
+import { truncateForList } from "../../base/shown-length.ts";
+import { toEncodedValue } from "../../bodies/json-inspection.ts";
 import { required } from "../../http/json-request.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
 import { recordableOutcomes } from "../invocations/journal-outcomes.ts";
 import { checkLargeNumbers } from "../large-numbers.ts";
 import { readHistory } from "../restart/history.ts";
 import type { Step } from "../restart/step.ts";
 import type { ActionRequest } from "./action-request.ts";
-import { checkEncryption, namesOf } from "./complete-step.ts";
+import { checkEncryption, formatStepNames } from "./complete-step.ts";
 
 /** The limit on all recorded results of one invocation. They are part of its row, which is decoded as a whole. */
 const VALUES_BYTES_MAX = 1024 * 1024;
@@ -27,12 +27,12 @@ export function* prepareRecordOutcome(
   tables: Tables,
   id: string,
   request: ActionRequest,
-): Work<{ readonly record: ActionRecords["record-outcome"]; readonly reason: string }> {
+): PausableWork<{ readonly record: ActionRecords["record-outcome"]; readonly reason: string }> {
   const outcome = required(request.outcome, "outcome");
   const known = tables.invocations.get(id);
   if (known === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
-  const refusal = refuseOutcomes(tables, known);
-  if (refusal !== undefined) throw refusalOf(refusal, { invocationId: id });
+  const rejection = checkAcceptsOutcomes(tables, known);
+  if (rejection !== undefined) throw rejectionError(rejection, { invocationId: id });
 
   const { row, steps } = yield* readHistory(tables, known);
   const step = findStep(steps, required(request.step, "step"));
@@ -40,11 +40,11 @@ export function* prepareRecordOutcome(
   if (allowed.length === 0)
     throw notRecordable(`command ${step.index} is not a call, a send or a step of the handler`);
   if (!allowed.includes(outcome))
-    throw notRecordable(`${namesOf([step])} can only be recorded as ${allowed.join(" or ")}`);
+    throw notRecordable(`${formatStepNames([step])} can only be recorded as ${allowed.join(" or ")}`);
   const result = resultOf(tables, row, steps, step, request);
   return {
     record: { kind: "record-outcome", id, command: step.index, outcome, result },
-    reason: `the outcome of ${namesOf([step])} is ${outcome}`,
+    reason: `the outcome of ${formatStepNames([step])} is ${outcome}`,
   };
 }
 
@@ -60,9 +60,11 @@ function findStep(steps: readonly Step[], wanted: string | number): Step {
     (step) => recordableOutcomes(step).length > 0 && step.failure?.isTicketUsed !== true,
   );
   if (candidates.length > 1)
-    throw notRecordable(`the name is ambiguous, so specify the command number of ${namesOf(candidates)}`);
+    throw notRecordable(
+      `the name is ambiguous, so specify the command number of ${formatStepNames(candidates)}`,
+    );
   const step = candidates[0] ?? named[0];
-  if (step === undefined) throw notRecordable(`the journal has no step \`${listed(wanted)}\``);
+  if (step === undefined) throw notRecordable(`the journal has no step \`${truncateForList(wanted)}\``);
   return step;
 }
 
@@ -83,8 +85,8 @@ function resultOf(
   if (request.value === undefined) return { kind: "void" };
   if (request.outcome !== "done") throw notRecordable("only a step that is done can have a value");
   if (step.command.type !== MessageType.Run || step.role === "undo")
-    throw notRecordable(`${namesOf([step])} has no result, so it cannot have a value`);
-  const { json: value, oversized } = encodedValueOf(request.value);
+    throw notRecordable(`${formatStepNames([step])} has no result, so it cannot have a value`);
+  const { json: value, oversized } = toEncodedValue(request.value);
   checkLargeNumbers(tables, row.target.service, oversized);
   let limit = VALUES_BYTES_MAX;
   for (const other of steps) if (other !== step) limit -= other.recordedValue?.length ?? 0;

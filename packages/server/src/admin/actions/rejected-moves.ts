@@ -28,7 +28,7 @@ function currentCodeOf(tables: Tables, service: string): string {
  * Records a verdict, replacing any earlier one. An unknown verdict can later become compatible, for example when the
  * invocation's current deployment is reachable again.
  */
-export function noteMoveVerdict(tables: Tables, id: string, deployment: string, verdict: Verdict): void {
+export function recordMoveVerdict(tables: Tables, id: string, deployment: string, verdict: Verdict): void {
   if (verdict.kind !== "goes-on" && verdict.cause === "unreachable") return;
   const row = tables.invocations.get(id);
   if (row === undefined || tables.service(row.target.service)?.deployment !== deployment) return;

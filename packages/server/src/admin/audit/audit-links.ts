@@ -12,9 +12,9 @@ import {
 } from "@holdfast/engine";
 import type { AuditEntry } from "@holdfast/protocol";
 
-import { AUDIT_ROWS, placeOfTime } from "../../engine/audit-entry.ts";
+import { AUDIT_KEY_PREFIX, auditKeyForTime } from "../../engine/audit-entry.ts";
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { askAll, askOwner } from "../../engine/partition-calls.ts";
+import { callAllPartitions, callOwner } from "../../engine/partition-calls.ts";
 
 /** Growth depends on the format of these keys. */
 const LINKS = "audit-links/";
@@ -23,21 +23,21 @@ const END = "~";
 const ID_PREFIX = /^inv_1[0-9A-Za-z]+$/;
 /** The maximum number of links that are read for one invocation. Also limits how far its chain of callers is followed. */
 const FOLLOWED_MAX = 1_000;
-const ROWS_PER_TURN = 200;
+const ROWS_PER_TICK = 200;
 /**
  * The minimum time for which a link is kept after its action, in milliseconds. After that, the link is removed once its
  * invocation has been deleted. Links are not kept longer, because one bulk action can create a million of them.
  */
-const KEPT_MS = 7 * 86_400_000;
+const RETENTION_MS = 7 * 86_400_000;
 
 export function auditLink(entry: AuditEntry, invocationId: string, text = ""): DocumentChange {
   return { key: `${LINKS}${invocationId}/${entry.id}`, text };
 }
 
 /** The entries that are linked to an invocation, the callers that may have stopped it, and the entries linked to those. */
-export type Links = Readonly<Record<"own" | "callers" | "ofCallers", readonly string[]>>;
+export type AuditLinks = Readonly<Record<"own" | "callers" | "ofCallers", readonly string[]>>;
 
-export const LINKS_OF: Procedure<string, Links> = {
+export const FIND_AUDIT_LINKS: Procedure<string, AuditLinks> = {
   name: "admin.audit-links",
   run({ tables }, text) {
     const [first, other] = tables.invocations.scan(text, text + END, 2);
@@ -47,14 +47,14 @@ export const LINKS_OF: Procedure<string, Links> = {
 };
 
 /** Finds the links of the search string `text`. There are none unless it is an invocation id or a prefix of one. */
-export async function linksOf(engine: EngineAccess, text: string): Promise<Links> {
-  const all = ID_PREFIX.test(text) ? await askAll(engine, LINKS_OF, text) : [];
+export async function findAuditLinks(engine: EngineAccess, text: string): Promise<AuditLinks> {
+  const all = ID_PREFIX.test(text) ? await callAllPartitions(engine, FIND_AUDIT_LINKS, text) : [];
   const callers = all.flatMap((links) => links.callers);
   const ofCallers = all.flatMap((links) => links.ofCallers);
   // A partition's chain of callers ends with the first one that belongs to another partition.
   let last = all.length > 1 ? callers.at(-1) : undefined;
   while (last !== undefined && callers.length < FOLLOWED_MAX) {
-    const above = await askOwner(engine, last, LINKS_OF, last);
+    const above = await callOwner(engine, last, FIND_AUDIT_LINKS, last);
     callers.push(...above.callers);
     ofCallers.push(...above.own, ...above.ofCallers);
     last = above.callers.at(-1);
@@ -63,26 +63,30 @@ export async function linksOf(engine: EngineAccess, text: string): Promise<Links
 }
 
 /** Returns a predicate for the linked entries. */
-export function linkedTo(links: Links): (entry: AuditEntry) => boolean {
+export function linkedEntryFilter(links: AuditLinks): (entry: AuditEntry) => boolean {
   const [own, callers, ofCallers] = [new Set(links.own), new Set(links.callers), new Set(links.ofCallers)];
   return ({ id, action, invocationId = "" }) =>
     own.has(id) || (/^(?:cancel|kill)/.test(action) && (ofCallers.has(id) || callers.has(invocationId)));
 }
 
 /** Returns the text of the link, or undefined unless the action of the entry has changed the invocation. */
-export function readLink({ documents }: Tables, entry: AuditEntry, invocationId: string): string | undefined {
+export function readAuditLink(
+  { documents }: Tables,
+  entry: AuditEntry,
+  invocationId: string,
+): string | undefined {
   return documents.get(documentKey(auditLink(entry, invocationId).key))?.text;
 }
 
 /** Removes links to deleted entries, and old links of deleted invocations. A running bulk action still needs its links. */
-export async function sweepLinks(
+export async function sweepAuditLinks(
   engine: EngineAccess,
   isRunning?: (entryId: string) => boolean,
 ): Promise<void> {
   const { documents, invocations, partitions } = engine.tables;
-  const old = placeOfTime(Math.max(0, engine.now() - KEPT_MS));
+  const old = auditKeyForTime(Math.max(0, engine.now() - RETENTION_MS));
   for (let from = LINK_ROWS; ;) {
-    const page = documents.scan(from, LINK_ROWS + END, ROWS_PER_TURN);
+    const page = documents.scan(from, LINK_ROWS + END, ROWS_PER_TICK);
     const removals: DocumentChange[] = [];
     for (const [key] of page) {
       await engine.pause();
@@ -93,11 +97,11 @@ export async function sweepLinks(
       // The ids of newer entries sort first.
       const isOfUse = entryId < old || invocations.get(invocationId) !== undefined;
       // Only the coordinator has the entries of bulk actions.
-      if (!isOfUse || (partitions.isCoordinator && documents.get(AUDIT_ROWS + entryId) === undefined))
+      if (!isOfUse || (partitions.isCoordinator && documents.get(AUDIT_KEY_PREFIX + entryId) === undefined))
         removals.push({ key: LINKS + link, text: undefined });
     }
     if (removals.length > 0) await engine.propose({ kind: "keep-documents" }, removals);
-    if (page.length < ROWS_PER_TURN) return;
+    if (page.length < ROWS_PER_TICK) return;
   }
 }
 

@@ -5,15 +5,21 @@
  */
 
 import { PARTITIONS_MAX } from "@holdfast/engine";
-import { shortText, type AuditEntry, type Page } from "@holdfast/protocol";
+import { truncateText, type AuditEntry, type Page } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
-import { AUDIT_ROWS, auditEntryIn, auditId, auditRemoval, placeOfTime } from "../../engine/audit-entry.ts";
+import { toIso } from "../../base/shown-time.ts";
+import {
+  AUDIT_KEY_PREFIX,
+  decodeAuditEntry,
+  auditId,
+  auditRemoval,
+  auditKeyForTime,
+} from "../../engine/audit-entry.ts";
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { askAll } from "../../engine/partition-calls.ts";
+import { callAllPartitions } from "../../engine/partition-calls.ts";
 import type { Operator } from "../operators.ts";
 import { mergePages } from "../partitions/merge-runs.ts";
-import { linkedTo, linksOf, sweepLinks, type Links } from "./audit-links.ts";
+import { linkedEntryFilter, findAuditLinks, sweepAuditLinks, type AuditLinks } from "./audit-links.ts";
 
 /** The fields of an entry that describe the action and its target. */
 export type AuditEntryText = Pick<
@@ -28,7 +34,7 @@ export type AuditLimits = {
   readonly entriesMax: number;
 };
 
-export type ReadAuditFilter = {
+export type ParsedAuditFilter = {
   readonly name?: string | undefined;
   readonly action?: string | undefined;
   readonly contains?: string | undefined;
@@ -38,15 +44,15 @@ export type ReadAuditFilter = {
 };
 
 type AuditQuery = {
-  readonly filter: ReadAuditFilter;
-  readonly links: Links;
+  readonly filter: ParsedAuditFilter;
+  readonly links: AuditLinks;
   readonly limit: number;
   readonly cursor?: string | undefined;
 };
 
 /** Limits the length of text fields. A list of limit rule patterns, for example, can be long. */
 const TEXT_LENGTH_MAX = 500;
-const ROWS_PER_TURN = 200;
+const ROWS_PER_TICK = 200;
 /** Sorts after every id. */
 const END = "~";
 
@@ -85,44 +91,51 @@ export class AuditLog {
     );
     return {
       id,
-      at: iso(at),
+      at: toIso(at),
       ...operator,
       ...told,
-      target: shortText(target, TEXT_LENGTH_MAX),
-      ...(detail === undefined ? {} : { detail: shortText(detail, TEXT_LENGTH_MAX) }),
-      ...(value === undefined ? {} : { value: shortText(value, TEXT_LENGTH_MAX) }),
+      target: truncateText(target, TEXT_LENGTH_MAX),
+      ...(detail === undefined ? {} : { detail: truncateText(detail, TEXT_LENGTH_MAX) }),
+      ...(value === undefined ? {} : { value: truncateText(value, TEXT_LENGTH_MAX) }),
       outcome,
     };
   }
 
   /** Lists the entries of all partitions, newest first. `cursor` is the last id of the previous page. */
-  async list(filter: ReadAuditFilter, page: Pick<AuditQuery, "limit" | "cursor">): Promise<Page<AuditEntry>> {
-    const query = { ...page, filter, links: await linksOf(this.#engine, filter.contains ?? "") };
-    return mergePages(await askAll(this.#engine, this.listProcedure, query), page.limit, ({ id }) => id);
+  async list(
+    filter: ParsedAuditFilter,
+    page: Pick<AuditQuery, "limit" | "cursor">,
+  ): Promise<Page<AuditEntry>> {
+    const query = { ...page, filter, links: await findAuditLinks(this.#engine, filter.contains ?? "") };
+    return mergePages(
+      await callAllPartitions(this.#engine, this.listProcedure, query),
+      page.limit,
+      ({ id }) => id,
+    );
   }
 
   async #listOwn({ filter, links, limit, cursor }: AuditQuery): Promise<Page<AuditEntry>> {
     const oldest = Math.max(1, this.#engine.now() - this.#limits.keptMs, filter.after ?? 0);
-    const end = placeOfTime(oldest - 1);
+    const end = auditKeyForTime(oldest - 1);
     let from =
       cursor !== undefined
-        ? behind(cursor)
+        ? keyAfter(cursor)
         : filter.before === undefined
           ? ""
-          : placeOfTime(Math.max(0, filter.before));
+          : auditKeyForTime(Math.max(0, filter.before));
     const items: AuditEntry[] = [];
-    const isLinked = linkedTo(links);
+    const isLinked = linkedEntryFilter(links);
     for (;;) {
       const page = this.#read(from, end);
       for (const { id, text } of page) {
-        const entry = auditEntryIn(AUDIT_ROWS + id, text);
-        if (!isMeant(filter, entry, isLinked)) continue;
+        const entry = decodeAuditEntry(AUDIT_KEY_PREFIX + id, text);
+        if (!matchesFilter(filter, entry, isLinked)) continue;
         if (items.length === limit) return { items, nextCursor: items.at(-1)?.id ?? "" };
         items.push(entry);
       }
       const last = page.at(-1);
-      if (last === undefined || page.length < ROWS_PER_TURN) return { items };
-      from = behind(last.id);
+      if (last === undefined || page.length < ROWS_PER_TICK) return { items };
+      from = keyAfter(last.id);
       await this.#engine.pause();
     }
   }
@@ -130,7 +143,7 @@ export class AuditLog {
   /** Removes expired entries, and the oldest entries beyond the limit. Retention also applies to unreadable entries. */
   async sweep(isRunning?: (entryId: string) => boolean): Promise<void> {
     const { keptMs, entriesMax } = this.#limits;
-    const tooOld = placeOfTime(Math.max(0, this.#engine.now() - keptMs));
+    const tooOld = auditKeyForTime(Math.max(0, this.#engine.now() - keptMs));
     let from = "";
     let seen = 0;
     for (;;) {
@@ -143,25 +156,25 @@ export class AuditLog {
           removed.map(({ id }) => auditRemoval(id)),
         );
       const last = page.at(-1);
-      if (last === undefined || page.length < ROWS_PER_TURN) return sweepLinks(this.#engine, isRunning);
-      from = behind(last.id);
+      if (last === undefined || page.length < ROWS_PER_TICK) return sweepAuditLinks(this.#engine, isRunning);
+      from = keyAfter(last.id);
       await this.#engine.pause();
     }
   }
 
   #read(from: string, to: string): ReadonlyArray<{ readonly id: string; readonly text: string }> {
     const { documents } = this.#engine.tables;
-    const rows = documents.scan(AUDIT_ROWS + from, AUDIT_ROWS + to, ROWS_PER_TURN);
-    return rows.map(([key, { text }]) => ({ id: key.slice(AUDIT_ROWS.length), text }));
+    const rows = documents.scan(AUDIT_KEY_PREFIX + from, AUDIT_KEY_PREFIX + to, ROWS_PER_TICK);
+    return rows.map(([key, { text }]) => ({ id: key.slice(AUDIT_KEY_PREFIX.length), text }));
   }
 }
 
-function behind(id: string): string {
+function keyAfter(id: string): string {
   return `${id}\u0000`;
 }
 
-function isMeant(
-  { name, action, contains }: ReadAuditFilter,
+function matchesFilter(
+  { name, action, contains }: ParsedAuditFilter,
   entry: AuditEntry,
   isLinked: (entry: AuditEntry) => boolean,
 ): boolean {

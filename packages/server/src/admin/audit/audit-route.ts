@@ -1,14 +1,14 @@
 /** `GET /audit`: lists the audit log. */
 
 import { isAuditId } from "../../engine/audit-entry.ts";
-import { instant, invalid } from "../../http/json-request.ts";
-import { queryCount, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
-import { seesPayloads } from "../payloads.ts";
+import { instant, invalidRequest } from "../../http/json-request.ts";
+import { queryCount, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import { maySeePayloads } from "../payloads.ts";
 
 const PAGE_DEFAULT = 50;
 const PAGE_MAX = 1_000;
 
-export async function listAudit(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listAudit(exchange: AdminExchange): Promise<AdminResponse> {
   const { limit, cursor, after, before, ...filter } = readQuery(
     exchange,
     "name",
@@ -20,7 +20,7 @@ export async function listAudit(exchange: AdminExchange): Promise<AdminAnswer> {
     "cursor",
   );
   if (cursor !== undefined && !isAuditId(cursor))
-    throw invalid('"cursor" is not a valid cursor for this list');
+    throw invalidRequest('"cursor" is not a valid cursor for this list');
   const page = await exchange.audit.list(
     {
       ...filter,
@@ -29,6 +29,6 @@ export async function listAudit(exchange: AdminExchange): Promise<AdminAnswer> {
     },
     { limit: Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX)), cursor },
   );
-  if (seesPayloads(exchange.operator)) return { body: page };
+  if (maySeePayloads(exchange.operator)) return { body: page };
   return { body: { ...page, items: page.items.map(({ value: _value, ...entry }) => entry) } };
 }

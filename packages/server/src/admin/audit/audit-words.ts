@@ -2,32 +2,32 @@
 
 import {
   ACTION_RECORDS,
-  actionFieldsOf,
-  breakingChangesOf,
-  deploymentAt,
-  objectKeyOf,
+  actionRecordFields,
+  findBreakingChanges,
+  findDeploymentByUrl,
+  toObjectKey,
   splitStreamKey,
   type ActionFieldTypes,
   type ActionRecord,
-  type RuleContent,
+  type LimitRuleContent,
   type RecordBody,
   type Tables,
 } from "@holdfast/engine";
 import {
-  ruleOptionsOf,
-  ruleText,
+  toRuleOptions,
+  formatLimitRule,
   formatAwakeableId,
   formatDuration,
-  shortText,
+  truncateText,
   type Result,
 } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 import { targetText } from "../../engine/invocation-names.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import type { AuditEntryText } from "./audit-log.ts";
 
-type Of<Kind> = Extract<RecordBody, { readonly kind: Kind }>;
+type RecordOfKind<Kind> = Extract<RecordBody, { readonly kind: Kind }>;
 type Part = string | false | undefined;
 
 /** The number of bytes of a value that are kept. The limit is low, because the audit log outlives the data that it describes. */
@@ -40,51 +40,51 @@ const EDITED_INPUT = "with an edited input";
 const utf8 = new TextDecoder();
 
 /** Returns undefined for a record that is not an operator's change. */
-export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | undefined {
+export function auditEntryText(tables: Tables, body: RecordBody): AuditEntryText | undefined {
   switch (body.kind) {
     case "restart":
-      return ofRestart(tables, body);
+      return restartEntry(tables, body);
     case "restart-slice": {
       const root = body.part === undefined ? body.restarts.at(-1) : undefined;
-      return root && ofRestart(tables, root.record);
+      return root && restartEntry(tables, root.record);
     }
     case "purge":
-      return ofInvocation(tables, body.journalOnly ? "purge journal" : "purge", body.id);
+      return invocationEntry(tables, body.journalOnly ? "purge journal" : "purge", body.id);
     case "complete-promise": {
       const target = `${body.service}/${body.key} ${body.name}`;
       return { action: `${verbOf(body.result)} promise`, target, ...settled(body.result, inScope(body)) };
     }
     case "signal": {
       const which = body.index === undefined ? body.name : formatAwakeableId(body.id, body.index);
-      const told = ofInvocation(tables, `${verbOf(body.result)} awakeable`, body.id);
+      const told = invocationEntry(tables, `${verbOf(body.result)} awakeable`, body.id);
       return { ...told, ...settled(body.result, which) };
     }
     case "patch-state":
-      return ofState(tables, body);
+      return stateEntry(tables, body);
     case "trim-streams":
-      return body.cause === "operator" ? ofStreams(tables, body) : undefined;
+      return body.cause === "operator" ? streamsEntry(tables, body) : undefined;
     case "invoke": {
-      const when = body.startAt > 0 && `starts at ${iso(body.startAt)}`;
+      const when = body.startAt > 0 && `starts at ${toIso(body.startAt)}`;
       const told = { action: "send", target: targetText(body.target), invocationId: body.id };
       return { ...told, ...detail(inScope(body.target), when) };
     }
     case "register-deployment":
     case "update-deployment":
     case "remove-deployment":
-      return ofDeployment(tables, body);
+      return deploymentEntry(tables, body);
     case "configure-service":
       return { action: "configure service", target: body.service, ...detail(...pairs(body.options)) };
     case "set-tag-paths":
-      return ofTags(body);
+      return tagsEntry(body);
     case "change-limit-rules":
-      return ofLimits(tables, body);
+      return limitsEntry(tables, body);
     case "move":
       return {
-        ...ofInvocation(tables, "move", body.id),
+        ...invocationEntry(tables, "move", body.id),
         ...detail(movedTo(tables, body.id, body.deployment)),
       };
     case "change-schedule":
-      return ofSchedule(body);
+      return scheduleEntry(body);
     case "schedules-due":
     case "engine-started":
     case "attempt-messages":
@@ -102,12 +102,12 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
     case "count-running":
       return undefined;
     default:
-      return ofAction(tables, body);
+      return actionEntry(tables, body);
   }
 }
 
 /** Describes the options of a bulk action. */
-export function orderDetail({
+export function describeBulkOptions({
   action: _action,
   at,
   patch,
@@ -117,26 +117,26 @@ export function orderDetail({
   const edited = result !== undefined && "step" in result && `with an edited result for ${result.step}`;
   const values = [patch, result?.value].flatMap((each) => (each === undefined ? [] : JSON.stringify(each)));
   return {
-    ...detail(at !== undefined && `to ${iso(at)}`, ...pairs(options), edited, patch && EDITED_INPUT),
-    ...(values.length === 0 ? {} : { value: beginningOf(Buffer.from(values.join(", "))) }),
+    ...detail(at !== undefined && `to ${toIso(at)}`, ...pairs(options), edited, patch && EDITED_INPUT),
+    ...(values.length === 0 ? {} : { value: valuePrefix(Buffer.from(values.join(", "))) }),
   };
 }
 
-function ofInvocation(tables: Tables, action: string, id: string): AuditEntryText {
+function invocationEntry(tables: Tables, action: string, id: string): AuditEntryText {
   const row = tables.invocations.get(id);
   return { action, target: row === undefined ? id : targetText(row.target), invocationId: id };
 }
 
-function ofAction(tables: Tables, body: ActionRecord): AuditEntryText {
+function actionEntry(tables: Tables, body: ActionRecord): AuditEntryText {
   const { id } = body;
-  const fields = actionFieldsOf(body);
+  const fields = actionRecordFields(body);
   const words: {
     readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type], name: string) => Part;
   } = {
     text: (value, name) => `${name} ${value}`,
     flag: (value, name) => value && name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`),
     count: (value, name) => `${name} ${value}`,
-    time: (value) => `to ${iso(value)}`,
+    time: (value) => `to ${toIso(value)}`,
     duration: (value) => formatDuration(value),
     deployment: (value) => movedTo(tables, id, value),
     completion: (value) => tables.invocations.get(id)?.open.get(value)?.detail,
@@ -146,9 +146,9 @@ function ofAction(tables: Tables, body: ActionRecord): AuditEntryText {
   };
   const result = fields.find(({ type }) => type === "result")?.value as Result | undefined;
   return {
-    ...ofInvocation(tables, ACTION_RECORDS[body.kind].action, id),
+    ...invocationEntry(tables, ACTION_RECORDS[body.kind].action, id),
     ...detail(...fields.map(({ type, name, value }) => words[type](value as never, name))),
-    ...(result?.kind === "value" ? { value: beginningOf(result.value) } : {}),
+    ...(result?.kind === "value" ? { value: valuePrefix(result.value) } : {}),
   };
 }
 
@@ -157,22 +157,22 @@ function movedTo(tables: Tables, id: string, deployment: string | undefined): Pa
   return deployment !== undefined && deployment !== before && `on ${deployment}`;
 }
 
-function ofRestart(tables: Tables, body: Of<"restart">): AuditEntryText {
+function restartEntry(tables: Tables, body: RecordOfKind<"restart">): AuditEntryText {
   const { id, newId, fromCommand, result } = body;
   const kept =
     result === undefined
       ? fromCommand > 0 && `after command ${fromCommand}`
       : `with an edited result for command ${fromCommand}`;
   return {
-    ...ofInvocation(tables, "restart", id),
+    ...invocationEntry(tables, "restart", id),
     ...detail(`as ${newId}`, kept, body.input && EDITED_INPUT, movedTo(tables, id, body.deployment)),
-    ...(result?.kind === "value" ? { value: beginningOf(result.value) } : {}),
+    ...(result?.kind === "value" ? { value: valuePrefix(result.value) } : {}),
   };
 }
 
 /** Describes a state edit. The record contains the whole state, so it is compared with the current state to find the changes. */
-function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
-  const before = tables.objects.get(objectKeyOf(body))?.state ?? new Map<string, Uint8Array>();
+function stateEntry(tables: Tables, body: RecordOfKind<"patch-state">): AuditEntryText {
+  const before = tables.objects.get(toObjectKey(body))?.state ?? new Map<string, Uint8Array>();
   // An audit entry has room for only the first names, so the rest of a large state is not compared.
   const changed: Array<readonly [string, Uint8Array]> = [];
   // A patch keeps the order of the names, so most of them match without a lookup.
@@ -193,7 +193,7 @@ function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
   }
   if (changed.length < STATE_NAMES_MAX) skipRemoved();
   const isListOnly = body.removedLists !== undefined && changed.length + removed.length === 0;
-  const values = changed.map(([name, value]) => `${name}=${beginningOf(value)}`);
+  const values = changed.map(([name, value]) => `${name}=${valuePrefix(value)}`);
   return {
     action: isListOnly ? "delete list" : body.entries.length === 0 ? "clear state" : "set state",
     target: `${body.service}/${body.key}`,
@@ -208,7 +208,7 @@ function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
   };
 }
 
-function ofStreams({ sequences }: Tables, { keys }: Of<"trim-streams">): AuditEntryText {
+function streamsEntry({ sequences }: Tables, { keys }: RecordOfKind<"trim-streams">): AuditEntryText {
   const streams = keys.filter((key) => (sequences.streams.get(key)?.bytes ?? 0) > 0).map(splitStreamKey);
   const [only, other] = streams;
   if (only !== undefined && other === undefined)
@@ -218,9 +218,9 @@ function ofStreams({ sequences }: Tables, { keys }: Of<"trim-streams">): AuditEn
 }
 
 /** Omits header values, which are secrets. */
-function ofDeployment(
+function deploymentEntry(
   tables: Tables,
-  body: Of<"register-deployment" | "update-deployment" | "remove-deployment">,
+  body: RecordOfKind<"register-deployment" | "update-deployment" | "remove-deployment">,
 ): AuditEntryText | undefined {
   const before = tables.deployments.get(body.id)?.url;
   if (body.kind === "remove-deployment") {
@@ -234,8 +234,8 @@ function ofDeployment(
     return { action: "change deployment", target: `${body.id} ${body.url}`, ...detail(moved, headers) };
   }
   if (body.dryRun) return undefined;
-  const breaks = breakingChangesOf(tables, body);
-  const known = body.force ? deploymentAt(tables, body.url)?.id : undefined;
+  const breaks = findBreakingChanges(tables, body);
+  const known = body.force ? findDeploymentByUrl(tables, body.url)?.id : undefined;
   const services = body.manifest.services.map(({ name }) => {
     const newest = tables.service(name)?.deployment;
     return newest === undefined || newest === known ? name : `${name} (was on ${newest})`;
@@ -252,7 +252,7 @@ function ofDeployment(
   };
 }
 
-function ofTags({ service, handler, paths }: Of<"set-tag-paths">): AuditEntryText {
+function tagsEntry({ service, handler, paths }: RecordOfKind<"set-tag-paths">): AuditEntryText {
   const entries = Object.entries(paths);
   return {
     action: entries.every(([, path]) => path === null) ? "remove tags" : "set tags",
@@ -261,10 +261,13 @@ function ofTags({ service, handler, paths }: Of<"set-tag-paths">): AuditEntryTex
   };
 }
 
-function ofLimits({ limitRules }: Tables, { changes }: Of<"change-limit-rules">): AuditEntryText {
+function limitsEntry(
+  { limitRules }: Tables,
+  { changes }: RecordOfKind<"change-limit-rules">,
+): AuditEntryText {
   const parts = changes.map(({ pattern, rule }) => {
     const before = limitRules.get(pattern);
-    const told = [rule && ruleWords(rule), before && `was ${ruleWords(before)}`].filter(
+    const told = [rule && describeRule(rule), before && `was ${describeRule(before)}`].filter(
       (text) => text !== undefined,
     );
     return `${changes.length > 1 ? `${pattern}: ` : ""}${told.join(", ")}`;
@@ -279,29 +282,29 @@ function ofLimits({ limitRules }: Tables, { changes }: Of<"change-limit-rules">)
   };
 }
 
-function ruleWords(rule: RuleContent): string {
+function describeRule(rule: LimitRuleContent): string {
   const { disabled, description } = rule;
-  const { concurrency, ...others } = ruleOptionsOf(rule);
+  const { concurrency, ...others } = toRuleOptions(rule);
   const parts = [
     ...(concurrency === undefined || concurrency === 0 ? [] : [`concurrency ${concurrency}`]),
     ...(concurrency === 0
-      ? [ruleText({ ...others, concurrency })]
+      ? [formatLimitRule({ ...others, concurrency })]
       : Object.keys(others).length > 0
-        ? [ruleText(others)]
+        ? [formatLimitRule(others)]
         : []),
   ];
   const limit = parts.length === 0 ? "no limit" : parts.join(", ");
   return `${limit}${disabled ? " (disabled)" : ""}${description === "" ? "" : ` "${description}"`}`;
 }
 
-function ofSchedule({ name, change }: Of<"change-schedule">): AuditEntryText {
+function scheduleEntry({ name, change }: RecordOfKind<"change-schedule">): AuditEntryText {
   const told = { action: `${change.op} schedule`, target: name };
   switch (change.op) {
     case "create":
     case "update": {
       const { input, ...rest } = change.op === "create" ? change.settings : change.set;
       const unset = change.op === "update" && change.unset.length > 0 && `unset ${change.unset.join(", ")}`;
-      const value = input === undefined ? {} : { value: beginningOf(Buffer.from(JSON.stringify(input))) };
+      const value = input === undefined ? {} : { value: valuePrefix(Buffer.from(JSON.stringify(input))) };
       return { ...told, ...detail(...pairs(rest), unset), ...value };
     }
     case "pause":
@@ -311,7 +314,7 @@ function ofSchedule({ name, change }: Of<"change-schedule">): AuditEntryText {
       return {
         ...told,
         ...detail(
-          `${change.times.length} ${change.times.length === 1 ? "occurrence" : "occurrences"} from ${iso(first)} to ${iso(last)}`,
+          `${change.times.length} ${change.times.length === 1 ? "occurrence" : "occurrences"} from ${toIso(first)} to ${toIso(last)}`,
         ),
       };
     }
@@ -328,8 +331,8 @@ function verbOf({ kind }: Result): string {
 
 function settled(result: Result, which: Part): Pick<AuditEntryText, "detail" | "value"> {
   return {
-    ...detail(which, result.kind === "failure" && shortText(result.failure.message, MESSAGE_LENGTH_MAX)),
-    ...(result.kind === "value" && result.value.length > 0 ? { value: beginningOf(result.value) } : {}),
+    ...detail(which, result.kind === "failure" && truncateText(result.failure.message, MESSAGE_LENGTH_MAX)),
+    ...(result.kind === "value" && result.value.length > 0 ? { value: valuePrefix(result.value) } : {}),
   };
 }
 
@@ -343,7 +346,7 @@ function pairs(options: object): readonly string[] {
   );
 }
 
-function beginningOf(value: Uint8Array): string {
+function valuePrefix(value: Uint8Array): string {
   const text = utf8.decode(value.subarray(0, VALUE_BYTES_MAX));
   return value.length > VALUE_BYTES_MAX ? `${text}… (${value.length} bytes)` : text;
 }

@@ -102,8 +102,8 @@ describe("the audit log", () => {
   for (const [what, request, body, expected] of rows) {
     it(`records a change of ${what}`, async () => {
       const [method = "", path = ""] = request.split(" ");
-      const answer = await act(method, path, body);
-      assert.ok(answer.status < 300, answer.text);
+      const response = await act(method, path, body);
+      assert.ok(response.status < 300, response.text);
       const [entry] = await entries();
       assert.match(`${entry?.action} ${entry?.target}`, expected);
     });
@@ -135,8 +135,8 @@ describe("the audit log", () => {
   });
 
   it("rejects a reason that is too long", async () => {
-    const refused = await act("PUT", "/limits/rules", { pattern: "b", concurrency: 1 }, "x".repeat(1_001));
-    assertProblem(refused, 400, "request-invalid", "admin");
+    const rejected = await act("PUT", "/limits/rules", { pattern: "b", concurrency: 1 }, "x".repeat(1_001));
+    assertProblem(rejected, 400, "request-invalid", "admin");
   });
 
   it("records a bulk action and its outcome", async () => {

@@ -1,13 +1,13 @@
 /** Wraps the engine for one operator's requests, so that every change is stored with an audit entry. */
 
-import type { DocumentChange, Outcome, RecordBody } from "@holdfast/engine";
+import type { DocumentChange, ApplyOutcome, RecordBody } from "@holdfast/engine";
 import type { AuditEntry } from "@holdfast/protocol";
 
 import { auditDocument } from "../../engine/audit-entry.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { Operator } from "../operators.ts";
 import type { AuditLog } from "./audit-log.ts";
-import { entryTextOf } from "./audit-words.ts";
+import { auditEntryText } from "./audit-words.ts";
 
 const unwrapped = new WeakMap<EngineAccess, EngineAccess>();
 
@@ -24,7 +24,7 @@ export function auditedEngine(
   onDone: (entry: AuditEntry) => void,
 ): EngineAccess {
   const entryFor = (body: RecordBody): AuditEntry | undefined => {
-    const told = entryTextOf(engine.tables, body);
+    const told = auditEntryText(engine.tables, body);
     return told === undefined ? undefined : audit.entryOf(operator, told);
   };
   const withEntry = (
@@ -32,20 +32,20 @@ export function auditedEngine(
     documents: readonly DocumentChange[] | undefined,
   ): readonly DocumentChange[] | undefined =>
     entry === undefined ? documents : [...(documents ?? []), auditDocument(entry)];
-  const tell = (entry: AuditEntry | undefined, outcome: Outcome): void => {
+  const notify = (entry: AuditEntry | undefined, outcome: ApplyOutcome): void => {
     if (entry !== undefined && outcome.ok && outcome.detail?.unchanged !== true) onDone(entry);
   };
   const audited: Pick<EngineAccess, "propose" | "submit"> = {
     propose: async (body, documents) => {
       const entry = entryFor(body);
       const outcome = await engine.propose(body, withEntry(entry, documents));
-      tell(entry, outcome);
+      notify(entry, outcome);
       return outcome;
     },
     submit: (body, done, urgency, documents) => {
       const entry = entryFor(body);
-      const told = (outcome: Outcome): void => {
-        tell(entry, outcome);
+      const told = (outcome: ApplyOutcome): void => {
+        notify(entry, outcome);
         done(outcome);
       };
       engine.submit(body, told, urgency, withEntry(entry, documents));

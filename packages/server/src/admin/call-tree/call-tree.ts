@@ -1,24 +1,24 @@
 /** Builds the tree of the callers and callees of an invocation. */
 
-import { reasonOf, type Invocation } from "@holdfast/engine";
+import { deriveWaitReason, type Invocation } from "@holdfast/engine";
 import {
-  counted,
+  countNoun,
   HoldfastError,
-  shortText,
+  truncateText,
   type CallTree,
   type CallTreeNode,
   type InvocationReason,
 } from "@holdfast/protocol";
 
-import { listed } from "../../base/shown-length.ts";
-import { iso } from "../../base/shown-time.ts";
+import { truncateForList } from "../../base/shown-length.ts";
+import { toIso } from "../../base/shown-time.ts";
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { targetText } from "../../engine/invocation-names.ts";
-import { askOwners } from "../../engine/partition-calls.ts";
-import { reasonFor, type WaitContext } from "../../engine/waiting-for.ts";
-import { endedBy, at, restartedAs, waitContextOf } from "../invocations/invocation-view.ts";
-import { failureOf, TreeRows } from "./tree-rows.ts";
-import { TreeSelection, type Branch } from "./tree-selection.ts";
+import { callOwners } from "../../engine/partition-calls.ts";
+import { waitReason, type WaitContext } from "../../engine/waiting-for.ts";
+import { endedBy, timeField, restartedAs, waitContextOf } from "../invocations/invocation-view.ts";
+import { failureMessage, TreeRows } from "./tree-rows.ts";
+import { TreeSelection, type CallTreeBranch } from "./tree-selection.ts";
 
 /** The maximum number of callers above the requested invocation. They also take at most half of the nodes. */
 const CALLERS_MAX = 100;
@@ -26,7 +26,7 @@ const FAILURE_LENGTH_MAX = 200;
 /** An invocation with more open operations gets a short reason, because the usual text describes all of them first. */
 const DESCRIBED_WAITS_MAX = 100;
 
-type Placed = Pick<CallTreeNode, "parent" | "depth" | "via"> & { readonly branch: Branch };
+type NodePosition = Pick<CallTreeNode, "parent" | "depth" | "via"> & { readonly branch: CallTreeBranch };
 
 /** Returns up to `limit` nodes around an invocation. With `isRoot`, its callers are omitted. */
 export async function callTree(
@@ -36,7 +36,11 @@ export async function callTree(
   limit: number,
 ): Promise<CallTree> {
   const rows = new TreeRows(engine);
-  const { root, path, caller } = await climb(rows, requested, isRoot ? 0 : Math.min(CALLERS_MAX, limit >> 1));
+  const { root, path, caller } = await followCallers(
+    rows,
+    requested,
+    isRoot ? 0 : Math.min(CALLERS_MAX, limit >> 1),
+  );
   const nodes = await nodesOf(
     engine,
     depthFirst({ branch: await new TreeSelection(engine, rows, limit).select(root, path), depth: 0 }),
@@ -49,7 +53,7 @@ export async function callTree(
 }
 
 /** Follows up to `callersMax` callers. `path` leads from a callee of the root to the requested invocation. */
-async function climb(
+async function followCallers(
   rows: TreeRows,
   requested: string,
   callersMax: number,
@@ -67,13 +71,13 @@ async function climb(
   }
 }
 
-function depthFirst(root: Placed): readonly Placed[] {
-  const all: Placed[] = [];
+function depthFirst(root: NodePosition): readonly NodePosition[] {
+  const all: NodePosition[] = [];
   const ahead = [root];
   for (let placed = ahead.pop(); placed !== undefined; placed = ahead.pop()) {
     all.push(placed);
     const { id: parent, children, callees } = placed.branch;
-    const orderOf = ({ id }: Branch): number =>
+    const orderOf = ({ id }: CallTreeBranch): number =>
       Math.min(callees?.byId.get(id)?.order ?? Infinity, Number.MAX_VALUE);
     for (const branch of children.toSorted((a, b) => orderOf(a) - orderOf(b)).reverse()) {
       const via = callees?.byId.get(branch.id)?.via;
@@ -84,11 +88,11 @@ function depthFirst(root: Placed): readonly Placed[] {
 }
 
 /** Omits an invocation that has been removed since it was selected, together with its callees. */
-async function nodesOf(engine: EngineAccess, all: readonly Placed[]): Promise<readonly CallTreeNode[]> {
-  const found = await askOwners(
+async function nodesOf(engine: EngineAccess, all: readonly NodePosition[]): Promise<readonly CallTreeNode[]> {
+  const found = await callOwners(
     engine,
     all.map(({ branch }) => branch.id),
-    TREE_NODES,
+    READ_TREE_NODES,
     {},
   );
   const nodes = new Map<string, CallTreeNode>();
@@ -102,7 +106,10 @@ async function nodesOf(engine: EngineAccess, all: readonly Placed[]): Promise<re
 
 type NodeFields = Omit<CallTreeNode, "depth">;
 
-export const TREE_NODES: Procedure<{ readonly ids: readonly string[] }, ReadonlyMap<string, NodeFields>> = {
+export const READ_TREE_NODES: Procedure<
+  { readonly ids: readonly string[] },
+  ReadonlyMap<string, NodeFields>
+> = {
   name: "admin.tree-nodes",
   async run(engine, { ids }) {
     const { invocations } = engine.tables;
@@ -126,35 +133,41 @@ export const TREE_NODES: Procedure<{ readonly ids: readonly string[] }, Readonly
 function invocationFields(context: WaitContext, row: Readonly<Invocation>): NodeFields {
   const { target, result } = row;
   const reason = shortReason(context, row);
-  const failure = failureOf(row);
+  const failure = failureMessage(row);
   return {
     id: row.id,
     target: targetText(target),
     service: target.service,
     handler: target.handler,
-    ...(target.kind === "plain" ? {} : { key: listed(target.key) }),
+    ...(target.kind === "plain" ? {} : { key: truncateForList(target.key) }),
     status: row.status,
     ...(result === undefined ? {} : { result: result.kind === "failure" ? "failure" : "success" }),
     ...endedBy(row),
     ...(reason === undefined ? {} : { reason }),
     retryCount: row.retryCount,
-    createdAt: iso(row.createdAt),
-    ...at("scheduledAt", row.scheduledAt),
-    ...at("startedAt", row.startedAt),
-    ...at("completedAt", row.completedAt),
-    ...(failure === undefined ? {} : { failure: shortText(failure, FAILURE_LENGTH_MAX) }),
+    createdAt: toIso(row.createdAt),
+    ...timeField("scheduledAt", row.scheduledAt),
+    ...timeField("startedAt", row.startedAt),
+    ...timeField("completedAt", row.completedAt),
+    ...(failure === undefined ? {} : { failure: truncateText(failure, FAILURE_LENGTH_MAX) }),
     ...restartedAs(row),
     ...(row.journalLength === 0 ? { journalKept: false } : {}),
   };
 }
 
 function shortReason(context: WaitContext, row: Readonly<Invocation>): InvocationReason | undefined {
-  if (row.open.size <= DESCRIBED_WAITS_MAX || row.status === "paused") return reasonFor(context, row);
-  const kind = reasonOf(row, context.awaited.get(row.id));
-  return kind === "" ? undefined : { kind, text: `has ${counted(row.open.size, "open operation")}` };
+  if (row.open.size <= DESCRIBED_WAITS_MAX || row.status === "paused") return waitReason(context, row);
+  const kind = deriveWaitReason(row, context.awaited.get(row.id));
+  return kind === "" ? undefined : { kind, text: `has ${countNoun(row.open.size, "open operation")}` };
 }
 
-function omittedChildren({ callees, children, waiting, notRetained, shared }: Branch): Partial<CallTreeNode> {
+function omittedChildren({
+  callees,
+  children,
+  waiting,
+  notRetained,
+  shared,
+}: CallTreeBranch): Partial<CallTreeNode> {
   const more = Math.max(waiting.length, (callees?.count ?? 0) - children.length - notRetained - shared);
   return {
     ...(more === 0 ? {} : { moreChildren: more }),

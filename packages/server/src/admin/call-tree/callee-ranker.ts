@@ -3,7 +3,7 @@
 import type { InvocationConditions, SearchQuery } from "@holdfast/storage";
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { askAll } from "../../engine/partition-calls.ts";
+import { callAllPartitions } from "../../engine/partition-calls.ts";
 import type { Callee } from "./callees.ts";
 import type { TreeRows } from "./tree-rows.ts";
 
@@ -56,7 +56,7 @@ export class CalleeRanker {
       if (this.#handlersLeft-- <= 0) return;
       for (const conditions of SEARCHES) {
         const query = { ...handler, ...period, ...conditions, order: "oldest", limit: HITS_MAX } as const;
-        const ids = (await askAll(this.#engine, CALLEE_SEARCH, query)).flat();
+        const ids = (await callAllPartitions(this.#engine, CALLEE_SEARCH, query)).flat();
         await this.#rows.prefetch(ids);
         for (const id of ids) {
           const found = await this.#rows.get(id);

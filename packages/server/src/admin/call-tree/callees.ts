@@ -1,10 +1,10 @@
 /** Reads the callees of invocations from their journals, within a budget for one request. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { cancelReasonOf, MessageType } from "@holdfast/protocol";
+import { readCancelReason, MessageType } from "@holdfast/protocol";
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { askOwner } from "../../engine/partition-calls.ts";
+import { callOwner } from "../../engine/partition-calls.ts";
 import { decodeEntry } from "../invocations/journal-view.ts";
 
 /** The limits for one request. A journal is read in chunks, so the last chunk can exceed them. */
@@ -17,7 +17,7 @@ const CALLER_ENTRIES_MIN = 3;
 const STEP_ENTRIES = 200;
 
 /** A lower value is shown first if not all callees fit. */
-export const PRIORITY = { failed: 0, inFlight: 1, other: 2 } as const;
+export const CALLEE_PRIORITY = { failed: 0, inFlight: 1, other: 2 } as const;
 
 export type Callee = {
   readonly id: string;
@@ -36,10 +36,13 @@ export type Callees = {
 };
 
 /** What remains of the limits of a request. */
-export type Budget = { entriesLeft: number; bytesLeft: number };
-type CalleeRequest = { readonly id: string; readonly openMax: number; readonly budget: Budget };
+export type CalleeReadBudget = { entriesLeft: number; bytesLeft: number };
+type CalleeRequest = { readonly id: string; readonly openMax: number; readonly budget: CalleeReadBudget };
 
-export const CALLEES: Procedure<CalleeRequest, { readonly callees: Callees; readonly budget: Budget }> = {
+export const READ_CALLEES: Procedure<
+  CalleeRequest,
+  { readonly callees: Callees; readonly budget: CalleeReadBudget }
+> = {
   name: "admin.callees",
   run: async (engine, { id, openMax, budget }) => ({
     callees: await new JournalReader(engine, budget).read(id, openMax),
@@ -50,14 +53,14 @@ export const CALLEES: Procedure<CalleeRequest, { readonly callees: Callees; read
 /** Reads each journal in the partition of its invocation. */
 export class CalleeReader {
   readonly #engine: EngineAccess;
-  #budget: Budget = { entriesLeft: ENTRIES_MAX, bytesLeft: BYTES_MAX };
+  #budget: CalleeReadBudget = { entriesLeft: ENTRIES_MAX, bytesLeft: BYTES_MAX };
 
   constructor(engine: EngineAccess) {
     this.#engine = engine;
   }
 
   async read(id: string, openMax: number): Promise<Callees> {
-    const { callees, budget } = await askOwner(this.#engine, id, CALLEES, {
+    const { callees, budget } = await callOwner(this.#engine, id, READ_CALLEES, {
       id,
       openMax,
       budget: this.#budget,
@@ -69,9 +72,9 @@ export class CalleeReader {
 
 class JournalReader {
   readonly #engine: EngineAccess;
-  readonly #budget: Budget;
+  readonly #budget: CalleeReadBudget;
 
-  constructor(engine: EngineAccess, budget: Budget) {
+  constructor(engine: EngineAccess, budget: CalleeReadBudget) {
     this.#engine = engine;
     this.#budget = budget;
   }
@@ -88,8 +91,8 @@ class JournalReader {
       if (seen++ >= openMax) continue;
       const known = byId.get(detail);
       if (known === undefined)
-        byId.set(detail, { id: detail, order, via: "call", priority: PRIORITY.inFlight });
-      else known.priority = PRIORITY.inFlight;
+        byId.set(detail, { id: detail, order, via: "call", priority: CALLEE_PRIORITY.inFlight });
+      else known.priority = CALLEE_PRIORITY.inFlight;
     }
     return { byId, count: isComplete ? byId.size : Math.max(byId.size, seen), isComplete };
   }
@@ -135,9 +138,9 @@ class JournalCalls {
       if (
         callee !== undefined &&
         message.result.kind === "failure" &&
-        cancelReasonOf(message.result.failure) !== "caller"
+        readCancelReason(message.result.failure) !== "caller"
       )
-        callee.priority = PRIORITY.failed;
+        callee.priority = CALLEE_PRIORITY.failed;
     } else if (message?.type === MessageType.CallInvocationIdCompletion) {
       const { result, completionId: order } = message;
       if (result.kind !== "invocation-id" || this.byId.has(result.id)) return;
@@ -146,7 +149,7 @@ class JournalCalls {
         id: result.id,
         order,
         via: resultId === undefined ? "send" : "call",
-        priority: PRIORITY.other,
+        priority: CALLEE_PRIORITY.other,
       };
       this.byId.set(callee.id, callee);
       if (resultId !== undefined) this.#byResultId.set(resultId, callee);

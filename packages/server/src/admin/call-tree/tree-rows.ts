@@ -1,10 +1,10 @@
 /** Reads the few fields of an invocation that determine its place in a call tree, from any partition. */
 
-import { failureSeen, type Invocation } from "@holdfast/engine";
+import { observedFailure, type Invocation } from "@holdfast/engine";
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { askOwners } from "../../engine/partition-calls.ts";
-import { PRIORITY } from "./callees.ts";
+import { callOwners } from "../../engine/partition-calls.ts";
+import { CALLEE_PRIORITY } from "./callees.ts";
 
 export type TreeRow = Pick<Invocation, "id" | "createdAt" | "modifiedAt" | "journalLength"> & {
   readonly service: string;
@@ -13,7 +13,7 @@ export type TreeRow = Pick<Invocation, "id" | "createdAt" | "modifiedAt" | "jour
   readonly priority: number;
 };
 
-export const TREE_ROWS: Procedure<
+export const READ_TREE_ROWS: Procedure<
   { readonly ids: readonly string[] },
   ReadonlyMap<string, TreeRow | undefined>
 > = {
@@ -42,7 +42,8 @@ export class TreeRows {
   /** Reads the rows of other partitions with one request for each partition. */
   async prefetch(ids: Iterable<string>): Promise<void> {
     const missing = [...ids].filter((id) => this.#isRemote(id) && !this.#remote.has(id));
-    for (const [id, row] of await askOwners(this.#engine, missing, TREE_ROWS, {})) this.#remote.set(id, row);
+    for (const [id, row] of await callOwners(this.#engine, missing, READ_TREE_ROWS, {}))
+      this.#remote.set(id, row);
   }
 
   #isRemote(id: string): boolean {
@@ -66,12 +67,12 @@ async function readRow(engine: EngineAccess, id: string): Promise<TreeRow | unde
 }
 
 /** Returns the message of the invocation's failure, or undefined if it is not failing. */
-export function failureOf(row: Readonly<Invocation>): string | undefined {
+export function failureMessage(row: Readonly<Invocation>): string | undefined {
   // The journal only tells where an invocation failed, which the tree does not show.
-  return failureSeen(row, () => [])?.message;
+  return observedFailure(row, () => [])?.message;
 }
 
 function priorityOf(row: Readonly<Invocation>): number {
-  if (row.status === "paused" || failureOf(row) !== undefined) return PRIORITY.failed;
-  return row.status === "completed" ? PRIORITY.other : PRIORITY.inFlight;
+  if (row.status === "paused" || failureMessage(row) !== undefined) return CALLEE_PRIORITY.failed;
+  return row.status === "completed" ? CALLEE_PRIORITY.other : CALLEE_PRIORITY.inFlight;
 }

@@ -21,10 +21,10 @@ const MISSING_MAX = 2_000;
 /** A caller is distant if it is more than this many levels above the requested invocation. */
 const NEAR_LEVELS = 10;
 
-export type Branch = {
+export type CallTreeBranch = {
   readonly id: string;
   /** The selected callees, in no particular order. */
-  readonly children: Branch[];
+  readonly children: CallTreeBranch[];
   /** Undefined until the journal has been read. */
   callees?: Callees;
   /** The callees that have not been looked up yet, with the next one last. */
@@ -40,7 +40,7 @@ export class TreeSelection {
   readonly #reader: CalleeReader;
   readonly #ranker: CalleeRanker;
   readonly #selected = new Set<string>();
-  readonly #queue: Branch[] = [];
+  readonly #queue: CallTreeBranch[] = [];
   #missingLeft = MISSING_MAX;
 
   constructor(engine: EngineAccess, rows: TreeRows, limit: number) {
@@ -52,12 +52,12 @@ export class TreeSelection {
   }
 
   /** `path` leads from a callee of `rootId` to the requested invocation. It must be shorter than the limit. */
-  async select(rootId: string, path: readonly string[]): Promise<Branch> {
+  async select(rootId: string, path: readonly string[]): Promise<CallTreeBranch> {
     const root = this.#add(rootId);
     let caller = root;
     for (const id of path) caller = this.#add(id, caller);
     const distant = this.#queue.splice(0, Math.max(0, path.length - NEAR_LEVELS));
-    const next = (): Branch | undefined => this.#queue.shift() ?? distant.pop();
+    const next = (): CallTreeBranch | undefined => this.#queue.shift() ?? distant.pop();
     for (let branch = next(); branch !== undefined; branch = next()) {
       const room = this.#limit - this.#selected.size;
       const share = Math.ceil(Math.min(this.#limit * ROUND_SHARE, room / (this.#queue.length + 1)));
@@ -69,15 +69,15 @@ export class TreeSelection {
     return root;
   }
 
-  #add(id: string, caller?: Branch): Branch {
-    const branch: Branch = { id, children: [], waiting: [], notRetained: 0, shared: 0 };
+  #add(id: string, caller?: CallTreeBranch): CallTreeBranch {
+    const branch: CallTreeBranch = { id, children: [], waiting: [], notRetained: 0, shared: 0 };
     this.#selected.add(id);
     this.#queue.push(branch);
     caller?.children.push(branch);
     return branch;
   }
 
-  async #open(branch: Branch, share: number): Promise<void> {
+  async #open(branch: CallTreeBranch, share: number): Promise<void> {
     await this.#engine.pause();
     const callees = await this.#reader.read(branch.id, this.#limit);
     const { byId, isComplete } = callees;
@@ -90,7 +90,7 @@ export class TreeSelection {
       .reverse();
   }
 
-  async #addCallees(branch: Branch, share: number): Promise<void> {
+  async #addCallees(branch: CallTreeBranch, share: number): Promise<void> {
     const end = branch.children.length + share;
     if (share > 0) await this.#rows.prefetch(branch.waiting.slice(-share).map(({ id }) => id));
     while (branch.children.length < end && this.#missingLeft > 0) {
@@ -106,7 +106,7 @@ export class TreeSelection {
   }
 
   /** A shared callee belongs to the caller that created it, so that it keeps its place when the tree grows. */
-  async #belongsElsewhere(callee: TreeRow, branch: Branch): Promise<boolean> {
+  async #belongsElsewhere(callee: TreeRow, branch: CallTreeBranch): Promise<boolean> {
     if (this.#selected.has(callee.id)) return true;
     const creator = callee.caller ?? branch.id;
     if (creator === branch.id || !this.#selected.has(creator)) return false;

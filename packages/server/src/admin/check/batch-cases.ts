@@ -1,13 +1,13 @@
 /** Builds the input of replay checks for open batches, which are checked as the invocations that they will become. */
 
-import { eventInput, type BatchRow } from "@holdfast/engine";
-import { flowOf, MessageType } from "@holdfast/protocol";
+import { eventInput, type EventBatchRow } from "@holdfast/engine";
+import { pickFlowControl, MessageType } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { ReadFilter } from "../invocations/invocation-search.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
 import { openBatches } from "../triggers/inventory.ts";
 import { EventLookups } from "./retained-data.ts";
-import { firstStart, storedData, type TrialCase } from "./trial-cases.ts";
+import { firstStartMessage, lookAheadData, type ReplayCase } from "./trial-cases.ts";
 
 /**
  * Yields the open batches that match the filter. A filter with conditions other than service, handler, key and IDs matches
@@ -15,8 +15,8 @@ import { firstStart, storedData, type TrialCase } from "./trial-cases.ts";
  */
 export async function* batchCases(
   engine: EngineAccess,
-  { service, handler, key, ids, ...others }: ReadFilter,
-): AsyncGenerator<TrialCase, void, void> {
+  { service, handler, key, ids, ...others }: ParsedFilter,
+): AsyncGenerator<ReplayCase, void, void> {
   if (Object.values(others).some((value) => value !== undefined)) return;
   for await (const batch of openBatches(engine)) {
     const { id, target } = batch;
@@ -28,7 +28,7 @@ export async function* batchCases(
   }
 }
 
-function batchCase(engine: EngineAccess, { id, target, events }: Readonly<BatchRow>): TrialCase {
+function batchCase(engine: EngineAccess, { id, target, events }: Readonly<EventBatchRow>): ReplayCase {
   const { tables } = engine;
   const { service, handler, kind, key } = target;
   const now = engine.now();
@@ -41,10 +41,10 @@ function batchCase(engine: EngineAccess, { id, target, events }: Readonly<BatchR
       const body = eventInput(events, true);
       const journal = [{ type: MessageType.Input, body, at: now, attempt: 0, deployment: "", cause: "" }];
       const start = {
-        ...firstStart(target, id),
+        ...firstStartMessage(target, id),
         invocationId: id,
-        ...flowOf(target),
-        ...storedData(tables, target, now),
+        ...pickFlowControl(target),
+        ...lookAheadData(tables, target, now),
       };
       const reader = { createdAt: now, extras: { eventsAfter: events.at(-1)?.position ?? 0 } };
       return { start, journal, events: new EventLookups(() => engine.tables, reader) };

@@ -7,66 +7,74 @@ import { ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 
-import { deploymentAt, type DeploymentRow } from "@holdfast/engine";
+import { findDeploymentByUrl, type DeploymentRow } from "@holdfast/engine";
 import {
   isEventQuery,
   type EventQuery,
-  type JournalsOptions,
+  type JournalExportOptions,
   HoldfastError,
   type CheckTriggersResponse,
   type EndpointManifest,
 } from "@holdfast/protocol";
 
-import type { Code, EngineAccess } from "../../engine/engine-access.ts";
-import { runEverywhere } from "../../engine/partition-jobs.ts";
-import { invalid, readFields, record, text, boolean, list, required } from "../../http/json-request.ts";
+import type { DeployedCode, EngineAccess } from "../../engine/engine-access.ts";
+import { runJobOnAll } from "../../engine/partition-jobs.ts";
+import {
+  invalidRequest,
+  readFields,
+  record,
+  text,
+  boolean,
+  list,
+  required,
+} from "../../http/json-request.ts";
 import { checkManifest } from "../../invoker/manifest-check.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
-import { deploymentUse } from "../deployments/deployment-use.ts";
+import { deploymentUsage } from "../deployments/deployment-use.ts";
 import { readUrl, requireHeaders } from "../deployments/registration.ts";
-import { noteReading, jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { auditExport, jsonBody, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
 import { resolveFilter } from "../invocations/invocation-lookup.ts";
 import { readFilter } from "../invocations/invocation-search.ts";
 import { compareTriggers } from "../triggers/compare.ts";
 import { declaredRenames, renamedRuleWarnings } from "../triggers/renamed-rules.ts";
-import { CHECK } from "./check.ts";
-import { bodyOf } from "./journal-export.ts";
+import { COMPATIBILITY_JOB } from "./check.ts";
+import { journalExportBody } from "./journal-export.ts";
 import { mergeReports } from "./merge-reports.ts";
 
-export async function checkCode(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function checkCode(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine, res } = exchange;
   readQuery(exchange);
-  const given = readFields(jsonOf(exchange), {
+  const input = readFields(jsonBody(exchange), {
     deployment: text,
     url: text,
     additionalHeaders: record(text),
     filter: readFilter,
   });
-  if ((given.deployment === undefined) === (given.url === undefined))
-    throw invalid('specify the code to check with either "deployment" or "url"');
+  if ((input.deployment === undefined) === (input.url === undefined))
+    throw invalidRequest('specify the code to check with either "deployment" or "url"');
   // Fail now if a partition is unavailable, instead of after the other partitions have finished.
-  (await deploymentUse(engine)).whole();
+  (await deploymentUsage(engine)).whole();
   const code =
-    given.url === undefined
-      ? requireDeployment(engine.tables, given.deployment ?? "")
-      : await codeAt(engine, readUrl(given.url), given.additionalHeaders);
-  if (engine.tables.deployments.get(code.id) === undefined) noteReading(exchange, "check journals", code.url);
+    input.url === undefined
+      ? requireDeployment(engine.tables, input.deployment ?? "")
+      : await resolveCode(engine, readUrl(input.url), input.additionalHeaders);
+  if (engine.tables.deployments.get(code.id) === undefined) auditExport(exchange, "check journals", code.url);
   const options = {
-    filter: await resolveFilter(engine, given.filter ?? {}),
+    filter: await resolveFilter(engine, input.filter ?? {}),
     withSchedules: true,
     // A check by URL typically precedes a re-registration, so the address may already serve the new code.
-    mayBeReplaced: given.url !== undefined,
+    mayBeReplaced: input.url !== undefined,
   };
   const isStopped = (): boolean => res.destroyed;
-  return { body: mergeReports(await runEverywhere(engine, CHECK, { code, options }, isStopped)) };
+  return { body: mergeReports(await runJobOnAll(engine, COMPATIBILITY_JOB, { code, options }, isStopped)) };
 }
 
-async function codeAt(
+async function resolveCode(
   engine: EngineAccess,
   url: string,
   own: ReadonlyMap<string, string> | undefined,
-): Promise<Code> {
-  const known: Readonly<DeploymentRow> | undefined = deploymentAt(engine.tables, url);
+): Promise<DeployedCode> {
+  const known: Readonly<DeploymentRow> | undefined = findDeploymentByUrl(engine.tables, url);
   if (own !== undefined) requireHeaders(own, "additionalHeaders");
   const headers = own === undefined ? (known?.headers ?? {}) : Object.fromEntries(own);
   const isLambda = known?.manifest.restate?.lambda !== undefined;
@@ -84,31 +92,33 @@ export async function sendJournals(exchange: AdminExchange): Promise<undefined> 
     schedules: list(text),
     events: eventQueries,
   };
-  const { filter: given = {}, ...options } = readFields(jsonOf(exchange), shape);
+  const { filter: input = {}, ...options } = readFields(jsonBody(exchange), shape);
   // After the headers, an unavailable partition can be reported only by closing the connection.
-  (await deploymentUse(engine)).whole();
-  const filter = await resolveFilter(engine, given);
+  (await deploymentUsage(engine)).whole();
+  const filter = await resolveFilter(engine, input);
   if (!(res instanceof ServerResponse)) throw new Error("Exporting journals requires a streaming response");
-  noteReading(exchange, "export journals", "in-flight invocations");
+  auditExport(exchange, "export journals", "in-flight invocations");
   res.writeHead(200, { "content-type": "application/x-ndjson", "cache-control": "no-store" });
   try {
-    await pipeline(Readable.from(bodyOf(engine, filter, options), { highWaterMark: 1 }), res);
+    await pipeline(Readable.from(journalExportBody(engine, filter, options), { highWaterMark: 1 }), res);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_STREAM_PREMATURE_CLOSE") throw error;
   }
 }
 
-function eventQueries(value: unknown, path: string): NonNullable<JournalsOptions["events"]> {
-  const query = (given: unknown, at: string): EventQuery => {
-    if (isEventQuery(given)) return given;
-    throw invalid(`${at} must have the strings event, key and scope, and the numbers after and lookBackMs`);
+function eventQueries(value: unknown, path: string): NonNullable<JournalExportOptions["events"]> {
+  const query = (input: unknown, at: string): EventQuery => {
+    if (isEventQuery(input)) return input;
+    throw invalidRequest(
+      `${at} must have the strings event, key and scope, and the numbers after and lookBackMs`,
+    );
   };
   return Object.fromEntries(record(list(query))(value, path));
 }
 
-export async function checkTriggers(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function checkTriggers(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  const { manifest } = readFields(jsonOf(exchange), { manifest: readManifest });
+  const { manifest } = readFields(jsonBody(exchange), { manifest: readManifest });
   const { services } = required(manifest, "manifest");
   const triggers = await compareTriggers(exchange.engine, { services });
   const warnings = renamedRuleWarnings(exchange.engine.tables, services.flatMap(declaredRenames));
@@ -120,6 +130,6 @@ function readManifest(value: unknown): EndpointManifest {
   try {
     return checkManifest("The checked code", value);
   } catch (error) {
-    throw error instanceof HoldfastError ? invalid(error.message, { field: "manifest" }) : error;
+    throw error instanceof HoldfastError ? invalidRequest(error.message, { field: "manifest" }) : error;
   }
 }

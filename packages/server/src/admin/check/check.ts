@@ -2,46 +2,46 @@
 
 import type { Invocation } from "@holdfast/engine";
 import {
-  CheckTally,
-  conclude,
+  CheckReportBuilder,
+  finalVerdict,
   isReplacedSchedule,
   needsBaseline,
   OPEN_STATUSES,
   verdictOfManifest,
-  type Baseline,
+  type ReplayBaseline,
   type CheckReport,
   type Verdict,
 } from "@holdfast/protocol";
 
-import type { Code, EngineAccess } from "../../engine/engine-access.ts";
-import type { Job } from "../../engine/partition-jobs.ts";
-import type { Trials } from "../../invoker/trials.ts";
-import { eachMatch, type ReadFilter } from "../invocations/invocation-search.ts";
-import { Baselines } from "./baselines.ts";
+import type { DeployedCode, EngineAccess } from "../../engine/engine-access.ts";
+import type { PartitionJob } from "../../engine/partition-jobs.ts";
+import type { ReplayChecker } from "../../invoker/trials.ts";
+import { eachMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
+import { ReplayBaselines } from "./baselines.ts";
 import { batchCases } from "./batch-cases.ts";
 import {
-  bytesOf,
+  replayBytes,
   invocationCase,
-  runTrial,
+  runReplayCheck,
   scheduleCases,
-  type TrialCase,
-  type TrialInput,
+  type ReplayCase,
+  type ReplayInput,
 } from "./trial-cases.ts";
 
 export { checkedInvocation } from "./trial-cases.ts";
 
 /**
  * The maximum number of replay checks in flight. It is high because the SDK waits briefly before some verdicts.
- * `TRIAL_BYTES_MAX` limits the size of their journals.
+ * `REPLAY_BYTES_MAX` limits the size of their journals.
  */
-const TRIALS_MAX = 500;
+const REPLAYS_MAX = 500;
 /** The maximum number of replay checks in flight when each one is an HTTP request to an app. */
-export const REQUESTS_MAX = 20;
-const TRIAL_BYTES_MAX: number = 16 * 1024 * 1024;
+export const HTTP_CHECKS_MAX = 20;
+const REPLAY_BYTES_MAX: number = 16 * 1024 * 1024;
 
 export type CheckOptions = {
   /** Default: all in-flight invocations. */
-  readonly filter?: ReadFilter;
+  readonly filter?: ParsedFilter;
   /**
    * Receives every verdict. A verdict applies to the first `journalLength` entries, and the invocation may have continued
    * since.
@@ -81,7 +81,7 @@ export function matchesJournal(verdict: Verdict): boolean {
  */
 export async function checkInvocations(
   engine: EngineAccess,
-  code: Code,
+  code: DeployedCode,
   options: CheckOptions = {},
 ): Promise<CheckReport> {
   const { filter = {}, onVerdict, isLeftOut, isStopped } = options;
@@ -95,7 +95,7 @@ export async function checkInvocations(
       if (services.has(each.subject.service) || each.current === code.id) await check.add(each);
       else check.tally.addOther(each.subject);
     }
-    for await (const row of openInvocations(engine, filter)) {
+    for await (const row of eachOpenInvocation(engine, filter)) {
       if (isStopped?.() === true) break;
       if (isLeftOut?.(row) === true || batches.has(row.id)) continue;
       const { id, journalLength, target } = row;
@@ -118,41 +118,41 @@ export async function checkInvocations(
 
 /** Runs the individual replay checks of one check request. */
 class Check {
-  readonly tally = new CheckTally();
+  readonly tally = new CheckReportBuilder();
   readonly #engine: EngineAccess;
-  readonly #code: Code;
+  readonly #code: DeployedCode;
   readonly #options: CheckOptions;
-  readonly #trials: Trials;
-  readonly #baselines: Baselines;
+  readonly #checker: ReplayChecker;
+  readonly #baselines: ReplayBaselines;
   readonly #inFlight = { count: 0, bytes: 0, onEnd: (): void => {} };
   readonly #defects: unknown[] = [];
-  #countMax = TRIALS_MAX;
+  #countMax = REPLAYS_MAX;
 
-  constructor(engine: EngineAccess, code: Code, options: CheckOptions) {
+  constructor(engine: EngineAccess, code: DeployedCode, options: CheckOptions) {
     this.#engine = engine;
     this.#code = code;
     this.#options = options;
-    this.#trials = engine.trialsOn(code);
-    this.#baselines = new Baselines(engine);
+    this.#checker = engine.trialsOn(code);
+    this.#baselines = new ReplayBaselines(engine);
   }
 
   /** Starts a replay check, and resolves when there is capacity for the next one. */
-  async add(trial: TrialCase, onVerdict?: (verdict: Verdict) => void): Promise<void> {
+  async add(replayCase: ReplayCase, onVerdict?: (verdict: Verdict) => void): Promise<void> {
     const inFlight = this.#inFlight;
-    const current = this.#engine.tables.deployments.get(trial.current ?? "");
+    const current = this.#engine.tables.deployments.get(replayCase.current ?? "");
     if ([this.#code, current].some((code) => code?.manifest.wires[0] === "request-response"))
-      this.#countMax = REQUESTS_MAX;
-    const known = verdictOfManifest(this.#code.manifest, trial.subject);
+      this.#countMax = HTTP_CHECKS_MAX;
+    const known = verdictOfManifest(this.#code.manifest, replayCase.subject);
     const count = (verdict: Verdict): void => {
-      this.tally.add(trial.subject, trial.invocation, verdict);
+      this.tally.add(replayCase.subject, replayCase.invocation, verdict);
       onVerdict?.(verdict);
     };
     if (known !== undefined) return count(known);
-    const input = trial.input();
-    const bytes = bytesOf(input);
+    const input = replayCase.input();
+    const bytes = replayBytes(input);
     inFlight.count += 1;
     inFlight.bytes += bytes;
-    void this.#judge(trial, input)
+    void this.#evaluate(replayCase, input)
       .then(count)
       .catch((error: unknown) => this.#defects.push(error))
       .finally(() => {
@@ -160,20 +160,20 @@ class Check {
         inFlight.bytes -= bytes;
         inFlight.onEnd();
       });
-    await this.#trials.room();
+    await this.#checker.room();
     await this.#baselines.room();
-    await this.#until(() => inFlight.count < this.#countMax && inFlight.bytes < TRIAL_BYTES_MAX);
+    await this.#until(() => inFlight.count < this.#countMax && inFlight.bytes < REPLAY_BYTES_MAX);
   }
 
-  async #judge(trial: TrialCase, input: TrialInput): Promise<Verdict> {
+  async #evaluate(replayCase: ReplayCase, input: ReplayInput): Promise<Verdict> {
     const { id } = this.#code;
-    const verdict = await runTrial(this.#trials, input, id);
+    const verdict = await runReplayCheck(this.#checker, input, id);
     if (this.#options.isReplayOnly === true) return verdict;
-    let baseline: Baseline | undefined;
-    if (trial.current === id)
-      baseline = this.#options.mayBeReplaced === true ? undefined : this.#baselines.from(trial, verdict);
-    else if (needsBaseline(verdict)) baseline = await this.#baselines.of(trial, input);
-    const concluded = conclude(verdict, baseline, trial.subject);
+    let baseline: ReplayBaseline | undefined;
+    if (replayCase.current === id)
+      baseline = this.#options.mayBeReplaced === true ? undefined : this.#baselines.from(replayCase, verdict);
+    else if (needsBaseline(verdict)) baseline = await this.#baselines.of(replayCase, input);
+    const concluded = finalVerdict(verdict, baseline, replayCase.subject);
     return baseline === "unreachable" ? { ...concluded, isProvisional: true } : concluded;
   }
 
@@ -188,15 +188,15 @@ class Check {
   }
 
   close(): void {
-    this.#trials.close();
+    this.#checker.close();
     this.#baselines.close();
   }
 }
 
 /** Yields the current row of each matching in-flight invocation, pausing for other engine work in between. */
-export async function* openInvocations(
+export async function* eachOpenInvocation(
   engine: EngineAccess,
-  filter: ReadFilter,
+  filter: ParsedFilter,
 ): AsyncGenerator<Readonly<Invocation>, void, void> {
   for await (const matches of eachMatch(engine, { status: OPEN_STATUSES, ...filter })) {
     for (const { id } of matches) {
@@ -207,7 +207,10 @@ export async function* openInvocations(
   }
 }
 
-export const CHECK: Job<{ readonly code: Code; readonly options: CheckOptions }, CheckReport> = {
+export const COMPATIBILITY_JOB: PartitionJob<
+  { readonly code: DeployedCode; readonly options: CheckOptions },
+  CheckReport
+> = {
   job: "check",
   run: (engine, { code, options }, isStopped) => checkInvocations(engine, code, { ...options, isStopped }),
 };

@@ -2,96 +2,100 @@
 
 import {
   FrameWriter,
-  JOURNALS_END,
+  JOURNAL_EXPORT_END,
   type EventQuery,
-  type JournalLine,
-  type JournalsOptions,
+  type JournalExportLine,
+  type JournalExportOptions,
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { partitionNumbers } from "../../engine/partition-calls.ts";
-import { streamFrom, type Job } from "../../engine/partition-jobs.ts";
-import type { ReadFilter } from "../invocations/invocation-search.ts";
-import { Baselines } from "./baselines.ts";
+import { streamJob, type PartitionJob } from "../../engine/partition-jobs.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import { ReplayBaselines } from "./baselines.ts";
 import { batchCases } from "./batch-cases.ts";
-import { openInvocations, REQUESTS_MAX } from "./check.ts";
-import { invocationCase, scheduleCases, startOf, type TrialCase } from "./trial-cases.ts";
+import { eachOpenInvocation, HTTP_CHECKS_MAX } from "./check.ts";
+import { invocationCase, scheduleCases, replayStartMessage, type ReplayCase } from "./trial-cases.ts";
 
 /** Lines are sent in chunks of about this many characters. */
-const PIECE_LENGTH: number = 64 * 1024;
+const CHUNK_LENGTH: number = 64 * 1024;
 /** No size limit is needed, because the journal's limits were checked when it was written. */
 const ANY_SIZE: number = 2 ** 31 - 1;
 
-export const JOURNALS: Job<{ readonly filter: ReadFilter; readonly options: JournalsOptions }, string> = {
+export const EXPORT_JOURNALS_JOB: PartitionJob<
+  { readonly filter: ParsedFilter; readonly options: JournalExportOptions },
+  string
+> = {
   job: "journals",
-  run: (engine, { filter, options }) => piecesOf(engine, filter, options),
+  run: (engine, { filter, options }) => exportChunks(engine, filter, options),
 };
 
 /** The last line is sent only after all partitions have sent all of their lines. */
-export async function* bodyOf(
+export async function* journalExportBody(
   engine: EngineAccess,
-  filter: ReadFilter,
-  options: JournalsOptions,
+  filter: ParsedFilter,
+  options: JournalExportOptions,
 ): AsyncGenerator<string, void, void> {
-  for (const each of partitionNumbers(engine)) yield* streamFrom(engine, each, JOURNALS, { filter, options });
-  yield `${JOURNALS_END}\n`;
+  for (const each of partitionNumbers(engine))
+    yield* streamJob(engine, each, EXPORT_JOURNALS_JOB, { filter, options });
+  yield `${JOURNAL_EXPORT_END}\n`;
 }
 
-async function* piecesOf(
+async function* exportChunks(
   engine: EngineAccess,
-  filter: ReadFilter,
-  options: JournalsOptions,
+  filter: ParsedFilter,
+  options: JournalExportOptions,
 ): AsyncGenerator<string, void, void> {
-  const baselines = options.baselines === true ? new Baselines(engine) : undefined;
+  const baselines = options.baselines === true ? new ReplayBaselines(engine) : undefined;
   /** The lines that are still waiting for their baseline, oldest first. */
-  const pending: Array<Promise<JournalLine>> = [];
-  let piece = "";
+  const pending: Array<Promise<JournalExportLine>> = [];
+  let chunk = "";
   try {
-    for await (const trial of casesOf(engine, filter, options)) {
-      pending.push(lineOf(trial, baselines, options.events?.[trial.invocation.id]));
+    for await (const replayCase of casesOf(engine, filter, options)) {
+      pending.push(lineOf(replayCase, baselines, options.events?.[replayCase.invocation.id]));
       await baselines?.room();
-      if (baselines !== undefined && pending.length < REQUESTS_MAX) continue;
-      piece += `${JSON.stringify(await pending.shift())}\n`;
-      if (piece.length < PIECE_LENGTH) continue;
-      yield piece;
-      piece = "";
+      if (baselines !== undefined && pending.length < HTTP_CHECKS_MAX) continue;
+      chunk += `${JSON.stringify(await pending.shift())}\n`;
+      if (chunk.length < CHUNK_LENGTH) continue;
+      yield chunk;
+      chunk = "";
     }
-    for (const line of await Promise.all(pending)) piece += `${JSON.stringify(line)}\n`;
+    for (const line of await Promise.all(pending)) chunk += `${JSON.stringify(line)}\n`;
   } finally {
     baselines?.close();
   }
-  if (piece !== "") yield piece;
+  if (chunk !== "") yield chunk;
 }
 
 async function* casesOf(
   engine: EngineAccess,
-  filter: ReadFilter,
-  { lookAhead = false, schedules }: JournalsOptions,
-): AsyncGenerator<TrialCase, void, void> {
+  filter: ParsedFilter,
+  { lookAhead = false, schedules }: JournalExportOptions,
+): AsyncGenerator<ReplayCase, void, void> {
   if (schedules !== undefined) return yield* scheduleCases(engine, filter, new Set(schedules));
   const batches = new Set<string>();
   for await (const each of lookAhead ? batchCases(engine, filter) : []) {
     batches.add(each.invocation.id);
     yield each;
   }
-  for await (const row of openInvocations(engine, filter))
+  for await (const row of eachOpenInvocation(engine, filter))
     if (!batches.has(row.id)) yield invocationCase(engine, row, lookAhead);
   if (lookAhead) yield* scheduleCases(engine, filter);
 }
 
 /** Reads the journal synchronously, and never rejects. */
 async function lineOf(
-  trial: TrialCase,
-  baselines: Baselines | undefined,
+  replayCase: ReplayCase,
+  baselines: ReplayBaselines | undefined,
   queries: readonly EventQuery[] = [],
-): Promise<JournalLine> {
-  const input = trial.input();
+): Promise<JournalExportLine> {
+  const input = replayCase.input();
   input.events?.add(queries);
-  const baseline = await baselines?.of(trial, input);
+  const baseline = await baselines?.of(replayCase, input);
   const writer = new FrameWriter({ maxBodyBytes: ANY_SIZE });
-  writer.appendMessage(1, startOf(input));
+  writer.appendMessage(1, replayStartMessage(input));
   for (const { type, body } of input.journal) writer.append(type, 1, body);
   const { buffer, byteOffset, length } = writer.take();
   const frames = Buffer.from(buffer, byteOffset, length).toString("base64");
-  return { ...trial.invocation, ...trial.subject, frames, ...(baseline && { baseline }) };
+  return { ...replayCase.invocation, ...replayCase.subject, frames, ...(baseline && { baseline }) };
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
-import { checkNotes, conclude, GOES_ON } from "@holdfast/protocol";
+import { formatCheckCaveats, finalVerdict, COMPATIBLE } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
 import { TemporaryDirectory, until, type Json } from "@holdfast/testkit";
 import { z } from "zod";
@@ -20,8 +20,8 @@ const fail = (message: string): never => {
   throw new TerminalError(message);
 };
 const approval = (name: string, onTimeout: () => unknown) => async (ctx) => {
-  const answer = await ctx.signal(name, { timeout: "3d" });
-  if (!answer.ok) return onTimeout();
+  const response = await ctx.signal(name, { timeout: "3d" });
+  if (!response.ok) return onTimeout();
   return ctx.run("ship", work);
 };
 const late = () => fail("not approved in time");
@@ -346,7 +346,10 @@ describe("a check of new code", () => {
       [report.compatible, report.incompatible, report.unknown, report.upToWait],
       [report.goOn, report.stop, report.cannotTell, 6],
     );
-    assert.match(checkNotes(report).join(), /does not cover: .*step results without an output schema/);
+    assert.match(
+      formatCheckCaveats(report).join(),
+      /does not cover: .*step results without an output schema/,
+    );
   });
 
   it("reports unchanged code as compatible, and counts the invocations that fail with both versions", async () => {
@@ -436,7 +439,7 @@ describe("a check of new code", () => {
     const schedules = async () => await post("/check", { deployment, filter: { service: "nightly" } });
     assert.equal((await post("/check", { deployment, filter })).alreadyFailing.count, 2);
     assert.match(
-      checkNotes(await schedules()).join(),
+      formatCheckCaveats(await schedules()).join(),
       /1 compatible schedule throws the same error.*: nightly/,
     );
 
@@ -475,7 +478,7 @@ it("serves stored state and settled promises to the look-ahead", async () => {
 });
 
 it("the verdict from an SDK that cannot look ahead is unknown", () => {
-  const verdict: Json = conclude(GOES_ON, undefined);
+  const verdict: Json = finalVerdict(COMPATIBLE, undefined);
   assert.deepEqual([verdict.kind, verdict.cause], ["cannot-tell", "sdk"]);
 });
 

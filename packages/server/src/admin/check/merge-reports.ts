@@ -2,7 +2,7 @@
 
 import { checkGroupName, type CheckGroup, type CheckReport } from "@holdfast/protocol";
 
-import { sumOf } from "../partitions/merge-runs.ts";
+import { sumBy } from "../partitions/merge-runs.ts";
 
 /** The maximum length of each list in a report. */
 const LISTED_MAX = 1_000;
@@ -11,7 +11,7 @@ type TagCounts = CheckGroup["tags"];
 
 /** The first report must be the one of partition 0, which has all schedules. */
 export function mergeReports(reports: readonly CheckReport[]): CheckReport {
-  const sum = (valueOf: (report: CheckReport) => number): number => sumOf(reports, valueOf);
+  const sum = (valueOf: (report: CheckReport) => number): number => sumBy(reports, valueOf);
   const compatible = sum((report) => report.compatible);
   const incompatible = sum((report) => report.incompatible);
   const unknown = sum((report) => report.unknown);
@@ -37,7 +37,7 @@ export function mergeReports(reports: readonly CheckReport[]): CheckReport {
     },
     groups: mergeGroups(reports.flatMap(({ groups }) => groups)),
     otherServices: Object.fromEntries(
-      Array.from(others, ([service, counts]) => [service, sumOf(counts, ([, count]) => count)]),
+      Array.from(others, ([service, counts]) => [service, sumBy(counts, ([, count]) => count)]),
     ),
     schedules: (reports[0] as CheckReport).schedules,
   };
@@ -46,7 +46,7 @@ export function mergeReports(reports: readonly CheckReport[]): CheckReport {
 export function mergeGroups(groups: readonly CheckGroup[]): CheckGroup[] {
   return Array.from(Map.groupBy(groups, checkGroupName).values(), (parts) => ({
     ...(parts[0] as CheckGroup),
-    count: sumOf(parts, ({ count }) => count),
+    count: sumBy(parts, ({ count }) => count),
     invocations: parts.flatMap(({ invocations }) => invocations).slice(0, LISTED_MAX),
     tags: mergeTags(parts.flatMap(({ tags }) => tags)),
   })).toSorted((a, b) => Number(b.kind === "stops") - Number(a.kind === "stops") || b.count - a.count);
@@ -64,7 +64,7 @@ export function mergeTags(tags: TagCounts): TagCounts {
       return {
         name,
         distinct: Math.max(byValue.size, ...parts.map(({ distinct }) => distinct)),
-        values: Array.from(byValue, ([value, same]) => ({ value, count: sumOf(same, ({ count }) => count) }))
+        values: Array.from(byValue, ([value, same]) => ({ value, count: sumBy(same, ({ count }) => count) }))
           .toSorted((a, b) => b.count - a.count || (a.value < b.value ? -1 : 1))
           .slice(0, LISTED_MAX),
       };

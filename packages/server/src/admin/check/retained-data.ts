@@ -1,35 +1,35 @@
 /** Reads the retained events and the lists that a look-ahead needs. */
 
 import {
-  listsOf,
-  objectKeyOf,
+  objectLists,
+  toObjectKey,
   readListItems,
   retainedEvent,
   type EventReader,
   type Tables,
-  type Target,
+  type HandlerTarget,
 } from "@holdfast/engine";
 import {
   decodeReceivedEvent,
   encodeReceivedEvent,
   eventQueryKey,
-  eventQueryOf,
+  toEventQuery,
   type EventLookup,
   type EventQuery,
   type ListTail,
 } from "@holdfast/protocol";
 
 /** The maximum size of each kind of stored data in one replay check: state, promises, lists and events. */
-export const STORED_BYTES_MAX: number = 1024 * 1024;
+export const REPLAY_DATA_BYTES_MAX: number = 1024 * 1024;
 const LIST_ITEMS_MAX = 10_000;
 const LOOKUPS_MAX = 1_000;
 /** The number of consecutive events that are read for one query, so that a loop of waits needs few repetitions. */
 const PREFETCH_MAX = 100;
 
 /** Returns the newest pages of each list. Small lists come first, so that a large list does not displace them. */
-export function listTails(tables: Tables, target: Target): readonly ListTail[] {
-  const lists = [...listsOf(tables, tables.objects.get(objectKeyOf(target)))];
-  const left = { bytes: STORED_BYTES_MAX, items: LIST_ITEMS_MAX };
+export function listTails(tables: Tables, target: HandlerTarget): readonly ListTail[] {
+  const lists = [...objectLists(tables, tables.objects.get(toObjectKey(target)))];
+  const left = { bytes: REPLAY_DATA_BYTES_MAX, items: LIST_ITEMS_MAX };
   return lists
     .toSorted(([, a], [, b]) => a.bytes - b.bytes)
     .map(([name, { id, next, pages }]) => {
@@ -83,15 +83,15 @@ export class EventLookups {
   }
 
   /** Returns the event's position, 0 if there is no event, or undefined if the result exceeds this share of the limits. */
-  #lookUp(given: EventQuery, share = 1): number | undefined {
-    const query = eventQueryOf(given);
+  #lookUp(input: EventQuery, share = 1): number | undefined {
+    const query = toEventQuery(input);
     const key = eventQueryKey(query);
     const known = this.#lookups.get(key);
     if (known !== undefined) return known.received ? decodeReceivedEvent(known.received).position : 0;
     const topic = { name: query.event, key: query.key, scope: query.scope || undefined };
     const event = retainedEvent(this.#tables(), this.#reader, topic, query);
     const bytes = this.#bytes + (event?.value.length ?? 0);
-    if (bytes > STORED_BYTES_MAX * share || this.#lookups.size >= LOOKUPS_MAX * share) return undefined;
+    if (bytes > REPLAY_DATA_BYTES_MAX * share || this.#lookups.size >= LOOKUPS_MAX * share) return undefined;
     this.#bytes = bytes;
     this.#lookups.set(key, { ...query, ...(event && { received: encodeReceivedEvent(event) }) });
     return event?.position ?? 0;

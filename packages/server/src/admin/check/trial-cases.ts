@@ -1,26 +1,26 @@
 /** Builds the input of replay checks, for in-flight invocations and for the next runs of schedules. */
 
 import {
-  keyOfRun,
-  objectKeyOf,
-  randomSeedOf,
-  settingsOfSchedule,
-  trialStart,
+  scheduledRunKey,
+  toObjectKey,
+  deriveRandomSeed,
+  scheduleSettings,
+  replayCheckStart,
   withListItems,
   usesRestateSdk,
   type Invocation,
   type JournalEntry,
   type ScheduleRow,
   type Tables,
-  type Target,
+  type HandlerTarget,
 } from "@holdfast/engine";
 import {
   encodeMessage,
-  EVENT_ROUNDS_MAX,
+  EVENT_LOOKUP_ROUNDS_MAX,
   FIRST_AWAKEABLE_SIGNAL,
-  flowOf,
+  pickFlowControl,
   formatInvocationId,
-  LACKS_EVENTS,
+  MISSING_EVENTS_FINDING,
   MessageType,
   RAW_INVOCATION_ID_BYTES,
   SCHEDULE_DUE_HEADER,
@@ -29,41 +29,41 @@ import {
   type Header,
   type Result,
   type StartMessage,
-  type TrialSubject,
+  type ReplayCheckSubject,
   type Verdict,
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { Trials } from "../../invoker/trials.ts";
-import type { ReadFilter } from "../invocations/invocation-search.ts";
-import { EventLookups, listTails, STORED_BYTES_MAX } from "./retained-data.ts";
+import type { ReplayChecker } from "../../invoker/trials.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import { EventLookups, listTails, REPLAY_DATA_BYTES_MAX } from "./retained-data.ts";
 
 /** A placeholder for the id of a schedule's next run. */
 const NEXT_RUN_ID = formatInvocationId(new Uint8Array(RAW_INVOCATION_ID_BYTES));
 const utf8 = new TextEncoder();
 
-export type TrialInput = {
+export type ReplayInput = {
   readonly start: StartMessage;
   readonly journal: readonly JournalEntry[];
   /** Absent without a look-ahead. */
   readonly events?: EventLookups;
 };
 
-export type TrialCase = {
-  readonly subject: TrialSubject;
+export type ReplayCase = {
+  readonly subject: ReplayCheckSubject;
   readonly invocation: CheckedInvocation;
   /** The deployment that runs the invocation if nothing changes. */
   readonly current: string | undefined;
   readonly createdAt: number;
   /** Reads the journal. The rows may change, so call this before any `await`. */
-  readonly input: () => TrialInput;
+  readonly input: () => ReplayInput;
 };
 
 export function invocationCase(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   looksAhead: boolean,
-): TrialCase {
+): ReplayCase {
   const { tables } = engine;
   const { service, handler, kind } = row.target;
   return {
@@ -79,10 +79,10 @@ export function invocationCase(
     createdAt: row.createdAt,
     input() {
       const journal = tables.journal(row).map((entry) => withListItems(tables, entry));
-      const start = trialStart(tables, row, journal, engine.now());
+      const start = replayCheckStart(tables, row, journal, engine.now());
       if (!looksAhead) return { start, journal };
       const now = Math.max(engine.now(), row.status === "scheduled" ? row.scheduledAt : 0);
-      const stored = storedData(tables, row.target, now);
+      const stored = lookAheadData(tables, row.target, now);
       const sleeps = [...row.open].flatMap(([id, open]) =>
         open.kind === "sleep" ? [[id, open.since] as const] : [],
       );
@@ -102,21 +102,25 @@ function isAtCommand({ status, awaiting, open, namedSignals }: Readonly<Invocati
 }
 
 /** Returns the Start message with the events that have been looked up so far. */
-export function startOf({ start, events }: TrialInput): StartMessage {
+export function replayStartMessage({ start, events }: ReplayInput): StartMessage {
   return start.lookAhead && events
     ? { ...start, lookAhead: { ...start.lookAhead, events: events.all } }
     : start;
 }
 
 /** Runs a replay check, and repeats it for as long as the handler waits for retained events that it has not received. */
-export async function runTrial(trials: Trials, input: TrialInput, deployment: string): Promise<Verdict> {
-  for (let round = 0; round <= EVENT_ROUNDS_MAX; round++) {
-    const verdict = await trials.judge({ ...startOf(input), deployment }, input.journal);
+export async function runReplayCheck(
+  checker: ReplayChecker,
+  input: ReplayInput,
+  deployment: string,
+): Promise<Verdict> {
+  for (let round = 0; round <= EVENT_LOOKUP_ROUNDS_MAX; round++) {
+    const verdict = await checker.judge({ ...replayStartMessage(input), deployment }, input.journal);
     const outcome = input.events?.add(verdict.outlook?.eventQueries ?? []) ?? "none";
     if (outcome === "none") return verdict;
     if (outcome === "full") break;
   }
-  return LACKS_EVENTS;
+  return MISSING_EVENTS_FINDING;
 }
 
 export function checkedInvocation({ id, target, extras }: Readonly<Invocation>): CheckedInvocation {
@@ -129,19 +133,19 @@ export function checkedInvocation({ id, target, extras }: Readonly<Invocation>):
 }
 
 /** Returns the Start fields that enable the look-ahead. */
-export function storedData(
+export function lookAheadData(
   tables: Tables,
-  target: Target,
+  target: HandlerTarget,
   now: number,
 ): Pick<StartMessage, "state" | "partialState"> & Required<Pick<StartMessage, "lookAhead">> {
   if (target.kind === "plain") return { state: [], partialState: true, lookAhead: { now } };
   const lists = listTails(tables, target);
-  const object = tables.objects.get(objectKeyOf(target));
+  const object = tables.objects.get(toObjectKey(target));
   const state: Array<readonly [string, Uint8Array]> = [];
   let stateBytes = 0;
   for (const entry of object?.state ?? []) {
     stateBytes += entry[0].length + entry[1].length;
-    if (stateBytes > STORED_BYTES_MAX) break;
+    if (stateBytes > REPLAY_DATA_BYTES_MAX) break;
     state.push(entry);
   }
   const promises: Array<readonly [string, Result]> = [];
@@ -152,13 +156,13 @@ export function storedData(
   }
   return {
     state,
-    partialState: stateBytes > STORED_BYTES_MAX,
-    lookAhead: promiseBytes > STORED_BYTES_MAX ? { now, lists } : { now, lists, promises },
+    partialState: stateBytes > REPLAY_DATA_BYTES_MAX,
+    lookAhead: promiseBytes > REPLAY_DATA_BYTES_MAX ? { now, lists } : { now, lists, promises },
   };
 }
 
 /** Returns the approximate size of a replay check's messages. */
-export function bytesOf({ start, journal }: TrialInput): number {
+export function replayBytes({ start, journal }: ReplayInput): number {
   let bytes = journal.reduce((sum, { body }) => sum + body.length, 0);
   for (const [, value] of start.state) bytes += value.length;
   for (const [, result] of start.lookAhead?.promises ?? [])
@@ -173,9 +177,9 @@ export function bytesOf({ start, journal }: TrialInput): number {
  */
 export async function* scheduleCases(
   engine: EngineAccess,
-  { service, handler, ...others }: ReadFilter,
+  { service, handler, ...others }: ParsedFilter,
   names?: ReadonlySet<string>,
-): AsyncGenerator<TrialCase, void, void> {
+): AsyncGenerator<ReplayCase, void, void> {
   if (Object.values(others).some((value) => value !== undefined)) return;
   if (!engine.tables.partitions.isCoordinator) return;
   const { schedules } = engine.tables;
@@ -193,10 +197,10 @@ export async function* scheduleCases(
   }
 }
 
-function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): TrialCase {
+function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): ReplayCase {
   const { tables } = engine;
   const { name } = row;
-  const settings = settingsOfSchedule(row);
+  const settings = scheduleSettings(row);
   const { service, handler } = settings;
   const hasKey = (settings.key ?? "") !== "";
   const served = tables.service(service);
@@ -209,8 +213,8 @@ function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): TrialCa
     createdAt: row.createdAt,
     input() {
       const due = Math.max(engine.now(), row.next?.due ?? 0);
-      const flow = flowOf(settings);
-      const target = { service, handler, kind, key: keyOfRun(tables, name, settings, due), ...flow };
+      const flow = pickFlowControl(settings);
+      const target = { service, handler, kind, key: scheduledRunKey(tables, name, settings, due), ...flow };
       const headers: Header[] = [
         [SCHEDULE_HEADER, name],
         [SCHEDULE_DUE_HEADER, new Date(due).toISOString()],
@@ -218,7 +222,7 @@ function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): TrialCa
       const value = utf8.encode(settings.input === undefined ? "" : JSON.stringify(settings.input));
       const body = encodeMessage({ type: MessageType.Input, headers, value });
       const journal = [{ type: MessageType.Input, body, at: due, attempt: 0, deployment: "", cause: "" }];
-      const start = { ...firstStart(target, name), ...flow, ...storedData(tables, target, due) };
+      const start = { ...firstStartMessage(target, name), ...flow, ...lookAheadData(tables, target, due) };
       return {
         start,
         journal,
@@ -228,8 +232,8 @@ function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): TrialCa
   };
 }
 
-export function firstStart(
-  { service, handler, key }: Target,
+export function firstStartMessage(
+  { service, handler, key }: HandlerTarget,
   seed: string,
 ): Omit<StartMessage, "state" | "partialState"> {
   return {
@@ -242,7 +246,7 @@ export function firstStart(
     attempt: 1,
     retryCount: 0,
     sinceLastEntryMs: 0,
-    randomSeed: randomSeedOf(seed),
+    randomSeed: deriveRandomSeed(seed),
     stepFailures: [],
     recordedOn: "",
     deployment: "",

@@ -1,6 +1,6 @@
 /** Describes what happens to delayed and queued calls when a registration or a rollback removes their handler. */
 
-import { counted, type ServiceManifest } from "@holdfast/protocol";
+import { countNoun, type ServiceManifest } from "@holdfast/protocol";
 
 import type { ReleaseSource } from "../../history/releases.ts";
 
@@ -25,7 +25,7 @@ export function callsWithoutHandler(
       const kind = tables.service(next.name)?.handlers.get(handler)?.kind;
       const blocksKey = kind === undefined ? next.kind === "object" : kind === "exclusive";
       return [
-        `${counted(count, "delayed or queued call")} to ${next.name}/${handler} will have no handler`,
+        `${countNoun(count, "delayed or queued call")} to ${next.name}/${handler} will have no handler`,
         "Each call runs on the earlier deployment if that still serves the handler",
         `Otherwise, it still starts when it is due, then fails, and is ${isKilled ? "killed" : "paused"} when its retries run out`,
         ...(blocksKey ? ["It blocks other calls to the same key until it completes"] : []),

@@ -1,11 +1,11 @@
 /** Finds deployments: all of them, or one by its id or a prefix of it. */
 
-import type { DeploymentRow, Invocation, Tables, Outcome } from "@holdfast/engine";
+import type { DeploymentRow, Invocation, Tables, ApplyOutcome } from "@holdfast/engine";
 import { HoldfastError, type ServiceManifest } from "@holdfast/protocol";
 
 import { releasesOf, type ReleaseSource, type ServiceReleases } from "../../history/releases.ts";
 import { findService } from "../../ingress/addressing.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
 
 const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
 
@@ -22,30 +22,34 @@ export function deploymentsOf(tables: Tables, service: string): ReadonlyArray<Re
 
 /** Finds a deployment by id or by a prefix of it. */
 export function requireDeployment(tables: Tables, id: string): Readonly<DeploymentRow> {
-  const row = tables.deployments.get(wholeDeploymentId(tables, id));
+  const row = tables.deployments.get(expandDeploymentId(tables, id));
   if (row !== undefined) return row;
   const code = ID_PREFIX.test(id) ? "deployment-not-found" : "deployment-id-invalid";
   throw new HoldfastError(code, { deploymentId: id.slice(0, 100) });
 }
 
 /**
- * Expands an id prefix to the full id, or returns `given` if nothing matches. `removed` lists the ids of removed deployments
+ * Expands an id prefix to the full id, or returns `input` if nothing matches. `removed` lists the ids of removed deployments
  * that invocations still refer to.
  */
-export function wholeDeploymentId(tables: Tables, given: string, removed: readonly string[] = []): string {
-  if (!ID_PREFIX.test(given)) return given;
+export function expandDeploymentId(tables: Tables, input: string, removed: readonly string[] = []): string {
+  if (!ID_PREFIX.test(input)) return input;
   const known = new Set([...allDeployments(tables).map(({ id }) => id), ...removed]);
-  if (known.has(given)) return given;
-  const candidates = [...known].filter((id) => id.startsWith(given));
+  if (known.has(input)) return input;
+  const candidates = [...known].filter((id) => id.startsWith(input));
   if (candidates.length > 1)
-    throw new HoldfastError("deployment-id-ambiguous", { prefix: given, candidates });
-  return candidates[0] ?? given;
+    throw new HoldfastError("deployment-id-ambiguous", { prefix: input, candidates });
+  return candidates[0] ?? input;
 }
 
-/** `wanted` is "keep", "latest" or an id. Returns undefined for "keep" if the invocation has no deployment yet. */
-export function deploymentFor(tables: Tables, row: Readonly<Invocation>, wanted: string): string | undefined {
-  if (wanted === "keep") return row.deployment;
-  if (wanted !== "latest") return wholeDeploymentId(tables, wanted);
+/** `requested` is "keep", "latest" or an id. Returns undefined for "keep" if the invocation has no deployment yet. */
+export function resolveDeployment(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  requested: string,
+): string | undefined {
+  if (requested === "keep") return row.deployment;
+  if (requested !== "latest") return expandDeploymentId(tables, requested);
   const { service } = row.target;
   const latest = tables.service(service)?.deployment;
   if (latest === undefined) throw new HoldfastError("service-not-found", { service });
@@ -53,7 +57,7 @@ export function deploymentFor(tables: Tables, row: Readonly<Invocation>, wanted:
 }
 
 /** Returns the names of the handlers with `versioning: "newest"`. */
-export function takingOver({ handlers, versioning: ofService }: ServiceManifest): readonly string[] {
+export function autoUpgradeHandlers({ handlers, versioning: ofService }: ServiceManifest): readonly string[] {
   return handlers.filter(({ versioning = ofService }) => versioning === "newest").map(({ name }) => name);
 }
 
@@ -68,11 +72,11 @@ export function requireReleases(engine: ReleaseSource, name: string): ServiceRel
  * Returns the error for a rejected rollback or activation. It replaces the usual hint, which suggests a forced registration,
  * because that would mark the release as overwritten.
  */
-export function switchRefusal(
-  outcome: Outcome & { readonly ok: false },
+export function activationError(
+  outcome: ApplyOutcome & { readonly ok: false },
   details: Readonly<Record<string, unknown>>,
 ): HoldfastError {
-  if (outcome.code !== "breaking-change") return refusalOf(outcome, details);
+  if (outcome.code !== "breaking-change") return rejectionError(outcome, details);
   const hint = "Nothing was changed. To accept these changes, repeat the command with --breaking.";
   return new HoldfastError(outcome.code, details, { message: outcome.message, hint });
 }

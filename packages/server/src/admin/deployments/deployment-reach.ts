@@ -6,7 +6,7 @@ import type { EndpointManifest } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 
-export function discoverAgain(
+export function rediscover(
   engine: EngineAccess,
   { url, headers, manifest }: Readonly<DeploymentRow>,
 ): Promise<EndpointManifest> {
@@ -14,9 +14,9 @@ export function discoverAgain(
 }
 
 /** Returns true if the deployment does not respond. */
-export async function isSilent(engine: EngineAccess, row: Readonly<DeploymentRow>): Promise<boolean> {
+export async function isUnresponsive(engine: EngineAccess, row: Readonly<DeploymentRow>): Promise<boolean> {
   if (row.url.startsWith(IN_PROCESS_SCHEME)) return engine.hasOwnCode !== true;
-  return await discoverAgain(engine, row).then(
+  return await rediscover(engine, row).then(
     () => false,
     () => true,
   );

@@ -3,10 +3,10 @@
 import { validateHeaderName, validateHeaderValue } from "node:http";
 
 import {
-  deploymentAt,
+  findDeploymentByUrl,
   IN_PROCESS_SCHEME,
   releaseHistory,
-  releaseOn,
+  deployedRelease,
   type DeploymentRow,
   type ReleaseRequest,
   type StoredRelease,
@@ -20,22 +20,22 @@ import {
   type ServiceChange,
   type ServiceManifest,
   type TriggerChange,
-  shownAddress,
+  redactAddress,
 } from "@holdfast/protocol";
 
-import { isAboutConnection } from "../../base/header-names.ts";
-import { iso } from "../../base/shown-time.ts";
+import { isConnectionHeader } from "../../base/header-names.ts";
+import { toIso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { releasesOf, type ReleaseSource } from "../../history/releases.ts";
-import { invalid } from "../../http/json-request.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
+import { invalidRequest } from "../../http/json-request.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
 import { declaredWarnings } from "../../schedules/schedule-review.ts";
 import { compareTriggers } from "../triggers/compare.ts";
 import { declaredRenames, renamedRuleWarnings } from "../triggers/renamed-rules.ts";
 import { callsWithoutHandler } from "./calls-without-handler.ts";
 import { DeploymentChanges } from "./deployment-changes.ts";
-import { takingOver, switchRefusal } from "./deployment-lookup.ts";
-import { deploymentUse, type DeploymentUse } from "./deployment-use.ts";
+import { autoUpgradeHandlers, activationError } from "./deployment-lookup.ts";
+import { deploymentUsage, type DeploymentUsage } from "./deployment-use.ts";
 
 export type Registration = {
   readonly additionalHeaders?: ReadonlyMap<string, string> | undefined;
@@ -46,33 +46,33 @@ export type Registration = {
   readonly release?: ReleaseRequest;
 };
 
-export async function registerAt(
+export async function registerEndpoint(
   engine: EngineAccess,
   deployments: DeploymentChanges,
   url: string,
-  given: Registration,
+  input: Registration,
   onCodeReplaced: (deployment: string) => void,
 ): Promise<RegisterDeploymentResponse> {
-  const ownHeaders = given.additionalHeaders ?? new Map<string, string>();
+  const ownHeaders = input.additionalHeaders ?? new Map<string, string>();
   requireHeaders(ownHeaders, "additionalHeaders");
-  const { force = false, breaking = false, dryRun = false, release } = given;
-  const use = await deploymentUse(engine, true);
+  const { force = false, breaking = false, dryRun = false, release } = input;
+  const usage = await deploymentUsage(engine, true);
   // A real registration proceeds without a partition, and its response then reports that partition.
-  if (dryRun) use.whole();
+  if (dryRun) usage.whole();
   const { outcome, changes, triggers, before } = await deployments.change(
-    () => deploymentAt(engine.tables, url),
+    () => findDeploymentByUrl(engine.tables, url),
     async (known) => {
       // Omitted options keep their values, so registering the same address again changes nothing.
       const headers =
-        given.additionalHeaders === undefined ? (known?.headers ?? {}) : Object.fromEntries(ownHeaders);
+        input.additionalHeaders === undefined ? (known?.headers ?? {}) : Object.fromEntries(ownHeaders);
       const metadata =
-        given.metadata === undefined ? (known?.metadata ?? {}) : Object.fromEntries(given.metadata);
+        input.metadata === undefined ? (known?.metadata ?? {}) : Object.fromEntries(input.metadata);
       const manifest = await engine.discover(url, headers, {
         isLambda: known?.manifest.restate?.lambda !== undefined,
       });
       return async () => ({
         ...changesOf(
-          use,
+          usage,
           manifest,
           known?.id,
           await compareTriggers(engine, { services: manifest.services, deployment: known?.id }),
@@ -96,7 +96,9 @@ export async function registerAt(
   if (!outcome.ok) {
     const details =
       outcome.code === "breaking-change" ? { url, changes, ...(triggers && { triggers }) } : { url };
-    throw release?.intent === undefined ? refusalOf(outcome, details) : switchRefusal(outcome, details);
+    throw release?.intent === undefined
+      ? rejectionError(outcome, details)
+      : activationError(outcome, details);
   }
   const row = engine.tables.deployments.get(outcome.detail?.id ?? "");
   const replaced =
@@ -105,32 +107,32 @@ export async function registerAt(
     onCodeReplaced(row.id);
   const created = outcome.detail?.existed !== true && !dryRun;
   return {
-    ...(row === undefined ? {} : { deployment: deploymentInfo(use, row) }),
+    ...(row === undefined ? {} : { deployment: deploymentInfo(usage, row) }),
     created,
     ...(replaced && { replaced }),
     dryRun,
     ...(row !== undefined && outcome.detail?.unchanged === true
-      ? { changes: noChanges(use, row) }
+      ? { changes: noChanges(usage, row) }
       : { changes, ...(triggers && { triggers }) }),
   };
 }
 
 /** Returns the deployment's release. All services of a deployment share the same release names, so the first service is used. */
 function releaseOf(tables: Tables, { id, manifest }: Readonly<DeploymentRow>): StoredRelease | undefined {
-  return releaseOn(releaseHistory(tables, manifest.services[0]?.name ?? ""), id);
+  return deployedRelease(releaseHistory(tables, manifest.services[0]?.name ?? ""), id);
 }
 
-/** `away` is the set of unreachable deployments. */
+/** `unreachable` is the set of unreachable deployments. */
 export function deploymentInfo(
-  use: DeploymentUse,
+  usage: DeploymentUsage,
   row: Readonly<DeploymentRow>,
-  away: ReadonlySet<string> = new Set(use.health().deploymentsUnreachable),
+  unreachable: ReadonlySet<string> = new Set(usage.health().deploymentsUnreachable),
 ): DeploymentInfo {
   const { manifest } = row;
   const isInProcess = row.url.startsWith(IN_PROCESS_SCHEME);
-  const isLatest = manifest.services.some(({ name }) => use.tables.service(name)?.deployment === row.id);
+  const isLatest = manifest.services.some(({ name }) => usage.tables.service(name)?.deployment === row.id);
   const headers = Object.keys(row.headers);
-  const { label, reported } = releaseOf(use.tables, row) ?? {};
+  const { label, reported } = releaseOf(usage.tables, row) ?? {};
   const release = label ?? reported;
   return {
     id: row.id,
@@ -139,15 +141,21 @@ export function deploymentInfo(
     ...(release !== undefined && { release }),
     sdk: manifest.sdk,
     runtime: manifest.runtime,
-    createdAt: iso(row.createdAt),
-    status: isLatest ? "active" : use.live(row) > 0 || use.unavailable.length > 0 ? "draining" : "drained",
+    createdAt: toIso(row.createdAt),
+    status: isLatest
+      ? "active"
+      : usage.live(row) > 0 || usage.unavailable.length > 0
+        ? "draining"
+        : "drained",
     services: manifest.services.map(({ name, handlers }) => ({
       name,
       revision: row.revisions[name] ?? 0,
       handlers: handlers.map((handler) => handler.name).toSorted(),
     })),
-    activeInvocations: use.live(row),
-    reachability: { status: away.has(row.id) || use.isAwayElsewhere(row.id) ? "unreachable" : "reachable" },
+    activeInvocations: usage.live(row),
+    reachability: {
+      status: unreachable.has(row.id) || usage.isUnreachableElsewhere(row.id) ? "unreachable" : "reachable",
+    },
     ...(headers.length === 0 ? {} : { additionalHeaders: headers }),
     ...(Object.keys(row.metadata).length === 0 ? {} : { metadata: row.metadata }),
   };
@@ -232,7 +240,7 @@ function changeOf(
     revision: (known?.revision ?? 0) + 1,
     handlersAdded,
     handlersRemoved,
-    ...(takingOver(service).length === 0 ? {} : { takingOver: takingOver(service) }),
+    ...(autoUpgradeHandlers(service).length === 0 ? {} : { takingOver: autoUpgradeHandlers(service) }),
     warnings: [
       ...warningsOf(known?.manifest, service, handlersRemoved),
       ...(handlersRemoved.length === 0 ? [] : callsWithoutHandler(engine, service)),
@@ -288,18 +296,18 @@ function warningsOf(
  * Validates a base URL. It must use http or https, and have no credentials or other parts that would be sent by accident.
  * Removes trailing slashes from the path.
  */
-export function readUrl(given: string, field = "url", isQueryAllowed = false): string {
-  const url = URL.parse(given);
-  if (url === null) throw invalidUrl(field, given, "must be a URL, such as http://localhost:9080");
+export function readUrl(input: string, field = "url", isQueryAllowed = false): string {
+  const url = URL.parse(input);
+  if (url === null) throw invalidUrl(field, input, "must be a URL, such as http://localhost:9080");
   if (url.protocol !== "http:" && url.protocol !== "https:")
-    throw invalidUrl(field, given, "must start with http:// or https://");
+    throw invalidUrl(field, input, "must start with http:// or https://");
   if (url.username !== "" || url.password !== "") {
     const reason =
       "must not contain a username or password; send credentials in an additional header instead";
     throw invalidUrl(field, url.origin, reason);
   }
   if (url.hash !== "" || (url.search !== "" && !isQueryAllowed))
-    throw invalidUrl(field, given, `must not contain a ${isQueryAllowed ? "" : "query string or "}fragment`);
+    throw invalidUrl(field, input, `must not contain a ${isQueryAllowed ? "" : "query string or "}fragment`);
   let end = url.pathname.length;
   // A regular expression would take quadratic time for many slashes.
   while (url.pathname[end - 1] === "/") end -= 1;
@@ -307,23 +315,23 @@ export function readUrl(given: string, field = "url", isQueryAllowed = false): s
 }
 
 function invalidUrl(field: string, url: string, reason: string): HoldfastError {
-  return invalid(`"${field}" ${reason}`, {
+  return invalidRequest(`"${field}" ${reason}`, {
     field,
-    url: shownAddress(url.slice(0, 2_000)).slice(0, 200),
+    url: redactAddress(url.slice(0, 2_000)).slice(0, 200),
   });
 }
 
 /** `field` is the name of the request field, for use in the error. */
 export function requireHeaders(headers: ReadonlyMap<string, string>, field: string): void {
   for (const [name, value] of headers) {
-    if (isAboutConnection(name)) {
-      throw invalid(`"${field}.${name}" is a connection header, which only the server can set`);
+    if (isConnectionHeader(name)) {
+      throw invalidRequest(`"${field}.${name}" is a connection header, which only the server can set`);
     }
     try {
       validateHeaderName(name);
       validateHeaderValue(name, value);
     } catch {
-      throw invalid(`"${field}.${name}" is not a valid HTTP header`);
+      throw invalidRequest(`"${field}.${name}" is not a valid HTTP header`);
     }
   }
 }

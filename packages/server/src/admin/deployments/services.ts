@@ -5,7 +5,7 @@
 
 import type { HandlerSettings, ServiceRow } from "@holdfast/engine";
 import {
-  DURATIONS,
+  HANDLER_DURATIONS,
   type HandlerDurations,
   type HandlerInfo,
   type HandlerManifest,
@@ -14,42 +14,42 @@ import {
   type ReleaseHistory,
 } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { findService } from "../../ingress/addressing.ts";
-import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { param, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
 import { acceptsLargeNumbers } from "../large-numbers.ts";
 import { restateService } from "../restate/service-view.ts";
-import { allDeployments, takingOver, requireReleases } from "./deployment-lookup.ts";
-import { deploymentUse, type DeploymentUse } from "./deployment-use.ts";
+import { allDeployments, autoUpgradeHandlers, requireReleases } from "./deployment-lookup.ts";
+import { deploymentUsage, type DeploymentUsage } from "./deployment-use.ts";
 
-export async function listServices(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listServices(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
   const { engine } = exchange;
-  const use = (await deploymentUse(engine)).whole();
+  const usage = (await deploymentUsage(engine)).whole();
   const names = [...engine.tables.services.keys()].toSorted();
   const rows = names.map((name) => findService(engine.tables, name));
   return {
     body: {
-      items: rows.map((row) => serviceInfo(engine, use, row)),
+      items: rows.map((row) => serviceInfo(engine, usage, row)),
       services: rows.map((row) => restateService(engine.tables, row)),
     },
   };
 }
 
-export async function getService(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getService(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
   const { engine } = exchange;
-  const use = (await deploymentUse(engine)).whole();
+  const usage = (await deploymentUsage(engine)).whole();
   const row = findService(engine.tables, param(exchange, "service"));
-  const ours = serviceInfo(engine, use, row);
+  const ours = serviceInfo(engine, usage, row);
   const theirs = restateService(engine.tables, row);
   // Both lists are sorted by name.
   const handlers = ours.handlers.map((handler, index) => ({ ...theirs.handlers[index], ...handler }));
   return { body: { ...theirs, ...ours, handlers } };
 }
 
-function serviceInfo(engine: EngineAccess, use: DeploymentUse, row: ServiceRow): ServiceInfo {
+function serviceInfo(engine: EngineAccess, usage: DeploymentUsage, row: ServiceRow): ServiceInfo {
   const { manifest } = row;
   const { documentation, metadata } = manifest;
   const serving = allDeployments(engine.tables).filter((deployment) =>
@@ -70,7 +70,7 @@ function serviceInfo(engine: EngineAccess, use: DeploymentUse, row: ServiceRow):
     deployments: serving.map((deployment) => ({
       id: deployment.id,
       revision: deployment.revisions[manifest.name] ?? 0,
-      activeInvocations: use.live(deployment),
+      activeInvocations: usage.live(deployment),
     })),
   };
 }
@@ -100,25 +100,25 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
     ...(handler.onFailure && { onFailure: `${handler.onFailure.service}/${handler.onFailure.handler}` }),
     lazyState: settings.lazyState,
     retryPolicy: settings.retryPolicy,
-    ...(takingOver(row.manifest).includes(handler.name) ? { versioning: "newest" } : {}),
+    ...(autoUpgradeHandlers(row.manifest).includes(handler.name) ? { versioning: "newest" } : {}),
   };
 }
 
 /** Returns the duration settings that apply to the handler. */
 function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): HandlerDurations {
-  const applying = DURATIONS.filter(({ isOfWorkflows }) => isOfWorkflows !== true || kind === "run");
+  const applying = HANDLER_DURATIONS.filter(({ isOfWorkflows }) => isOfWorkflows !== true || kind === "run");
   return Object.fromEntries(applying.map(({ field }) => [field, settings[field]])) as HandlerDurations;
 }
 
-export async function listReleases(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listReleases(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  const use = (await deploymentUse(exchange.engine, true)).whole();
-  const { service, releases, changes } = requireReleases(use, param(exchange, "service"));
+  const usage = (await deploymentUsage(exchange.engine, true)).whole();
+  const { service, releases, changes } = requireReleases(usage, param(exchange, "service"));
   const body: ReleaseHistory = {
     service,
     releases: releases.map(({ info }) => info).toReversed(),
     changes: changes
-      .map(({ at, release, cause }) => ({ at: iso(at), release: releaseId(release), cause }))
+      .map(({ at, release, cause }) => ({ at: toIso(at), release: releaseId(release), cause }))
       .toReversed(),
   };
   return { body };

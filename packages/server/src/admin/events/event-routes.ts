@@ -1,9 +1,9 @@
 /** The routes under `/events`. Partition 0 has every event and every open batch, so it serves them. */
 
 import {
-  hasReceived,
+  hasReceivedEvent,
   knownRecipients,
-  POSITIONS_PER_MS,
+  EVENT_POSITIONS_PER_MS,
   splitTopicKey,
   type EventPointer,
   type OutcomeDetail,
@@ -18,25 +18,31 @@ import {
   type RedeliveredEvents,
 } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 import { auditDocument } from "../../engine/audit-entry.ts";
 import { confirmMessages } from "../../engine/confirm-events.ts";
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { forgetExpiredEvents } from "../../engine/expired-events.ts";
-import { askAll } from "../../engine/partition-calls.ts";
-import { boolean, instant, invalid, readFields, required, text } from "../../http/json-request.ts";
+import { callAllPartitions } from "../../engine/partition-calls.ts";
+import { boolean, instant, invalidRequest, readFields, required, text } from "../../http/json-request.ts";
 import {
-  jsonOf,
+  jsonBody,
   queryBoolean,
   queryCount,
   readQuery,
-  type AdminAnswer,
+  type AdminResponse,
   type AdminExchange,
 } from "../exchange.ts";
 import { changeAction } from "../operator-actions.ts";
-import { shownTo } from "../payloads.ts";
-import { previewOf } from "../value-preview.ts";
-import { findBatchedEvents, findEvents, matches, type EventQuery, type FoundEvent } from "./find-events.ts";
+import { redactPayloads } from "../payloads.ts";
+import { previewValue } from "../value-preview.ts";
+import {
+  findBatchedEvents,
+  findEvents,
+  matchesTopic,
+  type EventQuery,
+  type FoundEvent,
+} from "./find-events.ts";
 
 const PAGE_DEFAULT = 50;
 const PAGE_MAX = 1_000;
@@ -46,7 +52,7 @@ const CHUNK_BYTES = 4 * 1024 * 1024;
 const POLL_MS = 5;
 const SELECTION = ["name", "key", "scope", "id", "before"] as const;
 
-export async function listEvents(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listEvents(exchange: AdminExchange): Promise<AdminResponse> {
   const { limit, cursor, ...filter } = readQuery(
     exchange,
     ...SELECTION,
@@ -67,7 +73,7 @@ export async function listEvents(exchange: AdminExchange): Promise<AdminAnswer> 
     cursor === undefined ? undefined : pointerOf(cursor),
   )) {
     if (items.length === most) return { body: { items, nextCursor } };
-    items.push(shownTo(exchange.operator, infoOf(found, isBrief)));
+    items.push(redactPayloads(exchange.operator, infoOf(found, isBrief)));
     nextCursor = Buffer.from(found.pointer.toReversed().join(" ")).toString("base64url");
   }
   return { body: { items } satisfies Page<EventInfo> };
@@ -76,7 +82,7 @@ export async function listEvents(exchange: AdminExchange): Promise<AdminAnswer> 
 function pointerOf(cursor: string): EventPointer {
   const [, position, topic] =
     /^(\d{1,16}) (topics\/.*)$/s.exec(Buffer.from(cursor, "base64url").toString()) ?? [];
-  if (topic === undefined) throw invalid('"cursor" is not a valid cursor for this list');
+  if (topic === undefined) throw invalidRequest('"cursor" is not a valid cursor for this list');
   return [topic, Number(position)];
 }
 
@@ -87,8 +93,8 @@ function infoOf({ topic, row }: FoundEvent, isBrief: boolean): EventInfo {
     key: topic.key,
     ...(topic.scope !== undefined && { scope: topic.scope }),
     id: row.id,
-    acceptedAt: iso(Math.floor(row.position / POSITIONS_PER_MS)),
-    value: previewOf(row.value, isBrief),
+    acceptedAt: toIso(Math.floor(row.position / EVENT_POSITIONS_PER_MS)),
+    value: previewValue(row.value, isBrief),
     ...(deliveredTo && { deliveredTo }),
     ...(row.isMissed && { missed: true }),
   };
@@ -107,11 +113,11 @@ function withTimes({
 }
 
 /** Takes no filter that would leave many gaps in a topic, because a wait skips deleted events one by one. */
-export async function deleteEvents(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function deleteEvents(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const { dryRun, ...filter } = readQuery(exchange, ...SELECTION, "dryRun");
   // An empty key or scope, as from an unset shell variable, must not select the events of every name.
-  if (!filter.name && !filter.key && !filter.scope) throw invalid('specify "name", "key" or "scope"');
+  if (!filter.name && !filter.key && !filter.scope) throw invalidRequest('specify "name", "key" or "scope"');
   const query = withTimes(filter);
   const isDryRun = queryBoolean(dryRun, "dryRun");
   const change = auditedChange(exchange, "delete events", describe(filter));
@@ -130,7 +136,7 @@ export async function deleteEvents(exchange: AdminExchange): Promise<AdminAnswer
     removedFromBatches += await remove([], batched);
   await change.finish(`deleted ${deleted}; removed ${removedFromBatches} from batches`);
   if (!isDryRun) await confirmMessages(engine, "has not deleted the events yet", "Repeat the request.");
-  if (!isDryRun && query.id === undefined) await askAll(engine, FORGET_EVENTS, query);
+  if (!isDryRun && query.id === undefined) await callAllPartitions(engine, FORGET_EVENTS, query);
   return { body: { deleted, removedFromBatches } satisfies DeletedEvents };
 }
 
@@ -141,7 +147,8 @@ export const FORGET_EVENTS: Procedure<EventQuery, void> = {
     forgetExpiredEvents(
       engine,
       (topic, { position }) =>
-        matches(query, splitTopicKey(topic)) && position < (query.before ?? Infinity) * POSITIONS_PER_MS,
+        matchesTopic(query, splitTopicKey(topic)) &&
+        position < (query.before ?? Infinity) * EVENT_POSITIONS_PER_MS,
     ),
 };
 
@@ -166,9 +173,9 @@ const REDELIVERY = {
   dryRun: boolean,
 };
 
-export async function redeliverEvents(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function redeliverEvents(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
-  const { again = false, dryRun = false, ...fields } = readFields(jsonOf(exchange), REDELIVERY);
+  const { again = false, dryRun = false, ...fields } = readFields(jsonBody(exchange), REDELIVERY);
   const { service: _service, handler: _handler, ...filter } = fields;
   const [service, handler] = [required(fields.service, "service"), required(fields.handler, "handler")];
   const subscriber = `${service}/${handler}`;
@@ -176,7 +183,7 @@ export async function redeliverEvents(exchange: AdminExchange): Promise<AdminAns
   const change = auditedChange(exchange, "redeliver events", `${describe(filter)} to ${subscriber}`);
   const skipped = { alreadyDelivered: 0, unknown: 0, withoutKey: 0 };
   const deliver = async ({ pointer, topic: { key, scope }, row }: FoundEvent): Promise<boolean> => {
-    const received = !again && hasReceived(engine.tables, row, subscriber);
+    const received = !again && hasReceivedEvent(engine.tables, row, subscriber);
     if (received !== false) skipped[received ? "alreadyDelivered" : "unknown"] += 1;
     else if (kind !== "plain" && key === "") skipped.withoutKey += 1;
     else if (dryRun) return true;
@@ -201,7 +208,9 @@ function subscriberKind({ tables }: EngineAccess, name: string, subscriber: stri
   if (kind !== undefined) return kind;
   const others =
     names.length === 0 ? "Register a subscriber first" : `Its subscribers are ${names.join(", ")}`;
-  throw invalid(`${subscriber} does not subscribe to the event "${name}". ${others}`, { field: "handler" });
+  throw invalidRequest(`${subscriber} does not subscribe to the event "${name}". ${others}`, {
+    field: "handler",
+  });
 }
 
 async function* inChunks(

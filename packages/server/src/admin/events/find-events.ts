@@ -2,8 +2,8 @@
 
 import {
   eventKey,
-  offsetAfter,
-  POSITIONS_PER_MS,
+  eventOffsetAfter,
+  EVENT_POSITIONS_PER_MS,
   splitTopicKey,
   topicKey,
   type EventPointer,
@@ -36,16 +36,16 @@ export async function* findEvents(
   cursor: EventPointer = [FIRST_TOPIC, 0],
 ): AsyncGenerator<FoundEvent, void, void> {
   const { tables } = engine;
-  const last = Math.min(tables.events.log.position, (query.before ?? Infinity) * POSITIONS_PER_MS - 1);
+  const last = Math.min(tables.events.log.position, (query.before ?? Infinity) * EVENT_POSITIONS_PER_MS - 1);
   for await (const key of findTopics(engine, query, cursor[0])) {
-    let after = Math.max(key === cursor[0] ? cursor[1] : 0, (query.after ?? 0) * POSITIONS_PER_MS - 1);
+    let after = Math.max(key === cursor[0] ? cursor[1] : 0, (query.after ?? 0) * EVENT_POSITIONS_PER_MS - 1);
     for (let next: string | undefined; ;) {
       await engine.pause();
       const topic = tables.events.topics.get(key);
       if (topic === undefined) break;
       // The next row is known, unless it has expired or the topic was replaced during the pause.
       const isKnown = next !== undefined && tables.events.events.get(next) !== undefined;
-      const offset = isKnown ? offsetOf(next) : offsetAfter(tables, topic, after);
+      const offset = isKnown ? offsetOf(next) : eventOffsetAfter(tables, topic, after);
       const row = tables.events.events.get(eventKey(topic, offset));
       if (row === undefined || row.position > last) break;
       [after, next] = [row.position, eventKey(topic, offset + 1)];
@@ -73,7 +73,7 @@ async function* findTopics(
     const group = splitTopicKey(first[0]);
     // The prefix ends with a space, and "!" is the next character.
     const end = `${topicKey({ ...group, key: "" }).slice(0, -1)}!`;
-    if (matches(query, { ...group, key: query.key ?? "" })) {
+    if (matchesTopic(query, { ...group, key: query.key ?? "" })) {
       if (query.key === undefined) for (const [key] of topics.each(first[0], end)) yield key;
       else yield* [topicKey({ ...group, key: query.key })].filter((key) => key >= start);
     }
@@ -81,7 +81,7 @@ async function* findTopics(
   }
 }
 
-export function matches(query: EventQuery, { name, key, scope = "" }: TopicName): boolean {
+export function matchesTopic(query: EventQuery, { name, key, scope = "" }: TopicName): boolean {
   return (query.name ?? name) === name && (query.key ?? key) === key && (query.scope ?? scope) === scope;
 }
 
@@ -90,11 +90,11 @@ export async function* findBatchedEvents(
   engine: EngineAccess,
   query: EventQuery,
 ): AsyncGenerator<readonly EventPointer[], void, void> {
-  const end = (query.before ?? Infinity) * POSITIONS_PER_MS;
+  const end = (query.before ?? Infinity) * EVENT_POSITIONS_PER_MS;
   for (const [key, { target, events }] of engine.tables.events.batches.each("batches/", "batches0")) {
     const found = events.filter(
       (event) =>
-        matches(query, { ...event, scope: target.scope }) &&
+        matchesTopic(query, { ...event, scope: target.scope }) &&
         (query.id ?? event.id) === event.id &&
         event.position < end,
     );

@@ -7,9 +7,9 @@ import type { Invocation } from "@holdfast/engine";
 import type { BlockedBy, Blocker, InvocationReason, InvocationSummary, WaitInfo } from "@holdfast/protocol";
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { askOwner } from "../../engine/partition-calls.ts";
+import { callOwner } from "../../engine/partition-calls.ts";
 import { waitingFor } from "../../engine/waiting-for.ts";
-import { summaryOf, waitContextOf } from "./invocation-view.ts";
+import { invocationSummary, waitContextOf } from "./invocation-view.ts";
 
 /** The maximum number of invocations examined for one response. Some invocations wait for ten thousand others. */
 const SEEN_MAX = 200;
@@ -64,7 +64,7 @@ async function chainFrom(
   await search.follow(first, []);
   if (search.found === undefined) return undefined;
   const { urgency: _urgency, ...found } = search.found;
-  return { text: sentenceOf(found), ...found };
+  return { text: describeChain(found), ...found };
 }
 
 type Link = {
@@ -74,7 +74,7 @@ type Link = {
 };
 
 /** Returns undefined if the invocation has completed. */
-export const BLOCKER: Procedure<string, Link | undefined> = {
+export const READ_BLOCKER: Procedure<string, Link | undefined> = {
   name: "admin.blocker",
   async run(engine, id) {
     await engine.pause();
@@ -83,7 +83,7 @@ export const BLOCKER: Procedure<string, Link | undefined> = {
     const context = await waitContextOf(engine, [row]);
     const waits = waitingFor(context, row);
     const urgency = waits[0] === undefined ? 0 : URGENCY[waits[0].kind];
-    return { invocation: summaryOf(context, row), next: nextOf(engine, waits), urgency };
+    return { invocation: invocationSummary(context, row), next: nextOf(engine, waits), urgency };
   },
 };
 
@@ -103,9 +103,9 @@ class ChainSearch {
     let isBlocked = false;
     for (const { id, via } of next) {
       if (this.found?.urgency === DEADLOCK) return true;
-      const place = path.findIndex(({ invocation }) => invocation.id === id);
-      if (place >= 0) this.#consider({ chain: path, circleFrom: place, urgency: DEADLOCK });
-      if (place >= 0 || (await this.#visit(id, via, path))) isBlocked = true;
+      const position = path.findIndex(({ invocation }) => invocation.id === id);
+      if (position >= 0) this.#consider({ chain: path, circleFrom: position, urgency: DEADLOCK });
+      if (position >= 0 || (await this.#visit(id, via, path))) isBlocked = true;
     }
     return isBlocked;
   }
@@ -114,7 +114,7 @@ class ChainSearch {
     if (this.#isLocal && this.#engine.tables.partitions.remoteOwnerOf(id) !== undefined) return false;
     if (this.#seen.has(id) || this.#seen.size >= SEEN_MAX) return true;
     this.#seen.add(id);
-    const link = await askOwner(this.#engine, id, BLOCKER, id);
+    const link = await callOwner(this.#engine, id, READ_BLOCKER, id);
     if (link === undefined) return false;
     const chain = [...path, { via, invocation: link.invocation }];
     if (!(await this.follow(link.next, chain))) this.#consider({ chain, urgency: link.urgency });
@@ -142,7 +142,7 @@ function nextOf({ tables }: EngineAccess, waits: readonly WaitInfo[]): readonly 
  * Formats a chain, e.g. "`shop/a` is held by shop/a/open, which is waiting for bank/charge: step `charge` failed 5 times,
  * next attempt in 3s: timeout".
  */
-function sentenceOf({ chain, circleFrom }: Omit<BlockedBy, "text">): string {
+function describeChain({ chain, circleFrom }: Omit<BlockedBy, "text">): string {
   const links = chain.map(({ via, invocation }, index) => {
     const { service, key = "", target } = invocation;
     const name = `\`${service}/${key}\``;
@@ -165,8 +165,8 @@ function sentenceOf({ chain, circleFrom }: Omit<BlockedBy, "text">): string {
  * Returns the name of the resource that closes the cycle: the key that the cycle's first invocation holds, or that
  * invocation's target if its result is awaited.
  */
-function nameOfFirst(chain: readonly Blocker[], place: number): string | undefined {
-  const first = chain[place]?.invocation;
+function nameOfFirst(chain: readonly Blocker[], position: number): string | undefined {
+  const first = chain[position]?.invocation;
   const isForKey = chain.at(-1)?.invocation.status === "queued";
   return first !== undefined && isForKey ? `\`${first.service}/${first.key}\`` : first?.target;
 }

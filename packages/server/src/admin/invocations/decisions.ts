@@ -5,25 +5,28 @@
 
 import type { Invocation, Tables } from "@holdfast/engine";
 import type { DecisionInfo, InvocationDetail, OpenDecision } from "@holdfast/protocol";
-import type { InvocationPlace } from "@holdfast/storage";
+import type { InvocationCursor } from "@holdfast/storage";
 
 import { LISTED_LENGTH_MAX } from "../../base/shown-length.ts";
 import type { Procedure } from "../../engine/engine-access.ts";
 import { waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
-import type { Run } from "../partitions/merge-runs.ts";
-import { findRun, type PageRequest } from "./invocation-search.ts";
-import { summaryOf } from "./invocation-view.ts";
+import type { PartitionPage } from "../partitions/merge-runs.ts";
+import { findPartitionPage, type PageRequest } from "./invocation-search.ts";
+import { invocationSummary } from "./invocation-view.ts";
 
 const WAITS_MAX = 5;
 
-export const DECISIONS: Procedure<PageRequest, Run<InvocationPlace, OpenDecision>> = {
+export const LIST_DECISIONS: Procedure<PageRequest, PartitionPage<InvocationCursor, OpenDecision>> = {
   name: "admin.decisions",
   run: (engine, request) =>
-    findRun(engine, request, (context, row) => {
+    findPartitionPage(engine, request, (context, row) => {
       const decisions = decisionsOf(context, row);
       // Limit the number of waits in the summary. Every decision embeds the summary, so the response would otherwise grow
       // quadratically.
-      const invocation = summaryOf(context, row, { lengthMax: LISTED_LENGTH_MAX, waitsMax: WAITS_MAX });
+      const invocation = invocationSummary(context, row, {
+        lengthMax: LISTED_LENGTH_MAX,
+        waitsMax: WAITS_MAX,
+      });
       return decisions.map((decision) => ({ ...decision, invocation }));
     }),
 };

@@ -10,11 +10,11 @@ import {
   type ValuePreview,
 } from "@holdfast/protocol";
 
-import { previewOf } from "../value-preview.ts";
+import { previewValue } from "../value-preview.ts";
 
-type Shown = { readonly name?: string; readonly detail: string; readonly value?: ValuePreview };
+type EntryFields = { readonly name?: string; readonly detail: string; readonly value?: ValuePreview };
 
-export function describeExtension(command: ExtensionCommand): Shown {
+export function describeExtension(command: ExtensionCommand): EntryFields {
   if (command.type === MessageType.EndCalls) return { detail: "cancel the pending calls and wait for them" };
   if (command.type === MessageType.CancelCalls)
     return { detail: command.call === 0 ? "cancel the pending calls" : "cancel a call that lost a race" };
@@ -30,17 +30,17 @@ export function describeExtension(command: ExtensionCommand): Shown {
       const event = `event "${command.event}"${key === "" ? "" : ` with the key "${key}"`}`;
       if (command.type === MessageType.RequestEvent)
         return { name: command.event, detail: `wait for ${event}` };
-      return { name: command.event, detail: `send ${event}`, value: previewOf(command.value) };
+      return { name: command.event, detail: `send ${event}`, value: previewValue(command.value) };
     }
   }
 }
 
 /** Describes a completion whose value is not a user's value. Returns undefined for all other completions. */
-export function showExtensionResult({ type, result }: CompletionNotification): Shown | undefined {
+export function formatExtensionResult({ type, result }: CompletionNotification): EntryFields | undefined {
   if (result.kind !== "value") return undefined;
   if (type === MessageType.RequestEventCompletion) {
     const { id, value } = decodeReceivedEvent(result.value);
-    return { detail: `event ${id}`, value: previewOf(value) };
+    return { detail: `event ${id}`, value: previewValue(value) };
   }
   if (type !== MessageType.ReadListCompletion) return undefined;
   const { from, to, length } = decodeListRange(result.value);
@@ -63,5 +63,5 @@ function joinedItems(items: readonly Uint8Array[]): Uint8Array {
 }
 
 function previewOfItems(items: readonly Uint8Array[]): ValuePreview {
-  return previewOf(joinedItems(items));
+  return previewValue(joinedItems(items));
 }

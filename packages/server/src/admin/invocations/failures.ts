@@ -1,8 +1,8 @@
 /** Groups the failures of a period, and finds the release that introduced each group. */
 
-import { releaseHistory, releaseOn, type StoredRelease, type Tables } from "@holdfast/engine";
+import { releaseHistory, deployedRelease, type StoredRelease, type Tables } from "@holdfast/engine";
 import {
-  withoutValues,
+  maskMessageValues,
   type EndpointManifest,
   type FailureGroupInfo,
   type FailureReport,
@@ -15,17 +15,17 @@ import {
   type InvocationCount,
 } from "@holdfast/storage";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 import type { Procedure, EngineAccess } from "../../engine/engine-access.ts";
-import { askAll } from "../../engine/partition-calls.ts";
-import { bringUpToDate } from "./invocation-counts.ts";
+import { callAllPartitions } from "../../engine/partition-calls.ts";
+import { refreshStore } from "./invocation-counts.ts";
 
 const PARTS = 24;
 /**
  * The maximum number of invocations examined. The store caches what it has read, so requests after the first take about a
  * tenth of a second.
  */
-const LOOKED_MAX = 50_000;
+const SCANNED_MAX = 50_000;
 
 type OwnFailures = {
   readonly isUpToDate: boolean;
@@ -33,10 +33,10 @@ type OwnFailures = {
   readonly counts: readonly InvocationCount[];
 };
 
-export const FAILURES: Procedure<FailureQuery, OwnFailures> = {
+export const GROUP_FAILURES: Procedure<FailureQuery, OwnFailures> = {
   name: "admin.failures",
   run: async (engine, query) => ({
-    isUpToDate: await bringUpToDate(engine),
+    isUpToDate: await refreshStore(engine),
     found: await engine.store.findFailures(query),
     counts: engine.store.countInvocations(),
   }),
@@ -47,31 +47,31 @@ export async function failureReport(
   query: Omit<FailureQuery, "parts" | "limit">,
 ): Promise<FailureReport> {
   const { after, until } = query;
-  const all = await askAll(engine, FAILURES, {
+  const all = await callAllPartitions(engine, GROUP_FAILURES, {
     ...query,
     parts: PARTS,
-    limit: LOOKED_MAX,
+    limit: SCANNED_MAX,
     ...(engine.partitions === undefined ? {} : { isWhole: true }),
   });
   const [own, other] = all;
   const found =
     own !== undefined && other === undefined ? own.found : mergeFailures(all.map((each) => each.found));
-  const beginning = new Beginning(
+  const beginning = new FailureOrigins(
     engine.tables,
     found,
     all.flatMap(({ counts }) => counts),
   );
   const last = latestRelease(engine.tables);
   return {
-    after: iso(after),
-    until: iso(until),
+    after: toIso(after),
+    until: toIso(until),
     // Do not attribute a failure to a release when filtering by tag. A subset, such as one customer's failures, does not
     // show when the failure began.
     items: found.groups.map((group) =>
       groupInfo(group, query.tags === undefined ? beginning.of(group) : undefined),
     ),
-    ...(last === undefined ? {} : { lastDeployment: { id: last.deployment, at: iso(last.registeredAt) } }),
-    ...(found.completeFrom > after ? { completeSince: iso(found.completeFrom) } : {}),
+    ...(last === undefined ? {} : { lastDeployment: { id: last.deployment, at: toIso(last.registeredAt) } }),
+    ...(found.completeFrom > after ? { completeSince: toIso(found.completeFrom) } : {}),
     ...(all.every(({ isUpToDate }) => isUpToDate) ? {} : { isOld: true }),
   };
 }
@@ -92,13 +92,13 @@ function groupInfo(group: FailureGroup, began: StoredRelease | undefined): Failu
   return {
     ...same,
     ...(where === "" ? {} : { where }),
-    since: iso(first),
-    newest: iso(newest),
+    since: toIso(first),
+    newest: toIso(newest),
     deployments: deployments
       .filter(({ id }) => id !== "")
       .toSorted((a, b) => a.first - b.first)
-      .map(({ id, count, first: since }) => ({ id, count, since: iso(since) })),
-    ...(began === undefined ? {} : { newWith: { id: began.deployment, at: iso(began.registeredAt) } }),
+      .map(({ id, count, first: since }) => ({ id, count, since: toIso(since) })),
+    ...(began === undefined ? {} : { newWith: { id: began.deployment, at: toIso(began.registeredAt) } }),
   };
 }
 
@@ -106,7 +106,7 @@ function groupInfo(group: FailureGroup, began: StoredRelease | undefined): Failu
  * Finds the release that introduced a failure. Reports none unless the handler is known to have run without that failure
  * before.
  */
-class Beginning {
+class FailureOrigins {
   readonly #tables: Tables;
   readonly #completeFrom: number;
   /** For each handler, the deployments on which it has completed invocations that are still retained. */
@@ -150,7 +150,7 @@ class Beginning {
         ran?.has(release.deployment) === true && (release.reconstructed === true || wasCalled(release)),
     );
     const manifests = before.flatMap((release) =>
-      releaseOn(history, release.deployment) === release
+      deployedRelease(history, release.deployment) === release
         ? (this.#tables.deployments.get(release.deployment)?.manifest ?? [])
         : [],
     );
@@ -163,7 +163,7 @@ class Beginning {
 }
 
 function messageOf({ service, handler, message }: FailureGroup): string {
-  return JSON.stringify([service, handler, withoutValues(message)]);
+  return JSON.stringify([service, handler, maskMessageValues(message)]);
 }
 
 function hasHandler({ services }: EndpointManifest, service: string, handler: string): boolean {

@@ -4,29 +4,35 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import type { InvocationColumns } from "@holdfast/engine";
 import {
-  BY_TAG,
-  COUNTED_BY,
+  TAG_GROUP_PREFIX,
+  COUNT_GROUP_FIELDS,
   HoldfastError,
-  tagOf,
+  getTag,
   type InvocationCount,
   type InvocationCounts,
 } from "@holdfast/protocol";
 import {
-  meets,
+  meetsConditions,
   mergeTagCounts,
-  present,
-  TagTally,
+  withCurrentReason,
+  TagValueCounter,
   type CountedConditions,
   type TagCounts,
 } from "@holdfast/storage";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { askAll } from "../../engine/partition-calls.ts";
-import { eachMatch, needsRow, withReasons, type ReadFilter, type Wanted } from "./invocation-search.ts";
-import { presentColumns } from "./present-reasons.ts";
+import { callAllPartitions } from "../../engine/partition-calls.ts";
+import {
+  eachMatch,
+  needsRow,
+  withReasons,
+  type ParsedFilter,
+  type SearchFilter,
+} from "./invocation-search.ts";
+import { currentColumns } from "./present-reasons.ts";
 
-type CountedBy = (typeof COUNTED_BY)[number];
+type CountedBy = (typeof COUNT_GROUP_FIELDS)[number];
 type Counted = Pick<InvocationColumns, CountedBy>;
 /** `oldest` is the creation time of the oldest invocation in the group. */
 type Add = (columns: Counted, count: number, oldest: number) => void;
@@ -39,15 +45,17 @@ const SERVICES_MAX = 10;
 const MERGED_VALUES_MAX = 50_000;
 
 /** The interval between checks that the store is still writable, in milliseconds. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 export async function countAllBy(
   engine: EngineAccess,
-  filter: ReadFilter,
+  filter: ParsedFilter,
   by: CountedBy,
 ): Promise<InvocationCounts> {
   const groups = new Map<string, Group>();
-  for (const [name, { oldest, services }] of (await askAll(engine, GROUPS, { filter, by })).flat())
+  for (const [name, { oldest, services }] of (
+    await callAllPartitions(engine, COUNT_GROUPS, { filter, by })
+  ).flat())
     for (const [service, count] of services) addTo(groups, name, service, count, oldest);
   const items = [...groups]
     .filter(([, { count }]) => count > 0)
@@ -58,14 +66,14 @@ export async function countAllBy(
     items: items.map(([name, { count, oldest, services }]) => ({
       ...groupOf(by, name),
       count,
-      oldest: iso(oldest),
+      oldest: toIso(oldest),
       ...(by === "reason" ? { services: mostFirst(services) } : {}),
     })),
   };
 }
 
-export const GROUPS: Procedure<
-  { readonly filter: ReadFilter; readonly by: CountedBy },
+export const COUNT_GROUPS: Procedure<
+  { readonly filter: ParsedFilter; readonly by: CountedBy },
   Array<[string, Group]>
 > = {
   name: "admin.groups",
@@ -94,7 +102,7 @@ function addTo(
   group.services.set(service, (group.services.get(service) ?? 0) + count);
 }
 
-export const TAG_COUNTS: Procedure<{ readonly filter: ReadFilter; readonly name: string }, TagCounts> = {
+export const COUNT_TAGS: Procedure<{ readonly filter: ParsedFilter; readonly name: string }, TagCounts> = {
   name: "admin.tag-counts",
   run: (engine, { filter, name }) => countByTag(engine, filter, name, { valuesMax: MERGED_VALUES_MAX }),
 };
@@ -102,11 +110,11 @@ export const TAG_COUNTS: Procedure<{ readonly filter: ReadFilter; readonly name:
 /** Exact totals need every value of every partition, because a value can be rare in each partition but frequent overall. */
 export async function countAllByTag(
   engine: EngineAccess,
-  filter: ReadFilter,
+  filter: ParsedFilter,
   name: string,
 ): Promise<TagCounts> {
   if (engine.partitions === undefined) return countByTag(engine, filter, name);
-  const all = await askAll(engine, TAG_COUNTS, { filter, name });
+  const all = await callAllPartitions(engine, COUNT_TAGS, { filter, name });
   if (all.every(({ distinct, values }) => distinct === values.length)) return mergeTagCounts(all);
   const what = `Counting by a tag that has more than ${MERGED_VALUES_MAX} values in one partition`;
   throw new HoldfastError(
@@ -118,8 +126,8 @@ export async function countAllByTag(
 
 export function tagCountsOf(name: string, { total, distinct, values, without }: TagCounts): InvocationCounts {
   const groups = without === undefined ? values : [...values, without];
-  const items = groups.map((group) => ({ ...group, oldest: iso(group.oldest) }));
-  return { by: `${BY_TAG}${name}`, total, distinct, items };
+  const items = groups.map((group) => ({ ...group, oldest: toIso(group.oldest) }));
+  return { by: `${TAG_GROUP_PREFIX}${name}`, total, distinct, items };
 }
 
 /**
@@ -128,20 +136,20 @@ export function tagCountsOf(name: string, { total, distinct, values, without }: 
  */
 export async function countByTag(
   engine: EngineAccess,
-  filter: Wanted,
+  filter: SearchFilter,
   name: string,
   options: { readonly valuesMax?: number } = {},
 ): Promise<TagCounts> {
   const { tags = {}, ...rest } = filter;
   const conditions = filter.reason === undefined ? countedConditions(rest) : undefined;
-  if (conditions !== undefined && (await bringUpToDate(engine)))
+  if (conditions !== undefined && (await refreshStore(engine)))
     return engine.store.countByTag({ ...conditions, ...options, tags, name });
-  const tally = new TagTally();
+  const tally = new TagValueCounter();
   for await (const matches of eachMatch(engine, filter)) {
     for (const { id } of matches) {
       await engine.pause();
       const row = engine.tables.invocations.get(id);
-      if (row !== undefined) tally.add(tagOf(row.extras?.tags, name), row.createdAt);
+      if (row !== undefined) tally.add(getTag(row.extras?.tags, name), row.createdAt);
     }
   }
   return tally.counts(options.valuesMax);
@@ -153,11 +161,11 @@ function mostFirst(services: ReadonlyMap<string, number>): readonly string[] {
 }
 
 /** Calls `add` for groups of matching invocations. A group may be reported more than once. */
-export async function countInvocations(engine: EngineAccess, filter: Wanted, add: Add): Promise<void> {
+export async function countInvocations(engine: EngineAccess, filter: SearchFilter, add: Add): Promise<void> {
   const conditions = countedConditions(filter);
-  if (conditions !== undefined && (await bringUpToDate(engine))) {
+  if (conditions !== undefined && (await refreshStore(engine))) {
     for (const group of await engine.store.countMatching(conditions))
-      add(present(group, filter.reachable), group.count, group.oldest);
+      add(withCurrentReason(group, filter.reachable), group.count, group.oldest);
     countReported(engine, filter, add);
   } else {
     for await (const matches of eachMatch(engine, filter))
@@ -166,16 +174,16 @@ export async function countInvocations(engine: EngineAccess, filter: Wanted, add
 }
 
 /** Moves running invocations to the correct group, because the store does not know the waits that handlers report. */
-function countReported(engine: EngineAccess, filter: Wanted, add: Add): void {
+function countReported(engine: EngineAccess, filter: SearchFilter, add: Add): void {
   const { awaited, reachable } = filter;
   for (const id of awaited?.keys() ?? []) {
     const row = engine.tables.invocations.get(id);
     if (row?.status !== "running") continue;
-    const stored = presentColumns({ reachable }, row);
-    const reported = presentColumns(filter, row);
+    const stored = currentColumns({ reachable }, row);
+    const reported = currentColumns(filter, row);
     if (stored.reason === reported.reason) continue;
-    if (meets(filter, id, stored)) add(stored, -1, Number.POSITIVE_INFINITY);
-    if (meets(filter, id, reported)) add(reported, 1, row.createdAt);
+    if (meetsConditions(filter, id, stored)) add(stored, -1, Number.POSITIVE_INFINITY);
+    if (meetsConditions(filter, id, reported)) add(reported, 1, row.createdAt);
   }
 }
 
@@ -183,17 +191,17 @@ function countReported(engine: EngineAccess, filter: Wanted, add: Add): void {
  * Resolves with true once the store is up to date, so that its counts are exact. Resolves with false instead of waiting if
  * the store cannot be written, because operators still need the counts while the disk is full.
  */
-export async function bringUpToDate(engine: EngineAccess): Promise<boolean> {
+export async function refreshStore(engine: EngineAccess): Promise<boolean> {
   const isDone = engine.checkpoint().then(() => true);
   // Ignore a late rejection, which occurs if the server closes after this function has returned.
   isDone.catch(() => {});
   while (engine.health().status === "ok")
-    if (await Promise.race([isDone, wait(LOOK_MS, false, { ref: false })])) return true;
+    if (await Promise.race([isDone, wait(POLL_MS, false, { ref: false })])) return true;
   return false;
 }
 
 /** Returns the filter's conditions if the store can count by all of them without reading rows, and otherwise undefined. */
-function countedConditions(filter: Wanted): CountedConditions | undefined {
+function countedConditions(filter: SearchFilter): CountedConditions | undefined {
   const { ids, idPrefix, awaited: _awaited, ...conditions } = filter;
   return ids === undefined && idPrefix === undefined && !needsRow(filter) ? conditions : undefined;
 }

@@ -3,14 +3,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { columnsOf } from "@holdfast/engine";
+import { invocationColumns } from "@holdfast/engine";
 import { encodeInvocation } from "@holdfast/engine/internals";
 import type { InvocationSummary } from "@holdfast/protocol";
 import type { Json } from "@holdfast/testkit";
 
 import { DEPLOYMENT } from "../../ingress/testing/ingress-harness.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
-import { FILTER_NAMES, findRun } from "./invocation-search.ts";
+import { FILTER_NAMES, findPartitionPage } from "./invocation-search.ts";
 
 const hang = { service: "Greeter", handler: "hang" } as const;
 
@@ -280,15 +280,15 @@ describe("lists of invocations", () => {
       table: "invocations" as const,
       key: copy.id,
       value: encodeInvocation(copy),
-      columns: columnsOf(copy),
+      columns: invocationColumns(copy),
     }));
     await engine.store.commit(writes, engine.store.appliedPosition());
     // Load one row near the end of the page, and enough others that reading the page exceeds the cache.
     for (const { id } of [...copies.slice(900, 901), ...copies.slice(1_500, 5_700)])
       engine.tables.invocations.get(id);
-    const ids = (await findRun(engine, { filter: {}, limit: 1_000 }, (_, { id }) => [id])).rows.flatMap(
-      ({ items }) => items,
-    );
+    const ids = (
+      await findPartitionPage(engine, { filter: {}, limit: 1_000 }, (_, { id }) => [id])
+    ).rows.flatMap(({ items }) => items);
     assert.deepEqual([ids.length, new Set(ids).size], [1_000, 1_000]);
     await own.close();
   });

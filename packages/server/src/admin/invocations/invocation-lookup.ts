@@ -5,31 +5,31 @@ import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { targetText } from "../../engine/invocation-names.ts";
-import { askAll, askOwner, gather } from "../../engine/partition-calls.ts";
-import { wholeDeploymentId } from "../deployments/deployment-lookup.ts";
-import type { ReadFilter } from "./invocation-search.ts";
+import { callAllPartitions, callOwner, gatherPartitions } from "../../engine/partition-calls.ts";
+import { expandDeploymentId } from "../deployments/deployment-lookup.ts";
+import type { ParsedFilter } from "./invocation-search.ts";
 
 const ID_LENGTH = 38;
 const CANDIDATES_SHOWN = 5;
 const PREFIX = /^inv_1[0-9A-Za-z]*$/;
 
 /** Throws `invocation-id-invalid`, `invocation-not-found` or `invocation-id-ambiguous`. */
-export function requireInvocation(engine: EngineAccess, given: string): Readonly<Invocation> {
-  const invocationId = given.slice(0, 100);
-  if (given.length < ID_LENGTH ? !PREFIX.test(given) : parseInvocationId(given) === undefined) {
+export function requireInvocation(engine: EngineAccess, input: string): Readonly<Invocation> {
+  const invocationId = input.slice(0, 100);
+  if (input.length < ID_LENGTH ? !PREFIX.test(input) : parseInvocationId(input) === undefined) {
     throw new HoldfastError("invocation-id-invalid", { invocationId });
   }
-  if (given.length === ID_LENGTH) {
-    const row = engine.tables.invocations.get(given);
+  if (input.length === ID_LENGTH) {
+    const row = engine.tables.invocations.get(input);
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId });
     return row;
   }
-  return requireInvocation(engine, onlyCandidate(given, candidatesOf(engine, given)));
+  return requireInvocation(engine, onlyCandidate(input, candidatesOf(engine, input)));
 }
 
 type Candidate = { readonly id: string; readonly target: string; readonly status: string };
 
-export const CANDIDATES: Procedure<string, readonly Candidate[]> = {
+export const FIND_ID_CANDIDATES: Procedure<string, readonly Candidate[]> = {
   name: "admin.candidates",
   run: candidatesOf,
 };
@@ -61,33 +61,34 @@ function onlyCandidate(prefix: string, candidates: readonly Candidate[]): string
 }
 
 /** Expands an id prefix by searching all partitions. Any other text, and a prefix without a match, is left unchanged. */
-export async function resolveInvocationId(engine: EngineAccess, given: string): Promise<string> {
-  if (given.length >= ID_LENGTH || !PREFIX.test(given)) return given;
-  const found = (await gather(engine, CANDIDATES, given)).flat();
-  return found.length === 0 ? given : onlyCandidate(given, found);
+export async function resolveInvocationId(engine: EngineAccess, input: string): Promise<string> {
+  if (input.length >= ID_LENGTH || !PREFIX.test(input)) return input;
+  const found = (await gatherPartitions(engine, FIND_ID_CANDIDATES, input)).flat();
+  return found.length === 0 ? input : onlyCandidate(input, found);
 }
 
-export const WHOLE_ID: Procedure<string, string> = {
+export const EXPAND_ID: Procedure<string, string> = {
   name: "admin.whole-id",
-  run: (engine, given) => requireInvocation(engine, given).id,
+  run: (engine, input) => requireInvocation(engine, input).id,
 };
 
 /** Like `requireInvocation`, but searches all partitions and returns only the id. */
-export async function requireInvocationId(engine: EngineAccess, given: string): Promise<string> {
-  const id = await resolveInvocationId(engine, given);
-  return askOwner(engine, id, WHOLE_ID, id);
+export async function requireInvocationId(engine: EngineAccess, input: string): Promise<string> {
+  const id = await resolveInvocationId(engine, input);
+  return callOwner(engine, id, EXPAND_ID, id);
 }
 
 /** Expands id prefixes to full ids. A prefix without a match is left unchanged, and matches nothing. */
-export async function resolveFilter(engine: EngineAccess, filter: ReadFilter): Promise<ReadFilter> {
+export async function resolveFilter(engine: EngineAccess, filter: ParsedFilter): Promise<ParsedFilter> {
   const { caller, deployment } = filter;
   const ids: string[] = [];
   for (const id of filter.ids ?? []) ids.push(await resolveInvocationId(engine, id));
-  const used = deployment === undefined ? [] : (await askAll(engine, USED_DEPLOYMENTS, undefined)).flat();
+  const used =
+    deployment === undefined ? [] : (await callAllPartitions(engine, USED_DEPLOYMENTS, undefined)).flat();
   return {
     ...filter,
     ...(filter.ids === undefined ? {} : { ids }),
     ...(caller === undefined ? {} : { caller: await resolveInvocationId(engine, caller) }),
-    ...(deployment === undefined ? {} : { deployment: wholeDeploymentId(engine.tables, deployment, used) }),
+    ...(deployment === undefined ? {} : { deployment: expandDeploymentId(engine.tables, deployment, used) }),
   };
 }

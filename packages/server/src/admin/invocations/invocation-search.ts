@@ -4,9 +4,9 @@
  */
 
 import {
-  columnsOf,
-  failureGroupOf,
-  failureSeen,
+  invocationColumns,
+  failureGroupId,
+  observedFailure,
   mayHaveFailed,
   newestFailure,
   type Invocation,
@@ -17,7 +17,7 @@ import {
   hasTags,
   HoldfastError,
   INVOCATION_FILTERS,
-  INVOCATION_REASONS,
+  WAIT_REASONS,
   INVOCATION_STATUSES,
   parseDuration,
   parseTagFilter,
@@ -27,19 +27,19 @@ import {
   type InvocationFilter,
   type Page,
   type Tags,
-  shortText,
-  TAG_NAME,
+  truncateText,
+  TAG_NAME_PATTERN,
   TAG_NAME_RULE,
 } from "@holdfast/protocol";
 import {
-  compare,
-  comparePlaces,
-  meets,
-  placeOf,
-  textsOfTags,
+  compareInvocations,
+  comparePositions,
+  meetsConditions,
+  sortPosition,
+  tagSearchStrings,
   type InvocationConditions,
   type InvocationOrder,
-  type InvocationPlace,
+  type InvocationCursor,
   type SearchQuery,
 } from "@holdfast/storage";
 
@@ -49,29 +49,29 @@ import type { WaitContext } from "../../engine/waiting-for.ts";
 import {
   count,
   instant,
-  invalid,
+  invalidRequest,
   list,
   oneOf,
   readFields,
   record,
   text,
-  type Field,
+  type FieldParser,
 } from "../../http/json-request.ts";
-import { mergeRuns, type Run } from "../partitions/merge-runs.ts";
+import { mergePartitionPages, type PartitionPage } from "../partitions/merge-runs.ts";
 import { waitContextOf } from "./invocation-view.ts";
-import { presentColumns, reasonContextOf, type ReasonContext } from "./present-reasons.ts";
+import { currentColumns, loadReasonContext, type WaitReasonContext } from "./present-reasons.ts";
 
 /** A filter with times and durations in milliseconds. */
-export type ReadFilter = Omit<InvocationFilter, ReadAsNumber> & {
+export type ParsedFilter = Omit<InvocationFilter, ReadAsNumber> & {
   readonly [Name in ReadAsNumber]?: number;
 };
 type ReadAsNumber = "createdAfter" | "createdBefore" | "longerThan" | "shorterThan";
 
 /** A filter, plus the context needed to compute reasons if the filter uses them. */
-export type Wanted = ReadFilter & Partial<ReasonContext>;
+export type SearchFilter = ParsedFilter & Partial<WaitReasonContext>;
 
 /** Converts an invocation to its page items. The items must not reference the row, which may be megabytes in size. */
-export type Show<Item> = (context: WaitContext, row: Readonly<Invocation>) => readonly Item[];
+export type ToPageItems<Item> = (context: WaitContext, row: Readonly<Invocation>) => readonly Item[];
 
 const IDS_MAX = 1_000;
 /**
@@ -85,7 +85,7 @@ const MATCHES_PAGE = 1_000;
 const STEP_ROWS = 20;
 
 /** Parsers for filter values in JSON. */
-const READERS: Readonly<Record<FilterKind, Field<unknown>>> = {
+const READERS: Readonly<Record<FilterKind, FieldParser<unknown>>> = {
   text,
   texts: list(text),
   tags: (value, path) => {
@@ -93,16 +93,16 @@ const READERS: Readonly<Record<FilterKind, Field<unknown>>> = {
     // An empty set of tags would match everything. The limit is doubled, because an invocation has both handler tags and
     // operator tags.
     if (tags.length === 0 || tags.length > 2 * TAGS_MAX)
-      throw invalid(`"${path}" must have between 1 and ${2 * TAGS_MAX} tags`, { field: path });
+      throw invalidRequest(`"${path}" must have between 1 and ${2 * TAGS_MAX} tags`, { field: path });
     return Object.fromEntries(tags.map(([name, wanted]) => [tagName(name, path), wanted]));
   },
   statuses: list(oneOf(...INVOCATION_STATUSES)),
-  reasons: list(oneOf(...INVOCATION_REASONS)),
+  reasons: list(oneOf(...WAIT_REASONS)),
   result: oneOf("success", "failure"),
   time: instant,
   duration: (value, path) => {
     const ms = parseDuration(text(value, path));
-    if (ms === undefined) throw invalid(`"${path}" must be a duration such as 5s`, { field: path });
+    if (ms === undefined) throw invalidRequest(`"${path}" must be a duration such as 5s`, { field: path });
     return ms;
   },
 };
@@ -113,26 +113,26 @@ const FILTER_FIELDS = Object.fromEntries(
 );
 
 /** Reads a filter from query parameters, where lists are separated by commas. */
-export function readQueryFilter(query: Readonly<Partial<Record<FilterName, string>>>): ReadFilter {
+export function readQueryFilter(query: Readonly<Partial<Record<FilterName, string>>>): ParsedFilter {
   const { ids, status, reason, tags, ...rest } = query;
-  const lists = Object.entries({ ids, status, reason }).flatMap(([name, given]) =>
-    given === undefined ? [] : [[name, given.split(",")]],
+  const lists = Object.entries({ ids, status, reason }).flatMap(([name, input]) =>
+    input === undefined ? [] : [[name, input.split(",")]],
   );
   return readFilter({ ...rest, ...Object.fromEntries(lists), ...readQueryTags(tags) }, "");
 }
 
-export function readQueryTags(given: string | undefined): { readonly tags?: Tags } {
-  if (given === undefined) return {};
-  const tags = parseTagFilter(given);
+export function readQueryTags(input: string | undefined): { readonly tags?: Tags } {
+  if (input === undefined) return {};
+  const tags = parseTagFilter(input);
   if (tags !== undefined) return { tags };
-  throw invalid(
+  throw invalidRequest(
     '"tags" must have the form customer=ada,region=eu. Use each name once, and escape a comma in a value with a backslash',
     { field: "tags" },
   );
 }
 
-export function readFilter(value: unknown, path: string): ReadFilter {
-  const filter = readFields(value, FILTER_FIELDS, path) as ReadFilter;
+export function readFilter(value: unknown, path: string): ParsedFilter {
+  const filter = readFields(value, FILTER_FIELDS, path) as ParsedFilter;
   if ((filter.ids?.length ?? 0) > IDS_MAX) {
     throw new HoldfastError("limit-exceeded", {
       what: `"${path === "" ? "ids" : `${path}.ids`}"`,
@@ -145,7 +145,7 @@ export function readFilter(value: unknown, path: string): ReadFilter {
 
 /** Specifies what to list, and the page size. */
 export type PageRequest = {
-  readonly filter: ReadFilter;
+  readonly filter: ParsedFilter;
   /** Default: newest first. */
   readonly order?: InvocationOrder;
   readonly limit: number;
@@ -153,31 +153,31 @@ export type PageRequest = {
 };
 
 type Search = Required<Omit<PageRequest, "cursor" | "filter">> & {
-  readonly filter: Wanted;
-  readonly after: InvocationPlace | undefined;
+  readonly filter: SearchFilter;
+  readonly after: InvocationCursor | undefined;
 };
 
 /** Adds the reason context to the filter if the filter or the caller needs it. */
 export async function withReasons(
   engine: EngineAccess,
-  filter: Wanted,
+  filter: SearchFilter,
   isNeeded = filter.reason !== undefined,
-): Promise<Wanted> {
+): Promise<SearchFilter> {
   return isNeeded && filter.reachable === undefined
-    ? { ...filter, ...(await reasonContextOf(engine)) }
+    ? { ...filter, ...(await loadReasonContext(engine)) }
     : filter;
 }
 
-/** Merges the results of `findRun` in all partitions. */
-export function pageOf<Item>(
-  runs: ReadonlyArray<Run<InvocationPlace, Item>>,
+/** Merges the results of `findPartitionPage` in all partitions. */
+export function mergeInvocationPage<Item>(
+  runs: ReadonlyArray<PartitionPage<InvocationCursor, Item>>,
   { limit, order = "newest" }: PageRequest,
 ): Page<Item> {
-  return mergeRuns(
+  return mergePartitionPages(
     runs,
     limit,
-    (a, b) => comparePlaces(order, a, b),
-    (place) => encodeCursor(order, place),
+    (a, b) => comparePositions(order, a, b),
+    (position) => encodeCursor(order, position),
   );
 }
 
@@ -190,11 +190,11 @@ export function pageOf<Item>(
  * memory in the meantime is in the store by then. When ordering by status, reason or deployment, an invocation can move to
  * another page between two requests.
  */
-export async function findRun<Item>(
+export async function findPartitionPage<Item>(
   engine: EngineAccess,
   request: PageRequest,
-  show: Show<Item>,
-): Promise<Run<InvocationPlace, Item>> {
+  show: ToPageItems<Item>,
+): Promise<PartitionPage<InvocationCursor, Item>> {
   const { limit, cursor, order = "newest" } = request;
   const isByReason = request.filter.reason !== undefined || order.startsWith("reason ");
   const filter = await withReasons(engine, request.filter, isByReason);
@@ -205,17 +205,17 @@ export async function findRun<Item>(
       ? [await rowsInMemory(engine, search), await storedRows(engine, search)]
       : [await rowsWithIds(engine, search, filter.ids)];
   const rows = new Map(found.flatMap((each) => each.rows.map((row) => [row.place.id, row])));
-  const merged = [...rows.values()].toSorted((a, b) => comparePlaces(order, a.place, b.place));
+  const merged = [...rows.values()].toSorted((a, b) => comparePositions(order, a.place, b.place));
   // If either list was truncated, the merged list is complete only up to that point.
-  const [end] = found.flatMap((each) => each.end ?? []).toSorted((a, b) => comparePlaces(order, a, b));
+  const [end] = found.flatMap((each) => each.end ?? []).toSorted((a, b) => comparePositions(order, a, b));
   const complete =
-    end === undefined ? merged : merged.filter(({ place }) => comparePlaces(order, place, end) <= 0);
+    end === undefined ? merged : merged.filter(({ place }) => comparePositions(order, place, end) <= 0);
   const shown = complete.slice(0, limit);
   const context = await waitContextOf(
     engine,
     shown.map(({ place: { id }, status }) => ({ id, status })),
   );
-  const listed: Array<{ readonly place: InvocationPlace; readonly items: readonly Item[] }> = [];
+  const listed: Array<{ readonly place: InvocationCursor; readonly items: readonly Item[] }> = [];
   let next = complete.length > limit ? shown.at(-1)?.place : end;
   let bytes = 0;
   for (const [index, { place }] of shown.entries()) {
@@ -231,16 +231,16 @@ export async function findRun<Item>(
 }
 
 /** A matching invocation, as of the time it was found. */
-export type Match = { readonly id: string; readonly columns: InvocationColumns };
+export type InvocationMatch = { readonly id: string; readonly columns: InvocationColumns };
 
 /**
  * Yields every match once, in batches and in no particular order. It is used for bulk actions and counts. It reads the rows
- * in memory only once, whereas `findRun` reads them for each page. Invocations created during the scan are omitted.
+ * in memory only once, whereas `findPartitionPage` reads them for each page. Invocations created during the scan are omitted.
  */
 export async function* eachMatch(
   engine: EngineAccess,
-  filter: Wanted,
-): AsyncGenerator<readonly Match[], void, void> {
+  filter: SearchFilter,
+): AsyncGenerator<readonly InvocationMatch[], void, void> {
   const { invocations } = engine.tables;
   const createdBefore = Math.min(engine.now() + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
   const wanted = await withReasons(engine, { ...filter, createdBefore });
@@ -249,19 +249,19 @@ export async function* eachMatch(
     return;
   }
   const seen = new Set<string>();
-  const found: Match[] = [];
-  await lookInMemory(engine, wanted, {
+  const found: InvocationMatch[] = [];
+  await scanMemory(engine, wanted, {
     see: (id) => seen.add(id),
     add: (id, columns) => found.push({ id, columns }),
   });
   yield found;
-  let after: InvocationPlace | undefined;
+  let after: InvocationCursor | undefined;
   for (let isLast = false; !isLast;) {
     const hits = await engine.store.searchInvocations(storeQuery(wanted, "newest", after, MATCHES_PAGE));
     isLast = hits.length < MATCHES_PAGE;
     const last = hits.at(-1);
-    if (last !== undefined) after = placeOf("newest", last.id, last.columns);
-    const matching: Match[] = [];
+    if (last !== undefined) after = sortPosition("newest", last.id, last.columns);
+    const matching: InvocationMatch[] = [];
     for (const [index, { id, columns }] of hits.entries()) {
       if (index % STEP_ROWS === 0 || needsRow(wanted)) await engine.pause();
       if (seen.has(id)) continue;
@@ -272,33 +272,37 @@ export async function* eachMatch(
           ? !needsRow(wanted) && matchesColumns(wanted, id, columns)
           : matches(engine.tables, wanted, row)
       )
-        matching.push({ id, columns: row === undefined ? columns : presentColumns(wanted, row) });
+        matching.push({ id, columns: row === undefined ? columns : currentColumns(wanted, row) });
     }
     yield matching;
   }
 }
 
 /** A comparator for the default list order, newest first. */
-export function newestMatchFirst(a: Match, b: Match): number {
-  return compare("newest", a, b);
+export function newestMatchFirst(a: InvocationMatch, b: InvocationMatch): number {
+  return compareInvocations("newest", a, b);
 }
 
-type Placed = { readonly place: InvocationPlace; readonly status: string };
+type SortedRow = { readonly place: InvocationCursor; readonly status: string };
 
 type Rows = {
-  readonly rows: readonly Placed[];
+  readonly rows: readonly SortedRow[];
   /** The last position that was checked, if there may be more rows after it. */
-  readonly end: InvocationPlace | undefined;
+  readonly end: InvocationCursor | undefined;
 };
 
-type Look = {
+type ScanVisitor = {
   /** Called for each row in memory, including deleted rows. */
   readonly see?: (id: string) => void;
   /** Called for each matching row. */
   readonly add: (id: string, columns: InvocationColumns) => void;
 };
 
-async function lookInMemory(engine: EngineAccess, filter: Wanted, { see, add }: Look): Promise<void> {
+async function scanMemory(
+  engine: EngineAccess,
+  filter: SearchFilter,
+  { see, add }: ScanVisitor,
+): Promise<void> {
   const { invocations } = engine.tables;
   const isByRow = needsRow(filter);
   await engine.pause();
@@ -311,14 +315,14 @@ async function lookInMemory(engine: EngineAccess, filter: Wanted, { see, add }: 
     }
     if (columns !== undefined && !matchesColumns(filter, id, columns)) return;
     const row = invocations.peek(id);
-    if (row !== undefined && matches(engine.tables, filter, row)) add(id, presentColumns(filter, row));
+    if (row !== undefined && matches(engine.tables, filter, row)) add(id, currentColumns(filter, row));
   });
   for (const _step of steps) await engine.pause();
 }
 
 async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after }: Search): Promise<Rows> {
-  const byPlace = (a: InvocationPlace, b: InvocationPlace): number => comparePlaces(order, a, b);
-  let found: Placed[] = [];
+  const byPlace = (a: InvocationCursor, b: InvocationCursor): number => comparePositions(order, a, b);
+  let found: SortedRow[] = [];
   let isCut = false;
   const keep = limit + 1;
   const cut = (): void => {
@@ -327,11 +331,11 @@ async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after 
     found = found.slice(0, keep);
     isCut = true;
   };
-  await lookInMemory(engine, filter, {
+  await scanMemory(engine, filter, {
     add: (id, columns) => {
-      const place = placeOf(order, id, columns);
-      if (place === undefined || (after !== undefined && byPlace(place, after) <= 0)) return;
-      found.push({ place, status: columns.status });
+      const position = sortPosition(order, id, columns);
+      if (position === undefined || (after !== undefined && byPlace(position, after) <= 0)) return;
+      found.push({ place: position, status: columns.status });
       if (found.length >= 4 * keep + 1_000) cut();
     },
   });
@@ -340,19 +344,22 @@ async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after 
 }
 
 async function storedRows(engine: EngineAccess, { filter, order, limit, after }: Search): Promise<Rows> {
-  const rows: Placed[] = [];
+  const rows: SortedRow[] = [];
   let end = after;
   const pageRows = limit + 1;
   for (let seen = 0; seen < ROWS_SEEN_MAX; seen += pageRows) {
     const hits = await engine.store.searchInvocations(storeQuery(filter, order, end, pageRows));
     for (const { id, columns } of hits) {
-      const place = placeOf(order, id, columns);
-      if (place === undefined) continue;
-      end = place;
+      const position = sortPosition(order, id, columns);
+      if (position === undefined) continue;
+      end = position;
       const row = await matchingRow(engine, filter, id);
       // A row that has changed since the checkpoint may sort elsewhere. The scan of memory has already found it.
-      if (row !== undefined && place.sortValue === placeOf(order, id, presentColumns(filter, row))?.sortValue)
-        rows.push({ place, status: row.status });
+      if (
+        row !== undefined &&
+        position.sortValue === sortPosition(order, id, currentColumns(filter, row))?.sortValue
+      )
+        rows.push({ place: position, status: row.status });
     }
     if (hits.length < pageRows) return { rows, end: undefined };
     if (rows.length > limit) break;
@@ -365,24 +372,24 @@ async function rowsWithIds(
   { filter, order, after }: Search,
   ids: readonly string[],
 ): Promise<Rows> {
-  const rows: Placed[] = [];
+  const rows: SortedRow[] = [];
   for (const { id, columns } of await matchesAmong(engine, filter, ids)) {
-    const place = placeOf(order, id, columns);
-    if (place !== undefined && (after === undefined || comparePlaces(order, place, after) > 0))
-      rows.push({ place, status: columns.status });
+    const position = sortPosition(order, id, columns);
+    if (position !== undefined && (after === undefined || comparePositions(order, position, after) > 0))
+      rows.push({ place: position, status: columns.status });
   }
   return { rows, end: undefined };
 }
 
 async function matchesAmong(
   engine: EngineAccess,
-  filter: Wanted,
+  filter: SearchFilter,
   ids: readonly string[],
-): Promise<readonly Match[]> {
-  const found: Match[] = [];
+): Promise<readonly InvocationMatch[]> {
+  const found: InvocationMatch[] = [];
   for (const id of new Set(ids)) {
     const row = await matchingRow(engine, filter, id);
-    if (row !== undefined) found.push({ id, columns: presentColumns(filter, row) });
+    if (row !== undefined) found.push({ id, columns: currentColumns(filter, row) });
   }
   return found;
 }
@@ -393,7 +400,7 @@ async function matchesAmong(
  */
 export async function matchingRow(
   engine: EngineAccess,
-  filter: Wanted,
+  filter: SearchFilter,
   id: string,
 ): Promise<Readonly<Invocation> | undefined> {
   await engine.pause();
@@ -402,9 +409,9 @@ export async function matchingRow(
 }
 
 function storeQuery(
-  filter: Wanted,
+  filter: SearchFilter,
   order: InvocationOrder,
-  after: InvocationPlace | undefined,
+  after: InvocationCursor | undefined,
   limit: number,
 ): SearchQuery {
   const {
@@ -417,7 +424,7 @@ function storeQuery(
     caller,
     ...query
   } = filter;
-  const texts = [scope, idempotencyKey, failureContains, caller, ...textsOfTags(tags)].filter(
+  const texts = [scope, idempotencyKey, failureContains, caller, ...tagSearchStrings(tags)].filter(
     (text) => text !== undefined,
   );
   return {
@@ -432,7 +439,7 @@ function storeQuery(
 }
 
 type Condition<Name extends FilterName> = (
-  wanted: NonNullable<ReadFilter[Name]>,
+  wanted: NonNullable<ParsedFilter[Name]>,
   row: Readonly<Invocation>,
   tables: Tables,
 ) => boolean;
@@ -447,29 +454,30 @@ const ON_ROW: {
   scope: (scope, { target }) => scope === target.scope,
   tags: (tags, { extras }) => hasTags(extras?.tags, tags),
   idempotencyKey: (key, { idempotencyKey }) => key === idempotencyKey,
-  failureContains: (wanted, row) => columnsOf(row).result !== "success" && failureText(row).includes(wanted),
+  failureContains: (wanted, row) =>
+    invocationColumns(row).result !== "success" && failureText(row).includes(wanted),
   failureGroup: (id, row, tables) => {
-    const seen = failureSeen(row, () => tables.journalFromEnd(row));
-    return seen !== undefined && failureGroupOf(row, seen) === id;
+    const seen = observedFailure(row, () => tables.journalFromEnd(row));
+    return seen !== undefined && failureGroupId(row, seen) === id;
   },
   caller: (id, { source }) => source.kind === "invocation" && source.id === id,
 };
 
-function matches(tables: Tables, filter: Wanted, row: Readonly<Invocation>): boolean {
-  if (!matchesColumns(filter, row.id, presentColumns(filter, row))) return false;
+function matches(tables: Tables, filter: SearchFilter, row: Readonly<Invocation>): boolean {
+  if (!matchesColumns(filter, row.id, currentColumns(filter, row))) return false;
   return Object.entries(ON_ROW).every(([name, holds]) => {
     const wanted = filter[name as FilterName];
     return wanted === undefined || (holds as Condition<FilterName>)(wanted as never, row, tables);
   });
 }
 
-function matchesColumns(filter: Wanted, id: string, columns: InvocationColumns): boolean {
+function matchesColumns(filter: SearchFilter, id: string, columns: InvocationColumns): boolean {
   const isFailing = filter.failureGroup === undefined || mayHaveFailed(columns);
-  return isFailing && (filter.ids?.includes(id) ?? true) && meets(filter, id, columns);
+  return isFailing && (filter.ids?.includes(id) ?? true) && meetsConditions(filter, id, columns);
 }
 
 /** Returns true if the filter has conditions that need the whole row. */
-export function needsRow(filter: ReadFilter): boolean {
+export function needsRow(filter: ParsedFilter): boolean {
   return Object.keys(ON_ROW).some((name) => filter[name as FilterName] !== undefined);
 }
 
@@ -483,19 +491,20 @@ function readSortValue(value: unknown): number | string {
   return typeof value === "string" ? value : count(value, "cursor");
 }
 
-function encodeCursor(order: InvocationOrder, { sortValue, createdAt, id }: InvocationPlace): string {
+function encodeCursor(order: InvocationOrder, { sortValue, createdAt, id }: InvocationCursor): string {
   return Buffer.from(JSON.stringify([order, sortValue, createdAt, id])).toString("base64url");
 }
 
-function decodeCursor(cursor: string, order: InvocationOrder): InvocationPlace {
+function decodeCursor(cursor: string, order: InvocationOrder): InvocationCursor {
   let parts: unknown;
   try {
     parts = JSON.parse(Buffer.from(cursor, "base64url").toString());
   } catch {
-    throw invalid('"cursor" was not issued by this server', { field: "cursor" });
+    throw invalidRequest('"cursor" was not issued by this server', { field: "cursor" });
   }
-  const [given, sortValue, createdAt, id] = Array.isArray(parts) ? (parts as unknown[]) : [];
-  if (given !== order) throw invalid('"cursor" does not match the requested sort order', { field: "cursor" });
+  const [input, sortValue, createdAt, id] = Array.isArray(parts) ? (parts as unknown[]) : [];
+  if (input !== order)
+    throw invalidRequest('"cursor" does not match the requested sort order', { field: "cursor" });
   return {
     sortValue: readSortValue(sortValue),
     createdAt: count(createdAt, "cursor"),
@@ -505,6 +514,6 @@ function decodeCursor(cursor: string, order: InvocationOrder): InvocationPlace {
 
 /** Validates a tag name in a request. Throws if it is invalid. */
 export function tagName(name: string, field: string): string {
-  if (TAG_NAME.test(name)) return name;
-  throw invalid(`"${shortText(name, 100)}" is not a valid tag name: ${TAG_NAME_RULE}`, { field });
+  if (TAG_NAME_PATTERN.test(name)) return name;
+  throw invalidRequest(`"${truncateText(name, 100)}" is not a valid tag name: ${TAG_NAME_RULE}`, { field });
 }

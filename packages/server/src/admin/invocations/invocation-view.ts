@@ -2,41 +2,46 @@
 
 import {
   newestFailure,
-  nextRetryOf,
+  nextRetryTime,
   splitStreamKey,
   timerDue,
   hasTimedOut,
   type Invocation,
   type InvocationEvent as EngineEvent,
   endedByRequest,
-  isUnreached,
+  neverReachedHandler,
   type Tables,
 } from "@holdfast/engine";
 import {
-  flowOf,
-  queueOptionsOf,
+  pickFlowControl,
+  queueingToOptions,
   type InvocationDetail,
   type InvocationEvent,
   type InvocationSummary,
   type InvokedBy,
-  engineStopOf,
+  detectEngineStop,
   type JournalEntryInfo,
 } from "@holdfast/protocol";
 
-import { detailed, DETAILED_LENGTH_MAX, listed, LISTED_LENGTH_MAX } from "../../base/shown-length.ts";
-import { iso } from "../../base/shown-time.ts";
+import {
+  truncateForDetail,
+  DETAILED_LENGTH_MAX,
+  truncateForList,
+  LISTED_LENGTH_MAX,
+} from "../../base/shown-length.ts";
+import { toIso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { attemptFailure, failureInfo } from "../../engine/failure-view.ts";
 import { releaseName, targetText } from "../../engine/invocation-names.ts";
-import { reasonFor, waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
-import { previewOf } from "../value-preview.ts";
-import { JournalFacts } from "./journal-facts.ts";
+import { waitReason, waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
+import { previewValue } from "../value-preview.ts";
+import { JournalSummary } from "./journal-facts.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
 
 /** The maximum length of each string, and the maximum number of waits shown. */
-type Extent = { readonly lengthMax: number; readonly waitsMax: number };
-const LISTED: Extent = { lengthMax: LISTED_LENGTH_MAX, waitsMax: 100 };
-const DETAILED: Extent = { lengthMax: DETAILED_LENGTH_MAX, waitsMax: 1_000 };
+type DisplayLimits = { readonly lengthMax: number; readonly waitsMax: number };
+const LISTED: DisplayLimits = { lengthMax: LISTED_LENGTH_MAX, waitsMax: 100 };
+const DETAILED: DisplayLimits = { lengthMax: DETAILED_LENGTH_MAX, waitsMax: 1_000 };
 
 /** Builds the wait context, which includes asking running handlers what they are waiting for. */
 export async function waitContextOf(
@@ -52,40 +57,40 @@ export async function waitContextOf(
   };
 }
 
-export function summaryOf(
+export function invocationSummary(
   context: WaitContext,
   row: Readonly<Invocation>,
   { lengthMax, waitsMax } = LISTED,
 ): InvocationSummary {
   const { target } = row;
   const waits = waitingFor(context, row);
-  const reason = reasonFor(context, row);
+  const reason = waitReason(context, row);
   const failure = newestFailure(row);
   return {
     id: row.id,
     target: targetText(target),
     service: target.service,
     handler: target.handler,
-    ...(target.kind === "plain" ? {} : { key: listed(target.key) }),
-    ...flowOf(target),
-    ...(row.extras?.queueing === undefined ? {} : { queue: queueOptionsOf(row.extras.queueing) }),
+    ...(target.kind === "plain" ? {} : { key: truncateForList(target.key) }),
+    ...pickFlowControl(target),
+    ...(row.extras?.queueing === undefined ? {} : { queue: queueingToOptions(row.extras.queueing) }),
     ...(row.extras?.tags === undefined ? {} : { tags: row.extras.tags }),
     status: row.status,
-    createdAt: iso(row.createdAt),
-    modifiedAt: iso(row.modifiedAt),
-    ...at("scheduledAt", row.scheduledAt),
-    ...at("startedAt", row.startedAt),
-    ...at("deadline", row.extras?.deadline === undefined ? 0 : timerDue(row.extras.deadline)),
-    ...at("completedAt", row.completedAt),
+    createdAt: toIso(row.createdAt),
+    modifiedAt: toIso(row.modifiedAt),
+    ...timeField("scheduledAt", row.scheduledAt),
+    ...timeField("startedAt", row.startedAt),
+    ...timeField("deadline", row.extras?.deadline === undefined ? 0 : timerDue(row.extras.deadline)),
+    ...timeField("completedAt", row.completedAt),
     ...(row.deployment === undefined ? {} : { deployment: row.deployment }),
     attempt: row.attempt,
     retryCount: row.retryCount,
-    ...at("nextRetryAt", nextRetryOf(context.tables, row)),
+    ...timeField("nextRetryAt", nextRetryTime(context.tables, row)),
     ...(failure === undefined ? {} : { lastFailure: attemptFailure(failure, lengthMax) }),
     ...(reason === undefined ? {} : { reason }),
     ...(waits.length === 0 ? {} : { waitingFor: waits.slice(0, waitsMax) }),
     ...(waits.length > waitsMax ? { waitingForCount: waits.length } : {}),
-    ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: listed(row.idempotencyKey) }),
+    ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: truncateForList(row.idempotencyKey) }),
     invokedBy: invokedBy(row),
     ...(row.source.kind === "restart" ? { restartedFrom: row.source.id } : {}),
     ...restartedAs(row),
@@ -99,26 +104,26 @@ export function summaryOf(
 }
 
 /** Returns a snapshot as of the call, even though a long journal is read in steps between other work. */
-export async function detailOf(
+export async function invocationDetail(
   engine: EngineAccess,
   context: WaitContext,
   row: Readonly<Invocation>,
 ): Promise<InvocationDetail> {
-  const summary = summaryOf(context, row, DETAILED);
+  const summary = invocationSummary(context, row, DETAILED);
   const events = row.events.map(eventInfo);
   const streams = row.extras?.streams?.map(({ key }) => splitStreamKey(key));
   const release = releaseName(context.tables, row);
   const rest = {
     ...(release === undefined ? {} : { release }),
-    ...(row.result?.kind === "value" ? { value: previewOf(row.result.value) } : {}),
+    ...(row.result?.kind === "value" ? { value: previewValue(row.result.value) } : {}),
     journalKept: row.journalLength > 0,
     journalBytes: row.journalBytes,
-    breaks: row.breaks.map(({ why, from, to }) => ({ why, from: iso(from), ...at("to", to) })),
+    breaks: row.breaks.map(({ why, from, to }) => ({ why, from: toIso(from), ...timeField("to", to) })),
     ...(streams === undefined ? {} : { streams }),
-    ...at("retentionUntil", Math.max(row.keptUntil, row.extras?.restartableUntil ?? 0)),
+    ...timeField("retentionUntil", Math.max(row.keptUntil, row.extras?.restartableUntil ?? 0)),
   };
   const { lastFailure } = summary;
-  const facts = new JournalFacts([lastFailure, ...events.map(({ failure }) => failure)]);
+  const facts = new JournalSummary([lastFailure, ...events.map(({ failure }) => failure)]);
   const journal = await journalPage(engine, row, { from: 0, limit: PAGE_ENTRIES_MAX, see: facts.see });
   return {
     ...summary,
@@ -172,9 +177,9 @@ function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
 
 function eventInfo(event: EngineEvent): InvocationEvent {
   return {
-    at: iso(event.at),
+    at: toIso(event.at),
     kind: event.kind,
-    detail: detailed(event.message),
+    detail: truncateForDetail(event.message),
     afterEntry: event.afterEntry,
     ...(event.count > 1 ? { count: event.count } : {}),
     ...(event.kind === "attempt-failed" ? { failure: attemptFailure(event) } : {}),
@@ -182,8 +187,8 @@ function eventInfo(event: EngineEvent): InvocationEvent {
 }
 
 /** Builds an optional time field. A time of 0 omits the field. */
-export function at<Name extends string>(name: Name, time: number): Partial<Record<Name, string>> {
-  return time === 0 ? {} : ({ [name]: iso(time) } as Record<Name, string>);
+export function timeField<Name extends string>(name: Name, time: number): Partial<Record<Name, string>> {
+  return time === 0 ? {} : ({ [name]: toIso(time) } as Record<Name, string>);
 }
 
 /** The status of a cancellation and of a kill. A cancelled handler that ends with another status has failed on its own. */
@@ -191,9 +196,11 @@ const CONFLICT = 409;
 
 export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
   if (row.result?.kind !== "failure" || row.result.failure.code !== CONFLICT || hasTimedOut(row)) return {};
-  if (engineStopOf(row.result.failure) === "killed") return { endedBy: "kill" };
+  if (detectEngineStop(row.result.failure) === "killed") return { endedBy: "kill" };
   // A handler that ran without receiving a cancellation has thrown an error of its own, or that of a callee.
-  return row.cancelledInAttempt > 0 || (isUnreached(row) && endedByRequest(row)) ? { endedBy: "cancel" } : {};
+  return row.cancelledInAttempt > 0 || (neverReachedHandler(row) && endedByRequest(row))
+    ? { endedBy: "cancel" }
+    : {};
 }
 
 /** Marks the calls whose callees were cancelled or killed. `journal` must start at the first entry. */

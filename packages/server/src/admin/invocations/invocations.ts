@@ -5,23 +5,23 @@ import {
   HoldfastError,
   INVOCATION_SORTS,
   SORT_DIRECTIONS,
-  usualDirection,
+  defaultSortDirection,
   type Identity,
   type InvocationDetail,
   type InvocationSort,
   type InvocationSummary,
   type JournalEntryInfo,
   type Page,
-  BY_TAG,
-  COUNTED_BY,
+  TAG_GROUP_PREFIX,
+  COUNT_GROUP_FIELDS,
   DAY,
   type StepOutput,
 } from "@holdfast/protocol";
-import type { InvocationOrder, InvocationPlace } from "@holdfast/storage";
+import type { InvocationOrder, InvocationCursor } from "@holdfast/storage";
 
 import type { Procedure } from "../../engine/engine-access.ts";
-import { askAll, callPartition } from "../../engine/partition-calls.ts";
-import { invalid, oneOf, instant } from "../../http/json-request.ts";
+import { callAllPartitions, callPartition } from "../../engine/partition-calls.ts";
+import { invalidRequest, oneOf, instant } from "../../http/json-request.ts";
 import { pathNotFound } from "../../http/request-path.ts";
 import { sendBytes } from "../../http/response.ts";
 import { completeAwakeable, requireAwakeable } from "../../ingress/awakeables.ts";
@@ -30,38 +30,38 @@ import {
   param,
   queryCount,
   readQuery,
-  type AdminAnswer,
+  type AdminResponse,
   type AdminExchange,
   queryBoolean,
 } from "../exchange.ts";
-import { mergeByText, type Run } from "../partitions/merge-runs.ts";
-import { detailTo, shownTo } from "../payloads.ts";
+import { mergeByText, type PartitionPage } from "../partitions/merge-runs.ts";
+import { redactDetail, redactPayloads } from "../payloads.ts";
 import { blockedBy } from "./blocking-chain.ts";
-import { openDecisions, DECISIONS } from "./decisions.ts";
+import { openDecisions, LIST_DECISIONS } from "./decisions.ts";
 import { extensionPayload } from "./extension-view.ts";
 import { failureReport } from "./failures.ts";
 import { countAllBy, countAllByTag, tagCountsOf } from "./invocation-counts.ts";
 import { requireInvocation, resolveFilter, requireInvocationId } from "./invocation-lookup.ts";
 import {
   FILTER_NAMES,
-  findRun,
-  pageOf,
+  findPartitionPage,
+  mergeInvocationPage,
   readQueryFilter,
   type PageRequest,
   readQueryTags,
   tagName,
 } from "./invocation-search.ts";
-import { detailOf, summaryOf, waitContextOf } from "./invocation-view.ts";
+import { invocationDetail, invocationSummary, waitContextOf } from "./invocation-view.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
 import { decodeEntry } from "./journal-view.ts";
-import { NEXT_STARTS } from "./next-starts.ts";
+import { LIST_NEXT_STARTS } from "./next-starts.ts";
 import { slotHolders } from "./slot-holders.ts";
-import { STEP_OUTPUT } from "./step-output.ts";
+import { READ_STEP_OUTPUT } from "./step-output.ts";
 
 const PAGE_DEFAULT = 50;
 const PAGE_MAX = 1_000;
 
-export async function listInvocations(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listInvocations(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const { limit, cursor, sort, order, ...query } = readQuery(
     exchange,
@@ -77,32 +77,34 @@ export async function listInvocations(exchange: AdminExchange): Promise<AdminAns
   if (by === "start") {
     oneOf("asc")(order ?? "asc", "order");
     const page = mergeByText(
-      await askAll(engine, NEXT_STARTS, { filter, limit: pageSize, cursor }),
+      await callAllPartitions(engine, LIST_NEXT_STARTS, { filter, limit: pageSize, cursor }),
       pageSize,
     );
-    return { body: { ...page, items: page.items.map((item) => shownTo(exchange.operator, item)) } };
+    return { body: { ...page, items: page.items.map((item) => redactPayloads(exchange.operator, item)) } };
   }
   const request = { filter, order: orderOf(by, order), limit: pageSize, cursor, operator: exchange.operator };
-  return { body: pageOf(await askAll(engine, INVOCATIONS, request), request) };
+  return { body: mergeInvocationPage(await callAllPartitions(engine, LIST_INVOCATIONS, request), request) };
 }
 
-export const INVOCATIONS: Procedure<
+export const LIST_INVOCATIONS: Procedure<
   PageRequest & { readonly operator: Identity },
-  Run<InvocationPlace, InvocationSummary>
+  PartitionPage<InvocationCursor, InvocationSummary>
 > = {
   name: "admin.invocations",
   run: (engine, request) =>
-    findRun(engine, request, (context, row) => [shownTo(request.operator, summaryOf(context, row))]),
+    findPartitionPage(engine, request, (context, row) => [
+      redactPayloads(request.operator, invocationSummary(context, row)),
+    ]),
 };
 
-function orderOf(by: Exclude<InvocationSort, "start">, given: string | undefined): InvocationOrder {
-  const direction = oneOf(...SORT_DIRECTIONS)(given ?? usualDirection(by), "order");
+function orderOf(by: Exclude<InvocationSort, "start">, input: string | undefined): InvocationOrder {
+  const direction = oneOf(...SORT_DIRECTIONS)(input ?? defaultSortDirection(by), "order");
   if (by === "created") return direction === "desc" ? "newest" : "oldest";
   if (by === "duration") return direction === "desc" ? "longest" : "shortest";
   return `${by} ${direction}`;
 }
 
-export async function getInvocation(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getInvocation(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   readQuery(exchange);
   const { id } = requireInvocation(engine, param(exchange, "id"));
@@ -113,18 +115,18 @@ export async function getInvocation(exchange: AdminExchange): Promise<AdminAnswe
   const row = requireInvocation(engine, id);
   const decisions = openDecisions(context, row);
   const body: InvocationDetail = {
-    ...detailTo(exchange.operator, await detailOf(engine, context, row)),
+    ...redactDetail(exchange.operator, await invocationDetail(engine, context, row)),
     ...(blocked === undefined ? {} : { blockedBy: blocked }),
     ...(holders.length === 0
       ? {}
-      : { slotHolders: holders.map((holder) => shownTo(exchange.operator, holder)) }),
+      : { slotHolders: holders.map((holder) => redactPayloads(exchange.operator, holder)) }),
     ...decisions,
   };
   return { body };
 }
 
 /** Returns the journal, starting with entry `from`. */
-export async function getJournal(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getJournal(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const { from, limit, cursor } = readQuery(exchange, "from", "limit", "cursor");
   const row = requireInvocation(engine, param(exchange, "id"));
@@ -139,14 +141,14 @@ export async function getJournal(exchange: AdminExchange): Promise<AdminAnswer> 
   const entries = await journalPage(engine, row, { from: first, limit: most });
   const end = first + entries.length;
   const body: Page<JournalEntryInfo> = {
-    items: entries.map((entry) => shownTo(exchange.operator, entry)),
+    items: entries.map((entry) => redactPayloads(exchange.operator, entry)),
     ...(entries.length > 0 && end < row.journalLength ? { nextCursor: String(end) } : {}),
   };
   return { body };
 }
 
 /** Returns the full value or failure of one entry, which a journal page truncates. No entry is larger than a handler message. */
-export function getPayload(exchange: AdminExchange): AdminAnswer | undefined {
+export function getPayload(exchange: AdminExchange): AdminResponse | undefined {
   const { engine, res } = exchange;
   readQuery(exchange);
   const row = requireInvocation(engine, param(exchange, "id"));
@@ -155,7 +157,7 @@ export function getPayload(exchange: AdminExchange): AdminAnswer | undefined {
   const { first, entries } = engine.tables.journalPart(row, index);
   const entry = entries[index - first];
   if (entry === undefined)
-    throw invalid(`the journal entry index must be between 0 and ${row.journalLength - 1}`, {
+    throw invalidRequest(`the journal entry index must be between 0 and ${row.journalLength - 1}`, {
       field: "index",
     });
   const message = decodeEntry(withListItems(engine.tables, entry));
@@ -166,30 +168,30 @@ export function getPayload(exchange: AdminExchange): AdminAnswer | undefined {
   const plain = "value" in holder ? holder.value : "parameter" in holder ? holder.parameter : undefined;
   const value = (message && extensionPayload(message)) ?? plain;
   if (!(value instanceof Uint8Array))
-    throw invalid(`entry ${index} has neither a value nor a failure`, { field: "index" });
+    throw invalidRequest(`entry ${index} has neither a value nor a failure`, { field: "index" });
   sendBytes(res, 200, "application/octet-stream", [value]);
   return undefined;
 }
 
-export async function getInvocationCounts(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getInvocationCounts(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
-  const { by: given, ...query } = readQuery(exchange, "by", ...FILTER_NAMES);
-  if (given?.startsWith(BY_TAG) === true) {
-    const name = tagName(given.slice(BY_TAG.length), "by");
+  const { by: input, ...query } = readQuery(exchange, "by", ...FILTER_NAMES);
+  if (input?.startsWith(TAG_GROUP_PREFIX) === true) {
+    const name = tagName(input.slice(TAG_GROUP_PREFIX.length), "by");
     const filter = await resolveFilter(engine, readQueryFilter(query));
     return { body: tagCountsOf(name, await countAllByTag(engine, filter, name)) };
   }
-  const by = oneOf(...COUNTED_BY)(given ?? "status", "by");
+  const by = oneOf(...COUNT_GROUP_FIELDS)(input ?? "status", "by");
   const filter = await resolveFilter(engine, readQueryFilter(query));
   return { body: await countAllBy(engine, filter, by) };
 }
 
-export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getFailures(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const query = readQuery(exchange, "after", "until", "service", "handler", "tags");
   const until = query.until === undefined ? engine.now() : instant(query.until, "until");
   const after = query.after === undefined ? until - DAY : instant(query.after, "after");
-  if (after >= until) throw invalid('"after" must be before "until"', { field: "after" });
+  if (after >= until) throw invalidRequest('"after" must be before "until"', { field: "after" });
   const body = await failureReport(engine, {
     ...(query.service === undefined ? {} : { service: query.service }),
     ...(query.handler === undefined ? {} : { handler: query.handler }),
@@ -201,7 +203,7 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
 }
 
 /** A page contains the decisions of up to `limit` invocations. */
-export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function listDecisions(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const { limit, cursor, service } = readQuery(exchange, "limit", "cursor", "service");
   const request: PageRequest = {
@@ -210,18 +212,18 @@ export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswe
     limit: Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX)),
     cursor,
   };
-  return { body: pageOf(await askAll(engine, DECISIONS, request), request) };
+  return { body: mergeInvocationPage(await callAllPartitions(engine, LIST_DECISIONS, request), request) };
 }
 
 export async function settleAwakeable(exchange: AdminExchange): Promise<undefined> {
-  const { engine, settings, onDefect, req, res, body } = exchange;
+  const { engine, settings, onInternalError, req, res, body } = exchange;
   const [text, verb] = [param(exchange, "id"), param(exchange, "verb")];
   if (verb !== "resolve" && verb !== "reject") throw pathNotFound(["awakeables", text, verb]);
   const id = requireAwakeable(text);
   if (engine.tables.invocations.get(id.invocationId) === undefined)
     throw new HoldfastError("invocation-not-found", { invocationId: id.invocationId });
   await completeAwakeable(
-    { engine, settings, source: "admin", onDefect },
+    { engine, settings, source: "admin", onInternalError },
     req,
     res,
     { text, id, verb },
@@ -229,7 +231,7 @@ export async function settleAwakeable(exchange: AdminExchange): Promise<undefine
   );
 }
 
-export async function getStepOutput(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getStepOutput(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   readQuery(exchange);
   const { id, extras } = requireInvocation(engine, param(exchange, "id"));
@@ -237,7 +239,7 @@ export async function getStepOutput(exchange: AdminExchange): Promise<AdminAnswe
   for (const { key, steps = [] } of extras?.streams ?? []) {
     const owner = remoteOwnerOfStream(engine.tables, key);
     if (owner === undefined || steps.length > 0)
-      items.push(...(await callPartition(engine, owner, STEP_OUTPUT, { id, key })));
+      items.push(...(await callPartition(engine, owner, READ_STEP_OUTPUT, { id, key })));
   }
   return { body: { items } };
 }
@@ -245,7 +247,7 @@ export async function getStepOutput(exchange: AdminExchange): Promise<AdminAnswe
 const NODES_DEFAULT = 300;
 const NODES_MAX = 1_000;
 
-export async function getCallTree(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getCallTree(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const query = readQuery(exchange, "root", "limit");
   const isRoot = queryBoolean(query.root, "root");

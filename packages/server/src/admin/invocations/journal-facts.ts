@@ -3,14 +3,14 @@
 import type { JournalEntry } from "@holdfast/engine";
 import { isCommandType, MessageType, type FailureInfo, type InvocationDetail } from "@holdfast/protocol";
 
-import { DETAILED_LENGTH_MAX, firstPairs, listed } from "../../base/shown-length.ts";
+import { DETAILED_LENGTH_MAX, truncatePairs, truncateForList } from "../../base/shown-length.ts";
 import { calleeText, decodeEntry } from "./journal-view.ts";
 
 const CALLEES_MAX = 10_000;
 
 type Callee = InvocationDetail["callees"][number];
 
-export class JournalFacts {
+export class JournalSummary {
   /** Journal positions by command index, for the commands that a failure refers to. */
   readonly #related = new Map<number, number | undefined>();
   /** Calls, keyed by the id of the completion that carries the callee's id. */
@@ -41,9 +41,9 @@ export class JournalFacts {
     const message = decodeEntry(entry);
     if (message === undefined) return;
     if (message.type === MessageType.Input)
-      this.#headers = firstPairs(message.headers, DETAILED_LENGTH_MAX).pairs;
+      this.#headers = truncatePairs(message.headers, DETAILED_LENGTH_MAX).pairs;
     else if ("invocationIdCompletionId" in message) {
-      const target = listed(message.name ?? calleeText(message));
+      const target = truncateForList(message.name ?? calleeText(message));
       this.#calls.set(message.invocationIdCompletionId, { target, entryIndex: index });
     } else if (
       message.type === MessageType.CallInvocationIdCompletion &&

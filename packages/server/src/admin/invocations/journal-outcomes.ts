@@ -1,6 +1,6 @@
 /** Adds the outcomes of steps to a page of a journal. They come from the same computation that restarts use. */
 
-import { isAbortedRestart, type Invocation, type Tables, type Work } from "@holdfast/engine";
+import { isAbortedRestart, type Invocation, type Tables, type PausableWork } from "@holdfast/engine";
 import {
   KNOWN_OUTCOMES,
   ProtocolError,
@@ -28,7 +28,7 @@ const caches = new WeakMap<Tables, Map<string, Promise<Uint8Array>>>();
 /** Returns the steps of a completed invocation, or none if its journal is gone, too large or cannot be decoded. */
 export async function readSteps(engine: EngineAccess, id: string): Promise<readonly Step[]> {
   const { tables } = engine;
-  function* read(): Work<readonly Step[]> {
+  function* read(): PausableWork<readonly Step[]> {
     const row = tables.invocations.get(id);
     if (row?.status !== "completed" || row.journalBytes > JOURNAL_BYTES_MAX) return [];
     // The handler never ran, so the copied steps have their outcomes in the original.

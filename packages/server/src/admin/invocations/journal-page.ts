@@ -16,13 +16,13 @@ export const PAGE_ENTRIES_MAX = 1_000;
 const STEP_ENTRIES = 500;
 const STEP_BYTES = 256 * 1024;
 
-type See = (entry: JournalEntry, index: number) => void;
+type EntryVisitor = (entry: JournalEntry, index: number) => void;
 
 export type JournalRequest = {
   readonly from: number;
   readonly limit: number;
   /** Called for every entry from `from` to the end of the journal. */
-  readonly see?: See;
+  readonly see?: EntryVisitor;
 };
 
 /** Returns up to `limit` entries of the current journal, or fewer if they are large. */
@@ -40,13 +40,13 @@ export async function journalPage(
     see?.(entry, index);
     if (index < from + limit && bytes < PAGE_BYTES_MAX)
       bytes += JSON.stringify(view.add(entry, index)).length;
-    else if (view.lacksCompletions) view.seeLater(entry, index);
+    else if (view.lacksCompletions) view.visitLater(entry, index);
     else return see !== undefined;
     return true;
   });
   // Walk backward, because most completions closely follow their commands.
   await walk.over(from - 1, -1, (entry, index) => {
-    view.seeEarlier(entry, index);
+    view.visitEarlier(entry, index);
     return true;
   });
   return status === "completed" ? withOutcomes(engine, row, view.entries()) : view.entries();

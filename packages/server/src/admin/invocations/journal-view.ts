@@ -1,15 +1,15 @@
 /** Converts a journal for display: decodes every entry, and links every command to its completion. */
 
-import { failuresIn, type Invocation, type JournalEntry } from "@holdfast/engine";
+import { parseStepFailures, type Invocation, type JournalEntry } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
-  completionIdsOf,
+  getCompletionIds,
   decodeJournalMessage,
   formatAwakeableId,
   isCommandType,
   MessageType,
   messageTypeName,
-  sinceNameOf,
+  parseSinceName,
   type Command,
   type InvocationTarget,
   type JournalEntryInfo,
@@ -22,24 +22,24 @@ import {
   type ValuePreview,
 } from "@holdfast/protocol";
 
-import { listed } from "../../base/shown-length.ts";
-import { iso } from "../../base/shown-time.ts";
+import { truncateForList } from "../../base/shown-length.ts";
+import { toIso } from "../../base/shown-time.ts";
 import { failureInfo } from "../../engine/failure-view.ts";
-import { previewOf } from "../value-preview.ts";
-import { describeExtension, showExtensionResult } from "./extension-view.ts";
-import { executionsOf, stepKeysOf, type Placed } from "./step-executions.ts";
+import { previewValue } from "../value-preview.ts";
+import { describeExtension, formatExtensionResult } from "./extension-view.ts";
+import { executionsOf, stepKeysOf, type PositionedEntry } from "./step-executions.ts";
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type Entry = Mutable<JournalEntryInfo>;
-type Shown = Pick<Entry, "name" | "detail" | "value" | "failure" | "invocationId" | "completionId">;
+type EntryFields = Pick<Entry, "name" | "detail" | "value" | "failure" | "invocationId" | "completionId">;
 
 type Completion = Extract<Notification, { readonly completionId: number }>;
 
 type Step = {
   readonly command: RunCommand;
-  readonly issued: Placed;
-  readonly after: Placed | undefined;
-  result: Placed | undefined;
+  readonly issued: PositionedEntry;
+  readonly after: PositionedEntry | undefined;
+  result: PositionedEntry | undefined;
 };
 
 /** A view of consecutive entries. Their completions, and the commands that they complete, may be anywhere in the journal. */
@@ -53,8 +53,8 @@ export class JournalView {
   readonly #steps = new Map<Entry, Step>();
   readonly #keys: StepKeys | undefined;
   /** `#lastResult` is the latest step result in this view. `#resultBefore` is the latest step result that precedes the view. */
-  #lastResult: Placed | undefined;
-  #resultBefore: Placed | undefined;
+  #lastResult: PositionedEntry | undefined;
+  #resultBefore: PositionedEntry | undefined;
   #commandsBefore = 0;
 
   constructor(row: Readonly<Invocation>) {
@@ -73,7 +73,7 @@ export class JournalView {
       index,
       kind: isCommandType(entry.type) ? "command" : "notification",
       type: messageTypeName(entry.type),
-      at: iso(entry.at),
+      at: toIso(entry.at),
       attempt: entry.attempt,
       ...(entry.deployment === "" ? {} : { deployment: entry.deployment }),
       ...(entry.cause === "" || isCommandType(entry.type) ? {} : { cause: causeOf(entry) }),
@@ -81,22 +81,22 @@ export class JournalView {
     this.#views.push(view);
     const message = decodeEntry(entry);
     if (message === undefined) view.detail = `${entry.body.length} bytes that cannot be decoded`;
-    else if (message.type === MessageType.Signal) showSignal(this.#row, view, message);
-    else if (view.kind === "command") this.#showCommand(view, message as Command);
-    else this.#showCompletion(view, message as Completion, entry);
+    else if (message.type === MessageType.Signal) formatSignal(this.#row, view, message);
+    else if (view.kind === "command") this.#formatCommand(view, message as Command);
+    else this.#formatCompletion(view, message as Completion, entry);
     if (message?.type === MessageType.Run) {
       const issued = { entry, index };
       this.#steps.set(view, { command: message, issued, after: this.#lastResult, result: undefined });
     }
     if (entry.type === MessageType.RunCompletion) this.#lastResult = { entry, index };
-    if (view.name !== undefined) view.name = listed(view.name);
-    if (view.detail !== undefined) view.detail = listed(view.detail);
-    if (view.invocationId !== undefined) view.invocationId = listed(view.invocationId);
+    if (view.name !== undefined) view.name = truncateForList(view.name);
+    if (view.detail !== undefined) view.detail = truncateForList(view.detail);
+    if (view.invocationId !== undefined) view.invocationId = truncateForList(view.invocationId);
     return view;
   }
 
   /** Call for every entry before the first one, in reverse order, after all calls to `add`. */
-  seeEarlier(entry: JournalEntry, index: number): void {
+  visitEarlier(entry: JournalEntry, index: number): void {
     if (entry.type === MessageType.RunCompletion) this.#resultBefore ??= { entry, index };
     if (!isCommandType(entry.type)) return;
     this.#commandsBefore += 1;
@@ -107,7 +107,7 @@ export class JournalView {
     const command = decodeEntry(entry) as Command | undefined;
     if (command === undefined) return;
     if (countsNames) this.#keys?.next(command.name ?? "", 0);
-    for (const id of completionIdsOf(command)) {
+    for (const id of getCompletionIds(command)) {
       const completion = this.#orphans.get(id);
       if (completion === undefined) continue;
       if (command.type !== MessageType.ReadList && command.type !== MessageType.RequestEvent)
@@ -117,7 +117,7 @@ export class JournalView {
   }
 
   /** Call for the entries after the last one, while `lacksCompletions` is true. */
-  seeLater(entry: JournalEntry, index: number): void {
+  visitLater(entry: JournalEntry, index: number): void {
     const message = isCommandType(entry.type) ? undefined : decodeEntry(entry);
     if (message !== undefined && "completionId" in message)
       this.#complete(message as Completion, { entry, index });
@@ -136,14 +136,14 @@ export class JournalView {
     return this.#views;
   }
 
-  #showCommand(view: Entry, message: Command): void {
+  #formatCommand(view: Entry, message: Command): void {
     Object.assign(view, describe(message));
     if (message.name !== undefined) view.name = message.name;
     if (message.isCleanup === true)
       view.detail = view.detail === undefined ? "cleanup" : `${view.detail} (cleanup)`;
-    if (message.callSite !== undefined) view.callSite = listed(message.callSite);
+    if (message.callSite !== undefined) view.callSite = truncateForList(message.callSite);
     if (message.inputHash !== undefined) view.inputHash = message.inputHash;
-    for (const id of completionIdsOf(message)) this.#waiting.set(id, view);
+    for (const id of getCompletionIds(message)) this.#waiting.set(id, view);
     if (!("completionId" in message)) return;
     view.completionId = message.completionId;
     view.completed = false;
@@ -153,9 +153,9 @@ export class JournalView {
     view.lastStepFailure = failureInfo({ code: 500, message: open.lastFailure });
   }
 
-  #showCompletion(view: Entry, message: Completion, entry: JournalEntry): void {
-    const extension = showExtensionResult(message);
-    Object.assign(view, extension ?? showResult(message.result));
+  #formatCompletion(view: Entry, message: Completion, entry: JournalEntry): void {
+    const extension = formatExtensionResult(message);
+    Object.assign(view, extension ?? formatResult(message.result));
     view.completionId = message.completionId;
     const command = this.#complete(message, { entry, index: view.index });
     if (command === undefined) this.#orphans.set(message.completionId, view);
@@ -163,7 +163,7 @@ export class JournalView {
   }
 
   /** Marks the matching command as completed and returns it, if it is one of these entries. */
-  #complete({ completionId, result }: Completion, placed: Placed): Entry | undefined {
+  #complete({ completionId, result }: Completion, placed: PositionedEntry): Entry | undefined {
     const command = this.#waiting.get(completionId);
     if (command === undefined) return undefined;
     this.#waiting.delete(completionId);
@@ -171,7 +171,7 @@ export class JournalView {
     else {
       command.completed = true;
       command.completedBy = placed.index;
-      command.completedAt = iso(placed.entry.at);
+      command.completedAt = toIso(placed.entry.at);
       const step = this.#steps.get(command);
       if (step !== undefined) step.result = placed;
     }
@@ -188,53 +188,53 @@ export function decodeEntry(entry: JournalEntry): JournalMessage | undefined {
 }
 
 function causeOf({ cause }: JournalEntry): string {
-  return failuresIn(cause) === undefined ? cause : "handler";
+  return parseStepFailures(cause) === undefined ? cause : "handler";
 }
 
 function completes(index: number, name: string | undefined): string {
-  return `completes entry ${index}${name === undefined ? "" : ` (${listed(name)})`}`;
+  return `completes entry ${index}${name === undefined ? "" : ` (${truncateForList(name)})`}`;
 }
 
-function showSignal(
+function formatSignal(
   row: Readonly<Invocation>,
   view: Entry,
   signal: Extract<Notification, { readonly type: typeof MessageType.Signal }>,
 ): void {
-  Object.assign(view, showResult(signal.result));
+  Object.assign(view, formatResult(signal.result));
   if (signal.signalName !== undefined) view.name = signal.signalName;
   else if (signal.index === CANCEL_SIGNAL) view.name = "cancel";
-  else if (signal.note !== undefined) Object.assign(view, showNote(signal.note));
+  else if (signal.note !== undefined) Object.assign(view, formatNote(signal.note));
   else if (signal.index !== undefined) view.detail = `awakeable ${formatAwakeableId(row.id, signal.index)}`;
 }
 
-function showNote(note: SchemaNote): Shown {
-  const name = sinceNameOf(note);
+function formatNote(note: SchemaNote): EntryFields {
+  const name = parseSinceName(note);
   if (name === undefined) return { name: "schema", detail: note.subject };
   const state = note.schema === "known" ? "in the code, not reached yet" : note.schema;
   return { name: "since", detail: `${JSON.stringify(name)} is ${state}` };
 }
 
-function describe(message: Command): Shown {
+function describe(message: Command): EntryFields {
   switch (message.type) {
     case MessageType.Input:
-      return { value: previewOf(message.value) };
+      return { value: previewValue(message.value) };
     case MessageType.Output:
-      return showResult(message.result);
+      return formatResult(message.result);
     case MessageType.Run:
       return {};
     case MessageType.Sleep:
-      return { detail: `until ${iso(message.wakeUpAt)}` };
+      return { detail: `until ${toIso(message.wakeUpAt)}` };
     case MessageType.Call: {
       const name = calleeText(message);
-      return { name, detail: `call ${name}`, value: previewOf(message.parameter) };
+      return { name, detail: `call ${name}`, value: previewValue(message.parameter) };
     }
     case MessageType.OneWayCall: {
       const name = calleeText(message);
-      const when = message.invokeAt === 0 ? "" : ` at ${iso(message.invokeAt)}`;
-      return { name, detail: `send ${name}${when}`, value: previewOf(message.parameter) };
+      const when = message.invokeAt === 0 ? "" : ` at ${toIso(message.invokeAt)}`;
+      return { name, detail: `send ${name}${when}`, value: previewValue(message.parameter) };
     }
     case MessageType.SetState:
-      return { name: message.key, detail: `set "${message.key}"`, value: previewOf(message.value) };
+      return { name: message.key, detail: `set "${message.key}"`, value: previewValue(message.value) };
     case MessageType.GetEagerState:
       return { name: message.key, detail: `get "${message.key}"`, ...optionalValue(message.value) };
     case MessageType.GetLazyState:
@@ -256,11 +256,11 @@ function describe(message: Command): Shown {
     case MessageType.EndCalls:
       return describeExtension(message);
     default:
-      return describeMeeting(message);
+      return describeCoordination(message);
   }
 }
 
-type Meeting = Extract<
+type CoordinationCommand = Extract<
   Command,
   {
     readonly type:
@@ -276,7 +276,7 @@ type Meeting = Extract<
 >;
 
 /** Describes commands that involve other invocations. */
-function describeMeeting(message: Meeting): Shown {
+function describeCoordination(message: CoordinationCommand): EntryFields {
   switch (message.type) {
     case MessageType.GetPromise:
       return { name: message.key, detail: `await promise "${message.key}"` };
@@ -286,7 +286,7 @@ function describeMeeting(message: Meeting): Shown {
       return {
         name: message.key,
         detail: `${message.result.kind === "failure" ? "reject" : "resolve"} promise "${message.key}"`,
-        ...showResult(message.result),
+        ...formatResult(message.result),
       };
     case MessageType.SendSignal: {
       const { target, index, signalName, result } = message;
@@ -296,26 +296,26 @@ function describeMeeting(message: Meeting): Shown {
             ? "cancel"
             : `signal ${index}`
           : `signal "${signalName}"`;
-      return { detail: `send ${what} to ${target}`, invocationId: target, ...showResult(result) };
+      return { detail: `send ${what} to ${target}`, invocationId: target, ...formatResult(result) };
     }
     case MessageType.AttachInvocation:
       return { detail: `attach to ${addressText(message.target)}` };
     case MessageType.GetInvocationOutput:
       return { detail: `get the output of ${addressText(message.target)}` };
     case MessageType.CompleteAwakeable:
-      return { detail: `complete awakeable ${message.awakeableId}`, ...showResult(message.result) };
+      return { detail: `complete awakeable ${message.awakeableId}`, ...formatResult(message.result) };
     case MessageType.Reschedule:
       return {
-        detail: `reschedule ${message.target} to ${message.invokeAt === 0 ? "now" : iso(message.invokeAt)}`,
+        detail: `reschedule ${message.target} to ${message.invokeAt === 0 ? "now" : toIso(message.invokeAt)}`,
         invocationId: message.target,
       };
   }
 }
 
-function showResult(result: NotificationResult): Shown {
+function formatResult(result: NotificationResult): EntryFields {
   switch (result.kind) {
     case "value":
-      return { value: previewOf(result.value) };
+      return { value: previewValue(result.value) };
     case "failure":
       return { failure: failureInfo(result.failure) };
     case "invocation-id":
@@ -328,7 +328,7 @@ function showResult(result: NotificationResult): Shown {
 }
 
 function optionalValue(value: Uint8Array | undefined): { value?: ValuePreview } {
-  return value === undefined ? {} : { value: previewOf(value) };
+  return value === undefined ? {} : { value: previewValue(value) };
 }
 
 export function calleeText(callee: {

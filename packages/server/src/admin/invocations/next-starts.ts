@@ -7,12 +7,12 @@ import type { Invocation } from "@holdfast/engine";
 import type { InvocationSummary } from "@holdfast/protocol";
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { invalid } from "../../http/json-request.ts";
-import type { Run } from "../partitions/merge-runs.ts";
+import { invalidRequest } from "../../http/json-request.ts";
+import type { PartitionPage } from "../partitions/merge-runs.ts";
 import { matchingRow, withReasons, type PageRequest } from "./invocation-search.ts";
-import { summaryOf, waitContextOf } from "./invocation-view.ts";
+import { invocationSummary, waitContextOf } from "./invocation-view.ts";
 
-const TIMERS_PER_TURN = 200;
+const TIMERS_PER_TICK = 200;
 /**
  * The maximum number of timers and invocations read for one page. A page may therefore be short or empty and still have a
  * next page.
@@ -23,7 +23,10 @@ const ROWS_SEEN_MAX = 5_000;
 const CURSOR = /^\d{16}-/;
 const END = "~";
 
-export const NEXT_STARTS: Procedure<Omit<PageRequest, "order">, Run<string, InvocationSummary>> = {
+export const LIST_NEXT_STARTS: Procedure<
+  Omit<PageRequest, "order">,
+  PartitionPage<string, InvocationSummary>
+> = {
   name: "admin.next-starts",
   run: findNextStarts,
 };
@@ -31,24 +34,27 @@ export const NEXT_STARTS: Procedure<Omit<PageRequest, "order">, Run<string, Invo
 async function findNextStarts(
   engine: EngineAccess,
   { filter, limit, cursor }: Omit<PageRequest, "order">,
-): Promise<Run<string, InvocationSummary>> {
+): Promise<PartitionPage<string, InvocationSummary>> {
   if (cursor !== undefined && !CURSOR.test(cursor))
-    throw invalid('"cursor" does not match the requested sort order', { field: "cursor" });
+    throw invalidRequest('"cursor" does not match the requested sort order', { field: "cursor" });
   const wanted = await withReasons(engine, filter);
   const found: Array<{ readonly key: string; readonly row: Readonly<Invocation> }> = [];
   const partition = engine.tables.partitions.placement?.partition;
   const suffix = partition === undefined ? "" : `/${partition}`;
-  const page = async (end?: string): Promise<Run<string, InvocationSummary>> => {
+  const page = async (end?: string): Promise<PartitionPage<string, InvocationSummary>> => {
     const context = await waitContextOf(engine, []);
-    const rows = found.map(({ key, row }) => ({ place: key + suffix, items: [summaryOf(context, row)] }));
+    const rows = found.map(({ key, row }) => ({
+      place: key + suffix,
+      items: [invocationSummary(context, row)],
+    }));
     return { rows, end: end === undefined ? undefined : end + suffix };
   };
   let [last = ""] = (cursor ?? "").split("/");
   let from = last + suffix > (cursor ?? "") ? last : `${last}\u0000`;
   let rowsSeen = 0;
-  for (let seen = 0; seen < TIMERS_SEEN_MAX && rowsSeen < ROWS_SEEN_MAX; seen += TIMERS_PER_TURN) {
+  for (let seen = 0; seen < TIMERS_SEEN_MAX && rowsSeen < ROWS_SEEN_MAX; seen += TIMERS_PER_TICK) {
     await engine.pause();
-    const timers = engine.tables.timers.scan(from, END, TIMERS_PER_TURN);
+    const timers = engine.tables.timers.scan(from, END, TIMERS_PER_TICK);
     for (const [key, { kind, id }] of timers) {
       last = key;
       if (kind !== "start") continue;
@@ -58,7 +64,7 @@ async function findNextStarts(
       if (found.length === limit) return page(found.at(-1)?.key);
       found.push({ key, row });
     }
-    if (timers.length < TIMERS_PER_TURN) return page();
+    if (timers.length < TIMERS_PER_TICK) return page();
     from = `${last}\u0000`;
   }
   return page(last);

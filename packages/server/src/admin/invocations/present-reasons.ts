@@ -4,22 +4,22 @@
  */
 
 import {
-  columnsOf,
-  reasonOf,
+  invocationColumns,
+  deriveWaitReason,
   type AwaitingSet,
   type Invocation,
   type InvocationColumns,
 } from "@holdfast/engine";
-import { present } from "@holdfast/storage";
+import { withCurrentReason } from "@holdfast/storage";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 
-export type ReasonContext = {
+export type WaitReasonContext = {
   readonly reachable: readonly string[];
   readonly awaited: ReadonlyMap<string, AwaitingSet>;
 };
 
-export async function reasonContextOf(engine: EngineAccess): Promise<ReasonContext> {
+export async function loadReasonContext(engine: EngineAccess): Promise<WaitReasonContext> {
   const awaited = await engine.askWhatFor();
   const unreachable = new Set(engine.health().deploymentsUnreachable);
   const reachable: string[] = [];
@@ -29,14 +29,17 @@ export async function reasonContextOf(engine: EngineAccess): Promise<ReasonConte
 }
 
 /** Returns the columns of an invocation. Without a context, the reason is the stored one. */
-export function presentColumns(
-  { reachable, awaited }: { readonly [Part in keyof ReasonContext]?: ReasonContext[Part] | undefined },
+export function currentColumns(
+  {
+    reachable,
+    awaited,
+  }: { readonly [Part in keyof WaitReasonContext]?: WaitReasonContext[Part] | undefined },
   row: Readonly<Invocation>,
 ): InvocationColumns {
-  const columns = columnsOf(row);
+  const columns = invocationColumns(row);
   const awaiting = awaited?.get(row.id);
-  return present(
-    awaiting === undefined ? columns : { ...columns, reason: reasonOf(row, awaiting) },
+  return withCurrentReason(
+    awaiting === undefined ? columns : { ...columns, reason: deriveWaitReason(row, awaiting) },
     reachable,
   );
 }

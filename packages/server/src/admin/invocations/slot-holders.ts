@@ -3,12 +3,12 @@
  * invocations that are running or backing off.
  */
 
-import { limitWaitOf, slotsOf, type Invocation } from "@holdfast/engine";
+import { estimateLimitWait, heldSlotBuckets, type Invocation } from "@holdfast/engine";
 import type { InvocationSummary } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { eachMatch } from "./invocation-search.ts";
-import { summaryOf, waitContextOf } from "./invocation-view.ts";
+import { invocationSummary, waitContextOf } from "./invocation-view.ts";
 
 const HOLDERS_MAX = 10;
 const ROWS_SEEN_MAX = 1_000;
@@ -22,7 +22,7 @@ export async function slotHolders(
   row: Readonly<Invocation>,
 ): Promise<readonly InvocationSummary[]> {
   const { tables } = engine;
-  const wait = row.status === "ready" ? limitWaitOf(tables, row, engine.now()) : undefined;
+  const wait = row.status === "ready" ? estimateLimitWait(tables, row, engine.now()) : undefined;
   if (wait?.isFull !== true || wait.rule.concurrency === 0) return [];
   const { service, scope = "" } = row.target;
   const among = wait.scope === undefined ? { service } : { scope };
@@ -32,12 +32,12 @@ export async function slotHolders(
     for (const { id } of matches.slice(0, left)) {
       await engine.pause();
       const other = tables.invocations.get(id);
-      if (other !== undefined && slotsOf(other).includes(wait.bucket)) holders.push(other);
+      if (other !== undefined && heldSlotBuckets(other).includes(wait.bucket)) holders.push(other);
     }
     left -= matches.length;
     if (left <= 0) break;
   }
   const first = holders.toSorted((a, b) => a.startedAt - b.startedAt).slice(0, HOLDERS_MAX);
   const context = await waitContextOf(engine, first);
-  return first.map((holder) => summaryOf(context, holder));
+  return first.map((holder) => invocationSummary(context, holder));
 }

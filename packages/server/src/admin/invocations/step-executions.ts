@@ -6,20 +6,26 @@
  * attempt. An attempt that ended in any other way may have started one more execution.
  */
 
-import { EVENTS_MAX, failuresIn, keptKeysOf, type Invocation, type JournalEntry } from "@holdfast/engine";
+import {
+  INVOCATION_EVENTS_MAX,
+  parseStepFailures,
+  inheritedStepKeys,
+  type Invocation,
+  type JournalEntry,
+} from "@holdfast/engine";
 import { StepKeys, type JournalEntryInfo, type RunCommand } from "@holdfast/protocol";
 
 /** An entry with its position in the journal. */
-export type Placed = { readonly entry: JournalEntry; readonly index: number };
+export type PositionedEntry = { readonly entry: JournalEntry; readonly index: number };
 
 export type ExecutedStep = {
   readonly command: RunCommand;
   /** The index of the step's command. */
   readonly commandIndex: number;
-  readonly issued: Placed;
+  readonly issued: PositionedEntry;
   /** The last step result before this step's command. The step cannot have started before that result was recorded. */
-  readonly after: Placed | undefined;
-  readonly result: Placed | undefined;
+  readonly after: PositionedEntry | undefined;
+  readonly result: PositionedEntry | undefined;
 };
 
 type Executions = Pick<JournalEntryInfo, "executions" | "executionsUnknown">;
@@ -30,7 +36,7 @@ const UNREACHED: ReadonlySet<string> = new Set(["deployment-unavailable", "deplo
 /** Returns undefined for Restate's SDKs, whose steps have no keys. */
 export function stepKeysOf(row: Readonly<Invocation>): StepKeys | undefined {
   if (row.restateVersion > 0) return undefined;
-  return new StepKeys(row.id, keptKeysOf(row) ?? { bases: [], steps: [] });
+  return new StepKeys(row.id, inheritedStepKeys(row) ?? { bases: [], steps: [] });
 }
 
 export function executionsOf(row: Readonly<Invocation>, step: ExecutedStep): Executions {
@@ -46,12 +52,12 @@ export function executionsOf(row: Readonly<Invocation>, step: ExecutedStep): Exe
     // A repeated event has only the position of its last occurrence.
     else if (!UNREACHED.has(code) && (isBeforeResult || count > 1)) others += count;
   }
-  const byHandler = result === undefined ? undefined : failuresIn(result.entry.cause);
+  const byHandler = result === undefined ? undefined : parseStepFailures(result.entry.cause);
   const retried = byHandler ?? row.open.get(command.completionId)?.failures ?? 0;
   const ended = own + retried + (byHandler === undefined ? 0 : 1);
   const executions = Math.max(ended, issued.entry.attempt > 0 ? 1 : 0);
   const attemptsBefore = (result?.entry.attempt ?? row.attempt) - Math.max(1, after?.entry.attempt ?? 1);
-  const areForgotten = row.events.length >= EVENTS_MAX && (row.events[0]?.afterEntry ?? 0) > from;
+  const areForgotten = row.events.length >= INVOCATION_EVENTS_MAX && (row.events[0]?.afterEntry ?? 0) > from;
   const unknown = Math.min(attemptsBefore - own, areForgotten ? Infinity : others);
   return unknown > 0 ? { executions, executionsUnknown: unknown } : { executions };
 }

@@ -8,7 +8,7 @@ import { HoldfastError, type StepOutput } from "@holdfast/protocol";
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { StreamFeed, streamPosition } from "../../engine/stream-feed.ts";
-import { previewOf } from "../value-preview.ts";
+import { previewValue } from "../value-preview.ts";
 
 /** The number of pages that are read from the end of each stream. A page has up to 256 entries or about 16 KiB. */
 const PAGES_READ = 8;
@@ -18,10 +18,13 @@ const ENCRYPTED = Buffer.from('["$encrypted",');
 
 type Writer = { readonly id: string; readonly key: string };
 
-export const STEP_OUTPUT: Procedure<Writer, readonly StepOutput[]> = { name: "step-output", run: outputIn };
+export const READ_STEP_OUTPUT: Procedure<Writer, readonly StepOutput[]> = {
+  name: "step-output",
+  run: readStepOutput,
+};
 
 /** Returns the output in a stream of this partition. The writer can belong to any partition. */
-async function outputIn(engine: EngineAccess, { id, key }: Writer): Promise<readonly StepOutput[]> {
+async function readStepOutput(engine: EngineAccess, { id, key }: Writer): Promise<readonly StepOutput[]> {
   const row = engine.tables.sequences.streams.get(key);
   if (row === undefined) return [];
   const { writers, pages, next, createdAt } = row;
@@ -54,5 +57,5 @@ async function outputIn(engine: EngineAccess, { id, key }: Writer): Promise<read
 
 function itemOf(value: Uint8Array): StepOutput["items"][number] {
   const isEncrypted = ENCRYPTED.equals(value.subarray(0, ENCRYPTED.length));
-  return isEncrypted ? { bytes: value.length, encrypted: true } : previewOf(value, true);
+  return isEncrypted ? { bytes: value.length, encrypted: true } : previewValue(value, true);
 }

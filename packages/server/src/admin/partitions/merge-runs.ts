@@ -8,18 +8,18 @@ import type { Page } from "@holdfast/protocol";
 import { PAGE_BYTES_MAX } from "../../base/shown-length.ts";
 
 /** The sorted rows of one partition. If `end` is set, the partition may have more rows after that position. */
-export type Run<Place, Item> = {
-  readonly rows: ReadonlyArray<{ readonly place: Place; readonly items: readonly Item[] }>;
-  readonly end: Place | undefined;
+export type PartitionPage<Position, Item> = {
+  readonly rows: ReadonlyArray<{ readonly place: Position; readonly items: readonly Item[] }>;
+  readonly end: Position | undefined;
 };
 
-export function mergeRuns<Place, Item>(
-  runs: ReadonlyArray<Run<Place, Item>>,
+export function mergePartitionPages<Position, Item>(
+  runs: ReadonlyArray<PartitionPage<Position, Item>>,
   limit: number,
-  compare: (a: Place, b: Place) => number,
-  cursorOf: (place: Place) => string,
+  compare: (a: Position, b: Position) => number,
+  cursorOf: (position: Position) => string,
 ): Page<Item> {
-  const pageOf = (run: Run<Place, Item>): Page<Item> => {
+  const pageOf = (run: PartitionPage<Position, Item>): Page<Item> => {
     const items = run.rows.flatMap((row) => row.items);
     return run.end === undefined ? { items } : { items, nextCursor: cursorOf(run.end) };
   };
@@ -42,8 +42,11 @@ export function mergeRuns<Place, Item>(
 }
 
 /** Merges runs whose positions are strings, which also serve as cursors. */
-export function mergeByText<Item>(runs: ReadonlyArray<Run<string, Item>>, limit: number): Page<Item> {
-  return mergeRuns(runs, limit, compareTexts, String);
+export function mergeByText<Item>(
+  runs: ReadonlyArray<PartitionPage<string, Item>>,
+  limit: number,
+): Page<Item> {
+  return mergePartitionPages(runs, limit, compareStrings, String);
 }
 
 /** Merges pages whose cursor is the position of their last item. */
@@ -59,10 +62,10 @@ export function mergePages<Item>(
   return mergeByText(runs, limit);
 }
 
-export function compareTexts(a: string, b: string): number {
+export function compareStrings(a: string, b: string): number {
   return a === b ? 0 : a < b ? -1 : 1;
 }
 
-export function sumOf<Item>(items: readonly Item[], valueOf: (item: Item) => number): number {
+export function sumBy<Item>(items: readonly Item[], valueOf: (item: Item) => number): number {
   return items.reduce((sum, item) => sum + valueOf(item), 0);
 }

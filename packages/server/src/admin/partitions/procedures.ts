@@ -2,94 +2,98 @@
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
 import { PING, serveProcedures, callPartition } from "../../engine/partition-calls.ts";
-import { type Job, serveJobs, serveJob } from "../../engine/partition-jobs.ts";
+import { type PartitionJob, serveJobs, serveJob } from "../../engine/partition-jobs.ts";
 import { serveRemoteReads } from "../../engine/remote-invocations.ts";
-import { BULK_MATCHES, BULK_STEPS } from "../actions/bulk-steps.ts";
-import { CALL_NODES, CALLED_OFF, SENT } from "../actions/call-graph.ts";
-import { LINKS_OF } from "../audit/audit-links.ts";
+import { FIND_BULK_MATCHES, RUN_BULK_STEPS } from "../actions/bulk-steps.ts";
+import { READ_CALL_NODES, FIND_CANCELLED, READ_SENDS } from "../actions/call-graph.ts";
+import { FIND_AUDIT_LINKS } from "../audit/audit-links.ts";
 import { auditedEngine } from "../audit/audited-engine.ts";
-import { TREE_NODES } from "../call-tree/call-tree.ts";
+import { READ_TREE_NODES } from "../call-tree/call-tree.ts";
 import { CALLEE_SEARCH } from "../call-tree/callee-ranker.ts";
-import { CALLEES } from "../call-tree/callees.ts";
-import { TREE_ROWS } from "../call-tree/tree-rows.ts";
-import { PULSE } from "../changes.ts";
-import { CHECK } from "../check/check.ts";
-import { JOURNALS } from "../check/journal-export.ts";
-import { USE, ownUse } from "../deployments/deployment-use.ts";
+import { READ_CALLEES } from "../call-tree/callees.ts";
+import { READ_TREE_ROWS } from "../call-tree/tree-rows.ts";
+import { READ_FINGERPRINTS } from "../changes.ts";
+import { COMPATIBILITY_JOB } from "../check/check.ts";
+import { EXPORT_JOURNALS_JOB } from "../check/journal-export.ts";
+import { READ_DEPLOYMENT_USAGE, localDeploymentUsage } from "../deployments/deployment-use.ts";
 import { FORGET_EVENTS } from "../events/event-routes.ts";
 import type { AdminScope } from "../exchange.ts";
-import { BLOCKER } from "../invocations/blocking-chain.ts";
-import { DECISIONS } from "../invocations/decisions.ts";
-import { FAILURES } from "../invocations/failures.ts";
-import { GROUPS, TAG_COUNTS } from "../invocations/invocation-counts.ts";
-import { CANDIDATES, USED_DEPLOYMENTS, WHOLE_ID } from "../invocations/invocation-lookup.ts";
-import { INVOCATIONS } from "../invocations/invocations.ts";
-import { NEXT_STARTS } from "../invocations/next-starts.ts";
-import { STEP_OUTPUT } from "../invocations/step-output.ts";
-import { RULE_USES } from "../limit-rule-usage.ts";
-import { LISTS } from "../lists.ts";
-import { OBJECTS } from "../object-search.ts";
+import { READ_BLOCKER } from "../invocations/blocking-chain.ts";
+import { LIST_DECISIONS } from "../invocations/decisions.ts";
+import { GROUP_FAILURES } from "../invocations/failures.ts";
+import { COUNT_GROUPS, COUNT_TAGS } from "../invocations/invocation-counts.ts";
+import { FIND_ID_CANDIDATES, USED_DEPLOYMENTS, EXPAND_ID } from "../invocations/invocation-lookup.ts";
+import { LIST_INVOCATIONS } from "../invocations/invocations.ts";
+import { LIST_NEXT_STARTS } from "../invocations/next-starts.ts";
+import { READ_STEP_OUTPUT } from "../invocations/step-output.ts";
+import { READ_RULE_USAGE } from "../limit-rule-usage.ts";
+import { SCAN_LISTS } from "../lists.ts";
+import { FIND_OBJECTS } from "../object-search.ts";
 import { changeAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
 import { exportQueryRows, QUERY_ROWS } from "../query-route.ts";
 import { serveCalleeRestarts } from "../restart/perform-restart.ts";
-import { CHANGE } from "../restate/invocations.ts";
-import { MATCHES } from "../search/partition-search.ts";
-import { ownSamples, ownHealth } from "../server-info.ts";
-import { STATE_KEYS } from "../state.ts";
-import { DELETE_STREAMS, STREAMS } from "../streams.ts";
-import { RELEASE_FAILURES, FAILURE_CALLERS, FAILURE_CALLEES } from "../versions/failed-since-release.ts";
-import { NOT_BEGUN } from "../versions/roll-back.ts";
-import { ROUND, JUDGE_BACK } from "../versions/roll-backs.ts";
+import { CHANGE_INVOCATIONS } from "../restate/invocations.ts";
+import { SEARCH_PARTITION } from "../search/partition-search.ts";
+import { localMetrics, localHealth } from "../server-info.ts";
+import { LIST_STATE_KEYS } from "../state.ts";
+import { DELETE_STREAMS, LIST_STREAMS } from "../streams.ts";
+import {
+  RELEASE_FAILURES_JOB,
+  FAILURE_CALLERS_JOB,
+  FAILURE_CALLEES_JOB,
+} from "../versions/failed-since-release.ts";
+import { COUNT_UNSTARTED_JOB } from "../versions/roll-back.ts";
+import { ROLLBACK_ROUND_JOB, PREVIEW_ROLLBACK_JOB } from "../versions/roll-backs.ts";
 import { unservedJob } from "../versions/routes.ts";
-import { SINCE_USES } from "../versions/since-names.ts";
+import { SINCE_USES_JOB } from "../versions/since-names.ts";
 import { queueListProcedure, queueChangeProcedure } from "../webhook-queue-routes.ts";
-import { COUNTS, HEALTH, SAMPLES } from "./server-status.ts";
+import { READ_COUNTS, READ_HEALTH, READ_METRICS } from "./server-status.ts";
 
 const PROCEDURES: ReadonlyArray<Procedure<never, unknown>> = [
   PING,
-  PULSE,
-  COUNTS,
-  CANDIDATES,
+  READ_FINGERPRINTS,
+  READ_COUNTS,
+  FIND_ID_CANDIDATES,
   USED_DEPLOYMENTS,
-  WHOLE_ID,
-  LINKS_OF,
-  INVOCATIONS,
-  NEXT_STARTS,
-  DECISIONS,
-  GROUPS,
-  TAG_COUNTS,
-  FAILURES,
-  MATCHES,
-  OBJECTS,
-  STATE_KEYS,
-  LISTS,
-  STREAMS,
-  BLOCKER,
-  TREE_ROWS,
-  TREE_NODES,
-  CALLEES,
+  EXPAND_ID,
+  FIND_AUDIT_LINKS,
+  LIST_INVOCATIONS,
+  LIST_NEXT_STARTS,
+  LIST_DECISIONS,
+  COUNT_GROUPS,
+  COUNT_TAGS,
+  GROUP_FAILURES,
+  SEARCH_PARTITION,
+  FIND_OBJECTS,
+  LIST_STATE_KEYS,
+  SCAN_LISTS,
+  LIST_STREAMS,
+  READ_BLOCKER,
+  READ_TREE_ROWS,
+  READ_TREE_NODES,
+  READ_CALLEES,
   CALLEE_SEARCH,
-  BULK_MATCHES,
-  BULK_STEPS,
-  CALL_NODES,
-  CALLED_OFF,
-  SENT,
+  FIND_BULK_MATCHES,
+  RUN_BULK_STEPS,
+  READ_CALL_NODES,
+  FIND_CANCELLED,
+  READ_SENDS,
   FORGET_EVENTS,
-  RULE_USES,
-  STEP_OUTPUT,
+  READ_RULE_USAGE,
+  READ_STEP_OUTPUT,
 ];
 
-const JOBS: ReadonlyArray<Job<never, unknown>> = [
-  CHECK,
-  JOURNALS,
-  SINCE_USES,
-  JUDGE_BACK,
-  ROUND,
-  NOT_BEGUN,
-  RELEASE_FAILURES,
-  FAILURE_CALLERS,
-  FAILURE_CALLEES,
+const JOBS: ReadonlyArray<PartitionJob<never, unknown>> = [
+  COMPATIBILITY_JOB,
+  EXPORT_JOURNALS_JOB,
+  SINCE_USES_JOB,
+  PREVIEW_ROLLBACK_JOB,
+  ROLLBACK_ROUND_JOB,
+  COUNT_UNSTARTED_JOB,
+  RELEASE_FAILURES_JOB,
+  FAILURE_CALLERS_JOB,
+  FAILURE_CALLEES_JOB,
 ];
 
 export function servePartition(scope: AdminScope & { readonly engine: EngineAccess }): void {
@@ -99,20 +103,22 @@ export function servePartition(scope: AdminScope & { readonly engine: EngineAcce
   serveProcedures(engine, PROCEDURES);
   serveProcedures(engine, [audit.listProcedure, queueListProcedure(scope), queueChangeProcedure(scope)]);
   serveJobs(engine, settings.closing, [...JOBS, unservedJob(settings)]);
-  serveJob(engine, settings.closing, USE, (withReleases) =>
-    ownUse(engine, settings.versions?.away(), withReleases),
+  serveJob(engine, settings.closing, READ_DEPLOYMENT_USAGE, (withReleases) =>
+    localDeploymentUsage(engine, settings.versions?.away(), withReleases),
   );
   serveRemoteReads(engine);
   serveCalleeRestarts(engine);
   partitions.serve(QUERY_ROWS, (request) =>
     request === undefined ? [] : exportQueryRows(engine, settings, request),
   );
-  partitions.serve(HEALTH, () => ownHealth(scope));
-  partitions.serve(SAMPLES, () => ownSamples(scope));
+  partitions.serve(READ_HEALTH, () => localHealth(scope));
+  partitions.serve(READ_METRICS, () => localMetrics(scope));
   const audited = ({ operator }: { readonly operator: Operator }): EngineAccess =>
     auditedEngine(engine, audit, operator, (entry) => settings.onAction?.(changeAction(entry)));
   partitions.serve(DELETE_STREAMS, (input) =>
     callPartition(audited(input), undefined, DELETE_STREAMS, input),
   );
-  partitions.serve(CHANGE, (input) => callPartition(audited(input), undefined, CHANGE, input));
+  partitions.serve(CHANGE_INVOCATIONS, (input) =>
+    callPartition(audited(input), undefined, CHANGE_INVOCATIONS, input),
+  );
 }

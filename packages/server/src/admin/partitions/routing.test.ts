@@ -9,8 +9,8 @@ import { until } from "@holdfast/testkit";
 import { PING } from "../../engine/partition-calls.ts";
 import { servePartitions } from "../../server/testing/partitions.ts";
 import { adminRoutes } from "../admin.ts";
-import { roleFor } from "../exchange.ts";
-import { BLOCKER } from "../invocations/blocking-chain.ts";
+import { requiredRole } from "../exchange.ts";
+import { READ_BLOCKER } from "../invocations/blocking-chain.ts";
 import { restateRoutes } from "../restate/routes.ts";
 import { declarationOf } from "../testing/admin-operations.ts";
 import { partitionedAdmin } from "../testing/partitioned-admin.ts";
@@ -27,7 +27,7 @@ it("gives a route that both APIs have the same roles and routing", () => {
   for (const operation of shared) {
     const [own, restate] = [adminRoutes, restateRoutes].map((router) => {
       const route = declarationOf(router, operation);
-      return [roleFor(route, ""), roleFor(route, "force=true"), route.routing];
+      return [requiredRole(route, ""), requiredRole(route, "force=true"), route.routing];
     });
     assert.deepEqual(restate, own, operation);
   }
@@ -81,7 +81,7 @@ it("fails a forwarded request if its owner stops responding", async (t) => {
     });
 
   // The owner receives the request, and then waits for partition 1 indefinitely.
-  servers[1].engine.partitions.serve(BLOCKER, () => {
+  servers[1].engine.partitions.serve(READ_BLOCKER, () => {
     setResponsive(false);
     return new Promise(() => {});
   });

@@ -2,22 +2,22 @@
 
 import { setTimeout as wait } from "node:timers/promises";
 
-import { placeOf, type ObjectName } from "@holdfast/engine";
+import { callRoutingKey, type ObjectName } from "@holdfast/engine";
 import { HoldfastError, parseAwakeableId } from "@holdfast/protocol";
 
 import { PING, callPartition } from "../../engine/partition-calls.ts";
-import { param, type AdminExchange, type Routing } from "../exchange.ts";
+import { param, type AdminExchange, type PartitionRouting } from "../exchange.ts";
 import { resolveInvocationId } from "../invocations/invocation-lookup.ts";
 
 /** The interval between checks that the owner of a pending request still responds, in ms. */
 const CHECK_MS = 500;
 
 /** Returns false if this partition must serve the request. */
-export async function forwardToOwner(routing: Routing, exchange: AdminExchange): Promise<boolean> {
+export async function forwardToOwner(routing: PartitionRouting, exchange: AdminExchange): Promise<boolean> {
   const owner = exchange.engine.tables.partitions.isCoordinator
     ? await ownerOf(routing, exchange)
     : undefined;
-  if (owner !== undefined) await forwardTo(owner, exchange);
+  if (owner !== undefined) await forwardToPartition(owner, exchange);
   return owner !== undefined;
 }
 
@@ -25,7 +25,7 @@ export async function forwardToOwner(routing: Routing, exchange: AdminExchange):
  * The owner receives the original headers and the client's address, so it checks the role and writes the audit entry. The
  * request has no time limit, because a restart can take minutes. It fails if the owner stops responding.
  */
-export async function forwardTo(
+export async function forwardToPartition(
   owner: number,
   { engine, settings, req, res, body }: AdminExchange,
 ): Promise<void> {
@@ -46,11 +46,13 @@ export async function forwardTo(
 }
 
 /** Returns undefined for this partition. A malformed ID or body also stays here, where its route rejects it. */
-async function ownerOf(routing: Routing, exchange: AdminExchange): Promise<number | undefined> {
+async function ownerOf(routing: PartitionRouting, exchange: AdminExchange): Promise<number | undefined> {
   const { engine, query } = exchange;
   const { partitions } = engine.tables;
   const ownerOfKey = (name: Omit<ObjectName, "service">): number | undefined =>
-    partitions.remoteOwnerAt(placeOf(partitions.placement, { ...name, service: param(exchange, "service") }));
+    partitions.remoteOwnerAt(
+      callRoutingKey(partitions.placement, { ...name, service: param(exchange, "service") }),
+    );
   switch (routing) {
     case "invocation":
       return partitions.remoteOwnerOf(await resolveInvocationId(engine, param(exchange, "id")));

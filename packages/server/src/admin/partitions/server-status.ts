@@ -9,16 +9,16 @@ import {
 } from "@holdfast/protocol";
 
 import type { PartitionCalls, Procedure } from "../../engine/engine-access.ts";
-import { RESPONSIVE } from "../../engine/partition-calls.ts";
-import { sample, type Sample } from "../../metrics/sample.ts";
-import type { Problem } from "../problems.ts";
-import { sumOf } from "./merge-runs.ts";
+import { SHORT_TIMEOUT } from "../../engine/partition-calls.ts";
+import { sample, type MetricSample } from "../../metrics/sample.ts";
+import type { ServerProblem } from "../problems.ts";
+import { sumBy } from "./merge-runs.ts";
 
 /** The health report of one partition, and the IDs of the deployments that it cannot reach. */
-export type OwnHealth = { readonly info: HealthInfo; readonly unreachable: readonly string[] };
+export type PartitionHealth = { readonly info: HealthInfo; readonly unreachable: readonly string[] };
 
-export const HEALTH: Procedure<undefined, OwnHealth> = { name: "admin.health" };
-export const SAMPLES: Procedure<undefined, readonly Sample[]> = { name: "admin.samples" };
+export const READ_HEALTH: Procedure<undefined, PartitionHealth> = { name: "admin.health" };
+export const READ_METRICS: Procedure<undefined, readonly MetricSample[]> = { name: "admin.samples" };
 
 const UNAVAILABLE = "partition-unavailable";
 /** Work between two partitions stalls while one of these problems lasts, so the server itself is degraded. */
@@ -26,8 +26,8 @@ const LINK_PROBLEMS = new Set(["partition-link-diverged", "partition-outbox-stuc
 const NO_POSITIONS = { appliedPosition: 0, durablePosition: 0, checkpointPosition: 0 };
 
 /** `own` is the report of partition 0, which has the fields that concern the whole server. */
-export async function healthOfAll(partitions: PartitionCalls, own: HealthInfo): Promise<HealthInfo> {
-  const results = await partitions.callAll(HEALTH, undefined, RESPONSIVE);
+export async function gatherHealth(partitions: PartitionCalls, own: HealthInfo): Promise<HealthInfo> {
+  const results = await partitions.callAll(READ_HEALTH, undefined, SHORT_TIMEOUT);
   const reports = results.map((result) => (result.status === "fulfilled" ? result.value : undefined));
   const infos = reports.flatMap((report) => report?.info ?? []);
   const disks = infos.flatMap(({ disk }) => disk ?? []);
@@ -36,8 +36,8 @@ export async function healthOfAll(partitions: PartitionCalls, own: HealthInfo): 
       report?.info.status === "ok" && !report.info.problems.some(({ code }) => LINK_PROBLEMS.has(code)),
   );
   const disk = {
-    usedBytes: sumOf(disks, ({ usedBytes }) => usedBytes),
-    logBytes: sumOf(disks, ({ logBytes }) => logBytes),
+    usedBytes: sumBy(disks, ({ usedBytes }) => usedBytes),
+    logBytes: sumBy(disks, ({ logBytes }) => logBytes),
     freeBytes: Math.min(...disks.map(({ freeBytes }) => freeBytes)),
   };
   return {
@@ -49,12 +49,12 @@ export async function healthOfAll(partitions: PartitionCalls, own: HealthInfo): 
       ...report?.info.partitions[0],
       id,
     })),
-    runningAttempts: sumOf(infos, ({ runningAttempts }) => runningAttempts),
+    runningAttempts: sumBy(infos, ({ runningAttempts }) => runningAttempts),
     deployments: {
       total: own.deployments.total,
       unreachable: new Set(reports.flatMap((report) => report?.unreachable ?? [])).size,
     },
-    memory: { residentBytes: sumOf(infos, ({ memory }) => memory.residentBytes) },
+    memory: { residentBytes: sumBy(infos, ({ memory }) => memory.residentBytes) },
     ...(disks.length === 0 ? {} : { disk }),
     data: totalUsage(infos.flatMap(({ data }) => data ?? [])),
     problems: [
@@ -65,7 +65,7 @@ export async function healthOfAll(partitions: PartitionCalls, own: HealthInfo): 
 }
 
 function totalUsage(usages: readonly DataUsage[]): DataUsage {
-  const sum = (field: keyof DataUsage): number => sumOf(usages, (usage) => usage[field]);
+  const sum = (field: keyof DataUsage): number => sumBy(usages, (usage) => usage[field]);
   return {
     invocationBytes: sum("invocationBytes"),
     stateBytes: sum("stateBytes"),
@@ -76,7 +76,7 @@ function totalUsage(usages: readonly DataUsage[]): DataUsage {
   };
 }
 
-function unavailable(partition: number): Problem {
+function unavailable(partition: number): ServerProblem {
   const message =
     `Partition ${partition} does not respond, so its invocations and keys are unavailable. ` +
     "Check the server log for the reason";
@@ -84,8 +84,8 @@ function unavailable(partition: number): Problem {
 }
 
 /** Lists each problem once, and names its partitions unless all of them have it. */
-function mergeProblems(byPartition: ReadonlyArray<readonly Problem[]>): Problem[] {
-  const merged = new Map<string, { readonly problem: Problem; readonly ids: number[] }>();
+function mergeProblems(byPartition: ReadonlyArray<readonly ServerProblem[]>): ServerProblem[] {
+  const merged = new Map<string, { readonly problem: ServerProblem; readonly ids: number[] }>();
   for (const [id, problems] of byPartition.entries())
     for (const problem of problems)
       merged.set(problem.message, { problem, ids: [...(merged.get(problem.message)?.ids ?? []), id] });
@@ -96,8 +96,8 @@ function mergeProblems(byPartition: ReadonlyArray<readonly Problem[]>): Problem[
   });
 }
 
-export async function samplesOfAll(partitions: PartitionCalls): Promise<readonly Sample[]> {
-  const results = await partitions.callAll(SAMPLES, undefined, RESPONSIVE);
+export async function gatherMetrics(partitions: PartitionCalls): Promise<readonly MetricSample[]> {
+  const results = await partitions.callAll(READ_METRICS, undefined, SHORT_TIMEOUT);
   return results.flatMap((result, partition) => {
     const samples =
       result.status === "fulfilled"
@@ -109,17 +109,17 @@ export async function samplesOfAll(partitions: PartitionCalls): Promise<readonly
 
 const IN_FLIGHT = INVOCATION_STATUSES.filter((status) => status !== "completed");
 
-export type OwnCounts = Pick<ServerCounts, "inFlight" | "backingOff" | "paused" | "decisions">;
+export type PartitionCounts = Pick<ServerCounts, "inFlight" | "backingOff" | "paused" | "decisions">;
 
-export const COUNTS: Procedure<undefined, OwnCounts> = {
+export const READ_COUNTS: Procedure<undefined, PartitionCounts> = {
   name: "admin.counts",
   run({ meters, store }) {
-    const inFlight = sumOf(IN_FLIGHT, (status) => meters.count(status));
+    const inFlight = sumBy(IN_FLIGHT, (status) => meters.count(status));
     // The engine counts by status only. The store also counts by wait reason, as of the last checkpoint.
     const deciding = store.countInvocations().filter(({ reason }) => reason === "decision");
     const decisions = Math.min(
       inFlight,
-      sumOf(deciding, ({ count }) => count),
+      sumBy(deciding, ({ count }) => count),
     );
     return { inFlight, backingOff: meters.count("backing-off"), paused: meters.count("paused"), decisions };
   },

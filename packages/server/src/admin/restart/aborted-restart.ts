@@ -1,5 +1,5 @@
 /** Rules for an invocation whose latest restart did not run, because its state had changed. */
-import { restartOf, type Invocation } from "@holdfast/engine";
+import { latestRestartId, type Invocation } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 export type OutdatedRestart = { readonly id: string; readonly isEdited: boolean };
@@ -7,7 +7,7 @@ export type OutdatedRestart = { readonly id: string; readonly isEdited: boolean 
 /** Returns the latest restart if it was outdated, even if it is no longer retained. */
 export function outdatedRestartOf(row: Readonly<Invocation>): OutdatedRestart | undefined {
   const outdated = row.extras?.outdatedRestart;
-  return outdated?.id === restartOf(row) ? outdated : undefined;
+  return outdated?.id === latestRestartId(row) ? outdated : undefined;
 }
 
 export function lostEditReason({ id }: OutdatedRestart): string {
@@ -15,7 +15,7 @@ export function lostEditReason({ id }: OutdatedRestart): string {
 }
 
 /** Call before an invocation continues without an edit. */
-export function refuseLostEdit(row: Readonly<Invocation>): void {
+export function rejectLostEdit(row: Readonly<Invocation>): void {
   const outdated = outdatedRestartOf(row);
   if (outdated?.isEdited !== true) return;
   throw new HoldfastError(

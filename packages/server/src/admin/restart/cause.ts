@@ -2,13 +2,13 @@
  * Finds the failures that ended an invocation, and the commands that followed them. The journal does not show whether such a
  * command reported the failure, replaced the failed step, or reversed an earlier one. `fates.ts` asks the operator.
  */
-import type { Work } from "@holdfast/engine";
+import type { PausableWork } from "@holdfast/engine";
 
-import type { History } from "./history.ts";
-import { filter, passOver } from "./pausing.ts";
-import { hasEffect, isAction, nameOf, type Step } from "./step.ts";
+import type { CommandHistory } from "./history.ts";
+import { filterWithPauses, passCost } from "./pausing.ts";
+import { hasEffect, isAction, stepLabel, type Step } from "./step.ts";
 
-export type Cause = {
+export type FailureCause = {
   readonly kind: "stopped" | "cancelled" | "failed" | "threw";
   /** The failures that ended the invocation. */
   readonly failed: ReadonlySet<Step>;
@@ -20,19 +20,24 @@ export type Cause = {
 };
 
 /** `answerFor` returns the operator's choice for a failed command. `takesAll` selects the failures that the handler caught too. */
-export function* causeOf(
-  history: History,
+export function* findFailureCause(
+  history: CommandHistory,
   takesAll: boolean,
   answerFor: (step: Step) => "keep" | "rerun" | undefined,
-): Work<Cause> {
+): PausableWork<FailureCause> {
   const { steps, work, isEndedByHandler, ending, cancels, cancelled } = history;
-  const cause = (kind: Cause["kind"], failed: readonly Step[], since: number, reason: string): Cause => {
+  const cause = (
+    kind: FailureCause["kind"],
+    failed: readonly Step[],
+    since: number,
+    reason: string,
+  ): FailureCause => {
     const next = work.find((step) => step.issuedAt > since || step === ending);
-    const end = kind === "threw" ? firstOfEnding(history) : (next?.index ?? work.length);
+    const end = kind === "threw" ? firstCleanupIndex(history) : (next?.index ?? work.length);
     return { kind, failed: new Set(failed), since, end, reason };
   };
   // A cancellation that arrived after the handler had failed is not the cause.
-  const cancelledAt = cancels.find((at) => at < endingAt(history)) ?? Infinity;
+  const cancelledAt = cancels.find((at) => at < cleanupStart(history)) ?? Infinity;
   const isStopped = !isEndedByHandler && ending === undefined && work.length === steps.length;
   if (isStopped && cancels.length === 0)
     return cause("stopped", [], Infinity, "the handler was interrupted and resumes where it stopped");
@@ -54,7 +59,7 @@ export function* causeOf(
       "the invocation was cancelled and resumes where it stopped",
     );
   }
-  const unwanted = yield* filter(
+  const unwanted = yield* filterWithPauses(
     failures,
     1,
     ({ callee = "", doneAt }) => (cancelled.get(callee)?.issuedAt ?? Infinity) > doneAt,
@@ -63,17 +68,17 @@ export function* causeOf(
   const failed = unwanted.filter(
     (step) => (answerFor(step) ?? (last?.has(step) === false ? "keep" : "rerun")) === "rerun",
   );
-  yield passOver(work);
+  yield passCost(work);
   const [first] = failed;
   if (first === undefined)
     return cause("threw", [], Infinity, "the error came from the handler rather than a step");
   const since = failed.reduce((least, { doneAt }) => Math.min(least, doneAt), Infinity);
   const others = failed.length === 1 ? "" : ` and ${failed.length - 1} more`;
-  return cause("failed", failed, since, `${nameOf(first)}${others} failed`);
+  return cause("failed", failed, since, `${stepLabel(first)}${others} failed`);
 }
 
 /** Returns the position at which the failed handler began to end its calls or to undo its steps. */
-export function endingAt({ ending, steps, work }: History): number {
+export function cleanupStart({ ending, steps, work }: CommandHistory): number {
   return ending?.at ?? steps[work.length]?.issuedAt ?? Infinity;
 }
 
@@ -81,7 +86,7 @@ export function endingAt({ ending, steps, work }: History): number {
  * Returns the index of the first trailing command that cleans up or ends calls. A `finally` block runs before the SDK sees the
  * error, so its cleanup precedes the command that ends the calls.
  */
-function firstOfEnding({ ending, work }: History): number {
+function firstCleanupIndex({ ending, work }: CommandHistory): number {
   return work.slice(0, ending?.index).findLastIndex(({ command }) => command.isCleanup !== true) + 1;
 }
 

@@ -1,7 +1,7 @@
 /** Applies an operator's answers to the plan of a restart, and collects the questions that remain open. */
 import type { RestartChoices, RestartQuestion } from "@holdfast/protocol";
 
-import { listed } from "../../base/shown-length.ts";
+import { truncateForList } from "../../base/shown-length.ts";
 import { UnsafeRestart } from "./history.ts";
 
 const QUESTIONS_MAX = 100;
@@ -14,9 +14,9 @@ const NEED_NAME: ReadonlySet<RestartQuestion["kind"]> = new Set([
 ]);
 
 type Answer = "keep" | "rerun";
-export type Subject = Pick<RestartQuestion, "invocationId" | "commandIndex" | "name">;
+export type QuestionSubject = Pick<RestartQuestion, "invocationId" | "commandIndex" | "name">;
 
-export class Choices {
+export class OperatorChoices {
   /** The first open questions. */
   readonly questions: RestartQuestion[] = [];
   questionCount = 0;
@@ -43,7 +43,7 @@ export class Choices {
    * Returns the choice that names the subject. A command number takes precedence over a name. A name can be the answer to a question
    * about another step, so it does not apply if it gives the answer `unasked`.
    */
-  named({ invocationId, commandIndex, name }: Subject, unasked?: Answer): Answer | undefined {
+  named({ invocationId, commandIndex, name }: QuestionSubject, unasked?: Answer): Answer | undefined {
     const answerOf = (step: string | number): Answer | undefined => {
       const given = this.#answers.get(step);
       const answer = this.#repeated.has(step)
@@ -60,7 +60,7 @@ export class Choices {
 
   /** Returns the operator's answer. Without one, records the question and returns the first answer, so planning can continue. */
   ask(
-    subject: Subject,
+    subject: QuestionSubject,
     kind: RestartQuestion["kind"],
     reason: string,
     answers: RestartQuestion["answers"],
@@ -70,7 +70,7 @@ export class Choices {
     if (answer !== undefined && answers.includes(answer)) return answer;
     const id = `${subject.invocationId} ${subject.commandIndex} ${subject.name}`;
     if (!this.#asked.has(id) && this.questionCount++ < QUESTIONS_MAX)
-      this.questions.push({ ...subject, kind, reason: listed(reason), answers });
+      this.questions.push({ ...subject, kind, reason: truncateForList(reason), answers });
     this.#asked.add(id);
     return answers.includes("keep") ? "keep" : "rerun";
   }

@@ -1,33 +1,49 @@
 /** Decides what a restart from the failed step does with each command, according to docs/reference/restarts.md. */
-import { ROW_COST, type Inheritance, type Tables, type Work } from "@holdfast/engine";
-import { CLOCK_STEP, identityOf, MessageType, type RestartQuestion } from "@holdfast/protocol";
+import { ROW_READ_COST, type RestartInheritance, type Tables, type PausableWork } from "@holdfast/engine";
+import { CLOCK_STEP, commandIdentity, MessageType, type RestartQuestion } from "@holdfast/protocol";
 
-import { causeOf, type Cause } from "./cause.ts";
-import type { Choices } from "./choices.ts";
-import { failureOf, isNamed, newestOf, readHistory, UnsafeRestart, type History } from "./history.ts";
+import { findFailureCause, type FailureCause } from "./cause.ts";
+import type { OperatorChoices } from "./choices.ts";
+import {
+  failureOf,
+  isIdentifiedByKey,
+  newestSuccessor,
+  readHistory,
+  UnsafeRestart,
+  type CommandHistory,
+} from "./history.ts";
 import type { InputEdit } from "./input-edit.ts";
-import { choiceNameOf, hasEffect, isAction, isDone, isRead, nameOf, stopsWork, type Step } from "./step.ts";
+import {
+  choiceNameOf,
+  hasEffect,
+  isAction,
+  isDone,
+  isStateRead,
+  stepLabel,
+  stopsWork,
+  type Step,
+} from "./step.ts";
 
 /** The maximum depth to which a chain of failed calls is followed. */
-export const DEPTH_MAX = 100;
-const CLOCK_IDENTITY = identityOf({ type: MessageType.Run, completionId: 0, name: CLOCK_STEP });
+export const CALL_DEPTH_MAX = 100;
+const CLOCK_IDENTITY = commandIdentity({ type: MessageType.Run, completionId: 0, name: CLOCK_STEP });
 
 /** `keep`: its result or failure stands. `retry`: it runs with its old key. `repeat`: it runs with a new key. */
-export type Fate = "keep" | "retry" | "repeat";
+export type StepDecision = "keep" | "retry" | "repeat";
 
-export type PlanOptions = {
-  readonly choices: Choices;
+export type RestartPlanOptions = {
+  readonly choices: OperatorChoices;
   /** The edit to the input of the outermost invocation. Any nested call may then have a different input. */
   readonly edit?: InputEdit | undefined;
   readonly deployment?: string | undefined;
   readonly depth: number;
 };
 
-export type Decisions = PlanOptions & {
-  readonly history: History;
-  readonly cause: Cause;
+export type RestartDecisions = RestartPlanOptions & {
+  readonly history: CommandHistory;
+  readonly cause: FailureCause;
   /** Has no entry for state operations, sleeps and clock reads. */
-  readonly fates: ReadonlyMap<Step, Fate>;
+  readonly fates: ReadonlyMap<Step, StepDecision>;
   /** The commands whose recorded results do not stand. */
   readonly again: ReadonlySet<Step>;
   /** The position of the first such result. The commands that the handler issued before it will be issued again. */
@@ -38,10 +54,10 @@ export type Decisions = PlanOptions & {
   readonly isRedeployed: boolean;
 };
 
-export type Asking = Pick<Decisions, "choices" | "history">;
+export type QuestionContext = Pick<RestartDecisions, "choices" | "history">;
 
-export function askAbout(
-  { choices, history }: Asking,
+export function askOperator(
+  { choices, history }: QuestionContext,
   step: Step,
   kind: RestartQuestion["kind"],
   reason: string,
@@ -50,13 +66,13 @@ export function askAbout(
   const subject = {
     invocationId: history.row.id,
     commandIndex: step.index,
-    name: choiceNameOf(step) ?? nameOf(step),
+    name: choiceNameOf(step) ?? stepLabel(step),
   };
   return choices.ask(subject, kind, reason, answers);
 }
 
 /** Returns the operator's answer for a command, unless it only follows from `others`. */
-function answerFor({ choices, history }: Asking, step: Step): "keep" | "rerun" | undefined {
+function answerFor({ choices, history }: QuestionContext, step: Step): "keep" | "rerun" | undefined {
   const name = choiceNameOf(step);
   if (name === undefined) return undefined;
   const isVoid = step.outcome === "undone" || step.outcome === "no-effect";
@@ -64,30 +80,40 @@ function answerFor({ choices, history }: Asking, step: Step): "keep" | "rerun" |
   return choices.named({ invocationId: history.row.id, commandIndex: step.index, name }, unasked);
 }
 
-export function* decide(tables: Tables, history: History, options: PlanOptions): Work<Decisions> {
+export function* decideSteps(
+  tables: Tables,
+  history: CommandHistory,
+  options: RestartPlanOptions,
+): PausableWork<RestartDecisions> {
   const { row, work } = history;
   const deployment = options.deployment ?? tables.service(row.target.service)?.deployment ?? "";
   const canKeep = tables.deployments.get(deployment)?.manifest.takesKeptCommands === true;
   const asking = { choices: options.choices, history };
-  const cause = yield* causeOf(history, options.choices.takesAll, (step) => answerFor(asking, step));
+  const cause = yield* findFailureCause(history, options.choices.takesAll, (step) => answerFor(asking, step));
   const lastAction = work.slice(0, cause.end).findLast(isAction)?.index ?? 0;
-  const fates = new Map<Step, Fate>();
+  const fates = new Map<Step, StepDecision>();
   for (const step of work) {
     yield 1;
     if (!hasEffect(step) && choiceNameOf(step) === undefined) continue;
-    let fate = fateOf(asking, cause, step);
+    let decision = decideStep(asking, cause, step);
     // The handler may have thrown because of what these steps returned.
-    if (fate === "keep" && step.role === "repeatable" && cause.kind === "threw" && step.index > lastAction)
-      fate = answerFor(asking, step) === "keep" ? fate : "retry";
-    if (fate === "repeat" && step.callee !== undefined) refuseRepeatedKey(tables, step);
-    fates.set(step, fate);
-    if (step.ticket !== undefined && fate === "repeat") fates.set(step.ticket, fate);
+    if (
+      decision === "keep" &&
+      step.role === "repeatable" &&
+      cause.kind === "threw" &&
+      step.index > lastAction
+    )
+      decision = answerFor(asking, step) === "keep" ? decision : "retry";
+    if (decision === "repeat" && step.callee !== undefined) rejectRepeatedKey(tables, step);
+    fates.set(step, decision);
+    if (step.ticket !== undefined && decision === "repeat") fates.set(step.ticket, decision);
   }
   askAboutReversal(asking, cause, fates);
   const again = new Set<Step>();
   let horizon = cause.since;
-  for (const [step, fate] of fates) {
-    const isReplaced = fate === "keep" ? cause.failed.has(step) : fate === "repeat" || step.doneAt < Infinity;
+  for (const [step, decision] of fates) {
+    const isReplaced =
+      decision === "keep" ? cause.failed.has(step) : decision === "repeat" || step.doneAt < Infinity;
     // Without kept commands, a transaction finds its old ticket used, and takes a new one.
     if (!isReplaced || (step.role === "ticket" && !canKeep && step.failure === undefined)) continue;
     again.add(step);
@@ -97,7 +123,7 @@ export function* decide(tables: Tables, history: History, options: PlanOptions):
   return { ...options, history, cause, fates, again, horizon, canKeep, isRedeployed };
 }
 
-function fateOf(asking: Asking, cause: Cause, step: Step): Fate {
+function decideStep(asking: QuestionContext, cause: FailureCause, step: Step): StepDecision {
   const { outcome, role, failure, index, command, callee = "" } = step;
   const answer = answerFor(asking, step);
   const isAfter = index >= cause.end;
@@ -106,11 +132,11 @@ function fateOf(asking: Asking, cause: Cause, step: Step): Fate {
   if (failure !== undefined && !isAfter && !cause.failed.has(step)) return "keep";
   if (step.isUndoUnknown) {
     if (
-      askAbout(
+      askOperator(
         asking,
         step,
         "undo-unknown",
-        `the undo of ${nameOf(step)} may or may not have taken effect`,
+        `the undo of ${stepLabel(step)} may or may not have taken effect`,
       ) === "rerun"
     )
       return "repeat";
@@ -124,11 +150,11 @@ function fateOf(asking: Asking, cause: Cause, step: Step): Fate {
   const isInQuestion = isAfter && !cause.failed.has(step) && !isRegular && role !== "repeatable";
   const isRerun =
     isInQuestion && choiceNameOf(step) !== undefined && command.type !== MessageType.WriteStream
-      ? askAbout(
+      ? askOperator(
           asking,
           step,
           "after-failure",
-          `the handler continued with ${nameOf(step)} after ${whatEnded(cause)}`,
+          `the handler continued with ${stepLabel(step)} after ${describeEnding(cause)}`,
         ) === "rerun"
       : answer === "rerun" || (isAfter && command.type === MessageType.WriteStream);
   if (isDone(step)) return isRerun ? "repeat" : "keep";
@@ -137,26 +163,26 @@ function fateOf(asking: Asking, cause: Cause, step: Step): Fate {
 }
 
 export function askAboutAtMostOnce(
-  asking: Asking,
+  asking: QuestionContext,
   step: Step,
   answers?: RestartQuestion["answers"],
 ): "keep" | "rerun" {
-  const reason = `${nameOf(step)} must run at most once, and may have taken effect. If you know its outcome, use invocations record-outcome`;
-  return askAbout(asking, step, "at-most-once", reason, answers);
+  const reason = `${stepLabel(step)} must run at most once, and may have taken effect. If you know its outcome, use invocations record-outcome`;
+  return askOperator(asking, step, "at-most-once", reason, answers);
 }
 
 /** Error handling may have reversed kept work. The operator must say that it has not, or which steps it has reversed. */
 function askAboutReversal(
-  { choices, history: { row } }: Asking,
-  cause: Cause,
-  fates: Decisions["fates"],
+  { choices, history: { row } }: QuestionContext,
+  cause: FailureCause,
+  fates: RestartDecisions["fates"],
 ): void {
   const steps = [...fates].filter(([step]) => isAction(step) && (isDone(step) || step.outcome === "unknown"));
-  const kept = steps.find(([step, fate]) => step.index < cause.end && fate !== "repeat")?.[0];
+  const kept = steps.find(([step, decision]) => step.index < cause.end && decision !== "repeat")?.[0];
   const handling = steps.find(
-    ([step, fate]) =>
+    ([step, decision]) =>
       step.index >= cause.end &&
-      (fate !== "keep" || step.command.isCleanup === true) &&
+      (decision !== "keep" || step.command.isCleanup === true) &&
       !cause.failed.has(step) &&
       step.outcome !== "undone",
   )?.[0];
@@ -165,34 +191,38 @@ function askAboutReversal(
     choices.named(subject) === "keep" ||
     row.extras?.outcomes?.some(({ outcome }) => outcome === "undone") === true;
   const what =
-    handling === undefined ? row.extras?.failureHandler && "the failure handler" : nameOf(handling);
+    handling === undefined ? row.extras?.failureHandler && "the failure handler" : stepLabel(handling);
   if (kept === undefined || what === undefined || isAnswered) return;
-  const reason = `${what} may have reversed ${nameOf(kept)} or another step that the restart relies on. If so, run: holdfast invocations record-outcome ${row.id} STEP undone`;
+  const reason = `${what} may have reversed ${stepLabel(kept)} or another step that the restart relies on. If so, run: holdfast invocations record-outcome ${row.id} STEP undone`;
   choices.ask(subject, "reversed", reason, ["keep"]);
 }
 
-function whatEnded({ kind, reason }: Cause): string {
+function describeEnding({ kind, reason }: FailureCause): string {
   return kind === "failed" ? reason : kind === "cancelled" ? "the cancellation" : "its own error";
 }
 
-function refuseRepeatedKey(tables: Tables, step: Step): void {
+function rejectRepeatedKey(tables: Tables, step: Step): void {
   const callee = tables.invocations.get(step.callee ?? "");
-  if (callee !== undefined && isNamed(callee) && newestOf(tables, callee).result?.kind === "value")
+  if (
+    callee !== undefined &&
+    isIdentifiedByKey(callee) &&
+    newestSuccessor(tables, callee).result?.kind === "value"
+  )
     throw new UnsafeRestart(
-      `${nameOf(step)} cannot run again, because its key refers to ${callee.id}. Restart that invocation without --from`,
+      `${stepLabel(step)} cannot run again, because its key refers to ${callee.id}. Restart that invocation without --from`,
     );
 }
 
 /** Returns true if the command leaves a result that may depend on state that the handler read earlier. */
-export function* isKeptWork(tables: Tables, step: Step, depth: number): Work<boolean> {
+export function* isKeptWork(tables: Tables, step: Step, depth: number): PausableWork<boolean> {
   const { command, role, outcome, index } = step;
   if (role !== undefined) return outcome === "done" && isAction(step);
   if (command.type !== MessageType.Call || isDone(step))
-    return index > 0 && !isRead(step) && isDone(step) && !stopsWork(step);
-  yield ROW_COST;
+    return index > 0 && !isStateRead(step) && isDone(step) && !stopsWork(step);
+  yield ROW_READ_COST;
   const called = tables.invocations.get(step.callee ?? "");
-  if (called === undefined || isNamed(called) || depth > DEPTH_MAX) return true;
-  const callee = newestOf(tables, called);
+  if (called === undefined || isIdentifiedByKey(called) || depth > CALL_DEPTH_MAX) return true;
+  const callee = newestSuccessor(tables, called);
   if (failureOf(callee) === undefined || (callee.journalLength === 0 && callee.attempt > 0)) return true;
   const { work, signals } = yield* readHistory(tables, callee);
   for (const each of work) if (yield* isKeptWork(tables, each, depth + 1)) return true;
@@ -200,7 +230,7 @@ export function* isKeptWork(tables: Tables, step: Step, depth: number): Work<boo
 }
 
 /** Returns true if an invocation has inherited results that its own journal may not show. */
-export function inheritsWork(inherited: Inheritance | undefined): boolean {
+export function inheritsWork(inherited: RestartInheritance | undefined): boolean {
   const { kept = [], calls = [], state } = inherited ?? {};
   return (
     kept.some(({ identity }) => identity !== CLOCK_IDENTITY) ||

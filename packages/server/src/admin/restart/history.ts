@@ -1,39 +1,39 @@
 /** Reads the journal of a completed invocation as a list of commands, each with its outcome. */
 import {
   isAbortedRestart,
-  keptKeysOf,
-  restartOf,
-  ROW_COST,
+  inheritedStepKeys,
+  latestRestartId,
+  ROW_READ_COST,
   type Invocation,
   type JournalEntry,
   type Tables,
-  type Work,
+  type PausableWork,
 } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
-  cancelReasonOf,
-  completionIdsOf,
+  readCancelReason,
+  getCompletionIds,
   decodeJournalMessage,
   hasRecordedOutcome,
   isCommandType,
   isTicketUsed,
-  keyNameOf,
+  stepKeyName,
   MessageType,
   outcomeOfFailure,
-  roleOf,
+  stepRole,
   StepKeys,
   wasAborted,
   type Command,
   type Failure,
 } from "@holdfast/protocol";
 
-import { passOver, readJournal } from "./pausing.ts";
+import { passCost, readJournal } from "./pausing.ts";
 import { setOutcomes } from "./step-outcomes.ts";
 import type { Step, StepFailure } from "./step.ts";
 
 export type { Step };
 
-export type History = {
+export type CommandHistory = {
   /** A shallow copy whose status matches `journal`. An invocation that is in flight can complete while planning is paused. */
   readonly row: Readonly<Invocation>;
   readonly journal: readonly JournalEntry[];
@@ -52,18 +52,18 @@ export type History = {
   readonly cancelled: ReadonlyMap<string, Step>;
 };
 
-export function* readHistory(tables: Tables, current: Readonly<Invocation>): Work<History> {
+export function* readHistory(tables: Tables, current: Readonly<Invocation>): PausableWork<CommandHistory> {
   const row = { ...current, extras: current.extras && { ...current.extras } };
   const steps: Step[] = [];
   const cancels: number[] = [];
   const signals: number[] = [];
   const counts = new Map<string, number>();
   const cancelled = new Map<string, Step>();
-  const keys = new StepKeys(row.id, keptKeysOf(row) ?? { bases: [], steps: [] });
+  const keys = new StepKeys(row.id, inheritedStepKeys(row) ?? { bases: [], steps: [] });
   const waiting = new Map<number, Step>();
   const resultAt = new Map<number, number>();
   const add = (command: Command, { body, attempt }: JournalEntry, at: number): void => {
-    const name = keyNameOf(command);
+    const name = stepKeyName(command);
     const occurrence = counts.get(name) ?? 0;
     if (command.type === MessageType.Run) counts.set(name, occurrence + 1);
     const seenAt =
@@ -74,7 +74,7 @@ export function* readHistory(tables: Tables, current: Readonly<Invocation>): Wor
     const key = command.type === MessageType.Run ? keys.next(name, command.completionId) : "";
     const step = newStep({ index: steps.length, command, body, at, issuedAt, attempt, key, occurrence });
     steps.push(step);
-    for (const id of completionIdsOf(command)) waiting.set(id, step);
+    for (const id of getCompletionIds(command)) waiting.set(id, step);
     if (command.type === MessageType.SendSignal && command.index === CANCEL_SIGNAL)
       cancelled.set(command.target, step);
   };
@@ -121,7 +121,7 @@ function newStep(
     keys: command.type === MessageType.GetEagerStateKeys ? command.keys : undefined,
     callee: undefined,
     isLate: false,
-    role: command.type === MessageType.Run ? roleOf(command) : undefined,
+    role: command.type === MessageType.Run ? stepRole(command) : undefined,
     outcome: undefined,
     isRecorded: false,
     isUndoUnknown: false,
@@ -141,7 +141,11 @@ function endsCalls({ command }: Step): boolean {
 }
 
 /** Sets `lostAt` and `stoppedAt`. `byId` has the commands by their completion ids. */
-function* markStopped(tables: Tables, history: History, byId: ReadonlyMap<number, Step>): Work<void> {
+function* markStopped(
+  tables: Tables,
+  history: CommandHistory,
+  byId: ReadonlyMap<number, Step>,
+): PausableWork<void> {
   const { steps, ending, cancels, isEndedByHandler } = history;
   for (const step of steps) {
     const { command, failure, at, doneAt } = step;
@@ -149,7 +153,7 @@ function* markStopped(tables: Tables, history: History, byId: ReadonlyMap<number
     const loser = command.type === MessageType.CancelCalls ? byId.get(command.call) : undefined;
     if (loser !== undefined && (loser.failure !== undefined || loser.doneAt === Infinity)) loser.lostAt = at;
   }
-  yield passOver(steps);
+  yield passCost(steps);
   for (const step of steps) {
     const { command, failure, callee = "", doneAt, lostAt } = step;
     if (command.type !== MessageType.Call || failure === undefined || lostAt !== undefined) continue;
@@ -157,14 +161,14 @@ function* markStopped(tables: Tables, history: History, byId: ReadonlyMap<number
     // If the engine failed the invocation, no command records that its calls were cancelled.
     if (command.cancellation !== undefined && !isStopped && !isEndedByHandler && cancels.length === 0) {
       isStopped = (failure.cancelReason ?? tables.invocations.get(callee)?.extras?.cancelReason) === "caller";
-      yield ROW_COST;
+      yield ROW_READ_COST;
     }
     if (isStopped) [step.stoppedAt, step.doneAt, step.failure] = [doneAt, Infinity, undefined];
   }
 }
 
 function stepFailureOf(failure: Failure): StepFailure {
-  const cancelReason = cancelReasonOf(failure);
+  const cancelReason = readCancelReason(failure);
   return {
     message: failure.message,
     ...(cancelReason && { cancelReason }),
@@ -179,7 +183,7 @@ function stepFailureOf(failure: Failure): StepFailure {
  * An aborted restart has an incomplete journal, so restarting it means restarting its original again. Returns that original,
  * unless it is gone or an edit would be lost. Otherwise, returns `row`.
  */
-export function originalOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+export function originalInvocation(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
   const original =
     isAbortedRestart(row) && row.extras?.partial === "copy"
       ? tables.invocations.get(row.source.id)
@@ -188,18 +192,18 @@ export function originalOf(tables: Tables, row: Readonly<Invocation>): Readonly<
 }
 
 /** Returns the invocation that now does this invocation's work: its newest restart, or the invocation itself. */
-export function newestOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
-  let newest = originalOf(tables, row);
+export function newestSuccessor(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+  let newest = originalInvocation(tables, row);
   for (;;) {
-    const next = tables.invocations.get(restartOf(newest) ?? "");
+    const next = tables.invocations.get(latestRestartId(newest) ?? "");
     if (next === undefined || isAbortedRestart(next)) return newest;
     newest = next;
   }
 }
 
 /** Throws UnsafeRestart if a failed callee has a restart that has been removed. That restart may have done the work. */
-export function refuseRemovedRestart(tables: Tables, callee: Readonly<Invocation>): void {
-  const restart = restartOf(callee);
+export function rejectRemovedRestart(tables: Tables, callee: Readonly<Invocation>): void {
+  const restart = latestRestartId(callee);
   if (restart !== undefined && tables.invocations.get(restart) === undefined)
     throw new UnsafeRestart(`the callee was already restarted as ${restart}, which is no longer retained`);
 }
@@ -209,7 +213,7 @@ export function failureOf({ result }: Readonly<Invocation>): Failure | undefined
 }
 
 /** Returns true if a key identifies the invocation, so a call that is issued again reaches the same invocation. */
-export function isNamed({ idempotencyKey, target }: Readonly<Invocation>): boolean {
+export function isIdentifiedByKey({ idempotencyKey, target }: Readonly<Invocation>): boolean {
   return idempotencyKey !== undefined || target.kind === "run";
 }
 

@@ -15,19 +15,19 @@ import {
   isJsonObject,
   isSameJson,
   MessageType,
-  shortText,
+  truncateText,
   type InputChange,
   type InputCommand,
 } from "@holdfast/protocol";
 
 import { checkEncoded } from "../../bodies/input-check.ts";
-import { encodedValueOf } from "../../bodies/json-inspection.ts";
-import { invalid } from "../../http/json-request.ts";
+import { toEncodedValue } from "../../bodies/json-inspection.ts";
+import { invalidRequest } from "../../http/json-request.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { editContinuedBatch } from "../batch-edit.ts";
-import { merged, parsed } from "../json-edit.ts";
+import { applyMergePatch, tryParseJson } from "../json-edit.ts";
 import { acceptsLargeNumbers, checkLargeNumbers } from "../large-numbers.ts";
-import { hasEffect, nameOf, type Step } from "./step.ts";
+import { hasEffect, stepLabel, type Step } from "./step.ts";
 
 const CHANGES_SHOWN = 20;
 const VALUE_LENGTH_MAX = 100;
@@ -75,12 +75,12 @@ export class InputEdit {
     if (entry === undefined) return undefined;
     const old = decodeMessage(MessageType.Input, entry.body) as InputCommand;
     const batch = editContinuedBatch(tables, old, { input, patch }, requested);
-    const before = batch?.before ?? parsed(old.value);
+    const before = batch?.before ?? tryParseJson(old.value);
     if (batch === undefined && input === undefined && !isJsonObject(before))
       throw new HoldfastError("input-not-patchable", { invocationId: row.id });
-    const after = batch?.after ?? (input === undefined ? merged(before, patch) : input);
+    const after = batch?.after ?? (input === undefined ? applyMergePatch(before, patch) : input);
     if (isDeepStrictEqual(before, after)) return undefined;
-    const { json: value, oversized } = encodedValueOf(after);
+    const { json: value, oversized } = toEncodedValue(after);
     const { service, handler } = row.target;
     checkLargeNumbers(tables, service, oversized, [old.value]);
     const acceptsLarge = acceptsLargeNumbers(tables, service);
@@ -116,14 +116,14 @@ export class InputEdit {
       const [old, now] = [new Map(Object.entries(before)), new Map(Object.entries(after))];
       if (areLists ? hasShifted(before, after) : hasShifted([...old.keys()], [...now.keys()]))
         this.#shifted ??= formatJsonPath(path);
-      const inner = areLists ? { path, moved: movedIn(before, after) } : list;
+      const inner = areLists ? { path, moved: movedScalars(before, after) } : list;
       for (const name of new Set([...old.keys(), ...now.keys()]))
         this.#compare([...path, name], old.get(name), now.get(name), inner);
       return;
     }
     if (list !== undefined && (typeof before === "boolean" || typeof after === "boolean"))
       this.#shifted ??= formatJsonPath(list.path);
-    for (const value of scalarsIn(outdated)) {
+    for (const value of eachScalar(outdated)) {
       if (list?.moved.has(value) === true) continue;
       const words = wordsOf(value);
       this.#gone.set(words.join(" "), value);
@@ -132,8 +132,8 @@ export class InputEdit {
     if (this.changes.length < CHANGES_SHOWN) {
       this.changes.push({
         path: formatJsonPath(path),
-        ...(before === undefined ? {} : { before: shown(before) }),
-        ...(after === undefined ? {} : { after: shown(after) }),
+        ...(before === undefined ? {} : { before: formatValue(before) }),
+        ...(after === undefined ? {} : { after: formatValue(after) }),
       });
     }
   }
@@ -155,7 +155,7 @@ export class InputEdit {
       for (let from = 0; from < words.length; from++) {
         for (let to = from + 1; to <= Math.min(words.length, from + this.#wordsMax); to++) {
           const value = this.#gone.get(words.slice(from, to).join(" "));
-          if (value !== undefined) return shown(value);
+          if (value !== undefined) return formatValue(value);
         }
       }
     }
@@ -175,7 +175,7 @@ export class InputEdit {
     const holder = "result" in command ? command.result : command;
     const bytes = "parameter" in holder ? holder.parameter : "value" in holder ? holder.value : undefined;
     const values = ("items" in command ? command.items : [bytes]).flatMap((each) =>
-      each instanceof Uint8Array ? [...valuesIn({ field: undefined, value: parsed(each) })] : [],
+      each instanceof Uint8Array ? [...eachValue({ field: undefined, value: tryParseJson(each) })] : [],
     );
     // Match a number or a boolean only under the same field name, because such values often coincide by chance.
     const isSame = (old: Value, { field, value }: Value): boolean =>
@@ -196,9 +196,9 @@ export class InputEdit {
   whyMixedUp(steps: readonly Step[], isTakenOver: (step: Step) => boolean): string | undefined {
     const moved = this.#movesEvents ? steps.filter(hasEffect).find(isTakenOver) : undefined;
     if (moved !== undefined)
-      return `removing an event moves the later events of the batch, so one of them could get the result or key of ${nameOf(moved)}. Change the event's payload instead`;
+      return `removing an event moves the later events of the batch, so one of them could get the result or key of ${stepLabel(moved)}. Change the event's payload instead`;
     if (this.#shifted === undefined) return undefined;
-    const namesakes = Map.groupBy(steps.filter(hasEffect), nameOf);
+    const namesakes = Map.groupBy(steps.filter(hasEffect), stepLabel);
     const [name] = [...namesakes].find(([, same]) => same.length > 1 && same.some(isTakenOver)) ?? [];
     return name === undefined
       ? undefined
@@ -211,13 +211,13 @@ export class InputEdit {
  * service accepts large numbers, rejects only the rounded form of a number in the old input.
  */
 function rejectRoundedByClient(before: unknown, after: unknown, acceptsLarge: boolean): void {
-  const old = new Set(Array.from(valuesIn({ field: undefined, value: before }), ({ value }) => value));
+  const old = new Set(Array.from(eachValue({ field: undefined, value: before }), ({ value }) => value));
   const rounded = new Set([...old].filter(isExactNumber).map(({ rawJSON }) => Number(rawJSON)));
-  for (const { field, value } of valuesIn({ field: undefined, value: after })) {
+  for (const { field, value } of eachValue({ field: undefined, value: after })) {
     if (!Number.isInteger(value) || Number.isSafeInteger(value) || old.has(value)) continue;
     if (!acceptsLarge || rounded.has(value as number))
-      throw invalid(
-        `${field === undefined ? "the input" : shown(field)} is a large number that may have been rounded in transit. To preserve it, patch only the other fields`,
+      throw invalidRequest(
+        `${field === undefined ? "the input" : formatValue(field)} is a large number that may have been rounded in transit. To preserve it, patch only the other fields`,
       );
   }
 }
@@ -240,13 +240,13 @@ function comparableText(item: unknown): string {
   );
 }
 
-function movedIn(before: readonly unknown[], after: readonly unknown[]): ReadonlySet<string> {
-  return new Set(hasShifted(before, after) ? scalarsIn(after) : []);
+function movedScalars(before: readonly unknown[], after: readonly unknown[]): ReadonlySet<string> {
+  return new Set(hasShifted(before, after) ? eachScalar(after) : []);
 }
 
 /** Yields the strings and numbers at any depth, as they would appear in a name. A handler may write 2.50 as 2.5. */
-export function* scalarsIn(whole: unknown): Generator<string> {
-  for (const { value } of valuesIn({ field: undefined, value: whole })) {
+export function* eachScalar(whole: unknown): Generator<string> {
+  for (const { value } of eachValue({ field: undefined, value: whole })) {
     if (typeof value === "string") yield value;
     else if (typeof value === "number") yield String(value);
     else if (isExactNumber(value)) yield* [value.rawJSON, String(Number(value.rawJSON))];
@@ -257,12 +257,12 @@ function wordsOf(text: string): readonly string[] {
   return text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
 }
 
-function* valuesIn(whole: Value): Generator<Value> {
+function* eachValue(whole: Value): Generator<Value> {
   yield whole;
   if (!isJsonObject(whole.value) && !Array.isArray(whole.value)) return;
-  for (const [field, value] of Object.entries(whole.value)) yield* valuesIn({ field, value });
+  for (const [field, value] of Object.entries(whole.value)) yield* eachValue({ field, value });
 }
 
-function shown(value: unknown): string {
-  return shortText(JSON.stringify(value), VALUE_LENGTH_MAX);
+function formatValue(value: unknown): string {
+  return truncateText(JSON.stringify(value), VALUE_LENGTH_MAX);
 }

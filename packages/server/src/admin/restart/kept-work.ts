@@ -1,32 +1,32 @@
 /** Encodes the idempotency keys and the results that a restart keeps. */
-import { keptKeysOf, randomSeedOf, type InheritedCall, type Work } from "@holdfast/engine";
+import { inheritedStepKeys, deriveRandomSeed, type InheritedCall, type PausableWork } from "@holdfast/engine";
 import {
   ABORTED_KEY,
   ALL_STEPS,
-  completionIdsOf,
+  getCompletionIds,
   decodeMessage,
   encodeBase64,
-  identityOf,
-  keyNameOf,
+  commandIdentity,
+  stepKeyName,
   MessageType,
-  payloadIdentityOf,
+  payloadIdentity,
   OUTCOME_KEY,
   stepKey,
   StepKeys,
   type CompletionNotification,
   type Failure,
-  type KeptCommand,
-  type KeptKeys,
+  type InheritedCommand,
+  type InheritedStepKeys,
 } from "@holdfast/protocol";
 
-import type { Asking, Fate } from "./fates.ts";
-import type { History } from "./history.ts";
-import { BYTES_PER_COST, filter } from "./pausing.ts";
-import type { Recognition } from "./recognition.ts";
-import { isDone, isVoidFailure, type Step } from "./step.ts";
+import type { QuestionContext, StepDecision } from "./fates.ts";
+import type { CommandHistory } from "./history.ts";
+import { BYTES_PER_COST, filterWithPauses } from "./pausing.ts";
+import type { CommandMatching } from "./recognition.ts";
+import { isDone, isObsoleteFailure, type Step } from "./step.ts";
 
 /** The point at which the restart begins. `before` is the index of the first command that it does not copy. */
-export type Cut = {
+export type JournalCut = {
   readonly before: number;
   /** The id of the new invocation, or "" for a callee that is created when its call is reissued. */
   readonly newId: string;
@@ -42,46 +42,51 @@ const INTERRUPTED: Failure = {
   metadata: [[OUTCOME_KEY, "unknown"]],
 };
 
-function resultAt({ journal }: History, at: number): CompletionNotification["result"] | undefined {
+function resultAt({ journal }: CommandHistory, at: number): CompletionNotification["result"] | undefined {
   const entry = journal[at];
   return entry && (decodeMessage(entry.type, entry.body) as CompletionNotification).result;
 }
 
-function resultOf(history: History, step: Step): Pick<KeptCommand, "value" | "failure"> {
+function resultOf(history: CommandHistory, step: Step): Pick<InheritedCommand, "value" | "failure"> {
   const { recordedValue, doneAt } = step;
   const value = recordedValue ?? step.value;
   if (isDone(step)) return value === undefined || value.length === 0 ? {} : { value: encodeBase64(value) };
   const result = resultAt(history, doneAt);
   const failure = result?.kind === "failure" ? result.failure : INTERRUPTED;
-  if (!isVoidFailure(step)) return { failure };
+  if (!isObsoleteFailure(step)) return { failure };
   // The step must not be undone again, and its key must not be reused.
   const metadata = (failure.metadata ?? []).filter(([key]) => key !== ABORTED_KEY && key !== OUTCOME_KEY);
   return { failure: { ...failure, metadata: [...metadata, [OUTCOME_KEY, "no-effect"]] } };
 }
 
-export function keptCallResultOf(history: History, step: Step): Pick<InheritedCall, "result"> {
+export function keptCallResultOf(history: CommandHistory, step: Step): Pick<InheritedCall, "result"> {
   return step.command.type === MessageType.Call ? { result: resultOf(history, step) } : {};
 }
 
 /** Describes the commands in `steps` other than calls, and the inherited ones that the invocation did not reach. */
 export function* keptCommandsOf(
-  { history, choices }: Asking,
+  { history, choices }: QuestionContext,
   before: number,
   steps: ReadonlySet<Step>,
-  { isOrdered, isExpected }: Recognition,
-): Work<readonly KeptCommand[]> {
+  { isOrdered, isExpected }: CommandMatching,
+): PausableWork<readonly InheritedCommand[]> {
   const { row } = history;
-  const kept: KeptCommand[] = [];
+  const kept: InheritedCommand[] = [];
   const counts = new Map<string, number>();
   // The SDK also counts rejected signals and awakeables. Counting too many only extends the check.
-  let failures = (yield* filter(history.signals, 1, (at) => resultAt(history, at)?.kind === "failure"))
-    .length;
-  const journal = randomSeedOf(row.seedId).toString(16);
+  let failures = (yield* filterWithPauses(
+    history.signals,
+    1,
+    (at) => resultAt(history, at)?.kind === "failure",
+  )).length;
+  const journal = deriveRandomSeed(row.seedId).toString(16);
   for (const step of steps.size === 0 && row.inherited?.kept === undefined ? [] : history.work) {
     yield 1 + (step.body.length + (step.value?.length ?? 0)) / BYTES_PER_COST;
     const { command } = step;
     if (step.failure !== undefined) failures += 1;
-    const identities = [identityOf(command), payloadIdentityOf(command)].filter((each) => each !== undefined);
+    const identities = [commandIdentity(command), payloadIdentity(command)].filter(
+      (each) => each !== undefined,
+    );
     for (const each of identities) counts.set(each, (counts.get(each) ?? 0) + 1);
     const identity = identities.at(isOrdered(step) ? 0 : -1);
     if (identity === undefined || !steps.has(step)) continue;
@@ -92,7 +97,7 @@ export function* keptCommandsOf(
     };
     kept.push({ identity, occurrence, ...result, ...(isExpected(step) && { failuresBefore: failures }) });
   }
-  const isUnreached = ({ identity, occurrence }: KeptCommand): boolean =>
+  const isUnreached = ({ identity, occurrence }: InheritedCommand): boolean =>
     occurrence < 0 || occurrence >= (counts.get(identity) ?? 0);
   const unreached = (row.inherited?.kept ?? []).filter(isUnreached);
   // The operator states that a new step, at which the invocation has paused, is not a renamed one.
@@ -111,47 +116,47 @@ export function* keptCommandsOf(
     return kept.filter(({ occurrence }) => occurrence >= 0);
   const reissued = history.work
     .slice(before)
-    .flatMap(({ command }) => (command.type === MessageType.Run ? (identityOf(command) ?? []) : []));
+    .flatMap(({ command }) => (command.type === MessageType.Run ? (commandIdentity(command) ?? []) : []));
   const known = new Set(reissued);
   for (const { identity } of kept) known.delete(identity);
   return [...kept, ...[...known].map((identity) => ({ identity, occurrence: -1 }))];
 }
 
 /** A copied step keeps its key unless it is repeated. A step after the cut keeps its key only if it is kept or retried. */
-export function* keysOf(
-  { row, work }: History,
-  cut: Cut,
-  fateOf: (step: Step) => Fate | undefined,
-): Work<KeptKeys> {
-  const old = keptKeysOf(row) ?? { bases: [], steps: [] };
-  const last = work.slice(0, cut.before).findLast(({ command }) => completionIdsOf(command).length > 0);
-  const lastId = last === undefined ? 0 : (completionIdsOf(last.command).at(-1) ?? 0);
+export function* keptStepKeys(
+  { row, work }: CommandHistory,
+  cut: JournalCut,
+  fateOf: (step: Step) => StepDecision | undefined,
+): PausableWork<InheritedStepKeys> {
+  const old = inheritedStepKeys(row) ?? { bases: [], steps: [] };
+  const last = work.slice(0, cut.before).findLast(({ command }) => getCompletionIds(command).length > 0);
+  const lastId = last === undefined ? 0 : (getCompletionIds(last.command).at(-1) ?? 0);
   const bases = basesUpTo([...old.bases, [row.id, ALL_STEPS]], cut.isSeamless === true ? ALL_STEPS : lastId);
   const usual = new StepKeys(cut.newId, { bases, steps: [] });
-  const named: Array<KeptKeys["steps"][number]> = [];
+  const named: Array<InheritedStepKeys["steps"][number]> = [];
   const counts = new Map<string, number>();
   const unknown = new Set(old.unknown);
   for (const step of work) {
     yield 1;
     const { command, occurrence, index } = step;
     if (command.type !== MessageType.Run) continue;
-    const [name, { completionId }] = [keyNameOf(command), command];
-    const fate = fateOf(step);
+    const [name, { completionId }] = [stepKeyName(command), command];
+    const decision = fateOf(step);
     counts.set(name, occurrence + 1);
-    if (fate === "retry" && step.outcome === "unknown") unknown.add(step.key);
+    if (decision === "retry" && step.outcome === "unknown") unknown.add(step.key);
     else unknown.delete(step.key);
     if (index >= cut.before) {
-      if (fate === "keep" || fate === "retry") named.push([name, occurrence, step.key]);
+      if (decision === "keep" || decision === "retry") named.push([name, occurrence, step.key]);
       continue;
     }
-    const key = fate === "repeat" ? stepKey(cut.newId, completionId) : step.key;
+    const key = decision === "repeat" ? stepKey(cut.newId, completionId) : step.key;
     if (key !== usual.next(name, completionId)) named.push([name, occurrence, key]);
   }
   const notReached = old.steps.filter(([name, occurrence]) => occurrence >= (counts.get(name) ?? 0));
   return { bases, steps: [...named, ...notReached], ...(unknown.size > 0 && { unknown: [...unknown] }) };
 }
 
-function basesUpTo(bases: KeptKeys["bases"], lastId: number): KeptKeys["bases"] {
+function basesUpTo(bases: InheritedStepKeys["bases"], lastId: number): InheritedStepKeys["bases"] {
   if (lastId === 0) return [];
   const needed = bases.slice(0, bases.findIndex(([, last]) => last >= lastId) + 1);
   return needed.map(([base, last]) => [base, Math.min(last, lastId)]);

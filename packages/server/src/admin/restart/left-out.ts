@@ -1,8 +1,14 @@
 /** Determines which invocations a bulk restart leaves out. */
-import { ROW_COST, hasTimedOut, type Invocation, type Tables, type Work } from "@holdfast/engine";
+import {
+  ROW_READ_COST,
+  hasTimedOut,
+  type Invocation,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import { failureOf, newestOf, readHistory } from "./history.ts";
+import { failureOf, newestSuccessor, readHistory } from "./history.ts";
 
 /** The failure messages that the engine sets when it ends an invocation without involving the handler. */
 const STOPPED: ReadonlySet<string> = new Set(["cancelled", "killed"]);
@@ -21,15 +27,15 @@ function wasStopped(row: Readonly<Invocation>): boolean {
  * Returns the reason if a restart would perform work that was cancelled or killed, and otherwise undefined. The search starts
  * at `start`, and adds the callees that belong to other partitions to `remote`.
  */
-export function* whyCalledOff(
+export function* cancelledReason(
   tables: Tables,
   id: string,
   start: string = id,
   remote: string[] = [],
-): Work<string | undefined> {
+): PausableWork<string | undefined> {
   const seen = new Set([start]);
   for (const next of seen) {
-    yield ROW_COST;
+    yield ROW_READ_COST;
     const each = tables.invocations.get(next);
     if (each === undefined || hasTimedOut(each)) continue;
     // The caller's own outcome decides for a callee that ended with it.
@@ -42,9 +48,9 @@ export function* whyCalledOff(
     const { steps, cancelled } = yield* readHistory(tables, each);
     for (const { command, callee = "" } of steps) {
       if (command.type !== MessageType.Call || cancelled.has(callee)) continue;
-      yield ROW_COST;
+      yield ROW_READ_COST;
       const called = tables.invocations.get(callee);
-      if (called !== undefined) seen.add(newestOf(tables, called).id);
+      if (called !== undefined) seen.add(newestSuccessor(tables, called).id);
       else if (tables.partitions.remoteOwnerOf(callee) !== undefined) remote.push(callee);
     }
   }
@@ -63,11 +69,11 @@ export class Sends {
     this.#tables = tables;
   }
 
-  *has(sender: string, id: string): Work<boolean> {
+  *has(sender: string, id: string): PausableWork<boolean> {
     return (yield* this.of(sender)).has(id);
   }
 
-  *of(sender: string): Work<ReadonlySet<string>> {
+  *of(sender: string): PausableWork<ReadonlySet<string>> {
     let sent = this.#bySender.get(sender);
     if (sent === undefined) {
       const row = this.#tables.invocations.get(sender);

@@ -1,5 +1,5 @@
 /** Runs the planning of a restart between other work. The tables can change at every `yield`. */
-import type { Invocation, JournalEntry, Tables, Work } from "@holdfast/engine";
+import type { Invocation, JournalEntry, Tables, PausableWork } from "@holdfast/engine";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 
@@ -10,7 +10,7 @@ const LATER_COST = 5;
 export const BYTES_PER_COST = 4_096;
 
 /** Yield this cost after a pass over all commands that is too cheap to be split. */
-export function passOver({ length }: readonly unknown[]): number {
+export function passCost({ length }: readonly unknown[]): number {
   return length;
 }
 
@@ -24,7 +24,7 @@ class JournalRemoved extends Error {
  */
 export function withPauses<Result>(
   engine: Pick<EngineAccess, "tables" | "pause" | "whenDurable">,
-  start: () => Work<Result>,
+  start: () => PausableWork<Result>,
 ): Result | Promise<Result> {
   const work = retrying(start);
   const { sliceSize } = engine.tables.settings;
@@ -55,7 +55,7 @@ export function withPauses<Result>(
   return first.done === true ? first.value : rest();
 }
 
-function* retrying<Result>(start: () => Work<Result>): Work<Result> {
+function* retrying<Result>(start: () => PausableWork<Result>): PausableWork<Result> {
   for (;;) {
     try {
       return yield* start();
@@ -69,7 +69,7 @@ function* retrying<Result>(start: () => Work<Result>): Work<Result> {
 export function* readJournal(
   tables: Tables,
   { id, createdAt, journalLength }: Readonly<Invocation>,
-): Work<readonly JournalEntry[]> {
+): PausableWork<readonly JournalEntry[]> {
   const journal: JournalEntry[] = [];
   while (journal.length < journalLength) {
     // Look up the row each time, because a checkpoint moves entries from the row to the store.
@@ -87,11 +87,11 @@ export function* readJournal(
 }
 
 /** Like `Array.filter`. `cost` is the cost of one test. */
-export function* filter<Item>(
+export function* filterWithPauses<Item>(
   items: Iterable<Item>,
   cost: number,
   test: (item: Item) => boolean,
-): Work<Item[]> {
+): PausableWork<Item[]> {
   const found: Item[] = [];
   for (const item of items) {
     if (test(item)) found.push(item);
@@ -101,11 +101,11 @@ export function* filter<Item>(
 }
 
 /** Like `Array.find`. `cost` is the cost of one test. */
-export function* find<Item>(
+export function* findWithPauses<Item>(
   items: Iterable<Item>,
   cost: number,
   test: (item: Item) => boolean,
-): Work<Item | undefined> {
+): PausableWork<Item | undefined> {
   for (const item of items) {
     if (test(item)) return item;
     yield cost;

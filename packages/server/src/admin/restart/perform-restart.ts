@@ -1,15 +1,15 @@
 /** Performs an operator's restart: in one tick if it is small, and otherwise in slices. */
-import { isBeingStopped, type DocumentChange, type Outcome, type Tables } from "@holdfast/engine";
+import { isBeingStopped, type DocumentChange, type ApplyOutcome, type Tables } from "@holdfast/engine";
 import { HoldfastError, type InvocationActionResponse } from "@holdfast/protocol";
 
-import { listed } from "../../base/shown-length.ts";
+import { truncateForList } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { withoutAudit } from "../audit/audited-engine.ts";
-import { Choices, choicesForCallees } from "./choices.ts";
-import { newestOf } from "./history.ts";
-import { planOf } from "./plan-view.ts";
+import { OperatorChoices, choicesForCallees } from "./choices.ts";
+import { newestSuccessor } from "./history.ts";
+import { describeRestartPlan } from "./plan-view.ts";
 import { keptDecisionWarning } from "./plan-warnings.ts";
 import { withPreconditions } from "./preconditions.ts";
 import { prepareRestart } from "./prepare-restart.ts";
@@ -43,7 +43,7 @@ export async function performRestart(
   request: ActionRequest,
   options: RestartOptions,
 ): Promise<InvocationActionResponse> {
-  if (hasPendingStop(engine.tables, id)) await whenStopsHaveSpread(engine, id);
+  if (hasPendingStop(engine.tables, id)) await awaitStopPropagation(engine, id);
   const started = await startRestart(engine, id, request, options);
   if ("outcome" in started) return started;
   const { newInvocationId, reason, mayHaveSlices } = started;
@@ -82,7 +82,7 @@ async function startRestart(
     if (options.callers === undefined && !hasRestartedCallees) {
       if (remote.length > 0)
         await restartCallees(engine, remote, forCallees(id, request, true), choices.unused);
-      refuseUnused(id, choices.unused);
+      rejectUnused(id, choices.unused);
     }
     if (remote.length > 0 && !hasRestartedCallees) {
       await restartCallees(engine, remote, forCallees(id, request, false, options.callers));
@@ -95,13 +95,13 @@ async function startRestart(
     // A plan that was paused can be stale in any part, so it needs a record that is applied entirely or not at all.
     if (!tree.isLarge && tree === preparing) {
       const outcome = await proposeAll(engine, tree, options);
-      if (!outcome.ok) throw refusalOf(outcome, { invocationId: id });
+      if (!outcome.ok) throw rejectionError(outcome, { invocationId: id });
       return { ...started, mayHaveSlices: false };
     }
     const first = await engine.propose({ kind: "restart-slice", restarts }, options.documents);
     if (first.ok) return { ...started, mayHaveSlices: true };
     // The tables contain a slice that may not be durable, so they cannot be used for another plan.
-    if (first.code === "outcome-unknown") throw refusalOf(first, { invocationId: id });
+    if (first.code === "outcome-unknown") throw rejectionError(first, { invocationId: id });
   }
   throw new HoldfastError(
     "restart-unsafe",
@@ -132,14 +132,14 @@ function forCallees(
 export function serveCalleeRestarts(engine: EngineAccess): void {
   engine.partitions?.serve(RESTART_CALLEE, async ({ id, fromCommand, choices, callers, isCheck }) => {
     const request = { action: "restart", fromCommand, ...choices } as const;
-    await whenStopsHaveSpread(engine, id);
+    await awaitStopPropagation(engine, id);
     if (isCheck) return [...(await checkRestart(engine, id, request, callers)).unused].map(String);
     await performRestart(engine, id, request, { callers });
     return undefined;
   });
 }
 
-async function whenStopsHaveSpread(engine: EngineAccess, id: string): Promise<void> {
+async function awaitStopPropagation(engine: EngineAccess, id: string): Promise<void> {
   for (let waitedMs = 0; waitedMs < STOP_WAIT_MS && hasPendingStop(engine.tables, id); waitedMs += POLL_MS)
     await engine.delay(POLL_MS);
 }
@@ -160,7 +160,8 @@ async function awaitSlices(engine: EngineAccess, newInvocationId: string): Promi
 function hasPendingStop(tables: Tables, id: string): boolean {
   const row = tables.tasks.hasStops ? tables.invocations.get(id) : undefined;
   return (
-    row?.status === "completed" && [row, newestOf(tables, row)].some((each) => isBeingStopped(tables, each))
+    row?.status === "completed" &&
+    [row, newestSuccessor(tables, row)].some((each) => isBeingStopped(tables, each))
   );
 }
 
@@ -169,7 +170,7 @@ async function proposeAll(
   engine: EngineAccess,
   { root, callees }: RestartTree,
   { documents, onProposed }: RestartOptions,
-): Promise<Outcome> {
+): Promise<ApplyOutcome> {
   const before = callees.map(({ record }) => withoutAudit(engine).propose(record));
   const own = engine.propose(root.record, documents);
   onProposed?.();
@@ -184,7 +185,7 @@ export async function previewRestart(
   request: ActionRequest,
 ): Promise<InvocationActionResponse> {
   const { response, unused } = await checkRestart(engine, id, request);
-  if (response.newInvocationId === undefined) refuseUnused(id, unused);
+  if (response.newInvocationId === undefined) rejectUnused(id, unused);
   return response;
 }
 
@@ -197,10 +198,13 @@ export async function checkRestart(
 ): Promise<{ readonly response: InvocationActionResponse; readonly unused: ReadonlySet<string | number> }> {
   const { response, remote, unused } = await withRemoteCallees(engine, function* (planner) {
     const tree = yield* prepareRestart(planner, id, request);
-    if ("outcome" in tree) return { response: tree, remote: [], unused: new Choices(request, false).unused };
+    if ("outcome" in tree)
+      return { response: tree, remote: [], unused: new OperatorChoices(request, false).unused };
     const { root, changes, remote = [], choices } = tree;
     const plan =
-      request.dryRun === true ? { ...(yield* planOf(root)), ...(changes && { changes }) } : undefined;
+      request.dryRun === true
+        ? { ...(yield* describeRestartPlan(root)), ...(changes && { changes }) }
+        : undefined;
     const outcome =
       plan === undefined
         ? ({ outcome: "done" } as const)
@@ -218,9 +222,9 @@ export async function checkRestart(
 }
 
 /** A misspelled name must not leave its step to `others`. */
-function refuseUnused(invocationId: string, [name]: ReadonlySet<string | number>): void {
+function rejectUnused(invocationId: string, [name]: ReadonlySet<string | number>): void {
   if (name === undefined) return;
-  const message = `A choice names ${listed(JSON.stringify(name))}, but the restart of "${invocationId}" has no such step or question`;
+  const message = `A choice names ${truncateForList(JSON.stringify(name))}, but the restart of "${invocationId}" has no such step or question`;
   const hint =
     "Nothing was changed. Use --dry-run to list the steps and questions. To repeat a successful step, use --repeat-step.";
   throw new HoldfastError("restart-point-invalid", { invocationId }, { message, hint });
@@ -230,7 +234,7 @@ function explanationOf(restart: Restart): string | undefined {
   const parts = [restart.reason, keptDecisionWarning(restart.history, restart.record)].filter(
     (part) => part !== undefined,
   );
-  return parts.length === 0 ? undefined : parts.map((part) => listed(part)).join(". ");
+  return parts.length === 0 ? undefined : parts.map((part) => truncateForList(part)).join(". ");
 }
 
 function reasonOf(reason: string | undefined, skipped = 0): Pick<InvocationActionResponse, "reason"> {

@@ -1,7 +1,7 @@
 /** Describes what a restart would keep, and what it would run again. */
-import type { RestartRecord, Work } from "@holdfast/engine";
+import type { RestartRecord, PausableWork } from "@holdfast/engine";
 import {
-  keyNameOf,
+  stepKeyName,
   MessageType,
   StepKeys,
   type JournalEntryInfo,
@@ -10,15 +10,15 @@ import {
 } from "@holdfast/protocol";
 
 import { JournalView } from "../invocations/journal-view.ts";
-import type { History } from "./history.ts";
-import { BYTES_PER_COST, filter } from "./pausing.ts";
+import type { CommandHistory } from "./history.ts";
+import { BYTES_PER_COST, filterWithPauses } from "./pausing.ts";
 import type { Restart } from "./restart-records.ts";
 import { choiceNameOf } from "./step.ts";
 
 const SHOWN_MAX = 100;
 
 /** The command types that a plan shows, because users recognize them as work that their handler does. */
-const SHOWN: ReadonlySet<string> = new Set([
+const VISIBLE_COMMANDS: ReadonlySet<string> = new Set([
   "Run",
   "Call",
   "OneWayCall",
@@ -35,7 +35,7 @@ const SHOWN: ReadonlySet<string> = new Set([
   "WriteStream",
 ]);
 
-export function* planOf({ history, record, keptLater }: Restart): Work<RestartPlan> {
+export function* describeRestartPlan({ history, record, keptLater }: Restart): PausableWork<RestartPlan> {
   const { fromCommand, carryOver } = record;
   const dropped = new Set(carryOver?.dropped);
   const view = new JournalView(history.row);
@@ -54,7 +54,7 @@ export function* planOf({ history, record, keptLater }: Restart): Work<RestartPl
     commandIndex += 1;
     // The undo steps of the old invocation are not part of the work.
     const recorded = (commandIndex > fromCommand ? history.work : history.steps)[commandIndex];
-    if (recorded === undefined || !SHOWN.has(type)) continue;
+    if (recorded === undefined || !VISIBLE_COMMANDS.has(type)) continue;
     yield 5;
     // A command that is copied without its result is executed or awaited again.
     const isCopied =
@@ -83,14 +83,17 @@ export function* planOf({ history, record, keptLater }: Restart): Work<RestartPl
  * Returns the indexes of the steps that get their old idempotency keys, provided that the handler reaches them in the same
  * order.
  */
-function* withSameKeys({ steps }: History, { newId, carryOver }: RestartRecord): Work<ReadonlySet<number>> {
+function* withSameKeys(
+  { steps }: CommandHistory,
+  { newId, carryOver }: RestartRecord,
+): PausableWork<ReadonlySet<number>> {
   if (carryOver === undefined) return new Set();
   const keys = new StepKeys(newId, carryOver.inherited.keys);
-  const same = yield* filter(
+  const same = yield* filterWithPauses(
     steps,
     1,
     ({ command, key }) =>
-      command.type === MessageType.Run && keys.next(keyNameOf(command), command.completionId) === key,
+      command.type === MessageType.Run && keys.next(stepKeyName(command), command.completionId) === key,
   );
   return new Set(same.map(({ index }) => index));
 }

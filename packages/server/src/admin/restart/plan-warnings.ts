@@ -1,16 +1,16 @@
 /** Names what a restart may get wrong although it follows the rules. A warning never changes the plan. */
-import type { Inheritance, RestartRecord } from "@holdfast/engine";
+import type { RestartInheritance, RestartRecord } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import type { Decisions } from "./fates.ts";
-import { failureOf, type History } from "./history.ts";
+import type { RestartDecisions } from "./fates.ts";
+import { failureOf, type CommandHistory } from "./history.ts";
 import type { StatePlan } from "./state-plan.ts";
-import { hasSucceeded, isAction, nameOf, type Step } from "./step.ts";
+import { hasSucceeded, isAction, stepLabel, type Step } from "./step.ts";
 
-export function warningsOf(
-  { history: { work }, cause, fates, horizon }: Decisions,
+export function restartWarnings(
+  { history: { work }, cause, fates, horizon }: RestartDecisions,
   { read, rereads, expected }: StatePlan,
-  { state }: Inheritance,
+  { state }: RestartInheritance,
   keptLater: ReadonlySet<Step>,
 ): readonly string[] {
   const stale = [...keptLater].find(
@@ -31,8 +31,9 @@ export function warningsOf(
       ? `the last sleep or timeout remains expired. To wait again, use --from ${last.index - 1}`
       : undefined,
     stale &&
-      `${nameOf(stale)} is kept, although it followed a step that runs again. To repeat it, use --repeat-step`,
-    unknown && `${nameOf(unknown)} may have taken effect with the old state, and keeps its idempotency key`,
+      `${stepLabel(stale)} is kept, although it followed a step that runs again. To repeat it, use --repeat-step`,
+    unknown &&
+      `${stepLabel(unknown)} may have taken effect with the old state, and keeps its idempotency key`,
     write &&
       `if state \`${write.entry}\` has changed, the value that the handler reads includes the original's write`,
   ].filter((warning) => warning !== undefined);
@@ -42,7 +43,7 @@ export function warningsOf(
  * Returns a warning if the handler failed after waiting for a promise, and no later failure or cancellation explains why. Its
  * code may have been fixed since, so such a restart is not rejected.
  */
-export function keptDecisionWarning(history: History, record: RestartRecord): string | undefined {
+export function keptDecisionWarning(history: CommandHistory, record: RestartRecord): string | undefined {
   const { row, steps, cancels, isEndedByHandler } = history;
   if (failureOf(row) === undefined || !isEndedByHandler || cancels.length > 0) return undefined;
   const promise = steps.findLast(({ command }) => command.type === MessageType.GetPromise);
@@ -55,13 +56,13 @@ export function keptDecisionWarning(history: History, record: RestartRecord): st
     return undefined;
   const consequence = "If that caused the failure, the restart fails again";
   if (promise.doneAt < Infinity)
-    return `Warning: ${nameOf(promise)} keeps its outcome. ${consequence}: use a new workflow key`;
+    return `Warning: ${stepLabel(promise)} keeps its outcome. ${consequence}: use a new workflow key`;
   const isKeptTimeout = (step: Step): boolean =>
     step.command.type === MessageType.Sleep &&
     hasSucceeded(step) &&
     step.doneAt > promise.at &&
     step.index <= record.fromCommand;
   return steps.some(isKeptTimeout)
-    ? `Warning: the wait for ${nameOf(promise)} remains expired. ${consequence}: restart without --from`
+    ? `Warning: the wait for ${stepLabel(promise)} remains expired. ${consequence}: restart without --from`
     : undefined;
 }

@@ -1,8 +1,8 @@
 /** Detects plans that became stale while the planning was paused, and prepares the others for the log. */
-import { objectKeyOf, restartOf, type PlannedRestart, type Tables } from "@holdfast/engine";
+import { toObjectKey, latestRestartId, type PlannedRestart, type Tables } from "@holdfast/engine";
 
-import { choicesForCallees, type Choices } from "./choices.ts";
-import { changedNow } from "./recorded-state.ts";
+import { choicesForCallees, type OperatorChoices } from "./choices.ts";
+import { changedStateKeys } from "./recorded-state.ts";
 import type { Restart } from "./restart-records.ts";
 import type { RestartTree } from "./restart-tree.ts";
 
@@ -13,7 +13,7 @@ import type { RestartTree } from "./restart-tree.ts";
 export function withPreconditions(
   tables: Tables,
   { root, callees, isLarge }: RestartTree,
-  { takesAll, given }: Pick<Choices, "takesAll" | "given">,
+  { takesAll, given }: Pick<OperatorChoices, "takesAll" | "given">,
 ): readonly PlannedRestart[] | undefined {
   const planned: PlannedRestart[] = [];
   for (const restart of [...callees, root]) {
@@ -43,9 +43,9 @@ function preconditionsOf(
   if (row?.createdAt !== createdAt || row.journalLength === 0) return undefined;
   const outcomesVersion = history.row.extras?.outcomesVersion;
   if (row.extras?.outcomesVersion !== outcomesVersion) return undefined;
-  const restart = restartOf(row) ?? "";
+  const restart = latestRestartId(row) ?? "";
   if (previous !== undefined && previous !== restart) return undefined;
-  const object = target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(target));
+  const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectKey(target));
   if (needsLock && object?.holder !== undefined) return undefined;
   const expected = {
     createdAt,
@@ -55,6 +55,6 @@ function preconditionsOf(
   };
   // A restart that waits for its lock validates its state when it gets the lock.
   if (state === undefined || state.expected.size === 0 || object?.holder !== undefined) return expected;
-  const isValid = changedNow(tables, history, state.expected).every((name) => state.changed.has(name));
+  const isValid = changedStateKeys(tables, history, state.expected).every((name) => state.changed.has(name));
   return isValid ? { ...expected, stateVersion: object?.stateVersion ?? 0 } : undefined;
 }

@@ -1,6 +1,6 @@
 /** Builds the records of a restart from an operator's request. */
 
-import { restartOf, type Invocation, type Work } from "@holdfast/engine";
+import { latestRestartId, type Invocation, type PausableWork } from "@holdfast/engine";
 import {
   HoldfastError,
   MessageType,
@@ -8,18 +8,30 @@ import {
   type InvocationActionResponse,
 } from "@holdfast/protocol";
 
-import { listed } from "../../base/shown-length.ts";
-import { encodedValueOf } from "../../bodies/json-inspection.ts";
-import { invalid } from "../../http/json-request.ts";
+import { truncateForList } from "../../base/shown-length.ts";
+import { toEncodedValue } from "../../bodies/json-inspection.ts";
+import { invalidRequest } from "../../http/json-request.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
-import { deploymentFor } from "../deployments/deployment-lookup.ts";
+import { resolveDeployment } from "../deployments/deployment-lookup.ts";
 import { checkLargeNumbers } from "../large-numbers.ts";
-import { outdatedRestartOf, refuseLostEdit } from "./aborted-restart.ts";
-import { Choices } from "./choices.ts";
-import { DEPTH_MAX } from "./fates.ts";
-import { failureOf, isNamed, newestOf, originalOf, readHistory, UnsafeRestart } from "./history.ts";
+import { outdatedRestartOf, rejectLostEdit } from "./aborted-restart.ts";
+import { OperatorChoices } from "./choices.ts";
+import { CALL_DEPTH_MAX } from "./fates.ts";
+import {
+  failureOf,
+  isIdentifiedByKey,
+  newestSuccessor,
+  originalInvocation,
+  readHistory,
+  UnsafeRestart,
+} from "./history.ts";
 import { InputEdit } from "./input-edit.ts";
-import { requireRestartable, restartFrom, type How, type Planner } from "./restart-records.ts";
+import {
+  requireRestartable,
+  restartFromCommand,
+  type RestartOverrides,
+  type RestartPlanner,
+} from "./restart-records.ts";
 import { TreePlanner, type RestartTree } from "./restart-tree.ts";
 
 const HOW_TO_ANSWER =
@@ -32,32 +44,32 @@ const HOW_TO_REREAD =
 
 type Prepared = RestartTree & {
   readonly changes: readonly InputChange[] | undefined;
-  readonly choices: Choices;
+  readonly choices: OperatorChoices;
 };
 
 /** Returns the plan, or the response if there is nothing to do. Throws if the restart is rejected. */
 export function* prepareRestart(
-  engine: Planner,
+  engine: RestartPlanner,
   id: string,
   request: ActionRequest,
-): Work<Prepared | InvocationActionResponse> {
+): PausableWork<Prepared | InvocationActionResponse> {
   const { tables } = engine;
   const found = tables.invocations.get(id);
   if (found === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
-  const given = originalOf(tables, found);
+  const given = originalInvocation(tables, found);
   const done = restartedBefore(engine, given, request);
   if (done !== undefined) return { ...done, id };
-  const deployment = deploymentFor(tables, given, request.deployment ?? "latest");
+  const deployment = resolveDeployment(tables, given, request.deployment ?? "latest");
   const row = typeof request.fromCommand === "string" ? toContinue(engine, given, request) : given;
   requireRestartable(tables, row, deployment);
   const edit = InputEdit.of(tables, row, request, deployment, given);
   if (edit === undefined && typeof request.fromCommand === "string" && request.repeat !== true)
-    refuseLostEdit(row);
+    rejectLostEdit(row);
   if (request.rereadState === true && typeof request.fromCommand !== "string")
-    throw invalid('"rereadState" requires a restart from the failed step (--from failed)', {
+    throw invalidRequest('"rereadState" requires a restart from the failed step (--from failed)', {
       field: "rereadState",
     });
-  const choices = new Choices(request, request.fromCommand === "all-failed", row.id);
+  const choices = new OperatorChoices(request, request.fromCommand === "all-failed", row.id);
   try {
     const tree = yield* planRestart(engine, row, request, { deployment, edit, choices });
     return { ...tree, changes: edit?.changes, choices };
@@ -68,7 +80,7 @@ export function* prepareRestart(
 }
 
 /** Open questions take precedence, because their answers can remove the reason for a rejection. */
-function unsafeRestart(invocationId: string, choices: Choices, error: UnsafeRestart): HoldfastError {
+function unsafeRestart(invocationId: string, choices: OperatorChoices, error: UnsafeRestart): HoldfastError {
   const { questions, questionCount, summary: reason } = choices;
   if (reason === undefined)
     return new HoldfastError("restart-unsafe", { invocationId, reason: error.message });
@@ -83,14 +95,14 @@ function unsafeRestart(invocationId: string, choices: Choices, error: UnsafeRest
 }
 
 function* planRestart(
-  engine: Planner,
+  engine: RestartPlanner,
   row: Readonly<Invocation>,
   { fromCommand = 0, result, repeat }: ActionRequest,
-  how: How & { readonly choices: Choices },
-): Work<RestartTree> {
+  how: RestartOverrides & { readonly choices: OperatorChoices },
+): PausableWork<RestartTree> {
   const planner = new TreePlanner(engine, how.choices);
   if (result !== undefined) {
-    const { json, oversized } = encodedValueOf(result.value);
+    const { json, oversized } = toEncodedValue(result.value);
     const edited = { kind: "value", value: json } as const;
     const command = "command" in result ? result.command : yield* commandNamed(engine, row, result.step);
     if (oversized.length > 0) {
@@ -99,19 +111,19 @@ function* planRestart(
       checkLargeNumbers(engine.tables, row.target.service, oversized, [replaced]);
     }
     return yield* planner.planCallees(
-      yield* restartFrom(engine, row, { ...how, fromCommand: command, result: edited }),
+      yield* restartFromCommand(engine, row, { ...how, fromCommand: command, result: edited }),
     );
   }
   if (typeof fromCommand === "number")
-    return yield* planner.planCallees(yield* restartFrom(engine, row, { ...how, fromCommand }));
+    return yield* planner.planCallees(yield* restartFromCommand(engine, row, { ...how, fromCommand }));
   if (failureOf(row) === undefined)
     throw new HoldfastError("restart-point-invalid", {
       invocationId: row.id,
       from: "its failed step",
       reason: "it did not fail",
     });
-  if (repeat !== true) yield* refuseSuperseded(engine, row);
-  const earlier = repeat === true || outdatedRestartOf(row) !== undefined ? undefined : restartOf(row);
+  if (repeat !== true) yield* rejectSuperseded(engine, row);
+  const earlier = repeat === true || outdatedRestartOf(row) !== undefined ? undefined : latestRestartId(row);
   if (earlier !== undefined && engine.tables.invocations.get(earlier) === undefined) {
     const reason = `its restart ${earlier} is no longer retained, and may have done the remaining work`;
     how.choices.ask(
@@ -125,16 +137,16 @@ function* planRestart(
 }
 
 /** Throws if the restart of a caller has called the handler again, and so continues the work of this invocation. */
-function* refuseSuperseded({ tables }: Planner, row: Readonly<Invocation>): Work<void> {
+function* rejectSuperseded({ tables }: RestartPlanner, row: Readonly<Invocation>): PausableWork<void> {
   for (
     let callee = row, depth = 0;
-    callee.source.kind === "invocation" && !isNamed(callee) && depth < DEPTH_MAX;
+    callee.source.kind === "invocation" && !isIdentifiedByKey(callee) && depth < CALL_DEPTH_MAX;
     depth++
   ) {
     const { id, source } = callee;
     const caller = tables.invocations.get(source.id);
     if (caller === undefined || failureOf(caller) === undefined) return;
-    const restart = newestOf(tables, caller);
+    const restart = newestSuccessor(tables, caller);
     const call = (yield* readHistory(tables, caller)).steps.find((step) => step.callee === id);
     if (call?.command.type !== MessageType.Call) return;
     callee = caller;
@@ -151,14 +163,18 @@ function* refuseSuperseded({ tables }: Planner, row: Readonly<Invocation>): Work
   }
 }
 
-function* commandNamed({ tables }: Planner, row: Readonly<Invocation>, name: string): Work<number> {
+function* commandNamed(
+  { tables }: RestartPlanner,
+  row: Readonly<Invocation>,
+  name: string,
+): PausableWork<number> {
   const [only, other] = (yield* readHistory(tables, row)).steps.filter(
     ({ command }) => command.name === name,
   );
   if (only !== undefined && other === undefined) return only.index;
   throw new HoldfastError("restart-point-invalid", {
     invocationId: row.id,
-    from: `step \`${listed(name)}\``,
+    from: `step \`${truncateForList(name)}\``,
     reason: only === undefined ? "it has no step with this name" : "several of its steps have this name",
   });
 }
@@ -168,7 +184,7 @@ function* commandNamed({ tables }: Planner, row: Readonly<Invocation>, name: str
  * and the earlier restart has a different input, because the edit would be silently lost.
  */
 function restartedBefore(
-  engine: Planner,
+  engine: RestartPlanner,
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): InvocationActionResponse | undefined {
@@ -195,9 +211,9 @@ function restartedBefore(
  * repeated request does not run the remaining work twice.
  */
 function toContinue(
-  { tables }: Planner,
+  { tables }: RestartPlanner,
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): Readonly<Invocation> {
-  return request.repeat === true || row.target.kind === "run" ? row : newestOf(tables, row);
+  return request.repeat === true || row.target.kind === "run" ? row : newestSuccessor(tables, row);
 }

@@ -1,14 +1,14 @@
 /** Determines whether a restart can tell which of the original's commands a reissued command repeats. */
-import type { Work } from "@holdfast/engine";
-import { MessageType, payloadOf, type RestartQuestion } from "@holdfast/protocol";
+import type { PausableWork } from "@holdfast/engine";
+import { MessageType, commandPayload, type RestartQuestion } from "@holdfast/protocol";
 
-import { parsed } from "../json-edit.ts";
-import { askAbout, type Decisions } from "./fates.ts";
-import { scalarsIn } from "./input-edit.ts";
-import { hasId, idsOf } from "./restart-point.ts";
-import { isAction, isDone, nameOf, type Step } from "./step.ts";
+import { tryParseJson } from "../json-edit.ts";
+import { askOperator, type RestartDecisions } from "./fates.ts";
+import { eachScalar } from "./input-edit.ts";
+import { containsId, idsChangedByRestart } from "./restart-point.ts";
+import { isAction, isDone, stepLabel, type Step } from "./step.ts";
 
-export type Recognition = {
+export type CommandMatching = {
   /** True if the command is recognized by its name and order. Otherwise, only its payload can identify it. */
   readonly isOrdered: (step: Step) => boolean;
   /** Asks if the restart could confuse the command with another one, or might not reach it. Returns false if it must run again. */
@@ -24,7 +24,7 @@ const ENCRYPTED = "$encrypted";
 const [OLD_LENGTH_MIN, OLD_VALUES_MAX] = [3, 1_000];
 
 function scalarsOf(values: ReadonlyArray<Uint8Array | undefined>): string[] {
-  return values.flatMap((value) => (value === undefined ? [] : [...scalarsIn(parsed(value))]));
+  return values.flatMap((value) => (value === undefined ? [] : [...eachScalar(tryParseJson(value))]));
 }
 
 /** Returns a test for payloads that may contain one of these results. A match only leads to a question. */
@@ -35,20 +35,24 @@ function payloadTest(replaced: readonly Step[]): (step: Step) => boolean {
     all.has(value) || long.length > OLD_VALUES_MAX || long.some((old) => value.includes(old));
   // Only the input of a call is encrypted in the same way each time.
   return ({ command, callee }) =>
-    scalarsOf(payloadOf(command)).some(
+    scalarsOf(commandPayload(command)).some(
       (value) => isOld(value) || (value === ENCRYPTED && callee === undefined),
     );
 }
 
 /** `before` is the index of the first reissued command, and `reread` that of the first read that may return a new value. */
-export function* recognitionOf(decisions: Decisions, before: number, reread = Infinity): Work<Recognition> {
+export function* commandMatching(
+  decisions: RestartDecisions,
+  before: number,
+  reread = Infinity,
+): PausableWork<CommandMatching> {
   const { cause, history, fates, again, horizon, edit, canKeep, isRedeployed } = decisions;
   const tail = history.work.slice(before);
   const { raced, counts } = yield* concurrencyOf(decisions);
-  const racedNames = new Set([...raced].map(nameOf));
-  const hasNamesake = (step: Step): boolean => (counts.get(nameOf(step)) ?? 1) > 1;
+  const racedNames = new Set([...raced].map(stepLabel));
+  const hasNamesake = (step: Step): boolean => (counts.get(stepLabel(step)) ?? 1) > 1;
   const isOrdered = (step: Step): boolean => {
-    const isRaced = racedNames.has(nameOf(step));
+    const isRaced = racedNames.has(stepLabel(step));
     const mayMove = hasNamesake(step) && (isRaced || step.index >= cause.end);
     if (step.role !== undefined) return !mayMove;
     // A concurrent branch can reach a namesake that the original never issued, and new state can change the items of a loop.
@@ -75,7 +79,7 @@ export function* recognitionOf(decisions: Decisions, before: number, reread = In
       why: string,
       answers?: RestartQuestion["answers"],
     ): boolean =>
-      askAbout(decisions, step, kind, `${nameOf(step)} may have taken effect, and ${why}`, answers) ===
+      askOperator(decisions, step, kind, `${stepLabel(step)} may have taken effect, and ${why}`, answers) ===
       "keep";
     if (step === contingent && !keeps("cannot-keep", "it followed a race that may now have another winner"))
       return false;
@@ -86,7 +90,7 @@ export function* recognitionOf(decisions: Decisions, before: number, reread = In
     const mayChange =
       isRedeployed ||
       mayChangePayload(step) ||
-      (step.callee === undefined && hasId(step, idsOf(history.row)));
+      (step.callee === undefined && containsId(step, idsChangedByRestart(history.row)));
     return (
       !mayChange ||
       keeps(
@@ -98,7 +102,7 @@ export function* recognitionOf(decisions: Decisions, before: number, reread = In
   const isFixed = ({ index, issuedAt, role }: Step): boolean =>
     canKeep && ((issuedAt < horizon && (role === "clock" || index < reread)) || index < lastDependent);
   const firstOpen =
-    [...fates].find(([step, fate]) => !isDone(step) && fate !== "keep")?.[0].index ?? cause.end;
+    [...fates].find(([step, decision]) => !isDone(step) && decision !== "keep")?.[0].index ?? cause.end;
   const isPathKnown = raced.size === 0 && edit === undefined && afterRace === Infinity;
   const isExpected = (step: Step): boolean =>
     isPathKnown &&
@@ -112,7 +116,10 @@ export function* recognitionOf(decisions: Decisions, before: number, reread = In
 function* concurrencyOf({
   history,
   fates,
-}: Decisions): Work<{ readonly raced: ReadonlySet<Step>; readonly counts: ReadonlyMap<string, number> }> {
+}: RestartDecisions): PausableWork<{
+  readonly raced: ReadonlySet<Step>;
+  readonly counts: ReadonlyMap<string, number>;
+}> {
   const raced = new Set<Step>();
   const counts = new Map<string, number>();
   let [round, busyUntil, busyBefore] = [0, 0, 0];
@@ -122,7 +129,7 @@ function* concurrencyOf({
     if (fates.has(step) || isFinishedSleep(step)) busyUntil = Math.max(busyUntil, step.doneAt);
     if (!fates.has(step)) continue;
     if (busyBefore > step.issuedAt) raced.add(step);
-    counts.set(nameOf(step), (counts.get(nameOf(step)) ?? 0) + 1);
+    counts.set(stepLabel(step), (counts.get(stepLabel(step)) ?? 0) + 1);
   }
   return { raced, counts };
 }

@@ -3,17 +3,17 @@ import { isDeepStrictEqual } from "node:util";
 
 import {
   changedState,
-  digestOf,
-  digestOfKeys,
-  objectKeyOf,
+  digestStateValue,
+  digestStateKeys,
+  toObjectKey,
   type ExpectedState,
   type Tables,
-  type Work,
+  type PausableWork,
 } from "@holdfast/engine";
 import { decodeListRange, MessageType } from "@holdfast/protocol";
 
-import type { History } from "./history.ts";
-import { isRead, isWrite, type Step } from "./step.ts";
+import type { CommandHistory } from "./history.ts";
+import { isStateRead, isStateWrite, type Step } from "./step.ts";
 
 export type RecordedState = {
   /** The reads, writes and appends of each entry or list, in order. The reads of the keys have the name "". */
@@ -28,21 +28,21 @@ export type RecordedState = {
   readonly changed: ReadonlySet<string>;
 };
 
-export function entryOf({ command }: Step): string {
+export function stateKeyOf({ command }: Step): string {
   return "key" in command ? command.key : "";
 }
 
-export function changedNow(
+export function changedStateKeys(
   tables: Tables,
-  { row }: History,
+  { row }: CommandHistory,
   expected: RecordedState["expected"],
 ): readonly string[] {
   return expected.size === 0
     ? []
-    : changedState(tables, tables.objects.get(objectKeyOf(row.target)), [...expected.values()]);
+    : changedState(tables, tables.objects.get(toObjectKey(row.target)), [...expected.values()]);
 }
 
-export function* recordedStateOf(tables: Tables, history: History): Work<RecordedState> {
+export function* recordedStateOf(tables: Tables, history: CommandHistory): PausableWork<RecordedState> {
   const { row, steps } = history;
   const { expected: earlier = [], changed = [] } = row.inherited?.state ?? {};
   const inherited = new Map(earlier.map((each) => [each.name, each]));
@@ -51,9 +51,13 @@ export function* recordedStateOf(tables: Tables, history: History): Work<Recorde
     yield 1;
     const { type } = step.command;
     if (type === MessageType.ClearAllState) for (const each of uses.values()) each.push(step);
-    else if (isWrite(step) || type === MessageType.AppendList || (isRead(step) && step.doneAt < Infinity)) {
-      const each = uses.get(entryOf(step)) ?? [];
-      uses.set(entryOf(step), each);
+    else if (
+      isStateWrite(step) ||
+      type === MessageType.AppendList ||
+      (isStateRead(step) && step.doneAt < Infinity)
+    ) {
+      const each = uses.get(stateKeyOf(step)) ?? [];
+      uses.set(stateKeyOf(step), each);
       each.push(step);
     }
   }
@@ -61,7 +65,7 @@ export function* recordedStateOf(tables: Tables, history: History): Work<Recorde
   const wasChanged = new Set(changed);
   for (const [name, each] of uses) {
     yield each.length;
-    const hasRead = each.some(isRead);
+    const hasRead = each.some(isStateRead);
     const old = inherited.get(name);
     let left = hasRead && (wasChanged.has(name) || name === "") ? undefined : old;
     // An inherited expectation already includes the copied commands.
@@ -76,13 +80,13 @@ export function* recordedStateOf(tables: Tables, history: History): Work<Recorde
     uses,
     expected,
     unread,
-    overwritten: new Set(changedNow(tables, history, unread)),
-    changed: new Set(changedNow(tables, history, expected)),
+    overwritten: new Set(changedStateKeys(tables, history, unread)),
+    changed: new Set(changedStateKeys(tables, history, expected)),
   };
 }
 
 /** Returns true if a read saw something other than what the invocation left. */
-export function differsFrom(read: Step, left: ExpectedState): boolean {
+export function readDiffersFromFinal(read: Step, left: ExpectedState): boolean {
   return !isDeepStrictEqual(leftBy(read, left.name, undefined, []), left);
 }
 
@@ -96,11 +100,11 @@ function leftBy(
   const { command, value, keys } = step;
   if (keys !== undefined)
     return (
-      before ?? { kind: "keys", name: "", digest: digestOfKeys(keysAfter(keys, steps.slice(step.index))) }
+      before ?? { kind: "keys", name: "", digest: digestStateKeys(keysAfter(keys, steps.slice(step.index))) }
     );
   switch (command.type) {
     case MessageType.SetState:
-      return { kind: "value", name, digest: digestOf(command.value) };
+      return { kind: "value", name, digest: digestStateValue(command.value) };
     case MessageType.ClearState:
     case MessageType.ClearAllState:
       if (before?.kind === "keys") return before;
@@ -121,7 +125,7 @@ function leftBy(
         : { kind: "list", name, id: range?.list ?? 0, length: range?.length ?? 0 };
     }
     default:
-      return before ?? { kind: "value", name, digest: digestOf(value) };
+      return before ?? { kind: "value", name, digest: digestStateValue(value) };
   }
 }
 

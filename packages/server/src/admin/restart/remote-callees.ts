@@ -2,15 +2,15 @@
  * Plans restarts whose callees belong to other partitions. The plan reads copies of those callees. Each failed one is
  * restarted by its own partition before the caller is, and the caller's restart then waits for it.
  */
-import { refuseUnconfirmed, type Invocation, type Work } from "@holdfast/engine";
+import { rejectUnconfirmed, type Invocation, type PausableWork } from "@holdfast/engine";
 import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 
 import { CopiedTables } from "../../engine/copied-tables.ts";
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
-import { DEPTH_MAX } from "./fates.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
+import { CALL_DEPTH_MAX } from "./fates.ts";
 import { withPauses } from "./pausing.ts";
-import type { Planner } from "./restart-records.ts";
+import type { RestartPlanner } from "./restart-records.ts";
 
 const COPIED_BYTES_MAX = 256 * 2 ** 20;
 /** How long a plan waits for the replies to a completed invocation's calls, and how often it checks for them, in ms. */
@@ -21,14 +21,14 @@ const [CONCURRENT_CALLEES, CALLEE_MS] = [32, 120_000];
 /** Like `withPauses`, but runs the computation again with copies of the remote invocations that it has looked up. */
 export function withRemoteCallees<Result>(
   engine: EngineAccess,
-  start: (planner: Planner) => Work<Result>,
+  start: (planner: RestartPlanner) => PausableWork<Result>,
 ): Result | Promise<Result> {
   if (engine.tables.partitions.placement === undefined) return withPauses(engine, () => start(engine));
   return new RemotePlanning(engine).run(start);
 }
 
 class RemotePlanning {
-  readonly #planner: Planner;
+  readonly #planner: RestartPlanner;
   readonly #engine: EngineAccess;
   readonly #copies: CopiedTables;
   readonly #unconfirmed = new Map<string, Readonly<Invocation>>();
@@ -37,7 +37,7 @@ class RemotePlanning {
     const { partitions } = engine.tables;
     this.#engine = engine;
     this.#copies = new CopiedTables(engine, (row) => {
-      if (refuseUnconfirmed(row) !== undefined) this.#unconfirmed.set(row.id, row);
+      if (rejectUnconfirmed(row) !== undefined) this.#unconfirmed.set(row.id, row);
     });
     this.#planner = {
       tables: this.#copies.tables,
@@ -46,8 +46,8 @@ class RemotePlanning {
     };
   }
 
-  run<Result>(start: (planner: Planner) => Work<Result>): Result | Promise<Result> {
-    const attempt = (): Work<readonly [Result] | undefined> => this.#attempt(start);
+  run<Result>(start: (planner: RestartPlanner) => PausableWork<Result>): Result | Promise<Result> {
+    const attempt = (): PausableWork<readonly [Result] | undefined> => this.#attempt(start);
     const first = withPauses(this.#engine, attempt);
     if (first !== undefined && !(first instanceof Promise)) return first[0];
     const rest = async (): Promise<Result> => {
@@ -61,7 +61,9 @@ class RemotePlanning {
   }
 
   /** Neither a result nor an error counts if it is based on incomplete rows. */
-  *#attempt<Result>(start: (planner: Planner) => Work<Result>): Work<readonly [Result] | undefined> {
+  *#attempt<Result>(
+    start: (planner: RestartPlanner) => PausableWork<Result>,
+  ): PausableWork<readonly [Result] | undefined> {
     this.#copies.missing.clear();
     this.#unconfirmed.clear();
     const isComplete = (): boolean => this.#copies.missing.size + this.#unconfirmed.size === 0;
@@ -76,9 +78,10 @@ class RemotePlanning {
 
   async #load(until: number): Promise<void> {
     const [row] = this.#unconfirmed.values();
-    const refusal = row && refuseUnconfirmed(row);
-    if (refusal !== undefined && this.#engine.now() > until) throw refusalOf({ ok: false, ...refusal });
-    if (refusal !== undefined) await this.#engine.delay(POLL_MS);
+    const rejection = row && rejectUnconfirmed(row);
+    if (rejection !== undefined && this.#engine.now() > until)
+      throw rejectionError({ ok: false, ...rejection });
+    if (rejection !== undefined) await this.#engine.delay(POLL_MS);
     await this.#copies.load(
       [...this.#copies.missing, ...this.#unconfirmed.keys()],
       "journals",
@@ -119,9 +122,9 @@ export async function restartCallees(
 ): Promise<void> {
   const { callers, isCheck } = request;
   const restart = async (id: string): Promise<void> => {
-    if (callers.length > DEPTH_MAX || callers.includes(id))
+    if (callers.length > CALL_DEPTH_MAX || callers.includes(id))
       throw unsafe(
-        `The failed calls form a cycle, or are nested more than ${DEPTH_MAX} levels deep`,
+        `The failed calls form a cycle, or are nested more than ${CALL_DEPTH_MAX} levels deep`,
         "Use --from with a command index.",
       );
     const owner = engine.tables.partitions.remoteOwnerOf(id) ?? 0;

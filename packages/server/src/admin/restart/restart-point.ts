@@ -2,15 +2,22 @@
  * Determines how much of a failed invocation's journal its restart copies. The restart copies every command that the handler
  * issued before it received a result that no longer stands. Copied commands that run again lose their results.
  */
-import { canWaitAgain, ownIdsOf, ROW_COST, type Invocation, type Tables, type Work } from "@holdfast/engine";
+import {
+  canReopenWait,
+  restartSpecificIds,
+  ROW_READ_COST,
+  type Invocation,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import { endingAt } from "./cause.ts";
-import type { Decisions } from "./fates.ts";
-import { failureOf, isNamed, type History } from "./history.ts";
-import { BYTES_PER_COST, find, passOver } from "./pausing.ts";
+import { cleanupStart } from "./cause.ts";
+import type { RestartDecisions } from "./fates.ts";
+import { failureOf, isIdentifiedByKey, type CommandHistory } from "./history.ts";
+import { BYTES_PER_COST, findWithPauses, passCost } from "./pausing.ts";
 import type { StatePlan } from "./state-plan.ts";
-import { isAction, isDone, isVoidFailure, nameOf, type Step } from "./step.ts";
+import { isAction, isDone, isObsoleteFailure, stepLabel, type Step } from "./step.ts";
 
 export type RestartPoint = {
   /** The index of the first command that is not copied. */
@@ -28,10 +35,10 @@ export type RestartPoint = {
  */
 export function* restartPointOf(
   tables: Tables,
-  decisions: Decisions,
+  decisions: RestartDecisions,
   state: StatePlan,
   isLocked: boolean,
-): Work<RestartPoint> {
+): PausableWork<RestartPoint> {
   const { history, cause, fates, again, horizon, edit } = decisions;
   const { work } = history;
   const reached = Math.min(work.find((step) => step.issuedAt > horizon)?.index ?? Infinity, cause.end);
@@ -47,35 +54,37 @@ export function* restartPointOf(
   const limits = [
     { step: kept.find(needsNewCommand), why: "" },
     {
-      step: decisions.canKeep ? kept.find((step) => !again.has(step) && isVoidFailure(step)) : undefined,
+      step: decisions.canKeep ? kept.find((step) => !again.has(step) && isObsoleteFailure(step)) : undefined,
       why: "",
     },
     { step: lost, why: "must run again" },
     {
-      step: yield* firstWithId(kept, idsOf(history.row, calls)),
+      step: yield* firstStepWithId(kept, idsChangedByRestart(history.row, calls)),
       why: "passes an ID that changes on restart",
     },
     {
-      step: edit && (yield* find(kept, ROW_COST, (step) => calls.has(step) || edit.isPassedOnBy(step))),
+      step:
+        edit &&
+        (yield* findWithPauses(kept, ROW_READ_COST, (step) => calls.has(step) || edit.isPassedOnBy(step))),
       why: "receives the edited input",
     },
     { step: state.write, why: "was overwritten after the failure" },
     { step: state.read, why: "is read again" },
   ];
   const undone = work.find((step) => step.outcome === "undone" && again.has(step));
-  const reason = undone === undefined ? cause.reason : `${cause.reason}, and ${nameOf(undone)} was undone`;
+  const reason = undone === undefined ? cause.reason : `${cause.reason}, and ${stepLabel(undone)} was undone`;
   let before = reached;
   let limit = "";
   for (const { step, why } of limits) {
     if (step !== undefined && step.index < before)
-      [before, limit] = [step.index, why && `, and ${nameOf(step)} ${why}`];
+      [before, limit] = [step.index, why && `, and ${stepLabel(step)} ${why}`];
   }
   const loser = firstUndecidedLoser(work, before, horizon);
   if (loser !== undefined)
-    [before, limit] = [loser.index, `, and ${nameOf(loser)} is part of a race that runs again`];
-  yield passOver(work);
+    [before, limit] = [loser.index, `, and ${stepLabel(loser)} is part of a race that runs again`];
+  yield passCost(work);
   const results = [...again].map(({ doneAt }) => doneAt).filter((at) => at < Infinity);
-  const cancels = history.cancels.filter((at) => cause.kind === "cancelled" || at > endingAt(history));
+  const cancels = history.cancels.filter((at) => cause.kind === "cancelled" || at > cleanupStart(history));
   return {
     before,
     dropped: [
@@ -93,7 +102,7 @@ export function* restartPointOf(
  * Returns the signals that the restart waits for again, because they may be responses to a step whose effect is gone. Asks if
  * kept work may have requested them instead, because that work will not request them again.
  */
-export function staleSignals({ history, cause, fates, choices }: Decisions): readonly number[] {
+export function staleSignals({ history, cause, fates, choices }: RestartDecisions): readonly number[] {
   const { row, work, signals } = history;
   const gone = work.find(
     (step) =>
@@ -107,7 +116,7 @@ export function staleSignals({ history, cause, fates, choices }: Decisions): rea
     choices.ask(
       { invocationId: row.id, commandIndex: gone.index, name },
       "old-signal",
-      `${what} may be a response to ${nameOf(gone)}, which runs again`,
+      `${what} may be a response to ${stepLabel(gone)}, which runs again`,
       answers,
     );
   // A restart sees the same events as its original.
@@ -115,7 +124,7 @@ export function staleSignals({ history, cause, fates, choices }: Decisions): rea
     ({ command, doneAt }) =>
       command.type === MessageType.RequestEvent && doneAt > gone.at && doneAt < Infinity,
   );
-  if (event !== undefined) ask("received events", nameOf(event), ["keep"]);
+  if (event !== undefined) ask("received events", stepLabel(event), ["keep"]);
   const stale = signals.filter((at) => at > gone.issuedAt);
   const isRequested = work.some(
     (step) => isAction(step) && fates.get(step) !== "repeat" && step.issuedAt < (stale.at(-1) ?? 0),
@@ -129,17 +138,17 @@ export function staleSignals({ history, cause, fates, choices }: Decisions): rea
 /** Among the kept commands that need a result, finds the calls whose callees failed, and the first command that is lost. */
 function* checkOpen(
   tables: Tables,
-  history: History,
+  history: CommandHistory,
   kept: readonly Step[],
   again: ReadonlySet<Step>,
   isLocked: boolean,
-): Work<{ readonly calls: ReadonlySet<Step>; readonly lost: Step | undefined }> {
+): PausableWork<{ readonly calls: ReadonlySet<Step>; readonly lost: Step | undefined }> {
   const calls = new Set<Step>();
   let lost: Step | undefined;
   for (const step of kept) {
     const isAgain = again.has(step);
     if (step.doneAt < Infinity && !isAgain) continue;
-    yield ROW_COST;
+    yield ROW_READ_COST;
     const callee = step.callee === undefined ? undefined : tables.invocations.get(step.callee);
     const hasFailed = hasFailedCallee(history, step, callee, isAgain);
     if (hasFailed) calls.add(step);
@@ -162,7 +171,7 @@ function firstUndecidedLoser(work: readonly Step[], before: number, horizon: num
 
 /** Returns true for a call that failed because its callee failed, or that was still waiting when its callee failed. */
 function hasFailedCallee(
-  { cancelled }: History,
+  { cancelled }: CommandHistory,
   step: Step,
   row: Readonly<Invocation> | undefined,
   isAgain: boolean,
@@ -182,13 +191,13 @@ function isLost(
   { isAgain, hasFailed, isLocked }: Readonly<Record<"isAgain" | "hasFailed" | "isLocked", boolean>>,
 ): boolean {
   if (command.type !== MessageType.Call)
-    return !canWaitAgain(tables, { index, command, callee, completionId: 0 });
+    return !canReopenWait(tables, { index, command, callee, completionId: 0 });
   if (row === undefined) return true;
   // The callee of a cancelled call may have continued. The restart then waits for it again.
   if (!hasFailed) return isAgain && failure?.cancelReason !== "caller";
   const isDeadlock = failureOf(row)?.metadata?.some(([, value]) => value === "deadlock") === true;
   // If the callee were restarted now, it would run while its caller is still waiting for the object's lock.
-  return isDeadlock || row.journalLength === 0 || (isLocked && !isNamed(row));
+  return isDeadlock || row.journalLength === 0 || (isLocked && !isIdentifiedByKey(row));
 }
 
 const IDS = /inv_1[0-9A-Za-z]{33}|sign_1[\w-]{32}/g;
@@ -197,23 +206,29 @@ const IDS = /inv_1[0-9A-Za-z]{33}|sign_1[\w-]{32}/g;
  * Returns the ids that change in a restart: the invocation's own id, its awakeable ids, and the ids of callees that are
  * restarted with it.
  */
-export function idsOf({ id }: Readonly<Invocation>, calls: Iterable<Step> = []): ReadonlySet<string> {
-  return new Set([...ownIdsOf(id), ...[...calls].map(({ callee = "" }) => callee)]);
+export function idsChangedByRestart(
+  { id }: Readonly<Invocation>,
+  calls: Iterable<Step> = [],
+): ReadonlySet<string> {
+  return new Set([...restartSpecificIds(id), ...[...calls].map(({ callee = "" }) => callee)]);
 }
 
 /**
  * Returns the first command that contains one of these ids. A replay would not match that command, because it would contain
  * the new id.
  */
-export function* firstWithId(steps: readonly Step[], ids: ReadonlySet<string>): Work<Step | undefined> {
+export function* firstStepWithId(
+  steps: readonly Step[],
+  ids: ReadonlySet<string>,
+): PausableWork<Step | undefined> {
   for (const step of steps) {
-    if (step.index > 0 && hasId(step, ids)) return step;
+    if (step.index > 0 && containsId(step, ids)) return step;
     yield 1 + step.body.length / BYTES_PER_COST;
   }
   return undefined;
 }
 
-export function hasId({ body }: Step, ids: ReadonlySet<string>): boolean {
+export function containsId({ body }: Step, ids: ReadonlySet<string>): boolean {
   const text = Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString("latin1");
   return (text.match(IDS) ?? []).some((id) => ids.has(id));
 }

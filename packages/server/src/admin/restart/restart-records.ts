@@ -1,20 +1,20 @@
 /** Plans the restart of one invocation. `restart-tree.ts` adds its callees. */
 import {
-  checkedJournal,
-  idNextTo,
+  checkedRestartJournal,
+  colocateId,
   keepsOnlyInput,
-  keptJournal,
-  objectKeyOf,
-  refuseRestart,
-  refuseUnseeded,
-  restartOf,
-  ROW_COST,
-  type Inheritance,
+  buildRestartJournal,
+  toObjectKey,
+  checkRestart,
+  rejectUnseeded,
+  latestRestartId,
+  ROW_READ_COST,
+  type RestartInheritance,
   type Invocation,
-  type Outcome,
+  type ApplyOutcome,
   type RestartRecord,
   type Tables,
-  type Work,
+  type PausableWork,
 } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
@@ -26,22 +26,29 @@ import {
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
-import type { Choices } from "./choices.ts";
-import { askAbout, decide, inheritsWork, type Asking, type Decisions, type PlanOptions } from "./fates.ts";
-import { failureOf, readHistory, UnsafeRestart, type History } from "./history.ts";
-import { inheritanceOf, NOTHING, unknownOutcomesOf } from "./inheritance.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
+import type { OperatorChoices } from "./choices.ts";
+import {
+  askOperator,
+  decideSteps,
+  inheritsWork,
+  type QuestionContext,
+  type RestartDecisions,
+  type RestartPlanOptions,
+} from "./fates.ts";
+import { failureOf, readHistory, UnsafeRestart, type CommandHistory } from "./history.ts";
+import { planInheritance, NO_INHERITANCE, unknownOutcomesOf } from "./inheritance.ts";
 import type { InputEdit } from "./input-edit.ts";
-import { filter, find } from "./pausing.ts";
-import { warningsOf } from "./plan-warnings.ts";
+import { filterWithPauses, findWithPauses } from "./pausing.ts";
+import { restartWarnings } from "./plan-warnings.ts";
 import type { RecordedState } from "./recorded-state.ts";
-import { firstWithId, idsOf, restartPointOf } from "./restart-point.ts";
+import { firstStepWithId, idsChangedByRestart, restartPointOf } from "./restart-point.ts";
 import { keptStateOf, planState } from "./state-plan.ts";
-import { hasEffect, hasSucceeded, nameOf, type Step } from "./step.ts";
+import { hasEffect, hasSucceeded, stepLabel, type Step } from "./step.ts";
 
 export type Restart = {
   readonly row: Readonly<Invocation>;
-  readonly history: History;
+  readonly history: CommandHistory;
   readonly record: RestartRecord;
   /** The kept calls whose callees are restarted too. */
   readonly calls: readonly Step[];
@@ -58,31 +65,34 @@ export type Restart = {
   readonly needsLock: boolean;
 };
 
-export type How = { readonly deployment?: string | undefined; readonly edit?: InputEdit | undefined };
+export type RestartOverrides = {
+  readonly deployment?: string | undefined;
+  readonly edit?: InputEdit | undefined;
+};
 
-export type FailureOptions = PlanOptions & {
+export type FailureOptions = RestartPlanOptions & {
   /** True if another restart of the same request gets the lock first. */
   readonly isClaimed: boolean;
   /** True if an earlier slice of the same restart created the lock holder. That lock does not cause a call to be reissued. */
   readonly sharesLock: boolean;
 };
 
-export type Planner = Pick<EngineAccess, "tables" | "invocationIdFor"> & {
+export type RestartPlanner = Pick<EngineAccess, "tables" | "invocationIdFor"> & {
   /** Set if `tables` includes copies from other partitions. See `remote-callees.ts`. */
   readonly isRemote?: (id: string) => boolean;
 };
 
 /** The fixed cost of planning one restart. */
-const PLAN_COST = 5 * ROW_COST;
+const PLAN_COST = 5 * ROW_READ_COST;
 
 function fromInput(
-  engine: Planner,
+  engine: RestartPlanner,
   { id, target }: Readonly<Invocation>,
-  { deployment, edit }: How,
+  { deployment, edit }: RestartOverrides,
 ): RestartRecord {
   const fresh = engine.invocationIdFor({ ...target, isRun: false });
   const { placement } = engine.tables.partitions;
-  const newId = placement === undefined ? fresh : idNextTo(placement, fresh, id);
+  const newId = placement === undefined ? fresh : colocateId(placement, fresh, id);
   return {
     kind: "restart",
     id,
@@ -96,26 +106,26 @@ function fromInput(
 /** Throws if the state machine would reject a restart, regardless of what it keeps. */
 export function requireRestartable(tables: Tables, row: Readonly<Invocation>, deployment?: string): void {
   const record = { kind: "restart", id: row.id, newId: "", fromCommand: 0, deployment } as const;
-  requireAccepted(record, refuseRestart(tables, row, record));
+  requireAccepted(record, checkRestart(tables, row, record));
 }
 
-function requireAccepted({ id, deployment }: RestartRecord, outcome: Outcome | undefined): void {
+function requireAccepted({ id, deployment }: RestartRecord, outcome: ApplyOutcome | undefined): void {
   if (outcome?.ok === false)
-    throw refusalOf(outcome, {
+    throw rejectionError(outcome, {
       invocationId: id,
       ...(deployment === undefined ? {} : { deploymentId: deployment }),
     });
 }
 
 /** Returns a restart that depends on nothing but the journal. Throws if the state machine would reject its record. */
-function* checked(tables: Tables, history: History, record: RestartRecord): Work<Restart> {
+function* checked(tables: Tables, history: CommandHistory, record: RestartRecord): PausableWork<Restart> {
   const { row, journal } = history;
-  requireAccepted(record, refuseRestart(tables, row, record));
+  requireAccepted(record, checkRestart(tables, row, record));
   // A plan that inherits the seed comes from `restartPointOf`, which has already read every callee.
   const copy =
     record.carryOver?.inherited.seedId === undefined
-      ? checkedJournal(tables, journal, record)
-      : keptJournal(journal, record);
+      ? checkedRestartJournal(tables, journal, record)
+      : buildRestartJournal(journal, record);
   const kept = keepsOnlyInput(record) ? { entries: [] } : yield* copy;
   if ("ok" in kept) requireAccepted(record, kept);
   const signals: number[] = [];
@@ -133,8 +143,8 @@ function* checked(tables: Tables, history: History, record: RestartRecord): Work
  * Builds a restart that keeps the journal up to a command that an operator chose, optionally with a different result for
  * that command.
  */
-export function* restartFrom(
-  engine: Planner,
+export function* restartFromCommand(
+  engine: RestartPlanner,
   row: Readonly<Invocation>,
   {
     deployment,
@@ -142,8 +152,9 @@ export function* restartFrom(
     result,
     edit,
     choices,
-  }: How & Pick<RestartRecord, "fromCommand"> & { readonly result?: Result; readonly choices: Choices },
-): Work<Restart> {
+  }: RestartOverrides &
+    Pick<RestartRecord, "fromCommand"> & { readonly result?: Result; readonly choices: OperatorChoices },
+): PausableWork<Restart> {
   const { tables } = engine;
   const record = {
     ...fromInput(engine, row, { deployment, edit }),
@@ -155,34 +166,34 @@ export function* restartFrom(
   // The check of the journal stops at the first missing callee. Looking up all of them now requests their copies together.
   for (const { callee, doneAt } of engine.isRemote === undefined ? [] : kept) {
     if (callee !== undefined && doneAt === Infinity) tables.invocations.get(callee);
-    yield ROW_COST;
+    yield ROW_READ_COST;
   }
-  const refusal = (reason: string): HoldfastError =>
+  const rejection = (reason: string): HoldfastError =>
     new HoldfastError("restart-point-invalid", {
       invocationId: row.id,
       from: `command ${fromCommand}`,
       reason,
     });
-  const own = result === undefined ? undefined : yield* firstWithId(kept, idsOf(row));
+  const own = result === undefined ? undefined : yield* firstStepWithId(kept, idsChangedByRestart(row));
   if (own !== undefined)
-    throw refusal(
+    throw rejection(
       `command ${own.index} passes the invocation's own ID, and the new invocation has a different ID`,
     );
-  const outdated = edit && (yield* find(kept, ROW_COST, (step) => edit.isPassedOnBy(step)));
+  const outdated = edit && (yield* findWithPauses(kept, ROW_READ_COST, (step) => edit.isPassedOnBy(step)));
   if (outdated !== undefined)
-    throw refusal(
+    throw rejection(
       `command ${outdated.index} passes a value that the edit changes. Use --from ${outdated.index - 1} or lower`,
     );
-  let inherited: Inheritance | undefined;
+  let inherited: RestartInheritance | undefined;
   try {
     const cut = { before: fromCommand + 1, newId: record.newId, budget: { entries: 0, bytes: 0 } };
     inherited = yield* unknownOutcomesOf(tables, history, cut, { choices, edit, depth: 0 });
   } catch (error) {
-    throw error instanceof UnsafeRestart ? refusal(error.message) : error;
+    throw error instanceof UnsafeRestart ? rejection(error.message) : error;
   }
   askAboutUndone({ choices, history }, result === undefined ? kept : kept.slice(0, fromCommand));
   const state = fromCommand === 0 ? undefined : yield* keptStateOf(tables, history, fromCommand + 1, choices);
-  if (state !== undefined) inherited = { ...(inherited ?? NOTHING), state };
+  if (state !== undefined) inherited = { ...(inherited ?? NO_INHERITANCE), state };
   // The calls that ended with the failed handler are repeated, unless the restart also keeps that failure.
   const stopped = kept.filter(
     ({ stoppedAt, index }) =>
@@ -192,19 +203,19 @@ export function* restartFrom(
   );
   if (inherited === undefined && stopped.length === 0) return yield* checked(tables, history, record);
   const dropped = stopped.flatMap(({ stoppedAt }) => stoppedAt ?? []);
-  const carryOver = { dropped, callees: [], inherited: inherited ?? NOTHING };
-  const calls = yield* filter(stopped, ROW_COST, ({ callee = "" }) => {
+  const carryOver = { dropped, callees: [], inherited: inherited ?? NO_INHERITANCE };
+  const calls = yield* filterWithPauses(stopped, ROW_READ_COST, ({ callee = "" }) => {
     const called = tables.invocations.get(callee);
     return called !== undefined && failureOf(called) !== undefined;
   });
   return { ...(yield* checked(tables, history, { ...record, carryOver })), calls };
 }
 
-function askAboutUndone(asking: Asking, kept: readonly Step[]): void {
+function askAboutUndone(asking: QuestionContext, kept: readonly Step[]): void {
   for (const step of kept) {
     if (!hasSucceeded(step) || (step.outcome !== "undone" && !step.isUndoUnknown)) continue;
-    const reason = `${nameOf(step)} ${step.isUndoUnknown ? "may have been" : "was"} undone, and the restart would keep its result. To run it again, use --from ${step.index - 1}`;
-    askAbout(asking, step, "undone", reason, ["keep"]);
+    const reason = `${stepLabel(step)} ${step.isUndoUnknown ? "may have been" : "was"} undone, and the restart would keep its result. To run it again, use --from ${step.index - 1}`;
+    askOperator(asking, step, "undone", reason, ["keep"]);
   }
 }
 
@@ -213,12 +224,12 @@ function askAboutUndone(asking: Asking, kept: readonly Step[]): void {
  * Throws UnsafeRestart.
  */
 export function* restartFromFailure(
-  engine: Planner,
+  engine: RestartPlanner,
   row: Readonly<Invocation>,
   options: FailureOptions,
-): Work<Restart> {
+): PausableWork<Restart> {
   const { tables } = engine;
-  const previous = restartOf(row) ?? "";
+  const previous = latestRestartId(row) ?? "";
   const record = fromInput(engine, row, options);
   const history = yield* readHistory(tables, row);
   if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
@@ -227,17 +238,17 @@ export function* restartFromFailure(
       previous,
       reason: "the invocation had not started",
     };
-  const decisions = yield* decide(tables, history, options);
+  const decisions = yield* decideSteps(tables, history, options);
   const isExclusive = row.target.kind === "exclusive";
-  const isLocked = isExclusive && tables.objects.get(objectKeyOf(row.target))?.holder !== undefined;
+  const isLocked = isExclusive && tables.objects.get(toObjectKey(row.target))?.holder !== undefined;
   const state = yield* planState(tables, decisions, isLocked || options.isClaimed);
   const point = yield* restartPointOf(tables, decisions, state, isLocked && !options.sharesLock);
   // Up to version 5 of Restate's protocol, the random numbers depend on the invocation's ID, so no command can be copied.
-  const isFresh = hasLeftNothing(decisions) || refuseUnseeded(row.id, row.restateVersion) !== undefined;
+  const isFresh = hasLeftNothing(decisions) || rejectUnseeded(row.id, row.restateVersion) !== undefined;
   const [before, calls] = isFresh ? [1, []] : [point.before, point.calls];
   const cut = { before, newId: record.newId, budget: { entries: 0, bytes: 0 } };
   // With new random numbers, any command may differ from the original.
-  const { inherited, keptLater } = yield* inheritanceOf(
+  const { inherited, keptLater } = yield* planInheritance(
     tables,
     isFresh ? { ...decisions, horizon: 0 } : decisions,
     state,
@@ -266,16 +277,16 @@ export function* restartFromFailure(
     needsLock: isExclusive && !isLocked && (state.expected.size > 0 || calls.length > 0),
     calls,
     keptLater,
-    reason: [reason, ...warningsOf(decisions, state, inherited, keptLater)].join(". Warning: "),
+    reason: [reason, ...restartWarnings(decisions, state, inherited, keptLater)].join(". Warning: "),
   };
 }
 
 /** Restate's SDKs give steps no key, so handlers use UUIDs instead. A provider would repeat its old response for such a key. */
-function askAboutUuids(decisions: Decisions): void {
-  for (const [step, fate] of decisions.fates) {
-    if (fate !== "repeat" || step.role === undefined || step.outcome === "done") continue;
-    const reason = `${nameOf(step)} would run again with the same UUIDs. If it uses one as an idempotency key, restart without --from`;
-    askAbout(decisions, step, "same-uuid", reason, ["rerun"]);
+function askAboutUuids(decisions: RestartDecisions): void {
+  for (const [step, decision] of decisions.fates) {
+    if (decision !== "repeat" || step.role === undefined || step.outcome === "done") continue;
+    const reason = `${stepLabel(step)} would run again with the same UUIDs. If it uses one as an idempotency key, restart without --from`;
+    askOperator(decisions, step, "same-uuid", reason, ["rerun"]);
   }
 }
 
@@ -283,7 +294,7 @@ function askAboutUuids(decisions: Decisions): void {
  * Returns true if every step of the invocation either failed without effect or was undone. The restart then starts from
  * scratch with new random numbers, so any key that the handler derives from them is also new.
  */
-function hasLeftNothing({ history: { row, work, signals }, cause, fates }: Decisions): boolean {
+function hasLeftNothing({ history: { row, work, signals }, cause, fates }: RestartDecisions): boolean {
   const { inherited } = row;
   if (
     inherited?.seedId !== undefined ||
@@ -296,8 +307,8 @@ function hasLeftNothing({ history: { row, work, signals }, cause, fates }: Decis
   if (first === undefined) return cause.kind === "threw";
   if (first.role === undefined || !hasEffect(first) || cause.kind === "stopped") return false;
   if (row.settledSignals.size + signals.length > 0) return false;
-  const isVoid = ([step, fate]: [Step, string]): boolean =>
+  const isVoid = ([step, decision]: [Step, string]): boolean =>
     step.role !== undefined &&
-    (fate === "repeat" || step.role === "ticket" || step.failure?.isTicketUsed === true);
+    (decision === "repeat" || step.role === "ticket" || step.failure?.isTicketUsed === true);
   return [...fates].every(isVoid);
 }

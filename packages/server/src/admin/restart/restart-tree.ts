@@ -1,19 +1,24 @@
 /** Plans the restart of an invocation together with its failed callees, and decides whether it fits into one slice. */
 import {
   keepsOnlyInput,
-  objectKeyOf,
-  ROW_COST,
+  toObjectKey,
+  ROW_READ_COST,
   type Invocation,
   type Tables,
-  type Work,
+  type PausableWork,
 } from "@holdfast/engine";
 
-import type { Choices } from "./choices.ts";
-import { DEPTH_MAX } from "./fates.ts";
-import { failureOf, newestOf, refuseRemovedRestart, UnsafeRestart } from "./history.ts";
+import type { OperatorChoices } from "./choices.ts";
+import { CALL_DEPTH_MAX } from "./fates.ts";
+import { failureOf, newestSuccessor, rejectRemovedRestart, UnsafeRestart } from "./history.ts";
 import { BYTES_PER_COST } from "./pausing.ts";
-import { restartFromFailure, type How, type Planner, type Restart } from "./restart-records.ts";
-import { nameOf } from "./step.ts";
+import {
+  restartFromFailure,
+  type RestartOverrides,
+  type RestartPlanner,
+  type Restart,
+} from "./restart-records.ts";
+import { stepLabel } from "./step.ts";
 
 /** The number of journal entries that a slice copies, per unit of `sliceSize`. */
 export const ENTRIES_PER_UNIT = 20;
@@ -28,7 +33,7 @@ export type RestartTree = {
 };
 
 /** The restarts that precede a tree within a large restart. */
-export type Preceding = {
+export type PrecedingRestarts = {
   /** The new IDs of the invocations that the current slice restarts, by old ID. */
   readonly newIds: ReadonlyMap<string, string>;
   /** The keys of the objects that those restarts will lock. */
@@ -38,7 +43,7 @@ export type Preceding = {
 };
 
 /** Returns the size of a journal, in entries. A large entry counts as several. */
-export function sizeOf({ journalLength, journalBytes }: Readonly<Invocation>): number {
+export function journalSize({ journalLength, journalBytes }: Readonly<Invocation>): number {
   return journalLength + journalBytes / BYTES_PER_COST;
 }
 
@@ -50,15 +55,15 @@ function withoutCallees(tables: Tables, root: Restart): RestartTree {
   return {
     root,
     callees: [],
-    isLarge: !keepsOnlyInput(root.record) && exceedsSlice(tables, sizeOf(root.row)),
+    isLarge: !keepsOnlyInput(root.record) && exceedsSlice(tables, journalSize(root.row)),
   };
 }
 
 /** Plans one tree. Without `preceding`, it checks every callee. Otherwise, it stops as soon as the tree is known to be large. */
 export class TreePlanner {
-  readonly #engine: Planner;
-  readonly #choices: Choices;
-  readonly #preceding: Preceding | undefined;
+  readonly #engine: RestartPlanner;
+  readonly #choices: OperatorChoices;
+  readonly #preceding: PrecedingRestarts | undefined;
   readonly #newIds = new Map<string, string>();
   readonly #locks = new Set<string>();
   readonly #callees: Restart[] = [];
@@ -66,20 +71,20 @@ export class TreePlanner {
   #count = 0;
   #size = 0;
 
-  constructor(engine: Planner, choices: Choices, preceding?: Preceding) {
+  constructor(engine: RestartPlanner, choices: OperatorChoices, preceding?: PrecedingRestarts) {
     this.#engine = engine;
     this.#choices = choices;
     this.#preceding = preceding;
   }
 
   /** `row` must have failed, and must still have its journal. Throws UnsafeRestart, or the state machine's rejection. */
-  *plan(row: Readonly<Invocation>, how: How): Work<RestartTree> {
+  *plan(row: Readonly<Invocation>, how: RestartOverrides): PausableWork<RestartTree> {
     return yield* this.planCallees(yield* this.#planOne(row, how, 0));
   }
 
   /** Adds the failed callees to a restart. Throws like `plan`. */
-  *planCallees(own: Restart): Work<RestartTree> {
-    this.#size = sizeOf(own.row);
+  *planCallees(own: Restart): PausableWork<RestartTree> {
+    this.#size = journalSize(own.row);
     const root = own.calls.length === 0 ? own : yield* this.#withCallees(own, 0);
     this.#choices.requireAnswers();
     if (own.calls.length === 0) return withoutCallees(this.#engine.tables, own);
@@ -94,7 +99,7 @@ export class TreePlanner {
   /** Returns the ID of the invocation that a call to `newest` must wait for, or undefined if `newest` needs a restart. */
   successorOf(newest: Readonly<Invocation>): string | undefined {
     if (failureOf(newest) === undefined || this.#preceding?.isNew(newest) === true) return newest.id;
-    refuseRemovedRestart(this.#engine.tables, newest);
+    rejectRemovedRestart(this.#engine.tables, newest);
     if (this.#engine.isRemote?.(newest.id) === true) {
       this.#remote.add(newest.id);
       return newest.id;
@@ -111,8 +116,8 @@ export class TreePlanner {
     return this.#preceding !== undefined && this.#isLarge;
   }
 
-  *#planOne(row: Readonly<Invocation>, how: How, depth: number): Work<Restart> {
-    const key = row.target.kind === "exclusive" ? objectKeyOf(row.target) : undefined;
+  *#planOne(row: Readonly<Invocation>, how: RestartOverrides, depth: number): PausableWork<Restart> {
+    const key = row.target.kind === "exclusive" ? toObjectKey(row.target) : undefined;
     const isClaimed = key !== undefined && (this.#locks.has(key) || this.#preceding?.locks.has(key) === true);
     if (key !== undefined) this.#locks.add(key);
     const options = { ...how, choices: this.#choices, depth, isClaimed, sharesLock: this.#sharesLock(row) };
@@ -122,24 +127,24 @@ export class TreePlanner {
   #sharesLock({ target }: Readonly<Invocation>): boolean {
     if (this.#preceding === undefined || target.kind !== "exclusive") return false;
     const { objects, invocations } = this.#engine.tables;
-    const holder = invocations.get(objects.get(objectKeyOf(target))?.holder ?? "");
+    const holder = invocations.get(objects.get(toObjectKey(target))?.holder ?? "");
     return holder?.source.kind === "restart" && this.#preceding.isNew(holder);
   }
 
-  *#withCallees(restart: Restart, depth: number): Work<Restart> {
+  *#withCallees(restart: Restart, depth: number): PausableWork<Restart> {
     const { tables } = this.#engine;
     const callees = new Map<string, string>();
     for (const step of restart.calls) {
-      yield ROW_COST;
+      yield ROW_READ_COST;
       if (this.#stops) break;
       const called = tables.invocations.get(step.callee ?? "");
       if (called === undefined) continue;
-      const newest = newestOf(tables, called);
+      const newest = newestSuccessor(tables, called);
       try {
         callees.set(called.id, this.successorOf(newest) ?? (yield* this.#addCallee(newest, depth + 1)));
       } catch (error) {
         if (!(error instanceof UnsafeRestart) || depth > 0) throw error;
-        throw new UnsafeRestart(`in ${nameOf(step)} (${newest.id}), ${error.message}`);
+        throw new UnsafeRestart(`in ${stepLabel(step)} (${newest.id}), ${error.message}`);
       }
     }
     const { record } = restart;
@@ -147,11 +152,11 @@ export class TreePlanner {
     return { ...restart, record: { ...record, carryOver: { ...record.carryOver, callees: [...callees] } } };
   }
 
-  *#addCallee(row: Readonly<Invocation>, depth: number): Work<string> {
-    if (depth > DEPTH_MAX)
-      throw new UnsafeRestart(`its failed calls are nested more than ${DEPTH_MAX} levels deep`);
+  *#addCallee(row: Readonly<Invocation>, depth: number): PausableWork<string> {
+    if (depth > CALL_DEPTH_MAX)
+      throw new UnsafeRestart(`its failed calls are nested more than ${CALL_DEPTH_MAX} levels deep`);
     this.#count += 1;
-    this.#size += sizeOf(row);
+    this.#size += journalSize(row);
     if (this.#stops) return row.id;
     const restart = yield* this.#withCallees(yield* this.#planOne(row, {}, depth), depth);
     if (!this.#isLarge) this.#callees.push(restart);

@@ -6,28 +6,28 @@
  * that can no longer be restarted safely keeps its failure, and the new invocation receives that failure.
  */
 import {
-  keptJournal,
-  objectKeyOf,
-  ROW_COST,
-  withCallees,
+  buildRestartJournal,
+  toObjectKey,
+  ROW_READ_COST,
+  replaceCalleeIds,
   type Invocation,
   type JournalEntry,
-  type Outcome,
+  type ApplyOutcome,
   type RecordBody,
   type RestartPart,
   type Tables,
-  type Work,
+  type PausableWork,
 } from "@holdfast/engine";
 import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { Choices } from "./choices.ts";
-import { newestOf, UnsafeRestart } from "./history.ts";
+import { OperatorChoices } from "./choices.ts";
+import { newestSuccessor, UnsafeRestart } from "./history.ts";
 import { BYTES_PER_COST, readJournal, withPauses } from "./pausing.ts";
 import { withPreconditions } from "./preconditions.ts";
 import { withRemoteCallees } from "./remote-callees.ts";
-import type { Planner } from "./restart-records.ts";
-import { ENTRIES_PER_UNIT, sizeOf, TreePlanner, type RestartTree } from "./restart-tree.ts";
+import type { RestartPlanner } from "./restart-records.ts";
+import { ENTRIES_PER_UNIT, journalSize, TreePlanner, type RestartTree } from "./restart-tree.ts";
 
 const RETRY_MS = 500;
 const TRANSIENT: ReadonlySet<string> = new Set(["overloaded", "disk-full", "not-ready"]);
@@ -73,10 +73,10 @@ type Slice = {
 type Planned = { readonly slice: Slice; readonly part: RestartPart };
 
 /** Resumes the restarts that an earlier process did not finish. */
-export function resumeRestarts(engine: EngineAccess, onDefect: (error: unknown) => void): void {
+export function resumeRestarts(engine: EngineAccess, onInternalError: (error: unknown) => void): void {
   for (const id of engine.tables.restarts.ids) {
     completeRestart(engine, id).catch((error: unknown) => {
-      if (!isEnding(error)) onDefect(error);
+      if (!isEnding(error)) onInternalError(error);
     });
   }
 }
@@ -146,12 +146,12 @@ class SlicedRestart {
   }
 
   /** Returns undefined if the original journal is gone. Removing the newest run of a workflow also removes the earlier runs. */
-  *#readSource(): Work<Source | undefined> {
+  *#readSource(): PausableWork<Source | undefined> {
     const { tables } = this.#engine;
     const { record, sliced } = tables.restarts.plan(this.#id);
     const original = tables.invocations.get(record.id);
     if (original === undefined || original.journalLength === 0 || sliced === undefined) return undefined;
-    const kept = yield* keptJournal(yield* readJournal(tables, original), record);
+    const kept = yield* buildRestartJournal(yield* readJournal(tables, original), record);
     if ("ok" in kept) return undefined;
     const waits = new Map<JournalEntry, Wait>();
     for (const { entry, index, completionId, callee } of kept.unanswered.values()) {
@@ -202,7 +202,12 @@ class SlicedRestart {
     }
   }
 
-  *#planSlice(planner: Planner, source: Source, position: number, units: number): Work<Planned> {
+  *#planSlice(
+    planner: RestartPlanner,
+    source: Source,
+    position: number,
+    units: number,
+  ): PausableWork<Planned> {
     const slice: Slice = { trees: [], newIds: new Map(), locks: new Set(), units: 0, skipped: 0 };
     const entries: JournalEntry[] = [];
     const calls: Array<readonly [number, string]> = [];
@@ -216,7 +221,7 @@ class SlicedRestart {
       if (wait?.callee !== undefined) {
         const callee = yield* this.#calleeFor(planner, source, slice, wait);
         calls.push([wait.completionId, callee]);
-        if (callee !== "") entry = withCallees(entry, new Map([[wait.callee, callee]]));
+        if (callee !== "") entry = replaceCalleeIds(entry, new Map([[wait.callee, callee]]));
       } else if (wait !== undefined) waits.push(entries.length);
       entries.push(entry);
     }
@@ -224,8 +229,13 @@ class SlicedRestart {
   }
 
   /** Returns the invocation that a kept call waits for, or "" if there is none. Adds its restart to the slice if it needs one. */
-  *#calleeFor(engine: Planner, source: Source, slice: Slice, { index, callee = "" }: Wait): Work<string> {
-    yield ROW_COST;
+  *#calleeFor(
+    engine: RestartPlanner,
+    source: Source,
+    slice: Slice,
+    { index, callee = "" }: Wait,
+  ): PausableWork<string> {
+    yield ROW_READ_COST;
     const { tables } = engine;
     const called = tables.invocations.get(callee);
     // After a purge, an unrelated call with the same idempotency key gets the same ID.
@@ -238,10 +248,13 @@ class SlicedRestart {
       return "";
     }
     if (!source.calls.has(index)) return callee;
-    const newest = newestOf(tables, called);
+    const newest = newestSuccessor(tables, called);
     const { ids, after } = this.#created;
     const isNew = ({ id, createdAt }: Readonly<Invocation>): boolean => ids.has(id) || createdAt > after;
-    const planner = new TreePlanner(engine, new Choices(source.given, source.takesAll), { ...slice, isNew });
+    const planner = new TreePlanner(engine, new OperatorChoices(source.given, source.takesAll), {
+      ...slice,
+      isNew,
+    });
     try {
       return planner.successorOf(newest) ?? addTree(slice, yield* planner.plan(newest, {}));
     } catch (error) {
@@ -252,7 +265,7 @@ class SlicedRestart {
   }
 
   /** Returns undefined, after a delay, if the engine is temporarily rejecting proposals. */
-  async #propose(body: RecordBody): Promise<Outcome | undefined> {
+  async #propose(body: RecordBody): Promise<ApplyOutcome | undefined> {
     try {
       return await this.#engine.propose(body);
     } catch (error) {
@@ -270,8 +283,8 @@ function addTree(slice: Slice, tree: RestartTree): string {
   slice.units += tree.isLarge ? Infinity : tree.callees.length;
   for (const { row, record } of [...tree.callees, tree.root]) {
     slice.newIds.set(row.id, record.newId);
-    if (row.target.kind === "exclusive") slice.locks.add(objectKeyOf(row.target));
-    slice.units += sizeOf(row) / ENTRIES_PER_UNIT;
+    if (row.target.kind === "exclusive") slice.locks.add(toObjectKey(row.target));
+    slice.units += journalSize(row) / ENTRIES_PER_UNIT;
   }
   return tree.root.record.newId;
 }

@@ -1,20 +1,20 @@
 /** Plans how a restart uses its object's state, so that it neither loses an update nor applies one twice. */
 import {
-  ROW_COST,
+  ROW_READ_COST,
   type ExpectedState,
   type InheritedState,
-  type KeptWrite,
+  type InheritedWrite,
   type Tables,
-  type Work,
+  type PausableWork,
 } from "@holdfast/engine";
-import { encodeBase64, identityOf, MessageType, type KeptCommand } from "@holdfast/protocol";
+import { encodeBase64, commandIdentity, MessageType, type InheritedCommand } from "@holdfast/protocol";
 
-import { listed } from "../../base/shown-length.ts";
-import type { Choices, Subject } from "./choices.ts";
-import { inheritsWork, isKeptWork, type Decisions } from "./fates.ts";
-import { UnsafeRestart, type History } from "./history.ts";
-import { differsFrom, entryOf, recordedStateOf, type RecordedState } from "./recorded-state.ts";
-import { isRead, isWrite, type Step } from "./step.ts";
+import { truncateForList } from "../../base/shown-length.ts";
+import type { OperatorChoices, QuestionSubject } from "./choices.ts";
+import { inheritsWork, isKeptWork, type RestartDecisions } from "./fates.ts";
+import { UnsafeRestart, type CommandHistory } from "./history.ts";
+import { readDiffersFromFinal, stateKeyOf, recordedStateOf, type RecordedState } from "./recorded-state.ts";
+import { isStateRead, isStateWrite, type Step } from "./step.ts";
 
 /** The state machine filters the earlier values at each write, so their number must be small. */
 const EARLIER_MAX = 1_000;
@@ -32,9 +32,13 @@ export type StatePlan = RecordedState & {
   readonly write: Step | undefined;
 };
 
-function subjectOf({ row }: History, { uses }: RecordedState, name: string): Subject {
+function subjectOf({ row }: CommandHistory, { uses }: RecordedState, name: string): QuestionSubject {
   const commandIndex = uses.get(name)?.[0]?.index ?? 0;
-  return { invocationId: row.id, commandIndex, name: name === "" ? "state keys" : listed(`state ${name}`) };
+  return {
+    invocationId: row.id,
+    commandIndex,
+    name: name === "" ? "state keys" : truncateForList(`state ${name}`),
+  };
 }
 
 function entryName(name: string): string {
@@ -42,7 +46,11 @@ function entryName(name: string): string {
 }
 
 /** `mayWait` is true if another invocation may get the lock first. */
-export function* planState(tables: Tables, decisions: Decisions, mayWait: boolean): Work<StatePlan> {
+export function* planState(
+  tables: Tables,
+  decisions: RestartDecisions,
+  mayWait: boolean,
+): PausableWork<StatePlan> {
   const { history, cause, choices, canKeep } = decisions;
   const recorded = withUnknownEntries(yield* recordedStateOf(tables, history), cause.end);
   const { uses, expected, changed } = recorded;
@@ -52,21 +60,21 @@ export function* planState(tables: Tables, decisions: Decisions, mayWait: boolea
   const rereads = isRereadAllowed && [...expected.keys()].some(mayChange);
   const lastKept = expected.size === 0 ? 0 : yield* lastKeptWork(tables, decisions, recorded);
   const read = history.work.find(
-    (step) => isRead(step) && (rereads || (step.index > lastKept && mayChange(entryOf(step)))),
+    (step) => isStateRead(step) && (rereads || (step.index > lastKept && mayChange(stateKeyOf(step)))),
   );
   let write: Step | undefined;
   for (const [name, each] of uses) {
     yield 1;
     // Error handling may have reversed the handler's own write.
-    const last = each.findLast(isWrite);
-    const reversed = each.findLast((step) => !isRead(step) && step.index < cause.end);
+    const last = each.findLast(isStateWrite);
+    const reversed = each.findLast((step) => !isStateRead(step) && step.index < cause.end);
     if (
       last === undefined ||
       reversed === undefined ||
       (last.index < cause.end && !mayBeReversed(history, recorded, name))
     )
       continue;
-    if (!isWrite(reversed))
+    if (!isStateWrite(reversed))
       throw new UnsafeRestart(`the handler cleared the list \`${name}\` after its failure`);
     const matters = canKeep || expected.has(name) || last.command.type !== MessageType.SetState;
     if (matters && reversed.index < (write?.index ?? Infinity)) write = reversed;
@@ -81,7 +89,7 @@ export function* planState(tables: Tables, decisions: Decisions, mayWait: boolea
 function withUnknownEntries(recorded: RecordedState, end: number): RecordedState {
   const { uses, expected, changed } = recorded;
   const unknown = [...expected.keys()].filter((name) => {
-    const writes = uses.get(name)?.filter(isWrite) ?? [];
+    const writes = uses.get(name)?.filter(isStateWrite) ?? [];
     return writes.some(({ command }) => command.isKept === true) && isOverwritten(writes, end);
   });
   const unmatched = unknown.map((name) => [name, { kind: "value", name, digest: "unknown" }] as const);
@@ -94,15 +102,19 @@ function withUnknownEntries(recorded: RecordedState, end: number): RecordedState
 
 /** Returns true if the handler wrote the entry after its failure, which the command with the index `end` followed. */
 function isOverwritten(uses: readonly Step[], end: number): boolean {
-  return uses.some((step) => step.index >= end && isWrite(step));
+  return uses.some((step) => step.index >= end && isStateWrite(step));
 }
 
 /** Returns true if the invocation's failure handler may have overwritten an entry that the invocation only wrote. */
-function mayBeReversed({ row }: History, { overwritten }: RecordedState, name: string): boolean {
+function mayBeReversed({ row }: CommandHistory, { overwritten }: RecordedState, name: string): boolean {
   return row.extras?.failureHandler !== undefined && overwritten.has(name);
 }
 
-function staleEntries(history: History, recorded: RecordedState, choices: Choices): ReadonlySet<string> {
+function staleEntries(
+  history: CommandHistory,
+  recorded: RecordedState,
+  choices: OperatorChoices,
+): ReadonlySet<string> {
   return new Set(
     [...recorded.expected.keys()].filter(
       (name) => choices.named(subjectOf(history, recorded, name)) === "keep",
@@ -112,9 +124,9 @@ function staleEntries(history: History, recorded: RecordedState, choices: Choice
 
 function* lastKeptWork(
   tables: Tables,
-  { history, cause, fates, depth }: Decisions,
+  { history, cause, fates, depth }: RestartDecisions,
   { uses }: RecordedState,
-): Work<number> {
+): PausableWork<number> {
   // An interrupted handler may have started a step that is not in its journal.
   if (cause.kind === "stopped" || inheritsWork(history.row.inherited)) return Infinity;
   for (const step of history.work.toReversed()) {
@@ -122,8 +134,8 @@ function* lastKeptWork(
     if (fates.get(step) === "repeat") continue;
     const isErrorHandling = step.index >= cause.end && !fates.has(step);
     const isUpdate = (): boolean =>
-      isWrite(step) &&
-      uses.get(entryOf(step))?.some((each) => isRead(each) && each.index < step.index) === true;
+      isStateWrite(step) &&
+      uses.get(stateKeyOf(step))?.some((each) => isStateRead(each) && each.index < step.index) === true;
     if (isErrorHandling ? isUpdate() : yield* isKeptWork(tables, step, depth)) return step.index;
   }
   return 0;
@@ -132,14 +144,14 @@ function* lastKeptWork(
 /** Returns the state that is validated for a restart from a command that an operator chose. */
 export function* keptStateOf(
   tables: Tables,
-  history: History,
+  history: CommandHistory,
   before: number,
-  choices: Choices,
-): Work<InheritedState | undefined> {
+  choices: OperatorChoices,
+): PausableWork<InheritedState | undefined> {
   const recorded = yield* recordedStateOf(tables, history);
   const stale = staleEntries(history, recorded, choices);
   const names = [...recorded.uses].filter(
-    ([name, each]) => !stale.has(name) && (each.find(isRead)?.index ?? Infinity) < before,
+    ([name, each]) => !stale.has(name) && (each.find(isStateRead)?.index ?? Infinity) < before,
   );
   return validated(
     history,
@@ -152,10 +164,10 @@ export function* keptStateOf(
 
 /** Asks about the entries that have changed already, unless `answers` is empty. */
 function validated(
-  history: History,
+  history: CommandHistory,
   recorded: RecordedState,
   names: readonly string[],
-  choices: Choices,
+  choices: OperatorChoices,
   answers: ReadonlyArray<"keep" | "reread-state">,
 ): InheritedState | undefined {
   // A shared handler holds no lock and writes nothing, so its reads can be outdated at any time.
@@ -172,30 +184,30 @@ function validated(
 
 export type StateInheritance = {
   readonly state: InheritedState | undefined;
-  readonly kept: readonly KeptCommand[];
+  readonly kept: readonly InheritedCommand[];
 };
 
 /** Plans the state operations that the handler issues again, from the index `before` on. */
 export function* stateInheritanceOf(
-  decisions: Decisions,
+  decisions: RestartDecisions,
   plan: StatePlan,
   before: number,
-): Work<StateInheritance> {
+): PausableWork<StateInheritance> {
   const { history, choices, canKeep, cause, edit } = decisions;
   const { uses, expected, stale, rereads, lastKept } = plan;
   const old = history.row.inherited?.state;
   const isValidated = (name: string): boolean =>
-    !stale.has(name) && (uses.get(name)?.find(isRead)?.index ?? -1) < Math.max(before, lastKept);
+    !stale.has(name) && (uses.get(name)?.find(isStateRead)?.index ?? -1) < Math.max(before, lastKept);
   const names = [...expected.keys()].filter(isValidated);
   const state = validated(history, plan, names, choices, rereads ? [] : ["reread-state", "keep"]);
   if (history.work.slice(before, cause.end).some(({ command }) => command.type === MessageType.ClearAllState))
     throw new UnsafeRestart("it would clear all state a second time");
-  const kept: KeptCommand[] = [];
-  const writes: KeptWrite[] = [];
+  const kept: InheritedCommand[] = [];
+  const writes: InheritedWrite[] = [];
   const unread: ExpectedState[] = [];
   const earlier: Array<NonNullable<InheritedState["earlier"]>[number]> = [];
   for (const [name, each] of uses) {
-    yield ROW_COST + each.length;
+    yield ROW_READ_COST + each.length;
     const left = isValidated(name) ? expected.get(name) : undefined;
     const { skipped, applied } = writesOf(decisions, name, each, [
       before,
@@ -219,7 +231,7 @@ export function* stateInheritanceOf(
     const wasReread = each.length > 0 && old?.changed?.includes(name) === true;
     if (first === undefined)
       earlier.push(...(old?.earlier ?? []).filter((one) => one.name === name && !wasReread));
-    if (first === undefined || !isRead(first) || !differsFrom(first, left)) continue;
+    if (first === undefined || !isStateRead(first) || !readDiffersFromFinal(first, left)) continue;
     if (left.kind === "value")
       earlier.push({ name, ...(first.value && { value: encodeBase64(first.value) }) });
     else if (!isReread && first.index < cause.end)
@@ -236,11 +248,11 @@ export function* stateInheritanceOf(
 
 /** Returns the writes that are skipped if their entry has changed. */
 function writesToSkip(
-  { history, choices, canKeep }: Decisions,
+  { history, choices, canKeep }: RestartDecisions,
   plan: StatePlan,
   name: string,
-  applied: readonly KeptWrite[],
-): readonly KeptWrite[] {
+  applied: readonly InheritedWrite[],
+): readonly InheritedWrite[] {
   const certain = applied.filter(({ isUncertain }) => isUncertain !== true && canKeep);
   if (certain.length === applied.length) return applied;
   const reason = canKeep
@@ -258,23 +270,23 @@ function writesToSkip(
  * changed. The others are `applied`.
  */
 function writesOf(
-  { history: { row }, cause, horizon, edit }: Decisions,
+  { history: { row }, cause, horizon, edit }: RestartDecisions,
   entry: string,
   uses: readonly Step[],
   [before, end]: readonly [number, number],
-): { readonly skipped: readonly KeptCommand[]; readonly applied: readonly KeptWrite[] } {
+): { readonly skipped: readonly InheritedCommand[]; readonly applied: readonly InheritedWrite[] } {
   const isReissued = ({ index }: Step): boolean => index >= before && index < cause.end;
   if (
     uses.some(({ command: { type } }) => type === MessageType.AppendList || type === MessageType.ReadList) &&
-    uses.filter(isReissued).some(isWrite)
+    uses.filter(isReissued).some(isStateWrite)
   )
     throw new UnsafeRestart(`it would clear the list \`${entry}\` a second time`);
-  const own = uses.filter((step) => isWrite(step) && step.command.type !== MessageType.ClearAllState);
+  const own = uses.filter((step) => isStateWrite(step) && step.command.type !== MessageType.ClearAllState);
   const wasOverwritten = isOverwritten(uses, cause.end);
   const mayDiffer = edit !== undefined || wasOverwritten || row.extras?.failureHandler !== undefined;
-  const [skipped, applied]: [KeptCommand[], KeptWrite[]] = [[], []];
+  const [skipped, applied]: [InheritedCommand[], InheritedWrite[]] = [[], []];
   for (const [occurrence, { command, index, issuedAt }] of own.entries()) {
-    const write = { identity: identityOf(command) ?? "", occurrence, entry };
+    const write = { identity: commandIdentity(command) ?? "", occurrence, entry };
     if (index < before || index >= end) continue;
     if (command.isKept === true && !wasOverwritten) skipped.push(write);
     else applied.push(mayDiffer || issuedAt > horizon ? { ...write, isUncertain: true } : write);

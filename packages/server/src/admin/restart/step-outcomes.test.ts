@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { finish } from "@holdfast/engine";
+import { runToCompletion } from "@holdfast/engine";
 import { encodeMessage, MessageType, TICKET_PREFIX } from "@holdfast/protocol";
 
 import { readHistory } from "./history.ts";
@@ -27,7 +27,7 @@ function stepsOf(messages, fields = {}) {
   }));
   const row = { id: "inv_1", seedId: "inv_1", restateVersion: 0, journalLength: entries.length, ...fields };
   const tables = { invocations: { get: () => row }, journalPart: () => ({ first: 0, entries }) };
-  return finish(readHistory(tables as never, row as never)).steps;
+  return runToCompletion(readHistory(tables as never, row as never)).steps;
 }
 
 /** Returns the outcomes of the steps named "pay". Completion ids start at 1, and command indexes at 0. */

@@ -1,5 +1,5 @@
 /** Determines the outcome of each step from its result, its undo steps and the operator's records. */
-import { keptKeysOf, type Invocation, type Work } from "@holdfast/engine";
+import { inheritedStepKeys, type Invocation, type PausableWork } from "@holdfast/engine";
 import {
   MessageType,
   TICKET_PREFIX,
@@ -8,7 +8,7 @@ import {
   type StepOutcome,
 } from "@holdfast/protocol";
 
-import { passOver } from "./pausing.ts";
+import { passCost } from "./pausing.ts";
 import type { Step } from "./step.ts";
 
 type RunStep = Step & { readonly command: RunCommand };
@@ -18,9 +18,9 @@ export function* setOutcomes(
   row: Readonly<Invocation>,
   steps: readonly Step[],
   workLength: number,
-): Work<void> {
+): PausableWork<void> {
   const runs = steps.filter((step): step is RunStep => step.command.type === MessageType.Run);
-  const unknownKeys = new Set(keptKeysOf(row)?.unknown);
+  const unknownKeys = new Set(inheritedStepKeys(row)?.unknown);
   for (const step of runs) step.outcome = outcomeOfResult(step, unknownKeys);
   for (const { command, outcome, value } of row.extras?.outcomes ?? []) {
     const step = steps[command];
@@ -29,14 +29,14 @@ export function* setOutcomes(
     if (value !== undefined) step.recordedValue = Buffer.from(value, "base64");
   }
   linkTickets(runs);
-  yield passOver(runs);
+  yield passCost(runs);
   // The undo of a transaction consists of a ticket and a step, and repeats both if the ticket is lost. The last one decides.
   const linked = new Map(runs.map((undo) => [undo.command.undoes, undo]));
   for (const step of runs) {
     const undo = linked.get(step.command.completionId);
     if (undo !== undefined) applyUndo(step, outcomeOfUndo(undo, step));
   }
-  yield passOver(runs);
+  yield passCost(runs);
   matchByName(runs, workLength, row.restateVersion > 0);
 }
 

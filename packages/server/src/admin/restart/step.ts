@@ -8,7 +8,7 @@ import {
   type StepRole,
 } from "@holdfast/protocol";
 
-import { listed } from "../../base/shown-length.ts";
+import { truncateForList } from "../../base/shown-length.ts";
 
 /** The parts of a failure that planning needs. A plan can hold thousands of failures, so it does not keep their stack traces. */
 export type StepFailure = {
@@ -93,11 +93,11 @@ const HARMLESS: ReadonlySet<number> = new Set([
   MessageType.EndCalls,
 ]);
 
-export function isRead({ command }: Step): boolean {
+export function isStateRead({ command }: Step): boolean {
   return READS.has(command.type);
 }
 
-export function isWrite({ command }: Step): boolean {
+export function isStateWrite({ command }: Step): boolean {
   return WRITES.has(command.type);
 }
 
@@ -126,12 +126,12 @@ export function isDone(step: Step): boolean {
 }
 
 /** Returns true if the step's failure says that it may have taken effect, although that is no longer the case. */
-export function isVoidFailure({ failure, outcome }: Step): boolean {
+export function isObsoleteFailure({ failure, outcome }: Step): boolean {
   return failure?.outcome === "unknown" && (outcome === "undone" || outcome === "no-effect");
 }
 
 /** Returns a human-readable name for a command, e.g. "step `migrate`". */
-export function nameOf({ command, index }: Step): string {
+export function stepLabel({ command, index }: Step): string {
   switch (command.type) {
     case MessageType.Run:
       return command.name === undefined ? "an unnamed step" : `step \`${command.name}\``;
@@ -157,7 +157,7 @@ export function nameOf({ command, index }: Step): string {
 /** Returns the name by which an operator keeps or repeats the command, if that is possible. It omits the keys of callees. */
 export function choiceNameOf(step: Step): string | undefined {
   const name = fullChoiceNameOf(step);
-  return name && listed(name);
+  return name && truncateForList(name);
 }
 
 function fullChoiceNameOf(step: Step): string | undefined {

@@ -9,7 +9,7 @@ import { after, before, describe, it } from "node:test";
 import { Validator as SchemaValidator, type Schema } from "@cfworker/json-schema";
 import { Validator as DocumentValidator } from "@seriousme/openapi-schema-validator";
 
-import type { Answer } from "../../ingress/testing/ingress-harness.ts";
+import type { HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
 import { adminRoutes } from "../admin.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 import { restateRoutes } from "./routes.ts";
@@ -27,7 +27,7 @@ const JSON_TYPE = "application/json";
 const TOKEN = "sesame";
 
 let harness: AdminHarness;
-let document: Answer["json"];
+let document: HarnessResponse["json"];
 let operations: readonly Described[];
 
 before(async () => {
@@ -58,7 +58,7 @@ function operationOf(id: string): Operation {
 }
 
 /** Asserts that the response matches the operation's description in every field. */
-function assertDescribed(id: string, answer: Answer): void {
+function assertDescribed(id: string, answer: HarnessResponse): void {
   const { responses } = operationOf(id);
   const response = responses[String(answer.status)] ?? responses[`${String(answer.status)[0]}XX`];
   assert.ok(response, `${id}: ${answer.status} is not described: ${answer.text}`);
@@ -180,16 +180,16 @@ describe("responses match the document", () => {
   }
 
   it("unsupported operations return 501", async () => {
-    const refused = operations.filter(({ operation }) => "501" in operation.responses);
+    const rejected = operations.filter(({ operation }) => "501" in operation.responses);
     assert.deepEqual(
-      refused.map(({ operation }) => operation.operationId),
+      rejected.map(({ operation }) => operation.operationId),
       ["pause_vqueue", "resume_vqueue"],
     );
-    for (const { method, path, operation } of refused) {
+    for (const { method, path, operation } of rejected) {
       const filled = path.replaceAll(/\{\w+\}/g, "some");
-      const answer = await harness.send(method, `/v5${filled}`, method === "GET" ? undefined : {});
-      assert.equal(answer.status, 501, `${method} ${path}`);
-      assertDescribed(operation.operationId, answer);
+      const response = await harness.send(method, `/v5${filled}`, method === "GET" ? undefined : {});
+      assert.equal(response.status, 501, `${method} ${path}`);
+      assertDescribed(operation.operationId, response);
     }
   });
 });
@@ -218,11 +218,11 @@ describe("documented request bodies match what the routes read", () => {
         .replace("{change}", "kill");
       const { items, properties } = document.components.schemas[reference];
       for (const name of Object.keys(properties ?? items.properties)) {
-        const given = { ...required[operation.operationId], [name]: NEVER };
-        const refused = await harness.send(method, `/v5${filled}`, items === undefined ? given : [given]);
+        const input = { ...required[operation.operationId], [name]: NEVER };
+        const rejected = await harness.send(method, `/v5${filled}`, items === undefined ? input : [input]);
         const status = operation.operationId === "bulk_delete_deployments" ? 400 : 422;
-        assert.equal(refused.status, status, `${method} ${path}: ${name}: ${refused.text}`);
-        assert.match(refused.json.message, new RegExp(`"(\\[0\\]\\.)?${name}`));
+        assert.equal(rejected.status, status, `${method} ${path}: ${name}: ${rejected.text}`);
+        assert.match(rejected.json.message, new RegExp(`"(\\[0\\]\\.)?${name}`));
         fields += 1;
       }
     }

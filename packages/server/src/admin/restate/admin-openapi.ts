@@ -3,8 +3,8 @@
 import { documentedPath } from "../../http/router.ts";
 import { ARROW_STREAM_TYPE } from "../../query/arrow/arrow-stream.ts";
 import type { ApiVersion } from "./exchange.ts";
-import { CHANGES } from "./invocation-changes.ts";
-import { SCHEMAS, type Schema, type SchemaName } from "./openapi-schemas.ts";
+import { INVOCATION_CHANGES } from "./invocation-changes.ts";
+import { OPENAPI_SCHEMAS, type Schema, type SchemaName } from "./openapi-schemas.ts";
 
 /** The parameters and responses of a route. All errors have the same form. */
 export type RouteDescription = {
@@ -15,10 +15,10 @@ export type RouteDescription = {
   readonly query?: ReadonlyArray<keyof typeof QUERY_PARAMETERS>;
   readonly body?: SchemaName | "bytes";
   /** The response schema by status, or null for an empty response. If there are no entries, the route rejects every request. */
-  readonly answers: Readonly<Record<number, Answer>>;
+  readonly answers: Readonly<Record<number, ResponseKind>>;
 };
 
-type Answer = SchemaName | "document" | "bytes" | "table" | null;
+type ResponseKind = SchemaName | "document" | "bytes" | "table" | null;
 
 export type DescribedRoute = {
   /** The HTTP methods, such as "GET DELETE". */
@@ -27,7 +27,7 @@ export type DescribedRoute = {
   readonly about: RouteDescription;
 };
 
-export type DocumentOptions = {
+export type OpenApiOptions = {
   readonly version: string;
   readonly apiVersion: ApiVersion;
   readonly needsToken: boolean;
@@ -62,12 +62,12 @@ const QUERY_PARAMETERS = {
 
 /** The schemas of path parameters. All other path parameters accept any string. */
 const PATH_PARAMETERS: Readonly<Record<string, Schema>> = {
-  change: { schema: { enum: CHANGES } },
+  change: { schema: { enum: INVOCATION_CHANGES } },
   direction: { schema: { enum: ["encode", "decode"] } },
   serde: { schema: { type: "string" }, description: "The name of the serde. It can contain slashes." },
 };
 
-export function adminOpenApi(routes: readonly DescribedRoute[], options: DocumentOptions): object {
+export function adminOpenApi(routes: readonly DescribedRoute[], options: OpenApiOptions): object {
   const paths: Record<string, Record<string, unknown>> = {};
   for (const { methods, pattern, about } of routes) {
     for (const method of methods.split(" ")) {
@@ -88,7 +88,7 @@ export function adminOpenApi(routes: readonly DescribedRoute[], options: Documen
     ...(options.needsToken ? { security: [{ token: [] }] } : {}),
     paths,
     components: {
-      schemas: SCHEMAS,
+      schemas: OPENAPI_SCHEMAS,
       responses: { error: { description: "The request was rejected.", content: json("Error") } },
       ...(options.needsToken ? { securitySchemes: { token: { type: "http", scheme: "bearer" } } } : {}),
     },
@@ -98,13 +98,13 @@ export function adminOpenApi(routes: readonly DescribedRoute[], options: Documen
 function operationOf(pattern: string, { tag, summary, query = [], body, answers }: RouteDescription): object {
   const parameters = [...pathParameters(pattern), ...query.map(queryParameter)];
   const isOffered = Object.keys(answers).length > 0;
-  const refusals = isOffered ? { "4XX": ERROR, "5XX": ERROR } : { "501": ERROR, "4XX": ERROR };
+  const rejections = isOffered ? { "4XX": ERROR, "5XX": ERROR } : { "501": ERROR, "4XX": ERROR };
   return {
     tags: [tag],
     summary,
     ...(parameters.length === 0 ? {} : { parameters }),
     ...(body === undefined ? {} : { requestBody: requestBody(body) }),
-    responses: { ...responsesOf(answers), ...refusals },
+    responses: { ...responsesOf(answers), ...rejections },
   };
 }
 
@@ -128,21 +128,21 @@ function requestBody(body: SchemaName | "bytes"): object {
 }
 
 function responsesOf(answers: RouteDescription["answers"]): Record<string, object> {
-  const entries = Object.entries(answers).map(([status, answer]) => {
+  const entries = Object.entries(answers).map(([status, response]) => {
     const isLater = status === "202";
     const description =
-      answer !== null
+      response !== null
         ? "Successful response."
         : isLater
           ? "The request was accepted."
           : "The request succeeded.";
-    return [status, { description, ...contentOf(answer) }] as const;
+    return [status, { description, ...contentOf(response) }] as const;
   });
   return Object.fromEntries(entries);
 }
 
-function contentOf(answer: Answer): { content?: object } {
-  switch (answer) {
+function contentOf(response: ResponseKind): { content?: object } {
+  switch (response) {
     case null:
       return {};
     case "document":
@@ -152,7 +152,7 @@ function contentOf(answer: Answer): { content?: object } {
     case "table":
       return { content: { ...json("Rows"), [ARROW_STREAM_TYPE]: {} } };
     default:
-      return { content: json(answer) };
+      return { content: json(response) };
   }
 }
 

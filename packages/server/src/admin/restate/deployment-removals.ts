@@ -5,12 +5,12 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { HoldfastError, parseDeploymentId } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { boolean, invalid, list, required, text, known } from "../../http/json-request.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
-import { proposeRemoval, useBeforeRemoval, type DeploymentUse } from "../deployments/deployment-use.ts";
-import { jsonOf } from "../exchange.ts";
-import type { RestateAnswer, RestateExchange } from "./exchange.ts";
-import { messageOf } from "./refusal.ts";
+import { boolean, invalidRequest, list, required, text, known } from "../../http/json-request.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
+import { proposeRemoval, usageBeforeRemoval, type DeploymentUsage } from "../deployments/deployment-use.ts";
+import { jsonBody } from "../exchange.ts";
+import type { RestateResponse, RestateExchange } from "./exchange.ts";
+import { messageWithHint } from "./refusal.ts";
 
 /** The maximum number of deployments in one request. */
 const REMOVED_MAX = 1_000;
@@ -25,20 +25,20 @@ type Failed = {
   readonly error: string;
 };
 
-export async function removeDeployments(exchange: RestateExchange): Promise<RestateAnswer> {
+export async function removeDeployments(exchange: RestateExchange): Promise<RestateResponse> {
   const { engine } = exchange;
   // This route returns 400 for an invalid body, whereas the other Restate routes return 422.
-  const { deployment_ids: given, force = false } = readRemoval(jsonOf(exchange), "");
-  const ids = required(given, "deployment_ids");
+  const { deployment_ids: input, force = false } = readRemoval(jsonBody(exchange), "");
+  const ids = required(input, "deployment_ids");
   if (ids.length > REMOVED_MAX)
-    throw invalid(`"deployment_ids" has ${ids.length} IDs; the maximum is ${REMOVED_MAX}`);
+    throw invalidRequest(`"deployment_ids" has ${ids.length} IDs; the maximum is ${REMOVED_MAX}`);
   for (const id of ids) {
     if (parseDeploymentId(id) === undefined)
       throw new HoldfastError("deployment-id-invalid", { deploymentId: id.slice(0, 100) });
   }
   const unique = [...new Set(ids)];
   const failed: Failed[] = [];
-  const use = await useBeforeRemoval(engine, force);
+  const use = await usageBeforeRemoval(engine, force);
   for (let at = 0; at < unique.length; at += SLICE) {
     const slice = unique.slice(at, at + SLICE);
     const results = await Promise.all(slice.map((id) => removeOne(engine, use, id, force)));
@@ -51,7 +51,7 @@ export async function removeDeployments(exchange: RestateExchange): Promise<Rest
 
 async function removeOne(
   engine: EngineAccess,
-  use: DeploymentUse,
+  use: DeploymentUsage,
   id: string,
   force: boolean,
 ): Promise<Failed | undefined> {
@@ -60,6 +60,6 @@ async function removeOne(
   return {
     deployment_id: id,
     reason: outcome.code === "deployment-not-found" ? "not_found" : "in_use",
-    error: messageOf(refusalOf(outcome, { deploymentId: id })),
+    error: messageWithHint(rejectionError(outcome, { deploymentId: id })),
   };
 }

@@ -6,14 +6,14 @@
 import { IN_PROCESS_SCHEME, type DeploymentRow, type Tables } from "@holdfast/engine";
 import { isRestateEndpoint, type EndpointManifest } from "@holdfast/protocol";
 
-import { boolean, invalid, record, text } from "../../http/json-request.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
+import { boolean, invalidRequest, record, text } from "../../http/json-request.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
 import { readUrl } from "../deployments/registration.ts";
 import { param, type AdminExchange } from "../exchange.ts";
-import { protocolVersions, restateDeployment } from "./deployment-view.ts";
-import { readHeaders, refuseChangedTypes, servicesOf } from "./deployments.ts";
-import type { RestateAnswer, RestateExchange } from "./exchange.ts";
+import { protocolVersionRange, restateDeployment } from "./deployment-view.ts";
+import { readHeaders, rejectChangedTypes, deploymentServices } from "./deployments.ts";
+import type { RestateResponse, RestateExchange } from "./exchange.ts";
 import { RestateRefusal } from "./refusal.ts";
 import { readRequest } from "./request.ts";
 
@@ -26,38 +26,38 @@ const UPDATE_FIELDS = {
   dry_run: boolean,
 };
 
-export async function updateDeployment(exchange: RestateExchange): Promise<RestateAnswer> {
+export async function updateDeployment(exchange: RestateExchange): Promise<RestateResponse> {
   const { tables } = exchange.engine;
   const { id } = requireMovable(tables, param(exchange, "id"));
   const shown = await changeDeployment(exchange, id, readUpdate(exchange));
-  return { body: { ...restateDeployment(shown), services: servicesOf(tables, shown) } };
+  return { body: { ...restateDeployment(shown), services: deploymentServices(tables, shown) } };
 }
 
 /** Updates the deployment and returns the new row. A dry run returns the row without storing it. */
 export async function changeDeployment(
   { engine, deployments }: Pick<AdminExchange, "engine" | "deployments">,
   idOrPrefix: string,
-  given: DeploymentUpdate,
+  input: DeploymentUpdate,
 ): Promise<Readonly<DeploymentRow>> {
   const { tables } = engine;
   const { id } = requireMovable(tables, idOrPrefix);
   return deployments.change(
     () => requireMovable(tables, id),
     async (row) => {
-      const { url = row.url, headers = row.headers, isOverwriting } = given;
+      const { url = row.url, headers = row.headers, isOverwriting } = input;
       const found = await engine.discover(url, headers, {
-        http11Only: given.http11Only,
-        isLambda: given.isLambda ?? row.manifest.restate?.lambda !== undefined,
+        http11Only: input.http11Only,
+        isLambda: input.isLambda ?? row.manifest.restate?.lambda !== undefined,
       });
-      refuseOtherProtocol(row, found);
-      if (!isOverwriting) refuseLostHandlers(row, found);
+      rejectOtherProtocol(row, found);
+      if (!isOverwriting) rejectLostHandlers(row, found);
       // The services stay as registered, but the protocol is taken from the endpoint's response.
       const manifest = isOverwriting ? found : { ...found, services: row.manifest.services };
       return async () => {
-        if (isOverwriting) refuseChangedTypes(tables, found);
-        if (given.isDryRun) return { ...row, url, headers, manifest };
+        if (isOverwriting) rejectChangedTypes(tables, found);
+        if (input.isDryRun) return { ...row, url, headers, manifest };
         const outcome = await engine.propose({ kind: "update-deployment", id, url, headers, manifest });
-        if (!outcome.ok) throw refusalOf(outcome, { deploymentId: id, url });
+        if (!outcome.ok) throw rejectionError(outcome, { deploymentId: id, url });
         return requireDeployment(tables, id);
       };
     },
@@ -75,26 +75,26 @@ export type DeploymentUpdate = {
 };
 
 function readUpdate(exchange: RestateExchange): DeploymentUpdate {
-  return readRequest(exchange, UPDATE_FIELDS, ({ uri, additional_headers: headers, ...given }) => ({
+  return readRequest(exchange, UPDATE_FIELDS, ({ uri, additional_headers: headers, ...input }) => ({
     url: uri === undefined ? undefined : readUrl(uri, "uri", true),
     headers: headers === undefined ? undefined : readHeaders(headers),
-    http11Only: given.use_http_11 ?? false,
-    isLambda: given.use_lambda,
-    isOverwriting: given.overwrite ?? false,
-    isDryRun: given.dry_run ?? false,
+    http11Only: input.use_http_11 ?? false,
+    isLambda: input.use_lambda,
+    isOverwriting: input.overwrite ?? false,
+    isDryRun: input.dry_run ?? false,
   }));
 }
 
 function requireMovable(tables: Tables, id: string): Readonly<DeploymentRow> {
   const row = requireDeployment(tables, id);
   if (row.url.startsWith(IN_PROCESS_SCHEME))
-    throw invalid(`${row.id} runs in the server process and has no address to change`);
+    throw invalidRequest(`${row.id} runs in the server process and has no address to change`);
   return row;
 }
 
 /** Rejects a different protocol, because existing journals were written with the old one. */
-function refuseOtherProtocol({ id, manifest }: Readonly<DeploymentRow>, found: EndpointManifest): void {
-  const [before, now] = [protocolVersions(manifest), protocolVersions(found)];
+function rejectOtherProtocol({ id, manifest }: Readonly<DeploymentRow>, found: EndpointManifest): void {
+  const [before, now] = [protocolVersionRange(manifest), protocolVersionRange(found)];
   const isSame =
     before.min_protocol_version === now.min_protocol_version &&
     before.max_protocol_version === now.max_protocol_version &&
@@ -108,7 +108,7 @@ function refuseOtherProtocol({ id, manifest }: Readonly<DeploymentRow>, found: E
 }
 
 /** Rejects the change if handlers are missing, because invocations may be pinned to them. */
-function refuseLostHandlers({ id, manifest }: Readonly<DeploymentRow>, found: EndpointManifest): void {
+function rejectLostHandlers({ id, manifest }: Readonly<DeploymentRow>, found: EndpointManifest): void {
   for (const service of manifest.services) {
     const now = found.services.find(({ name, kind }) => name === service.name && kind === service.kind);
     const lost = service.handlers.find(

@@ -3,7 +3,7 @@
 import type { DeploymentRow } from "@holdfast/engine";
 import type { EndpointManifest } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 
 export type RestateDeployment = {
   /** "http" covers all deployments with an address, including serverless functions. */
@@ -24,7 +24,7 @@ export type RestateDeployment = {
 /** Header values are hidden, because they may be credentials. */
 const HIDDEN = "(hidden)";
 /** The version of the native protocol, for deployments that use it. */
-const NATIVE_WIRE_VERSION = 1;
+const NATIVE_VERSION = 1;
 
 export function restateDeployment(row: Readonly<DeploymentRow>): RestateDeployment {
   const { manifest } = row;
@@ -39,19 +39,19 @@ export function restateDeployment(row: Readonly<DeploymentRow>): RestateDeployme
     http_version: (manifest.restate ?? manifest).http === "2" ? "HTTP/2.0" : "HTTP/1.1",
     ...(headers.length === 0 ? {} : { additional_headers: Object.fromEntries(headers) }),
     ...(Object.keys(row.metadata).length === 0 ? {} : { metadata: row.metadata }),
-    created_at: withNanoseconds(iso(row.createdAt)),
-    ...protocolVersions(manifest),
+    created_at: withNanoseconds(toIso(row.createdAt)),
+    ...protocolVersionRange(manifest),
     sdk_version: manifest.sdk,
     services: manifest.services.map(({ name }) => ({ name, revision: row.revisions[name] ?? 0 })),
   };
 }
 
-export function protocolVersions({
+export function protocolVersionRange({
   restate,
 }: EndpointManifest): Pick<RestateDeployment, "min_protocol_version" | "max_protocol_version"> {
   return {
-    min_protocol_version: restate?.minProtocolVersion ?? NATIVE_WIRE_VERSION,
-    max_protocol_version: restate?.maxProtocolVersion ?? NATIVE_WIRE_VERSION,
+    min_protocol_version: restate?.minProtocolVersion ?? NATIVE_VERSION,
+    max_protocol_version: restate?.maxProtocolVersion ?? NATIVE_VERSION,
   };
 }
 

@@ -4,7 +4,7 @@ import { after, before, describe, it } from "node:test";
 import type { ServiceManifest } from "@holdfast/protocol";
 
 import { manifestOf } from "../../engine/testing/fake-engine.ts";
-import { DEPLOYMENT, type Answer } from "../../ingress/testing/ingress-harness.ts";
+import { DEPLOYMENT, type HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 
 let harness: AdminHarness;
@@ -23,14 +23,19 @@ function serves(uri: string, ...services: readonly ServiceManifest[]): void {
   harness.engine.endpoints.set(uri, manifestOf(services));
 }
 
-const register = (body: object, prefix = ""): Promise<Answer> =>
+const register = (body: object, prefix = ""): Promise<HarnessResponse> =>
   harness.send("POST", `${prefix}/deployments`, body);
 
-function assertRefusal(answer: Answer, status: number, code: string | null, message: RegExp): void {
-  assert.equal(answer.status, status, answer.text);
-  assert.deepEqual(Object.keys(answer.json), ["message", "restate_code"]);
-  assert.equal(answer.json.restate_code, code);
-  assert.match(answer.json.message, message);
+function assertRefusal(
+  response: HarnessResponse,
+  status: number,
+  code: string | null,
+  message: RegExp,
+): void {
+  assert.equal(response.status, status, response.text);
+  assert.deepEqual(Object.keys(response.json), ["message", "restate_code"]);
+  assert.equal(response.json.restate_code, code);
+  assert.match(response.json.message, message);
 }
 
 describe("a deployment registered by a Restate client", () => {
@@ -65,8 +70,8 @@ describe("a deployment registered by a Restate client", () => {
     assertRefusal(await register({ uri: "http://localhost:8002" }, "/v3"), 409, null, /force/);
     const replaced = await register({ uri: "http://localhost:8002" }, "/v2");
     assert.deepEqual([replaced.status, replaced.json.id, replaced.json.services[0].revision], [200, id, 2]);
-    const refused = await register({ uri: "http://localhost:8002", force: false }, "/v2");
-    assertRefusal(refused, 409, null, /is already registered as dp_1/);
+    const rejected = await register({ uri: "http://localhost:8002", force: false }, "/v2");
+    assertRefusal(rejected, 409, null, /is already registered as dp_1/);
   });
 
   it("may remove handlers of an older revision, but may not change the type of a service", async () => {
@@ -79,8 +84,8 @@ describe("a deployment registered by a Restate client", () => {
     });
     await register({ uri: "http://localhost:8003" });
     assert.equal((await register({ uri: "http://localhost:8004" })).status, 201);
-    const refused = await register({ uri: "http://localhost:8005" });
-    assertRefusal(refused, 409, "META0006", /"Three" is a Service and would become a VirtualObject/);
+    const rejected = await register({ uri: "http://localhost:8005" });
+    assertRefusal(rejected, 409, "META0006", /"Three" is a Service and would become a VirtualObject/);
     const broken = await register({ uri: "http://localhost:8005", breaking: true });
     assert.deepEqual([broken.status, broken.json.services[0].ty], [201, "VirtualObject"]);
   });
@@ -125,7 +130,7 @@ describe("a deployment registered by a Restate client", () => {
   });
 
   type Row = readonly [what: string, body: unknown, status: number, code: string | null, message: RegExp];
-  const refusals: readonly Row[] = [
+  const rejections: readonly Row[] = [
     ["where nothing listens", { uri: "http://localhost:1" }, 500, "META0003", /cannot be reached/],
     ["for an invalid address", { uri: "localhost" }, 422, null, /"uri" must be a URL/],
     ["with a number as address", { uri: 7 }, 422, null, /"uri" must be a string/],
@@ -149,7 +154,7 @@ describe("a deployment registered by a Restate client", () => {
       ],
     ),
   ];
-  for (const [what, body, status, code, message] of refusals) {
+  for (const [what, body, status, code, message] of rejections) {
     it(`is rejected ${what}: ${status} ${code}`, async () => {
       assertRefusal(await register(body as object), status, code, message);
     });
@@ -181,7 +186,7 @@ describe("deployments", () => {
     serves(before, plain("Moved", "a", "b"));
     serves(after, plain("Moved", "a"));
     const { id } = (await register({ uri: before })).json;
-    const patch = (body: object, of = id): Promise<Answer> =>
+    const patch = (body: object, of = id): Promise<HarnessResponse> =>
       harness.send("PATCH", `/deployments/${of}`, body);
     assertRefusal(await patch({ uri: after }), 409, null, /does not have Moved\/b/);
     serves(after, plain("Moved", "a", "b", "c"));
@@ -190,8 +195,8 @@ describe("deployments", () => {
     assert.deepEqual(harness.engine.discovered.at(-1)?.[2], { http11Only: true, isLambda: false });
     assert.equal((await harness.get(`/v3/deployments/${id}`)).json.uri, before);
     const moved = await patch({ uri: after, additional_headers: { "X-A": "1" } });
-    const names = (answer: Answer): string[] =>
-      answer.json.services[0].handlers.map(({ name }: { name: string }) => name);
+    const names = (response: HarnessResponse): string[] =>
+      response.json.services[0].handlers.map(({ name }: { name: string }) => name);
     assert.deepEqual(
       [moved.status, moved.json.id, moved.json.uri, names(moved)],
       [200, id, after, ["a", "b"]],
@@ -227,7 +232,7 @@ describe("deployments", () => {
         await new Promise<void>((resolve) => {
           if (waiting.push(resolve) < count) return;
           harness.engine.discover = discover;
-          for (const answer of waiting) answer();
+          for (const response of waiting) response();
         });
         return await discover.apply(harness.engine, asked);
       };
@@ -283,9 +288,9 @@ describe("deployments", () => {
         await harness.engine.propose({ kind: "update-deployment", id, url: uri, headers, manifest });
         return manifest;
       };
-      const refused = await harness.send("PATCH", `/deployments/${id}`, { overwrite: true });
+      const rejected = await harness.send("PATCH", `/deployments/${id}`, { overwrite: true });
       harness.engine.discover = discover;
-      assertRefusal(refused, 409, null, /changed by other requests.* retry the request/i);
+      assertRefusal(rejected, 409, null, /changed by other requests.* retry the request/i);
       assert.deepEqual(harness.engine.tables.deployments.get(id)?.headers, { "x-other": String(others) });
     });
   });
@@ -308,7 +313,7 @@ describe("deployments", () => {
 
   describe("that are removed in bulk", () => {
     const UNKNOWN = "dp_10000000000000000000000";
-    const remove = (body: unknown, prefix = ""): Promise<Answer> =>
+    const remove = (body: unknown, prefix = ""): Promise<HarnessResponse> =>
       harness.send("POST", `${prefix}/deployments/bulk-delete`, body);
 
     it("are removed independently, and each failure is reported with its reason", async () => {
@@ -338,7 +343,7 @@ describe("deployments", () => {
       assert.deepEqual((await remove({ deployment_ids: [] })).json, { succeeded: [], failed: [] });
     });
 
-    const refusals: ReadonlyArray<readonly [what: string, body: unknown, message: RegExp]> = [
+    const rejections: ReadonlyArray<readonly [what: string, body: unknown, message: RegExp]> = [
       [
         "the beginning of an id",
         { deployment_ids: [DEPLOYMENT, "dp_1"], force: true },
@@ -352,7 +357,7 @@ describe("deployments", () => {
       ["no ids", { force: true }, /"deployment_ids" is missing/],
       ["a list", [DEPLOYMENT], /./],
     ];
-    for (const [what, body, message] of refusals) {
+    for (const [what, body, message] of rejections) {
       it(`are all kept if ${what} is given`, async () => {
         assertRefusal(await remove(body), 400, null, message);
         assert.equal((await harness.get(`/deployments/${DEPLOYMENT}`)).status, 200);

@@ -1,23 +1,23 @@
 /** The `/deployments` routes of Restate's admin API. */
 
-import { deploymentAt, type DeploymentRow, type Tables } from "@holdfast/engine";
+import { findDeploymentByUrl, type DeploymentRow, type Tables } from "@holdfast/engine";
 import { isRestateEndpoint, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
 
-import { lowerCased } from "../../base/header-names.ts";
-import { anything, boolean, record, required, text } from "../../http/json-request.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
+import { normalizeHeaders } from "../../base/header-names.ts";
+import { anyValue, boolean, record, required, text } from "../../http/json-request.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
 import { allDeployments, requireDeployment } from "../deployments/deployment-lookup.ts";
-import { proposeRemoval, useBeforeRemoval } from "../deployments/deployment-use.ts";
+import { proposeRemoval, usageBeforeRemoval } from "../deployments/deployment-use.ts";
 import { readUrl, requireHeaders } from "../deployments/registration.ts";
 import { param } from "../exchange.ts";
-import { protocolVersions, restateDeployment } from "./deployment-view.ts";
-import type { RestateAnswer, RestateExchange } from "./exchange.ts";
-import { notOffered } from "./not-offered.ts";
+import { protocolVersionRange, restateDeployment } from "./deployment-view.ts";
+import type { RestateResponse, RestateExchange } from "./exchange.ts";
+import { unsupportedError } from "./not-offered.ts";
 import { RestateRefusal } from "./refusal.ts";
 import { queryFlag, readRequest } from "./request.ts";
 import { restateService, restateServiceType, type ServiceRevision } from "./service-view.ts";
 
-export type Registration = {
+export type RestateRegistration = {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>> | undefined;
   readonly metadata: Readonly<Record<string, string>> | undefined;
@@ -28,52 +28,52 @@ export type Registration = {
   readonly dryRun: boolean;
 };
 
-export function listDeployments({ engine }: RestateExchange): RestateAnswer {
+export function listRestateDeployments({ engine }: RestateExchange): RestateResponse {
   return { body: { deployments: allDeployments(engine.tables).map(restateDeployment) } };
 }
 
-export function getDeployment(exchange: RestateExchange): RestateAnswer {
+export function getRestateDeployment(exchange: RestateExchange): RestateResponse {
   const { tables } = exchange.engine;
   const row = requireDeployment(tables, param(exchange, "id"));
-  return { body: { ...restateDeployment(row), services: servicesOf(tables, row) } };
+  return { body: { ...restateDeployment(row), services: deploymentServices(tables, row) } };
 }
 
-export async function registerDeployment(exchange: RestateExchange): Promise<RestateAnswer> {
+export async function registerRestateDeployment(exchange: RestateExchange): Promise<RestateResponse> {
   const { engine, apiVersion } = exchange;
   const { tables } = engine;
-  const given = readRegistration(exchange);
-  const { http11Only, isLambda } = given;
+  const input = readRegistration(exchange);
+  const { http11Only, isLambda } = input;
   const { manifest, outcome } = await exchange.deployments.change(
-    () => deploymentAt(tables, given.url),
+    () => findDeploymentByUrl(tables, input.url),
     async (known) => {
-      if (known !== undefined && !given.force && apiVersion === 2) throw alreadyRegistered(known);
-      const headers = given.headers ?? known?.headers ?? {};
-      const found = await engine.discover(given.url, headers, { http11Only, isLambda });
+      if (known !== undefined && !input.force && apiVersion === 2) throw alreadyRegistered(known);
+      const headers = input.headers ?? known?.headers ?? {};
+      const found = await engine.discover(input.url, headers, { http11Only, isLambda });
       return async () => {
-        if (!given.breaking && !given.force) refuseChangedTypes(tables, found);
+        if (!input.breaking && !input.force) rejectChangedTypes(tables, found);
         const proposed = engine.propose({
           kind: "register-deployment",
           id: engine.deploymentId(),
-          url: given.url,
+          url: input.url,
           manifest: found,
-          metadata: given.metadata ?? known?.metadata ?? {},
+          metadata: input.metadata ?? known?.metadata ?? {},
           headers,
-          force: given.force,
+          force: input.force,
           // In Restate, only a change of service type is a breaking change. A newer revision may remove handlers.
           breaking: true,
-          dryRun: given.dryRun,
+          dryRun: input.dryRun,
         });
         return { manifest: found, outcome: await proposed };
       };
     },
   );
-  if (!outcome.ok) throw refusalOf(outcome, { url: given.url });
+  if (!outcome.ok) throw rejectionError(outcome, { url: input.url });
   const id = outcome.detail?.id ?? "";
-  const row = given.dryRun ? undefined : tables.deployments.get(id);
+  const row = input.dryRun ? undefined : tables.deployments.get(id);
   const body = {
     id,
-    services: row === undefined ? servicesToBe(tables, manifest, id) : servicesOf(tables, row),
-    ...protocolVersions(manifest),
+    services: row === undefined ? dryRunServices(tables, manifest, id) : deploymentServices(tables, row),
+    ...protocolVersionRange(manifest),
     sdk_version: manifest.sdk,
   };
   // A dry run returns the same status as a real registration. Restate's CLI starts with a dry run, and treats 200 as
@@ -82,20 +82,20 @@ export async function registerDeployment(exchange: RestateExchange): Promise<Res
   return { status, body, headers: ["location", `deployments/${id}`] };
 }
 
-export async function removeDeployment(exchange: RestateExchange): Promise<RestateAnswer> {
+export async function removeRestateDeployment(exchange: RestateExchange): Promise<RestateResponse> {
   const { engine } = exchange;
   const { id } = requireDeployment(engine.tables, param(exchange, "id"));
   const force = queryFlag(exchange, "force");
-  const outcome = await proposeRemoval(engine, await useBeforeRemoval(engine, force), id, force);
-  if (!outcome.ok) throw refusalOf(outcome, { deploymentId: id });
+  const outcome = await proposeRemoval(engine, await usageBeforeRemoval(engine, force), id, force);
+  if (!outcome.ok) throw rejectionError(outcome, { deploymentId: id });
   return { status: 202 };
 }
 
-function readRegistration(exchange: RestateExchange): Registration {
+function readRegistration(exchange: RestateExchange): RestateRegistration {
   const shape = {
     uri: text,
     arn: text,
-    auth: anything,
+    auth: anyValue,
     additional_headers: record(text),
     metadata: record(text),
     use_http_11: boolean,
@@ -104,34 +104,34 @@ function readRegistration(exchange: RestateExchange): Registration {
     breaking: boolean,
     dry_run: boolean,
   };
-  return readRequest(exchange, shape, (given) => {
-    if (given.arn !== undefined) throw notOffered("deployments on AWS Lambda");
-    if (given.auth !== undefined) throw notOffered('the field "auth" of a deployment');
-    const { additional_headers: headers, metadata } = given;
+  return readRequest(exchange, shape, (input) => {
+    if (input.arn !== undefined) throw unsupportedError("deployments on AWS Lambda");
+    if (input.auth !== undefined) throw unsupportedError('the field "auth" of a deployment');
+    const { additional_headers: headers, metadata } = input;
     return {
       // A query string in the URL is allowed, and is sent with every request.
-      url: readUrl(required(given.uri, "uri"), "uri", true),
+      url: readUrl(required(input.uri, "uri"), "uri", true),
       headers: headers === undefined ? undefined : readHeaders(headers),
       metadata: metadata === undefined ? undefined : Object.fromEntries(metadata),
-      http11Only: given.use_http_11 ?? false,
-      isLambda: given.use_lambda ?? false,
-      force: given.force ?? exchange.apiVersion === 2,
-      breaking: given.breaking ?? false,
-      dryRun: given.dry_run ?? false,
+      http11Only: input.use_http_11 ?? false,
+      isLambda: input.use_lambda ?? false,
+      force: input.force ?? exchange.apiVersion === 2,
+      breaking: input.breaking ?? false,
+      dryRun: input.dry_run ?? false,
     };
   });
 }
 
-export function readHeaders(given: ReadonlyMap<string, string>): Readonly<Record<string, string>> {
-  requireHeaders(given, "additional_headers");
-  return lowerCased(given);
+export function readHeaders(input: ReadonlyMap<string, string>): Readonly<Record<string, string>> {
+  requireHeaders(input, "additional_headers");
+  return normalizeHeaders(input);
 }
 
 function alreadyRegistered({ url, id }: Readonly<DeploymentRow>): RestateRefusal {
   return new RestateRefusal(409, `${url} is already registered as ${id}. Set "force" to replace it`);
 }
 
-export function refuseChangedTypes(tables: Tables, manifest: EndpointManifest): void {
+export function rejectChangedTypes(tables: Tables, manifest: EndpointManifest): void {
   for (const { name, kind } of manifest.services) {
     const known = tables.service(name)?.manifest.kind;
     if (known === undefined || known === kind) continue;
@@ -140,7 +140,7 @@ export function refuseChangedTypes(tables: Tables, manifest: EndpointManifest): 
   }
 }
 
-export function servicesOf(tables: Tables, row: Readonly<DeploymentRow>): unknown[] {
+export function deploymentServices(tables: Tables, row: Readonly<DeploymentRow>): unknown[] {
   return row.manifest.services.map((manifest) => restateService(tables, revisionOf(tables, row, manifest)));
 }
 
@@ -160,7 +160,7 @@ function revisionOf(
 }
 
 /** Returns the services that a dry run would register. */
-function servicesToBe(tables: Tables, manifest: EndpointManifest, deployment: string): unknown[] {
+function dryRunServices(tables: Tables, manifest: EndpointManifest, deployment: string): unknown[] {
   const usesRestateSdk = isRestateEndpoint(manifest);
   return manifest.services.map((service) => {
     const revision = (tables.service(service.name)?.revision ?? 0) + 1;

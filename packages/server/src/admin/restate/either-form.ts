@@ -6,46 +6,46 @@
 import { HoldfastError } from "@holdfast/protocol";
 
 import { boolean, readFields, required, text } from "../../http/json-request.ts";
-import { deploymentUse } from "../deployments/deployment-use.ts";
+import { deploymentUsage } from "../deployments/deployment-use.ts";
 import { registerDeployment } from "../deployments/deployments.ts";
 import { deploymentInfo, readUrl } from "../deployments/registration.ts";
 import {
-  jsonOf,
+  jsonBody,
   param,
   type AdminRoute,
   readQuery,
-  type AdminAnswer,
+  type AdminResponse,
   type AdminExchange,
 } from "../exchange.ts";
 import { changeDeployment, updateDeployment } from "./deployment-update.ts";
-import { registerDeployment as registerRestates } from "./deployments.ts";
+import { registerRestateDeployment as registerRestates } from "./deployments.ts";
 import { asAdminRoute } from "./exchange.ts";
 import { RestateRefusal } from "./refusal.ts";
 import { restateVersion } from "./server-info.ts";
 
-const registerAsRestates = asAdminRoute(registerRestates);
-const updateAsRestates = asAdminRoute(updateDeployment);
+const registerViaRestate = asAdminRoute(registerRestates);
+const updateViaRestate = asAdminRoute(updateDeployment);
 
 /** Holdfast requests have "url". Restate requests have "uri" or "arn". */
-export const registerInEitherForm: AdminRoute = (exchange) => {
-  const given = jsonOf(exchange);
+export const registerInEitherApi: AdminRoute = (exchange) => {
+  const input = jsonBody(exchange);
   const isRestates =
-    typeof given === "object" && given !== null && !("url" in given) && ("uri" in given || "arn" in given);
-  return isRestates ? registerAsRestates(exchange) : registerDeployment(exchange);
+    typeof input === "object" && input !== null && !("url" in input) && ("uri" in input || "arn" in input);
+  return isRestates ? registerViaRestate(exchange) : registerDeployment(exchange);
 };
 
 /**
  * Updates a deployment through either API. A Holdfast request has "url" and changes the deployment's address, which lets
  * invocations resume if they cannot continue at the old address.
  */
-export const updateInEitherForm: AdminRoute = async (exchange) => {
-  const body = jsonOf(exchange);
-  if (typeof body !== "object" || body === null || !("url" in body)) return updateAsRestates(exchange);
-  const given = readFields(body, { url: text, dryRun: boolean });
-  const url = readUrl(required(given.url, "url"));
-  const { dryRun = false } = given;
+export const updateInEitherApi: AdminRoute = async (exchange) => {
+  const body = jsonBody(exchange);
+  if (typeof body !== "object" || body === null || !("url" in body)) return updateViaRestate(exchange);
+  const input = readFields(body, { url: text, dryRun: boolean });
+  const url = readUrl(required(input.url, "url"));
+  const { dryRun = false } = input;
   const unchanged = { headers: undefined, http11Only: false, isLambda: undefined, isOverwriting: false };
-  const use = await deploymentUse(exchange.engine);
+  const use = await deploymentUsage(exchange.engine);
   if (dryRun) use.whole();
   try {
     const row = await changeDeployment(exchange, param(exchange, "id"), {
@@ -60,7 +60,7 @@ export const updateInEitherForm: AdminRoute = async (exchange) => {
   }
 };
 
-export function getVersion(exchange: AdminExchange): AdminAnswer {
+export function getVersion(exchange: AdminExchange): AdminResponse {
   readQuery(exchange);
   return { body: { ...restateVersion(exchange.settings), ...exchange.settings.version } };
 }

@@ -2,7 +2,7 @@
 
 import { sendBytes, sendEmpty, sendJson } from "../../http/response.ts";
 import type { AdminExchange, AdminRoute } from "../exchange.ts";
-import { sendRefusal } from "./refusal.ts";
+import { sendRestateError } from "./refusal.ts";
 
 /** The supported versions of Restate's admin API. An unversioned path uses the newest. */
 export const API_VERSIONS = [2, 3, 4, 5] as const;
@@ -11,7 +11,7 @@ export const NEWEST_API_VERSION: ApiVersion = 5;
 
 export type RestateExchange = AdminExchange & { readonly apiVersion: ApiVersion };
 
-export type RestateAnswer =
+export type RestateResponse =
   | {
       readonly status?: number;
       /** If undefined, the response is empty. */
@@ -20,25 +20,25 @@ export type RestateAnswer =
     }
   | { readonly bytes: Uint8Array; readonly contentType: string };
 
-export type RestateRoute = (exchange: RestateExchange) => RestateAnswer | Promise<RestateAnswer>;
+export type RestateRoute = (exchange: RestateExchange) => RestateResponse | Promise<RestateResponse>;
 
 /** Adapts a Restate route to Holdfast's route type. The adapted route writes its own responses and errors. */
 export function asAdminRoute(route: RestateRoute, apiVersion: ApiVersion = NEWEST_API_VERSION): AdminRoute {
   return async (exchange) => {
-    const { res, onDefect, onRefused } = exchange;
+    const { res, onInternalError, onRejected } = exchange;
     try {
-      const answer = await route({ ...exchange, apiVersion });
-      if ("bytes" in answer) {
-        sendBytes(res, 200, answer.contentType, [answer.bytes]);
+      const response = await route({ ...exchange, apiVersion });
+      if ("bytes" in response) {
+        sendBytes(res, 200, response.contentType, [response.bytes]);
         return undefined;
       }
-      const { status = 200, body, headers = [] } = answer;
+      const { status = 200, body, headers = [] } = response;
       headers.push("cache-control", "no-store");
       if (body === undefined) sendEmpty(res, status, headers);
       else sendJson(res, status, body, headers);
     } catch (error) {
-      onRefused(error);
-      sendRefusal(res, error, onDefect);
+      onRejected(error);
+      sendRestateError(res, error, onInternalError);
     }
     return undefined;
   };

@@ -1,16 +1,16 @@
 /** Implements Restate's invocation changes and status codes on top of the actions of Holdfast's admin API. */
 
-import type { Invocation, Work } from "@holdfast/engine";
+import type { Invocation, PausableWork } from "@holdfast/engine";
 import { HoldfastError, isCommandType, parseInvocationId, type InvocationAction } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { invalid } from "../../http/json-request.ts";
+import { invalidRequest } from "../../http/json-request.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { performAction } from "../actions/invocation-actions.ts";
 import { readJournal, withPauses } from "../restart/pausing.ts";
-import { messageOf, RestateRefusal } from "./refusal.ts";
+import { messageWithHint, RestateRefusal } from "./refusal.ts";
 
-export const CHANGES = [
+export const INVOCATION_CHANGES = [
   "cancel",
   "kill",
   "purge",
@@ -19,7 +19,7 @@ export const CHANGES = [
   "resume",
   "restart-as-new",
 ] as const;
-export type Change = (typeof CHANGES)[number];
+export type InvocationChange = (typeof INVOCATION_CHANGES)[number];
 
 export type ChangeOptions = {
   /** For resume and restart-as-new: "keep", "latest" or a deployment id. */
@@ -28,7 +28,7 @@ export type ChangeOptions = {
   readonly from?: number | undefined;
 };
 
-export type Changed = {
+export type ChangeResult = {
   /** True if the change has only been requested, and takes effect later. */
   readonly isPending: boolean;
   readonly newInvocationId?: string;
@@ -48,19 +48,19 @@ const ACTION_OF = {
   pause: "pause",
   resume: "resume",
   "restart-as-new": "restart",
-} as const satisfies Readonly<Record<Change, InvocationAction>>;
+} as const satisfies Readonly<Record<InvocationChange, InvocationAction>>;
 
 /** Returns the Holdfast action that corresponds to a change. */
-export function actionOf(change: Change): InvocationAction {
+export function actionForChange(change: InvocationChange): InvocationAction {
   return ACTION_OF[change];
 }
 
-export function isChange(name: string): name is Change {
-  return CHANGES.some((change) => change === name);
+export function isInvocationChange(name: string): name is InvocationChange {
+  return INVOCATION_CHANGES.some((change) => change === name);
 }
 
 /** Finds an invocation by its full id. Unlike Holdfast's API, this API does not accept a prefix. */
-export function invocationOf(engine: EngineAccess, id: string): Readonly<Invocation> {
+export function invocationById(engine: EngineAccess, id: string): Readonly<Invocation> {
   const invocationId = id.slice(0, 100);
   if (parseInvocationId(id) === undefined) throw new HoldfastError("invocation-id-invalid", { invocationId });
   const row = engine.tables.invocations.get(id);
@@ -71,13 +71,13 @@ export function invocationOf(engine: EngineAccess, id: string): Readonly<Invocat
 export async function changeInvocation(
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  change: Change,
+  change: InvocationChange,
   options: ChangeOptions = {},
-): Promise<Changed> {
+): Promise<ChangeResult> {
   try {
     const { from = 0 } = options;
     const isPrefix = change === "restart-as-new" && from > 0;
-    const fromCommand = isPrefix ? await withPauses(engine, () => commandAt(engine, row.id, from)) : 0;
+    const fromCommand = isPrefix ? await withPauses(engine, () => toCommandIndex(engine, row.id, from)) : 0;
     const { outcome, newInvocationId } = await performAction(
       engine,
       row,
@@ -88,11 +88,15 @@ export async function changeInvocation(
       ...(newInvocationId === undefined ? {} : { newInvocationId }),
     };
   } catch (error) {
-    throw asTold(change, error);
+    throw toRestateError(change, error);
   }
 }
 
-function requestOf(change: Change, { deployment }: ChangeOptions, fromCommand: number): ActionRequest {
+function requestOf(
+  change: InvocationChange,
+  { deployment }: ChangeOptions,
+  fromCommand: number,
+): ActionRequest {
   const on = deployment === undefined ? {} : { deployment: SPELLED_OTHERWISE.get(deployment) ?? deployment };
   switch (change) {
     case "cancel":
@@ -113,8 +117,8 @@ function requestOf(change: Change, { deployment }: ChangeOptions, fromCommand: n
  * Converts a journal entry index to the index of the last command up to that entry. Restate counts all entries, whereas
  * Holdfast's API counts only commands.
  */
-function* commandAt(engine: EngineAccess, id: string, from: number): Work<number> {
-  const row = invocationOf(engine, id);
+function* toCommandIndex(engine: EngineAccess, id: string, from: number): PausableWork<number> {
+  const row = invocationById(engine, id);
   if (row.journalLength === 0) return 0;
   if (from >= row.journalLength) {
     throw new RestateRefusal(
@@ -127,17 +131,18 @@ function* commandAt(engine: EngineAccess, id: string, from: number): Work<number
 }
 
 /** Converts errors that have a different status in Restate. */
-function asTold(change: Change, error: unknown): unknown {
+function toRestateError(change: InvocationChange, error: unknown): unknown {
   if (!(error instanceof HoldfastError)) return error;
   const isUnfit = error.code === "handler-not-found" || error.code === "deployment-id-invalid";
   if (error.code === "invocation-not-started" && change === "pause")
-    return new RestateRefusal(409, messageOf(error));
-  if (isUnfit) return new RestateRefusal(400, messageOf(error));
+    return new RestateRefusal(409, messageWithHint(error));
+  if (isUnfit) return new RestateRefusal(400, messageWithHint(error));
   return error;
 }
 
 export function entryIndex(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  if (!/^\d{1,15}$/.test(text)) throw invalid('"from" must be a non-negative integer', { field: "from" });
+  if (!/^\d{1,15}$/.test(text))
+    throw invalidRequest('"from" must be a non-negative integer', { field: "from" });
   return Number(text);
 }

@@ -63,10 +63,10 @@ describe("changing an invocation", () => {
     for (const [index, state] of [...STATES, "unknown"].entries()) {
       it(`${request} for an invocation that is ${state}: ${statuses[index]}`, async () => {
         const [method = "", path = ""] = request.split(" ");
-        const answer = await harness.send(method, `/v3/invocations/${path.replace("{id}", idOf(state))}`);
-        assert.equal(answer.status, statuses[index], answer.text);
-        if (answer.status < 300 && !path.includes("restart")) assert.equal(answer.text, "");
-        if (answer.status >= 300) assert.deepEqual(Object.keys(answer.json), ["message", "restate_code"]);
+        const response = await harness.send(method, `/v3/invocations/${path.replace("{id}", idOf(state))}`);
+        assert.equal(response.status, statuses[index], response.text);
+        if (response.status < 300 && !path.includes("restart")) assert.equal(response.text, "");
+        if (response.status >= 300) assert.deepEqual(Object.keys(response.json), ["message", "restate_code"]);
       });
     }
   }
@@ -84,7 +84,7 @@ describe("changing an invocation", () => {
     assert.equal(statusOf(idOf("completed")), undefined);
   });
 
-  const refusals: ReadonlyArray<readonly [string, string, number]> = [
+  const rejections: ReadonlyArray<readonly [string, string, number]> = [
     ["PATCH /v3/invocations/nonsense/kill", "an id that is none", 400],
     ["DELETE /v3/invocations/nonsense", "an id that is none", 400],
     ["DELETE /v3/invocations/{running}?mode=Explode", "a mode that is none", 400],
@@ -93,15 +93,15 @@ describe("changing an invocation", () => {
     ["PATCH /v3/invocations/{completed}/restart-as-new?from=99", "an entry behind the end", 400],
     ["PATCH /v3/invocations/{completed}/explode", "a change that is none", 404],
   ];
-  for (const [request, what, status] of refusals) {
+  for (const [request, what, status] of rejections) {
     it(`is rejected for ${what}: ${request} ${status}`, async () => {
       const [method = "", path = ""] = request.split(" ");
-      const answer = await harness.send(
+      const response = await harness.send(
         method,
         path.replace(/\{(\w+)\}/, (_, state: string) => idOf(state)),
       );
-      assert.equal(answer.status, status, answer.text);
-      assert.equal(answer.json.restate_code, null);
+      assert.equal(response.status, status, response.text);
+      assert.equal(response.json.restate_code, null);
     });
   }
 });
@@ -112,11 +112,11 @@ describe("restarting as new", () => {
   it("accepts the deployment as spelled by both generations of Restate's clients", async () => {
     for (const deployment of ["keep", "Keep", "latest", "Latest", DEPLOYMENT]) {
       const id = idOf("completed");
-      const answer = await harness.send(
+      const response = await harness.send(
         "PATCH",
         `/v5/invocations/${id}/restart-as-new?deployment=${deployment}`,
       );
-      assert.equal(answer.status, 200, answer.text);
+      assert.equal(response.status, 200, response.text);
     }
   });
 
@@ -136,12 +136,12 @@ describe("restarting as new", () => {
       // A step that has no result is executed again.
       [3, 4],
     ] as const) {
-      const answer = await harness.send(
+      const response = await harness.send(
         "PATCH",
         `/v3/invocations/${id}/restart-as-new?from=${from}&deployment=keep`,
       );
-      assert.equal(answer.status, 200, answer.text);
-      const restarted = harness.engine.tables.invocations.get(answer.json.new_invocation_id);
+      assert.equal(response.status, 200, response.text);
+      const restarted = harness.engine.tables.invocations.get(response.json.new_invocation_id);
       assert.deepEqual([restarted?.source, restarted?.journalLength], [{ kind: "restart", id }, entries]);
     }
   });
@@ -233,8 +233,8 @@ describe("changing many invocations", () => {
 
   it("fails as a whole on a server error", async () => {
     harness.engine.refusal = new HoldfastError("disk-full", {});
-    const answer = await batch("kill", { invocation_ids: [idOf("running")] });
+    const response = await batch("kill", { invocation_ids: [idOf("running")] });
     harness.engine.refusal = undefined;
-    assert.deepEqual([answer.status, answer.json.restate_code], [507, null]);
+    assert.deepEqual([response.status, response.json.restate_code], [507, null]);
   });
 });

@@ -5,30 +5,33 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { byOwner, PATIENT, PING, RESPONSIVE, askOwner } from "../../engine/partition-calls.ts";
-import { invalid, list, required, text } from "../../http/json-request.ts";
+import { groupByOwner, LONG_TIMEOUT, PING, SHORT_TIMEOUT, callOwner } from "../../engine/partition-calls.ts";
+import { invalidRequest, list, required, text } from "../../http/json-request.ts";
 import { pathNotFound } from "../../http/request-path.ts";
-import { graphFor, planBulk } from "../actions/bulk-plan.ts";
+import { loadPlanGraph, planBulk } from "../actions/bulk-plan.ts";
 import { param } from "../exchange.ts";
 import type { Operator } from "../operators.ts";
-import type { RestateAnswer, RestateExchange, RestateRoute } from "./exchange.ts";
+import type { RestateResponse, RestateExchange, RestateRoute } from "./exchange.ts";
 import {
-  actionOf,
+  actionForChange,
   changeInvocation,
   entryIndex,
-  invocationOf,
-  isChange,
-  type Change,
+  invocationById,
+  isInvocationChange,
+  type InvocationChange,
   type ChangeOptions,
 } from "./invocation-changes.ts";
-import { messageOf } from "./refusal.ts";
+import { messageWithHint } from "./refusal.ts";
 import { queryText, readRequest } from "./request.ts";
 
 /** The maximum number of invocations in one request. */
 const BATCH_MAX = 1_000;
 /** The number of changes proposed at a time, so that other requests are served in between. */
 const SLICE = 50;
-const MODES = { cancel: "cancel", kill: "kill", purge: "purge" } as const satisfies Record<string, Change>;
+const MODES = { cancel: "cancel", kill: "kill", purge: "purge" } as const satisfies Record<
+  string,
+  InvocationChange
+>;
 
 const ALONE = "To restart it anyway, use PATCH /invocations/{id}/restart-as-new";
 
@@ -42,20 +45,20 @@ function isFailed(result: Changed): result is Failed {
 }
 
 /** `DELETE /invocations/{id}?mode=`, the legacy way to cancel, kill or purge an invocation. */
-export async function deleteInvocation(exchange: RestateExchange): Promise<RestateAnswer> {
+export async function deleteInvocation(exchange: RestateExchange): Promise<RestateResponse> {
   const { engine } = exchange;
   const mode = (queryText(exchange, "mode") ?? "Cancel").toLowerCase();
   const change = Object.hasOwn(MODES, mode) ? MODES[mode as keyof typeof MODES] : undefined;
-  if (change === undefined) throw invalid('"mode" must be Cancel, Kill or Purge', { field: "mode" });
-  await changeInvocation(engine, invocationOf(engine, param(exchange, "id")), change);
+  if (change === undefined) throw invalidRequest('"mode" must be Cancel, Kill or Purge', { field: "mode" });
+  await changeInvocation(engine, invocationById(engine, param(exchange, "id")), change);
   return { status: 202 };
 }
 
 /** `PATCH /invocations/{id}/{change}`, with all parameters in the path and the query string. */
-export function patchesInvocation(change: Change): RestateRoute {
+export function patchInvocationRoute(change: InvocationChange): RestateRoute {
   return async (exchange) => {
     const { engine } = exchange;
-    const row = invocationOf(engine, param(exchange, "id"));
+    const row = invocationById(engine, param(exchange, "id"));
     const { isPending, newInvocationId } = await changeInvocation(engine, row, change, {
       deployment: queryText(exchange, "deployment"),
       from: entryIndex(queryText(exchange, "from")),
@@ -71,19 +74,19 @@ export function patchesInvocation(change: Change): RestateRoute {
  * Changes each invocation separately, so that one rejection does not affect the others. To avoid duplicate work, it skips a
  * callee if the change propagates to it from its caller, or if its restarted caller will call it again.
  */
-export async function changeMany(exchange: RestateExchange): Promise<RestateAnswer> {
+export async function changeInvocations(exchange: RestateExchange): Promise<RestateResponse> {
   const change = param(exchange, "change");
-  if (!isChange(change)) throw pathNotFound(["internal", "invocations_batch_operations", change]);
+  if (!isInvocationChange(change)) throw pathNotFound(["internal", "invocations_batch_operations", change]);
   const { ids, options } = readRequest(
     exchange,
     { invocation_ids: list(text), deployment: text },
-    (given) => ({
-      ids: required(given.invocation_ids, "invocation_ids"),
-      options: { deployment: given.deployment },
+    (input) => ({
+      ids: required(input.invocation_ids, "invocation_ids"),
+      options: { deployment: input.deployment },
     }),
   );
   if (ids.length > BATCH_MAX)
-    throw invalid(`"invocation_ids" has ${ids.length} IDs; the maximum is ${BATCH_MAX}`);
+    throw invalidRequest(`"invocation_ids" has ${ids.length} IDs; the maximum is ${BATCH_MAX}`);
   const results = await changeAll(exchange, ids, change, options);
   // An invocation has no result of its own if the change propagated to it from its caller.
   const told = ids.map((id) => results.get(id) ?? id);
@@ -92,13 +95,13 @@ export async function changeMany(exchange: RestateExchange): Promise<RestateAnsw
 
 type ChangeRequest = {
   readonly ids: readonly string[];
-  readonly change: Change;
+  readonly change: InvocationChange;
   readonly options: ChangeOptions;
   readonly operator: Operator;
 };
 
 /** Runs `changeTogether` in the partition of the invocations. */
-export const CHANGE: Procedure<ChangeRequest, ReadonlyMap<string, Changed>> = {
+export const CHANGE_INVOCATIONS: Procedure<ChangeRequest, ReadonlyMap<string, Changed>> = {
   name: "admin.change",
   run: changeTogether,
 };
@@ -106,24 +109,30 @@ export const CHANGE: Procedure<ChangeRequest, ReadonlyMap<string, Changed>> = {
 async function changeAll(
   { engine, operator }: RestateExchange,
   ids: readonly string[],
-  change: Change,
+  change: InvocationChange,
   options: ChangeOptions,
 ): Promise<ReadonlyMap<string, Changed>> {
   const results = new Map<string, Changed>();
   // Include cancelled invocations, because the request lists each id explicitly.
   const rules = {
     engine,
-    action: actionOf(change),
+    action: actionForChange(change),
     repeat: false,
     includeCancelled: true,
     keepsSends: false,
   };
-  const graph = await graphFor(new Set(ids), rules, true);
+  const graph = await loadPlanGraph(new Set(ids), rules, true);
   const createdAt = (id: string): number => graph.node(id)?.createdAt ?? 0;
   const changeAtOwner = async (own: readonly string[]): Promise<void> => {
     const [first = ""] = own;
-    await askOwner(engine, first, PING, undefined, RESPONSIVE);
-    const changed = await askOwner(engine, first, CHANGE, { ids: own, change, options, operator }, PATIENT);
+    await callOwner(engine, first, PING, undefined, SHORT_TIMEOUT);
+    const changed = await callOwner(
+      engine,
+      first,
+      CHANGE_INVOCATIONS,
+      { ids: own, change, options, operator },
+      LONG_TIMEOUT,
+    );
     for (const [id, result] of changed) results.set(id, result);
   };
   let looked = 0;
@@ -142,7 +151,7 @@ async function changeAll(
   const changeEach = async (some: readonly string[]): Promise<void> => {
     for (let at = 0; at < some.length; at += size) {
       const slice = some.slice(at, at + size);
-      await Promise.all(byOwner(engine, slice).map(changeAtOwner));
+      await Promise.all(groupByOwner(engine, slice).map(changeAtOwner));
       await nextTurn();
     }
   };
@@ -166,11 +175,11 @@ async function changeTogether(
 async function changeOne(
   engine: EngineAccess,
   id: string,
-  change: Change,
+  change: InvocationChange,
   options: ChangeOptions,
 ): Promise<Changed> {
   try {
-    const { newInvocationId } = await changeInvocation(engine, invocationOf(engine, id), change, options);
+    const { newInvocationId } = await changeInvocation(engine, invocationById(engine, id), change, options);
     if (newInvocationId === undefined) return id;
     return { old_invocation_id: id, new_invocation_id: newInvocationId };
   } catch (error) {
@@ -184,7 +193,7 @@ async function changeOne(
  */
 function reasonOf(error: unknown): string {
   if (error instanceof HoldfastError && error.status < 500 && error.code !== "overloaded")
-    return messageOf(error);
+    return messageWithHint(error);
   if (error instanceof Error && error.name === "RestateRefusal") return error.message;
   throw error;
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
-import type { Answer } from "../../ingress/testing/ingress-harness.ts";
+import type { HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 
 let harness: AdminHarness;
@@ -12,8 +12,9 @@ before(async () => {
 });
 after(() => harness.close());
 
-const put = (rules: unknown): Promise<Answer> => harness.send("PUT", "/limits/rules", rules);
-const remove = (rules: unknown): Promise<Answer> => harness.send("POST", "/limits/rules/bulk-delete", rules);
+const put = (rules: unknown): Promise<HarnessResponse> => harness.send("PUT", "/limits/rules", rules);
+const remove = (rules: unknown): Promise<HarnessResponse> =>
+  harness.send("POST", "/limits/rules/bulk-delete", rules);
 
 describe("PUT /limits/rules", () => {
   it("returns each rule in its current state", async () => {
@@ -52,9 +53,9 @@ describe("PUT /limits/rules", () => {
   it("changes all rules or none, depending on the preconditions", async () => {
     const [{ version }] = (await put([{ pattern: "a", limits: { concurrency: 4 } }])).json;
     for (const precondition of [{ type: "does_not_exist" }, { type: "matches", version: version + 1 }]) {
-      const refused = await put([{ pattern: "new" }, { pattern: "a", precondition }]);
-      assert.deepEqual([refused.status, Object.keys(refused.json)], [409, ["message", "restate_code"]]);
-      assert.equal(refused.json.restate_code, null);
+      const rejected = await put([{ pattern: "new" }, { pattern: "a", precondition }]);
+      assert.deepEqual([rejected.status, Object.keys(rejected.json)], [409, ["message", "restate_code"]]);
+      assert.equal(rejected.json.restate_code, null);
       assert.equal(harness.engine.tables.limitRules.get("new"), undefined);
     }
     const taken = await put([

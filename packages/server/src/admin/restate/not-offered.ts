@@ -5,15 +5,15 @@ import { RestateRefusal } from "./refusal.ts";
 
 const NOT_IMPLEMENTED = 501;
 
-export function notOffered(what: string): RestateRefusal {
+export function unsupportedError(what: string): RestateRefusal {
   return new RestateRefusal(
     NOT_IMPLEMENTED,
     `This server does not support ${what}. For alternatives, see docs/reference/restate-admin-api.md`,
   );
 }
 
-export function refuses(what: string): RestateRoute {
+export function unsupportedRoute(what: string): RestateRoute {
   return () => {
-    throw notOffered(what);
+    throw unsupportedError(what);
   };
 }

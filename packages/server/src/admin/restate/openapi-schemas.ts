@@ -139,7 +139,7 @@ const NAMES = [
 ] as const;
 export type SchemaName = (typeof NAMES)[number];
 
-export const SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
+export const OPENAPI_SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
   Error: object(
     { message: text },
     {

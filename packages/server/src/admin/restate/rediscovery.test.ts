@@ -7,7 +7,7 @@ import { after, before, beforeEach, describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { send, type Answer } from "../../ingress/testing/ingress-harness.ts";
+import { send, type HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
 import { MANIFEST_V4, scriptedRestateManifest } from "../../invoker/restate/testing/scripted-restate.ts";
 import { loadConfig } from "../../server/config.ts";
 import { startServer, type RunningServer } from "../../server/server.ts";
@@ -16,14 +16,14 @@ const directory = new TemporaryDirectory().path;
 let server: RunningServer;
 let endpoint: Server;
 /** The statuses of the endpoint's next HTTP/1.1 responses. After those, it responds with its manifest. */
-let refusals: number[] = [];
+let rejections: number[] = [];
 let asked = 0;
 
 before(async () => {
   // The parser rejects HTTP/2 data, so it does not count as a request.
   endpoint = createServer((_request, response) => {
     asked += 1;
-    const status = refusals.shift();
+    const status = rejections.shift();
     if (status !== undefined) {
       response.writeHead(status).end();
       return;
@@ -45,7 +45,7 @@ after(async () => {
   endpoint.close();
 });
 
-const admin = (method: string, path: string, json: unknown): Promise<Answer> =>
+const admin = (method: string, path: string, json: unknown): Promise<HarnessResponse> =>
   send(server.adminUrl + path, { method, json });
 const uri = (): string => `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}`;
 
@@ -55,10 +55,10 @@ describe("an endpoint that is not ready", () => {
   });
 
   it("an endpoint that fails twice is still registered, through either API", async () => {
-    refusals = [503, 502];
+    rejections = [503, 502];
     const registered = await admin("POST", "/deployments", { uri: uri() });
     assert.deepEqual([registered.status, asked], [201, 3], registered.text);
-    refusals = [500, 429];
+    rejections = [500, 429];
     const again = await admin("POST", "/deployments", { url: uri() });
     assert.deepEqual([again.status, asked], [200, 6], again.text);
   });
@@ -66,7 +66,7 @@ describe("an endpoint that is not ready", () => {
   it("discovery is retried for a deployment change if the endpoint fails twice", async () => {
     const { id } = (await admin("POST", "/deployments", { uri: uri() })).json;
     asked = 0;
-    refusals = [504, 408];
+    rejections = [504, 408];
     const changed = await admin("PATCH", `/deployments/${id}`, { overwrite: true });
     assert.deepEqual([changed.status, asked], [200, 3], changed.text);
   });
@@ -78,10 +78,10 @@ describe("an endpoint that is not ready", () => {
       ["POST", "/deployments", { uri: `${uri()}/elsewhere` }],
       ["PATCH", `/deployments/${id}`, { overwrite: true }],
     ] as const) {
-      refusals = [404];
-      const refused = await admin(method, path, body);
-      assert.deepEqual([refused.status, refused.json.restate_code], [500, "META0013"]);
-      assert.match(refused.json.message, /returned status 404\. Check that .*SDK endpoint\. Check/);
+      rejections = [404];
+      const rejected = await admin(method, path, body);
+      assert.deepEqual([rejected.status, rejected.json.restate_code], [500, "META0013"]);
+      assert.match(rejected.json.message, /returned status 404\. Check that .*SDK endpoint\. Check/);
     }
     assert.equal(asked, 2);
   });

@@ -18,10 +18,10 @@ export class RestateRefusal extends Error {
   }
 }
 
-type Shown = { readonly status?: number; readonly restateCode?: string };
+type ErrorMapping = { readonly status?: number; readonly restateCode?: string };
 
 /** Errors for which Restate uses a different status or has its own error code. Restate returns 500 for all discovery errors. */
-const SHOWN: Readonly<Partial<Record<ErrorCode, Shown>>> = {
+const ERROR_MAPPINGS: Readonly<Partial<Record<ErrorCode, ErrorMapping>>> = {
   "deployment-unreachable": { status: 500, restateCode: "META0003" },
   "deployment-incompatible": { status: 500, restateCode: "META0013" },
   "runtime-unsupported": { status: 500, restateCode: "META0012" },
@@ -33,29 +33,33 @@ const SHOWN: Readonly<Partial<Record<ErrorCode, Shown>>> = {
   "state-not-allowed": { status: 400 },
 };
 
-export function sendRefusal(res: HttpResponse, error: unknown, onDefect: (error: unknown) => void): void {
+export function sendRestateError(
+  res: HttpResponse,
+  error: unknown,
+  onInternalError: (error: unknown) => void,
+): void {
   const headers = headersOf(error);
-  const refusal = refusalOf(error, onDefect);
-  const body = { message: refusal.message, restate_code: refusal.restateCode };
-  sendJson(res, refusal.status, body, headers);
+  const rejection = toRestateError(error, onInternalError);
+  const body = { message: rejection.message, restate_code: rejection.restateCode };
+  sendJson(res, rejection.status, body, headers);
 }
 
-function refusalOf(error: unknown, onDefect: (error: unknown) => void): RestateRefusal {
+function toRestateError(error: unknown, onInternalError: (error: unknown) => void): RestateRefusal {
   if (error instanceof RestateRefusal) return error;
   if (error instanceof HoldfastError) return translated(error);
-  onDefect(error);
+  onInternalError(error);
   return translated(new HoldfastError("internal-error"));
 }
 
-/** Converts a Holdfast error to Restate's format. A Restate code in the error's details takes precedence over `SHOWN`. */
+/** Converts a Holdfast error to Restate's format. A Restate code in the error's details takes precedence over `ERROR_MAPPINGS`. */
 function translated(error: HoldfastError): RestateRefusal {
-  const { status = error.status, restateCode = null } = SHOWN[error.code] ?? {};
+  const { status = error.status, restateCode = null } = ERROR_MAPPINGS[error.code] ?? {};
   const own = error.details["restateCode"];
-  return new RestateRefusal(status, messageOf(error), typeof own === "string" ? own : restateCode);
+  return new RestateRefusal(status, messageWithHint(error), typeof own === "string" ? own : restateCode);
 }
 
 /** Appends the hint to the message, because Restate's format has no field for it. */
-export function messageOf({ message, hint }: HoldfastError): string {
+export function messageWithHint({ message, hint }: HoldfastError): string {
   if (hint === "") return message;
   return message.endsWith("?") ? `${message} ${hint}` : `${message}. ${hint}`;
 }

@@ -2,10 +2,17 @@
 
 import { HoldfastError, parseDuration } from "@holdfast/protocol";
 
-import { invalid, list, text, type Field, type FieldsOf, known } from "../../http/json-request.ts";
-import { jsonOf } from "../exchange.ts";
+import {
+  invalidRequest,
+  list,
+  text,
+  type FieldParser,
+  type ParsedFields,
+  known,
+} from "../../http/json-request.ts";
+import { jsonBody } from "../exchange.ts";
 import type { RestateExchange } from "./exchange.ts";
-import { messageOf, RestateRefusal } from "./refusal.ts";
+import { messageWithHint, RestateRefusal } from "./refusal.ts";
 
 const UNPROCESSABLE = 422;
 
@@ -13,22 +20,22 @@ const UNPROCESSABLE = 422;
  * Reads the fields in `shape` from the body, and passes them to `then`. A validation error in either step results in status
  * 422.
  */
-export function readRequest<Shape extends Readonly<Record<string, Field<unknown>>>, T>(
+export function readRequest<Shape extends Readonly<Record<string, FieldParser<unknown>>>, T>(
   exchange: RestateExchange,
   shape: Shape,
-  then: (given: FieldsOf<Shape>) => T,
+  then: (input: ParsedFields<Shape>) => T,
 ): T {
-  return orUnprocessable(() => then(known(shape)(jsonOf(exchange), "")));
+  return orUnprocessable(() => then(known(shape)(jsonBody(exchange), "")));
 }
 
 /** Like `readRequest`, but for a list. `then` receives the path of each item, for use in errors. */
-export function readItems<Shape extends Readonly<Record<string, Field<unknown>>>, T>(
+export function readItems<Shape extends Readonly<Record<string, FieldParser<unknown>>>, T>(
   exchange: RestateExchange,
   shape: Shape,
-  then: (given: FieldsOf<Shape>, path: string) => T,
+  then: (input: ParsedFields<Shape>, path: string) => T,
 ): readonly T[] {
-  const item: Field<T> = (value, path) => then(known(shape)(value, path), path);
-  return orUnprocessable(() => list(item)(jsonOf(exchange), ""));
+  const item: FieldParser<T> = (value, path) => then(known(shape)(value, path), path);
+  return orUnprocessable(() => list(item)(jsonBody(exchange), ""));
 }
 
 function orUnprocessable<T>(read: () => T): T {
@@ -44,13 +51,13 @@ export function asUnprocessable(error: unknown): unknown {
   const isUnreadable =
     error instanceof HoldfastError &&
     (error.code === "request-invalid" || error.code === "body-invalid-json");
-  return isUnreadable ? new RestateRefusal(UNPROCESSABLE, messageOf(error)) : error;
+  return isUnreadable ? new RestateRefusal(UNPROCESSABLE, messageWithHint(error)) : error;
 }
 
 /** Parses a duration such as "1h 30m", "90s" or "PT1H30M" into milliseconds. */
-export function duration(value: unknown, path: string): number {
+export function durationField(value: unknown, path: string): number {
   const ms = parseDuration(text(value, path));
-  if (ms === undefined) throw invalid(`"${path}" must be a duration such as 90s, 1h 30m or PT1H30M`);
+  if (ms === undefined) throw invalidRequest(`"${path}" must be a duration such as 90s, 1h 30m or PT1H30M`);
   return ms;
 }
 
@@ -63,5 +70,5 @@ export function queryFlag(exchange: RestateExchange, name: string): boolean {
   const value = queryText(exchange, name);
   if (value === undefined || value === "false") return false;
   if (value === "true") return true;
-  throw invalid(`"${name}" must be true or false`, { field: name });
+  throw invalidRequest(`"${name}" must be true or false`, { field: name });
 }

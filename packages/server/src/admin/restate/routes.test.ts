@@ -80,10 +80,10 @@ describe("paths", () => {
   for (const [request, status] of rows) {
     it(`${request} returns ${status} in Restate's format`, async () => {
       const [method = "", path = ""] = request.split(" ");
-      const answer = await harness.send(method, path, method === "GET" ? undefined : {});
-      assert.equal(answer.status, status, answer.text);
-      assert.deepEqual(Object.keys(answer.json), ["message", "restate_code"]);
-      if (status === 501) assert.match(answer.json.message, /docs\/reference\/restate-admin-api\.md/);
+      const response = await harness.send(method, path, method === "GET" ? undefined : {});
+      assert.equal(response.status, status, response.text);
+      assert.deepEqual(Object.keys(response.json), ["message", "restate_code"]);
+      if (status === 501) assert.match(response.json.message, /docs\/reference\/restate-admin-api\.md/);
     });
   }
 
@@ -97,15 +97,15 @@ describe("paths", () => {
     const { error, message, hint } = (await harness.get("/nonsense")).json;
     assert.deepEqual([error, message], ["not-found", 'The path "/nonsense" was not found']);
     assert.match(hint, /Send calls to the ingress/);
-    const refused = await harness.send("PUT", "/services/Counter", {});
-    assert.deepEqual([refused.status, refused.headers.get("allow")], [405, "GET, PATCH"]);
+    const rejected = await harness.send("PUT", "/services/Counter", {});
+    assert.deepEqual([rejected.status, rejected.headers.get("allow")], [405, "GET, PATCH"]);
   });
 });
 
 describe("these routes have the same protections as the admin API", () => {
   it("the token, if the server has one", async () => {
-    const refused = await guarded.get("/v3/services");
-    assert.deepEqual([refused.status, refused.headers.get("www-authenticate")], [401, "Bearer"]);
+    const rejected = await guarded.get("/v3/services");
+    assert.deepEqual([rejected.status, rejected.headers.get("www-authenticate")], [401, "Bearer"]);
     const headers = { authorization: `Bearer ${TOKEN}` };
     assert.equal((await guarded.get("/v3/services", { headers })).status, 200);
   });
@@ -123,7 +123,7 @@ describe("these routes have the same protections as the admin API", () => {
   });
 
   it("the body size limit", async () => {
-    const answer = await harness.send("POST", "/v3/deployments", { uri: "x".repeat(70_000) });
-    assert.deepEqual([answer.status, answer.json.restate_code], [413, null]);
+    const response = await harness.send("POST", "/v3/deployments", { uri: "x".repeat(70_000) });
+    assert.deepEqual([response.status, response.json.restate_code], [413, null]);
   });
 });

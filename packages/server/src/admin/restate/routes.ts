@@ -6,21 +6,33 @@
 import type { Role } from "@holdfast/protocol";
 
 import { Router } from "../../http/router.ts";
-import type { Routing, RouteOptions, RouteDeclaration } from "../exchange.ts";
+import type { PartitionRouting, RouteOptions, RouteDeclaration } from "../exchange.ts";
 import * as kafkaRoutes from "../kafka-routes.ts";
 import { adminOpenApi, type DescribedRoute, type RouteDescription } from "./admin-openapi.ts";
 import { removeDeployments } from "./deployment-removals.ts";
 import { updateDeployment } from "./deployment-update.ts";
-import { getDeployment, listDeployments, registerDeployment, removeDeployment } from "./deployments.ts";
-import type { RestateExchange, RestateAnswer, RestateRoute } from "./exchange.ts";
-import type { Change } from "./invocation-changes.ts";
-import { changeMany, deleteInvocation, patchesInvocation } from "./invocations.ts";
+import {
+  getRestateDeployment,
+  listRestateDeployments,
+  registerRestateDeployment,
+  removeRestateDeployment,
+} from "./deployments.ts";
+import type { RestateExchange, RestateResponse, RestateRoute } from "./exchange.ts";
+import type { InvocationChange } from "./invocation-changes.ts";
+import { changeInvocations, deleteInvocation, patchInvocationRoute } from "./invocations.ts";
 import { deleteRules, upsertRules } from "./limit-rules.ts";
-import { refuses } from "./not-offered.ts";
+import { unsupportedRoute } from "./not-offered.ts";
 import { asUnprocessable } from "./request.ts";
 import { convertValue } from "./serdes.ts";
-import { getClusterHealth, getHealth, getVersion } from "./server-info.ts";
-import { getHandler, getOpenApi, getService, listHandlers, listServices, patchService } from "./services.ts";
+import { getClusterHealth, getRestateHealth, getRestateVersion } from "./server-info.ts";
+import {
+  getHandler,
+  getOpenApi,
+  getRestateService,
+  listHandlers,
+  listRestateServices,
+  patchService,
+} from "./services.ts";
 import { modifyState } from "./state.ts";
 
 type Row = DescribedRoute & RouteDeclaration<RestateRoute>;
@@ -29,7 +41,7 @@ function row(
   methods: string,
   pattern: string,
   role: Role,
-  routing: Routing,
+  routing: PartitionRouting,
   handler: RestateRoute,
   { roleIfForced = role, ...about }: RouteDescription & Pick<RouteOptions, "roleIfForced">,
 ): Row {
@@ -38,18 +50,25 @@ function row(
 
 /** Defines the route for one kind of invocation change. It responds with 202 if the change takes effect later. */
 function change(
-  name: Change,
+  name: InvocationChange,
   id: string,
   summary: string,
   more: Partial<Pick<RouteDescription, "query" | "answers">> = {},
 ): Row {
   const about = { id, tag: "invocations", summary, answers: { 200: null }, ...more };
-  return row("PATCH", `/invocations/:id/${name}`, "operator", "invocation", patchesInvocation(name), about);
+  return row(
+    "PATCH",
+    `/invocations/:id/${name}`,
+    "operator",
+    "invocation",
+    patchInvocationRoute(name),
+    about,
+  );
 }
 
 /** Defines a route that this server does not support. */
-function lacking(methods: string, pattern: string, id: string, what: string): Row {
-  return row(methods, pattern, "operator", "coordinator", refuses(what), {
+function unsupportedRow(methods: string, pattern: string, id: string, what: string): Row {
+  return row(methods, pattern, "operator", "coordinator", unsupportedRoute(what), {
     id,
     tag: "not supported",
     summary: `Not supported: ${what}`,
@@ -61,13 +80,13 @@ const QUEUES = "vqueues";
 const LATER = { answers: { 200: null, 202: null } };
 
 const server: readonly Row[] = [
-  row("GET", "/health", "viewer", "merged", getHealth, {
+  row("GET", "/health", "viewer", "merged", getRestateHealth, {
     id: "health",
     tag: "server",
     summary: "Check the server's health",
     answers: { 200: null },
   }),
-  row("GET", "/version", "viewer", "coordinator", getVersion, {
+  row("GET", "/version", "viewer", "coordinator", getRestateVersion, {
     id: "version",
     tag: "server",
     summary: "Get the server and API versions",
@@ -88,20 +107,20 @@ const server: readonly Row[] = [
 ];
 
 const deployments: readonly Row[] = [
-  row("GET", "/deployments", "viewer", "merged", listDeployments, {
+  row("GET", "/deployments", "viewer", "merged", listRestateDeployments, {
     id: "list_deployments",
     tag: "deployments",
     summary: "List deployments",
     answers: { 200: "DeploymentList" },
   }),
-  row("POST", "/deployments", "operator", "merged", registerDeployment, {
+  row("POST", "/deployments", "operator", "merged", registerRestateDeployment, {
     id: "create_deployment",
     tag: "deployments",
     summary: "Register a deployment",
     body: "Registration",
     answers: { 200: "Registered", 201: "Registered" },
   }),
-  row("GET", "/deployments/:id", "viewer", "merged", getDeployment, {
+  row("GET", "/deployments/:id", "viewer", "merged", getRestateDeployment, {
     id: "get_deployment",
     tag: "deployments",
     summary: "Get a deployment and its services",
@@ -114,7 +133,7 @@ const deployments: readonly Row[] = [
     body: "DeploymentUpdate",
     answers: { 200: "DetailedDeployment" },
   }),
-  row("DELETE", "/deployments/:id", "operator", "merged", removeDeployment, {
+  row("DELETE", "/deployments/:id", "operator", "merged", removeRestateDeployment, {
     id: "delete_deployment",
     tag: "deployments",
     summary: "Remove a deployment",
@@ -133,13 +152,13 @@ const deployments: readonly Row[] = [
 ];
 
 const services: readonly Row[] = [
-  row("GET", "/services", "viewer", "merged", listServices, {
+  row("GET", "/services", "viewer", "merged", listRestateServices, {
     id: "list_services",
     tag: "services",
     summary: "List services",
     answers: { 200: "ServiceList" },
   }),
-  row("GET", "/services/:service", "viewer", "merged", getService, {
+  row("GET", "/services/:service", "viewer", "merged", getRestateService, {
     id: "get_service",
     tag: "services",
     summary: "Get a service and its effective options",
@@ -203,7 +222,7 @@ const invocations: readonly Row[] = [
     query: ["mode"],
     answers: { 202: null },
   }),
-  row("POST", "/internal/invocations_batch_operations/:change", "operator", "merged", changeMany, {
+  row("POST", "/internal/invocations_batch_operations/:change", "operator", "merged", changeInvocations, {
     id: "change_invocations",
     tag: "invocations",
     summary: "Apply an action to multiple invocations independently",
@@ -341,8 +360,8 @@ const kafka: readonly Row[] = [
 ];
 
 const notOffered: readonly Row[] = [
-  lacking("POST", "/vqueues/:id/pause", "pause_vqueue", QUEUES),
-  lacking("POST", "/vqueues/:id/resume", "resume_vqueue", QUEUES),
+  unsupportedRow("POST", "/vqueues/:id/pause", "pause_vqueue", QUEUES),
+  unsupportedRow("POST", "/vqueues/:id/resume", "resume_vqueue", QUEUES),
 ];
 
 const TABLE: readonly Row[] = [
@@ -375,7 +394,7 @@ const QUERY: DescribedRoute = {
 export const restateRoutes: Router<RouteDeclaration<RestateRoute>> = new Router();
 for (const route of TABLE) restateRoutes.on(route.methods, route.pattern, route);
 
-function getAdminOpenApi({ settings, apiVersion }: RestateExchange): RestateAnswer {
+function getAdminOpenApi({ settings, apiVersion }: RestateExchange): RestateResponse {
   const { version, token, tokens = [] } = settings;
   const needsToken = token !== undefined || tokens.length > 0;
   const options = { version: version.version, apiVersion, needsToken };

@@ -4,8 +4,8 @@ import { after, before, describe, it } from "node:test";
 import { HoldfastError, type RestateEndpoint } from "@holdfast/protocol";
 
 import { manifestOf } from "../../engine/testing/fake-engine.ts";
-import type { Answer } from "../../ingress/testing/ingress-harness.ts";
-import type { WholeAnswer } from "../../invoker/restate/whole-answer.ts";
+import type { HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
+import type { CollectedResponse } from "../../invoker/restate/whole-answer.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 
 const restate: RestateEndpoint = {
@@ -33,10 +33,10 @@ before(async () => {
 });
 after(() => harness.close());
 
-function convert(path: string, answer: Partial<WholeAnswer> = {}): Promise<Answer> {
+function convert(path: string, response: Partial<CollectedResponse> = {}): Promise<HarnessResponse> {
   harness.engine.asked.length = 0;
   harness.engine.answerAsked = () =>
-    Promise.resolve({ status: 200, headers: {}, body: Buffer.from("{}"), ...answer });
+    Promise.resolve({ status: 200, headers: {}, body: Buffer.from("{}"), ...response });
   return harness.send("POST", `/internal/services/${path}`, { n: 1 });
 }
 
@@ -46,8 +46,8 @@ describe("a value of a handler that uses Restate's SDK", () => {
       ["", newer],
       [`?deployment=${older}`, older],
     ] as const) {
-      const answer = await convert(`Theirs/serdes/encode/a/input${query}`, { headers: BYTES });
-      assert.equal(answer.status, 200, answer.text);
+      const response = await convert(`Theirs/serdes/encode/a/input${query}`, { headers: BYTES });
+      assert.equal(response.status, 200, response.text);
       assert.deepEqual(
         harness.engine.asked.map(([asked, path, body]) => [asked, path, Buffer.from(body).toString()]),
         [[id, "/serdes/Theirs/encode/a/input", '{"n":1}']],
@@ -70,13 +70,13 @@ describe("a value of a handler that uses Restate's SDK", () => {
       [await convert("Theirs/serdes/encode/a", { headers: JSON_TYPE }), "application/json"],
       [await convert("Theirs/serdes/decode/a", page), "application/json"],
     ] as const;
-    for (const [answer, type] of types) {
-      assert.equal(answer.headers.get("content-type"), type);
-      assert.equal(answer.headers.get("x-content-type-options"), "nosniff");
+    for (const [response, type] of types) {
+      assert.equal(response.headers.get("content-type"), type);
+      assert.equal(response.headers.get("x-content-type-options"), "nosniff");
     }
   });
 
-  const refused: ReadonlyArray<
+  const rejected: ReadonlyArray<
     readonly [what: string, path: string, sdk: number, status: number, message: RegExp]
   > = [
     ["a serde that the SDK does not know", "Theirs/serdes/encode/x", 404, 500, /no serde "Theirs\/x"/],
@@ -89,12 +89,12 @@ describe("a value of a handler that uses Restate's SDK", () => {
     ["an unknown deployment", "Theirs/serdes/decode/x?deployment=dp_0", 200, 404, /"dp_0" does not exist/],
     ["a service of ours", "Counter/serdes/decode/x", 200, 501, /do not use a Restate SDK/],
   ];
-  for (const [what, path, sdk, status, message] of refused) {
+  for (const [what, path, sdk, status, message] of rejected) {
     it(`is rejected for ${what}`, async () => {
-      const answer = await convert(path, { status: sdk, body: Buffer.from("<secret>") });
-      assert.equal(answer.status, status, answer.text);
-      assert.match(answer.json.message, message);
-      assert.doesNotMatch(answer.text, /secret/);
+      const response = await convert(path, { status: sdk, body: Buffer.from("<secret>") });
+      assert.equal(response.status, status, response.text);
+      assert.match(response.json.message, message);
+      assert.doesNotMatch(response.text, /secret/);
     });
   }
 
@@ -103,8 +103,8 @@ describe("a value of a handler that uses Restate's SDK", () => {
       Promise.reject(
         new HoldfastError("deployment-unreachable", { url: "http://h", reason: "nobody is there" }),
       );
-    const answer = await harness.send("POST", "/internal/services/Theirs/serdes/decode/x", {});
-    assert.deepEqual([answer.status, answer.json.restate_code], [500, "META0003"]);
-    assert.match(answer.json.message, /nobody is there/);
+    const response = await harness.send("POST", "/internal/services/Theirs/serdes/decode/x", {});
+    assert.deepEqual([response.status, response.json.restate_code], [500, "META0003"]);
+    assert.match(response.json.message, /nobody is there/);
   });
 });

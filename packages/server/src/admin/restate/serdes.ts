@@ -6,8 +6,8 @@
 import { HoldfastError, isRestateEndpoint } from "@holdfast/protocol";
 
 import { param } from "../exchange.ts";
-import type { RestateAnswer, RestateExchange } from "./exchange.ts";
-import { notOffered } from "./not-offered.ts";
+import type { RestateResponse, RestateExchange } from "./exchange.ts";
+import { unsupportedError } from "./not-offered.ts";
 import { RestateRefusal } from "./refusal.ts";
 import { queryText } from "./request.ts";
 
@@ -16,7 +16,7 @@ const BYTES_TYPE = "application/octet-stream";
 /** The status that an SDK returns for data that its serde does not accept. */
 const UNPROCESSABLE = 422;
 
-export async function convertValue(exchange: RestateExchange): Promise<RestateAnswer> {
+export async function convertValue(exchange: RestateExchange): Promise<RestateResponse> {
   const { engine, body } = exchange;
   const direction = param(exchange, "direction");
   if (direction !== "encode" && direction !== "decode")
@@ -25,12 +25,13 @@ export async function convertValue(exchange: RestateExchange): Promise<RestateAn
   const serde = readSerde(param(exchange, "serde"));
   const deployment = deploymentOf(exchange, service);
   const path = `/serdes/${service}/${direction}/${serde.map(encodeURIComponent).join("/")}`;
-  const answer = await engine.askDeployment(deployment, path, body);
-  if (answer.status !== 200) throw refusedBySdk(answer.status, `${service}/${serde.join("/")}`, direction);
+  const response = await engine.askDeployment(deployment, path, body);
+  if (response.status !== 200)
+    throw sdkRejection(response.status, `${service}/${serde.join("/")}`, direction);
   // Respond only as JSON or plain bytes, regardless of the endpoint's content type, so that a browser never executes the
   // response.
-  const isJson = direction === "decode" || answer.headers["content-type"] === JSON_TYPE;
-  return { bytes: answer.body, contentType: isJson ? JSON_TYPE : BYTES_TYPE };
+  const isJson = direction === "decode" || response.headers["content-type"] === JSON_TYPE;
+  return { bytes: response.body, contentType: isJson ? JSON_TYPE : BYTES_TYPE };
 }
 
 /** Splits the name into path segments. */
@@ -51,11 +52,12 @@ function deploymentOf(exchange: RestateExchange, service: string): string {
     throw new HoldfastError("deployment-not-found", { deploymentId: id });
   if (row?.manifest.services.some(({ name }) => name === service) !== true)
     throw new HoldfastError("service-not-found", { service });
-  if (!isRestateEndpoint(row.manifest)) throw notOffered("serdes for services that do not use a Restate SDK");
+  if (!isRestateEndpoint(row.manifest))
+    throw unsupportedError("serdes for services that do not use a Restate SDK");
   return row.id;
 }
 
-function refusedBySdk(status: number, serde: string, direction: string): RestateRefusal {
+function sdkRejection(status: number, serde: string, direction: string): RestateRefusal {
   if (status === UNPROCESSABLE)
     return new RestateRefusal(UNPROCESSABLE, `The serde "${serde}" cannot ${direction} this value`);
   return new RestateRefusal(

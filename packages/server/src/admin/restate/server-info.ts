@@ -4,11 +4,11 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import { CLUSTER_NAME } from "../../invoker/restate/cluster-name.ts";
 import type { AdminSettings } from "../admin-settings.ts";
-import { API_VERSIONS, type RestateAnswer, type RestateExchange } from "./exchange.ts";
+import { API_VERSIONS, type RestateResponse, type RestateExchange } from "./exchange.ts";
 
 const NODE = 1;
 
-export function getHealth({ engine }: RestateExchange): RestateAnswer {
+export function getRestateHealth({ engine }: RestateExchange): RestateResponse {
   const { status, reason = "no reason given" } = engine.health();
   if (status === "failed")
     throw new HoldfastError("shutting-down", {}, { message: `The server has failed: ${reason}` });
@@ -26,10 +26,10 @@ export function restateVersion({ version }: AdminSettings): Readonly<Record<stri
   };
 }
 
-export function getVersion({ settings }: RestateExchange): RestateAnswer {
+export function getRestateVersion({ settings }: RestateExchange): RestateResponse {
   return { body: restateVersion(settings) };
 }
 
-export function getClusterHealth(): RestateAnswer {
+export function getClusterHealth(): RestateResponse {
   return { body: { cluster_name: CLUSTER_NAME, metadata_cluster_health: { members: [NODE] } } };
 }

@@ -144,11 +144,11 @@ function described(manifest: ServiceManifest | HandlerManifest, isPublic: boolea
 
 function options(settings: HandlerSettings, runsOnce: boolean): Options {
   return {
-    idempotency_retention: shownDuration(settings.idempotencyRetentionMs),
-    ...(runsOnce ? { workflow_completion_retention: shownDuration(settings.workflowRetentionMs) } : {}),
-    journal_retention: shownDuration(settings.journalRetentionMs),
-    inactivity_timeout: shownDuration(settings.inactivityTimeoutMs),
-    abort_timeout: shownDuration(settings.abortTimeoutMs),
+    idempotency_retention: restateDuration(settings.idempotencyRetentionMs),
+    ...(runsOnce ? { workflow_completion_retention: restateDuration(settings.workflowRetentionMs) } : {}),
+    journal_retention: restateDuration(settings.journalRetentionMs),
+    inactivity_timeout: restateDuration(settings.inactivityTimeoutMs),
+    abort_timeout: restateDuration(settings.abortTimeoutMs),
     enable_lazy_state: settings.lazyState,
     state_preload_policy: settings.lazyState ? { Partial: [] } : "All",
     retry_policy: retryPolicy(settings.retryPolicy),
@@ -157,15 +157,15 @@ function options(settings: HandlerSettings, runsOnce: boolean): Options {
 
 function retryPolicy(policy: RetryPolicy): RestateRetryPolicy {
   return {
-    initial_interval: shownDuration(policy.initialIntervalMs),
+    initial_interval: restateDuration(policy.initialIntervalMs),
     exponentiation_factor: policy.factor,
     ...(policy.maxAttempts < UNLIMITED ? { max_attempts: policy.maxAttempts } : {}),
-    max_interval: shownDuration(policy.maxIntervalMs),
+    max_interval: restateDuration(policy.maxIntervalMs),
     on_max_attempts: policy.onMaxAttempts === "pause" ? "Pause" : "Kill",
   };
 }
 
 /** Formats a duration as Restate does, with "0s" for zero. */
-function shownDuration(ms: number): string {
+function restateDuration(ms: number): string {
   return ms === 0 ? "0s" : formatDuration(ms);
 }

@@ -234,7 +234,7 @@ describe("changing a service", () => {
     );
   });
 
-  const refusals: ReadonlyArray<readonly [string, string, unknown, number, RegExp]> = [
+  const rejections: ReadonlyArray<readonly [string, string, unknown, number, RegExp]> = [
     [
       "a duration that is none",
       "/services/Counter",
@@ -258,11 +258,11 @@ describe("changing a service", () => {
     ],
     ["a service that is not there", "/services/Nobody", { public: true }, 404, /not registered/],
   ];
-  for (const [what, path, body, status, message] of refusals) {
+  for (const [what, path, body, status, message] of rejections) {
     it(`is rejected for ${what}: ${status}`, async () => {
-      const answer = await harness.send("PATCH", path, body);
-      assert.deepEqual([answer.status, answer.json.restate_code], [status, null]);
-      assert.match(answer.json.message, message);
+      const response = await harness.send("PATCH", path, body);
+      assert.deepEqual([response.status, response.json.restate_code], [status, null]);
+      assert.match(response.json.message, message);
     });
   }
 });
@@ -280,7 +280,7 @@ describe("replacing state", () => {
     assert.deepEqual((await harness.get("/services/Counter/state/a")).json.entries, { total: 2 });
   });
 
-  const refusals: ReadonlyArray<readonly [string, unknown, string, number]> = [
+  const rejections: ReadonlyArray<readonly [string, unknown, string, number]> = [
     ["another version", { object_key: "a", new_state: {}, version: "7" }, "Counter", 409],
     [
       "a version that we cannot have given",
@@ -295,10 +295,10 @@ describe("replacing state", () => {
     ["a value that is not a byte array", { object_key: "a", new_state: { a: [256] } }, "Counter", 422],
     ["a scope that cannot be one", { object_key: "a", new_state: {}, scope: "a b" }, "Counter", 400],
   ];
-  for (const [what, body, service, status] of refusals) {
+  for (const [what, body, service, status] of rejections) {
     it(`is rejected for ${what}: ${status}`, async () => {
-      const answer = await replace(body, service);
-      assert.deepEqual([answer.status, answer.json.restate_code], [status, null], answer.text);
+      const response = await replace(body, service);
+      assert.deepEqual([response.status, response.json.restate_code], [status, null], response.text);
     });
   }
 });

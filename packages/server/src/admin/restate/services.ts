@@ -2,71 +2,71 @@
 
 import type { ServiceOverrides, ServiceRow } from "@holdfast/engine";
 
-import { boolean, type FieldsOf } from "../../http/json-request.ts";
+import { boolean, type ParsedFields } from "../../http/json-request.ts";
 import { findHandler, findService } from "../../ingress/addressing.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
 import { param } from "../exchange.ts";
-import type { RestateAnswer, RestateExchange } from "./exchange.ts";
-import { duration, readRequest } from "./request.ts";
+import type { RestateResponse, RestateExchange } from "./exchange.ts";
+import { durationField, readRequest } from "./request.ts";
 import { serviceOpenApi } from "./service-openapi.ts";
 import { restateHandler, restateService } from "./service-view.ts";
 
 const SERVICE_FIELDS = {
   public: boolean,
-  idempotency_retention: duration,
-  workflow_completion_retention: duration,
-  journal_retention: duration,
-  inactivity_timeout: duration,
-  abort_timeout: duration,
+  idempotency_retention: durationField,
+  workflow_completion_retention: durationField,
+  journal_retention: durationField,
+  inactivity_timeout: durationField,
+  abort_timeout: durationField,
 };
 
-export function listServices({ engine: { tables } }: RestateExchange): RestateAnswer {
+export function listRestateServices({ engine: { tables } }: RestateExchange): RestateResponse {
   const services = [...tables.services.keys()]
     .toSorted()
     .map((name) => restateService(tables, findService(tables, name)));
   return { body: { services } };
 }
 
-export function getService(exchange: RestateExchange): RestateAnswer {
+export function getRestateService(exchange: RestateExchange): RestateResponse {
   return { body: restateService(exchange.engine.tables, serviceOf(exchange)) };
 }
 
-export function listHandlers(exchange: RestateExchange): RestateAnswer {
+export function listHandlers(exchange: RestateExchange): RestateResponse {
   const { handlers } = restateService(exchange.engine.tables, serviceOf(exchange));
   return { body: { handlers } };
 }
 
-export function getHandler(exchange: RestateExchange): RestateAnswer {
+export function getHandler(exchange: RestateExchange): RestateResponse {
   const row = serviceOf(exchange);
   const handler = findHandler(row, param(exchange, "handler"));
   return { body: restateHandler(exchange.engine.tables, row, handler) };
 }
 
-export function getOpenApi(exchange: RestateExchange): RestateAnswer {
+export function getOpenApi(exchange: RestateExchange): RestateResponse {
   return { body: serviceOpenApi(serviceOf(exchange), exchange.settings.version.ingressUrl) };
 }
 
 /** Overrides the manifest's options for the newest revision of the service and all its handlers. */
-export async function patchService(exchange: RestateExchange): Promise<RestateAnswer> {
+export async function patchService(exchange: RestateExchange): Promise<RestateResponse> {
   const { engine } = exchange;
   const service = serviceOf(exchange).manifest.name;
   const options = readRequest(exchange, SERVICE_FIELDS, overridesOf);
   const outcome = await engine.propose({ kind: "configure-service", service, options });
-  if (!outcome.ok) throw refusalOf(outcome, { service });
+  if (!outcome.ok) throw rejectionError(outcome, { service });
   return { body: restateService(engine.tables, findService(engine.tables, service)) };
 }
 
-function overridesOf(given: FieldsOf<typeof SERVICE_FIELDS>): ServiceOverrides {
+function overridesOf(input: ParsedFields<typeof SERVICE_FIELDS>): ServiceOverrides {
   const durations = {
-    idempotencyRetentionMs: given.idempotency_retention,
-    workflowRetentionMs: given.workflow_completion_retention,
-    journalRetentionMs: given.journal_retention,
-    inactivityTimeoutMs: given.inactivity_timeout,
-    abortTimeoutMs: given.abort_timeout,
+    idempotencyRetentionMs: input.idempotency_retention,
+    workflowRetentionMs: input.workflow_completion_retention,
+    journalRetentionMs: input.journal_retention,
+    inactivityTimeoutMs: input.inactivity_timeout,
+    abortTimeoutMs: input.abort_timeout,
   };
   const said = Object.entries(durations).filter(([, ms]) => ms !== undefined);
   return {
-    ...(given.public === undefined ? {} : { ingressPrivate: !given.public }),
+    ...(input.public === undefined ? {} : { ingressPrivate: !input.public }),
     ...Object.fromEntries(said),
   };
 }

@@ -10,7 +10,7 @@ import { after, before, describe, it } from "node:test";
 import { object, serve, service, shared, type ServedEndpoint } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { send, type Answer } from "../../ingress/testing/ingress-harness.ts";
+import { send, type HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
 import { loadConfig } from "../../server/config.ts";
 import { startServer, type RunningServer } from "../../server/server.ts";
 
@@ -60,9 +60,9 @@ after(async () => {
   await endpoint.close();
 });
 
-const call = (path: string, json?: unknown): Promise<Answer> =>
+const call = (path: string, json?: unknown): Promise<HarnessResponse> =>
   send(server.ingressUrl + path, json === undefined ? {} : { json });
-const admin = (method: string, path: string, json?: unknown): Promise<Answer> =>
+const admin = (method: string, path: string, json?: unknown): Promise<HarnessResponse> =>
   send(server.adminUrl + path, { method, ...(json === undefined ? {} : { json }) });
 
 describe("a Restate test harness", () => {
@@ -100,8 +100,8 @@ describe("a Restate test harness", () => {
   });
 
   it("makes a private service public, which persists across a server restart", async () => {
-    const refused = await call("/Hidden/greet");
-    assert.deepEqual([refused.status, refused.json.error], [400, "service-private"]);
+    const rejected = await call("/Hidden/greet");
+    assert.deepEqual([rejected.status, rejected.json.error], [400, "service-private"]);
     const patched = await admin("PATCH", "/services/Hidden", { public: true, journal_retention: "0s" });
     assert.deepEqual([patched.status, patched.json.public], [200, true]);
     assert.equal((await call("/Hidden/greet")).json, "hello");

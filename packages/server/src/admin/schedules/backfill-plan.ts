@@ -2,30 +2,30 @@
 
 import {
   coveredPeriods,
-  isCovered,
+  isOccurrenceCovered,
   SCHEDULE_ENTRIES_MAX,
   SCHEDULE_RUNS_MAX,
-  settingsOfSchedule,
+  scheduleSettings,
   waitingPeriods,
   type CoveredPeriod,
-  type DueTime,
+  type DueOccurrence,
   type ScheduleEntryRow,
   type ScheduleRow,
   type Tables,
 } from "@holdfast/engine";
-import { HoldfastError, OVERLAPS, type Overlap } from "@holdfast/protocol";
+import { HoldfastError, OVERLAP_POLICIES, type Overlap } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
-import { boolean, oneOf, required, type Field } from "../../http/json-request.ts";
+import { toIso } from "../../base/shown-time.ts";
+import { boolean, oneOf, required, type FieldParser } from "../../http/json-request.ts";
 import { Calendar } from "../../schedules/calendar.ts";
-import { dayIn, isDate } from "../../schedules/date-bounds.ts";
-import { moment } from "../../schedules/schedule-check.ts";
-import { coversOf } from "../../schedules/schedule-plan.ts";
+import { dayBounds, isDate } from "../../schedules/date-bounds.ts";
+import { instantField } from "../../schedules/schedule-check.ts";
+import { coveredPeriod } from "../../schedules/schedule-plan.ts";
 import type { RelatedPeriod } from "./related-schedules.ts";
 
 /** An instant or, for a date without a time, the wall-clock time at which that day starts. */
 type Bound = { readonly time: number; readonly isDate: boolean };
-type Occurrence = Omit<DueTime, "id">;
+type Occurrence = Omit<DueOccurrence, "id">;
 type Request = {
   readonly from?: Bound;
   readonly to?: Bound;
@@ -34,19 +34,19 @@ type Request = {
   readonly includeUnknown?: boolean;
 };
 
-const bound: Field<Bound> = (value, path) => ({
-  time: Date.parse(moment(value, path)),
+const bound: FieldParser<Bound> = (value, path) => ({
+  time: Date.parse(instantField(value, path)),
   isDate: isDate(value),
 });
 
 export const BACKFILL_FIELDS: {
-  readonly from: Field<Bound>;
-  readonly to: Field<Bound>;
-  readonly overlap: Field<Overlap>;
-} & Readonly<Record<"again" | "includeUnknown" | "dryRun", Field<boolean>>> = {
+  readonly from: FieldParser<Bound>;
+  readonly to: FieldParser<Bound>;
+  readonly overlap: FieldParser<Overlap>;
+} & Readonly<Record<"again" | "includeUnknown" | "dryRun", FieldParser<boolean>>> = {
   from: bound,
   to: bound,
-  overlap: oneOf(...OVERLAPS),
+  overlap: oneOf(...OVERLAP_POLICIES),
   again: boolean,
   includeUnknown: boolean,
   dryRun: boolean,
@@ -66,7 +66,7 @@ export function planBackfill(
     const history = tables.schedules.history(row);
     const ran = history.filter(({ outcome }) => outcome === "ran");
     const done = new Set([...ran, ...row.running, ...row.waiting].map(({ due }) => due));
-    occurrences = all.filter((each) => !done.has(each.due) && !isCovered(row, each));
+    occurrences = all.filter((each) => !done.has(each.due) && !isOccurrenceCovered(row, each));
     if (request.includeUnknown !== true) requireKnown(row, history, occurrences, related, now);
   }
   const list = request.overlap === "allow" ? "running" : "waiting";
@@ -80,19 +80,19 @@ export function planBackfill(
 }
 
 function occurrencesIn(row: Readonly<ScheduleRow>, request: Request, now: number): Occurrence[] {
-  const settings = settingsOfSchedule(row);
+  const settings = scheduleSettings(row);
   const [first, last] = [required(request.from, "from"), required(request.to, "to")];
-  const from = first.isDate ? dayIn(settings.zone, first.time).start : first.time;
-  const to = last.isDate ? dayIn(settings.zone, last.time).end : last.time;
+  const from = first.isDate ? dayBounds(settings.zone, first.time).start : first.time;
+  const to = last.isDate ? dayBounds(settings.zone, last.time).end : last.time;
   if (to < from) throw backfillInvalid('"to" is before "from"', "Specify the start of the range first.");
   const calendar = new Calendar(settings);
   const dues = calendar.between(from - 1, Math.min(to, now, firstPending(row) - 1), SCHEDULE_RUNS_MAX + 1);
   if (dues.length > SCHEDULE_RUNS_MAX)
     throw backfillInvalid(
       `the schedule fires more than ${SCHEDULE_RUNS_MAX} times in this range`,
-      `Backfill the range in parts. The first part can end at ${iso(dues.at(-2) ?? to)}.`,
+      `Backfill the range in parts. The first part can end at ${toIso(dues.at(-2) ?? to)}.`,
     );
-  return dues.map((due) => ({ due, covers: coversOf(settings, calendar, due) }));
+  return dues.map((due) => ({ due, covers: coveredPeriod(settings, calendar, due) }));
 }
 
 /** Returns the time from which the schedule's own timer handles occurrences. */
@@ -135,8 +135,8 @@ function requireKnown(
   throw new HoldfastError("schedule-history-incomplete", {
     name: row.name,
     count: unknown.length,
-    first: iso(first.due),
-    last: iso((unknown.at(-1) ?? first).due),
+    first: toIso(first.due),
+    last: toIso((unknown.at(-1) ?? first).due),
     reason: first.reason,
   });
 }

@@ -4,7 +4,12 @@
  * which of two schedules is backfilled first.
  */
 
-import { profileOf, type CoveredPeriod, type ScheduleProfile, type ScheduleRow } from "@holdfast/engine";
+import {
+  scheduleProfile,
+  type CoveredPeriod,
+  type ScheduleProfile,
+  type ScheduleRow,
+} from "@holdfast/engine";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { calendarId } from "../../schedules/schedule-plan.ts";
@@ -59,7 +64,7 @@ function* othersOf(engine: EngineAccess, own: Candidate): Iterable<readonly [Can
 
 /** Returns the periods in which `other` may have done the work of `own`. */
 function sharedPeriods(own: Candidate, other: Candidate): readonly Period[] {
-  if (areTwins(own, other)) return other.runs;
+  if (areDuplicates(own, other)) return other.runs;
   if (!mayBeRenamed(own, other)) return [];
   // Consider only periods in which one of the schedules was inactive. While both were active, each ran its own occurrences.
   const inactive = [own, other].flatMap(({ createdAt, absences, pause }) => [
@@ -81,7 +86,7 @@ function sharedPeriods(own: Candidate, other: Candidate): readonly Period[] {
  * Returns true if two schedules make the same calls at the same times. Workflow schedules without an explicit key never
  * match, because the key defaults to the schedule's name.
  */
-function areTwins(a: Candidate, b: Candidate): boolean {
+function areDuplicates(a: Candidate, b: Candidate): boolean {
   const hasOwnKey = a.isWorkflow && a.settings.key === undefined;
   return isSameCall(a, b) && a.calendar === b.calendar && !hasOwnKey;
 }
@@ -119,7 +124,7 @@ function wasReplacedBy(old: Candidate, next: Candidate): boolean {
 }
 
 function candidateOfRow(engine: EngineAccess, row: Readonly<ScheduleRow>): Candidate {
-  const candidate = candidateOf(engine, profileOf(row, engine.now()));
+  const candidate = candidateOf(engine, scheduleProfile(row, engine.now()));
   if (row.paused === undefined) return candidate;
   // The start of a pause is not stored, so estimate it. The pause began no later than the last modification, and no regular
   // occurrence has run since it began.
@@ -134,7 +139,7 @@ function candidateOf({ tables }: EngineAccess, profile: ScheduleProfile): Candid
 }
 
 /** Warns if an active runtime schedule duplicates an active declared one. */
-export function twinWarnings(engine: EngineAccess, row: Readonly<ScheduleRow>): string[] {
+export function duplicateWarnings(engine: EngineAccess, row: Readonly<ScheduleRow>): string[] {
   if (row.declared !== undefined || !isActive(row)) return [];
   const own = candidateOfRow(engine, row);
   return [...engine.tables.schedules.all(`${own.settings.service}/${own.settings.handler}`)]

@@ -2,8 +2,8 @@
 
 import {
   newScheduleRow,
-  settingsOfSchedule,
-  updatedSet,
+  scheduleSettings,
+  updatedScheduleOverrides,
   type OutcomeDetail,
   type ScheduleChange,
   type ScheduleRow,
@@ -11,10 +11,10 @@ import {
 import {
   HoldfastError,
   isSameJson,
-  OVERLAPS,
+  OVERLAP_POLICIES,
   oversizedNumbers,
   SCHEDULE_STATUSES,
-  shortText,
+  truncateText,
   type BackfillResponse,
   type Page,
   type ScheduleInfo,
@@ -22,18 +22,18 @@ import {
   type ScheduleTime,
 } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 import { checkEncoded } from "../../bodies/input-check.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { boolean, count, oneOf, readFields, required, text } from "../../http/json-request.ts";
 import { findHandler, findService } from "../../ingress/addressing.ts";
-import { refuseUnsigned } from "../../ingress/deliveries.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
+import { rejectUnsigned } from "../../ingress/deliveries.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
 import { Calendar } from "../../schedules/calendar.ts";
 import { dateWarnings } from "../../schedules/date-bounds.ts";
 import { earlyRunWarning } from "../../schedules/early-run.ts";
 import {
-  checkTogether,
+  checkScheduleOptions,
   requireUnambiguous,
   SCHEDULE_FIELDS,
   scheduleInvalid,
@@ -43,8 +43,8 @@ import {
 import { dueTime } from "../../schedules/ticks.ts";
 import { checkLargeNumbers } from "../large-numbers.ts";
 import { BACKFILL_FIELDS, planBackfill } from "./backfill-plan.ts";
-import { relatedPeriods, twinWarnings } from "./related-schedules.ts";
-import { scheduleInfo, statusOf } from "./schedule-view.ts";
+import { relatedPeriods, duplicateWarnings } from "./related-schedules.ts";
+import { scheduleInfo, scheduleStatus } from "./schedule-view.ts";
 
 const NEXT_SHOWN = 10;
 export const SCHEDULE_PAGE_DEFAULT = 100;
@@ -53,7 +53,7 @@ const NAME_SHOWN = 300;
 /** How long a manual run waits for the report of another partition, and how often it checks for it, in ms. */
 const [REPORTED_MS, POLL_MS] = [5_000, 5];
 
-const overlap = oneOf(...OVERLAPS);
+const overlap = oneOf(...OVERLAP_POLICIES);
 
 export class ScheduleOperations {
   readonly #engine: EngineAccess;
@@ -77,11 +77,11 @@ export class ScheduleOperations {
     const { schedules } = this.#engine.tables;
     const items: ScheduleInfo[] = [];
     for (const row of schedules.all(prefix, cursor)) {
-      const { service, scope } = settingsOfSchedule(row);
+      const { service, scope } = scheduleSettings(row);
       const isWanted =
         service === (filter.service ?? service) &&
         scope === (filter.scope ?? scope) &&
-        statusOf(row) === (filter.status ?? statusOf(row)) &&
+        scheduleStatus(row) === (filter.status ?? scheduleStatus(row)) &&
         (filter.missed !== true || row.counts.missed > 0);
       const last = items.at(-1);
       if (isWanted && last !== undefined && items.length >= limit)
@@ -99,8 +99,8 @@ export class ScheduleOperations {
     const row = this.#row(name);
     const { tables } = this.#engine;
     const info = scheduleInfo(row, tables.schedules.history(row), NEXT_SHOWN);
-    const early = earlyRunWarning(row, settingsOfSchedule(row), this.#engine.now()) ?? [];
-    return this.#durable(withWarnings(info, twinWarnings(this.#engine, row).concat(early)));
+    const early = earlyRunWarning(row, scheduleSettings(row), this.#engine.now()) ?? [];
+    return this.#durable(withWarnings(info, duplicateWarnings(this.#engine, row).concat(early)));
   }
 
   async create(request: unknown): Promise<ScheduleInfo> {
@@ -113,13 +113,13 @@ export class ScheduleOperations {
       dryRun: boolean,
     };
     const {
-      name: given,
+      name: input,
       replace = false,
       paused = false,
       dryRun,
       ...fields
     } = readFields(request, { ...own, ...SCHEDULE_FIELDS });
-    const name = required(given, "name");
+    const name = required(input, "name");
     const settings = {
       ...fields,
       service: required(fields.service, "service"),
@@ -131,7 +131,7 @@ export class ScheduleOperations {
     // The state machine compares text, but a repeated request may write the same input differently, such as 1.50 for 1.5.
     if (!replace && known?.set.input !== undefined && isSameJson(known.set.input, settings.input))
       settings.input = known.set.input;
-    requireUnambiguous(settings, known && settingsOfSchedule(known));
+    requireUnambiguous(settings, known && scheduleSettings(known));
     if (known === undefined && new Calendar(settings).next(now) === undefined)
       throw scheduleInvalid("it has no future occurrences");
     const info =
@@ -148,11 +148,11 @@ export class ScheduleOperations {
   async update(name: string, request: unknown): Promise<ScheduleInfo> {
     const row = this.#row(name);
     const set = readFields(request, SCHEDULE_FIELDS);
-    requireUnambiguous(set, settingsOfSchedule(row), row.declared);
+    requireUnambiguous(set, scheduleSettings(row), row.declared);
     const unset = Object.entries(request ?? {}).flatMap(([field, value]) =>
       value === null ? [field as keyof ScheduleSettings] : [],
     );
-    const settings = settingsOfSchedule({ ...row, set: updatedSet(row, { set, unset }) });
+    const settings = scheduleSettings({ ...row, set: updatedScheduleOverrides(row, { set, unset }) });
     this.#check(name, settings);
     return withDateWarnings(await this.#change(name, { op: "update", set, unset }), request);
   }
@@ -178,15 +178,15 @@ export class ScheduleOperations {
   }
 
   async run(name: string, request: unknown): Promise<ScheduleTime> {
-    const given = readFields(request, { overlap });
+    const input = readFields(request, { overlap });
     const time = dueTime(this.#engine, this.#row(name), this.#engine.now());
-    await this.#propose(name, { op: "run", times: [time], ...given });
+    await this.#propose(name, { op: "run", times: [time], ...input });
     const isSent = (): boolean | undefined =>
       this.#engine.tables.schedules.get(name)?.running.some((run) => run.isSent && run.due === time.due);
     for (let waitedMs = 0; waitedMs < REPORTED_MS && isSent() === true; waitedMs += POLL_MS)
       await this.#engine.delay(POLL_MS);
     const { times } = await this.get(name);
-    const due = iso(time.due);
+    const due = toIso(time.due);
     const asked = times.filter((each) => each.by === "run" && each.due === due);
     // If there is no entry, a backfill has already pushed it out of the history.
     return (
@@ -196,36 +196,36 @@ export class ScheduleOperations {
   }
 
   async backfill(name: string, request: unknown): Promise<BackfillResponse> {
-    const given = readFields(request, BACKFILL_FIELDS);
-    const isChecked = given.again !== true && given.includeUnknown !== true;
+    const input = readFields(request, BACKFILL_FIELDS);
+    const isChecked = input.again !== true && input.includeUnknown !== true;
     const related = isChecked ? await relatedPeriods(this.#engine, this.#row(name)) : [];
     // The row may have changed during the scan.
     const row = this.#row(name);
-    const { occurrences, total } = planBackfill(this.#engine.tables, row, given, related, this.#engine.now());
+    const { occurrences, total } = planBackfill(this.#engine.tables, row, input, related, this.#engine.now());
     let dues = occurrences.map(({ due }) => due);
-    if (given.dryRun !== true && dues.length > 0) {
+    if (input.dryRun !== true && dues.length > 0) {
       const detail = await this.#propose(name, {
         op: "backfill",
         times: occurrences.map((each) => ({ ...dueTime(this.#engine, row, each.due), ...each })),
-        overlap: given.overlap ?? "queue",
-        ...(given.again === true ? {} : { once: true }),
+        overlap: input.overlap ?? "queue",
+        ...(input.again === true ? {} : { once: true }),
       });
       const leftOut = new Set(detail?.leftOut);
       dues = dues.filter((due) => !leftOut.has(due));
     }
-    return this.#durable({ times: dues.map(iso), leftOut: total - dues.length });
+    return this.#durable({ times: dues.map(toIso), leftOut: total - dues.length });
   }
 
   /** Rejects settings that would cause every run to be rejected. */
   #check(name: string, settings: ScheduleSettings): void {
     const { service, input } = settings;
     const handler = findHandler(findService(this.#engine.tables, service), settings.handler);
-    refuseUnsigned(handler);
-    checkTogether(settings, handler.kind);
+    rejectUnsigned(handler);
+    checkScheduleOptions(settings, handler.kind);
     const value = Buffer.from(input === undefined ? "" : JSON.stringify(input));
     const { tables } = this.#engine;
     const row = tables.schedules.get(name);
-    const replaced = Buffer.from(JSON.stringify((row && settingsOfSchedule(row).input) ?? null));
+    const replaced = Buffer.from(JSON.stringify((row && scheduleSettings(row).input) ?? null));
     checkLargeNumbers(tables, service, oversizedNumbers(value.toString()), [replaced]);
     checkEncoded(value, { what: { service, handler: handler.name }, certain: handler.certain?.input });
   }
@@ -233,14 +233,14 @@ export class ScheduleOperations {
   #row(name: string): Readonly<ScheduleRow> {
     const row = this.#engine.tables.schedules.get(name);
     if (row === undefined)
-      throw new HoldfastError("schedule-not-found", { name: shortText(name, NAME_SHOWN) });
+      throw new HoldfastError("schedule-not-found", { name: truncateText(name, NAME_SHOWN) });
     return row;
   }
 
   async #propose(name: string, change: ScheduleChange): Promise<OutcomeDetail | undefined> {
     if (change.op !== "create") this.#row(name);
     const outcome = await this.#engine.propose({ kind: "change-schedule", name, change });
-    if (!outcome.ok) throw refusalOf(outcome, { name });
+    if (!outcome.ok) throw rejectionError(outcome, { name });
     return outcome.detail;
   }
 
@@ -249,9 +249,9 @@ export class ScheduleOperations {
     return this.get(name);
   }
 
-  #durable<Answer>(answer: Answer): Promise<Answer> {
+  #durable<Answer>(response: Answer): Promise<Answer> {
     return new Promise((resolve, reject) => {
-      this.#engine.whenDurable(() => resolve(answer), reject);
+      this.#engine.whenDurable(() => resolve(response), reject);
     });
   }
 }

@@ -4,7 +4,7 @@ import type { ScheduleInfo } from "@holdfast/protocol";
 
 import { checkInputSize } from "../../schedules/schedule-check.ts";
 import {
-  jsonOf,
+  jsonBody,
   param,
   queryBoolean,
   queryCount,
@@ -12,11 +12,11 @@ import {
   type AdminExchange,
   type AdminRoute,
 } from "../exchange.ts";
-import { seesPayloads } from "../payloads.ts";
+import { maySeePayloads } from "../payloads.ts";
 import { SCHEDULE_PAGE_DEFAULT, SCHEDULE_PAGE_MAX, ScheduleOperations } from "./schedule-operations.ts";
 
 /** Creates a route that acts on one schedule. */
-function ofOne(
+function scheduleRoute(
   act: (
     operations: ScheduleOperations,
     name: string,
@@ -41,33 +41,37 @@ function ofOne(
 function bodyOf(exchange: AdminExchange): unknown {
   const { inspection } = exchange;
   if (inspection !== undefined && "inputBytes" in inspection) checkInputSize(inspection.inputBytes, "input");
-  return jsonOf(exchange);
+  return jsonBody(exchange);
 }
 
-function shown({ operator }: AdminExchange, info: ScheduleInfo): ScheduleInfo {
-  if (seesPayloads(operator) || info.input === undefined) return info;
+function redactSchedule({ operator }: AdminExchange, info: ScheduleInfo): ScheduleInfo {
+  if (maySeePayloads(operator) || info.input === undefined) return info;
   return { ...info, input: { $hidden: Buffer.byteLength(JSON.stringify(info.input)) } };
 }
 
 export const scheduleRoutes = {
   list: async (exchange) => {
-    const given = readQuery(exchange, "prefix", "service", "scope", "status", "missed", "limit", "cursor");
+    const input = readQuery(exchange, "prefix", "service", "scope", "status", "missed", "limit", "cursor");
     const page = await new ScheduleOperations(exchange.engine).list({
-      ...given,
-      missed: queryBoolean(given.missed, "missed"),
-      limit: queryCount(given.limit, "limit", SCHEDULE_PAGE_DEFAULT, SCHEDULE_PAGE_MAX),
+      ...input,
+      missed: queryBoolean(input.missed, "missed"),
+      limit: queryCount(input.limit, "limit", SCHEDULE_PAGE_DEFAULT, SCHEDULE_PAGE_MAX),
     });
-    return { body: { ...page, items: page.items.map((info) => shown(exchange, info)) } };
+    return { body: { ...page, items: page.items.map((info) => redactSchedule(exchange, info)) } };
   },
   create: async (exchange) => {
     readQuery(exchange);
     return { body: await new ScheduleOperations(exchange.engine).create(bodyOf(exchange)) };
   },
-  get: ofOne(async (operations, name, _body, exchange) => shown(exchange, await operations.get(name))),
-  update: ofOne((operations, name, body) => operations.update(name, body)),
-  delete: ofOne((operations, name) => operations.delete(name)),
-  pause: ofOne((operations, name, body, { operator }) => operations.pause(name, body, operator.reason)),
-  resume: ofOne((operations, name, body) => operations.resume(name, body)),
-  run: ofOne((operations, name, body) => operations.run(name, body)),
-  backfill: ofOne((operations, name, body) => operations.backfill(name, body)),
+  get: scheduleRoute(async (operations, name, _body, exchange) =>
+    redactSchedule(exchange, await operations.get(name)),
+  ),
+  update: scheduleRoute((operations, name, body) => operations.update(name, body)),
+  delete: scheduleRoute((operations, name) => operations.delete(name)),
+  pause: scheduleRoute((operations, name, body, { operator }) =>
+    operations.pause(name, body, operator.reason),
+  ),
+  resume: scheduleRoute((operations, name, body) => operations.resume(name, body)),
+  run: scheduleRoute((operations, name, body) => operations.run(name, body)),
+  backfill: scheduleRoute((operations, name, body) => operations.backfill(name, body)),
 } as const satisfies Record<string, AdminRoute>;

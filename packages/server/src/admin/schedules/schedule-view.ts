@@ -2,20 +2,20 @@
 
 import {
   SCHEDULE_RUNS_MAX,
-  settingsOfSchedule,
-  type NotRun,
+  scheduleSettings,
+  type NotRunReason,
   type ScheduleEntryRow,
   type ScheduleRow,
 } from "@holdfast/engine";
 import type { ScheduleFields, ScheduleInfo, ScheduleTime } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 import { SchedulePlan } from "../../schedules/schedule-plan.ts";
-import { scheduleMeaning, scheduleWarnings } from "../../schedules/schedule-review.ts";
+import { describeSchedule, scheduleWarnings } from "../../schedules/schedule-review.ts";
 
 const UNDECLARED = "the latest code no longer declares the schedule";
 
-const REASONS: Readonly<Record<NotRun, (detail: string) => string>> = {
+const REASONS: Readonly<Record<NotRunReason, (detail: string) => string>> = {
   overlap: (id) => `run ${id} was still in flight`,
   replaced: () => "a later occurrence replaced it",
   paused: () => "the schedule was paused",
@@ -27,7 +27,7 @@ const REASONS: Readonly<Record<NotRun, (detail: string) => string>> = {
   unreadable: (message) => `this server cannot compute the schedule's occurrences: ${message}`,
 };
 
-export function statusOf({ ended, paused }: Readonly<ScheduleRow>): ScheduleInfo["status"] {
+export function scheduleStatus({ ended, paused }: Readonly<ScheduleRow>): ScheduleInfo["status"] {
   return ended !== undefined ? "ended" : paused !== undefined ? "paused" : "active";
 }
 
@@ -38,14 +38,14 @@ export function scheduleInfo(
 ): ScheduleInfo {
   const { lastMissedAt, ...counts } = row.counts;
   const reason = reasonOf(row);
-  const settings = settingsOfSchedule(row);
-  const [meaning, warnings] = [scheduleMeaning(settings), scheduleWarnings(settings)];
+  const settings = scheduleSettings(row);
+  const [meaning, warnings] = [describeSchedule(settings), scheduleWarnings(settings)];
   return {
     name: row.name,
     ...settings,
     ...(meaning === undefined ? {} : { meaning }),
     ...(warnings.length === 0 ? {} : { warnings }),
-    status: statusOf(row),
+    status: scheduleStatus(row),
     ...(reason === undefined || reason === "" ? {} : { reason }),
     declared: row.declared !== undefined,
     overridden: row.declared === undefined ? [] : (Object.keys(row.set) as Array<keyof ScheduleFields>),
@@ -53,10 +53,10 @@ export function scheduleInfo(
     running: row.running.map(({ id }) => id),
     waiting: row.waiting.length,
     counts,
-    ...(lastMissedAt === 0 ? {} : { lastMissedAt: iso(lastMissedAt) }),
+    ...(lastMissedAt === 0 ? {} : { lastMissedAt: toIso(lastMissedAt) }),
     times: history.map(timeInfo),
-    createdAt: iso(row.createdAt),
-    modifiedAt: iso(row.modifiedAt),
+    createdAt: toIso(row.createdAt),
+    modifiedAt: toIso(row.modifiedAt),
   };
 }
 
@@ -70,12 +70,12 @@ function reasonOf({ ended, paused }: Readonly<ScheduleRow>): string | undefined 
 function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
   if (row.ended !== undefined) return [];
   // The schedule list shows only the next occurrence. That time is stored in the row, so it does not have to be computed.
-  if (row.next !== undefined && count === 1) return [iso(row.next.due)];
+  if (row.next !== undefined && count === 1) return [toIso(row.next.due)];
   const times: string[] = [];
   try {
     const plan = new SchedulePlan(row);
     for (let time = plan.first(); time !== undefined && times.length < count; time = plan.after(time.due))
-      times.push(iso(time.due));
+      times.push(toIso(time.due));
   } catch {
     // The time zone is not supported on this machine. When the schedule's timer fires, the schedule ends and reports this as
     // the reason.
@@ -95,12 +95,12 @@ function timeInfo({
   several,
 }: Readonly<ScheduleEntryRow>): ScheduleTime {
   return {
-    due: iso(due),
-    ...(several === undefined ? {} : { lastDue: iso(several.last), count: several.count }),
+    due: toIso(due),
+    ...(several === undefined ? {} : { lastDue: toIso(several.last), count: several.count }),
     ...(several?.isMore === true ? { countIsMinimum: true } : {}),
     outcome,
     ...(why === undefined ? {} : { reason: REASONS[why](detail ?? "") }),
-    at: iso(at),
+    at: toIso(at),
     ...(by === undefined ? {} : { by }),
     ...(id === undefined ? {} : { invocationId: id }),
     ...(result === undefined ? {} : { result }),

@@ -5,9 +5,9 @@ import type { FoundLabels } from "@holdfast/storage";
 
 import { LISTED_LENGTH_MAX } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { summaryOf, waitContextOf } from "../invocations/invocation-view.ts";
-import { shownTo } from "../payloads.ts";
-import { prefixRank, RESULTS_MAX, type Match } from "./match.ts";
+import { invocationSummary, waitContextOf } from "../invocations/invocation-view.ts";
+import { redactPayloads } from "../payloads.ts";
+import { prefixRank, SEARCH_RESULTS_MAX, type SearchMatch } from "./match.ts";
 
 /** All ids share their first characters, so a prefix must be longer. */
 const ID_START = /^inv_1./;
@@ -21,7 +21,7 @@ export async function matchInvocations(
   operator: Identity,
   text: string,
   { ids, labels }: Found,
-): Promise<readonly Match[]> {
+): Promise<readonly SearchMatch[]> {
   const labeled = labels.flatMap(({ invocations }) => invocations);
   const candidates = [
     ...byId(engine, text, ids),
@@ -33,19 +33,22 @@ export async function matchInvocations(
   ];
   const chosen = new Map<string, Candidate & { readonly status: string }>();
   for (const candidate of candidates.toSorted((a, b) => a.rank - b.rank)) {
-    if (chosen.size === RESULTS_MAX) break;
+    if (chosen.size === SEARCH_RESULTS_MAX) break;
     await engine.pause();
     const row = chosen.has(candidate.id) ? undefined : engine.tables.invocations.get(candidate.id);
     if (row !== undefined) chosen.set(row.id, { ...candidate, status: row.status });
   }
   const context = await waitContextOf(engine, [...chosen.values()]);
-  const matches: Match[] = [];
+  const matches: SearchMatch[] = [];
   for (const { id, rank, matchedBy } of chosen.values()) {
     await engine.pause();
     const row = engine.tables.invocations.get(id);
     if (row === undefined) continue;
-    const summary = summaryOf(context, row, { lengthMax: LISTED_LENGTH_MAX, waitsMax: WAITS_MAX });
-    matches.push({ rank, result: { kind: "invocation", invocation: shownTo(operator, summary), matchedBy } });
+    const summary = invocationSummary(context, row, { lengthMax: LISTED_LENGTH_MAX, waitsMax: WAITS_MAX });
+    matches.push({
+      rank,
+      result: { kind: "invocation", invocation: redactPayloads(operator, summary), matchedBy },
+    });
   }
   return matches;
 }
@@ -59,7 +62,7 @@ export function idPrefixOf(text: string): string | undefined {
 function byId({ store }: EngineAccess, text: string, unstored: readonly string[]): readonly Candidate[] {
   const prefix = idPrefixOf(text);
   if (prefix === undefined) return [];
-  const stored = store.scan("invocations", prefix, `${prefix}\uffff`, RESULTS_MAX).map(([id]) => id);
+  const stored = store.scan("invocations", prefix, `${prefix}\uffff`, SEARCH_RESULTS_MAX).map(([id]) => id);
   return [prefix, ...unstored, ...stored].map((id) => ({
     id,
     rank: prefixRank(id, prefix),

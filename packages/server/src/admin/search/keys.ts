@@ -1,11 +1,11 @@
 /** Searches the keys of objects and workflows. A key exists while it has state or a retained invocation. */
 
-import { objectKey, runOf, splitObjectKey, type ObjectName, type Tables } from "@holdfast/engine";
+import { objectKey, latestWorkflowRun, splitObjectKey, type ObjectName, type Tables } from "@holdfast/engine";
 import type { KeyQuery } from "@holdfast/storage";
 
-import { listed } from "../../base/shown-length.ts";
+import { truncateForList } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { RANKS, RESULTS_MAX, type Match } from "./match.ts";
+import { MATCH_RANKS, SEARCH_RESULTS_MAX, type SearchMatch } from "./match.ts";
 
 const LAST_KEY = "\uffff\uffff";
 /** The maximum number of stored rows that one query examines for state. */
@@ -13,10 +13,10 @@ const STORED_ROWS_MAX = 200;
 
 /** A key can contain a slash, so `cart/ada` is both a key prefix of any service and a key prefix of the service `cart`. */
 export function keyQueriesOf(tables: Tables, text: string): readonly KeyQuery[] {
-  const ofAll = { prefix: text, limit: RESULTS_MAX };
+  const ofAll = { prefix: text, limit: SEARCH_RESULTS_MAX };
   const service = text.slice(0, Math.max(0, text.indexOf("/")));
   if (keyedKind(tables, service) === undefined) return [ofAll];
-  return [{ service, prefix: text.slice(service.length + 1), limit: RESULTS_MAX }, ofAll];
+  return [{ service, prefix: text.slice(service.length + 1), limit: SEARCH_RESULTS_MAX }, ofAll];
 }
 
 /** `unstored` lists invocations with matching keys that the store may not have yet. */
@@ -24,7 +24,7 @@ export async function matchKeys(
   engine: EngineAccess,
   queries: readonly KeyQuery[],
   unstored: readonly string[],
-): Promise<readonly Match[]> {
+): Promise<readonly SearchMatch[]> {
   const { tables, store } = engine;
   const names: ObjectName[] = [];
   const stored = await Promise.all(queries.map((query) => store.findKeys(query)));
@@ -34,15 +34,15 @@ export async function matchKeys(
     if (row !== undefined) names.push(row.target);
   }
   for (const query of queries) names.push(...(await keysWithState(engine, query)));
-  return names.flatMap((found): readonly Match[] => {
+  return names.flatMap((found): readonly SearchMatch[] => {
     const { service, key, scope } = found;
     const serviceKind = keyedKind(tables, service);
     if (serviceKind === undefined) return [];
     const isExact = queries.some((query) => query.prefix === key && service === (query.service ?? service));
-    const name = { service, key: listed(key), ...(scope === undefined ? {} : { scope }) };
-    const run = serviceKind === "workflow" ? runOf(tables, found) : undefined;
+    const name = { service, key: truncateForList(key), ...(scope === undefined ? {} : { scope }) };
+    const run = serviceKind === "workflow" ? latestWorkflowRun(tables, found) : undefined;
     const result = { kind: "key", ...name, serviceKind, ...(run && { runId: run.id }) } as const;
-    return [{ rank: isExact ? RANKS.exact : RANKS.prefix, result }];
+    return [{ rank: isExact ? MATCH_RANKS.exact : MATCH_RANKS.prefix, result }];
   });
 }
 

@@ -2,22 +2,22 @@
 
 import { SEARCH_LENGTH_MAX, type SearchResults } from "@holdfast/protocol";
 
-import { askAll } from "../../engine/partition-calls.ts";
-import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { callAllPartitions } from "../../engine/partition-calls.ts";
+import { readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
 import { matchDeployments, matchSchedules, matchServices } from "./definitions.ts";
-import { best } from "./match.ts";
-import { MATCHES } from "./partition-search.ts";
+import { bestMatches } from "./match.ts";
+import { SEARCH_PARTITION } from "./partition-search.ts";
 import { matchTags } from "./tags.ts";
 
 /** Matches a string without the whitespace and quotes around it. */
 const UNQUOTED = /[^\s"'`“”‘’](?:.*[^\s"'`“”‘’])?/su;
 
-export async function search(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function search(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine, operator } = exchange;
   const { q = "" } = readQuery(exchange, "q");
   const text = UNQUOTED.exec(q)?.[0].slice(0, SEARCH_LENGTH_MAX).toWellFormed();
   if (text === undefined) return { body: { items: [] } satisfies SearchResults };
-  const all = await askAll(engine, MATCHES, { text, operator });
+  const all = await callAllPartitions(engine, SEARCH_PARTITION, { text, operator });
   const kinds = [
     all.flatMap(({ invocations }) => invocations),
     await matchServices(engine, text),
@@ -30,6 +30,6 @@ export async function search(exchange: AdminExchange): Promise<AdminAnswer> {
     await matchSchedules(engine, text),
     await matchDeployments(engine, text),
   ];
-  const matches = kinds.flatMap(best).toSorted((a, b) => a.rank - b.rank);
+  const matches = kinds.flatMap(bestMatches).toSorted((a, b) => a.rank - b.rank);
   return { body: { items: matches.map(({ result }) => result) } satisfies SearchResults };
 }

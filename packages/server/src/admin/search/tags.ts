@@ -6,29 +6,33 @@ import type { FoundLabels } from "@holdfast/storage";
 
 import { DEPLOYMENT_ID_START } from "./definitions.ts";
 import { idPrefixOf } from "./invocations.ts";
-import { best, RANKS, RESULTS_MAX, type Match } from "./match.ts";
+import { bestMatches, MATCH_RANKS, SEARCH_RESULTS_MAX, type SearchMatch } from "./match.ts";
 
 /** The maximum number of tag names that are suggested for a value. */
 const NAMES_MAX = 3;
 
-export function matchTags(tables: Tables, text: string, labels: readonly FoundLabels[]): readonly Match[] {
+export function matchTags(
+  tables: Tables,
+  text: string,
+  labels: readonly FoundLabels[],
+): readonly SearchMatch[] {
   const tags = labels.flatMap((each) => each.tags);
-  const matches = tags.map(({ name, value }): Match => {
+  const matches = tags.map(({ name, value }): SearchMatch => {
     const isExact = text === value || text === `${name}=${value}`;
-    return { rank: isExact ? RANKS.exact : RANKS.prefix, result: { kind: "tag", name, value } };
+    return { rank: isExact ? MATCH_RANKS.exact : MATCH_RANKS.prefix, result: { kind: "tag", name, value } };
   });
-  if (matches.some(({ rank }) => rank === RANKS.exact)) return matches;
+  if (matches.some(({ rank }) => rank === MATCH_RANKS.exact)) return matches;
   const suggested = suggestTags(tables, text);
   // Keep room for the suggestions, because they are the only way to reach a tag that only older invocations have.
-  return [...best(matches).slice(0, RESULTS_MAX - suggested.length), ...suggested];
+  return [...bestMatches(matches).slice(0, SEARCH_RESULTS_MAX - suggested.length), ...suggested];
 }
 
-function suggestTags(tables: Tables, text: string): readonly Match[] {
-  const [given, value = text] = splitTag(text) ?? [];
+function suggestTags(tables: Tables, text: string): readonly SearchMatch[] {
+  const [input, value = text] = splitTag(text) ?? [];
   const isId = idPrefixOf(text) !== undefined || DEPLOYMENT_ID_START.test(text);
   if (isId || !isTagValue(value) || !usesTags(tables)) return [];
-  return (given === undefined ? commonNames(tables) : [given]).map((name) => ({
-    rank: RANKS.unconfirmed,
+  return (input === undefined ? commonNames(tables) : [input]).map((name) => ({
+    rank: MATCH_RANKS.unconfirmed,
     result: { kind: "tag", name, value, isUnconfirmed: true },
   }));
 }

@@ -3,12 +3,12 @@
 import { LabelMatches, type FoundLabels, type KeyQuery } from "@holdfast/storage";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { RESULTS_MAX } from "./match.ts";
+import { SEARCH_RESULTS_MAX } from "./match.ts";
 
 /** The number of most recent rows that are decoded to read their tags and idempotency keys. */
 const DECODED_MAX = 1_000;
 
-export type Unstored = {
+export type InMemoryMatches = {
   /** The invocations whose ids start with the string. */
   readonly ids: readonly string[];
   /** One invocation for each matching key. */
@@ -16,11 +16,11 @@ export type Unstored = {
   readonly labels: FoundLabels;
 };
 
-export async function searchUnstored(
+export async function searchInMemory(
   engine: EngineAccess,
   text: string,
   keyQueries: readonly KeyQuery[],
-): Promise<Unstored> {
+): Promise<InMemoryMatches> {
   const { invocations } = engine.tables;
   const all: string[] = [];
   const ids: string[] = [];
@@ -30,7 +30,7 @@ export async function searchUnstored(
     const target = columns ?? invocations.peek(id)?.target;
     if (target === undefined) return;
     all.push(id);
-    if (ids.length < RESULTS_MAX && id.startsWith(text)) ids.push(id);
+    if (ids.length < SEARCH_RESULTS_MAX && id.startsWith(text)) ids.push(id);
     for (const { prefix, service = target.service, limit } of keyQueries) {
       if (target.key === "" || service !== target.service || !target.key.startsWith(prefix)) continue;
       if (keyed.size < limit || target.key === prefix) keyed.set(`${service}/${target.key}`, id);

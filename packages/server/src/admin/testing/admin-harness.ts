@@ -11,7 +11,7 @@ import {
   listenOptions,
   send,
   startEngine,
-  type Answer,
+  type HarnessResponse,
   type HarnessRequest,
 } from "../../ingress/testing/ingress-harness.ts";
 import { Kafka } from "../../kafka/kafka.ts";
@@ -73,11 +73,11 @@ export class AdminHarness {
     assert.deepEqual(this.#defects, []);
   }
 
-  get(path: string, init: HarnessRequest = {}): Promise<Answer> {
+  get(path: string, init: HarnessRequest = {}): Promise<HarnessResponse> {
     return send(this.server.url + path, { method: "GET", ...init });
   }
 
-  send(method: string, path: string, json?: unknown, init: HarnessRequest = {}): Promise<Answer> {
+  send(method: string, path: string, json?: unknown, init: HarnessRequest = {}): Promise<HarnessResponse> {
     return send(this.server.url + path, { method, ...init, ...(json === undefined ? {} : { json }) });
   }
 

@@ -9,27 +9,27 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { earlyRunWarning } from "../../schedules/early-run.ts";
 import {
   declaredTriggers,
-  handlerIn,
+  routedHandler,
   handlerName,
-  isServed,
+  isTriggerServed,
   storedTriggers,
-  type Routing,
+  type ServiceRouting,
   type Trigger,
 } from "./inventory.ts";
 import {
   keyWarning,
   leftBehindWarning,
-  removedWarning,
-  returningWarning,
+  removedTriggerWarning,
+  reactivatedWarning,
   sharedSourceWarning,
-  twinWarning,
+  duplicateTriggerWarning,
 } from "./warnings.ts";
 
 /** The maximum number of changes in a response. Changes with a warning come first. */
 const CHANGES_MAX = 1_000;
 const NEW_DEPLOYMENT = "the new deployment";
 
-export type Release = {
+export type ReleaseChange = {
   /** All services of the deployment. */
   readonly services: readonly ServiceManifest[];
   /** Absent for a new address. */
@@ -41,8 +41,8 @@ export type Release = {
 type Comparison = {
   readonly engine: EngineAccess;
   readonly target: string;
-  readonly before: Routing;
-  readonly after: Routing;
+  readonly before: ServiceRouting;
+  readonly after: ServiceRouting;
   /** The services that stay on a deployment which other services leave. */
   readonly leftBehind: ReadonlySet<string>;
   readonly oldTriggers: readonly Trigger[];
@@ -50,7 +50,10 @@ type Comparison = {
   readonly bySource: ReadonlyMap<string | undefined, readonly Trigger[]>;
 };
 
-export async function compareTriggers(engine: EngineAccess, release: Release): Promise<TriggerChange[]> {
+export async function compareTriggers(
+  engine: EngineAccess,
+  release: ReleaseChange,
+): Promise<TriggerChange[]> {
   const { tables } = engine;
   const target = release.deployment ?? NEW_DEPLOYMENT;
   const [before, after] = [tables.services, routingAfter(tables, release, target)];
@@ -64,8 +67,8 @@ export async function compareTriggers(engine: EngineAccess, release: Release): P
   );
   const [oldTriggers, newTriggers] = [declaredTriggers(tables, before), declaredTriggers(tables, after)];
   for (const trigger of await storedTriggers(engine, affectedHandlers(before, after, leftBehind))) {
-    if (isServed(before, trigger)) oldTriggers.push(trigger);
-    if (isServed(after, trigger)) newTriggers.push(trigger);
+    if (isTriggerServed(before, trigger)) oldTriggers.push(trigger);
+    if (isTriggerServed(after, trigger)) newTriggers.push(trigger);
   }
   const bySource = Map.groupBy(newTriggers.filter(isActive), ({ source }) => source);
   const comparison = { engine, target, before, after, leftBehind, oldTriggers, bySource };
@@ -77,7 +80,7 @@ export async function compareTriggers(engine: EngineAccess, release: Release): P
 }
 
 /** A service that a replaced deployment no longer has returns to the newest other deployment that serves it. */
-function routingAfter(tables: Tables, { services, only }: Release, target: string): Routing {
+function routingAfter(tables: Tables, { services, only }: ReleaseChange, target: string): ServiceRouting {
   const names = new Set(services.map(({ name }) => name));
   const routing = new Map<string, { manifest: ServiceManifest; deployment: string; revision: number }>();
   for (const [id, row] of tables.deployments.loaded()) {
@@ -95,12 +98,16 @@ function routingAfter(tables: Tables, { services, only }: Release, target: strin
 }
 
 /** Returns the handlers whose stored triggers the release can affect, so that most releases read none. */
-function affectedHandlers(before: Routing, after: Routing, leftBehind: ReadonlySet<string>): Set<string> {
+function affectedHandlers(
+  before: ServiceRouting,
+  after: ServiceRouting,
+  leftBehind: ReadonlySet<string>,
+): Set<string> {
   const affected = new Set<string>();
   for (const [service, { manifest }] of [...before, ...after]) {
     for (const { name: handler } of manifest.handlers) {
       const [old, next] = [before, after].map((routing) => {
-        const found = handlerIn(routing, { service, handler });
+        const found = routedHandler(routing, { service, handler });
         return JSON.stringify([found?.kind, found?.verifies, found?.batch !== undefined, found?.schedules]);
       });
       if (old !== next || leftBehind.has(service)) affected.add(handlerName({ service, handler }));
@@ -134,7 +141,7 @@ function changesOf(comparison: Comparison, newTriggers: readonly Trigger[]): Tri
     const deployment = comparison.before.get(trigger.service)?.deployment;
     const fallback = deployment === comparison.target ? undefined : deployment;
     const warning = isActive(trigger)
-      ? removedWarning(trigger, handlerIn(comparison.after, trigger), fallback)
+      ? removedTriggerWarning(trigger, routedHandler(comparison.after, trigger), fallback)
       : undefined;
     changes.push(changeOf(trigger, "removed", warning));
   }
@@ -154,15 +161,15 @@ function isActive({ schedule }: Trigger): boolean {
 }
 
 /** Returns the other active triggers with the same source. */
-function twinsOf({ bySource }: Comparison, trigger: Trigger): readonly Trigger[] {
+function findDuplicates({ bySource }: Comparison, trigger: Trigger): readonly Trigger[] {
   if (trigger.source === undefined || !isActive(trigger)) return [];
   return (bySource.get(trigger.source) ?? []).filter((other) => other !== trigger);
 }
 
 /** Omits the twins that the trigger's deployment serves too, because those were meant to run together with it. */
-function foreignTwins(comparison: Comparison, trigger: Trigger, deployment: string): readonly Trigger[] {
+function foreignDuplicates(comparison: Comparison, trigger: Trigger, deployment: string): readonly Trigger[] {
   const services = comparison.engine.tables.deployments.get(deployment)?.manifest.services ?? [];
-  return twinsOf(comparison, trigger).filter(
+  return findDuplicates(comparison, trigger).filter(
     (other) =>
       !services.some(
         ({ name, handlers }) =>
@@ -177,11 +184,11 @@ function added(comparison: Comparison, trigger: Trigger): TriggerChange {
   const deployment = after.get(trigger.service)?.deployment ?? target;
   if (deployment === target || before.get(trigger.service)?.deployment !== target)
     return changeOf(trigger, "added", addedWarning(comparison, trigger));
-  const [twin] = foreignTwins(comparison, trigger, deployment);
+  const [twin] = foreignDuplicates(comparison, trigger, deployment);
   return changeOf(
     trigger,
     twin === undefined ? "added" : "doubled",
-    returningWarning(trigger, deployment, twin),
+    reactivatedWarning(trigger, deployment, twin),
   );
 }
 
@@ -191,7 +198,7 @@ function kept(comparison: Comparison, old: Trigger, trigger: Trigger): TriggerCh
   if (leftBehind.has(trigger.service)) {
     if (!isActive(trigger) || trigger.kind === "batch") return [];
     const deployment = after.get(trigger.service)?.deployment ?? "";
-    const twin = foreignTwins(comparison, trigger, deployment).find(
+    const twin = foreignDuplicates(comparison, trigger, deployment).find(
       (other) => after.get(other.service)?.deployment === target,
     );
     return [
@@ -205,16 +212,17 @@ function kept(comparison: Comparison, old: Trigger, trigger: Trigger): TriggerCh
   if (trigger.schedule !== undefined && trigger.isStored === true) {
     const isNew = (other: Trigger): boolean =>
       !comparison.oldTriggers.some(({ id, source }) => id === other.id && source === other.source);
-    const twin = twinsOf(comparison, trigger).find(
+    const twin = findDuplicates(comparison, trigger).find(
       (other) => other.isStored !== true && handlerName(other) === handlerName(trigger) && isNew(other),
     );
-    return twin === undefined ? [] : [changeOf(trigger, "doubled", twinWarning(trigger, twin))];
+    return twin === undefined ? [] : [changeOf(trigger, "doubled", duplicateTriggerWarning(trigger, twin))];
   }
   if (old.schedule !== undefined && trigger.schedule !== undefined) {
     const isSame = isDeepStrictEqual(old.schedule.settings, trigger.schedule.settings);
     return isSame ? [] : [changeOf(trigger, "changed", timingWarning(comparison, trigger))];
   }
-  if (trigger.kind !== "event" || handlerIn(before, old)?.kind === handlerIn(after, trigger)?.kind) return [];
+  if (trigger.kind !== "event" || routedHandler(before, old)?.kind === routedHandler(after, trigger)?.kind)
+    return [];
   return [changeOf(trigger, "changed", newKeyWarning(comparison, trigger))];
 }
 
@@ -225,7 +233,7 @@ function timingWarning({ engine }: Comparison, { schedule }: Trigger): string | 
 function addedWarning(comparison: Comparison, trigger: Trigger): string | undefined {
   const { target, before, after, leftBehind } = comparison;
   // Nothing shows whether a new service replaces a service of an unrelated deployment, so the warning only states the fact.
-  const others = twinsOf(comparison, trigger).flatMap((other) => {
+  const others = findDuplicates(comparison, trigger).flatMap((other) => {
     const deployment = after.get(other.service)?.deployment ?? target;
     const isUnrelated = deployment !== target && !leftBehind.has(other.service) && other.isStored !== true;
     return isUnrelated && !before.has(trigger.service) ? { ...other, deployment } : [];
@@ -236,8 +244,8 @@ function addedWarning(comparison: Comparison, trigger: Trigger): string | undefi
 
 /** Warns if the event gets its first subscriber that needs a key. No event is sent before the first registration. */
 function newKeyWarning({ before, after, oldTriggers }: Comparison, trigger: Trigger): string | undefined {
-  const needsKey = (routing: Routing, each: Trigger): boolean =>
-    each.kind === "event" && each.name === trigger.name && handlerIn(routing, each)?.kind !== "plain";
+  const needsKey = (routing: ServiceRouting, each: Trigger): boolean =>
+    each.kind === "event" && each.name === trigger.name && routedHandler(routing, each)?.kind !== "plain";
   if (before.size === 0 || !needsKey(after, trigger) || oldTriggers.some((each) => needsKey(before, each)))
     return undefined;
   return keyWarning(trigger);

@@ -2,9 +2,9 @@
 
 import {
   hashText,
-  settingsOfSchedule,
-  subscribersOf,
-  type BatchRow,
+  scheduleSettings,
+  indexSubscribers,
+  type EventBatchRow,
   type ScheduleRow,
   type Tables,
 } from "@holdfast/engine";
@@ -21,7 +21,7 @@ import { SUBSCRIPTIONS } from "../../kafka/stored.ts";
 import { calendarId } from "../../schedules/schedule-plan.ts";
 
 /** The code that receives new calls, by service. */
-export type Routing = ReadonlyMap<
+export type ServiceRouting = ReadonlyMap<
   string,
   { readonly manifest: ServiceManifest; readonly deployment: string }
 >;
@@ -56,24 +56,27 @@ export function handlerName({ service, handler }: HandlerName): string {
   return `${service}/${handler}`;
 }
 
-export function handlerIn(routing: Routing, { service, handler }: HandlerName): HandlerManifest | undefined {
+export function routedHandler(
+  routing: ServiceRouting,
+  { service, handler }: HandlerName,
+): HandlerManifest | undefined {
   return routing.get(service)?.manifest.handlers.find(({ name }) => name === handler);
 }
 
-export function declaredTriggers({ schedules }: Tables, routing: Routing): Trigger[] {
+export function declaredTriggers({ schedules }: Tables, routing: ServiceRouting): Trigger[] {
   const services = Array.from(routing.values(), ({ manifest }) => manifest);
   const triggers = activeSchedules(services).map(({ name, formerNames, settings: declared }): Trigger => {
     const row = [name, ...formerNames].map((each) => schedules.get(each)).find(Boolean);
-    const settings = settingsOfSchedule({ declared, set: row?.set ?? {} });
+    const settings = scheduleSettings({ declared, set: row?.set ?? {} });
     return {
       ...scheduleTrigger(name, settings, row),
       formerIds: [...formerNames, ...(row?.formerNames ?? [])],
     };
   });
-  for (const [name, subscribers] of subscribersOf(services, "on")) {
+  for (const [name, subscribers] of indexSubscribers(services, "on")) {
     for (const { service, handler } of subscribers) {
       const formerIds =
-        handlerIn(routing, { service, handler })?.renamedFrom?.map((each) => `${each} ${name}`) ?? [];
+        routedHandler(routing, { service, handler })?.renamedFrom?.map((each) => `${each} ${name}`) ?? [];
       const id = `${service}/${handler} ${name}`;
       triggers.push({ kind: "event", name, service, handler, id, formerIds, source: `event ${name}` });
     }
@@ -111,7 +114,7 @@ export async function storedTriggers(
       triggers.push({ kind: "kafka", name: id, service, handler, id, isStored: true });
   }
   for (const row of tables.schedules.all()) {
-    const settings = settingsOfSchedule(row);
+    const settings = scheduleSettings(row);
     if (row.declared === undefined && row.ended === undefined && handlers.has(handlerName(settings)))
       triggers.push({ ...scheduleTrigger(row.name, settings, row), isStored: true });
     await engine.pause();
@@ -128,8 +131,8 @@ export async function storedTriggers(
 }
 
 /** Returns true if the routing has a handler that can take the work of a stored trigger. */
-export function isServed(routing: Routing, trigger: Trigger): boolean {
-  const handler = handlerIn(routing, trigger);
+export function isTriggerServed(routing: ServiceRouting, trigger: Trigger): boolean {
+  const handler = routedHandler(routing, trigger);
   if (handler === undefined || handler.verifies === true) return false;
   if (trigger.kind === "batch") return handler.batch !== undefined;
   if (trigger.schedule === undefined || handler.kind === "run") return true;
@@ -137,7 +140,9 @@ export function isServed(routing: Routing, trigger: Trigger): boolean {
 }
 
 /** Yields the batches that have not started, pausing for other engine work in between. Only the coordinator has any. */
-export async function* openBatches(engine: EngineAccess): AsyncGenerator<Readonly<BatchRow>, void, void> {
+export async function* openBatches(
+  engine: EngineAccess,
+): AsyncGenerator<Readonly<EventBatchRow>, void, void> {
   for (let from = "batches/"; ;) {
     const page = engine.tables.events.batches.scan(from, "batches0", BATCH_PAGE_ROWS);
     for (const [key] of page) {

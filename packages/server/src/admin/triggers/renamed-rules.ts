@@ -2,9 +2,9 @@
 
 import type { Tables } from "@holdfast/engine";
 import {
-  HANDLER_RULE,
-  ruleOptionsOf,
-  ruleText,
+  HANDLER_RULE_PREFIX,
+  toRuleOptions,
+  formatLimitRule,
   type ServiceManifest,
   type TriggerChange,
 } from "@holdfast/protocol";
@@ -29,7 +29,7 @@ export function triggerRenames(triggers: readonly TriggerChange[]): Rename[] {
 /** Returns a warning for each rule that the new name lacks. Any rule replaces a limit, but only a pause replaces a pause. */
 export function renamedRuleWarnings({ limits }: Tables, renames: readonly Rename[]): string[] {
   const enabledRule = (pattern: string) => {
-    const rule = limits.rules.get(HANDLER_RULE + pattern);
+    const rule = limits.rules.get(HANDLER_RULE_PREFIX + pattern);
     return rule?.disabled === false ? rule : undefined;
   };
   const warnings = renames
@@ -46,7 +46,7 @@ export function renamedRuleWarnings({ limits }: Tables, renames: readonly Rename
       const advice = isPause
         ? `To pause it, run: holdfast rules set --handler '${to}' --concurrency 0`
         : `To create a rule for it, use: holdfast rules set --handler '${to}'`;
-      return `The rule for ${from} (${ruleText(ruleOptionsOf(former))}) does not apply to ${to}. ${advice}`;
+      return `The rule for ${from} (${formatLimitRule(toRuleOptions(former))}) does not apply to ${to}. ${advice}`;
     });
   return [...new Set(warnings)];
 }

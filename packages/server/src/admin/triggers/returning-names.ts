@@ -8,7 +8,7 @@ import { handlerName } from "./inventory.ts";
 import { declaredRenames } from "./renamed-rules.ts";
 
 /** Returns the reason why the removal would run work under both the former and the new name, if it would. */
-export async function returningNameProblem(
+export async function reactivatedNameProblem(
   engine: EngineAccess,
   { id, manifest }: Readonly<DeploymentRow>,
 ): Promise<string | undefined> {

@@ -1,6 +1,6 @@
 /** The warnings of the trigger comparison. */
 
-import { counted, type HandlerManifest } from "@holdfast/protocol";
+import { countNoun, type HandlerManifest } from "@holdfast/protocol";
 
 import { handlerName, type Trigger } from "./inventory.ts";
 
@@ -18,7 +18,7 @@ function subjectOf(trigger: Trigger): string {
  * `remaining` is the handler after the release. `fallback` is the deployment that serves the handler now, unless the release
  * overwrites it.
  */
-export function removedWarning(
+export function removedTriggerWarning(
   trigger: Trigger,
   remaining: HandlerManifest | undefined,
   fallback: string | undefined,
@@ -42,7 +42,7 @@ export function removedWarning(
         ? `${subject} will reject every delivery, because ${cause}.`
         : `${subject} will no longer verify signatures, so it accepts the same requests as any other handler.`;
     case "batch": {
-      const waiting = `${counted(trigger.events ?? 0, "event is", "events are")} waiting in open batches of ${trigger.name}, but ${cause}.`;
+      const waiting = `${countNoun(trigger.events ?? 0, "event is", "events are")} waiting in open batches of ${trigger.name}, but ${cause}.`;
       return fallback === undefined
         ? `${waiting} The batches cannot run until a release restores the handler, or names it in renamedFrom.`
         : `${waiting} The batches will run on ${fallback}, so keep that deployment running until they have completed.`;
@@ -74,7 +74,7 @@ export function leftBehindWarning(trigger: Trigger, deployment: string, twin: Tr
 }
 
 /** `deployment` is the older deployment that serves the trigger's service again. */
-export function returningWarning(trigger: Trigger, deployment: string, twin: Trigger | undefined): string {
+export function reactivatedWarning(trigger: Trigger, deployment: string, twin: Trigger | undefined): string {
   const effect = twin === undefined ? "" : ` It then runs in addition to ${handlerName(twin)}.`;
   return (
     `${subjectOf(trigger)} becomes active again, because ${trigger.service} returns to the older deployment ${deployment}.` +
@@ -96,7 +96,7 @@ export function sharedSourceWarning(
   return `${subjectOf(first)} keeps running on ${first.deployment}, and the new ${handlerName(trigger)} ${shared}.${also} ${renameAdvice(first, trigger)}`;
 }
 
-export function twinWarning({ name }: Trigger, declared: Trigger): string {
+export function duplicateTriggerWarning({ name }: Trigger, declared: Trigger): string {
   return `The schedules ${name} and ${declared.name} have the same handler, timing and input, so each occurrence runs twice. Pause or delete one of them.`;
 }
 

@@ -3,18 +3,24 @@
  * and their callees can be in any partition, so each round continues the searches that stopped at the border of a partition.
  */
 
-import { type Invocation, isAbortedRestart, restartOf, type Tables, type Work } from "@holdfast/engine";
-import { shortText, TagTally, withoutValues, type RollBack } from "@holdfast/protocol";
+import {
+  type Invocation,
+  isAbortedRestart,
+  latestRestartId,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
+import { truncateText, TagCounter, maskMessageValues, type RollBack } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { runEverywhere, runJob, type Job } from "../../engine/partition-jobs.ts";
+import { runJobOnAll, runJob, type PartitionJob } from "../../engine/partition-jobs.ts";
 import { checkedInvocation } from "../check/check.ts";
 import { eachMatch } from "../invocations/invocation-search.ts";
 import { outdatedRestartOf } from "../restart/aborted-restart.ts";
-import { failureOf, newestOf } from "../restart/history.ts";
-import { Sends, whyCalledOff } from "../restart/left-out.ts";
+import { failureOf, newestSuccessor } from "../restart/history.ts";
+import { Sends, cancelledReason } from "../restart/left-out.ts";
 import { withPauses } from "../restart/pausing.ts";
-import type { Leg } from "./roll-back-legs.ts";
+import type { ServiceRollback } from "./roll-back-legs.ts";
 
 /** The maximum number of ids that one filter accepts. */
 const IDS_MAX = 1_000;
@@ -41,18 +47,18 @@ async function* failedRows(
 }
 
 function messageOf(row: Readonly<Invocation>): string {
-  return shortText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
+  return truncateText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
 }
 
 class FailedTally {
   readonly #ids: string[] = [];
-  readonly #tags = new TagTally();
+  readonly #tags = new TagCounter();
   readonly #errors = new Map<string, { readonly message: string; count: number }>();
 
   add(id: string, tags: Readonly<Record<string, string>>, message: string): void {
     this.#ids.push(id);
     this.#tags.add(tags);
-    const key = withoutValues(message);
+    const key = maskMessageValues(message);
     const error = this.#errors.get(key);
     if (error !== undefined) error.count += 1;
     else if (this.#errors.size < ERRORS_COUNTED) this.#errors.set(key, { message, count: 1 });
@@ -72,7 +78,7 @@ class FailedTally {
 }
 
 /** Returns, for each source deployment, the time since which it has run code that is newer than the target. */
-function periodsOf({ history, target, sources }: Leg): FailurePeriod[] {
+function periodsOf({ history, target, sources }: ServiceRollback): FailurePeriod[] {
   const { service, releases, changes } = history;
   return sources.map(({ stored: { deployment } }) => {
     const later = releases.find(
@@ -94,9 +100,9 @@ function* toRunAgain(
   failed: Readonly<Invocation>,
   sends: Sends,
   onRemote: (caller: { readonly id: string; readonly callee: string }) => void,
-): Work<Readonly<Invocation> | undefined> {
+): PausableWork<Readonly<Invocation> | undefined> {
   for (let row: Readonly<Invocation> | undefined = failed; row !== undefined;) {
-    const isRestarted = restartOf(row) !== undefined && outdatedRestartOf(row) === undefined;
+    const isRestarted = latestRestartId(row) !== undefined && outdatedRestartOf(row) === undefined;
     if (failureOf(row) === undefined || isRestarted || isAbortedRestart(row)) return undefined;
     let first: Readonly<Invocation> | undefined = row;
     while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
@@ -115,7 +121,7 @@ const BATCH_MAX = 500;
 
 type Tags = Readonly<Record<string, string>>;
 /** The search for a failure's outermost caller, which is `id` so far. `caller` is set if the search continues elsewhere. */
-type Ascent = {
+type CallerSearch = {
   readonly message: string;
   readonly tags: Tags;
   readonly id: string;
@@ -123,53 +129,58 @@ type Ascent = {
   readonly caller?: { readonly id: string; readonly callee: string } | undefined;
 };
 /** The search for a cancelled invocation below `top`, which continues at `id`. */
-type Descent = { readonly top: string; readonly id: string; readonly isCalledOff?: true };
+type CalleeSearch = { readonly top: string; readonly id: string; readonly isCalledOff?: true };
 
-async function ascend(engine: EngineAccess, from: Ascent, id: string, sends: Sends): Promise<Ascent[]> {
+async function searchCallers(
+  engine: EngineAccess,
+  from: CallerSearch,
+  id: string,
+  sends: Sends,
+): Promise<CallerSearch[]> {
   const { tables } = engine;
-  let caller: Ascent["caller"];
+  let caller: CallerSearch["caller"];
   const row = tables.invocations.get(id);
   const top =
     row && (await withPauses(engine, () => toRunAgain(tables, row, sends, (next) => (caller = next))));
   return top === undefined ? [] : [{ ...from, id: top.id, ownTags: checkedInvocation(top).tags, caller }];
 }
 
-export const RELEASE_FAILURES: Job<readonly FailurePeriod[], readonly Ascent[]> = {
+export const RELEASE_FAILURES_JOB: PartitionJob<readonly FailurePeriod[], readonly CallerSearch[]> = {
   job: "release-failures",
   async run(engine, periods) {
-    const [sends, found] = [new Sends(engine.tables), [] as Ascent[]];
+    const [sends, found] = [new Sends(engine.tables), [] as CallerSearch[]];
     for await (const row of failedRows(engine, periods)) {
       const { id, tags = {} } = checkedInvocation(row);
-      found.push(...(await ascend(engine, { id, tags, message: messageOf(row) }, id, sends)));
+      found.push(...(await searchCallers(engine, { id, tags, message: messageOf(row) }, id, sends)));
     }
     return found;
   },
 };
 
-export const FAILURE_CALLERS: Job<readonly Ascent[], readonly Ascent[]> = {
+export const FAILURE_CALLERS_JOB: PartitionJob<readonly CallerSearch[], readonly CallerSearch[]> = {
   job: "failure-callers",
   async run(engine, searches) {
-    const [sends, found] = [new Sends(engine.tables), [] as Ascent[]];
+    const [sends, found] = [new Sends(engine.tables), [] as CallerSearch[]];
     for (const { caller: { id = "", callee = "" } = {}, ...search } of searches) {
       await engine.pause();
       const isSent = await withPauses(engine, () => sends.has(id, callee));
-      found.push(...(isSent ? [search] : await ascend(engine, search, id, sends)));
+      found.push(...(isSent ? [search] : await searchCallers(engine, search, id, sends)));
     }
     return found;
   },
 };
 
-export const FAILURE_CALLEES: Job<readonly Descent[], readonly Descent[]> = {
+export const FAILURE_CALLEES_JOB: PartitionJob<readonly CalleeSearch[], readonly CalleeSearch[]> = {
   job: "failure-callees",
   async run(engine, searches) {
     const { tables } = engine;
-    const next: Descent[] = [];
+    const next: CalleeSearch[] = [];
     for (const { top, id } of searches) {
       await engine.pause();
       const row = tables.invocations.get(id);
       if (row === undefined) continue;
-      const [start, remote] = [newestOf(tables, row).id, [] as string[]];
-      const why = await withPauses(engine, () => whyCalledOff(tables, top, start, remote));
+      const [start, remote] = [newestSuccessor(tables, row).id, [] as string[]];
+      const why = await withPauses(engine, () => cancelledReason(tables, top, start, remote));
       for (const callee of remote) next.push({ top, id: callee });
       if (why !== undefined) next.push({ top, id, isCalledOff: true });
     }
@@ -179,22 +190,28 @@ export const FAILURE_CALLEES: Job<readonly Descent[], readonly Descent[]> = {
 
 export async function failedSinceRelease(
   engine: EngineAccess,
-  legs: readonly Leg[],
+  rollbacks: readonly ServiceRollback[],
 ): Promise<RollBack["failed"]> {
-  const periods = legs.flatMap(periodsOf);
-  const tops = new Map<string, Ascent>();
-  for (let searches = (await runEverywhere(engine, RELEASE_FAILURES, periods)).flat(); searches.length > 0;) {
-    const open: Ascent[] = [];
+  const periods = rollbacks.flatMap(periodsOf);
+  const tops = new Map<string, CallerSearch>();
+  for (
+    let searches = (await runJobOnAll(engine, RELEASE_FAILURES_JOB, periods)).flat();
+    searches.length > 0;
+  ) {
+    const open: CallerSearch[] = [];
     for (const search of searches) {
       await engine.pause();
       if (search.caller !== undefined) open.push(search);
       else if (!tops.has(search.id)) tops.set(search.id, search);
     }
-    searches = await runAtOwners(engine, FAILURE_CALLERS, open, ({ caller }) => caller?.id ?? "");
+    searches = await runAtOwners(engine, FAILURE_CALLERS_JOB, open, ({ caller }) => caller?.id ?? "");
   }
   const seen = new Set<string>();
-  for (let searches = Array.from(tops.keys(), (id): Descent => ({ top: id, id })); searches.length > 0;) {
-    const found = await runAtOwners(engine, FAILURE_CALLEES, searches, ({ id }) => id);
+  for (
+    let searches = Array.from(tops.keys(), (id): CalleeSearch => ({ top: id, id }));
+    searches.length > 0;
+  ) {
+    const found = await runAtOwners(engine, FAILURE_CALLEES_JOB, searches, ({ id }) => id);
     for (const { top, isCalledOff } of found) if (isCalledOff === true) tops.delete(top);
     searches = found.filter(({ top, id }) => tops.has(top) && !seen.has(top + id) && seen.add(top + id));
   }
@@ -208,7 +225,7 @@ export async function failedSinceRelease(
 
 async function runAtOwners<Search>(
   engine: EngineAccess,
-  job: Job<readonly Search[], readonly Search[]>,
+  job: PartitionJob<readonly Search[], readonly Search[]>,
   searches: readonly Search[],
   idOf: (search: Search) => string,
 ): Promise<Search[]> {

@@ -12,7 +12,7 @@ import { HoldfastError, type CheckReport, type Verdict } from "@holdfast/protoco
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { checkInvocations, type CheckOptions } from "../check/check.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
-import { hasStoppedAtCode } from "./unserved.ts";
+import { isBlockedByCode } from "./unserved.ts";
 
 /** The delays, in milliseconds, before rechecking invocations that were running or have made progress since their verdict. */
 const AGAIN_MS = [50, 250, 1_000];
@@ -27,7 +27,7 @@ export type MoveOptions = CheckOptions & {
   readonly takes?: (row: Readonly<Invocation>, verdict: Verdict) => boolean;
 };
 
-export type Moves = {
+export type MoveResults = {
   /** The verdicts of the first pass. Incompatible invocations are left unchanged. */
   readonly report: CheckReport;
   readonly moved: number;
@@ -47,7 +47,7 @@ export async function moveInvocations(
   engine: EngineAccess,
   deployment: string,
   options: MoveOptions = {},
-): Promise<Moves> {
+): Promise<MoveResults> {
   let moves = await moveOnce(engine, deployment, options);
   for (const ms of AGAIN_MS) {
     if (moves.busy.length === 0 || options.isStopped?.() === true) break;
@@ -58,15 +58,15 @@ export async function moveInvocations(
   return moves;
 }
 
-async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions): Promise<Moves> {
+async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions): Promise<MoveResults> {
   const code = requireDeployment(engine.tables, to);
   const { id: deployment, revisions } = code;
   const busy: string[] = [];
-  const underWay = new Set<Promise<void>>();
+  const inFlight = new Set<Promise<void>>();
   let moved = 0;
   const move = async (row: Readonly<Invocation>, journalLength: number): Promise<void> => {
     const { id, status, target } = row;
-    const resumes = (options.resumes ?? hasStoppedAtCode)(row);
+    const resumes = (options.resumes ?? isBlockedByCode)(row);
     if (row.deployment === deployment && !(resumes && (status === "paused" || status === "backing-off")))
       return;
     if (status === "running") {
@@ -94,11 +94,11 @@ async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions):
           (error: unknown) =>
             void (error instanceof HoldfastError ? busy.push(row.id) : failures.push(error)),
         )
-        .finally(() => underWay.delete(done));
-      underWay.add(done);
+        .finally(() => inFlight.delete(done));
+      inFlight.add(done);
     },
   });
-  await Promise.all(underWay);
+  await Promise.all(inFlight);
   if (failures.length > 0) throw failures[0];
   return { report, moved, busy };
 }

@@ -5,17 +5,17 @@ import type { RollBack } from "@holdfast/protocol";
 
 import {
   releasesOf,
-  type JudgedRelease,
+  type RatedRelease,
   type ReleaseSource,
   type ServiceReleases,
 } from "../../history/releases.ts";
 
 /** The rollback of one service. */
-export type Leg = {
+export type ServiceRollback = {
   readonly history: ServiceReleases;
-  readonly target: JudgedRelease;
+  readonly target: RatedRelease;
   /** The releases whose in-flight invocations move to the target, newest first. */
-  readonly sources: readonly JudgedRelease[];
+  readonly sources: readonly RatedRelease[];
 };
 
 /**
@@ -23,25 +23,25 @@ export type Leg = {
  * contains is included if it currently runs on a deployment that the requested service is leaving. A service that has moved
  * to an unrelated deployment stays there.
  */
-export function legsOf(
+export function serviceRollbacks(
   engine: ReleaseSource,
   history: ServiceReleases,
-  target: JudgedRelease,
+  target: RatedRelease,
   to: Readonly<DeploymentRow>,
-): readonly [Leg, ...Leg[]] {
-  const named = legOf(history, target);
+): readonly [ServiceRollback, ...ServiceRollback[]] {
+  const named = serviceRollback(history, target);
   const left = new Set(named.sources.map(({ info }) => info.deployment));
-  const others = to.manifest.services.flatMap(({ name }): Leg[] => {
+  const others = to.manifest.services.flatMap(({ name }): ServiceRollback[] => {
     const other = name === history.service ? undefined : releasesOf(engine, name);
     const own = other?.releases.findLast(({ info }) => info.deployment === to.id);
     if (other === undefined) return [];
-    const leg = legOf(other, own ?? target);
+    const rollback = serviceRollback(other, own ?? target);
     // If an earlier rollback already moved the service, some of its invocations may have been left behind.
     const isAlong =
       other.current === own
-        ? leg.sources.some(({ info }) => left.has(info.deployment))
+        ? rollback.sources.some(({ info }) => left.has(info.deployment))
         : left.has(other.current.info.deployment);
-    return isAlong ? [leg] : [];
+    return isAlong ? [rollback] : [];
   });
   return [named, ...others];
 }
@@ -50,10 +50,10 @@ export function legsOf(
  * Returns the leg for one service. Invocations are pinned to a deployment, not to a release, so each deployment's newest
  * release determines whether its invocations move.
  */
-export function legOf(history: ServiceReleases, target: JudgedRelease): Leg {
+export function serviceRollback(history: ServiceReleases, target: RatedRelease): ServiceRollback {
   const newest = new Map(history.releases.map((release) => [release.info.deployment, release]));
   newest.delete(target.info.deployment);
-  const left = leftBy({ history, target }).info.deployment;
+  const left = rolledBackRelease({ history, target }).info.deployment;
   const sources = [...newest.values()]
     .filter(({ stored }) => stored.deployment === left || stored.number > target.stored.number)
     .toSorted((a, b) => b.stored.number - a.stored.number);
@@ -61,7 +61,10 @@ export function legOf(history: ServiceReleases, target: JudgedRelease): Leg {
 }
 
 /** Returns the release that the service is leaving, or has already left. */
-export function leftBy({ history: { current, previous }, target }: Omit<Leg, "sources">): JudgedRelease {
+export function rolledBackRelease({
+  history: { current, previous },
+  target,
+}: Omit<ServiceRollback, "sources">): RatedRelease {
   return current === target ? (previous ?? current) : current;
 }
 
@@ -69,21 +72,22 @@ export function leftBy({ history: { current, previous }, target }: Omit<Leg, "so
  * Returns the time at which new calls last stopped going to the target, in epoch milliseconds. Returns 0 if the history no
  * longer includes that change.
  */
-export function replacedAt({ history: { changes }, target }: Leg): number {
+export function replacedAt({ history: { changes }, target }: ServiceRollback): number {
   const last = changes.findLastIndex(({ release }) => release === target.stored.number);
   return last < 0 ? 0 : (changes[last + 1]?.at ?? 0);
 }
 
 /** Returns the steps that undo the rollback, oldest release first, so that each service ends up where it was. */
-export function undoOf(legs: readonly Leg[]): RollBack["undo"] {
-  const undo = new Map<string, { readonly service: string; readonly left: JudgedRelease }>();
-  for (const leg of legs) {
-    const left = leftBy(leg);
+export function rollbackUndoSteps(rollbacks: readonly ServiceRollback[]): RollBack["undo"] {
+  const undo = new Map<string, { readonly service: string; readonly left: RatedRelease }>();
+  for (const rollback of rollbacks) {
+    const left = rolledBackRelease(rollback);
     // A service that was already on the target has something to undo only if a rollback put it there.
-    const hasChanged = leg.history.current !== leg.target || leg.history.isRolledBack;
-    const isPossible = hasChanged && left !== leg.target && ["current", "standby"].includes(left.info.status);
+    const hasChanged = rollback.history.current !== rollback.target || rollback.history.isRolledBack;
+    const isPossible =
+      hasChanged && left !== rollback.target && ["current", "standby"].includes(left.info.status);
     if (isPossible && !undo.has(left.info.deployment))
-      undo.set(left.info.deployment, { service: leg.history.service, left });
+      undo.set(left.info.deployment, { service: rollback.history.service, left });
   }
   return [...undo.values()]
     .toSorted((a, b) => a.left.stored.registeredAt - b.left.stored.registeredAt)

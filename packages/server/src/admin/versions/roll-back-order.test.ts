@@ -7,17 +7,17 @@ import { until } from "@holdfast/testkit";
 import { documentText } from "../../engine/documents.ts";
 import { AuditLog } from "../audit/audit-log.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
-import { orderDocument } from "./roll-back-order.ts";
-import { RollBacks } from "./roll-backs.ts";
+import { rollbackDocument } from "./roll-back-order.ts";
+import { RollbackExecutor } from "./roll-backs.ts";
 
 /** An order written by release 0.1.0. It must never change. */
 const VERSION_1 = readFileSync(new URL("fixtures/order-1.txt", import.meta.url), "utf8");
 
 test("an order from release 0.1.0 is read in full, and survives a round trip in the current version", () => {
-  const order = orderDocument.read("roll-back/1", VERSION_1);
+  const order = rollbackDocument.read("roll-back/1", VERSION_1);
   assert.deepEqual(order, { ...JSON.parse(VERSION_1), services: ["billing", "mail"], newestReleases: {} });
-  assert.equal(JSON.parse(orderDocument.write(order)).version, 2);
-  assert.deepEqual(orderDocument.read("roll-back/1", orderDocument.write(order)), order);
+  assert.equal(JSON.parse(rollbackDocument.write(order)).version, 2);
+  assert.deepEqual(rollbackDocument.read("roll-back/1", rollbackDocument.write(order)), order);
 });
 
 test("an unreadable order is reported and kept, and the other orders are resumed", async (t) => {
@@ -31,7 +31,10 @@ test("an unreadable order is reported and kept, and the other orders are resumed
   ]);
   const codes: string[] = [];
   const audit = new AuditLog(engine, { keptMs: 1_000, entriesMax: 10 });
-  void new RollBacks({ engine, audit, onDefect: (error) => codes.push(error.code), onAction() {} }, t.signal);
+  void new RollbackExecutor(
+    { engine, audit, onInternalError: (error) => codes.push(error.code), onAction() {} },
+    t.signal,
+  );
   await until(() => documentText(engine.tables, released) === undefined, "the order has ended");
   assert.deepEqual([codes, documentText(engine.tables, newer)], [["document-unreadable"], '{"version":99}']);
 });

@@ -7,15 +7,15 @@ import { shape, StoredDocument } from "../../base/stored-document.ts";
 import type { Operator } from "../operators.ts";
 
 /** The in-flight invocations of `service` on the deployment `from`. */
-export type Source = { readonly service: string; readonly from: string };
-export type Wanted = {
+export type RollbackSource = { readonly service: string; readonly from: string };
+export type RollbackSpec = {
   /** The id of the target deployment. */
   readonly to: string;
   readonly services: readonly string[];
-  readonly sources: readonly Source[];
+  readonly sources: readonly RollbackSource[];
   readonly unchecked: boolean;
 };
-export type Order = Wanted & {
+export type StoredRollback = RollbackSpec & {
   readonly audit: AuditEntry;
   /**
    * The number of each service's newest release when the order was placed. The order ends if a newer release replaces the
@@ -23,23 +23,23 @@ export type Order = Wanted & {
    */
   readonly newestReleases: Readonly<Record<string, number>>;
 };
-export type Judged = Pick<RollBack, "going" | "staying">;
+export type RollbackVerdicts = Pick<RollBack, "going" | "staying">;
 
 const auditShape = shape.object<Pick<AuditEntry, "id">>({ id: shape.string });
 
-export const orderDocument: StoredDocument<Order> = new StoredDocument<Order>({
+export const rollbackDocument: StoredDocument<StoredRollback> = new StoredDocument<StoredRollback>({
   name: "rollback order",
-  shape: shape.object<Order>({
+  shape: shape.object<StoredRollback>({
     to: shape.string,
     services: shape.array(shape.string),
-    sources: shape.array(shape.object<Source>({ service: shape.string, from: shape.string })),
+    sources: shape.array(shape.object<RollbackSource>({ service: shape.string, from: shape.string })),
     unchecked: shape.boolean,
     audit: (value) => auditShape(value),
     newestReleases: shape.record(shape.number),
   }),
   upgrades: [
     // Version 1 has exactly one source for each service.
-    (order: Omit<Order, "services" | "newestReleases">) => ({
+    (order: Omit<StoredRollback, "services" | "newestReleases">) => ({
       ...order,
       services: order.sources.map(({ service }) => service),
       newestReleases: {},
@@ -47,9 +47,13 @@ export const orderDocument: StoredDocument<Order> = new StoredDocument<Order>({
   ],
 });
 
-export interface RollBackRunner {
+export interface RollbackRunner {
   /** Resolves when the order is durable. `registration` is absent if new calls already go to the deployment. */
-  begin(wanted: Wanted, operator: Operator, registration: RecordBody | undefined): Promise<Order>;
+  begin(
+    spec: RollbackSpec,
+    operator: Operator,
+    registration: RecordBody | undefined,
+  ): Promise<StoredRollback>;
   /** Moves the invocations that can move now, and continues with the rest in the background. */
-  carryOut(order: Order): Promise<Judged>;
+  execute(order: StoredRollback): Promise<RollbackVerdicts>;
 }

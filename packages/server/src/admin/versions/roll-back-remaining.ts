@@ -1,22 +1,22 @@
 /** Reports the work that a rollback cannot move, because the target does not serve its service. A rename is the usual cause. */
 
-import { counted, OPEN_STATUSES, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
+import { countNoun, OPEN_STATUSES, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { askAll } from "../../engine/partition-calls.ts";
-import { GROUPS } from "../invocations/invocation-counts.ts";
-import type { ReadFilter } from "../invocations/invocation-search.ts";
-import { sumOf } from "../partitions/merge-runs.ts";
+import { callAllPartitions } from "../../engine/partition-calls.ts";
+import { COUNT_GROUPS } from "../invocations/invocation-counts.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import { sumBy } from "../partitions/merge-runs.ts";
 import { storedTriggers } from "../triggers/inventory.ts";
-import type { Leg } from "./roll-back-legs.ts";
+import type { ServiceRollback } from "./roll-back-legs.ts";
 
 /** Returns a warning for each service that stays on a deployment which the rollback leaves, and that has work there. */
-export async function remainingWork(
+export async function remainingWorkWarnings(
   engine: EngineAccess,
-  legs: readonly Leg[],
+  rollbacks: readonly ServiceRollback[],
   target: EndpointManifest,
 ): Promise<string[]> {
-  const left = new Set(legs.flatMap(({ sources }) => sources.map(({ info }) => info.deployment)));
+  const left = new Set(rollbacks.flatMap(({ sources }) => sources.map(({ info }) => info.deployment)));
   const served = new Set(target.services.map(({ name }) => name));
   const staying = [...engine.tables.services].filter(
     ([name, { deployment }]) => left.has(deployment) && !served.has(name),
@@ -25,12 +25,12 @@ export async function remainingWork(
   for (const [service, { manifest, deployment }] of staying) {
     // Read batches before invocations, so that a batch that starts in between is not missed.
     const handlers = new Set(manifest.handlers.map(({ name }) => `${service}/${name}`));
-    const events = sumOf(await storedTriggers(engine, handlers), (trigger) => trigger.events ?? 0);
+    const events = sumBy(await storedTriggers(engine, handlers), (trigger) => trigger.events ?? 0);
     const open = await countOf(engine, { service, status: [...OPEN_STATUSES] });
     const failed = await countOf(engine, { service, deployment, result: "failure" });
     const work = [
-      ...(open > 0 ? [counted(open, "in-flight invocation")] : []),
-      ...(events > 0 ? [`${counted(events, "event")} in open batches`] : []),
+      ...(open > 0 ? [countNoun(open, "in-flight invocation")] : []),
+      ...(events > 0 ? [`${countNoun(events, "event")} in open batches`] : []),
     ];
     if (work.length > 0) {
       const former = formerServices(manifest).find((name) => served.has(name));
@@ -45,7 +45,7 @@ export async function remainingWork(
     }
     if (failed > 0)
       warnings.push(
-        `${counted(failed, "invocation")} of ${service} failed permanently on ${deployment}, and the rollback restarts none. ` +
+        `${countNoun(failed, "invocation")} of ${service} failed permanently on ${deployment}, and the rollback restarts none. ` +
           `To list them, run: holdfast invocations list --service ${service} --result failure`,
       );
   }
@@ -60,7 +60,7 @@ export function formerServices({ name, handlers }: ServiceManifest): string[] {
   return [...new Set(names)].filter((each) => each !== name);
 }
 
-async function countOf(engine: EngineAccess, filter: ReadFilter): Promise<number> {
-  const groups = await askAll(engine, GROUPS, { filter, by: "status" });
-  return sumOf(groups.flat(), ([, { count }]) => count);
+async function countOf(engine: EngineAccess, filter: ParsedFilter): Promise<number> {
+  const groups = await callAllPartitions(engine, COUNT_GROUPS, { filter, by: "status" });
+  return sumBy(groups.flat(), ([, { count }]) => count);
 }

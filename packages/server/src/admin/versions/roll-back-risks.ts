@@ -3,10 +3,15 @@
 import { releaseHistory, type Tables } from "@holdfast/engine";
 import { declaredScheduleName } from "@holdfast/protocol";
 
-import { breakingChangeOf, handlerOn, serviceOn, type BreakingChange } from "../../history/contracts.ts";
-import { totalOf } from "../../history/handler-health.ts";
+import {
+  findBreakingChange,
+  releaseHandler,
+  releaseService,
+  type BreakingChange,
+} from "../../history/contracts.ts";
+import { totalOutcomes } from "../../history/handler-health.ts";
 import { releasesOf, type ReleaseSource } from "../../history/releases.ts";
-import { replacedAt, type Leg } from "./roll-back-legs.ts";
+import { replacedAt, type ServiceRollback } from "./roll-back-legs.ts";
 
 const CHANGE_TEXTS: Readonly<Record<BreakingChange, string>> = {
   removed: "does not exist",
@@ -16,17 +21,20 @@ const CHANGE_TEXTS: Readonly<Record<BreakingChange, string>> = {
 const NAMES_SHOWN = 20;
 
 /** Returns one message per risk, most serious first. A service that is already on its target has no risks. */
-export function risksOf(engine: ReleaseSource, legs: readonly Leg[]): readonly string[] {
+export function rollbackRisks(
+  engine: ReleaseSource,
+  rollbacks: readonly ServiceRollback[],
+): readonly string[] {
   const { tables } = engine;
-  const moving = legs.filter(
+  const moving = rollbacks.filter(
     ({ history, target }) => history.current.info.deployment !== target.info.deployment,
   );
   return [
-    ...moving.flatMap((leg) => writtenState(tables, leg)),
+    ...moving.flatMap((rollback) => writtenState(tables, rollback)),
     ...moving.flatMap(repairedHandlers),
-    ...moving.flatMap((leg) => changedContracts(tables, leg)),
-    ...moving.flatMap((leg) => changedSchedules(tables, leg)),
-    ...moving.flatMap((leg) => lostEventOptions(tables, leg)),
+    ...moving.flatMap((rollback) => changedContracts(tables, rollback)),
+    ...moving.flatMap((rollback) => changedSchedules(tables, rollback)),
+    ...moving.flatMap((rollback) => lostEventOptions(tables, rollback)),
     ...changedCallees(engine, moving),
     ...affectedHandlers(moving),
   ];
@@ -37,15 +45,17 @@ function listOf(items: readonly string[]): string {
   return items.slice(0, NAMES_SHOWN).join(", ") + (more > 0 ? `, and ${more} more` : "");
 }
 
-function affectedHandlers(legs: readonly Leg[]): readonly string[] {
-  const names = legs.flatMap((leg) => workingHandlers(leg).map((name) => `${leg.history.service}/${name}`));
+function affectedHandlers(rollbacks: readonly ServiceRollback[]): readonly string[] {
+  const names = rollbacks.flatMap((rollback) =>
+    workingHandlers(rollback).map((name) => `${rollback.history.service}/${name}`),
+  );
   return names.length === 0
     ? []
     : [`The rollback also replaces handlers whose last calls succeeded: ${listOf(names)}.`];
 }
 
 /** Returns the handlers that have succeeded on the current release, and are not failing there. */
-function workingHandlers({ history }: Leg): readonly string[] {
+function workingHandlers({ history }: ServiceRollback): readonly string[] {
   return history.current.handlers
     .filter(
       ({ outcomes, verdict, failingStreak }) =>
@@ -54,9 +64,9 @@ function workingHandlers({ history }: Leg): readonly string[] {
     .map(({ outcomes }) => outcomes.handler);
 }
 
-function repairedHandlers(leg: Leg): readonly string[] {
-  const { history, target } = leg;
-  const working = workingHandlers(leg);
+function repairedHandlers(rollback: ServiceRollback): readonly string[] {
+  const { history, target } = rollback;
+  const working = workingHandlers(rollback);
   // A terminal error can be a normal business outcome. Count such errors only if they occurred after an earlier rollback to
   // the target.
   const returnedAt = history.changes.findLast(({ release }) => release === target.stored.number)?.at ?? 0;
@@ -73,14 +83,14 @@ function repairedHandlers(leg: Leg): readonly string[] {
     );
 }
 
-function changedContracts(tables: Tables, leg: Leg): readonly string[] {
-  const { service, current } = leg.history;
-  return workingHandlers(leg).flatMap((handler) => {
-    const change = breakingChangeOf(tables, current, leg.target, { service, handler });
+function changedContracts(tables: Tables, rollback: ServiceRollback): readonly string[] {
+  const { service, current } = rollback.history;
+  return workingHandlers(rollback).flatMap((handler) => {
+    const change = findBreakingChange(tables, current, rollback.target, { service, handler });
     return change === undefined
       ? []
       : [
-          `${service}/${handler} ${CHANGE_TEXTS[change]} on ${leg.target.info.name}. Callers that succeed now may fail.`,
+          `${service}/${handler} ${CHANGE_TEXTS[change]} on ${rollback.target.info.name}. Callers that succeed now may fail.`,
         ];
   });
 }
@@ -89,24 +99,31 @@ function changedContracts(tables: Tables, leg: Leg): readonly string[] {
  * Reports schedules whose settings differ on the target. Schedules that the target lacks entirely are reported as warnings
  * instead.
  */
-function changedSchedules(tables: Tables, { history: { service, current }, target }: Leg): readonly string[] {
-  return (serviceOn(tables, current, service)?.handlers ?? []).flatMap(({ name: handler, schedules = [] }) =>
-    schedules.flatMap((now) => {
-      const then = handlerOn(tables, target, { service, handler })?.schedules?.find(
-        ({ name }) => name === now.name,
-      );
-      if (then === undefined || JSON.stringify(then) === JSON.stringify(now)) return [];
-      return [
-        `The schedule ${declaredScheduleName(service, handler, now.name)} has different timing, input or options on ${target.info.name}.`,
-      ];
-    }),
+function changedSchedules(
+  tables: Tables,
+  { history: { service, current }, target }: ServiceRollback,
+): readonly string[] {
+  return (releaseService(tables, current, service)?.handlers ?? []).flatMap(
+    ({ name: handler, schedules = [] }) =>
+      schedules.flatMap((now) => {
+        const then = releaseHandler(tables, target, { service, handler })?.schedules?.find(
+          ({ name }) => name === now.name,
+        );
+        if (then === undefined || JSON.stringify(then) === JSON.stringify(now)) return [];
+        return [
+          `The schedule ${declaredScheduleName(service, handler, now.name)} has different timing, input or options on ${target.info.name}.`,
+        ];
+      }),
   );
 }
 
-function lostEventOptions(tables: Tables, { history: { service, current }, target }: Leg): readonly string[] {
-  return (serviceOn(tables, current, service)?.handlers ?? []).flatMap(
+function lostEventOptions(
+  tables: Tables,
+  { history: { service, current }, target }: ServiceRollback,
+): readonly string[] {
+  return (releaseService(tables, current, service)?.handlers ?? []).flatMap(
     ({ name: handler, cancelOn = [], batch }) => {
-      const then = handlerOn(tables, target, { service, handler });
+      const then = releaseHandler(tables, target, { service, handler });
       const ignored = cancelOn.filter((event) => then?.cancelOn?.includes(event) !== true);
       return [
         ...(ignored.length === 0 ? [] : [`have cancelOn for ${listOf(ignored)}`]),
@@ -120,8 +137,8 @@ function lostEventOptions(tables: Tables, { history: { service, current }, targe
  * Reports other services that have changed since the target was replaced, because the target was written against their
  * earlier versions.
  */
-function changedCallees(engine: ReleaseSource, legs: readonly Leg[]): readonly string[] {
-  const [named] = legs;
+function changedCallees(engine: ReleaseSource, rollbacks: readonly ServiceRollback[]): readonly string[] {
+  const [named] = rollbacks;
   if (named === undefined) return [];
   const { tables, store } = engine;
   // The release history of a removed service is deleted, so only its retained invocations show that it existed.
@@ -133,7 +150,7 @@ function changedCallees(engine: ReleaseSource, legs: readonly Leg[]): readonly s
   );
   const since = replacedAt(named);
   const changed = [...tables.services.keys()]
-    .filter((service) => legs.every(({ history }) => history.service !== service))
+    .filter((service) => rollbacks.every(({ history }) => history.service !== service))
     .flatMap((service) => changesSince(engine, service, since));
   if (removed.size + changed.length === 0) return [];
   return [
@@ -148,7 +165,7 @@ function changesSince(engine: ReleaseSource, service: string, since: number): re
   const old = history?.releases.find(({ stored }) => stored.number === number);
   if (history === undefined || old === undefined || old === history.current) return [];
   return old.handlers.flatMap(({ outcomes: { handler } }) => {
-    const change = breakingChangeOf(engine.tables, old, history.current, { service, handler });
+    const change = findBreakingChange(engine.tables, old, history.current, { service, handler });
     return change === undefined ? [] : [`${service}/${handler} ${CHANGE_TEXTS[change]}`];
   });
 }
@@ -157,7 +174,10 @@ function changesSince(engine: ReleaseSource, service: string, since: number): re
  * Reports a risk if later releases may have written state, because they may have changed its format. Failed and stalled
  * calls count too, because their writes persist.
  */
-function writtenState(tables: Tables, { history: { service, releases }, target }: Leg): readonly string[] {
+function writtenState(
+  tables: Tables,
+  { history: { service, releases }, target }: ServiceRollback,
+): readonly string[] {
   const handlers = tables.service(service)?.handlers;
   // The replay check of a workflow run covers the state that the run wrote. That state is a separate risk only if a shared
   // handler reads it.
@@ -168,7 +188,8 @@ function writtenState(tables: Tables, { history: { service, releases }, target }
     .some(({ outcomes }) => {
       const kind = handlers?.get(outcomes.handler)?.kind;
       return (
-        (kind === "exclusive" || (kind === "run" && hasReader)) && totalOf(outcomes) + outcomes.suspended > 0
+        (kind === "exclusive" || (kind === "run" && hasReader)) &&
+        totalOutcomes(outcomes) + outcomes.suspended > 0
       );
     });
   return mayHaveWritten

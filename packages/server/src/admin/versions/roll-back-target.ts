@@ -10,39 +10,43 @@ import {
 } from "@holdfast/engine";
 import { HoldfastError, type EndpointManifest, type ReleaseInfo } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { JudgedRelease, ServiceReleases } from "../../history/releases.ts";
-import { invalid } from "../../http/json-request.ts";
+import type { RatedRelease, ServiceReleases } from "../../history/releases.ts";
+import { invalidRequest } from "../../http/json-request.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
-import { discoverAgain } from "../deployments/deployment-reach.ts";
+import { rediscover } from "../deployments/deployment-reach.ts";
 import { formerServices } from "./roll-back-remaining.ts";
 
-export type Choice = {
-  readonly target: JudgedRelease;
+export type RollbackChoice = {
+  readonly target: RatedRelease;
   /** The reason for the choice, in one sentence. */
   readonly why: string;
   /** The releases between the current one and the target, newest first. */
-  readonly skipped: readonly JudgedRelease[];
+  readonly skipped: readonly RatedRelease[];
 };
 
 const COMMIT = /^[0-9a-f]{7,}$/i;
 const ALTERNATIVES_MAX = 3;
 
 /**
- * Chooses the rollback target. `wanted` is the release or deployment that the operator named, if any. Throws if there is no
+ * Chooses the rollback target. `requested` is the release or deployment that the operator named, if any. Throws if there is no
  * target, or if the target's deployment no longer serves it.
  */
-export function chooseTarget(tables: Tables, history: ServiceReleases, wanted: string | undefined): Choice {
+export function chooseRollbackTarget(
+  tables: Tables,
+  history: ServiceReleases,
+  requested: string | undefined,
+): RollbackChoice {
   const { current, isRolledBack } = history;
-  if (wanted === undefined) {
+  if (requested === undefined) {
     rejectFirstRenamedRelease(tables, history);
     // Two operators may request the same rollback, so a repeated rollback does not go further back.
     if (!isRolledBack) return lastHealthyBefore(history, current);
     const why = `The service was already rolled back to ${current.info.name}. To choose another release, use --to.`;
     return { target: current, why, skipped: [] };
   }
-  const target = findRelease(tables, history, wanted);
+  const target = findRelease(tables, history, requested);
   requireRegistered(history, target);
   const { name, health, healthReason } = target.info;
   const why = `Release ${name} was requested. Its health is "${health}": ${healthReason}.`;
@@ -63,16 +67,16 @@ function rejectFirstRenamedRelease(tables: Tables, { service, releases }: Servic
  * unproven release. It never falls back to a release older than the last healthy one. The operator must request such a
  * release explicitly.
  */
-export function lastHealthyBefore(history: ServiceReleases, broken: JudgedRelease): Choice {
+export function lastHealthyBefore(history: ServiceReleases, broken: RatedRelease): RollbackChoice {
   const { service, releases, current } = history;
   const earlier = releases.filter(({ stored }) => stored.number < broken.stored.number).toReversed();
   if (earlier.length === 0) throw new HoldfastError("no-earlier-deployment", { service });
-  const choice = (target: JudgedRelease, why: string): Choice => {
+  const choice = (target: RatedRelease, why: string): RollbackChoice => {
     requireRegistered(history, target);
     return { target, why, skipped: between(history, target, current) };
   };
   // The service may already have been rolled back to the current release, by a rollback that the history does not record.
-  if (earlier[0]?.mayBeRolledBack === true) throw mayBeBackAlready(history, earlier[0], broken);
+  if (earlier[0]?.mayBeRolledBack === true) throw priorRollbackError(history, earlier[0], broken);
   const healthy = earlier.find(({ info }) => info.health === "healthy");
   const unproven = earlier.find(
     ({ stored, info, mayBeRolledBack }) =>
@@ -103,10 +107,10 @@ export function lastHealthyBefore(history: ServiceReleases, broken: JudgedReleas
   throw new HoldfastError("no-healthy-release", { service, reason: reasons.join("; ") });
 }
 
-function mayBeBackAlready(
+function priorRollbackError(
   { service }: ServiceReleases,
-  left: JudgedRelease,
-  current: JudgedRelease,
+  left: RatedRelease,
+  current: RatedRelease,
 ): HoldfastError {
   const reason = `it may have been rolled back from ${left.info.name} before release history was recorded`;
   const hint =
@@ -117,9 +121,9 @@ function mayBeBackAlready(
 
 function between(
   { releases }: ServiceReleases,
-  from: JudgedRelease,
-  to: JudgedRelease,
-): readonly JudgedRelease[] {
+  from: RatedRelease,
+  to: RatedRelease,
+): readonly RatedRelease[] {
   return releases
     .filter(({ stored: { number } }) => number > from.stored.number && number < to.stored.number)
     .toReversed();
@@ -129,28 +133,28 @@ function between(
  * Finds a release by ID, name, Git commit or deployment. A commit matches even if either side is abbreviated. If several
  * releases have the same name, prefers the newest one on standby.
  */
-export function findRelease(tables: Tables, history: ServiceReleases, wanted: string): JudgedRelease {
+export function findRelease(tables: Tables, history: ServiceReleases, requested: string): RatedRelease {
   const { service, releases } = history;
-  if (wanted.startsWith("dp_")) {
-    const row = requireDeployment(tables, wanted);
+  if (requested.startsWith("dp_")) {
+    const row = requireDeployment(tables, requested);
     if (!Object.hasOwn(row.revisions, service))
-      throw invalid(`${row.id} does not serve "${service}"`, { field: "to" });
+      throw invalidRequest(`${row.id} does not serve "${service}"`, { field: "to" });
     return releases.findLast(({ stored }) => stored.deployment === row.id) ?? olderThanHistory(row);
   }
-  const namesOf = ({ stored, info }: JudgedRelease): string[] => [
+  const namesOf = ({ stored, info }: RatedRelease): string[] => [
     info.id,
     info.name,
     stored.reported ?? info.name,
   ];
-  const exact = releases.filter((release) => namesOf(release).includes(wanted));
+  const exact = releases.filter((release) => namesOf(release).includes(requested));
   const found =
     exact.length > 0
       ? exact
-      : releases.filter((release) => namesOf(release).some((name) => isSameCommit(name, wanted)));
+      : releases.filter((release) => namesOf(release).some((name) => isSameCommit(name, requested)));
   const isAmbiguous = exact.length === 0 && new Set(found.map(({ info }) => info.name)).size > 1;
   const release = found.findLast(({ info }) => info.status === "standby") ?? found.at(-1);
   if (release === undefined || isAmbiguous)
-    throw new HoldfastError("release-not-found", { service, release: wanted.slice(0, 100) });
+    throw new HoldfastError("release-not-found", { service, release: requested.slice(0, 100) });
   // After a rollback, prefer the current release if it matches. Otherwise a reused name such as "latest" could select the
   // broken release, and repeating the command could select a different release.
   return history.isRolledBack && found.includes(history.current) ? history.current : release;
@@ -167,13 +171,13 @@ function isSameCommit(a: string, b: string): boolean {
  * Builds a placeholder release for a deployment that is still registered, but whose release has been dropped from the
  * bounded history.
  */
-function olderThanHistory({ id, url, createdAt }: Readonly<DeploymentRow>): JudgedRelease {
+function olderThanHistory({ id, url, createdAt }: Readonly<DeploymentRow>): RatedRelease {
   const info: ReleaseInfo = {
     id,
     name: id,
     deployment: id,
     ...(!url.startsWith(IN_PROCESS_SCHEME) && { url }),
-    registeredAt: iso(createdAt),
+    registeredAt: toIso(createdAt),
     status: "standby",
     health: "unproven",
     healthReason: "it predates the release history",
@@ -189,12 +193,12 @@ function olderThanHistory({ id, url, createdAt }: Readonly<DeploymentRow>): Judg
   return { stored, info, handlers: [], reference: id, mayBeRolledBack: false };
 }
 
-function requireRegistered(history: ServiceReleases, target: JudgedRelease): void {
+function requireRegistered(history: ServiceReleases, target: RatedRelease): void {
   const { status, deployment, url } = target.info;
   if (status === "removed") throw notServed(history, target, `its deployment ${deployment} was removed`);
   if (url === undefined) {
     const reason = "it ran in the engine's own process. Start that process with the earlier code";
-    throw invalid(`Cannot roll back to ${target.info.name}: ${reason}`, { field: "to" });
+    throw invalidRequest(`Cannot roll back to ${target.info.name}: ${reason}`, { field: "to" });
   }
   if (status === "overwritten") throw notServed(history, target, `different code was registered at ${url}`);
 }
@@ -203,10 +207,10 @@ function requireRegistered(history: ServiceReleases, target: JudgedRelease): voi
 export async function verifyServed(
   engine: EngineAccess,
   history: ServiceReleases,
-  target: JudgedRelease,
+  target: RatedRelease,
 ): Promise<EndpointManifest> {
   const row = requireDeployment(engine.tables, target.info.deployment);
-  const manifest = await discoverAgain(engine, row).catch((error: unknown) => {
+  const manifest = await rediscover(engine, row).catch((error: unknown) => {
     if (!(error instanceof HoldfastError) || error.code !== "deployment-unreachable") throw error;
     const hint =
       `Nothing was changed. Start release ${target.info.name} again. If its address has changed, run: holdfast deployments move ${row.id} URL. ` +
@@ -220,7 +224,7 @@ export async function verifyServed(
   return manifest;
 }
 
-function notServed(history: ServiceReleases, target: JudgedRelease, reason: string): HoldfastError {
+function notServed(history: ServiceReleases, target: RatedRelease, reason: string): HoldfastError {
   const details = { service: history.service, release: target.info.name, reason };
   const hint =
     "Nothing was changed. Start that code at an unused address, register it, and move the stuck invocations to it." +
@@ -228,7 +232,7 @@ function notServed(history: ServiceReleases, target: JudgedRelease, reason: stri
   return new HoldfastError("release-not-served", details, { hint });
 }
 
-function alternatives({ releases }: ServiceReleases, target: JudgedRelease): string {
+function alternatives({ releases }: ServiceReleases, target: RatedRelease): string {
   const others = releases
     .filter((release) => release !== target && release.info.status === "standby")
     .filter(({ info }) => info.url !== undefined && (info.health === "healthy" || info.health === "unproven"))

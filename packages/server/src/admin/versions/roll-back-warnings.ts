@@ -1,25 +1,25 @@
 /** Collects the warnings for a rollback plan. */
 
-import { counted, type EndpointManifest } from "@holdfast/protocol";
+import { countNoun, type EndpointManifest } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { totalOf } from "../../history/handler-health.ts";
-import type { JudgedRelease, ReleaseSource } from "../../history/releases.ts";
+import { totalOutcomes } from "../../history/handler-health.ts";
+import type { RatedRelease, ReleaseSource } from "../../history/releases.ts";
 import { callsWithoutHandler } from "../deployments/calls-without-handler.ts";
-import { leftBy, type Leg } from "./roll-back-legs.ts";
-import { risksOf } from "./roll-back-risks.ts";
+import { rolledBackRelease, type ServiceRollback } from "./roll-back-legs.ts";
+import { rollbackRisks } from "./roll-back-risks.ts";
 
 /** Returns the warnings for a rollback. `found` is the manifest that the target's address currently serves. */
-export function warningsOf(
+export function rollbackWarnings(
   engine: ReleaseSource & Pick<EngineAccess, "health">,
-  legs: readonly [Leg, ...Leg[]],
+  rollbacks: readonly [ServiceRollback, ...ServiceRollback[]],
   found: EndpointManifest,
 ): readonly string[] {
   const { tables } = engine;
-  const [{ history, target }] = legs;
-  const isAlong = (name: string): boolean => legs.some((leg) => leg.history.service === name);
+  const [{ history, target }] = rollbacks;
+  const isAlong = (name: string): boolean => rollbacks.some((rollback) => rollback.history.service === name);
   const isServed = (name: string): boolean => found.services.some((service) => service.name === name);
-  const left = leftBy(legs[0]).info.deployment;
+  const left = rolledBackRelease(rollbacks[0]).info.deployment;
   const staying = [...tables.services].flatMap(([name, { deployment }]) => {
     if (isAlong(name) || deployment === target.info.deployment) return [];
     if (isServed(name)) return [`Service ${name} has moved to ${deployment} and is not rolled back.`];
@@ -30,16 +30,16 @@ export function warningsOf(
   const isCurrentHealthy =
     history.current !== target &&
     history.current.info.health === "healthy" &&
-    legs.every(
+    rollbacks.every(
       ({ history: { current } }) =>
         current.info.health !== "failing" &&
         current.handlers.every(({ failingStreak }) => failingStreak === 0),
     ) &&
     engine.health().deploymentsUnreachable?.includes(left) !== true;
   return [
-    ...legs.flatMap((leg) => healthWarnings(leg, leg === legs[0])),
-    ...unprovenHandlers(legs[0]),
-    ...risksOf(engine, legs),
+    ...rollbacks.flatMap((rollback) => healthWarnings(rollback, rollback === rollbacks[0])),
+    ...unprovenHandlers(rollbacks[0]),
+    ...rollbackRisks(engine, rollbacks),
     ...(isNameLost
       ? [`${target.info.url} no longer reports a release name, so different code may be running there.`]
       : []),
@@ -49,7 +49,7 @@ export function warningsOf(
         ]
       : []),
     ...staying,
-    ...legs.flatMap((leg) => stoppedWork(engine, leg.history.service, found)),
+    ...rollbacks.flatMap((rollback) => stoppedWork(engine, rollback.history.service, found)),
   ];
 }
 
@@ -60,7 +60,7 @@ function stoppedWork(engine: ReleaseSource, service: string, found: EndpointMani
 }
 
 function healthWarnings(
-  { history: { service }, target: { info, handlers } }: Leg,
+  { history: { service }, target: { info, handlers } }: ServiceRollback,
   isNamed: boolean,
 ): readonly string[] {
   const subject = `Release ${info.name} of ${service}`;
@@ -80,7 +80,7 @@ function healthWarnings(
       ];
     const failures = outcomes.failed + outcomes.stalled;
     if (verdict === "healthy" || failures === 0) return [];
-    return [`${failures} of ${counted(totalOf(outcomes), "call")} ${calls} failed on ${info.name}.`];
+    return [`${failures} of ${countNoun(totalOutcomes(outcomes), "call")} ${calls} failed on ${info.name}.`];
   });
 }
 
@@ -88,10 +88,13 @@ function healthWarnings(
  * Warns about handlers that are failing on the current release and are unproven on the target. The target may be rated
  * healthy only because of its other handlers.
  */
-function unprovenHandlers({ history: { service, releases, current }, target }: Leg): readonly string[] {
+function unprovenHandlers({
+  history: { service, releases, current },
+  target,
+}: ServiceRollback): readonly string[] {
   if (target.info.health !== "healthy") return [];
   return current.handlers.flatMap(({ verdict, outcomes: { handler } }) => {
-    const hasWorked = ({ handlers }: JudgedRelease): boolean =>
+    const hasWorked = ({ handlers }: RatedRelease): boolean =>
       handlers.some((own) => own.outcomes.handler === handler && own.verdict === "healthy");
     const last = verdict === "failing" && !hasWorked(target) ? releases.findLast(hasWorked) : undefined;
     if (last === undefined) return [];

@@ -1,41 +1,47 @@
 /** Routes new calls to an earlier release, and moves compatible in-flight invocations to it. */
 
 import type { DeploymentRow, RecordBody } from "@holdfast/engine";
-import { HANDLER_RULE, HoldfastError, type EndpointManifest, type RollBack } from "@holdfast/protocol";
+import { HANDLER_RULE_PREFIX, HoldfastError, type EndpointManifest, type RollBack } from "@holdfast/protocol";
 
-import { iso } from "../../base/shown-time.ts";
+import { toIso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { runEverywhere, type Job } from "../../engine/partition-jobs.ts";
+import { runJobOnAll, type PartitionJob } from "../../engine/partition-jobs.ts";
 import type { ServiceReleases } from "../../history/releases.ts";
 import { DeploymentChanges } from "../deployments/deployment-changes.ts";
 import {
   requireDeployment,
-  wholeDeploymentId,
+  expandDeploymentId,
   requireReleases,
-  switchRefusal,
+  activationError,
 } from "../deployments/deployment-lookup.ts";
-import { deploymentUse } from "../deployments/deployment-use.ts";
+import { deploymentUsage } from "../deployments/deployment-use.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
-import { pausesIn } from "../limit-rule-usage.ts";
+import { activePauses } from "../limit-rule-usage.ts";
 import type { Operator } from "../operators.ts";
-import { sumOf } from "../partitions/merge-runs.ts";
+import { sumBy } from "../partitions/merge-runs.ts";
 import { compareTriggers } from "../triggers/compare.ts";
 import { renamedRuleWarnings, triggerRenames } from "../triggers/renamed-rules.ts";
 import { failedSinceRelease } from "./failed-since-release.ts";
-import { leftBy, legsOf, replacedAt, undoOf, type Leg } from "./roll-back-legs.ts";
-import type { Wanted, RollBackRunner } from "./roll-back-order.ts";
-import { remainingWork } from "./roll-back-remaining.ts";
-import { chooseTarget, verifyServed } from "./roll-back-target.ts";
-import { warningsOf } from "./roll-back-warnings.ts";
-import { judgeBack } from "./roll-backs.ts";
+import {
+  rolledBackRelease,
+  serviceRollbacks,
+  replacedAt,
+  rollbackUndoSteps,
+  type ServiceRollback,
+} from "./roll-back-legs.ts";
+import type { RollbackSpec, RollbackRunner } from "./roll-back-order.ts";
+import { remainingWorkWarnings } from "./roll-back-remaining.ts";
+import { chooseRollbackTarget, verifyServed } from "./roll-back-target.ts";
+import { rollbackWarnings } from "./roll-back-warnings.ts";
+import { previewRollback } from "./roll-backs.ts";
 
 type Dependencies = {
   readonly engine: EngineAccess;
   readonly deployments: DeploymentChanges;
-  readonly rollBacks: RollBackRunner;
+  readonly rollBacks: RollbackRunner;
 };
 
-type RollBackOptions = {
+type RollbackOptions = {
   readonly service: string;
   readonly operator: Operator;
   readonly to?: string | undefined;
@@ -45,7 +51,7 @@ type RollBackOptions = {
 /** `isStopped` ends a dry run early. */
 export async function rollBack(
   deps: Dependencies,
-  options: RollBackOptions,
+  options: RollbackOptions,
   isStopped: () => boolean,
 ): Promise<RollBack> {
   const begun = await begin(deps, options);
@@ -70,9 +76,9 @@ async function finish(
   isStopped: () => boolean,
 ): Promise<RollBack> {
   const services = legs.map(({ history }) => history.service);
-  const counting = notBegun(engine, legs, code.manifest);
+  const counting = countUnstarted(engine, legs, code.manifest);
   const [judged, notStarted] = await Promise.all([
-    order === undefined ? judgeBack(engine, code, wanted, isStopped) : rollBacks.carryOut(order),
+    order === undefined ? previewRollback(engine, code, wanted, isStopped) : rollBacks.execute(order),
     counting,
   ]);
   return {
@@ -81,11 +87,13 @@ async function finish(
     ...notStarted,
     warnings: [
       ...planned.warnings,
-      ...(await remainingWork(engine, legs, code.manifest)),
+      ...(await remainingWorkWarnings(engine, legs, code.manifest)),
       ...renamedRuleWarnings(engine.tables, triggerRenames(planned.triggers ?? [])),
     ],
     failed: await failedSinceRelease(engine, legs),
-    pauses: services.flatMap((service) => pausesIn(engine.tables, `${HANDLER_RULE}${service}/`).pauses ?? []),
+    pauses: services.flatMap(
+      (service) => activePauses(engine.tables, `${HANDLER_RULE_PREFIX}${service}/`).pauses ?? [],
+    ),
   };
 }
 
@@ -93,13 +101,13 @@ async function finish(
  * Chooses and verifies the target. Except in a dry run, new calls are routed to the target and the rollback order is durable
  * by the time the promise resolves.
  */
-async function begin({ engine, deployments, rollBacks }: Dependencies, given: RollBackOptions) {
+async function begin({ engine, deployments, rollBacks }: Dependencies, input: RollbackOptions) {
   const { tables } = engine;
-  const { dryRun = false, breaking = false, unchecked = false } = given;
-  const use = (await deploymentUse(engine, true)).whole();
-  const asked = requireReleases(use, given.service);
-  const chosen = chooseTarget(tables, asked, given.to).target;
-  requireUnchanged(engine, asked, chosen.info.id, given.from);
+  const { dryRun = false, breaking = false, unchecked = false } = input;
+  const use = (await deploymentUsage(engine, true)).whole();
+  const asked = requireReleases(use, input.service);
+  const chosen = chooseRollbackTarget(tables, asked, input.to).target;
+  requireUnchanged(engine, asked, chosen.info.id, input.from);
   return await deployments.change(
     () => requireDeployment(tables, chosen.info.deployment),
     async (to) => {
@@ -108,44 +116,47 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, given: Ro
         // Check again, because the history may have changed during discovery. No other deployment change can start now.
         const history = requireReleases(use, asked.service);
         requireUnchanged(engine, history, chosen.info.id, asked.current.info.id);
-        const { target, why, skipped } = chooseTarget(tables, history, given.to);
+        const { target, why, skipped } = chooseRollbackTarget(tables, history, input.to);
         if (target.info.id !== chosen.info.id) throw contended(history);
-        const legs = legsOf(use, history, target, to);
+        const rollbacks = serviceRollbacks(use, history, target, to);
         const code = { ...to, manifest: found };
-        const record = registrationOf(code, legs);
+        const record = registrationOf(code, rollbacks);
         const tried =
           record && (await engine.propose({ ...record, breaking: breaking || dryRun, dryRun: true }));
-        if (tried?.ok === false) throw switchRefusal(tried, { url: to.url });
+        if (tried?.ok === false) throw activationError(tried, { url: to.url });
         const only = record?.release?.services ?? [];
         const triggers = await compareTriggers(engine, { services: found.services, deployment: to.id, only });
         const planned = {
           dryRun,
-          to: { id: to.id, url: to.url, createdAt: iso(to.createdAt) },
+          to: { id: to.id, url: to.url, createdAt: toIso(to.createdAt) },
           releases: {
             to: target.info,
-            from: leftBy(legs[0]).info,
+            from: rolledBackRelease(rollbacks[0]).info,
             why,
             skipped: skipped.map(({ info }) => info),
-            sources: legs[0].sources.map(({ info }) => info),
+            sources: rollbacks[0].sources.map(({ info }) => info),
             isVerified:
               found.release !== undefined &&
               [target.stored.reported, target.stored.label].includes(found.release),
           },
-          services: legs.map((leg) => ({
-            service: leg.history.service,
-            from: leftBy(leg).info.deployment,
-            wasBack: leg.history.current === leg.target,
+          services: rollbacks.map((rollback) => ({
+            service: rollback.history.service,
+            from: rolledBackRelease(rollback).info.deployment,
+            wasBack: rollback.history.current === rollback.target,
           })),
           breaks: tried?.detail?.notes ?? [],
           ...(triggers.length > 0 && { triggers }),
-          warnings: [...warningsOf(use, legs, found), ...triggers.flatMap(({ warning }) => warning ?? [])],
-          undo: undoOf(legs),
+          warnings: [
+            ...rollbackWarnings(use, rollbacks, found),
+            ...triggers.flatMap(({ warning }) => warning ?? []),
+          ],
+          undo: rollbackUndoSteps(rollbacks),
         };
-        const wanted = wantedOf(to.id, legs, unchecked);
+        const spec = toRollbackSpec(to.id, rollbacks, unchecked);
         const order = dryRun
           ? undefined
-          : await rollBacks.begin(wanted, given.operator, record && { ...record, breaking });
-        return { planned, legs, code, wanted, order };
+          : await rollBacks.begin(spec, input.operator, record && { ...record, breaking });
+        return { planned, legs: rollbacks, code, wanted: spec, order };
       };
     },
   );
@@ -162,7 +173,7 @@ function requireUnchanged(
   expected: string | undefined,
 ): void {
   const { id, name, deployment } = history.current.info;
-  if (expected === undefined || [id, name, deployment].includes(wholeDeploymentId(tables, expected))) return;
+  if (expected === undefined || [id, name, deployment].includes(expandDeploymentId(tables, expected))) return;
   // Clients that predate the release history send the service's previous deployment.
   const isRepeated = history.isRolledBack || expected === history.previous?.info.deployment;
   if (id !== target || !isRepeated) throw contended(history);
@@ -181,13 +192,13 @@ function contended({ service, current: { info } }: ServiceReleases): HoldfastErr
 /** Builds the record that routes new calls to the target. Returns undefined if all of the services are already routed there. */
 function registrationOf(
   { id, url, manifest, metadata, headers }: Readonly<DeploymentRow>,
-  legs: readonly [Leg, ...Leg[]],
+  rollbacks: readonly [ServiceRollback, ...ServiceRollback[]],
 ): Extract<RecordBody, { readonly kind: "register-deployment" }> | undefined {
-  const services = legs.flatMap(({ history, target }) =>
+  const services = rollbacks.flatMap(({ history, target }) =>
     history.current === target ? [] : [history.service],
   );
   if (services.length === 0) return undefined;
-  const [{ history, target }] = legs;
+  const [{ history, target }] = rollbacks;
   const intent = target.stored.number > history.current.stored.number ? "activation" : "rollback";
   const flags = { force: true, breaking: false, dryRun: false };
   return {
@@ -202,14 +213,14 @@ function registrationOf(
   };
 }
 
-function wantedOf(to: string, legs: readonly Leg[], unchecked: boolean): Wanted {
-  const sources = legs.flatMap(({ history: { service }, sources: releases }) =>
+function toRollbackSpec(to: string, rollbacks: readonly ServiceRollback[], unchecked: boolean): RollbackSpec {
+  const sources = rollbacks.flatMap(({ history: { service }, sources: releases }) =>
     releases.map(({ info }) => ({ service, from: info.deployment })),
   );
-  return { to, services: legs.map(({ history }) => history.service), sources, unchecked };
+  return { to, services: rollbacks.map(({ history }) => history.service), sources, unchecked };
 }
 
-type NotBegun = { notBegun: number; delayed: number };
+type UnstartedCounts = { notBegun: number; delayed: number };
 /** `handlers` are those of the target. Delayed calls are counted only if `createdAfter` is set. */
 type Counted = {
   readonly service: string;
@@ -217,28 +228,34 @@ type Counted = {
   readonly createdAfter: number | undefined;
 };
 
-export const NOT_BEGUN: Job<readonly Counted[], NotBegun> = { job: "not-begun", run: ownNotBegun };
+export const COUNT_UNSTARTED_JOB: PartitionJob<readonly Counted[], UnstartedCounts> = {
+  job: "not-begun",
+  run: countLocalUnstarted,
+};
 
 /**
  * Counts the calls that have not started. Omits calls to handlers that the target does not have, because a separate warning
  * reports those calls.
  */
-async function notBegun(
+async function countUnstarted(
   engine: EngineAccess,
-  legs: readonly Leg[],
+  rollbacks: readonly ServiceRollback[],
   target: EndpointManifest,
 ): Promise<Pick<RollBack, "notBegun" | "delayed">> {
-  const services = legs.map((leg): Counted => {
-    const { service, current } = leg.history;
+  const services = rollbacks.map((rollback): Counted => {
+    const { service, current } = rollback.history;
     const handlers = target.services.find(({ name }) => name === service)?.handlers ?? [];
-    const createdAfter = current === leg.target ? undefined : replacedAt(leg) - 1;
+    const createdAfter = current === rollback.target ? undefined : replacedAt(rollback) - 1;
     return { service, handlers: handlers.map(({ name }) => name), createdAfter };
   });
-  const parts = await runEverywhere(engine, NOT_BEGUN, services);
-  return { notBegun: sumOf(parts, (part) => part.notBegun), delayed: sumOf(parts, (part) => part.delayed) };
+  const parts = await runJobOnAll(engine, COUNT_UNSTARTED_JOB, services);
+  return { notBegun: sumBy(parts, (part) => part.notBegun), delayed: sumBy(parts, (part) => part.delayed) };
 }
 
-async function ownNotBegun(engine: EngineAccess, services: readonly Counted[]): Promise<NotBegun> {
+async function countLocalUnstarted(
+  engine: EngineAccess,
+  services: readonly Counted[],
+): Promise<UnstartedCounts> {
   const sums = { notBegun: 0, delayed: 0 };
   for (const { service, handlers, createdAfter } of services) {
     const add = (field: keyof typeof sums, filter: Parameters<typeof countInvocations>[1]) =>

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { conclude } from "@holdfast/protocol";
+import { finalVerdict } from "@holdfast/protocol";
 
 import { service } from "../../../../engine/src/testing/handlers.ts";
 import { World } from "../../../../engine/src/testing/world.ts";
 import { invocationCase } from "../check/trial-cases.ts";
-import { Tally } from "./roll-backs.ts";
+import { RollbackTally } from "./roll-backs.ts";
 
 test("if the target's SDK replays but cannot look ahead, failing and running invocations move, and those that wait for a signal stay", () => {
   const w = new World({ monitored: false });
@@ -17,11 +17,11 @@ test("if the target's SDK replays but cannot look ahead, failing and running inv
   suspend(w.attempt(sleeping));
   w.attempt(waiting).suspend([], { namedSignals: [["approved", 0]] });
   const attempt = w.attempt(running);
-  const tally = new Tally({ tables: w.tables } as never, "old", false);
+  const tally = new RollbackTally({ tables: w.tables } as never, "old", false);
   const takes = (id: string): boolean => {
     const row = w.tables.invocations.get(id) ?? assert.fail();
     const { subject } = invocationCase({ tables: w.tables } as never, row, true);
-    return tally.takes(row, conclude({ kind: "goes-on" }, undefined, subject));
+    return tally.takes(row, finalVerdict({ kind: "goes-on" }, undefined, subject));
   };
   assert.deepEqual([failing, running, sleeping, waiting].map(takes), [true, true, true, false]);
   attempt.suspend([], { namedSignals: [["approved", 0]] });
@@ -34,7 +34,11 @@ test("an unchecked rollback moves invocations with any unknown verdict, unless t
   const row = w.tables.invocations.get(w.invoke("shop/buy")) ?? assert.fail();
   const taken = (isUnchecked: boolean, kind: "stops" | "cannot-tell") =>
     (["throws", "inserted", "other-wait", "sdk", "unreachable"] as const).filter((cause) =>
-      new Tally({ tables: w.tables } as never, "old", isUnchecked).takes(row, { kind, cause, reason: "" }),
+      new RollbackTally({ tables: w.tables } as never, "old", isUnchecked).takes(row, {
+        kind,
+        cause,
+        reason: "",
+      }),
     );
   assert.deepEqual(taken(true, "cannot-tell"), ["throws", "inserted", "other-wait", "sdk"]);
   assert.deepEqual([taken(false, "cannot-tell"), taken(true, "stops")], [[], []]);

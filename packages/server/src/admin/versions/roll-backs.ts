@@ -10,42 +10,42 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import {
-  refuseDeployment,
+  checkDeployment,
   releaseHistory,
-  releaseOn,
+  deployedRelease,
   type Invocation,
   type RecordBody,
   type Tables,
 } from "@holdfast/engine";
 import {
-  CheckTally,
+  CheckReportBuilder,
   HoldfastError,
   isUncheckable,
-  TagTally,
-  type Objection,
+  TagCounter,
+  type ReplayFinding,
   type Verdict,
 } from "@holdfast/protocol";
 
 import { auditDocument } from "../../engine/audit-entry.ts";
-import { documentsUnder, documentText } from "../../engine/documents.ts";
-import type { Code, EngineAccess } from "../../engine/engine-access.ts";
-import { runEverywhere, type Job } from "../../engine/partition-jobs.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
+import { listDocuments, documentText } from "../../engine/documents.ts";
+import type { DeployedCode, EngineAccess } from "../../engine/engine-access.ts";
+import { runJobOnAll, type PartitionJob } from "../../engine/partition-jobs.ts";
+import { rejectionError } from "../../ingress/outcome.ts";
 import type { BulkDeps } from "../actions/bulk-actions.ts";
 import { checkedInvocation, checkInvocations, type CheckOptions } from "../check/check.ts";
 import { mergeGroups, mergeTags } from "../check/merge-reports.ts";
 import { changeAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
-import { sumOf } from "../partitions/merge-runs.ts";
+import { sumBy } from "../partitions/merge-runs.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import {
-  orderDocument,
-  type Judged,
-  type Order,
-  type RollBackRunner,
-  type Wanted,
+  rollbackDocument,
+  type RollbackVerdicts,
+  type StoredRollback,
+  type RollbackRunner,
+  type RollbackSpec,
 } from "./roll-back-order.ts";
-import { isPausedByHand } from "./unserved.ts";
+import { isPausedByOperator } from "./unserved.ts";
 
 const ORDERS = "roll-back/";
 const ORDERS_MAX = 1_000;
@@ -57,7 +57,7 @@ const AGAIN_MS_MIN = 500;
 const AGAIN_MS_MAX = 10_000;
 
 /** Decides which invocations move, and counts those that move and stay. */
-export class Tally {
+export class RollbackTally {
   readonly #engine: EngineAccess;
   readonly #to: string;
   readonly #isUnchecked: boolean;
@@ -67,8 +67,8 @@ export class Tally {
    * rollback itself suspends a running invocation to move it.
    */
   readonly #active: Set<string>;
-  readonly #staying = new CheckTally();
-  readonly #tags = new TagTally();
+  readonly #staying = new CheckReportBuilder();
+  readonly #tags = new TagCounter();
   readonly #going = { count: 0, waiting: 0, running: 0, held: 0, unchecked: 0 };
   /** The IDs of the invocations whose replay check got no response. */
   readonly unanswered: string[] = [];
@@ -81,13 +81,13 @@ export class Tally {
   }
 
   readonly takes = (row: Readonly<Invocation>, verdict: Verdict): boolean =>
-    verdict.kind === "goes-on" || this.#objection(row, verdict) === undefined;
+    verdict.kind === "goes-on" || this.#incompatibility(row, verdict) === undefined;
 
   readonly onVerdict: NonNullable<CheckOptions["onVerdict"]> = ({ id, verdict }) => {
     const row = this.#engine.tables.invocations.get(id);
     if (row === undefined || row.status === "completed" || this.#seen.has(id)) return;
     this.#seen.add(id);
-    const objection = verdict.kind === "goes-on" ? undefined : this.#objection(row, verdict);
+    const objection = verdict.kind === "goes-on" ? undefined : this.#incompatibility(row, verdict);
     if (objection !== undefined) {
       if (objection.cause === "unreachable") this.unanswered.push(id);
       this.#staying.add(row.target, checkedInvocation(row), objection);
@@ -98,16 +98,16 @@ export class Tally {
     if (verdict.kind !== "goes-on" || verdict.replays === true) going.unchecked += 1;
     if (row.status === "suspended") going.waiting += 1;
     else if (row.status === "running") going.running += 1;
-    else if (isPausedByHand(row)) going.held += 1;
+    else if (isPausedByOperator(row)) going.held += 1;
     this.#tags.add(checkedInvocation(row).tags);
   };
 
-  #objection(row: Readonly<Invocation>, verdict: Objection & Verdict): Objection | undefined {
+  #incompatibility(row: Readonly<Invocation>, verdict: ReplayFinding & Verdict): ReplayFinding | undefined {
     // Drop the suggested code edit. It is only useful for code that is still in development.
     const { edit: _edit, ...objection } = verdict;
     if (!isUncheckable(verdict)) return objection;
-    const refusal = refuseDeployment(this.#engine.tables, this.#to, row);
-    if (refusal?.ok === false) return { kind: "stops", cause: "handler-gone", reason: refusal.message };
+    const rejection = checkDeployment(this.#engine.tables, this.#to, row);
+    if (rejection?.ok === false) return { kind: "stops", cause: "handler-gone", reason: rejection.message };
     if (verdict.replays === true && row.status !== "suspended") this.#active.add(row.id);
     // SDK 0.1.0 cannot give a full verdict, so move an active invocation if its journal replays. Otherwise every failing
     // invocation would stay on the broken code.
@@ -115,28 +115,31 @@ export class Tally {
     return this.#isUnchecked || isActive ? undefined : objection;
   }
 
-  result(): Judged {
+  result(): RollbackVerdicts {
     return { going: { ...this.#going, tags: this.#tags.counts() }, staying: this.#staying.report().groups };
   }
 }
 
-type Round = { readonly judged: Judged; readonly left: readonly string[] | undefined };
+type Round = { readonly judged: RollbackVerdicts; readonly left: readonly string[] | undefined };
 
-export const ROUND: Job<{ readonly order: Order; readonly ids: readonly string[] | undefined }, Round> = {
+export const ROLLBACK_ROUND_JOB: PartitionJob<
+  { readonly order: StoredRollback; readonly ids: readonly string[] | undefined },
+  Round
+> = {
   job: "roll-back",
   run: (engine, { order, ids }, isStopped) => runRound(engine, order, ids, isStopped),
 };
-export const JUDGE_BACK: Job<
-  { readonly code: Code; readonly wanted: Pick<Wanted, "sources" | "unchecked"> },
-  Judged
+export const PREVIEW_ROLLBACK_JOB: PartitionJob<
+  { readonly code: DeployedCode; readonly wanted: Pick<RollbackSpec, "sources" | "unchecked"> },
+  RollbackVerdicts
 > = {
   job: "judge-back",
-  run: (engine, { code, wanted }, isStopped) => judgeOwn(engine, code, wanted, isStopped),
+  run: (engine, { code, wanted }, isStopped) => previewLocal(engine, code, wanted, isStopped),
 };
 
-function mergeJudged(parts: readonly Judged[]): Judged {
-  const sum = (field: Exclude<keyof Judged["going"], "tags">): number =>
-    sumOf(parts, ({ going }) => going[field]);
+function mergeVerdicts(parts: readonly RollbackVerdicts[]): RollbackVerdicts {
+  const sum = (field: Exclude<keyof RollbackVerdicts["going"], "tags">): number =>
+    sumBy(parts, ({ going }) => going[field]);
   return {
     going: {
       count: sum("count"),
@@ -151,22 +154,22 @@ function mergeJudged(parts: readonly Judged[]): Judged {
 }
 
 /** Reports which invocations a rollback to `code` would move. Changes nothing. */
-export async function judgeBack(
+export async function previewRollback(
   engine: EngineAccess,
-  code: Code,
-  wanted: Pick<Wanted, "sources" | "unchecked">,
+  code: DeployedCode,
+  spec: Pick<RollbackSpec, "sources" | "unchecked">,
   isStopped: () => boolean,
-): Promise<Judged> {
-  return mergeJudged(await runEverywhere(engine, JUDGE_BACK, { code, wanted }, isStopped));
+): Promise<RollbackVerdicts> {
+  return mergeVerdicts(await runJobOnAll(engine, PREVIEW_ROLLBACK_JOB, { code, wanted: spec }, isStopped));
 }
 
-async function judgeOwn(
+async function previewLocal(
   engine: EngineAccess,
-  code: Code,
-  { sources, unchecked }: Pick<Wanted, "sources" | "unchecked">,
+  code: DeployedCode,
+  { sources, unchecked }: Pick<RollbackSpec, "sources" | "unchecked">,
   isStopped: () => boolean,
-): Promise<Judged> {
-  const tally = new Tally(engine, code.id, unchecked);
+): Promise<RollbackVerdicts> {
+  const tally = new RollbackTally(engine, code.id, unchecked);
   for (const { service, from } of sources)
     await checkInvocations(engine, code, {
       filter: { service, deployment: from },
@@ -178,26 +181,26 @@ async function judgeOwn(
 
 /** True while a rollback of any service is still moving invocations. */
 export function isRollingBack(tables: Tables): boolean {
-  return documentsUnder(tables, ORDERS, 1).length > 0;
+  return listDocuments(tables, ORDERS, 1).length > 0;
 }
 
 /**
  * Returns true if the order still applies to the service. It stops applying when new calls are routed elsewhere, or when
  * different code is registered at the target's address.
  */
-function isInForce(tables: Tables, { to, newestReleases }: Order, service: string): boolean {
-  const release = releaseOn(releaseHistory(tables, service), to)?.number ?? 0;
+function isInForce(tables: Tables, { to, newestReleases }: StoredRollback, service: string): boolean {
+  const release = deployedRelease(releaseHistory(tables, service), to)?.number ?? 0;
   return tables.service(service)?.deployment === to && release <= (newestReleases[service] ?? Infinity);
 }
 
 /** Formats a deployment for display, with its release name if it has one. */
-function described(tables: Tables, service: string, deployment: string): string {
-  const release = releaseOn(releaseHistory(tables, service), deployment);
+function formatDeployment(tables: Tables, service: string, deployment: string): string {
+  const release = deployedRelease(releaseHistory(tables, service), deployment);
   const name = release?.label ?? release?.reported;
   return name === undefined ? deployment : `${name} (${deployment})`;
 }
 
-export class RollBacks implements RollBackRunner {
+export class RollbackExecutor implements RollbackRunner {
   readonly #deps: BulkDeps;
   readonly #closing: AbortSignal | undefined;
 
@@ -205,19 +208,23 @@ export class RollBacks implements RollBackRunner {
   constructor(deps: BulkDeps, closing: AbortSignal | undefined) {
     this.#deps = deps;
     this.#closing = closing;
-    for (const { key, text } of documentsUnder(deps.engine.tables, ORDERS, ORDERS_MAX)) {
-      const order = orderDocument.tryRead(key, text);
-      if (order instanceof HoldfastError) deps.onDefect(order);
+    for (const { key, text } of listDocuments(deps.engine.tables, ORDERS, ORDERS_MAX)) {
+      const order = rollbackDocument.tryRead(key, text);
+      if (order instanceof HoldfastError) deps.onInternalError(order);
       else void this.#finish(order, undefined);
     }
   }
 
-  async begin(wanted: Wanted, operator: Operator, registration: RecordBody | undefined): Promise<Order> {
+  async begin(
+    spec: RollbackSpec,
+    operator: Operator,
+    registration: RecordBody | undefined,
+  ): Promise<StoredRollback> {
     const { engine, audit, onAction } = this.#deps;
     const { tables } = engine;
-    const { to, services, sources, unchecked } = wanted;
-    const from = [...new Set(sources.map((source) => described(tables, source.service, source.from)))];
-    const route = `${from.length === 0 ? "" : `from ${from.join(", ")} `}to ${described(tables, services[0] ?? "", to)}`;
+    const { to, services, sources, unchecked } = spec;
+    const from = [...new Set(sources.map((source) => formatDeployment(tables, source.service, source.from)))];
+    const route = `${from.length === 0 ? "" : `from ${from.join(", ")} `}to ${formatDeployment(tables, services[0] ?? "", to)}`;
     const entry = audit.entryOf(operator, {
       action: "roll back",
       target: services.join(", "),
@@ -227,12 +234,12 @@ export class RollBacks implements RollBackRunner {
       services.map((service) => {
         const history = releaseHistory(tables, service);
         // A target that is no longer in the history is added to it again, with the next release number.
-        const added = releaseOn(history, to) === undefined ? 1 : 0;
+        const added = deployedRelease(history, to) === undefined ? 1 : 0;
         return [service, (history?.releases.at(-1)?.number ?? 0) + added];
       }),
     );
-    const order = { ...wanted, audit: entry, newestReleases };
-    const documents = [{ key: ORDERS + entry.id, text: orderDocument.write(order) }, auditDocument(entry)];
+    const order = { ...spec, audit: entry, newestReleases };
+    const documents = [{ key: ORDERS + entry.id, text: rollbackDocument.write(order) }, auditDocument(entry)];
     const outcome = await engine
       .propose(registration ?? { kind: "keep-documents" }, documents)
       .catch((error: unknown) => {
@@ -240,12 +247,12 @@ export class RollBacks implements RollBackRunner {
         if (documentText(tables, ORDERS + entry.id) !== undefined) void this.#finish(order, undefined);
         throw error;
       });
-    if (!outcome.ok) throw refusalOf(outcome, { url: engine.tables.deployments.get(to)?.url ?? "" });
+    if (!outcome.ok) throw rejectionError(outcome, { url: engine.tables.deployments.get(to)?.url ?? "" });
     onAction(changeAction(entry));
     return order;
   }
 
-  async carryOut(order: Order): Promise<Judged> {
+  async execute(order: StoredRollback): Promise<RollbackVerdicts> {
     let left: readonly string[] | undefined;
     try {
       const round = await this.#round(order, undefined);
@@ -266,7 +273,7 @@ export class RollBacks implements RollBackRunner {
    * Runs further rounds until the order is complete. `ids` lists the remaining invocations, or is undefined if they are
    * unknown. Never rejects.
    */
-  async #finish(order: Order, ids: readonly string[] | undefined): Promise<void> {
+  async #finish(order: StoredRollback, ids: readonly string[] | undefined): Promise<void> {
     let left = ids;
     for (let ms = AGAIN_MS_MIN; !this.#isClosing(); ms = Math.min(2 * ms, AGAIN_MS_MAX)) {
       try {
@@ -280,7 +287,7 @@ export class RollBacks implements RollBackRunner {
         ({ left } = await this.#round(order, left));
       } catch (error) {
         if (this.#isClosing()) return;
-        if (!(error instanceof HoldfastError)) return this.#deps.onDefect(error);
+        if (!(error instanceof HoldfastError)) return this.#deps.onInternalError(error);
         // The engine is temporarily not accepting records, so check all invocations again in the next round.
         left = undefined;
       }
@@ -291,10 +298,12 @@ export class RollBacks implements RollBackRunner {
     return this.#closing?.aborted === true;
   }
 
-  async #round(order: Order, ids: readonly string[] | undefined): Promise<Round> {
-    const parts = await runEverywhere(this.#deps.engine, ROUND, { order, ids }, () => this.#isClosing());
+  async #round(order: StoredRollback, ids: readonly string[] | undefined): Promise<Round> {
+    const parts = await runJobOnAll(this.#deps.engine, ROLLBACK_ROUND_JOB, { order, ids }, () =>
+      this.#isClosing(),
+    );
     return {
-      judged: mergeJudged(parts.map(({ judged }) => judged)),
+      judged: mergeVerdicts(parts.map(({ judged }) => judged)),
       left: parts.some(({ left }) => left === undefined) ? undefined : parts.flatMap(({ left = [] }) => left),
     };
   }
@@ -302,12 +311,12 @@ export class RollBacks implements RollBackRunner {
 
 async function runRound(
   engine: EngineAccess,
-  order: Order,
+  order: StoredRollback,
   ids: readonly string[] | undefined,
   isAborted: () => boolean,
 ): Promise<Round> {
   const { to, sources, unchecked } = order;
-  const tally = new Tally(engine, to, unchecked, ids);
+  const tally = new RollbackTally(engine, to, unchecked, ids);
   const busy: Array<readonly string[]> = [];
   for (const { service, from } of sources) {
     const isStopped = (): boolean => isAborted() || !isInForce(engine.tables, order, service);
@@ -316,7 +325,7 @@ async function runRound(
       filter: { service, deployment: from, ...(ids && { ids }) },
       onVerdict: tally.onVerdict,
       takes: tally.takes,
-      resumes: (row) => !isPausedByHand(row),
+      resumes: (row) => !isPausedByOperator(row),
       isStopped,
     });
     busy.push(moves.busy);

@@ -7,10 +7,10 @@ import type { DeploymentRow } from "@holdfast/engine";
 import type { SinceName } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { runEverywhere, type Job, type IsStopped } from "../../engine/partition-jobs.ts";
+import { runJobOnAll, type PartitionJob, type IsStopped } from "../../engine/partition-jobs.ts";
 import { checkInvocations, matchesJournal, type CheckOptions } from "../check/check.ts";
 import { allDeployments } from "../deployments/deployment-lookup.ts";
-import { sumOf } from "../partitions/merge-runs.ts";
+import { sumBy } from "../partitions/merge-runs.ts";
 
 const EXAMPLES_MAX = 10;
 
@@ -20,11 +20,11 @@ type Use = { readonly handlers: Set<string>; neededBy: number; readonly examples
  * An invocation whose replay was inconclusive or failed. It may still depend on any `ctx.since` name in its handler that the
  * replay did not reach.
  */
-type Unsure = { readonly handler: string; readonly asked: readonly string[] };
+type Inconclusive = { readonly handler: string; readonly asked: readonly string[] };
 
-type SinceUses = { readonly uses: ReadonlyMap<string, Use>; readonly unsure: readonly Unsure[] };
+type SinceUses = { readonly uses: ReadonlyMap<string, Use>; readonly unsure: readonly Inconclusive[] };
 
-export const SINCE_USES: Job<undefined, SinceUses> = {
+export const SINCE_USES_JOB: PartitionJob<undefined, SinceUses> = {
   job: "since-uses",
   run: (engine, _, isStopped) => ownSinceUses(engine, isStopped),
 };
@@ -33,7 +33,7 @@ export async function sinceNames(
   engine: EngineAccess,
   options: Pick<CheckOptions, "isStopped"> = {},
 ): Promise<readonly SinceName[]> {
-  const parts = await runEverywhere(engine, SINCE_USES, undefined, options.isStopped);
+  const parts = await runJobOnAll(engine, SINCE_USES_JOB, undefined, options.isStopped);
   const unsure = parts.flatMap((part) => part.unsure);
   return Array.from(new Set(parts.flatMap(({ uses }) => [...uses.keys()])), (name) => {
     const uses = parts.flatMap((part) => part.uses.get(name) ?? []);
@@ -41,7 +41,7 @@ export async function sinceNames(
     return {
       name,
       handlers: [...handlers].toSorted(),
-      neededBy: sumOf(uses, ({ neededBy }) => neededBy),
+      neededBy: sumBy(uses, ({ neededBy }) => neededBy),
       cannotTell: unsure.filter(({ handler, asked }) => handlers.has(handler) && !asked.includes(name))
         .length,
       examples: uses.flatMap(({ examples }) => examples).slice(0, EXAMPLES_MAX),
@@ -58,7 +58,7 @@ async function ownSinceUses(engine: EngineAccess, isStopped: IsStopped): Promise
     use.handlers.add(handler);
     return use;
   };
-  const unsure: Unsure[] = [];
+  const unsure: Inconclusive[] = [];
   for (const code of allDeployments(tables).filter(({ manifest }) => manifest.restate === undefined)) {
     const services = code.manifest.services.filter(
       ({ name }) => tables.service(name)?.deployment === code.id,
@@ -75,9 +75,9 @@ async function ownSinceUses(engine: EngineAccess, isStopped: IsStopped): Promise
           if (row === undefined || row.status === "completed") return;
           const handler = `${service}/${row.target.handler}`;
           const { since = [] } = verdict;
-          for (const [name, answer] of since) {
+          for (const [name, response] of since) {
             const use = useOf(name, handler);
-            if (!answer && (use.neededBy += 1) <= EXAMPLES_MAX) use.examples.push(id);
+            if (!response && (use.neededBy += 1) <= EXAMPLES_MAX) use.examples.push(id);
           }
           if (!matchesJournal(verdict) && (verdict.kind === "cannot-tell" || isOn(code, row.deployment)))
             unsure.push({ handler, asked: since.map(([name]) => name) });

@@ -5,21 +5,21 @@
 
 import { IN_PROCESS_SCHEME, newestFailure, type Invocation, type Tables } from "@holdfast/engine";
 import {
-  CheckTally,
-  handlerGone,
+  CheckReportBuilder,
+  missingHandlerFinding,
   UNSERVED_CAUSES,
   unservedHeadline,
   type CheckReport,
-  type Objection,
+  type ReplayFinding,
   type UnservedCause,
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { LEGACY_INCOMPATIBLE_MESSAGE } from "../../invoker/unfit-code.ts";
-import { sample, type Sample } from "../../metrics/sample.ts";
-import { checkedInvocation, openInvocations } from "../check/check.ts";
-import type { ReadFilter } from "../invocations/invocation-search.ts";
-import type { Problem } from "../problems.ts";
+import { sample, type MetricSample } from "../../metrics/sample.ts";
+import { checkedInvocation, eachOpenInvocation } from "../check/check.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import type { ServerProblem } from "../problems.ts";
 
 export type UnservedCounts = Readonly<Record<UnservedCause, number>>;
 
@@ -27,14 +27,18 @@ export type UnservedCounts = Readonly<Record<UnservedCause, number>>;
  * An "incompatible" verdict from the invocation's own deployment. It remains valid until the invocation records a command or
  * is moved.
  */
-export type Unfit = {
-  readonly objection: Objection;
+export type IncompatibleVerdict = {
+  readonly objection: ReplayFinding;
   readonly deployment: string;
   readonly commandCount: number;
 };
 
 /** The columns by which the store groups its invocation counts. `deployment` is "" before the first attempt. */
-export type Place = { readonly service: string; readonly handler: string; readonly deployment: string };
+export type DeployedHandler = {
+  readonly service: string;
+  readonly handler: string;
+  readonly deployment: string;
+};
 
 const INCOMPATIBLE_CODES: ReadonlySet<string> = new Set([
   "journal-mismatch",
@@ -42,28 +46,35 @@ const INCOMPATIBLE_CODES: ReadonlySet<string> = new Set([
   "deployment-not-found",
 ]);
 
-export const REPLACEMENT_CAUTION =
+export const REPLACEMENT_WARNING =
   "If you replace the code at this address again, invocations that started on the current code can also become incompatible. Run holdfast check first";
 
 /**
  * Returns true if the last attempt failed because the code was incompatible or missing, and no operator has paused the
  * invocation since.
  */
-export function hasStoppedAtCode(row: Readonly<Invocation>): boolean {
-  if (isPausedByHand(row)) return false;
+export function isBlockedByCode(row: Readonly<Invocation>): boolean {
+  if (isPausedByOperator(row)) return false;
   const { code = "", message = "" } = newestFailure(row) ?? {};
   return INCOMPATIBLE_CODES.has(code) || LEGACY_INCOMPATIBLE_MESSAGE.test(message);
 }
 
-export function isPausedByHand({ status, events }: Readonly<Invocation>): boolean {
+export function isPausedByOperator({ status, events }: Readonly<Invocation>): boolean {
   return status === "paused" && events.findLast(({ kind }) => kind === "paused")?.code === "paused";
 }
 
-export function placeOf({ target: { service, handler }, deployment = "" }: Readonly<Invocation>): Place {
+export function deployedHandlerOf({
+  target: { service, handler },
+  deployment = "",
+}: Readonly<Invocation>): DeployedHandler {
   return { service, handler, deployment };
 }
 
-function hasHandler(tables: Tables, deployment: string | undefined, { service, handler }: Place): boolean {
+function hasHandler(
+  tables: Tables,
+  deployment: string | undefined,
+  { service, handler }: DeployedHandler,
+): boolean {
   const served = tables.deployments
     .get(deployment ?? "")
     ?.manifest.services.find(({ name }) => name === service);
@@ -71,13 +82,13 @@ function hasHandler(tables: Tables, deployment: string | undefined, { service, h
 }
 
 /** Returns the deployment that receives new calls, if it differs from `place.deployment` and has the handler. */
-export function moveTargetOf(tables: Tables, place: Place): string | undefined {
+export function moveTargetOf(tables: Tables, place: DeployedHandler): string | undefined {
   const latest = tables.service(place.service)?.deployment;
   return latest !== place.deployment && hasHandler(tables, latest, place) ? latest : undefined;
 }
 
 /** Returns the reason why no attempt can start at `place`, or undefined if the handler is registered. */
-function missingAt(tables: Tables, place: Place): Objection | undefined {
+function missingCodeReason(tables: Tables, place: DeployedHandler): ReplayFinding | undefined {
   const { service, handler, deployment } = place;
   if (deployment !== "" && tables.deployments.get(deployment) === undefined)
     return {
@@ -89,7 +100,7 @@ function missingAt(tables: Tables, place: Place): Objection | undefined {
   if (hasHandler(tables, deployment || tables.service(service)?.deployment, place)) return undefined;
   if (moveTargetOf(tables, place) === undefined)
     return {
-      ...handlerGone(place),
+      ...missingHandlerFinding(place),
       edit: "Deploy code that restores this handler. Invocations that have not executed any step then resume automatically",
     };
   return {
@@ -100,10 +111,10 @@ function missingAt(tables: Tables, place: Place): Objection | undefined {
   };
 }
 
-function unreachableEdit(tables: Tables, place: Place, away: ReadonlySet<string>): string {
+function unreachableEdit(tables: Tables, place: DeployedHandler, unreachable: ReadonlySet<string>): string {
   const { deployment } = place;
   const target = moveTargetOf(tables, place);
-  if (target !== undefined && !away.has(target))
+  if (target !== undefined && !unreachable.has(target))
     return `Restart its handlers, or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`;
   if (tables.deployments.get(deployment)?.url.startsWith(IN_PROCESS_SCHEME) === true)
     return "Restart its handlers";
@@ -119,47 +130,47 @@ function toLatest(deployment: string): string {
 }
 
 /**
- * Returns each `Place` that has in-flight invocations but no registered handler. This function uses the store's counts
+ * Returns each `DeployedHandler` that has in-flight invocations but no registered handler. This function uses the store's counts
  * instead of reading its rows, so the result may include places that no longer have any invocations.
  */
-export async function placesWithoutCode(engine: EngineAccess): Promise<readonly Place[]> {
+export async function missingHandlers(engine: EngineAccess): Promise<readonly DeployedHandler[]> {
   const { tables, store } = engine;
-  const places = new Map<string, Place>();
-  const see = ({ service, handler, deployment }: Place): void =>
+  const places = new Map<string, DeployedHandler>();
+  const see = ({ service, handler, deployment }: DeployedHandler): void =>
     void places.set(`${service}/${handler} ${deployment}`, { service, handler, deployment });
   for (const [, row] of tables.invocations.loaded()) {
-    if (row !== undefined && row.status !== "completed") see(placeOf(row));
+    if (row !== undefined && row.status !== "completed") see(deployedHandlerOf(row));
     const pause = engine.pause();
     if (pause !== undefined) await pause;
   }
   // Read the store last, because a checkpoint moves rows from memory to the store.
   for (const group of store.countInvocations())
     if (group.status !== "completed" && group.count > 0) see(group);
-  return [...places.values()].filter((place) => missingAt(tables, place) !== undefined);
+  return [...places.values()].filter((place) => missingCodeReason(tables, place) !== undefined);
 }
 
-export type Suspects = {
-  readonly places: readonly Place[];
-  readonly unfit: ReadonlyMap<string, Unfit>;
+export type UnservedCandidates = {
+  readonly places: readonly DeployedHandler[];
+  readonly unfit: ReadonlyMap<string, IncompatibleVerdict>;
   /** The deployments that do not respond. */
   readonly away: ReadonlySet<string>;
-  /** If false, omits the invocations on the `away` deployments. Their number is known without reading them. */
+  /** If false, omits the invocations on the `unreachable` deployments. Their number is known without reading them. */
   readonly listsAway: boolean;
 };
 
-export async function findUnserved(engine: EngineAccess, suspects: Suspects): Promise<CheckReport> {
+export async function findUnserved(engine: EngineAccess, suspects: UnservedCandidates): Promise<CheckReport> {
   const { places, unfit, away, listsAway } = suspects;
-  const filters: ReadFilter[] = [
+  const filters: ParsedFilter[] = [
     ...places.map(({ deployment, ...target }) => (deployment === "" ? target : { ...target, deployment })),
     ...(listsAway ? Array.from(away, (deployment) => ({ deployment })) : []),
     ...(unfit.size > 0 ? [{ ids: [...unfit.keys()] }] : []),
     ...(engine.health().stopped === 0 ? [] : [{ status: ["paused", "backing-off"] } as const]),
   ];
-  const tally = new CheckTally();
+  const tally = new CheckReportBuilder();
   const found = new Set<string>();
   for (const filter of filters) {
-    for await (const row of openInvocations(engine, filter)) {
-      const objection = found.has(row.id) ? undefined : objectionTo(engine.tables, row, suspects);
+    for await (const row of eachOpenInvocation(engine, filter)) {
+      const objection = found.has(row.id) ? undefined : unservedReason(engine.tables, row, suspects);
       if (objection === undefined || (objection.cause === "unreachable" && !listsAway)) continue;
       found.add(row.id);
       tally.add(row.target, checkedInvocation(row), objection);
@@ -168,63 +179,64 @@ export async function findUnserved(engine: EngineAccess, suspects: Suspects): Pr
   return tally.report();
 }
 
-function objectionTo(
+function unservedReason(
   tables: Tables,
   row: Readonly<Invocation>,
-  { unfit, away }: Suspects,
-): Objection | undefined {
+  { unfit, away }: UnservedCandidates,
+): ReplayFinding | undefined {
   const { deployment = "" } = row;
   if (away.has(deployment))
     return {
       kind: "stops",
       cause: "unreachable",
       reason: `deployment ${deployment} is unreachable`,
-      edit: unreachableEdit(tables, placeOf(row), away),
+      edit: unreachableEdit(tables, deployedHandlerOf(row), away),
     };
   const judged = unfit.get(row.id);
   const isCurrent = judged?.deployment === deployment && judged.commandCount === row.commandCount;
-  const known = missingAt(tables, placeOf(row)) ?? (isCurrent ? judged.objection : undefined);
-  if (known !== undefined || !hasStoppedAtCode(row)) return known;
+  const known =
+    missingCodeReason(tables, deployedHandlerOf(row)) ?? (isCurrent ? judged.objection : undefined);
+  if (known !== undefined || !isBlockedByCode(row)) return known;
   return {
     kind: "stops",
     cause: "replaced",
     reason: "the code is incompatible with the journal",
-    edit: `Restore the code that recorded the journal, or guard the change with ctx.since. ${REPLACEMENT_CAUTION}`,
+    edit: `Restore the code that recorded the journal, or guard the change with ctx.since. ${REPLACEMENT_WARNING}`,
     detail: newestFailure(row)?.message ?? "",
   };
 }
 
-/** Counts unserved invocations by cause. `away` is the number of invocations on unreachable deployments. */
-export function countsOf(report: CheckReport | undefined, away: number): UnservedCounts {
-  const counts = { removed: 0, unreachable: away, "handler-gone": 0, mismatch: 0 };
+/** Counts unserved invocations by cause. `unreachable` is the number of invocations on unreachable deployments. */
+export function countUnserved(report: CheckReport | undefined, unreachable: number): UnservedCounts {
+  const counts = { removed: 0, unreachable: unreachable, "handler-gone": 0, mismatch: 0 };
   for (const { cause, count } of report?.groups ?? [])
     counts[cause === "deployment-removed" ? "removed" : cause === "handler-gone" ? cause : "mismatch"] +=
       count;
   return counts;
 }
 
-const WORDS: Readonly<Record<UnservedCause, string>> = {
+const CAUSE_TEXTS: Readonly<Record<UnservedCause, string>> = {
   removed: "deployment removed",
   unreachable: "deployment unreachable",
   "handler-gone": "handler removed",
   mismatch: "incompatible code",
 };
 
-export function totalOf(counts: UnservedCounts): number {
+export function totalUnserved(counts: UnservedCounts): number {
   return UNSERVED_CAUSES.reduce((sum, cause) => sum + counts[cause], 0);
 }
 
-export function unservedProblem(counts: UnservedCounts, listedBy: string): Problem {
+export function unservedProblem(counts: UnservedCounts, listedBy: string): ServerProblem {
   const causes = UNSERVED_CAUSES.filter((cause) => counts[cause] > 0);
   const parts = causes.map((cause) =>
-    causes.length === 1 ? WORDS[cause] : `${WORDS[cause]}: ${counts[cause]}`,
+    causes.length === 1 ? CAUSE_TEXTS[cause] : `${CAUSE_TEXTS[cause]}: ${counts[cause]}`,
   );
   return {
     code: "version-unserved",
-    message: `${unservedHeadline(totalOf(counts))} (${parts.join(", ")}). To list them, run ${listedBy}`,
+    message: `${unservedHeadline(totalUnserved(counts))} (${parts.join(", ")}). To list them, run ${listedBy}`,
   };
 }
 
-export function measureUnserved(counts: UnservedCounts): Sample[] {
+export function measureUnserved(counts: UnservedCounts): MetricSample[] {
   return UNSERVED_CAUSES.map((cause) => sample("holdfast_unserved_invocations", counts[cause], cause));
 }

@@ -5,15 +5,9 @@
  * A replay runs the handler's code outside of steps. Unless the release was registered with a check, only its manifest is
  * consulted.
  */
+import { toObjectKey, checkDeployment, releaseHistory, type Invocation, type Tables } from "@holdfast/engine";
 import {
-  objectKeyOf,
-  refuseDeployment,
-  releaseHistory,
-  type Invocation,
-  type Tables,
-} from "@holdfast/engine";
-import {
-  conclude,
+  finalVerdict,
   decodeMessage,
   EVENTS_HEADER,
   MessageType,
@@ -23,14 +17,14 @@ import {
   type Verdict,
 } from "@holdfast/protocol";
 
-import { documentText, keepDocuments } from "../../engine/documents.ts";
+import { documentText, storeDocuments } from "../../engine/documents.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { acceptedAt, earlierDeployments, type StartRejection } from "../../engine/start-gate.ts";
-import type { Trials } from "../../invoker/trials.ts";
-import { Baselines } from "../check/baselines.ts";
-import { openInvocations, REQUESTS_MAX } from "../check/check.ts";
-import { invocationCase, runTrial } from "../check/trial-cases.ts";
-import { isSilent } from "../deployments/deployment-reach.ts";
+import type { ReplayChecker } from "../../invoker/trials.ts";
+import { ReplayBaselines } from "../check/baselines.ts";
+import { eachOpenInvocation, HTTP_CHECKS_MAX } from "../check/check.ts";
+import { invocationCase, runReplayCheck } from "../check/trial-cases.ts";
+import { isUnresponsive } from "../deployments/deployment-reach.ts";
 
 /** The calls that the background pass has replayed against `release` and accepted, with their `replayInputs`. */
 type AcceptedCalls = { readonly release: number; readonly calls: Map<string, string> };
@@ -49,7 +43,7 @@ function acceptedCallsOf(engine: EngineAccess, service: string): Map<string, str
 
 /** Returns a string that changes with the stored data that a replay of the call can read. */
 function replayInputs({ objects }: Tables, { target, journalLength }: Readonly<Invocation>): string {
-  const object = target.kind === "plain" ? undefined : objects.get(objectKeyOf(target));
+  const object = target.kind === "plain" ? undefined : objects.get(toObjectKey(target));
   const settled = [...(object?.promises.values() ?? [])].filter(({ result }) => result !== undefined);
   return `${journalLength} ${object?.stateVersion ?? 0} ${settled.length}`;
 }
@@ -80,7 +74,7 @@ async function firstReachable(
   for (const id of ids) {
     const code = engine.tables.deployments.get(id);
     if (code === undefined) continue;
-    const probe = probes.get(id) ?? isSilent(engine, code);
+    const probe = probes.get(id) ?? isUnresponsive(engine, code);
     probes.set(id, probe);
     if (!(await probe)) return id;
   }
@@ -94,10 +88,10 @@ type Probes = Map<string, Promise<boolean>>;
 export async function checkStart(
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  trials: Trials,
+  trials: ReplayChecker,
 ): Promise<StartRejection | undefined> {
   const accepted = acceptedCallsOf(engine, row.target.service);
-  const baselines = new Baselines(engine);
+  const baselines = new ReplayBaselines(engine);
   try {
     if (accepted.get(row.id) === replayInputs(engine.tables, row)) return undefined;
     return await checkCall(engine, row, trials, baselines, new Map());
@@ -110,8 +104,8 @@ export async function checkStart(
 async function checkCall(
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  trials: Trials,
-  baselines: Baselines,
+  trials: ReplayChecker,
+  baselines: ReplayBaselines,
   probes: Probes,
 ): Promise<StartRejection | undefined> {
   const { tables } = engine;
@@ -119,7 +113,7 @@ async function checkCall(
   const code = tables.deployments.get(tables.service(service)?.deployment ?? "");
   if (code === undefined) return undefined;
   const earlier = earlierDeployments(tables, service, acceptedAt(row)).filter(
-    (id) => refuseDeployment(tables, id, row) === undefined,
+    (id) => checkDeployment(tables, id, row) === undefined,
   );
   // An attempt that is being held back has not run.
   const call = invocationCase(engine, { ...row, attempt: 0 }, true);
@@ -139,7 +133,7 @@ async function checkCall(
     // More events can arrive before the call starts, so a call that waits for one is checked again then.
     if (!input.events?.all.length) accepted.set(row.id, inputs);
   };
-  const verdict = await runTrial(trials, input, code.id);
+  const verdict = await runReplayCheck(trials, input, code.id);
   const { outlook }: Verdict = verdict;
   if (
     verdict.kind !== "stops" &&
@@ -157,7 +151,7 @@ async function checkCall(
     const baseline = await baselines.of({ ...call, current }, input);
     if (baseline === "unreachable" || baseline === "incompatible") continue;
     wasCompared = true;
-    const compared = conclude(verdict, baseline);
+    const compared = finalVerdict(verdict, baseline);
     if (compared.kind !== "stops") continue;
     rejection = { reason: compared.reason, fallback: current };
     if (baseline?.failure === undefined || baseline.failure.followsTimeout) break;
@@ -187,8 +181,12 @@ export async function pinIncompatibleCalls(
   if (documentText(tables, pass.key) === pass.text) return;
   const createdBefore = (change?.at ?? 0) + 1;
   const probes: Probes = new Map();
-  const rows = openInvocations(engine, { service, createdBefore, status: ["scheduled", "queued", "ready"] });
-  const [trials, baselines] = [engine.trialsOn(code), new Baselines(engine)];
+  const rows = eachOpenInvocation(engine, {
+    service,
+    createdBefore,
+    status: ["scheduled", "queued", "ready"],
+  });
+  const [trials, baselines] = [engine.trialsOn(code), new ReplayBaselines(engine)];
   const work = async (): Promise<void> => {
     for await (const row of rows) {
       if (isStopped()) return;
@@ -201,9 +199,9 @@ export async function pinIncompatibleCalls(
       await engine.propose({ kind: "move", id, deployment, revision, journalLength, resumes: false });
     }
   };
-  const results = await Promise.allSettled(Array.from({ length: REQUESTS_MAX }, work));
+  const results = await Promise.allSettled(Array.from({ length: HTTP_CHECKS_MAX }, work));
   trials.close();
   baselines.close();
   for (const result of results) if (result.status === "rejected") throw result.reason;
-  if (!isStopped()) keepDocuments(engine, [pass]);
+  if (!isStopped()) storeDocuments(engine, [pass]);
 }

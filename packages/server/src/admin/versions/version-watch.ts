@@ -9,53 +9,53 @@
 
 import {
   IN_PROCESS_SCHEME,
-  refuseDeployment,
+  checkDeployment,
   releaseHistory,
-  releaseOn,
+  deployedRelease,
   type Invocation,
 } from "@holdfast/engine";
 import { HoldfastError, type CheckReport } from "@holdfast/protocol";
 
-import { keepDocuments } from "../../engine/documents.ts";
+import { storeDocuments } from "../../engine/documents.ts";
 import type { Engine } from "../../engine/engine.ts";
-import type { Sample } from "../../metrics/sample.ts";
+import type { MetricSample } from "../../metrics/sample.ts";
 import { checkInvocations, matchesJournal, type CheckOptions } from "../check/check.ts";
-import { allDeployments, deploymentsOf, takingOver } from "../deployments/deployment-lookup.ts";
-import { isSilent } from "../deployments/deployment-reach.ts";
-import type { Problem } from "../problems.ts";
+import { allDeployments, deploymentsOf, autoUpgradeHandlers } from "../deployments/deployment-lookup.ts";
+import { isUnresponsive } from "../deployments/deployment-reach.ts";
+import type { ServerProblem } from "../problems.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import {
-  countsOf,
+  countUnserved,
   findUnserved,
-  isPausedByHand,
+  isPausedByOperator,
   measureUnserved,
   moveTargetOf,
-  placesWithoutCode,
-  totalOf,
+  missingHandlers,
+  totalUnserved,
   unservedProblem,
-  type Place,
-  type Unfit,
+  type DeployedHandler,
+  type IncompatibleVerdict,
   type UnservedCounts,
 } from "./unserved.ts";
 import { pinIncompatibleCalls } from "./unstarted-calls.ts";
 
 /** The interval at which the watch checks whether a round is due, in ms. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** The pause after a round is this multiple of the round's duration, clamped to the bounds below (in ms). */
 const REST_FACTOR = 20;
 const REST_MS_MIN = 2_000;
 const REST_MS_MAX = 60_000;
 /** The bounds of the interval at which the watch probes old deployments and rechecks incompatible journals, in ms. */
-const ASK_MS_MIN = 15_000;
-const ASK_MS_MAX = 3_600_000;
+const PROBE_MS_MIN = 15_000;
+const PROBE_MS_MAX = 3_600_000;
 
 /**
  * Returns the delay until the next probe. Old versions are usually shut down soon after a deploy. Later probes become less
  * frequent, because each one keeps a serverless deployment awake. `quietMs` is the time since the deployments last changed
  * or one failed to respond.
  */
-function askAgainMs(quietMs: number): number {
-  return Math.min(ASK_MS_MAX, Math.max(ASK_MS_MIN, quietMs / 10));
+function nextProbeMs(quietMs: number): number {
+  return Math.min(PROBE_MS_MAX, Math.max(PROBE_MS_MIN, quietMs / 10));
 }
 
 /**
@@ -69,9 +69,9 @@ function hasProgressed({ commandCount, breaks }: Readonly<Invocation>): boolean 
 export type VersionWatchOptions = {
   /** The command or API call that lists the unserved invocations. */
   readonly listedBy: string;
-  readonly onDefect: (error: unknown) => void;
+  readonly onInternalError: (error: unknown) => void;
   /** Called when invocations start waiting for a version that no deployment serves. */
-  readonly onProblem?: (problem: Problem) => void;
+  readonly onProblem?: (problem: ServerProblem) => void;
 };
 
 /**
@@ -89,7 +89,7 @@ export class VersionWatch {
   #round: Promise<void> = Promise.resolve();
   #roundsAhead = 0;
   #dueAt = 0;
-  #askAt = 0;
+  #probeAt = 0;
   #quietSince = 0;
   /** The registered deployments as of the last round, serialized for comparison. */
   #registered: string | undefined = undefined;
@@ -99,8 +99,8 @@ export class VersionWatch {
   #releases: Map<string, number> | undefined;
   /** For each service, the deployment and revision against which its delayed and queued calls were checked. */
   readonly #checkedCode = new Map<string, string>();
-  #places: readonly Place[] = [];
-  readonly #unfit = new Map<string, Unfit>();
+  #missingHandlers: readonly DeployedHandler[] = [];
+  readonly #incompatible = new Map<string, IncompatibleVerdict>();
   /** Invocations that cannot move to the latest code. */
   #staying = new Map<string, Staying>();
   /**
@@ -125,7 +125,7 @@ export class VersionWatch {
       else this.#recordCheck([]);
     }
     this.#followReplacements();
-    this.#timer = setInterval(() => this.#look(), LOOK_MS).unref();
+    this.#timer = setInterval(() => this.#poll(), POLL_MS).unref();
   }
 
   /** Call this when the code at a deployment's address may have changed. */
@@ -136,7 +136,7 @@ export class VersionWatch {
 
   /** Runs all pending checks and moves, then returns the invocations that no deployment serves. */
   async unserved(): Promise<CheckReport> {
-    this.#askAt = 0;
+    this.#probeAt = 0;
     // Concurrent callers share a round that has not started yet.
     await (this.#roundsAhead > 1 ? this.#round : this.#nextRound());
     return await this.#find(true);
@@ -147,14 +147,14 @@ export class VersionWatch {
     return { away: this.away(), report: this.#found };
   }
 
-  problems(): readonly Problem[] {
+  problems(): readonly ServerProblem[] {
     const counts = this.#counts();
     // Deployments that attempts have failed to reach are reported as separate problems.
     const told = this.#liveOn(this.#engine.health().deploymentsUnreachable);
-    return totalOf(counts) > told ? [unservedProblem(counts, this.#options.listedBy)] : [];
+    return totalUnserved(counts) > told ? [unservedProblem(counts, this.#options.listedBy)] : [];
   }
 
-  measure(): readonly Sample[] {
+  measure(): readonly MetricSample[] {
     return measureUnserved(this.#counts());
   }
 
@@ -164,13 +164,13 @@ export class VersionWatch {
   }
 
   #counts(): UnservedCounts {
-    return countsOf(this.#found, this.#liveOn([...this.away()]));
+    return countUnserved(this.#found, this.#liveOn([...this.away()]));
   }
 
   /** Returns the unreachable deployments, including those that no attempt has tried to reach. */
   away(): ReadonlySet<string> {
-    const away = [...this.#silent, ...this.#engine.health().deploymentsUnreachable];
-    return new Set(away.filter((id) => this.#engine.tables.deployments.get(id) !== undefined));
+    const unreachable = [...this.#silent, ...this.#engine.health().deploymentsUnreachable];
+    return new Set(unreachable.filter((id) => this.#engine.tables.deployments.get(id) !== undefined));
   }
 
   #liveOn(deployments: readonly string[]): number {
@@ -179,14 +179,14 @@ export class VersionWatch {
 
   #find(listsAway: boolean): Promise<CheckReport> {
     return findUnserved(this.#engine, {
-      places: this.#places,
-      unfit: this.#unfit,
+      places: this.#missingHandlers,
+      unfit: this.#incompatible,
       away: this.away(),
       listsAway,
     });
   }
 
-  #look(): void {
+  #poll(): void {
     if (this.#roundsAhead > 0) return;
     this.#followReplacements();
     if (performance.now() >= this.#dueAt || this.#registeredNow() !== this.#registered)
@@ -209,7 +209,7 @@ export class VersionWatch {
         if (!this.#isClosed) await this.#doRound();
       } catch (error) {
         // A `HoldfastError` is expected: a deployment was removed concurrently, or the engine is not accepting records.
-        if (!this.#isClosed && !(error instanceof HoldfastError)) this.#options.onDefect(error);
+        if (!this.#isClosed && !(error instanceof HoldfastError)) this.#options.onInternalError(error);
       }
       const now = performance.now();
       const restMs = Math.min(REST_MS_MAX, Math.max(REST_MS_MIN, (now - began) * REST_FACTOR));
@@ -233,7 +233,7 @@ export class VersionWatch {
     for (const { id, manifest } of allDeployments(tables))
       for (const { name } of manifest.services) {
         const history = releaseHistory(tables, name);
-        const last = releaseOn(history, id);
+        const last = deployedRelease(history, id);
         if (last === undefined) continue;
         const key = `${id} ${name}`;
         this.#releases.set(key, last.number);
@@ -250,18 +250,19 @@ export class VersionWatch {
     this.#registered = registered;
     if (hasChanged) this.#staying.clear();
     await this.#pinIncompatibleCalls();
-    if (hasChanged || this.#places.length > 0) this.#places = await placesWithoutCode(this.#engine);
-    for (const deployment of Array.from(this.#replaced)) await this.#judgeOwn(deployment);
+    if (hasChanged || this.#missingHandlers.length > 0)
+      this.#missingHandlers = await missingHandlers(this.#engine);
+    for (const deployment of Array.from(this.#replaced)) await this.#checkPinned(deployment);
     await this.#moveUnstarted();
     await this.#takeOver();
     // Probe after the moves, because a request to an unreachable address can take a long time to fail.
-    if (hasChanged || performance.now() >= this.#askAt) {
-      this.#askAt = performance.now() + ASK_MS_MIN;
-      await Promise.all([this.#askOldDeployments(), this.#judgeUnfitAgain()]);
+    if (hasChanged || performance.now() >= this.#probeAt) {
+      this.#probeAt = performance.now() + PROBE_MS_MIN;
+      await Promise.all([this.#probeOldDeployments(), this.#recheckIncompatible()]);
       const now = performance.now();
       if (hasChanged || this.#silent.size > 0) this.#quietSince = now;
       // A concurrent call to `unserved()` may have requested another probe.
-      if (this.#askAt > 0) this.#askAt = now + askAgainMs(now - this.#quietSince);
+      if (this.#probeAt > 0) this.#probeAt = now + nextProbeMs(now - this.#quietSince);
     }
     const hadProblem = this.#found !== undefined && this.problems().length > 0;
     this.#found = await this.#find(false);
@@ -282,7 +283,7 @@ export class VersionWatch {
    * Probes old deployments. The next attempt of a sleeping invocation may be days away, and an unreachable deployment would
    * go unnoticed until then.
    */
-  async #askOldDeployments(): Promise<void> {
+  async #probeOldDeployments(): Promise<void> {
     const { tables } = this.#engine;
     const newest = new Set(Array.from(tables.services.values(), ({ deployment }) => deployment));
     // Skip the latest deployments, because real attempts already reveal whether they are reachable. In-process deployments
@@ -290,7 +291,7 @@ export class VersionWatch {
     const needed = allDeployments(tables).filter(
       ({ id, url, live }) => live > 0 && (!newest.has(id) || url.startsWith(IN_PROCESS_SCHEME)),
     );
-    const answers = await Promise.all(needed.map((row) => isSilent(this.#engine, row)));
+    const answers = await Promise.all(needed.map((row) => isUnresponsive(this.#engine, row)));
     this.#silent = new Set(needed.filter((_, index) => answers[index]).map(({ id }) => id));
     this.#responding = new Set(needed.filter((_, index) => !answers[index]).map(({ id }) => id));
   }
@@ -299,7 +300,7 @@ export class VersionWatch {
    * Checks a deployment's pinned invocations against its replaced code, and resumes the stopped ones that are now
    * compatible.
    */
-  async #judgeOwn(deployment: string): Promise<void> {
+  async #checkPinned(deployment: string): Promise<void> {
     this.#replaced.delete(deployment);
     const code = this.#engine.tables.deployments.get(deployment);
     if (code === undefined) return;
@@ -318,7 +319,7 @@ export class VersionWatch {
   ): Promise<readonly string[]> {
     // Running invocations need no check, because their attempts reveal any incompatibility.
     const filter = { deployment, status: ["suspended", "ready", "backing-off", "paused"] } as const;
-    const options = this.#keepingVerdicts(deployment);
+    const options = this.#recordingVerdicts(deployment);
     const unmatched: string[] = [];
     const { busy } = await moveInvocations(this.#engine, deployment, {
       ...options,
@@ -334,34 +335,37 @@ export class VersionWatch {
 
   #recordCheck(unresolved: readonly string[]): void {
     const change = this.#engine.checkedRelease.changeAfterCheck(unresolved);
-    if (change !== undefined) keepDocuments(this.#engine, [change]);
+    if (change !== undefined) storeDocuments(this.#engine, [change]);
   }
 
   /**
    * Rechecks incompatible invocations, because a process can restart with different code at the same address without
    * registering again.
    */
-  async #judgeUnfitAgain(): Promise<void> {
+  async #recheckIncompatible(): Promise<void> {
     const { deployments, invocations } = this.#engine.tables;
-    for (const [deployment, entries] of Map.groupBy(this.#unfit, ([, unfit]) => unfit.deployment)) {
+    for (const [deployment, entries] of Map.groupBy(this.#incompatible, ([, unfit]) => unfit.deployment)) {
       const ids: string[] = [];
       for (const [id] of entries) {
         await this.#engine.pause();
         const row = invocations.get(id);
         if (row?.deployment === deployment && row.status !== "completed") ids.push(id);
-        else this.#unfit.delete(id);
+        else this.#incompatible.delete(id);
       }
       const code = deployments.get(deployment);
       if (code !== undefined && !code.url.startsWith(IN_PROCESS_SCHEME) && ids.length > 0)
-        await checkInvocations(this.#engine, code, { filter: { ids }, ...this.#keepingVerdicts(deployment) });
+        await checkInvocations(this.#engine, code, {
+          filter: { ids },
+          ...this.#recordingVerdicts(deployment),
+        });
     }
   }
 
   /**
-   * Returns check options that record verdicts in `#unfit`. These checks do not look ahead: the earlier code is gone, so
+   * Returns check options that record verdicts in `#incompatible`. These checks do not look ahead: the earlier code is gone, so
    * there is no baseline to show whether an error past the end of the journal is new.
    */
-  #keepingVerdicts(deployment: string): CheckOptions {
+  #recordingVerdicts(deployment: string): CheckOptions {
     return {
       isReplayOnly: true,
       isStopped: () => this.#isClosed,
@@ -369,9 +373,9 @@ export class VersionWatch {
         const commandCount = this.#isClosed
           ? 0
           : (this.#engine.tables.invocations.get(id)?.commandCount ?? 0);
-        if (matchesJournal(verdict)) this.#unfit.delete(id);
+        if (matchesJournal(verdict)) this.#incompatible.delete(id);
         else if (verdict.kind === "stops")
-          this.#unfit.set(id, { objection: verdict, deployment, commandCount });
+          this.#incompatible.set(id, { objection: verdict, deployment, commandCount });
       },
     };
   }
@@ -382,17 +386,17 @@ export class VersionWatch {
    */
   async #moveUnstarted(): Promise<void> {
     const { tables } = this.#engine;
-    for (const place of this.#places) {
+    for (const place of this.#missingHandlers) {
       const to = moveTargetOf(tables, place);
       if (to === undefined || tables.deployments.get(place.deployment) === undefined) continue;
       await moveInvocations(this.#engine, to, {
         filter: place,
         isReplayOnly: true,
         // Skip moves that the state machine would reject. They would otherwise be proposed again in every round.
-        isLeftOut: (row) => hasProgressed(row) || refuseDeployment(tables, to, row) !== undefined,
+        isLeftOut: (row) => hasProgressed(row) || checkDeployment(tables, to, row) !== undefined,
         isStopped: () => this.#isClosed || moveTargetOf(tables, place) !== to,
         takes: (_row, verdict) => verdict.kind !== "stops",
-        resumes: (row) => !isPausedByHand(row),
+        resumes: (row) => !isPausedByOperator(row),
       });
     }
   }
@@ -404,7 +408,7 @@ export class VersionWatch {
     this.#responding = new Set();
     const staying = new Map<string, Staying>();
     for (const [service, { deployment: to, manifest }] of Array.from(tables.services)) {
-      const handlers = takingOver(manifest);
+      const handlers = autoUpgradeHandlers(manifest);
       if (handlers.length === 0) continue;
       const isLeftOut = ({ id, target, journalLength, deployment = "" }: Readonly<Invocation>): boolean => {
         const known = before.get(id);
@@ -437,7 +441,7 @@ export class VersionWatch {
   #olderOnes(service: string, newest: string): ReadonlySet<string> {
     const older = new Set([
       ...deploymentsOf(this.#engine.tables, service).flatMap(({ id, live }) => (live > 0 ? [id] : [])),
-      ...this.#places.flatMap((place) => (place.service === service ? [place.deployment] : [])),
+      ...this.#missingHandlers.flatMap((place) => (place.service === service ? [place.deployment] : [])),
     ]);
     older.delete(newest);
     older.delete("");

@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 import { VirtualClock } from "../../base/virtual-clock.ts";
 import type { Alert } from "../alert.ts";
 import { Alerts } from "../alerts.ts";
-import { readReceivers, type Receiver } from "../receivers.ts";
+import { readReceivers, type AlertReceiver } from "../receivers.ts";
 
 export function alertOf(
   incident: string,
@@ -31,7 +31,7 @@ export function alertOf(
   };
 }
 
-export function receiversOf(...entries: string[]): Receiver[] {
+export function receiversOf(...entries: string[]): AlertReceiver[] {
   return readReceivers("", entries);
 }
 
@@ -57,7 +57,7 @@ export class AlertsHarness {
       consoleUrl: "https://ops.example/",
       clock: this.clock,
       timeoutMs: this.timeoutMs,
-      onDefect: assert.ifError,
+      onInternalError: assert.ifError,
     });
     return this;
   }
@@ -122,7 +122,7 @@ export class AlertsHarness {
           else documents.set(documentKey(key), text);
         }
       },
-      whenDurable: (tell, refuse) => (this.isDiskFull ? refuse(new HoldfastError("disk-full")) : tell()),
+      whenDurable: (notify, reject) => (this.isDiskFull ? reject(new HoldfastError("disk-full")) : notify()),
     };
   }
 }

@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 
 import { MemoryStore } from "@holdfast/storage";
 import { packBackup, unpackBackup } from "@holdfast/storage/backup";
-import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 
 import { LOG_MARK_KEY } from "../../partition/checkpointer.ts";
 import { checkpointOwner, verifyCheckpoint } from "../checkpoint-storage.ts";
@@ -13,7 +13,7 @@ import { SharedCheckpoints } from "../shared-checkpoints.ts";
 
 export class Installation {
   readonly database = new EntryMemory();
-  readonly entries = new MemoryEntries(this.database);
+  readonly entries = new MemoryEntryStore(this.database);
   readonly warnings: string[] = [];
   readonly bucket: EntryMemory;
   readonly storage;
@@ -22,7 +22,7 @@ export class Installation {
 
   constructor(address = "postgres://db/shop", bucket = new EntryMemory()) {
     this.bucket = bucket;
-    const { files } = new MemoryEntries(bucket);
+    const { files } = new MemoryEntryStore(bucket);
     this.storage = { backend: this.entries.files, bucket: { files, owner: checkpointOwner(address) } };
   }
 

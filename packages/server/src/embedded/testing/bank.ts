@@ -2,13 +2,13 @@
  * A fake bank that honors idempotency keys, and helpers that restart invocations, for tests that detect duplicate side
  * effects.
  */
-import { restartQuestionsOf } from "@holdfast/protocol";
+import { readRestartQuestions } from "@holdfast/protocol";
 import { TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import type { ActionRequest } from "../../admin/actions/action-request.ts";
 import { BulkActions } from "../../admin/actions/bulk-actions.ts";
-import type { BulkOrder } from "../../admin/actions/bulk-job.ts";
+import type { BulkJobSpec } from "../../admin/actions/bulk-job.ts";
 import { performAction } from "../../admin/actions/invocation-actions.ts";
 import { AuditLog } from "../../admin/audit/audit-log.ts";
 import type { TestEngine } from "../test-engine.ts";
@@ -63,9 +63,14 @@ export async function restart(engine: TestEngine, id: string, request = FROM_FAI
 }
 
 /** Restarts every failed invocation from its failed step, and advances the clock by a minute. */
-export async function restartFailures(engine: TestEngine, more: Partial<BulkOrder> = {}) {
+export async function restartFailures(engine: TestEngine, more: Partial<BulkJobSpec> = {}) {
   const audit = new AuditLog(engine.engine, { keptMs: 1_000, entriesMax: 10 });
-  const bulk = new BulkActions({ engine: engine.engine, audit, onDefect: rethrow, onAction: () => {} });
+  const bulk = new BulkActions({
+    engine: engine.engine,
+    audit,
+    onInternalError: rethrow,
+    onAction: () => {},
+  });
   const order = {
     request: FROM_FAILED,
     filter: { result: "failure" },
@@ -92,7 +97,7 @@ export async function questionsOf(restarting: Promise<unknown>): Promise<string[
     () => new Error("the restart did not ask"),
     (reason: unknown) => reason,
   );
-  const questions = restartQuestionsOf(error);
+  const questions = readRestartQuestions(error);
   if (questions.length === 0) throw error;
   return questions.map(({ kind, name }) => `${kind}: ${name}`);
 }

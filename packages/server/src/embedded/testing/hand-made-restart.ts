@@ -1,7 +1,7 @@
 /** Restarts an invocation with a given inheritance, without the planner. */
 import { randomBytes } from "node:crypto";
 
-import type { ExpectedState, Inheritance, RestartRecord } from "@holdfast/engine";
+import type { ExpectedState, RestartInheritance, RestartRecord } from "@holdfast/engine";
 import { formatInvocationId, newRawInvocationId } from "@holdfast/protocol";
 
 import type { TestEngine } from "../test-engine.ts";
@@ -14,7 +14,7 @@ export const CHANGED: ExpectedState = { kind: "value", name: "balance", digest: 
 export async function restartWith(
   engine: TestEngine,
   id: string,
-  inherited: Partial<Inheritance>,
+  inherited: Partial<RestartInheritance>,
   record: Partial<RestartRecord> = {},
 ): Promise<string> {
   const newId = formatInvocationId(newRawInvocationId(randomBytes(8), 1, randomBytes(10)));

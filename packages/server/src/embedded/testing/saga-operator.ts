@@ -2,7 +2,7 @@
  * The operator of the restart property test. It takes its answers from the model bank and the current state, and makes only true
  * statements. If a question has no true answer, it leaves the saga failed.
  */
-import { restartQuestionsOf, type RestartPlan, type RestartQuestion } from "@holdfast/protocol";
+import { readRestartQuestions, type RestartPlan, type RestartQuestion } from "@holdfast/protocol";
 
 import type { ActionRequest } from "../../admin/actions/action-request.ts";
 import { BulkActions } from "../../admin/actions/bulk-actions.ts";
@@ -75,9 +75,9 @@ export class Operator {
     this.#world.trace.push(`restart in bulk with ${JSON.stringify(all)}`);
     const { engine } = this.#site.engine;
     const audit = new AuditLog(engine, { keptMs: 1_000, entriesMax: 10 });
-    const onDefect = (error: unknown): void =>
+    const onInternalError = (error: unknown): void =>
       void this.#world.violations.push(`the bulk restart threw ${String(error)}`);
-    const progress = await new BulkActions({ engine, audit, onDefect, onAction: () => {} }).start({
+    const progress = await new BulkActions({ engine, audit, onInternalError, onAction: () => {} }).start({
       request: { ...FROM_FAILED, ...all },
       filter: { result: "failure", service: "account" },
       dryRun: false,
@@ -105,7 +105,7 @@ export class Operator {
       preview = { plan: plan as RestartPlan, questions: [] };
     } catch (error) {
       if ((error as { code?: string }).code !== "restart-unsafe") throw error;
-      preview = { questions: restartQuestionsOf(error), message: (error as Error).message };
+      preview = { questions: readRestartQuestions(error), message: (error as Error).message };
     }
     this.plans.push(`round ${this.#world.round}, saga ${saga.index}: ${formatPreview(preview)}`);
     const names = preview.questions.map(({ name }) => name).join(", ");

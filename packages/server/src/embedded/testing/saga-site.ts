@@ -1,7 +1,7 @@
 /** Runs the engine and the live traffic of the restart property test. */
 import { setImmediate } from "node:timers/promises";
 
-import { restartOf, type Invocation } from "@holdfast/engine";
+import { latestRestartId, type Invocation } from "@holdfast/engine";
 
 import { TestEngine } from "../test-engine.ts";
 import { ENTRIES, Random, type ObjectName } from "./saga-generator.ts";
@@ -41,7 +41,7 @@ export class Site {
   /** Returns the saga's original invocation and its restarts, oldest first. */
   runsOf(saga: Saga): Array<Readonly<Invocation>> {
     const rows: Array<Readonly<Invocation>> = [];
-    for (let id: string | undefined = saga.id; id !== undefined; id = restartOf(rowOf(this.engine, id)))
+    for (let id: string | undefined = saga.id; id !== undefined; id = latestRestartId(rowOf(this.engine, id)))
       rows.push(rowOf(this.engine, id));
     return rows;
   }

@@ -23,7 +23,7 @@ export function drain(feed: StreamFeed): StreamEvent[] {
 }
 
 /** Shows an item as its value, and any other event as "<type>" or "<outcome>". */
-export function shown(events: readonly StreamEvent[]): unknown[] {
+export function formatEvents(events: readonly StreamEvent[]): unknown[] {
   return events.map((event) =>
     event.type === "item" ? event.value : `<${event.type === "end" ? event.outcome : event.type}>`,
   );
@@ -33,7 +33,7 @@ export function shown(events: readonly StreamEvent[]): unknown[] {
 export async function readNow(engine: TestEngine, stream: StreamRequest): Promise<unknown[]> {
   const feed = await openFeed(engine, stream);
   feed.close();
-  return shown(drain(feed));
+  return formatEvents(drain(feed));
 }
 
 export function emit(

@@ -5,13 +5,13 @@
  */
 
 import {
-  Partition,
+  StateMachine,
   Tables,
   type AwaitingSet,
   type DocumentChange,
   type Effect,
   type LogRecord,
-  type Outcome,
+  type ApplyOutcome,
   type RecordBody,
 } from "@holdfast/engine";
 import {
@@ -27,12 +27,12 @@ import {
 import { MemoryStore, rowSource, type CheckpointStore } from "@holdfast/storage";
 
 import { BodyProcessor } from "../../bodies/body-processor.ts";
-import type { WholeAnswer } from "../../invoker/restate/whole-answer.ts";
-import { Trials } from "../../invoker/trials.ts";
-import { Verifications } from "../../invoker/verifications.ts";
+import type { CollectedResponse } from "../../invoker/restate/whole-answer.ts";
+import { ReplayChecker } from "../../invoker/trials.ts";
+import { WebhookVerifications } from "../../invoker/verifications.ts";
 import { HandlerMeters } from "../../metrics/handler-meters.ts";
-import type { Sample } from "../../metrics/sample.ts";
-import type { Urgency } from "../../partition/batcher.ts";
+import type { MetricSample } from "../../metrics/sample.ts";
+import type { RecordUrgency } from "../../partition/batcher.ts";
 import { type InvocationAddress, InvocationIds } from "../../partition/invocation-ids.ts";
 import type { EngineAccess, EngineHealth } from "../engine-access.ts";
 
@@ -59,7 +59,8 @@ export class FakeEngine implements EngineAccess {
   readonly endpoints = new Map<string, EndpointManifest>();
   /** The arguments of every call to `askDeployment`. `answerAsked` supplies the response. */
   readonly asked: Asked[] = [];
-  answerAsked: (...asked: Asked) => Promise<WholeAnswer> = () => Promise.reject(new Error("nobody answers"));
+  answerAsked: (...asked: Asked) => Promise<CollectedResponse> = () =>
+    Promise.reject(new Error("nobody answers"));
   /** The arguments of every call to `discover`. */
   readonly discovered: Discovery[] = [];
   /** Every record that was proposed. */
@@ -74,7 +75,7 @@ export class FakeEngine implements EngineAccess {
   /** The number of `whenDurable` calls that had to wait. */
   waited = 0;
   time = Date.parse("2030-01-01T00:00:00Z");
-  readonly #partition: Partition;
+  readonly #partition: StateMachine;
   readonly meters: HandlerMeters = new HandlerMeters([]);
   readonly #ids = new InvocationIds(() => this.time);
   readonly #listeners = new Map<string, Set<(result: Result) => void>>();
@@ -84,7 +85,7 @@ export class FakeEngine implements EngineAccess {
   private constructor(store: CheckpointStore) {
     this.store = store;
     this.tables = new Tables(rowSource(store));
-    this.#partition = new Partition(this.tables, this.meters);
+    this.#partition = new StateMachine(this.tables, this.meters);
     this.meters.start();
   }
 
@@ -112,7 +113,7 @@ export class FakeEngine implements EngineAccess {
     return this.pause();
   }
 
-  propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {
+  propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<ApplyOutcome> {
     if (this.refusal !== undefined) return Promise.reject(this.refusal);
     return new Promise((resolve) => {
       this.submit(body, resolve, "urgent", documents);
@@ -121,8 +122,8 @@ export class FakeEngine implements EngineAccess {
 
   submit(
     body: RecordBody,
-    done: (outcome: Outcome) => void,
-    _urgency?: Urgency,
+    done: (outcome: ApplyOutcome) => void,
+    _urgency?: RecordUrgency,
     documents?: readonly DocumentChange[],
   ): void {
     if (this.refusal !== undefined) throw this.refusal;
@@ -138,7 +139,7 @@ export class FakeEngine implements EngineAccess {
     });
   }
 
-  measure(): Promise<Sample[]> {
+  measure(): Promise<MetricSample[]> {
     return Promise.resolve(this.meters.measure());
   }
 
@@ -147,15 +148,15 @@ export class FakeEngine implements EngineAccess {
     act();
   }
 
-  whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void {
+  whenDurable(notify: () => void, reject: (error: HoldfastError) => void): void {
     if (this.#durable >= this.#position && !this.isBehind) {
-      tell();
+      notify();
       return;
     }
     this.waited += 1;
     const { refusal } = this;
-    if (refusal === undefined) setImmediate(tell);
-    else refuse(refusal);
+    if (refusal === undefined) setImmediate(notify);
+    else reject(refusal);
   }
 
   /** This engine runs no handlers, so nothing writes to a stream. */
@@ -189,17 +190,20 @@ export class FakeEngine implements EngineAccess {
     );
   }
 
-  askDeployment(...asked: Asked): Promise<WholeAnswer> {
+  askDeployment(...asked: Asked): Promise<CollectedResponse> {
     this.asked.push(asked);
     return this.answerAsked(...asked);
   }
 
   /** Fake handlers have no verifiers. */
-  readonly verifications: Verifications = new Verifications(this, () => ({ isGone: true, reason: "fake" }));
+  readonly verifications: WebhookVerifications = new WebhookVerifications(this, () => ({
+    isGone: true,
+    reason: "fake",
+  }));
 
   /** Fake handlers are plain functions, and do not support replay checks. */
-  trialsOn(): Trials {
-    return new Trials(undefined, { after: () => () => {}, soon: setImmediate });
+  trialsOn(): ReplayChecker {
+    return new ReplayChecker(undefined, { after: () => () => {}, soon: setImmediate });
   }
 
   askToSuspend(): void {}

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 
-export type RawAnswer = { readonly status: number; readonly head: string; readonly body: string };
+export type RawResponse = { readonly status: number; readonly head: string; readonly body: string };
 
 /**
  * The server runs in this process, so an immediate response takes a bounded number of event-loop ticks, however busy the
@@ -30,8 +30,8 @@ export async function exchangeRaw(port: number, bytes: string | Uint8Array): Pro
 }
 
 /** Splits the received bytes into responses. Every response must have a content length. */
-export function answersIn(received: string): RawAnswer[] {
-  const answers: RawAnswer[] = [];
+export function parseResponses(received: string): RawResponse[] {
+  const responses: RawResponse[] = [];
   let rest = received;
   while (rest !== "") {
     const end = rest.indexOf("\r\n\r\n");
@@ -40,8 +40,8 @@ export function answersIn(received: string): RawAnswer[] {
     if (Number.isNaN(status)) throw new Error(`This is no answer: ${JSON.stringify(rest.slice(0, 200))}`);
     const length = Number(/^content-length: (\d+)$/im.exec(head)?.[1] ?? 0);
     const bodyAt = head.length + 4;
-    answers.push({ status, head, body: rest.slice(bodyAt, bodyAt + length) });
+    responses.push({ status, head, body: rest.slice(bodyAt, bodyAt + length) });
     rest = rest.slice(bodyAt + length);
   }
-  return answers;
+  return responses;
 }

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { HOUR, MINUTE, type CheckReport } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import type { Problem } from "../../admin/problems.ts";
+import type { ServerProblem } from "../../admin/problems.ts";
 import { Past } from "../../admin/testing/shop-week/past.ts";
 import { Alerts } from "../../alerts/alerts.ts";
 import { readReceivers } from "../../alerts/receivers.ts";
@@ -25,7 +25,7 @@ export class WatchHarness {
   readonly taken = [];
   status = 200;
   asked = 0;
-  problems: Problem[] = [];
+  problems: ServerProblem[] = [];
   away = new Set<string>();
   unserved: CheckReport | undefined;
   freeBytes = () => 1e12;
@@ -67,7 +67,7 @@ export class WatchHarness {
       receivers,
       consoleUrl,
       clock: engine.clock,
-      onDefect: assert.ifError,
+      onInternalError: assert.ifError,
     });
     this.watch = new IncidentWatch(engine, {
       clock: { after: (ms, wake) => engine.clock.after(this.#untilNextCheck(ms), wake) },
@@ -76,7 +76,7 @@ export class WatchHarness {
       unserved: () => ({ away: this.away, report: this.unserved }),
       consoleUrl,
       alerts: this.alerts,
-      onDefect: (error) => {
+      onInternalError: (error) => {
         throw error;
       },
     });

@@ -4,7 +4,7 @@
 type Waiter = { readonly start: () => void; next?: Waiter };
 type Slots = { used: number; first?: Waiter | undefined; last?: Waiter };
 
-export class AddressSlots {
+export class AddressSemaphore {
   readonly #slotsMax: number;
   /** An address has an entry only while it uses a slot. */
   readonly #byAddress = new Map<string, Slots>();

@@ -7,14 +7,14 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { systemClock } from "../../base/clock.ts";
 import { listen, type Listener } from "../../http/testing/loopback.ts";
-import { answersIn, exchangeRaw } from "../../http/testing/raw-http.ts";
-import { authenticationOf } from "../../server/authentication-settings.ts";
+import { parseResponses, exchangeRaw } from "../../http/testing/raw-http.ts";
+import { createAuthentication } from "../../server/authentication-settings.ts";
 import { loadConfig } from "../../server/config.ts";
 import {
   assertProblem,
   IngressHarness,
   settings as harnessSettings,
-  type Answer,
+  type HarnessResponse,
 } from "../testing/ingress-harness.ts";
 import { AUDIENCE, ISSUER, keySetDocument, publicJwk, tokenOf } from "../testing/jwt-issuer.ts";
 
@@ -23,11 +23,11 @@ const TOKENS = { ada: "ada-secret-0123456789", bob: "bob-secret-0123456789" };
 let harness: IngressHarness;
 let warnings: string[];
 
-async function startWith(given: Record<string, unknown>): Promise<IngressHarness> {
-  const { values } = loadConfig({ arguments: given });
+async function startWith(input: Record<string, unknown>): Promise<IngressHarness> {
+  const { values } = loadConfig({ arguments: input });
   warnings = [];
   return IngressHarness.start((engine) => ({
-    authenticate: authenticationOf(
+    authenticate: createAuthentication(
       values,
       { now: () => engine.now(), elapsed: () => engine.now() },
       (message) => warnings.push(message),
@@ -35,9 +35,9 @@ async function startWith(given: Record<string, unknown>): Promise<IngressHarness
   }));
 }
 
-function startWithTokens(given: Record<string, unknown> = {}): Promise<IngressHarness> {
+function startWithTokens(input: Record<string, unknown> = {}): Promise<IngressHarness> {
   const tokens = Object.entries(TOKENS).map(([name, token]) => `${name}=${sha256(token)}`);
-  return startWith({ "ingress.auth": "token", "ingress.tokens": tokens, ...given });
+  return startWith({ "ingress.auth": "token", "ingress.tokens": tokens, ...input });
 }
 
 function sha256(text: string): string {
@@ -48,7 +48,7 @@ function as(token: string | undefined): { headers: Record<string, string> } {
   return { headers: token === undefined ? {} : { authorization: `Bearer ${token}` } };
 }
 
-async function echo(token: string | undefined, more: Record<string, string> = {}): Promise<Answer> {
+async function echo(token: string | undefined, more: Record<string, string> = {}): Promise<HarnessResponse> {
   return harness.request("/Greeter/echo", { json: 1, headers: { ...as(token).headers, ...more } });
 }
 
@@ -59,10 +59,10 @@ describe("an ingress with tokens", () => {
   afterEach(() => harness.close());
 
   it("accepts a valid token and passes its principal to the handler", async () => {
-    const answer = await echo(TOKENS.ada);
-    assert.equal(answer.status, 200);
+    const response = await echo(TOKENS.ada);
+    assert.equal(response.status, 200);
     assert.deepEqual(
-      answer.json.headers.filter(([name]: [string]) => name.startsWith("x-holdfast-")),
+      response.json.headers.filter(([name]: [string]) => name.startsWith("x-holdfast-")),
       [["x-holdfast-principal", "ada"]],
     );
   });
@@ -102,10 +102,10 @@ describe("an ingress with tokens", () => {
         "/%ff",
       ];
       for (const path of paths) {
-        const answer = await harness.request(path, { headers, json: 1 });
-        assertProblem(answer, 401, "unauthorized");
-        assert.equal(answer.headers.get("www-authenticate"), "Bearer");
-        bodies.add(answer.text);
+        const response = await harness.request(path, { headers, json: 1 });
+        assertProblem(response, 401, "unauthorized");
+        assert.equal(response.headers.get("www-authenticate"), "Bearer");
+        bodies.add(response.text);
       }
       assert.equal(bodies.size, 1);
       assert.equal(harness.engine.proposed.length, before);
@@ -122,11 +122,11 @@ describe("an ingress with tokens", () => {
       line("wrong", unusual),
       line(TOKENS.ada, unusual),
     ].join("");
-    const statuses = answersIn(await exchangeRaw(harness.server.port, sent)).map(({ status }) => status);
+    const statuses = parseResponses(await exchangeRaw(harness.server.port, sent)).map(({ status }) => status);
     assert.deepEqual(statuses, [200, 401, 401, 200]);
     const twice = `POST /Greeter/echo HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer wrong\r\nAuthorization: Bearer ${TOKENS.ada}\r\nContent-Length: 0\r\n\r\n`;
     assert.deepEqual(
-      answersIn(await exchangeRaw(harness.server.port, twice)).map(({ status }) => status),
+      parseResponses(await exchangeRaw(harness.server.port, twice)).map(({ status }) => status),
       [401],
     );
   });
@@ -147,9 +147,9 @@ describe("limits on callers", () => {
   it("throttle repeated invalid tokens from one address, but never valid ones", async () => {
     harness = await startWithTokens({ "ingress.authFailuresMax": 5 });
     for (let n = 0; n < 5; n++) assert.equal((await echo(`wrong-${n}`)).status, 401);
-    const answer = await echo("wrong-again");
-    assertProblem(answer, 429, "rate-limited");
-    assert.ok(answer.headers.get("retry-after"));
+    const response = await echo("wrong-again");
+    assertProblem(response, 429, "rate-limited");
+    assert.ok(response.headers.get("retry-after"));
     assert.equal((await echo(TOKENS.ada)).status, 200);
     harness.engine.time += 60_000;
     assert.equal((await echo("wrong-again")).status, 401);
@@ -203,16 +203,16 @@ describe("an ingress with JWT", () => {
   it("fetches the issuer's keys and accepts its tokens, even while a body is still arriving", async () => {
     const token = tokenOf("ES256", harness.engine.now());
     const large = "x".repeat(50_000);
-    const answers = await Promise.all([
+    const responses = await Promise.all([
       echo(token),
       harness.request("/Greeter/echo", { ...as(token), json: large }),
       harness.request("/Greeter/echo", as(tokenOf("RS256", harness.engine.now()))),
     ]);
     assert.deepEqual(
-      answers.map(({ status }) => status),
+      responses.map(({ status }) => status),
       [200, 200, 200],
     );
-    assert.equal(answers[1]?.json.body.length, large.length + 2);
+    assert.equal(responses[1]?.json.body.length, large.length + 2);
   });
 
   it("responds with 401 to invalid tokens, and with 429 when there are too many", async () => {
@@ -268,9 +268,9 @@ describe("an ingress with JWT", () => {
     const called: Array<{ token: string; id: string }> = [];
     for (const sub of names) {
       const token = tokenOf("ES256", harness.engine.now(), { claims: { sub } });
-      const answer = await echo(token, { "idempotency-key": "same" });
-      assert.deepEqual(answer.json.headers.at(-1), ["x-holdfast-principal", sub]);
-      called.push({ token, id: answer.headers.get("x-restate-id") ?? "" });
+      const response = await echo(token, { "idempotency-key": "same" });
+      assert.deepEqual(response.json.headers.at(-1), ["x-holdfast-principal", sub]);
+      called.push({ token, id: response.headers.get("x-restate-id") ?? "" });
     }
     assert.equal(new Set(called.map(({ id }) => id)).size, names.length);
     for (const { token } of called) {
@@ -298,9 +298,9 @@ describe("an ingress with JWT", () => {
   for (const [what, give] of bad) {
     it(`responds with 503 when the issuer returns ${what}`, async () => {
       answer = give;
-      const refused = await echo(tokenOf("ES256", harness.engine.now()));
-      assertProblem(refused, 503, "authentication-unavailable");
-      assert.doesNotMatch(refused.text, /secret|html/);
+      const rejected = await echo(tokenOf("ES256", harness.engine.now()));
+      assertProblem(rejected, 503, "authentication-unavailable");
+      assert.doesNotMatch(rejected.text, /secret|html/);
     });
   }
 });
@@ -326,11 +326,11 @@ describe("an invalid authentication configuration", () => {
     ["a symmetric algorithm", { ...jwt, "ingress.jwt.algorithms": ["HS256"] }],
     ["no algorithm at all, by name", { ...jwt, "ingress.jwt.algorithms": ["none"] }],
   ];
-  for (const [what, given] of rows) {
+  for (const [what, input] of rows) {
     it(`(${what}) fails at startup with an error that contains no secret`, () => {
-      const { values } = loadConfig({ arguments: given });
+      const { values } = loadConfig({ arguments: input });
       assert.throws(
-        () => authenticationOf(values, systemClock, () => {}),
+        () => createAuthentication(values, systemClock, () => {}),
         (error: Error & { code?: string }) => {
           assert.equal(error.code, "config-invalid");
           assert.doesNotMatch(error.message, /canary/);
@@ -342,7 +342,7 @@ describe("an invalid authentication configuration", () => {
 
   it("is not the default, in which any caller is accepted and has no principal", async () => {
     assert.equal(
-      authenticationOf(loadConfig().values, systemClock, () => {}),
+      createAuthentication(loadConfig().values, systemClock, () => {}),
       undefined,
     );
     assert.equal(harnessSettings.authenticate, undefined);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { authenticator, VERIFICATIONS_MAX } from "./authenticator.ts";
+import { createAuthenticator, VERIFICATIONS_MAX } from "./authenticator.ts";
 
 function start() {
   const verified = [];
@@ -11,7 +11,7 @@ function start() {
     await setImmediate();
     return token.startsWith("valid") ? token : undefined;
   };
-  const authenticate = authenticator({
+  const authenticate = createAuthenticator({
     verifier: { known: () => undefined, wasValid: () => false, verify },
     principalRateMax: 1_000,
     failuresMax: 20,

@@ -3,9 +3,9 @@
 import { HoldfastError, MINUTE, SECOND } from "@holdfast/protocol";
 
 import type { HttpRequest } from "../../http/exchange.ts";
-import { AddressSlots } from "./address-slots.ts";
+import { AddressSemaphore } from "./address-slots.ts";
 import type { TokenVerifier } from "./principal.ts";
-import { Rates } from "./rate.ts";
+import { RateLimiter } from "./rate.ts";
 
 export type AuthenticatorOptions = {
   readonly verifier: TokenVerifier;
@@ -34,11 +34,11 @@ export type Authenticate = (req: HttpRequest) => string | Promise<string>;
  * rejected. Previously valid tokens are still accepted until they expire, because the address may be a proxy with many
  * callers.
  */
-export function authenticator(options: AuthenticatorOptions): Authenticate {
+export function createAuthenticator(options: AuthenticatorOptions): Authenticate {
   const { verifier, now } = options;
-  const rates = new Rates(options.principalRateMax, SECOND, now);
-  const failures = new Rates(options.failuresMax, MINUTE, now);
-  const slots = new AddressSlots(VERIFICATIONS_MAX);
+  const rates = new RateLimiter(options.principalRateMax, SECOND, now);
+  const failures = new RateLimiter(options.failuresMax, MINUTE, now);
+  const slots = new AddressSemaphore(VERIFICATIONS_MAX);
   /**
    * The verifications that are waiting or in flight, by address and token. Later requests join them, which preserves request
    * order.

@@ -6,7 +6,7 @@
 
 import { hash } from "node:crypto";
 
-import { isValidWith, screenJwt, TokenRefused, type JwtRules, type UnverifiedJwt } from "./jwt.ts";
+import { isJwtValid, precheckJwt, TokenRefused, type JwtRules, type UnverifiedJwt } from "./jwt.ts";
 import type { KeySet } from "./key-set.ts";
 import type { TokenVerifier } from "./principal.ts";
 
@@ -18,7 +18,7 @@ const BELIEVED_MS = 60_000;
 const REMEMBERED_MAX = 10_000;
 
 /** All times are wall-clock times, in ms. */
-type Remembered = {
+type CachedToken = {
   readonly principal: string;
   /** The time until which the token needs no verification. */
   readonly believedUntil: number;
@@ -29,17 +29,17 @@ export class JwtVerifier implements TokenVerifier {
   readonly #rules: JwtRules;
   readonly #keys: KeySet;
   readonly #now: () => number;
-  readonly #onRefused: (reason: string) => void;
+  readonly #onRejected: (reason: string) => void;
   /** The valid tokens by digest, least recently verified first. */
-  readonly #remembered = new Map<string, Remembered>();
+  readonly #remembered = new Map<string, CachedToken>();
   /** The signature checks in flight, by token digest. */
   readonly #checks = new Map<string, Promise<boolean>>();
 
-  constructor(rules: JwtRules, keys: KeySet, now: () => number, onRefused: (reason: string) => void) {
+  constructor(rules: JwtRules, keys: KeySet, now: () => number, onRejected: (reason: string) => void) {
     this.#rules = rules;
     this.#keys = keys;
     this.#now = now;
-    this.#onRefused = onRefused;
+    this.#onRejected = onRejected;
   }
 
   known(token: string): string | undefined {
@@ -56,18 +56,18 @@ export class JwtVerifier implements TokenVerifier {
     const digest = digestOf(token);
     const seen = await this.#verify(token, digest).catch((error: unknown) => {
       if (!(error instanceof TokenRefused)) throw error;
-      this.#onRefused(error.message);
+      this.#onRejected(error.message);
       return undefined;
     });
     // Delete the entry before adding it again, so that it moves to the end.
     this.#remembered.delete(digest);
-    if (seen !== undefined) this.#remember(digest, seen);
+    if (seen !== undefined) this.#cacheToken(digest, seen);
     return seen?.principal;
   }
 
-  async #verify(token: string, digest: string): Promise<Remembered> {
+  async #verify(token: string, digest: string): Promise<CachedToken> {
     const now = this.#now();
-    const jwt = screenJwt(token, this.#rules, now);
+    const jwt = precheckJwt(token, this.#rules, now);
     if (!(await this.#checkSignature(token, digest, jwt, now)))
       throw new TokenRefused(
         "the signature does not match any key at ingress.jwt.jwksUrl with the token's alg and kid",
@@ -85,14 +85,14 @@ export class JwtVerifier implements TokenVerifier {
     let check = this.#checks.get(digest);
     if (check === undefined) {
       check = this.#keys
-        .hasOne(jwt, (key) => isValidWith(token, key, this.#rules, now))
+        .hasOne(jwt, (key) => isJwtValid(token, key, this.#rules, now))
         .finally(() => this.#checks.delete(digest));
       this.#checks.set(digest, check);
     }
     return check;
   }
 
-  #remember(digest: string, seen: Remembered): void {
+  #cacheToken(digest: string, seen: CachedToken): void {
     this.#remembered.set(digest, seen);
     if (this.#remembered.size <= REMEMBERED_MAX) return;
     const [oldest] = this.#remembered.keys();

@@ -52,7 +52,7 @@ function pass(ms: number): void {
   elapsed += ms;
 }
 
-function verifier(given: Partial<JwtRules> = {}): JwtVerifier {
+function verifier(input: Partial<JwtRules> = {}): JwtVerifier {
   const keys = new KeySet({
     fetchKeys: () => {
       fetches += 1;
@@ -62,7 +62,7 @@ function verifier(given: Partial<JwtRules> = {}): JwtVerifier {
     onWarning: (message) => warnings.push(message),
   });
   return new JwtVerifier(
-    { ...rules, ...given },
+    { ...rules, ...input },
     keys,
     () => now,
     (reason) => reasons.push(reason),

@@ -1,6 +1,6 @@
 /**
  * The rules for signed tokens (RFC 7519). A token is accepted only if jose's `jwtVerify` accepts its signature and claims.
- * `screenJwt` runs first and can only reject. It applies this server's stricter rules, and needs no keys.
+ * `precheckJwt` runs first and can only reject. It applies this server's stricter rules, and needs no keys.
  */
 
 import type { CryptoKey } from "jose";
@@ -60,7 +60,7 @@ const KEY_ID_LENGTH_MAX = 200;
 const TYPES = new Set(["jwt", "at+jwt"]);
 
 /** Returns true if jose accepts the token with this key at `now`. The signature is verified in Node's thread pool. */
-export async function isValidWith(
+export async function isJwtValid(
   token: string,
   key: CryptoKey,
   rules: JwtRules,
@@ -73,7 +73,7 @@ export async function isValidWith(
       audience: [...rules.audiences],
       requiredClaims: ["sub", "exp"],
       currentDate: new Date(now),
-      // jose rounds the time down to whole seconds. Allow one extra second here, because `screenJwt` enforces the exact
+      // jose rounds the time down to whole seconds. Allow one extra second here, because `precheckJwt` enforces the exact
       // limit.
       clockTolerance: rules.clockSkewMs / 1_000 + 1,
     });
@@ -88,9 +88,9 @@ export async function isValidWith(
  * Throws `TokenRefused` if the token is invalid at `now` regardless of its signature. jose checks claims only after the signature.
  * Without this function, an expired token would cause a request for keys, and get 503 instead of 401 while the issuer is down.
  */
-export function screenJwt(token: string, rules: JwtRules, now: number): UnverifiedJwt {
+export function precheckJwt(token: string, rules: JwtRules, now: number): UnverifiedJwt {
   const { header, claims } = decode(token);
-  return { ...screenHeader(header, rules), ...screenClaims(claims, rules, now) };
+  return { ...checkHeader(header, rules), ...checkClaims(claims, rules, now) };
 }
 
 function decode(token: string): { readonly header: Fields; readonly claims: Fields } {
@@ -112,7 +112,7 @@ function isCanonical(part: string): boolean {
   return part !== "" && Buffer.from(part, "base64url").toString("base64url") === part;
 }
 
-function screenHeader(header: Fields, rules: JwtRules): Pick<UnverifiedJwt, "algorithm" | "keyId"> {
+function checkHeader(header: Fields, rules: JwtRules): Pick<UnverifiedJwt, "algorithm" | "keyId"> {
   const { alg, kid, typ } = header;
   const algorithm = jwtAlgorithm(alg);
   if (algorithm === undefined) throw new TokenRefused("the alg header is not supported");
@@ -131,7 +131,7 @@ function screenHeader(header: Fields, rules: JwtRules): Pick<UnverifiedJwt, "alg
   return { algorithm, keyId: kid };
 }
 
-function screenClaims(
+function checkClaims(
   claims: Fields,
   rules: JwtRules,
   now: number,

@@ -6,7 +6,7 @@
  * fetch again when a key is replaced under the same ID.
  */
 
-import { HoldfastError, reasonOf } from "@holdfast/protocol";
+import { HoldfastError, describeError } from "@holdfast/protocol";
 import type { CryptoKey } from "jose";
 import { createLocalJWKSet } from "jose/jwks/local";
 
@@ -91,20 +91,20 @@ export class KeySet {
   async #fetch(): Promise<void> {
     const { fetchKeys, elapsed, onWarning } = this.#options;
     try {
-      this.#keys = await keysIn(await fetchKeys());
+      this.#keys = await parseKeySet(await fetchKeys());
       this.#fetchedAt = elapsed();
     } catch (error) {
-      const reason = reasonOf(error);
+      const reason = describeError(error);
       onWarning(`could not fetch the keys at ingress.jwt.jwksUrl, and will retry: ${reason}`);
     }
   }
 }
 
 /** Returns the keys in a key set (RFC 7517) that can verify a signature. Throws if there are none. */
-async function keysIn(document: unknown): Promise<readonly Key[]> {
-  const given = (document as { readonly keys?: unknown } | null)?.keys;
-  if (!Array.isArray(given)) throw new Error("the response is not a JSON Web Key Set");
-  const keys = (await Promise.all(given.slice(0, KEYS_MAX).map(importKey))).flat();
+async function parseKeySet(document: unknown): Promise<readonly Key[]> {
+  const input = (document as { readonly keys?: unknown } | null)?.keys;
+  if (!Array.isArray(input)) throw new Error("the response is not a JSON Web Key Set");
+  const keys = (await Promise.all(input.slice(0, KEYS_MAX).map(importKey))).flat();
   if (keys.length === 0) throw new Error("the key set contains no key for a supported algorithm");
   return keys;
 }

@@ -8,7 +8,7 @@ type Bucket = { left: number; filledAt: number };
  */
 const KNOWN_MAX = 10_000;
 
-export class Rates {
+export class RateLimiter {
   readonly #max: number;
   readonly #periodMs: number;
   readonly #now: () => number;

@@ -6,15 +6,15 @@
 const PERIOD_MS = 60_000;
 
 /** `elapsed` is a monotonic clock, in ms. The reasons come from a short list, and never quote the token. */
-export function refusalLog(
+export function createRejectionLog(
   elapsed: () => number,
   onWarning: (message: string) => void,
 ): (reason: string) => void {
-  const toldAt = new Map<string, number>();
+  const reportedAt = new Map<string, number>();
   return (reason) => {
     const now = elapsed();
-    if (now - (toldAt.get(reason) ?? Number.NEGATIVE_INFINITY) < PERIOD_MS) return;
-    toldAt.set(reason, now);
+    if (now - (reportedAt.get(reason) ?? Number.NEGATIVE_INFINITY) < PERIOD_MS) return;
+    reportedAt.set(reason, now);
     onWarning(`rejected a caller's token with 401: ${reason}`);
   };
 }

@@ -17,10 +17,10 @@ export type StaticToken = { readonly name: string; readonly digest: Uint8Array }
 
 export class StaticTokens implements TokenVerifier {
   readonly #tokens: readonly StaticToken[];
-  readonly #onRefused: (reason: string) => void;
+  readonly #onRejected: (reason: string) => void;
 
   /** Each line has the form "principal=sha256 in hex". Throws `config-invalid`, without including a digest in the message. */
-  constructor(lines: readonly string[], onRefused: (reason: string) => void) {
+  constructor(lines: readonly string[], onRejected: (reason: string) => void) {
     if (lines.length === 0) {
       throw new HoldfastError("config-invalid", {
         key: KEY,
@@ -28,11 +28,11 @@ export class StaticTokens implements TokenVerifier {
       });
     }
     this.#tokens = lines.map((line) => readTokenLine(line, KEY, "NAME=SHA256"));
-    this.#onRefused = onRefused;
+    this.#onRejected = onRejected;
   }
 
   known(token: string): string | undefined {
-    return tokenMatching(this.#tokens, token)?.name;
+    return findToken(this.#tokens, token)?.name;
   }
 
   /** Always returns false, because `known` already recognizes every valid static token. */
@@ -41,7 +41,7 @@ export class StaticTokens implements TokenVerifier {
   }
 
   verify(): Promise<undefined> {
-    this.#onRefused("the token is not listed in ingress.tokens");
+    this.#onRejected("the token is not listed in ingress.tokens");
     return Promise.resolve(undefined);
   }
 }
@@ -50,11 +50,11 @@ export class StaticTokens implements TokenVerifier {
  * Finds the matching token. It compares against every digest in constant time, so that timing reveals neither which digest
  * matched nor how many bytes matched.
  */
-export function tokenMatching<Token extends StaticToken>(
+export function findToken<Token extends StaticToken>(
   tokens: readonly Token[],
-  given: string,
+  input: string,
 ): Token | undefined {
-  const digest = hash("sha256", given, "buffer");
+  const digest = hash("sha256", input, "buffer");
   let found: Token | undefined;
   for (const each of tokens) if (timingSafeEqual(each.digest, digest)) found = each;
   return found;

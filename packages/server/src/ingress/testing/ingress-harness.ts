@@ -14,7 +14,7 @@ import { createIngress } from "../ingress.ts";
 
 export type HarnessRequest = RequestInit & { readonly json?: unknown };
 
-export type Answer = {
+export type HarnessResponse = {
   readonly status: number;
   readonly headers: Headers;
   readonly text: string;
@@ -117,11 +117,11 @@ export class IngressHarness {
     assert.equal(this.engine.listenerCount, 0, "every waiter is freed");
   }
 
-  async request(path: string, init: HarnessRequest = {}): Promise<Answer> {
+  async request(path: string, init: HarnessRequest = {}): Promise<HarnessResponse> {
     return send(this.server.url + path, init);
   }
 
-  get(path: string): Promise<Answer> {
+  get(path: string): Promise<HarnessResponse> {
     return this.request(path, { method: "GET" });
   }
 
@@ -132,7 +132,7 @@ export class IngressHarness {
   }
 }
 
-export async function send(url: string, init: HarnessRequest = {}): Promise<Answer> {
+export async function send(url: string, init: HarnessRequest = {}): Promise<HarnessResponse> {
   const { json, ...rest } = init;
   const headers = new Headers(rest.headers);
   if (json !== undefined) headers.set("content-type", "application/json");
@@ -154,16 +154,16 @@ export async function send(url: string, init: HarnessRequest = {}): Promise<Answ
 
 /** Asserts the format that all error responses share. */
 export function assertProblem(
-  answer: Answer,
+  response: HarnessResponse,
   status: number,
   error: string,
   source: ErrorSource = "ingress",
 ): ProblemJson {
-  const problem = answer.json as ProblemJson;
-  assert.equal(answer.headers.get("content-type"), "application/json");
-  assert.equal(answer.headers.get("x-restate-error-source"), source === "admin" ? null : source);
-  assert.equal(problem?.error, error, answer.text);
-  assert.equal(answer.status, status);
+  const problem = response.json as ProblemJson;
+  assert.equal(response.headers.get("content-type"), "application/json");
+  assert.equal(response.headers.get("x-restate-error-source"), source === "admin" ? null : source);
+  assert.equal(problem?.error, error, response.text);
+  assert.equal(response.status, status);
   assert.equal(problem.code, status);
   assert.equal(problem.source, source);
   assert.match(problem.docs, /^docs\/errors\.md#[a-z-]+$/);
@@ -174,7 +174,7 @@ export function assertProblem(
     [],
     "the hint repeats the message",
   );
-  assert.doesNotMatch(answer.text, /\.ts:\d+|node:internal| at [\w.]+ \(/);
+  assert.doesNotMatch(response.text, /\.ts:\d+|node:internal| at [\w.]+ \(/);
   return problem;
 }
 
@@ -198,7 +198,7 @@ export function listenOptions(handler: HttpHandler): HttpServerOptions {
     budget: settings.budget,
     requestTimeoutMs: 1_000,
     idleTimeoutMs: 5_000,
-    onDefect: (error) => {
+    onInternalError: (error) => {
       throw error;
     },
   };

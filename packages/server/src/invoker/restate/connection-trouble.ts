@@ -5,7 +5,7 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-export function connectionTrouble(error: unknown): string {
+export function connectionErrorText(error: unknown): string {
   if (error instanceof HoldfastError) return error.message;
   if (!(error instanceof Error)) return String(error);
   // If the host name resolved to several addresses, report the first error.

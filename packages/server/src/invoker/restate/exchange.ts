@@ -9,7 +9,7 @@ export type ExchangeRequest = {
 };
 
 /** No method throws or calls the listener synchronously. */
-export interface Exchange {
+export interface HttpExchange {
   /** Call only after `onWritable`. If it returns false, wait for the next `onWritable`. */
   write(bytes: Uint8Array): boolean;
   /** Ends the request body. */
@@ -35,8 +35,8 @@ export interface ExchangeListener {
 }
 
 /** Opens exchanges with one endpoint. */
-export interface Transport {
-  open(request: ExchangeRequest, listener: ExchangeListener): Exchange;
+export interface HttpTransport {
+  open(request: ExchangeRequest, listener: ExchangeListener): HttpExchange;
   /** False while the endpoint is not responding. */
   readonly isReachable: boolean;
   /** The number of concurrent exchanges that the endpoint is expected to accept, if known. */

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { constants } from "node:http2";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
-import { checkTables, type FoldSettings, type Invocation } from "@holdfast/engine";
+import { checkTables, type ApplySettings, type Invocation } from "@holdfast/engine";
 import { encodeMessage, ErrorBehavior, MessageType, messageTypeName, type Message } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
@@ -20,7 +20,7 @@ const ATTEMPTS_MAX = 3;
 let endpoint: ScriptedRestate;
 let world: SessionWorld;
 
-function freshForEachTest(more: Partial<FoldSettings> = {}): void {
+function freshForEachTest(more: Partial<ApplySettings> = {}): void {
   beforeEach(async () => {
     endpoint = await ScriptedRestate.listen();
     const settings = { ...quickRetries(ATTEMPTS_MAX), ...more };
@@ -66,7 +66,7 @@ const says =
     attempt.answer();
     attempt.sendBytes(Buffer.concat(parts));
   };
-const answers =
+const responses =
   (status: number, headers: Readonly<Record<string, string>> = {}) =>
   (attempt: ScriptedAttempt): void => {
     attempt.answer(status, headers);
@@ -83,7 +83,7 @@ const header = (type: number, flags: number, length: number): Uint8Array => {
 describe("an invalid response exhausts the retry policy and then pauses the invocation with a reason:", () => {
   freshForEachTest();
 
-  const refused = (text: string) => new RegExp(`^endpoint-refused: .*${text}`);
+  const rejected = (text: string) => new RegExp(`^endpoint-refused: .*${text}`);
   const violates = (text: string) => new RegExp(`^protocol-violation: .*${text}`);
   const otherVersion = { "content-type": "application/vnd.restate.invocation.v5" };
   const result = { kind: "void" } as const;
@@ -103,18 +103,18 @@ describe("an invalid response exhausts the retry policy and then pauses the invo
     [
       [
         "a web page",
-        answers(200, { "content-type": "text/html; charset=utf-8" }),
-        refused("returned 200 with text/html instead of application/vnd.restate.invocation.v7"),
+        responses(200, { "content-type": "text/html; charset=utf-8" }),
+        rejected("returned 200 with text/html instead of application/vnd.restate.invocation.v7"),
       ],
-      ["another version", answers(200, otherVersion), refused("with [a-z/.]+.v5 instead of")],
-      ["a redirect", answers(302, { location: "/elsewhere" }), refused("302: redirects are not followed")],
-      ["401", answers(401), refused("401: .*identity key")],
-      ["404", answers(404), refused("404: it does not serve this handler")],
-      ["413", answers(413), refused("413: .*too large")],
-      ["429", answers(429), refused("429: it is overloaded")],
-      ["500", answers(500), refused("returned 500")],
-      ["502", answers(502), refused("gateway returned 502")],
-      ["503", answers(503), refused("503: it is overloaded")],
+      ["another version", responses(200, otherVersion), rejected("with [a-z/.]+.v5 instead of")],
+      ["a redirect", responses(302, { location: "/elsewhere" }), rejected("302: redirects are not followed")],
+      ["401", responses(401), rejected("401: .*identity key")],
+      ["404", responses(404), rejected("404: it does not serve this handler")],
+      ["413", responses(413), rejected("413: .*too large")],
+      ["429", responses(429), rejected("429: it is overloaded")],
+      ["500", responses(500), rejected("returned 500")],
+      ["502", responses(502), rejected("gateway returned 502")],
+      ["503", responses(503), rejected("503: it is overloaded")],
       [
         "a response that ends immediately",
         (attempt) => {
@@ -225,13 +225,13 @@ describe("an attempt of a Restate SDK", () => {
 
   const uncounted: Readonly<Record<string, (attempt: ScriptedAttempt) => void>> = {
     "that the endpoint refused to begin": ({ stream }) => stream.close(constants.NGHTTP2_REFUSED_STREAM),
-    "whose version of the protocol is gone": answers(415),
-    "that the endpoint asks to try again later": answers(503, { "retry-after": "0" }),
+    "whose version of the protocol is gone": responses(415),
+    "that the endpoint asks to try again later": responses(503, { "retry-after": "0" }),
   };
-  for (const [what, refuse] of Object.entries(uncounted)) {
+  for (const [what, reject] of Object.entries(uncounted)) {
     it(`${what} does not count toward the retry policy's attempts`, async () => {
       endpoint.onAttempt = (attempt) => {
-        if (endpoint.attempts.length <= ATTEMPTS_MAX) return refuse(attempt);
+        if (endpoint.attempts.length <= ATTEMPTS_MAX) return reject(attempt);
         attempt.answer();
         return attempt.finish("begun");
       };

@@ -9,7 +9,7 @@ import { needsPosix, until } from "@holdfast/testkit";
 import { listen } from "../../http/testing/loopback.ts";
 import { anyAddress, settle } from "../testing/session-harness.ts";
 import { Http1Transport } from "./http1-transport.ts";
-import { ask } from "./testing/heard-exchange.ts";
+import { openExchange } from "./testing/heard-exchange.ts";
 import { ManualClock } from "./testing/manual-clock.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
@@ -36,7 +36,7 @@ describe("over HTTP/1.1", () => {
       });
       socket.end("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 10\r\n\r\nlast words");
     });
-    const { events, exchange } = ask(transport, { bytes: 10, onHead: (it) => it.pause() });
+    const { events, exchange } = openExchange(transport, { bytes: 10, onHead: (it) => it.pause() });
     await until(() => isClosed && events.length > 0, "the end of the connection");
     await settle();
     assert.deepEqual(events, ["head 200"]);
@@ -50,14 +50,14 @@ describe("over HTTP/1.1", () => {
       socket.resume();
       socket.end("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 11\r\n\r\nlast words");
     });
-    const { events } = ask(transport, { bytes: 10, onHead: (it) => it.pause() });
+    const { events } = openExchange(transport, { bytes: 10, onHead: (it) => it.pause() });
     await until(() => events.length === 2, "the break");
     assert.match(events.join(), /^head 200,broken reached: /);
   });
 
   it("a server that accepts the connection but never completes the TLS handshake is unreachable", async (t) => {
     const { clock, transport } = await reach(t, (socket) => socket.resume(), "https:");
-    const { events } = ask(transport, { bytes: 10 });
+    const { events } = openExchange(transport, { bytes: 10 });
     await until(() => clock.waits.length > 0, "the wait for a connection");
     // Wait long enough for the connection to be accepted.
     await settle();
@@ -77,7 +77,7 @@ describe("over HTTP/1.1", () => {
         socket.pause();
         socket.write("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n");
       });
-      const { events } = ask(transport, { bytes: 20_000_000 });
+      const { events } = openExchange(transport, { bytes: 20_000_000 });
       await until(() => events.includes("end"), "the answer");
       // Read the data in flight, followed by the end of the connection.
       far?.resume();

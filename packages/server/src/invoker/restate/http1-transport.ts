@@ -7,14 +7,14 @@ import type { Socket } from "node:net";
 import type { Clock } from "../../base/clock.ts";
 import type { EndpointAddresses } from "../endpoint-address.ts";
 import type { WhenLeading } from "../wire.ts";
-import { connectionTrouble } from "./connection-trouble.ts";
-import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
+import { connectionErrorText } from "./connection-trouble.ts";
+import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./exchange.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 /** The idle time after which the operating system sends TCP keep-alive probes. */
 const KEEP_ALIVE_MS = 40_000;
 
-export type TransportOptions = {
+export type HttpTransportOptions = {
   readonly clock: Clock;
   readonly base: URL;
   readonly addresses: EndpointAddresses;
@@ -22,12 +22,12 @@ export type TransportOptions = {
   readonly whenLeading?: WhenLeading | undefined;
 };
 
-export class Http1Transport implements Transport {
-  readonly #options: TransportOptions;
+export class Http1Transport implements HttpTransport {
+  readonly #options: HttpTransportOptions;
   readonly #open = new Set<Http1Exchange>();
   #isReachable = true;
 
-  constructor(options: TransportOptions) {
+  constructor(options: HttpTransportOptions) {
     this.#options = options;
   }
 
@@ -35,7 +35,7 @@ export class Http1Transport implements Transport {
     return this.#isReachable;
   }
 
-  open(request: ExchangeRequest, listener: ExchangeListener): Exchange {
+  open(request: ExchangeRequest, listener: ExchangeListener): HttpExchange {
     const exchange = new Http1Exchange(this.#options, request, listener, {
       connected: () => {
         this.#isReachable = true;
@@ -57,8 +57,8 @@ export class Http1Transport implements Transport {
 
 type Watcher = { readonly connected: () => void; readonly ended: (hasConnected: boolean) => void };
 
-class Http1Exchange implements Exchange {
-  readonly #options: TransportOptions;
+class Http1Exchange implements HttpExchange {
+  readonly #options: HttpTransportOptions;
   readonly #asked: ExchangeRequest;
   readonly #listener: ExchangeListener;
   readonly #watcher: Watcher;
@@ -69,7 +69,7 @@ class Http1Exchange implements Exchange {
   #stopWaiting: () => void = () => {};
 
   constructor(
-    options: TransportOptions,
+    options: HttpTransportOptions,
     asked: ExchangeRequest,
     listener: ExchangeListener,
     watcher: Watcher,
@@ -86,7 +86,7 @@ class Http1Exchange implements Exchange {
       request = this.#makeRequest();
     } catch (error) {
       // A header or the address is invalid.
-      queueMicrotask(() => this.fail(connectionTrouble(error)));
+      queueMicrotask(() => this.fail(connectionErrorText(error)));
       return;
     }
     this.#request = request;
@@ -94,8 +94,8 @@ class Http1Exchange implements Exchange {
       this.fail(`the connection timed out after ${CONNECT_TIMEOUT_MS} ms`),
     );
     request.on("socket", (socket) => this.#watch(socket));
-    request.on("drain", () => this.#tell(() => this.#listener.onWritable()));
-    request.on("error", (error) => this.fail(connectionTrouble(error)));
+    request.on("drain", () => this.#notify(() => this.#listener.onWritable()));
+    request.on("error", (error) => this.fail(connectionErrorText(error)));
     let answer: IncomingMessage | undefined;
     // The response may be complete while its remaining data is still buffered, waiting for `resume`.
     request.on("close", () => {
@@ -104,8 +104,8 @@ class Http1Exchange implements Exchange {
     request.on("response", (response) => {
       answer = response;
       this.#pause = (isPaused) => (isPaused ? response.pause() : response.resume());
-      response.on("data", (chunk: Uint8Array) => this.#tell(() => this.#listener.onData(chunk)));
-      response.on("error", (error) => this.fail(connectionTrouble(error)));
+      response.on("data", (chunk: Uint8Array) => this.#notify(() => this.#listener.onData(chunk)));
+      response.on("error", (error) => this.fail(connectionErrorText(error)));
       response.on("end", () => {
         if (!response.complete || this.#isOver) return;
         this.#finish();
@@ -113,7 +113,7 @@ class Http1Exchange implements Exchange {
         request.destroy();
         this.#listener.onEnd();
       });
-      this.#tell(() => this.#listener.onHead(response.statusCode ?? 0, response.headers));
+      this.#notify(() => this.#listener.onHead(response.statusCode ?? 0, response.headers));
     });
     request.flushHeaders();
   }
@@ -137,11 +137,11 @@ class Http1Exchange implements Exchange {
       this.#hasConnected = true;
       this.#stopWaiting();
       this.#watcher.connected();
-      this.#tell(() => this.#listener.onWritable());
+      this.#notify(() => this.#listener.onWritable());
     });
   }
 
-  #tell(event: () => void): void {
+  #notify(event: () => void): void {
     if (!this.#isOver) event();
   }
 

@@ -5,10 +5,10 @@ import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 
 import type { EndpointAddresses } from "../endpoint-address.ts";
-import { connectionTrouble } from "./connection-trouble.ts";
-import type { TransportOptions } from "./http1-transport.ts";
+import { connectionErrorText } from "./connection-trouble.ts";
+import type { HttpTransportOptions } from "./http1-transport.ts";
 import type { Http2Exchange } from "./http2-exchange.ts";
-import { leadingSocket } from "./leading-socket.ts";
+import { fencedSocket } from "./leading-socket.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const PING_INTERVAL_MS = 40_000;
@@ -52,14 +52,14 @@ export type ConnectionWatcher = {
 };
 
 export class Http2Connection {
-  readonly #options: TransportOptions;
+  readonly #options: HttpTransportOptions;
   readonly #watcher: ConnectionWatcher;
   readonly #socket: Socket;
   /** The underlying TCP socket. Without TLS, this is the same as `#socket`. */
   readonly #tcp: Socket;
   readonly #session: ClientHttp2Session;
   /** The creation time, on the monotonic clock. */
-  readonly #begunAt: number;
+  readonly #startedAt: number;
   #state: "connecting" | "open" | "closed" = "connecting";
   #streams = 0;
   #unanswered = 0;
@@ -76,17 +76,17 @@ export class Http2Connection {
   #stopTimer: () => void;
 
   /** Throws if the address is not allowed. */
-  constructor(options: TransportOptions, watcher: ConnectionWatcher) {
+  constructor(options: HttpTransportOptions, watcher: ConnectionWatcher) {
     this.#options = options;
     this.#watcher = watcher;
-    this.#begunAt = options.clock.elapsed();
+    this.#startedAt = options.clock.elapsed();
     const { clock, whenLeading } = options;
     const { socket, tcp } = openSocket(options.base, options.addresses);
     this.#socket = socket;
     this.#tcp = tcp;
     this.#session = connectHttp2(options.base.origin, {
       createConnection: () =>
-        whenLeading === undefined ? socket : leadingSocket({ clock, whenLeading, socket, tcp }),
+        whenLeading === undefined ? socket : fencedSocket({ clock, whenLeading, socket, tcp }),
       maxSessionMemory: SESSION_MEMORY_MB,
       settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
     });
@@ -102,11 +102,11 @@ export class Http2Connection {
       else this.#watcher.freed();
     });
     session.on("error", (error) => {
-      this.#reason = connectionTrouble(error);
+      this.#reason = connectionErrorText(error);
     });
     session.on("goaway", () => {
       this.#isLeaving = true;
-      this.#leave();
+      this.#startCloseTimeout();
     });
     session.on("close", () => this.#closed());
     // Only in-flight work keeps the process alive. Connections do not.
@@ -126,7 +126,7 @@ export class Http2Connection {
 
   /** True if the connection is due for replacement. The new connection may reach another process. */
   get isOld(): boolean {
-    return this.#options.clock.elapsed() - this.#begunAt >= OLD_MS;
+    return this.#options.clock.elapsed() - this.#startedAt >= OLD_MS;
   }
 
   get canOpen(): boolean {
@@ -140,7 +140,7 @@ export class Http2Connection {
     this.#unanswered += 1;
     this.#wasUsed = true;
     const { clock } = this.#options;
-    const begunAt = clock.elapsed();
+    const startedAt = clock.elapsed();
     let isAnswered = false;
     const answered = (): void => {
       if (!isAnswered) this.#unanswered -= 1;
@@ -162,8 +162,8 @@ export class Http2Connection {
         // might not free that memory until the connection closes, so replace the connection.
         if (wasTooMuch) this.#isRetired = true;
         if (this.#isRetired && this.#streams === 0) this.#hangUp();
-        else this.#leave();
-        this.#watcher.ended(clock.elapsed() - begunAt);
+        else this.#startCloseTimeout();
+        this.#watcher.ended(clock.elapsed() - startedAt);
       },
     });
   }
@@ -177,7 +177,7 @@ export class Http2Connection {
   #hangUp(): void {
     this.#isLeaving = true;
     this.#session.close();
-    this.#leave();
+    this.#startCloseTimeout();
   }
 
   #opened(): void {
@@ -187,12 +187,12 @@ export class Http2Connection {
       return;
     }
     this.#state = "open";
-    this.#stopTimer = this.#options.clock.after(PING_INTERVAL_MS, () => this.#look());
+    this.#stopTimer = this.#options.clock.after(PING_INTERVAL_MS, () => this.#checkIdle());
     this.#watcher.opened();
   }
 
   /** Closes the connection if it has been idle since the last check. Otherwise pings it. */
-  #look(): void {
+  #checkIdle(): void {
     // Node sends no pings after GOAWAY. The remaining streams either finish or reach their attempts' timeouts.
     if (this.#session.closed || this.#session.destroyed) return;
     if (this.#streams === 0 && !this.#wasUsed) {
@@ -209,7 +209,7 @@ export class Http2Connection {
       // If the connection is broken, the "close" event reports it.
       if (error !== null || this.#state !== "open") return;
       this.#stopTimer();
-      this.#stopTimer = this.#options.clock.after(PING_INTERVAL_MS, () => this.#look());
+      this.#stopTimer = this.#options.clock.after(PING_INTERVAL_MS, () => this.#checkIdle());
     });
   }
 
@@ -217,7 +217,7 @@ export class Http2Connection {
    * Starts the close timeout once the last stream has ended. Without it, Node would wait for the endpoint to close the
    * connection, which might never happen.
    */
-  #leave(): void {
+  #startCloseTimeout(): void {
     if (!this.#isLeaving || this.#streams > 0 || this.#state === "closed") return;
     this.#stopTimer();
     this.#stopTimer = this.#options.clock.after(CLOSE_TIMEOUT_MS, () => this.#socket.destroy());

@@ -3,8 +3,8 @@
 import { constants, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 
 import { withAuthority } from "../../base/header-names.ts";
-import { connectionTrouble } from "./connection-trouble.ts";
-import type { Exchange, ExchangeListener, ExchangeRequest } from "./exchange.ts";
+import { connectionErrorText } from "./connection-trouble.ts";
+import type { HttpExchange, ExchangeListener, ExchangeRequest } from "./exchange.ts";
 
 /** The stream events that the connection tracks. */
 export type StreamWatcher = {
@@ -19,7 +19,7 @@ export type StreamWatcher = {
   readonly ended: (wasTooMuch: boolean) => void;
 };
 
-export class Http2Exchange implements Exchange {
+export class Http2Exchange implements HttpExchange {
   readonly #request: ExchangeRequest;
   readonly #listener: ExchangeListener;
   readonly #givenUp: () => void;
@@ -52,7 +52,7 @@ export class Http2Exchange implements Exchange {
     } catch (error) {
       queueMicrotask(() => {
         watcher.ended(false);
-        this.fail(connectionTrouble(error), false);
+        this.fail(connectionErrorText(error), false);
       });
       return;
     }
@@ -60,16 +60,16 @@ export class Http2Exchange implements Exchange {
     stream.on("response", (headers) => {
       this.#hasHead = true;
       watcher.answered();
-      this.#tell(() => this.#listener.onHead(headers[":status"] ?? 0, headers));
+      this.#notify(() => this.#listener.onHead(headers[":status"] ?? 0, headers));
     });
     stream.on("data", (chunk: Uint8Array) => {
-      const tell = (): void => this.#tell(() => this.#listener.onData(chunk));
-      // On a `leadingSocket`, headers and data can arrive together. The "response" event is then still in the `nextTick`
+      const notify = (): void => this.#notify(() => this.#listener.onData(chunk));
+      // On a `fencedSocket`, headers and data can arrive together. The "response" event is then still in the `nextTick`
       // queue, so defer the data until after it.
-      if (this.#hasHead) tell();
-      else process.nextTick(tell);
+      if (this.#hasHead) notify();
+      else process.nextTick(notify);
     });
-    stream.on("drain", () => this.#tell(() => this.#listener.onWritable()));
+    stream.on("drain", () => this.#notify(() => this.#listener.onWritable()));
     stream.on("end", () => {
       // A reset also emits "end". That case is handled on "close".
       if (this.#isOver || stream.rstCode !== constants.NGHTTP2_NO_ERROR || stream.aborted) return;
@@ -90,7 +90,7 @@ export class Http2Exchange implements Exchange {
       // A rejected stream was never processed by the endpoint.
       this.fail(this.#reason(rstCode), !wasTooMuch && rstCode !== constants.NGHTTP2_REFUSED_STREAM);
     });
-    this.#tell(() => this.#listener.onWritable());
+    this.#notify(() => this.#listener.onWritable());
   }
 
   #reset(stream: ClientHttp2Stream): void {
@@ -103,10 +103,10 @@ export class Http2Exchange implements Exchange {
       return "the endpoint rejected the stream because the connection is overloaded (ENHANCE_YOUR_CALM)";
     if (rstCode !== undefined && rstCode !== constants.NGHTTP2_NO_ERROR)
       return `the stream was reset (${resetName(rstCode)})`;
-    return this.#error === undefined ? "the connection was closed" : connectionTrouble(this.#error);
+    return this.#error === undefined ? "the connection was closed" : connectionErrorText(this.#error);
   }
 
-  #tell(event: () => void): void {
+  #notify(event: () => void): void {
     if (!this.#isOver) event();
   }
 

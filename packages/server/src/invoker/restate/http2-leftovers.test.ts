@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 
 import { anyAddress } from "../testing/session-harness.ts";
 import { Http2Transport } from "./http2-transport.ts";
-import { ask } from "./testing/heard-exchange.ts";
+import { openExchange } from "./testing/heard-exchange.ts";
 import { ManualClock } from "./testing/manual-clock.ts";
 import { FrameType, listenRawHttp2, type RawHttp2Connection } from "./testing/raw-http2.ts";
 
@@ -30,7 +30,7 @@ async function reach(t: TestContext, windowBytes: number, onRequest: Parameters<
 describe("over HTTP/2", () => {
   it("a request is reset if the server responds without reading it", async (t) => {
     const { peer, transport } = await reach(t, 0, (from, stream) => from.answer(stream));
-    const { events } = ask(transport, { bytes: 100_000 });
+    const { events } = openExchange(transport, { bytes: 100_000 });
     const isReset = () => peer.connections[0]?.received.some(({ type }) => type === FrameType.Reset) === true;
     await until(isReset, "the reset of the stream");
     assert.deepEqual(events, ["head 200", "data 3", "end"]);
@@ -40,16 +40,16 @@ describe("over HTTP/2", () => {
     const { peer, transport } = await reach(t, ROOMY, (from, stream) => {
       if (stream === 1) from.goAway(stream);
     });
-    const { events } = ask(transport, WHOLE);
+    const { events } = openExchange(transport, WHOLE);
     const received = (type: number): boolean =>
       peer.connections[0]?.received.some((frame) => frame.type === type) === true;
     await until(() => received(FrameType.Data), "the request");
-    let another = ask(transport, WHOLE).exchange;
+    let another = openExchange(transport, WHOLE).exchange;
     await until(() => {
       // After GOAWAY arrives, new exchanges use another connection. Open only one at a time, because concurrent exchanges
       // would cause a second connection anyway.
       another.cancel();
-      another = ask(transport, WHOLE).exchange;
+      another = openExchange(transport, WHOLE).exchange;
       return peer.connections.length > 1;
     }, "a second connection");
     // No ping is sent on this connection, so the ping timeout must not fire either.
@@ -66,21 +66,21 @@ describe("over HTTP/2", () => {
       if (peer.connections.length === 1) from.reset(stream, ENHANCE_YOUR_CALM);
       else from.answer(stream);
     });
-    const refused = ask(transport, WHOLE).events;
-    await until(() => refused.length > 0, "the refusal");
-    assert.deepEqual(refused, [
+    const rejected = openExchange(transport, WHOLE).events;
+    await until(() => rejected.length > 0, "the refusal");
+    assert.deepEqual(rejected, [
       "broken unreached: the endpoint rejected the stream because the connection is overloaded (ENHANCE_YOUR_CALM)",
     ]);
-    const taken = ask(transport, WHOLE).events;
+    const taken = openExchange(transport, WHOLE).events;
     await until(() => taken.includes("end"), "an answer on another connection");
   });
 
   it("resetting many streams does not break other streams", async (t) => {
     const { peer, transport } = await reach(t, ROOMY, () => {});
-    const bystander = ask(transport, WHOLE).events;
+    const bystander = openExchange(transport, WHOLE).events;
     // Node servers close a connection after 1,000 resets.
     for (let round = 0; round < 15; round++) {
-      const exchanges = Array.from({ length: 100 }, () => ask(transport, WHOLE).exchange);
+      const exchanges = Array.from({ length: 100 }, () => openExchange(transport, WHOLE).exchange);
       const requests = (): number =>
         peer.connections.reduce((sum, one) => sum + one.count(FrameType.Headers), 0);
       await until(() => requests() === 1 + 100 * (round + 1), "all requests");
@@ -94,13 +94,13 @@ describe("over HTTP/2", () => {
   it("no connection has more than 100 streams that could still be rejected", async (t) => {
     const { peer, transport } = await reach(t, ROOMY, () => {});
     // Node servers close a connection, including all of its streams, after 100 rejections.
-    for (let count = 0; count < 1_650; count++) ask(transport, WHOLE);
+    for (let count = 0; count < 1_650; count++) openExchange(transport, WHOLE);
     const streams = (): number[] => peer.connections.map((one) => one.count(FrameType.Headers));
     await until(() => streams().reduce((sum, count) => sum + count, 0) === 1_650, "all requests");
     assert.equal(Math.max(...streams()), 100);
     for (let stream = 1; stream < 200; stream += 2) peer.connections[0]?.answer(stream);
     await until(() => {
-      ask(transport, WHOLE);
+      openExchange(transport, WHOLE);
       return (streams()[0] ?? 0) > 100;
     }, "another stream on the first connection");
   });
@@ -114,7 +114,7 @@ describe("over HTTP/2", () => {
         addresses: anyAddress(),
         whenLeading: (act) => act(),
       });
-      const { events } = ask(transport, WHOLE);
+      const { events } = openExchange(transport, WHOLE);
       for (let turn = 0; turn < turns % 25; turn++) {
         // Also close in the middle of a tick.
         if (turns % 2 === 0) await new Promise(setImmediate);
@@ -133,7 +133,7 @@ describe("over HTTP/2", () => {
         from.answer(stream);
         from.goAway(stream);
       });
-      const { events } = ask(transport, WHOLE);
+      const { events } = openExchange(transport, WHOLE);
       await until(() => peer.connections[0]?.isEnded === true, "the end of this side's half");
       assert.deepEqual(events, ["head 200", "data 3", "end"]);
       const [far] = peer.connections;

@@ -13,7 +13,7 @@ import { networkRules } from "../network-rules.ts";
 import { anyAddress } from "../testing/session-harness.ts";
 import { TcpProxy } from "../testing/tcp-proxy.ts";
 import { Http2Transport } from "./http2-transport.ts";
-import { ask, type HeardExchange } from "./testing/heard-exchange.ts";
+import { openExchange, type RecordedExchange } from "./testing/heard-exchange.ts";
 import { ManualClock } from "./testing/manual-clock.ts";
 import { ScriptedRestate } from "./testing/scripted-restate.ts";
 
@@ -49,11 +49,11 @@ async function balance(...urls: readonly string[]): Promise<TcpProxy> {
   return balancer;
 }
 
-const headed = (heard: readonly HeardExchange[]): number =>
+const headed = (heard: readonly RecordedExchange[]): number =>
   heard.filter(({ events }) => events.includes("head 200")).length;
 
-async function answered(transport: Http2Transport): Promise<HeardExchange> {
-  const heard = ask(transport);
+async function answered(transport: Http2Transport): Promise<RecordedExchange> {
+  const heard = openExchange(transport);
   await until(() => headed([heard]) === 1, "the answer");
   return heard;
 }
@@ -75,7 +75,7 @@ describe("exchanges over HTTP/2", () => {
   it("use more connections at higher concurrency, and so reach every process behind a load balancer", async () => {
     const replicas = [await serve(), await serve()];
     const transport = dial((await balance(...replicas.map(({ url }) => url))).url);
-    const heard = Array.from({ length: 200 }, () => ask(transport));
+    const heard = Array.from({ length: 200 }, () => openExchange(transport));
     await until(() => headed(heard) === 200, "all answers");
     const connections = replicas.reduce((sum, one) => sum + one.connections, 0);
     assert.ok(connections >= 10 && connections <= 20, `${connections} connections`);
@@ -88,12 +88,12 @@ describe("exchanges over HTTP/2", () => {
     const transport = dial(balancer.url);
     await answered(transport);
     balancer.targets = [await freePort()];
-    const heard = Array.from({ length: 50 }, () => ask(transport));
+    const heard = Array.from({ length: 50 }, () => openExchange(transport));
     await until(() => headed(heard) === 50, "all answers");
     assert.equal(endpoint.connections, 1);
     assert.ok(transport.isReachable);
     const passedOn = balancer.recorded.length;
-    heard.push(ask(transport));
+    heard.push(openExchange(transport));
     await until(() => headed(heard) === 51, "one more answer");
     assert.equal(balancer.recorded.length, passedOn, "that is not tried each time");
   });
@@ -120,7 +120,7 @@ describe("exchanges over HTTP/2", () => {
   it("open another connection instead of waiting for each other", async () => {
     const endpoint = await serve({ maxConcurrentStreams: 4 });
     const transport = dial(endpoint.url);
-    const heard = Array.from({ length: 10 }, () => ask(transport));
+    const heard = Array.from({ length: 10 }, () => openExchange(transport));
     await until(() => headed(heard) === 10, "all answers");
     assert.equal(endpoint.connections, 3);
     for (const { exchange } of heard) exchange.cancel();
@@ -131,7 +131,7 @@ describe("exchanges over HTTP/2", () => {
 
   it("fail with the reason if the endpoint accepts no streams", async () => {
     const endpoint = await serve({ maxConcurrentStreams: 0 });
-    const { events } = ask(dial(endpoint.url));
+    const { events } = openExchange(dial(endpoint.url));
     await until(() => events.length > 0, "the refusal");
     assert.match(events.join(), /^broken unreached: the endpoint does not accept streams/);
   });
@@ -165,7 +165,7 @@ describe("exchanges over HTTP/2", () => {
   it("never start if they are cancelled while waiting", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
-    const given = ask(transport);
+    const given = openExchange(transport);
     given.exchange.cancel();
     await answered(transport);
     assert.deepEqual([given.events, endpoint.attempts.length], [[], 1]);
@@ -174,7 +174,7 @@ describe("exchanges over HTTP/2", () => {
   it("fail individually if they have headers that HTTP/2 forbids", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
-    const { events } = ask(transport, { headers: { connection: "close" } });
+    const { events } = openExchange(transport, { headers: { connection: "close" } });
     await until(() => events.length > 0, "the refusal");
     assert.match(events.join(), /ERR_HTTP2_INVALID_CONNECTION_HEADERS/);
     await answered(transport);
@@ -219,7 +219,7 @@ describe("an HTTP/2 connection", () => {
   for (const { name, welcome } of strangers) {
     it(`is never established to a server that ${name}`, async () => {
       const transport = dial(await stranger(welcome));
-      const { events } = ask(transport);
+      const { events } = openExchange(transport);
       await until(() => events.length > 0, "the refusal");
       assert.match(events.join(), /^broken unreached: /);
       assert.ok(!transport.isReachable);
@@ -227,7 +227,7 @@ describe("an HTTP/2 connection", () => {
   }
 
   it("times out if the server sends nothing", async () => {
-    const { events } = ask(dial(await stranger(() => {})));
+    const { events } = openExchange(dial(await stranger(() => {})));
     await until(() => clock.waits.includes(10_000), "the attempt to connect");
     clock.runOut(10_000);
     await until(() => events.length > 0, "the end of patience");
@@ -239,7 +239,7 @@ describe("an HTTP/2 connection", () => {
     const endpoint = await serve();
     for (const host of ["127.0.0.1", "localhost"]) {
       const url = endpoint.url.replace("127.0.0.1", host);
-      const { events } = ask(dial(url, new EndpointAddresses(rules)));
+      const { events } = openExchange(dial(url, new EndpointAddresses(rules)));
       await until(() => events.length > 0, "the refusal");
       assert.match(events.join(), /^broken unreached: This server does not connect to/);
     }

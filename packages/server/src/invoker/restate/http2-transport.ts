@@ -10,9 +10,9 @@
  * deadlock behind the stream of a handler that is waiting for it.
  */
 
-import { connectionTrouble } from "./connection-trouble.ts";
-import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
-import type { TransportOptions } from "./http1-transport.ts";
+import { connectionErrorText } from "./connection-trouble.ts";
+import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./exchange.ts";
+import type { HttpTransportOptions } from "./http1-transport.ts";
 import { Http2Connection } from "./http2-connection.ts";
 import { Http2Exchange } from "./http2-exchange.ts";
 
@@ -28,8 +28,8 @@ const SPREAD_STREAMS_MIN = 4;
  */
 const STREAMS_EACH = 32;
 /** One more connection is opened for each group of this many long-lived streams. */
-const LASTING_STREAMS_EACH = 4;
-const LASTING_MS = 1_000;
+const LONG_STREAMS_EACH = 4;
+const LONG_LIVED_MS = 1_000;
 /** The weight of each stream in the moving average `#lastingPart`. */
 const STREAM_WEIGHT = 1 / 32;
 const SPREAD_MAX = 16;
@@ -48,8 +48,8 @@ const UNSPREAD_STREAMS_MAX = 10;
 /** The delay after a failed attempt to open an additional connection. */
 const SPREAD_AGAIN_MS = 10_000;
 
-export class Http2Transport implements Transport {
-  readonly #options: TransportOptions;
+export class Http2Transport implements HttpTransport {
+  readonly #options: HttpTransportOptions;
   readonly #connections = new Set<Http2Connection>();
   /** Exchanges without a connection, oldest first. */
   readonly #waiting = new Set<Http2Exchange>();
@@ -67,7 +67,7 @@ export class Http2Transport implements Transport {
   #isReachable = true;
   #isClosed = false;
 
-  constructor(options: TransportOptions) {
+  constructor(options: HttpTransportOptions) {
     this.#options = options;
   }
 
@@ -82,15 +82,15 @@ export class Http2Transport implements Transport {
       : Math.min(oldest.streamsMax * CONNECTIONS_MAX, EXPECTED_STREAMS_MAX);
   }
 
-  open(request: ExchangeRequest, listener: ExchangeListener): Exchange {
+  open(request: ExchangeRequest, listener: ExchangeListener): HttpExchange {
     const exchange = new Http2Exchange(request, listener, () => this.#waiting.delete(exchange));
     this.#waiting.add(exchange);
     // Deferred, because a free connection would otherwise call the listener synchronously.
-    queueMicrotask(() => this.#place());
+    queueMicrotask(() => this.#assign());
     return exchange;
   }
 
-  #place(): void {
+  #assign(): void {
     if (this.#waiting.size === 0) return;
     this.#spread();
     this.#begin();
@@ -154,14 +154,14 @@ export class Http2Transport implements Transport {
   }
 
   #connectionsFor(streams: number): number {
-    const each = Math.max(this.#lastingPart / LASTING_STREAMS_EACH, 1 / STREAMS_EACH);
+    const each = Math.max(this.#lastingPart / LONG_STREAMS_EACH, 1 / STREAMS_EACH);
     const atLeast = streams < SPREAD_STREAMS_MIN ? 1 : 2;
     return Math.min(SPREAD_MAX, Math.max(atLeast, Math.ceil(streams * each)));
   }
 
   #connect(): void {
     if (this.#isClosed) {
-      this.#refuseWaiting("The engine is shutting down");
+      this.#rejectWaiting("The engine is shutting down");
       return;
     }
     if (this.#connections.size >= CONNECTIONS_MAX) return;
@@ -172,17 +172,17 @@ export class Http2Transport implements Transport {
           this.#isReachable = true;
           if (this.#connecting === 0) this.#isSpreading = false;
           this.#spread();
-          this.#place();
+          this.#assign();
         },
-        freed: () => this.#place(),
+        freed: () => this.#assign(),
         ended: (ms) => {
-          this.#lastingPart += ((ms < LASTING_MS ? 0 : 1) - this.#lastingPart) * STREAM_WEIGHT;
-          this.#place();
+          this.#lastingPart += ((ms < LONG_LIVED_MS ? 0 : 1) - this.#lastingPart) * STREAM_WEIGHT;
+          this.#assign();
         },
         closed: (reason, wasOpen) => {
           this.#connections.delete(connection);
           if (!wasOpen) this.#connecting -= 1;
-          if (wasOpen) this.#place();
+          if (wasOpen) this.#assign();
           else if (this.#connecting === 0) this.#failed(reason);
         },
       });
@@ -190,7 +190,7 @@ export class Http2Transport implements Transport {
       this.#connecting += 1;
     } catch (error) {
       // The address is not allowed.
-      this.#failed(connectionTrouble(error));
+      this.#failed(connectionErrorText(error));
     }
   }
 
@@ -200,10 +200,10 @@ export class Http2Transport implements Transport {
     this.#begin();
     if (this.#leastUsed() === undefined) this.#isReachable = false;
     else this.#spreadAgainAt = this.#options.clock.elapsed() + SPREAD_AGAIN_MS;
-    this.#refuseWaiting(reason);
+    this.#rejectWaiting(reason);
   }
 
-  #refuseWaiting(reason: string): void {
+  #rejectWaiting(reason: string): void {
     const waiting = [...this.#waiting];
     this.#waiting.clear();
     for (const exchange of waiting) exchange.fail(reason, false);
@@ -213,6 +213,6 @@ export class Http2Transport implements Transport {
     this.#isClosed = true;
     this.#stopSpreading();
     for (const connection of this.#connections) connection.close("The engine is shutting down");
-    this.#refuseWaiting("The engine is shutting down");
+    this.#rejectWaiting("The engine is shutting down");
   }
 }

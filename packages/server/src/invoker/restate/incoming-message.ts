@@ -18,7 +18,7 @@ import { UNKNOWN_TO_RESTATE } from "./outgoing-journal.ts";
 import { hasFutures } from "./protocol-versions.ts";
 import type { RestateFrame } from "./restate-frame.ts";
 
-export type Incoming = { readonly message: SdkMessage; readonly body: Uint8Array };
+export type IncomingSdkMessage = { readonly message: SdkMessage; readonly body: Uint8Array };
 
 /** The message type that reports what a handler is waiting for. It is used only for display and can be very frequent. */
 const AWAITING_ON = 0x0006;
@@ -41,7 +41,7 @@ export function readAwaitingOn(body: Uint8Array): AwaitingMessage | undefined {
 }
 
 /** Decodes the message in a frame. Throws a `ProtocolError` that describes the problem. */
-export function readIncoming({ type, flags, body }: RestateFrame, version: number): Incoming {
+export function decodeIncoming({ type, flags, body }: RestateFrame, version: number): IncomingSdkMessage {
   if (!isSentBySdks(type)) {
     throw new ProtocolError("message-type-unknown", `An SDK is not allowed to send ${messageTypeName(type)}`);
   }
@@ -60,7 +60,7 @@ function mayWantAck(type: number, version: number): boolean {
   return type === MessageType.ProposeRunCompletion && hasFutures(version);
 }
 
-function readWithoutFutures(type: number, body: Uint8Array): Incoming {
+function readWithoutFutures(type: number, body: Uint8Array): IncomingSdkMessage {
   const message = decodeMessage(type, body) as SdkMessage;
   if (message.type !== MessageType.Error) return { message, body };
   // Before version 7, an SDK cannot choose what happens after the error.
@@ -69,7 +69,7 @@ function readWithoutFutures(type: number, body: Uint8Array): Incoming {
 }
 
 /** Decodes a message and converts it to the log format, which is the same for all protocol versions. */
-function readWithFutures(type: number, body: Uint8Array): Incoming {
+function readWithFutures(type: number, body: Uint8Array): IncomingSdkMessage {
   if (type === MessageType.Suspension) {
     const message = readRestateSuspension(body);
     return { message, body: encodeMessage(message) };

@@ -6,18 +6,18 @@
 import type { IncomingHttpHeaders } from "node:http";
 import zlib from "node:zlib";
 
-import { lowerCased } from "../../base/header-names.ts";
+import { normalizeHeaders } from "../../base/header-names.ts";
 import { isObject } from "../manifest-check.ts";
 import type { ExchangeRequest } from "./exchange.ts";
 
 /** The maximum uncompressed size of a request. Cloud providers enforce lower limits and report their own errors. */
 export const LAMBDA_REQUEST_BYTES_MAX: number = 64 * 1024 * 1024;
 /** The maximum size of a response including the envelope, and of its body after decompression. */
-export const LAMBDA_ANSWER_BYTES_MAX: number = 64 * 1024 * 1024;
+export const LAMBDA_RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
 /** The minimum body size for compression. */
 const COMPRESSED_FROM_BYTES: number = 256 * 1024;
 
-export type LambdaAnswer = {
+export type LambdaResponse = {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Uint8Array;
@@ -29,13 +29,13 @@ export class NoLambdaAnswer extends Error {
 }
 
 /** Wraps a request in an envelope. If `compresses` is set, compresses a large body and accepts a compressed response. */
-export async function wrapRequest(
+export async function wrapLambdaRequest(
   { method, path, headers }: ExchangeRequest,
   body: Uint8Array,
   compresses: boolean,
 ): Promise<Uint8Array> {
   const isPacked = compresses && body.length >= COMPRESSED_FROM_BYTES;
-  const sent = isPacked ? await packed(body) : body;
+  const sent = isPacked ? await compress(body) : body;
   const envelope = {
     path,
     httpMethod: method,
@@ -51,23 +51,23 @@ export async function wrapRequest(
 }
 
 /** Unwraps a response. Rejects with a `NoLambdaAnswer`, which never quotes the response. */
-export async function unwrapAnswer(bytes: Uint8Array, compresses: boolean): Promise<LambdaAnswer> {
-  const envelope = parsed(bytes);
+export async function unwrapLambdaResponse(bytes: Uint8Array, compresses: boolean): Promise<LambdaResponse> {
+  const envelope = parseEnvelope(bytes);
   const { statusCode, headers = {}, body = "", isBase64Encoded = false } = envelope;
   if (!Number.isInteger(statusCode) || (statusCode as number) < 100 || (statusCode as number) > 999)
     throw new NoLambdaAnswer("statusCode is missing or invalid");
   if (!isObject(headers)) throw new NoLambdaAnswer("headers is not an object");
   if (typeof body !== "string") throw new NoLambdaAnswer("body is not a string");
-  const names = lowerCased(textsOf(headers));
+  const names = normalizeHeaders(stringHeaders(headers));
   const raw = Buffer.from(body, isBase64Encoded === true ? "base64" : "utf8");
   return {
     status: statusCode as number,
     headers: names,
-    body: names["content-encoding"] === "zstd" ? await unpacked(raw, compresses) : raw,
+    body: names["content-encoding"] === "zstd" ? await decompress(raw, compresses) : raw,
   };
 }
 
-function parsed(bytes: Uint8Array): Readonly<Record<string, unknown>> {
+function parseEnvelope(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   let value: unknown;
   try {
     value = JSON.parse(Buffer.from(bytes).toString("utf8"));
@@ -79,22 +79,22 @@ function parsed(bytes: Uint8Array): Readonly<Record<string, unknown>> {
 }
 
 /** Drops headers whose values are not strings. The engine does not need any of them. */
-function textsOf(headers: Readonly<Record<string, unknown>>): Array<[string, string]> {
+function stringHeaders(headers: Readonly<Record<string, unknown>>): Array<[string, string]> {
   return Object.entries(headers).filter(
     (header): header is [string, string] => typeof header[1] === "string",
   );
 }
 
-function packed(body: Uint8Array): Promise<Uint8Array> {
+function compress(body: Uint8Array): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     zlib.zstdCompress(body, (error, result) => (error === null ? resolve(result) : reject(error)));
   });
 }
 
-function unpacked(body: Uint8Array, compresses: boolean): Promise<Uint8Array> {
+function decompress(body: Uint8Array, compresses: boolean): Promise<Uint8Array> {
   if (!compresses) throw new NoLambdaAnswer("the body is compressed, but compression was not requested");
   return new Promise((resolve, reject) => {
-    zlib.zstdDecompress(body, { maxOutputLength: LAMBDA_ANSWER_BYTES_MAX }, (error, result) => {
+    zlib.zstdDecompress(body, { maxOutputLength: LAMBDA_RESPONSE_BYTES_MAX }, (error, result) => {
       if (error === null) resolve(result);
       else reject(new NoLambdaAnswer("the body cannot be decompressed within the size limit"));
     });

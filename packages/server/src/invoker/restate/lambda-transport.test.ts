@@ -9,9 +9,9 @@ import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { systemClock } from "../../base/clock.ts";
 import { listen, type Listener } from "../../http/testing/loopback.ts";
 import { anyAddress } from "../testing/session-harness.ts";
-import { LAMBDA_ANSWER_BYTES_MAX, LAMBDA_REQUEST_BYTES_MAX } from "./lambda-envelope.ts";
+import { LAMBDA_RESPONSE_BYTES_MAX, LAMBDA_REQUEST_BYTES_MAX } from "./lambda-envelope.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
-import { askWhole } from "./whole-answer.ts";
+import { requestBuffered } from "./whole-answer.ts";
 
 type Envelope = {
   readonly path: string;
@@ -62,9 +62,17 @@ async function ask(body: Uint8Array, compresses = false, timeoutMs = 20_000) {
   });
   try {
     const request = { method: "POST", path: "/invoke/a/b", headers: { "content-type": "x/y" } } as const;
-    const bytesMax = 2 * LAMBDA_ANSWER_BYTES_MAX;
-    const answer = await askWhole(transport, request, body, { clock: systemClock, timeoutMs, bytesMax });
-    return { status: answer.status, headers: answer.headers, text: Buffer.from(answer.body).toString() };
+    const bytesMax = 2 * LAMBDA_RESPONSE_BYTES_MAX;
+    const response = await requestBuffered(transport, request, body, {
+      clock: systemClock,
+      timeoutMs,
+      bytesMax,
+    });
+    return {
+      status: response.status,
+      headers: response.headers,
+      text: Buffer.from(response.body).toString(),
+    };
   } finally {
     transport.close();
   }
@@ -161,9 +169,9 @@ describe("an invalid function response", () => {
       /the body cannot be decompressed/,
     ],
   ];
-  for (const [what, answer, reason] of cases) {
+  for (const [what, response, reason] of cases) {
     it(`is rejected without being quoted: ${what}`, async () => {
-      respond = says(answer);
+      respond = says(response);
       await assert.rejects(ask(new Uint8Array(1), true), (error: Error) => {
         assert.match(error.message, reason);
         assert.doesNotMatch(error.message, /secret/);
@@ -179,7 +187,7 @@ describe("an invalid function response", () => {
   });
 
   it("is aborted if it is too large, whether compressed or not", async () => {
-    const bomb = zstdCompressSync(Buffer.alloc(LAMBDA_ANSWER_BYTES_MAX + 1));
+    const bomb = zstdCompressSync(Buffer.alloc(LAMBDA_RESPONSE_BYTES_MAX + 1));
     const headers = { "content-encoding": "zstd" };
     respond = says({ statusCode: 200, headers, body: base64(bomb), isBase64Encoded: true });
     await assert.rejects(ask(new Uint8Array(1), true), /cannot be decompressed within the size limit/);

@@ -7,32 +7,32 @@ import type { IncomingHttpHeaders } from "node:http";
 
 import { errorMessage } from "@holdfast/protocol";
 
-import { connectionTrouble } from "./connection-trouble.ts";
-import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
-import type { TransportOptions } from "./http1-transport.ts";
+import { connectionErrorText } from "./connection-trouble.ts";
+import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./exchange.ts";
+import type { HttpTransportOptions } from "./http1-transport.ts";
 import {
-  LAMBDA_ANSWER_BYTES_MAX,
+  LAMBDA_RESPONSE_BYTES_MAX,
   LAMBDA_REQUEST_BYTES_MAX,
-  unwrapAnswer,
-  wrapRequest,
+  unwrapLambdaResponse,
+  wrapLambdaRequest,
 } from "./lambda-envelope.ts";
-import { transportOver } from "./leading-transport.ts";
+import { createHttpTransport } from "./leading-transport.ts";
 
-export type LambdaOptions = TransportOptions & {
+export type LambdaOptions = HttpTransportOptions & {
   /** The headers of the outer POST, including `host`. They are for the gateway in front of the function. */
   readonly headers: Readonly<Record<string, string>>;
   /** True if the function accepts zstd-compressed bodies. */
   readonly compresses: boolean;
 };
 
-export class LambdaTransport implements Transport {
-  readonly #carrier: Transport;
+export class LambdaTransport implements HttpTransport {
+  readonly #carrier: HttpTransport;
   readonly #post: ExchangeRequest;
   readonly #compresses: boolean;
 
   constructor(options: LambdaOptions) {
     const { base, headers } = options;
-    this.#carrier = transportOver("1.1", options);
+    this.#carrier = createHttpTransport("1.1", options);
     this.#post = {
       method: "POST",
       path: base.pathname + base.search,
@@ -45,8 +45,8 @@ export class LambdaTransport implements Transport {
     return this.#carrier.isReachable;
   }
 
-  open(request: ExchangeRequest, listener: ExchangeListener): Exchange {
-    const post = (to: ExchangeListener): Exchange => this.#carrier.open(this.#post, to);
+  open(request: ExchangeRequest, listener: ExchangeListener): HttpExchange {
+    const post = (to: ExchangeListener): HttpExchange => this.#carrier.open(this.#post, to);
     return new LambdaExchange({ post, compresses: this.#compresses, request, listener });
   }
 
@@ -56,22 +56,22 @@ export class LambdaTransport implements Transport {
 }
 
 type Parts = {
-  readonly post: (listener: ExchangeListener) => Exchange;
+  readonly post: (listener: ExchangeListener) => HttpExchange;
   readonly compresses: boolean;
   readonly request: ExchangeRequest;
   readonly listener: ExchangeListener;
 };
 
-class LambdaExchange implements Exchange, ExchangeListener {
+class LambdaExchange implements HttpExchange, ExchangeListener {
   readonly #parts: Parts;
   #body: Uint8Array[] = [];
   #bodyBytes = 0;
   #envelope: Uint8Array | undefined;
-  #carrier: Exchange | undefined;
+  #carrier: HttpExchange | undefined;
   #status = 0;
   #headers: IncomingHttpHeaders = {};
-  #answer: Uint8Array[] = [];
-  #answerBytes = 0;
+  #response: Uint8Array[] = [];
+  #responseBytes = 0;
   #isOver = false;
 
   constructor(parts: Parts) {
@@ -92,7 +92,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
 
   end(): void {
     if (this.#isOver || this.#carrier !== undefined) return;
-    this.#send().catch((error: unknown) => this.#fail(connectionTrouble(error), false));
+    this.#send().catch((error: unknown) => this.#fail(connectionErrorText(error), false));
   }
 
   async #send(): Promise<void> {
@@ -106,7 +106,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
     }
     const body = Buffer.concat(this.#body);
     this.#body = [];
-    this.#envelope = await wrapRequest(request, body, compresses);
+    this.#envelope = await wrapLambdaRequest(request, body, compresses);
     if (!this.#isOver) this.#carrier = post(this);
   }
 
@@ -142,33 +142,33 @@ class LambdaExchange implements Exchange, ExchangeListener {
   }
 
   onData(chunk: Uint8Array): void {
-    this.#answerBytes += chunk.length;
-    this.#answer.push(chunk);
-    if (this.#answerBytes > LAMBDA_ANSWER_BYTES_MAX)
-      this.#fail(`the response is larger than ${LAMBDA_ANSWER_BYTES_MAX} bytes`, true);
+    this.#responseBytes += chunk.length;
+    this.#response.push(chunk);
+    if (this.#responseBytes > LAMBDA_RESPONSE_BYTES_MAX)
+      this.#fail(`the response is larger than ${LAMBDA_RESPONSE_BYTES_MAX} bytes`, true);
   }
 
   onEnd(): void {
     if (this.#isOver) return;
-    const answer = Buffer.concat(this.#answer);
-    this.#answer = [];
+    const response = Buffer.concat(this.#response);
+    this.#response = [];
     if (this.#status === 200) {
-      this.#unwrap(answer).catch((error: unknown) => {
+      this.#unwrap(response).catch((error: unknown) => {
         this.#fail(`the response is not a valid Lambda response: ${errorMessage(error)}`, true);
       });
       return;
     }
     // The gateway in front of the function returned an error.
-    this.#tell(this.#status, this.#headers, new Uint8Array(0));
+    this.#forwardResponse(this.#status, this.#headers, new Uint8Array(0));
   }
 
-  async #unwrap(answer: Uint8Array): Promise<void> {
-    const { status, headers, body } = await unwrapAnswer(answer, this.#parts.compresses);
-    this.#tell(status, headers, body);
+  async #unwrap(response: Uint8Array): Promise<void> {
+    const { status, headers, body } = await unwrapLambdaResponse(response, this.#parts.compresses);
+    this.#forwardResponse(status, headers, body);
   }
 
   /** Forwards the response to the listener, which may cancel after any callback. */
-  #tell(status: number, headers: IncomingHttpHeaders, body: Uint8Array): void {
+  #forwardResponse(status: number, headers: IncomingHttpHeaders, body: Uint8Array): void {
     const { listener } = this.#parts;
     if (!this.#isOver) listener.onHead(status, headers);
     if (!this.#isOver && body.length > 0) listener.onData(body);

@@ -18,12 +18,12 @@ import type { Clock } from "../../base/clock.ts";
 import type { WhenLeading } from "../wire.ts";
 
 /** The polling interval. It allows two checks between the moment leadership becomes uncertain and the earliest takeover. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** The size of an HTTP/2 frame header. It starts with three length bytes, followed by the frame type. */
 const FRAME_HEAD_BYTES = 9;
 const DATA_FRAME = 0;
 
-export type LeadingSocketOptions = {
+export type FencedSocketOptions = {
   readonly clock: Clock;
   readonly whenLeading: WhenLeading;
   /** The socket that carries HTTP/2: either `tcp` itself or a TLS socket on top of it. */
@@ -32,13 +32,13 @@ export type LeadingSocketOptions = {
 };
 
 /** Returns the stream that an HTTP/2 session uses in place of the socket. */
-export function leadingSocket(options: LeadingSocketOptions): Duplex {
+export function fencedSocket(options: FencedSocketOptions): Duplex {
   const { socket, whenLeading } = options;
   const onMessage = watchUnsent(options);
   const outer = new Duplex({
     read: () => void socket.resume(),
-    writev: (pieces, done) => {
-      const frames = Buffer.concat(pieces.map(({ chunk }) => chunk as Buffer));
+    writev: (chunks, done) => {
+      const frames = Buffer.concat(chunks.map(({ chunk }) => chunk as Buffer));
       const write = (): void => void socket.write(frames, done);
       // Let pings through. They keep the connection and its running steps alive while the log is unavailable.
       if (!hasMessage(frames)) return write();
@@ -68,7 +68,7 @@ function hasMessage(frames: Buffer): boolean {
 }
 
 /** Resets the connection if bytes remain unsent while leadership is in doubt. Call the returned function for each message. */
-function watchUnsent({ clock, whenLeading, tcp }: LeadingSocketOptions): () => void {
+function watchUnsent({ clock, whenLeading, tcp }: FencedSocketOptions): () => void {
   let isWatching = false;
   let isInDoubt = false;
   let stop = (): void => {};
@@ -86,7 +86,7 @@ function watchUnsent({ clock, whenLeading, tcp }: LeadingSocketOptions): () => v
     else lookLater(isUnsent);
   };
   const lookLater = (wasUnsent: boolean): void => {
-    if (!tcp.destroyed) stop = clock.after(LOOK_MS, () => void look(wasUnsent));
+    if (!tcp.destroyed) stop = clock.after(POLL_MS, () => void look(wasUnsent));
   };
   tcp.once("close", () => stop());
   return () => {

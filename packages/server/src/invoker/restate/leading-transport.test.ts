@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 import { systemClock } from "../../base/clock.ts";
 import { listen } from "../../http/testing/loopback.ts";
 import { anyAddress } from "../testing/session-harness.ts";
-import { transportOver } from "./leading-transport.ts";
+import { createHttpTransport } from "./leading-transport.ts";
 
 const BYTES = 500_000;
 
@@ -19,7 +19,7 @@ it("the last byte of a long request is held back until leadership is confirmed",
     createServer((req) => req.on("data", (chunk) => (received += chunk.length))),
   );
   const waiting = [];
-  const transport = transportOver("1.1", {
+  const transport = createHttpTransport("1.1", {
     clock: systemClock,
     base: new URL(endpoint.url),
     addresses: anyAddress(),

@@ -7,8 +7,8 @@
  */
 
 import type { WhenLeading } from "../wire.ts";
-import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
-import { Http1Transport, type TransportOptions } from "./http1-transport.ts";
+import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./exchange.ts";
+import { Http1Transport, type HttpTransportOptions } from "./http1-transport.ts";
 import { Http2Transport } from "./http2-transport.ts";
 
 /**
@@ -17,8 +17,8 @@ import { Http2Transport } from "./http2-transport.ts";
  */
 const UNBUFFERED_BYTES_MAX = 16 * 1024;
 
-export function transportOver(http: "1.1" | "2", options: TransportOptions): Transport {
-  const transport: Transport = http === "2" ? new Http2Transport(options) : new Http1Transport(options);
+export function createHttpTransport(http: "1.1" | "2", options: HttpTransportOptions): HttpTransport {
+  const transport: HttpTransport = http === "2" ? new Http2Transport(options) : new Http1Transport(options);
   const { whenLeading } = options;
   if (whenLeading === undefined) return transport;
   return {
@@ -34,11 +34,11 @@ export function transportOver(http: "1.1" | "2", options: TransportOptions): Tra
 }
 
 function openWhileLeading(
-  transport: Transport,
+  transport: HttpTransport,
   whenLeading: WhenLeading,
   request: ExchangeRequest,
   listener: ExchangeListener,
-): Exchange {
+): HttpExchange {
   let lastByte: Uint8Array | undefined;
   let endsAfterLastByte = false;
   let isOver = false;
@@ -46,9 +46,9 @@ function openWhileLeading(
     if (isOver) return;
     const held = lastByte;
     lastByte = undefined;
-    const hasRoom = held === undefined || exchange.write(held);
+    const hasCapacity = held === undefined || exchange.write(held);
     if (held !== undefined && endsAfterLastByte) exchange.end();
-    else if (hasRoom) listener.onWritable();
+    else if (hasCapacity) listener.onWritable();
   };
   const exchange = transport.open(request, {
     onWritable: () => whenLeading(goOn),

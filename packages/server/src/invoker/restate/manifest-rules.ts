@@ -4,7 +4,7 @@ import { validateHeaderValue } from "node:http";
 
 import type { InputRule, OutputRule } from "@holdfast/protocol";
 
-import { isObject, shown, type Json } from "../manifest-check.ts";
+import { isObject, formatValue, type JsonObject } from "../manifest-check.ts";
 
 /** Type and subtype, either of which may be a wildcard, with optional parameters. */
 const MEDIA_RANGE = /^(\*|[\w!#$&^.+-]+)\/(\*|[\w!#$&^.+-]+)\s*(;.*)?$/;
@@ -12,15 +12,15 @@ const MEDIA_RANGE = /^(\*|[\w!#$&^.+-]+)\/(\*|[\w!#$&^.+-]+)\s*(;.*)?$/;
 /** The error that explains why a manifest is rejected. */
 export class RuleProblem extends Error {}
 
-export function inputRuleOf(owner: string, input: unknown): { readonly inputRule?: InputRule } {
+export function readInputRule(owner: string, input: unknown): { readonly inputRule?: InputRule } {
   if (input === undefined || input === null) return {};
   if (!isObject(input)) throw new RuleProblem(`${owner} has an input that is not an object`);
   const { required, contentType } = input;
   if (required !== undefined && required !== null && typeof required !== "boolean")
     throw new RuleProblem(`${owner} has an input.required that is not true or false`);
-  if (isGiven(contentType) && !(typeof contentType === "string" && MEDIA_RANGE.test(contentType)))
+  if (isPresent(contentType) && !(typeof contentType === "string" && MEDIA_RANGE.test(contentType)))
     throw new RuleProblem(
-      `${owner} has the input.contentType ${shown(contentType)}, which is not a media type`,
+      `${owner} has the input.contentType ${formatValue(contentType)}, which is not a media type`,
     );
   return {
     inputRule: {
@@ -31,16 +31,16 @@ export function inputRuleOf(owner: string, input: unknown): { readonly inputRule
   };
 }
 
-export function outputRuleOf(owner: string, output: unknown): { readonly outputRule?: OutputRule } {
+export function readOutputRule(owner: string, output: unknown): { readonly outputRule?: OutputRule } {
   if (output === undefined || output === null) return {};
   if (!isObject(output)) throw new RuleProblem(`${owner} has an output that is not an object`);
   const { contentType, setContentTypeIfEmpty: always } = output;
-  if (isGiven(contentType) && !isHeaderValue(contentType)) {
+  if (isPresent(contentType) && !isHeaderValue(contentType)) {
     throw new RuleProblem(
-      `${owner} has the output.contentType ${shown(contentType)}, which is not a valid header value`,
+      `${owner} has the output.contentType ${formatValue(contentType)}, which is not a valid header value`,
     );
   }
-  if (isGiven(always) && typeof always !== "boolean")
+  if (isPresent(always) && typeof always !== "boolean")
     throw new RuleProblem(`${owner} has an output.setContentTypeIfEmpty that is not true or false`);
   return {
     outputRule: {
@@ -51,7 +51,7 @@ export function outputRuleOf(owner: string, output: unknown): { readonly outputR
   };
 }
 
-export function isGiven(value: unknown): boolean {
+export function isPresent(value: unknown): boolean {
   return value !== undefined && value !== null;
 }
 
@@ -66,13 +66,15 @@ function isHeaderValue(value: unknown): boolean {
   }
 }
 
-function schemaOf(what: string, { jsonSchema }: Json): { readonly jsonSchema?: unknown } {
-  if (!isGiven(jsonSchema)) return {};
+function schemaOf(what: string, { jsonSchema }: JsonObject): { readonly jsonSchema?: unknown } {
+  if (!isPresent(jsonSchema)) return {};
   if (!isObject(jsonSchema) && typeof jsonSchema !== "boolean")
     throw new RuleProblem(`${what} that is not an object or a boolean`);
   const reference = foreignReference(jsonSchema);
   if (reference !== undefined)
-    throw new RuleProblem(`${what} that refers to ${shown(reference)}; only local references are supported`);
+    throw new RuleProblem(
+      `${what} that refers to ${formatValue(reference)}; only local references are supported`,
+    );
   return { jsonSchema };
 }
 

@@ -39,7 +39,10 @@ export function unsendableReason(journal: readonly JournalEntry[]): string | und
  * nothing gets an empty value. Failure metadata is removed for protocol versions that do not support it, because their SDKs
  * would fail every attempt.
  */
-export function sentBody({ type, body }: Pick<JournalEntry, "type" | "body">, version: number): Uint8Array {
+export function outgoingEntryBody(
+  { type, body }: Pick<JournalEntry, "type" | "body">,
+  version: number,
+): Uint8Array {
   if (!isNotificationType(type)) return body;
   const dropsMetadata = !hasFailureMetadata(version);
   if (!dropsMetadata && !NEEDS_VALUE.has(type)) return body;

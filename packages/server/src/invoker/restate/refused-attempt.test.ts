@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { mediaType, refusalOf, retryAfterMs } from "./refused-attempt.ts";
+import { formatMediaType, attemptRejection, retryAfterMs } from "./refused-attempt.ts";
 
 const NOW = Date.parse("2027-01-15T08:00:00Z");
 const DAY_MS = 24 * 60 * 60 * 1_000;
@@ -31,9 +31,9 @@ describe("Retry-After", () => {
 
   it("is honored only with status 429 or 503", () => {
     const headers = { "retry-after": "3" };
-    assert.deepEqual(refusalOf(503, headers, "a/b", NOW)?.next, { isCounted: true, delayMs: 3_000 });
-    assert.deepEqual(refusalOf(429, headers, "a/b", NOW)?.next, { isCounted: true, delayMs: 3_000 });
-    assert.deepEqual(refusalOf(500, headers, "a/b", NOW)?.next, { isCounted: true });
+    assert.deepEqual(attemptRejection(503, headers, "a/b", NOW)?.next, { isCounted: true, delayMs: 3_000 });
+    assert.deepEqual(attemptRejection(429, headers, "a/b", NOW)?.next, { isCounted: true, delayMs: 3_000 });
+    assert.deepEqual(attemptRejection(500, headers, "a/b", NOW)?.next, { isCounted: true });
   });
 });
 
@@ -47,6 +47,6 @@ describe("a content type in an error message:", () => {
   ];
   for (const [type, shown] of cases) {
     it(`"${type?.slice(0, 40) ?? "missing"}" is shown as "${shown}"`, () =>
-      assert.equal(mediaType(type), shown));
+      assert.equal(formatMediaType(type), shown));
   }
 });

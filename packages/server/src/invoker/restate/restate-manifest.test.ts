@@ -150,7 +150,7 @@ describe("a Restate manifest", () => {
     });
   }
 
-  const refused: ReadonlyArray<[name: string, given: unknown, reason: RegExp, code?: string]> = [
+  const rejected: ReadonlyArray<[name: string, given: unknown, reason: RegExp, code?: string]> = [
     ["no object", [], /not an object/, "META0013"],
     ["no mode", manifest({ protocolMode: undefined }), /protocolMode undefined/, "META0013"],
     ["an unknown mode", manifest({ protocolMode: "MAGIC" }), /protocolMode MAGIC/, "META0013"],
@@ -230,7 +230,7 @@ describe("a Restate manifest", () => {
       /refers to http:\/\/elsewhere/,
     ],
   ];
-  for (const [name, given, reason, code] of refused) {
+  for (const [name, given, reason, code] of rejected) {
     it(`with ${name} is rejected`, () => {
       assert.throws(
         () => read(given),

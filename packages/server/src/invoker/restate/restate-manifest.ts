@@ -5,9 +5,9 @@
 
 import type { EndpointManifest, HandlerKind, RestateEndpoint, ServiceKind } from "@holdfast/protocol";
 
-import { incompatible, incompatibleWithRestate } from "../discovery-errors.ts";
-import { isObject, shown, type Json } from "../manifest-check.ts";
-import { inputRuleOf, isGiven, outputRuleOf, RuleProblem } from "./manifest-rules.ts";
+import { incompatibleError, restateIncompatibleError } from "../discovery-errors.ts";
+import { isObject, formatValue, type JsonObject } from "../manifest-check.ts";
+import { readInputRule, isPresent, readOutputRule, RuleProblem } from "./manifest-rules.ts";
 import { PROTOCOL_VERSION_MIN } from "./protocol-versions.ts";
 
 export const RESTATE_MANIFEST_TYPES: readonly string[] = [1, 2, 3, 4].map(
@@ -80,7 +80,7 @@ export function isRestateManifest(type: string): boolean {
 }
 
 /** Where a manifest came from, and the highest protocol version to use with its endpoint. */
-export type RestateAnswer = {
+export type ManifestOrigin = {
   readonly server: string;
   readonly http: "1.1" | "2";
   readonly versionMax: number;
@@ -89,48 +89,48 @@ export type RestateAnswer = {
 };
 
 /** Translates a Restate manifest. The caller must still run the general manifest checks on the result. */
-export function translateManifest(url: string, value: unknown, answer: RestateAnswer): unknown {
-  const malformed = (reason: string): Error => incompatibleWithRestate(url, reason, MALFORMED);
+export function translateManifest(url: string, value: unknown, response: ManifestOrigin): unknown {
+  const malformed = (reason: string): Error => restateIncompatibleError(url, reason, MALFORMED);
   if (!isObject(value)) throw malformed("its manifest is not an object");
-  const endpoint = endpointOf(url, value, answer);
+  const endpoint = endpointOf(url, value, response);
   if (!Array.isArray(value["services"])) throw malformed("its manifest has no services");
   try {
     return {
       wires: ["restate"],
-      sdk: answer.server || "restate-sdk",
+      sdk: response.server || "restate-sdk",
       runtime: "unknown",
       restate: endpoint,
       services: value["services"].map((service) => serviceOf(url, service)),
     } satisfies Omit<EndpointManifest, "services"> & { services: unknown };
   } catch (error) {
-    if (error instanceof RuleProblem) throw incompatible(url, error.message);
+    if (error instanceof RuleProblem) throw incompatibleError(url, error.message);
     throw error;
   }
 }
 
 function endpointOf(
   url: string,
-  manifest: Json,
-  { http, versionMax, isLambda = false }: RestateAnswer,
+  manifest: JsonObject,
+  { http, versionMax, isLambda = false }: ManifestOrigin,
 ): RestateEndpoint {
   const { protocolMode, minProtocolVersion: min, maxProtocolVersion: max } = manifest;
   const mode = MODES.get(protocolMode);
   if (mode === undefined) {
-    throw incompatibleWithRestate(
+    throw restateIncompatibleError(
       url,
-      `its manifest has the protocolMode ${shown(protocolMode)}; it must be BIDI_STREAM or REQUEST_RESPONSE`,
+      `its manifest has the protocolMode ${formatValue(protocolMode)}; it must be BIDI_STREAM or REQUEST_RESPONSE`,
       MALFORMED,
     );
   }
   if (!isVersion(min) || !isVersion(max) || min > max) {
-    throw incompatibleWithRestate(
+    throw restateIncompatibleError(
       url,
-      `its manifest has an invalid range of protocol versions: ${shown(min)} to ${shown(max)}`,
+      `its manifest has an invalid range of protocol versions: ${formatValue(min)} to ${formatValue(max)}`,
       MALFORMED,
     );
   }
   if (max < PROTOCOL_VERSION_MIN || min > versionMax) {
-    throw incompatibleWithRestate(
+    throw restateIncompatibleError(
       url,
       `its SDK supports protocol versions ${min} to ${max}, but this server supports ${PROTOCOL_VERSION_MIN} to ${versionMax}; upgrade the older of the two, or increase restate.protocolVersionMax`,
       NO_COMMON_VERSION,
@@ -146,20 +146,20 @@ function isVersion(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 1;
 }
 
-function serviceOf(url: string, service: unknown): Json {
+function serviceOf(url: string, service: unknown): JsonObject {
   if (!isObject(service)) throw new RuleProblem("a service entry is not a JSON object");
   const { name, ty, handlers } = service;
   const kind = SERVICE_KINDS.get(ty);
   if (kind === undefined)
-    throw new RuleProblem(`service "${shown(name)}" has the unknown type "${shown(ty)}"`);
+    throw new RuleProblem(`service "${formatValue(name)}" has the unknown type "${formatValue(ty)}"`);
   if (typeof name === "string" && name.toLowerCase().startsWith("restate")) {
-    throw incompatibleWithRestate(
+    throw restateIncompatibleError(
       url,
-      `the service name "${shown(name)}" is reserved: names must not start with "restate"`,
+      `the service name "${formatValue(name)}" is reserved: names must not start with "restate"`,
       RESERVED_NAME,
     );
   }
-  if (!Array.isArray(handlers)) throw new RuleProblem(`service "${shown(name)}" has no handlers`);
+  if (!Array.isArray(handlers)) throw new RuleProblem(`service "${formatValue(name)}" has no handlers`);
   return {
     name,
     kind,
@@ -169,20 +169,20 @@ function serviceOf(url: string, service: unknown): Json {
   };
 }
 
-function handlerOf(service: Json, handler: unknown): Json {
-  const serviceName = shown(service["name"]);
+function handlerOf(service: JsonObject, handler: unknown): JsonObject {
+  const serviceName = formatValue(service["name"]);
   if (!isObject(handler)) throw new RuleProblem(`a handler entry of "${serviceName}" is not a JSON object`);
-  const owner = `handler "${serviceName}/${shown(handler["name"])}"`;
+  const owner = `handler "${serviceName}/${formatValue(handler["name"])}"`;
   const type = handler["ty"] ?? "";
   const kind = HANDLER_KINDS.get(service["ty"])?.get(type);
   if (kind === undefined) {
     throw new RuleProblem(
-      `${owner} has an invalid combination of service type and handler type: ${shown(service["ty"])} and ${shown(type)}`,
+      `${owner} has an invalid combination of service type and handler type: ${formatValue(service["ty"])} and ${formatValue(type)}`,
     );
   }
-  if (kind !== "run" && isGiven(handler["workflowCompletionRetention"]))
+  if (kind !== "run" && isPresent(handler["workflowCompletionRetention"]))
     throw new RuleProblem(`${owner} has a workflowCompletionRetention, but is not a workflow's main handler`);
-  if (kind === "run" && isGiven(handler["idempotencyRetention"]))
+  if (kind === "run" && isPresent(handler["idempotencyRetention"]))
     throw new RuleProblem(`${owner} has an idempotencyRetention, but is a workflow's main handler`);
   if (service["ingressPrivate"] === true && handler["ingressPrivate"] === false)
     throw new RuleProblem(`${owner} cannot be public, because its service is ingressPrivate`);
@@ -191,8 +191,8 @@ function handlerOf(service: Json, handler: unknown): Json {
     kind,
     ...documentationOf(handler),
     ...optionsOf(handler),
-    ...inputRuleOf(owner, handler["input"]),
-    ...outputRuleOf(owner, handler["output"]),
+    ...readInputRule(owner, handler["input"]),
+    ...readOutputRule(owner, handler["output"]),
   };
 }
 
@@ -200,12 +200,12 @@ function handlerOf(service: Json, handler: unknown): Json {
  * Extracts the documentation. An empty string counts as none, because one of Restate's SDKs sends it for missing
  * documentation.
  */
-function documentationOf({ documentation }: Json): Json {
+function documentationOf({ documentation }: JsonObject): JsonObject {
   return typeof documentation === "string" && documentation !== "" ? { documentation } : {};
 }
 
 /** Extracts the options of a service or handler. Unset options are omitted, so that they are inherited. */
-function optionsOf(owner: Json): Json {
+function optionsOf(owner: JsonObject): JsonObject {
   const retryPolicy = retryPolicyOf(owner);
   return {
     ...renamed(owner, OPTIONS),
@@ -213,22 +213,22 @@ function optionsOf(owner: Json): Json {
   };
 }
 
-function retryPolicyOf(owner: Json): Json {
+function retryPolicyOf(owner: JsonObject): JsonObject {
   const { retryPolicyMaxAttempts: attempts, retryPolicyOnMaxAttempts: last } = owner;
-  if (isGiven(last) && last !== "PAUSE" && last !== "KILL") {
+  if (isPresent(last) && last !== "PAUSE" && last !== "KILL") {
     throw new RuleProblem(
-      `"${shown(owner["name"])}" has the retryPolicyOnMaxAttempts ${shown(last)}; it must be PAUSE or KILL`,
+      `"${formatValue(owner["name"])}" has the retryPolicyOnMaxAttempts ${formatValue(last)}; it must be PAUSE or KILL`,
     );
   }
   return {
     ...renamed(owner, RETRY_FIELDS),
     // The count includes the first attempt, so the minimum is 1.
-    ...(isGiven(attempts) ? { maxAttempts: attempts === 0 ? 1 : attempts } : {}),
-    ...(isGiven(last) ? { onMaxAttempts: last === "KILL" ? "kill" : "pause" } : {}),
+    ...(isPresent(attempts) ? { maxAttempts: attempts === 0 ? 1 : attempts } : {}),
+    ...(isPresent(last) ? { onMaxAttempts: last === "KILL" ? "kill" : "pause" } : {}),
   };
 }
 
-function renamed(owner: Json, names: ReadonlyArray<readonly [string, string]>): Json {
-  const given = names.filter(([from]) => isGiven(owner[from]));
+function renamed(owner: JsonObject, names: ReadonlyArray<readonly [string, string]>): JsonObject {
+  const given = names.filter(([from]) => isPresent(owner[from]));
   return Object.fromEntries(given.map(([from, to]) => [to, owner[from]]));
 }

@@ -184,8 +184,8 @@ describe("a Restate protocol session", () => {
   });
 
   it("sends the caller an empty value if the callee returned nothing", () => {
-    const answers = [MessageType.CallCompletion, MessageType.AttachInvocationCompletion] as const;
-    for (const type of answers) {
+    const responses = [MessageType.CallCompletion, MessageType.AttachInvocationCompletion] as const;
+    for (const type of responses) {
       const completion = entry({ type, completionId: 2, result: { kind: "void" } });
       const { exchange, begin } = open([input, completion]);
       begin();

@@ -9,7 +9,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import { isCancel, type JournalEntry } from "@holdfast/engine";
+import { isCancelSignal, type JournalEntry } from "@holdfast/engine";
 import {
   encodeMessage,
   encodeRestateStart,
@@ -22,10 +22,10 @@ import {
 
 import type { Clock } from "../../base/clock.ts";
 import type { Session, SessionListener } from "../wire.ts";
-import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
-import { isAdvisory, readAwaitingOn, readIncoming, WANTS_ACK } from "./incoming-message.ts";
-import { sentBody } from "./outgoing-journal.ts";
-import { refusalOf } from "./refused-attempt.ts";
+import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./exchange.ts";
+import { isAdvisory, readAwaitingOn, decodeIncoming, WANTS_ACK } from "./incoming-message.ts";
+import { outgoingEntryBody } from "./outgoing-journal.ts";
+import { attemptRejection } from "./refused-attempt.ts";
 import {
   RESTATE_HEADER_BYTES,
   RestateFrameReader,
@@ -33,7 +33,7 @@ import {
   type RestateFrame,
 } from "./restate-frame.ts";
 import { StepActivity } from "./step-activity.ts";
-import { ToldNotifications } from "./told-notifications.ts";
+import { SentNotifications } from "./told-notifications.ts";
 
 /** Small frames are combined up to this size. */
 const CHUNK_BYTES = 64 * 1024;
@@ -46,7 +46,7 @@ const DRAIN_TIMEOUT_MS = 5_000;
 
 export type RestateSessionOptions = {
   readonly clock: Clock;
-  readonly transport: Transport;
+  readonly transport: HttpTransport;
   readonly request: ExchangeRequest;
   /** The media type of both the request and the response. */
   readonly contentType: string;
@@ -61,7 +61,7 @@ export class RestateSession implements Session, ExchangeListener {
   readonly #options: RestateSessionOptions;
   readonly #listener: SessionListener;
   readonly #reader: RestateFrameReader;
-  readonly #exchange: Exchange;
+  readonly #exchange: HttpExchange;
   /** The frames to write, in order. The first `#sent` frames have already been written. */
   #queue: Array<Pick<JournalEntry, "type" | "body">>;
   #sent = 0;
@@ -70,7 +70,7 @@ export class RestateSession implements Session, ExchangeListener {
   /** True if the request ends once the queue has been written. */
   #isHalfClosed: boolean;
   #hasEnded = false;
-  readonly #told: ToldNotifications;
+  readonly #sentNotifications: SentNotifications;
   readonly #steps: StepActivity;
   /** The completion ids of proposals that need a separate acknowledgement. */
   readonly #wantAck = new Set<number>();
@@ -92,7 +92,7 @@ export class RestateSession implements Session, ExchangeListener {
     this.#options = options;
     this.#listener = listener;
     this.#reader = new RestateFrameReader(options.messageBytesMax);
-    this.#told = new ToldNotifications(options.protocolVersion);
+    this.#sentNotifications = new SentNotifications(options.protocolVersion);
     this.#steps = new StepActivity(options.protocolVersion, journal);
     this.#queue = [
       { type: MessageType.Start, body: encodeRestateStart(start, options.protocolVersion) },
@@ -105,7 +105,7 @@ export class RestateSession implements Session, ExchangeListener {
   // -- Calls from the engine --
 
   deliver(entry: JournalEntry): void {
-    if (this.#isHalfClosed && isCancel(entry)) this.missesCancel = true;
+    if (this.#isHalfClosed && isCancelSignal(entry)) this.missesCancel = true;
     if (this.#isHalfClosed || this.#isOver) return;
     this.#steps.sent(entry);
     this.#queue.push(entry);
@@ -123,7 +123,7 @@ export class RestateSession implements Session, ExchangeListener {
     }
     if (this.#isHalfClosed || this.#isOver) return;
     this.#steps.sent(entry);
-    this.#told.noteCompletion(completionId);
+    this.#sentNotifications.recordCompletion(completionId);
     const ack = { type: MessageType.RunAck, completionId } as const;
     this.#queue.push({ type: ack.type, body: encodeMessage(ack) });
     this.#schedulePump();
@@ -201,11 +201,11 @@ export class RestateSession implements Session, ExchangeListener {
     const frames: Array<Pick<JournalEntry, "type" | "body">> = [];
     let bytes = 0;
     for (let next = this.#queue[this.#sent]; next !== undefined; next = this.#queue[++this.#sent]) {
-      const body = sentBody(next, this.#options.protocolVersion);
+      const body = outgoingEntryBody(next, this.#options.protocolVersion);
       const more = RESTATE_HEADER_BYTES + body.length;
       if (bytes > 0 && bytes + more > CHUNK_BYTES) break;
       bytes += more;
-      this.#told.note(next);
+      this.#sentNotifications.note(next);
       frames.push({ type: next.type, body });
     }
     const chunk = new Uint8Array(bytes);
@@ -225,11 +225,11 @@ export class RestateSession implements Session, ExchangeListener {
     this.#hasHead = true;
     if (this.#isOver) return;
     const { contentType, clock } = this.#options;
-    const refusal = refusalOf(status, headers, contentType, clock.now());
-    if (refusal === undefined) return;
+    const rejection = attemptRejection(status, headers, contentType, clock.now());
+    if (rejection === undefined) return;
     this.#isOver = true;
     this.#exchange.cancel();
-    this.#listener.onLost(refusal.code, refusal.reason, true, refusal.next);
+    this.#listener.onLost(rejection.code, rejection.reason, true, rejection.next);
   }
 
   onData(chunk: Uint8Array): void {
@@ -254,9 +254,9 @@ export class RestateSession implements Session, ExchangeListener {
       this.#steps.reported(this.#awaitingOn);
       return;
     }
-    let { message, body } = readIncoming(frame, protocolVersion);
+    let { message, body } = decodeIncoming(frame, protocolVersion);
     if (message.type === MessageType.Suspension) {
-      message = this.#told.withoutTold(message, this.#hasEnded);
+      message = this.#sentNotifications.withoutSent(message, this.#hasEnded);
       body = encodeMessage(message);
     } else if (message.type === MessageType.ProposeRunCompletion && frame.flags === WANTS_ACK) {
       this.#wantAck.add(message.completionId);

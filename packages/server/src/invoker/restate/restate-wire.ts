@@ -4,31 +4,31 @@ import type { JournalEntry } from "@holdfast/engine";
 import type { RestateEndpoint, StartMessage } from "@holdfast/protocol";
 
 import type { Clock } from "../../base/clock.ts";
-import { lowerCased } from "../../base/header-names.ts";
-import { unreachable } from "../discovery-errors.ts";
+import { normalizeHeaders } from "../../base/header-names.ts";
+import { unreachableError } from "../discovery-errors.ts";
 import type { EndpointAddresses } from "../endpoint-address.ts";
 import { authorityOf } from "../request-signer.ts";
-import { sendableStart } from "../sendable-start.ts";
+import { boundedStartMessage } from "../sendable-start.ts";
 import {
   unsendableSession,
-  type NoWire,
+  type NoTransport,
   type RestateAttempt,
   type Session,
   type SessionListener,
   type WhenLeading,
-  type Wire,
+  type Transport,
 } from "../wire.ts";
 import { CLUSTER_HEADERS } from "./cluster-name.ts";
-import type { ExchangeRequest, Transport } from "./exchange.ts";
+import type { ExchangeRequest, HttpTransport } from "./exchange.ts";
 import type { IdentitySigner } from "./identity-signer.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
-import { transportOver } from "./leading-transport.ts";
+import { createHttpTransport } from "./leading-transport.ts";
 import { unsendableReason } from "./outgoing-journal.ts";
 import { sessionMediaType } from "./protocol-versions.ts";
 import { RestateSession } from "./restate-session.ts";
-import { askWhole, NoAnswer, type WholeAnswer } from "./whole-answer.ts";
+import { requestBuffered, NoAnswer, type CollectedResponse } from "./whole-answer.ts";
 
-export type RestateWireOptions = {
+export type RestateTransportOptions = {
   readonly clock: Clock;
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -42,20 +42,20 @@ export type RestateWireOptions = {
 };
 
 /** The timeout for requests other than attempts. A client is waiting for these requests. */
-const ASK_TIMEOUT_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 
-export class RestateWire implements Wire {
-  readonly #options: RestateWireOptions;
+export class RestateTransport implements Transport {
+  readonly #options: RestateTransportOptions;
   readonly #base: URL;
-  readonly #transport: Transport;
+  readonly #transport: HttpTransport;
 
-  constructor(options: RestateWireOptions) {
+  constructor(options: RestateTransportOptions) {
     this.#options = options;
     this.#base = new URL(options.url);
-    this.#transport = this.#makeTransport();
+    this.#transport = this.#createHttpTransport();
   }
 
-  #makeTransport(): Transport {
+  #createHttpTransport(): HttpTransport {
     const { clock, addresses, headers, endpoint, whenLeading } = this.#options;
     const options = { clock, addresses, base: this.#base, whenLeading };
     if (endpoint.lambda !== undefined) {
@@ -63,11 +63,11 @@ export class RestateWire implements Wire {
       const compresses = endpoint.lambda.compression === "zstd";
       return new LambdaTransport({
         ...options,
-        headers: { ...lowerCased(Object.entries(headers)), host },
+        headers: { ...normalizeHeaders(Object.entries(headers)), host },
         compresses,
       });
     }
-    return transportOver(endpoint.http, options);
+    return createHttpTransport(endpoint.http, options);
   }
 
   get isReachable(): boolean {
@@ -97,7 +97,7 @@ export class RestateWire implements Wire {
         transport: this.#transport,
         request: {
           method: "POST",
-          path: this.#below(invokePath(start)),
+          path: this.#fullPath(invokePath(start)),
           headers: this.#headers(start, attempt),
         },
         contentType: sessionMediaType(version),
@@ -105,20 +105,20 @@ export class RestateWire implements Wire {
         isRequestResponse: endpoint.mode === "request-response" || endpoint.http === "1.1",
         messageBytesMax,
       },
-      sendableStart(start, messageBytesMax),
+      boundedStartMessage(start, messageBytesMax),
       journal,
       listener,
     );
   }
 
   /** Sends a request outside of an attempt. `path` is relative to the deployment's URL. Rejects with a `NoAnswer`. */
-  ask(path: string, body: Uint8Array, timeoutMs: number): Promise<WholeAnswer> {
+  ask(path: string, body: Uint8Array, timeoutMs: number): Promise<CollectedResponse> {
     const { clock, headers, signer, messageBytesMax } = this.#options;
     const request: ExchangeRequest = {
       method: "POST",
-      path: this.#below(path),
+      path: this.#fullPath(path),
       headers: {
-        ...lowerCased(Object.entries(headers)),
+        ...normalizeHeaders(Object.entries(headers)),
         ...CLUSTER_HEADERS,
         host: authorityOf(this.#base, headers),
         "content-type": "application/octet-stream",
@@ -126,7 +126,7 @@ export class RestateWire implements Wire {
         ...signer?.headersFor(this.#prefix + path, ""),
       },
     };
-    return askWhole(this.#transport, request, body, { clock, timeoutMs, bytesMax: messageBytesMax });
+    return requestBuffered(this.#transport, request, body, { clock, timeoutMs, bytesMax: messageBytesMax });
   }
 
   /** The path of the deployment's URL. Empty for Lambda functions, which receive only the rest of the path. */
@@ -134,7 +134,7 @@ export class RestateWire implements Wire {
     return this.#options.endpoint.lambda !== undefined ? "" : this.#base.pathname.replace(/\/$/, "");
   }
 
-  #below(path: string): string {
+  #fullPath(path: string): string {
     return this.#prefix + path + (this.#options.endpoint.lambda === undefined ? this.#base.search : "");
   }
 
@@ -142,7 +142,7 @@ export class RestateWire implements Wire {
     const { headers, signer } = this.#options;
     const mediaType = sessionMediaType(version);
     return {
-      ...lowerCased(Object.entries(headers)),
+      ...normalizeHeaders(Object.entries(headers)),
       ...CLUSTER_HEADERS,
       host: authorityOf(this.#base, headers),
       "content-type": mediaType,
@@ -170,15 +170,15 @@ function escapedKey(key: string): string {
 }
 
 /** Like `ask`, but accepts any transport. Rejects with a `HoldfastError`. */
-export async function askOnWire(
-  wire: Wire | NoWire,
+export async function requestOverTransport(
+  transport: Transport | NoTransport,
   { url, path, body }: { readonly url: string; readonly path: string; readonly body: Uint8Array },
-): Promise<WholeAnswer> {
-  if ("isGone" in wire) throw unreachable(url, wire.reason);
-  if (!(wire instanceof RestateWire)) throw unreachable(url, "it does not use a Restate SDK");
+): Promise<CollectedResponse> {
+  if ("isGone" in transport) throw unreachableError(url, transport.reason);
+  if (!(transport instanceof RestateTransport)) throw unreachableError(url, "it does not use a Restate SDK");
   try {
-    return await wire.ask(path, body, ASK_TIMEOUT_MS);
+    return await transport.ask(path, body, REQUEST_TIMEOUT_MS);
   } catch (error) {
-    throw error instanceof NoAnswer ? unreachable(url, error.message) : error;
+    throw error instanceof NoAnswer ? unreachableError(url, error.message) : error;
   }
 }

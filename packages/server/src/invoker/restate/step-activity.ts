@@ -4,7 +4,7 @@
  * A step without a result is not enough, because these SDKs execute a step only once the handler awaits it. For example, a
  * replay does not execute a step that has lost a race, and that handler must still suspend.
  */
-import { isCancel, type JournalEntry } from "@holdfast/engine";
+import { isCancelSignal, type JournalEntry } from "@holdfast/engine";
 import { isCommandType, MessageType } from "@holdfast/protocol";
 
 import { readAwaitingOn } from "./incoming-message.ts";
@@ -30,7 +30,7 @@ export class StepActivity {
     if (entry.type === MessageType.Run) this.#isStepLatest = true;
     else if (!isCommandType(entry.type) && entry.type !== MessageType.RunCompletion)
       this.#isStepLatest = false;
-    this.#isCancelled ||= isCancel(entry);
+    this.#isCancelled ||= isCancelSignal(entry);
   }
 
   received(type: number): void {

@@ -10,7 +10,7 @@
 import type { JournalEntry } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
-  completionIdOf,
+  getCompletionId,
   decodeMessage,
   isNotificationType,
   MessageType,
@@ -19,7 +19,7 @@ import {
 
 import { hasFutures } from "./protocol-versions.ts";
 
-export class ToldNotifications {
+export class SentNotifications {
   readonly #hasFutures: boolean;
   /** The number of signals per name, including those in the initial journal. */
   readonly #named = new Map<string, number>();
@@ -38,7 +38,7 @@ export class ToldNotifications {
     if (type !== MessageType.Signal && !(this.#hasFutures && isNotificationType(type))) return;
     const message = decodeMessage(type, body);
     if (message.type !== MessageType.Signal) {
-      this.noteCompletion(completionIdOf(message) ?? 0);
+      this.recordCompletion(getCompletionId(message) ?? 0);
     } else if (message.signalName !== undefined) {
       this.#named.set(message.signalName, (this.#named.get(message.signalName) ?? 0) + 1);
     } else if (message.index !== undefined && message.index !== CANCEL_SIGNAL) {
@@ -47,7 +47,7 @@ export class ToldNotifications {
     }
   }
 
-  noteCompletion(completionId: number): void {
+  recordCompletion(completionId: number): void {
     if (this.#hasFutures) this.#completions.add(completionId);
   }
 
@@ -56,7 +56,7 @@ export class ToldNotifications {
    * unchanged, so that the state machine rejects it. If `hasEnded` is false, the request is still open and the SDK may have
    * missed some notifications, so none are removed.
    */
-  withoutTold(suspension: SuspensionMessage, hasEnded: boolean): SuspensionMessage {
+  withoutSent(suspension: SuspensionMessage, hasEnded: boolean): SuspensionMessage {
     const namedSignals = suspension.namedSignals.map(([name]) => [name, this.#named.get(name) ?? 0] as const);
     if (!this.#hasFutures || !hasEnded)
       return namedSignals.length === 0 ? suspension : { ...suspension, namedSignals };

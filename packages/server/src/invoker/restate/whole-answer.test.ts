@@ -9,10 +9,10 @@ import { systemClock } from "../../base/clock.ts";
 import { EndpointAddresses } from "../endpoint-address.ts";
 import { networkRules } from "../network-rules.ts";
 import type { ExchangeRequest } from "./exchange.ts";
-import { askOnWire, RestateWire } from "./restate-wire.ts";
+import { requestOverTransport, RestateTransport } from "./restate-wire.ts";
 import { ManualClock } from "./testing/manual-clock.ts";
 import { FakeExchange } from "./testing/session-harness.ts";
-import { askWhole } from "./whole-answer.ts";
+import { requestBuffered } from "./whole-answer.ts";
 
 const TIMEOUT_MS = 1_000;
 const BYTES_MAX = 10;
@@ -22,9 +22,9 @@ function ask() {
   const clock = new ManualClock();
   const exchange = new FakeExchange();
   const options = { clock, timeoutMs: TIMEOUT_MS, bytesMax: BYTES_MAX };
-  const answer = askWhole(exchange.transport, REQUEST, undefined, options);
+  const response = requestBuffered(exchange.transport, REQUEST, undefined, options);
   exchange.listener.onWritable();
-  return { clock, exchange, answer };
+  return { clock, exchange, answer: response };
 }
 
 describe("a response", () => {
@@ -86,7 +86,7 @@ it("no request is sent to a deployment at a denied address", async () => {
   const addresses = new EndpointAddresses(networkRules({ allowed: [], denied: ["loopback"] }));
   for (const http of ["1.1", "2"] as const) {
     const url = `http://127.0.0.1:${await freePort()}`;
-    const wire = new RestateWire({
+    const transport = new RestateTransport({
       clock: systemClock,
       url,
       headers: {},
@@ -94,7 +94,11 @@ it("no request is sent to a deployment at a denied address", async () => {
       addresses,
       messageBytesMax: BYTES_MAX,
     });
-    const asked = askOnWire(wire, { url, path: "/serdes/a/decode/b", body: new Uint8Array(0) });
+    const asked = requestOverTransport(transport, {
+      url,
+      path: "/serdes/a/decode/b",
+      body: new Uint8Array(0),
+    });
     await assert.rejects(asked, (error: Error) => {
       assert.match(
         error.message,
@@ -102,6 +106,6 @@ it("no request is sent to a deployment at a denied address", async () => {
       );
       return true;
     });
-    wire.close();
+    transport.close();
   }
 });

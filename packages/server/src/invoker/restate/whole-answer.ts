@@ -3,10 +3,10 @@
 import type { IncomingHttpHeaders } from "node:http";
 
 import type { Clock } from "../../base/clock.ts";
-import { BROKEN } from "../discovery-errors.ts";
-import type { Exchange, ExchangeRequest, Transport } from "./exchange.ts";
+import { INCOMPLETE_RESPONSE } from "../discovery-errors.ts";
+import type { HttpExchange, ExchangeRequest, HttpTransport } from "./exchange.ts";
 
-export type WholeAnswer = {
+export type CollectedResponse = {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Uint8Array;
@@ -29,21 +29,21 @@ export class NoAnswer extends Error {
   }
 }
 
-export type AskOptions = {
+export type BufferedRequestOptions = {
   readonly clock: Clock;
   readonly timeoutMs: number;
   readonly bytesMax: number;
 };
 
 /** Rejects with a `NoAnswer` if there is no complete response. The caller validates the response. */
-export function askWhole(
-  transport: Transport,
+export function requestBuffered(
+  transport: HttpTransport,
   request: ExchangeRequest,
   body: Uint8Array | undefined,
-  { clock, timeoutMs, bytesMax }: AskOptions,
-): Promise<WholeAnswer> {
+  { clock, timeoutMs, bytesMax }: BufferedRequestOptions,
+): Promise<CollectedResponse> {
   return new Promise((resolve, reject) => {
-    let head: Omit<WholeAnswer, "body"> = { status: 0, headers: {} };
+    let head: Omit<CollectedResponse, "body"> = { status: 0, headers: {} };
     let hasSent = false;
     let size = 0;
     const chunks: Uint8Array[] = [];
@@ -52,7 +52,7 @@ export function askWhole(
       exchange.cancel();
       reject(reason);
     };
-    const exchange: Exchange = transport.open(request, {
+    const exchange: HttpExchange = transport.open(request, {
       onWritable: () => {
         if (hasSent) return;
         hasSent = true;
@@ -74,7 +74,7 @@ export function askWhole(
       },
       onBroken: (reason, isReached) => {
         stopWaiting();
-        reject(new NoAnswer(reason, { code: isReached ? BROKEN : codeOf(reason) }));
+        reject(new NoAnswer(reason, { code: isReached ? INCOMPLETE_RESPONSE : codeOf(reason) }));
       },
     });
     const stopWaiting = clock.after(timeoutMs, () =>

@@ -15,7 +15,7 @@ import {
 import type { ByteSocket } from "../../base/byte-socket.ts";
 import { VirtualClock } from "../../base/virtual-clock.ts";
 import type { DialListener } from "../native-dial.ts";
-import { NativeWire } from "../native-wire.ts";
+import { NativeTransport } from "../native-wire.ts";
 import type { Session } from "../wire.ts";
 import { START } from "./scripted-endpoint.ts";
 
@@ -109,13 +109,13 @@ export class Replica {
 }
 
 /** The result of a connection attempt. */
-export type Way = Replica | "refused" | "hangs";
+export type DialOutcome = Replica | "refused" | "hangs";
 
 export class ReplicaWorld {
   readonly clock = new VirtualClock(0);
-  readonly wire: NativeWire;
+  readonly wire: NativeTransport;
   /** Picks the result of a connection attempt, as a load balancer would. `dial` is the number of earlier attempts. */
-  choose: (dial: number) => Way;
+  choose: (dial: number) => DialOutcome;
   dials = 0;
   /** The number of connection attempts that have been neither answered nor cancelled. */
   hanging = 0;
@@ -125,9 +125,9 @@ export class ReplicaWorld {
    */
   readonly lost = new Map<string, boolean>();
 
-  constructor(choose: (dial: number) => Way, options: { readonly sessionNumberMax?: number } = {}) {
+  constructor(choose: (dial: number) => DialOutcome, options: { readonly sessionNumberMax?: number } = {}) {
     this.choose = choose;
-    this.wire = new NativeWire({
+    this.wire = new NativeTransport({
       clock: this.clock,
       url: "http://replicas",
       headers: {},
@@ -148,12 +148,12 @@ export class ReplicaWorld {
     }
     queueMicrotask(() => {
       if (way === "refused") listener.failed("refused");
-      else this.#answer(way, listener);
+      else this.#response(way, listener);
     });
     return () => {};
   }
 
-  #answer(replica: Replica, listener: DialListener): void {
+  #response(replica: Replica, listener: DialListener): void {
     const socket = new FakeSocket(replica);
     const head = new Uint8Array(0);
     listener.opened(socket as unknown as ByteSocket, { head, instance: replica.name });
@@ -186,6 +186,6 @@ export function idOf(invocation: number): string {
   return `inv_1${String(invocation).padStart(33, "0")}`;
 }
 
-export function inTurns(replicas: readonly Replica[]): (dial: number) => Way {
+export function roundRobin(replicas: readonly Replica[]): (dial: number) => DialOutcome {
   return (dial) => replicas[dial % replicas.length] ?? "refused";
 }

@@ -10,7 +10,7 @@ import {
   FrameWriter,
   MANIFEST_MEDIA_TYPE,
   MessageType,
-  NATIVE_WIRE_PROTOCOL,
+  NATIVE_UPGRADE_TOKEN,
   type EndpointManifest,
   type Frame,
   type HandlerRef,
@@ -170,7 +170,7 @@ export class ScriptedEndpoint {
     });
     server.on("upgrade", (_request, socket, head) => {
       socket.write(
-        `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_WIRE_PROTOCOL}\r\n\r\n`,
+        `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_UPGRADE_TOKEN}\r\n\r\n`,
       );
       const connection = new ScriptedConnection(endpoint, socket as Socket);
       endpoint.connections.push(connection);

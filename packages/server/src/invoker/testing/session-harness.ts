@@ -5,8 +5,8 @@ import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 
-import type { FoldSettings, Invocation, OutcomeDetail, RecordBody } from "@holdfast/engine";
-import { defaultFoldSettings } from "@holdfast/engine";
+import type { ApplySettings, Invocation, OutcomeDetail, RecordBody } from "@holdfast/engine";
+import { defaultApplySettings } from "@holdfast/engine";
 import { decodeMessage, type EndpointManifest, type Message, type Servable } from "@holdfast/protocol";
 import { fetchHandler, serve, toNodeHandler, type NodeRequest, type NodeResponse } from "@holdfast/sdk";
 import { LogMemory, MemoryStore, StoreMemory } from "@holdfast/storage";
@@ -15,11 +15,11 @@ import { systemClock, type Clock } from "../../base/clock.ts";
 import { LocalClient } from "../../embedded/local-client.ts";
 import { Engine, type EngineLimits } from "../../engine/engine.ts";
 import { listen } from "../../http/testing/loopback.ts";
-import { registration, StagedLog, turns } from "../../partition/testing/partition-harness.ts";
+import { registration, StagedLog, waitTicks } from "../../partition/testing/partition-harness.ts";
 import type { SpanSink } from "../../tracing/invocation-tracer.ts";
 import { EndpointAddresses } from "../endpoint-address.ts";
 import { networkRules } from "../network-rules.ts";
-import { endpointsOf } from "../own-endpoints.ts";
+import { createEndpoints } from "../own-endpoints.ts";
 import { RequestSigner } from "../request-signer.ts";
 
 /** Returns the default address rules, with no allowed or denied networks configured. */
@@ -28,9 +28,9 @@ export function anyAddress(): EndpointAddresses {
 }
 
 /** Describes how the engine reaches a set of handlers. */
-export interface Reach {
+export interface HandlerConnection {
   /** Handlers in the engine's process. */
-  readonly endpoints?: ReturnType<typeof endpointsOf>;
+  readonly endpoints?: ReturnType<typeof createEndpoints>;
   /** The URL of a deployment. */
   readonly url?: string;
   /** The key that the engine uses to sign its requests. */
@@ -38,19 +38,20 @@ export interface Reach {
   close?(): Promise<void>;
 }
 
-export type ReachHandlers = (services: readonly Servable[]) => Promise<Reach>;
+export type ConnectHandlers = (services: readonly Servable[]) => Promise<HandlerConnection>;
 
 /** Runs the handlers in the engine's own process. */
-export const inProcess: ReachHandlers = (services) => Promise.resolve({ endpoints: endpointsOf(services) });
+export const inProcess: ConnectHandlers = (services) =>
+  Promise.resolve({ endpoints: createEndpoints(services) });
 
 /** Serves the handlers on a local socket. */
-export const overSocket: ReachHandlers = async (services) => {
+export const overSocket: ConnectHandlers = async (services) => {
   const served = await serve({ services, port: 0, drainTimeout: "1s" });
   return { url: served.url, close: () => served.close() };
 };
 
 /** Like `overSocket`, with an endpoint that only accepts requests signed by this engine. */
-export function overSignedSocket(identity: KeyObject): ReachHandlers {
+export function overSignedSocket(identity: KeyObject): ConnectHandlers {
   const { publicKey } = new RequestSigner(identity, Date.now);
   return async (services) => {
     const served = await serve({ services, port: 0, drainTimeout: "1s", identityKeys: [publicKey] });
@@ -59,7 +60,7 @@ export function overSignedSocket(identity: KeyObject): ReachHandlers {
 }
 
 /** Mounts the handlers under a path of an app that accepts only requests signed by this engine. */
-export function overRequests(http: "1.1" | "2"): ReachHandlers {
+export function overRequests(http: "1.1" | "2"): ConnectHandlers {
   const identity = generateKeyPairSync("ed25519").privateKey;
   const { publicKey } = new RequestSigner(identity, Date.now);
   return async (services) => {
@@ -71,7 +72,7 @@ export function overRequests(http: "1.1" | "2"): ReachHandlers {
 }
 
 export type WorldOptions = {
-  readonly settings?: Partial<FoldSettings>;
+  readonly settings?: Partial<ApplySettings>;
   readonly limits?: Partial<EngineLimits>;
   readonly spans?: SpanSink;
   readonly clock?: Clock;
@@ -84,17 +85,17 @@ export class SessionWorld {
   client!: LocalClient;
   log!: StagedLog;
   readonly failures: Error[] = [];
-  readonly #reach: Reach;
+  readonly #reach: HandlerConnection;
   readonly #options: WorldOptions;
   readonly #logMemory = new LogMemory();
   readonly #storeMemory = new StoreMemory();
 
-  private constructor(reach: Reach, options: WorldOptions) {
+  private constructor(reach: HandlerConnection, options: WorldOptions) {
     this.#reach = reach;
     this.#options = options;
   }
 
-  static async open(reach: Reach, options: WorldOptions = {}): Promise<SessionWorld> {
+  static async open(reach: HandlerConnection, options: WorldOptions = {}): Promise<SessionWorld> {
     const world = new SessionWorld(reach, options);
     await world.#start();
     if (reach.url !== undefined) await world.register(reach.url);
@@ -109,7 +110,7 @@ export class SessionWorld {
       log: this.log,
       store: await MemoryStore.open({ memory: this.#storeMemory }),
       endpoints: this.#reach.endpoints ?? new Map(),
-      settings: { ...defaultFoldSettings, ...this.#options.settings },
+      settings: { ...defaultApplySettings, ...this.#options.settings },
       ...(this.#options.limits === undefined ? {} : { limits: this.#options.limits }),
       ...(this.#options.spans === undefined ? {} : { spans: this.#options.spans }),
       ...(this.#reach.identity === undefined ? {} : { identity: this.#reach.identity }),
@@ -186,17 +187,20 @@ export class SessionWorld {
  * them takes only a few event-loop ticks, however busy the machine is.
  */
 export function settle(): Promise<void> {
-  return turns(50);
+  return waitTicks(50);
 }
 
 /** Returns settings that retry a failed attempt immediately. */
-export function quickRetries(maxAttempts: number): Pick<FoldSettings, "retryPolicy"> {
+export function quickRetries(maxAttempts: number): Pick<ApplySettings, "retryPolicy"> {
   return {
     retryPolicy: { initialIntervalMs: 1, factor: 1, maxIntervalMs: 1, maxAttempts, onMaxAttempts: "pause" },
   };
 }
 
-export type Open = (services: Parameters<ReachHandlers>[0], options?: WorldOptions) => Promise<SessionWorld>;
+export type Open = (
+  services: Parameters<ConnectHandlers>[0],
+  options?: WorldOptions,
+) => Promise<SessionWorld>;
 
 /** Declares a test of the session contract. */
 export type CheckSession = (title: string, body: (open: Open) => Promise<void>) => void;

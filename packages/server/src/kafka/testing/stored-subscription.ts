@@ -1,3 +1,3 @@
 /** Gives the tests of commands the documents of a subscription, which the admin API creates only with a broker. */
 
-export { CLUSTERS, progressOf, SUBSCRIPTIONS } from "../stored.ts";
+export { CLUSTERS, progressDocuments, SUBSCRIPTIONS } from "../stored.ts";

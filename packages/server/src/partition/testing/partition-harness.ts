@@ -2,10 +2,10 @@
 
 import {
   decodeRecords,
-  defaultFoldSettings,
+  defaultApplySettings,
   type Effect,
   type LogRecord,
-  type Outcome,
+  type ApplyOutcome,
   type RecordBody,
 } from "@holdfast/engine";
 import { joinParts } from "@holdfast/engine/byte-parts";
@@ -31,7 +31,7 @@ import { PartitionProcessor } from "../processor.ts";
 export const START_TIME = 1_900_000_000_000;
 
 /** Waits for `count` event-loop ticks. */
-export async function turns(count = 4): Promise<void> {
+export async function waitTicks(count = 4): Promise<void> {
   for (let turn = 0; turn < count; turn++) {
     await new Promise((resolve) => {
       setImmediate(resolve);
@@ -215,7 +215,7 @@ export class PartitionHarness {
       clock: harness.clock,
       log: harness.log,
       store: await MemoryStore.open({ memory: harness.storeMemory }),
-      settings: defaultFoldSettings,
+      settings: defaultApplySettings,
       checkpoints: defaultCheckpointThresholds,
       batchBytesMax: 1024 * 1024,
       pendingBytesMax: 64 * 1024 * 1024,
@@ -290,7 +290,7 @@ export class PartitionHarness {
   }
 
   /** Proposes the records and adds their outcomes to `into` in order of arrival. */
-  propose(bodies: readonly RecordBody[], into: Outcome[] = []): Outcome[] {
+  propose(bodies: readonly RecordBody[], into: ApplyOutcome[] = []): ApplyOutcome[] {
     for (const body of bodies) this.processor.submitFromOutside(body, (outcome) => into.push(outcome));
     return into;
   }
@@ -298,7 +298,7 @@ export class PartitionHarness {
   /** Advances the clock and fires the timers that become due. */
   async advance(ms: number): Promise<void> {
     const until = this.clock.now() + ms;
-    await turns();
-    while (this.clock.step(until)) await turns();
+    await waitTicks();
+    while (this.clock.step(until)) await waitTicks();
   }
 }

@@ -36,7 +36,7 @@ function valueBuffers(
 ): readonly Uint8Array[] {
   switch (type) {
     case "text":
-      return bytesBuffers(cells.map((cell) => (cell === null ? NOTHING : encoder.encode(textOf(cell)))));
+      return bytesBuffers(cells.map((cell) => (cell === null ? NOTHING : encoder.encode(cellText(cell)))));
     case "binary":
       return bytesBuffers(cells.map((cell) => (cell instanceof Uint8Array ? cell : NOTHING)));
     case "boolean":
@@ -59,7 +59,7 @@ function valueBuffers(
   }
 }
 
-export function textOf(cell: Exclude<Cell, null>): string {
+export function cellText(cell: Exclude<Cell, null>): string {
   return cell instanceof Uint8Array ? Buffer.from(cell).toString("hex") : String(cell);
 }
 

@@ -6,7 +6,7 @@
 import type { Cell } from "../cell.ts";
 import type { ResultColumn, ResultType } from "../result-column.ts";
 import { columnBuffers } from "./arrow-column.ts";
-import { FlatBuilder, type FlatField, type Place } from "./flat-builder.ts";
+import { FlatBufferBuilder, type FlatBufferField, type BufferOffset } from "./flat-builder.ts";
 
 export const ARROW_STREAM_TYPE = "application/vnd.apache.arrow.stream";
 
@@ -30,7 +30,7 @@ const ALIGNMENT = 8;
 const CONTINUATION = 0xffffffff;
 
 export function schemaMessage(columns: readonly ResultColumn[]): Uint8Array {
-  const builder = new FlatBuilder();
+  const builder = new FlatBufferBuilder();
   const fields = columns.map(({ name, type }) => fieldOf(builder, name, type));
   const schema = builder.table([undefined, reference(builder.places(fields))]);
   return message(builder, { type: HEADER_SCHEMA, header: schema }, []);
@@ -54,7 +54,7 @@ export function batchMessage(
     return place;
   });
   const nodes = parts.flatMap((part) => part.nodes);
-  const builder = new FlatBuilder();
+  const builder = new FlatBufferBuilder();
   const nodeList = builder.structs(nodes.map(({ length, nulls }) => [BigInt(length), BigInt(nulls)]));
   const bufferList = builder.structs(places);
   const batch = builder.table([
@@ -72,8 +72,8 @@ export function endOfStream(): Uint8Array {
 }
 
 function message(
-  builder: FlatBuilder,
-  { type, header }: { readonly type: number; readonly header: Place },
+  builder: FlatBufferBuilder,
+  { type, header }: { readonly type: number; readonly header: BufferOffset },
   body: readonly Uint8Array[],
 ): Uint8Array {
   const bodyBytes = body.reduce((sum, { length }) => sum + padded(length), 0);
@@ -98,7 +98,7 @@ function message(
   return bytes;
 }
 
-function fieldOf(builder: FlatBuilder, name: string, type: ResultType): Place {
+function fieldOf(builder: FlatBufferBuilder, name: string, type: ResultType): BufferOffset {
   const children = type === "integers" ? "integer" : type === "texts" ? "text" : undefined;
   const child = children === undefined ? undefined : builder.places([fieldOf(builder, "item", children)]);
   const { number, table } = typeOf(builder, type);
@@ -112,8 +112,11 @@ function fieldOf(builder: FlatBuilder, name: string, type: ResultType): Place {
   ]);
 }
 
-function typeOf(builder: FlatBuilder, type: ResultType): { readonly number: number; readonly table: Place } {
-  const int = (bits: number, isSigned: boolean): Place =>
+function typeOf(
+  builder: FlatBufferBuilder,
+  type: ResultType,
+): { readonly number: number; readonly table: BufferOffset } {
+  const int = (bits: number, isSigned: boolean): BufferOffset =>
     builder.table([
       { kind: "int32", value: bits },
       { kind: "bool", value: isSigned },
@@ -148,8 +151,8 @@ function typeOf(builder: FlatBuilder, type: ResultType): { readonly number: numb
   }
 }
 
-function reference(place: Place): FlatField {
-  return { kind: "place", value: place };
+function reference(offset: BufferOffset): FlatBufferField {
+  return { kind: "place", value: offset };
 }
 
 function padded(length: number): number {

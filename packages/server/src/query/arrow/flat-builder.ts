@@ -5,18 +5,18 @@
  */
 
 /** The start of an element, measured from the end of the buffer. */
-export type Place = number;
+export type BufferOffset = number;
 
 /** A table field: either a value or a reference to a previously written element. */
-export type FlatField =
+export type FlatBufferField =
   | { readonly kind: "bool"; readonly value: boolean }
   | { readonly kind: "uint8"; readonly value: number }
   | { readonly kind: "int16"; readonly value: number }
   | { readonly kind: "int32"; readonly value: number }
   | { readonly kind: "int64"; readonly value: bigint }
-  | { readonly kind: "place"; readonly value: Place };
+  | { readonly kind: "place"; readonly value: BufferOffset };
 
-const SIZES: Readonly<Record<FlatField["kind"], number>> = {
+const SIZES: Readonly<Record<FlatBufferField["kind"], number>> = {
   bool: 1,
   uint8: 1,
   int16: 2,
@@ -27,7 +27,7 @@ const SIZES: Readonly<Record<FlatField["kind"], number>> = {
 /** The size of a vtable's header. It holds the size of the vtable and the size of the table, 16 bits each. */
 const LIST_HEAD_BYTES = 4;
 
-export class FlatBuilder {
+export class FlatBufferBuilder {
   #bytes = new Uint8Array(1024);
   #view = new DataView(this.#bytes.buffer);
   /** The number of bytes written. They are at the end of `#bytes`. */
@@ -36,13 +36,13 @@ export class FlatBuilder {
   #alignment = 4;
 
   /** Returns the finished buffer, which starts with a reference to its root. */
-  finish(root: Place): Uint8Array {
+  finish(root: BufferOffset): Uint8Array {
     this.#align(4, this.#alignment);
     this.#reference(root);
     return this.#bytes.slice(this.#bytes.length - this.#length);
   }
 
-  string(text: string): Place {
+  string(text: string): BufferOffset {
     const bytes = new TextEncoder().encode(text);
     // A string ends with a zero byte that is not included in its length.
     this.#align(bytes.length + 1, 4);
@@ -53,14 +53,14 @@ export class FlatBuilder {
   }
 
   /** Writes a list of references. */
-  places(places: readonly Place[]): Place {
+  places(places: readonly BufferOffset[]): BufferOffset {
     this.#align(places.length * 4, 4);
-    for (const place of places.toReversed()) this.#reference(place);
+    for (const offset of places.toReversed()) this.#reference(offset);
     return this.#count(places.length);
   }
 
   /** Writes a list of structs of 64-bit numbers. */
-  structs(structs: ReadonlyArray<readonly bigint[]>): Place {
+  structs(structs: ReadonlyArray<readonly bigint[]>): BufferOffset {
     this.#align(0, 8);
     for (const numbers of structs.toReversed()) {
       for (const number of numbers.toReversed()) {
@@ -72,8 +72,8 @@ export class FlatBuilder {
   }
 
   /** Writes a table with these fields, indexed by field number. Undefined fields are omitted. */
-  table(fields: ReadonlyArray<FlatField | undefined>): Place {
-    const offsets = fields.map((): Place => 0);
+  table(fields: ReadonlyArray<FlatBufferField | undefined>): BufferOffset {
+    const offsets = fields.map((): BufferOffset => 0);
     const before = this.#length;
     // Write wide fields first to reduce padding.
     const order = [...fields.entries()].toSorted((a, b) => sizeOf(b[1]) - sizeOf(a[1]));
@@ -87,7 +87,7 @@ export class FlatBuilder {
     return table;
   }
 
-  #field(field: FlatField): Place {
+  #field(field: FlatBufferField): BufferOffset {
     const size = SIZES[field.kind];
     this.#align(size, size);
     if (field.kind === "place") {
@@ -116,8 +116,8 @@ export class FlatBuilder {
   }
 
   #offsetList(
-    offsets: readonly Place[],
-    { table, size }: { readonly table: Place; readonly size: number },
+    offsets: readonly BufferOffset[],
+    { table, size }: { readonly table: BufferOffset; readonly size: number },
   ): void {
     const bytes = LIST_HEAD_BYTES + offsets.length * 2;
     this.#align(bytes, 2);
@@ -132,13 +132,13 @@ export class FlatBuilder {
   }
 
   /** Writes the offset to an element as four bytes. */
-  #reference(place: Place): void {
+  #reference(offset: BufferOffset): void {
     this.#grow(4);
-    this.#view.setUint32(this.#bytes.length - this.#length, this.#length - place, true);
+    this.#view.setUint32(this.#bytes.length - this.#length, this.#length - offset, true);
   }
 
   /** Writes the number of elements. */
-  #count(elements: number): Place {
+  #count(elements: number): BufferOffset {
     this.#grow(4);
     this.#view.setUint32(this.#bytes.length - this.#length, elements, true);
     return this.#length;
@@ -162,6 +162,6 @@ export class FlatBuilder {
   }
 }
 
-function sizeOf(field: FlatField | undefined): number {
+function sizeOf(field: FlatBufferField | undefined): number {
   return field === undefined ? 0 : SIZES[field.kind];
 }

@@ -2,9 +2,9 @@
 
 import type { AuditEntry } from "@holdfast/protocol";
 
-import { AUDIT_ROWS, auditEntryIn } from "../../engine/audit-entry.ts";
+import { AUDIT_KEY_PREFIX, decodeAuditEntry } from "../../engine/audit-entry.ts";
 import { defineView } from "../view.ts";
-import { present } from "./present.ts";
+import { requireRow } from "./present.ts";
 
 export const auditView = defineView<AuditEntry>({
   name: "sys_audit",
@@ -65,8 +65,12 @@ export const auditView = defineView<AuditEntry>({
     },
   ],
   branches: {
-    whole: { from: "main.meta AS m", where: `m.key > '${AUDIT_ROWS}' AND m.key < '${AUDIT_ROWS}~'` },
+    whole: {
+      from: "main.meta AS m",
+      where: `m.key > '${AUDIT_KEY_PREFIX}' AND m.key < '${AUDIT_KEY_PREFIX}~'`,
+    },
   },
   row: ["CAST(m.key AS BLOB)"],
-  find: ({ tables }, key) => auditEntryIn(String(key), present(tables.documents.get(String(key))).text),
+  find: ({ tables }, key) =>
+    decodeAuditEntry(String(key), requireRow(tables.documents.get(String(key))).text),
 });

@@ -33,6 +33,6 @@ export function failureStatus({ code }: InvocationEvent): number {
 }
 
 /** Formats a failure, for example as "[409] killed". */
-export function failureText({ code, message }: Failure): string {
+export function formatFailure({ code, message }: Failure): string {
   return `[${code}] ${message}`;
 }

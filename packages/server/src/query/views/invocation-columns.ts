@@ -1,33 +1,33 @@
 /** Columns shared by the invocation views. In the SQL, `i` is the store's `invocations` table and `g` is the row's group. */
 
 import {
-  failureGroupOf,
-  failureSeen,
+  failureGroupId,
+  observedFailure,
   newestFailure,
-  nextRetryOf,
+  nextRetryTime,
   type HandlerSettings,
   type Invocation,
 } from "@holdfast/engine";
 import type { HandlerKind } from "@holdfast/protocol";
 
-import { reasonFor } from "../../engine/waiting-for.ts";
+import { waitReason } from "../../engine/waiting-for.ts";
 import {
-  detailedSql,
+  truncateSql,
   durationCell,
   instantCell,
   instantSql,
   type ColumnType,
-  type Readable,
+  type CellInput,
 } from "../cell.ts";
 import { entryKind } from "../entry-json.ts";
 import type { SnapshotRows } from "../snapshot-rows.ts";
-import type { ColumnOf } from "../view.ts";
-import { documentationCode, failureText } from "./failure-columns.ts";
+import type { ViewColumn } from "../view.ts";
+import { documentationCode, formatFailure } from "./failure-columns.ts";
 import { partitionKeyOfInvocation } from "./partition-key.ts";
 
 /** An invocation and the row number that is used to look up its journal. */
 export type InvocationRow = { readonly row: Readonly<Invocation>; readonly number: number };
-type Column = ColumnOf<InvocationRow>;
+type Column = ViewColumn<InvocationRow>;
 
 export function findInvocationRow(snapshot: SnapshotRows, number: string | number): InvocationRow {
   return { row: snapshot.invocation(Number(number)), number: Number(number) };
@@ -48,12 +48,12 @@ function read(
   name: string,
   type: ColumnType,
   meaning: string,
-  of: (row: Readonly<Invocation>, snapshot: SnapshotRows) => Readable,
+  of: (row: Readonly<Invocation>, snapshot: SnapshotRows) => CellInput,
 ): Column {
   return { name, type, meaning, read: ({ row }, snapshot) => of(row, snapshot) };
 }
 
-function never(name: string, type: ColumnType): Column {
+function nullColumn(name: string, type: ColumnType): Column {
   return { name, type, meaning: "Always NULL. Provided for Restate's tools", sql: "NULL" };
 }
 
@@ -64,10 +64,10 @@ export const partitionKey: Column = read(
   ({ id }) => partitionKeyOfInvocation(id),
 );
 
-export const id: Column = sql("id", "text", "ID of the invocation", "i.id");
+export const idColumn: Column = sql("id", "text", "ID of the invocation", "i.id");
 
 /** The key, truncated for display. The ingress limits the length of keys, but handlers can use keys of any length. */
-const KEY = detailedSql("i.key");
+const KEY = truncateSql("i.key");
 
 const target: readonly Column[] = [
   sql(
@@ -139,7 +139,7 @@ const execution: readonly Column[] = [
     "Version of Restate's protocol that the attempts use. NULL for other protocols",
     ({ restateVersion }) => (restateVersion === 0 ? undefined : restateVersion),
   ),
-  never("trace_id", "text"),
+  nullColumn("trace_id", "text"),
   read("journal_size", "integer", "Number of entries in the journal", ({ journalLength }) => journalLength),
   read(
     "journal_commands_size",
@@ -151,7 +151,7 @@ const execution: readonly Column[] = [
 
 const times: readonly Column[] = [
   sql("created_at", "instant", "Time at which the invocation was accepted", instantSql("i.created_at")),
-  never("created_using_restate_version", "text"),
+  nullColumn("created_using_restate_version", "text"),
   sql("modified_at", "instant", "Time of the last change to the invocation", instantSql("i.modified_at")),
   read(
     "inboxed_at",
@@ -199,12 +199,12 @@ const waits: readonly Column[] = [
     "Signal indexes that a suspended invocation is waiting for",
     (row) => listOf(row, (awaiting) => awaiting.signals),
   ),
-  never("suspended_waiting_future_json", "text"),
+  nullColumn("suspended_waiting_future_json", "text"),
 ];
 
 /** The columns that Restate stores for an invocation, except the status. */
 export const durableColumns: readonly Column[] = [
-  never("vqueue_id", "text"),
+  nullColumn("vqueue_id", "text"),
   ...target,
   read("scope", "text", "Scope of the call", ({ target: { scope } }) => scope),
   read(
@@ -242,7 +242,7 @@ export const attemptColumns: readonly Column[] = [
     "next_retry_at",
     "instant",
     "Time of the next attempt, while the invocation is backing off",
-    (row, { tables }) => (row.status === "backing-off" ? instantCell(nextRetryOf(tables, row)) : undefined),
+    (row, { tables }) => (row.status === "backing-off" ? instantCell(nextRetryTime(tables, row)) : undefined),
   ),
   read("last_attempt_deployment_id", "text", "ID of the deployment of the latest attempt", (row) =>
     isInvoked(row) && row.attempt > 0 ? row.deployment : undefined,
@@ -273,7 +273,7 @@ export const attemptColumns: readonly Column[] = [
   related("last_failure_related_command_index", "integer", "command", (found) => found.commandIndex),
   related("last_failure_related_command_name", "text", "command", (found) => found.name),
   related("last_failure_related_command_type", "text", "command", (found) => found.type),
-  never("last_awaiting_on_future_json", "text"),
+  nullColumn("last_awaiting_on_future_json", "text"),
 ];
 
 const NOTHING = { unreachable: new Set<string>(), awaited: new Map<string, never>() };
@@ -282,31 +282,31 @@ const NOTHING = { unreachable: new Set<string>(), awaited: new Map<string, never
  * The `waiting_for` column. It cannot reflect deployment reachability or the reports of running handlers, because only the
  * engine's process has that information.
  */
-export const waitingFor: Column = read(
+export const waitingForColumn: Column = read(
   "waiting_for",
   "text",
   "Description of what the invocation is waiting for, as in holdfast invocations list. For a running invocation, its last request",
-  (row, { tables }) => reasonFor({ ...NOTHING, tables, now: Date.now() }, row)?.text,
+  (row, { tables }) => waitReason({ ...NOTHING, tables, now: Date.now() }, row)?.text,
 );
 
-export const tags: Column = read(
+export const tagsColumn: Column = read(
   "tags",
   "text",
   "Tags as a JSON object, or NULL if there are none. Read one tag with tags ->> 'customer'",
   ({ extras }) => (extras?.tags === undefined ? undefined : JSON.stringify(extras.tags)),
 );
 
-export const failureGroup: Column = read(
+export const failureGroupColumn: Column = read(
   "failure_group",
   "text",
   "ID shared by failures with the same cause, as in holdfast invocations failures",
   (row, { tables }) => {
-    const seen = failureSeen(row, () => tables.journalFromEnd(row));
-    return seen === undefined ? undefined : failureGroupOf(row, seen);
+    const seen = observedFailure(row, () => tables.journalFromEnd(row));
+    return seen === undefined ? undefined : failureGroupId(row, seen);
   },
 );
 
-export const reason: Column = sql(
+export const reasonColumn: Column = sql(
   "reason",
   "text",
   "Category of the wait, such as decision, retry or key. This column does not detect unreachable deployments",
@@ -318,7 +318,7 @@ export const outcomeColumns: readonly Column[] = [
     result === undefined ? undefined : result.kind === "failure" ? "failure" : "success",
   ),
   read("completion_failure", "text", "Failure of a completed invocation, as [code] message", ({ result }) =>
-    result?.kind === "failure" ? failureText(result.failure) : undefined,
+    result?.kind === "failure" ? formatFailure(result.failure) : undefined,
   ),
 ];
 
@@ -333,10 +333,10 @@ function related(
   name: string,
   type: ColumnType,
   what: "entry" | "command",
-  of: (found: Related) => Readable,
+  of: (found: Related) => CellInput,
 ): Column {
   const meaning = `The ${name.split("_").at(-1)} of the ${what} that the last failure relates to`;
-  const valueOf = ({ row, number }: InvocationRow, snapshot: SnapshotRows): Readable => {
+  const valueOf = ({ row, number }: InvocationRow, snapshot: SnapshotRows): CellInput => {
     const failure = newestFailure(row);
     if (failure === undefined || failure.relatedCommandIndex < 0) return undefined;
     const entry = snapshot.journal(number).command(failure.relatedCommandIndex);

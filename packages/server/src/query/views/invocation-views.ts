@@ -3,24 +3,24 @@
  * with the attempt columns. Statuses use Restate's names.
  */
 
-import { defineView, type Branches, type ColumnOf } from "../view.ts";
+import { defineView, type ViewBranches, type ViewColumn } from "../view.ts";
 import {
   attemptColumns,
   durableColumns,
-  failureGroup,
+  failureGroupColumn,
   findInvocationRow,
-  id,
+  idColumn,
   outcomeColumns,
   partitionKey,
-  reason,
-  tags,
-  waitingFor,
+  reasonColumn,
+  tagsColumn,
+  waitingForColumn,
   type InvocationRow,
 } from "./invocation-columns.ts";
 
 const FROM = "main.invocations AS i JOIN main.invocation_groups AS g ON g.id = i.group_id";
 
-const status: ColumnOf<InvocationRow> = {
+const status: ViewColumn<InvocationRow> = {
   name: "status",
   type: "text",
   meaning:
@@ -29,7 +29,7 @@ const status: ColumnOf<InvocationRow> = {
   sql: "g.status",
 };
 
-const rawStatus: ColumnOf<InvocationRow> = {
+const rawStatus: ViewColumn<InvocationRow> = {
   name: "status",
   type: "text",
   meaning:
@@ -43,7 +43,7 @@ type Renamed = Readonly<Record<string, readonly string[]>>;
 /** The Restate names for the status "ready" before (`fresh`) and after (`begun`) the first attempt. */
 type Ready = { readonly fresh: string; readonly begun: string };
 
-function statusBranches(renamed: Renamed, { fresh, begun }: Ready): Branches {
+function statusBranches(renamed: Renamed, { fresh, begun }: Ready): ViewBranches {
   const lists = Object.entries(renamed).map(([name, statuses]) => [name, listOf(statuses)] as const);
   const cases = lists.map(([name, list]) => `WHEN g.status IN (${list}) THEN '${name}'`);
   const others = listOf(["ready", ...Object.values(renamed).flat()]);
@@ -85,15 +85,15 @@ export const invocationView = defineView<InvocationRow>({
   name: "sys_invocation",
   meaning: "All in-flight invocations and all retained completed invocations.",
   columns: [
-    id,
+    idColumn,
     ...durableColumns,
     ...attemptColumns,
     status,
-    waitingFor,
-    reason,
-    failureGroup,
+    waitingForColumn,
+    reasonColumn,
+    failureGroupColumn,
     ...outcomeColumns,
-    tags,
+    tagsColumn,
   ],
   branches: statusBranches({ pending: ["queued"] }, { fresh: "pending", begun: "ready" }),
   row: ["i.number"],
@@ -103,7 +103,7 @@ export const invocationView = defineView<InvocationRow>({
 export const invocationStatusView = defineView<InvocationRow>({
   name: "sys_invocation_status",
   meaning: "The rows of sys_invocation, without the columns about attempts.",
-  columns: [partitionKey, id, rawStatus, ...outcomeColumns, ...durableColumns],
+  columns: [partitionKey, idColumn, rawStatus, ...outcomeColumns, ...durableColumns],
   branches: statusBranches(
     { inboxed: ["queued"], invoked: ["running", "backing-off"] },
     { fresh: "inboxed", begun: "invoked" },
@@ -117,7 +117,7 @@ export const invocationStateView = defineView<InvocationRow>({
   meaning: "Invocations that are running or backing off.",
   columns: [
     partitionKey,
-    id,
+    idColumn,
     {
       name: "in_flight",
       type: "boolean",

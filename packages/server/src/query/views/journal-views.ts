@@ -6,11 +6,11 @@ import { isCommandType, MessageType } from "@holdfast/protocol";
 import { instantCell } from "../cell.ts";
 import { entryJson, entryKind } from "../entry-json.ts";
 import { eventJson, eventType } from "../event-json.ts";
-import type { ReadEntry, ReadJournal } from "../journal-reader.ts";
+import type { DecodedEntry, LazyJournal } from "../journal-reader.ts";
 import { defineView } from "../view.ts";
 import { partitionKeyOfInvocation } from "./partition-key.ts";
 
-type EntryRow = ReadEntry & { readonly journal: ReadJournal; readonly index: number };
+type EntryRow = DecodedEntry & { readonly journal: LazyJournal; readonly index: number };
 type EventRow = {
   readonly event: InvocationEvent;
   readonly invocation: Readonly<Invocation>;

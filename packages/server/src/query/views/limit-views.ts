@@ -1,11 +1,11 @@
 /** Views of limit rules, and of the scopes and limit keys that they apply to. */
 
-import { ROOT_BUCKET, bucketName, ruleFor, type BucketRow, type LimitRule } from "@holdfast/engine";
-import { ruleOptionsOf, ruleText } from "@holdfast/protocol";
+import { ROOT_BUCKET, bucketName, findBucketRule, type BucketRow, type LimitRule } from "@holdfast/engine";
+import { toRuleOptions, formatLimitRule } from "@holdfast/protocol";
 
 import { instantCell } from "../cell.ts";
 import { defineView } from "../view.ts";
-import { present } from "./present.ts";
+import { requireRow } from "./present.ts";
 
 type Bucket = {
   readonly parts: readonly string[];
@@ -59,12 +59,12 @@ export const ruleView = defineView<LimitRule>({
       name: "limits",
       type: "text",
       meaning: "Text summary of all settings of the rule",
-      read: (rule) => ruleText(ruleOptionsOf(rule)),
+      read: (rule) => formatLimitRule(toRuleOptions(rule)),
     },
   ],
   branches: { whole: { from: "json_each(holdfast_names('rules')) AS r" } },
   row: ["r.value"],
-  find: ({ tables }, pattern) => present(tables.limitRules.get(String(pattern))),
+  find: ({ tables }, pattern) => requireRow(tables.limitRules.get(String(pattern))),
 });
 
 export const bucketView = defineView<Bucket>({
@@ -121,7 +121,7 @@ export const bucketView = defineView<Bucket>({
   row: ["CAST(m.key AS BLOB)"],
   find: ({ tables }, key) => {
     const bucket = String(key);
-    const row = present(tables.buckets.get(bucket));
-    return { parts: bucketName(bucket).split("/"), row, rule: ruleFor(tables.limitRules, bucket) };
+    const row = requireRow(tables.buckets.get(bucket));
+    return { parts: bucketName(bucket).split("/"), row, rule: findBucketRule(tables.limitRules, bucket) };
   },
 });

@@ -8,11 +8,11 @@
 import type { Invocation } from "@holdfast/engine";
 
 import { instantCell, instantSql } from "../cell.ts";
-import { defineView, type ColumnOf } from "../view.ts";
+import { defineView, type ViewColumn } from "../view.ts";
 import { findInvocationRow, type InvocationRow } from "./invocation-columns.ts";
 import { partitionKeyColumn } from "./partition-key.ts";
 
-type Column = ColumnOf<InvocationRow>;
+type Column = ViewColumn<InvocationRow>;
 
 const FROM = "main.invocation_groups AS g JOIN main.invocations AS i ON i.group_id = g.id";
 

@@ -2,13 +2,13 @@
 
 import { splitObjectKey, type ObjectName, type ObjectRow, type PromiseRow } from "@holdfast/engine";
 
-import { detailed } from "../../base/shown-length.ts";
-import { detailedSql } from "../cell.ts";
+import { truncateForDetail } from "../../base/shown-length.ts";
+import { truncateSql } from "../cell.ts";
 import type { SnapshotRows } from "../snapshot-rows.ts";
-import { defineView, type ColumnOf } from "../view.ts";
-import { failureText } from "./failure-columns.ts";
+import { defineView, type ViewColumn } from "../view.ts";
+import { formatFailure } from "./failure-columns.ts";
 import { partitionKeyColumn } from "./partition-key.ts";
-import { present } from "./present.ts";
+import { requireRow } from "./present.ts";
 
 type Addressed = ObjectName;
 type Keyed = Addressed & { readonly row: Readonly<ObjectRow> };
@@ -19,7 +19,7 @@ type NamedPromise = Named & { readonly promise: PromiseRow };
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Returns the address columns. They are computed from the row key alone, so filters skip other rows without decoding them. */
-function address<Row extends Addressed>(): ReadonlyArray<ColumnOf<Row>> {
+function address<Row extends Addressed>(): ReadonlyArray<ViewColumn<Row>> {
   return [
     partitionKeyColumn(({ scope, key }) => scope ?? key),
     {
@@ -38,7 +38,7 @@ function address<Row extends Addressed>(): ReadonlyArray<ColumnOf<Row>> {
 }
 
 /** Returns the scope column. It is separate from the address, because only some of Restate's views have it. */
-function scope<Row>(): ColumnOf<Row> {
+function scope<Row>(): ViewColumn<Row> {
   return {
     name: "scope",
     type: "text",
@@ -53,7 +53,7 @@ export const stateView = defineView<StateEntry>({
   columns: [
     ...address<StateEntry>(),
     scope(),
-    { name: "key", type: "text", meaning: "Name of the state entry", sql: detailedSql("e.value") },
+    { name: "key", type: "text", meaning: "Name of the state entry", sql: truncateSql("e.value") },
     {
       name: "key_length",
       type: "integer",
@@ -87,7 +87,7 @@ export const stateView = defineView<StateEntry>({
   row: ["CAST(o.key AS BLOB)", "CAST(e.value AS BLOB)"],
   find: (snapshot, object, name) => {
     const keyed = keyedRow(snapshot, object);
-    return { ...keyed, name: String(name), value: present(keyed.row.state.get(String(name))) };
+    return { ...keyed, name: String(name), value: requireRow(keyed.row.state.get(String(name))) };
   },
 });
 
@@ -97,7 +97,7 @@ export const promiseView = defineView<NamedPromise>({
   columns: [
     ...address<NamedPromise>(),
     scope(),
-    { name: "key", type: "text", meaning: "Name of the promise", sql: detailedSql("e.value") },
+    { name: "key", type: "text", meaning: "Name of the promise", sql: truncateSql("e.value") },
     {
       name: "completed",
       type: "boolean",
@@ -126,7 +126,7 @@ export const promiseView = defineView<NamedPromise>({
       type: "text",
       meaning: "Failure of a rejected promise, as [code] message",
       read: ({ promise: { result } }) =>
-        result?.kind === "failure" ? failureText(result.failure) : undefined,
+        result?.kind === "failure" ? formatFailure(result.failure) : undefined,
     },
   ],
   branches: {
@@ -135,28 +135,28 @@ export const promiseView = defineView<NamedPromise>({
   row: ["CAST(o.key AS BLOB)", "CAST(e.value AS BLOB)"],
   find: (snapshot, object, name) => {
     const keyed = keyedRow(snapshot, object);
-    return { ...keyed, name: String(name), promise: present(keyed.row.promises.get(String(name))) };
+    return { ...keyed, name: String(name), promise: requireRow(keyed.row.promises.get(String(name))) };
   },
 });
 
 function keyedRow({ tables }: SnapshotRows, key: string | number | undefined): Keyed {
-  return { ...splitObjectKey(String(key)), row: present(tables.objects.get(String(key))) };
+  return { ...splitObjectKey(String(key)), row: requireRow(tables.objects.get(String(key))) };
 }
 
 /** Reads the service, key or scope from the key of an object's row. */
-export function addressOf(part: string, rowKey: string): string | undefined {
+export function objectKeyPart(part: string, rowKey: string): string | undefined {
   const { service, key, scope } = splitObjectKey(rowKey);
-  return part === "scope" ? scope : part === "service" ? service : detailed(key);
+  return part === "scope" ? scope : part === "service" ? service : truncateForDetail(key);
 }
 
 /**
  * Returns the names of the services, the limit rules, or an object's state entries or promises, depending on `what`. The
  * result is a JSON array, which `json_each` expands into rows.
  */
-export function namesOf({ tables }: SnapshotRows, what: string, key: string): string {
+export function listEntryNames({ tables }: SnapshotRows, what: string, key: string): string {
   if (what === "services") return JSON.stringify([...tables.services.keys()].toSorted());
   if (what === "rules") return JSON.stringify([...tables.limitRules.keys()].toSorted());
-  const row = present(tables.objects.get(key));
+  const row = requireRow(tables.objects.get(key));
   if (what === "state") return JSON.stringify([...row.state.keys()]);
   return JSON.stringify([...row.promises.keys()]);
 }

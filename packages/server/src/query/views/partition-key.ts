@@ -1,6 +1,6 @@
-import { parseInvocationId, partitionKeyOf } from "@holdfast/protocol";
+import { parseInvocationId, hashPartitionKey } from "@holdfast/protocol";
 
-import type { ColumnOf } from "../view.ts";
+import type { ViewColumn } from "../view.ts";
 
 /** Reads eight bytes as a signed integer, which is how SQLite stores integers. */
 function signed(bytes: Uint8Array): bigint {
@@ -14,11 +14,11 @@ export function partitionKeyOfInvocation(id: string): bigint | undefined {
 }
 
 /** Returns the `partition_key` column. `keyOf` returns the key that is hashed for a row. */
-export function partitionKeyColumn<Row>(keyOf: (row: Row) => string): ColumnOf<Row> {
+export function partitionKeyColumn<Row>(keyOf: (row: Row) => string): ViewColumn<Row> {
   return {
     name: "partition_key",
     type: "unsigned",
     meaning: "Hash of the key. Provided for Restate's tools",
-    read: (row) => signed(partitionKeyOf(keyOf(row))),
+    read: (row) => signed(hashPartitionKey(keyOf(row))),
   };
 }

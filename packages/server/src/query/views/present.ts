@@ -1,5 +1,5 @@
 /** Asserts that a row that the statement has just read still exists. */
-export function present<Value>(value: Value | undefined): Value {
+export function requireRow<Value>(value: Value | undefined): Value {
   if (value === undefined) throw new Error("A row was removed from the store while the query was reading it");
   return value;
 }

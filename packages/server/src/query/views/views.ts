@@ -1,6 +1,6 @@
 /** All views, in the order in which the documentation lists them. */
 
-import type { View } from "../view.ts";
+import type { SqlView } from "../view.ts";
 import { auditView } from "./audit-view.ts";
 import { deploymentView, serviceView } from "./deployment-views.ts";
 import { invocationStateView, invocationStatusView, invocationView } from "./invocation-views.ts";
@@ -10,7 +10,7 @@ import { inboxView, keyedServiceStatusView, lockView } from "./lock-views.ts";
 import { promiseView, stateView } from "./object-views.ts";
 import { vqueueViews } from "./vqueue-views.ts";
 
-export const views: readonly View[] = [
+export const views: readonly SqlView[] = [
   invocationView,
   invocationStatusView,
   invocationStateView,
@@ -29,7 +29,12 @@ export const views: readonly View[] = [
   ...vqueueViews,
 ];
 
-const SAME_EVERYWHERE: ReadonlySet<View> = new Set([deploymentView, serviceView, ruleView, ...vqueueViews]);
+const SAME_EVERYWHERE: ReadonlySet<SqlView> = new Set([
+  deploymentView,
+  serviceView,
+  ruleView,
+  ...vqueueViews,
+]);
 
 /** The views in which each partition has its own rows. */
-export const partitionedViews: readonly View[] = views.filter((view) => !SAME_EVERYWHERE.has(view));
+export const partitionedViews: readonly SqlView[] = views.filter((view) => !SAME_EVERYWHERE.has(view));

@@ -1,11 +1,11 @@
 /** Empty vqueue views for Restate's tools, which query them. Holdfast has no vqueues. */
 
 import type { ColumnType } from "../cell.ts";
-import { defineView, type View } from "../view.ts";
+import { defineView, type SqlView } from "../view.ts";
 
 type Columns = Readonly<Record<string, ColumnType>>;
 
-function emptyView(name: string, meaning: string, columns: Columns): View {
+function emptyView(name: string, meaning: string, columns: Columns): SqlView {
   return defineView<never>({
     name,
     meaning,
@@ -56,7 +56,7 @@ const ENTRY_PROGRESS: Columns = {
   deployment: "text",
 };
 
-export const vqueueViews: readonly View[] = [
+export const vqueueViews: readonly SqlView[] = [
   emptyView("sys_vqueues", "Entries of vqueues", {
     id: "text",
     entry_id: "text",

@@ -7,10 +7,10 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
 
-import { evenLayout, partitionOfId, partitionOfPlace, streamKey } from "@holdfast/engine";
+import { evenLayout, partitionOfId, routeToPartition, streamKey } from "@holdfast/engine";
 import { serve } from "@holdfast/sdk";
 import { createLayout, partitionDirectory, readLayout } from "@holdfast/storage/data-directory";
-import { growDirectory } from "@holdfast/storage/growth";
+import { growPartitionCount } from "@holdfast/storage/growth";
 import { freePort, TemporaryDirectory } from "@holdfast/testkit";
 
 import { systemClock } from "../../base/clock.ts";
@@ -32,7 +32,7 @@ export function createData(data: string, count: number): void {
 
 /** Adds partitions to a stopped data directory, and returns the IDs that are exceptions in its new layout. */
 export async function growData(data: string, count: number): Promise<string[]> {
-  await growDirectory(data, count);
+  await growPartitionCount(data, count);
   return Object.keys(readLayout(data).exceptions ?? {});
 }
 
@@ -112,7 +112,7 @@ export async function servePartitions(t, services, settings = {}) {
   /** Returns an object key, workflow key or scope that belongs to a partition. */
   const keyIn = (partition: number, prefix = "k"): string => {
     for (let number = 0; ; number++)
-      if (partitionOfPlace(layout, prefix + number) === partition) return prefix + number;
+      if (routeToPartition(layout, prefix + number) === partition) return prefix + number;
   };
   const partitionOf = (id: string) => partitionOfId(layout, id);
   const partitionWithStream = (name: string, scope: string): number =>

@@ -3,7 +3,7 @@
 import type { EntryStore } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 
-import { LogUnreachableError, openEntries as openOnce } from "../shared-log-system.ts";
+import { LogUnreachableError, openEntryStore as openOnce } from "../shared-log-system.ts";
 
 export { streamAdmin } from "../../../../log-nats/src/testing/stream-admin.ts";
 

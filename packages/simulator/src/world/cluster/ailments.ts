@@ -12,13 +12,13 @@ const RUNNING_MS = 30;
 const STALL_MS_MIN = 450;
 const NOTICED_MS = 45_000;
 /** The interval between checks. It is not a multiple of any other period, so the checks do not always hit the same phase. */
-const LOOK_MS = 97;
+const POLL_MS = 97;
 /** The time within which an unhealthy leader must hand over. */
 const HAND_OVER_MS = 3_000;
 /** For this long after a handover, the server is not required to hand over again. */
 const AGAIN_MS = 61_000;
 
-export type AilmentsOptions = {
+export type DegradationOptions = {
   readonly scheduler: Scheduler;
   /** Returns the lifetime of the process on this machine. */
   readonly lifetime: () => Lifetime | undefined;
@@ -27,20 +27,20 @@ export type AilmentsOptions = {
   readonly fail: (what: string) => void;
 };
 
-export class Ailments {
-  readonly #options: AilmentsOptions;
+export class Degradations {
+  readonly #options: DegradationOptions;
   #disk: "full" | "failing" = "full";
   #fullUntil = 0;
   #slowUntil = 0;
   /** The process whose stalls are long enough to count as slow, and the time at which the stalls started. */
   #slowed: { readonly process: Lifetime; readonly since: number } | undefined;
-  #gaveWayAt = Number.NEGATIVE_INFINITY;
+  #steppedDownAt = Number.NEGATIVE_INFINITY;
   /** The most recent time at which the server either had no reason to hand over leadership or could not do so. */
   #excusedAt = 0;
   #isStalling = false;
-  #isLooking = false;
+  #isPolling = false;
 
-  constructor(options: AilmentsOptions) {
+  constructor(options: DegradationOptions) {
     this.#options = options;
   }
 
@@ -84,7 +84,7 @@ export class Ailments {
   }
 
   gaveWay(): void {
-    this.#gaveWayAt = this.#options.scheduler.now;
+    this.#steppedDownAt = this.#options.scheduler.now;
   }
 
   heal(): void {
@@ -93,26 +93,26 @@ export class Ailments {
   }
 
   #watch(): void {
-    if (this.#isLooking) return;
+    if (this.#isPolling) return;
     this.#excusedAt = this.#options.scheduler.now;
-    this.#look();
+    this.#poll();
   }
 
-  #look(): void {
+  #poll(): void {
     const { scheduler, lifetime, couldHandOver, fail } = this.#options;
     const { now } = scheduler;
-    this.#isLooking = now < Math.max(this.#fullUntil, this.#slowUntil);
-    if (!this.#isLooking) return;
+    this.#isPolling = now < Math.max(this.#fullUntil, this.#slowUntil);
+    if (!this.#isPolling) return;
     const process = lifetime();
     const slowed = now < this.#slowUntil && this.#slowed?.process === process ? this.#slowed : undefined;
     const isSlow = slowed !== undefined && now - slowed.since >= NOTICED_MS;
     const isAble = process !== undefined && (!process.isFrozen || this.#isStalling);
-    const isDue = (isSlow || this.disk === "full") && now - this.#gaveWayAt >= AGAIN_MS;
+    const isDue = (isSlow || this.disk === "full") && now - this.#steppedDownAt >= AGAIN_MS;
     if (!isDue || !isAble || !couldHandOver()) this.#excusedAt = now;
     else if (now - this.#excusedAt > HAND_OVER_MS)
       fail(
         `is still the leader, although ${isSlow ? "it is slow" : "its disk is full"} and another server could take over`,
       );
-    scheduler.after(LOOK_MS, () => this.#look());
+    scheduler.after(POLL_MS, () => this.#poll());
   }
 }

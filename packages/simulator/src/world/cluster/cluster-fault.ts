@@ -1,6 +1,6 @@
 /** Defines the faults that affect cluster servers and their shared log. */
 
-import type { LateAnswer } from "./log-system.ts";
+import type { LateResponse } from "./log-system.ts";
 
 /** A server number, or the server that is the leader at the time of the fault. */
 export type ServerChoice = number | "leader";
@@ -40,7 +40,7 @@ export type ClusterFault =
   /** This fraction of requests and responses is lost, delayed or duplicated. */
   | { readonly kind: "log-trouble"; readonly share: number; readonly ms: number }
   /** The response for the next stored entry of this kind is delayed, possibly until another server has become leader. */
-  | ({ readonly kind: "log-late"; readonly entry: "begin" | "records" } & LateAnswer)
+  | ({ readonly kind: "log-late"; readonly entry: "begin" | "records" } & LateResponse)
   | { readonly kind: "log-down"; readonly ms: number }
   /**
    * The standby of the log's database is down, and an administrator terminates the sessions that are waiting for it. If the

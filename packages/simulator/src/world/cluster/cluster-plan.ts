@@ -8,7 +8,7 @@ import type { Fault, Operation, Plan } from "../plan.ts";
 import type { ClusterFault } from "./cluster-fault.ts";
 
 /** The prefix of cluster seeds. */
-export const CLUSTER = "cluster-";
+export const CLUSTER_PREFIX = "cluster-";
 
 const SERVERS = 3;
 type Kind = Exclude<ClusterFault["kind"], "log-forgets">;
@@ -42,7 +42,7 @@ export function withServers(random: Random, plan: Plan): Plan {
   const operations = withReaders(random, plan);
   const kept = plan.faults.filter(({ kind }) => KEPT.test(kind) && random.chance(0.5));
   const several = anyFaults(random, operations, span);
-  const late = random.chance(LATE_CHANCE) ? lateAnswers(random, operations) : [];
+  const late = random.chance(LATE_CHANCE) ? lateResponses(random, operations) : [];
   const isCrowded = random.chance(CROWDED_CHANCE);
   const freezes = isCrowded ? freezesOfLeaders(random, operations) : [];
   const isForgetful = random.chance(FORGETS_CHANCE);
@@ -81,7 +81,7 @@ function anyFaults(random: Random, operations: readonly Operation[], span: numbe
  * Returns faults in which the log stores a client's request but delays its response until another server might have become
  * leader. Sometimes the response to the new leader is delayed too.
  */
-function lateAnswers(random: Random, operations: readonly Operation[]): readonly Struck[] {
+function lateResponses(random: Random, operations: readonly Operation[]): readonly Struck[] {
   return operations.flatMap(({ at, kind }): readonly Struck[] => {
     if (kind !== "submit" || !random.chance(0.5)) return [];
     const records = { at, fault: { kind: "log-late", entry: "records", breaks: true, ms: 2_600 } } as const;

@@ -6,9 +6,9 @@ import type { WorldEvent } from "../../invariants/world-event.ts";
 import type { EngineMachine } from "../engine-machine.ts";
 import type { ClusterTuning } from "../tuning.ts";
 import type { WorldMarker } from "../world-markers.ts";
-import { Ailments } from "./ailments.ts";
+import { Degradations } from "./ailments.ts";
 import type { ClusterFault, DiskOf, ServerChoice, UnreadBy } from "./cluster-fault.ts";
-import { Forgotten } from "./forgotten.ts";
+import { LostEntries } from "./forgotten.ts";
 import { SharedHistory } from "./history.ts";
 import { LogSystem } from "./log-system.ts";
 import { ServerProcess } from "./server-process.ts";
@@ -30,7 +30,7 @@ type Server = {
   /** The number of data directories that the server has used so far. */
   directories: number;
   process: ServerProcess | undefined;
-  readonly ailments: Ailments;
+  readonly ailments: Degradations;
 };
 
 export type ClusterOptions = {
@@ -50,7 +50,7 @@ export class Cluster {
   #processes = 0;
   /** True once only a single server is left. */
   #isCalm = false;
-  #forgotten: Forgotten | undefined;
+  #forgotten: LostEntries | undefined;
   /** How long to freeze the next server that connects to handlers. */
   #freezeAtDialMs: number | undefined;
 
@@ -63,8 +63,8 @@ export class Cluster {
       random: random.fork("log system"),
       delayMs: tuning.logMs,
       onCarriedOut: () => {
-        if (this.#forgotten === undefined) this.#history.look();
-        else this.#forgotten.look();
+        if (this.#forgotten === undefined) this.#history.poll();
+        else this.#forgotten.poll();
       },
     });
     const { memory } = this.system;
@@ -74,7 +74,7 @@ export class Cluster {
       memory: new StoreMemory(),
       directories: 1,
       process: undefined,
-      ailments: new Ailments({
+      ailments: new Degradations({
         scheduler,
         lifetime: () => (this.hasForgotten ? undefined : this.#servers[number]?.process?.lifetime),
         couldHandOver: () => this.#servers[number]?.process?.engine !== undefined && this.#hasSuccessor(),
@@ -344,10 +344,10 @@ export class Cluster {
       if (process !== undefined) known.set(process, process.position);
       known.set(disk, disk.appliedPosition);
     }
-    this.#forgotten = new Forgotten(memory, count, known);
+    this.#forgotten = new LostEntries(memory, count, known);
   }
 
-  #requireNoticed(forgotten: Forgotten): void {
+  #requireNoticed(forgotten: LostEntries): void {
     for (const { process, memory: disk, number } of this.#servers) {
       const missed = process === undefined ? undefined : forgotten.missedBy(process, disk);
       if (missed !== undefined)

@@ -5,7 +5,7 @@
 
 import type { EntryMemory } from "@holdfast/server/internals";
 
-export class Forgotten {
+export class LostEntries {
   readonly #memory: EntryMemory;
   readonly #before: ReadonlyMap<number, Uint8Array>;
   readonly #lastBefore: number;
@@ -32,7 +32,7 @@ export class Forgotten {
    * Updates the position up to which the log is unchanged. Call this after each change to the log, because a leader might
    * store identical entries again, in which case nothing is lost.
    */
-  look(): void {
+  poll(): void {
     while (!this.#hasBranched && this.#same < Math.min(this.#memory.last, this.#lastBefore)) {
       const next = this.#same + 1;
       const before = this.#before.get(next) as Uint8Array;

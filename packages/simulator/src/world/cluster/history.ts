@@ -54,7 +54,7 @@ export class SharedHistory {
   }
 
   /** Emits events for any changes to the log. Call this whenever the log may have changed. */
-  look(): void {
+  poll(): void {
     const { memory, emit } = this.#options;
     while (this.#seen < memory.last) this.#follow(this.#seen + 1);
     const checkpoint = [...memory.files.keys()].toSorted().at(-CHECKPOINTS_KEPT) ?? "";

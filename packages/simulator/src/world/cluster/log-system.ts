@@ -3,7 +3,7 @@
  * duplicated. Some arrive long after the sender has timed out or died.
  */
 
-import { type Carry, decodeEntry, EntryMemory } from "@holdfast/server/internals";
+import { type RequestTransport, decodeEntry, EntryMemory } from "@holdfast/server/internals";
 
 import type { Random } from "../../random.ts";
 import type { Lifetime } from "../lifetime.ts";
@@ -18,7 +18,7 @@ const AGAIN_CHANCE = 0.8;
 const LATE_MS = 15_000;
 
 /** Describes how to delay the response to a stored entry. */
-export type LateAnswer = {
+export type LateResponse = {
   /** If true, the connection breaks immediately, and the response to the next request is delayed instead. */
   readonly breaks: boolean;
   readonly ms: number;
@@ -41,7 +41,7 @@ export class LogSystem {
   /** The fraction of requests that are affected by faults. */
   trouble = 0;
   /** The planned response delays, keyed by the kind of entry that triggers them. */
-  readonly late: Map<string, LateAnswer> = new Map<string, LateAnswer>();
+  readonly late: Map<string, LateResponse> = new Map<string, LateResponse>();
   readonly #options: LogSystemOptions;
 
   constructor(options: LogSystemOptions) {
@@ -52,15 +52,15 @@ export class LogSystem {
    * Returns the transport between one process and the log system. A request that was sent can still arrive after the process
    * dies.
    */
-  carryFor(server: number, lifetime: Lifetime): Carry {
+  carryFor(server: number, lifetime: Lifetime): RequestTransport {
     const { random, scheduler } = this.#options;
-    let late: LateAnswer | undefined;
+    let late: LateResponse | undefined;
     return <T>(request: () => T): Promise<T> =>
       new Promise((resolve, reject) => {
         const giveUp = lifetime.after(TIMEOUT_MS, () => reject(new Error("the log's system did not answer")));
         const breakOff = (): void =>
           void lifetime.after(this.#delay(), () => reject(new Error("the connection to the log broke")));
-        const answer = (result: T): void => {
+        const respond = (result: T): void => {
           if (this.#isHit() && random.chance(0.7)) {
             if (random.chance(0.5)) breakOff();
             return;
@@ -93,7 +93,7 @@ export class LogSystem {
           }
           if (this.memory.last > last) late = this.#takeLate();
           this.#options.onCarriedOut();
-          answer(result);
+          respond(result);
         };
         const isHit = this.#isHit();
         // If the connection breaks, the request in flight might or might not arrive.
@@ -105,7 +105,7 @@ export class LogSystem {
   }
 
   /** Removes and returns the planned response delay for the newest entry, if there is one. */
-  #takeLate(): LateAnswer | undefined {
+  #takeLate(): LateResponse | undefined {
     const { entries, last } = this.memory;
     if (this.late.size === 0) return undefined;
     const { kind } = decodeEntry(entries.get(last) as Uint8Array, last);

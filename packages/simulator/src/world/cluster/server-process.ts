@@ -8,31 +8,31 @@ import { deserialize, serialize } from "node:v8";
 
 import type { Tables } from "@holdfast/engine";
 import {
-  Completions,
+  CompletionWaiters,
   Engine,
-  Fitness,
+  LeaderEligibility,
   IdSecret,
   type CheckpointStore,
   type Clock,
   type HttpHandler,
-  Member,
-  MemoryEntries,
+  ClusterMember,
+  MemoryEntryStore,
   MemoryStore,
   openReplica,
-  type ReplicaPlace,
+  type ReplicaLocation,
   SharedCheckpoints,
   SharedLog,
   type Standby,
-  standbyOf,
+  createStandby,
   type StoreMemory,
-  writerOf,
+  toWriterId,
 } from "@holdfast/server/internals";
 
 import type { Effect } from "../../invariants/world-event.ts";
 import type { EngineMachine } from "../engine-machine.ts";
 import { ADMIN, INGRESS } from "../engine-process.ts";
-import { EngineSurroundings } from "../engine-surroundings.ts";
-import { Lane, Lifetime } from "../lifetime.ts";
+import { EngineEnvironment } from "../engine-surroundings.ts";
+import { DelayQueue, Lifetime } from "../lifetime.ts";
 import { processClock } from "../process-clock.ts";
 import type { ClusterTuning } from "../tuning.ts";
 import type { LogSystem } from "./log-system.ts";
@@ -79,12 +79,12 @@ export class ServerProcess {
   readonly #id: string;
   /** The clock for all periodic tasks. */
   readonly #slowClock: Clock;
-  readonly #surroundings: EngineSurroundings;
-  readonly #entries: MemoryEntries;
+  readonly #environment: EngineEnvironment;
+  readonly #entries: MemoryEntryStore;
   readonly #checkpoints: SharedCheckpoints;
-  readonly #completions = new Completions();
-  readonly #fitness: Fitness;
-  readonly #member: Member;
+  readonly #completions = new CompletionWaiters();
+  readonly #fitness: LeaderEligibility;
+  readonly #member: ClusterMember;
   #standbys = 0;
   #engine: Engine | undefined;
   /** Set while the server believes that it is the leader. */
@@ -104,31 +104,31 @@ export class ServerProcess {
     const clock = processClock(scheduler, { now: () => wall.now() + aheadMs }, lifetime);
     this.#slowClock = { ...clock, after: (ms, run) => clock.after(ms * pace(), run) };
     const { emit, defect, dialing, sending } = events;
-    this.#surroundings = new EngineSurroundings({ machine, lifetime, clock, emit, defect, dialing, sending });
-    this.#entries = new MemoryEntries(system.memory, system.carryFor(number, lifetime));
+    this.#environment = new EngineEnvironment({ machine, lifetime, clock, emit, defect, dialing, sending });
+    this.#entries = new MemoryEntryStore(system.memory, system.carryFor(number, lifetime));
     this.#checkpoints = new SharedCheckpoints({
       clock: this.#slowClock,
       storage: { backend: this.#entries.files },
-      verify: async (contents) => void deserialize(await wholeOf(contents)),
+      verify: async (contents) => void deserialize(await concatChunks(contents)),
       limits: { logBytes: Number.POSITIVE_INFINITY, entries: cluster.checkpointEntries },
       onWarning: () => {},
     });
     const node = { name, host: `10.0.0.${number + 1}`, port: 7_000 };
     const nonces = random.fork(`nonce ${id}`);
-    this.#fitness = new Fitness({
+    this.#fitness = new LeaderEligibility({
       clock: this.#slowClock,
       takeOverMs: cluster.takeOverMs,
       usedMs: () => 0,
       freeBytes: () => (machine.disk() === "full" ? 0 : undefined),
       engine: () => this.#engine,
     });
-    this.#member = new Member({
+    this.#member = new ClusterMember({
       clock: this.#slowClock,
       node,
       openLog: () =>
         SharedLog.open({
           store: this.#entries,
-          writer: writerOf(node),
+          writer: toWriterId(node),
           edition: EDITION,
           trimMax: () => this.#checkpoints.trimMax,
           nonce: () => nonces.bytes(NONCE_BYTES),
@@ -137,7 +137,7 @@ export class ServerProcess {
         }),
       openStandby: (log) => this.#openStandby(log),
       takeOverMs: cluster.takeOverMs,
-      whyUnfit: () => this.#fitness.whyUnfit(),
+      whyIneligible: () => this.#fitness.whyIneligible(),
       hasSuccessor: machine.hasSuccessor,
       onRole: () => {},
       onWarning: (message) => message.includes("handing over leadership") && events.gaveWay(),
@@ -155,7 +155,7 @@ export class ServerProcess {
         address,
         this.lifetime,
         (socket) =>
-          this.#surroundings.serve(socket, (req, res) => {
+          this.#environment.serve(socket, (req, res) => {
             if (this.#serving === undefined) socket.destroy();
             else this.#serving[source](req, res);
           }),
@@ -183,7 +183,7 @@ export class ServerProcess {
   /** Whether the server could take over, as it would report to the leader. */
   get couldLead(): boolean {
     const { role, trouble } = this.#member.state;
-    return role === "following" && trouble === undefined && this.#fitness.whyUnfit() === undefined;
+    return role === "following" && trouble === undefined && this.#fitness.whyIneligible() === undefined;
   }
 
   get isQuiet(): boolean {
@@ -197,13 +197,13 @@ export class ServerProcess {
   async #openStandby(log: SharedLog): Promise<Standby> {
     await using opened = new AsyncDisposableStack();
     const storage = { backend: this.#entries.files };
-    const store = await openReplica({ place: this.#place(), log, storage, onNotice: () => {} });
+    const store = await openReplica({ place: this.#replicaStorage(), log, storage, onNotice: () => {} });
     opened.defer(() => store.close());
     const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
     this.#standbys += 1;
     const holder: { engine?: Engine } = {};
     const engine = await Engine.recover({
-      ...this.#surroundings.engineOptions(
+      ...this.#environment.engineOptions(
         `${this.#id} ${this.#standbys}`,
         () => log.epoch,
         () => holder.engine?.tables,
@@ -217,13 +217,13 @@ export class ServerProcess {
     holder.engine = engine;
     this.#engine = engine;
     const end = opened.move();
-    const standby = standbyOf({
+    const standby = createStandby({
       engine,
       failed,
       opened: end,
       serve: () => {
         end.defer(this.#keepCheckpoints(engine, log));
-        this.#serving = { engine, ...this.#surroundings.handlersOf(engine) };
+        this.#serving = { engine, ...this.#environment.handlersOf(engine) };
       },
       stopServing: () => (this.#serving = undefined),
     });
@@ -236,9 +236,9 @@ export class ServerProcess {
     };
   }
 
-  #place(): ReplicaPlace<CheckpointStore> {
+  #replicaStorage(): ReplicaLocation<CheckpointStore> {
     const { storeMemory: memory, commitMs, disk } = this.#machine;
-    const commits = new Lane(this.lifetime, commitMs);
+    const commits = new DelayQueue(this.lifetime, commitMs);
     const fill = ({ appliedPosition, tables }: StoreMemory): void => {
       memory.appliedPosition = appliedPosition;
       memory.tables.clear();
@@ -255,7 +255,7 @@ export class ServerProcess {
         return store;
       },
       replace: async (checkpoint) => {
-        fill(deserialize(await wholeOf(checkpoint)) as StoreMemory);
+        fill(deserialize(await concatChunks(checkpoint)) as StoreMemory);
         this.#events.foundElsewhere();
       },
       remove: () => fill({ appliedPosition: 0, tables: new Map() }),
@@ -277,7 +277,7 @@ export class ServerProcess {
         return {
           position,
           bytes: bytes.length,
-          contents: piecesOf(bytes),
+          contents: toChunks(bytes),
           [Symbol.asyncDispose]: () => Promise.resolve(),
         };
       },
@@ -285,12 +285,12 @@ export class ServerProcess {
   }
 }
 
-async function wholeOf(pieces: AsyncIterable<Uint8Array>): Promise<Buffer> {
+async function concatChunks(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const all: Uint8Array[] = [];
-  for await (const piece of pieces) all.push(piece);
+  for await (const chunk of chunks) all.push(chunk);
   return Buffer.concat(all);
 }
 
-async function* piecesOf(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, undefined> {
+async function* toChunks(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, undefined> {
   yield await Promise.resolve(bytes);
 }

@@ -2,7 +2,7 @@
 
 import { crc32 } from "node:zlib";
 
-import { GrowthError, RUN_FIRST } from "@holdfast/engine/growth";
+import { GrowthError, RUN_SERVER_HINT } from "@holdfast/engine/growth";
 import {
   encodeSegmentHeader,
   MemoryStore,
@@ -37,7 +37,7 @@ export async function grow(world: World): Promise<boolean> {
   );
   const targets = await Promise.all(tuning.aheadMs.map(() => newPartition(position)));
   const layout = await growPartitions(layoutOf(tuning), sources, targets).catch((error: unknown) => {
-    if (error instanceof GrowthError && error.hint === RUN_FIRST) return undefined;
+    if (error instanceof GrowthError && error.hint === RUN_SERVER_HINT) return undefined;
     throw error;
   });
   if (layout === undefined) return false;
@@ -70,7 +70,7 @@ async function newPartition(
   };
 }
 
-/** Gives a host its store and an empty log that follows it, like `growDirectory`, and starts the engine. */
+/** Gives a host its store and an empty log that follows it, like `growPartitionCount`, and starts the engine. */
 function begin(host: EngineHost, memory: StoreMemory): void {
   const { disk, storeMemory, random } = host.machine();
   const durable = memory.appliedPosition;

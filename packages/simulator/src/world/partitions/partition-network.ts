@@ -3,8 +3,14 @@
  * of each request. Only the transports are replaced.
  */
 
-import { COORDINATOR, evenLayout, partitionOfId, type Layout, type Placement } from "@holdfast/engine";
-import type { Engine, HttpHandler, MessageBatch, Progress } from "@holdfast/server/internals";
+import {
+  COORDINATOR,
+  evenLayout,
+  partitionOfId,
+  type PartitionLayout,
+  type Placement,
+} from "@holdfast/engine";
+import type { Engine, HttpHandler, MessageBatch, LinkProgress } from "@holdfast/server/internals";
 
 import type { WorldEvent } from "../../invariants/world-event.ts";
 import type { Random } from "../../random.ts";
@@ -22,7 +28,7 @@ type Handlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
 type Running = Handlers & { readonly engine: Engine; readonly lifetime: Lifetime };
 type Connection = {
   readonly to: number;
-  readonly sender: LinkEnd<Progress>;
+  readonly sender: LinkEnd<LinkProgress>;
   readonly receiver: LinkEnd<MessageBatch>;
 };
 
@@ -34,19 +40,19 @@ export type PartitionMember = {
   readonly join: (running: Running) => Handlers;
 };
 
-type Surroundings = {
+type Environment = {
   readonly scheduler: Scheduler;
   emit(event: WorldEvent, partition: number): void;
 };
 
 /** Returns the layout at the start of a run. */
-export function layoutOf({ aheadMs, initial = aheadMs.length, pinned }: PartitionTuning): Layout {
+export function layoutOf({ aheadMs, initial = aheadMs.length, pinned }: PartitionTuning): PartitionLayout {
   return evenLayout(initial, pinned);
 }
 
 export class PartitionNetwork {
-  readonly #world: Surroundings;
-  readonly #layout: Layout;
+  readonly #world: Environment;
+  readonly #layout: PartitionLayout;
   readonly #delayMs: () => number;
   /** The newest process of each partition that has started. */
   readonly #running = new Map<number, Running>();
@@ -54,7 +60,7 @@ export class PartitionNetwork {
   #connections: Connection[] = [];
   #requests = 0;
 
-  constructor(world: Surroundings, layout: Layout, linkMs: number, random: Random) {
+  constructor(world: Environment, layout: PartitionLayout, linkMs: number, random: Random) {
     const delays = random.fork("links");
     this.#world = world;
     this.#layout = layout;
@@ -121,7 +127,7 @@ export class PartitionNetwork {
     const target = this.#running.get(to);
     if (target?.lifetime.isAlive !== true || target.lifetime.isFrozen) return again(UNREACHABLE_MS);
     const common = { scheduler: this.#world.scheduler, delayMs: this.#delayMs };
-    const sender = new LinkEnd<Progress>({ ...common, lifetime: source.lifetime, stalledUntil: () => 0 });
+    const sender = new LinkEnd<LinkProgress>({ ...common, lifetime: source.lifetime, stalledUntil: () => 0 });
     const stalledUntil = (): number => this.#stalledUntil.get(to) ?? 0;
     const receiver = new LinkEnd<MessageBatch>({ ...common, lifetime: target.lifetime, stalledUntil });
     this.#connections = [...this.#connections.filter((each) => each.sender.isOpen), { to, sender, receiver }];

@@ -1,6 +1,6 @@
 /** Runs a plan on two to four partitions. Adds faults of the links, and operations that race with the messages in flight. */
 
-import { defaultFoldSettings } from "@holdfast/engine";
+import { defaultApplySettings } from "@holdfast/engine";
 
 import { FRESH_KEY, PROMISE_NAMES, type CallNode, type Node, type Program } from "../../programs/program.ts";
 import type { Random } from "../../random.ts";
@@ -60,13 +60,13 @@ export function withPartitions(random: Random, plan: Plan): Plan {
     linkMs: random.pick([0.1, 2, 50]),
     isPredictable,
   };
-  const fold = foldOf(random, plan.tuning, isPredictable);
+  const settings = drawSettings(random, plan.tuning, isPredictable);
   // Runs with small slices do not use the reference model. Only they get these rules, because the model has no permits.
-  if (fold.sliceSize === SMALL_SLICE)
+  if (settings.sliceSize === SMALL_SLICE)
     drawSharedLimits({ ...draft, random: random.fork("limits") }, plan.healAt);
   const byTime = (a: Fault | Operation, b: Fault | Operation): number => a.at - b.at || a.id - b.id;
   return {
-    tuning: { ...plan.tuning, fold, partitions },
+    tuning: { ...plan.tuning, fold: settings, partitions },
     operations: operations
       .map((each) => (isFirstRegistration(each) ? each : afterStartup(each)))
       .sort(byTime),
@@ -96,19 +96,22 @@ export function withGrowth(random: Random, base: Plan): Plan {
   const later = operations.filter((operation) => !isFirstRegistration(operation));
   const at = random.pick<Fault | Operation>(random.chance(0.6) ? stalls : later).at + 50 + random.below(250);
   // The checks must be able to find an invocation that completes during the growth.
-  const fold = { ...tuning.fold, journalRetentionMs: Math.max(tuning.fold.journalRetentionMs, 3_600_000) };
+  const settings = {
+    ...tuning.fold,
+    journalRetentionMs: Math.max(tuning.fold.journalRetentionMs, 3_600_000),
+  };
   return {
-    tuning: { ...tuning, fold, partitions: { ...tuning.partitions, ...grown, initial } },
+    tuning: { ...tuning, fold: settings, partitions: { ...tuning.partitions, ...grown, initial } },
     operations,
     faults: [...faults, { id: faults.length, at, kind: "grow" }],
     healAt,
   };
 }
 
-function foldOf(random: Random, { fold }: Tuning, isPredictable: boolean): Tuning["fold"] {
+function drawSettings(random: Random, { fold }: Tuning, isPredictable: boolean): Tuning["fold"] {
   const sliceSize = random.pick([fold.sliceSize, fold.sliceSize, SMALL_SLICE]);
   if (!isPredictable) return { ...fold, sliceSize };
-  const { journalEntriesMax } = defaultFoldSettings;
+  const { journalEntriesMax } = defaultApplySettings;
   const retention = {
     journalRetentionMs: KEPT_MS,
     idempotencyRetentionMs: KEPT_MS,

@@ -9,7 +9,7 @@ const SECTOR_BYTES = 512;
  * The data that reads return after a failed sync that stored nothing. ext4 and XFS return the new contents, and Btrfs
  * returns the old contents.
  */
-export type FailedSyncLeaves = "what was written" | "what was there";
+export type FailedSyncData = "what was written" | "what was there";
 
 /** The error code that a stopped machine throws. */
 export const STOPPED = "STOPPED";
@@ -59,7 +59,7 @@ export class FaultDisk implements Disk {
   #life = 0;
   readonly #sectorBytes: number;
   #syncsUntilFailure = 0;
-  #failedSyncLeaves: FailedSyncLeaves = "what was written";
+  #failedSyncLeaves: FailedSyncData = "what was written";
   #opensUntilFailure = 0;
   #readsUntilFailure = 0;
   #writesUntilFull = 0;
@@ -162,7 +162,7 @@ export class FaultDisk implements Disk {
   }
 
   /** Makes the `count`th datasync from now fail and lose its data. 0 disables the fault. */
-  failSync(count: number, leaves: FailedSyncLeaves = "what was written"): void {
+  failSync(count: number, leaves: FailedSyncData = "what was written"): void {
     this.#syncsUntilFailure = count;
     this.#failedSyncLeaves = leaves;
   }

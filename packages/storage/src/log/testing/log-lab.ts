@@ -14,13 +14,13 @@ import { FaultDisk } from "./fault-disk.ts";
 
 export const DIRECTORY = "/log";
 
-export type Lab = {
+export type LogFixture = {
   readonly disk: FaultDisk;
   readonly options: LogWriterOptions;
   readonly random: () => number;
 };
 
-export function newLab(seed: number, segmentBytes: number): Lab {
+export function newLogFixture(seed: number, segmentBytes: number): LogFixture {
   const random = seededRandom(seed);
   const disk = new FaultDisk({ random });
   const nonce = (): Uint8Array => Uint8Array.from({ length: 8 }, () => Math.floor(random() * 256));

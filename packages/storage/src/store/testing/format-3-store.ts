@@ -5,7 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
 
-import { blobOf, columnsOf } from "../invocation-rows.ts";
+import { readBlob, readColumns } from "../invocation-rows.ts";
 import { chunkChecksum, invocationChecksum } from "../row-checksum.ts";
 import { FORMAT_3 } from "../store-format.ts";
 
@@ -25,12 +25,12 @@ export function makeFormat3Store(path: string, copies: number): void {
   for (let copy = 0; copy < copies; copy++) {
     for (const row of rows) {
       number += 1;
-      const columns = columnsOf(row);
+      const columns = readColumns(row);
       const { status, service, handler, key, deployment, createdAt, modifiedAt, size } = columns;
       const { completedAt = null, nextRemovalAt = null } = columns;
       const random = ((number * 2_654_435_761) % 2 ** 32).toString(36).padStart(8, "0");
       const id = `inv_1${random}${String(number).padStart(25, "0")}`;
-      const value = blobOf(row["value"]);
+      const value = readBlob(row["value"]);
       const texts = [id, status, service, handler, key, deployment];
       const numbers = [createdAt, modifiedAt, completedAt, nextRemovalAt, size];
       insert.run(number, ...texts, ...numbers, value, invocationChecksum(id, columns, value));

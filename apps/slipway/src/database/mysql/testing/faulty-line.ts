@@ -5,14 +5,14 @@ import { connect, createServer, type AddressInfo, type Socket } from "node:net";
  * "before": the server never receives the statement. "behind": the server executes it, but the response is lost.
  * "unnoticed": like "before", but the server keeps the session open.
  */
-export type Fault = "before" | "behind" | "unnoticed";
+export type ConnectionFault = "before" | "behind" | "unnoticed";
 
 const HEADER_BYTES = 4;
 const QUERY = 3;
 
 /** A proxy to a local server that breaks the connection at selected statements. */
-export class FaultyLine implements Disposable {
-  faultAt: (statement: string) => Fault | undefined = () => undefined;
+export class FaultProxy implements Disposable {
+  faultAt: (statement: string) => ConnectionFault | undefined = () => undefined;
   readonly #server = createServer({ noDelay: true }, (client) => this.#serve(client));
   readonly #sockets = new Set<Socket>();
   readonly #target: number;
@@ -21,8 +21,8 @@ export class FaultyLine implements Disposable {
     this.#target = target;
   }
 
-  static async open(target: number): Promise<FaultyLine> {
-    const line = new FaultyLine(target);
+  static async open(target: number): Promise<FaultProxy> {
+    const line = new FaultProxy(target);
     await once(line.#server.listen(0, "127.0.0.1"), "listening");
     return line;
   }
@@ -38,7 +38,7 @@ export class FaultyLine implements Disposable {
 
   #serve(client: Socket): void {
     const server = connect({ host: "127.0.0.1", port: this.#target, noDelay: true });
-    let fault: Fault | undefined;
+    let fault: ConnectionFault | undefined;
     for (const socket of [client, server]) this.#sockets.add(socket.on("error", () => undefined));
     server.on("close", () => client.destroy());
     client.on("close", () => fault !== "unnoticed" && server.destroy());

@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 
 import { runCommandLine } from "../../../cli/program.ts";
 import { fetchPage, type TestData } from "../../../testing/slipway-process.ts";
-import { styleOf } from "../../../text/style.ts";
+import { createStyle } from "../../../text/style.ts";
 
 /**
  * `/add` records a request in three places: a database in DATA_DIR, a database next to the program, and a file next to the
@@ -49,7 +49,11 @@ export async function attempt(...words: readonly string[]) {
     environment: {},
     folder: process.cwd(),
     program: "slipway",
-    terminal: { screen: { isTerminal: false, columns: 100, write }, style: styleOf(false), keys: undefined },
+    terminal: {
+      screen: { isTerminal: false, columns: 100, write },
+      style: createStyle(false),
+      keys: undefined,
+    },
     input: new PassThrough() as unknown as NodeJS.ReadStream,
     printError: (text) => write(`${text}\n`),
   });

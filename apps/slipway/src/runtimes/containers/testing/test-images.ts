@@ -10,8 +10,13 @@ import { Readable } from "node:stream";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { inspectImage, PLATFORM, type HowToRun } from "../../../images/inspect-image.ts";
-import { digestOf, parseManifest, type ImageReader, type Manifest } from "../../../images/manifests.ts";
+import { inspectImage, IMAGE_PLATFORM, type ImageRunSettings } from "../../../images/inspect-image.ts";
+import {
+  sha256Digest,
+  parseManifest,
+  type ImageReader,
+  type ImageManifest,
+} from "../../../images/manifests.ts";
 import { buildStepApp } from "../../../testing/step-image.ts";
 
 const OCI = "application/vnd.oci.image";
@@ -38,8 +43,8 @@ export async function openTestImages() {
   const scratch = new TemporaryDirectory().path;
   const blobs = new Map<string, Buffer>();
   const keep = (mediaType: string, bytes: Buffer) => {
-    blobs.set(digestOf(bytes), bytes);
-    return { mediaType: `${OCI}.${mediaType}`, digest: digestOf(bytes), size: bytes.length };
+    blobs.set(sha256Digest(bytes), bytes);
+    return { mediaType: `${OCI}.${mediaType}`, digest: sha256Digest(bytes), size: bytes.length };
   };
   const layerOf = async (fill: (root: string) => unknown) => {
     const root = mkdtempSync(join(scratch, "layer-"));
@@ -66,14 +71,14 @@ export async function openTestImages() {
     /** Publishes an image. Resolves with the instance spec fields that are derived from it. */
     async publish({ config, files, hasShell }: TestImage = {}): Promise<{
       image: string;
-      imageConfig: HowToRun["imageConfig"];
+      imageConfig: ImageRunSettings["imageConfig"];
     }> {
       const layers = [
         base,
         ...(hasShell ? [shell] : []),
         await layerOf((root) => write(root, { ...ACCOUNTS, ...files })),
       ];
-      const [os, architecture] = PLATFORM.split("/");
+      const [os, architecture] = IMAGE_PLATFORM.split("/");
       const rootfs = { type: "layers", diff_ids: layers.map(({ digest }) => digest) };
       const history = layers.map(() => ({ created: "2020-01-01T00:00:00Z" }));
       const whole = {
@@ -91,7 +96,7 @@ export async function openTestImages() {
         layers,
       };
       const image = `127.0.0.1:${(server.address() as AddressInfo).port}/shop@${keep("", jsonOf(content)).digest}`;
-      const { imageConfig } = await inspectImage(reader, parseManifest(jsonOf(content)) as Manifest, {
+      const { imageConfig } = await inspectImage(reader, parseManifest(jsonOf(content)) as ImageManifest, {
         image,
       });
       return { image, imageConfig };

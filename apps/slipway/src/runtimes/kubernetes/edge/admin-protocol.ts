@@ -3,19 +3,19 @@
  * the replicas are upgraded separately, so changes to these messages must be backward and forward compatible.
  */
 
-import { itemsOf } from "../../../model/cluster-patch.ts";
-import type { DrainOptions, EdgeAnswer, HostTraffic } from "../../../model/interfaces/edge.ts";
+import { objectItems } from "../../../model/cluster-patch.ts";
+import type { DrainOptions, EdgeResponse, HostTraffic } from "../../../model/interfaces/edge.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
 import type { ClusterApi } from "../cluster-api.ts";
-import { conditionOf, pathOf, type ClusterObject } from "../kinds.ts";
-import { Mirror } from "../mirror.ts";
+import { getCondition, resourcePath, type ClusterObject } from "../kinds.ts";
+import { Informer } from "../mirror.ts";
 import type { PodHealth } from "../pod-instances.ts";
 
 export const ADMIN_PORT = 8_001;
 /** Carries the token. The API server does not forward the `Authorization` header. */
-export const PASS_HEADER = "x-slipway-pass";
+export const ADMIN_TOKEN_HEADER = "x-slipway-pass";
 /** A replica that is current sets this response header to the name of its region. See `ReplicaReport.isCurrent`. */
-export const CURRENT_HEADER = "x-slipway-current";
+export const UP_TO_DATE_HEADER = "x-slipway-current";
 
 export interface DrainRequest {
   readonly id: string;
@@ -59,13 +59,13 @@ export interface ReplicaReport {
 }
 
 /** The body of `POST /visit`. See `Edge.visit`. */
-export interface VisitRequest {
+export interface SmokeTestRequest {
   readonly host: string;
   readonly deployment: string | undefined;
   readonly path: string | undefined;
 }
 
-export type VisitResponse = EdgeAnswer | { readonly failure: string };
+export type SmokeTestResponse = EdgeResponse | { readonly failure: string };
 
 export function replicaLabels(region: string): Readonly<Record<string, string>> {
   return { "app.kubernetes.io/name": "slipway-edge", "slipway/edge": region };
@@ -77,24 +77,24 @@ export function replicaSelector(region: string): string {
     .join(",");
 }
 
-export function replicasMirror(
+export function replicasInformer(
   { api, name }: { readonly api: ClusterApi; readonly name: string },
   region: string,
-): Mirror {
+): Informer {
   const labelSelector = replicaSelector(region);
-  return new Mirror({ api, path: pathOf(name, "Pod"), labelSelector, onChange: () => undefined });
+  return new Informer({ api, path: resourcePath(name, "Pod"), labelSelector, onChange: () => undefined });
 }
 
-export function adminPortOf({ spec }: ClusterObject): number {
-  const ports = itemsOf(spec?.["containers"]).flatMap((container) => itemsOf(container["ports"]));
+export function podAdminPort({ spec }: ClusterObject): number {
+  const ports = objectItems(spec?.["containers"]).flatMap((container) => objectItems(container["ports"]));
   return Number(ports.find(({ name }) => name === "admin")?.["containerPort"] ?? ADMIN_PORT);
 }
 
 /** Returns the path at which the API server proxies requests to the pod's admin port. */
-export function adminPathOf(namespace: string, pod: ClusterObject): string {
-  return `${pathOf(namespace, "Pod", pod.metadata.name)}:${adminPortOf(pod)}/proxy`;
+export function podAdminPath(namespace: string, pod: ClusterObject): string {
+  return `${resourcePath(namespace, "Pod", pod.metadata.name)}:${podAdminPort(pod)}/proxy`;
 }
 
-export function isReady(pod: ClusterObject): boolean {
-  return conditionOf(pod, "Ready")?.status === "True";
+export function isPodReady(pod: ClusterObject): boolean {
+  return getCondition(pod, "Ready")?.status === "True";
 }

@@ -5,15 +5,15 @@
 
 import { hash } from "node:crypto";
 
-import { fieldsAt, itemsOf } from "../../../model/cluster-patch.ts";
-import { reasonOf } from "../../../model/error-reason.ts";
+import { getObject, objectItems } from "../../../model/cluster-patch.ts";
+import { errorReason } from "../../../model/error-reason.ts";
 import { SERVICE_PORT } from "../../../model/service-discovery.ts";
 import { hasStatus } from "../cluster-api.ts";
 import { FIELD_MANAGER, LABELS } from "../kinds.ts";
-import { Mirror } from "../mirror.ts";
-import type { Namespace } from "../namespace.ts";
+import { Informer } from "../mirror.ts";
+import type { NamespaceCache } from "../namespace.ts";
 import { replicaLabels } from "./admin-protocol.ts";
-import type { Routes } from "./routes-document.ts";
+import type { ReplicaRoutes } from "./routes-document.ts";
 
 /** The target ports. They are below the ephemeral range, so outbound connections do not occupy them. */
 const PORTS = { from: 10_000, count: 22_768 };
@@ -22,10 +22,10 @@ const RETRY_MS = 5_000;
 
 /** Assigns a target port to each host name that has a Service. A host name keeps its port from `previous`. */
 export function withServicePorts(
-  hosts: Routes["hosts"],
+  hosts: ReplicaRoutes["hosts"],
   services: ReadonlyMap<string, string>,
-  previous: Routes["hosts"],
-): Routes["hosts"] {
+  previous: ReplicaRoutes["hosts"],
+): ReplicaRoutes["hosts"] {
   if (services.size > PORTS.count / 2)
     throw new Error(`a region supports at most ${PORTS.count / 2} environments. Delete unused previews`);
   const known = new Map(previous.map(([host, { port }]) => [host, port]));
@@ -39,34 +39,34 @@ export function withServicePorts(
       return port;
     }
   };
-  return hosts.map(([host, given]) => {
-    const { port: _, ...route } = given;
+  return hosts.map(([host, input]) => {
+    const { port: _, ...route } = input;
     return [host, services.has(host) ? { ...route, port: known.get(host) ?? freePort(host) } : route];
   });
 }
 
 /** Creates, repairs and deletes the Services of a region. Never changes a Service that Slipway does not own. */
 export class EnvironmentServices {
-  readonly mirror: Mirror;
+  readonly mirror: Informer;
   /** The reason a Service could not be updated, by the host name of its environment. */
   failures: ReadonlyMap<string, string> = new Map();
-  readonly #namespace: Namespace;
+  readonly #namespace: NamespaceCache;
   readonly #selector: Readonly<Record<string, string>>;
   readonly #owner: string;
   /** The time of the next pass. Infinity while a pass is running. */
   #syncAt = 0;
 
-  constructor(namespace: Namespace, region: string, owner: string) {
+  constructor(namespace: NamespaceCache, region: string, owner: string) {
     this.#namespace = namespace;
     this.#selector = replicaLabels(region);
     this.#owner = owner;
     const { api, selector: labelSelector } = namespace;
     const path = namespace.pathOf("Service");
-    this.mirror = new Mirror({ api, path, labelSelector, onChange: () => undefined });
+    this.mirror = new Informer({ api, path, labelSelector, onChange: () => undefined });
   }
 
   /** Runs a pass if one is due. `names` has the Service name of each host name. Never rejects. */
-  async sync({ hosts }: Routes, names: ReadonlyMap<string, string>): Promise<void> {
+  async sync({ hosts }: ReplicaRoutes, names: ReadonlyMap<string, string>): Promise<void> {
     if (!this.mirror.isCurrent || performance.now() < this.#syncAt) return;
     this.#syncAt = Number.POSITIVE_INFINITY;
     const namespace = this.#namespace;
@@ -82,7 +82,7 @@ export class EnvironmentServices {
       } catch (error) {
         const reason = hasStatus(error, 409)
           ? "Slipway does not own the existing Service with that name. Use another project name, or delete that Service if nothing depends on it"
-          : reasonOf(error);
+          : errorReason(error);
         failures.set(host, `the Service ${name} cannot be updated: ${reason}`);
       }
     }
@@ -90,7 +90,7 @@ export class EnvironmentServices {
       if (used.has(name) || metadata.deletionTimestamp !== undefined) continue;
       const body = { preconditions: { uid: metadata.uid } };
       await namespace.api.call(namespace.pathOf("Service", name), { method: "DELETE", body }).catch(
-        (error: unknown) => failures.set(name, reasonOf(error)), // The next pass retries.
+        (error: unknown) => failures.set(name, errorReason(error)), // The next pass retries.
       );
     }
     this.failures = failures;
@@ -107,9 +107,9 @@ export class EnvironmentServices {
       await namespace.api.call(namespace.pathOf("Service"), { method: "POST", body });
       return;
     }
-    const selector = fieldsAt(existing.spec, "selector");
+    const selector = getObject(existing.spec, "selector");
     const isCorrect =
-      itemsOf(existing.spec?.["ports"])[0]?.["targetPort"] === targetPort &&
+      objectItems(existing.spec?.["ports"])[0]?.["targetPort"] === targetPort &&
       Object.entries(this.#selector).every(([label, value]) => selector[label] === value);
     if (isCorrect) return;
     const body = { metadata: { uid: existing.metadata.uid }, spec };

@@ -1,17 +1,17 @@
 import { randomUUID } from "node:crypto";
 
-import { reasonOf } from "../../../model/error-reason.ts";
+import { errorReason } from "../../../model/error-reason.ts";
 import type { HostTraffic } from "../../../model/interfaces/edge.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
-import type { Call } from "../cluster-api.ts";
+import type { ClusterRequest } from "../cluster-api.ts";
 import type { ClusterObject } from "../kinds.ts";
-import type { Mirror } from "../mirror.ts";
-import { hasEnded, type Namespace } from "../namespace.ts";
+import type { Informer } from "../mirror.ts";
+import { hasPodEnded, type NamespaceCache } from "../namespace.ts";
 import {
-  adminPathOf,
-  isReady,
-  PASS_HEADER,
-  replicasMirror,
+  podAdminPath,
+  isPodReady,
+  ADMIN_TOKEN_HEADER,
+  replicasInformer,
   type DrainRequest,
   type ReplicaReport,
   type SyncRequest,
@@ -40,23 +40,23 @@ export interface Replica {
 }
 
 /** Finds the edge replicas of a region, and polls each one through the API server. */
-export class ReplicaSet {
-  readonly mirror: Mirror;
+export class ReplicaPoller {
+  readonly mirror: Informer;
   readonly drains = new Set<DrainRequest>();
   /** The samples that have been received and not taken. */
   readonly samples: TrafficSample[] = [];
   onWanted: (host: string, deployment: string) => void = () => undefined;
-  readonly #namespace: Namespace;
+  readonly #namespace: NamespaceCache;
   readonly #pass: string;
   readonly #session = randomUUID();
   readonly #lastVisits = new Map<string, number>();
   /** Replicas by pod UID. */
   #replicas = new Map<string, Replica>();
 
-  constructor(namespace: Namespace, region: string, pass: string) {
+  constructor(namespace: NamespaceCache, region: string, pass: string) {
     this.#namespace = namespace;
     this.#pass = pass;
-    this.mirror = replicasMirror(namespace, region);
+    this.mirror = replicasInformer(namespace, region);
   }
 
   /**
@@ -67,7 +67,7 @@ export class ReplicaSet {
     this.#follow();
     return [...this.#replicas.values()].filter(
       ({ pod, failingSince = Infinity }) =>
-        isRunning(pod) && (isReady(pod) || performance.now() - failingSince < ABSENT_MS),
+        isRunning(pod) && (isPodReady(pod) || performance.now() - failingSince < ABSENT_MS),
     );
   }
 
@@ -88,10 +88,10 @@ export class ReplicaSet {
     }
   }
 
-  call<Response>({ pod }: Replica, path: string, call: Call): Promise<Response> {
+  call<Response>({ pod }: Replica, path: string, call: ClusterRequest): Promise<Response> {
     const { api, name } = this.#namespace;
-    const headers = { [PASS_HEADER]: this.#pass };
-    return api.call(`${adminPathOf(name, pod)}${path}`, { ...call, method: "POST", headers });
+    const headers = { [ADMIN_TOKEN_HEADER]: this.#pass };
+    return api.call(`${podAdminPath(name, pod)}${path}`, { ...call, method: "POST", headers });
   }
 
   /** Returns the time of the host name's last request at any replica, including replicas that have exited since. */
@@ -141,7 +141,7 @@ export class ReplicaSet {
       for (const [deployment, host] of wanted) this.onWanted(host, deployment);
       Object.assign(replica, { report, failure: undefined, failingSince: undefined });
     } catch (error) {
-      replica.failure = reasonOf(error);
+      replica.failure = errorReason(error);
       replica.failingSince ??= performance.now();
     }
     replica.polledAt = performance.now();
@@ -152,7 +152,7 @@ function isRunning(pod: ClusterObject): boolean {
   const { podIP, containerStatuses = [] } = pod.status ?? {};
   return (
     podIP !== undefined &&
-    !hasEnded(pod) &&
+    !hasPodEnded(pod) &&
     containerStatuses.some(({ state }) => state?.running !== undefined)
   );
 }

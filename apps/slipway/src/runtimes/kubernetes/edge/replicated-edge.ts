@@ -3,21 +3,21 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type {
   DrainOptions,
-  EdgeAnswer,
+  EdgeResponse,
   HostTraffic,
   RegionEdge,
   RegionEdgeStatus,
   RegionRoutes,
 } from "../../../model/interfaces/edge.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
-import type { Namespace } from "../namespace.ts";
-import { ownerOf, portOf, type Program, type Site } from "../objects.ts";
+import type { NamespaceCache } from "../namespace.ts";
+import { ownerLabel, appPort, type Workload, type RegionConfig } from "../objects.ts";
 import type { PodHealth } from "../pod-instances.ts";
-import type { Refusal } from "../reconciler.ts";
-import { isReady, type VisitRequest, type VisitResponse } from "./admin-protocol.ts";
+import type { ApplyRejection } from "../reconciler.ts";
+import { isPodReady, type SmokeTestRequest, type SmokeTestResponse } from "./admin-protocol.ts";
 import { EnvironmentServices } from "./environment-services.ts";
-import { ReplicaSet, type Replica } from "./replica-set.ts";
-import { hashOfPass, type RoutedProgram } from "./routes-document.ts";
+import { ReplicaPoller, type Replica } from "./replica-set.ts";
+import { hashAdminToken, type RoutedProgram } from "./routes-document.ts";
 import { RoutesPublisher } from "./routes-publisher.ts";
 
 const TICK_MS = 50;
@@ -26,11 +26,11 @@ const SHOWN_AFTER_MS = 3_000;
 const NO_REPLICA = 'no edge replica is ready. Run "slipway doctor" to check the replicas';
 
 export interface ReplicatedEdgeOptions {
-  readonly namespace: Namespace;
-  readonly site: Site;
+  readonly namespace: NamespaceCache;
+  readonly site: RegionConfig;
   readonly isExclusive: boolean;
   /** Returns the programs that the region must run. */
-  readonly programs: () => readonly Program[];
+  readonly programs: () => readonly Workload[];
   /** Called when the result of `status` or `notesOf` changes. */
   readonly onChange: () => void;
 }
@@ -42,7 +42,7 @@ export class ReplicatedEdge implements RegionEdge {
   readonly #options: ReplicatedEdgeOptions;
   readonly #passHash: string;
   readonly #publisher: RoutesPublisher;
-  readonly #replicas: ReplicaSet;
+  readonly #replicas: ReplicaPoller;
   readonly #services: EnvironmentServices;
   #isClosed = false;
   #waiting = 0;
@@ -55,10 +55,10 @@ export class ReplicatedEdge implements RegionEdge {
     this.isExclusive = options.isExclusive;
     this.namespace = namespace.name;
     this.#options = options;
-    this.#passHash = hashOfPass(pass);
-    this.#publisher = new RoutesPublisher(namespace, site.region, ownerOf(site));
-    this.#replicas = new ReplicaSet(namespace, site.region, pass);
-    this.#services = new EnvironmentServices(namespace, site.region, ownerOf(site));
+    this.#passHash = hashAdminToken(pass);
+    this.#publisher = new RoutesPublisher(namespace, site.region, ownerLabel(site));
+    this.#replicas = new ReplicaPoller(namespace, site.region, pass);
+    this.#services = new EnvironmentServices(namespace, site.region, ownerLabel(site));
   }
 
   /** Runs until `signal` aborts. Never rejects. */
@@ -95,7 +95,7 @@ export class ReplicatedEdge implements RegionEdge {
   }
 
   /** The reason that no replica can check the health of new pods, if Slipway depends on those checks. */
-  get obstacle(): Refusal | undefined {
+  get obstacle(): ApplyRejection | undefined {
     if (!this.isExclusive) return undefined;
     const { published, failure } = this.#publisher;
     const isWorking = this.isResponsive && (published !== undefined || failure === undefined);
@@ -110,7 +110,7 @@ export class ReplicatedEdge implements RegionEdge {
       passHash: this.#passHash,
       // Sort, so that the order of the database's rows cannot cause a write.
       hosts: [...hosts].toSorted(([one], [other]) => (one < other ? -1 : 1)),
-      programs: programs.map(routedProgramOf),
+      programs: programs.map(toRoutedProgram),
       services,
     });
   }
@@ -150,10 +150,10 @@ export class ReplicatedEdge implements RegionEdge {
     return this.#replicas.current().map(({ report }) => report?.health ?? {});
   }
 
-  async visit(host: string, signal: AbortSignal, deployment?: string, path?: string): Promise<EdgeAnswer> {
+  async visit(host: string, signal: AbortSignal, deployment?: string, path?: string): Promise<EdgeResponse> {
     const replica = await this.#until(() => this.#replicas.current()[0], signal);
-    const body: VisitRequest = { host, deployment, path };
-    const response = await this.#replicas.call<VisitResponse>(replica, "/visit", {
+    const body: SmokeTestRequest = { host, deployment, path };
+    const response = await this.#replicas.call<SmokeTestResponse>(replica, "/visit", {
       body,
       signal,
       silenceMs: 0,
@@ -179,7 +179,7 @@ export class ReplicatedEdge implements RegionEdge {
   }
 
   status(): RegionEdgeStatus {
-    const ready = this.#replicas.active().filter(({ pod }) => isReady(pod));
+    const ready = this.#replicas.active().filter(({ pod }) => isPodReady(pod));
     const version = this.#publisher.published?.version ?? Number.POSITIVE_INFINITY;
     return {
       ready: ready.length,
@@ -189,7 +189,7 @@ export class ReplicatedEdge implements RegionEdge {
   }
 
   /** Returns the problems that affect a program, as sentences without their final period. */
-  notesOf({ role, spec }: Program): readonly string[] {
+  listNotes({ role, spec }: Workload): readonly string[] {
     const notes = role === "web" ? [this.#problem, this.#services.failures.get(spec.host)] : [];
     return notes.filter((note) => note !== undefined);
   }
@@ -202,7 +202,7 @@ export class ReplicatedEdge implements RegionEdge {
     if (mirror.failure !== undefined) return `the edge replicas cannot be checked: ${mirror.failure}`;
     for (const replica of this.#replicas.active()) {
       const { pod, failure: reason } = replica;
-      if (reason !== undefined && isReady(pod))
+      if (reason !== undefined && isPodReady(pod))
         return `the edge replica ${pod.metadata.name} does not respond to Slipway: ${reason}`;
       if (reason === undefined && !this.#hasVersion(replica, published.version))
         return `the edge replica ${pod.metadata.name} does not have the latest routes`;
@@ -239,13 +239,13 @@ export class ReplicatedEdge implements RegionEdge {
   }
 }
 
-function routedProgramOf({ name, spec }: Program): RoutedProgram {
+function toRoutedProgram({ name, spec }: Workload): RoutedProgram {
   const { deployment, host, health, protocol } = spec;
   return {
     name,
     deployment,
     host,
-    port: portOf(spec),
+    port: appPort(spec),
     ...(health && { health }),
     ...(protocol && { protocol }),
   };

@@ -6,8 +6,8 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import type { UnversionedRoute } from "../../../model/interfaces/edge.ts";
 import type { InstanceSpec } from "../../../model/interfaces/region.ts";
 import type { ClusterApi } from "../cluster-api.ts";
-import { pathOf, type ClusterObject } from "../kinds.ts";
-import { Mirror } from "../mirror.ts";
+import { resourcePath, type ClusterObject } from "../kinds.ts";
+import { Informer } from "../mirror.ts";
 
 /** Increases only with a change that older replicas would misinterpret. They ignore unknown fields. */
 const FORMAT = 1;
@@ -24,7 +24,7 @@ export interface RoutedProgram extends Pick<InstanceSpec, "deployment" | "host" 
   readonly port: number;
 }
 
-export interface Routes {
+export interface ReplicaRoutes {
   /** The hash of the token that the admin port requires. */
   readonly passHash: string;
   /** A route's `port` is the target port of the environment's Service. */
@@ -32,27 +32,33 @@ export interface Routes {
   readonly programs: readonly RoutedProgram[];
 }
 
-export interface RoutesDocument extends Routes {
+export interface RoutesDocument extends ReplicaRoutes {
   /** Increases with each write. */
   readonly version: number;
 }
 
-export function routesName(region: string): string {
+export function routesConfigMapName(region: string): string {
   return `slipway-routes-${region}`;
 }
 
-export function hashOfPass(pass: string): string {
+export function hashAdminToken(pass: string): string {
   return hash("sha256", pass);
 }
 
 /** Watches the ConfigMap by name, so that a Role can be limited to that name. */
-export function routesMirror(
+export function routesInformer(
   { api, name }: { readonly api: ClusterApi; readonly name: string },
   region: string,
   onChange: () => void,
-): Mirror {
-  const fieldSelector = `metadata.name=${routesName(region)}`;
-  return new Mirror({ api, path: pathOf(name, "ConfigMap"), labelSelector: "", fieldSelector, onChange });
+): Informer {
+  const fieldSelector = `metadata.name=${routesConfigMapName(region)}`;
+  return new Informer({
+    api,
+    path: resourcePath(name, "ConfigMap"),
+    labelSelector: "",
+    fieldSelector,
+    onChange,
+  });
 }
 
 /**

@@ -1,38 +1,38 @@
-import { reasonOf } from "../../../model/error-reason.ts";
+import { errorReason } from "../../../model/error-reason.ts";
 import { hasStatus } from "../cluster-api.ts";
-import { FIELD_MANAGER, labelOf, LABELS, type ClusterObject } from "../kinds.ts";
-import type { Mirror } from "../mirror.ts";
-import type { Namespace } from "../namespace.ts";
+import { FIELD_MANAGER, getLabel, LABELS, type ClusterObject } from "../kinds.ts";
+import type { Informer } from "../mirror.ts";
+import type { NamespaceCache } from "../namespace.ts";
 import { withServicePorts } from "./environment-services.ts";
 import {
   decodeRoutes,
   encodeRoutes,
-  routesMirror,
-  routesName,
-  type Routes,
+  routesInformer,
+  routesConfigMapName,
+  type ReplicaRoutes,
   type RoutesDocument,
 } from "./routes-document.ts";
 
 const RETRY_MS = 1_000;
 
-export interface WantedRoutes extends Routes {
+export interface DesiredRoutes extends ReplicaRoutes {
   /** The Service name of each host name that has a Service. */
   readonly services: ReadonlyMap<string, string>;
 }
 
 /** Keeps a region's routes ConfigMap equal to the wanted routes. Writes nothing before the first call to `want`. */
 export class RoutesPublisher {
-  readonly mirror: Mirror;
+  readonly mirror: Informer;
   /** The last document that the ConfigMap is known to have contained. */
   stored: RoutesDocument | undefined = undefined;
-  wanted: WantedRoutes | undefined = undefined;
+  wanted: DesiredRoutes | undefined = undefined;
   /** The reason the last write failed. */
   failure: string | undefined = undefined;
-  readonly #namespace: Namespace;
+  readonly #namespace: NamespaceCache;
   readonly #name: string;
   readonly #owner: string;
   /** The value of `wanted` that `stored` corresponds to. Undefined while the ConfigMap's content is uncertain. */
-  #confirmed: WantedRoutes | undefined = undefined;
+  #confirmed: DesiredRoutes | undefined = undefined;
   /** The deployments that the ConfigMap may contain. Undefined until the ConfigMap has been read. */
   #offered: ReadonlySet<string> | undefined = undefined;
   #wantedText = "";
@@ -40,12 +40,12 @@ export class RoutesPublisher {
   /** The earliest time for the next attempt. Infinity while an attempt is in flight. */
   #attemptAt = 0;
 
-  constructor(namespace: Namespace, region: string, owner: string) {
+  constructor(namespace: NamespaceCache, region: string, owner: string) {
     this.#namespace = namespace;
-    this.#name = routesName(region);
+    this.#name = routesConfigMapName(region);
     this.#owner = owner;
     // The watch only triggers a comparison, so that a deleted or edited ConfigMap is repaired.
-    this.mirror = routesMirror(namespace, region, () => (this.#isDue = true));
+    this.mirror = routesInformer(namespace, region, () => (this.#isDue = true));
   }
 
   /** The stored document, if it contains the wanted routes. */
@@ -58,7 +58,7 @@ export class RoutesPublisher {
     return this.#offered?.has(deployment) ?? true;
   }
 
-  want(routes: WantedRoutes): void {
+  want(routes: DesiredRoutes): void {
     const text = JSON.stringify([routes, [...routes.services]]);
     if (text === this.#wantedText) return;
     this.#wantedText = text;
@@ -74,18 +74,18 @@ export class RoutesPublisher {
     this.#attemptAt = Number.POSITIVE_INFINITY;
     try {
       this.stored = await this.#write(wanted);
-      this.#offered = new Set(deploymentsOf(this.stored));
+      this.#offered = new Set(routedDeployments(this.stored));
       this.#confirmed = wanted;
       this.failure = undefined;
       this.#attemptAt = 0;
     } catch (error) {
-      this.failure = reasonOf(error);
+      this.failure = errorReason(error);
       this.#isDue = true;
       this.#attemptAt = performance.now() + RETRY_MS;
     }
   }
 
-  async #write({ passHash, hosts, programs, services }: WantedRoutes): Promise<RoutesDocument> {
+  async #write({ passHash, hosts, programs, services }: DesiredRoutes): Promise<RoutesDocument> {
     const namespace = this.#namespace;
     const name = this.#name;
     const path = namespace.pathOf("ConfigMap", name);
@@ -93,7 +93,7 @@ export class RoutesPublisher {
       .call<ClusterObject>(path)
       .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)));
     this.#confirmed = undefined;
-    if (existing !== undefined && labelOf(existing, "owner") !== this.#owner)
+    if (existing !== undefined && getLabel(existing, "owner") !== this.#owner)
       throw new Error(
         `the ConfigMap ${name} does not belong to this Slipway server. If this server has lost its data, restore a backup from before the loss (see slipway backup --list). ` +
           "To replace the other server's routes, delete the ConfigMap. That takes the other server's applications offline",
@@ -101,7 +101,7 @@ export class RoutesPublisher {
     const found = existing && decodeRoutes(existing);
     const previous = found ?? this.stored;
     const routes = { passHash, hosts: withServicePorts(hosts, services, previous?.hosts ?? []), programs };
-    this.#offered = new Set([...(this.#offered ?? []), ...deploymentsOf(found)]);
+    this.#offered = new Set([...(this.#offered ?? []), ...routedDeployments(found)]);
     if (found && JSON.stringify(found) === JSON.stringify({ version: found.version, ...routes }))
       return found;
     // The clock keeps the version increasing even if the ConfigMap was deleted while Slipway was down.
@@ -112,13 +112,13 @@ export class RoutesPublisher {
     const metadata = { name, labels, resourceVersion: existing?.metadata.resourceVersion };
     const body = { apiVersion: "v1", kind: "ConfigMap", metadata, ...encodeRoutes(document) };
     // A request that fails without a response may still take effect.
-    this.#offered = new Set([...this.#offered, ...deploymentsOf(document)]);
+    this.#offered = new Set([...this.#offered, ...routedDeployments(document)]);
     if (existing !== undefined) await namespace.api.call(path, { method: "PATCH", isMerge: true, body });
     else await namespace.api.call(namespace.pathOf("ConfigMap"), { method: "POST", body });
     return document;
   }
 }
 
-function deploymentsOf(routes: Routes | undefined): readonly string[] {
+function routedDeployments(routes: ReplicaRoutes | undefined): readonly string[] {
   return routes?.programs.map(({ deployment }) => deployment) ?? [];
 }

@@ -1,9 +1,9 @@
-import type { ClusterObject, Kind } from "../kinds.ts";
-import { Namespace, type NamespaceOptions } from "../namespace.ts";
+import type { ClusterObject, ResourceKind } from "../kinds.ts";
+import { NamespaceCache, type NamespaceOptions } from "../namespace.ts";
 
 /** A fake namespace. Tests set its objects and its connection state directly. */
-export class FakeNamespace extends Namespace {
-  objects: Partial<Record<Kind, readonly ClusterObject[]>> = {};
+export class FakeNamespace extends NamespaceCache {
+  objects: Partial<Record<ResourceKind, readonly ClusterObject[]>> = {};
   isAway = false;
 
   constructor() {
@@ -18,11 +18,11 @@ export class FakeNamespace extends Namespace {
     return this.isAway ? "the API server does not answer" : undefined;
   }
 
-  override all(kind: Kind): readonly ClusterObject[] {
+  override all(kind: ResourceKind): readonly ClusterObject[] {
     return this.objects[kind] ?? [];
   }
 
-  override get(kind: Kind, name: string): ClusterObject | undefined {
+  override get(kind: ResourceKind, name: string): ClusterObject | undefined {
     return this.all(kind).find(({ metadata }) => metadata.name === name);
   }
 }

@@ -8,7 +8,7 @@ import type { TLSSocket } from "node:tls";
 
 import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
 
-import { listenFor, startProxy } from "../../../network/testing/proxies.ts";
+import { listenDuringTest, startProxy } from "../../../network/testing/proxies.ts";
 
 export interface KubeconfigCase {
   readonly cluster?: object;
@@ -133,15 +133,15 @@ export async function prepareCase(
       const headers = Object.entries(request.headersDistinct)
         .filter(([name]) => /^(authorization|impersonate-)/.test(name))
         .map(([name, values = []]) => [name, Buffer.from(values.join("|"), "latin1").toString()]);
-      const facts = {
+      const info = {
         path: request.url?.split("?")[0],
         servername: socket.servername || undefined,
         client: socket.authorized ? socket.getPeerCertificate().subject.CN : undefined,
       };
-      response.end(JSON.stringify({ ...facts, ...Object.fromEntries(headers) }));
+      response.end(JSON.stringify({ ...info, ...Object.fromEntries(headers) }));
     },
   );
-  const port = await listenFor(t, server);
+  const port = await listenDuringTest(t, server);
   const via = proxy && { [proxy[1]]: (await startProxy(t, proxy[0], port, tls)).url };
   const address = `https://${proxy ? "api.test" : "127.0.0.1"}:${port}/k8s/7/`;
   const fields = {

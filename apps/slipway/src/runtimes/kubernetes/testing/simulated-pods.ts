@@ -4,12 +4,12 @@ import { createServer, type Server, type ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { KubernetesCluster } from "../../../../test-servers/kubernetes-cluster.ts";
-import { isInOwnNetwork } from "../../../../test-servers/own-network.ts";
-import { itemsOf } from "../../../model/cluster-patch.ts";
-import { AccessSource } from "../access.ts";
+import { isInNetns } from "../../../../test-servers/own-network.ts";
+import { objectItems } from "../../../model/cluster-patch.ts";
+import { ClusterAccessSource } from "../access.ts";
 import { ClusterApi, hasStatus } from "../cluster-api.ts";
-import { labelOf, pathOf, type ClusterObject } from "../kinds.ts";
-import { Mirror } from "../mirror.ts";
+import { getLabel, resourcePath, type ClusterObject } from "../kinds.ts";
+import { Informer } from "../mirror.ts";
 
 const NETWORK = "10.201.0";
 
@@ -23,25 +23,25 @@ export class SimulatedPods implements AsyncDisposable {
   readonly slow: ServerResponse[] = [];
   readonly #closing = new AbortController();
   readonly #namespace: string;
-  readonly #mirror: Mirror;
+  readonly #informer: Informer;
   readonly #servers = new Map<string, Server>();
   readonly #running: Promise<void>;
   #addresses = 0;
 
   constructor(cluster: KubernetesCluster, namespace: string) {
-    if (!isInOwnNetwork()) throw new Error("Simulated pods need a network namespace of their own.");
+    if (!isInNetns()) throw new Error("Simulated pods need a network namespace of their own.");
     // The API server does not proxy to 127.0.0.0/8, so assign the pod network to the loopback interface.
     execFileSync("ip", ["address", "add", `${NETWORK}.0/24`, "dev", "lo"]);
     this.#namespace = namespace;
-    this.api = new ClusterApi(new AccessSource(cluster, {}), this.#closing.signal);
-    const path = pathOf(namespace, "Pod");
-    this.#mirror = new Mirror({ api: this.api, path, labelSelector: "slipway/role=web", onChange() {} });
-    void this.#mirror.run(this.#closing.signal);
+    this.api = new ClusterApi(new ClusterAccessSource(cluster, {}), this.#closing.signal);
+    const path = resourcePath(namespace, "Pod");
+    this.#informer = new Informer({ api: this.api, path, labelSelector: "slipway/role=web", onChange() {} });
+    void this.#informer.run(this.#closing.signal);
     this.#running = this.#run();
   }
 
   of(deployment: string): readonly ClusterObject[] {
-    return [...this.#mirror.objects.values()].filter((pod) => labelOf(pod, "deployment") === deployment);
+    return [...this.#informer.objects.values()].filter((pod) => getLabel(pod, "deployment") === deployment);
   }
 
   newAddress(): string {
@@ -59,27 +59,27 @@ export class SimulatedPods implements AsyncDisposable {
         { name: "app", image: "app", imageID: "", ready: isReady, restartCount: 0, state: { running: {} } },
       ],
     };
-    const path = `${pathOf(this.#namespace, "Pod", name)}/status`;
+    const path = `${resourcePath(this.#namespace, "Pod", name)}/status`;
     await this.api.call(path, { method: "PATCH", isMerge: true, body: { status } });
   }
 
   async #run(): Promise<void> {
     for (; !this.#closing.signal.aborted; await sleep(20)) {
       for (const [name, server] of this.#servers) {
-        if (this.#mirror.objects.has(name)) continue;
+        if (this.#informer.objects.has(name)) continue;
         server.close().closeAllConnections();
         this.#servers.delete(name);
       }
-      for (const [name, pod] of this.#mirror.objects) if (!this.#servers.has(name)) await this.#start(pod);
+      for (const [name, pod] of this.#informer.objects) if (!this.#servers.has(name)) await this.#start(pod);
     }
   }
 
   async #start(pod: ClusterObject): Promise<void> {
     const { name } = pod.metadata;
-    const [{ containerPort } = {}] = itemsOf(itemsOf(pod.spec?.["containers"])[0]?.["ports"]);
+    const [{ containerPort } = {}] = objectItems(objectItems(pod.spec?.["containers"])[0]?.["ports"]);
     const address = this.newAddress();
     const server = createServer((request, response) => {
-      if (request.url !== "/slow") return void response.end(`${labelOf(pod, "deployment")} ${name}`);
+      if (request.url !== "/slow") return void response.end(`${getLabel(pod, "deployment")} ${name}`);
       response.write("begun, "); // The edge proxy applies no timeout to a response that has begun.
       this.slow.push(response);
     });

@@ -8,9 +8,9 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import type { Address } from "../../../model/interfaces/region.ts";
 import { systemClock } from "../../../platform/system-clock.ts";
-import { findAllWithin } from "../../../processes/leftovers.ts";
-import { DirectoryStore } from "../../../storage/directory-store.ts";
-import { endAll } from "../../../testing/end-all.ts";
+import { findOwnedProcesses } from "../../../processes/leftovers.ts";
+import { BlobTreeStore } from "../../../storage/directory-store.ts";
+import { killProcesses } from "../../../testing/end-all.ts";
 import { openRegions, type RegionsOptions } from "../open-regions.ts";
 import type { ProcessRegion } from "../process-region.ts";
 
@@ -27,11 +27,11 @@ export async function openHarness(
   more: (root: string) => Partial<RegionsOptions> = () => ({}),
 ) {
   const root = new TemporaryDirectory().path;
-  const store = await DirectoryStore.open(join(root, "store"));
+  const store = await BlobTreeStore.open(join(root, "store"));
   const opened: ProcessRegion[] = [];
   t.after(async () => {
     await opened.at(-1)?.close();
-    endAll(root);
+    killProcesses(root);
   });
 
   /** Opens the data directory as a Slipway process would. Each new region takes over from the previous one. */
@@ -57,8 +57,8 @@ export async function openHarness(
    */
   async function untilNothingRuns(): Promise<void> {
     await until(
-      () => findAllWithin(root).length === 0,
-      () => `the end of ${findAllWithin(root).join(", ")}`,
+      () => findOwnedProcesses(root).length === 0,
+      () => `the end of ${findOwnedProcesses(root).join(", ")}`,
     );
   }
 

@@ -7,16 +7,16 @@ import { TrafficHistory } from "../../../database/traffic-history.ts";
 import { Logs } from "../../../operations/logs.ts";
 import { viewMachine } from "../../../operations/machine.ts";
 import { Operations } from "../../../operations/operations.ts";
-import { Traffic } from "../../../operations/traffic.ts";
+import { TrafficStats } from "../../../operations/traffic.ts";
 import { systemClock } from "../../../platform/system-clock.ts";
-import { World } from "../../../testing/world.ts";
+import { TestSlipway } from "../../../testing/world.ts";
 import { ApiServer, type ApiOptions } from "../api-server.ts";
 import { SlipwayClient } from "../client.ts";
-import type { Product } from "../product.ts";
+import type { ApiBackend } from "../product.ts";
 
 /** Serves the API of an in-process Slipway on its own port. */
 export class ApiHarness implements AsyncDisposable {
-  readonly world: World;
+  readonly world: TestSlipway;
   readonly url: string;
   readonly client: SlipwayClient;
   readonly #server: ApiServer;
@@ -24,7 +24,7 @@ export class ApiHarness implements AsyncDisposable {
   /** The log directory, with a subdirectory for each deployment. */
   readonly logs: string;
 
-  private constructor(world: World, server: ApiServer, url: string, logs: string) {
+  private constructor(world: TestSlipway, server: ApiServer, url: string, logs: string) {
     this.logs = logs;
     this.world = world;
     this.url = url;
@@ -33,10 +33,10 @@ export class ApiHarness implements AsyncDisposable {
   }
 
   static async open(options: Partial<ApiOptions> = {}): Promise<ApiHarness> {
-    const world = await World.open();
+    const world = await TestSlipway.open();
     const logs = join(new TemporaryDirectory().path, "deployments");
     const server = new ApiServer({
-      product: productOf(world, logs),
+      product: createBackend(world, logs),
       onWarning: (message) => {
         throw new Error(message);
       },
@@ -52,20 +52,20 @@ export class ApiHarness implements AsyncDisposable {
   }
 }
 
-export function productOf(world: World, logs: string): Product {
+export function createBackend(world: TestSlipway, logs: string): ApiBackend {
   const operations = new Operations(world.core, logs);
   const urlOf = (host: string): string => `http://${host}`;
-  const own: Omit<Product, keyof Operations> = {
+  const own: Omit<ApiBackend, keyof Operations> = {
     urlOf,
-    traffic: new Traffic(world.core, new TrafficHistory(undefined, assert.fail)),
+    traffic: new TrafficStats(world.core, new TrafficHistory(undefined, assert.fail)),
     acceptUpload: async (_upload, _pass, content) => {
       for await (const _ of content); // The test decides when a source has arrived.
     },
     machine: (scope) =>
       viewMachine(world.core, { dataDirectory: import.meta.dirname, program: "npx slipway", urlOf }, scope),
-    deploy: ({ directory, ...wanted }) =>
+    deploy: ({ directory, ...requested }) =>
       operations.deployments.create({
-        ...wanted,
+        ...requested,
         name: "shop",
         origin: directory,
         source: { kind: "directory", directory },

@@ -1,17 +1,17 @@
 /** The audit log page, newest entries first. */
-import { EmptyState, errorText, linkTo, Name, shownMoment, type Place } from "@holdfast/ui";
+import { EmptyState, errorText, linkTo, UserText, formatTime, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
-import { useAnswer } from "../frame/session.ts";
-import { At } from "../parts/times.tsx";
-import { detailWords, didWords } from "./deed-words.ts";
+import { useQuery } from "../frame/session.ts";
+import { Timestamp } from "../parts/times.tsx";
+import { formatAuditDetail, formatAuditAction } from "./deed-words.ts";
 
 const PAGE_LENGTH = 100;
 
-export function AuditPage({ query: { before } }: { readonly query: Place["query"] }): JSX.Element {
+export function AuditPage({ query: { before } }: { readonly query: Route["query"] }): JSX.Element {
   const page = { limit: PAGE_LENGTH, ...(before === undefined ? {} : { before: Number(before) }) };
-  const { value: deeds, error } = useAnswer(`audit ${before}`, (api) => api.audit(page));
+  const { value: deeds, error } = useQuery(`audit ${before}`, (api) => api.audit(page));
   const last = deeds?.at(-1);
   return (
     <Page title="Audit log" summary="Every change, with the user who made it." cli={["audit"]}>
@@ -24,14 +24,14 @@ export function AuditPage({ query: { before } }: { readonly query: Place["query"
       <ol class="lines deeds">
         {deeds?.map(({ id, at, actor, action, target, detail }) => (
           <li key={id}>
-            <At time={at} />
+            <Timestamp time={at} />
             <span>
-              <Name>{actor}</Name>
+              <UserText>{actor}</UserText>
             </span>
             <span>
-              {didWords(action)} <Name>{target}</Name>
+              {formatAuditAction(action)} <UserText>{target}</UserText>
               <span class="more">
-                <Name>{detailWords(detail, (time) => shownMoment(time, Date.now()))}</Name>
+                <UserText>{formatAuditDetail(detail, (time) => formatTime(time, Date.now()))}</UserText>
               </span>
             </span>
           </li>

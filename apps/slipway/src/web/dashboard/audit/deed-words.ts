@@ -1,5 +1,5 @@
 /** Formats audit log entries. */
-import type { DeedView } from "../../../operations/audit.ts";
+import type { AuditEntryView } from "../../../operations/audit.ts";
 
 /** The verb phrase between the actor and the target, by action. */
 const DID: Readonly<Record<string, string>> = {
@@ -36,11 +36,14 @@ const DETAILS: Readonly<Record<string, (value: string, shownTime: (ms: number) =
   dueAt: (time, shownTime) => `permanent deletion: ${shownTime(Number(time))}`,
 };
 
-export function didWords(action: string): string {
+export function formatAuditAction(action: string): string {
   return DID[action] ?? action;
 }
 
-export function detailWords(detail: DeedView["detail"], shownTime: (ms: number) => string): string {
+export function formatAuditDetail(
+  detail: AuditEntryView["detail"],
+  shownTime: (ms: number) => string,
+): string {
   return Object.entries(detail)
     .filter(([, value]) => value !== null && value !== undefined)
     .map(([name, value]) => DETAILS[name]?.(valueText(value), shownTime) ?? valueText(value))

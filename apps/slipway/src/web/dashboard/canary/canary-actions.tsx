@@ -3,13 +3,13 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { CanaryAction, CanaryView } from "../../../operations/canary-view.ts";
-import type { Guard } from "../../../operations/revision.ts";
+import type { RevisionGuard } from "../../../operations/revision.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
-import { GuardedQuestion } from "../environments/guard.tsx";
-import { OvertakenError, type Finding } from "../frame/deeds.ts";
+import { GuardedDialog } from "../environments/guard.tsx";
+import { OvertakenError, type ObservedOutcome } from "../frame/deeds.ts";
 import { useHasRole } from "../frame/role.tsx";
-import { useEnvironmentDeed, type Perform } from "../frame/session.ts";
+import { useEnvironmentAction, type PerformAction } from "../frame/session.ts";
 import { isBusy } from "../parts/doing.tsx";
 
 type Offer = {
@@ -73,8 +73,8 @@ export function useCanaryControls(
   deployment: string | undefined,
 ): CanaryControls {
   const { canary, inFlight, revision } = environment;
-  const { deed, perform } = useEnvironmentDeed(project, environment.name);
-  const [asked, setAsked] = useState<Decision>();
+  const { deed, perform } = useEnvironmentAction(project, environment.name);
+  const [requested, setAsked] = useState<Decision>();
   const canControl = useHasRole("deploy") && canary !== undefined && canary.deployment === deployment;
   const button = (action: CanaryAction, id: string): JSX.Element => {
     const number = inFlight?.find((each) => each.id === id)?.number;
@@ -98,24 +98,30 @@ export function useCanaryControls(
       </button>
     );
   };
-  const isRunning = canary?.deployment === asked?.deployment;
+  const isRunning = canary?.deployment === requested?.deployment;
   return {
     buttons: canControl ? (
       <div class="actions canary-actions">
         {canary.actions.map((action) => button(action, canary.deployment))}
       </div>
     ) : undefined,
-    dialog: asked && (
-      <GuardedQuestion
+    dialog: requested && (
+      <GuardedDialog
         environment={environment}
-        seen={asked.seen}
-        impact={asked.action === "abort" ? { cancels: asked.deployment } : { promotes: asked.deployment }}
-        title={`${OFFERS[asked.action].name} ${asked.name}?`}
-        yes={OFFERS[asked.action].name}
+        seen={requested.seen}
+        impact={
+          requested.action === "abort"
+            ? { cancels: requested.deployment }
+            : { promotes: requested.deployment }
+        }
+        title={`${OFFERS[requested.action].name} ${requested.name}?`}
+        yes={OFFERS[requested.action].name}
         isFinal
         isPossible={isRunning}
         takesReason
-        onYes={(guard, reason) => send(perform, asked, { ...guard, ...(reason !== undefined && { reason }) })}
+        onYes={(guard, reason) =>
+          send(perform, requested, { ...guard, ...(reason !== undefined && { reason }) })
+        }
         onEnd={() => setAsked(undefined)}
       >
         {!isRunning && (
@@ -123,23 +129,23 @@ export function useCanaryControls(
             The rollout is no longer running.
           </p>
         )}
-        <p>{OFFERS[asked.action].description}</p>
-      </GuardedQuestion>
+        <p>{OFFERS[requested.action].description}</p>
+      </GuardedDialog>
     ),
   };
 }
 
 function send(
-  perform: Perform,
+  perform: PerformAction,
   { action, deployment, name }: Decision,
-  body: Guard & { readonly reason?: string },
+  body: RevisionGuard & { readonly reason?: string },
 ): void {
   const { words, results } = OFFERS[action];
   const work = async (api: SlipwayClient): Promise<void> => {
     const { canary } = await api.canary(deployment, action, body);
     if (!results.includes(canary.state)) throw new OvertakenError();
   };
-  const check = async (api: SlipwayClient): Promise<Finding | boolean> => {
+  const check = async (api: SlipwayClient): Promise<ObservedOutcome | boolean> => {
     const { canary, isLive, status } = await api.deployment(deployment);
     if (canary === undefined || !results.includes(canary.state)) return false;
     if (action !== "promote" || isLive) return true;

@@ -1,12 +1,12 @@
 /** Shows the measurements of the live version and the canary side by side. */
-import { Badge, Name, shownCount, type State } from "@holdfast/ui";
+import { Badge, UserText, formatCount, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { VersionEvidence } from "../../../model/canary-evidence.ts";
-import type { Verdict } from "../../../model/canary-verdict.ts";
+import type { CanaryVerdict } from "../../../model/canary-verdict.ts";
 import type { RegionEvidence } from "../../../model/canary.ts";
 
-const VERDICTS: Readonly<Record<Verdict, State>> = {
+const VERDICTS: Readonly<Record<CanaryVerdict, BadgeState>> = {
   healthy: { word: "Healthy", mark: "done" },
   unhealthy: { word: "Unhealthy", mark: "fail" },
   "not-enough-data": { word: "Not enough data", mark: "wait" },
@@ -15,15 +15,15 @@ const VERDICTS: Readonly<Record<Verdict, State>> = {
 const milliseconds = (ms: number | undefined): string => (ms === undefined ? "–" : `${ms} ms`);
 
 const ROWS: readonly (readonly [name: string, value: (version: VersionEvidence) => string])[] = [
-  ["Requests", ({ requests }) => shownCount(requests)],
-  ["Server errors", (version) => `${shownCount(version.serverErrors)} (${version.serverErrorPercent}%)`],
-  ["Client errors", (version) => `${shownCount(version.clientErrors)} (${version.clientErrorPercent}%)`],
+  ["Requests", ({ requests }) => formatCount(requests)],
+  ["Server errors", (version) => `${formatCount(version.serverErrors)} (${version.serverErrorPercent}%)`],
+  ["Client errors", (version) => `${formatCount(version.clientErrors)} (${version.clientErrorPercent}%)`],
   [
     "Incomplete responses",
     ({ incomplete, incompletePercent }) =>
-      incomplete === undefined ? "–" : `${shownCount(incomplete)} (${incompletePercent}%)`,
+      incomplete === undefined ? "–" : `${formatCount(incomplete)} (${incompletePercent}%)`,
   ],
-  ["Requests not compared", ({ excluded = 0 }) => shownCount(excluded)],
+  ["Requests not compared", ({ excluded = 0 }) => formatCount(excluded)],
   ["Latency p50", ({ latency }) => milliseconds(latency?.p50)],
   ["Latency p90", ({ latency }) => milliseconds(latency?.p90)],
   ["Latency p99", ({ latency }) => milliseconds(latency?.p99)],
@@ -35,7 +35,7 @@ export function CanaryEvidence({ evidence }: { readonly evidence: RegionEvidence
     <div class="canary-evidence">
       <table>
         <caption>
-          <Name>{region}</Name> <Badge {...VERDICTS[verdict]} />
+          <UserText>{region}</UserText> <Badge {...VERDICTS[verdict]} />
         </caption>
         <thead>
           <tr>

@@ -1,14 +1,14 @@
 /** Shows a canary rollout: its state, its share of traffic, and its steps with their evidence. */
 import {
   Badge,
-  Facts,
+  DetailList,
   linkTo,
-  Name,
+  UserText,
   Section,
-  shownDuration,
-  shownMoment,
-  type Fact,
-  type State,
+  formatElapsed,
+  formatTime,
+  type DetailRow,
+  type BadgeState,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -18,7 +18,7 @@ import type { EnvironmentView } from "../../../operations/views.ts";
 import { useCanaryControls } from "./canary-actions.tsx";
 import { CanaryEvidence } from "./canary-evidence.tsx";
 
-const STATES: Readonly<Record<CanaryView["state"], State>> = {
+const STATES: Readonly<Record<CanaryView["state"], BadgeState>> = {
   pending: { word: "Pending", mark: "wait" },
   running: { word: "Running", mark: "run" },
   paused: { word: "Paused", mark: "pause" },
@@ -30,20 +30,20 @@ const STATES: Readonly<Record<CanaryView["state"], State>> = {
   interrupted: { word: "Interrupted", mark: "cancelled" },
   skipped: { word: "Skipped", mark: "note" },
 };
-const NOT_RUN: State = { word: "Not run", mark: "stopped" };
-const NO_VERDICT: State = { word: "No verdict", mark: "warn" };
+const NOT_RUN: BadgeState = { word: "Not run", mark: "stopped" };
+const NO_VERDICT: BadgeState = { word: "No verdict", mark: "warn" };
 const SECOND_MS = 1_000;
 
-type PlaceProps = { readonly project: string; readonly environment: EnvironmentView };
+type EnvironmentProps = { readonly project: string; readonly environment: EnvironmentView };
 
 /** Shows the running rollout of an environment, or the rollout of its newest deployment if that was rolled back. */
-export function EnvironmentCanary({ project, environment }: PlaceProps): JSX.Element {
+export function EnvironmentCanary({ project, environment }: EnvironmentProps): JSX.Element {
   const latest = environment.latest?.canary;
   const canary = environment.canary ?? (latest?.state === "rolled-back" ? latest : undefined);
   return <CanaryRollout project={project} environment={environment} canary={canary} hasLink />;
 }
 
-type RolloutProps = PlaceProps & {
+type RolloutProps = EnvironmentProps & {
   readonly canary: CanaryView | undefined;
   /** If true, links to the canary's deployment. */
   readonly hasLink?: boolean;
@@ -57,9 +57,9 @@ export function CanaryRollout({ project, environment, canary, hasLink = false }:
         <Section title="Canary rollout" note={<Badge {...STATES[canary.state]} />} actions={buttons}>
           <div class="canary">
             <p>
-              <Name>{canary.summary}</Name>
+              <UserText>{canary.summary}</UserText>
             </p>
-            {canary.steps.length > 0 && <Facts facts={factsOf(canary, hasLink)} />}
+            {canary.steps.length > 0 && <DetailList facts={listDetails(canary, hasLink)} />}
             <ol class="lines" aria-label="Canary steps">
               {canary.steps.map((step, index) => (
                 <Step key={`${canary.deployment} ${index}`} step={step} rollout={canary.state} />
@@ -73,14 +73,14 @@ export function CanaryRollout({ project, environment, canary, hasLink = false }:
   );
 }
 
-function factsOf(canary: CanaryView, hasLink: boolean): readonly Fact[] {
+function listDetails(canary: CanaryView, hasLink: boolean): readonly DetailRow[] {
   const { deployment, baseline, percent, steps, deadline, beforeRelease } = canary;
   const link = (id: string): JSX.Element => (
     <a href={linkTo(["deployments", id])}>
-      <Name>{id}</Name>
+      <UserText>{id}</UserText>
     </a>
   );
-  const versions: readonly Fact[] = [
+  const versions: readonly DetailRow[] = [
     ["Canary", hasLink ? link(deployment) : undefined],
     ["Compared with", baseline && link(baseline)],
     ["Before the release command", beforeRelease && historyText(beforeRelease)],
@@ -88,11 +88,11 @@ function factsOf(canary: CanaryView, hasLink: boolean): readonly Fact[] {
   if (!steps.some(({ status }) => status === "running")) return versions;
   const shares = new Map(Object.entries(percent));
   const regions = [...new Set(steps.map(({ region }) => region))];
-  const leftMs = steps.reduce((sum, step) => sum + leftMsOf(step), 0);
+  const leftMs = steps.reduce((sum, step) => sum + remainingMs(step), 0);
   return [
     ...versions,
-    ...regions.map((region): Fact => [`Canary traffic in ${region}`, `${shares.get(region) ?? 0}%`]),
-    ["Time left", leftMs === 0 ? undefined : `At least ${shownDuration(leftMs)}`],
+    ...regions.map((region): DetailRow => [`Canary traffic in ${region}`, `${shares.get(region) ?? 0}%`]),
+    ["Time left", leftMs === 0 ? undefined : `At least ${formatElapsed(leftMs)}`],
     ["Step deadline", canary.state === "waiting" ? deadline && deadlineText(deadline) : undefined],
   ];
 }
@@ -103,11 +103,11 @@ function historyText(history: NonNullable<CanaryView["beforeRelease"]>): string 
 
 function deadlineText({ at, result }: NonNullable<CanaryView["deadline"]>): string {
   const outcome = result === "rollback" ? "the canary is rolled back" : "the rollout continues";
-  return `${shownMoment(at, Date.now())}. If nothing changes, ${outcome} then.`;
+  return `${formatTime(at, Date.now())}. If nothing changes, ${outcome} then.`;
 }
 
 /** The time is not counted down in the browser, because a step advances only while the canary receives requests. */
-function leftMsOf({ durationMs, measuredMs }: CanaryStepView): number {
+function remainingMs({ durationMs, measuredMs }: CanaryStepView): number {
   return Math.ceil(Math.max(0, durationMs - measuredMs) / SECOND_MS) * SECOND_MS;
 }
 
@@ -124,16 +124,16 @@ function Step({ step, rollout }: StepProps): JSX.Element {
       : canRun
         ? STATES.pending
         : NOT_RUN;
-  const leftMs = status === "running" ? leftMsOf(step) : 0;
+  const leftMs = status === "running" ? remainingMs(step) : 0;
   return (
     <li>
       <span>
         <b>
-          {percent}% in <Name>{region}</Name>
+          {percent}% in <UserText>{region}</UserText>
         </b>{" "}
         <small>
-          for {shownDuration(durationMs)}
-          {leftMs > 0 && `, ${shownDuration(leftMs)} left`}
+          for {formatElapsed(durationMs)}
+          {leftMs > 0 && `, ${formatElapsed(leftMs)} left`}
         </small>
       </span>
       <Badge {...(step.isInconclusive ? NO_VERDICT : state)} />

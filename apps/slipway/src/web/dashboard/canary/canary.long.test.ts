@@ -7,14 +7,14 @@ import type { Page } from "playwright-core";
 
 import { IN_BROWSER } from "../../../../../../packages/ui/src/testing/browser.ts";
 import { press, WIDE } from "../../../../../../packages/ui/src/testing/tabs.ts";
-import { CanaryWorld } from "../../../testing/canary-world.ts";
+import { CanaryHarness } from "../../../testing/canary-world.ts";
 import { DashboardHarness } from "../testing/dashboard-harness.ts";
 
 const PROJECT = "/projects/shop";
 
 describe("a canary rollout in the dashboard", IN_BROWSER, () => {
   let harness: DashboardHarness;
-  let own: CanaryWorld;
+  let own: CanaryHarness;
   /** The deployment whose rollout is at its first step when a test begins. */
   let canary: string;
 
@@ -34,7 +34,7 @@ describe("a canary rollout in the dashboard", IN_BROWSER, () => {
 
   before(async () => {
     harness = await DashboardHarness.start();
-    own = new CanaryWorld(harness.world);
+    own = new CanaryHarness(harness.world);
     harness.world.machine.builder.settings = { regions: ["fra", "iad"] };
     await own.deployFirst();
   });

@@ -1,12 +1,12 @@
 /** Schedules a project's deletion. The dialog lists what will be deleted, and asks the user to type the project's name. */
-import { Name, Question } from "@holdfast/ui";
+import { UserText, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
-import { ForRole } from "../frame/role.tsx";
-import { useDeed } from "../frame/session.ts";
-import { Doing, isBusy } from "../parts/doing.tsx";
+import { RequireRole } from "../frame/role.tsx";
+import { useAction } from "../frame/session.ts";
+import { ActionStatus, isBusy } from "../parts/doing.tsx";
 import { HostList } from "../parts/host-list.tsx";
 
 export function DeleteProject({
@@ -14,7 +14,7 @@ export function DeleteProject({
 }: {
   readonly project: ProjectView;
 }): JSX.Element {
-  const { deed, perform } = useDeed(`project ${name}`);
+  const { deed, perform } = useAction(`project ${name}`);
   /** The revision at which the user opened the dialog. */
   const [seen, setSeen] = useState<string>();
   const [typed, setTyped] = useState("");
@@ -23,14 +23,14 @@ export function DeleteProject({
   return (
     <section class="card delete">
       <Explanation />
-      <ForRole needs="admin">
+      <RequireRole needs="admin">
         <button class="final" disabled={isBusy(deed)} onClick={() => setSeen(revision)}>
           {isBusy(deed) ? `${deed?.words}…` : "Delete project…"}
         </button>
-      </ForRole>
-      {!isBusy(deed) && <Doing deed={deed} />}
+      </RequireRole>
+      {!isBusy(deed) && <ActionStatus deed={deed} />}
       {seen !== undefined && (
-        <Question
+        <ConfirmDialog
           title={`Delete ${name}?`}
           yes="Delete"
           no="Cancel"
@@ -62,7 +62,7 @@ export function DeleteProject({
           <label class="why-field">
             Type{" "}
             <b>
-              <Name>{name}</Name>
+              <UserText>{name}</UserText>
             </b>{" "}
             to confirm
             <input
@@ -74,7 +74,7 @@ export function DeleteProject({
               onInput={({ currentTarget }) => setTyped(currentTarget.value)}
             />
           </label>
-        </Question>
+        </ConfirmDialog>
       )}
     </section>
   );

@@ -1,38 +1,39 @@
 /** The notice for a project that is scheduled for deletion, with the due time and a button to restore it. */
-import { linkTo, Name, StateMark } from "@holdfast/ui";
+import { linkTo, UserText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ProjectView } from "../../../operations/views.ts";
-import { ForRole } from "../frame/role.tsx";
-import { useAnswer, useDeed } from "../frame/session.ts";
-import { Doing, isBusy } from "../parts/doing.tsx";
-import { At, Since } from "../parts/times.tsx";
+import { RequireRole } from "../frame/role.tsx";
+import { useQuery, useAction } from "../frame/session.ts";
+import { ActionStatus, isBusy } from "../parts/doing.tsx";
+import { Timestamp, RelativeTime } from "../parts/times.tsx";
 
 type DeletionNoticeProps = { readonly project: Pick<ProjectView, "name" | "deletion"> };
 
 export function DeletionNotice({ project: { name, deletion } }: DeletionNoticeProps): JSX.Element | null {
-  const { deed, perform } = useDeed(`project ${name}`);
+  const { deed, perform } = useAction(`project ${name}`);
   if (deletion === undefined) return null;
   const { dueAt, actor, reason } = deletion;
   const isRestoring = isBusy(deed);
   return (
     <section class="notice stop" aria-label={`Deletion of ${name}`}>
       <p>
-        <StateMark mark="wait" />{" "}
+        <StatusIcon mark="wait" />{" "}
         <a href={linkTo(["projects", name])}>
-          <Name>{name}</Name>
+          <UserText>{name}</UserText>
         </a>{" "}
-        is offline and will be permanently deleted in <Since time={dueAt} />, <At time={dueAt} />.
+        is offline and will be permanently deleted in <RelativeTime time={dueAt} />,{" "}
+        <Timestamp time={dueAt} />.
         <small>
-          Deleted by <Name>{actor}</Name>
+          Deleted by <UserText>{actor}</UserText>
           {reason !== undefined && (
             <>
-              : <Name>{reason}</Name>
+              : <UserText>{reason}</UserText>
             </>
           )}
         </small>
       </p>
-      <ForRole needs="admin">
+      <RequireRole needs="admin">
         <button
           class="main"
           disabled={isRestoring}
@@ -45,15 +46,15 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
         >
           {isRestoring ? "Restoring…" : "Restore"}
         </button>
-      </ForRole>
-      {!isBusy(deed) && <Doing deed={deed} />}
+      </RequireRole>
+      {!isBusy(deed) && <ActionStatus deed={deed} />}
     </section>
   );
 }
 
 /** Renders `DeletionNotice` on pages that have only the project's name. */
-export function DeletionOf({ project }: { readonly project: string }): JSX.Element | null {
-  const { value: projects } = useAnswer("projects", (api) => api.projects());
+export function DeletionNoticeByName({ project }: { readonly project: string }): JSX.Element | null {
+  const { value: projects } = useQuery("projects", (api) => api.projects());
   const found = projects?.find(({ name }) => name === project);
   return found === undefined ? null : <DeletionNotice project={found} />;
 }

@@ -1,11 +1,11 @@
 /** Shows how this version differs from the live one. */
-import { Name } from "@holdfast/ui";
+import { UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import type { Difference } from "../../../model/differences.ts";
+import type { VersionDifference } from "../../../model/differences.ts";
 import type { DeploymentDetail } from "../../../operations/views.ts";
 
-export function AgainstLive({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
+export function VersionDiff({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const { againstLive } = deployment;
   if (againstLive === undefined) return null;
   return (
@@ -26,19 +26,19 @@ export function AgainstLive({ deployment }: { readonly deployment: DeploymentDet
   );
 }
 
-function Line({ difference }: { readonly difference: Difference }): JSX.Element {
+function Line({ difference }: { readonly difference: VersionDifference }): JSX.Element {
   const { kind, name = "", change, before, after } = difference;
   if (kind === "source") return <>Different source</>;
   return (
     <>
       {kind === "variable" && "Variable "}
       <code>
-        <Name>{name}</Name>
+        <UserText>{name}</UserText>
       </code>
       {kind === "variable" && ` ${change === "changed" ? "has a different value" : `was ${change}`}`}
       {kind === "setting" && (
         <>
-          : <Name>{before ?? "not set"}</Name> → <Name>{after ?? "not set"}</Name>
+          : <UserText>{before ?? "not set"}</UserText> → <UserText>{after ?? "not set"}</UserText>
         </>
       )}
     </>

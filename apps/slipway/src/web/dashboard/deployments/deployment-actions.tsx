@@ -5,19 +5,19 @@ import { useState } from "preact/hooks";
 import type { DeploymentAction } from "../../../model/gate.ts";
 import type { DeploymentDetail, DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import {
-  deploymentCancellation,
-  endingOf,
+  cancelDeployAction,
+  stopActionOptions,
   performSwitch,
-  redeployment,
-  requestCancellation,
+  redeployAction,
+  cancelRequestAction,
   requireStopped,
-  restart,
+  restartAction,
 } from "../environments/actions.ts";
 import { EnvironmentProgress } from "../environments/environment-actions.tsx";
-import { useGuard, type GuardedAction } from "../environments/guard.tsx";
-import { SwitchQuestion } from "../environments/switch-question.tsx";
-import { useDeed, useEnvironment, useEnvironmentDeed, type Perform } from "../frame/session.ts";
-import { Doing, isBusy } from "../parts/doing.tsx";
+import { useGuardedAction, type GuardedAction } from "../environments/guard.tsx";
+import { SwitchDialog } from "../environments/switch-question.tsx";
+import { useAction, useEnvironment, useEnvironmentAction, type PerformAction } from "../frame/session.ts";
+import { ActionStatus, isBusy } from "../parts/doing.tsx";
 
 type Offer = {
   readonly name: string;
@@ -84,9 +84,13 @@ export function DeploymentActions({
 type ActionsProps = { readonly deployment: DeploymentDetail; readonly environment: EnvironmentView };
 
 /** Promotes the deployment that is already live. */
-function keeping(perform: Perform, words: string, { deployment, environment }: ActionsProps): GuardedAction {
+function keepLiveAction(
+  perform: PerformAction,
+  label: string,
+  { deployment, environment }: ActionsProps,
+): GuardedAction {
   const { id, project } = deployment;
-  const place = { project, environment: environment.name };
+  const target = { project, environment: environment.name };
   // During a canary, the promotion ends the rollout and leaves the hold in place.
   const endsCanary = environment.plan.canary !== undefined;
   return {
@@ -97,8 +101,8 @@ function keeping(perform: Perform, words: string, { deployment, environment }: A
       target: id,
     },
     run: (guard) =>
-      performSwitch(perform, words, {
-        ...place,
+      performSwitch(perform, label, {
+        ...target,
         target: id,
         send: (api) => api.promote(id, guard),
         isDone: ({ held, plan }) => (endsCanary ? plan.canary : held) === undefined,
@@ -108,25 +112,24 @@ function keeping(perform: Perform, words: string, { deployment, environment }: A
 
 function Actions({ deployment, environment }: ActionsProps): JSX.Element {
   const { id, project, actions, isLive } = deployment;
-  const place = { project, environment: environment.name };
-  const own = useDeed(`deployment ${id}`);
-  const shared = useEnvironmentDeed(project, environment.name);
+  const target = { project, environment: environment.name };
+  const own = useAction(`deployment ${id}`);
+  const shared = useEnvironmentAction(project, environment.name);
   // The cancellation is tracked separately, so that the user can cancel a request that is still pending on this page.
-  const cancellation = useDeed(`cancel ${id}`);
-  const guarded = useGuard(environment);
-  const [asked, setAsked] = useState<"promote" | "rollback">();
+  const cancellation = useAction(`cancel ${id}`);
+  const guarded = useGuardedAction(environment);
+  const [requested, setAsked] = useState<"promote" | "rollback">();
   const isOff = isBusy(own.deed) || isBusy(shared.deed);
   const isRequested = environment.requests?.some((request) => request.deployment === id) === true;
 
   const begin = (action: DeploymentAction): void => {
     const { words } = OFFERS[action];
-    if (action === "cancel" && isRequested) guarded.begin(requestCancellation(cancellation.perform, id));
-    else if (action === "cancel")
-      guarded.begin(deploymentCancellation(cancellation.perform, words, deployment));
-    else if (action === "wake") guarded.begin(restart(shared.perform, words, place, id));
+    if (action === "cancel" && isRequested) guarded.begin(cancelRequestAction(cancellation.perform, id));
+    else if (action === "cancel") guarded.begin(cancelDeployAction(cancellation.perform, words, deployment));
+    else if (action === "wake") guarded.begin(restartAction(shared.perform, words, target, id));
     else if (action === "redeploy")
       guarded.begin({
-        ...redeployment(shared.perform, place, deployment),
+        ...redeployAction(shared.perform, target, deployment),
         alwaysAsks: !isLive && environment.live !== undefined,
       });
     else if (action === "stop")
@@ -138,13 +141,13 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
             words,
             async (api) => {
               await api.stopDeployment(id, guard);
-              if (isLive) await requireStopped(api, place);
+              if (isLive) await requireStopped(api, target);
             },
-            endingOf(id),
+            stopActionOptions(id),
           ),
       });
     else if (action === "promote" && isLive)
-      guarded.begin(keeping(shared.perform, words, { deployment, environment }));
+      guarded.begin(keepLiveAction(shared.perform, words, { deployment, environment }));
     else setAsked(action);
   };
   return (
@@ -160,12 +163,12 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
         </button>
       ))}
       {guarded.dialog}
-      {asked !== undefined && (
-        <SwitchQuestion
-          kind={asked}
+      {requested !== undefined && (
+        <SwitchDialog
+          kind={requested}
           project={project}
           environment={environment}
-          {...(asked === "promote" ? { to: deployment } : {})}
+          {...(requested === "promote" ? { to: deployment } : {})}
           onEnd={() => setAsked(undefined)}
         />
       )}
@@ -191,8 +194,8 @@ export function DeploymentProgress({ deployment }: { readonly deployment: Deploy
   const { id, project, environment } = deployment;
   return (
     <>
-      <Doing deed={useDeed(`cancel ${id}`).deed} />
-      <Doing deed={useDeed(`deployment ${id}`).deed} />
+      <ActionStatus deed={useAction(`cancel ${id}`).deed} />
+      <ActionStatus deed={useAction(`deployment ${id}`).deed} />
       <EnvironmentProgress project={project} environment={environment} />
     </>
   );

@@ -1,13 +1,13 @@
 /** A list of deployments, newest first. */
-import { Badge, linkTo, Name } from "@holdfast/ui";
+import { Badge, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";
-import { RolledBack } from "../environments/rolled-back.tsx";
+import { RollbackNotice } from "../environments/rolled-back.tsx";
 import { DeploymentName } from "../parts/deployment-name.tsx";
-import { HELD_REASON, isHeld, isUnderWay, stateOf } from "../parts/deployment-state.ts";
+import { HELD_REASON, isHeld, isDeploying, deploymentState } from "../parts/deployment-state.ts";
 import { SourceText } from "../parts/source-text.tsx";
-import { At, Took } from "../parts/times.tsx";
+import { Timestamp, Duration } from "../parts/times.tsx";
 
 type DeploymentListProps = {
   readonly deployments: readonly DeploymentView[];
@@ -31,18 +31,20 @@ export function DeploymentList({
             <a class="name" href={linkTo(["deployments", id])}>
               {isOfMany ? <DeploymentName deployment={deployment} /> : `#${number}`}
             </a>
-            <Badge {...stateOf(deployment)} />
+            <Badge {...deploymentState(deployment)} />
             <span class="origin">
               <SourceText source={source} />
               {status === "failed" && failure !== undefined && <span class="stop">{failure.meaning}</span>}
               {isHeld(deployment) && <span class="rolled-back retry">{HELD_REASON}</span>}
-              {!isOfMany && <RolledBack deployment={deployment} class="retry" />}
+              {!isOfMany && <RollbackNotice deployment={deployment} class="retry" />}
             </span>
             <span class="took" title="Duration">
-              {(endedAt !== undefined || isUnderWay(deployment)) && <Took from={createdAt} to={endedAt} />}
+              {(endedAt !== undefined || isDeploying(deployment)) && (
+                <Duration from={createdAt} to={endedAt} />
+              )}
             </span>
             <span class="who">
-              <At time={createdAt} /> by <Name>{actor}</Name>
+              <Timestamp time={createdAt} /> by <UserText>{actor}</UserText>
             </span>
             {actionOf?.(deployment)}
           </li>

@@ -1,34 +1,43 @@
 /** The page of one deployment: its status or failure, available actions, steps, instances and log. */
-import { errorText, Facts, linkTo, Name, Section, StateMark, type Fact, type Place } from "@holdfast/ui";
-import { shownLines } from "@holdfast/ui/text";
+import {
+  errorText,
+  DetailList,
+  linkTo,
+  UserText,
+  Section,
+  StatusIcon,
+  type DetailRow,
+  type Route,
+} from "@holdfast/ui";
+import { formatLines } from "@holdfast/ui/text";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ALL_INSTANCES, BUILD_LOG } from "../../../model/log-sources.ts";
+import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../../model/log-sources.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
-import { behindText, releaseBlocker, waitForImage } from "../../../text/waiting.ts";
+import { waitSuffix, releaseBlocker, imageWaitText } from "../../../text/waiting.ts";
 import { CanaryRollout } from "../canary/canary-rollout.tsx";
-import { DeletionOf } from "../deletion/deletion-notice.tsx";
-import { RolledBack } from "../environments/rolled-back.tsx";
+import { DeletionNoticeByName } from "../deletion/deletion-notice.tsx";
+import { RollbackNotice } from "../environments/rolled-back.tsx";
 import { Page } from "../frame/page.tsx";
-import { ForRole } from "../frame/role.tsx";
+import { RequireRole } from "../frame/role.tsx";
 import { useDeployment, useEnvironment } from "../frame/session.ts";
-import { logSelectionOf, selectLog } from "../logs/log-query.ts";
-import { LogView } from "../logs/log-view.tsx";
+import { parseLogSelection, selectLog } from "../logs/log-query.ts";
+import { LogViewer } from "../logs/log-view.tsx";
 import { DeploymentName } from "../parts/deployment-name.tsx";
-import { HELD_REASON, isHeld, isUnderWay, stateOf, stateWords } from "../parts/deployment-state.ts";
+import { HELD_REASON, isHeld, isDeploying, deploymentState, statePhrase } from "../parts/deployment-state.ts";
 import { HostLink } from "../parts/host-link.tsx";
-import { commitOf, SourceText } from "../parts/source-text.tsx";
-import { At, Since, Took } from "../parts/times.tsx";
-import { AgainstLive } from "./against-live.tsx";
+import { sourceCommit, SourceText } from "../parts/source-text.tsx";
+import { Timestamp, RelativeTime, Duration } from "../parts/times.tsx";
+import { VersionDiff } from "./against-live.tsx";
 import { DeploymentActions, DeploymentProgress } from "./deployment-actions.tsx";
-import { Instances } from "./instances.tsx";
-import { Steps } from "./steps.tsx";
+import { InstanceList } from "./instances.tsx";
+import { DeploymentSteps } from "./steps.tsx";
 
 /** The number of log lines in the failure notice. The whole log is further down the page. */
 const FAILURE_LINES = 8;
 
-type DeploymentPageProps = { readonly id: string; readonly query: Place["query"] };
+type DeploymentPageProps = { readonly id: string; readonly query: Route["query"] };
 
 export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element {
   const { value: deployment, error } = useDeployment(id);
@@ -36,7 +45,7 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
     return (
       <Page
         title={id}
-        heading={<Name>{id}</Name>}
+        heading={<UserText>{id}</UserText>}
         crumbs={[{ name: "Deployments", href: linkTo(["deployments"]) }]}
       >
         {error !== undefined && <p class="notice stop">Could not load this deployment. {errorText(error)}</p>}
@@ -46,44 +55,44 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
   const { project, environment, number, status, source } = deployment;
   return (
     <Page
-      title={`${project} #${number}: ${stateOf(deployment).word}`}
+      title={`${project} #${number}: ${deploymentState(deployment).word}`}
       crumbs={[
         { name: "Projects", href: linkTo(["projects"]) },
         { name: project, href: linkTo(["projects", project, environment]) },
       ]}
       heading={<DeploymentName deployment={deployment} />}
-      state={stateOf(deployment)}
+      state={deploymentState(deployment)}
       summary={
         <>
-          This deployment {stateWords(deployment)}. {deployment.failure?.meaning}{" "}
+          This deployment {statePhrase(deployment)}. {deployment.failure?.meaning}{" "}
           <Waiting deployment={deployment} />
         </>
       }
       actions={
-        <ForRole needs="deploy">
+        <RequireRole needs="deploy">
           <DeploymentActions deployment={deployment} />
-        </ForRole>
+        </RequireRole>
       }
       cli={["status", id]}
     >
       <DeploymentProgress deployment={deployment} />
-      <DeletionOf project={project} />
-      <RolledBack deployment={deployment} class="notice retry" />
+      <DeletionNoticeByName project={project} />
+      <RollbackNotice deployment={deployment} class="notice retry" />
       <Failure deployment={deployment} />
       <InternalError deployment={deployment} />
       {[deployment.notes ?? [], deployment.filesWarning ?? []].flat().map((note) => (
         <p key={note} class="notice">
-          <Name>{note}</Name>
+          <UserText>{note}</UserText>
         </p>
       ))}
       <div class="origin-facts">
-        <Facts facts={[["Source", <SourceText source={source} />], ...factsOf(deployment)]} />
+        <DetailList facts={[["Source", <SourceText source={source} />], ...listDetails(deployment)]} />
       </div>
       <Canary deployment={deployment} />
-      <Steps deployment={deployment} />
+      <DeploymentSteps deployment={deployment} />
       {status !== "awaiting_upload" && <Logs deployment={deployment} query={query} />}
-      <Instances deployment={deployment} />
-      <AgainstLive deployment={deployment} />
+      <InstanceList deployment={deployment} />
+      <VersionDiff deployment={deployment} />
     </Page>
   );
 }
@@ -100,14 +109,14 @@ function Logs({
   query,
 }: {
   readonly deployment: DeploymentDetail;
-  readonly query: Place["query"];
+  readonly query: Route["query"];
 }): JSX.Element {
   // The default log does not change while the user is reading it, except to explain a failure.
   const [initial] = useState(() => likelyLog(deployment));
   const source = deployment.status === "failed" ? likelyLog(deployment) : initial;
   return (
     <Section title="Logs">
-      <LogView {...logSelectionOf(deployment.id, query, source)} onChange={selectLog} />
+      <LogViewer {...parseLogSelection(deployment.id, query, source)} onChange={selectLog} />
     </Section>
   );
 }
@@ -117,30 +126,30 @@ function likelyLog({ steps, status, failure, unwell, source }: DeploymentDetail)
   const hasStarted = steps.some(({ name }) => name === "start");
   const isStarting = status === "deploying" || status === "verifying";
   return hasStarted && (isStarting || (failure ?? unwell) !== undefined || source.kind === "image")
-    ? ALL_INSTANCES
+    ? ALL_INSTANCES_LOG
     : BUILD_LOG;
 }
 
-function factsOf(deployment: DeploymentView): readonly Fact[] {
+function listDetails(deployment: DeploymentView): readonly DetailRow[] {
   const { project, environment, actor, createdAt, endedAt, source, host, status } = deployment;
-  const author = commitOf(source)?.author;
+  const author = sourceCommit(source)?.author;
   return [
-    ["Commit author", author === undefined ? undefined : <Name>{author}</Name>],
+    ["Commit author", author === undefined ? undefined : <UserText>{author}</UserText>],
     [
       "Environment",
       <a href={linkTo(["projects", project, environment])}>
-        <Name>{environment}</Name>
+        <UserText>{environment}</UserText>
       </a>,
     ],
     [
       "Deployed",
       <>
-        <At time={createdAt} /> by <Name>{actor}</Name>
+        <Timestamp time={createdAt} /> by <UserText>{actor}</UserText>
       </>,
     ],
     // Earlier releases stored no end time for a held deployment.
-    ["Duration", endedAt === undefined ? undefined : <Took from={createdAt} to={endedAt} />],
-    ["Elapsed", endedAt === undefined && isUnderWay(deployment) ? <Took from={createdAt} /> : undefined],
+    ["Duration", endedAt === undefined ? undefined : <Duration from={createdAt} to={endedAt} />],
+    ["Elapsed", endedAt === undefined && isDeploying(deployment) ? <Duration from={createdAt} /> : undefined],
     ["Deployment URL", status === "ready" ? <HostLink host={host} /> : undefined],
   ];
 }
@@ -157,7 +166,7 @@ function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.E
       {message !== "" && (
         <p>
           <b>
-            <Name>{message}</Name>
+            <UserText>{message}</UserText>
           </b>
         </p>
       )}
@@ -169,7 +178,7 @@ function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.E
       )}
       {lines.length > 0 && (
         <pre tabIndex={0} aria-label="Last lines of the log" dir="ltr">
-          {shownLines(lines.slice(-FAILURE_LINES).join("\n"))}
+          {formatLines(lines.slice(-FAILURE_LINES).join("\n"))}
         </pre>
       )}
     </section>
@@ -185,7 +194,7 @@ function InternalError({
   return (
     <section class="notice retry" aria-label="Internal error">
       <p>
-        <StateMark mark="retry" /> Internal Slipway error: <Name>{trouble.message}</Name>
+        <StatusIcon mark="retry" /> Internal Slipway error: <UserText>{trouble.message}</UserText>
       </p>
       <p class="soft">
         {trouble.isPaused ? (
@@ -194,7 +203,7 @@ function InternalError({
           "Retrying now."
         ) : (
           <>
-            Retrying in <Since time={trouble.nextTryAt} />.
+            Retrying in <RelativeTime time={trouble.nextTryAt} />.
           </>
         )}
       </p>
@@ -206,10 +215,10 @@ function InternalError({
 function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const { status, queuePlace, instances, trouble, steps } = deployment;
   if (isHeld(deployment)) return <>{HELD_REASON}</>;
-  const forImage = waitForImage(deployment);
+  const forImage = imageWaitText(deployment);
   if (forImage !== undefined) return <>It is {forImage}. The live version is not affected.</>;
   if (trouble !== undefined) return null;
-  if (!isUnderWay(deployment) && status !== "deploying") return null;
+  if (!isDeploying(deployment) && status !== "deploying") return null;
   if (deployment.canary?.steps.some((step) => step.status === "running") === true)
     return <>It receives a share of the traffic as a canary.</>;
   const blocker = releaseBlocker(deployment);
@@ -227,8 +236,8 @@ function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX
     awaiting_upload: "The upload times out after one hour.",
     queued:
       queuePlace === undefined || queuePlace <= 1
-        ? `It is next in the build queue${behindText(deployment)}.`
-        : `It is at position ${queuePlace} in the build queue${behindText(deployment)}.`,
+        ? `It is next in the build queue${waitSuffix(deployment)}.`
+        : `It is at position ${queuePlace} in the build queue${waitSuffix(deployment)}.`,
     building: steps.some(({ name }) => name === "end")
       ? "The build is complete and the previous version has stopped. Requests are held until this version is live."
       : steps.some(({ name }) => name === "long requests")

@@ -1,32 +1,32 @@
 /** Lists the deployments of all projects, newest first. The filter is stored in the URL. */
-import { EmptyState, errorText, goTo, linkTo, Tabs, type Place } from "@holdfast/ui";
+import { EmptyState, errorText, goTo, linkTo, Tabs, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { UNDER_WAY, type DeploymentStatus } from "../../../model/deployment-status.ts";
+import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../../../model/deployment-status.ts";
 import { Page } from "../frame/page.tsx";
-import { useAnswer } from "../frame/session.ts";
+import { useQuery } from "../frame/session.ts";
 import { DeploymentList } from "./deployment-list.tsx";
 
 const PAGE_LENGTH = 50;
 const FILTERS: ReadonlyArray<readonly [name: string, key: string, statuses: readonly DeploymentStatus[]]> = [
   ["All", "", []],
-  ["In flight", "open", UNDER_WAY],
+  ["In flight", "open", IN_FLIGHT_STATUSES],
   ["Running", "ready", ["ready"]],
   ["Failed", "failed", ["failed"]],
 ];
 
-export function DeploymentsPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+export function DeploymentsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   const { state = "", project, before } = query;
   const statuses = FILTERS.find(([, key]) => key === state)?.[2] ?? [];
   const status = statuses.length === 0 ? undefined : statuses;
-  const { value: projects } = useAnswer("projects", (api) => api.projects());
+  const { value: projects } = useQuery("projects", (api) => api.projects());
   const filter = {
     ...(status === undefined ? {} : { status }),
     ...(project === undefined ? {} : { project }),
     ...(before === undefined ? {} : { before: Number(before) }),
     limit: PAGE_LENGTH,
   };
-  const { value: deployments, error } = useAnswer(`deployments ${JSON.stringify(filter)}`, (api) =>
+  const { value: deployments, error } = useQuery(`deployments ${JSON.stringify(filter)}`, (api) =>
     api.deployments(filter),
   );
   const tabs = FILTERS.map(([name, key]) => ({

@@ -1,14 +1,14 @@
 /** Lists a deployment's instances by region, and its workers. */
-import { Badge, Name, Section, type State } from "@holdfast/ui";
+import { Badge, UserText, Section, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { InstanceStatus } from "../../../model/interfaces/region.ts";
 import { workerLabel } from "../../../model/workers.ts";
 import type { DeploymentDetail } from "../../../operations/views.ts";
-import { Restarts } from "../parts/restarts.tsx";
-import { At, Since } from "../parts/times.tsx";
+import { RestartCount } from "../parts/restarts.tsx";
+import { Timestamp, RelativeTime } from "../parts/times.tsx";
 
-const STATES: Readonly<Record<InstanceStatus, State>> = {
+const STATES: Readonly<Record<InstanceStatus, BadgeState>> = {
   starting: { word: "Starting", mark: "run" },
   healthy: { word: "Healthy", mark: "done" },
   unready: { word: "Not ready", mark: "retry" },
@@ -16,7 +16,7 @@ const STATES: Readonly<Record<InstanceStatus, State>> = {
   stopping: { word: "Stopping", mark: "stopped" },
 };
 
-export function Instances({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
+export function InstanceList({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const instances = [deployment, ...(deployment.workers ?? [])].flatMap((each) => each.instances);
   if (instances.length === 0) return null;
   const workers = instances.length - deployment.instances.length;
@@ -45,24 +45,24 @@ function InstanceRow({ instance }: InstanceRowProps): JSX.Element {
     <li>
       <span>
         <b>
-          <Name>{name}</Name>
+          <UserText>{name}</UserText>
           {worker === undefined && index > 0 && `-${index}`}
         </b>{" "}
-        <small>{worker === undefined ? "web" : <Name>{`worker in ${region}`}</Name>}</small>
+        <small>{worker === undefined ? "web" : <UserText>{`worker in ${region}`}</UserText>}</small>
       </span>
       <small>
         {startedAt !== undefined && (
           <>
-            up <Since time={startedAt} />
+            up <RelativeTime time={startedAt} />
           </>
         )}
-        <Restarts count={restarts} />
+        <RestartCount count={restarts} />
       </small>
       <Badge {...state} />
       {lastExit !== undefined && (
         <details open={status !== "healthy"}>
           <summary>
-            Exited <At time={lastExit.at} />: <Name>{lastExit.reason}</Name>
+            Exited <Timestamp time={lastExit.at} />: <UserText>{lastExit.reason}</UserText>
           </summary>
           {lastExit.lastLines.length > 0 && (
             <pre tabIndex={0} aria-label={`Last log lines of ${name}`} dir="ltr">

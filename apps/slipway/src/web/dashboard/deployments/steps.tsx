@@ -1,11 +1,20 @@
 /** Shows a deployment's steps with all their attempts on a timeline, followed by the upcoming steps. */
-import { Name, Section, StateMark, Timeline, Track, type Fill, type Mark, type Scale } from "@holdfast/ui";
+import {
+  UserText,
+  Section,
+  StatusIcon,
+  Timeline,
+  TimelineTrack,
+  type BarFill,
+  type StatusIconName,
+  type TimeScale,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentDetail, StepView } from "../../../operations/views.ts";
 import { useNow } from "../frame/use-now.ts";
-import { isUnderWay } from "../parts/deployment-state.ts";
-import { At, Took } from "../parts/times.tsx";
+import { isDeploying } from "../parts/deployment-state.ts";
+import { Timestamp, Duration } from "../parts/times.tsx";
 
 const NAMES: Readonly<Record<string, string>> = {
   upload: "Upload",
@@ -22,19 +31,23 @@ const NAMES: Readonly<Record<string, string>> = {
   switch: "Switch traffic",
 };
 
-type Look = { readonly mark: Mark; readonly fill: Fill; readonly word: string };
+type Appearance = { readonly mark: StatusIconName; readonly fill: BarFill; readonly word: string };
 
-const LOOKS: Readonly<Record<StepView["status"], Look>> = {
+const LOOKS: Readonly<Record<StepView["status"], Appearance>> = {
   begun: { mark: "run", fill: "run", word: "running" },
   done: { mark: "done", fill: "done", word: "succeeded" },
   failed: { mark: "fail", fill: "stop", word: "failed" },
 };
 /** A step that was still running when the deployment ended. */
-const UNFINISHED: Look = { mark: "cancelled", fill: "rest", word: "not finished" };
+const UNFINISHED: Appearance = { mark: "cancelled", fill: "rest", word: "not finished" };
 
-export function Steps({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
+export function DeploymentSteps({
+  deployment,
+}: {
+  readonly deployment: DeploymentDetail;
+}): JSX.Element | null {
   const { steps, regions, source, createdAt, endedAt } = deployment;
-  const isActive = isUnderWay(deployment);
+  const isActive = isDeploying(deployment);
   const now = useNow(isActive);
   const attempts = Map.groupBy(steps, ({ name }) => name);
   const all = [
@@ -44,7 +57,7 @@ export function Steps({ deployment }: { readonly deployment: DeploymentDetail })
     "visit",
     "switch",
   ];
-  const ahead = isUnderWay(deployment) ? all.filter((name) => !attempts.has(name)) : [];
+  const ahead = isDeploying(deployment) ? all.filter((name) => !attempts.has(name)) : [];
   if (attempts.size + ahead.length === 0) return null;
   // A version that is started again repeats its last steps, possibly days later. The scale then covers only the first run.
   const end = endedAt ?? Math.max(now, ...steps.map(({ begunAt }) => begunAt));
@@ -67,9 +80,9 @@ export function Steps({ deployment }: { readonly deployment: DeploymentDetail })
           {ahead.map((name) => (
             <li key={name} class="line soft">
               <span class="step">
-                <StateMark mark="wait" /> <span>{shownName(name)}</span>
+                <StatusIcon mark="wait" /> <span>{formatName(name)}</span>
               </span>
-              <Track scale={scale} spans={[]} />
+              <TimelineTrack scale={scale} spans={[]} />
               <span class="took">upcoming</span>
             </li>
           ))}
@@ -81,7 +94,7 @@ export function Steps({ deployment }: { readonly deployment: DeploymentDetail })
 
 type AttemptProps = {
   readonly step: StepView;
-  readonly scale: Scale;
+  readonly scale: TimeScale;
   /** False if the deployment has finished, so a step that had started is no longer running. */
   readonly isActive: boolean;
   readonly showsAttempt: boolean;
@@ -93,30 +106,30 @@ function Attempt({ step, scale, isActive, showsAttempt }: AttemptProps): JSX.Ele
   return (
     <li class="line">
       <span class="step">
-        <StateMark mark={look.mark} />
+        <StatusIcon mark={look.mark} />
         <span>
-          <b>{shownName(name)}</b> {showsAttempt && <small>attempt {attempt}</small>}{" "}
+          <b>{formatName(name)}</b> {showsAttempt && <small>attempt {attempt}</small>}{" "}
           <span class="unseen">{look.word}</span>
           {note !== undefined && (
             <small class="note" title={note}>
-              <Name>{note}</Name>
+              <UserText>{note}</UserText>
             </small>
           )}
         </span>
       </span>
       {begunAt > scale.to ? (
         <small>
-          Ran again at <At time={begunAt} />
+          Ran again at <Timestamp time={begunAt} />
         </small>
       ) : (
-        <Track scale={scale} spans={[{ from: begunAt, to: endedAt, fill: look.fill }]} />
+        <TimelineTrack scale={scale} spans={[{ from: begunAt, to: endedAt, fill: look.fill }]} />
       )}
-      <span class="took">{look === UNFINISHED ? look.word : <Took from={begunAt} to={endedAt} />}</span>
+      <span class="took">{look === UNFINISHED ? look.word : <Duration from={begunAt} to={endedAt} />}</span>
     </li>
   );
 }
 
-function shownName(name: string): string {
+function formatName(name: string): string {
   const [, region] = /^healthy (.+)$/s.exec(name) ?? [];
   return region === undefined ? (NAMES[name] ?? name) : `Health check in ${region}`;
 }

@@ -3,24 +3,24 @@ import { goTo } from "@holdfast/ui";
 
 import type { Activation } from "../../../database/activate.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
-import type { PlaceName, SlipwayClient } from "../../api/client.ts";
+import type { EnvironmentName, SlipwayClient } from "../../api/client.ts";
 import { OvertakenError } from "../frame/deeds.ts";
-import type { ActionOptions, Perform } from "../frame/session.ts";
+import type { ActionOptions, PerformAction } from "../frame/session.ts";
 import type { GuardedAction } from "./guard.tsx";
 
-type Place = Required<PlaceName>;
+type EnvironmentKey = Required<EnvironmentName>;
 
-export const LIFTING_HOLD = "Lifting the hold";
+export const LIFT_HOLD_LABEL = "Lifting the hold";
 
 export async function readEnvironment(
   api: SlipwayClient,
-  { project, environment }: Place,
+  { project, environment }: EnvironmentKey,
 ): Promise<EnvironmentView | undefined> {
   const projects = await api.projects();
   return projects.find(({ name }) => name === project)?.environments.find(({ name }) => name === environment);
 }
 
-type Switch = Place & {
+type Switch = EnvironmentKey & {
   /** The deployment that receives the traffic if the request succeeds. */
   readonly target: string;
   readonly send: (api: SlipwayClient) => Promise<Activation>;
@@ -29,17 +29,17 @@ type Switch = Place & {
 };
 
 /** Performs a rollback, a promotion or a restart. */
-export function performSwitch(perform: Perform, words: string, wanted: Switch): void {
-  const { target, send, isDone } = wanted;
+export function performSwitch(perform: PerformAction, label: string, requested: Switch): void {
+  const { target, send, isDone } = requested;
   const work = async (api: SlipwayClient): Promise<void> => {
     const { outcome, to } = await send(api);
     // The server reports a request that lost a race as an outcome, not as an error.
     if (outcome === "superseded" || to !== target) throw new OvertakenError();
   };
-  perform(words, work, {
+  perform(label, work, {
     reportsSuccess: true,
     check: async (api) => {
-      const now = await readEnvironment(api, wanted);
+      const now = await readEnvironment(api, requested);
       if (now?.requests?.some(({ deployment }) => deployment === target) === true) return "in progress";
       return now?.live === target && (isDone?.(now) ?? true);
     },
@@ -47,8 +47,8 @@ export function performSwitch(perform: Perform, words: string, wanted: Switch): 
 }
 
 /** The response to a stop does not say whether a later request superseded it, so this function reads the result. */
-export async function requireStopped(api: SlipwayClient, place: Place): Promise<void> {
-  if ((await readEnvironment(api, place))?.isStopped === false) throw new OvertakenError();
+export async function requireStopped(api: SlipwayClient, target: EnvironmentKey): Promise<void> {
+  if ((await readEnvironment(api, target))?.isStopped === false) throw new OvertakenError();
 }
 
 export function isRunning({ isStopped, instances }: EnvironmentView): boolean {
@@ -56,20 +56,24 @@ export function isRunning({ isStopped, instances }: EnvironmentView): boolean {
 }
 
 type Creation = {
-  readonly place?: Place;
+  readonly place?: EnvironmentKey;
   readonly send: (api: SlipwayClient) => Promise<DeploymentView>;
   /** Recognizes the deployment that the request creates. */
   readonly isOwn: (deployment: DeploymentView) => boolean;
 };
 
 /** Creates a deployment and opens its page. */
-export function performDeployment(perform: Perform, words: string, { place, send, isOwn }: Creation): void {
+export function performDeployment(
+  perform: PerformAction,
+  label: string,
+  { place, send, isOwn }: Creation,
+): void {
   let known: readonly DeploymentView[] | undefined;
   const work = async (api: SlipwayClient): Promise<void> => {
     known = await api.deployments(place);
     goTo(["deployments", (await send(api)).id]);
   };
-  perform(words, work, {
+  perform(label, work, {
     check: async (api) => {
       const all = await api.deployments(place);
       // If `known` is undefined, the request was never sent.
@@ -78,9 +82,9 @@ export function performDeployment(perform: Perform, words: string, { place, send
   });
 }
 
-export function redeployment(
-  perform: Perform,
-  place: Place,
+export function redeployAction(
+  perform: PerformAction,
+  target: EnvironmentKey,
   { id, number }: Pick<DeploymentView, "id" | "number">,
 ): GuardedAction {
   return {
@@ -90,7 +94,7 @@ export function redeployment(
     impact: { deployments: "superseded", supersedes: "requests" },
     run: (guard) =>
       performDeployment(perform, "Redeploying", {
-        place,
+        place: target,
         send: (api) => api.redeploy(id, guard),
         isOwn: ({ trigger, source }) =>
           trigger === "redeploy" && (source.kind !== "deployment" || source.deployment === id),
@@ -99,7 +103,7 @@ export function redeployment(
 }
 
 /** Cancels the rollback, promotion or restart that is starting a deployment. */
-export function requestCancellation(perform: Perform, id: string): GuardedAction {
+export function cancelRequestAction(perform: PerformAction, id: string): GuardedAction {
   return {
     title: "Cancel the request?",
     yes: "Cancel request",
@@ -108,9 +112,9 @@ export function requestCancellation(perform: Perform, id: string): GuardedAction
   };
 }
 
-export function deploymentCancellation(
-  perform: Perform,
-  words: string,
+export function cancelDeployAction(
+  perform: PerformAction,
+  label: string,
   { id, number }: Pick<DeploymentView, "id" | "number">,
 ): GuardedAction {
   return {
@@ -118,23 +122,29 @@ export function deploymentCancellation(
     yes: "Cancel deployment",
     description: `Stops building or starting #${number}.`,
     alwaysAsks: true,
-    ...cancellation(perform, words, id),
+    ...cancellation(perform, label, id),
   };
 }
 
 function cancellation(
-  perform: Perform,
-  words: string,
+  perform: PerformAction,
+  label: string,
   id: string,
 ): Pick<GuardedAction, "no" | "impact" | "run"> {
   return {
     no: "Close",
     impact: { cancels: id },
-    run: (guard) => perform(words, (api) => api.cancel(id, guard), { ...endingOf(id), reportsSuccess: true }),
+    run: (guard) =>
+      perform(label, (api) => api.cancel(id, guard), { ...stopActionOptions(id), reportsSuccess: true }),
   };
 }
 
-export function restart(perform: Perform, words: string, place: Place, live: string): GuardedAction {
+export function restartAction(
+  perform: PerformAction,
+  label: string,
+  target: EnvironmentKey,
+  live: string,
+): GuardedAction {
   return {
     title: "Start the live version?",
     yes: "Start",
@@ -142,8 +152,8 @@ export function restart(perform: Perform, words: string, place: Place, live: str
     // Other switches and deployments resume after a restart.
     impact: { supersedes: "stop" },
     run: (guard) =>
-      performSwitch(perform, words, {
-        ...place,
+      performSwitch(perform, label, {
+        ...target,
         target: live,
         send: (api) => api.wakeDeployment(live, guard),
         isDone: isRunning,
@@ -152,7 +162,7 @@ export function restart(perform: Perform, words: string, place: Place, live: str
 }
 
 /** Returns the options for an action that stops or cancels a deployment. */
-export function endingOf(id: string): ActionOptions {
+export function stopActionOptions(id: string): ActionOptions {
   return {
     check: async (api) => {
       const { status, actions } = await api.deployment(id);

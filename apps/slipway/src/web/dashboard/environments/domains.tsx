@@ -1,37 +1,41 @@
 /** An environment's custom domains and their certificates. */
-import { EmptyState, errorText, fieldOf, Form, Name, Question, StateMark } from "@holdfast/ui";
+import { EmptyState, errorText, fieldValue, Form, UserText, ConfirmDialog, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { CertificateState } from "../../../model/interfaces/certificates.ts";
 import type { DomainView } from "../../../operations/domains.ts";
-import type { PlaceName } from "../../api/client.ts";
-import { ForRole } from "../frame/role.tsx";
-import { useAnswer, useDeed, type ActionOptions } from "../frame/session.ts";
-import { Doing, isBusy } from "../parts/doing.tsx";
+import type { EnvironmentName } from "../../api/client.ts";
+import { RequireRole } from "../frame/role.tsx";
+import { useQuery, useAction, type ActionOptions } from "../frame/session.ts";
+import { ActionStatus, isBusy } from "../parts/doing.tsx";
 import { HostLink } from "../parts/host-link.tsx";
-import { sendFrom } from "../parts/send-from.ts";
-import { At, Since } from "../parts/times.tsx";
+import { submitAndClear } from "../parts/send-from.ts";
+import { Timestamp, RelativeTime } from "../parts/times.tsx";
 
 type DomainsProps = { readonly project: string; readonly environment: string };
 
-export function Domains({ project, environment }: DomainsProps): JSX.Element {
-  const place = { project, environment };
-  const { value: domains, error } = useAnswer(`domains ${project} ${environment}`, (api) =>
-    api.domains(place),
+export function DomainSettings({ project, environment }: DomainsProps): JSX.Element {
+  const target = { project, environment };
+  const { value: domains, error } = useQuery(`domains ${project} ${environment}`, (api) =>
+    api.domains(target),
   );
-  const { deed, perform } = useDeed(`domains ${project} ${environment}`);
-  const [asked, setAsked] = useState<DomainView>();
+  const { deed, perform } = useAction(`domains ${project} ${environment}`);
+  const [requested, setAsked] = useState<DomainView>();
   const add = (event: SubmitEvent): void => {
     const form = event.target as HTMLFormElement;
-    const host = fieldOf(event, "host");
-    perform(`Adding ${host}`, (api) => sendFrom(form, api.addDomain(place, host)), listed(place, host));
+    const host = fieldValue(event, "host");
+    perform(
+      `Adding ${host}`,
+      (api) => submitAndClear(form, api.addDomain(target, host)),
+      listed(target, host),
+    );
   };
   const remove = ({ host, createdAt }: DomainView): void =>
     perform(
       `Removing ${host}`,
-      (api) => api.removeDomain(place, host, { ifCreatedAt: createdAt }),
-      listed(place, host, false),
+      (api) => api.removeDomain(target, host, { ifCreatedAt: createdAt }),
+      listed(target, host, false),
     );
   return (
     <>
@@ -45,14 +49,14 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
             onRemove={() => setAsked(domain)}
             onOrder={() =>
               perform(`Ordering a certificate for ${domain.host}`, (api) =>
-                api.addDomain(place, domain.host, { ifCreatedAt: domain.createdAt }),
+                api.addDomain(target, domain.host, { ifCreatedAt: domain.createdAt }),
               )
             }
           />
         ))}
       </ul>
       {domains?.length === 0 && <NoDomains />}
-      <ForRole needs="deploy">
+      <RequireRole needs="deploy">
         <Form class="card setting" onSubmit={add}>
           <label>
             Domain name
@@ -67,18 +71,18 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
               " HTTPS is disabled. To enable it, start Slipway with --tls-port."}
           </p>
         </Form>
-      </ForRole>
-      <Doing deed={deed} />
-      {asked !== undefined && (
-        <Question
-          title={`Remove ${asked.host}?`}
+      </RequireRole>
+      <ActionStatus deed={deed} />
+      {requested !== undefined && (
+        <ConfirmDialog
+          title={`Remove ${requested.host}?`}
           yes="Remove"
           no="Cancel"
-          onYes={() => remove(asked)}
+          onYes={() => remove(requested)}
           onEnd={() => setAsked(undefined)}
         >
           <p>Requests to this domain will no longer reach the application.</p>
-        </Question>
+        </ConfirmDialog>
       )}
     </>
   );
@@ -99,22 +103,22 @@ function Row({ domain, isOff, onRemove, onOrder }: RowProps): JSX.Element {
       <HostLink host={host} />
       <span>{certificate !== undefined && <Certificate certificate={certificate} />}</span>
       <small>
-        added <At time={createdAt} />
+        added <Timestamp time={createdAt} />
       </small>
-      <ForRole needs="deploy">
+      <RequireRole needs="deploy">
         <button disabled={isOff} aria-label={`Remove ${host}`} onClick={onRemove}>
           Remove…
         </button>
-      </ForRole>
+      </RequireRole>
       {certificate?.problem !== undefined && (
         <div class="trouble">
           <p>
-            <Name>{certificate.problem}</Name> {certificate.hint}
+            <UserText>{certificate.problem}</UserText> {certificate.hint}
           </p>
           {certificate.retryAt !== undefined && (
             <p>
-              Retrying in <Since time={certificate.retryAt} />.{" "}
-              <ForRole needs="deploy">
+              Retrying in <RelativeTime time={certificate.retryAt} />.{" "}
+              <RequireRole needs="deploy">
                 <button
                   disabled={isOff}
                   aria-label={`Retry now: order a certificate for ${host}`}
@@ -122,7 +126,7 @@ function Row({ domain, isOff, onRemove, onOrder }: RowProps): JSX.Element {
                 >
                   Retry now
                 </button>
-              </ForRole>
+              </RequireRole>
             </p>
           )}
         </div>
@@ -136,18 +140,18 @@ function Certificate({ certificate }: { readonly certificate: CertificateState }
   if (issuer !== undefined && validUntil !== undefined) {
     return (
       <>
-        <StateMark {...(problem === undefined ? SAFE : EXPIRES)} /> Certificate issued by{" "}
-        <Name>{issuer}</Name>, valid until <At time={validUntil} />
+        <StatusIcon {...(problem === undefined ? SAFE : EXPIRES)} /> Certificate issued by{" "}
+        <UserText>{issuer}</UserText>, valid until <Timestamp time={validUntil} />
       </>
     );
   }
   return problem === undefined ? (
     <>
-      <StateMark mark="run" /> Ordering a certificate
+      <StatusIcon mark="run" /> Ordering a certificate
     </>
   ) : (
     <>
-      <StateMark mark="fail" /> No certificate: HTTPS is unavailable
+      <StatusIcon mark="fail" /> No certificate: HTTPS is unavailable
     </>
   );
 }
@@ -164,10 +168,10 @@ function NoDomains(): JSX.Element {
 }
 
 /** Returns the options for an action that adds or removes a domain. */
-function listed(place: PlaceName, host: string, isListed = true): ActionOptions {
+function listed(target: EnvironmentName, host: string, isListed = true): ActionOptions {
   return {
     check: async (api) =>
-      (await api.domains(place)).some((domain) => domain.host === host.toLowerCase()) === isListed,
+      (await api.domains(target)).some((domain) => domain.host === host.toLowerCase()) === isListed,
   };
 }
 

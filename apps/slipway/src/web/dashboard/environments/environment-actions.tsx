@@ -4,29 +4,29 @@ import { useState } from "preact/hooks";
 
 import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { useEnvironment, useEnvironmentDeed, useRollbackTargets } from "../frame/session.ts";
-import { Doing, isBusy } from "../parts/doing.tsx";
+import { useEnvironment, useEnvironmentAction, useRollbackTargets } from "../frame/session.ts";
+import { ActionStatus, isBusy } from "../parts/doing.tsx";
 import {
   isRunning,
-  LIFTING_HOLD,
+  LIFT_HOLD_LABEL,
   readEnvironment,
-  redeployment,
+  redeployAction,
   requireStopped,
-  restart,
+  restartAction,
 } from "./actions.ts";
-import { useGuard } from "./guard.tsx";
-import { SwitchQuestion } from "./switch-question.tsx";
+import { useGuardedAction } from "./guard.tsx";
+import { SwitchDialog } from "./switch-question.tsx";
 
 type EnvironmentActionsProps = { readonly project: string; readonly environment: EnvironmentView };
 
 export function EnvironmentActions({ project, environment }: EnvironmentActionsProps): JSX.Element | null {
   const { name, live, liveNumber = 0, awaited, latest } = environment;
-  const { deed, perform } = useEnvironmentDeed(project, name);
+  const { deed, perform } = useEnvironmentAction(project, name);
   const { value: targets = [] } = useRollbackTargets(project, name);
-  const { begin, dialog } = useGuard(environment);
+  const { begin, dialog } = useGuardedAction(environment);
   const [isRollingBack, setRollingBack] = useState(false);
   const isOff = isBusy(deed);
-  const place = { project, environment: name };
+  const target = { project, environment: name };
   const runs = live !== undefined && isRunning(environment);
   // Like `slipway redeploy`, use the newest deployment only if none is live. The newest may have been rolled back.
   const newest = latest?.status === "awaiting_upload" ? undefined : latest;
@@ -41,9 +41,9 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
       run: (guard) =>
         perform(
           "Stopping the environment",
-          (api) => api.stop(place, guard).then(() => requireStopped(api, place)),
+          (api) => api.stop(target, guard).then(() => requireStopped(api, target)),
           {
-            check: async (api) => (await readEnvironment(api, place))?.isStopped === true,
+            check: async (api) => (await readEnvironment(api, target))?.isStopped === true,
           },
         ),
     });
@@ -53,7 +53,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
         <button
           class="main"
           disabled={isOff}
-          onClick={() => begin(restart(perform, "Starting the environment", place, live))}
+          onClick={() => begin(restartAction(perform, "Starting the environment", target, live))}
         >
           Start
         </button>
@@ -62,7 +62,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
         <button
           disabled={isOff}
           title={`Rebuilds the source of the ${live === undefined ? "newest deployment" : "live version"} with the current variables.`}
-          onClick={() => begin(redeployment(perform, place, source))}
+          onClick={() => begin(redeployAction(perform, target, source))}
         >
           {`Redeploy #${source.number}`}
         </button>
@@ -78,7 +78,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
         </button>
       )}
       {isRollingBack && (
-        <SwitchQuestion
+        <SwitchDialog
           kind="rollback"
           project={project}
           environment={environment}
@@ -90,31 +90,31 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
   );
 }
 
-type PlaceProps = { readonly project: string; readonly environment: string };
+type EnvironmentProps = { readonly project: string; readonly environment: string };
 
 /** Shows the progress or the outcome of the last action on an environment. */
-export function EnvironmentProgress(place: PlaceProps): JSX.Element {
-  const { deed } = useEnvironmentDeed(place.project, place.environment);
-  const held = useEnvironment(place.project, place.environment)?.held;
-  if (deed?.words === LIFTING_HOLD && deed.outcome === "succeeded" && held !== undefined)
+export function EnvironmentProgress(target: EnvironmentProps): JSX.Element {
+  const { deed } = useEnvironmentAction(target.project, target.environment);
+  const held = useEnvironment(target.project, target.environment)?.held;
+  if (deed?.words === LIFT_HOLD_LABEL && deed.outcome === "succeeded" && held !== undefined)
     return (
       <p class="doing" role="status">
         A rollback has set a new hold since you lifted the previous one.
       </p>
     );
   return (
-    <Doing deed={deed}>
-      <LiveNow {...place} />
-    </Doing>
+    <ActionStatus deed={deed}>
+      <LiveNow {...target} />
+    </ActionStatus>
   );
 }
 
 /** Names the version that is live now, which can differ from the one that was live when the action ended. */
-function LiveNow({ project, environment }: PlaceProps): JSX.Element | null {
-  const place = useEnvironment(project, environment);
-  if (place === undefined) return null;
-  if (place.liveNumber === undefined) return <> No version is live.</>;
+function LiveNow({ project, environment }: EnvironmentProps): JSX.Element | null {
+  const target = useEnvironment(project, environment);
+  if (target === undefined) return null;
+  if (target.liveNumber === undefined) return <> No version is live.</>;
   return (
-    <>{` The live version is #${place.liveNumber}${place.isStopped ? ", and the environment is stopped" : ""}.`}</>
+    <>{` The live version is #${target.liveNumber}${target.isStopped ? ", and the environment is stopped" : ""}.`}</>
   );
 }

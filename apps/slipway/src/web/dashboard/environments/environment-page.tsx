@@ -1,36 +1,46 @@
 /** The page of one environment of a project. Its tabs show the overview, the deployments, the logs and the settings. */
-import { EmptyState, errorText, Icon, linkTo, Name, Section, Tabs, type Place, type Tab } from "@holdfast/ui";
+import {
+  EmptyState,
+  errorText,
+  Icon,
+  linkTo,
+  UserText,
+  Section,
+  Tabs,
+  type Route,
+  type Tab,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { ALL_INSTANCES } from "../../../model/log-sources.ts";
+import { ALL_INSTANCES_LOG } from "../../../model/log-sources.ts";
 import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView, ProjectView } from "../../../operations/views.ts";
 import { EnvironmentCanary } from "../canary/canary-rollout.tsx";
 import { DeleteProject } from "../deletion/delete-project.tsx";
 import { DeletionNotice } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
-import { ForRole } from "../frame/role.tsx";
-import { useAnswer } from "../frame/session.ts";
-import { logCommand, logSelectionOf } from "../logs/log-query.ts";
-import { DELETED, lifeOf } from "../parts/environment-state.ts";
-import { PlaceName } from "../parts/place-name.tsx";
+import { RequireRole } from "../frame/role.tsx";
+import { useQuery } from "../frame/session.ts";
+import { logCommand, parseLogSelection } from "../logs/log-query.ts";
+import { DELETED_STATUS, environmentStatus } from "../parts/environment-state.ts";
+import { EnvironmentLabel } from "../parts/place-name.tsx";
 import { useErrorAlarms } from "../projects/use-needs.ts";
 import { TrafficCharts } from "../traffic/traffic-charts.tsx";
-import { Domains } from "./domains.tsx";
+import { DomainSettings } from "./domains.tsx";
 import { EnvironmentActions, EnvironmentProgress } from "./environment-actions.tsx";
 import { FailedSwitches } from "./failed-switches.tsx";
-import { Held } from "./held.tsx";
-import { History } from "./history.tsx";
+import { HoldNotice } from "./held.tsx";
+import { SwitchHistory } from "./history.tsx";
 import { LiveLogs } from "./live-logs.tsx";
 import { LiveVersion, NothingLive } from "./live-version.tsx";
-import { Plan } from "./plan.tsx";
+import { PlanSummary } from "./plan.tsx";
 import { RecentDeployments } from "./recent-deployments.tsx";
-import { Requests } from "./requests.tsx";
-import { Variables } from "./variables.tsx";
+import { PendingSwitches } from "./requests.tsx";
+import { VariableSettings } from "./variables.tsx";
 
 /** The name of each tab, by the last segment of its path. */
-export const TABS: ReadonlyMap<string, string> = new Map([
+export const ENVIRONMENT_TABS: ReadonlyMap<string, string> = new Map([
   ["", "Overview"],
   ["deployments", "Deployments"],
   ["logs", "Logs"],
@@ -46,75 +56,75 @@ type EnvironmentPageProps = {
   readonly project: string;
   readonly environment: string;
   readonly tab: string;
-  readonly query: Place["query"];
+  readonly query: Route["query"];
 };
 
 export function EnvironmentPage({ project, environment, tab, query }: EnvironmentPageProps): JSX.Element {
-  const { value: projects, error } = useAnswer("projects", (api) => api.projects());
+  const { value: projects, error } = useQuery("projects", (api) => api.projects());
   const found = projects?.find(({ name }) => name === project);
-  const place = found?.environments.find(({ name }) => name === environment);
+  const target = found?.environments.find(({ name }) => name === environment);
   const [logged, setLogged] = useState<string>();
-  useEffect(() => setLogged((last) => last ?? place?.live), [place?.live]);
+  useEffect(() => setLogged((last) => last ?? target?.live), [target?.live]);
   const page = {
     title: environment === PRODUCTION ? project : `${project} ${environment}`,
-    heading: <PlaceName project={project} environment={environment} />,
+    heading: <EnvironmentLabel project={project} environment={environment} />,
     crumbs: CRUMBS,
   };
-  if (found === undefined || place === undefined) {
+  if (found === undefined || target === undefined) {
     return (
       <Page {...page} summary={error === undefined ? undefined : errorText(error)}>
         {projects !== undefined && <NotFound what={found === undefined ? "Project" : "Environment"} />}
       </Page>
     );
   }
-  const life = found.deletion === undefined ? lifeOf(place) : DELETED;
-  const log = logged === undefined ? undefined : logSelectionOf(logged, query, ALL_INSTANCES);
+  const life = found.deletion === undefined ? environmentStatus(target) : DELETED_STATUS;
+  const log = logged === undefined ? undefined : parseLogSelection(logged, query, ALL_INSTANCES_LOG);
   return (
     <Page
       {...page}
       state={life}
-      summary={<Summary project={project} environment={place} words={life.words} />}
+      summary={<Summary project={project} environment={target} words={life.words} />}
       actions={
         <>
           <EnvironmentChoice project={found} shown={environment} tab={tab} />
           {found.deletion === undefined && (
-            <ForRole needs="deploy">
-              <EnvironmentActions project={project} environment={place} />
-            </ForRole>
+            <RequireRole needs="deploy">
+              <EnvironmentActions project={project} environment={target} />
+            </RequireRole>
           )}
         </>
       }
-      cli={tab === "logs" && log !== undefined ? logCommand(log) : commandOf(project, environment, tab)}
+      cli={tab === "logs" && log !== undefined ? logCommand(log) : cliCommand(project, environment, tab)}
     >
       <EnvironmentProgress project={project} environment={environment} />
-      {found.deletion === undefined && <Trouble project={project} environment={place} />}
-      {environment === PRODUCTION && !place.isStopped && found.deletion === undefined && (
+      {found.deletion === undefined && <ProblemNotice project={project} environment={target} />}
+      {environment === PRODUCTION && !target.isStopped && found.deletion === undefined && (
         <ServerErrors project={project} />
       )}
       <DeletionNotice project={found} />
-      <Plan environment={place} />
-      <Requests environment={place} />
-      <FailedSwitches environment={place} />
-      <Held project={project} environment={place} />
-      <Tabs label="Views" tabs={tabsOf(found, environment, tab)} />
-      {tab === "" && <Overview project={project} environment={place} query={query} />}
+      <PlanSummary environment={target} />
+      <PendingSwitches environment={target} />
+      <FailedSwitches environment={target} />
+      <HoldNotice project={project} environment={target} />
+      <Tabs label="Views" tabs={listTabs(found, environment, tab)} />
+      {tab === "" && <Overview project={project} environment={target} query={query} />}
       {tab === "deployments" && (
-        <RecentDeployments project={project} environment={place} before={query["before"]} />
+        <RecentDeployments project={project} environment={target} before={query["before"]} />
       )}
       {tab === "logs" &&
-        (place.live === undefined ? (
-          <NothingLive environment={place} />
+        (target.live === undefined ? (
+          <NothingLive environment={target} />
         ) : (
           <LiveLogs
-            shown={logged ?? place.live}
-            live={place.live}
+            shown={logged ?? target.live}
+            live={target.live}
             query={query}
-            onShowLive={() => setLogged(place.live)}
+            onShowLive={() => setLogged(target.live)}
           />
         ))}
-      {tab === "variables" && <Variables project={project} environment={environment} />}
-      {tab === "domains" && <Domains project={project} environment={environment} />}
-      {tab === "switches" && <History project={project} environment={environment} />}
+      {tab === "variables" && <VariableSettings project={project} environment={environment} />}
+      {tab === "domains" && <DomainSettings project={project} environment={environment} />}
+      {tab === "switches" && <SwitchHistory project={project} environment={environment} />}
       {tab === "settings" && hasSettings(found, environment) && <DeleteProject project={found} />}
     </Page>
   );
@@ -129,7 +139,7 @@ type SummaryProps = {
 function Summary({ project, environment, words }: SummaryProps): JSX.Element {
   return (
     <>
-      <PlaceName project={project} environment={environment.name} /> {words}
+      <EnvironmentLabel project={project} environment={environment.name} /> {words}
       {healthText(environment)}.
     </>
   );
@@ -143,8 +153,8 @@ function hasSettings({ deletion, environments }: ProjectView, environment: strin
   );
 }
 
-function tabsOf(project: ProjectView, environment: string, current: string): readonly Tab[] {
-  return [...TABS]
+function listTabs(project: ProjectView, environment: string, current: string): readonly Tab[] {
+  return [...ENVIRONMENT_TABS]
     .filter(([key]) => key !== "settings" || hasSettings(project, environment))
     .map(([key, name]) => ({
       name,
@@ -157,20 +167,20 @@ function healthText({ instances: { all, healthy } }: EnvironmentView): string {
   return all === 0 ? "" : `, with ${healthy} of ${all} web ${all === 1 ? "instance" : "instances"} healthy`;
 }
 
-function commandOf(project: string, environment: string, tab: string): readonly string[] {
+function cliCommand(project: string, environment: string, tab: string): readonly string[] {
   const inEnvironment = environment === PRODUCTION ? [] : ["--env", environment];
   if (tab === "deployments") return ["list", project, ...inEnvironment];
   if (tab === "variables") return ["env", "list", "--project", project, ...inEnvironment];
   return ["status", project, ...inEnvironment];
 }
 
-type PlaceProps = { readonly project: string; readonly environment: EnvironmentView };
+type EnvironmentProps = { readonly project: string; readonly environment: EnvironmentView };
 
 function Overview({
   project,
   environment,
   query,
-}: PlaceProps & { readonly query: Place["query"] }): JSX.Element {
+}: EnvironmentProps & { readonly query: Route["query"] }): JSX.Element {
   const { name, latest } = environment;
   return (
     <>
@@ -190,7 +200,7 @@ function Overview({
 }
 
 /** Explains why the environment is not serving, with a link to the details. */
-function Trouble({ project, environment }: PlaceProps): JSX.Element | null {
+function ProblemNotice({ project, environment }: EnvironmentProps): JSX.Element | null {
   const { name, live, instances, isStopped, awaited, startFailure } = environment;
   if (awaited !== undefined) {
     return (
@@ -204,7 +214,8 @@ function Trouble({ project, environment }: PlaceProps): JSX.Element | null {
   if (live === undefined || isStopped || reason === undefined) return null;
   return (
     <p class="notice stop">
-      Reason: <Name>{reason}</Name> <a href={linkTo(["projects", project, name, "logs"])}>View logs</a>
+      Reason: <UserText>{reason}</UserText>{" "}
+      <a href={linkTo(["projects", project, name, "logs"])}>View logs</a>
     </p>
   );
 }
@@ -221,7 +232,7 @@ function EnvironmentChoice({
   return (
     <details class="menu">
       <summary class="button" aria-label={`Environment: ${shown}`}>
-        <Icon name="branch" /> <Name>{shown}</Name> <Icon name="expanded" />
+        <Icon name="branch" /> <UserText>{shown}</UserText> <Icon name="expanded" />
       </summary>
       <ul>
         {environments.map((environment) => (
@@ -230,7 +241,7 @@ function EnvironmentChoice({
               href={linkTo(["projects", name, environment.name, tab === "settings" ? "" : tab])}
               aria-current={environment.name === shown ? "true" : undefined}
             >
-              <Name>{environment.name}</Name>
+              <UserText>{environment.name}</UserText>
             </a>
           </li>
         ))}

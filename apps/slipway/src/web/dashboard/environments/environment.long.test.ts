@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../../../../../packages/ui/src/testing/browser.ts";
 import { dragAcross, heading, press } from "../../../../../../packages/ui/src/testing/tabs.ts";
-import { countRequest, emptyCounts, SAMPLE_MS } from "../../../model/traffic-counts.ts";
+import { countRequest, emptyCounts, SAMPLE_INTERVAL_MS } from "../../../model/traffic-counts.ts";
 import { SlipwayClient } from "../../api/client.ts";
 import { DashboardHarness } from "../testing/dashboard-harness.ts";
 
@@ -25,7 +25,7 @@ describe("a project's page", IN_BROWSER, () => {
     const now = harness.world.core.clock.now();
     const sample = {
       environment: (await harness.world.production()).id,
-      at: now - (now % SAMPLE_MS) - SAMPLE_MS,
+      at: now - (now % SAMPLE_INTERVAL_MS) - SAMPLE_INTERVAL_MS,
       ...emptyCounts(),
     };
     for (let request = 0; request < 200; request++)

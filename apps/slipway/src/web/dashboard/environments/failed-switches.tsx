@@ -1,10 +1,10 @@
 /** The notices for rollbacks and promotions that failed to start an earlier version since the last traffic switch. */
-import { linkTo, Name } from "@holdfast/ui";
+import { linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { useDeployment } from "../frame/session.ts";
-import { At } from "../parts/times.tsx";
+import { Timestamp } from "../parts/times.tsx";
 
 export function FailedSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   return (
@@ -24,8 +24,8 @@ function FailedSwitch({ id, since }: { readonly id: string; readonly since: numb
   return (
     <section class="notice stop" aria-label={`Failed switch to #${number}`}>
       <p>
-        The switch to <a href={linkTo(["deployments", id])}>#{number}</a> failed, <At time={at} />:{" "}
-        <Name>{failure.message}</Name>
+        The switch to <a href={linkTo(["deployments", id])}>#{number}</a> failed, <Timestamp time={at} />:{" "}
+        <UserText>{failure.message}</UserText>
       </p>
     </section>
   );

@@ -2,32 +2,33 @@
  * Guards the actions that change what is live or held. Each action sends the revision of the environment that the user saw,
  * and asks for confirmation if it affects work in flight.
  */
-import { Name, Question } from "@holdfast/ui";
+import { UserText, ConfirmDialog } from "@holdfast/ui";
 import type { ComponentProps, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import type { Guard } from "../../../operations/revision.ts";
+import type { RevisionGuard } from "../../../operations/revision.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { warningsOf, type Impact } from "./warnings.ts";
+import { actionWarnings, type ActionImpact } from "./warnings.ts";
 
-type GuardedQuestionProps = Omit<ComponentProps<typeof Question>, "no" | "onYes"> & {
+type GuardedDialogProps = Omit<ComponentProps<typeof ConfirmDialog>, "no" | "onYes"> & {
   readonly no?: string | undefined;
   /** The current state. */
   readonly environment: EnvironmentView;
   /** The revision at which the user began the action. The dialog cannot be confirmed at any other revision. */
   readonly seen: string;
-  readonly impact: Impact;
-  readonly onYes: (guard: Guard, reason: string | undefined) => void;
+  readonly impact: ActionImpact;
+  readonly onYes: (guard: RevisionGuard, reason: string | undefined) => void;
 };
 
-export function GuardedQuestion(props: GuardedQuestionProps): JSX.Element {
+export function GuardedDialog(props: GuardedDialogProps): JSX.Element {
   const { environment, seen, impact, no = "Cancel", isPossible = true, onYes, children, ...question } = props;
   const [opened] = useState(environment);
-  const warnings = warningsOf(environment, impact);
+  const warnings = actionWarnings(environment, impact);
   // The revision does not change when a deployment ends without going live, so also compare the work that the dialog names.
-  const isOutdated = environment.revision !== seen || warnings.join() !== warningsOf(opened, impact).join();
+  const isOutdated =
+    environment.revision !== seen || warnings.join() !== actionWarnings(opened, impact).join();
   return (
-    <Question
+    <ConfirmDialog
       {...question}
       no={no}
       isPossible={isPossible && !isOutdated}
@@ -42,10 +43,10 @@ export function GuardedQuestion(props: GuardedQuestionProps): JSX.Element {
       {children}
       {warnings.map((warning) => (
         <p key={warning} class="notice retry">
-          <Name>{warning}</Name>
+          <UserText>{warning}</UserText>
         </p>
       ))}
-    </Question>
+    </ConfirmDialog>
   );
 }
 
@@ -56,10 +57,10 @@ export type GuardedAction = {
   readonly description: string;
   /** The label of the button that closes the dialog. Default: "Cancel". */
   readonly no?: string;
-  readonly impact: Impact;
+  readonly impact: ActionImpact;
   /** If true, the action needs confirmation even if nothing is in flight. */
   readonly alwaysAsks?: boolean;
-  readonly run: (guard: Guard) => void;
+  readonly run: (guard: RevisionGuard) => void;
 };
 
 type Guarded = {
@@ -68,27 +69,27 @@ type Guarded = {
   readonly dialog: JSX.Element | undefined;
 };
 
-export function useGuard(environment: EnvironmentView): Guarded {
-  const [asked, setAsked] = useState<GuardedAction & { readonly seen: string }>();
+export function useGuardedAction(environment: EnvironmentView): Guarded {
+  const [requested, setAsked] = useState<GuardedAction & { readonly seen: string }>();
   return {
     begin: (action) => {
-      if (action.alwaysAsks === true || warningsOf(environment, action.impact).length > 0)
+      if (action.alwaysAsks === true || actionWarnings(environment, action.impact).length > 0)
         setAsked({ ...action, seen: environment.revision });
       else action.run({ ifRevision: environment.revision });
     },
-    dialog: asked && (
-      <GuardedQuestion
+    dialog: requested && (
+      <GuardedDialog
         environment={environment}
-        seen={asked.seen}
-        title={asked.title}
-        yes={asked.yes}
-        no={asked.no}
-        impact={asked.impact}
-        onYes={asked.run}
+        seen={requested.seen}
+        title={requested.title}
+        yes={requested.yes}
+        no={requested.no}
+        impact={requested.impact}
+        onYes={requested.run}
         onEnd={() => setAsked(undefined)}
       >
-        <p>{asked.description}</p>
-      </GuardedQuestion>
+        <p>{requested.description}</p>
+      </GuardedDialog>
     ),
   };
 }

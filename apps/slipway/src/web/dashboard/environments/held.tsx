@@ -1,24 +1,24 @@
 /** The notice after a rollback. It explains why deployments do not go live automatically, and offers to lift the hold. */
-import { Name, StateMark } from "@holdfast/ui";
+import { UserText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { ForRole } from "../frame/role.tsx";
-import { useEnvironmentDeed } from "../frame/session.ts";
+import { RequireRole } from "../frame/role.tsx";
+import { useEnvironmentAction } from "../frame/session.ts";
 import { isBusy } from "../parts/doing.tsx";
-import { At } from "../parts/times.tsx";
-import { LIFTING_HOLD, readEnvironment } from "./actions.ts";
-import { useGuard } from "./guard.tsx";
+import { Timestamp } from "../parts/times.tsx";
+import { LIFT_HOLD_LABEL, readEnvironment } from "./actions.ts";
+import { useGuardedAction } from "./guard.tsx";
 
 const STILL_HELD = "A deployment that is already Held goes live only if you promote it.";
 
-type HeldProps = { readonly project: string; readonly environment: EnvironmentView };
+type HoldNoticeProps = { readonly project: string; readonly environment: EnvironmentView };
 
-export function Held({ project, environment }: HeldProps): JSX.Element {
+export function HoldNotice({ project, environment }: HoldNoticeProps): JSX.Element {
   const { name, held } = environment;
-  const { begin, dialog } = useGuard(environment);
-  const { deed, perform } = useEnvironmentDeed(project, name);
-  const place = { project, environment: name };
+  const { begin, dialog } = useGuardedAction(environment);
+  const { deed, perform } = useEnvironmentAction(project, name);
+  const target = { project, environment: name };
   const lift = (): void =>
     begin({
       title: "Lift the hold?",
@@ -26,9 +26,9 @@ export function Held({ project, environment }: HeldProps): JSX.Element {
       description: STILL_HELD,
       impact: { deployments: "released" },
       run: (guard) =>
-        perform(LIFTING_HOLD, (api) => api.unpin(place, guard), {
+        perform(LIFT_HOLD_LABEL, (api) => api.unpin(target, guard), {
           check: async (api) => {
-            const now = (await readEnvironment(api, place))?.held;
+            const now = (await readEnvironment(api, target))?.held;
             // A new hold does not show whether the earlier hold was lifted.
             return now === undefined || (now.at !== held?.at && "unverified");
           },
@@ -54,20 +54,20 @@ function Notice({ held: { upTo, actor, at, reason }, isOff, onLift }: NoticeProp
   return (
     <section class="notice retry with-action" aria-label="Rolled back">
       <p>
-        <StateMark mark="pause" /> Rolled back by <Name>{actor}</Name>, <At time={at} />
+        <StatusIcon mark="pause" /> Rolled back by <UserText>{actor}</UserText>, <Timestamp time={at} />
         {reason !== undefined && (
           <>
-            : <Name>{reason}</Name>
+            : <UserText>{reason}</UserText>
           </>
         )}
         . Deployments up to #{upTo} are on hold and will not go live automatically. Newer deployments are not
         affected.
       </p>
-      <ForRole needs="deploy">
+      <RequireRole needs="deploy">
         <button disabled={isOff} onClick={onLift}>
           Lift hold
         </button>
-      </ForRole>
+      </RequireRole>
     </section>
   );
 }

@@ -1,10 +1,10 @@
 /** Lists an environment's traffic switches: who switched to which version, when and why. */
-import { EmptyState, errorText, linkTo, Name } from "@holdfast/ui";
+import { EmptyState, errorText, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ActivationKind } from "../../../model/activation.ts";
-import { useHistory } from "../frame/session.ts";
-import { At } from "../parts/times.tsx";
+import { useSwitchHistory } from "../frame/session.ts";
+import { Timestamp } from "../parts/times.tsx";
 
 const VERBS: Readonly<Record<ActivationKind, string>> = {
   deploy: "",
@@ -13,14 +13,14 @@ const VERBS: Readonly<Record<ActivationKind, string>> = {
   wake: "Started",
 };
 
-export function History({
+export function SwitchHistory({
   project,
   environment,
 }: {
   readonly project: string;
   readonly environment: string;
 }): JSX.Element {
-  const { value: history, error } = useHistory(project, environment);
+  const { value: history, error } = useSwitchHistory(project, environment);
   if (error !== undefined) return <p class="problem">{errorText(error)}</p>;
   if (history?.length === 0)
     return (
@@ -32,21 +32,21 @@ export function History({
     <ol class="lines switches">
       {history?.map(({ id, kind, fromId, fromNumber, toId, toNumber, actor, reason, at }) => (
         <li key={id}>
-          <At time={at} />
+          <Timestamp time={at} />
           <span>
             {VERBS[kind]}{" "}
             <a href={linkTo(["deployments", toId])}>
-              <Name>{nameOf(toId, toNumber)}</Name>
+              <UserText>{displayName(toId, toNumber)}</UserText>
             </a>
             {/* A deployment goes live automatically, so no actor is shown. */}
-            {kind === "deploy" ? " went live" : <Name>{` (by ${actor})`}</Name>}
+            {kind === "deploy" ? " went live" : <UserText>{` (by ${actor})`}</UserText>}
             <span class="more">
               {fromId !== null && fromId !== toId && (
                 <>
-                  Previous: <Name>{nameOf(fromId, fromNumber)}</Name>.{" "}
+                  Previous: <UserText>{displayName(fromId, fromNumber)}</UserText>.{" "}
                 </>
               )}
-              {reason !== null && <Name>{reason}</Name>}
+              {reason !== null && <UserText>{reason}</UserText>}
             </span>
           </span>
         </li>
@@ -55,6 +55,6 @@ export function History({
   );
 }
 
-function nameOf(id: string, number: number | undefined): string {
+function displayName(id: string, number: number | undefined): string {
   return number === undefined ? id : `#${number}`;
 }

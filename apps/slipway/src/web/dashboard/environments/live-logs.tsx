@@ -1,16 +1,16 @@
-import { linkTo, type Place } from "@holdfast/ui";
+import { linkTo, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ALL_INSTANCES } from "../../../model/log-sources.ts";
+import { ALL_INSTANCES_LOG } from "../../../model/log-sources.ts";
 import { useDeployment } from "../frame/session.ts";
-import { logSelectionOf, selectLog } from "../logs/log-query.ts";
-import { LogView } from "../logs/log-view.tsx";
+import { parseLogSelection, selectLog } from "../logs/log-query.ts";
+import { LogViewer } from "../logs/log-view.tsx";
 
 type LiveLogsProps = {
   /** The ID of the deployment whose logs are shown. It was live when the user opened the tab. */
   readonly shown: string;
   readonly live: string;
-  readonly query: Place["query"];
+  readonly query: Route["query"];
   readonly onShowLive: () => void;
 };
 
@@ -31,7 +31,7 @@ export function LiveLogs({ shown, live, query, onShowLive }: LiveLogsProps): JSX
           <button onClick={onShowLive}>Show the live version</button>
         </div>
       )}
-      <LogView {...logSelectionOf(shown, query, ALL_INSTANCES)} onChange={selectLog} />
+      <LogViewer {...parseLogSelection(shown, query, ALL_INSTANCES_LOG)} onChange={selectLog} />
     </div>
   );
 }

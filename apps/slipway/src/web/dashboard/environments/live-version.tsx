@@ -1,12 +1,12 @@
 /** The live version of an environment: its source, its addresses, and its instances and workers. */
-import { EmptyState, errorText, Icon, linkTo, Name, Section } from "@holdfast/ui";
+import { EmptyState, errorText, Icon, linkTo, UserText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { useDeployment } from "../frame/session.ts";
 import { HostLink } from "../parts/host-link.tsx";
-import { commitOf, SourceText } from "../parts/source-text.tsx";
-import { At, Since } from "../parts/times.tsx";
+import { sourceCommit, SourceText } from "../parts/source-text.tsx";
+import { Timestamp, RelativeTime } from "../parts/times.tsx";
 import { RegionSummary } from "./region-summary.tsx";
 
 export function LiveVersion({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
@@ -45,7 +45,7 @@ function Live({
   const { hosts, liveSince } = environment;
   if (deployment === undefined) return <p class="problem">{error !== undefined && errorText(error)}</p>;
   const { number, source, actor, createdAt } = deployment;
-  const author = commitOf(source)?.author;
+  const author = sourceCommit(source)?.author;
   return (
     <div class="live-version">
       <Section title="Live version" actions={<a href={linkTo(["deployments", id])}>View deployment</a>}>
@@ -57,7 +57,7 @@ function Live({
             </a>
             {liveSince !== undefined && (
               <span class="soft">
-                , live for <Since time={liveSince} />
+                , live for <RelativeTime time={liveSince} />
               </span>
             )}
           </dd>
@@ -69,13 +69,13 @@ function Live({
             <>
               <dt>Author</dt>
               <dd>
-                <Name>{author}</Name>
+                <UserText>{author}</UserText>
               </dd>
             </>
           )}
           <dt>Deployed</dt>
           <dd>
-            <At time={createdAt} /> by <Name>{actor}</Name>
+            <Timestamp time={createdAt} /> by <UserText>{actor}</UserText>
           </dd>
           <dt>Domains</dt>
           <dd>

@@ -5,10 +5,10 @@ import { useState } from "preact/hooks";
 
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import { DeploymentList } from "../deployments/deployment-list.tsx";
-import { ForRole } from "../frame/role.tsx";
-import { useAnswer, useEnvironmentDeed, useRollbackTargets } from "../frame/session.ts";
+import { RequireRole } from "../frame/role.tsx";
+import { useQuery, useEnvironmentAction, useRollbackTargets } from "../frame/session.ts";
 import { isBusy } from "../parts/doing.tsx";
-import { SwitchQuestion } from "./switch-question.tsx";
+import { SwitchDialog } from "./switch-question.tsx";
 
 const PAGE_LENGTH = 50;
 
@@ -34,18 +34,18 @@ export function RecentDeployments({
     limit: limit ?? PAGE_LENGTH,
     ...(before !== undefined && { before: Number(before) }),
   };
-  const { value: deployments, error } = useAnswer(`deployments ${JSON.stringify(filter)}`, (api) =>
+  const { value: deployments, error } = useQuery(`deployments ${JSON.stringify(filter)}`, (api) =>
     api.deployments(filter),
   );
   const { value: targets = [] } = useRollbackTargets(project, name);
-  const { deed } = useEnvironmentDeed(project, name);
+  const { deed } = useEnvironmentAction(project, name);
   const [backTo, setBackTo] = useState<DeploymentView>();
   // The server lists a limited number of targets, but every older version that can start is a target too.
   const isTarget = ({ id, number, canRollBackTo }: DeploymentView): boolean =>
     canRollBackTo && (number < liveNumber || targets.some((target) => target.id === id));
   const actionOf = (deployment: DeploymentView): JSX.Element | undefined =>
     isTarget(deployment) ? (
-      <ForRole needs="deploy">
+      <RequireRole needs="deploy">
         <button
           aria-label={`Roll back to #${deployment.number}`}
           disabled={isBusy(deed)}
@@ -53,7 +53,7 @@ export function RecentDeployments({
         >
           Roll back
         </button>
-      </ForRole>
+      </RequireRole>
     ) : undefined;
   const path = ["projects", project, name, "deployments"];
   const last = deployments?.[PAGE_LENGTH - 1];
@@ -75,7 +75,7 @@ export function RecentDeployments({
         </EmptyState>
       )}
       {backTo !== undefined && (
-        <SwitchQuestion
+        <SwitchDialog
           project={project}
           environment={environment}
           kind="rollback"

@@ -1,9 +1,9 @@
 /** The health of a deployment's instances: one row for each region and for each worker. */
-import { Badge, linkTo, Name, Section, type State } from "@holdfast/ui";
+import { Badge, linkTo, UserText, Section, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import type { DeploymentDetail, PlacedInstance } from "../../../operations/views.ts";
-import { Restarts } from "../parts/restarts.tsx";
+import type { DeploymentDetail, RegionInstance } from "../../../operations/views.ts";
+import { RestartCount } from "../parts/restarts.tsx";
 
 export function RegionSummary({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element {
   const { project, environment, regions, instances, workers = [] } = deployment;
@@ -27,7 +27,7 @@ export function RegionSummary({ deployment }: { readonly deployment: DeploymentD
       </ul>
       {deployment.notes?.map((note) => (
         <p key={note} class="notice">
-          <Name>{note}</Name>
+          <UserText>{note}</UserText>
         </p>
       ))}
     </Section>
@@ -37,7 +37,7 @@ export function RegionSummary({ deployment }: { readonly deployment: DeploymentD
 type RowProps = {
   readonly name: string;
   readonly kind: string;
-  readonly instances: readonly PlacedInstance[];
+  readonly instances: readonly RegionInstance[];
 };
 
 function Row({ name, kind, instances }: RowProps): JSX.Element {
@@ -47,20 +47,20 @@ function Row({ name, kind, instances }: RowProps): JSX.Element {
     <li>
       <span>
         <b>
-          <Name>{name}</Name>
+          <UserText>{name}</UserText>
         </b>{" "}
         <small>{kind}</small>
       </span>
       <small>
         {instances.length === 0 ? "No instances" : `${healthy} of ${instances.length} healthy`}
-        <Restarts count={restarts} />
+        <RestartCount count={restarts} />
       </small>
-      <Badge {...stateOf(instances, healthy)} />
+      <Badge {...toState(instances, healthy)} />
     </li>
   );
 }
 
-function stateOf(instances: readonly PlacedInstance[], healthy: number): State {
+function toState(instances: readonly RegionInstance[], healthy: number): BadgeState {
   if (instances.length === 0) return { word: "Not running", mark: "stopped" };
   if (instances.every(({ status }) => status === "stopping")) return { word: "Stopping", mark: "stopped" };
   if (healthy === instances.length) return { word: "Healthy", mark: "done" };

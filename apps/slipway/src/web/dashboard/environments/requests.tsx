@@ -1,22 +1,22 @@
 /** The rollbacks, promotions and restarts in flight, each with a button that cancels it. */
-import { linkTo, Name } from "@holdfast/ui";
+import { linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { RequestView } from "../../../operations/request-views.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { requestText } from "../../../text/waiting.ts";
-import { ForRole } from "../frame/role.tsx";
-import { useDeed } from "../frame/session.ts";
-import { Doing, isBusy } from "../parts/doing.tsx";
-import { At } from "../parts/times.tsx";
-import { requestCancellation } from "./actions.ts";
-import { useGuard } from "./guard.tsx";
+import { RequireRole } from "../frame/role.tsx";
+import { useAction } from "../frame/session.ts";
+import { ActionStatus, isBusy } from "../parts/doing.tsx";
+import { Timestamp } from "../parts/times.tsx";
+import { cancelRequestAction } from "./actions.ts";
+import { useGuardedAction } from "./guard.tsx";
 
-export function Requests({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
+export function PendingSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   // The outcome is shown outside the notice, because the notice disappears when its request ends.
-  const { deed, perform } = useDeed(`cancel in ${environment.id}`);
-  const guarded = useGuard(environment);
-  const cancel = (id: string): void => guarded.begin(requestCancellation(perform, id));
+  const { deed, perform } = useAction(`cancel in ${environment.id}`);
+  const guarded = useGuardedAction(environment);
+  const cancel = (id: string): void => guarded.begin(cancelRequestAction(perform, id));
   return (
     <>
       {environment.requests?.map((request) => (
@@ -28,7 +28,7 @@ export function Requests({ environment }: { readonly environment: EnvironmentVie
         />
       ))}
       {guarded.dialog}
-      {deed !== undefined && <Doing deed={deed} />}
+      {deed !== undefined && <ActionStatus deed={deed} />}
     </>
   );
 }
@@ -45,13 +45,13 @@ function Request({ request, isOff, onCancel }: RequestProps): JSX.Element {
     <section class="notice run with-action" aria-label="Request in flight">
       <p>
         The <a href={linkTo(["deployments", deployment])}>{requestText(request)}</a> is in flight. Requested
-        by <Name>{actor}</Name>, <At time={acceptedAt} />.
+        by <UserText>{actor}</UserText>, <Timestamp time={acceptedAt} />.
       </p>
-      <ForRole needs="deploy">
+      <RequireRole needs="deploy">
         <button disabled={isOff} onClick={() => onCancel(deployment)}>
           Cancel request
         </button>
-      </ForRole>
+      </RequireRole>
     </section>
   );
 }

@@ -1,18 +1,18 @@
 /** The confirmation dialog for a traffic switch. It shows the affected host names, and the old and new versions. */
-import { errorText, shownMoment } from "@holdfast/ui";
+import { errorText, formatTime } from "@holdfast/ui";
 import type { JSX, TargetedKeyboardEvent } from "preact";
 import { useState } from "preact/hooks";
 
-import type { Guard } from "../../../operations/revision.ts";
+import type { RevisionGuard } from "../../../operations/revision.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
-import { useAnswer, useEnvironmentDeed } from "../frame/session.ts";
+import { useQuery, useEnvironmentAction } from "../frame/session.ts";
 import { HostList } from "../parts/host-list.tsx";
 import { SourceText } from "../parts/source-text.tsx";
 import { performSwitch } from "./actions.ts";
-import { GuardedQuestion } from "./guard.tsx";
-import { RolledBack } from "./rolled-back.tsx";
+import { GuardedDialog } from "./guard.tsx";
+import { RollbackNotice } from "./rolled-back.tsx";
 
-type SwitchQuestionProps = {
+type SwitchDialogProps = {
   readonly kind: "rollback" | "promote";
   readonly project: string;
   readonly environment: EnvironmentView;
@@ -21,7 +21,7 @@ type SwitchQuestionProps = {
   readonly onEnd: () => void;
 };
 
-export function SwitchQuestion(props: SwitchQuestionProps): JSX.Element | null {
+export function SwitchDialog(props: SwitchDialogProps): JSX.Element | null {
   const [seen] = useState(props.environment.revision);
   return props.to === undefined ? (
     <RollbackChoice {...props} seen={seen} />
@@ -30,12 +30,12 @@ export function SwitchQuestion(props: SwitchQuestionProps): JSX.Element | null {
   );
 }
 
-type OpenedProps = SwitchQuestionProps & { readonly seen: string };
+type OpenedProps = SwitchDialogProps & { readonly seen: string };
 
 function RollbackChoice(props: OpenedProps): JSX.Element | null {
   const { project, environment, seen } = props;
   // Load the targets once for this revision. A cached or reloaded list could have another default.
-  const { value: targets, error } = useAnswer(
+  const { value: targets, error } = useQuery(
     `rollback targets at ${seen}`,
     (api) => api.rollbackTargets({ project, environment: environment.name }),
     () => false,
@@ -47,13 +47,13 @@ function RollbackChoice(props: OpenedProps): JSX.Element | null {
 type SwitchProps = OpenedProps & { readonly targets: readonly DeploymentView[]; readonly error?: unknown };
 
 function Switch({ kind, project, environment, seen, targets, error, onEnd }: SwitchProps): JSX.Element {
-  const { perform } = useEnvironmentDeed(project, environment.name);
+  const { perform } = useEnvironmentAction(project, environment.name);
   const [chosen, setChosen] = useState<string>();
   const target = targets.find(({ id }) => id === chosen) ?? targets[0];
   const isRollback = kind === "rollback";
   const place = { project, environment: environment.name };
 
-  const answer = (guard: Guard, reason: string | undefined): void => {
+  const submit = (guard: RevisionGuard, reason: string | undefined): void => {
     if (target === undefined) return;
     const body = { ...guard, ...(reason !== undefined && { reason }) };
     performSwitch(perform, `${isRollback ? "Rolling back to" : "Promoting"} #${target.number}`, {
@@ -66,7 +66,7 @@ function Switch({ kind, project, environment, seen, targets, error, onEnd }: Swi
     });
   };
   return (
-    <GuardedQuestion
+    <GuardedDialog
       environment={environment}
       seen={seen}
       impact={{ deployments: "held", supersedes: "requests", target: target?.id }}
@@ -78,7 +78,7 @@ function Switch({ kind, project, environment, seen, targets, error, onEnd }: Swi
       yes={isRollback ? "Roll back" : "Promote"}
       isPossible={target !== undefined}
       takesReason
-      onYes={answer}
+      onYes={submit}
       onEnd={onEnd}
     >
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
@@ -86,11 +86,11 @@ function Switch({ kind, project, environment, seen, targets, error, onEnd }: Swi
       {target !== undefined && (
         <p>
           <span class="soft">Source:</span> <SourceText source={target.source} />
-          <RolledBack deployment={target} class="retry" />
+          <RollbackNotice deployment={target} class="retry" />
         </p>
       )}
       <Effects environment={environment} target={target} />
-    </GuardedQuestion>
+    </GuardedDialog>
   );
 }
 
@@ -136,7 +136,7 @@ function VersionChoice({ versions, chosen, onChoice }: VersionChoiceProps): JSX.
       >
         {versions.map(({ id, number, liveAt }) => (
           <option key={id} value={id}>
-            #{number} (went live {shownMoment(liveAt ?? 0, Date.now())})
+            #{number} (went live {formatTime(liveAt ?? 0, Date.now())})
           </option>
         ))}
       </select>

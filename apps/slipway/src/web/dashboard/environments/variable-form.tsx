@@ -1,5 +1,5 @@
 /** A form that adds a variable, edits one, or imports a `.env` file. */
-import { fieldOf, Form, useConfirmation, VERBATIM_TEXT } from "@holdfast/ui";
+import { fieldValue, Form, useConfirmation, VERBATIM_TEXT } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
@@ -27,22 +27,22 @@ export function VariableForm({ variables, edited, isOff, onSave, onCancel }: Var
   const arePlain = names.length > 0 && replaced.filter((each) => !each.isSecret).length === names.length;
   const isSecret = secretChoice ?? !arePlain;
   useLayoutEffect(() => edited && valueField.current?.focus(), []);
-  const readNames = (event: Event): void => setNames(namesIn(event));
+  const readNames = (event: Event): void => setNames(variableNames(event));
 
   const submit = (event: SubmitEvent): void => {
     const value = enteredValue(valueField.current?.value ?? "", edited?.value);
-    const variable = { name: fieldOf(event, "name"), value, isSecret };
+    const variable = { name: fieldValue(event, "name"), value, isSecret };
     // A choice applies to one save, so that the next secret is not stored as a plain variable by accident.
     const reset = (): void => {
       setSecretChoice(undefined);
       readNames(event);
     };
     const save = (): void => onSave(variable, event.target as HTMLFormElement, reset);
-    const text = consequencesOf(replaced, isSecret);
+    const text = describeEffects(replaced, isSecret);
     if (text === "") save();
     else
       ask({
-        title: `Replace ${replaced.length === 1 ? listOf(replaced) : `${replaced.length} variables`}?`,
+        title: `Replace ${replaced.length === 1 ? formatList(replaced) : `${replaced.length} variables`}?`,
         text,
         yes: "Replace",
         onYes: save,
@@ -111,15 +111,15 @@ function NameField({ fixed, onInput }: NameFieldProps): JSX.Element {
  * Returns the names of the variables that the form may set. The server parses a file, so a line inside a multiline value can add
  * a name here. That errs toward a secret and a confirmation.
  */
-function namesIn(event: Event): readonly string[] {
-  const name = fieldOf(event, "name");
-  return name === "" ? [...new Set(fieldOf(event, "value").match(ASSIGNED_NAME))] : [name];
+function variableNames(event: Event): readonly string[] {
+  const name = fieldValue(event, "name");
+  return name === "" ? [...new Set(fieldValue(event, "value").match(ASSIGNED_NAME))] : [name];
 }
 
 /** Describes the effects that cannot be undone. Returns an empty string if there are none. */
-function consequencesOf(replaced: readonly VariableView[], isSecret: boolean): string {
-  const lost = listOf(replaced.filter((each) => each.isSecret && each.isInherited !== true));
-  const converted = listOf(replaced.filter((each) => each.isSecret !== isSecret));
+function describeEffects(replaced: readonly VariableView[], isSecret: boolean): string {
+  const lost = formatList(replaced.filter((each) => each.isSecret && each.isInherited !== true));
+  const converted = formatList(replaced.filter((each) => each.isSecret !== isSecret));
   return [
     lost && `You cannot recover the current secret value of ${lost}.`,
     converted && `${converted} will ${isSecret ? "become secret" : "no longer be secret"}.`,
@@ -128,6 +128,6 @@ function consequencesOf(replaced: readonly VariableView[], isSecret: boolean): s
     .trim();
 }
 
-function listOf(variables: readonly VariableView[]): string {
+function formatList(variables: readonly VariableView[]): string {
   return variables.map(({ name }) => name).join(", ");
 }

@@ -1,20 +1,20 @@
 /** An environment's variables. Secret values can be set but never read. */
-import { EmptyState, errorText, Name, useConfirmation } from "@holdfast/ui";
+import { EmptyState, errorText, UserText, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { ALL_PREVIEWS } from "../../../model/production.ts";
 import type { NewVariable, VariableView } from "../../../operations/variables.ts";
-import { ForRole } from "../frame/role.tsx";
-import { useAnswer, useDeed } from "../frame/session.ts";
-import { Doing, isBusy } from "../parts/doing.tsx";
-import { sendFrom } from "../parts/send-from.ts";
-import { At } from "../parts/times.tsx";
+import { RequireRole } from "../frame/role.tsx";
+import { useQuery, useAction } from "../frame/session.ts";
+import { ActionStatus, isBusy } from "../parts/doing.tsx";
+import { submitAndClear } from "../parts/send-from.ts";
+import { Timestamp } from "../parts/times.tsx";
 import { VariableForm } from "./variable-form.tsx";
 
-type PlaceProps = { readonly project: string; readonly environment: string };
+type EnvironmentProps = { readonly project: string; readonly environment: string };
 
-export function Variables({ project, environment }: PlaceProps): JSX.Element {
+export function VariableSettings({ project, environment }: EnvironmentProps): JSX.Element {
   const [isForPreviews, setForPreviews] = useState(false);
   const shown = isForPreviews ? ALL_PREVIEWS : environment;
   return (
@@ -31,14 +31,14 @@ export function Variables({ project, environment }: PlaceProps): JSX.Element {
   );
 }
 
-function Editor({ project, environment }: PlaceProps): JSX.Element {
-  const place = { project, environment };
-  const { value: variables, error } = useAnswer(
+function Editor({ project, environment }: EnvironmentProps): JSX.Element {
+  const target = { project, environment };
+  const { value: variables, error } = useQuery(
     `variables ${project} ${environment}`,
-    (api) => api.variables(place),
+    (api) => api.variables(target),
     ({ kind }) => kind === undefined || kind === "variable",
   );
-  const { deed, perform } = useDeed(`variables ${project} ${environment}`);
+  const { deed, perform } = useAction(`variables ${project} ${environment}`);
   const [note, setNote] = useState("");
   const { ask, dialog } = useConfirmation();
   const guard = { ifUnchangedSince: Math.max(0, ...(variables ?? []).map(({ changedAt }) => changedAt)) };
@@ -50,9 +50,9 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
       const seen = edited === undefined ? guard : { ifUnchangedSince: edited.changedAt };
       const request =
         name === ""
-          ? api.importVariables(place, { file: value, isSecret }, seen)
-          : api.setVariable(place, name, { value, isSecret }, seen);
-      setNote((await sendFrom(form, request)).note);
+          ? api.importVariables(target, { file: value, isSecret }, seen)
+          : api.setVariable(target, name, { value, isSecret }, seen);
+      setNote((await submitAndClear(form, request)).note);
       onSaved();
       setEdited(undefined);
     });
@@ -63,8 +63,8 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
       text: `The next deployment will not have this value. ${isSecret ? "You cannot recover a removed secret." : "You cannot undo this."}`,
       yes: "Remove",
       onYes: () =>
-        perform(`Removing ${name}`, (api) => api.removeVariable(place, name, guard), {
-          check: async (api) => (await api.variables(place)).every((each) => each.name !== name),
+        perform(`Removing ${name}`, (api) => api.removeVariable(target, name, guard), {
+          check: async (api) => (await api.variables(target)).every((each) => each.name !== name),
         }),
     });
   return (
@@ -76,7 +76,7 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
         ))}
       </ul>
       {variables?.length === 0 && <NoVariables />}
-      <ForRole needs="deploy">
+      <RequireRole needs="deploy">
         <VariableForm
           key={`${edited?.name} ${edited?.changedAt}`}
           variables={variables ?? []}
@@ -85,8 +85,8 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
           onSave={save}
           onCancel={() => setEdited(undefined)}
         />
-      </ForRole>
-      <Doing deed={deed} />
+      </RequireRole>
+      <ActionStatus deed={deed} />
       {note !== "" && <p class="soft">{note}</p>}
       {dialog}
     </>
@@ -105,7 +105,7 @@ function Row({ variable, isOff, onEdit, onRemove }: RowProps): JSX.Element {
   return (
     <li>
       <code>
-        <Name>{name}</Name>
+        <UserText>{name}</UserText>
       </code>
       <span>
         {isSecret ? (
@@ -113,14 +113,14 @@ function Row({ variable, isOff, onEdit, onRemove }: RowProps): JSX.Element {
             <span aria-hidden="true">•••••••• </span>(secret)
           </span>
         ) : (
-          <Name>{value ?? ""}</Name>
+          <UserText>{value ?? ""}</UserText>
         )}
       </span>
       <small>
         {isInherited && "for all previews, "}
-        <At time={changedAt} />
+        <Timestamp time={changedAt} />
       </small>
-      <ForRole needs="deploy">
+      <RequireRole needs="deploy">
         <div class="actions">
           <button
             disabled={isOff || isInherited}
@@ -137,7 +137,7 @@ function Row({ variable, isOff, onEdit, onRemove }: RowProps): JSX.Element {
             Remove…
           </button>
         </div>
-      </ForRole>
+      </RequireRole>
     </li>
   );
 }

@@ -3,7 +3,7 @@ import type { RequestView } from "../../../operations/request-views.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { requestText } from "../../../text/waiting.ts";
 
-export type Impact = {
+export type ActionImpact = {
   /** What happens to the deployments in flight. Undefined if they are not affected. */
   readonly deployments?: keyof typeof CONSEQUENCES;
   /** The requests in flight that the action supersedes: all rollbacks, promotions, restarts and stops, or only a stop. */
@@ -27,7 +27,7 @@ const CANARY_ENDS = `Its canary rollout ends and does not resume. ${HELD}`;
 const RESUMES = "After the cancellation, it can take effect.";
 const OVERRULED = "An earlier stop or promotion holds it, so it goes live only if you promote it.";
 
-export function warningsOf(environment: EnvironmentView, impact: Impact): readonly string[] {
+export function actionWarnings(environment: EnvironmentView, impact: ActionImpact): readonly string[] {
   const { inFlight = [], requests = [], isStopping = false, held, plan } = environment;
   const { deployments, supersedes, target } = impact;
   if (impact.cancels !== undefined) return cancellationWarnings(environment, impact.cancels);
@@ -48,7 +48,7 @@ export function warningsOf(environment: EnvironmentView, impact: Impact): readon
       let consequence = CONSEQUENCES[deployments];
       if (deployments === "released" && supersedes === undefined)
         consequence =
-          pendingHold(environment, requests, number) ?? (isStopping ? holdBy("stop") : consequence);
+          pendingHold(environment, requests, number) ?? (isStopping ? describeHold("stop") : consequence);
       if (deployments === "held" && id === plan.canary) consequence = CANARY_ENDS;
       if (isOverruled && deployments !== "superseded") consequence = OVERRULED;
       warnings.push(`Deployment #${number} is in flight. ${consequence}`);
@@ -113,9 +113,9 @@ function pendingHold(
   const request = requests.findLast(
     ({ deployment, afterNumber = 0 }) => deployment !== live && number <= afterNumber,
   );
-  return request && holdBy(requestText(request));
+  return request && describeHold(requestText(request));
 }
 
-function holdBy(request: string): string {
+function describeHold(request: string): string {
   return `The pending ${request} will hold it. It can go live automatically only if that request fails or is cancelled.`;
 }

@@ -3,28 +3,28 @@
  * page uses a query, the query is refetched after each relevant change.
  */
 
-export type Answer<Value> = {
+export type QueryResult<Value> = {
   readonly value: Value | undefined;
   /** The error of the last request, if it failed. `value` is then from an earlier request. */
   readonly error: unknown;
 };
 
 /** Describes a change on the server. Any field may be unknown. */
-export type Change = {
+export type ServerChange = {
   readonly projectId?: string | undefined;
   readonly environmentId?: string | undefined;
   readonly deploymentId?: string | undefined;
   readonly kind?: string | undefined;
 };
 
-type Question = {
+type Query = {
   readonly ask: () => Promise<unknown>;
-  readonly concerns: (change: Change) => boolean;
+  readonly concerns: (change: ServerChange) => boolean;
 };
 
 type Entry = {
-  question: Question;
-  answer: Answer<unknown>;
+  question: Query;
+  answer: QueryResult<unknown>;
   readonly listeners: Set<() => void>;
   /** The in-flight request. */
   asking: Promise<void> | undefined;
@@ -36,9 +36,9 @@ type Entry = {
 const REST_MS = 250;
 /** Unused entries are evicted once the cache reaches this size. */
 const KEPT = 60;
-const NONE: Answer<never> = { value: undefined, error: undefined };
+const NONE: QueryResult<never> = { value: undefined, error: undefined };
 
-export class Answers {
+export class QueryCache {
   readonly #entries = new Map<string, Entry>();
   readonly #onError: (error: unknown) => void;
 
@@ -46,41 +46,41 @@ export class Answers {
     this.#onError = onError;
   }
 
-  get(key: string): Answer<unknown> {
+  get(key: string): QueryResult<unknown> {
     return this.#entries.get(key)?.answer ?? NONE;
   }
 
   /** Runs the query, and reruns it after each relevant change until the returned function is called. */
-  watch(key: string, question: Question, listener: () => void): () => void {
-    const entry = this.#entries.get(key) ?? this.#add(key, question);
-    entry.question = question;
+  watch(key: string, query: Query, listener: () => void): () => void {
+    const entry = this.#entries.get(key) ?? this.#add(key, query);
+    entry.question = query;
     const isFirst = entry.listeners.size === 0;
     entry.listeners.add(listener);
-    if (isFirst) void this.#ask(entry);
+    if (isFirst) void this.#fetch(entry);
     return () => entry.listeners.delete(listener);
   }
 
   /** Refetches the affected queries. Resolves when the pages show the new data. */
-  async changed(change?: Change): Promise<void> {
-    const asked = [...this.#entries.values()].filter(
+  async changed(change?: ServerChange): Promise<void> {
+    const requested = [...this.#entries.values()].filter(
       ({ listeners, question }) => listeners.size > 0 && (change === undefined || question.concerns(change)),
     );
-    await Promise.all(asked.map((entry) => this.#ask(entry)));
+    await Promise.all(requested.map((entry) => this.#fetch(entry)));
   }
 
   /** Refetches one query, unless a request for it is in flight. */
   refresh(key: string): void {
     const entry = this.#entries.get(key);
-    if (entry !== undefined && entry.asking === undefined) void this.#ask(entry);
+    if (entry !== undefined && entry.asking === undefined) void this.#fetch(entry);
   }
 
-  #add(key: string, question: Question): Entry {
+  #add(key: string, query: Query): Entry {
     for (const [old, { listeners }] of this.#entries) {
       if (this.#entries.size < KEPT) break;
       if (listeners.size === 0) this.#entries.delete(old);
     }
     const entry = {
-      question,
+      question: query,
       answer: NONE,
       listeners: new Set<() => void>(),
       asking: undefined,
@@ -90,9 +90,9 @@ export class Answers {
     return entry;
   }
 
-  #ask(entry: Entry): Promise<void> {
+  #fetch(entry: Entry): Promise<void> {
     if (entry.asking === undefined) {
-      entry.asking = this.#askOnce(entry);
+      entry.asking = this.#fetchOnce(entry);
       return entry.asking;
     }
     // The in-flight request may return data from before the change.
@@ -100,7 +100,7 @@ export class Answers {
     return entry.asking;
   }
 
-  async #askOnce(entry: Entry): Promise<void> {
+  async #fetchOnce(entry: Entry): Promise<void> {
     do {
       entry.isOld = false;
       try {

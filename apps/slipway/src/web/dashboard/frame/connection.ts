@@ -3,7 +3,7 @@ import { SlipwayClient, SlipwayError } from "../../api/client.ts";
 
 const STATUS_UNAUTHORIZED = 401;
 
-export function connectTo(url: string, token: string | undefined): SlipwayClient {
+export function createClient(url: string, token: string | undefined): SlipwayClient {
   return new SlipwayClient(token === undefined ? { url } : { url, token });
 }
 

@@ -1,33 +1,33 @@
 /** The frame around every page: the connection, navigation and sign-in. */
 import {
-  ADDRESS,
+  BASE_URL,
   EmptyState,
   linkTo,
-  Name,
-  Shell,
-  shownMoment,
+  UserText,
+  AppShell,
+  formatTime,
   SignIn,
-  StateMark,
-  usePlace,
+  StatusIcon,
+  useRoute,
   type NavigationCount,
   type NavigationEntry,
-  type Place,
+  type Route,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useReducer, useState } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
-import { isUnderWay } from "../parts/deployment-state.ts";
-import { useNeeds } from "../projects/use-needs.ts";
+import { isDeploying } from "../parts/deployment-state.ts";
+import { useUrgentProblems } from "../projects/use-needs.ts";
 import { dashboardSearch } from "../search/dashboard-search.ts";
-import { Answers } from "./answers.ts";
-import { connectTo, isUnauthorized } from "./connection.ts";
-import { Deeds } from "./deeds.ts";
-import { Live } from "./live.ts";
+import { QueryCache } from "./answers.ts";
+import { createClient, isUnauthorized } from "./connection.ts";
+import { ActionTracker } from "./deeds.ts";
+import { LiveUpdates } from "./live.ts";
 import { Page } from "./page.tsx";
-import { ADMINISTRATION, PAGES } from "./pages.tsx";
+import { ADMIN_PAGE_GROUP, PAGES } from "./pages.tsx";
 import { useHasRole, useIdentity } from "./role.tsx";
-import { SessionProvider, storedToken, storeToken, useAnswer, useSession, type Session } from "./session.ts";
+import { SessionProvider, storedToken, storeToken, useQuery, useSession, type Session } from "./session.ts";
 
 export function Dashboard(): JSX.Element {
   const [token, setToken] = useState(storedToken);
@@ -41,9 +41,9 @@ export function Dashboard(): JSX.Element {
   }, [token]);
   useEffect(() => (isRefused ? undefined : session.live.start()), [session, isRefused]);
   if (isRefused) {
-    const enter = (given: string): void => {
-      storeToken(given);
-      setToken(given);
+    const enter = (input: string): void => {
+      storeToken(input);
+      setToken(input);
       setIsRefused(false);
     };
     return (
@@ -60,17 +60,17 @@ export function Dashboard(): JSX.Element {
 }
 
 function openSession(token: string | undefined, end: () => void): Session {
-  const api = connectTo(ADDRESS, token);
-  const answers = new Answers((error) => {
+  const api = createClient(BASE_URL, token);
+  const queries = new QueryCache((error) => {
     if (isUnauthorized(error)) end();
   });
-  const live = new Live(api, (change) => void answers.changed(change));
-  return { api, answers, deeds: new Deeds(), live, hasToken: token !== undefined, end };
+  const live = new LiveUpdates(api, (change) => void queries.changed(change));
+  return { api, answers: queries, deeds: new ActionTracker(), live, hasToken: token !== undefined, end };
 }
 
 async function checkToken(token: string): Promise<boolean> {
   try {
-    await connectTo(ADDRESS, token).projects();
+    await createClient(BASE_URL, token).projects();
     return true;
   } catch (error) {
     if (isUnauthorized(error)) return false;
@@ -80,17 +80,17 @@ async function checkToken(token: string): Promise<boolean> {
 
 function Frame(): JSX.Element {
   const { api, hasToken, end } = useSession();
-  const { value: projects = [] } = useAnswer("projects", () => api.projects());
+  const { value: projects = [] } = useQuery("projects", () => api.projects());
   const { value: identity } = useIdentity();
   const isAdmin = useHasRole("admin");
-  const needy = projects.map(useNeeds()).filter((need) => need !== undefined).length;
+  const needy = projects.map(useUrgentProblems()).filter((need) => need !== undefined).length;
   // Only an admin token that is not limited to projects can manage tokens.
   const isAllowed = ({ group, section }: NavigationEntry): boolean =>
-    group !== ADMINISTRATION || (isAdmin && (section !== "tokens" || identity?.projects === undefined));
-  const { path, query } = usePlace();
+    group !== ADMIN_PAGE_GROUP || (isAdmin && (section !== "tokens" || identity?.projects === undefined));
+  const { path, query } = useRoute();
   const place = { path: path.length === 0 ? ["projects"] : path, query };
   return (
-    <Shell
+    <AppShell
       name="Slipway"
       place={place}
       logo="ship"
@@ -101,7 +101,7 @@ function Frame(): JSX.Element {
           <>
             {identity !== undefined && (
               <span class="who">
-                <Name>{identity.actor}</Name>, {identity.role}
+                <UserText>{identity.actor}</UserText>, {identity.role}
               </span>
             )}
             <button class="plain" onClick={end}>
@@ -112,15 +112,15 @@ function Frame(): JSX.Element {
       }
     >
       <Connection />
-      <Shown place={place} key={place.path.join("/")} />
-    </Shell>
+      <CurrentPage place={place} key={place.path.join("/")} />
+    </AppShell>
   );
 }
 
 function pagesWithCounts(projects: readonly ProjectView[], needy: number): readonly NavigationEntry[] {
   const inFlight = projects
     .flatMap(({ environments }) => environments)
-    .filter(({ latest }) => latest !== undefined && isUnderWay(latest));
+    .filter(({ latest }) => latest !== undefined && isDeploying(latest));
   const counts: Readonly<Record<string, NavigationCount>> = {
     projects:
       needy > 0
@@ -140,10 +140,10 @@ function Connection(): JSX.Element {
     <div class="problems" role="status">
       {live.lostAt !== undefined && (
         <p class="notice stop">
-          <StateMark mark="off" />
+          <StatusIcon mark="off" />
           <span>
             {live.outage === undefined
-              ? `Slipway has been unreachable since ${shownMoment(live.lostAt, Date.now())}. This page may be out of date. Your applications may still be serving traffic.`
+              ? `Slipway has been unreachable since ${formatTime(live.lostAt, Date.now())}. This page may be out of date. Your applications may still be serving traffic.`
               : `${live.outage} This page may be out of date. Applications are still serving traffic, and deployments resume when the database is available.`}
           </span>
           <button onClick={live.tryNow}>Retry now</button>
@@ -153,7 +153,7 @@ function Connection(): JSX.Element {
   );
 }
 
-function Shown({ place: { path, query } }: { readonly place: Place }): JSX.Element {
+function CurrentPage({ place: { path, query } }: { readonly place: Route }): JSX.Element {
   const [section = "", ...rest] = path;
   const shown = PAGES.find((page) => page.section === section)?.show(rest, query);
   if (shown !== undefined) return shown;

@@ -6,24 +6,24 @@ import { SlipwayError } from "../../api/client.ts";
 import { isOutcomeUnknown } from "./connection.ts";
 
 /** What the server's current state shows about an action whose response was lost. "unverified": it does not show the outcome. */
-export type Finding = "succeeded" | "in progress" | "no effect" | "unverified";
+export type ObservedOutcome = "succeeded" | "in progress" | "no effect" | "unverified";
 
-export type Outcome = Finding | "failed" | "cancelled" | "overtaken" | "outdated" | "unknown";
+export type ActionOutcome = ObservedOutcome | "failed" | "cancelled" | "overtaken" | "outdated" | "unknown";
 
-export type Deed = {
+export type TrackedAction = {
   /** A label without a final period, such as "Stopping it". */
   readonly words: string;
   /** Undefined while the request is waiting for its response. */
-  readonly outcome?: Outcome;
+  readonly outcome?: ActionOutcome;
   /** The error, if the action failed. */
   readonly problem?: unknown;
   /** A sentence to show if the action succeeded. */
   readonly note?: string;
 };
 
-export type DeedOptions = {
+export type TrackingOptions = {
   /** Determines the outcome after a lost response. It is called repeatedly, and must not change anything on the server. */
-  readonly check?: () => Promise<Finding>;
+  readonly check?: () => Promise<ObservedOutcome>;
   /** If true, a success is kept too. */
   readonly reportsSuccess?: boolean;
   readonly note?: string;
@@ -38,13 +38,13 @@ const CHECK_EVERY_MS = 2_000;
 /** How often "no effect" is checked again, because a delayed request can still arrive. */
 const RECHECKS = 30;
 
-export class Deeds {
-  readonly #deeds = new Map<string, Deed>();
+export class ActionTracker {
+  readonly #actions = new Map<string, TrackedAction>();
   readonly #listeners = new Set<() => void>();
 
   /** Returns the action for `target`. Each target has at most one action at a time. */
-  get(target: string): Deed | undefined {
-    return this.#deeds.get(target);
+  get(target: string): TrackedAction | undefined {
+    return this.#actions.get(target);
   }
 
   /**
@@ -55,9 +55,9 @@ export class Deeds {
     target: string,
     words: string,
     work: () => Promise<unknown>,
-    { check, reportsSuccess = false, ...note }: DeedOptions = {},
+    { check, reportsSuccess = false, ...note }: TrackingOptions = {},
   ): Promise<boolean> {
-    const other = this.#deeds.get(target);
+    const other = this.#actions.get(target);
     if (other !== undefined && other.outcome === undefined) return false;
     this.#set(target, { words });
     try {
@@ -65,9 +65,9 @@ export class Deeds {
       this.#set(target, reportsSuccess ? { words, ...note, outcome: "succeeded" } : undefined);
       return true;
     } catch (problem) {
-      const deed = { words, ...note, outcome: outcomeOf(problem), problem: problem ?? "Unknown error." };
-      this.#set(target, deed);
-      if (deed.outcome === "unknown" && check !== undefined) void this.#findOutcome(target, deed, check);
+      const action = { words, ...note, outcome: toOutcome(problem), problem: problem ?? "Unknown error." };
+      this.#set(target, action);
+      if (action.outcome === "unknown" && check !== undefined) void this.#findOutcome(target, action, check);
       return false;
     }
   }
@@ -78,30 +78,34 @@ export class Deeds {
   }
 
   /** Checks until the outcome is known, or until another action on the target begins. Never repeats the action. */
-  async #findOutcome(target: string, lost: Deed, check: () => Promise<Finding>): Promise<void> {
-    let deed = lost;
+  async #findOutcome(
+    target: string,
+    lost: TrackedAction,
+    check: () => Promise<ObservedOutcome>,
+  ): Promise<void> {
+    let action = lost;
     for (let rechecks = 0; rechecks < RECHECKS;) {
       await new Promise((resolve) => setTimeout(resolve, CHECK_EVERY_MS));
-      if (this.#deeds.get(target) !== deed) return;
+      if (this.#actions.get(target) !== action) return;
       const outcome = await check().catch((error: unknown) =>
         error instanceof SlipwayError && error.status < 500 ? "unverified" : "unknown",
       );
-      if (this.#deeds.get(target) !== deed) return;
-      deed = { ...lost, outcome };
-      this.#set(target, deed);
+      if (this.#actions.get(target) !== action) return;
+      action = { ...lost, outcome };
+      this.#set(target, action);
       if (outcome === "succeeded" || outcome === "unverified") return;
       if (outcome === "no effect") rechecks += 1;
     }
   }
 
-  #set(target: string, deed: Deed | undefined): void {
-    if (deed === undefined) this.#deeds.delete(target);
-    else this.#deeds.set(target, deed);
+  #set(target: string, action: TrackedAction | undefined): void {
+    if (action === undefined) this.#actions.delete(target);
+    else this.#actions.set(target, action);
     for (const listener of this.#listeners) listener();
   }
 }
 
-function outcomeOf(error: unknown): Outcome {
+function toOutcome(error: unknown): ActionOutcome {
   if (error instanceof OvertakenError) return "overtaken";
   if (error instanceof SlipwayError && error.code === "cancelled_by_user") return "cancelled";
   if (error instanceof SlipwayError && error.code === "environment_changed") return "outdated";

@@ -1,23 +1,23 @@
 /** A page of the dashboard, with the CLI command that returns the same data. */
-import { ADDRESS, Sheet, type SheetProps } from "@holdfast/ui";
-import { shellWord } from "@holdfast/ui/text";
+import { BASE_URL, PageLayout, type PageLayoutProps } from "@holdfast/ui";
+import { shellQuote } from "@holdfast/ui/text";
 import type { JSX } from "preact";
 
 /** The addresses at which the CLI finds a local Slipway without `--url`. */
 const DEFAULT_ADDRESSES = ["http://localhost:7070", "http://127.0.0.1:7070"];
 
-type PageProps = Omit<SheetProps, "heading" | "commands"> & {
+type PageProps = Omit<PageLayoutProps, "heading" | "commands"> & {
   /** Defaults to the title. */
-  readonly heading?: SheetProps["heading"];
+  readonly heading?: PageLayoutProps["heading"];
   /** The arguments of the equivalent `slipway` command. */
   readonly cli?: readonly string[];
 };
 
 export function Page({ title, heading = title, cli, ...rest }: PageProps): JSX.Element {
-  const address = DEFAULT_ADDRESSES.includes(ADDRESS) ? [] : ["--url", ADDRESS];
+  const address = DEFAULT_ADDRESSES.includes(BASE_URL) ? [] : ["--url", BASE_URL];
   const commands =
     cli === undefined
       ? []
-      : [{ name: "CLI", command: ["slipway", ...cli, ...address].map(shellWord).join(" ") }];
-  return <Sheet title={`${title} · Slipway`} heading={heading} commands={commands} {...rest} />;
+      : [{ name: "CLI", command: ["slipway", ...cli, ...address].map(shellQuote).join(" ") }];
+  return <PageLayout title={`${title} · Slipway`} heading={heading} commands={commands} {...rest} />;
 }

@@ -3,12 +3,12 @@ import type { ComponentChildren, JSX } from "preact";
 
 import { includesRole, type Role } from "../../../model/roles.ts";
 import type { SlipwayClient } from "../../api/client.ts";
-import type { Answer } from "./answers.ts";
-import { useAnswer } from "./session.ts";
+import type { QueryResult } from "./answers.ts";
+import { useQuery } from "./session.ts";
 
 /** Returns the token's name, role and projects. */
-export function useIdentity(): Answer<Awaited<ReturnType<SlipwayClient["whoAmI"]>>> {
-  return useAnswer(
+export function useIdentity(): QueryResult<Awaited<ReturnType<SlipwayClient["whoAmI"]>>> {
+  return useQuery(
     "identity",
     (api) => api.whoAmI(),
     () => false,
@@ -21,7 +21,7 @@ export function useHasRole(role: Role): boolean {
   return value === undefined ? error !== undefined : includesRole(value.role, role);
 }
 
-export function ForRole({
+export function RequireRole({
   needs,
   children,
 }: {

@@ -9,17 +9,17 @@ import type {
   EnvironmentView,
 } from "../../../operations/views.ts";
 import { SlipwayError, type SlipwayClient } from "../../api/client.ts";
-import type { Answer, Answers, Change } from "./answers.ts";
-import type { Deed, Deeds, Finding } from "./deeds.ts";
-import type { Live } from "./live.ts";
+import type { QueryResult, QueryCache, ServerChange } from "./answers.ts";
+import type { TrackedAction, ActionTracker, ObservedOutcome } from "./deeds.ts";
+import type { LiveUpdates } from "./live.ts";
 
 const STATUS_CONFLICT = 409;
 
 export type Session = {
   readonly api: SlipwayClient;
-  readonly answers: Answers;
-  readonly deeds: Deeds;
-  readonly live: Live;
+  readonly answers: QueryCache;
+  readonly deeds: ActionTracker;
+  readonly live: LiveUpdates;
   readonly hasToken: boolean;
   /** Discards the token and shows the sign-in form. */
   readonly end: () => void;
@@ -32,40 +32,40 @@ export const { SessionProvider, useSession, storedToken, storeToken } =
  * @param key The cache key. Queries with the same key share a response across all pages.
  * @param concerns Selects the changes that invalidate the response. Defaults to all changes.
  */
-export function useAnswer<Value>(
+export function useQuery<Value>(
   key: string,
   ask: (api: SlipwayClient) => Promise<Value>,
-  concerns: (change: Change) => boolean = () => true,
-): Answer<Value> {
+  concerns: (change: ServerChange) => boolean = () => true,
+): QueryResult<Value> {
   const { api, answers } = useSession();
-  const renew = useRenewal();
-  const question = useRef({ ask, concerns });
-  question.current = { ask, concerns };
+  const renew = useRerender();
+  const query = useRef({ ask, concerns });
+  query.current = { ask, concerns };
   useEffect(
     () =>
       answers.watch(
         key,
         {
-          ask: () => question.current.ask(api),
-          concerns: (change) => question.current.concerns(change),
+          ask: () => query.current.ask(api),
+          concerns: (change) => query.current.concerns(change),
         },
         renew,
       ),
     [answers, key],
   );
-  return answers.get(key) as Answer<Value>;
+  return answers.get(key) as QueryResult<Value>;
 }
 
 /**
- * Like `useAnswer`, for data whose changes the server does not announce.
+ * Like `useQuery`, for data whose changes the server does not announce.
  *
  * @param everyMs The interval between requests while the tab is visible. If undefined, the data does not change.
  */
-export function usePolledAnswer<Value>(
+export function usePolledQuery<Value>(
   key: string,
   ask: (api: SlipwayClient) => Promise<Value>,
   everyMs: number | undefined,
-): Answer<Value> {
+): QueryResult<Value> {
   const { answers } = useSession();
   useEffect(() => {
     if (everyMs === undefined) return undefined;
@@ -74,11 +74,11 @@ export function usePolledAnswer<Value>(
     }, everyMs);
     return () => clearInterval(timer);
   }, [answers, key, everyMs]);
-  return useAnswer(key, ask, () => false);
+  return useQuery(key, ask, () => false);
 }
 
-export function useDeployment(id: string): Answer<DeploymentDetail> {
-  return useAnswer(
+export function useDeployment(id: string): QueryResult<DeploymentDetail> {
+  return useQuery(
     `deployment ${id}`,
     (api) => api.deployment(id),
     // Also refetch after events of other deployments, because they can change whether this deployment is live.
@@ -87,15 +87,18 @@ export function useDeployment(id: string): Answer<DeploymentDetail> {
 }
 
 export function useEnvironment(project: string, environment: string): EnvironmentView | undefined {
-  const { value: projects } = useAnswer("projects", (api) => api.projects());
+  const { value: projects } = useQuery("projects", (api) => api.projects());
   return projects
     ?.find(({ name }) => name === project)
     ?.environments.find(({ name }) => name === environment);
 }
 
 /** Returns the versions that an environment can be rolled back to. The first is the default. */
-export function useRollbackTargets(project: string, environment: string): Answer<readonly DeploymentView[]> {
-  return useAnswer(
+export function useRollbackTargets(
+  project: string,
+  environment: string,
+): QueryResult<readonly DeploymentView[]> {
+  return useQuery(
     `rollback targets ${project} ${environment}`,
     (api) => api.rollbackTargets({ project, environment }),
     ({ kind }) => kind !== "step",
@@ -103,34 +106,37 @@ export function useRollbackTargets(project: string, environment: string): Answer
 }
 
 /** Returns the switches of an environment's traffic, newest first. */
-export function useHistory(project: string, environment: string): Answer<readonly ActivationView[]> {
-  return useAnswer(`history ${project} ${environment}`, (api) => api.history({ project, environment }));
+export function useSwitchHistory(
+  project: string,
+  environment: string,
+): QueryResult<readonly ActivationView[]> {
+  return useQuery(`history ${project} ${environment}`, (api) => api.history({ project, environment }));
 }
 
 export type ActionOptions = {
   /** Called after a response that reports success. */
   readonly onSuccess?: () => void;
   /** Reads the outcome from the server's state if the response is lost. True means "succeeded", and false "no effect". */
-  readonly check?: (api: SlipwayClient) => Promise<Finding | boolean>;
+  readonly check?: (api: SlipwayClient) => Promise<ObservedOutcome | boolean>;
   readonly reportsSuccess?: boolean;
   /** A sentence to show after the report of a success. */
   readonly note?: string;
 };
 
-export type Perform = (
+export type PerformAction = (
   words: string,
   work: (api: SlipwayClient) => Promise<unknown>,
   options?: ActionOptions,
 ) => void;
 
-type Doing = { readonly deed: Deed | undefined; readonly perform: Perform };
+type ActionHandle = { readonly deed: TrackedAction | undefined; readonly perform: PerformAction };
 
 /** Tracks the action on one target, such as a deployment. */
-export function useDeed(target: string): Doing {
+export function useAction(target: string): ActionHandle {
   const { api, answers, deeds } = useSession();
-  const renew = useRenewal();
+  const renew = useRerender();
   useEffect(() => deeds.listen(renew), [deeds]);
-  const perform: Perform = (words, work, { onSuccess, check, ...report } = {}) => {
+  const perform: PerformAction = (words, work, { onSuccess, check, ...report } = {}) => {
     const whole = async (): Promise<void> => {
       await work(api).catch(async (error: unknown) => {
         // A conflict means that the page is outdated. Reload its data, so that the user can decide again.
@@ -141,7 +147,7 @@ export function useDeed(target: string): Doing {
       // The action stays pending until the page shows its result.
       await answers.changed();
     };
-    const find = async (): Promise<Finding> => {
+    const find = async (): Promise<ObservedOutcome> => {
       // Without a check, wait until Slipway responds again.
       const found = await (check?.(api) ?? api.whoAmI().then(() => "unverified" as const));
       await answers.changed();
@@ -152,11 +158,11 @@ export function useDeed(target: string): Doing {
   return { deed: deeds.get(target), perform };
 }
 
-export function useEnvironmentDeed(project: string, environment: string): Doing {
-  return useDeed(`environment ${project} ${environment}`);
+export function useEnvironmentAction(project: string, environment: string): ActionHandle {
+  return useAction(`environment ${project} ${environment}`);
 }
 
-function useRenewal(): () => void {
+function useRerender(): () => void {
   const [, renew] = useReducer<number, void>((count) => count + 1, 0);
   return () => renew();
 }

@@ -2,7 +2,7 @@
 import type { LogEntries, LogEntry } from "../../../operations/logs.ts";
 
 /** The most lines that are kept. Following drops the oldest lines, and loading earlier lines drops the newest. */
-export const LINES_MAX = 2_000;
+export const LOADED_LINES_MAX = 2_000;
 
 export type LoadedLog = {
   readonly entries: readonly LogEntry[];
@@ -16,20 +16,20 @@ export type LoadedLog = {
   readonly isTrimmed: boolean;
 };
 
-export function firstPage({ entries, older, end }: LogEntries): LoadedLog {
+export function toLoadedLog({ entries, older, end }: LogEntries): LoadedLog {
   return { entries, first: 0, older, end, isTrimmed: false };
 }
 
-export function withNewer(log: LoadedLog, pages: readonly LogEntries[]): LoadedLog {
+export function withNewerLines(log: LoadedLog, pages: readonly LogEntries[]): LoadedLog {
   const all = [log, ...pages].flatMap(({ entries }) => entries);
   const end = pages.at(-1)?.end ?? log.end;
-  const dropped = all.length - LINES_MAX;
+  const dropped = all.length - LOADED_LINES_MAX;
   if (dropped <= 0) return { ...log, entries: all, end };
   return { entries: all.slice(dropped), first: log.first + dropped, older: undefined, end, isTrimmed: true };
 }
 
-export function withOlder(log: LoadedLog, { entries, older }: LogEntries): LoadedLog {
+export function withOlderLines(log: LoadedLog, { entries, older }: LogEntries): LoadedLog {
   const all = [...entries, ...log.entries];
-  const end = all.length > LINES_MAX ? undefined : log.end;
-  return { ...log, entries: all.slice(0, LINES_MAX), first: log.first - entries.length, older, end };
+  const end = all.length > LOADED_LINES_MAX ? undefined : log.end;
+  return { ...log, entries: all.slice(0, LOADED_LINES_MAX), first: log.first - entries.length, older, end };
 }

@@ -1,11 +1,11 @@
-import { shownClock, shownDay } from "@holdfast/ui";
+import { formatClock, formatDay } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 
 import type { LogEntry } from "../../../operations/logs.ts";
 import { isErrorLine, plainLine, splitAtMatches } from "./log-text.ts";
 
-type LogLineProps = {
+type LogRowProps = {
   readonly number: number;
   readonly entry: LogEntry;
   readonly search: string;
@@ -13,7 +13,7 @@ type LogLineProps = {
 };
 
 /** One line of a log. The element is memoized, because the log renders all of its lines whenever one is added. */
-export function LogLine({ number, entry, search, showsSource }: LogLineProps): JSX.Element {
+export function LogRow({ number, entry, search, showsSource }: LogRowProps): JSX.Element {
   const { at, source, text } = entry;
   return useMemo(
     () => (
@@ -43,7 +43,7 @@ export function LogLine({ number, entry, search, showsSource }: LogLineProps): J
 
 /** Returns text such as "14:32:20.118" for today, and "19 Dec 14:32:20" for another day. */
 function timeText(at: number): string {
-  const clock = shownClock(at, true);
-  if (new Date(at).toDateString() !== new Date().toDateString()) return `${shownDay(at)} ${clock}`;
+  const clock = formatClock(at, true);
+  if (new Date(at).toDateString() !== new Date().toDateString()) return `${formatDay(at)} ${clock}`;
   return `${clock}.${String(Math.floor(at) % 1_000).padStart(3, "0")}`;
 }

@@ -1,11 +1,11 @@
 /** Stores the source and the search string of a log in the URL, as `log` and `search`. */
-import { linkTo, placeOf, type Place } from "@holdfast/ui";
+import { linkTo, parseRoute, type Route } from "@holdfast/ui";
 
 import type { LogSelection } from "./use-log.ts";
 
-export function logSelectionOf(
+export function parseLogSelection(
   deployment: string,
-  query: Place["query"],
+  query: Route["query"],
   defaultSource: string,
 ): LogSelection {
   return { deployment, source: query["log"] || defaultSource, search: query["search"] ?? "" };
@@ -13,7 +13,7 @@ export function logSelectionOf(
 
 /** Changes the URL without adding a history entry. */
 export function selectLog({ source, search }: Partial<LogSelection>): void {
-  const { path, query } = placeOf(location.hash);
+  const { path, query } = parseRoute(location.hash);
   location.replace(
     linkTo(path, { ...query, log: source ?? query["log"], search: (search ?? query["search"]) || undefined }),
   );

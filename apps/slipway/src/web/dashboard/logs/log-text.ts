@@ -1,5 +1,5 @@
 /** Prepares the lines of a log for display. */
-import { shownLine } from "@holdfast/ui/text";
+import { formatLine } from "@holdfast/ui/text";
 
 import { withoutStyles } from "../../../model/terminal-styles.ts";
 
@@ -30,7 +30,7 @@ export function isErrorLine(line: string): boolean {
 export function plainLine(line: string, search = ""): string {
   const last = lastUpdate(line);
   const shown = last.toLowerCase().includes(search.toLowerCase()) ? last : withoutStyles(line);
-  return shown.replaceAll(/[^\t]+/g, (part) => shownLine(part));
+  return shown.replaceAll(/[^\t]+/g, (part) => formatLine(part));
 }
 
 /** Splits a line into parts. The parts with odd indexes equal `search`, ignoring case. */

@@ -1,12 +1,12 @@
 /** A log that follows new lines. It can be searched, filtered by instance and paused, and it can jump to the first error. */
-import { errorText, Icon, shownCount } from "@holdfast/ui";
+import { errorText, Icon, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
-import { ALL_INSTANCES, BUILD_LOG } from "../../../model/log-sources.ts";
-import { useAnswer } from "../frame/session.ts";
+import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../../model/log-sources.ts";
+import { useQuery } from "../frame/session.ts";
 import type { LoadedLog } from "./loaded-log.ts";
-import { LogLine } from "./log-line.tsx";
+import { LogRow } from "./log-line.tsx";
 import { isErrorLine } from "./log-text.ts";
 import { useLog, type LogSelection } from "./use-log.ts";
 
@@ -18,12 +18,12 @@ const NEAR = 24;
 /** "scrolled" pauses the log until the user scrolls back to the end. "paused" lasts until the user resumes. */
 type Mode = "following" | "scrolled" | "paused";
 
-type LogViewProps = LogSelection & {
+type LogViewerProps = LogSelection & {
   /** Receives a new source or search string. The caller stores them in the URL. */
   readonly onChange: (change: Partial<Pick<LogSelection, "source" | "search">>) => void;
 };
 
-export function LogView(props: LogViewProps): JSX.Element {
+export function LogViewer(props: LogViewerProps): JSX.Element {
   const { deployment, source, search } = props;
   const [mode, setMode] = useState<Mode>("following");
   useLayoutEffect(() => setMode("following"), [deployment, source, search]);
@@ -55,7 +55,7 @@ export function LogView(props: LogViewProps): JSX.Element {
     <div class="log-view">
       <Toolbar
         {...props}
-        found={entries && `${shownCount(entries.length)}${older !== undefined || isTrimmed ? "+" : ""}`}
+        found={entries && `${formatCount(entries.length)}${older !== undefined || isTrimmed ? "+" : ""}`}
         isFollowing={mode === "following"}
         onMode={setMode}
         onFirstError={errorIndex < 0 ? undefined : showError}
@@ -65,7 +65,7 @@ export function LogView(props: LogViewProps): JSX.Element {
         ref={box}
         tabIndex={0}
         role="log"
-        aria-label={`Log of ${source === ALL_INSTANCES ? "all instances" : source}`}
+        aria-label={`Log of ${source === ALL_INSTANCES_LOG ? "all instances" : source}`}
         aria-live="off"
         dir="ltr"
         onScroll={({ currentTarget }) => mode !== "paused" && setMode(modeAfterScroll(currentTarget))}
@@ -96,12 +96,12 @@ function Lines({
       )}
       {isTrimmed && <p>Earlier lines are hidden. Search the log or reload the page to see them.</p>}
       {entries.map((entry, index) => (
-        <LogLine
+        <LogRow
           key={first + index}
           number={first + index}
           entry={entry}
           search={search}
-          showsSource={source === ALL_INSTANCES}
+          showsSource={source === ALL_INSTANCES_LOG}
         />
       ))}
       {entries.length === 0 && (
@@ -115,7 +115,7 @@ function modeAfterScroll({ scrollTop, scrollHeight, clientHeight }: HTMLElement)
   return scrollHeight - scrollTop - clientHeight < NEAR ? "following" : "scrolled";
 }
 
-type ToolbarProps = LogViewProps & {
+type ToolbarProps = LogViewerProps & {
   /** The number of loaded lines as text. Undefined while they are loading. */
   readonly found: string | undefined;
   readonly isFollowing: boolean;
@@ -138,9 +138,9 @@ function Toolbar({ found, isFollowing, onMode, onFirstError, ...log }: ToolbarPr
   );
 }
 
-function SourceChoice({ deployment, source, onChange }: LogViewProps): JSX.Element {
-  const { value: sources = [] } = useAnswer(`log sources ${deployment}`, (api) => api.logSources(deployment));
-  const names = new Set([BUILD_LOG, ALL_INSTANCES, ...sources.map(({ name }) => name), source]);
+function SourceChoice({ deployment, source, onChange }: LogViewerProps): JSX.Element {
+  const { value: sources = [] } = useQuery(`log sources ${deployment}`, (api) => api.logSources(deployment));
+  const names = new Set([BUILD_LOG, ALL_INSTANCES_LOG, ...sources.map(({ name }) => name), source]);
   return (
     <select
       aria-label="Log source"
@@ -149,14 +149,14 @@ function SourceChoice({ deployment, source, onChange }: LogViewProps): JSX.Eleme
     >
       {[...names].map((name) => (
         <option key={name} value={name}>
-          {name === BUILD_LOG ? "Build" : name === ALL_INSTANCES ? "All instances" : name}
+          {name === BUILD_LOG ? "Build" : name === ALL_INSTANCES_LOG ? "All instances" : name}
         </option>
       ))}
     </select>
   );
 }
 
-function SearchField({ search, onChange }: LogViewProps): JSX.Element {
+function SearchField({ search, onChange }: LogViewerProps): JSX.Element {
   const [typed, setTyped] = useState(search);
   useEffect(() => setTyped(search), [search]);
   useEffect(() => {

@@ -3,7 +3,7 @@ import { useEffect, useLayoutEffect, useMemo, useReducer, useState } from "preac
 
 import type { LogEntries } from "../../../operations/logs.ts";
 import { useSession } from "../frame/session.ts";
-import { firstPage, withNewer, withOlder, type LoadedLog } from "./loaded-log.ts";
+import { toLoadedLog, withNewerLines, withOlderLines, type LoadedLog } from "./loaded-log.ts";
 
 /** The number of lines in one request. */
 const PAGE_LINES = 500;
@@ -55,12 +55,12 @@ export function useLog(
     let timer: ReturnType<typeof setTimeout> | undefined;
     const flush = (): void => {
       timer = undefined;
-      if (state.log !== undefined) update({ log: withNewer(state.log, arrived.splice(0)) });
+      if (state.log !== undefined) update({ log: withNewerLines(state.log, arrived.splice(0)) });
     };
     const read = async (): Promise<void> => {
       for await (const page of api.followLogEntries(deployment, { ...query, signal, lastEventId: after })) {
         if (signal.aborted) return;
-        if (!isContinuing) update({ log: firstPage(page) });
+        if (!isContinuing) update({ log: toLoadedLog(page) });
         else {
           arrived.push(page);
           timer ??= setTimeout(flush, TOGETHER_MS);
@@ -91,7 +91,7 @@ export function useLog(
     try {
       const page = await api.logEntries(deployment, { ...query, before });
       // If the newest lines would be dropped while a stream continues after them, the lines would have a gap.
-      if (state.log?.older === before && !state.isStreaming) update({ log: withOlder(state.log, page) });
+      if (state.log?.older === before && !state.isStreaming) update({ log: withOlderLines(state.log, page) });
     } catch (problem) {
       update({ problem });
     }

@@ -1,34 +1,34 @@
 /** The page for the machine that runs Slipway: the instances in each region and the remaining capacity. */
-import { Badge, errorText, Name, Section, shownCount, type State } from "@holdfast/ui";
+import { Badge, errorText, UserText, Section, formatCount, type BadgeState } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
 import type { MachineView } from "../../../operations/machine.ts";
 import { Page } from "../frame/page.tsx";
-import { useAnswer } from "../frame/session.ts";
+import { useQuery } from "../frame/session.ts";
 
 const BYTES_PER_GB = 1_000_000_000;
 /** Usage at or above this fraction is shown as a warning. */
 const HIGH = 0.9;
 
 export function MachinePage(): JSX.Element {
-  const { value: machine, error } = useAnswer("machine", (api) => api.machine());
+  const { value: machine, error } = useQuery("machine", (api) => api.machine());
   if (machine === undefined) {
     return <Page title="Regions" summary={error === undefined ? undefined : errorText(error)} />;
   }
   const { regions, instances, disk } = machine;
   return (
-    <Page title="Regions" summary={summaryOf(machine)} cli={["status"]}>
+    <Page title="Regions" summary={summarize(machine)} cli={["status"]}>
       <ul class="lines instances">
         {regions.map(({ name, instances: all, healthy, edge }) => (
           <li key={name}>
             <b>
-              <Name>{name}</Name>
+              <UserText>{name}</UserText>
             </b>
             <small>
               {healthText(all, healthy)}
               {edge && `. ${edge.current} of ${edge.ready} ready edge replicas have the latest routes`}
             </small>
-            <Badge {...(edge?.problem === undefined ? stateOf(all, healthy) : DEGRADED)} />
+            <Badge {...(edge?.problem === undefined ? toState(all, healthy) : DEGRADED)} />
           </li>
         ))}
       </ul>
@@ -36,18 +36,18 @@ export function MachinePage(): JSX.Element {
         ({ name, edge }) =>
           edge?.problem !== undefined && (
             <p key={name} class="notice">
-              <Name>{`${name}: ${edge.problem}.`}</Name>
+              <UserText>{`${name}: ${edge.problem}.`}</UserText>
             </p>
           ),
       )}
       <Section title="Capacity of this machine">
         <dl class="card room">
-          <Room name="Instances" used={instances.wanted} size={instances.max}>
-            {shownCount(instances.wanted)} of {shownCount(instances.max)} in use
-          </Room>
-          <Room name="Disk (data directory)" used={disk.size - disk.free} size={disk.size}>
-            {shownSize(disk.size - disk.free)} of {shownSize(disk.size)} in use
-          </Room>
+          <Capacity name="Instances" used={instances.wanted} size={instances.max}>
+            {formatCount(instances.wanted)} of {formatCount(instances.max)} in use
+          </Capacity>
+          <Capacity name="Disk (data directory)" used={disk.size - disk.free} size={disk.size}>
+            {formatSize(disk.size - disk.free)} of {formatSize(disk.size)} in use
+          </Capacity>
         </dl>
       </Section>
     </Page>
@@ -60,23 +60,23 @@ function healthText(all: number, healthy: number): string {
   return all === 1 ? "1 instance, healthy" : `${all} instances, all healthy`;
 }
 
-function stateOf(all: number, healthy: number): State {
+function toState(all: number, healthy: number): BadgeState {
   if (all === 0) return EMPTY;
   return healthy === all ? HEALTHY : DEGRADED;
 }
 
-const HEALTHY: State = { word: "Healthy", mark: "done" };
-const DEGRADED: State = { word: "Degraded", mark: "warn" };
-const EMPTY: State = { word: "Idle", mark: "idle" };
+const HEALTHY: BadgeState = { word: "Healthy", mark: "done" };
+const DEGRADED: BadgeState = { word: "Degraded", mark: "warn" };
+const EMPTY: BadgeState = { word: "Idle", mark: "idle" };
 
-type RoomProps = {
+type CapacityProps = {
   readonly name: string;
   readonly used: number;
   readonly size: number;
   readonly children: ComponentChildren;
 };
 
-function Room({ name, used, size, children }: RoomProps): JSX.Element {
+function Capacity({ name, used, size, children }: CapacityProps): JSX.Element {
   return (
     <div>
       <dt>{name}</dt>
@@ -88,12 +88,12 @@ function Room({ name, used, size, children }: RoomProps): JSX.Element {
   );
 }
 
-function summaryOf({ instances, disk }: MachineView): string {
+function summarize({ instances, disk }: MachineView): string {
   if (disk.free < (1 - HIGH) * disk.size) return "This machine's disk is almost full";
   if (instances.wanted >= instances.max) return "This machine has reached its instance limit";
   return "This machine has capacity available";
 }
 
-function shownSize(bytes: number): string {
-  return `${shownCount(Math.floor(bytes / BYTES_PER_GB))} GB`;
+function formatSize(bytes: number): string {
+  return `${formatCount(Math.floor(bytes / BYTES_PER_GB))} GB`;
 }

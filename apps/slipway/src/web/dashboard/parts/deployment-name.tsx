@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";
-import { PlaceName } from "./place-name.tsx";
+import { EnvironmentLabel } from "./place-name.tsx";
 
 type DeploymentNameProps = {
   readonly deployment: Pick<DeploymentView, "project" | "environment" | "number">;
@@ -12,7 +12,7 @@ export function DeploymentName({ deployment }: DeploymentNameProps): JSX.Element
   const { project, environment, number } = deployment;
   return (
     <>
-      <PlaceName project={project} environment={environment} /> #{number}
+      <EnvironmentLabel project={project} environment={environment} /> #{number}
     </>
   );
 }

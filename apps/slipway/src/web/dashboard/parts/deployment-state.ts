@@ -1,11 +1,11 @@
 /** Maps a deployment's state to an icon and a label. */
-import type { State } from "@holdfast/ui";
+import type { BadgeState } from "@holdfast/ui";
 
-import { UNDER_WAY, type DeploymentStatus } from "../../../model/deployment-status.ts";
-import { troubleWords } from "../../../model/instance-trouble.ts";
+import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../../../model/deployment-status.ts";
+import { formatInstanceFailure } from "../../../model/instance-trouble.ts";
 import type { DeploymentView } from "../../../operations/views.ts";
 
-const STATES: Readonly<Record<DeploymentStatus, State>> = {
+const STATES: Readonly<Record<DeploymentStatus, BadgeState>> = {
   awaiting_upload: { word: "Waiting for upload", mark: "wait" },
   queued: { word: "Queued", mark: "queue" },
   building: { word: "Building", mark: "run" },
@@ -17,14 +17,14 @@ const STATES: Readonly<Record<DeploymentStatus, State>> = {
   cancelled: { word: "Cancelled", mark: "cancelled" },
   superseded: { word: "Superseded", mark: "cancelled" },
 };
-const LIVE: State = { word: "Live", mark: "done" };
-const DOWN: State = { word: "Live, but not responding", mark: "fail" };
-const AWAITED: State = {
+const LIVE: BadgeState = { word: "Live", mark: "done" };
+const DOWN: BadgeState = { word: "Live, but not responding", mark: "fail" };
+const AWAITED: BadgeState = {
   word: "Live, but requests are waiting for the next version",
   mark: "pause",
 };
-const ASLEEP: State = { word: "Live, but stopped", mark: "stopped" };
-const HELD: State = { word: "Held", mark: "pause" };
+const ASLEEP: BadgeState = { word: "Live, but stopped", mark: "stopped" };
+const HELD: BadgeState = { word: "Held", mark: "pause" };
 
 export const HELD_REASON =
   "A rollback, promotion or stop was requested while it was in flight. It goes live only if you promote it.";
@@ -34,12 +34,12 @@ export function isHeld({ status, liveAt }: Pick<DeploymentView, "status" | "live
   return status === "stopped" && liveAt === undefined;
 }
 
-type Facts = Pick<DeploymentView, "status" | "liveAt" | "isLive" | "awaited" | "isDown" | "unwell">;
+type StateInput = Pick<DeploymentView, "status" | "liveAt" | "isLive" | "awaited" | "isDown" | "unwell">;
 
-export function stateOf(deployment: Facts): State {
+export function deploymentState(deployment: StateInput): BadgeState {
   const { status, isLive, awaited, isDown, unwell } = deployment;
   if (isLive && awaited !== undefined) return AWAITED;
-  if (isLive && unwell !== undefined) return { ...DOWN, word: `Live, but ${troubleWords(unwell)}` };
+  if (isLive && unwell !== undefined) return { ...DOWN, word: `Live, but ${formatInstanceFailure(unwell)}` };
   if (isLive && isDown === true) return DOWN;
   if (isLive && status === "ready") return LIVE;
   if (!isLive && isHeld(deployment)) return HELD;
@@ -47,7 +47,7 @@ export function stateOf(deployment: Facts): State {
 }
 
 /** The phrases that differ from "is" and the word of the state. */
-const PHRASES: ReadonlyMap<State, string> = new Map([
+const PHRASES: ReadonlyMap<BadgeState, string> = new Map([
   [STATES.failed, "failed"],
   [STATES.cancelled, "was cancelled"],
   [STATES.superseded, "was superseded"],
@@ -56,11 +56,11 @@ const PHRASES: ReadonlyMap<State, string> = new Map([
 ]);
 
 /** Returns a phrase that follows the deployment's name, such as "is building". */
-export function stateWords(deployment: Facts): string {
-  const state = stateOf(deployment);
+export function statePhrase(deployment: StateInput): string {
+  const state = deploymentState(deployment);
   return PHRASES.get(state) ?? `is ${state.word.charAt(0).toLowerCase()}${state.word.slice(1)}`;
 }
 
-export function isUnderWay({ status }: Pick<DeploymentView, "status">): boolean {
-  return UNDER_WAY.includes(status);
+export function isDeploying({ status }: Pick<DeploymentView, "status">): boolean {
+  return IN_FLIGHT_STATUSES.includes(status);
 }

@@ -1,11 +1,11 @@
 /** Shows that a user action is in progress, or its outcome. */
-import { errorText, Name, StateMark, type Mark } from "@holdfast/ui";
+import { errorText, UserText, StatusIcon, type StatusIconName } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
-import type { Deed, Outcome } from "../frame/deeds.ts";
+import type { TrackedAction, ActionOutcome } from "../frame/deeds.ts";
 
 /** The icon of each outcome, and the text that follows the action's label. */
-const OUTCOMES: Readonly<Record<Outcome, readonly [Mark, string]>> = {
+const OUTCOMES: Readonly<Record<ActionOutcome, readonly [StatusIconName, string]>> = {
   succeeded: ["done", " succeeded."],
   failed: ["fail", " failed: "],
   cancelled: ["cancelled", " was cancelled."],
@@ -20,22 +20,22 @@ const OUTCOMES: Readonly<Record<Outcome, readonly [Mark, string]>> = {
   ],
 };
 
-type DoingProps = {
-  readonly deed: Deed | undefined;
+type ActionStatusProps = {
+  readonly deed: TrackedAction | undefined;
   /** Describes the current state. It is shown after a known outcome. */
   readonly children?: ComponentChildren;
 };
 
-export function Doing({ deed, children }: DoingProps): JSX.Element {
+export function ActionStatus({ deed, children }: ActionStatusProps): JSX.Element {
   const outcome = deed?.outcome;
   const [mark, text] = outcome === undefined ? (["run", "…"] as const) : OUTCOMES[outcome];
   return (
     <p class={outcome === "failed" ? "doing problem" : "doing"} role="status">
       {deed !== undefined && (
         <>
-          <StateMark mark={mark} /> {deed.words}
+          <StatusIcon mark={mark} /> {deed.words}
           {text}
-          {outcome === "failed" && <Name>{errorText(deed.problem)}</Name>}
+          {outcome === "failed" && <UserText>{errorText(deed.problem)}</UserText>}
           {outcome !== undefined && outcome !== "unknown" && children}
           {outcome === "succeeded" && deed.note !== undefined && ` ${deed.note}`}
         </>
@@ -44,6 +44,6 @@ export function Doing({ deed, children }: DoingProps): JSX.Element {
   );
 }
 
-export function isBusy(deed: Deed | undefined): boolean {
-  return deed !== undefined && deed.outcome === undefined;
+export function isBusy(action: TrackedAction | undefined): boolean {
+  return action !== undefined && action.outcome === undefined;
 }

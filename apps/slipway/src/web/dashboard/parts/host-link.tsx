@@ -1,10 +1,10 @@
 /** Renders a host name as a link to its application. */
 import type { JSX } from "preact";
 
-import { useAnswer } from "../frame/session.ts";
+import { useQuery } from "../frame/session.ts";
 
 export function HostLink({ host }: { readonly host: string }): JSX.Element {
-  const { value } = useAnswer("machine", (api) => api.machine());
+  const { value } = useQuery("machine", (api) => api.machine());
   if (value === undefined) return <bdi>{host}</bdi>;
   const url = new URL(value.url);
   url.hostname = host;

@@ -1,22 +1,22 @@
 /** Returns an environment's most urgent problem that needs attention, as an icon and a message. */
-import type { State } from "@holdfast/ui";
+import type { BadgeState } from "@holdfast/ui";
 
-import { troubleWords } from "../../../model/instance-trouble.ts";
+import { formatInstanceFailure } from "../../../model/instance-trouble.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { isUnderWay } from "./deployment-state.ts";
+import { isDeploying } from "./deployment-state.ts";
 
-export function needOf(environment: EnvironmentView): State | undefined {
+export function urgentProblem(environment: EnvironmentView): BadgeState | undefined {
   const { live, latest, instances, isStopped, held, startFailure } = environment;
   const { all, healthy, trouble } = instances;
   const shouldRun = live !== undefined && !isStopped;
   if (shouldRun && startFailure !== undefined)
     return bad(`The live version failed to start: ${startFailure}`);
   if (shouldRun && trouble !== undefined)
-    return bad(`The application ${troubleWords(trouble)}: ${trouble.reason}.`);
+    return bad(`The application ${formatInstanceFailure(trouble)}: ${trouble.reason}.`);
   if (shouldRun && all > 0 && healthy === 0) return bad("No instance is responding.");
   if (latest?.status === "failed")
     return bad(`The latest deployment failed: ${latest.failure?.meaning ?? ""}`);
-  if (shouldRun && healthy < all && latest !== undefined && !isUnderWay(latest))
+  if (shouldRun && healthy < all && latest !== undefined && !isDeploying(latest))
     return bad(`${all - healthy} of ${all} instances ${all - healthy === 1 ? "is" : "are"} not responding.`);
   if (held === undefined) return undefined;
   const word =
@@ -24,6 +24,6 @@ export function needOf(environment: EnvironmentView): State | undefined {
   return { word, mark: "pause" };
 }
 
-function bad(word: string): State {
+function bad(word: string): BadgeState {
   return { word, mark: "fail" };
 }

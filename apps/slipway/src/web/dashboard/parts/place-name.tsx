@@ -1,21 +1,21 @@
-import { Name } from "@holdfast/ui";
+import { UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/production.ts";
 import type { DeploymentView } from "../../../operations/views.ts";
 
-type PlaceNameProps = Pick<DeploymentView, "project" | "environment">;
+type LabelProps = Pick<DeploymentView, "project" | "environment">;
 
 /** Renders "shop" for production, or "shop / next" for a preview. */
-export function PlaceName({ project, environment }: PlaceNameProps): JSX.Element {
+export function EnvironmentLabel({ project, environment }: LabelProps): JSX.Element {
   return (
     <>
-      <Name>{project}</Name>
+      <UserText>{project}</UserText>
       {environment !== PRODUCTION && (
         <>
           {" "}
           <span class="soft">
-            / <Name>{environment}</Name>
+            / <UserText>{environment}</UserText>
           </span>
         </>
       )}

@@ -1,5 +1,5 @@
 /** Shows a deployment's source. */
-import { Icon, linkTo, Name } from "@holdfast/ui";
+import { Icon, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentSource } from "../../../model/deployment-source.ts";
@@ -10,21 +10,21 @@ const SHOWN_OF_DIGEST = /(@sha256:.{12}).*/;
 export function SourceText({ source }: { readonly source: DeploymentSource }): JSX.Element {
   switch (source.kind) {
     case "directory":
-      return <Name>{source.directory}</Name>;
+      return <UserText>{source.directory}</UserText>;
     case "upload":
       return <>Upload</>;
     case "git":
       return (
         <>
-          {source.message !== undefined && <Name>{source.message.split("\n", 1)[0] ?? ""}</Name>}{" "}
+          {source.message !== undefined && <UserText>{source.message.split("\n", 1)[0] ?? ""}</UserText>}{" "}
           <span class="commit">
-            <Icon name="branch" /> <Name>{source.branch}</Name>{" "}
+            <Icon name="branch" /> <UserText>{source.branch}</UserText>{" "}
             <code>{source.commit.slice(0, COMMIT_CHARACTERS)}</code>
           </span>
         </>
       );
     case "image":
-      return <Name>{source.image.replace(SHOWN_OF_DIGEST, "$1")}</Name>;
+      return <UserText>{source.image.replace(SHOWN_OF_DIGEST, "$1")}</UserText>;
     case "deployment":
       if (source.original !== undefined)
         return (
@@ -36,7 +36,7 @@ export function SourceText({ source }: { readonly source: DeploymentSource }): J
         <>
           Redeployment of{" "}
           <a href={linkTo(["deployments", source.deployment])}>
-            <Name>{source.deployment}</Name>
+            <UserText>{source.deployment}</UserText>
           </a>
         </>
       );
@@ -44,7 +44,9 @@ export function SourceText({ source }: { readonly source: DeploymentSource }): J
 }
 
 /** Returns the commit that was deployed or redeployed, if there is one. */
-export function commitOf(source: DeploymentSource): Extract<DeploymentSource, { kind: "git" }> | undefined {
+export function sourceCommit(
+  source: DeploymentSource,
+): Extract<DeploymentSource, { kind: "git" }> | undefined {
   const origin = source.kind === "deployment" ? source.original : source;
   return origin?.kind === "git" ? origin : undefined;
 }

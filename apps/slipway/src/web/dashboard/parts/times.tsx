@@ -1,34 +1,40 @@
 /** Components for timestamps and durations. Hovering over them shows the exact time. */
-import { shownDuration, shownMoment } from "@holdfast/ui";
+import { formatElapsed, formatTime } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useNow } from "../frame/use-now.ts";
 
 /** Renders "14:32:20" for today, or "19 Dec 14:32" for another day. */
-export function At({ time }: { readonly time: number }): JSX.Element {
+export function Timestamp({ time }: { readonly time: number }): JSX.Element {
   const exact = new Date(time).toISOString();
   return (
     <time dateTime={exact} title={exact}>
-      {shownMoment(time, Date.now())}
+      {formatTime(time, Date.now())}
     </time>
   );
 }
 
 /** Renders the time since or until `time`, updated every second. */
-export function Since({ time }: { readonly time: number }): JSX.Element {
+export function RelativeTime({ time }: { readonly time: number }): JSX.Element {
   const now = useNow();
   const exact = new Date(time).toISOString();
   return (
     <time dateTime={exact} title={exact}>
-      {shownDuration(wholeSeconds(Math.abs(now - time)))}
+      {formatElapsed(wholeSeconds(Math.abs(now - time)))}
     </time>
   );
 }
 
 /** Renders the duration between two times, or until now. */
-export function Took({ from, to }: { readonly from: number; readonly to?: number | undefined }): JSX.Element {
+export function Duration({
+  from,
+  to,
+}: {
+  readonly from: number;
+  readonly to?: number | undefined;
+}): JSX.Element {
   const now = useNow(to === undefined);
-  return <>{shownDuration(to === undefined ? wholeSeconds(now - from) : to - from)}</>;
+  return <>{formatElapsed(to === undefined ? wholeSeconds(now - from) : to - from)}</>;
 }
 
 /** Rounds to whole seconds, because the timer updates only once a second. */

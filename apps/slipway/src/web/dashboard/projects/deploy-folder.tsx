@@ -1,15 +1,15 @@
 /** A form that deploys a directory on the machine that runs Slipway. */
-import { fieldOf, Form } from "@holdfast/ui";
+import { fieldValue, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { performDeployment } from "../environments/actions.ts";
-import { useDeed } from "../frame/session.ts";
-import { Doing, isBusy } from "../parts/doing.tsx";
+import { useAction } from "../frame/session.ts";
+import { ActionStatus, isBusy } from "../parts/doing.tsx";
 
-export function DeployFolder(): JSX.Element {
-  const { deed, perform } = useDeed("folder");
+export function DeployFolderForm(): JSX.Element {
+  const { deed, perform } = useAction("folder");
   const deploy = (event: SubmitEvent): void => {
-    const directory = fieldOf(event, "directory");
+    const directory = fieldValue(event, "directory");
     performDeployment(perform, `Deploying ${directory}`, {
       send: (api) => api.deploy({ directory }),
       isOwn: ({ source }) => source.kind === "directory",
@@ -29,7 +29,7 @@ export function DeployFolder(): JSX.Element {
         dir="ltr"
       />
       <button disabled={isBusy(deed)}>Deploy</button>
-      <Doing deed={deed} />
+      <ActionStatus deed={deed} />
     </Form>
   );
 }

@@ -3,12 +3,12 @@ import { EmptyState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
-import { ForRole } from "../frame/role.tsx";
-import { useAnswer } from "../frame/session.ts";
-import { DeployFolder } from "./deploy-folder.tsx";
+import { RequireRole } from "../frame/role.tsx";
+import { useQuery } from "../frame/session.ts";
+import { DeployFolderForm } from "./deploy-folder.tsx";
 
-export function FirstSteps(): JSX.Element {
-  const { value: machine } = useAnswer("machine", (api) => api.machine());
+export function GettingStarted(): JSX.Element {
+  const { value: machine } = useQuery("machine", (api) => api.machine());
   return (
     <Page title="Projects">
       <EmptyState
@@ -20,9 +20,9 @@ export function FirstSteps(): JSX.Element {
         listen on the port in the <code>PORT</code> environment variable. Open another terminal in the
         directory where you started Slipway, and run:
       </EmptyState>
-      <ForRole needs="admin">
-        <DeployFolder />
-      </ForRole>
+      <RequireRole needs="admin">
+        <DeployFolderForm />
+      </RequireRole>
     </Page>
   );
 }

@@ -1,26 +1,26 @@
 /** Lists all projects, starting with those that need attention. */
-import { Badge, errorText, Icon, linkTo, Name, StateMark, type State } from "@holdfast/ui";
+import { Badge, errorText, Icon, linkTo, UserText, StatusIcon, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/production.ts";
 import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
 import { DeletionNotice } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
-import { ForRole } from "../frame/role.tsx";
-import { useAnswer } from "../frame/session.ts";
-import { stateOf } from "../parts/deployment-state.ts";
-import { lifeOf } from "../parts/environment-state.ts";
+import { RequireRole } from "../frame/role.tsx";
+import { useQuery } from "../frame/session.ts";
+import { deploymentState } from "../parts/deployment-state.ts";
+import { environmentStatus } from "../parts/environment-state.ts";
 import { HostLink } from "../parts/host-link.tsx";
 import { SourceText } from "../parts/source-text.tsx";
-import { At } from "../parts/times.tsx";
+import { Timestamp } from "../parts/times.tsx";
 import { TrafficSummary } from "../traffic/traffic-summary.tsx";
-import { DeployFolder } from "./deploy-folder.tsx";
-import { FirstSteps } from "./first-steps.tsx";
-import { useNeeds } from "./use-needs.ts";
+import { DeployFolderForm } from "./deploy-folder.tsx";
+import { GettingStarted } from "./first-steps.tsx";
+import { useUrgentProblems } from "./use-needs.ts";
 
 export function ProjectsPage(): JSX.Element {
-  const { value: projects, error } = useAnswer("projects", (api) => api.projects());
-  const needOf = useNeeds();
+  const { value: projects, error } = useQuery("projects", (api) => api.projects());
+  const needOf = useUrgentProblems();
   if (projects === undefined) {
     return (
       <Page
@@ -29,12 +29,12 @@ export function ProjectsPage(): JSX.Element {
       />
     );
   }
-  if (projects.length === 0) return <FirstSteps />;
+  if (projects.length === 0) return <GettingStarted />;
   const deleted = projects.filter(({ deletion }) => deletion !== undefined);
   const kept = projects.filter((project) => !deleted.includes(project));
   const needy = kept.filter((project) => needOf(project) !== undefined);
   return (
-    <Page title="Projects" summary={summaryOf(needy.length, kept)} cli={["status"]}>
+    <Page title="Projects" summary={summarize(needy.length, kept)} cli={["status"]}>
       <ul class="projects">
         {[...needy, ...kept.filter((project) => !needy.includes(project))].map((project) => (
           <ProjectCard key={project.id} project={project} need={needOf(project)} />
@@ -44,14 +44,14 @@ export function ProjectsPage(): JSX.Element {
       {deleted.map((project) => (
         <DeletionNotice key={project.id} project={project} />
       ))}
-      <ForRole needs="admin">
-        <DeployFolder />
-      </ForRole>
+      <RequireRole needs="admin">
+        <DeployFolderForm />
+      </RequireRole>
     </Page>
   );
 }
 
-function summaryOf(needy: number, projects: readonly ProjectView[]): string {
+function summarize(needy: number, projects: readonly ProjectView[]): string {
   const all = projects.length;
   if (all === 0) return "All projects are scheduled for deletion";
   if (needy > 0) return needy === 1 ? "1 project needs attention" : `${needy} projects need attention`;
@@ -64,7 +64,7 @@ function summaryOf(needy: number, projects: readonly ProjectView[]): string {
     : `${running} of ${all} projects ${running === 1 ? "is" : "are"} running`;
 }
 
-type ProjectCardProps = { readonly project: ProjectView; readonly need: State | undefined };
+type ProjectCardProps = { readonly project: ProjectView; readonly need: BadgeState | undefined };
 
 function ProjectCard({ project: { name, environments }, need }: ProjectCardProps): JSX.Element {
   const production = environments.find((environment) => environment.name === PRODUCTION);
@@ -77,10 +77,12 @@ function ProjectCard({ project: { name, environments }, need }: ProjectCardProps
           class="name"
           href={linkTo(["projects", name, production === undefined ? (previews[0]?.name ?? "") : ""])}
         >
-          <Name>{name}</Name>
+          <UserText>{name}</UserText>
         </a>
         <Badge
-          {...(production === undefined ? { word: "Previews only", mark: "note" } : lifeOf(production))}
+          {...(production === undefined
+            ? { word: "Previews only", mark: "note" }
+            : environmentStatus(production))}
         />
       </div>
       {host !== undefined && <HostLink host={host} />}
@@ -88,7 +90,7 @@ function ProjectCard({ project: { name, environments }, need }: ProjectCardProps
       {production?.latest !== undefined && <Latest deployment={production.latest} />}
       {need !== undefined && (
         <p class="need">
-          <StateMark mark={need.mark} /> {need.word}
+          <StatusIcon mark={need.mark} /> {need.word}
         </p>
       )}
       {previews.length > 0 && (
@@ -96,7 +98,7 @@ function ProjectCard({ project: { name, environments }, need }: ProjectCardProps
           <Icon name="branch" /> Previews:{" "}
           {previews.map((preview) => (
             <a key={preview.id} href={linkTo(["projects", name, preview.name])}>
-              <Name>{preview.name}</Name>
+              <UserText>{preview.name}</UserText>
             </a>
           ))}
         </p>
@@ -113,9 +115,9 @@ function Latest({ deployment }: { readonly deployment: DeploymentView }): JSX.El
         <a class="name" href={linkTo(["deployments", id])}>
           #{number}
         </a>{" "}
-        {!isLive && <Badge {...stateOf(deployment)} />}
+        {!isLive && <Badge {...deploymentState(deployment)} />}
         <small>
-          <At time={createdAt} />
+          <Timestamp time={createdAt} />
         </small>
       </p>
       <span class="origin">

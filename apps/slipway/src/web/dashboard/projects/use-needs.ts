@@ -1,9 +1,9 @@
-import { compactPercent, type State } from "@holdfast/ui";
+import { compactPercent, type BadgeState } from "@holdfast/ui";
 
 import { PRODUCTION } from "../../../model/production.ts";
 import type { ProjectView } from "../../../operations/views.ts";
-import { usePolledAnswer } from "../frame/session.ts";
-import { needOf } from "../parts/need.ts";
+import { usePolledQuery } from "../frame/session.ts";
+import { urgentProblem } from "../parts/need.ts";
 
 const EVERY_MS = 30_000;
 /** A project needs attention from this share of server errors in the last 15 minutes, given at least `ERRORS_MIN` errors. */
@@ -11,8 +11,8 @@ const ERROR_SHARE_MIN = 0.05;
 const ERRORS_MIN = 10;
 
 /** Returns a function that describes a project's recent server errors in production, if they need attention. */
-export function useErrorAlarms(): (project: string) => State | undefined {
-  const { value: traffic } = usePolledAnswer(
+export function useErrorAlarms(): (project: string) => BadgeState | undefined {
+  const { value: traffic } = usePolledQuery(
     "recent traffic",
     (api) => api.trafficOverview({ last: "15m", points: 16 }),
     EVERY_MS,
@@ -28,12 +28,12 @@ export function useErrorAlarms(): (project: string) => State | undefined {
 }
 
 /** Returns a function that gives the most urgent problem of a project's production environment, if it has one. */
-export function useNeeds(): (project: ProjectView) => State | undefined {
+export function useUrgentProblems(): (project: ProjectView) => BadgeState | undefined {
   const alarmOf = useErrorAlarms();
   return ({ name, environments, deletion }) => {
     const production = environments.find((environment) => environment.name === PRODUCTION);
     if (production === undefined || deletion !== undefined) return undefined;
-    const need = needOf(production);
+    const need = urgentProblem(production);
     // A stopped environment responds with an offline page, which counts as a server error.
     return need?.mark === "fail" || production.isStopped ? need : (alarmOf(name) ?? need);
   };

@@ -1,18 +1,18 @@
 /** Finds projects, previews and recent deployments for the search box. */
-import { linkTo, type Search, type SearchItem } from "@holdfast/ui";
+import { linkTo, type SearchSource, type SearchItem } from "@holdfast/ui";
 
 import { PRODUCTION } from "../../../model/production.ts";
 import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
-import { stateOf } from "../parts/deployment-state.ts";
-import { lifeOf } from "../parts/environment-state.ts";
-import { commitOf } from "../parts/source-text.tsx";
+import { deploymentState } from "../parts/deployment-state.ts";
+import { environmentStatus } from "../parts/environment-state.ts";
+import { sourceCommit } from "../parts/source-text.tsx";
 
 /** The number of recent deployments that are searched. */
 const SEARCHED = 200;
 const SHOWN_PER_KIND = 6;
 
-export function dashboardSearch(api: SlipwayClient): Search {
+export function dashboardSearch(api: SlipwayClient): SearchSource {
   const find = async (text: string): Promise<readonly SearchItem[]> => {
     const [projects, deployments] = await Promise.all([api.projects(), api.deployments({ limit: SEARCHED })]);
     const words = text.toLowerCase().split(/\s+/);
@@ -24,40 +24,40 @@ export function dashboardSearch(api: SlipwayClient): Search {
         .map(({ item }) => item)
         .toSorted((a, b) => Number(b.title === text) - Number(a.title === text))
         .slice(0, SHOWN_PER_KIND);
-    return [...best(projects.flatMap(environmentsOf)), ...best(deployments.map(candidateOf))];
+    return [...best(projects.flatMap(listEnvironments)), ...best(deployments.map(toCandidate))];
   };
   return { subjects: "projects, domains, deployments, commits", find };
 }
 
 type Candidate = { readonly item: SearchItem; readonly terms: readonly string[] };
 
-function placeName(project: string, environment: string): string {
+function environmentLabel(project: string, environment: string): string {
   return environment === PRODUCTION ? project : `${project} ${environment}`;
 }
 
-function environmentsOf({ name: project, environments }: ProjectView): readonly Candidate[] {
+function listEnvironments({ name: project, environments }: ProjectView): readonly Candidate[] {
   return environments.map((environment) => ({
     terms: environment.hosts,
     item: {
-      title: placeName(project, environment.name),
+      title: environmentLabel(project, environment.name),
       detail: environment.name === PRODUCTION ? "Project" : "Preview",
       icon: "layers",
-      state: lifeOf(environment),
+      state: environmentStatus(environment),
       href: linkTo(["projects", project, environment.name]),
     },
   }));
 }
 
-function candidateOf(deployment: DeploymentView): Candidate {
+function toCandidate(deployment: DeploymentView): Candidate {
   const { id, project, environment, number, source } = deployment;
-  const git = commitOf(source);
+  const git = sourceCommit(source);
   return {
     terms: [id, git?.commit ?? "", git?.branch ?? "", git?.message ?? ""],
     item: {
-      title: `${placeName(project, environment)} #${number}`,
+      title: `${environmentLabel(project, environment)} #${number}`,
       detail: git?.message ?? id,
       icon: "rocket",
-      state: stateOf(deployment),
+      state: deploymentState(deployment),
       href: linkTo(["deployments", id]),
     },
   };

@@ -8,8 +8,8 @@ import { get } from "node:http";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readRunFacts } from "../../../platform/data-lock.ts";
-import { controlOf, TestData } from "../../../testing/slipway-process.ts";
+import { readServerInfo } from "../../../platform/data-lock.ts";
+import { apiUrl, TestData } from "../../../testing/slipway-process.ts";
 import { SlipwayClient } from "../../api/client.ts";
 import { backdate, writeTraffic } from "./busy-day/past.ts";
 import { PROJECTS, Team } from "./busy-day/projects.ts";
@@ -48,11 +48,11 @@ async function serve(data: TestData) {
   const slipway = data.start("serve", "--keep-apps");
   const [, edgePort] = await slipway.says(/traffic on port (\d+)/);
   const isListening = (): boolean => {
-    const facts = readRunFacts(data.directory);
-    return facts?.pid === slipway.pid && facts.control !== undefined;
+    const info = readServerInfo(data.directory);
+    return info?.pid === slipway.pid && info.control !== undefined;
   };
   await slipway.until(isListening);
-  const url = controlOf(data);
+  const url = apiUrl(data);
   return { slipway, url, client: new SlipwayClient({ url }), edgePort: Number(edgePort) };
 }
 

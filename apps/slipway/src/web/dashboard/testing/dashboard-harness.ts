@@ -6,17 +6,17 @@ import { freePort, TemporaryDirectory } from "@holdfast/testkit";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 
 import { launch } from "../../../../../../packages/ui/src/testing/browser.ts";
-import { findHardToUse, openTab } from "../../../../../../packages/ui/src/testing/tabs.ts";
-import { LimitedLog } from "../../../processes/limited-log.ts";
-import { World } from "../../../testing/world.ts";
+import { findUsabilityIssues, openTab } from "../../../../../../packages/ui/src/testing/tabs.ts";
+import { RotatingLog } from "../../../processes/limited-log.ts";
+import { TestSlipway } from "../../../testing/world.ts";
 import { ApiServer } from "../../api/api-server.ts";
-import { productOf } from "../../api/testing/api-harness.ts";
+import { createBackend } from "../../api/testing/api-harness.ts";
 import { dashboardPage } from "../dashboard-page.ts";
 
 const ROOT = join(import.meta.dirname, "../../../../../..");
 
 export class DashboardHarness implements AsyncDisposable {
-  readonly world: World;
+  readonly world: TestSlipway;
   readonly browser: Browser;
   readonly #logs = new TemporaryDirectory();
   /** The errors and warnings that the browser reported. */
@@ -24,7 +24,7 @@ export class DashboardHarness implements AsyncDisposable {
   #server: ApiServer;
   #port = 0;
 
-  private constructor(world: World, browser: Browser) {
+  private constructor(world: TestSlipway, browser: Browser) {
     this.world = world;
     this.browser = browser;
     this.#server = serverOf(world, this.#logs.path);
@@ -32,7 +32,7 @@ export class DashboardHarness implements AsyncDisposable {
 
   static async start(): Promise<DashboardHarness> {
     execFileSync(process.execPath, [join(ROOT, "tools/package/library.mjs"), "dashboard"]);
-    const harness = new DashboardHarness(await World.open(), await launch());
+    const harness = new DashboardHarness(await TestSlipway.open(), await launch());
     harness.#port = await freePort();
     await harness.openServer();
     return harness;
@@ -47,7 +47,7 @@ export class DashboardHarness implements AsyncDisposable {
 
   /** Appends text to the log of a build or an instance, as if it had been written at the given time. */
   print(deployment: string, source: string, text: string, at = Date.now()): void {
-    const log = new LimitedLog(join(this.#logs.path, deployment, `${source}.log`));
+    const log = new RotatingLog(join(this.#logs.path, deployment, `${source}.log`));
     log.write(Buffer.from(text), at);
     log.close();
   }
@@ -74,20 +74,20 @@ export class DashboardHarness implements AsyncDisposable {
     return page;
   }
 
-  /** See `findHardToUse`. */
+  /** See `findUsabilityIssues`. */
   hardToUse(
     paths: readonly string[],
     prepare?: (page: Page, path: string) => Promise<void>,
   ): Promise<readonly string[]> {
     const open = (look: BrowserContextOptions): Promise<Page> =>
       this.open("/", look, ["**/v1/events*", "**/logs*"]);
-    return findHardToUse(open, this.url, paths, prepare);
+    return findUsabilityIssues(open, this.url, paths, prepare);
   }
 }
 
-function serverOf(world: World, logs: string): ApiServer {
+function serverOf(world: TestSlipway, logs: string): ApiServer {
   return new ApiServer({
-    product: productOf(world, logs),
+    product: createBackend(world, logs),
     page: dashboardPage,
     onWarning: (message) => {
       throw new Error(message);

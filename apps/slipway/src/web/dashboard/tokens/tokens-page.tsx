@@ -1,15 +1,15 @@
 /** The page for tokens, which give users and programs on other machines access to this Slipway. */
-import { CopyButton, EmptyState, errorText, fieldOf, Form, Name, Question } from "@holdfast/ui";
+import { CopyButton, EmptyState, errorText, fieldValue, Form, UserText, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { ROLES, type Role } from "../../../model/roles.ts";
 import type { NewToken, TokenView } from "../../../operations/tokens.ts";
 import { Page } from "../frame/page.tsx";
-import { useAnswer, useDeed } from "../frame/session.ts";
-import { Doing, isBusy } from "../parts/doing.tsx";
-import { sendFrom } from "../parts/send-from.ts";
-import { At } from "../parts/times.tsx";
+import { useQuery, useAction } from "../frame/session.ts";
+import { ActionStatus, isBusy } from "../parts/doing.tsx";
+import { submitAndClear } from "../parts/send-from.ts";
+import { Timestamp } from "../parts/times.tsx";
 
 const ALLOWS: Readonly<Record<Role, string>> = {
   read: "view only",
@@ -18,24 +18,24 @@ const ALLOWS: Readonly<Record<Role, string>> = {
 };
 
 export function TokensPage(): JSX.Element {
-  const { value: tokens, error } = useAnswer(
+  const { value: tokens, error } = useQuery(
     "tokens",
     (api) => api.tokens(),
     () => false, // Never refetch on events, because token changes do not produce any.
   );
-  const { deed, perform } = useDeed("tokens");
+  const { deed, perform } = useAction("tokens");
   const [made, setMade] = useState<NewToken>();
-  const [asked, setAsked] = useState<TokenView>();
+  const [requested, setAsked] = useState<TokenView>();
   const create = (event: SubmitEvent): void => {
     const form = event.target as HTMLFormElement;
-    const name = fieldOf(event, "name");
-    const role = ROLES.find((each) => each === fieldOf(event, "role")) ?? "deploy";
-    const listed = fieldOf(event, "projects");
+    const name = fieldValue(event, "name");
+    const role = ROLES.find((each) => each === fieldValue(event, "role")) ?? "deploy";
+    const listed = fieldValue(event, "projects");
     // Only an empty field means "all projects". A field with only separators produces an empty list, which the server
     // rejects.
     const limit = listed === "" ? {} : { projects: listed.match(/[^\s,]+/g) ?? [] };
     perform(`Creating a token for ${name}`, async (api) =>
-      setMade(await sendFrom(form, api.createToken({ name, role, ...limit }))),
+      setMade(await submitAndClear(form, api.createToken({ name, role, ...limit }))),
     );
   };
   const remove = ({ id, name }: TokenView): void => {
@@ -68,18 +68,18 @@ export function TokensPage(): JSX.Element {
         </EmptyState>
       )}
       {tokens !== undefined && <NewTokenForm isOff={isBusy(deed)} onSubmit={create} />}
-      <Doing deed={deed} />
-      {asked !== undefined && (
-        <Question
-          title={`Revoke the token for ${asked.name}?`}
+      <ActionStatus deed={deed} />
+      {requested !== undefined && (
+        <ConfirmDialog
+          title={`Revoke the token for ${requested.name}?`}
           yes="Revoke token"
           no="Cancel"
           isFinal
-          onYes={() => remove(asked)}
+          onYes={() => remove(requested)}
           onEnd={() => setAsked(undefined)}
         >
           <p>Requests that use this token will be rejected. Changes already made with it are not affected.</p>
-        </Question>
+        </ConfirmDialog>
       )}
     </Page>
   );
@@ -95,7 +95,7 @@ function Row({ token: { name, role, projects, usedAt }, isOff, onRevoke }: RowPr
   return (
     <li>
       <strong>
-        <Name>{name}</Name>
+        <UserText>{name}</UserText>
       </strong>
       <span>{projects === undefined ? role : `${role}, limited to ${projects.join(", ")}`}</span>
       <small>
@@ -103,7 +103,7 @@ function Row({ token: { name, role, projects, usedAt }, isOff, onRevoke }: RowPr
           "never used"
         ) : (
           <>
-            last used <At time={usedAt} />
+            last used <Timestamp time={usedAt} />
           </>
         )}
       </small>
@@ -155,7 +155,7 @@ function Made({ token: { name, token }, onEnd }: MadeProps): JSX.Element {
       <p role="status">
         Created a token for{" "}
         <b>
-          <Name>{name}</Name>
+          <UserText>{name}</UserText>
         </b>
         . Copy it now. It will not be shown again.
       </p>

@@ -5,26 +5,26 @@ import {
   compactNumber,
   compactPercent,
   errorText,
-  failureTone,
-  ratesOf,
-  rateUnitOf,
-  refreshMsOf,
+  failureRateColor,
+  toRates,
+  chooseRateUnit,
+  refreshIntervalMs,
   Section,
-  sharesOf,
-  shownDuration,
-  timeRangeOf,
+  toRatios,
+  formatElapsed,
+  parseTimeRange,
   TimeRangePicker,
-  totalOf,
-  valuesOf,
+  sumValues,
+  bucketPoints,
   ZoomBar,
   type ChartSpec,
-  type Place,
-  type Values,
+  type Route,
+  type IntervalValues,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { TrafficPoint, TrafficSwitch, TrafficView } from "../../../operations/traffic.ts";
-import { usePolledAnswer } from "../frame/session.ts";
+import { usePolledQuery } from "../frame/session.ts";
 
 /** The most intervals that a chart shows. It allows ten-second intervals for the last 15 minutes. */
 const POINTS = 100;
@@ -32,15 +32,15 @@ const POINTS = 100;
 type TrafficChartsProps = {
   readonly project: string;
   readonly environment: string;
-  readonly query: Place["query"];
+  readonly query: Route["query"];
 };
 
 export function TrafficCharts({ project, environment, query }: TrafficChartsProps): JSX.Element {
-  const range = timeRangeOf(query, "1h");
-  const { value, error } = usePolledAnswer(
+  const range = parseTimeRange(query, "1h");
+  const { value, error } = usePolledQuery(
     `traffic ${project} ${environment} ${JSON.stringify(range)}`,
     (api) => api.traffic({ project, environment }, { ...range, points: POINTS }),
-    refreshMsOf(range),
+    refreshIntervalMs(range),
   );
   return (
     <Section title="Traffic" actions={<TimeRangePicker range={range} />}>
@@ -50,9 +50,9 @@ export function TrafficCharts({ project, environment, query }: TrafficChartsProp
         error === undefined && <ChartPlaceholders count={3} />
       ) : (
         <ChartGroup
-          charts={chartsOf(value)}
+          charts={buildCharts(value)}
           intervals={value}
-          markers={value.switches.map(markerOf)}
+          markers={value.switches.map(toMarker)}
           hasTiles
         />
       )}
@@ -60,7 +60,7 @@ export function TrafficCharts({ project, environment, query }: TrafficChartsProp
   );
 }
 
-function markerOf({ at, deployment, number, kind }: TrafficSwitch): {
+function toMarker({ at, deployment, number, kind }: TrafficSwitch): {
   readonly at: number;
   readonly name: string;
 } {
@@ -68,17 +68,17 @@ function markerOf({ at, deployment, number, kind }: TrafficSwitch): {
   return { at, name: kind === "rollback" ? `${name} (rollback)` : name };
 }
 
-function chartsOf(traffic: TrafficView): readonly ChartSpec[] {
+function buildCharts(traffic: TrafficView): readonly ChartSpec[] {
   const { from, to, points, overall } = traffic;
-  const column = (name: keyof TrafficPoint): Values =>
-    valuesOf(
+  const column = (name: keyof TrafficPoint): IntervalValues =>
+    bucketPoints(
       traffic,
       points.map((point) => [point.at, point[name]]),
     );
   const [requests, serverErrors] = [column("requests"), column("serverErrors")];
-  const total = totalOf(requests);
-  const unit = rateUnitOf(traffic, total);
-  const errorRate = total === 0 ? undefined : totalOf(serverErrors) / total;
+  const total = sumValues(requests);
+  const unit = chooseRateUnit(traffic, total);
+  const errorRate = total === 0 ? undefined : sumValues(serverErrors) / total;
   return [
     {
       title: "Requests",
@@ -86,24 +86,24 @@ function chartsOf(traffic: TrafficView): readonly ChartSpec[] {
       unit: `/${unit.symbol}`,
       figure: compactNumber((total * unit.ms) / Math.max(1, to - from)),
       caption: `per ${unit.name}, ${compactNumber(total)} in total`,
-      lines: [{ name: "Requests", color: "blue", values: ratesOf(traffic, requests, unit), isFilled: true }],
+      lines: [{ name: "Requests", color: "blue", values: toRates(traffic, requests, unit), isFilled: true }],
     },
     {
       title: "Errors",
       quantity: "share",
       figure: errorRate === undefined ? "–" : compactPercent(errorRate),
       caption: "5xx responses",
-      tone: failureTone(errorRate),
+      tone: failureRateColor(errorRate),
       lines: [
-        { name: "5xx", color: "red", values: sharesOf(serverErrors, requests), isFilled: true },
-        { name: "4xx", color: "gray", values: sharesOf(column("clientErrors"), requests) },
+        { name: "5xx", color: "red", values: toRatios(serverErrors, requests), isFilled: true },
+        { name: "4xx", color: "gray", values: toRatios(column("clientErrors"), requests) },
       ],
     },
     {
       title: "Latency",
       quantity: "duration",
-      figure: overall === undefined ? "–" : `p50 ${shownDuration(overall.p50)}`,
-      caption: overall === undefined ? "" : `p99 ${shownDuration(overall.p99)}`,
+      figure: overall === undefined ? "–" : `p50 ${formatElapsed(overall.p50)}`,
+      caption: overall === undefined ? "" : `p99 ${formatElapsed(overall.p99)}`,
       lines: [
         { name: "p50", color: "blue", values: column("p50") },
         { name: "p99", color: "violet", values: column("p99") },

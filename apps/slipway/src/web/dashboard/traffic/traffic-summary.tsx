@@ -3,22 +3,22 @@ import {
   compactNumber,
   compactPercent,
   estimatedCounts,
-  failureTone,
+  failureRateColor,
   Sparkline,
-  totalOf,
-  valuesOf,
+  sumValues,
+  bucketPoints,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/production.ts";
-import { usePolledAnswer } from "../frame/session.ts";
+import { usePolledQuery } from "../frame/session.ts";
 
 const EVERY_MS = 60_000;
 const POINTS = 50;
 
 export function TrafficSummary({ project }: { readonly project: string }): JSX.Element {
   // All projects share one request.
-  const { value } = usePolledAnswer(
+  const { value } = usePolledQuery(
     "traffic",
     (api) => api.trafficOverview({ last: "24h", points: POINTS }),
     EVERY_MS,
@@ -26,16 +26,16 @@ export function TrafficSummary({ project }: { readonly project: string }): JSX.E
   if (value === undefined) return <div class="traffic-summary" />;
   const { points = [] } =
     value.environments.find((each) => each.project === project && each.environment === PRODUCTION) ?? {};
-  const requests = valuesOf(
+  const requests = bucketPoints(
     value,
     points.map((point) => [point.at, point.requests]),
   );
-  const errors = valuesOf(
+  const errors = bucketPoints(
     value,
     points.map((point) => [point.at, point.serverErrors]),
   );
-  const total = totalOf(requests);
-  const errorRate = total === 0 ? 0 : totalOf(errors) / total;
+  const total = sumValues(requests);
+  const errorRate = total === 0 ? 0 : sumValues(errors) / total;
   return (
     <div class="traffic-summary">
       <Sparkline counts={estimatedCounts(value, requests)} failures={estimatedCounts(value, errors)} />
@@ -44,7 +44,7 @@ export function TrafficSummary({ project }: { readonly project: string }): JSX.E
       </small>
       {total > 0 && (
         <small>
-          <span class={failureTone(errorRate)}>{compactPercent(errorRate)} errors</span>
+          <span class={failureRateColor(errorRate)}>{compactPercent(errorRate)} errors</span>
         </small>
       )}
     </div>

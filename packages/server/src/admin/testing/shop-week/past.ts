@@ -10,7 +10,7 @@ import { LocalClient } from "../../../embedded/local-client.ts";
 import type { EngineLimits } from "../../../engine/engine-limits.ts";
 import { Engine } from "../../../engine/engine.ts";
 import { EngineHistory } from "../../../history/engine-history.ts";
-import { endpointsOf } from "../../../invoker/own-endpoints.ts";
+import { createEndpoints } from "../../../invoker/own-endpoints.ts";
 import { AuditLog } from "../../audit/audit-log.ts";
 import { auditedEngine } from "../../audit/audited-engine.ts";
 import { longestQueuesOf } from "../../object-search.ts";
@@ -46,7 +46,7 @@ export class Past {
   async release(name: string, services: readonly Servable[]): Promise<void> {
     await this.close();
     const { clock } = this;
-    const [endpoint] = endpointsOf(services, { clock, log: () => {} }).values();
+    const [endpoint] = createEndpoints(services, { clock, log: () => {} }).values();
     this.#endpoints.set(name, endpoint);
     const directory = await this.#openStorage();
     const engine = await Engine.open({

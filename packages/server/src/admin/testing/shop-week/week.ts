@@ -50,7 +50,7 @@ export async function liveThroughWeek(past: Past, world: World, isBusy = false):
  * step has been hanging.
  */
 function watchIncidents({ engine, history }: Past): IncidentWatch {
-  const common = { consoleUrl: "http://localhost/", onDefect: assert.ifError };
+  const common = { consoleUrl: "http://localhost/", onInternalError: assert.ifError };
   return new IncidentWatch(engine, {
     ...common,
     clock: { after: (_ms, wake) => engine.clock.after(CHECK_MS, wake) },

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { serve } from "@holdfast/sdk";
 import { seededRandom } from "@holdfast/testkit";
 
-import { diskUse } from "../../../base/disk-use.ts";
+import { readDiskUsage } from "../../../base/disk-use.ts";
 import { billingOf, remindersOf, searchOf, shopOf, type World } from "./company.ts";
 import { Past } from "./past.ts";
 import { liveThroughWeek, SLOW_SEARCH_MS, WEEK_MS } from "./week.ts";
@@ -24,7 +24,7 @@ export async function writeWeek(opened: AsyncDisposableStack, data: string, isBu
     work: (ms, signal) => sleep(Math.min(ms, TIMER_MS_MAX), undefined, { signal, ref: false }),
   };
   const now = Date.now();
-  const { freeBytes } = await diskUse(data);
+  const { freeBytes } = await readDiskUsage(data);
   const disk = () => ({
     freeBytes: freeBytes * (1 + (now - past.clock.now()) / DISK_LASTS_MS),
     usedBytes: 0,

@@ -1,21 +1,24 @@
 import assert from "node:assert/strict";
 
-import type { Exchange, Transport } from "../exchange.ts";
+import type { HttpExchange, HttpTransport } from "../exchange.ts";
 
-export type HeardExchange = { readonly events: string[]; readonly exchange: Exchange };
+export type RecordedExchange = { readonly events: string[]; readonly exchange: HttpExchange };
 
-export type Asked = {
+export type ExchangeOptions = {
   /** The size of the body to send before ending the request. If omitted, the request stays open. */
   readonly bytes?: number;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly onHead?: (exchange: Exchange) => void;
+  readonly onHead?: (exchange: HttpExchange) => void;
 };
 
 /** Opens an exchange and records its events. */
-export function ask(transport: Transport, { bytes, headers = {}, onHead }: Asked = {}): HeardExchange {
+export function openExchange(
+  transport: HttpTransport,
+  { bytes, headers = {}, onHead }: ExchangeOptions = {},
+): RecordedExchange {
   const events: string[] = [];
   let hasWritten = false;
-  const exchange: Exchange = transport.open(
+  const exchange: HttpExchange = transport.open(
     { method: "POST", path: "/invoke/script/go", headers },
     {
       onWritable: () => {

@@ -13,7 +13,7 @@ import {
 
 import { START } from "../../testing/scripted-endpoint.ts";
 import type { SessionListener } from "../../wire.ts";
-import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "../exchange.ts";
+import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "../exchange.ts";
 import { sessionMediaType } from "../protocol-versions.ts";
 import { RestateFrameReader, type RestateFrame } from "../restate-frame.ts";
 import { RestateSession } from "../restate-session.ts";
@@ -23,7 +23,7 @@ import { frameOf } from "./scripted-restate.ts";
 const REQUEST: ExchangeRequest = { method: "POST", path: "/invoke/a/b", headers: {} };
 
 /** An exchange that the test controls. */
-export class FakeExchange implements Exchange {
+export class FakeExchange implements HttpExchange {
   readonly log: string[] = [];
   readonly frames: RestateFrame[] = [];
   /** The number of chunks after which `write` returns false. */
@@ -55,8 +55,8 @@ export class FakeExchange implements Exchange {
   }
 
   /** A transport that always returns this exchange. */
-  get transport(): Transport {
-    const open = (_request: ExchangeRequest, listener: ExchangeListener): Exchange =>
+  get transport(): HttpTransport {
+    const open = (_request: ExchangeRequest, listener: ExchangeListener): HttpExchange =>
       Object.assign(this, { listener });
     return { isReachable: true, close: () => {}, open };
   }
@@ -80,7 +80,7 @@ export const signal = (signalName: string): JournalEntry =>
 export const slept = (completionId: number): JournalEntry =>
   entry({ type: MessageType.SleepCompletion, completionId, result: { kind: "void" } });
 
-export class Heard implements SessionListener {
+export class RecordingListener implements SessionListener {
   readonly messages: SdkMessage[] = [];
   readonly bodies: Uint8Array[] = [];
   /** The flow-control size of each message. */
@@ -111,7 +111,7 @@ export function open(journal: readonly JournalEntry[] = [input], options: Sessio
   const contentType = sessionMediaType(version);
   const clock = new ManualClock();
   const exchange = new FakeExchange();
-  const heard = new Heard();
+  const heard = new RecordingListener();
   const session = new RestateSession(
     {
       clock,

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
 import { TrafficHistory } from "../../../../database/traffic-history.ts";
-import { countRequest, emptyCounts, SAMPLE_MS } from "../../../../model/traffic-counts.ts";
+import { countRequest, emptyCounts, SAMPLE_INTERVAL_MS } from "../../../../model/traffic-counts.ts";
 import type { ProjectView } from "../../../../operations/views.ts";
-import { LimitedLog } from "../../../../processes/limited-log.ts";
+import { RotatingLog } from "../../../../processes/limited-log.ts";
 import { readLog } from "../../../../runtimes/local/log-reader.ts";
 import { PROJECTS, type ProjectName } from "./projects.ts";
 
@@ -56,7 +56,7 @@ function moveLog(directory: string, ms: number): void {
   const path = join(directory, "build.log");
   const { lines } = readLog(path, 1_000);
   rmSync(path, { force: true });
-  const log = new LimitedLog(path);
+  const log = new RotatingLog(path);
   for (const { text, at } of lines) log.write(Buffer.from(`${text}\n`), at && at - ms);
   log.close();
 }
@@ -76,12 +76,12 @@ export function writeTraffic(data: string, projects: readonly ProjectView[]): vo
     const { rate, ms } = PROJECTS[name as ProjectName];
     const environment = environments.find((each) => each.name === "production")?.id ?? "";
     const samples = [];
-    for (let at = now - (now % SAMPLE_MS) - 26 * HOUR_MS; at <= now; at += SAMPLE_MS) {
+    for (let at = now - (now % SAMPLE_INTERVAL_MS) - 26 * HOUR_MS; at <= now; at += SAMPLE_INTERVAL_MS) {
       const ageMs = now - at;
       const isBad = name === "storefront" && ageMs < BAD_AGE_MS && ageMs > ROLLBACK_AGE_MS;
       const sample = { environment, at, ...emptyCounts() };
       const waves = 1 + 0.08 * Math.sin(at / 400_000) + 0.05 * Math.sin(at / 1_700_000);
-      const seconds = Math.min(SAMPLE_MS, ageMs) / 1_000;
+      const seconds = Math.min(SAMPLE_INTERVAL_MS, ageMs) / 1_000;
       const count = Math.floor(
         rate * seconds * loadAt(ageMs) * waves * (0.85 + 0.3 * Math.random()) + Math.random(),
       );

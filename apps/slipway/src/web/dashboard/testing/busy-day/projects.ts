@@ -5,7 +5,7 @@ import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
-import { follow } from "../../../../operations/follow.ts";
+import { followDeployment } from "../../../../operations/follow.ts";
 import type { SlipwayClient } from "../../../api/client.ts";
 
 interface DemoRoute {
@@ -113,7 +113,7 @@ export class Team {
     for (const project of ["docs", "backoffice"] as const) {
       const id = await this.deploy(project);
       const { signal } = new AbortController();
-      await follow({ read: () => this.#client.deployment(id), onChange: () => undefined, signal });
+      await followDeployment({ read: () => this.#client.deployment(id), onChange: () => undefined, signal });
     }
   }
 
